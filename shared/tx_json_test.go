@@ -168,6 +168,27 @@ func TestCommitJSON_KeysAreThoseOfPrograms(t *testing.T) {
 	})
 }
 
+// The maps are empty and not open, so only their types have the form of their keys.
+func TestCommitJSON_KeysNeedNoHandle(t *testing.T) {
+	placements(t, func(t *testing.T, nodes []*distgear.Node) {
+		ctx, n := t.Context(), nodes[1]
+		shared.NewMap[pairKey, int](n, "pairs")
+		shared.NewMap[netip.Addr, int](n, "hosts")
+		liveHeap()
+
+		_, err := shared.CommitJSON(ctx, n, []byte(`{"then": [
+			{"do": "store", "map": "pairs", "key": {"b": 2, "a": 1}, "value": 3},
+			{"do": "store", "map": "hosts", "key": "127.0.0.1", "value": 4}]}`))
+		must(t, err)
+
+		pair, _, pairErr := shared.NewMap[pairKey, int](n, "pairs").Load(ctx, pairKey{1, 2})
+		host, _, hostErr := shared.NewMap[netip.Addr, int](n, "hosts").Load(ctx, netip.MustParseAddr("127.0.0.1"))
+		if err := errors.Join(pairErr, hostErr); pair != 3 || host != 4 || err != nil {
+			t.Error(pair, host, err)
+		}
+	})
+}
+
 func TestCommitJSON_ReadModifyWriteLosesNothing(t *testing.T) {
 	withScripts(t, func(s script, n *distgear.Node) {
 		const rounds = 20

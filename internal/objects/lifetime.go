@@ -46,7 +46,7 @@ func (b *Base) keeper() *keeper {
 }
 
 // pin keeps the object until it is destroyed, because it has something that the ledger does not have: the size
-// of its cache or, in a process that is alone, its types and its contents.
+// of its cache, the type of its keys or, in a process that is alone, its types and its contents.
 func (b *Base) pin() { b.setPinned(true) }
 
 func (b *Base) unpin() { b.setPinned(false) }

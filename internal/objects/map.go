@@ -59,7 +59,8 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 		return m
 	})
 	if m, ok := existing.(*Map[K, V]); ok {
-		if m.alone != nil {
+		// In a cluster, encodeKeys needs the type of keys that may have fields or an encoding of their own.
+		if m.alone != nil || m.Err == nil && !m.keys.roundTrips {
 			m.pin()
 		}
 		return m
