@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -134,9 +133,15 @@ func (x *waitGroup) destroy(c *call)                  { x.Destroy(&c.effects) }
 // notifyGone notifies every session that has the object open that it is gone, along with anything
 // the session held of it. It must be called before the waiters are answered.
 func (c *call) notifyGone() {
-	for _, id := range slices.Sorted(maps.Keys(c.sessions)) {
-		if c.obj.handleOf(c.sessions[id]) != 0 {
-			c.effects.Emit(machine.Who{Session: id}, machine.Gone, 0)
+	ids := make([]machine.Session, 0, c.obj.numOpeners())
+	c.obj.eachOpener(func(ses *session, _ uint64) {
+		if c.sessions[ses.id] == ses { // endSession deletes a session before it closes its objects
+			ids = append(ids, ses.id)
 		}
+	})
+
+	slices.Sort(ids) // all replicas must have the same outputs
+	for _, id := range ids {
+		c.effects.Emit(machine.Who{Session: id}, machine.Gone, 0)
 	}
 }
