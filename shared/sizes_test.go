@@ -88,6 +88,22 @@ func TestQueue_KeepsItsBacklogForAnotherCapacity(t *testing.T) {
 	})
 }
 
+func TestQueue_ATransactionWaitsOnlyWithinItsOwnCapacity(t *testing.T) {
+	inRollout(t, func(t *testing.T, start func(distgear.NodeName) *distgear.Node) {
+		ctx, old := t.Context(), start("old")
+		must(t, shared.NewQueue[int](start("next"), "jobs", 3).Put(ctx, 1))
+		putTwo := func(tx *shared.Tx) error {
+			q := shared.NewQueue[int](old, "jobs", 1).In(tx)
+			q.Put(2)
+			q.Put(3)
+			return nil
+		}
+
+		must(t, shared.Atomically(ctx, old, putTwo))
+		is(t, "a full queue", shared.Atomically(ctx, old, putTwo), shared.ErrInvalid)
+	})
+}
+
 func TestSemaphore_ChangesItsSizeInADeploy(t *testing.T) {
 	inRollout(t, func(t *testing.T, start func(distgear.NodeName) *distgear.Node) {
 		ctx, old, next := t.Context(), start("old"), start("next")
