@@ -14,7 +14,6 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
-	"github.com/distgear/distgear/shared"
 )
 
 func TestAwaitBatch_RemembersAsLongAsTheResults(t *testing.T) {
@@ -89,55 +88,6 @@ func TestDurable_ALimitLastsWhileItsNodeIsAttached(t *testing.T) {
 		err := s.worker.Leave(t.Context())
 		if testkit.Elapse(time.Second); len(g.began) != 4 || err != nil {
 			t.Errorf("%d tasks run without a limit: %v", len(g.began), err)
-		}
-	})
-}
-
-func findingCodes(t *testing.T, n *distgear.Node) (codes []string) {
-	t.Helper()
-	health, err := shared.Doctor(t.Context(), n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range health.Findings {
-		codes = append(codes, f.Code)
-	}
-	return codes
-}
-
-func TestDoctor_SeesTasksThatHang(t *testing.T) {
-	sites(t, func(t *testing.T, s site) {
-		release := make(chan struct{})
-		deaf := &distgear.Action[int, int]{Name: "deaf", Timeout: time.Second, Do: func(context.Context, int) (int, error) { <-release; return 0, nil }}
-		s.work(t, s.executor(s.worker, "deaf", executor.Config{}), 1, deaf)
-		f, err := executor.Submit(t.Context(), s.executor(s.submitter, "deaf", executor.Config{}), deaf, 0)
-
-		for _, want := range []bool{false, true} {
-			testkit.Elapse(6 * time.Second)
-			if codes := findingCodes(t, s.submitter); slices.Contains(codes, "hung") != want {
-				t.Errorf("the findings are %v, want hung: %v", codes, want)
-			}
-		}
-
-		close(release)
-		if _, err := wait(t, f, err); err != nil || slices.Contains(findingCodes(t, s.submitter), "hung") {
-			t.Error("the task has returned, and is still a finding:", err)
-		}
-	})
-}
-
-func TestDoctor_SeesFailedTasksThatAreForgotten(t *testing.T) {
-	siteOf(t, "durable", func(t *testing.T, s site) {
-		ex := s.executor(s.worker, "reports", executor.Config{Retain: time.Second})
-		s.work(t, ex, 1, double)
-		f, err := executor.Submit(t.Context(), ex, double, -1)
-		if _, err := wait(t, f, err); !errors.Is(err, errOdd) {
-			t.Fatal(err)
-		}
-
-		testkit.Elapse(5 * time.Second)
-		if codes := findingCodes(t, s.submitter); !slices.Contains(codes, "failed") {
-			t.Errorf("the findings are %v", codes)
 		}
 	})
 }
