@@ -64,8 +64,12 @@ func (n *Node) Leave(ctx context.Context) error {
 	workErr := n.drain(ctx)
 
 	n.api.Ledger.BeginLeave()
+	servesRuns = n.session.Load() != nil && (servesRuns || n.mayServeDurableRuns())
+	if servesRuns {
+		n.runs.Outcomes.CancelRunning() // before the tasks, or steps that wait for those would fail with their errors
+	}
 	tasksErr := n.stopTasks(ctx)
-	if n.session.Load() != nil && (servesRuns || n.mayServeDurableRuns()) {
+	if servesRuns {
 		n.depositOutcomes(ctx, timeout)
 	}
 	close(n.stop)
@@ -101,6 +105,9 @@ func (n *Node) Leave(ctx context.Context) error {
 // timeout for further requests to the hub.
 func (n *Node) refuseWork(ctx context.Context) time.Duration {
 	n.draining.Store(true)
+	if n.session.Load() != nil {
+		n.runs.Outcomes.BeginLeave()
+	}
 	n.api.NotifyLeaving()
 
 	s, timeout := n.session.Load(), hubTimeout

@@ -181,3 +181,44 @@ func TestLeave_WaitsThatTheExecutorCannotSee(t *testing.T) {
 		}
 	})
 }
+
+// A step of a durable run waits for a task that the end of Grace or of Leave's context cancels, or drops unstarted.
+func TestLeave_AStepThatWaitsForATaskLosesNoAttempt(t *testing.T) {
+	for _, deadline := range []time.Duration{time.Second, time.Hour} {
+		for _, hasWorker := range []bool{true, false} {
+			siteOf(t, "fast", func(t *testing.T, s site) {
+				ex := s.executor(s.worker, "reports", executor.Config{Grace: 3 * time.Second})
+				if hasWorker {
+					s.work(t, ex, 1, slow)
+				}
+				step := &distgear.Action[int, string]{Name: "step", Idempotent: true, Timeout: time.Hour, Do: func(ctx context.Context, _ int) (string, error) {
+					f, err := executor.Submit(ctx, ex, slow, 20_000)
+					if err != nil {
+						return "", err
+					}
+					return f.Wait(ctx)
+				}}
+				order := &distgear.Event[int, int]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+					var p distgear.Plan
+					step.Step(&p, distgear.Any(), 0)
+					return 0, r.Do(ctx, &p)
+				}}
+				err := errors.Join(s.worker.Handle(step), s.submitter.Handle(order))
+				testkit.Elapse(time.Second)
+				f, raiseErr := order.Raise(t.Context(), s.submitter, 0)
+				testkit.Elapse(time.Second)
+				next := &distgear.Action[int, string]{Name: "step", Idempotent: true, Do: func(context.Context, int) (string, error) { return "", nil }}
+				if err := errors.Join(err, raiseErr, s.spare.Handle(next)); err != nil {
+					t.Fatal(err)
+				}
+
+				ctx, cancel := context.WithTimeout(t.Context(), deadline)
+				defer cancel()
+				_ = s.worker.Leave(ctx) // the short deadline is an error
+				if _, err := f.Wait(t.Context()); err != nil {
+					t.Errorf("deadline %v, worker %v: %v", deadline, hasWorker, err)
+				}
+			})
+		}
+	}
+}

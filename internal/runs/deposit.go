@@ -100,6 +100,14 @@ func (t *OutcomeTable) Used() bool {
 	return t.runs != nil
 }
 
+// BeginLeave is called when a node of a cluster begins to leave. A command that runs now and then fails for that
+// reason gets the flag fault.Left.
+func (t *OutcomeTable) BeginLeave() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leaving = true
+}
+
 // Close is called when the node leaves, and waits for nothing more. It refuses further commands, cancels
 // those that run, and deposits all outcomes. So an owner that comes later learns what has run here, and that
 // everything else has not.

@@ -58,6 +58,7 @@ type OutcomeTable struct {
 	depositedUpTo time.Time       // no attempt that arrived later was deposited
 	evicting      []*outcomeEntry // they wait for depositEvicted
 	depositing    bool            // depositEvicted runs
+	leaving       bool            // see BeginLeave
 	closed        bool
 }
 
@@ -77,6 +78,7 @@ type outcomeEntry struct {
 	run     *runOutcomes
 	key     string
 	number  uint32
+	late    bool // it arrived after BeginLeave
 	arrived time.Time
 	ended   time.Time
 	ctx     *runner.Context // nil once the attempt has ended and rep is set
@@ -170,7 +172,7 @@ func (t *OutcomeTable) admit(ctx *runner.Context, c *wire.Command, o *wire.Owner
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w: an attempt of %s is running", fault.ErrNoNode, c.Key), fault.Refused)
 	}
 
-	e = &outcomeEntry{run: r, key: c.Key, number: o.Number, arrived: now, ctx: ctx}
+	e = &outcomeEntry{run: r, key: c.Key, number: o.Number, late: t.leaving, arrived: now, ctx: ctx}
 	r.entries.put(e)
 	return e, ctx, wire.Report{}
 }
@@ -213,7 +215,7 @@ func (t *OutcomeTable) storeOutcome(e *outcomeEntry, rep *wire.Report, now time.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.closed && hasFlag(rep, fault.Cancelled) {
+	if t.wasCutByLeave(e, rep) {
 		*rep = fault.WithFlags(*rep, fault.Left)
 	}
 
@@ -233,6 +235,21 @@ func (t *OutcomeTable) storeOutcome(e *outcomeEntry, rep *wire.Report, now time.
 	t.bytes += e.size
 	t.done = append(t.done, e)
 	t.sweep(now)
+}
+
+// wasCutByLeave reports whether an attempt has failed only because the node leaves: the node has cancelled the
+// attempt, or has refused or cancelled something that the attempt needed, such as a task.
+func (t *OutcomeTable) wasCutByLeave(e *outcomeEntry, rep *wire.Report) bool {
+	if t.closed && hasFlag(rep, fault.Cancelled) {
+		return true
+	}
+
+	// A late attempt is of a run that the node has kept. It would be repeated here at once, and for ever.
+	if !t.leaving || e.late || rep.Error == nil {
+		return false
+	}
+	trace := fault.TraceOf(rep.Error)
+	return trace.Is(fault.ErrLeft) || trace.Is(fault.ErrCancelled)
 }
 
 // dropEntry removes an entry that is not running.
