@@ -58,12 +58,13 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.leaving = true
 	n.mu.Unlock()
 
+	n.api.Ledger.BeginLeave() // first: the end of Grace cancels contexts while the node still drains
+
 	// Owners that leave at the same time withdraw their events, so this is asked before and after.
 	servesRuns := n.mayServeDurableRuns()
 	timeout := n.refuseWork(ctx)
 	workErr := n.drain(ctx)
 
-	n.api.Ledger.BeginLeave()
 	servesRuns = n.session.Load() != nil && (servesRuns || n.mayServeDurableRuns())
 	if servesRuns {
 		n.runs.Outcomes.CancelRunning() // before the tasks, or steps that wait for those would fail with their errors

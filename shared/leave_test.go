@@ -380,3 +380,51 @@ func TestLeave_WithoutAHub(t *testing.T) {
 		is(t, "the take", <-took, distgear.ErrUnknown)
 	})
 }
+
+// The usual program cancels its context first, and then leaves.
+func TestLeave_AfterTakesWereCancelled(t *testing.T) {
+	leavingNodes(t, func(t *testing.T, network *testcluster.Network, old, next *distgear.Node) {
+		takes := map[string]func(context.Context, *shared.Queue[int]) error{
+			"poll":  func(ctx context.Context, q *shared.Queue[int]) error { _, _, err := q.Poll(ctx); return err },
+			"drain": func(ctx context.Context, q *shared.Queue[int]) error { _, err := q.Drain(ctx); return err },
+		}
+		for name := range takes {
+			_, err := shared.NewQueue[int](old, name, 0).PutAll(t.Context(), 1, 2, 3)
+			must(t, err)
+		}
+
+		const latency = 100 * time.Millisecond
+		network.Delay("old", latency)
+		for name, inFlight := range map[string]time.Duration{"poll": latency, "drain": 3 * latency} { // Drain asks for the length first
+			ctx, cancel := context.WithTimeout(t.Context(), inFlight)
+			is(t, name, takes[name](ctx, shared.NewQueue[int](old, name, 0)), context.DeadlineExceeded)
+			cancel()
+		}
+
+		must(t, old.Leave(t.Context()))
+		for name := range takes {
+			if n, err := shared.NewQueue[int](next, name, 0).Len(t.Context()); n != 3 || err != nil {
+				t.Errorf("%s: %d of 3 items are left: %v", name, n, err)
+			}
+		}
+	})
+}
+
+// A context may end while the node still waits for its work, as that of a task does after Grace.
+func TestLeave_AnswersChangesWhileItDrains(t *testing.T) {
+	leavingNodes(t, func(t *testing.T, network *testcluster.Network, old, _ *distgear.Node) {
+		counter := shared.NewCounter(old, "c")
+		add := &distgear.Action[int, int]{Name: "add", Do: func(ctx context.Context, _ int) (int, error) {
+			testkit.Elapse(time.Second) // Leave begins
+			ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+			defer cancel()
+			if _, err := counter.Add(ctx, 1); err != nil {
+				t.Error(err)
+			}
+			return 0, nil
+		}}
+		must(t, errors.Join(counter.Store(t.Context(), 0), old.Handle(add), add.Send(t.Context(), old, distgear.On("old"), 0)))
+		network.Delay("old", 100*time.Millisecond)
+		must(t, old.Leave(t.Context()))
+	})
+}

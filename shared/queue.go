@@ -33,7 +33,7 @@ import (
 // second where its answers take long), the error wraps the cause of the context and
 // distgear.ErrUnknown: the item may be in the queue or not, and an item that was taken goes
 // back to the end of the queue. Offer, Poll, Peek, Len and Drain do not ask the hub. They
-// return at once, with the outcome unknown.
+// return at once, with the outcome unknown; items that Poll or Drain took go back likewise.
 //
 // # Items
 //

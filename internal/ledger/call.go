@@ -51,7 +51,8 @@ func (o *Object) Do(ctx context.Context, op proto.Op, retry bool) (Answer, error
 // the last one.
 //
 // With retry, into may get outputs of a second session after some of the first.
-// After an error that is the cause of ctx, into may still be called.
+// After an error that is the cause of ctx, into may still be called. But items
+// that a queue delivers then are put back at its end.
 func (o *Object) DoInto(ctx context.Context, op proto.Op, into Collector, retry bool) error {
 	_, err := o.do(ctx, op, doMode(retry), into)
 	return err
@@ -189,7 +190,11 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 		<-w.done
 	case <-ctx.Done():
 		if mode != cancellable && (op.ReadOnly() || op.Verb == proto.VerbOpen || !o.c.leaving.Load()) {
-			return Answer{}, context.Cause(ctx) // w may still get outputs, so it is not recycled
+			if !w.takesItems() || w.giveUp() {
+				return Answer{}, context.Cause(ctx) // w may still get outputs, so it is not recycled
+			}
+			<-w.done // the items have just come
+			break
 		}
 		cancelled = mode == cancellable
 		if !o.abandon(w, req) {
@@ -232,7 +237,7 @@ func (o *Object) abandon(w *call, req uint64) (answered bool) {
 	select {
 	case <-w.done:
 	case <-o.c.AnswerTimeout():
-		if w.mode != cancellable || w.giveUp() { // other operations go on collecting, as DoInto says
+		if w.mode != cancellable && !w.takesItems() || w.giveUp() { // other operations go on collecting, as DoInto says
 			return false
 		}
 		<-w.done
@@ -335,6 +340,9 @@ func (w *call) Lost() {
 	w.done <- struct{}{} // never blocks: Output has not sent
 }
 
+// takesItems reports whether the answer has items, which must go back if the caller is gone.
+func (w *call) takesItems() bool { return w.movesItems && w.mode != returning }
+
 // giveUp ends the wait, and reports false if the last output has come meanwhile.
 func (w *call) giveUp() bool {
 	w.mu.Lock()
@@ -351,7 +359,7 @@ func (w *call) returnItems(o *proto.Output) (done bool) {
 		}
 		return true
 	}
-	if w.verb != proto.VerbQueueTake || o.Code != machine.OK {
+	if w.verb != proto.VerbQueueTake && w.verb != proto.VerbQueueDrain || o.Code != machine.OK {
 		return true
 	}
 	put := proto.Op{Verb: proto.VerbQueuePut, Handle: w.o.handle, Val: bytes.Clone(o.Val)}
