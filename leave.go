@@ -80,7 +80,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	// and try another one, rather than that the command has failed.
 	hubAnswers := n.endMembership(ctx, timeout)
 	if hubAnswers && workErr == nil {
-		_ = n.awaitWork(ctx) // an undo may have come meanwhile (S13)
+		if why := n.awaitWork(ctx); why != nil { // an undo may have come meanwhile (S13)
+			workErr = n.unfinishedError(why)
+		}
 	}
 	n.cancelCommands(ctx)
 
@@ -139,10 +141,15 @@ func (n *Node) drain(ctx context.Context) error {
 	case ok:
 		return nil
 	case asleep == 0:
-		return fmt.Errorf("left with %d commands unfinished: %w", n.active.Count(), why)
+		return n.unfinishedError(why)
 	default:
 		return fmt.Errorf("left with %d commands and %d sleeping durable runs unfinished: %w", n.active.Count(), asleep, why)
 	}
+}
+
+// unfinishedError returns the error of a Leave that has stopped waiting for the work in flight.
+func (n *Node) unfinishedError(why error) error {
+	return fmt.Errorf("left with %d commands unfinished: %w", n.active.Count(), why)
 }
 
 // stopTasks cancels the tasks that still run, and waits briefly for them.

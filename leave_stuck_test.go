@@ -125,3 +125,34 @@ func TestLeave_AwaitsCancelledCommands(t *testing.T) {
 		}
 	})
 }
+
+// An undo is still accepted after the node has drained.
+func TestLeave_ReportsALateUndoThatIsStuck(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		book := &distgear.Action[int, int]{Name: "book", Timeout: time.Second,
+			Do:   func(context.Context, int) (int, error) { return 0, nil },
+			Undo: func(context.Context, distgear.Did[int, int]) error { <-t.Context().Done(); return nil },
+		}
+		fail := make(chan struct{})
+		pay := &distgear.Action[int, int]{Name: "pay", Do: func(context.Context, int) (int, error) { <-fail; return 0, errors.New("no") }}
+		order := &timed{Name: "order", On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+			p := distgear.Plan{Rollback: true}
+			pay.Step(&p, distgear.Any(), 0, book.Step(&p, distgear.Any(), 0))
+			return 0, r.Do(ctx, &p)
+		}}
+		hub := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:4222", Handlers: []distgear.Handler{order, pay}})
+		old := network.Join(distgear.Config{Name: "old", Hub: hub.HubURL(), Handlers: []distgear.Handler{book}})
+		testkit.Elapse(time.Second)
+		if _, err := order.Raise(t.Context(), hub, 0); err != nil {
+			t.Fatal(err)
+		}
+		testkit.Elapse(time.Second)
+
+		// The node has drained after one round trip, and its membership ends half a round trip later.
+		network.Delay("old", 100*time.Millisecond)
+		time.AfterFunc(200*time.Millisecond, func() { close(fail) })
+		if err := old.Leave(context.Background()); !strings.Contains(fmt.Sprint(err), "after its context had ended") {
+			t.Error("Leave has returned", err)
+		}
+	})
+}

@@ -113,6 +113,7 @@ type ledgerQueue struct {
 	lingering       bool          // reports are held back: see reportLinger
 	lingerTimer     *time.Timer   // calls endLinger; nil before the first use
 	reportsInFlight int           // unanswered lists of reports
+	holdsNode       bool          // Leave waits for the unsent and unanswered reports
 	settled         chan struct{} // closed when isSettled; nil: nobody waits
 
 	returned      []byte                   // encoded leases to be given back

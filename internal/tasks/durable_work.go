@@ -158,9 +158,7 @@ func (q *ledgerQueue) dropLeases() {
 	clear(q.leases)
 	clear(q.progress)
 	clear(q.changed)
-	if q.reportsInFlight+len(q.reports) > 0 {
-		q.node.Release()
-	}
+	q.releaseNode()
 	q.reports, q.reportsInFlight, q.returned, q.offerInFlight, q.lingering = nil, 0, nil, false, false
 }
 
@@ -370,9 +368,7 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	}
 
 	if q.reportsInFlight+len(q.reports) == 0 {
-		// Leaving waits for the reports. Hold cannot fail while an attempt runs, and once the node
-		// has left it does not matter.
-		q.node.Hold()
+		q.holdsNode = q.node.Hold()
 	}
 
 	n := len(q.reports)
@@ -449,9 +445,17 @@ func (q *ledgerQueue) flushReports() {
 // instead, the ledger either has the reports or treats their attempts as lost.
 func (q *ledgerQueue) handleReportAnswer(*proto.Output) {
 	if q.reportsInFlight--; q.reportsInFlight+len(q.reports) == 0 {
-		q.node.Release()
+		q.releaseNode()
 	}
 	q.flush()
+}
+
+// releaseNode makes Leave stop waiting for the reports.
+func (q *ledgerQueue) releaseNode() {
+	if q.holdsNode {
+		q.holdsNode = false
+		q.node.Release()
+	}
 }
 
 // HandleProgress implements Reporter.

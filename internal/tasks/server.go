@@ -168,8 +168,7 @@ type inboundAttempt struct {
 // HandleReport implements Reporter.
 func (x *inboundAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 	if rep.Outcome == wire.OK && len(rep.Payload) > wire.MaxPayload {
-		x.server.node.Hold() // cannot fail: the reporting slot holds the node
-		x.server.node.Pool.Go(&inboundStore{x, rep.Payload})
+		x.server.node.Pool.Go(&inboundStore{x: x, payload: rep.Payload, held: x.server.node.Hold()})
 		return
 	}
 

@@ -49,12 +49,15 @@ func (f *inboundFetch) Run() {
 type inboundStore struct {
 	x       *inboundAttempt
 	payload []byte
+	held    bool // Leave waits for the store
 }
 
 // Run implements runner.Task.
 func (t *inboundStore) Run() {
 	x := t.x
-	defer x.server.node.Release()
+	if t.held {
+		defer x.server.node.Release()
+	}
 
 	ref, err := storeValue(context.WithoutCancel(x), x.server.node, fastNamespace(x.server.name), x.Name(), "out", t.payload)
 	rep := wire.Report{Outcome: wire.OK, Over: true, Payload: ref}
