@@ -400,7 +400,11 @@ func (r *pendingRaise[Out]) scheduleResend(err error) bool {
 		return false
 	}
 
+	held := r.fromRunningWork && r.node.active.Hold() // the raiser may have returned
 	time.AfterFunc(runs.PlacementRetry, func() {
+		if held {
+			defer r.node.active.Done()
+		}
 		if err := r.send(r.sent); err != nil && !r.scheduleResend(err) {
 			var none Out
 			r.resolve(none, err)
