@@ -87,6 +87,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.cancelCommands(ctx)
 
 	stillHeld, holdersErr := n.stopHolders(ctx)
+	if stillHeld {
+		n.api.ReleaseIdle()
+	}
 	n.settle(ctx, hubAnswers)
 	if stillHeld {
 		n.api.Ledger.LetExpire()
@@ -205,21 +208,25 @@ func (n *Node) stopHolders(ctx context.Context) (stillHeld bool, err error) {
 	ctx, cancel := stopContext(ctx)
 	defer cancel()
 
-	if n.api.Ledger.Alone() { // no other node waits for a lease
-		if byFunctions, _ := n.api.StopHolders(ctx, 0); len(byFunctions) > 0 {
-			err = fmt.Errorf("left while functions that did not return held %s", listObjects(byFunctions))
-		}
-		return false, err
+	alone, leasePatience := n.api.Ledger.Alone(), briefTimeout
+	if alone { // no other node waits for a lease
+		leasePatience = 0
 	}
+	held := n.api.StopHolders(ctx, leasePatience)
 
-	byFunctions, byLeases := n.api.StopHolders(ctx, briefTimeout)
-	if len(byLeases) > 0 {
-		n.cfg.Logger.Warn("left without releasing what the program holds; other nodes get it now", "held", listObjects(byLeases))
+	if len(held.ByLeases) > 0 && !alone {
+		n.cfg.Logger.Warn("left without releasing what the program holds; other nodes get it now", "held", listObjects(held.ByLeases))
 	}
-	if len(byFunctions) > 0 {
-		err = fmt.Errorf("left while functions that did not return held %s: other nodes get that when this node's session has expired", listObjects(byFunctions))
+	if len(held.ByFunctions) > 0 {
+		err = fmt.Errorf("left while functions that did not return held %s", listObjects(held.ByFunctions))
+		if stillHeld = !alone; stillHeld {
+			err = fmt.Errorf("%w: other nodes get that when this node's session has expired", err)
+		}
 	}
-	return len(byFunctions) > 0, err
+	if len(held.ByBystanders) > 0 {
+		err = errors.Join(err, fmt.Errorf("left while functions that did not return were counted in %s", listObjects(held.ByBystanders)))
+	}
+	return stillHeld, err
 }
 
 // listObjects returns the first descriptions of objects as one text.

@@ -428,3 +428,46 @@ func TestLeave_AnswersChangesWhileItDrains(t *testing.T) {
 		must(t, old.Leave(t.Context()))
 	})
 }
+
+func TestLeave_MemberThatDoesNotReturn(t *testing.T) {
+	leavingNodes(t, func(t *testing.T, _ *testcluster.Network, old, next *distgear.Node) {
+		_, err := shared.NewMutex(old, "lease").Lock(t.Context())
+		must(t, err)
+		later(func() error {
+			return shared.NewWaitGroup(old, "group").Do(t.Context(), func(context.Context) error { <-t.Context().Done(); return nil })
+		})
+		synctest.Wait()
+
+		began := time.Now()
+		if err := old.Leave(t.Context()); !strings.Contains(fmt.Sprint(err), "a wait group") {
+			t.Errorf("Leave: %v", err)
+		}
+		must(t, shared.NewMutex(next, "lease").Do(t.Context(), nothing))
+		wantTook(t, "the end of the session", began, 5*time.Second)
+	})
+}
+
+// Goroutines that the function starts keep their context until that of the caller ends.
+func TestWaitGroup_ContextOutlivesDo(t *testing.T) {
+	leavingNodes(t, func(t *testing.T, _ *testcluster.Network, n, _ *distgear.Node) {
+		type key struct{}
+		parent, cancel := context.WithCancelCause(t.Context())
+		var kept []context.Context
+		for i := range 2 {
+			must(t, shared.NewWaitGroup(n, "group").Do(context.WithValue(parent, key{}, i), func(ctx context.Context) error {
+				kept = append(kept, ctx)
+				return nil
+			}))
+			if ctx := kept[i]; ctx.Err() != nil || ctx.Value(key{}) != i {
+				t.Errorf("call %d: the context has the value %v and the error %v", i, ctx.Value(key{}), ctx.Err())
+			}
+		}
+
+		cause := errors.New("enough")
+		cancel(cause)
+		for _, ctx := range kept {
+			<-ctx.Done()
+			is(t, "the cause", context.Cause(ctx), cause)
+		}
+	})
+}

@@ -48,7 +48,7 @@ func (g *WaitGroup) Done(ctx context.Context) error { return g.Add(ctx, -1) }
 
 // Do adds 1, calls f, and then calls Done, even if f panics or ctx has ended. The
 // error wraps those of f and Done. A node that leaves cancels f and waits for it; see
-// Mutex.Do.
+// Mutex.Do. Unlike there, the context of f does not end when f returns.
 func (g *WaitGroup) Do(ctx context.Context, f func(context.Context) error) (err error) {
 	return g.base.RunAsMember(ctx, func(ctx context.Context) (err error) {
 		if err := g.Add(ctx, 1); err != nil {

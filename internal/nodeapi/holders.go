@@ -25,6 +25,17 @@ type Holdable interface {
 	Describe() string
 }
 
+// A Bystander is a Holdable whose functions hold nothing that the end of the session passes on.
+type Bystander interface {
+	Holdable
+	HoldsNothing()
+}
+
+// Held describes the objects that are still in use after StopHolders.
+type Held struct {
+	ByFunctions, ByLeases, ByBystanders []string
+}
+
 // holderInterval is how often StopHolders counts the holders. A signal from each release would cost
 // every lock something.
 const holderInterval = time.Millisecond
@@ -32,7 +43,7 @@ const holderInterval = time.Millisecond
 // StopHolders notifies all holders and waits for them: for functions until ctx ends, and for leases no
 // longer than leasePatience. It describes the objects that are still held then. Only the node calls it,
 // after NotifyLeft.
-func (n *Node) StopHolders(ctx context.Context, leasePatience time.Duration) (byFunctions, byLeases []string) {
+func (n *Node) StopHolders(ctx context.Context, leasePatience time.Duration) (held Held) {
 	var all []Holdable
 	for _, v := range n.Values() {
 		if h, ok := v.(Holdable); ok {
@@ -41,24 +52,31 @@ func (n *Node) StopHolders(ctx context.Context, leasePatience time.Duration) (by
 		}
 	}
 
-	for _, h := range awaitHolders(ctx, slices.Clone(all), leasePatience) {
-		if functions, leases := h.Holders(); functions > 0 {
-			byFunctions = append(byFunctions, h.Describe())
-		} else if leases > 0 {
-			byLeases = append(byLeases, h.Describe())
+	for _, h := range awaitHolders(ctx, all, leasePatience) {
+		_, isBystander := h.(Bystander)
+		switch functions, leases := h.Holders(); {
+		case functions > 0 && isBystander:
+			held.ByBystanders = append(held.ByBystanders, h.Describe())
+		case functions > 0:
+			held.ByFunctions = append(held.ByFunctions, h.Describe())
+		case leases > 0:
+			held.ByLeases = append(held.ByLeases, h.Describe())
 		}
 	}
 
-	// The session will have to expire, and other nodes should not wait that long for what is not in use.
-	if len(byFunctions)+len(byLeases) > 0 {
-		for _, h := range all {
+	slices.Sort(held.ByFunctions)
+	slices.Sort(held.ByLeases)
+	return held
+}
+
+// ReleaseIdle gives back what the node keeps although no goroutine holds it. The node calls it if its session
+// has to expire: other nodes should not wait that long for what is not in use.
+func (n *Node) ReleaseIdle() {
+	for _, v := range n.Values() {
+		if h, ok := v.(Holdable); ok {
 			h.ReleaseIfIdle()
 		}
 	}
-
-	slices.Sort(byFunctions)
-	slices.Sort(byLeases)
-	return byFunctions, byLeases
 }
 
 // awaitHolders is the wait of StopHolders. It returns the objects that are still held, in the memory of held.

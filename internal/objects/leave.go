@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
+	"weak"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -16,9 +18,9 @@ import (
 // ledger.Client.Settle.
 
 var (
-	_ nodeapi.Holdable = (*Lock)(nil)
-	_ nodeapi.Holdable = (*Granter)(nil)
-	_ nodeapi.Holdable = (*members)(nil)
+	_ nodeapi.Holdable  = (*Lock)(nil)
+	_ nodeapi.Holdable  = (*Granter)(nil)
+	_ nodeapi.Bystander = (*members)(nil)
 )
 
 // withLeft adds fault.ErrLeft to the error of a function that was cancelled because its node leaves. Such a
@@ -135,40 +137,100 @@ func (x *Granter) stopCause(ctx context.Context) error {
 // members are the functions of a node that count in wait groups. They hold nothing that the end of the session
 // frees, but each has to subtract itself before that.
 type members struct {
-	mu      sync.Mutex
-	running map[*context.CancelCauseFunc]struct{}
+	mu       sync.Mutex
+	running  map[*memberContext]struct{}
+	stoppers map[<-chan struct{}]weak.Pointer[stopper] // by the Done channel of the callers' contexts
+}
+
+// A stopper ends when its parent context does, or when the node leaves.
+//
+// The goroutines that a member starts may outlive it, so its context is not cancelled when it returns. But a
+// context that is never cancelled stays registered with its parent. So that a loop does not fill its context
+// with those, all callers whose contexts end together share one stopper.
+type stopper struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+}
+
+// memberContext has the values and the deadline of the caller's context, and ends with a stopper.
+type memberContext struct {
+	context.Context
+	stopper *stopper
+}
+
+func (c *memberContext) Done() <-chan struct{} { return c.stopper.ctx.Done() }
+
+func (c *memberContext) Err() error {
+	if c.Context.Err() != nil {
+		<-c.Done() // the stopper follows its parent at once
+	}
+	return c.stopper.ctx.Err()
+}
+
+func (c *memberContext) Value(key any) any {
+	if v := c.stopper.ctx.Value(key); v == any(c.stopper.ctx) { // package context asks for the cause
+		return v
+	}
+	return c.Context.Value(key)
+}
+
+// stopperOf returns the stopper for a caller's context. It is called with mu held.
+func (m *members) stopperOf(ctx context.Context) *stopper {
+	done := ctx.Done()
+	if s := m.stoppers[done].Value(); s != nil {
+		return s
+	}
+
+	s := &stopper{}
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	if done == nil || ctx.Err() != nil { // s is registered nowhere
+		return s
+	}
+
+	context.AfterFunc(ctx, func() { runtime.KeepAlive(s) }) // s lives as long as ctx can end
+	entry := weak.Make(s)
+	m.stoppers[done] = entry
+	runtime.AddCleanup(s, func(done <-chan struct{}) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.stoppers[done] == entry {
+			delete(m.stoppers, done)
+		}
+	}, done)
+	return s
 }
 
 type membersKey struct{}
 
 // RunAsMember calls f, which adds itself to a wait group and subtracts itself again. A node that leaves cancels
-// f and waits for it, as for the holder of a lock.
+// f and waits for it, as for the holder of a lock. The context of f does not end when f returns.
 func (b *Base) RunAsMember(ctx context.Context, f func(context.Context) error) error {
-	m := b.Node.Value(membersKey{}, func() any { return &members{running: map[*context.CancelCauseFunc]struct{}{}} }).(*members)
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	m := b.Node.Value(membersKey{}, func() any {
+		return &members{running: map[*memberContext]struct{}{}, stoppers: map[<-chan struct{}]weak.Pointer[stopper]{}}
+	}).(*members)
 
 	m.mu.Lock()
-	m.running[&cancel] = struct{}{}
+	member := &memberContext{ctx, m.stopperOf(ctx)}
+	m.running[member] = struct{}{}
 	m.mu.Unlock()
 	defer func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		delete(m.running, &cancel)
+		delete(m.running, member)
 	}()
 
 	if b.Node.HasLeft() {
 		return fault.ErrLeft
 	}
-	return withLeft(ctx, f(ctx))
+	return withLeft(member, f(member))
 }
 
 // StopHolders implements nodeapi.Holdable.
 func (m *members) StopHolders() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for cancel := range m.running {
-		(*cancel)(fault.ErrLeft)
+	for member := range m.running {
+		member.stopper.cancel(fault.ErrLeft)
 	}
 }
 
@@ -181,6 +243,9 @@ func (m *members) Holders() (functions, leases int) {
 
 // ReleaseIfIdle implements nodeapi.Holdable.
 func (m *members) ReleaseIfIdle() {}
+
+// HoldsNothing implements nodeapi.Bystander.
+func (m *members) HoldsNothing() {}
 
 // Describe implements nodeapi.Holdable.
 func (m *members) Describe() string { return "a wait group" }
