@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,6 +88,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.cancelCommands(ctx)
 
 	stillHeld, holdersErr := n.stopHolders(ctx)
+	stillHeld = stillHeld || n.runsDurableTasks()
 	if stillHeld {
 		n.api.ReleaseIdle()
 	}
@@ -155,14 +157,20 @@ func (n *Node) unfinishedError(why error) error {
 	return fmt.Errorf("left with %d commands unfinished: %w", n.active.Count(), why)
 }
 
-// stopTasks cancels the tasks that still run, and waits briefly for them.
+// stopTasks cancels the tasks that still run, and waits for them.
 func (n *Node) stopTasks(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), briefTimeout)
+	ctx, cancel := stopContext(ctx)
 	defer cancel()
 	if unfinished := n.api.RunStage(ctx, nodeapi.StopTasks); unfinished > 0 {
 		return fmt.Errorf("left with %d tasks that did not return when they were cancelled", unfinished)
 	}
 	return nil
+}
+
+// runsDurableTasks reports whether a task still runs that another node would start when the session ends.
+func (n *Node) runsDurableTasks() bool {
+	isDurable := func(t nodeapi.RunningTask) bool { return t.Durable }
+	return !n.api.Ledger.Alone() && slices.ContainsFunc(n.api.RunningTasks(), isDurable)
 }
 
 // endMembership ends the node's membership, and keeps refusing commands until all members know of that. It

@@ -9,7 +9,9 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // The only worker leaves while a parent runs. The parent's children, from before Leave and after, and its follow-up
@@ -221,4 +223,35 @@ func TestLeave_AStepThatWaitsForATaskLosesNoAttempt(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The task needs five seconds to stop, and Leave has no time left.
+func TestLeave_ADurableTaskThatStopsSlowly(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.NewWithTTL(3*time.Second, geartest.Nodes{Count: 2})
+		s := site{submitter: c.Here(), worker: c.Node(c.Name(0)), spare: c.Node(c.Name(1)), durable: true}
+		var attempts peak
+		var begun atomic.Bool
+		report := &distgear.Action[int, int]{Name: "report", Idempotent: true, Retries: 1, Timeout: time.Hour, Do: func(ctx context.Context, _ int) (int, error) {
+			defer attempts.enter()()
+			if !begun.Swap(true) {
+				<-ctx.Done()
+				testkit.Elapse(5 * time.Second)
+			}
+			return 0, ctx.Err()
+		}}
+		s.work(t, s.executor(s.worker, "reports", executor.Config{}), 1, report)
+		f, err := executor.Submit(t.Context(), s.executor(s.submitter, "reports", executor.Config{}), report, 0)
+		s.work(t, s.executor(s.spare, "reports", executor.Config{}), 1, report)
+
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if s.worker.Leave(ctx) == nil {
+			t.Error("Leave has not reported the task")
+		}
+		testkit.Elapse(20 * time.Second)
+		if _, err := wait(t, f, err); err != nil || attempts.most != 1 {
+			t.Errorf("%d attempts ran at once: %v", attempts.most, err)
+		}
+	})
 }

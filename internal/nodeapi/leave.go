@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+
+	"github.com/distgear/distgear/internal/runner"
 )
 
 // A Stage is a step of distgear.Node.Leave in which other packages stop what they still have on the
@@ -45,4 +47,24 @@ func (n *Node) RunStage(ctx context.Context, stage Stage) (unfinished int) {
 	}
 	stopping.Wait()
 	return int(sum.Load())
+}
+
+// A RunningTask is an attempt of a task whose action has not returned.
+type RunningTask struct {
+	Context   *runner.Context
+	Durable   bool
+	Abandoned bool // Leave does not wait for it
+}
+
+// A TaskRunner is a value of a node (Node.Value) that runs tasks.
+type TaskRunner interface{ RunningTasks() []RunningTask }
+
+// RunningTasks returns the tasks that run on the node. It looks at all values, so it is only for Leave.
+func (n *Node) RunningTasks() (all []RunningTask) {
+	for _, v := range n.Values() {
+		if r, ok := v.(TaskRunner); ok {
+			all = append(all, r.RunningTasks()...)
+		}
+	}
+	return all
 }

@@ -111,6 +111,19 @@ func (w *Worker) abandon() int {
 	return w.running
 }
 
+// runningTasks returns the attempts whose actions have not returned.
+func (w *Worker) runningTasks() (all []nodeapi.RunningTask) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range w.allSlots {
+		if a := s.attempt; a != nil && !s.returned {
+			_, durable := a.Reporter.(*durableAttempt)
+			all = append(all, nodeapi.RunningTask{Context: a.Context, Durable: durable, Abandoned: s.abandoned})
+		}
+	}
+	return all
+}
+
 // crew is the workers and queues of a node, as Leave needs them.
 type crew struct {
 	waits atomic.Int64 // of the node's tasks, actions and handlers for tasks
@@ -195,6 +208,48 @@ func (c *crew) addDurableQueue(q *ledgerQueue) {
 	c.durableQueues = append(c.durableQueues, q)
 }
 
+// RunningTasks implements nodeapi.TaskRunner.
+func (c *crew) RunningTasks() (all []nodeapi.RunningTask) {
+	c.mu.Lock()
+	workers := slices.Collect(maps.Keys(c.workers))
+	c.mu.Unlock()
+
+	for _, w := range workers {
+		all = append(all, w.runningTasks()...)
+	}
+	return all
+}
+
+// reportPatience is how long Leave waits for the hub's answers about tasks, once no task is worth waiting for.
+const reportPatience = time.Second
+
+// untilTasksStop returns a context that ends with ctx, or reportPatience after the last attempt that was not
+// abandoned has returned.
+func (c *crew) untilTasksStop(ctx context.Context) (_ context.Context, release func()) {
+	const interval = 10 * time.Millisecond
+	ctx, cancel := context.WithCancel(ctx)
+
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer cancel()
+		pause := func(d time.Duration) bool {
+			select {
+			case <-time.After(d):
+				return true
+			case <-ctx.Done():
+				return false
+			}
+		}
+		for slices.ContainsFunc(c.RunningTasks(), func(t nodeapi.RunningTask) bool { return !t.Abandoned }) {
+			if !pause(interval) {
+				return
+			}
+		}
+		pause(reportPatience)
+	})
+	return ctx, func() { cancel(); watching.Wait() }
+}
+
 // stop implements nodeapi.StopFunc.
 func (c *crew) stop(ctx context.Context) (unfinished int) {
 	c.mu.Lock()
@@ -214,6 +269,8 @@ func (c *crew) stop(ctx context.Context) (unfinished int) {
 		f.stopSparing()
 	}
 
+	ctx, release := c.untilTasksStop(ctx)
+	defer release()
 	for w, done := range workers {
 		if done == nil {
 			_ = w.Await(ctx) // Running counts what is left
