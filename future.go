@@ -19,7 +19,10 @@ type Future[T any] struct {
 }
 
 // A waiterCounter is notified when a caller begins or ends to wait for a future.
-type waiterCounter interface{ addWaiters(delta int) }
+type waiterCounter interface {
+	addWaiters(delta int)
+	addChannelWaiter() // the end of this wait is not known
+}
 
 // ID returns the ID of the run.
 func (f *Future[T]) ID() record.RunID { return f.id }
@@ -27,7 +30,7 @@ func (f *Future[T]) ID() record.RunID { return f.id }
 // Done returns a channel that is closed when the run has an outcome, which may be [Unknown].
 func (f *Future[T]) Done() <-chan struct{} {
 	if f.waiters != nil {
-		f.waiters.addWaiters(+1) // the end of this wait is not known
+		f.waiters.addChannelWaiter()
 	}
 	return f.done
 }

@@ -65,6 +65,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	servesRuns := n.mayServeDurableRuns()
 	timeout := n.refuseWork(ctx)
 	workErr := n.drain(ctx)
+	n.durableRuns.StopKeeping()
 
 	servesRuns = n.session.Load() != nil && (servesRuns || n.mayServeDurableRuns())
 	if servesRuns {
@@ -116,6 +117,7 @@ func (n *Node) refuseWork(ctx context.Context) time.Duration {
 	if n.session.Load() != nil {
 		n.runs.Outcomes.BeginLeave()
 	}
+	n.durableRuns.ForgetReturned(n.runningCommands)
 	n.api.NotifyLeaving()
 
 	s, timeout := n.session.Load(), hubTimeout

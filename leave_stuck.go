@@ -37,6 +37,7 @@ func (n *Node) awaitWork(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+		n.durableRuns.ForgetReturned(n.runningCommands)
 	}
 	return nil
 }

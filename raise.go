@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -237,6 +238,8 @@ func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Com
 // firstWaiter is a waiterCounter that has an element once a caller has waited.
 type firstWaiter chan struct{}
 
+func (w firstWaiter) addChannelWaiter() { w.addWaiters(+1) }
+
 func (w firstWaiter) addWaiters(int) {
 	select {
 	case w <- struct{}{}:
@@ -292,13 +295,20 @@ type pendingRaise[Out any] struct {
 // runs, if Leave would wait for the caller with ctx.
 func (r *pendingRaise[Out]) reportWaitersOf(ctx context.Context) {
 	if r.node.endpoint != nil && r.node.holdsLeave(ctx) {
-		r.waiters = r
+		r.waiters = &durableWaiters{r.node.durableRuns, string(r.id), r.kind, runner.CommandOf(ctx)}
 	}
 }
 
-func (r *pendingRaise[Out]) addWaiters(delta int) {
-	r.node.durableRuns.AddWaiters(string(r.id), r.kind, delta)
+// durableWaiters is the waiterCounter of a durable run's future that running work has made.
+type durableWaiters struct {
+	client   *durable.Client
+	id, kind string
+	command  *runner.Context // of that work
 }
+
+func (w *durableWaiters) addWaiters(delta int) { w.client.AddWaiters(w.id, w.kind, delta) }
+
+func (w *durableWaiters) addChannelWaiter() { w.client.AddWaitingCommand(w.id, w.kind, w.command) }
 
 // RunEnded implements durable.OutcomeReceiver.
 func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {

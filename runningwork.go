@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/runner"
 )
 
 // Running work is what Leave waits for: the handlers, actions and tasks that run on a node. It may
@@ -27,6 +28,18 @@ func (n *Node) refusesCaller(ctx context.Context) bool {
 func (n *Node) holdsLeave(ctx context.Context) bool {
 	s := observe.ScopeOf(ctx)
 	return s != nil && s.Node == n && !s.DurableRun
+}
+
+// runningCommands returns the contexts of the commands and tasks that run now, except abandoned tasks.
+func (n *Node) runningCommands() map[*runner.Context]bool {
+	running := map[*runner.Context]bool{}
+	for _, ctx := range n.pool.Running() {
+		running[ctx] = true
+	}
+	for _, t := range n.api.RunningTasks() {
+		running[t.Context] = !t.Abandoned
+	}
+	return running
 }
 
 // awaitRefusal makes Leave wait until done is closed, at most for hubTimeout. A node that leaves too

@@ -266,3 +266,35 @@ func TestRunningWork_ARefusedRaiseIsSentAgain(t *testing.T) {
 		}
 	})
 }
+
+// Work that has taken the channel of a durable run's future counts as waiting only until it returns.
+func TestRunningWork_WaitsThroughDone(t *testing.T) {
+	for name, start := range workStarters {
+		t.Run(name, func(t *testing.T) {
+			withFollowUps(t, 1, func(t *testing.T, f *followUps, c *geartest.Cluster, _ *testcluster.Network) {
+				n := c.Node(c.Name(0))
+				long := &event{Name: "long", Durable: true, On: func(ctx context.Context, _ *distgear.Run, _ string) (string, error) {
+					<-ctx.Done()
+					return "", ctx.Err()
+				}}
+				if err := n.Handle(long); err != nil {
+					t.Fatal(err)
+				}
+
+				leaveDuring(t, n, start, func(ctx context.Context) error {
+					short, err := f.durable.Raise(ctx, n, "", distgear.Delay(3*time.Second))
+					endless, longErr := long.Raise(ctx, n, "")
+					if err := errors.Join(err, longErr); err != nil {
+						return err
+					}
+					select {
+					case <-short.Done():
+					case <-endless.Done():
+					}
+					_, err = short.Wait(ctx)
+					return err
+				})()
+			})
+		})
+	}
+}

@@ -45,6 +45,14 @@ var errs = [...]error{nil, context.Canceled, context.DeadlineExceeded}
 // Key is the context key for which Value returns CommandKey.
 type Key struct{}
 
+type commandKey struct{}
+
+// CommandOf returns the Context from which ctx is derived, or nil.
+func CommandOf(ctx context.Context) *Context {
+	c, _ := ctx.Value(commandKey{}).(*Context)
+	return c
+}
+
 // A Hook is notified when a context is cancelled. It must not block.
 type Hook interface{ Cancelled() }
 
@@ -86,8 +94,11 @@ func (c *Context) Deadline() (time.Time, bool) {
 
 // Value implements context.Context.
 func (c *Context) Value(key any) any {
-	if _, ok := key.(Key); ok {
+	switch key.(type) {
+	case Key:
 		return c.CommandKey
+	case commandKey:
+		return c
 	}
 	return c.Scope.Value(key)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/runner"
 )
 
 // A leaving node of a cluster owns no runs, with one exception. Leave waits for running work. If that work waits for
@@ -12,8 +13,9 @@ import (
 
 // awaitedRun is a run for which running work of this node waits.
 type awaitedRun struct {
-	kind    string
-	waiters int
+	kind     string
+	waiters  int
+	commands []*runner.Context // each may wait until it returns: see AddWaitingCommand
 }
 
 // AddWaiters adds delta to the number of running handlers and tasks that wait for a run. It does nothing unless the
@@ -25,12 +27,60 @@ func (c *Client) AddWaiters(id, kind string, delta int) {
 		return
 	}
 
-	if waiters := c.awaited[id].waiters + delta; waiters > 0 {
-		c.awaited[id] = awaitedRun{kind, waiters}
+	run := c.awaited[id]
+	run.kind, run.waiters = kind, max(run.waiters+delta, 0)
+	c.setAwaited(id, run)
+	c.updateKept()
+}
+
+// AddWaitingCommand is AddWaiters for a wait whose end is not known. It counts until ForgetReturned finds that
+// the command has returned.
+func (c *Client) AddWaitingCommand(id, kind string, command *runner.Context) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	run := c.awaited[id]
+	if len(c.watches[id]) == 0 || slices.Contains(run.commands, command) {
+		return
+	}
+
+	run.kind, run.commands = kind, append(run.commands, command)
+	c.setAwaited(id, run)
+	c.updateKept()
+}
+
+// ForgetReturned ends the waits of the commands that no longer run. A leaving node calls it now and then: a signal
+// from each command's end would cost every call something. running is called with mu held, so that it misses no
+// command that has added a wait.
+func (c *Client) ForgetReturned(running func() map[*runner.Context]bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.awaited) == 0 {
+		return
+	}
+
+	isRunning := running()
+	for id, run := range c.awaited {
+		run.commands = slices.DeleteFunc(run.commands, func(command *runner.Context) bool { return !isRunning[command] })
+		c.setAwaited(id, run)
+	}
+	c.updateKept()
+}
+
+// StopKeeping hands over the kept runs, and takes no others. The node calls it when it no longer waits for its work.
+func (c *Client) StopKeeping() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.withdrawn = nil
+	c.updateKept()
+}
+
+// setAwaited records who waits for a run. It is called with mu held.
+func (c *Client) setAwaited(id string, run awaitedRun) {
+	if run.waiters+len(run.commands) > 0 {
+		c.awaited[id] = run
 	} else {
 		delete(c.awaited, id)
 	}
-	c.updateKept()
 }
 
 // Keeps reports whether this node takes runs of an event although it leaves.
