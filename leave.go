@@ -113,6 +113,7 @@ func (n *Node) Leave(ctx context.Context) error {
 // refuseWork refuses new work, and withdraws this node's kinds so that others send none. It returns the
 // timeout for further requests to the hub.
 func (n *Node) refuseWork(ctx context.Context) time.Duration {
+	n.noteFoundWork()
 	n.draining.Store(true)
 	if n.session.Load() != nil {
 		n.runs.Outcomes.BeginLeave()

@@ -112,6 +112,7 @@ type Node struct {
 	doneChans sync.Pool                    // for directCall; per node, as channels cannot cross synctest bubbles
 	active    runner.Gauge                 // what Leave waits for: commands being served, late work of runs
 	draining  atomic.Bool
+	followUps followUpLimit
 	left      atomic.Bool
 
 	delayedRaises sync.WaitGroup // added to under mu, while err is nil

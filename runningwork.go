@@ -2,8 +2,11 @@ package distgear
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 )
@@ -13,10 +16,52 @@ import (
 // other callers may not, or Leave would never end.
 
 // isRunningWork reports whether ctx is that of a handler, action or task on this node, or is derived
-// from one.
+// from one. It reports false for all contexts once the time for follow-ups is over.
 func (n *Node) isRunningWork(ctx context.Context) bool {
 	s := observe.ScopeOf(ctx)
-	return s != nil && s.Node == n
+	return s != nil && s.Node == n && (!n.draining.Load() || n.admitsFollowUps())
+}
+
+// followUpTimeout is how long follow-ups may start further commands, once the work that Leave found has ended.
+const followUpTimeout = 30 * time.Second
+
+// followUpLimit ends a chain of commands that start each other while the node drains, and a goroutine that has
+// outlived its handler and goes on using that context. Both would keep the node from leaving.
+//
+// A limit from the start of Leave would fail the steps of a long plan, and a limit on the length of a chain
+// would not stop that goroutine.
+type followUpLimit struct {
+	mu        sync.Mutex
+	found     map[*runner.Context]bool // the commands that ran when Leave began
+	checkedAt time.Time
+	end       time.Time // zero while one of those, or a task, still ran at the latest check
+}
+
+// noteFoundWork records the commands that run when Leave begins.
+func (n *Node) noteFoundWork() {
+	found := n.runningCommands()
+	l := &n.followUps
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.found = found
+}
+
+// admitsFollowUps reports whether running work may still start commands on this draining node.
+func (n *Node) admitsFollowUps() bool {
+	l := &n.followUps
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	now := time.Now()
+	if l.end.IsZero() && now.Sub(l.checkedAt) >= stuckInterval {
+		l.checkedAt = now
+		isFound := func(ctx *runner.Context) bool { return l.found[ctx] && !ctx.Builtin.Load() }
+		isAwaited := func(t nodeapi.RunningTask) bool { return !t.Abandoned } // Grace limits all tasks
+		if !slices.ContainsFunc(n.pool.Running(), isFound) && !slices.ContainsFunc(n.api.RunningTasks(), isAwaited) {
+			l.end = now.Add(followUpTimeout)
+		}
+	}
+	return l.end.IsZero() || now.Before(l.end)
 }
 
 // refusesCaller reports whether the node drains, and ctx is not that of its running work.

@@ -298,3 +298,72 @@ func TestRunningWork_WaitsThroughDone(t *testing.T) {
 		})
 	}
 }
+
+func TestRunningWork_ChainsEnd(t *testing.T) {
+	for _, name := range []string{"raise", "durable raise", "send", "goroutine"} {
+		t.Run(name, func(t *testing.T) {
+			withOnlyHandler(t, func(t *testing.T, _ *followUps, n *distgear.Node) {
+				e, a := &event{Name: "again", Durable: name == "durable raise"}, &action{Name: "anew"}
+				next := func(ctx context.Context) error {
+					if name == "send" || name == "goroutine" {
+						return a.Send(ctx, n, distgear.Any(), "")
+					}
+					_, err := e.Raise(ctx, n, "")
+					return err
+				}
+				a.Do = func(ctx context.Context, _ string) (string, error) {
+					if testkit.Elapse(time.Second); name == "goroutine" {
+						return "", nil
+					}
+					return "", next(ctx)
+				}
+				e.On = func(ctx context.Context, _ *distgear.Run, in string) (string, error) { return a.Do(ctx, in) }
+
+				first := &action{Name: "first", Do: func(ctx context.Context, _ string) (string, error) {
+					if name == "goroutine" {
+						go func() {
+							for next(context.WithoutCancel(ctx)) == nil {
+								testkit.Elapse(time.Second / 2)
+							}
+						}()
+					}
+					return "", next(ctx)
+				}}
+				err := n.Handle(e, a, first)
+				if _, callErr := first.Call(t.Context(), n, distgear.Any(), ""); err != nil || callErr != nil {
+					t.Fatal(err, callErr)
+				}
+				testkit.Elapse(time.Second / 4)
+
+				ctx, cancel := context.WithTimeout(t.Context(), 35*time.Second)
+				defer cancel()
+				if err := n.Leave(ctx); err != nil {
+					t.Error(err)
+				}
+				testkit.Elapse(2 * time.Second) // the goroutine ends
+			})
+		})
+	}
+}
+
+// The limit on chains does not apply while the work that Leave found still runs.
+func TestRunningWork_LongWorkKeepsItsFollowUps(t *testing.T) {
+	withOnlyHandler(t, func(t *testing.T, f *followUps, n *distgear.Node) {
+		step := &action{Name: "step", Do: func(ctx context.Context, in string) (string, error) {
+			return f.action.Call(ctx, n, distgear.Any(), in)
+		}}
+		err := errors.Join(n.Handle(step), workStarters["handler"](t, n, func(ctx context.Context, _ string) (string, error) {
+			for range 6 {
+				testkit.Elapse(10 * time.Second)
+				if _, err := step.Call(ctx, n, distgear.Any(), ""); err != nil {
+					t.Error(err)
+				}
+			}
+			return "", nil
+		}))
+		synctest.Wait()
+		if err := errors.Join(err, n.Leave(t.Context())); err != nil || f.ended.Load() != 6 {
+			t.Errorf("%d of 6 calls have run: %v", f.ended.Load(), err)
+		}
+	})
+}

@@ -244,6 +244,7 @@ func (n *Node) serveBuiltin(ctx *runner.Context, w *wire.Command, from cluster.N
 		return fault.NeverRan(fmt.Errorf("%w: it does not handle %q", ErrNoNode, w.Kind), 0)
 	}
 
+	ctx.Builtin.Store(true)
 	out, err := f(ctx, from, w)
 	return fault.ResultReport(ctx.Cancelled(), out, err, MaxPayload)
 }

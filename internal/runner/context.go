@@ -28,6 +28,7 @@ type Context struct {
 	waiters    atomic.Pointer[waiters]
 	hook       atomic.Pointer[Hook]
 	err        atomic.Uint32 // index into errs
+	Builtin    atomic.Bool   // the command is one of the library's own requests, for which Leave does not wait
 }
 
 // waiters is the part of a Context that only Done and AfterFunc need.
