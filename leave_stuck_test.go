@@ -154,5 +154,9 @@ func TestLeave_ReportsALateUndoThatIsStuck(t *testing.T) {
 		if err := old.Leave(context.Background()); !strings.Contains(fmt.Sprint(err), "after its context had ended") {
 			t.Error("Leave has returned", err)
 		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_ = hub.Leave(ctx) // its run still waits for the undo
 	})
 }

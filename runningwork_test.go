@@ -244,25 +244,19 @@ func TestRunningWork_OthersDoNotHoldLeave(t *testing.T) {
 	})
 }
 
-// The only handler of the event refuses it, and its successor comes two seconds later.
+// The refusal comes just before the node stops waiting for one, and the raise is sent again just after that.
 func TestRunningWork_ARefusedRaiseIsSentAgain(t *testing.T) {
-	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		f := newFollowUps()
-		hub := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:4222"})
-		other := network.Join(distgear.Config{Name: "other", Hub: hub.HubURL(), Handlers: f.handlers(hub)[:1]})
-		n := network.Join(distgear.Config{Name: "old", Hub: hub.HubURL()})
-		testkit.Elapse(time.Second)
-
+	withFollowUps(t, 2, func(t *testing.T, f *followUps, c *geartest.Cluster, network *testcluster.Network) {
+		n, other := c.Node(c.Name(0)), c.Node(c.Name(1))
 		leaveDuring(t, n, workStarters["handler"], func(ctx context.Context) error {
-			network.Delay(n.Name(), 50*time.Millisecond)
-			go func() { _ = other.Leave(t.Context()) }()                                 // the end of the test waits for the node
-			time.AfterFunc(2*time.Second, func() { _ = hub.Handle(f.handlers(hub)[0]) }) // the count below shows a failure
+			network.Delay(n.Name(), 475*time.Millisecond)
+			go func() { _ = other.Leave(t.Context()) }() // the end of the test waits for the node
 			testkit.Elapse(time.Millisecond)
 			_, err := f.plain.Raise(ctx, n, "")
 			return err
 		})()
-		if testkit.Elapse(3 * time.Second); f.ended.Load() != 1 {
-			t.Errorf("the event ran %d times", f.ended.Load())
+		if got := f.ended.Load(); got != 1 {
+			t.Errorf("the event ran %d times", got)
 		}
 	})
 }

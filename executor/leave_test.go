@@ -225,7 +225,7 @@ func TestLeave_AStepThatWaitsForATaskLosesNoAttempt(t *testing.T) {
 	}
 }
 
-// The task needs five seconds to stop, and Leave has no time left.
+// The task needs longer to stop than Leave waits, but less than the hub waits for a silent worker.
 func TestLeave_ADurableTaskThatStopsSlowly(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		c := network.NewWithTTL(3*time.Second, geartest.Nodes{Count: 2})
@@ -236,7 +236,7 @@ func TestLeave_ADurableTaskThatStopsSlowly(t *testing.T) {
 			defer attempts.enter()()
 			if !begun.Swap(true) {
 				<-ctx.Done()
-				testkit.Elapse(5 * time.Second)
+				testkit.Elapse(2500 * time.Millisecond)
 			}
 			return 0, ctx.Err()
 		}}
