@@ -246,7 +246,10 @@ func TestRunningWork_OthersDoNotHoldLeave(t *testing.T) {
 
 // The refusal comes just before the node stops waiting for one, and the raise is sent again just after that.
 func TestRunningWork_ARefusedRaiseIsSentAgain(t *testing.T) {
-	withFollowUps(t, 2, func(t *testing.T, f *followUps, c *geartest.Cluster, network *testcluster.Network) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		f := newFollowUps()
+		onlyPlain := func(n *distgear.Node) []distgear.Handler { return f.handlers(n)[:1] } // a deposit would delay Leave
+		c := network.New(geartest.Nodes{Count: 2, Handlers: onlyPlain})
 		n, other := c.Node(c.Name(0)), c.Node(c.Name(1))
 		leaveDuring(t, n, workStarters["handler"], func(ctx context.Context) error {
 			network.Delay(n.Name(), 475*time.Millisecond)
