@@ -263,7 +263,10 @@ func TestSessions_DestroyedObjectsAreClosed(t *testing.T) {
 			must(t, errors.Join(shared.NewCounter(n, "counter").Destroy(ctx), shared.NewMap[string, int](n, "map").Destroy(ctx), shared.NewSemaphore(n, "semaphore", 3).Destroy(ctx),
 				shared.NewElection(n, "election").Destroy(ctx), shared.NewMutex(n, "mutex").Destroy(ctx)))
 			if nodes[0] != nodes[1] { // this one finds out when it uses them
-				n := nodes[1]
+				// An idle lock is taken without the hub. So first a round trip, behind which no notification is on its way.
+				n, other := nodes[1], shared.NewCounter(nodes[1], "other")
+				must(t, other.Destroy(ctx))
+
 				_, err := shared.NewCounter(n, "counter").Load(ctx)
 				_, err2 := shared.NewMap[string, int](n, "map").Len(ctx)
 				_, err3 := shared.NewElection(n, "election").Leader(ctx)
