@@ -87,6 +87,10 @@ func TestRaiseID_OneRunOnAnyNodeAndAfterJoins(t *testing.T) {
 			for _, f := range first {
 				id := string(f.ID())
 				h.wantOneRun(f, h.raise(n, id, ""), h.raise(n, id, "", distgear.Delay(time.Millisecond)))
+
+				// The node forgets a delayed raise just after it has sent it.
+				// Until then Raise itself reports the conflict, not the future.
+				synctest.Wait()
 				if _, err := h.raise(n, id, "other").Wait(t.Context()); !errors.Is(err, distgear.ErrConflict) {
 					t.Fatalf("another input on %s: %v", n.Name(), err)
 				}
