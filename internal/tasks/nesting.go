@@ -263,7 +263,7 @@ func (a *Attempt) beginWait(q nestingQueue) (end func()) {
 	}
 }
 
-// ExpectJobs says that the caller will wait for jobs of a queue, so that these go before tasks that nobody waits for.
+// ExpectJobs says that the caller will wait for jobs of a queue, so that these go before tasks without a waiter.
 func ExpectJobs(ctx context.Context, q Queue, js ...*Job) { callerOf(ctx).expect(q, js) }
 
 func (c caller) expect(q Queue, js []*Job) {
@@ -284,8 +284,8 @@ func (c caller) expect(q Queue, js []*Job) {
 	}
 }
 
-// ExpectUnseen says that somebody waits for a job without a context that tells who. That may be the work that has
-// submitted the job, so a node that leaves still runs it.
+// ExpectUnseen records a wait for a job that has no context, such as one through Future.Done. The waiter is unknown
+// then, and may be the handler or task that submitted the job. So a leaving node still runs the job.
 func ExpectUnseen(q Queue, j *Job) {
 	if j.byWork {
 		q.nesting().needJobs([]*Job{j})
