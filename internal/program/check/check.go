@@ -26,6 +26,7 @@
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
 //   - survival.go, exposures.go: whether the goroutines of a go statement outlive their member
 //   - processes.go, files.go: what is refused, and what differs between processes
+//   - home.go: which code runs only at home, and what would keep it there
 //   - ordering.go, races.go: what is right only by luck
 //
 // For copies, each of these builds on those before it:
@@ -36,6 +37,7 @@
 //   - places.go: whether an expression means shared or private memory
 //   - sections.go: the accesses, with the locks under which they happen
 //   - copies.go, copies_private.go, copies_shared.go, roots.go: the rules, and the suggestion of roots
+//   - copies_advice.go: the remedies that depend on the program
 package check
 
 import (
@@ -111,7 +113,7 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 		return checkCopies(loaded, *o.Copies)
 	}
 
-	c := &checker{newIndex(loaded, (*sourcePackage).isOwn), &reporter{files: loaded.fset}}
+	c := &checker{newIndex(loaded, (*sourcePackage).isOwn), &reporter{files: loaded.fset}, o.Home}
 	for _, pkg := range c.packages {
 		for _, file := range pkg.files {
 			c.checkImports(pkg, file)
@@ -156,6 +158,7 @@ func sortFindings(findings []Finding) []Finding {
 type checker struct {
 	*index
 	*reporter
+	home []string // the entries of that setting
 }
 
 // reporter collects findings.

@@ -133,7 +133,9 @@ func (c *copyChecker) findChangers() {
 	c.changers = map[ast.Node]bool{}
 	var pending []ast.Node
 	for _, a := range c.accesses {
-		if a.region >= inData && a.serving.phase != 0 && (a.isWrite() || a.operation == sends) {
+		// What has a type of the state is taken to be stored if its change is synchronised.
+		isStored := a.region >= inData || a.region == likelyData && (a.serving.writing > 0 || a.operation == writesAtomically)
+		if isStored && a.serving.phase != 0 && (a.isWrite() || a.operation == sends) {
 			pending = append(pending, a.node)
 		}
 	}
@@ -236,7 +238,7 @@ func (c *copyChecker) reportVariable(v *types.Var, name string, r rule, format s
 }
 
 // where names the line of a node within a sentence.
-func (c *copyChecker) where(node ast.Node) string {
-	at := c.fset.Position(node.Pos())
+func (c *reporter) where(node ast.Node) string {
+	at := c.files.Position(node.Pos())
 	return fmt.Sprintf("%s:%d", filepath.Base(at.Filename), at.Line)
 }

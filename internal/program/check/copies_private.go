@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"fmt"
 	"go/ast"
 	"go/token"
@@ -22,7 +21,7 @@ func (c *copyChecker) checkPrivateState() {
 	states := c.privateStates()
 	var wanted []*types.Var
 	for _, s := range states {
-		if c.obstacleToSharing(s) != "" {
+		if c.obstacleToSharing(s).remedy != "" {
 			continue
 		}
 		for _, v := range append(c.privateLocksOf(s.writes), s.variable) {
@@ -47,7 +46,7 @@ func (c *copyChecker) checkPrivateState() {
 
 	for _, s := range states {
 		if len(c.state.spine) > 0 || rootOf[s.variable] == "" {
-			c.reportPrivateState(s, cmp.Or(c.obstacleToSharing(s), c.howToShare(s.variable, rootOf[s.variable])))
+			c.reportPrivateState(s, c.adviceForPrivate(s, rootOf))
 		}
 	}
 }
@@ -59,20 +58,6 @@ func abridge(names []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 	}
 	return strings.Join(names, ", ")
-}
-
-// obstacleToSharing says what must change in the source before a root could share s, or returns "".
-func (c *copyChecker) obstacleToSharing(s *privateState) string {
-	if found := c.newSearch().inType(s.variable.Type(), s.variable.Name()); found != nil && found.what == "a socket" {
-		return "to reach the clients of other copies, share channels in place of " + found.String()
-	}
-	isGuarded := slices.ContainsFunc(s.writes, func(a *access) bool {
-		return a.operation == writesAtomically || a.serving.writing+a.serving.private+a.serving.untraced > 0
-	})
-	if !isGuarded {
-		return "keep it in a root, under a lock"
-	}
-	return ""
 }
 
 func (c *copyChecker) privateStates() (states []*privateState) {
@@ -132,26 +117,17 @@ func (c *copyChecker) privateLocksOf(writes []*access) (guards []*types.Var) {
 	return guards
 }
 
-func (c *copyChecker) howToShare(v *types.Var, root string) string {
-	switch {
-	case c.state.parts[v] != nil:
-		return "list " + c.state.parts[v].name + " in shared"
-	case root != "":
-		return "add " + root + " to roots"
-	}
-	return "keep it in a root"
-}
-
-func (c *copyChecker) reportPrivateState(s *privateState, remedy string) {
+// reportPrivateState offers own only where that may be right. It shares nothing, and merely ends the finding.
+func (c *copyChecker) reportPrivateState(s *privateState, do advice) {
 	name := c.nameOf(s.variable)
-	remedy += "; if each copy is meant to have its own, list " + name + " in own"
 
 	if i := slices.IndexFunc(s.writes, c.handsOutIDs); i >= 0 {
 		kind := Differs
+		do.ownIf = "the numbers need to be distinct only within one copy"
 		if c.isNearSharedWrite(s.writes[i]) {
-			kind = Wrong
+			kind, do.ownIf = Wrong, ""
 		}
-		c.reportVariable(s.variable, name, rule{kind, "private-counter", remedy},
+		c.reportVariable(s.variable, name, rule{kind, "private-counter", c.phrase(do, s.variable)},
 			"each copy counts %s for itself (%s), so copies hand out the same numbers", name, c.where(s.writes[i].node))
 		return
 	}
@@ -159,12 +135,15 @@ func (c *copyChecker) reportPrivateState(s *privateState, remedy string) {
 	// What has a lock of its own, or is atomic, only happens to be changed within the section.
 	for _, a := range s.writes {
 		if a.operation == writes && a.serving.writing > 0 && a.serving.private == 0 {
-			c.reportVariable(s.variable, name, rule{Wrong, "private-under-lock", remedy},
+			if do.ownIf == valuesMayDiffer && !c.mayBeStatistic(a) {
+				do.ownIf = ""
+			}
+			c.reportVariable(s.variable, name, rule{Wrong, "private-under-lock", c.phrase(do, s.variable)},
 				"%s is changed under a shared lock (%s), but is not shared: other copies see only a part of that section", name, c.where(a.node))
 			return
 		}
 	}
-	c.reportVariable(s.variable, name, rule{Differs, "private-state", remedy},
+	c.reportVariable(s.variable, name, rule{Differs, "private-state", c.phrase(do, s.variable)},
 		"%s changes while the program serves (%s), and each copy has its own", name, c.where(s.writes[0].node))
 }
 
@@ -257,7 +236,7 @@ func (c *copyChecker) checkSecret(call *ast.CallExpr) {
 	// A local variable may be on its way into the state.
 	p := c.contents(target)
 	if v := p.variable; p.region == private && (v.IsField() || v.Kind() == types.PackageVar) && !c.state.isNamedOwn(v) {
-		c.report(call, rule{Differs, "private-secret", "keep it in a root, or give all copies the same value"},
+		c.report(call, rule{Differs, "private-secret", c.howToShare(v) + "; or give all copies the same value"},
 			"each copy draws its own %s: what one copy signs with it, the others reject", c.nameOf(v))
 	}
 }
@@ -273,7 +252,7 @@ func (c *copyChecker) checkTicker(node ast.Node) {
 	if c.changesState(c.enclosingBody(node)) {
 		effect = "each of them changes the state"
 	}
-	c.report(node, rule{Differs, "ticker", "if the work must not be repeated, keep the time of its last run in a root, and test it under the lock"},
+	c.report(node, rule{Differs, "ticker", "no setting lets only one copy do it: if the work must not be repeated, keep the time of its last run in a root, and test it under the lock"},
 		"this clock ticks in every copy, and %s", effect)
 }
 
@@ -310,7 +289,7 @@ func (c *copyChecker) checkPrivateQueues() {
 		awaitsReply := slices.ContainsFunc(c.following(a.node), func(s ast.Stmt) bool { return slices.ContainsFunc(direct(s), isReceive) })
 		if !awaitsReply {
 			delete(feedsState, a.variable)
-			c.report(a.node, rule{Differs, "private-queue", "answer only after the change, or share the channel if any copy may do the work"},
+			c.report(a.node, rule{Differs, "private-queue", c.adviceForQueue(a.variable)},
 				"changes of the state wait in %s, which dies with its copy: a request that was answered may be lost", c.nameOf(a.variable))
 		}
 	}

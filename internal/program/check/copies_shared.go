@@ -63,15 +63,15 @@ func (c *copyChecker) checkUnlockedChange(a *access) {
 	switch {
 	case a.privateLock() != nil:
 		lock := c.nameOf(a.privateLock())
-		c.report(a.node, rule{kind, "private-lock", c.howToShare(a.privateLock(), c.rootFor(a.privateLock()))},
+		c.report(a.node, rule{kind, "private-lock", c.howToShare(a.privateLock())},
 			"%s is changed under %s, of which each copy has its own: %s", name, lock, outcome)
 	case a.region != inSpine:
 		// Data may belong to one goroutine, which has taken it from a channel or out of a map.
 	case c.isInOwnerLoop(a.node):
-		c.report(a.node, rule{kind, "owner-goroutine", "guard it with a mutex in the root; state that one goroutine owns cannot be shared"},
+		c.report(a.node, rule{kind, "owner-goroutine", "no setting shares state that one goroutine owns: guard it with a mutex in the root, or do without copies"},
 			"%s has no lock because one goroutine owns it, but each copy runs that goroutine: %s", name, outcome)
 	case !c.settings.Unlocked:
-		c.report(a.node, rule{kind, "unlocked-change", "take a shared lock for writing, or list the field in own"},
+		c.report(a.node, rule{kind, "unlocked-change", c.adviceForUnlockedChange(a)},
 			"%s is changed without a shared lock for writing: %s", name, outcome)
 	}
 }
@@ -115,14 +115,51 @@ func (c *copyChecker) checkLifecycle() {
 		atEnd := a.serving.phase == 0 && hasWord(function.Name(), "close", "stop", "shutdown")
 		switch {
 		case a.operation == closes:
-			c.report(a.node, rule{Differs, "shared-close", "close it only if the work of all copies is over"},
-				"this closes %s for all copies, also for those that start later", p.name)
+			c.reportClose(a, p)
 		case !a.isWrite() || p.isListed || !a.variable.IsField():
 		case atEnd || isLifecycleFlag(a.variable) && a.serving.phase == 0:
-			c.reportVariable(a.variable, p.name, rule{Wrong, "shared-flag", "list " + p.name + " in own; if it is meant for all copies, list it in shared"},
+			c.reportVariable(a.variable, p.name, rule{Wrong, "shared-flag", c.adviceForLifecycle(a.variable)},
 				"%s is changed when one copy starts or stops (%s), and then holds for all copies, also for later ones", p.name, c.where(a.node))
 		}
 	}
+}
+
+// reportClose reports the close of a channel in the spine. A handler may mean it for all copies, and so may a
+// producer that has sent all its work. Any other close belongs to the end of one copy.
+func (c *copyChecker) reportClose(closing *access, channel *part) {
+	const what = "this closes %s for all copies, also for those that start later"
+
+	anywhere, whileServing := c.uses(channel.variable, sends)
+	if c.closesForAll(closing) || anywhere && !whileServing {
+		c.report(closing.node, rule{Differs, "shared-close", "close it only if the work of all copies is over"}, what, channel.name)
+		return
+	}
+	c.report(closing.node, rule{Wrong, "shared-close", c.adviceForClose(channel)}, what, channel.name)
+}
+
+// closesForAll reports whether an access closes a channel in the course of serving.
+func (c *copyChecker) closesForAll(a *access) bool {
+	return a.operation == closes && a.serving.phase != 0 && !c.followsStopRequest(a.node)
+}
+
+// followsStopRequest reports whether node is in the case of a select that receives a signal or the end of a context.
+// The loop around that select counts as serving.
+func (c *copyChecker) followsStopRequest(node ast.Node) bool {
+	isStopRequest := func(n ast.Node) bool {
+		if !isReceive(n) {
+			return false
+		}
+		from := n.(*ast.UnaryExpr).X
+		channel, ok := c.typeOf(from).Underlying().(*types.Chan)
+		return ok && typeName(channel.Elem()) == "os.Signal" || c.isCall(from, "context.Context.Done")
+	}
+
+	for n := range c.enclosing(node) {
+		if clause, ok := n.(*ast.CommClause); ok && clause.Comm != nil && slices.ContainsFunc(direct(clause.Comm), isStopRequest) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkStoredResources reports what the state holds that works only in the copy that made it.
@@ -146,10 +183,10 @@ func (c *copyChecker) checkStoredResources() {
 					"%s holds a closure (%s): all that it captures becomes shared", name, c.where(closure))
 			}
 		case aTimer, aTicker:
-			c.reportVariable(v, name, rule{Differs, "stored-timer", "store the deadline, and test it when the value is used"},
+			c.reportVariable(v, name, rule{Differs, "stored-timer", "no setting shares it: store the deadline, and test it when the value is used"},
 				"%s holds %s: other copies cannot stop it, and it never fires if its copy dies", name, what)
 		default:
-			c.reportVariable(v, name, rule{Differs, "stored-resource", "use it only in the copy that opened it; other copies can reach that one over a channel in the state"},
+			c.reportVariable(v, name, rule{Differs, "stored-resource", "no setting shares it: use it only in the copy that opened it, which other copies can reach over a channel in the state"},
 				"%s holds %s, which other copies cannot use", name, what)
 		}
 	}

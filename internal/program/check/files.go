@@ -25,13 +25,14 @@ func (c *checker) checkSystemCall(call *ast.CallExpr) {
 		c.report(call, rule{Differs, "chroot", "run the program on one machine"},
 			"%s holds in the processes that are started with home; a member from elsewhere ends the program", name)
 	case "Exec":
-		if !c.runsOnlyAtHome(call, 0) {
-			c.report(call, rule{Differs, "exec", "keep the goroutine at home"}, "%s works only at home", name)
+		if !c.runsOnlyAtHome(call) {
+			c.report(call, rule{Differs, "exec", c.howToKeepAtHome(call)}, "%s works only at home", name)
 		}
 	case "Mmap", "InotifyAddWatch", "Readv", "Writev", "Preadv", "Pwritev", "Preadv2", "Pwritev2", "ForkExec", "StartProcess", "os.StartProcess":
 		anonymous := function == "Mmap" && len(call.Args) > 0 && types.ExprString(call.Args[0]) == "-1"
-		if !anonymous && !c.runsOnlyAtHome(call, 0) {
-			c.report(call, rule{Differs, "home-files", "keep the goroutine at home, or name its folder in the setting local"},
+		if !anonymous && !c.runsOnlyAtHome(call) {
+			const orLocal = "; if each machine may use files of its own, name their folder in the setting local, which this check does not read"
+			c.report(call, rule{Differs, "home-files", c.howToKeepAtHome(call) + orLocal},
 				"on another machine, %s cannot use home's files: the goroutine starts again at home, or the program ends", name)
 		}
 	}

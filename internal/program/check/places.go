@@ -78,12 +78,16 @@ func (o *origins) recordOrigins(node ast.Node) {
 	switch node := node.(type) {
 	case *ast.Ident:
 		if v, ok := o.info.Defs[node].(*types.Var); ok && !v.IsField() {
-			o.made[v] = o.phaseOf(node)
+			o.made[v] = max(o.made[v], o.phaseOf(node))
 			o.recordMade(v.Type(), node)
 		}
 	case *ast.RangeStmt:
 		if is[*types.Chan](o.typeOf(node.X).Underlying()) {
-			return // a value that is received is no longer a part of the channel
+			// The variable is made anew for each value, which is no longer a part of the channel.
+			if v := o.variable(node.Key); v != nil && node.Tok == token.DEFINE {
+				o.made[v] = serving
+			}
+			return
 		}
 		o.addSource(o.variable(node.Key), &ast.IndexExpr{X: node.X})
 		o.addSource(o.variable(node.Value), &ast.IndexExpr{X: node.X})
@@ -308,6 +312,10 @@ func (l *locator) locateField(holder ast.Expr, field *types.Var, indirect bool) 
 		return l.referent(field)
 	case outer.region == private && part != nil:
 		return place{likelyData, field}
+	case outer.region == private && l.state.data[field] != nil && isReference(l.typeOf(holder)) && l.isAssignedWhileServing(outer.variable):
+		return place{likelyData, field} // as a job that waits in a private list, and is in a shared map too
+	case outer.region == private && l.state.data[field] != nil && hasField(outer.variable, field):
+		return outer // the field is shared in other values, so only the variable's name leads to a remedy
 	case outer.region == private && l.state.isSubject(field) && hasField(outer.variable, field):
 		return place{private, field}
 	case outer.region == private && (!l.lasts(field) || !l.state.isSubject(field)):
@@ -318,6 +326,11 @@ func (l *locator) locateField(holder ast.Expr, field *types.Var, indirect bool) 
 		return place{private, field}
 	}
 	return place{}
+}
+
+// isAssignedWhileServing reports whether serving code assigns to v or to an element of it.
+func (o *origins) isAssignedWhileServing(v *types.Var) bool {
+	return slices.ContainsFunc(o.writes[v], func(write ast.Node) bool { return o.phaseOf(write) == serving })
 }
 
 // hasField reports whether v is a struct with the field, or points to one.

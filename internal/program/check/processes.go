@@ -3,7 +3,6 @@ package check
 import (
 	"go/ast"
 	"go/types"
-	"slices"
 	"strings"
 )
 
@@ -37,11 +36,11 @@ func (c *checker) checkProcessQuery(call *ast.CallExpr) {
 
 	switch name := c.calleeName(call); name {
 	case "os.Getpid", "os.Getppid", "syscall.Getpid", "syscall.Getppid":
-		if !c.runsOnlyAtHome(call, 0) {
+		if !c.runsOnlyAtHome(call) {
 			c.report(call, rule{Differs, "process-id", askOnce}, "%s differs between processes", name)
 		}
 	case "os.Hostname":
-		if !c.runsOnlyAtHome(call, 0) {
+		if !c.runsOnlyAtHome(call) {
 			c.report(call, rule{Differs, "hostname", askOnce}, "%s differs between machines", name)
 		}
 	case "runtime.NumGoroutine":
@@ -54,31 +53,11 @@ func (c *checker) checkProcessQuery(call *ast.CallExpr) {
 func (c *checker) checkChildStreams(assignment *ast.AssignStmt) {
 	for i, value := range assignment.Rhs {
 		field, ok := c.object(assignment.Lhs[i]).(*types.Var)
-		if ok && field.IsField() && field.Pkg().Path() == "os/exec" && c.isStandardStream(value) && !c.runsOnlyAtHome(assignment, 0) {
-			c.report(assignment, rule{Differs, "child-streams", "keep the goroutine at home, or use Output and print the result"},
+		if ok && field.IsField() && field.Pkg().Path() == "os/exec" && c.isStandardStream(value) && !c.runsOnlyAtHome(assignment) {
+			c.report(assignment, rule{Differs, "child-streams", c.howToKeepAtHome(assignment) + "; or use Output, and print the result"},
 				"a child process gets the standard streams of the process that starts it, which in a member need not be home's")
 		}
 	}
-}
-
-// runsOnlyAtHome reports whether node is in main, in the initialisation of a package, or in a function
-// that only these call. depth counts the calls that have been followed.
-func (c *checker) runsOnlyAtHome(node ast.Node, depth int) bool {
-	const maxDepth = 4 // bounds the search
-
-	owner := c.parents[c.enclosingBody(node)]
-	if is[*ast.GoStmt](c.parents[node]) || is[*ast.FuncLit](owner) {
-		return false
-	}
-	function := c.declaration(node)
-	if owner == nil || fullName(function) == "main.main" || fullName(function) == packageName(function.Pkg())+".init" {
-		return true
-	}
-
-	calls := c.calls[function]
-	return len(calls) > 0 && depth < maxDepth && !slices.ContainsFunc(calls, func(call *ast.CallExpr) bool {
-		return !c.runsOnlyAtHome(call, depth+1)
-	})
 }
 
 // checkProcessState reports a change inside an object of which each process has its own. A variable
