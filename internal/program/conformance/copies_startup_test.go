@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"os"
 	"testing"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -11,6 +12,7 @@ import (
 func TestCopies_WhatEachHasForItself(t *testing.T) {
 	t.Parallel()
 	s := buildCopies(t, "testdata/copies/startup").withNewState(t)
+	s.options.Env = append(os.Environ(), protocol.EnvMustJoin+"=DISTGEAR_STATE") // an explicit join may still come late
 	a, b := s.start(t, "a"), s.start(t, "b")
 	a.expect(t, "join", "ok")
 	b.expect(t, "greet", "b: hello from b")

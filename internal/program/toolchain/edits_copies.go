@@ -17,6 +17,9 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 
 	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
 
+	// A signal to a whole service also comes by way of the launcher. That holds for home too.
+	atStart("runtime", "if dgIsEcho($1, $2) { return }", "sighandler")
+
 	// These run within any allocation. Their channel must end no step, and their writes belong to none.
 	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers", "clearpools")
 
@@ -27,5 +30,10 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 		"FD.WriteTo", "FD.WriteToInet4", "FD.WriteToInet6", "FD.WriteMsg", "FD.WriteMsgInet4", "FD.WriteMsgInet6")
 	atStart("internal/poll", "$1.dgBeforeWrite()", "SendFile", "Splice")
 	atStart("internal/poll", "dgBeforeDatagram()", "FD.ReadFrom", "FD.ReadFromInet4", "FD.ReadFromInet6", "FD.ReadMsgInet4", "FD.ReadMsgInet6")
+
+	atStart("net", "dgBeforeSendingDatagram()", "netFD.writeTo", "netFD.writeToInet4", "netFD.writeToInet6", "netFD.writeMsgInet4", "netFD.writeMsgInet6")
+	for _, read := range []string{"readFrom", "readFromInet4", "readFromInet6", "readMsgInet4", "readMsgInet6"} {
+		edits["net"] = append(edits["net"], patch.AfterCall("netFD."+read, "KeepAlive", "dgAfterReadingDatagram(err)"))
+	}
 	return edits
 }

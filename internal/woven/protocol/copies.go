@@ -41,6 +41,10 @@ const (
 	// EnvJoin is not empty if the compiled code says when to join. It has the user's name for that place.
 	EnvJoin = "DISTGEAR_WOVEN_JOIN"
 
+	// EnvMustJoin, unless empty, makes a copy without EnvJoin exit with ExitRefused rather than answer a client
+	// before it has joined. It is the name of the user's variable that asks for that.
+	EnvMustJoin = "DISTGEAR_WOVEN_MUST_JOIN"
+
 	// EnvUnlocked is "allow" if a copy may change its roots without a shared lock.
 	EnvUnlocked = "DISTGEAR_WOVEN_UNLOCKED"
 

@@ -19,6 +19,10 @@ const (
 	// EnvLabel is the Label of the process. The process announces it to the others.
 	EnvLabel = "DISTGEAR_WOVEN_LABEL"
 
+	// EnvEcho is for tests: the milliseconds within which a signal from the launcher and the same one from
+	// another sender count as one. The default is 1000.
+	EnvEcho = "DISTGEAR_WOVEN_ECHO"
+
 	// EnvLocal lists, separated by commas, the folders that are each machine's own. A relative one
 	// lies in the directory that each process is started in.
 	EnvLocal = "DISTGEAR_WOVEN_LOCAL"

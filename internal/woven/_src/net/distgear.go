@@ -14,6 +14,14 @@ func (fd *netFD) accept() (accepted *netFD, err error) {
 	return accepted, err
 }
 
+func dgBeforeSendingDatagram() { member.BeforeSendingDatagram() }
+
+func dgAfterReadingDatagram(err error) {
+	if err == nil {
+		member.AfterReceivingDatagram()
+	}
+}
+
 func (fd *netFD) dup() (file *os.File, err error) {
 	fd.pfd.DGAtOwner(func() { file, err = fd.dupNative() })
 	return file, err

@@ -202,19 +202,6 @@ func (copyHalf) AtWait(channel unsafe.Pointer) {
 	unlock()
 }
 
-// AtAccept is called before a listener waits for a client, and with hasClient when one has come.
-func AtAccept(hasClient bool) {
-	if !runtime.DGAwaitsJoin.Load() {
-		return
-	}
-
-	lock()
-	if joinIfReady(); hasClient && !thisCopy.joining {
-		warnOnce("this copy serves a client before it has joined the others, with a state of its own: " + whyNotJoined())
-	}
-	unlock()
-}
-
 // joinIfReady may release the lock.
 func joinIfReady() {
 	if thisCopy.joining || thisCopy.joinPoint == "" && missingRoot() == nil {
