@@ -2,6 +2,7 @@ package ship
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -80,8 +81,35 @@ func (c Cache) Put(id ID, base string, packed []byte) error {
 		if err := c.checkExecutable(partial); err != nil {
 			return err
 		}
-		return os.Rename(partial, c.Path(id))
+		return c.publish(partial, id)
 	})
+}
+
+// publish gives a whole file its name, unless the cache has got it meanwhile. Machines may share the folder,
+// and NFS does not keep a replaced file for another machine that runs it.
+func (c Cache) publish(partial string, id ID) error {
+	if linked := os.Link(partial, c.Path(id)) == nil; linked || c.Has(id) {
+		return nil
+	}
+	return os.Rename(partial, c.Path(id)) // the file there is damaged, or the file system has no links
+}
+
+// KeepInUse marks files of a cache as used until ctx ends, so that no machine with the same folder trims
+// them while they run.
+func KeepInUse(ctx context.Context, paths ...string) {
+	ticker := time.NewTicker(recentlyUsed / 2)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-ticker.C:
+			for _, path := range paths {
+				_ = os.Chtimes(path, now, now) // the next tick tries again
+			}
+		}
+	}
 }
 
 func (c Cache) checkExecutable(path string) error {

@@ -1,11 +1,13 @@
 package ship
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -26,6 +28,42 @@ func TestCache_TakesOnlyWholeFiles(t *testing.T) {
 	if err := os.Truncate(cache.Path(file.ID), 100); err != nil || cache.Has(file.ID) {
 		t.Errorf("a damaged file counts: %v", err)
 	}
+}
+
+func TestCache_ReplacesOnlyADamagedFile(t *testing.T) {
+	cache, file := Cache{Dir: t.TempDir()}, New([]byte("program"))
+	put := func() os.FileInfo {
+		err := cache.Put(file.ID, "", file.Packed(""))
+		info, statErr := os.Stat(cache.Path(file.ID))
+		if err := errors.Join(err, statErr); err != nil || !cache.Has(file.ID) || len(cache.files()) != 1 {
+			t.Fatalf("the cache has %v: %v", cache.files(), err)
+		}
+		return info
+	}
+
+	if first, second := put(), put(); !os.SameFile(first, second) {
+		t.Error("a file that another machine may run was replaced")
+	}
+	if err := os.Truncate(cache.Path(file.ID), 1); err != nil {
+		t.Fatal(err)
+	}
+	put()
+}
+
+func TestCache_KeepsAFileThatRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache, file := Cache{Dir: t.TempDir()}, New([]byte("program"))
+		if err := cache.Put(file.ID, "", file.Packed("")); err != nil || !cache.Has(file.ID) {
+			t.Fatal("the file is not stored:", err)
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), 2*keptFor)
+		defer cancel()
+		KeepInUse(ctx, cache.Path(file.ID))
+		if cache.trim(time.Now()); !cache.Has(file.ID) {
+			t.Error("it was trimmed")
+		}
+	})
 }
 
 func TestCache_TrimsOnlyItsOwnOldFiles(t *testing.T) {

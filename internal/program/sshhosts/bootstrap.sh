@@ -31,7 +31,9 @@
 		while [ -n "$made" ] && rmdir "$at" 2>/dev/null && [ "$at" != "$made" ]; do at=$(dirname "$at"); done
 	}
 
-	if [ -x "$agent" ] && [ "$(($(wc -c <"$agent")))" = "$size" ]; then
+	has_agent() { [ -x "$agent" ] && [ "$(($(wc -c <"$agent")))" = "$size" ]; }
+
+	if has_agent; then
 		touch -c "$agent" 2>/dev/null
 	else
 		made=$(first_missing) partial=$dir/.distgear-partial-$$-$(uname -n)
@@ -51,7 +53,10 @@
 		# The agent is linked as the user's distgear is, which may need a newer C library.
 		why=$("$partial" version 2>&1 </dev/null) ||
 			fail "distgear does not start there; if it lacks a library, set CGO_ENABLED=0 and install distgear again: ${why##*"$partial": }"
-		mv -f "$partial" "$agent" || fail "cannot write to the folder $dir"
+
+		# Another host with the same folder may run the agent by now, and NFS does not keep a replaced file for it.
+		ln "$partial" "$agent" 2>/dev/null || has_agent || mv -f "$partial" "$agent" || fail "cannot write to the folder $dir"
+		rm -f "$partial"
 		trap - EXIT HUP INT PIPE TERM
 	fi
 

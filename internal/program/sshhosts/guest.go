@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -70,6 +71,12 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 			return g.fail(err)
 		}
 	}
+
+	inUse := []string{cache.Path(o.Program)}
+	if agent := os.Args[0]; filepath.Dir(agent) == filepath.Clean(cache.Dir) { // as bootstrap.sh starts it
+		inUse = append(inUse, agent)
+	}
+	go ship.KeepInUse(connected, inUse...)
 
 	// If the link is cut, the launcher may wait in a write to it. It has killed the member by then.
 	ended := make(chan error, 1)

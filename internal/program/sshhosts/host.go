@@ -103,11 +103,18 @@ func (h *Host) withAdvice(err error) error {
 	switch text := err.Error(); {
 	case strings.Contains(text, "the folder "):
 		return fmt.Errorf("%w; choose another folder with -host-dir", err)
+	case strings.Contains(text, "Could not resolve") && isFile(h.Name):
+		return fmt.Errorf("%w\n\tfor the hosts in this file, write -hosts \"$(cat %s)\"", err, h.Name)
 	case strings.Contains(text, "Permission denied (") || strings.Contains(text, "Host key verification failed"):
 		return fmt.Errorf("%w\n\t`ssh %s true` must work without asking anything: accept the host's key, and use a key of your own or ssh-agent",
 			err, strings.Replace(strings.Join(destination(h.Name), " "), "-- ", "", 1))
 	}
 	return err
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // startGuest has the host's sh execute the agent.

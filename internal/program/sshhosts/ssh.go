@@ -35,9 +35,10 @@ type connection struct {
 }
 
 // sshOptions override what a configuration for interactive use may say. ssh must not ask anything,
-// because many hosts would ask at once, and must not open the ports of the user's other sessions.
+// because many hosts would ask at once, and must not open the ports of the user's other sessions. It uses a
+// shared connection that exists, but begins none: those who came to share it would be cut at the end of the run.
 func sshOptions() []string {
-	return []string{"-T", "-x", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none"}
+	return []string{"-T", "-x", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none", "-o", "ControlMaster=no"}
 }
 
 // dial starts ssh. The command is only "sh", which means the same to every login shell.
@@ -56,7 +57,7 @@ func dial(host string) (*connection, error) {
 	c := &connection{wire: wire{in: bufio.NewReaderSize(output, pieceSize), out: input}, input: input, output: output, exited: make(chan struct{})}
 	cmd := exec.Command("ssh", slices.Concat(sshOptions(), destination(host), []string{"sh"})...) //nolint:noctx,gosec // close ends it; ParseHosts has checked the name
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirInput, theirOutput, &c.stderr
-	cmd.WaitDelay = 100 * time.Millisecond // a master of ControlPersist keeps standard error open
+	cmd.WaitDelay = 100 * time.Millisecond // the master of a shared connection keeps standard error open
 	launch.Detach(cmd)
 
 	started := make(chan error)

@@ -22,7 +22,7 @@
 //
 // # Files
 //
-//   - sshhosts.go, names.go: all hosts of a run; how users write them
+//   - sshhosts.go, names.go, ranges.go: all hosts of a run; how users write them
 //   - host.go, ssh.go, bootstrap.sh: preparing one host
 //   - member.go: home's side of a running member
 //   - guest.go: the host's side

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -59,6 +60,16 @@ func (j *job) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
+
+	// A member may go on for long after it was asked to leave.
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var keeping sync.WaitGroup
+	defer keeping.Wait()
+	defer stop()
+	keeping.Go(func() {
+		ship.KeepInUse(running, j.config.Cache.Path(j.Offer.Program), j.config.Cache.Path(j.Offer.Agent))
+	})
+
 	return j.runMember(ctx, agent)
 }
 
