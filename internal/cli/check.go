@@ -37,6 +37,7 @@ func (a *app) checkCmd() *cobra.Command {
 			if err := a.fillSettings(&s, parsed.dir); err != nil {
 				return err
 			}
+			a.warnOfSettings(c.Context(), parsed, parsed.rest)
 
 			compares, err := wantsComparison(c, &s)
 			if err != nil {
