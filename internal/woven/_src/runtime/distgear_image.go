@@ -40,8 +40,9 @@ const (
 	DGReferencePointer    // a variable of the standard library
 	DGReferenceInterface  // likewise
 	DGReferenceFunction   // code that is used as a value; the name has its signature and its variables
-	DGReferenceDictionary // the type arguments of generic code
+	DGReferenceDictionary // the type arguments of generic code, or a table of package unicode
 	DGReferenceType       // of a closure, without a name; or a local one, with Go's name, "=" and the lasting one
+	DGReferenceConstants  // the package; in place of a name, the text for catalogue.ParseConstants
 )
 
 // IsOfProgram reports whether the package is none of the standard library.

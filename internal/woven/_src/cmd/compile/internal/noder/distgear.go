@@ -18,6 +18,7 @@ var dgLiteralNames = map[*syntax.FuncLit]string{}
 
 func (pw *pkgWriter) collectDecls(noders []*noder) {
 	pw.collectDeclsNative(noders)
+	pw.dgListConstants(noders)
 
 	// Several declarations may be called init or _.
 	literals, locals := map[string][]*syntax.FuncLit{}, map[string][]*types2.TypeName{}

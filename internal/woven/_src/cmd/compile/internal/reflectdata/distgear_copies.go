@@ -14,6 +14,7 @@ import (
 	"cmd/compile/internal/typecheck"
 	"cmd/compile/internal/types"
 	"cmd/internal/obj"
+	"cmd/internal/objabi"
 	"cmd/internal/src"
 )
 
@@ -142,15 +143,19 @@ func localName(s *obj.LSym) string {
 }
 
 // namesItsValues reports whether the package is one of the standard library whose variables a state may refer to.
-// With one of these imports it has a list of init functions anyway. To give it one would change the order in which
-// the program's packages are initialised.
+// With one of these imports, or with the maps of unicode, it has a list of init functions anyway. To give it one would
+// change the order in which the program's packages are initialised.
 func namesItsValues() bool {
 	hasInit := func(p *types.Pkg) bool { return p.Path == "errors" || p.Path == "sync" || p.Path == "io" }
-	return base.Flag.Std && (base.Ctxt.Pkgpath == "errors" || slices.ContainsFunc(typecheck.Target.Imports, hasInit))
+	return base.Flag.Std && (base.Ctxt.Pkgpath == "errors" || base.Ctxt.Pkgpath == "unicode" || slices.ContainsFunc(typecheck.Target.Imports, hasInit))
 }
 
 // libraryReferences lists the variables that are a pointer or an interface, such as time.UTC and io.EOF.
 func libraryReferences() (references []reference) {
+	if base.Ctxt.Pkgpath == "unicode" {
+		return unicodeReferences()
+	}
+
 	for _, v := range typecheck.Target.Externs {
 		if v.Op() != ir.ONAME || v.Class != ir.PEXTERN || v.Sym().IsBlank() || strings.Contains(v.Sym().Name, ".") {
 			continue
@@ -163,4 +168,28 @@ func libraryReferences() (references []reference) {
 		}
 	}
 	return references
+}
+
+// unicodeReferences lists the tables of package unicode. Each has several variables, of which the linker keeps those
+// that the program uses. So the table itself bears their names, and has the same ones in every build.
+func unicodeReferences() (references []reference) {
+	for _, v := range typecheck.Target.Externs {
+		if v.Op() != ir.ONAME || v.Class != ir.PEXTERN || !v.Type().IsPtr() || !types.IsExported(v.Sym().Name) {
+			continue
+		}
+		for _, target := range v.Linksym().R {
+			if target.Type == objabi.R_ADDR {
+				references = append(references, namedReference(referenceDictionary, target.Sym, v.Linksym().Name)...)
+			}
+		}
+	}
+	return references
+}
+
+// constantReferences lists the package's constants. The table itself stands for the package.
+func constantReferences(table *obj.LSym) []reference {
+	if staticdata.DGConstants == "" {
+		return nil
+	}
+	return namedReference(referenceConstants, table, staticdata.DGConstants)
 }

@@ -31,6 +31,7 @@ const (
 	referenceFunction
 	referenceDictionary
 	referenceType
+	referenceConstants
 )
 
 type variable struct {
@@ -78,7 +79,7 @@ func DGWriteTable() {
 	var program uint64
 	if ofProgram() {
 		refuseImports()
-		program, references = 1, slices.Concat(unseenReferences(table), namedReferences(), codeReferences())
+		program, references = 1, slices.Concat(unseenReferences(table), constantReferences(table), namedReferences(), codeReferences())
 	} else {
 		references = append(libraryReferences(), namedReferences()...)
 	}

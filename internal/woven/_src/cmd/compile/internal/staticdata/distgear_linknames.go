@@ -30,6 +30,11 @@ var dgVerdicts = map[DGVerdict][]string{
 		runtime.mapiterinit runtime.mapiternext runtime.getitab runtime.gostring runtime.gostringn runtime.gobytes
 		runtime.memequal runtime.memhash runtime.memhash32 runtime.memhash64 runtime.strhash runtime.stringHash
 		runtime.typehash runtime.nilinterhash runtime.heapObjectsCanMove
+		runtime.cmpstring runtime.strequal runtime.efaceeq runtime.ifaceeq runtime.interequal runtime.nilinterequal
+		runtime.interhash runtime.efaceHash runtime.ifaceHash runtime.bytesHash runtime.int32Hash runtime.int64Hash
+		runtime.f32hash runtime.f64hash runtime.findnull runtime.gostringnocopy runtime.roundupsize
+		internal/bytealg.Compare internal/bytealg.CompareString internal/bytealg.Count internal/bytealg.CountString
+		internal/bytealg.Index internal/bytealg.IndexString internal/bytealg.IndexByte internal/bytealg.IndexByteString
 		runtime.rand runtime.randn runtime.fastrand runtime.fastrand64 runtime.fastrandn
 		runtime.cheaprand runtime.cheaprand64 runtime.cheaprandn runtime.vgetrandom
 		runtime.cputicks runtime.walltime runtime.procyield runtime.osyield runtime.goyield runtime.getAuxv

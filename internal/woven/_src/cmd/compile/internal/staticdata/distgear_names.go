@@ -15,6 +15,9 @@ var (
 	// DGLocalTypes has the lasting names of the types that functions declare, by the names of their symbols.
 	DGLocalTypes = map[string]string{}
 
+	// DGConstants has a line for each trait of each constant of a named type.
+	DGConstants string
+
 	// DGFunctionValues is the set of the *ir.Name that are used as values, and have no variables.
 	DGFunctionValues sync.Map
 )
