@@ -12,6 +12,10 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
@@ -203,5 +207,50 @@ func TestHistory_RunIDIsFreeAgain(t *testing.T) {
 	run(5)
 	if steps.Load() != 2 {
 		t.Errorf("the step ran %d times", steps.Load())
+	}
+}
+
+// A writer that has been deposed finds every healthy session ahead of its log. It cannot store a round, and here
+// the lack of its majority stands for that.
+func TestHistory_OnlyAWriterThatStoresEndsASession(t *testing.T) {
+	t.Parallel()
+	hubs := threeHubs(t)
+	writer := -1
+	testkit.Eventually(t, "a writer", func() bool { writer = slices.IndexFunc(hubs, (*hub.Hub).Writer); return writer >= 0 })
+	conn, err := broker.Dial(within(t), broker.ConnConfig{URLs: hubs[writer].URL(), Logger: quiet()})
+	succeed(t, err)
+	defer conn.Close()
+
+	// Each session opens, and its first entry after that claims more than the log has.
+	prefix := hubs[writer].Prefix()
+	open := func(id machine.Session) (claimMore func(), over *atomic.Bool) {
+		var opened atomic.Bool
+		over = new(atomic.Bool)
+		_, err := conn.Subscribe(ledger.FrameSubject(prefix, id), func(data []byte) {
+			f, err := proto.ParseFrame(data)
+			opened.Store(true)
+			over.Store(over.Load() || err == nil && f.Type == proto.FrameOver)
+		})
+		succeed(t, err)
+
+		publish := func(entry []byte) { succeed(t, conn.Publish(ledger.EntrySubject(prefix), entry)) }
+		testkit.Eventually(t, "an open session", func() bool {
+			publish(proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryOpen, Session: id, Stamp: 1, TTL: uint64(time.Hour.Milliseconds()), Name: []byte("n")}))
+			return opened.Load()
+		})
+		return func() {
+			publish(proto.AppendStored(proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryOps, Session: id, Stamp: 9, First: 1}), 8))
+		}, over
+	}
+
+	claimMore, over := open(1 << 40)
+	testkit.Eventually(t, "the end of a session of another history", func() bool { claimMore(); return over.Load() })
+
+	claimMore, over = open(1 << 41)
+	hubs[(writer+1)%3].Close()
+	hubs[(writer+2)%3].Close()
+	claimMore()
+	if testkit.Elapse(time.Second); over.Load() {
+		t.Error("a hub that cannot store has ended a session")
 	}
 }

@@ -54,6 +54,9 @@ type ledgerServer struct {
 	greet        atomic.Bool   // see showWriter
 	warnOfTraces sync.Once
 
+	started  time.Time
+	provedAt atomic.Int64 // when the last stored round was cut, in ns after started; see lastProof
+
 	lead        func(t *term) error
 	storeFailed func() bool   // reports whether the store could not be written
 	usesFile    atomic.Bool   // the state has put something on disk
@@ -86,9 +89,10 @@ type liveness struct {
 	quiet     bool // its executors do not wait for it
 	expiring  bool // it is to be expired, but the ledger has not accepted that entry yet
 
-	stamp    uint64 // no entry of the session in the log has a higher one
-	checked  bool   // hasOutlivedHistory has seen an entry of this term
-	outlived bool   // it is of a history that a restore has removed
+	stamp      uint64    // no entry of the session in the log has a higher one
+	checked    bool      // hasOutlivedHistory has seen an entry of this term
+	aheadSince time.Time // when it showed that it knows more than this hub's log; zero: it has not
+	outlived   bool      // it is of a history that a restore has removed
 }
 
 // quietAfter is how long a session that works for executors may be silent before its tasks go to
@@ -105,7 +109,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	srv := &ledgerServer{
 		conn: conn, prefix: prefix, log: cfg.Logger.With("room", "ledger"), multiHub: !cfg.Eager,
 		reads: make(chan []byte, maxReads), ready: make(chan struct{}), roles: make(chan *term, 1), quit: make(chan struct{}),
-		levels: levels,
+		levels: levels, started: time.Now(),
 	}
 	state.Send, state.WorkerChanged = srv.sendFrame, srv.setWorker
 	if !srv.multiHub {
@@ -383,17 +387,21 @@ func (srv *ledgerServer) expireLoop() {
 
 		workers = srv.copyWorkers(workers)
 		now := time.Now()
-		paused := now.Sub(last) > time.Second // this process stood still, and has not read what was sent meanwhile
+
+		// Silence is not a session's fault if this process stood still, and has not read what was sent
+		// meanwhile. Nor is it while the writer lacks its majority: the session may be at another hub.
+		excused := now.Sub(last) > time.Second || srv.multiHub && srv.ledger.Stalled() && now.Sub(srv.lastProof()) > 2*time.Second
 
 		srv.mu.Lock()
 		srv.checkClockJump(last, now)
 		last = now
 		srv.checkDisk()
 		for id, p := range srv.sessions {
+			srv.judgeHistory(id, p)
 			switch {
 			case p.expiring:
 				srv.expire(id)
-			case paused:
+			case excused:
 				p.lastHeard = now
 			case now.Sub(p.lastHeard) > p.ttl:
 				srv.log.Info("a session was silent for its time-to-live", "session", uint64(id))
@@ -451,7 +459,7 @@ func (srv *ledgerServer) copyWorkers(into map[machine.Session]bool) map[machine.
 	return into
 }
 
-// replayIsTooLong keeps the restart of a hub with a state short, because copies exit if it outlasts their lease.
+// replayIsTooLong keeps the restart of a hub with a state short, because copies stand still if it outlasts their lease.
 func (srv *ledgerServer) replayIsTooLong(replay time.Duration) bool {
 	if replay < time.Second {
 		return false

@@ -165,6 +165,7 @@ func (c *confirmingRelease) Release() {
 	if c.frames != nil {
 		c.frames.Release()
 	}
+	c.server.provedAt.Store(int64(c.cut.Sub(c.server.started)))
 
 	c.server.authority.mu.Lock()
 	a := c.server.authority.current
