@@ -45,6 +45,8 @@ spec:
               value: shop
             - name: DISTGEAR_MEMORY # of the server alone; the limit below also covers its link to the hubs
               value: 384MiB
+            - name: DISTGEAR_PROBE # DistGear answers here, also while the server waits for the hubs
+              value: ":8081"
             - name: DISTGEAR_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
@@ -52,12 +54,21 @@ spec:
               value: /etc/distgear/tls
           ports:
             - {name: http, containerPort: 8080}
-          # A copy listens before it has joined, so a probe of TCP would pass too early. There is no
-          # liveness probe: a copy that loses its lease exits.
-          readinessProbe:
+            - {name: probe, containerPort: 8081}
+          # A copy listens before it has joined, so a probe of TCP would pass too early.
+          startupProbe:
             httpGet: {path: /stock, port: http}
             periodSeconds: 2
-            failureThreshold: 10 # requests wait while a hub takes over
+            failureThreshold: 300 # a large state takes long to arrive
+          readinessProbe:
+            httpGet: {path: /readyz, port: probe}
+            periodSeconds: 2
+            failureThreshold: 3 # requests wait while a hub takes over
+          # A probe of the server's own port would kill every copy during an outage of the hubs. A copy
+          # exits by itself when the hubs have given it up, or have been away for ten minutes.
+          livenessProbe:
+            httpGet: {path: /healthz, port: probe}
+            timeoutSeconds: 5
           lifecycle:
             preStop:
               sleep: {seconds: 5} # until load balancers have stopped sending requests

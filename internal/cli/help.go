@@ -76,11 +76,13 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_SURVIVE  auto, always or off; by default as built
   DISTGEAR_REPEAT   goroutines whose outside effects may happen twice; by default as built
   DISTGEAR_GRACE    time for a member to hand over its goroutines; by default as built, or 25s
+  DISTGEAR_PATIENCE how long a durable program run waits for its hub; by default as built, or 10m
 
-With roots in distgear.yaml, the file is instead one copy of a server. Each copy runs main, and gets its own signals. They share a state at the hub, which outlives them, and may be of different builds. Beside DISTGEAR_MEMORY and DISTGEAR_MODES, a copy reads:
+With roots in distgear.yaml, the file is instead one copy of a server. Each copy runs main, and gets its own signals. They share a state at the hub, which outlives them, and may be of different builds. Beside DISTGEAR_MEMORY, DISTGEAR_MODES and DISTGEAR_PATIENCE, a copy reads:
 
   DISTGEAR_STATE    name of the state; by default as built, or the program's name
   DISTGEAR_LEASE    how long the hub waits for a silent copy; by default 9s
+  DISTGEAR_PROBE    address at which /readyz says whether the copy waits for its hub
   DISTGEAR_DURABLE  true refuses a hub that would keep the state only in memory
 
 All processes of a program run need the same build. Do not strip or compress the file. A file that was built for another GOARCH can join a program run only if distgear, in the same or a later version, is on the PATH of its machine.`,

@@ -311,7 +311,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 	c := a.programCmd("build [flags] [PACKAGES|FILES]", &p, func(c *cobra.Command, builder *build.Builder) error {
 		config := bundle.Config{
 			Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
-			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local,
+			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local, Patience: p.settings.Patience,
 		}
 		if !p.hasRoots() {
 			a.warnOfUnreadRoots(p.dir, p.rest)

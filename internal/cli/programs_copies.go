@@ -84,6 +84,7 @@ func (a *app) configureCopies(c *cobra.Command, dir string, config *bundle.Confi
 		_, _ = fmt.Fprintf(a.errs, "distgear: the built file ignores hub in %s: without DISTGEAR_HUB it runs alone, and shares nothing\n", distgear.ConfigFile)
 	}
 	config.Version, config.Copies = versionWithCopies, &bundle.Copies{Sharing: bundle.Sharing(s.Copies), State: s.State, Lease: s.Lease}
+	config.Patience = s.Patience
 	return err
 }
 
@@ -149,6 +150,16 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 		h.config.Durable = isDurable
 		defer h.close()
 		options.Hub, options.Started = h, h.guardCopy
+
+		if s.Probe != "" {
+			stop, err := serveProbe(ctx, s.Probe, func() string { return h.whyNotReady(max(options.Processes, 1)) })
+			if err != nil {
+				return err
+			}
+			defer stop()
+		}
+	} else if s.Probe != "" {
+		_, _ = fmt.Fprintln(a.errs, "distgear: DISTGEAR_PROBE has no effect: these copies have no hub to wait for")
 	}
 
 	return a.launchWith(ctx, options, func(ctx context.Context, o launch.Options) (int, error) {

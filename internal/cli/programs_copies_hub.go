@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/program/guard"
@@ -16,14 +17,21 @@ import (
 	"github.com/distgear/distgear/internal/settings"
 )
 
-// A stateHub attaches copies to a state at a real hub. The calls of its methods do not overlap.
+// A stateHub attaches copies to a state at a real hub. The calls of its methods do not overlap, except
+// for those of whyNotReady.
 type stateHub struct {
-	config   relay.Config
+	config    relay.Config
+	joinsLate bool         // the user has named the moment, which may be in a request
+	guard     *guard.Guard // nil before the first copy has started
+
+	mu       sync.Mutex       // held by Attach to change attached, and by whyNotReady
 	attached []*relay.Process // in the order of the copies' numbers
-	guard    *guard.Guard     // nil before the first copy has started
 }
 
-var _ launch.LeasedLink = (*relay.Process)(nil)
+var (
+	_ launch.LeasedLink  = (*relay.Process)(nil)
+	_ launch.PatientLink = (*relay.Process)(nil)
+)
 
 // newStateHub does not connect. Notes for the user go to errs.
 func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub, error) {
@@ -38,10 +46,11 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 	if _, err := io.Copy(hash, file); err != nil {
 		return nil, err
 	}
-	return &stateHub{config: relay.Config{
+	return &stateHub{joinsLate: s.Copies.Join != "", config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
 		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
-		Notify: func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
+		Patience: s.EffectivePatience(nil),
+		Notify:   func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
 	}}, nil
 }
 
@@ -51,10 +60,34 @@ func (h *stateHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, erro
 	if err != nil {
 		return nil, err
 	}
-	if h.attached = append(h.attached, p); len(h.attached) == 1 {
+
+	h.mu.Lock()
+	h.attached = append(h.attached, p)
+	h.mu.Unlock()
+
+	if len(h.attached) == 1 {
 		h.describeState(p)
 	}
 	return p, nil
+}
+
+// whyNotReady returns why one of so many copies cannot answer clients now, or "".
+func (h *stateHub) whyNotReady(copies int) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	if len(h.attached) < copies {
+		return "it waits for its hub"
+	}
+	for _, p := range h.attached {
+		if reason := p.WhyNotReady(); reason != "" {
+			return reason
+		}
+		if !p.HasJoined() && !h.joinsLate {
+			return "it has not joined the others yet"
+		}
+	}
+	return ""
 }
 
 // describeState says what the user may not expect.

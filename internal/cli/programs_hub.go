@@ -69,7 +69,7 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 	}
 	h := &remoteHub{config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster, Name: setting(run.name, "DISTGEAR_RUN", ""),
-		ProcessName: s.Name,
+		ProcessName: s.Name, Patience: s.EffectivePatience(nil),
 	}}
 	h.ballast = make([]byte, ballastSize)
 
@@ -144,7 +144,7 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 			attempt.admitted()
 			number.Store(int64(link.Number()))
 			if h.forWorker {
-				link = workerLink{link, attempt}
+				return workerLink{link, attempt}, nil
 			}
 			return link, nil
 		}
@@ -155,7 +155,7 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 	}
 }
 
-func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Conn) (launch.Link, error) {
+func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Conn) (*relay.Process, error) {
 	p, err := relay.Attach(ctx, config, conn)
 	if errors.Is(err, relay.ErrOtherBuild) {
 		return nil, fmt.Errorf("%w\n\tcopy one file of `distgear build` to all machines; builds in different folders are the same only with -trimpath, and with the same source, flags, Go and distgear", err)
@@ -181,6 +181,7 @@ func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Co
 	h.attached = append(h.attached, p)
 	h.wills.Store(int(p.Number()), p.Will())
 	h.config.Role = relay.Member // only the first process of a machine may begin a run
+	h.config.Silent = true
 	return p, nil
 }
 
@@ -346,6 +347,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if err != nil {
 		return err
 	}
+	s.Patience = new(s.EffectivePatience(program.Patience))
 	if s.Paged == nil {
 		s.Paged = program.Paged
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/relay"
 )
 
 // An attemptConn is the link of a process during one attempt to attach it. It stays open for another
@@ -50,7 +50,7 @@ func (c *attemptConn) admitted() {
 
 // A workerLink is the link of a standing worker's member.
 type workerLink struct {
-	launch.Link
+	*relay.Process
 
 	conn *attemptConn
 }
@@ -59,7 +59,7 @@ type workerLink struct {
 // library, is a fault of this machine and not of the program.
 func (l workerLink) End(code int, text string) {
 	if l.conn.hasSpoken.Load() {
-		l.Link.End(code, text)
+		l.Process.End(code, text)
 	} else {
 		l.Lost()
 	}

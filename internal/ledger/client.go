@@ -20,6 +20,10 @@ type Config struct {
 	Name   string        // of the node, for people
 	TTL    time.Duration // time-to-live of sessions, until SetTTL changes it
 	Logger *slog.Logger  // nil means slog.Default()
+
+	// Patience is how long an open session outlasts its lease, unless the hub says that it is over. The
+	// caller must not use what the session holds meanwhile: see Lease. Zero ends it with its lease.
+	Patience time.Duration
 }
 
 // Client keeps a session with the ledger and begins another when that one is
@@ -35,9 +39,9 @@ type Config struct {
 //  4. When no such frame comes, the keeper has the batches published again. The
 //     ledger ignores operations that it has applied already.
 //
-// The keeper also renews the session's lease. When the lease ends or the hub
-// says that the session is over, lose notifies all objects and receivers; only
-// then does the next session begin.
+// The keeper also renews the session's lease. When the lease and the patience
+// end, or the hub says that the session is over, lose notifies all objects and
+// receivers; only then does the next session begin.
 //
 // Locks are taken in this order: deliverMu, mu, objectsMu. Objects and receivers
 // are called without mu, because they may call Start.
@@ -66,6 +70,7 @@ type Client struct {
 	valueStore *broker.Objects         // nil before the first use
 	workers    int                     // see AddWorkers
 	dozing     bool                    // the keeper sleeps until the next renewal
+	patience   time.Duration           // that of cfg, until EndPatience
 
 	diskFull   atomic.Pointer[chan struct{}] // closed while the hub's disk is full; replaced with mu held
 	flush      chan struct{}                 // 1: there is something to publish
@@ -90,6 +95,7 @@ func New(cfg Config) *Client {
 		cfg.Logger = slog.Default()
 	}
 	c := &Client{cfg: cfg, start: time.Now(), opened: make(chan struct{}), flush: make(chan struct{}, 1), keeperWake: make(chan struct{}, 1), quit: make(chan struct{})}
+	c.patience = cfg.Patience
 	c.ttl.Store(int64(cfg.TTL))
 	c.diskFull.Store(new(make(chan struct{})))
 	return c

@@ -57,7 +57,7 @@ func (c *Client) untilNextCheck() time.Duration {
 	if s.renew { // the flusher is about to publish
 		published = now + flusherDelay.Milliseconds()
 	}
-	due := min(published+c.renewalInterval(s).Milliseconds(), s.leaseEnd)
+	due := min(published+c.renewalInterval(s).Milliseconds(), c.givesUpAt(s))
 	return time.Duration(max(due-now, 1)) * time.Millisecond
 }
 
@@ -114,7 +114,7 @@ func (c *Client) checkSession() {
 	if s.received < s.latest && now-s.missingAt >= resendAfter.Milliseconds() { // the question or its answer was lost
 		s.askMissing, s.missingAt = true, now
 	}
-	lapsed := now >= s.leaseEnd
+	lapsed := now >= c.givesUpAt(s)
 	flush := s.renew || s.askMissing || s.hasUnpublished()
 	expired := c.takeExpired(s, now)
 	c.mu.Unlock()
@@ -127,6 +127,15 @@ func (c *Client) checkSession() {
 	} else if flush {
 		c.wakeFlusher()
 	}
+}
+
+// givesUpAt returns when a session is lost unless the hub confirms an entry. It
+// is called with mu held.
+func (c *Client) givesUpAt(s *session) int64 {
+	if !s.open {
+		return s.leaseEnd
+	}
+	return s.leaseEnd + c.patience.Milliseconds()
 }
 
 // renewalDue reports whether a session must publish an entry now. It is called

@@ -28,6 +28,24 @@ func (c *Client) Lease(of machine.Session) Lease {
 	return Lease{Asked: at(s.leaseEnd - s.leaseAfter(0)), Ends: at(s.leaseEnd)}
 }
 
+// EndPatience makes the client give up a session with its lease from now on, as without Config.Patience.
+func (c *Client) EndPatience() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.patience = 0
+	c.wakeKeeper()
+}
+
+// Unconfirmed returns for how long the log has stored nothing that the current session has sent.
+func (c *Client) Unconfirmed() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.session == nil || c.session.awaitedSince == 0 {
+		return 0
+	}
+	return time.Duration(c.now()-c.session.awaitedSince) * time.Millisecond
+}
+
 // AllConfirmed reports whether the hub has confirmed all operations of a session.
 func (c *Client) AllConfirmed(of machine.Session) bool {
 	c.mu.Lock()

@@ -19,6 +19,9 @@ type Loss struct {
 	// WithinLease says that the hub did not know the session any more although its lease still held by this
 	// machine's clock. Others may have had its locks meanwhile.
 	WithinLease bool
+
+	// ByHub says that a hub has ended the session, or lacks its history. Otherwise the client has given up.
+	ByHub bool
 }
 
 // Loss returns the last session that was lost; zero if none was.
@@ -31,7 +34,7 @@ func (c *Client) Loss() Loss {
 // lossOf returns the operations of a session that the ledger has not confirmed,
 // without those that change nothing for others. It is called with mu held.
 func (c *Client) lossOf(s *session) Loss {
-	loss := Loss{Session: s.id, WithinLease: c.now() < s.leaseEnd}
+	loss := Loss{Session: s.id, WithinLease: c.now() < s.leaseEnd, ByHub: c.now() < c.givesUpAt(s)}
 	var op proto.Op
 	for i := range s.unconfirmed {
 		b := &s.unconfirmed[i]

@@ -102,11 +102,14 @@ func (c *Client) updateSession(s *session, f *proto.Frame) {
 		s.latencyStamp = f.Stamp
 		c.latency.Store((now - int64(f.Stamp)) * int64(time.Millisecond))
 	}
-	if f.Stamp > 0 {
+
+	// A hub that loads its log renews sessions that it does not know yet, and that may have expired.
+	// Such a frame can prolong a lease, but must not revive one.
+	if f.Stamp > 0 && (f.Epoch != 0 || f.Full || now < s.leaseEnd) {
 		s.leaseEnd = max(s.leaseEnd, s.leaseAfter(int64(f.Stamp)))
 	}
 	if f.Epoch != 0 {
-		s.stored = max(s.stored, f.Stamp)
+		s.noteStored(f.Stamp, now)
 	}
 	s.confirm(f.Applied, now)
 

@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"cmp"
+
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -167,6 +169,7 @@ func (c *Client) nextEntry(buf []byte) (entry []byte, more bool) {
 		buf = proto.AppendEntry(buf, &e)
 	}
 	s.renew, s.publishedAt, s.acked, s.unackedBytes = false, now, s.received, 0
+	s.awaitedSince = cmp.Or(s.awaitedSince, now)
 
 	// Any entry may be the first that a restored hub gets, so each says what the log must have.
 	return proto.AppendStored(buf, s.stored), s.hasUnpublished()

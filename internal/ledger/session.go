@@ -51,6 +51,7 @@ type session struct {
 	latencyStamp uint64 // when the entry was published by which Client.latency was measured
 	epoch        uint64 // of the writing hub
 	stored       uint64 // the highest Stamp that the log is known to have
+	awaitedSince int64  // since when the log has owed a confirmation and given none; 0: it owes none
 	fullAt       int64  // when the hub last said that its disk is full; 0: there is room
 }
 
@@ -122,6 +123,17 @@ func (s *session) confirm(applied uint64, now int64) {
 	if len(s.unconfirmed) == 0 {
 		s.unconfirmed = nil
 	}
+}
+
+// noteStored records that the log has the entries that were published up to a time.
+func (s *session) noteStored(stamp uint64, now int64) {
+	switch {
+	case int64(stamp) >= s.publishedAt:
+		s.awaitedSince = 0
+	case stamp > s.stored:
+		s.awaitedSince = now
+	}
+	s.stored = max(s.stored, stamp)
 }
 
 // hasUnpublished reports whether there are batches for the flusher.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/distgear/distgear/internal/testkit"
@@ -20,8 +21,12 @@ func (s *site) checkCopies(t *testing.T) {
 
 	_, deployment := readManifest(t, "copies.yaml")
 	c := deployment.Spec.Template.Spec.Containers[0]
-	if port := c.Ports[0]; c.Args[0] != ":"+port.ContainerPort.String() || c.ReadinessProbe.HTTPGet.Port != port.Name {
-		t.Errorf("the arguments %v and the probe %v do not both use the port %v", c.Args, c.ReadinessProbe.HTTPGet, port)
+	if port := c.Ports[0]; c.Args[0] != ":"+port.ContainerPort.String() || c.StartupProbe.HTTPGet.Port != port.Name {
+		t.Errorf("the arguments %v and the probe %v do not both use the port %v", c.Args, c.StartupProbe.HTTPGet, port)
+	}
+	probePort := c.Ports[1]
+	if c.ReadinessProbe.HTTPGet.Port != probePort.Name || c.LivenessProbe.HTTPGet.Port != probePort.Name {
+		t.Errorf("the probes %v and %v would wait for the hub", c.ReadinessProbe.HTTPGet, c.LivenessProbe.HTTPGet)
 	}
 
 	jar, err := cookiejar.New(nil)
@@ -29,8 +34,15 @@ func (s *site) checkCopies(t *testing.T) {
 	customer := client{http: &http.Client{Jar: jar, Timeout: testkit.Patience}}
 	for i, address := range testkit.FreeAddrs(t, deployment.Spec.Replicas) {
 		h, url := s.newPod(&deployment, i), "http://"+address
-		start(t, h.name, s.localize(h, h.env), shop, address)
-		await(t, func() error { return customer.send("GET", url+c.ReadinessProbe.HTTPGet.Path, nil) })
+		if !slices.Contains(h.env, "DISTGEAR_PROBE=:"+probePort.ContainerPort.String()) {
+			t.Errorf("the variables %v do not open the port %v", h.env, probePort)
+		}
+
+		probes := testkit.FreeAddrs(t, 1)[0]
+		start(t, h.name, append(s.localize(h, h.env), "DISTGEAR_PROBE="+probes), shop, address)
+		await(t, func() error { return customer.send("GET", url+c.StartupProbe.HTTPGet.Path, nil) })
+		await(t, func() error { return customer.send("GET", "http://"+probes+c.ReadinessProbe.HTTPGet.Path, nil) })
+		must(t, customer.send("GET", "http://"+probes+c.LivenessProbe.HTTPGet.Path, nil))
 		if i == 0 {
 			must(t, customer.send("POST", url+"/session", nil))
 		}

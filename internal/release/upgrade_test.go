@@ -33,13 +33,16 @@ const (
 
 // TestUpgrade takes three hubs and two nodes from the release before to this one and back, one
 // process at a time, and then the hubs to this one for good. Every operation of the nodes must
-// succeed, and have its effect once.
+// succeed, and have its effect once. A copy of a server that the release before has built runs
+// throughout, and a new one beside it.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	u := newUpgrade(t)
+	u.startCopy("old")
 	u.writeSnapshot()
 
 	u.replaceNode(0, "new")
+	u.startCopy("new")
 	u.replaceHubs("new", "--max-level", strconv.Itoa(previousLevel))
 	u.awaitLevel(previousLevel)
 	u.replaceNode(1, "new")
@@ -56,6 +59,7 @@ func TestUpgrade(t *testing.T) {
 	u.replaceHubs("new")
 	u.awaitLevel(int(proto.MaxLevel))
 	u.awaitProgress()
+	u.startCopy("old") // the state has what the new build has added
 
 	u.finish()
 	u.checkEffects()
@@ -76,6 +80,7 @@ type upgrade struct {
 	started  int // nodes so far
 	observer *distgear.Node
 	commits  int64 // transactions of the observer so far
+	shop     shopCopies
 }
 
 // newUpgrade starts a cluster of the old release.
@@ -144,8 +149,10 @@ func (u *upgrade) hubCommand(i int, release string) []string {
 }
 
 // commit commits a transaction, which must work whatever releases the hubs have, and finds all
-// earlier ones.
+// earlier ones. So must a request to each copy.
 func (u *upgrade) commit() {
+	u.buyAtEachCopy()
+
 	ctx, cancel := context.WithTimeout(u.t.Context(), testkit.Patience)
 	defer cancel()
 

@@ -53,6 +53,12 @@ type Settings struct {
 	State  string
 	Lease  time.Duration
 
+	// Patience is nil unless it is set, since zero has a meaning: see patience.go.
+	Patience *time.Duration
+
+	// Probe is the address at which the launcher of copies answers probes.
+	Probe string
+
 	Warnings []string // set by Fill: settings that are probably mistakes
 }
 
@@ -61,7 +67,7 @@ type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	TLS, TLSOptional, Rights, NoDirect                               string
 	Labels                                                           map[string]string
-	TTL, State, Lease, Grace                                         string
+	TTL, State, Lease, Grace, Patience, Probe                        string
 	Memory, MapMemory, ProgramMemory, RetainBytes                    string
 	Copies                                                           Copies
 	Survive                                                          Survive
@@ -73,10 +79,10 @@ type rawSettings struct {
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "retain_bytes", "tls", "tls_optional", "rights", "no_direct"}
 
 // fileKeys are the keys of the file.
-var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease"}, namesOfSurvival, keysOfCopies)
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease"}, namesOfSurvival)
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease", "patience", "probe"}, namesOfSurvival)
 
 const envPrefix = "DISTGEAR_"
 
@@ -124,6 +130,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.State
 	case "lease":
 		return &f.Lease
+	case "patience":
+		return &f.Patience
 	case "grace":
 		return &f.Grace
 	}
@@ -175,6 +183,7 @@ func OfFile(file string) (s Settings, err error) {
 // readEnvironment reads the DISTGEAR_ variables.
 func readEnvironment() (*rawSettings, error) {
 	env := &rawSettings{Memory: os.Getenv(envPrefix + "MEMORY"), Lease: os.Getenv(envPrefix + "LEASE")}
+	env.Patience, env.Probe = os.Getenv(envPrefix+"PATIENCE"), os.Getenv(envPrefix+"PROBE")
 	env.State = cmp.Or(strings.TrimSpace(os.Getenv(envPrefix+"STATE")), os.Getenv(envPrefix+"RUN"))
 	if paged := os.Getenv(envPrefix + "PAGED"); paged != "" {
 		env.Paged = SplitList(paged)
@@ -248,6 +257,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		{&s.Cluster, f.Cluster}, {&s.Name, f.Name}, {&s.Dir, f.Dir}, {&s.Token, f.Token}, {&s.Credentials, f.Credentials},
 		{&s.Route, strings.TrimSpace(f.Route)}, {&s.Peers, strings.TrimSpace(f.Peers)}, {&s.Memory, strings.TrimSpace(f.Memory)},
 		{&s.TLS, strings.TrimSpace(f.TLS)}, {&s.Rights, strings.TrimSpace(f.Rights)}, {&s.State, strings.TrimSpace(f.State)},
+		{&s.Probe, strings.TrimSpace(f.Probe)},
 	} {
 		if *x.to == "" {
 			*x.to = x.v
@@ -279,7 +289,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		}
 		s.TTL = d
 	}
-	if err := errors.Join(s.mergeLease(f.Lease, from), s.mergeSurvival(f, from)); err != nil {
+	if err := errors.Join(s.mergeLease(f.Lease, from), s.mergePatience(f.Patience, from), s.mergeSurvival(f, from)); err != nil {
 		return err
 	}
 	if err := errors.Join(mergeFlag(&s.TLSOptional, "tls_optional", f.TLSOptional, from), mergeFlag(&s.NoDirect, "no_direct", f.NoDirect, from)); err != nil {

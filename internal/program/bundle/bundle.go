@@ -50,6 +50,8 @@ type Config struct {
 	Repeat  []string
 	Grace   time.Duration // zero means the default
 
+	Patience *time.Duration `json:",omitempty"` // nil means the default
+
 	Copies *Copies `json:",omitempty"` // nil for a program with a home
 }
 

@@ -31,16 +31,13 @@ const killsPerRound = 20
 // linearizable history also shows that the sum holds, and that each answered transfer has happened once.
 func TestCopies_Chaos(t *testing.T) {
 	t.Parallel()
-	tool, bank := filepath.Join(build(t, plain, "../../../cmd", "distgear"), "distgear"), filepath.Join(t.TempDir(), "bank")
-	cmd := exec.CommandContext(t.Context(), tool, "build", "-buildvcs=false", "-o", bank, ".")
-	cmd.Dir, cmd.Stderr = "testdata/copies/bank", t.Output()
-	must(t, cmd.Run())
+	tool, bank := buildBank(t)
 
 	// A copy that is cut off from three hubs may find the addresses that they advertise. With one, the cut lasts.
 	for hubs, sample := range map[int][]string{1: {"cut", "freeze"}, 3: {"kill the writer"}} {
 		t.Run(fmt.Sprint("hubs=", hubs), func(t *testing.T) {
 			t.Parallel()
-			c := newChaos(t, startHubProcesses(t, tool, hubs), bank)
+			c := newChaos(t, startHubProcesses(t, tool, hubs), bank, testkit.TTL)
 			disturbances := c.disturbances()
 			rounds, each := len(sample), 3
 			if *kills > 0 {
@@ -57,6 +54,15 @@ func TestCopies_Chaos(t *testing.T) {
 	}
 }
 
+// buildBank returns the command distgear, and the file that it builds of testdata/copies/bank.
+func buildBank(t *testing.T) (tool, bank string) {
+	tool, bank = filepath.Join(build(t, plain, "../../../cmd", "distgear"), "distgear"), filepath.Join(t.TempDir(), "bank")
+	cmd := exec.CommandContext(t.Context(), tool, "build", "-buildvcs=false", "-o", bank, ".")
+	cmd.Dir, cmd.Stderr = "testdata/copies/bank", t.Output()
+	must(t, cmd.Run())
+	return tool, bank
+}
+
 // A chaos is three steady copies, and at times a victim. A steady copy has a long lease, and must not end
 // unless it is killed. A victim has a short one, which it may also lose because the machine is busy.
 //
@@ -67,8 +73,9 @@ type chaos struct {
 	bank   string
 	hubs   *hubProcesses
 
-	steady    [3]*bankCopy
-	addresses []string // of the copies; the last is the victim's
+	steady            [3]*bankCopy
+	lease             time.Duration // of the steady copies
+	addresses, probes []string      // of the copies; the last is the victim's
 
 	history bankHistory
 	clients []*bankClient
@@ -82,9 +89,10 @@ type bankCopy struct {
 	server  int // the ID of the process that runs the user's code
 }
 
-func newChaos(t *testing.T, hubs *hubProcesses, bank string) *chaos {
+func newChaos(t *testing.T, hubs *hubProcesses, bank string, lease time.Duration) *chaos {
 	seed := testkit.Seed(t)
-	c := &chaos{t: t, random: rand.New(rand.NewPCG(seed, 0)), bank: bank, hubs: hubs, addresses: testkit.FreeAddrs(t, 4)}
+	c := &chaos{t: t, random: rand.New(rand.NewPCG(seed, 0)), bank: bank, hubs: hubs, lease: lease}
+	c.addresses, c.probes = testkit.FreeAddrs(t, 4), testkit.FreeAddrs(t, 4)
 	for id := range 9 {
 		client := &bankClient{t: t, id: id, random: rand.New(rand.NewPCG(seed, uint64(id+1))), history: &c.history}
 		t.Cleanup(client.disconnect)
@@ -173,7 +181,7 @@ func (c *chaos) completeAt(at *bankCopy, r bankRequest) {
 
 func (c *chaos) spawn(slot int, hubs []string, lease time.Duration) *bankCopy {
 	env := []string{
-		"DISTGEAR_HUB=" + strings.Join(hubs, ","), fmt.Sprint("DISTGEAR_LEASE=", lease),
+		"DISTGEAR_HUB=" + strings.Join(hubs, ","), fmt.Sprint("DISTGEAR_LEASE=", lease), "DISTGEAR_PROBE=" + c.probes[slot],
 		fmt.Sprint("GOMAXPROCS=", 1+c.random.IntN(4)), fmt.Sprint("GOGC=", 20+c.random.IntN(100)),
 	}
 	return &bankCopy{groupProcess: startGroup(c.t, lease == testkit.ShortTTL, env, c.bank, c.addresses[slot]), address: c.addresses[slot]}
@@ -187,7 +195,7 @@ func (b *bankCopy) awaitListening() bool {
 
 func (c *chaos) startSteady(slots ...int) {
 	for _, i := range slots {
-		c.steady[i] = c.spawn(i, c.hubs.addresses, testkit.TTL)
+		c.steady[i] = c.spawn(i, c.hubs.addresses, c.lease)
 	}
 	for _, i := range slots {
 		if !c.steady[i].awaitListening() {
@@ -325,15 +333,10 @@ func (c *chaos) killAll() {
 	// The hubs end once the sessions are closed, which the victim's answers show. The test would otherwise
 	// wait for the long leases.
 	v := c.startVictim(c.hubs.addresses)
-	for i := range c.hubs.running {
-		c.hubs.kill(i)
-	}
+	c.hubs.killAll()
 	c.endVictim(v)
 
-	for i := range c.hubs.running {
-		c.hubs.start(i)
-	}
-	c.hubs.awaitReady()
+	c.hubs.startAll()
 	c.startSteady(0, 1, 2)
 }
 

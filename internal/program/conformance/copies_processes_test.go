@@ -7,8 +7,10 @@ package conformance
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -25,6 +27,7 @@ type groupProcess struct {
 	stdout, stderr outputOfCopy
 	mayExit        atomic.Bool   // otherwise its exit fails the test
 	exited         chan struct{} // closed when no process has its streams open
+	exitCode       int           // set before exited is closed
 }
 
 // startGroup starts a process with no variables but env.
@@ -39,7 +42,8 @@ func startGroup(t *testing.T, mayExit bool, env []string, args ...string) *group
 
 	go func() {
 		defer close(p.exited)
-		if err := cmd.Wait(); !p.mayExit.Load() {
+		err := cmd.Wait()
+		if p.exitCode = cmd.ProcessState.ExitCode(); !p.mayExit.Load() {
 			t.Errorf("%s has ended by itself: %v\n%s", args[0], err, &p.stderr)
 		}
 	}()
@@ -75,6 +79,13 @@ func (p *groupProcess) kill(target int) {
 	testkit.Receive(p.t, "the end of a killed process", p.exited)
 }
 
+func (p *groupProcess) expectExit(code int, text string) {
+	p.t.Helper()
+	if testkit.Receive(p.t, "the exit of a process", p.exited); p.exitCode != code || !strings.Contains(p.stderr.String(), text) {
+		p.t.Errorf("exit code %d, want %d and %q:\n%s", p.exitCode, code, text, &p.stderr)
+	}
+}
+
 // awaitFirstLine returns the output once it has a line, or the process has ended.
 func (p *groupProcess) awaitFirstLine() string {
 	testkit.Eventually(p.t, "a line of output", func() bool { return p.hasExited() || strings.Contains(p.stdout.String(), "\n") })
@@ -107,6 +118,36 @@ func startHubProcesses(t *testing.T, tool string, n int) *hubProcesses {
 func (h *hubProcesses) start(i int) { h.running[i] = startGroup(h.t, false, nil, h.commands[i]...) }
 
 func (h *hubProcesses) kill(i int) { h.running[i].kill(h.running[i].pid) }
+
+func (h *hubProcesses) killAll() {
+	for i := range h.running {
+		h.kill(i)
+	}
+}
+
+func (h *hubProcesses) startAll() {
+	for i := range h.running {
+		h.start(i)
+	}
+	h.awaitReady()
+}
+
+// copyDirectories copies the directories of hubs that do not run.
+func (h *hubProcesses) copyDirectories() (copies []string) {
+	for _, command := range h.commands {
+		dir := h.t.TempDir()
+		must(h.t, os.CopyFS(dir, os.DirFS(command[slices.Index(command, "--dir")+1])))
+		copies = append(copies, dir)
+	}
+	return copies
+}
+
+// useDirectories holds for the hubs that start from now on.
+func (h *hubProcesses) useDirectories(dirs []string) {
+	for i, command := range h.commands {
+		command[slices.Index(command, "--dir")+1] = dirs[i]
+	}
+}
 
 func (h *hubProcesses) awaitReady() {
 	client := &http.Client{Timeout: testkit.Patience, Transport: &http.Transport{DisableKeepAlives: true}}

@@ -37,6 +37,15 @@ func TestWoven(t *testing.T) {
 			})
 		}
 	}
+
+	for name, test := range map[string]func(*testing.T, *programHub, string){"outage": wovenOutage, "patient behind a cut": wovenPatientBehindACut} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newProgramHub(t, true)
+			h.run.TTL, h.run.Patience = outageLease, time.Hour
+			test(t, h, binary)
+		})
+	}
 }
 
 // A programHub is a hub with a token and a directory, and the configuration of a program run on it.
@@ -132,11 +141,45 @@ func wovenRestart(t *testing.T, h *programHub, binary string) {
 	expectExits(t, exit, home, a, b)
 }
 
+func wovenOutage(t *testing.T, h *programHub, binary string) {
+	home, a, b := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, h.run, 0)
+	home.roundsDuring(func() {
+		h.Close()
+		for _, p := range []*wovenProcess{home, a, b} {
+			p.awaitStandstill()
+		}
+		testkit.Elapse(launch.DefaultLease + time.Second) // a member that somebody else has stopped is killed by then
+		h.start(t)
+	})
+
+	if got := home.round(); got != 3 {
+		t.Errorf("%d processes are left", got)
+	}
+	expectExits(t, 0, home, a, b)
+}
+
+// The hub gives a process up as early as ever. The process learns that only when the link is back.
+func wovenPatientBehindACut(t *testing.T, h *programHub, binary string) {
+	link, remote := testnats.NewLink(t, h.cfg.Listen), h.run
+	remote.Hub = link.Addr()
+	home, member := startWoven(t, binary, remote, 1), startWoven(t, binary, h.run, 0)
+	home.round()
+
+	link.Cut()
+	home.awaitStandstill()
+	testkit.Receive(t, "the end of the run", member.exited)
+	link.Heal()
+	if expectExits(t, protocol.ExitFatal, home); !strings.Contains(home.stderr.String(), "the connection to the hub is lost") {
+		t.Errorf("home says %q", &home.stderr)
+	}
+}
+
 // wovenProcess is one launched process of testdata/rounds.
 type wovenProcess struct {
 	t             *testing.T
 	run           relay.Config
 	relay         *relay.Process
+	pid           int
 	stdin, stdout *os.File
 	random        *rand.Rand // draws the moments of disturbances
 
@@ -160,7 +203,7 @@ func startWoven(t *testing.T, binary string, run relay.Config, members int) *wov
 		defer cancel()
 		p.exit, p.err = launch.Run(ctx, launch.Options{
 			Binary: binary, Hub: p, Members: members, Spread: []string{"all"},
-			Stdin: input, Stdout: output, Stderr: &p.stderr, Started: func(int, *os.Process) { close(started) },
+			Stdin: input, Stdout: output, Stderr: &p.stderr, Started: func(_ int, process *os.Process) { p.pid = process.Pid; close(started) },
 		})
 		output.Close()
 		if p.relay != nil {
@@ -185,6 +228,16 @@ func startWoven(t *testing.T, binary string, run relay.Config, members int) *wov
 func (p *wovenProcess) Attach(ctx context.Context, conn net.Conn) (_ launch.Link, err error) {
 	p.relay, err = relay.Attach(ctx, p.run, conn)
 	return p.relay, err
+}
+
+func (p *wovenProcess) awaitStandstill() { awaitStop(p.t, p.pid) }
+
+// awaitStop waits until a signal has stopped a process.
+func awaitStop(t *testing.T, pid int) {
+	testkit.Eventually(t, "a process is stopped", func() bool {
+		stat, _ := os.ReadFile(fmt.Sprint("/proc/", pid, "/stat"))
+		return strings.Contains(string(stat), ") T ")
+	})
 }
 
 // round checks the sum of one round and returns its number of processes, or 0 if the program ends.

@@ -139,6 +139,7 @@ func (s *copySupervisor) start(c *copyProcess, number int) error {
 		return fmt.Errorf("cannot start %s: %w", c.name, err)
 	}
 	c.closeFiles()
+	c.warden = startWarden(c.link, c.cmd.Process)
 
 	if c.leased, _ = c.link.(LeasedLink); c.leased != nil {
 		s.Lease = min(s.Lease, c.leased.TTL())
@@ -170,6 +171,7 @@ func (s *copySupervisor) supervise(ctx context.Context, signals <-chan os.Signal
 			for _, c := range s.running {
 				c.health.interrupted = c.health.interrupted || received == syscall.SIGINT || received == syscall.SIGTERM
 				c.forward(received)
+				c.warden.noteSignal(received)
 			}
 		case <-checks.C:
 			s.killUnhealthy()
@@ -194,7 +196,7 @@ func (s *copySupervisor) printCause(c *copyProcess) {
 
 func (s *copySupervisor) killUnhealthy() {
 	for _, c := range s.running {
-		v := vitals{stopped: c.stopped()}
+		v := vitals{stopped: c.stopped(), waitsForHub: c.warden.isHolding()}
 		if l := c.leased; l != nil {
 			v.lease, v.heard, v.waitsForRoom = l.TTL(), l.Heard(), l.WaitsForRoom()
 			v.cpu, _ = ReadLoad(c.cmd.Process.Pid)

@@ -23,6 +23,7 @@ type vitals struct {
 	cpu          time.Duration
 	cutOff       bool // the link has ended
 	waitsForRoom bool
+	waitsForHub  bool // its warden has stopped it
 }
 
 // health decides when a copy must be killed. Its relay renews the lease whatever the copy does, so other copies
@@ -46,7 +47,7 @@ func (h *health) check(v vitals) string {
 			*sum = 0
 		}
 	}
-	silent := v.lease > 0 && v.heard == h.heard && !v.waitsForRoom
+	silent := v.lease > 0 && v.heard == h.heard && !v.waitsForRoom && !v.waitsForHub
 	h.interrupted = h.interrupted && v.waitsForRoom
 
 	count(&h.stopped, v.stopped)

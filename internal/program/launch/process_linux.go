@@ -37,12 +37,14 @@ type process struct {
 	conn   *net.UnixConn // the hub's end of the socket
 	link   Link          // nil if the process runs alone
 	stderr *heldOutput   // nil for home
+	warden *leaseWarden  // nil before the start, and unless the link is patient
 
 	failedChecks int // in a row; belongs to the supervisor
 
 	// Set by wait.
 	status syscall.WaitStatus
 	trace  string // the last words of a member that has ended the program
+	fenced bool   // the warden has killed the process
 }
 
 // prepareProcess returns a process that is attached to the hub, if there is one, but not started.
@@ -189,6 +191,9 @@ func (p *process) wait(killed <-chan struct{}) {
 	if p.link == nil {
 		return
 	}
+	if p.fenced { // the process could not say so itself
+		_, _ = fmt.Fprintln(p.cmd.Stderr, "distgear: the connection to the hub is lost")
+	}
 
 	// A child of the process may have inherited the socket. What has been sent stays readable.
 	_ = p.conn.CloseRead()
@@ -213,6 +218,11 @@ func (p *process) awaitExit() {
 	p.status = syscall.WaitStatus(syscall.SIGKILL) // in case the system does not tell
 	if _ = p.cmd.Wait(); p.cmd.ProcessState != nil {
 		p.status = p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	}
+
+	// A process that finds its link closed exits with this code, which a wait status has in its second byte.
+	if p.fenced = p.warden.finish(); p.fenced {
+		p.status = protocol.ExitFatal << 8
 	}
 }
 
@@ -253,8 +263,10 @@ func (p *process) drained() bool {
 	}
 }
 
-// stopped reports whether a signal has stopped the process. A debugger's stop does not count.
-func (p *process) stopped() bool { return readStat(p.cmd.Process.Pid).state == "T" }
+// stopped reports whether a signal has stopped the process. A debugger's stop does not count, nor the warden's.
+func (p *process) stopped() bool {
+	return readStat(p.cmd.Process.Pid).state == "T" && !p.warden.isHolding()
+}
 
 // stat holds the first fields of /proc/PID/stat.
 type stat struct{ state, group, session, foregroundGroup string }

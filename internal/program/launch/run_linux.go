@@ -141,6 +141,7 @@ func (s *supervisor) start(p *process) error {
 		return fmt.Errorf("cannot start %v: %w", p, err)
 	}
 	p.closeFiles()
+	p.warden = startWarden(p.link, p.cmd.Process)
 
 	s.started++
 	s.running = append(s.running, p)
@@ -181,6 +182,9 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 			return 0, context.Cause(ctx)
 		case received := <-signals:
 			s.handleSignal(received)
+			for _, p := range s.running {
+				p.warden.noteSignal(received)
+			}
 			if s.leaving && s.started == 0 {
 				return exitBySignal + int(received.(syscall.Signal)), nil
 			}

@@ -78,20 +78,26 @@ type Config struct {
 	// WithoutHeap is for a build of release 0.2, which also runs at hubs that keep no heaps.
 	WithoutHeap bool
 
-	// TTL is how long the relay may be silent before its process is lost. A cut link or a restart
-	// of the hub is survived if it is over within two thirds of that. Zero means 3 times the hub's
+	// TTL is how long the relay may be silent before its process is lost. A cut link is
+	// survived if it is over within two thirds of that. Zero means 3 times the hub's
 	// TTL, and 10 times with Durable: 9 s and 30 s by default. A Copy always has the shorter one: the
 	// others wait that long for its locks, and nothing is lost when it is started again.
 	TTL time.Duration
+
+	// Patience is how long a Copy or a process of a durable run waits for its hub beyond its lease. The
+	// caller must keep the process from running meanwhile. Zero ends the process with its lease.
+	Patience time.Duration
 
 	// ConnectTimeout limits the wait for a hub, but not a Member's wait for home. Zero means 30 s.
 	ConnectTimeout time.Duration
 
 	// Notify, unless nil, receives a line for the user when the start takes long: no hub answers, or
 	// fewer members than Awaited have joined a run of which this process is home. Home also reports
-	// when the run waits for room at the hub.
+	// when the run waits for room at the hub. Any process reports when it waits beyond its lease, unless
+	// it is Silent because another process speaks for it.
 	Notify  func(line string)
 	Awaited int
+	Silent  bool
 
 	Logger *slog.Logger // nil means no log
 
@@ -147,6 +153,9 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	}
 	if cfg.Durable && !cfg.WithoutHeap {
 		p.goroutines.Go(func() { p.askForRoom(&cfg) })
+	}
+	if p.IsPatient() && !cfg.Silent {
+		p.goroutines.Go(func() { p.watchLease(&cfg) })
 	}
 	p.goroutines.Go(p.forwardToProcess)
 	return p, nil
@@ -254,7 +263,10 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	ttl = proto.TTL(uint64(cmp.Or(cfg.TTL, ttl).Milliseconds())) // as the hub will read it
 	p.leaseClock = leaseClock{tolerance: ttl / 32, steady: readClocks()}
 
-	client := ledger.New(ledger.Config{Conn: p.hub, Prefix: place.Prefix, Name: name, TTL: ttl, Logger: cfg.Logger})
+	if cfg.Durable || cfg.Role == Copy {
+		p.patience = cfg.Patience
+	}
+	client := ledger.New(ledger.Config{Conn: p.hub, Prefix: place.Prefix, Name: name, TTL: ttl, Patience: p.patience, Logger: cfg.Logger})
 	p.client.Store(client)
 	p.object = client.Object(proto.KindProgram, name, 0, (*sink)(p))
 	if cfg.Role == Copy { // a full disk also holds up its start

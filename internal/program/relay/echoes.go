@@ -9,11 +9,12 @@ import (
 )
 
 // An echoFilter reads the stream of a copy without the leases that the copy sends back. In the hub's log, those
-// would keep the disk of an idle state busy. One goroutine calls Read, and any may call heard.
+// would keep the disk of an idle state busy. One goroutine calls Read, and any may call heard and hasJoined.
 type echoFilter struct {
 	source  listener
 	stream  *bufio.Reader // of source
 	missing int64         // bytes of the frame that is being passed on
+	enters  atomic.Int32  // frames of that kind so far
 }
 
 func newEchoFilter(from io.Reader) *echoFilter {
@@ -43,8 +44,11 @@ func (f *echoFilter) Read(b []byte) (n int, err error) {
 			break
 		}
 
-		switch size := protocol.FrameSize(head); {
-		case protocol.Kind(head[protocol.HeaderSize]) != protocol.Lease:
+		switch size, kind := protocol.FrameSize(head), protocol.Kind(head[protocol.HeaderSize]); {
+		case kind == protocol.Enter:
+			f.enters.Add(1)
+			f.missing = size
+		case kind != protocol.Lease:
 			f.missing = size
 		case wouldWait(size):
 			return n, nil
@@ -54,6 +58,9 @@ func (f *echoFilter) Read(b []byte) (n int, err error) {
 	}
 	return n, err
 }
+
+// hasJoined implements Process.HasJoined. A copy sends one Enter to ask for its turn, and one to end that.
+func (f *echoFilter) hasJoined() bool { return f.enters.Load() >= 2 }
 
 // heard implements Process.Heard.
 func (f *echoFilter) heard() uint64 {

@@ -99,7 +99,10 @@ func (p *Process) checkHubAfterReconnects(cfg *Config) {
 		case err != nil: // the connection has broken again, or the copy has ended
 		case p.place.Durable:
 			p.client.Load().Reconnected() // while the hub loaded its log, it renewed leases without knowing them
-		case place.Prefix != p.place.Prefix: // the new hub listens on other subjects, so it would never refuse a renewal
+		case place.Prefix == p.place.Prefix:
+		case p.LeaseLeft() <= 0: // the new hub listens on other subjects, so it would never refuse a renewal
+			p.disconnect(fmt.Errorf("%w at %s: the hub was started anew, and had kept the state only in memory", ErrFenced, p.hubName))
+		default:
 			p.reportBrokenLease("the hub was started anew, and had kept the state only in memory")
 		}
 	}

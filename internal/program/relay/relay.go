@@ -15,7 +15,9 @@
 //
 // Each process is one session with a lease. When the lease ends, because the link is cut, the hub
 // is gone or this process stood still, the relay closes the woven process's socket, and Err returns
-// ErrFenced. The relay renews the lease of a woven process that is stopped: the launcher has to
+// ErrFenced. Config.Patience puts that off for as long as no hub has said that the session is over.
+//
+// The relay renews the lease of a woven process that is stopped: the launcher has to
 // notice that, and call Lost. For a copy it must not do so before the process is dead.
 package relay
 
@@ -65,11 +67,14 @@ type Process struct {
 	place    proto.ProgramAnswer
 	reporter *reporter // nil if the hub takes no reports
 	will     Will
+	patience time.Duration
 	echoes   *echoFilter // nil but for a copy
 
 	arrivals atomic.Int64 // the members that have joined after this process
 	left     atomic.Bool  // Left has been called
 	detached atomic.Bool  // see Detached
+
+	patienceEnded atomic.Bool // EndPatience has been called
 
 	sent, received atomic.Int64 // bytes of the streams to and from the hub
 
@@ -142,6 +147,7 @@ func (p *Process) Leave() { p.send(proto.Op{Verb: proto.VerbProgramLeave}) }
 // waits for Done, which without a hub takes until the lease ends, but not for a hub that has no
 // room. The text is cut at 128 KiB.
 func (p *Process) End(code int, text string) {
+	p.EndPatience()
 	p.send(proto.Op{Verb: proto.VerbProgramEnd, A: uint64(code), Val: []byte(text[:min(len(text), program.MaxChunk)])})
 	for {
 		select {
@@ -352,7 +358,7 @@ func (s *sink) Lost() {
 		p.reportBrokenLease("the hub was restored from a backup or started without its directory, or this machine was paused")
 		return
 	}
-	p.disconnect(fmt.Errorf("%w at %s: the hub has ended, the link was cut, or this process stood still for too long", ErrFenced, p.hubName))
+	p.disconnect(fmt.Errorf("%w at %s: %s", ErrFenced, p.hubName, p.causeOfLoss()))
 }
 
 // receipt is a ledger.Receiver that is closed by the answer, or by the end of the session.
