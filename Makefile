@@ -45,6 +45,7 @@ soak:
 		&& go test -count=1 -run TestHugeCommit ./internal/program/conformance -commit 2300 -hang 5m \
 		&& go test -count=1 -run TestCopies/kills ./internal/program/conformance -runs 1000 \
 		&& go test -count=1 -timeout 30m -run TestCopies_Chaos ./internal/program/conformance -kills 1000 \
+		&& DISTGEAR_TESTS=whole go test -count=1 -timeout 30m -run TestCopies_Outages ./internal/program/conformance -outage 3m -hang 5m \
 		&& go test -count=1 -timeout 2h -run 'TestSurvival_(Shapes|Examples|Files)' ./internal/program/conformance -strikes 1000 \
 		&& go test -count=1 -timeout 2h -run 'Test(Moving|Losing)$$' ./internal/program/conformance -runs 10 \
 		&& go test -count=1 -run TestCrash ./internal/runs -whole \
