@@ -22,13 +22,15 @@ func needsLock(o *object) bool {
 	return (!hasSynchronised || s != nil && s.needsLock) && runtime.DGSetting(protocol.EnvUnlocked) != "allow"
 }
 
+// refuseUnlockedChange does not advise unlocked: allow. Most servers that come here leave their state to one
+// goroutine, and with that setting their copies would overwrite each other's changes without a word.
 func refuseUnlockedChange(o *object, offset, pc uintptr) {
-	what := o.describe(offset)
+	what, mayBeStatistic := o.describe(offset), false
 	if s := ownSpine.byStart[o.address]; s != nil {
 		what = s.name
 		for _, f := range s.fields {
 			if offset-uintptr(o.offsetOf(f.address)) < f.typ.Size() {
-				what = f.name
+				what, mayBeStatistic = f.name, isNumberOrBool(f.typ.Kind()) && !isNameOfRoot(f.name)
 			}
 		}
 	}
@@ -37,10 +39,25 @@ func refuseUnlockedChange(o *object, offset, pc uintptr) {
 	if !isOfProgram(pc) {
 		where = "code before " + describeCode(callerInProgram())
 	}
-	fail(where + " changes " + what + ", and holds no lock of all copies for writing. The change has reached nobody.\n" +
-		"\tIf a lock guards it, add that to roots: in distgear.yaml. If it is each copy's own, list it in own:.\n" +
-		"\tIf this is still the start-up, name a later moment with join:. State that one goroutine owns needs a lock,\n" +
-		"\tbecause each copy has that goroutine. If something else orders the changes, set unlocked: allow.")
+
+	advice := "\tMake the change under a lock in the roots. If it has a lock already, `distgear check` says how to share that.\n" +
+		"\tIf this is still the start-up, name a later moment with join: in distgear.yaml, and begin a new state\n" +
+		"\tif the first copy has stored its values that early.\n"
+	if mayBeStatistic {
+		// The copy has joined, so the state has the field, and would refuse a build that merely lists it in own.
+		advice += "\tIf clients may get another value from each copy, as with a statistic, list " + what + " in own: and in dropped:.\n"
+	}
+	fail(where + " changes " + what + ", and holds no lock of all copies for writing. The change has reached nobody.\n" + advice +
+		"\tNo setting helps with state that one goroutine owns without a lock, because each copy has that goroutine.")
+}
+
+func isNameOfRoot(name string) bool {
+	for _, r := range thisCopy.roots {
+		if r.source == name {
+			return true
+		}
+	}
+	return false
 }
 
 // refuseLostFields is called for new shared memory. If that has a type of the spine, the other copies get it
@@ -55,7 +72,7 @@ func (o *object) refuseLostFields() {
 		v := ownership.plan.Verdict(spineType(t), i)
 		if v.Own && !v.Listed && !isZero(unsafe.Add(o.address, f.Offset), min(f.Typ.Size(), zeroRun)) {
 			fail(describeCode(callerInProgram()) + " stores a new value whose field " + v.Name + " would be zero in all other copies, since it is " +
-				v.Reason + "; list the field in shared: in distgear.yaml, or in own: if that is right")
+				v.Reason + "; if other copies use that field, list " + v.Name + " in shared: in distgear.yaml; if they never do, list " + v.Name + " in own:")
 		}
 	}
 }
@@ -106,8 +123,10 @@ func refuseDiscarded(p unsafe.Pointer) {
 	}
 }
 
+// UsesDiscarded advises a new state with the root, since refuseDiscarded keeps such a root out of this one.
 func (copyHalf) UsesDiscarded() {
 	lock()
 	fail(describeCode(callerInProgram()) + " locks a value that this copy has made at its start, and that the first copy's has " +
-		"replaced in a map or slice; add the variable that points to it to roots: in distgear.yaml")
+		"replaced in a map or slice; look the value up there at each use; or add the variable that points to it to roots: in " +
+		"distgear.yaml, and begin a new state")
 }

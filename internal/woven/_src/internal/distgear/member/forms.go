@@ -166,7 +166,7 @@ func (o *object) innermost(offset uintptr) spot {
 func (o *object) addressOfSpot(s spot) uint64 {
 	if uint64(s.within) >= s.Span() {
 		fail(describeCode(callerInProgram()) + " shares a pointer into the middle of " + s.FullName() +
-			", where no shared field lies; list the field in shared: in distgear.yaml, or point to the whole of it")
+			", where no shared field lies; list " + s.FullName() + " in shared: in distgear.yaml, and not in own:; or point to the whole of it")
 	}
 	return s.Address(o.elements, s.value, uint64(s.within))
 }

@@ -172,7 +172,8 @@ func misplaced(owner uint32, what string) {
 
 	advice := "keep the goroutine that made it at home, with -home"
 	if isCopy {
-		advice = "list the field that leads to it in own: in distgear.yaml"
+		// In data, a field that is listed in own would be zero in this copy, and a receive from it would wait for ever.
+		advice = "no setting shares that: store what it is made from, such as a deadline, and make it in the copy that uses it"
 	} else if t != nil && !isHome() {
 		advice = "keep this goroutine at home, with -home " + t.site.place
 	}

@@ -51,7 +51,8 @@ func planOwnFields() {
 		Shared: splitList(runtime.DGSetting(protocol.EnvShared)),
 	})
 	for _, entry := range ownership.plan.UnknownPaths(roots) {
-		fail("own: or shared: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field")
+		fail("own: or shared: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field; " +
+			"write a name that `distgear check` lists")
 	}
 }
 

@@ -209,7 +209,7 @@ func shareForPointer(p unsafe.Pointer, target *abi.Type, isOfSlice bool) *object
 		return v.object
 	case v.hasName():
 		fail(describeCode(callerInProgram()) + " shares a pointer to the variable " + v.Name +
-			", of which each copy has its own; add it to roots: in distgear.yaml")
+			", of which each copy has its own; add " + v.Name + " to roots: in distgear.yaml")
 	default:
 		judgeNewData(p)
 		return share(v.describe())

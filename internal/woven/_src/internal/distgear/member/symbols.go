@@ -136,7 +136,7 @@ func typeOfSentinel(target unsafe.Pointer) string {
 func warnIfOfVariable(p unsafe.Pointer) {
 	if name := symbols.pointedToBy[p]; name != "" {
 		warnOnce(describeCode(callerInProgram()) + " shares what " + name + " points to. In other copies that variable points to another " +
-			"value; if the program compares or changes it, add it to roots: in distgear.yaml")
+			"value; if the program compares or changes it, add " + name + " to roots: in distgear.yaml, which helps for what is stored from then on")
 	}
 }
 
