@@ -1,0 +1,94 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+import (
+	"archive/zip"
+	"bytes"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/rogpeppe/go-internal/txtar"
+)
+
+// The remedies for cgo and for a root in the module cache are a variable and a command of Go.
+func TestAdvice_ForTheGoCommand(t *testing.T) {
+	const (
+		tallyMod    = "module example.com/tally\ngo 1.25\n"
+		tallySource = "package tally\nimport \"sync/atomic\"\nvar Hits atomic.Int64\n"
+		scene       = `-- go.mod --
+module advice
+go 1.25.0
+require example.com/tally v1.0.0
+-- distgear.yaml --
+roots: tally.Hits
+-- fast.go --
+package main
+import "C"
+-- tally.go --
+package main
+import "example.com/tally"
+func init() { scenes["tally"] = scene{answer: func(_, _ string) any { return tally.Hits.Add(1) }} }
+`
+	)
+
+	// The module comes from a folder that stands for a proxy.
+	var packed bytes.Buffer
+	packer, proxy := zip.NewWriter(&packed), t.TempDir()
+	for name, text := range map[string]string{"go.mod": tallyMod, "tally.go": tallySource} {
+		file, err := packer.Create("example.com/tally@v1.0.0/" + name)
+		must(t, err)
+		_, err = io.WriteString(file, text)
+		must(t, err)
+	}
+	must(t, packer.Close())
+	must(t, os.CopyFS(proxy, fstest.MapFS{
+		"example.com/tally/@v/v1.0.0.mod": {Data: []byte(tallyMod)},
+		"example.com/tally/@v/v1.0.0.zip": {Data: packed.Bytes()},
+	}))
+	t.Setenv("GOPROXY", "file://"+proxy)
+	t.Setenv("GOSUMDB", "off")
+	t.Setenv("GOFLAGS", "-modcacherw")
+	t.Setenv("GOMODCACHE", filepath.Join(t.TempDir(), "modules"))
+
+	dir := writeScenes(t, nil, false)
+	must(t, os.RemoveAll(filepath.Join(dir, "go.mod")))
+	must(t, os.RemoveAll(filepath.Join(dir, "distgear.yaml")))
+	must(t, txtar.Write(txtar.Parse([]byte(scene)), dir))
+	runGo := func(args ...string) {
+		cmd := exec.CommandContext(t.Context(), "go", args...)
+		cmd.Dir, cmd.Stderr = dir, t.Output()
+		must(t, cmd.Run())
+	}
+	runGo("mod", "tidy")
+
+	t.Setenv("CGO_ENABLED", "1") // the default on a machine with a C compiler
+	usesCgo := adviceCase{scene: "fast", code: "cgo"}.isMeantBy
+	findings := checkScenes(t, dir)
+	i := slices.IndexFunc(findings, usesCgo)
+	if i < 0 {
+		t.Fatalf("no finding about cgo among %v", findings)
+	}
+	variable, value, _ := strings.Cut(regexp.MustCompile(`\w+=\w+`).FindString(findings[i].Do), "=")
+	t.Setenv(variable, value)
+	if slices.ContainsFunc(checkScenes(t, dir), usesCgo) {
+		t.Error("the finding about cgo has stayed")
+	}
+
+	refusal := refusalOfBuild(t, dir)
+	command := regexp.MustCompile("run `go (.+)`").FindStringSubmatch(refusal)
+	if command == nil {
+		t.Fatalf("no command in: %s", refusal)
+	}
+	runGo(strings.Fields(command[1])...)
+
+	tr := &trial{adviceCase: adviceCase{scene: "tally"}, keys: parseKeys("roots: tally.Hits"), hub: copiedServer{}.withNewState(t)}
+	tr.playScript(t, buildCopies(t, dir), countsTogether)
+}

@@ -1,0 +1,246 @@
+//go:build linux && (amd64 || arm64)
+
+package conformance
+
+// An adviceCase is a server with a fault, one remedy that DistGear names for it, and what the server does afterwards.
+type adviceCase struct {
+	scene    string // its source is the file of this name in testdata/copies/advice
+	settings string // keys with their entries: "roots: a b; own: c"
+
+	isDeployed bool // as with DISTGEAR_STATE
+
+	// before is played at the unmended server, whose state the mended one then finds. See playScript.
+	before string
+
+	// The advice is that of check if there is a code. Otherwise it is that of the message.
+	code  string // of a finding
+	says  string // a part of the message of the last copy in before, or else of the build's error
+	stays bool   // the finding asks the user to make sure of something, and check cannot see that this was done
+
+	follow string // a part of the alternative to follow
+	chosen string // keys that the user sets, where the advice leaves the names open
+
+	after string // is played at the mended server
+}
+
+const countsTogether = "a count -> 1; b count -> 2; a count -> 3"
+
+func casesOfFindings() []adviceCase {
+	return []adviceCase{
+		{scene: "suggested", code: "root", follow: "to roots", after: "a vote -> false; b vote -> true"},
+		{
+			scene: "index", settings: "roots: main.usersMu main.users", code: "private-under-lock", follow: "to roots",
+			after: "a add ann -> 1; b add ann -> taken; b add bob -> 2",
+		},
+		{
+			scene: "statistic", settings: "roots: main.seatsMu main.seats", code: "private-under-lock", follow: "as with a statistic",
+			after: "a book -> 9 0.5; b book -> 8 0.5",
+		},
+		{
+			scene: "banner", settings: "roots: main.homepage", before: "a ping -> ok", code: "private-under-lock", follow: "in shared",
+			after: "a show sale -> <nil>; b show news -> sale",
+		},
+		{scene: "orders", settings: "roots: main.ordersMu main.orders", code: "private-counter", follow: "to roots", after: countsTogether},
+		{
+			scene: "tags", settings: "roots: main.motto", code: "private-counter", follow: "only within one copy",
+			after: "a tag -> a-1 hello; b tag -> b-1 hello",
+		},
+		{scene: "logins", settings: "roots: main.realm", code: "private-state", follow: "to roots", after: "a login ann -> false; b login ann -> true"},
+		{
+			scene: "flight", settings: "roots: main.gateway", code: "private-state", follow: "singleflight",
+			after: "a hang key -> begun; a kill; b load key -> page",
+		},
+		{scene: "unguarded", settings: "roots: main.journal", code: "private-state", follow: "no setting", after: countsTogether},
+		{
+			scene: "sockets", settings: "roots: main.hall", code: "private-under-lock", follow: "no setting",
+			after: "a enter ann -> ok; b greet ann -> ok; a listen ann -> hello",
+		},
+		{
+			scene: "secret", settings: "roots: main.signatureMu main.signature", code: "private-secret", follow: "to roots",
+			after: "a sign x -> true; b verify x -> true; b verify y -> false",
+		},
+		{
+			scene: "jobs", settings: "roots: main.office", before: "a ping -> ok", code: "private-queue", follow: "in shared",
+			after: "a submit x -> queued; a kill; b status x ~> done",
+		},
+		{
+			scene: "deposits", settings: "roots: main.balanceMu main.balance", code: "private-queue", follow: "answer only after",
+			after: "a deposit -> ok; a kill; b show -> 5",
+		},
+		{
+			scene: "interest", settings: "roots: main.fund", code: "ticker", stays: true, follow: "no setting",
+			after: "a tick -> 1; b tick -> 1; a tick -> 1",
+		},
+		{
+			scene: "outerlock", settings: "roots: main.likes", before: "a count", says: "`distgear check` says how",
+			code: "private-lock", follow: "to roots", after: countsTogether,
+		},
+		{
+			scene: "ownlock", settings: "roots: main.library; own: main.shelf.mu", before: "a count", says: "`distgear check` says how",
+			code: "private-lock", follow: "out of own", after: countsTogether,
+		},
+		{
+			scene: "readlock", settings: "roots: main.pupils", before: "a count", says: "Make the change under a lock",
+			code: "unlocked-change", follow: "take a shared lock", after: countsTogether,
+		},
+		{
+			scene: "views", settings: "roots: main.news", before: "a write hi -> ok", code: "unlocked-change", follow: "as with a statistic",
+			after: "a read -> hi 1; b write ho -> ok; b read -> ho 1; a read -> ho 2",
+		},
+		{
+			scene: "owner", settings: "roots: main.chessClub", before: "a count", says: "No setting helps with state that one goroutine owns",
+			code: "owner-goroutine", follow: "no setting", after: countsTogether,
+		},
+		{
+			scene: "stale", settings: "roots: main.topicMu main.topic", code: "unlocked-read", follow: "take the lock",
+			after: "a write x -> ok; b read -> x; a write y -> ok; b read -> y",
+		},
+		{
+			scene: "flag", settings: "roots: main.corner", before: "a sell -> 1; a stop; b sell -> closed", code: "shared-flag", follow: "in own",
+			after: "a sell -> 2; b sell -> 3; a stop; b sell -> 4; c sell -> 5",
+		},
+		{
+			scene: "cleanup", settings: "roots: main.wardrobe", code: "shared-flag", follow: "no setting",
+			after: "a leave x -> 1; b leave y -> 2; a stop; b leave z -> 3",
+		},
+		{
+			scene: "closedqueue", settings: "roots: main.letters", code: "shared-close", follow: "no setting",
+			after: "a post x -> ok; a stop; b post y -> ok; c take -> x; c take -> y",
+		},
+		{
+			scene: "quit", settings: "roots: main.cron; shared: main.daemon.quit", before: "a show -> running; a stop; b show -> stopped",
+			code: "shared-close", follow: "out of shared", after: "a show -> running; b show -> running; a stop; b show -> running",
+		},
+		{
+			scene: "auction", settings: "roots: main.hammer", code: "shared-close", stays: true, follow: "only if the work of all copies is over",
+			after: "a leave -> open; b show -> open; b end -> over; a show -> over",
+		},
+		{
+			scene: "transfer", settings: "roots: main.books", code: "split-section", follow: "make all of them before",
+			after: "a move -> 1 1; b crash -> EOF; a move -> 2 2",
+		},
+		{
+			scene: "download", settings: "roots: main.downloadsMu main.downloads", code: "stored-resource", stays: true, follow: "no setting",
+			after: "a read x -> 4; b read x -> 4",
+		},
+		{
+			scene: "voucher", settings: "roots: main.vouchersMu main.vouchers", code: "stored-timer", follow: "no setting",
+			after: "a issue 200ms -> ok; a issue 24h -> ok; a kill; b valid 200ms ~> false; b valid 24h -> true",
+		},
+		{
+			scene: "closure", settings: "roots: main.reportsMu main.reports", code: "stored-closure", stays: true, follow: "captures nothing",
+			after: "a size x -> 0; b size x -> 0",
+		},
+		{
+			scene: "twice", settings: "roots: main.newGauge", before: "a start", says: "name a variable that exists once",
+			code: "repeated-root", follow: "name the variable", chosen: "roots: main.entrances main.exits", after: countsTogether,
+		},
+		{
+			scene: "unreached", settings: "roots: main.newClicksForTests", code: "unreached-root", follow: "name a root",
+			chosen: "roots: main.clicks", after: countsTogether,
+		},
+		{scene: "plugin", settings: "roots: main.calls", code: "plugin", follow: "link the plugin's packages", after: countsTogether},
+	}
+}
+
+func casesOfMessages() []adviceCase {
+	const atReady = "join: main.ready"
+
+	return []adviceCase{
+		{
+			scene: "lookups", settings: "roots: main.glossary", before: "a write hi -> ok; a read", says: "holds no lock of all copies",
+			follow: "as with a statistic", after: "a read -> hi 1; b write ho -> ok; b read -> ho 1; a read -> ho 2",
+		},
+		{
+			scene: "warmup", settings: "roots: main.stockMu main.stock", before: "a start", says: "holds no lock of all copies",
+			follow: "a later moment", chosen: atReady, after: "a sell -> 9; b sell -> 8",
+		},
+		{
+			scene: "usedfield", settings: "roots: main.mailboxMu main.mail", before: "a put x", says: "would be zero in all other copies",
+			follow: "if other copies use", after: "a put x -> ok; b take -> x",
+		},
+		{
+			scene: "unusedfield", settings: "roots: main.filterMu main.blocklist", before: "a set x+", says: "would be zero in all other copies",
+			follow: "if they never do", after: "a set x+ -> x+; b show -> x+",
+		},
+		{
+			scene: "seedroot", settings: "roots: main.rooms", before: "a count -> 1; b count", says: "locks a value that this copy has made",
+			follow: "to roots", chosen: "roots: main.rooms main.foyer", after: "a count -> 1; b count -> 2; b find -> 3",
+		},
+		{
+			scene: "seedlookup", settings: "roots: main.tables", before: "a count -> 1; b count", says: "locks a value that this copy has made",
+			follow: "look the value up", after: "a count -> 2; b count -> 3",
+		},
+		{
+			scene: "variable", settings: "roots: main.tariffs", before: "a choose ann", says: "shares a pointer to the variable",
+			follow: "to roots", after: "a choose ann -> true; b choose ann -> true",
+		},
+		{
+			scene: "pointee", settings: "roots: main.roles", before: "a grant ann -> true", says: "In other copies that variable points to another",
+			follow: "to roots", after: "a grant bob -> true; b grant bob -> true",
+		},
+		{
+			scene: "middle", settings: "roots: main.upstream; own: main.mirror.address", before: "a find x", says: "shares a pointer into the middle",
+			follow: "in shared", after: "a find x -> /files; b find x -> /files",
+		},
+		{
+			scene: "whole", settings: "roots: main.shortener", before: "a find x", says: "shares a pointer into the middle",
+			follow: "point to the whole", after: "a find x -> /home; b find x -> /home",
+		},
+		{
+			scene: "alarm", settings: "roots: main.alarms", before: "a set x -> ok; b wait x", says: "of another process",
+			follow: "no setting", after: "a set y -> ok; b wait y -> ok",
+		},
+		{
+			scene: "path", settings: "roots: main.directory; own: main.directory.hots", before: "a start", says: "has such a field",
+			follow: "write a name", chosen: "own: main.listing.host", after: "a show -> a; b show -> b",
+		},
+		{
+			scene: "result", settings: "roots: main.newMeter", before: "a start", says: "returns a value that its caller copies",
+			follow: "name the variable", chosen: "roots: main.gasMeter", after: countsTogether,
+		},
+		{
+			scene: "resource", settings: "roots: main.audit", before: "a start", says: "which works in one process only",
+			follow: "name what keeps the state", chosen: "roots: main.audited", after: countsTogether,
+		},
+		{
+			scene: "producer", settings: "roots: main.parcels", before: "producer start", says: "ends before it has joined",
+			follow: "an earlier moment", chosen: atReady, after: "producer run; a take -> tea",
+		},
+		{
+			scene: "premature", settings: "roots: main.newLaps; join: main.early", before: "a start", says: "does not exist yet",
+			follow: "a later moment", chosen: atReady, after: countsTogether,
+		},
+		{
+			scene: "locked", settings: "roots: main.guestbookMu main.guestbook", before: "a start", says: "stays locked",
+			follow: "another moment", chosen: atReady, after: countsTogether,
+		},
+		{
+			scene: "missed", settings: "roots: main.goals; join: main.early", before: "a count -> 1", says: "it has not reached",
+			follow: "another moment", chosen: atReady, after: countsTogether,
+		},
+		{
+			scene: "lazy", settings: "roots: main.basketMu main.picnic", isDeployed: true, before: "a count",
+			says: "cannot answer from the state", follow: "name that moment", chosen: atReady, after: countsTogether,
+		},
+		{
+			scene: "optional", settings: "roots: main.downloaded main.profiled", isDeployed: true, before: "a count",
+			says: "cannot answer from the state", follow: "name only roots", chosen: "roots: main.downloaded", after: countsTogether,
+		},
+		{scene: "misspelt", settings: "roots: main.signaturs", says: "matches nothing", follow: "the nearest names", after: countsTogether},
+		{scene: "ambiguous", settings: "roots: store.Hits", says: "may mean", follow: "write one of these", after: countsTogether},
+	}
+}
+
+// casesOfPrograms has the scenes of testdata/programs/probes/advice. Each prints three lines if it is right.
+func casesOfPrograms() []adviceCase {
+	return []adviceCase{
+		{scene: "mapped", code: "home-files", follow: "in the setting home"},
+		{scene: "mapped", says: "keep this goroutine at home", follow: "with -home"},
+		{scene: "scratch", code: "home-files", stays: true, follow: "in the setting local", chosen: "local: scratch"},
+		{scene: "child", code: "child-streams", follow: "in the setting home"},
+		{scene: "replace", code: "exec", follow: "in the setting home"},
+		{scene: "timer", says: "keep the goroutine that made it at home", follow: "with -home", chosen: "home: main.makeTimer"},
+		{scene: "repeated", says: "was lost", code: "free", follow: "in the setting repeat"},
+	}
+}
