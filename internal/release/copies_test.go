@@ -9,16 +9,43 @@ import (
 	"net/http/cookiejar"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/testkit"
 )
 
-// checkCopies starts the pods of copies.yaml at the site's hubs, and fills one cart through all of them.
-func (s *site) checkCopies(t *testing.T) {
+func (s *site) buildShop(t *testing.T) string {
 	shop := filepath.Join(t.TempDir(), "shop")
 	run(t, filepath.Join(root, "examples/unchanged/shop"), nil, s.program, "build", "-buildvcs=false", "-ldflags=-s -w", "-o", shop, ".")
+	return shop
+}
 
+// checkUnitOfCopy starts the command of distgear-copy.service twice at the site's hubs, and uses one session at both.
+func (s *site) checkUnitOfCopy(t *testing.T) {
+	unit, env := readPairs(t, "systemd/distgear-copy.service", "="), readPairs(t, "systemd/copy.env", "=")
+	h := &host{root: t.TempDir(), env: strings.Fields(unit["Environment"])}
+	for name, value := range env {
+		if name != "ADDRESS" {
+			h.env = append(h.env, name+"="+value)
+		}
+	}
+	s.installCertificates(h, "shop", env["DISTGEAR_TLS"])
+
+	jar, err := cookiejar.New(nil)
+	must(t, err)
+	shop, customer := s.buildShop(t), client{http: &http.Client{Jar: jar, Timeout: testkit.Patience}}
+	for i, address := range testkit.FreeAddrs(t, 2) {
+		command := strings.NewReplacer("/usr/local/bin/shop", shop, "${ADDRESS}", address).Replace(unit["ExecStart"])
+		start(t, "copy at "+address, s.localize(h, h.env), strings.Fields(command)...)
+		await(t, func() error { return customer.send("GET", "http://"+address+"/stock", nil) })
+		must(t, customer.send("POST", "http://"+address+[]string{"/session", "/cart/tea"}[i], nil))
+	}
+}
+
+// checkCopies starts the pods of copies.yaml at the site's hubs, and fills one cart through all of them.
+func (s *site) checkCopies(t *testing.T) {
+	shop := s.buildShop(t)
 	_, deployment := readManifest(t, "copies.yaml")
 	c := deployment.Spec.Template.Spec.Containers[0]
 	if port := c.Ports[0]; c.Args[0] != ":"+port.ContainerPort.String() || c.StartupProbe.HTTPGet.Port != port.Name {

@@ -186,12 +186,13 @@ func TestSystemd_Runs(t *testing.T) {
 	home := &host{root: t.TempDir(), env: []string{"DISTGEAR_HUB=" + env["DISTGEAR_HUB"], "DISTGEAR_TLS=/etc/tls", "DISTGEAR_RUN=app", "DISTGEAR_WORKERS=1"}}
 	s.installCertificates(home, "home", "/etc/tls")
 	s.checkWorkers(home, worker)
+	s.checkUnitOfCopy(t)
 }
 
 func TestSystemd_Valid(t *testing.T) {
-	for _, name := range []string{"distgear-hub.service", "distgear-worker.service"} {
+	for _, name := range []string{"distgear-hub.service", "distgear-worker.service", "distgear-copy.service"} {
 		unit := filepath.Join(t.TempDir(), name)
-		writeFile(t, unit, []byte(strings.ReplaceAll(string(readFile(t, root, "deploy/systemd", name)), "/usr/local/bin/distgear", "/bin/true")))
+		writeFile(t, unit, regexp.MustCompile(`/usr/local/bin/\w+`).ReplaceAll(readFile(t, root, "deploy/systemd", name), []byte("/bin/true")))
 
 		// Without --recursive-errors, an unknown key is only a warning. The threshold is in tenths.
 		run(t, root, nil, "systemd-analyze", "verify", "--recursive-errors=no", unit)
