@@ -377,7 +377,11 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		Modes: modes, Home: s.Home, Spread: s.Spread, Paged: s.Paged, Memory: memory, Local: s.Local,
 	}
 	if program.Copies != nil {
+		a.warnOfTwoStates()
 		return a.runBuiltCopy(ctx, &program.Config, &s, options)
+	}
+	if err := a.checkBuildWithoutRoots(args[0], &s); err != nil {
+		return err
 	}
 	if os.Getenv("DISTGEAR_HUB") == "" {
 		options.Env = append(os.Environ(), options.Env...)
@@ -389,6 +393,10 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	}
 	run, taskName := slurmDefaults(os.Getenv, program.Name)
 	s.Name = cmp.Or(s.Name, taskName)
+	if run.role == "member" {
+		// By default srun sends its input to all tasks, and stalls once one of them has left too much unread.
+		go func() { _, _ = io.Copy(io.Discard, a.in) }() // it ends with this process
+	}
 	remote, err := newRemoteHub(&s, run, "auto")
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -59,9 +59,9 @@ func TestSlurm_Runs(t *testing.T) {
 	path := strings.Join([]string{tools, filepath.Dir(s.program), os.Getenv("PATH")}, ":")
 
 	// A batch script has these, too.
-	job := []string{"PATH=" + path, "SLURM_JOB_ID=812", "SLURM_NTASKS=3", "SLURM_PROCID=0", "SLURMD_NODENAME=n7"}
-	app := s.buildApp()
-	out := checkApp(t, dir, job, "bash", filepath.Join(tools, "../..", root, "deploy/slurm/job.sh"), app)
+	job := []string{"PATH=" + path, "SLURM_JOB_ID=812", "SLURM_NTASKS=3", "SLURM_PROCID=0", "SLURMD_NODENAME=n7", "SLURM_EXPORT_ENV=PATH"}
+	app, script := s.buildApp(), filepath.Join(tools, "../..", root, "deploy/slurm/job.sh")
+	out := checkApp(t, dir, job, "bash", script, app)
 	if strings.Count(out, `joining the run "masterworker-812.0"`) != 2 {
 		t.Errorf("two tasks should be members of the step's run:\n%s", out)
 	}
@@ -69,8 +69,25 @@ func TestSlurm_Runs(t *testing.T) {
 		t.Errorf("the script has left %v: %v", left, err)
 	}
 
+	// The job has the exit code of the first task, whatever becomes of the others.
+	for _, want := range []int{0, 7} {
+		cmd := exec.CommandContext(t.Context(), "bash", script, "sh", "-c", `[ "$SLURM_PROCID" = 0 ] && exit "$0"; kill -9 $$`, strconv.Itoa(want))
+		cmd.Dir, cmd.Env = dir, job
+		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != want {
+			t.Errorf("the job has ended with %v, want exit code %d:\n%s", err, want, out)
+		}
+	}
+
+	// A member learns of a signal that only its task has got.
+	const leaves = `[ "$SLURM_PROCID" = 0 ] && exit; trap 'echo asked to leave; kill -9 $!' TERM; sleep 60 & kill $PPID; wait`
+	if out := run(t, dir, job, "bash", script, "sh", "-c", leaves); strings.Count(out, "asked to leave") != 2 {
+		t.Errorf("two members print:\n%s", out)
+	}
+
 	// Without a hub, each task is the whole program.
-	if out := run(t, dir, slices.Concat(job, []string{"DISTGEAR_HUB="}), filepath.Join(tools, "srun"), app); strings.Count(out, "41538 primes") != 3 {
-		t.Errorf("three plain copies print:\n%s", out)
+	cmd := exec.CommandContext(t.Context(), filepath.Join(tools, "srun"), app)
+	cmd.Env = job
+	if out, err := cmd.CombinedOutput(); err != nil || bytes.Count(out, []byte("41538 primes")) != 3 || bytes.Count(out, []byte("each task runs the whole program")) != 1 {
+		t.Errorf("three plain copies end with %v, and print:\n%s", err, out)
 	}
 }

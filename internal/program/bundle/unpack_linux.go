@@ -44,14 +44,18 @@ func Unpack(fd int) (*Unpacked, error) {
 
 // createInMemory returns a file that vanishes with this process. Others can open it by its Name.
 func createInMemory(name string) (*os.File, error) {
-	const closeOnExec = 1
+	// Linux knows the second flag since 6.3, and needs it if vm.memfd_noexec is 1.
+	const closeOnExec, executable = 0x1, 0x10
 	memfdCreate, known := map[string]uintptr{"amd64": 319, "arm64": 279}[runtime.GOARCH]
 	if !known {
 		return nil, os.NewSyscallError("memfd_create", syscall.ENOSYS)
 	}
 
 	text := append([]byte(name), 0)
-	fd, _, errno := syscall.Syscall(memfdCreate, uintptr(unsafe.Pointer(&text[0])), closeOnExec, 0)
+	fd, _, errno := syscall.Syscall(memfdCreate, uintptr(unsafe.Pointer(&text[0])), closeOnExec|executable, 0)
+	if errno == syscall.EINVAL {
+		fd, _, errno = syscall.Syscall(memfdCreate, uintptr(unsafe.Pointer(&text[0])), closeOnExec, 0)
+	}
 	if errno != 0 {
 		return nil, os.NewSyscallError("memfd_create", errno)
 	}
