@@ -63,7 +63,7 @@ func (t *Type) isSyncMap() bool { return t.Package == "sync" && t.Name == "Map" 
 // isResource reports whether the type is a struct of the standard library that is more than a value. A
 // sync.Once counts, since in a server it mostly starts or stops something.
 func (t *Type) isResource() bool {
-	if t.Kind != Struct || t.Origin != Library {
+	if t.Kind != Struct || t.Origin != Library || t.isKeyOfService() {
 		return false
 	}
 
@@ -77,6 +77,17 @@ func (t *Type) isResource() bool {
 		return false
 	}
 	return true
+}
+
+// isKeyOfService reports whether the type is a key or certificate that is shared as a field, and yet shows that the
+// struct around it is a client or a server.
+func (t *Type) isKeyOfService() bool {
+	switch t.Package {
+	case "crypto/ecdh", "crypto/dsa", "crypto/mlkem", "crypto/mldsa":
+		return t.Kind == Struct
+	}
+	name := t.Package + "." + t.Name
+	return name == "crypto/tls.Certificate" || name == "crypto/x509.CertificateRequest" || name == "crypto/x509.RevocationList"
 }
 
 // holdsHandlers reports whether the type is a collection of things that work in one process only.
@@ -101,7 +112,7 @@ func (t *Type) isHandler() bool {
 
 // isMachinery tells the clients, routers, loggers and metrics of other modules from their containers.
 func (t *Type) isMachinery() bool {
-	return t.Kind == Interface || t.isResource() && t.Package != "sync" || t.holdsHandlers()
+	return t.Kind == Interface || t.isResource() && t.Package != "sync" || t.isKeyOfService() || t.holdsHandlers()
 }
 
 // isStore reports whether a value in an interface keeps state: it has a lock and a collection.
@@ -114,7 +125,7 @@ func (t *Type) isStore() bool {
 // isService reports whether a struct has a lock or a resource among its own fields.
 func (t *Type) isService() bool {
 	for _, f := range t.Fields {
-		if part := f.Type.target(); part.IsLock() || part.isResource() {
+		if part := f.Type.target(); part.IsLock() || part.isResource() || part.isKeyOfService() {
 			return true
 		}
 	}
