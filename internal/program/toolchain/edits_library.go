@@ -66,8 +66,8 @@ func libraryEdits() map[string][]patch.Edit {
 		},
 		"time": {
 			patch.AddField("Timer", "initTimer", "dgHolds bool"), // in padding of the runtime's timer
-			patch.Wrap("AfterFunc", "Timer.Stop", "Timer.Reset", "initLocal"),
-			patch.AtStart("FixedZone", "if zone := dgUnnamedZone($1, $2); zone != nil { return zone }"),
+			patch.Wrap("AfterFunc", "Timer.Stop", "Timer.Reset", "initLocal", "LoadLocationFromTZData"),
+			patch.AtStart("FixedZone", "if zone := dgCommonZone($1, $2); zone != nil { return zone }"),
 			patch.Forward("Ticker", "$0.dgOwner()", "dgCall"),
 		},
 		"os":        {patch.AtStart("File.Fd", "if duplicate, ok := $0.dgRequireHere(); ok { return duplicate }"), patch.Wrap("Executable")},
@@ -76,9 +76,12 @@ func libraryEdits() map[string][]patch.Edit {
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgBeginRequest(); defer dgEndRequest()")},
 
-		"hash/maphash":                 {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
-		"crypto/x509":                  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
-		"crypto/internal/fips140/drbg": {patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`))},
+		"hash/maphash": {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
+		"crypto/x509":  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
+		"crypto/internal/fips140/drbg": {
+			patch.AtStart("Read", "defer dgNoteDraw($1)"),
+			patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`)),
+		},
 	}))
 }
 

@@ -10,6 +10,7 @@ import (
 
 func init() {
 	member.SetClock(&startNano)
+	member.SetZoneType(Local)
 	runtime.DGClockStart = &startNano
 
 	for i := range dgUnnamedZones {
@@ -23,9 +24,14 @@ const dgHoursBeforeUTC, dgHoursAfterUTC = 12, 14
 // need the same address in every process.
 var dgUnnamedZones [dgHoursBeforeUTC + 1 + dgHoursAfterUTC]Location
 
-func dgUnnamedZone(name string, offset int) *Location {
+// dgCommonZone returns the zone that all calls of FixedZone with these arguments share, or nil.
+func dgCommonZone(name string, offset int) *Location {
+	if runtime.DGIsCopy {
+		return dgKeptFixedZone(name, offset)
+	}
+
 	i := offset/secondsPerHour + dgHoursBeforeUTC
-	if runtime.DGIsCopy || name != "" || offset%secondsPerHour != 0 || i < 0 || i >= len(dgUnnamedZones) {
+	if name != "" || offset%secondsPerHour != 0 || i < 0 || i >= len(dgUnnamedZones) {
 		return nil
 	}
 	return &dgUnnamedZones[i]

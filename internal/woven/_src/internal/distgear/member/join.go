@@ -42,7 +42,10 @@ func joinCopies() {
 	})
 	locks := ownSpine.locks
 	takeLocks(locks)
-	runtime.DGWithWorldStopped(listSpine)
+	runtime.DGWithWorldStopped(func() {
+		listSpine()
+		digestSpine()
+	})
 
 	send(&protocol.Message{Kind: protocol.Enter})
 	write()
@@ -179,19 +182,6 @@ func (s *spineObject) matchesStored() bool {
 		return own.layout == stored.layout || own.layout.plain && stored.layout.plain
 	}
 	return own.kind == stored.kind && own.layout == stored.layout && own.size == stored.size
-}
-
-// compareFields finds the fields that the state lacks, and reports the settings that are about to be replaced.
-func (s *spineObject) compareFields(encoded []byte) {
-	stored := readStoredFields(encoded)
-	for i := range s.fields {
-		f := &s.fields[i]
-		first, known := stored.digests[f.path]
-		if f.isNew = stored.lack(f.path); known && first != f.first && !f.isListed {
-			warnOnce(f.name + " starts with another value than in the first copy, and the stored one replaces it; list it in own: " +
-				"if each copy is to keep its value, or in shared: if this is right")
-		}
-	}
 }
 
 // warnOfNewFields is for an object that the program has replaced. Its successor is data, and gets no start-up values.
@@ -373,9 +363,14 @@ func (s *spineObject) encodeRecord() {
 	stored, known := joining.stored[s.path]
 	fields := protocol.Writer(stored.Fields)
 	for i := range s.fields {
-		if f := &s.fields[i]; f.isNew {
+		f := &s.fields[i]
+		if f.isNew {
 			fields.Text(f.path)
 			fields.Uint(f.first)
+		}
+		if f.isNew && f.isReadable || f.adoptsDigest {
+			fields.Text(wholeDigest + f.path)
+			fields.Uint(f.whole)
 		}
 	}
 

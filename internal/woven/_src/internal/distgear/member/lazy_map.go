@@ -72,7 +72,7 @@ func (m *sharedMap) makeLazy() {
 // lookUpLazily returns the place of an element, or nil. The caller does not hold the lock.
 func lookUpLazily(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	m := lazyOf(header)
-	if e := m.cache.find(m.typ, m.typ.Hasher(key, m.seed), key); e != nil {
+	if e := m.cache.find(m.typ, m.typ.Hasher(key, m.seed), key); e != nil && e.isCertain() {
 		if !e.used {
 			e.used = true
 		}
@@ -94,13 +94,16 @@ func (m *lazyMap) elementOf(key unsafe.Pointer) unsafe.Pointer {
 
 // entryOf returns the cached entry of a key, or nil if that points to a stack. It may release the lock.
 func (m *lazyMap) entryOf(key unsafe.Pointer) *cachedEntry {
-	if e := m.cache.find(m.typ, m.typ.Hasher(key, m.seed), key); e != nil {
+	if e := m.cache.find(m.typ, m.typ.Hasher(key, m.seed), key); e != nil && e.isCertain() {
 		return e
 	}
 
 	own := runtime.DGNew(m.typ.Key, m.typ.Key.Size())
 	if !copyKey(m.typ.Key, own, key) {
 		return nil
+	}
+	if hasZone(m.typ.Key, own) {
+		return m.zonedEntryOf(own)
 	}
 	identity := identityOfKey(m.typ.Key, own)
 
@@ -114,6 +117,10 @@ func (m *lazyMap) entryOf(key unsafe.Pointer) *cachedEntry {
 	return m.cache.byIdentity[identity]
 }
 
+// isCertain reports whether a cached entry is current. The hub's notice of a new key with a zone names other bytes
+// than this copy would, so such a key may have come since it was found absent.
+func (e *cachedEntry) isCertain() bool { return e.element != nil || !e.hasZone }
+
 // mayHave reports whether the hub must be asked for a key that is not cached.
 func (m *lazyMap) mayHave(identity string) bool {
 	if m.missing != nil {
@@ -123,7 +130,7 @@ func (m *lazyMap) mayHave(identity string) bool {
 }
 
 func (m *lazyMap) add(identity string, key, element unsafe.Pointer) {
-	m.cache.add(&cachedEntry{hash: m.typ.Hasher(key, m.seed), key: key, element: element, identity: identity})
+	m.cache.add(&cachedEntry{hash: m.typ.Hasher(key, m.seed), key: key, element: element, identity: identity, hasZone: hasZone(m.typ.Key, key)})
 	delete(m.missing, identity)
 	shedding.added++
 }
@@ -180,7 +187,7 @@ func (lazyPager) Clear(header *maps.Map) {
 
 func (m *lazyMap) clear() {
 	m.cache.rebuild(map[string]*cachedEntry{})
-	m.changed, m.missing = nil, map[string]bool{}
+	m.changed, m.missing, m.shared.zoned = nil, map[string]bool{}, nil
 	m.clears++
 	m.header().DGSetLen(0)
 }
@@ -224,6 +231,9 @@ func (m *sharedMap) refuseRace() {
 func (m *lazyMap) invalidate(identity string, exists bool) {
 	if e := m.cache.byIdentity[identity]; e != nil {
 		m.cache.remove(e)
+	}
+	if z := m.shared.zoned; z != nil {
+		z.noteStale(identity, exists, m.header())
 	}
 	if !exists {
 		delete(m.missing, identity)

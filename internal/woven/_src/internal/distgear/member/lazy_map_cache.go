@@ -20,6 +20,7 @@ type cachedEntry struct {
 	// pinnedUntil is the number of the last query whose answer may lack this copy's change of the entry.
 	pinnedUntil uint64
 	used        bool // since the last shedding; a lost store is harmless
+	hasZone     bool // see zoned_keys.go
 }
 
 // inOpenStep is pinnedUntil for a change that is still in the map's log.

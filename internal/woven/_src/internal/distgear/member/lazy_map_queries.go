@@ -90,6 +90,9 @@ func (m *lazyMap) adopt(e protocol.Entry) *cachedEntry {
 	}
 
 	if m.cache.byIdentity[identity] == nil {
+		if hasZone(t.Key, key) {
+			key = m.adoptZonedKey(e, key)
+		}
 		element := runtime.DGNew(t.Elem, t.Elem.Size())
 		decodeValue(&protocol.Reader{Rest: e.Element}, layoutOf(t.Elem), element)
 		noteGrowth(t.Key.Size() + t.Elem.Size())

@@ -10,6 +10,9 @@ import (
 	"unsafe"
 )
 
+// keysAtOnce is the number of keys in one query.
+const keysAtOnce = 256
+
 // A lazyRange lists keys ahead, and looks each up when its turn comes: the loop may have changed it by then.
 type lazyRange struct {
 	ahead          []*cachedEntry
@@ -47,7 +50,7 @@ func advanceLazily(header *maps.Map, cursor *unsafe.Pointer) (key, element unsaf
 
 // current returns the entry that has the key of an earlier one. The caller does not hold the lock.
 func (m *lazyMap) current(earlier *cachedEntry) *cachedEntry {
-	if e := m.cache.find(m.typ, earlier.hash, earlier.key); e != nil {
+	if e := m.cache.find(m.typ, earlier.hash, earlier.key); e != nil && e.isCertain() {
 		return e
 	}
 
@@ -82,7 +85,6 @@ func (m *lazyMap) beginRange() *lazyRange {
 
 // fetchMissing may release the lock.
 func (m *lazyMap) fetchMissing() {
-	const keysAtOnce = 256
 	for len(m.missing) > 0 {
 		var identities []string
 		for identity := range m.missing {

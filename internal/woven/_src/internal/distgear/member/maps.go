@@ -20,7 +20,8 @@ type sharedMap struct {
 	*object
 	typ *runtime.DGMapType // nil until something is assigned
 
-	lazy *lazyMap // nil while the process has all entries
+	lazy  *lazyMap   // nil while the process has all entries
+	zoned *zonedKeys // nil until a copy meets a key with a time zone
 
 	// The changes since the last commit, which are applied in this order. A key that was deleted and
 	// then assigned is in both maps. These are not nil exactly while the map is in changedMaps.
@@ -172,11 +173,16 @@ var entryBuffers struct{ key, element, identity, mapType, entries protocol.Write
 func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 	if cleared {
 		draft.maps.Record(protocol.RecordClear, m.id)
+		m.zoned = nil
 	}
 
 	b, keys, elements := &entryBuffers, layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
 	add := func(key, element unsafe.Pointer) {
-		encodeKey(&b.key, &b.identity, keys, key)
+		if hasZone(m.typ.Key, key) {
+			m.encodeZonedKey(&b.key, &b.identity, key, element != nil)
+		} else {
+			encodeKey(&b.key, &b.identity, keys, key)
+		}
 		if element != nil {
 			encodeValue(&b.element, elements, element, elements.size)
 			noteGrowth(keys.size + elements.size)
@@ -222,11 +228,15 @@ func (m *sharedMap) apply(mapType, entries []byte) {
 	keys, elements := layoutOf(t.Key), layoutOf(t.Elem)
 
 	// The map copies its keys, so one buffer serves for all.
-	key := runtime.DGNew(t.Key, t.Key.Size())
+	buffer := runtime.DGNew(t.Key, t.Key.Size())
 	for r := (protocol.Reader{Rest: entries}); len(r.Rest) > 0; {
-		e := r.Entry()
+		e, key := r.Entry(), buffer
 		runtime.DGZero(t.Key, key)
-		decodeKey(e.Key, keys, key)
+		if decodeKey(e.Key, keys, key); hasZone(t.Key, key) {
+			if key = m.receiveZonedKey(e, key); key == nil {
+				continue
+			}
+		}
 		if len(e.Element) == 0 {
 			native.Delete(t, key)
 			continue

@@ -94,6 +94,9 @@ func service(onLink bool) {
 	schedule.heldUntil = 0
 
 	if isCopy {
+		if onLink {
+			sayIfClockWasSet()
+		}
 		serveCopy(m, onLink)
 	} else {
 		serveRun(m, onLink)

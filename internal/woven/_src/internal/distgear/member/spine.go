@@ -4,8 +4,8 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/protocol"
 	"internal/distgear/spine"
-	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
@@ -30,9 +30,17 @@ type spineField struct {
 	address    unsafe.Pointer
 	target     *spineObject // what it points to, or nil
 	typ        *abi.Type
-	isListed   bool   // the user has said that it is shared
-	first      uint64 // a digest of its value at this copy's start
-	isNew      bool   // the state has no value for it
+	owner      *abi.Type // the struct whose field has the name, or nil if a root has it
+	index      int       // of that field
+	isListed   bool      // the user has said that it is shared
+	isNew      bool      // the state has no value for it
+
+	// Digests of its value at this copy's start: see replaced_settings.go.
+	first, whole  uint64
+	texts         uint64 // 0 unless it may be a credential
+	isReadable    bool   // whole covers all of the value
+	variesByStart bool
+	adoptsDigest  bool // the state lacks the whole digest, and gets this copy's
 }
 
 type spineLock struct {
@@ -63,7 +71,8 @@ func listSpine() {
 		restoreType(r.address, r.typ)
 	}
 	for _, r := range thisCopy.roots {
-		s.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ})
+		isListed := contains(splitList(runtime.DGSetting(protocol.EnvShared)), r.source)
+		s.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ, isListed: isListed})
 	}
 }
 
@@ -99,7 +108,7 @@ func (s *spineObject) addValue(v spineField) {
 		for i, f := range t.StructType().Fields {
 			if verdict := ownership.plan.Verdict(spineType(t), i); !verdict.Own && !f.Name.IsBlank() {
 				s.addValue(spineField{
-					path: v.path + "." + storedNameOfField(t, i), name: verdict.Name,
+					path: v.path + "." + storedNameOfField(t, i), name: verdict.Name, owner: t, index: i,
 					address: unsafe.Add(v.address, f.Offset), typ: f.Typ, isListed: verdict.Listed,
 				})
 			}
@@ -114,7 +123,6 @@ func (s *spineObject) addValue(v spineField) {
 		}
 
 	default:
-		v.first = digestOfSetting(t, v.address)
 		eachLockIn(t, v.address, func(lock unsafe.Pointer, kind lockKind) { addSpineLock(v.name, lock, kind) })
 		v.target = followSpine(v)
 		s.fields = append(s.fields, v)
@@ -136,8 +144,8 @@ func followSpine(v spineField) *spineObject {
 		t = locker.Typ
 	}
 	t, p = unwrap(t, p)
-	if !isReference(t) {
-		return nil
+	if !isReference(t) || t.Kind() == abi.Pointer && t.Elem() == zones.typ {
+		return nil // a graft would change a zone for all its users
 	}
 
 	v.address, v.typ = *(*unsafe.Pointer)(p), t.Elem()
@@ -213,23 +221,6 @@ func eachLockIn(t *abi.Type, p unsafe.Pointer, visit func(lock unsafe.Pointer, k
 			eachLockIn(t.Elem(), unsafe.Add(p, i*t.Elem().Size()), visit)
 		}
 	}
-}
-
-// digestOfSetting is the same in all builds for equal numbers and strings, and for collections of equal length.
-func digestOfSetting(t *abi.Type, p unsafe.Pointer) uint64 {
-	var content []byte
-	switch kind := t.Kind(); {
-	case isNumberOrBool(kind):
-		content = bytesAt(p, t.Size())
-	case kind == abi.String:
-		content = []byte(*(*string)(p))
-	case kind == abi.Slice:
-		return uint64(len(*(*[]byte)(p)))
-	case kind == abi.Map && *(**maps.Map)(p) != nil:
-		return (*(**maps.Map)(p)).Used()
-	}
-
-	return digestOfText(string(content))
 }
 
 // describe returns the entry that the object gets if this copy is the first to share it.

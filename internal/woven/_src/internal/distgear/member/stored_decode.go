@@ -17,6 +17,7 @@ type restorer struct {
 	start    unsafe.Pointer
 	size     uintptr
 	shared   bool // as for decodeChanges
+	isObject bool // and no value, such as a map's element
 }
 
 func (o *object) restore(r *protocol.Reader, shared bool) {
@@ -24,7 +25,7 @@ func (o *object) restore(r *protocol.Reader, shared bool) {
 		skipChanges(r)
 		return
 	}
-	(&restorer{formOf(o.layout), o.elements, o.address, o.size, shared}).apply(r)
+	(&restorer{formOf(o.layout), o.elements, o.address, o.size, shared, true}).apply(r)
 }
 
 func restoreValue(r *protocol.Reader, l *layout, p unsafe.Pointer) {
@@ -33,7 +34,7 @@ func restoreValue(r *protocol.Reader, l *layout, p unsafe.Pointer) {
 		return
 	}
 	f := formOf(l)
-	(&restorer{f, uint64(l.size / f.top.size), p, l.size, false}).apply(r)
+	(&restorer{f, uint64(l.size / f.top.size), p, l.size, false, false}).apply(r)
 }
 
 func skipChanges(r *protocol.Reader) {
@@ -76,8 +77,10 @@ func (d *restorer) apply(r *protocol.Reader) {
 		case leaf == nil:
 		case leaf.kind == catalogue.Interface:
 			storeLeaf(p, restoreInterface(&value, leaf.typ), d.shared)
+			d.restoreZoneInInterface(p, leaf.typ)
 		case c.Code == protocol.ChangePointer:
 			storeLeaf(p, restorePointer(&value, leaf.kind == catalogue.Func), d.shared)
+			d.restoreZone(p, leaf.target)
 		case c.Code == protocol.ChangeString:
 			storeLeaf(p, stringHeader{restorePointer(&value, false), uintptr(value.Uint())}, d.shared)
 		default:

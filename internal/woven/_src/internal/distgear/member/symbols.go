@@ -114,7 +114,7 @@ func noteErrorsIn(name string, static *abi.Type, p unsafe.Pointer) {
 		for _, f := range t.StructType().Fields {
 			noteErrorsIn(name+"."+f.Name.Name(), f.Typ, unsafe.Add(p, f.Offset))
 		}
-	case t.Kind() != abi.Pointer:
+	case t.Kind() != abi.Pointer, t.Elem() == zones.typ: // a zone is known by its content
 	case runtime.DGImplements(t, abi.TypeOf((*error)(nil)).Elem()):
 		noteVariable(name, place)
 		symbols.sentinels[*(*unsafe.Pointer)(place)] = t

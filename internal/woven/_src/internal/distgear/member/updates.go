@@ -16,7 +16,11 @@ var conclusion protocol.Writer
 
 func applyUpdate(m *protocol.Message) {
 	r := &protocol.Reader{Rest: m.Body}
-	advanceClock(int64(r.Uint()))
+	if clock := int64(r.Uint()); isCopy {
+		followOtherClock(clock)
+	} else {
+		advanceClock(clock)
+	}
 	applied.Reset()
 	for len(r.Rest) > 0 {
 		applyRecord(r)
@@ -26,6 +30,7 @@ func applyUpdate(m *protocol.Message) {
 	}
 
 	if goesOn := m.Write; !goesOn {
+		replaceArrivedZones()
 		applyConclusion(m.Process, &protocol.Reader{Rest: conclusion})
 		conclusion = emptied(conclusion)
 	}
@@ -40,6 +45,7 @@ func applyRecord(r *protocol.Reader) {
 	case protocol.RecordMemory:
 		readObject(r).decode(r, true)
 	case protocol.RecordEntries:
+		replaceArrivedZones() // a key in an interface is an object
 		readObject(r).detail.(*sharedMap).apply(r.Bytes(), r.Bytes())
 	case protocol.RecordStale:
 		readObject(r).detail.(*sharedMap).applyStale(r.Bytes(), r.Uint(), r.Bytes())
@@ -48,6 +54,7 @@ func applyRecord(r *protocol.Reader) {
 			m.lazy.clear()
 		} else if m.typ != nil {
 			(*maps.Map)(m.address).Clear(m.typ)
+			m.zoned = nil
 		}
 	case protocol.RecordDropped:
 		collection.dropped = append(collection.dropped, r.Object())

@@ -1,5 +1,14 @@
 package drbg
 
-import "runtime"
+import (
+	"runtime"
+	_ "unsafe" // for go:linkname
+)
 
 func dgOnlyThisProcess(function string) { runtime.DGOnlyThisProcess(function) }
+
+// The go command does not let this package import package member.
+//
+//go:linkname dgNoteDraw internal/distgear/member.noteDraw
+//go:noescape
+func dgNoteDraw(drawn []byte)

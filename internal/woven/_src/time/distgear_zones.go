@@ -1,0 +1,45 @@
+package time
+
+// In a copy of a server, zones with the same content are one *Location, so that equal times are == in all copies.
+
+import (
+	"internal/distgear/member"
+	"runtime"
+	"sync/atomic"
+	"unsafe"
+)
+
+// Package member reads a Location as a Zone.
+var (
+	_ [unsafe.Offsetof(Location{}.zone)]byte   = [unsafe.Offsetof(member.Zone{}.Offsets)]byte{}
+	_ [unsafe.Offsetof(Location{}.tx)]byte     = [unsafe.Offsetof(member.Zone{}.Changes)]byte{}
+	_ [unsafe.Offsetof(Location{}.extend)]byte = [unsafe.Offsetof(member.Zone{}.Rule)]byte{}
+	_ [unsafe.Sizeof(zone{})]byte              = [unsafe.Sizeof(member.Zone{}.Offsets[0])]byte{}
+	_ [unsafe.Sizeof(zoneTrans{})]byte         = [unsafe.Sizeof(member.Zone{}.Changes[0])]byte{}
+)
+
+// dgRecentZones has fixed zones by their offsets. It spares most calls of Parse the lock of package member.
+var dgRecentZones [127]atomic.Pointer[Location]
+
+func dgKeptFixedZone(name string, offset int) *Location {
+	recent := &dgRecentZones[uint(offset+len(name))%uint(len(dgRecentZones))]
+	l := recent.Load()
+	if l == nil || l.name != name || l.zone[0].offset != offset {
+		l = dgKeptZone(fixedZone(name, offset))
+		recent.Store(l)
+	}
+	return l
+}
+
+func dgKeptZone(l *Location) *Location {
+	return (*Location)(unsafe.Pointer(member.KeepZone((*member.Zone)(unsafe.Pointer(l)))))
+}
+
+// LoadLocationFromTZData also makes the results of LoadLocation.
+func LoadLocationFromTZData(name string, data []byte) (*Location, error) {
+	l, err := LoadLocationFromTZDataNative(name, data)
+	if err == nil && runtime.DGIsCopy {
+		l = dgKeptZone(l)
+	}
+	return l, err
+}
