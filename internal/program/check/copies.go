@@ -115,6 +115,7 @@ func (c *copyChecker) check(o *origins, roots []root) {
 	c.checkSharedAccesses()
 	c.checkLifecycle()
 	c.checkStoredResources()
+	c.checkStoredDurations()
 
 	for _, code := range c.runningCode() {
 		for _, node := range direct(code) {
@@ -178,24 +179,22 @@ func (c *copyChecker) checkRoot(r root) {
 
 // reportVerdicts says of each root and each field of the spine whether the copies share it.
 func (c *copyChecker) reportVerdicts() {
-	changes := map[*types.Var]bool{}
-	for _, a := range c.accesses {
-		changes[a.variable] = changes[a.variable] || a.isWrite() && a.serving.phase != 0
-	}
-
+	finder := c.newSettingFinder()
 	for _, p := range c.state.spine {
 		verdict, remark := rule{Shared, "field", ""}, ""
 		switch v := p.variable; {
 		case !p.isShared:
 			verdict.kind, remark = Own, ": "+p.reason
+		case !v.IsField() && !slices.Contains(c.settings.Shared, p.name) && finder.isSetting(v):
+			verdict.code, remark = "setting", ": a root that looks like a setting, and keeps the first copy's value"
 		case !v.IsField():
 			remark = ": a root"
 		case p.isListed:
 			remark = ": listed in shared"
 		case types.IsInterface(v.Type()) && p.held != nil:
 			remark = fmt.Sprintf(": if it holds a store when the copy joins, such as a %s.%s", p.held.Elem.PackageName, p.held.Elem.Name)
-		case is[*types.Basic](v.Type().Underlying()) && !changes[v] && c.state.isSubject(v) && !c.isCounter(v):
-			verdict.code, remark = "setting", ": looks like a setting, and keeps the first copy's value unless it is listed in own"
+		case finder.isSetting(v):
+			verdict.code, remark = "setting", ": looks like a setting, and keeps the first copy's value unless it is listed in own, and in dropped if a hub has stored it"
 		}
 		c.reportVariable(p.variable, p.name, verdict, "%s%s", p.name, remark)
 	}

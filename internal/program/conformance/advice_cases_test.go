@@ -60,6 +60,14 @@ func casesOfFindings() []adviceCase {
 			after: "a sign x -> true; b verify x -> true; b verify y -> false",
 		},
 		{
+			scene: "ages", settings: "roots: main.noticedMu main.noticed", before: "a ping -> ok", code: "private-clock", follow: "to roots",
+			after: "a note -> ok; b passed -> true",
+		},
+		{
+			scene: "uptime", settings: "roots: main.statusMu main.status", code: "private-clock", follow: "only shown",
+			after: "a report -> true; b report -> true",
+		},
+		{
 			scene: "jobs", settings: "roots: main.office", before: "a ping -> ok", code: "private-queue", follow: "in shared",
 			after: "a submit x -> queued; a kill; b status x ~> done",
 		},
@@ -178,6 +186,18 @@ func casesOfMessages() []adviceCase {
 		{
 			scene: "pointee", settings: "roots: main.roles", before: "a grant ann -> true", says: "In other copies that variable points to another",
 			follow: "to roots", after: "a grant bob -> true; b grant bob -> true",
+		},
+		{
+			scene: "password", settings: "roots: main.gate", before: "a enter a -> 1; b enter b -> 0", says: "starts with another value",
+			follow: "to keep its value", after: "b enter a -> 0; b enter b -> 2",
+		},
+		{
+			scene: "founder", settings: "roots: main.founders", before: "a show -> [a]; b show -> [a]", says: "starts with another value",
+			follow: "If that is right", after: "b show -> [a]",
+		},
+		{
+			scene: "guests", settings: "roots: main.invited main.guestsLetIn", before: "a enter a -> 1; b enter b -> 0", says: "starts with another value",
+			follow: "to keep its value", after: "b enter a -> 0; b enter b -> 2",
 		},
 		{
 			scene: "middle", settings: "roots: main.upstream; own: main.mirror.address", before: "a find x", says: "shares a pointer into the middle",

@@ -21,9 +21,8 @@ import (
 // followedElsewhere has the tests that follow other advice, by a finding's code or a part of a message.
 func followedElsewhere() map[string]string {
 	return map[string]string{
-		"cgo":                       "TestAdvice_ForTheGoCommand",
-		"setting":                   "TestCopies_WhatEachHasForItself",
-		"starts with another value": "TestCopies_WhatEachHasForItself",
+		"cgo":     "TestAdvice_ForTheGoCommand",
+		"setting": "TestCopies_WhatEachHasForItself",
 	}
 }
 
