@@ -300,6 +300,9 @@ func (f *frame) call(call *ast.CallExpr) {
 		for _, callee := range f.runBy(call) {
 			f.enter(callee, situation{phase: min(f.now.phase, background)})
 		}
+		if _, once := f.subjectOf(call); once.isShared() {
+			f.publish(call)
+		}
 		return
 	}
 
@@ -334,6 +337,8 @@ func (f *frame) callStandard(call *ast.CallExpr) {
 	name := f.calleeName(call)
 	subject, p := f.subjectOf(call)
 	switch {
+	case f.passesOn(call), p.isShared() && releasesSubject(name):
+		f.publish(call)
 	case subject == nil:
 	case hasPrefix(name, "sync.(*Mutex).", "sync.(*RWMutex).", "sync.Locker."):
 		f.useLock(call, p)
@@ -348,8 +353,6 @@ func (f *frame) callStandard(call *ast.CallExpr) {
 		f.note(call, subject, p, writes)
 	case name == "sync.(*Cond).Wait":
 		f.now.progress = unchanged // the section ends here in plain Go too
-	case name == groupDone || f.writesToSocket(call):
-		f.publish(call)
 	}
 }
 
@@ -389,17 +392,6 @@ func (x *index) changesSubject(call *ast.CallExpr) bool {
 	return len(x.targets(call)) > 0 || hasPrefix(name, "container/heap.", "maps.Copy", "maps.DeleteFunc", "maps.Insert")
 }
 
-// writesToSocket reports whether a call writes to a connection. A write to an http.ResponseWriter
-// does not count: it stays in a buffer unless it is long.
-func (x *index) writesToSocket(call *ast.CallExpr) bool {
-	name := x.calleeName(call)
-	if hasPrefix(name, "fmt.Fprint", "io.WriteString", "io.Copy") && len(call.Args) > 0 {
-		return hasPrefix(typeName(x.typeOf(call.Args[0])), "net.", "crypto/tls.Conn")
-	}
-	return hasPrefix(name, "net.Conn.Write", "net.(*conn).Write", "crypto/tls.(*Conn).Write", "net/http.Flusher.", "net/http.(*ResponseController).Flush",
-		"net/http.Get", "net/http.Post", "net/http.(*Client).", "database/sql.(*DB).Exec", "database/sql.(*DB).Query", "database/sql.(*Tx).")
-}
-
 func (f *frame) useLock(call *ast.CallExpr, p place) {
 	method := f.object(call.Fun).Name()
 	count := &f.now.untraced
@@ -423,7 +415,7 @@ func (f *frame) useLock(call *ast.CallExpr, p place) {
 		clear(f.now.privateLocks[f.now.private:])
 		if f.now.writing == 0 {
 			f.now.progress = unchanged
-		} else if count == &f.now.writing {
+		} else if p.isShared() {
 			f.publish(call)
 		}
 	}

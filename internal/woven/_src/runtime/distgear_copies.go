@@ -23,6 +23,7 @@ var DGCopies interface {
 	UsesDiscarded()
 	IsOwnLock(lock unsafe.Pointer, use DGLockUse) bool
 	LockIsFree(lock unsafe.Pointer, use DGLockUse)
+	SplitsSection() bool
 }
 
 var (

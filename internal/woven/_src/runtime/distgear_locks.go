@@ -89,9 +89,16 @@ func (m *dgCopyMutex) admit(use DGLockUse) bool {
 
 // beforeUnlock ends the step, unless a private lock is unlocked within a critical section of a shared one.
 func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
-	if getg().dg.step.open {
-		a := m.cached()
-		dgFinishStep(a < DGIsOwnLock || a == DGAdmitsNone && !DGCopies.IsOwnLock(unsafe.Pointer(m), use))
+	if !getg().dg.step.open {
+		return
+	}
+
+	a := m.cached()
+	isShared := a < DGIsOwnLock || a == DGAdmitsNone && !DGCopies.IsOwnLock(unsafe.Pointer(m), use)
+	if isShared && use&DGForReading == 0 && dgCanBlock() {
+		DGUpper.FinishStep() // the token may leave now, and what the lock guards must go first
+	} else {
+		dgFinishStep(isShared)
 	}
 }
 
@@ -218,7 +225,7 @@ func (m *dgCopyRWMutex) readLock(trying DGLockUse) bool {
 }
 
 func (m *dgCopyRWMutex) readUnlock() {
-	m.beforeUnlock(DGOfRWMutex)
+	m.beforeUnlock(DGOfRWMutex | DGForReading)
 	m.removeReader()
 }
 

@@ -343,9 +343,16 @@ func DGEndStepOutsideSection() {
 	}
 }
 
+// dgFinishStep ends the step outside a critical section. With maySplit it also does so within one, unless the
+// standard library makes the operation for its own ends.
+//
 //go:noinline
-func dgFinishStep(inSectionToo bool) {
-	if gp := getg(); gp.dg.step.open && !gp.dg.task.KeepsStep() && dgCanBlock() && (inSectionToo || !gp.dgHoldsSharedLock()) {
+func dgFinishStep(maySplit bool) {
+	gp := getg()
+	if !gp.dg.step.open || gp.dg.task.KeepsStep() || !dgCanBlock() {
+		return
+	}
+	if !gp.dgHoldsSharedLock() || maySplit && DGCopies.SplitsSection() {
 		DGUpper.FinishStep()
 	}
 }

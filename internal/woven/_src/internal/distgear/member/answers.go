@@ -49,7 +49,9 @@ func BeforeAnswer() {
 	}
 
 	lock()
-	finishStep()
+	if !runtime.DGHoldsSharedLock() || runtime.DGStepIsOpen() && splitsSection(true) {
+		finishStep()
+	}
 	awaitConfirmation()
 	unlock()
 }
