@@ -85,6 +85,7 @@ func fileEdits() map[string][]patch.Edit {
 			patch.Wrap("OpenFile", "openDir", "file.close", "WriteFile", "Rename", "Remove", "RemoveAll", "Mkdir",
 				"Link", "Symlink", "Truncate", "Chmod", "Chown", "Lchown", "Chtimes"),
 		},
+		"runtime": {patch.AtStart("sigpipe", "if DGProcess > 1 { return }")}, // the streams are home's, and so is the signal
 		"os/exec": {patch.Forward("Cmd", "$0.dgPlace()", "dgCall", "String", "Environ")},
 		"net":     {patch.Wrap("unixSocket"), patch.AtStart("sysDialer.dialParallel", "dgBeginDial(); defer dgEndDial()")},
 	}

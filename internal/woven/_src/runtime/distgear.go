@@ -27,7 +27,7 @@ type DGUpperHalf interface {
 	Fault(address uintptr)
 	OnlyThisProcess(function string)
 	HashesAddress(ofSharedObject bool)
-	Output(fd int, text []byte)
+	Print(text []byte)
 
 	// Go reports whether it has taken over the go statement at pc, in a function called from caller.
 	Go(fn func(), pc, caller uintptr) bool
@@ -159,8 +159,13 @@ func dgInit(tasks []*initTask) {
 	}
 	envs = kept
 
-	// The standard library chooses its algorithms, and the form of their state, as it is initialised.
 	link := int32(DGNumberSetting("DISTGEAR_WOVEN_LINK"))
+	if link != 0 {
+		dgKeepStandardError()
+		exithook.Add(exithook.Hook{F: dgExitIfFailed}) // the first hook runs last
+	}
+
+	// The standard library chooses its algorithms, and the form of their state, as it is initialised.
 	if link != 0 && dgAgreeOnFeatures != nil {
 		dgAgreeOnFeatures(link)
 	}
@@ -236,10 +241,16 @@ func dgExit(code int) {
 	if DGInMember() {
 		DGUpper.Exit(code)
 	}
+	DGExit(code)
 }
 
 // DGExit ends this process.
-func DGExit(code int) { exit(int32(code)) }
+func DGExit(code int) {
+	if code&0xff == 0 {
+		dgExitIfFailed()
+	}
+	exit(int32(code))
+}
 
 // DGFatal ends this process as the runtime does for a misused lock.
 func DGFatal(text string) {
@@ -265,7 +276,7 @@ func dgBeforeFatalPanic(value any) {
 		text = string(plain)
 	}
 	if dgFirstWindow != nil && (stringslite.HasSuffix(text, " closed channel") || text == "sync: negative WaitGroup counter") {
-		print("distgear: if this panic does not occur in one process, the program probably has a race; distgear check and go run -race can find it\n")
+		dgWriteLine("distgear: if this panic does not occur in one process, the program probably has a race; distgear check and go run -race can find it\n")
 	}
 }
 
@@ -340,7 +351,7 @@ func dgOutputPrinted() {
 		unlock(&debuglock)
 
 		if sent {
-			DGUpper.Output(2, text)
+			DGUpper.Print(text)
 		}
 	}
 }

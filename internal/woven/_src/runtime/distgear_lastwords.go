@@ -46,14 +46,14 @@ func DGSayLastWords() {
 	for len(rest) > 0 {
 		var limit timespec
 		limit.setNsec(max(deadline-nanotime(), 0))
-		if !dgPoll(2, DGWritable, &limit) {
+		if !dgPoll(dgMessages, DGWritable, &limit) {
 			if nanotime() < deadline { // a signal has ended the wait
 				continue
 			}
 			return
 		}
 
-		n := write1(2, unsafe.Pointer(&rest[0]), int32(min(len(rest), piece)))
+		n := write1(uintptr(dgMessages), unsafe.Pointer(&rest[0]), int32(min(len(rest), piece)))
 		if n <= 0 {
 			return
 		}

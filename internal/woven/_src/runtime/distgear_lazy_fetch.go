@@ -244,6 +244,6 @@ func dgExitSaying(line string) {
 		usleep(10_000)
 	}
 	DGSayLastWords()
-	write1(2, unsafe.Pointer(unsafe.StringData(line)), int32(len(line)))
+	dgWriteLine(line)
 	exit(2)
 }

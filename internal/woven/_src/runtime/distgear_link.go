@@ -221,27 +221,6 @@ func dgTransferred(result int32) (n int, ok bool) {
 	return int(max(result, 0)), result > 0 || result == -_EAGAIN || result == -_EINTR
 }
 
-// DGWriteOutput writes to standard output or error, and like package os dies of a broken pipe.
-func DGWriteOutput(fd int, b []byte) {
-	const brokenPipe = 32
-	for len(b) > 0 {
-		entersyscall()
-		result := write1(uintptr(fd), unsafe.Pointer(&b[0]), int32(min(len(b), 1<<30)))
-		exitsyscall()
-		if result == -brokenPipe {
-			systemstack(sigpipe)
-		}
-
-		n, ok := dgTransferred(result)
-		if !ok {
-			return
-		}
-		if b = b[n:]; n == 0 {
-			DGPoll(int32(fd), DGWritable)
-		}
-	}
-}
-
 // DGDirectory returns the working directory with a final zero byte, or nothing.
 func DGDirectory() []byte {
 	path := rawbyteslice(4096)

@@ -75,7 +75,7 @@ func DGQuit() {
 //go:nowritebarrierrec
 func dgQuitIfOverdue() {
 	if DGQuitIsPostponed() && nanotime() > dgQuit.dueAt.Load()+dgQuitPatience && DGTakeQuit() {
-		writeErrStr("distgear: home is stuck and cannot ask the members, so only its own goroutines follow\n\n")
+		dgWriteLine("distgear: home is stuck and cannot ask the members, so only its own goroutines follow\n\n")
 		DGQuit()
 	}
 }

@@ -50,7 +50,7 @@ func dgDiverts(trap, a1, a2, a3, a5 uintptr) bool {
 
 	rule := dgRules[trap]
 	takesLock := trap == SYS_FCNTL && (a2 == F_SETLK || a2 == F_SETLKW)
-	if rule != nil && rule.traits&dgOfProcess != 0 || takesLock || dgWritesMapping(trap, a2) {
+	if rule != nil && rule.traits&dgOfProcess != 0 || takesLock || dgWritesMapping(trap, a2) || dgUsesStream(trap, a1) {
 		return runtime.DGMayDivert()
 	}
 	if member.FollowsEffects && rule != nil && dgIsFollowed(rule, a2) {
@@ -118,6 +118,9 @@ func dgRuleOf(trap, a2 uintptr) *dgRule {
 func (c *dgSyscall) run() (uintptr, Errno) {
 	if dgWritesMapping(c.rule.trap, uintptr(c.pointers[1])) {
 		member.RequireMapping(c.bytes(1, c.numbers[2]))
+	}
+	if dgUsesStream(c.rule.trap, c.numbers[0]) {
+		return c.useStream()
 	}
 	if member.FollowsEffects {
 		return c.follow()

@@ -65,7 +65,7 @@ func (fd *FD) Write(p []byte) (int, error) {
 		return chosen.WriteNative(p)
 	}
 
-	// Output travels with the next commit: package syscall sees to that.
+	// Output travels with the next commit: see member/streams.go.
 	if fd.Sysfd != 1 && fd.Sysfd != 2 {
 		runtime.DGCountCalls(unsafe.Pointer(fd), 1, len(p))
 	}
@@ -73,8 +73,8 @@ func (fd *FD) Write(p []byte) (int, error) {
 	if owner == 0 {
 		return fd.WriteNative(p)
 	}
-	if (fd.Sysfd == 1 || fd.Sysfd == 2) && !runtime.DGIsShared(unsafe.Pointer(fd)) {
-		return syscall.Write(fd.Sysfd, p) // it takes a checkpoint, which must not find the descriptor locked
+	if (fd.Sysfd == 1 || fd.Sysfd == 2) && !runtime.DGIsShared(unsafe.Pointer(fd)) && member.Output(fd.Sysfd, p) {
+		return len(p), nil // that has taken a checkpoint, which must not find the descriptor locked
 	}
 
 	var n int

@@ -34,6 +34,7 @@ func greet(member uint32) {
 	encodeChangesSoFar()
 	encodeDirectory()
 	encodeGodebug()
+	encodeDirectStreams()
 	send(&protocol.Message{Kind: protocol.Greeting, Process: member, Body: append(w, takeBody(&draft.output)...)})
 }
 

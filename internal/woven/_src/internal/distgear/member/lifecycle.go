@@ -121,6 +121,7 @@ func noteLeft(process uint32) {
 	reports.senders = without(reports.senders, process)
 	dropFromProfile(process)
 	forgetServed(process)
+	forgetOutputOf(process)
 	for _, c := range table.unbuffered {
 		c.get().forget(process)
 	}
@@ -194,7 +195,7 @@ func exit(code int, text []byte) {
 	finishQuit()
 	runtime.DGStopIfDying()
 	runtime.DGSayLastWords()
-	runtime.DGWriteOutput(2, text)
+	writeCauseOfEnd(text)
 	runtime.DGExit(code)
 }
 

@@ -76,6 +76,7 @@
 //   - copies.go, join.go: their start and end, and when they join; how they do
 //   - spine.go, own_fields.go: the objects that each makes at its start; the fields that stay its own
 //   - steps.go, locks.go, answers.go: committing only finished work; locks that survive; holding back answers
+//   - sections.go: which operations split a critical section
 //   - catalogue.go, upgrades.go, name_clashes.go: agreeing with other builds on types; admitting a build
 //   - type_names.go, symbols.go, forms.go: the stored names of types, and of code and variables; the places of fields
 //   - stored_encode.go, stored_pointers.go, stored_decode.go: writing and applying the stored form
@@ -87,7 +88,8 @@
 //
 // The program's surroundings:
 //
-//   - surroundings.go, godebug.go, changes.go: output and clock; GODEBUG; umask, limits and users
+//   - streams.go: standard output and error
+//   - surroundings.go, godebug.go, changes.go: explanations and clock; GODEBUG; umask, limits and users
 //   - mappings.go, mapped_keys.go: read-only mappings, which processes have at one address; keys that outlive theirs
 //   - paths.go, requests.go: whose file a path means; a member's requests for home's files
 //

@@ -26,6 +26,8 @@ const (
 	ofCollection
 	ofSurvival
 	ofFarewell
+	ofDirectStream
+	ofLastOutput
 )
 
 // openNote is the note that is being written.
@@ -66,7 +68,11 @@ func applyNote(from uint32, body []byte) {
 	for len(r.Rest) > 0 {
 		switch r.Byte() {
 		case ofOutput:
-			runtime.DGWriteOutput(int(r.Byte()), r.Bytes())
+			applyOutput(from, int(r.Byte()), r.Bytes())
+		case ofDirectStream:
+			applyDirect(int(r.Byte()), r.Bool())
+		case ofLastOutput:
+			streams[r.Byte()].noteLastOutput(from)
 		case ofExplanation:
 			explain(r.Text())
 		case ofDirectory:

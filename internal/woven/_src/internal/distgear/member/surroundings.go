@@ -1,45 +1,11 @@
 package member
 
-// This file gives all processes one standard output and one clock.
+// This file gives all processes one clock, and prints their explanations at home.
 
 import (
 	"internal/distgear/protocol"
 	"runtime"
 )
-
-// mostOutput is the number of bytes of output from which a member commits at once.
-const mostOutput = 32 << 10
-
-// Output has home write to its standard output or error, before anything that follows in the
-// order of the program's synchronisation.
-func Output(fd int, text []byte) {
-	lock()
-	awaitRelatives()
-	noteEffect("")
-	for ; len(text) > pieceSize; text = text[pieceSize:] {
-		encodeOutput(fd, text[:pieceSize])
-		sendFullSections()
-	}
-	encodeOutput(fd, text)
-
-	if len(draft.output) >= mostOutput {
-		commitNow()
-	} else {
-		commitWhenIdle(soon)
-	}
-	if runtime.DGCheckpoints {
-		checkpoint()
-	}
-	unlock()
-}
-
-func (upperHalf) Output(fd int, text []byte) { Output(fd, text) }
-
-func encodeOutput(fd int, text []byte) {
-	beginNote(ofOutput, byte(fd)).Bytes(text)
-	endNoteTo(&draft.output, protocol.Home)
-	wake(protocol.Home)
-}
 
 var explained = map[string]bool{}
 

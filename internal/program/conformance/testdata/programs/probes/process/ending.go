@@ -48,8 +48,17 @@ func ending() {
 
 func serveWithStderr(fd int) {
 	time.Sleep(200 * time.Millisecond) // so that there is a table to print
-	if err := syscall.Dup3(fd, 2, 0); err != nil {
-		panic(err)
+
+	// The runtime writes to a duplicate of standard error.
+	var original, other syscall.Stat_t
+	syscall.Fstat(2, &original)
+	for each := 2; each < 256; each++ {
+		if syscall.Fstat(each, &other) != nil || other.Dev != original.Dev || other.Ino != original.Ino {
+			continue
+		}
+		if err := syscall.Dup3(fd, each, 0); err != nil {
+			panic(err)
+		}
 	}
 	fmt.Println("ready")
 	time.Sleep(time.Hour)
