@@ -180,7 +180,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 	return c
 }
 
-func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, hosts hostFlags) error {
+func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, hosts hostFlags) (result error) {
 	ctx := c.Context()
 	targets, args := splitProgram(p.rest)
 	if len(targets) == 0 || targets[0] == "" {
@@ -212,7 +212,11 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		if err != nil {
 			return err
 		}
-		defer m.close()
+		defer func() {
+			if m.close(); result == nil {
+				result = m.outputError()
+			}
+		}()
 
 		if options.Binary, err = builder.Executable(ctx, build.Woven, targets); err != nil {
 			return err

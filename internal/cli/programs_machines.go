@@ -34,6 +34,8 @@ type machines struct {
 	hosts    *sshhosts.Hosts  // nil without -hosts
 	uploader *worker.Uploader // nil without -workers
 
+	stderr launch.CopiedOutput // of the members on hosts
+
 	withdraw context.CancelFunc // of the offer to the workers
 	offering sync.WaitGroup
 }
@@ -53,6 +55,7 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 		a.errs = &syncWriter{to: a.errs}
 	}
 	m = &machines{progress: &ship.Progress{To: a.errs, Terminal: isTerminal(a.errs) && !isDumbTerminal()}, remote: remote, withdraw: func() {}}
+	m.stderr.To = a.errs
 
 	if remote != nil && remote.workers > 0 {
 		c := &remote.config
@@ -63,7 +66,7 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 	}
 	if len(hosts) > 0 {
 		m.hosts = sshhosts.Connect(ctx, sshhosts.Config{
-			Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Grace: flags.grace, Progress: m.progress, Stderr: a.errs,
+			Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Grace: flags.grace, Progress: m.progress, Stderr: &m.stderr,
 		})
 	}
 	return m, nil
@@ -78,6 +81,14 @@ func (m *machines) close() {
 	if m.hosts != nil {
 		m.hosts.Close()
 	}
+}
+
+// outputError follows close after a run that has succeeded. It returns an error if output of a host is lost.
+func (m *machines) outputError() error {
+	if exit := m.stderr.ExitCode(0); exit != 0 {
+		return exitErrorf(Exit(exit), "")
+	}
+	return nil
 }
 
 // addTo sends the program to the hosts, and changes the options so that the run gets its members.

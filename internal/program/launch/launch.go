@@ -76,6 +76,8 @@ type Options struct {
 
 	// Started, unless nil, is called on Run's goroutine with each process and its number.
 	Started func(process int, p *os.Process)
+
+	membersStderr *CopiedOutput // set by Run
 }
 
 // A Hub connects processes to one run.

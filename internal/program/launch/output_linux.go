@@ -50,7 +50,7 @@ func (h *heldOutput) passAll() {
 
 func (h *heldOutput) passLocked(n int) {
 	if n > 0 {
-		_, _ = h.to.Write(h.held[:n])
+		_, _ = h.to.Write(h.held[:n]) // a CopiedOutput keeps the error
 		h.held, h.old = h.held[n:], max(h.old-n, 0)
 	}
 }

@@ -55,7 +55,7 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 	}
 
 	if p.number != protocol.Home {
-		p.stderr = &heldOutput{to: o.Stderr}
+		p.stderr = &heldOutput{to: o.membersStderr}
 		p.cmd.Stdin, p.cmd.Stderr = nil, p.stderr
 		p.cmd.SysProcAttr.Setpgid = true
 		if o.Attended {

@@ -76,6 +76,9 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 		o.Env = os.Environ()
 	}
 	o.Stdout, o.Stderr = shareOutputs(o.Stdout, o.Stderr)
+	o.membersStderr = &CopiedOutput{To: o.Stderr}
+	defer func() { exit = o.membersStderr.ExitCode(exit) }() // when all members have ended
+
 	if o.Hub == nil && (o.Processes > 1 || len(o.Paged) > 0 || o.Memory > 0) {
 		local := NewInProcess(&o)
 		defer local.Close()

@@ -100,6 +100,9 @@ func actAsMember(script string, link *os.File) int {
 	case "member reads":
 		_, _ = io.Copy(os.Stdout, os.Stdin)
 		return 0
+	case "member complains":
+		fmt.Fprintln(os.Stderr, "complaint")
+		return 0
 	case "member leaves":
 		return 0
 	case "member panics":
@@ -123,6 +126,22 @@ func receive(link io.Reader) (m protocol.Message) {
 		panic(err)
 	}
 	return m
+}
+
+func TestRun_ReportsOutputThatItCannotCopy(t *testing.T) {
+	for path, want := range map[string]int{os.DevNull: 0, "/dev/full": protocol.ExitFatal} {
+		stderr, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { stderr.Close() })
+
+		o := options("member complains")
+		o.Stderr, o.Lease = stderr, time.Hour
+		if exit, err := Run(t.Context(), o); err != nil || exit != want {
+			t.Errorf("%s: got %d, %v; want %d", path, exit, err, want)
+		}
+	}
 }
 
 func TestRun(t *testing.T) {
