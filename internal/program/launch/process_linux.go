@@ -122,7 +122,6 @@ const linkBuffer = 2 << 20
 
 // attach makes the sockets for the link and for chunks, and gives one end of each to the hub.
 func (p *process) attach(ctx context.Context, hub Hub) error {
-	p.cmd.ExtraFiles = inheritedFiles()
 	conn, err := p.addSocket(protocol.EnvLink)
 	if err != nil {
 		return err
@@ -156,6 +155,7 @@ func (p *process) addSocket(variable string) (net.Conn, error) {
 		_ = syscall.SetsockoptInt(end, syscall.SOL_SOCKET, syscall.SO_SNDBUF, linkBuffer)
 	}
 
+	p.cmd.ExtraFiles = append(p.cmd.ExtraFiles, inheritedFiles(firstExtraFile+len(p.cmd.ExtraFiles))...)
 	p.cmd.Env = append(p.cmd.Env, variable+"="+strconv.Itoa(firstExtraFile+len(p.cmd.ExtraFiles)))
 	p.cmd.ExtraFiles = append(p.cmd.ExtraFiles, os.NewFile(uintptr(pair[0]), "link"))
 
@@ -165,10 +165,10 @@ func (p *process) addSocket(variable string) (net.Conn, error) {
 	return conn, err
 }
 
-// inheritedFiles returns copies of the descriptors 3, 4 and so on, as far as this process has
-// inherited them. They are meant for the program ("3<file"), so the link must not replace them.
-func inheritedFiles() (files []*os.File) {
-	for fd := uintptr(firstExtraFile); ; fd++ {
+// inheritedFiles returns copies of the descriptors from first on, as far as this process has
+// inherited them. They are meant for the program ("3<file"), so no socket of ours may replace them.
+func inheritedFiles(first int) (files []*os.File) {
+	for fd := uintptr(first); ; fd++ {
 		flags, _, errno := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_GETFD, 0)
 		if errno != 0 || flags&syscall.FD_CLOEXEC != 0 {
 			return files

@@ -57,8 +57,9 @@ func actAsProgram(script string) int {
 	case "echo":
 		_, _ = io.Copy(os.Stdout, os.Stdin)
 		return 7
-	case "descriptor":
-		_, _ = io.Copy(os.Stdout, os.NewFile(firstExtraFile, "extra"))
+	case "3", "4", "5", "9":
+		descriptor, _ := strconv.Atoi(script)
+		_, _ = io.CopyN(os.Stdout, os.NewFile(uintptr(descriptor), "extra"), int64(len("inherited")))
 		return 0
 	case "home is killed":
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
@@ -258,18 +259,23 @@ func TestRun_MissingBinary(t *testing.T) {
 }
 
 func TestRun_InheritedDescriptor(t *testing.T) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	fmt.Fprint(w, "three")
-	w.Close()
+	for _, descriptor := range []int{3, 4, 5, 9} { // those below it are closed
+		r, w, err := os.Pipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(w, "inherited")
+		w.Close()
 
-	launcher := exec.Command(os.Args[0], "launcher", "descriptor")
-	launcher.ExtraFiles = []*os.File{r}
-	if output, err := launcher.Output(); err != nil || string(output) != "three" {
-		t.Errorf("got %q, %v", output, err)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+		launcher := exec.CommandContext(ctx, os.Args[0], "launcher", strconv.Itoa(descriptor))
+		launcher.ExtraFiles = make([]*os.File, descriptor-firstExtraFile+1)
+		launcher.ExtraFiles[descriptor-firstExtraFile] = r
+		if output, err := launcher.Output(); err != nil || string(output) != "inherited" {
+			t.Errorf("descriptor %d: got %q, %v", descriptor, output, err)
+		}
+		cancel()
+		r.Close()
 	}
 }
 
