@@ -70,7 +70,7 @@ func init() { scenes["tally"] = scene{answer: func(_, _ string) any { return tal
 	runGo("mod", "tidy")
 
 	t.Setenv("CGO_ENABLED", "1") // the default on a machine with a C compiler
-	usesCgo := adviceCase{scene: "fast", code: "cgo"}.isMeantBy
+	usesCgo := caseOfCgo().isMeantBy
 	findings := checkScenes(t, dir)
 	i := slices.IndexFunc(findings, usesCgo)
 	if i < 0 {

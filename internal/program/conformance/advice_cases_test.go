@@ -147,6 +147,10 @@ func casesOfFindings() []adviceCase {
 			scene: "unreached", settings: "roots: main.newClicksForTests", code: "unreached-root", follow: "name a root",
 			chosen: "roots: main.clicks", after: countsTogether,
 		},
+		{
+			scene: "token", settings: "roots: main.safe", before: "old open old -> true; new open new -> false", code: "setting", follow: "in own",
+			after: "new open new -> true; new open old -> false",
+		},
 		{scene: "plugin", settings: "roots: main.calls", code: "plugin", follow: "link the plugin's packages", after: countsTogether},
 	}
 }
@@ -257,6 +261,7 @@ func casesOfPrograms() []adviceCase {
 	return []adviceCase{
 		{scene: "mapped", code: "home-files", follow: "in the setting home"},
 		{scene: "mapped", says: "keep this goroutine at home", follow: "with -home"},
+		{scene: "mapped", settings: "home: mapped", code: "unused-entry", follow: "name a function", chosen: "home: main.mapped"},
 		{scene: "scratch", code: "home-files", stays: true, follow: "in the setting local", chosen: "local: scratch"},
 		{scene: "child", code: "child-streams", follow: "in the setting home"},
 		{scene: "replace", code: "exec", follow: "in the setting home"},
@@ -264,3 +269,6 @@ func casesOfPrograms() []adviceCase {
 		{scene: "repeated", says: "was lost", code: "free", follow: "in the setting repeat"},
 	}
 }
+
+// caseOfCgo is for TestAdvice_ForTheGoCommand, since its remedy changes the environment of the whole process.
+func caseOfCgo() adviceCase { return adviceCase{scene: "fast", code: "cgo"} }

@@ -9,7 +9,6 @@ import (
 	"go/parser"
 	"go/token"
 	"iter"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,16 +17,8 @@ import (
 	"testing"
 )
 
-// followedElsewhere has the tests that follow other advice, by a finding's code or a part of a message.
-func followedElsewhere() map[string]string {
-	return map[string]string{
-		"cgo":     "TestAdvice_ForTheGoCommand",
-		"setting": "TestCopies_WhatEachHasForItself",
-	}
-}
-
 func TestAdvice_EachFindingHasACase(t *testing.T) {
-	cases := slices.Concat(casesOfFindings(), casesOfPrograms())
+	cases := slices.Concat(casesOfFindings(), casesOfPrograms(), []adviceCase{caseOfCgo()})
 	namesSetting := regexp.MustCompile(`the setting |\bin (own|shared)\b|\bto roots\b`)
 
 	seen := 0
@@ -47,7 +38,7 @@ func TestAdvice_EachFindingHasACase(t *testing.T) {
 
 			seen++
 			code := textIn(rule.Elts[1])
-			if !slices.ContainsFunc(cases, func(c adviceCase) bool { return c.code == code }) && followedElsewhere()[code] == "" {
+			if !slices.ContainsFunc(cases, func(c adviceCase) bool { return c.code == code }) {
 				t.Errorf("%s: no case follows the advice of %s", file, code)
 			}
 		}
@@ -58,7 +49,7 @@ func TestAdvice_EachFindingHasACase(t *testing.T) {
 }
 
 func TestAdvice_EachMessageHasACase(t *testing.T) {
-	phrases := slices.Collect(maps.Keys(followedElsewhere()))
+	var phrases []string
 	for _, c := range slices.Concat(casesOfFindings(), casesOfMessages(), casesOfPrograms()) {
 		if c.says != "" {
 			phrases = append(phrases, c.says)
@@ -79,20 +70,6 @@ func TestAdvice_EachMessageHasACase(t *testing.T) {
 	}
 	if seen < 10 {
 		t.Errorf("found only %d messages in the source", seen)
-	}
-}
-
-func TestAdvice_TheOtherTestsExist(t *testing.T) {
-	exists := map[string]bool{}
-	for _, pattern := range []string{"*_test.go", "../check/*_test.go"} {
-		for _, function := range functionsIn(t, pattern) {
-			exists[function.Name.Name] = true
-		}
-	}
-	for advice, test := range followedElsewhere() {
-		if !exists[test] {
-			t.Errorf("%s, which is to follow the advice of %q, does not exist", test, advice)
-		}
 	}
 }
 

@@ -30,7 +30,11 @@ func TestAdvice_Programs(t *testing.T) {
 		return r
 	}
 
-	cases, all := casesOfPrograms(), configKeys{}
+	cases, given, all := casesOfPrograms(), configKeys{}, configKeys{}
+	for _, c := range cases {
+		given.addAll(parseKeys(c.settings))
+	}
+	given.write(t, dir)
 	findings := checkScenes(t, dir)
 	for _, c := range cases {
 		var advice string
@@ -51,9 +55,7 @@ func TestAdvice_Programs(t *testing.T) {
 		r.wantStdout("text\ntext\ntext\n")
 		r.wantStderr("^$")
 
-		for key, entries := range keys {
-			all.add(key, entries...)
-		}
+		all.addAll(keys)
 	}
 
 	all.write(t, dir)

@@ -49,6 +49,12 @@ func (k configKeys) add(key string, entries ...string) {
 	}
 }
 
+func (k configKeys) addAll(other configKeys) {
+	for key, entries := range other {
+		k.add(key, entries...)
+	}
+}
+
 func (k configKeys) remove(key, entry string) {
 	if k[key] = slices.DeleteFunc(k[key], func(listed string) bool { return listed == entry }); len(k[key]) == 0 {
 		delete(k, key)

@@ -74,7 +74,7 @@ type trial struct {
 }
 
 func (c adviceCase) isMeantBy(f check.Finding) bool {
-	return filepath.Base(f.File) == c.scene+".go" && f.Code == c.code
+	return (f.Kind == check.Unused || filepath.Base(f.File) == c.scene+".go") && f.Code == c.code
 }
 
 // collectAdvice gives each trial the text that a build, a running copy or check prints for its scene.
@@ -113,6 +113,8 @@ func collectAdvice(t *testing.T, trials []*trial) {
 			t.Errorf("%s has no finding %s", tr.scene, tr.code)
 		case findings[i].Kind == check.Root: // the command prints the names as a line for the file
 			tr.advice = "add " + findings[i].Name + " to roots"
+		case findings[i].Kind == check.Shared: // a verdict has its advice within the sentence
+			tr.advice = strings.Replace(findings[i].What, "it is listed", "list "+findings[i].Name, 1)
 		default:
 			tr.advice = findings[i].Do
 		}
@@ -223,9 +225,7 @@ func writeScenes(t *testing.T, trials []*trial, isMended bool) string {
 		program.Files = append(program.Files, source)
 
 		// A program has one moment for join. The scenes that name none do not come to it.
-		for key, entries := range tr.keys {
-			all.add(key, entries...)
-		}
+		all.addAll(tr.keys)
 	}
 
 	dir := t.TempDir()
