@@ -39,9 +39,7 @@ func SetClock(start *int64) { clockStart = start }
 func readClock() int64 { return runtime.DGNow() - *clockStart }
 
 func advanceClock(to int64) {
-	// The clocks of copies begin at their machines' wall times. One that is far off must not expire all sessions.
-	const mostSkew = 10_000 * millisecond
-	if behind := to - readClock(); behind > 0 && (!isCopy || behind < mostSkew) {
+	if behind := to - readClock(); behind > 0 {
 		*clockStart -= behind
 	}
 }
