@@ -3,10 +3,13 @@
 package conformance
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // A copy exits within a section, after a deed. What the standard library does for its own ends leaves nothing of
@@ -38,5 +41,17 @@ func TestCopies_WhatSplitsASection(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestCopies_MessagesStayOutOfFiles(t *testing.T) {
+	server, path := buildCopies(t, "testdata/copies/sections"), filepath.Join(t.TempDir(), "result")
+	server.options.Lease = testkit.TTL
+
+	c := server.withNewState(t).spawn(t, "unlocked", path)
+	c.awaitExit(t, protocol.ExitFatal)
+	c.stderr.await(t, "holds no lock")
+	if file, err := os.ReadFile(path); err != nil || len(file) > 0 {
+		t.Errorf("the file holds %q, %v; want nothing", file, err)
 	}
 }

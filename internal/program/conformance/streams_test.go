@@ -19,7 +19,7 @@ func runStreams(t *testing.T, args []string, judge func(*run)) {
 	repeat(t, buildProbe(t, woven, "streams"), 1, func(r *run) {
 		r.spreadAll()
 		r.Args = args
-		if args[2] == "loss" {
+		if r.rotateSurvival(); args[2] == "loss" {
 			r.Survive = launch.SurviveOff
 		}
 		r.execute()

@@ -26,14 +26,8 @@ func dgKeepStandardError() {
 	}
 }
 
-// DGWriteOutput writes a message of DistGear's to a standard stream. For 2 that is the standard error with which
-// the process was started. A failure cannot be reported, and does not end the program.
-func DGWriteOutput(fd int, b []byte) {
-	if fd == 2 {
-		fd = int(dgMessages)
-	}
-	DGWriteAll(fd, b)
-}
+// DGWriteMessage writes a message of DistGear's. A failure cannot be reported, and does not end the program.
+func DGWriteMessage(b []byte) { DGWriteAll(int(dgMessages), b) }
 
 // dgWriteLine writes a short message without waiting for the scheduler.
 //

@@ -1,5 +1,6 @@
 // This program does the deed that its argument names in the middle of a critical section, and exits there. With the
-// argument "audit" it prints what such sections have left of themselves, and mends that.
+// argument "audit" it prints what such sections have left of themselves, and mends that. With "unlocked" it provokes a
+// message, while the file of the next argument has the place of standard error.
 package main
 
 import (
@@ -40,6 +41,11 @@ func main() {
 		fmt.Println(map[int]string{0: "whole", 1: "split"}[bank.debits])
 		bank.debits = 0
 		bank.Unlock()
+	} else if os.Args[1] == "unlocked" {
+		os.Stderr.Close()
+		defer must(os.Create(os.Args[2])).Close()
+		bank.debits++
+		must(fmt.Fprint(conn, "answer")) // the copy is ended here
 	} else if protocol, deed, isOfHandler := strings.Cut(os.Args[1], ": "); isOfHandler {
 		request(listener, protocol, deed)
 	} else {

@@ -214,7 +214,7 @@ func tracePause(reason string, since int64) {
 func writeTrace(event string) {
 	line := "distgear: " + describeProcess(self) + " " + event + "\n"
 	if isHome() {
-		runtime.DGWriteOutput(2, []byte(line))
+		runtime.DGWriteMessage([]byte(line))
 	} else {
 		encodeOutput(2, []byte(line))
 	}

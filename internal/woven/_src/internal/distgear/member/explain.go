@@ -36,7 +36,7 @@ func explainAtExit() {
 	runtime.DGStopIfDying()
 	lock()
 	if runtime.DGTakeLastWords() {
-		runtime.DGWriteOutput(2, siteTables())
+		runtime.DGWriteMessage(siteTables())
 	}
 	unlock()
 	runtime.DGStopIfDying()

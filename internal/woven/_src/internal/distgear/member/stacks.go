@@ -91,16 +91,16 @@ func finishQuit() {
 
 	for _, m := range quitting.members {
 		if !m.answered {
-			runtime.DGWriteOutput(2, []byte("distgear: "+describeProcess(m.process)+" has not answered, so its goroutines are missing\n\n"))
+			runtime.DGWriteMessage([]byte("distgear: "+describeProcess(m.process)+" has not answered, so its goroutines are missing\n\n"))
 			continue
 		}
 		printStacksHeading(m.process)
-		runtime.DGWriteOutput(2, append(m.text, '\n'))
+		runtime.DGWriteMessage(append(m.text, '\n'))
 	}
 	printStacksHeading(self)
 	runtime.DGQuit()
 }
 
 func printStacksHeading(process uint32) {
-	runtime.DGWriteOutput(2, []byte("distgear: the goroutines of "+describeProcess(process)+":\n\n"))
+	runtime.DGWriteMessage([]byte("distgear: the goroutines of "+describeProcess(process)+":\n\n"))
 }

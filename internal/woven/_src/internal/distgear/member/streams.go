@@ -109,7 +109,7 @@ func applyOutput(from uint32, fd int, text []byte) {
 	if fd == errorStream {
 		name = "standard error"
 	}
-	runtime.DGWriteOutput(2, []byte("distgear: "+name+" lacks what "+describeProcess(from)+" has written: "+DescribeError(errno)+
+	runtime.DGWriteMessage([]byte("distgear: "+name+" lacks what "+describeProcess(from)+" has written: "+DescribeError(errno)+
 		". The program will not exit with 0; remove the cause and run it again\n"))
 }
 
@@ -184,6 +184,6 @@ func writeCauseOfEnd(text []byte) {
 	if isGos := stringslite.Index(string(text), "distgear: ") < 0; isGos && !streams[errorStream].isClosed {
 		runtime.DGWriteAll(errorStream, text)
 	} else {
-		runtime.DGWriteOutput(2, text)
+		runtime.DGWriteMessage(text)
 	}
 }

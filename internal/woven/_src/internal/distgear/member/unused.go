@@ -33,7 +33,7 @@ func reportUnusedMembers() {
 	if members := listMembers(others, describeProcess); members != "" {
 		text += "\tidle: " + members + "\n"
 	}
-	runtime.DGWriteOutput(2, []byte(text))
+	runtime.DGWriteMessage([]byte(text))
 }
 
 // whyNothingTravelled returns the most telling reason why all goroutines have stayed at home.
