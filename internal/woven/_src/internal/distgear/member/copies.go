@@ -262,7 +262,7 @@ var warned = map[string]bool{}
 func warnOnce(line string) {
 	if !warned[line] {
 		warned[line] = true
-		runtime.DGWriteMessage([]byte("distgear: "+line+"\n"))
+		runtime.DGWriteMessage([]byte("distgear: " + line + "\n"))
 	}
 }
 

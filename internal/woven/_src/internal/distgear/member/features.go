@@ -107,7 +107,7 @@ func listFeatures(features runtime.DGFeatures, prefix, suffix, separator string)
 
 // refuseRun ends a member that cannot take part. The run goes on without it.
 func refuseRun(process uint32, reason string) {
-	runtime.DGWriteMessage([]byte("distgear: "+protocol.DescribeProcess(process, ownLabel())+" cannot take part: "+reason+"\n"))
+	runtime.DGWriteMessage([]byte("distgear: " + protocol.DescribeProcess(process, ownLabel()) + " cannot take part: " + reason + "\n"))
 	runtime.DGExit(protocol.ExitRefused)
 }
 

@@ -47,7 +47,7 @@ func readUnseen(p *runtime.DGPackage) {
 func staysHomebound() bool {
 	if homebound != "" && !saidHomebound && len(others) > 0 {
 		saidHomebound = true
-		runtime.DGWriteMessage([]byte("distgear: every goroutine stays at home: "+homebound+"\n"))
+		runtime.DGWriteMessage([]byte("distgear: every goroutine stays at home: " + homebound + "\n"))
 	}
 	return homebound != ""
 }

@@ -202,6 +202,6 @@ func exit(code int, text []byte) {
 // die ends a process that cannot tell the others.
 func die(reason string) {
 	runtime.DGSayLastWords()
-	runtime.DGWriteMessage([]byte("distgear: "+reason+"\n"))
+	runtime.DGWriteMessage([]byte("distgear: " + reason + "\n"))
 	runtime.DGExit(protocol.ExitFatal)
 }

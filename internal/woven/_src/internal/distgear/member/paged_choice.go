@@ -34,13 +34,13 @@ func configurePagingAtHome() {
 	configurePaging(names, paging.memory.Ceiling())
 
 	if homebound != "" && len(paging.names) > 0 {
-		runtime.DGWriteMessage([]byte("distgear: no map is paged: "+homebound+"\n"))
+		runtime.DGWriteMessage([]byte("distgear: no map is paged: " + homebound + "\n"))
 	}
 
 	// Only a warning: the same settings serve the tests of all packages.
 	for _, name := range paging.names {
 		if !programHas(name) {
-			runtime.DGWriteMessage([]byte("distgear: paged: the program has no package-level variable and no type "+name+"\n"))
+			runtime.DGWriteMessage([]byte("distgear: paged: the program has no package-level variable and no type " + name + "\n"))
 		}
 	}
 }

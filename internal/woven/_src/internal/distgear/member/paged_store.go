@@ -187,7 +187,7 @@ func handleStoreAnswer(m *protocol.Message) {
 	switch status := r.Byte(); {
 	case status == protocol.StoreFull:
 		if !store.wasFull {
-			runtime.DGWriteMessage([]byte("distgear: paged maps wait until the hub has room: "+r.Text()+"\n"))
+			runtime.DGWriteMessage([]byte("distgear: paged maps wait until the hub has room: " + r.Text() + "\n"))
 		}
 		store.wasFull = true
 		store.retryAt = runtime.DGNow() + retryFullAfter

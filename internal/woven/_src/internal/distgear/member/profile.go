@@ -109,7 +109,7 @@ func takeSamples(from uint32, r *protocol.Reader) {
 // dropFromProfile follows the end of a member. One that has left in good order has sent all its samples.
 func dropFromProfile(process uint32) {
 	if contains(profile.sampling, process) {
-		runtime.DGWriteMessage([]byte("distgear: the CPU profile lacks samples of "+profile.members[process].Process+", which is gone\n"))
+		runtime.DGWriteMessage([]byte("distgear: the CPU profile lacks samples of " + profile.members[process].Process + ", which is gone\n"))
 		stopAwaitingSamples(process)
 	}
 }

@@ -91,7 +91,7 @@ func finishQuit() {
 
 	for _, m := range quitting.members {
 		if !m.answered {
-			runtime.DGWriteMessage([]byte("distgear: "+describeProcess(m.process)+" has not answered, so its goroutines are missing\n\n"))
+			runtime.DGWriteMessage([]byte("distgear: " + describeProcess(m.process) + " has not answered, so its goroutines are missing\n\n"))
 			continue
 		}
 		printStacksHeading(m.process)
@@ -102,5 +102,5 @@ func finishQuit() {
 }
 
 func printStacksHeading(process uint32) {
-	runtime.DGWriteMessage([]byte("distgear: the goroutines of "+describeProcess(process)+":\n\n"))
+	runtime.DGWriteMessage([]byte("distgear: the goroutines of " + describeProcess(process) + ":\n\n"))
 }

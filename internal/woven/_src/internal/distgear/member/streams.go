@@ -109,7 +109,7 @@ func applyOutput(from uint32, fd int, text []byte) {
 	if fd == errorStream {
 		name = "standard error"
 	}
-	runtime.DGWriteMessage([]byte("distgear: "+name+" lacks what "+describeProcess(from)+" has written: "+DescribeError(errno)+
+	runtime.DGWriteMessage([]byte("distgear: " + name + " lacks what " + describeProcess(from) + " has written: " + DescribeError(errno) +
 		". The program will not exit with 0; remove the cause and run it again\n"))
 }
 

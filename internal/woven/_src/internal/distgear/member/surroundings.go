@@ -17,7 +17,7 @@ func explain(line string) {
 	explained[line] = true
 
 	if isHome() {
-		runtime.DGWriteMessage([]byte("distgear: "+line+"\n"))
+		runtime.DGWriteMessage([]byte("distgear: " + line + "\n"))
 		return
 	}
 
