@@ -4,13 +4,13 @@ package cli
 // verdict comes from the code that decides at a join.
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,6 +31,8 @@ type stateVerdict struct {
 	Name    string   `json:"name"`
 	What    string   `json:"what"`
 	Reasons []string `json:"reasons,omitempty"`
+
+	Warnings []string `json:"warnings,omitempty"` // of a compatible build: what its first copy would say
 }
 
 // wantsComparison reports whether the flags ask for one. A hub in the environment alone does not: a check of
@@ -45,6 +47,16 @@ func wantsComparison(c *cobra.Command, s *settings.Settings) (bool, error) {
 		return false, usageErrorf(c, "-hub compares a build with the state of its copies, and %s names no roots", distgear.ConfigFile)
 	}
 	return true, nil
+}
+
+// nameState gives the state the program's name unless the user has chosen one. It returns the variable that tells a
+// copy which of the two it is.
+func nameState(s *settings.Settings, program string) string {
+	if s.State != "" {
+		return protocol.EnvDefaultState + "="
+	}
+	s.State = program
+	return protocol.EnvDefaultState + "=" + program
 }
 
 // compareWithState prints whether the program can join its state, and returns an error unless it can.
@@ -64,7 +76,7 @@ func (a *app) compareWithState(ctx context.Context, args goArgs, s *settings.Set
 		return err
 	}
 
-	s.State = cmp.Or(strings.TrimSpace(s.State), filepath.Base(binary))
+	s.State = strings.TrimSpace(s.State)
 	verdict, err := a.runComparison(ctx, s, binary)
 	if err != nil {
 		return err
@@ -73,6 +85,7 @@ func (a *app) compareWithState(ctx context.Context, args goArgs, s *settings.Set
 }
 
 func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary string) (stateVerdict, error) {
+	variables := []string{protocol.EnvCompare + "=1", nameState(s, filepath.Base(binary))}
 	v := stateVerdict{Name: s.State}
 	h, err := newStateHub(s, binary, a.errs)
 	if err != nil {
@@ -81,7 +94,7 @@ func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary st
 	h.config.NeedsState = true
 
 	var output strings.Builder
-	options := launch.Options{Binary: binary, Hub: h, Env: withoutHub(append(os.Environ(), protocol.EnvCompare+"=1")), Stderr: &output}
+	options := launch.Options{Binary: binary, Hub: h, Env: withoutHub(append(os.Environ(), variables...)), Stderr: &output}
 	exit, err := launch.RunCopy(ctx, options, launch.Sharing(s.Copies))
 
 	switch state := fmt.Sprintf("state %q at %s", s.State, address.Redact(s.Hub)); {
@@ -91,6 +104,9 @@ func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary st
 		return v, err
 	case exit == 0:
 		v.Kind, v.What = "compatible", "this build can join the "+state
+		for line := range strings.Lines(output.String()) {
+			v.Warnings = append(v.Warnings, strings.TrimSpace(strings.TrimPrefix(line, "distgear: ")))
+		}
 	case exit == protocol.ExitRefused:
 		v.Kind, v.What = "incompatible", "this build cannot join the "+state
 		for line := range strings.Lines(output.String()) {
@@ -106,7 +122,7 @@ func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary st
 
 func (a *app) printVerdict(v stateVerdict) error {
 	text := v.Kind + ": " + v.What
-	for _, reason := range v.Reasons {
+	for _, reason := range slices.Concat(v.Reasons, v.Warnings) {
 		text += "\n\t" + show.OneLine(reason)
 	}
 	if a.json {

@@ -69,7 +69,8 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 		return err
 	}
 	options.Processes = p.copies
-	s.State = cmp.Or(strings.TrimSpace(run.name), s.State, filepath.Base(options.Binary))
+	s.State = cmp.Or(strings.TrimSpace(run.name), s.State)
+	options.Env = append(options.Env, nameState(s, filepath.Base(options.Binary)))
 	return a.launchCopies(c.Context(), s, run.durable, options, launch.RunCopies)
 }
 
@@ -110,7 +111,8 @@ func (a *app) warnOfUnreadRoots(dir string, targets []string) {
 func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *settings.Settings, options launch.Options) error {
 	// The compiled code knows only the roots of its build, whatever a file in the working directory says now.
 	s.Copies = settings.Copies(built.Copies.Sharing)
-	s.State, s.Lease = cmp.Or(s.State, built.Copies.State, built.Name), cmp.Or(s.Lease, built.Copies.Lease)
+	s.State, s.Lease = cmp.Or(s.State, built.Copies.State), cmp.Or(s.Lease, built.Copies.Lease)
+	options.Env = append(options.Env, nameState(s, built.Name))
 
 	if s.Hub = os.Getenv("DISTGEAR_HUB"); s.Hub != "" {
 		// This process only relays. With more processors, each message wakes threads that find no work.

@@ -76,8 +76,9 @@ func flattenPairs(n *yaml.Node) *yaml.Node {
 }
 
 var (
-	// storedName matches a package's path, and names behind it. These may have type arguments, or be a receiver.
-	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
+	// storedName matches a package's path, and names behind it. These may have type arguments, or be a receiver. An @
+	// binds a name to a build, and a # precedes a constant's value or a type's digest.
+	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·@#-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
 
 	// packagePath matches a path that cannot be taken for a storedName.
 	packagePath = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+$`)

@@ -35,6 +35,7 @@ func TestFill_StoredNames(t *testing.T) {
 	names := []string{
 		"main.Cart", "main.main.srv", "main.(*T).M", "main.f.func_0a1b", "main.Größe.wert", "example.com/my-shop/v2/store.Item.price",
 		"gopkg.in/yaml.v3.Node", "main.Set[map[string]*a/b.C].items", "main.(*Set[...]).Add",
+		"std.unnamed@77ab-7248544", "main.row#1f2e", "main.member#-1", "stored.n123",
 	}
 	var s Settings
 	if err := s.Fill(write(t, "dropped: "+strings.Join(names, ", "))); err != nil || !slices.Equal(s.Copies.Dropped, names) {

@@ -34,6 +34,7 @@ func TestCopies_Upgrades(t *testing.T) {
 		"reused":   oldNamesOfRenamedAreNotReused,
 		"added":    newFieldsOfModulesMustBeListed,
 		"dropped":  droppedNamesAreRemembered,
+		"advice":   adviceOfRefusalsWorks,
 		"kept":     keptStatesAreRead,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -263,6 +264,11 @@ func oldNamesOfRenamedAreNotReused(t *testing.T, b builds) {
 	b.first.withRenamed("main.level=main.retired", "main.errClosed=main.errSoldOut", "main.totals=main.main.srv",
 		"main.farewell=main.welcome").expectRefusal(t,
 		"are both stored as main.level", "are both stored as main.errClosed", "are both stored as main.totals", "are both stored as main.farewell.func")
+
+	// The advice is an old name that was never used.
+	advised := b.first.withRenamed("main.level=main.retired", "main.unused=main.level")
+	advised.start(t).expect(t, "mutate 300", "ok")
+	advised.start(t).expect(t, "verify", "300")
 }
 
 func newFieldsOfModulesMustBeListed(t *testing.T, b builds) {
@@ -302,4 +308,28 @@ func droppedNamesAreRemembered(t *testing.T, b builds) {
 	b.second.withVariable(protocol.EnvCompare+"=1").expectRefusal(t, "another build has dropped main.cart.text")
 	b.second.sharing.Added = dropping.sharing.Dropped
 	b.second.start(t).expect(t, "verify", "5")
+}
+
+func adviceOfRefusalsWorks(t *testing.T, b builds) {
+	older := b.first.start(t)
+	older.expect(t, "mutate 300", "ok")
+	older.expect(t, "fill 3", "ok")
+
+	owning := b.first
+	owning.sharing.Own = []string{"main.cart.text"}
+	owning.expectRefusal(t, "main.cart.text is stored, and in this build each copy has its own; list it in shared: or dropped:")
+	sharing := b.first
+	sharing.sharing.Shared = []string{"main.cart.text"}
+	sharing.start(t).expect(t, "verify", "300")
+
+	// A field and a type get their old names back, as the refusal has them, and another field is given up.
+	unlisted := b.second
+	unlisted.sharing.Renamed, unlisted.sharing.Dropped = nil, nil
+	unlisted.expectRefusal(t, "the field main.cart.sum is stored", "the type main.retired is stored")
+	renaming := unlisted.withSetting(t, "renamed: main.cart.sum=main.cart.total, main.retired=main.pensioned")
+	renaming.withDropsOf(t, renaming.expectRefusal(t, "the field main.cart.legacy is stored")).start(t).expect(t, "verify", "300")
+
+	// This build is no rollback, so it must also give up what the second has added.
+	dropping := owning.withSetting(t, "dropped: main.cart.text")
+	dropping.withDropsOf(t, dropping.expectRefusal(t, "the field main.cart.coupon is stored")).start(t).expect(t, "count 2", "2")
 }

@@ -171,7 +171,7 @@ func (e *encoder) encodeFloat(v value) string {
 	switch f := v.float(0, v.typ.Size); {
 	case math.IsNaN(f) || math.IsInf(f, 0):
 		return e.marshal(strconv.FormatFloat(f, 'g', -1, 64))
-	case v.typ.Size == 4:
+	case v.typ.Size == 4 && float64(float32(f)) == f: // or a build has widened it
 		return e.marshal(float32(f))
 	default:
 		return e.marshal(f)

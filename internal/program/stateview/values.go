@@ -3,6 +3,7 @@ package stateview
 // This file gives stored values the operations of package reflect.
 
 import (
+	"encoding/binary"
 	"math"
 	"slices"
 	"strconv"
@@ -46,7 +47,22 @@ func (v value) signed() int64 {
 	return int64(v.unsigned()) << unused >> unused
 }
 
+// apart returns a number that did not fit its place, and its kind. That is 0 if the place has the value.
+func (v value) apart() (kind catalogue.Kind, bits uint64) {
+	var number catalogue.Wide
+	if key := catalogue.WideKey(v.place()); v.object.ID != 0 {
+		copy(number[:], v.object.Fact(key))
+	} else if v.blocks[key/protocol.BlockSize] != nil {
+		v.readInto(number[:], key)
+	}
+	return catalogue.Kind(number[0]), binary.LittleEndian.Uint64(number[1:])
+}
+
 func (v value) float(offset, size uint64) float64 {
+	if kind, bits := v.apart(); kind == catalogue.Float {
+		return math.Float64frombits(bits)
+	}
+
 	bits := v.numberAt(v.place()+offset, size)
 	if size == 4 {
 		return float64(math.Float32frombits(uint32(bits)))
@@ -56,6 +72,12 @@ func (v value) float(offset, size uint64) float64 {
 
 // formatInteger formats a value that is an integer or a bool.
 func (v value) formatInteger() string {
+	if kind, bits := v.apart(); kind == catalogue.Int {
+		return strconv.FormatInt(int64(bits), 10)
+	} else if kind == catalogue.Uint {
+		return strconv.FormatUint(bits, 10)
+	}
+
 	switch v.kind() {
 	case catalogue.Bool:
 		return strconv.FormatBool(v.unsigned() != 0)
@@ -118,11 +140,23 @@ func (r *reader) follow(p pointer, declared *catalogue.Type) value {
 	}
 
 	if v.typ = v.node.Type; declared != nil {
-		if element, _ := declared.Elements(); element.Kind == v.typ.Kind || element.Kind.IsNumber() && v.typ.Kind.IsNumber() {
+		switch element, _ := declared.Elements(); {
+		case isWidened(element, v.typ) && element != declared:
+			return value{} // the catalogue has no array of those numbers
+		case isWidened(element, v.typ):
+		case element.Kind == v.typ.Kind || element.Kind.IsNumber() && v.typ.Kind.IsNumber():
 			v.typ = declared
 		}
 	}
 	return v
+}
+
+// isWidened reports whether a build may have widened the slices of one type to those of the other. An object then has
+// the width of its maker, whatever a field says.
+func isWidened(a, b *catalogue.Type) bool {
+	_, isWider := catalogue.Widen("[]"+a.Name, "[]"+b.Name)
+	_, isNarrower := catalogue.Widen("[]"+b.Name, "[]"+a.Name)
+	return isWider || isNarrower
 }
 
 // fields returns the shared fields of a struct.
@@ -249,7 +283,7 @@ func (v value) sequence() (sequence, bool) {
 		if length == 0 {
 			return sequence{}, !p.isNil()
 		}
-		if first := v.follow(p, t); first.exists() && first.typ == t {
+		if first := v.follow(p, t); first.exists() && t != nil && (first.typ == t || isWidened(t, first.typ)) {
 			return first.row(length), true
 		}
 

@@ -23,6 +23,7 @@
 //     if the type is, or only wraps, a pointer, map, channel or function, and otherwise leads to the value.
 //   - A pointer is ToImage with 0 for nil or 1 for a value without size; ToObject with an address, see Node.Address;
 //     ToOwn with the number of a Variable or a Function; or ToType. An ownership token is named by an address too.
+//   - A number keeps the width that the state first had for it. One that does not fit lies apart: see WideKey.
 //   - A function points to a FuncValue, or to a struct "closure{…}" with its variables. The first field is the code.
 //
 // The package imports nothing, because it is also compiled into woven programs, below package sync.
@@ -98,9 +99,10 @@ const (
 	Needed                  // a type that no field announces; how an interface holds it
 	KeyType                 // the names of the fields by which keys differ
 	Pinned                  // a type whose bytes have a second meaning; a digest of its layout
-	Build                   // one that has joined; none
+	Build                   // one that has joined; none. It may also be a note: see Topic
 	Dropped                 // a field or root that a build has joined without; its type
 	Leading                 // a struct at whose start a pointer without a type points; its first field
+	Outgrown                // a number, a space and a Widening; its Owner. The first release refuses it, as it must
 )
 
 // A Fact is something that the state relies on. The first with its Subject and Name counts.
@@ -138,7 +140,7 @@ func (c *Catalogue) Add(entry string) bool {
 
 	r := &reader{rest: entry}
 	switch subject := r.number(); {
-	case subject > uint64(Leading):
+	case subject > uint64(Outgrown):
 		return false
 	case subject == uint64(ofType):
 		d := r.definition()

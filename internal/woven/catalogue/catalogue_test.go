@@ -77,7 +77,7 @@ func checkValue(t *testing.T, f *Form, n *Node, elements, value uint64) [2]uint6
 
 func TestAdd_RefusesWhatItCannotRead(t *testing.T) {
 	undefined := structOf("a", Field{"f", "b"})
-	for _, entry := range []string{"", "\x00\x05ab", undefined.Entry(), Fact{Subject: Leading + 1}.Entry(), Fact{Subject: Root}.Entry() + "x"} {
+	for _, entry := range []string{"", "\x00\x05ab", undefined.Entry(), Fact{Subject: Outgrown + 1}.Entry(), Fact{Subject: Root}.Entry() + "x"} {
 		if withTypes(t).Add(entry) {
 			t.Errorf("%q is accepted", entry)
 		}

@@ -44,3 +44,41 @@ func decimal(n uint64) string {
 	}
 	return decimal(n/10) + digit
 }
+
+func hasPrefix(text, prefix string) bool {
+	return len(text) >= len(prefix) && text[:len(prefix)] == prefix
+}
+
+func cut(text string, separator byte) (before, after string) {
+	for i := range len(text) {
+		if text[i] == separator {
+			return text[:i], text[i+1:]
+		}
+	}
+	return text, ""
+}
+
+// endOfBrackets returns the index behind the bracket that closes the first, or else the length.
+func endOfBrackets(text string) int {
+	depth := 0
+	for i := range len(text) {
+		switch text[i] {
+		case '[':
+			depth++
+		case ']':
+			if depth--; depth == 0 {
+				return i + 1
+			}
+		}
+	}
+	return len(text)
+}
+
+// digest is stored and listed by users, and so must never change.
+func digest(text string) uint64 {
+	sum := uint64(0xcbf29ce484222325)
+	for i := range len(text) {
+		sum = (sum ^ uint64(text[i])) * 0x100000001b3
+	}
+	return sum
+}

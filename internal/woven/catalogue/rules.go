@@ -46,6 +46,9 @@ func (r *Rules) StoredField(owner, field string) string {
 // Drops reports whether the user has given up something stored, or a type that its name contains.
 func (r *Rules) Drops(name string) bool {
 	for _, entry := range r.Dropped {
+		if hasPrefix(entry, aliasPrefix) && entry == alias(name) {
+			return true
+		}
 		for _, entry := range [...]string{entry, r.StoredName(entry)} {
 			for at := range len(name) {
 				// A bare word would pass for a package or a predeclared type, and give up far more than was meant.
@@ -56,6 +59,34 @@ func (r *Rules) Drops(name string) bool {
 		}
 	}
 	return false
+}
+
+// aliasPrefix begins the alias of a name that fits into no list, such as that of a map's type.
+const aliasPrefix = "stored.n"
+
+func alias(name string) string { return aliasPrefix + decimal(digest(name)>>24) }
+
+// Listable returns an entry of the list dropped that gives up what a fact is about.
+func (f Fact) Listable() string {
+	name := f.Name
+	if f.Subject == Function {
+		name, _ = cut(name, ' ') // its signature follows
+	}
+
+	// Package settings accepts at least these names, and YAML reads them as they are.
+	isPlain := name != "" && isOfWord(name[0]) && name[len(name)-1] != '.'
+	for i := 0; isPlain && i < len(name); i++ {
+		switch b := name[i]; b {
+		case '.', '/':
+			isPlain = name[i-1] != '.' && name[i-1] != '/'
+		default:
+			isPlain = b < 0x80 && isOfWord(b) || b == '-' || b == '@' || b == '#'
+		}
+	}
+	if owner, _ := cutLastDot(name); isPlain && owner != "" {
+		return name
+	}
+	return alias(f.Name)
 }
 
 func (r *Rules) adds(name string) bool {
@@ -83,7 +114,7 @@ func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reas
 	if t == nil {
 		return reasons
 	}
-	if t.describe() != d.describe() {
+	if differs(t.describe(), d.describe()) {
 		return append(reasons, changedType(d.Name, t.describe(), d.describe()))
 	}
 
@@ -91,7 +122,7 @@ func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reas
 	isKnown, hasNewField := c.Has(d.Entry()), false
 	for _, f := range d.Fields {
 		switch i, name := t.find(f), fieldName(d.Name, f.Name); {
-		case i >= 0 && t.Fields[i].Type != f.Type:
+		case i >= 0 && differs(t.Fields[i].Type, f.Type):
 			reasons = append(reasons, changedType(name, t.Fields[i].Type, f.Type))
 		case i < 0 && f.Type != "":
 			if hasNewField = true; t.Foreign && d.Foreign && !rules.adds(name) {
@@ -124,11 +155,11 @@ func (t *Type) missingFields(d *Definition, rules *Rules) (reasons []string) {
 func (f Fact) Conflict(value string, exists bool) string {
 	if !exists {
 		if noun := map[Subject]string{Root: "root", Variable: "variable", Function: "function", Needed: "type"}[f.Subject]; noun != "" {
-			return missing("the "+noun+" "+f.Name) + AdviceForLock(f.Value)
+			return f.missing(noun) + AdviceForLock(f.Value)
 		}
 		return ""
 	}
-	if value == f.Value || f.Subject == Variable && (value == "" || f.Value == "") {
+	if value == f.Value || f.Subject == Variable && (value == "" || f.Value == "") || f.Subject == Root && !differs(f.Value, value) {
 		return ""
 	}
 
@@ -147,6 +178,20 @@ func (f Fact) Conflict(value string, exists bool) string {
 	default:
 		return "the stored bytes of " + f.Name + " depend on its layout or on the processor, and that differs here" + remedy
 	}
+}
+
+func (f Fact) missing(noun string) string {
+	what, entry := "the "+noun+" "+f.Name, f.Listable()
+	if _, build := cut(f.Name, '@'); build != "" {
+		return what + " is stored, and only the build that has stored it can use it; list " + entry + " in dropped:, and let your code replace such values"
+	}
+	if hasPrefix(entry, aliasPrefix) {
+		return what + " is stored, and this build lacks it; list " + entry + " in dropped:, or the names within it in renamed:"
+	}
+	if entry != f.Name {
+		return what + " is stored, and this build lacks it; list " + entry + " in dropped: or renamed:"
+	}
+	return missing(what)
 }
 
 func missing(what string) string {

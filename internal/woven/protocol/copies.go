@@ -54,7 +54,11 @@ const (
 	EnvAdded   = "DISTGEAR_WOVEN_ADDED"
 	EnvRenamed = "DISTGEAR_WOVEN_RENAMED"
 
+	// EnvDefaultState is the name of the state if the user has not chosen it, and else empty. Such a name may be that of
+	// another program's state by chance.
+	EnvDefaultState = "DISTGEAR_WOVEN_DEFAULT_STATE"
+
 	// EnvCompare, unless empty, makes a copy compare its build with the catalogue, and exit before any code of the
-	// program runs: with 0 and in silence, or with ExitRefused and the reasons. It changes nothing at the hub.
+	// program runs: with 0 and any warnings, or with ExitRefused and the reasons. It changes nothing at the hub.
 	EnvCompare = "DISTGEAR_WOVEN_COMPARE"
 )

@@ -24,6 +24,9 @@ func memclr(p unsafe.Pointer, size uintptr)
 //go:linkname nanotime runtime.nanotime
 func nanotime() int64
 
+//go:linkname cmpstring runtime.cmpstring
+func cmpstring(a, b string) int
+
 // The linker drops the only use of this one, so it keeps nothing at home.
 //
 //go:linkname procPin runtime.procPin
@@ -66,7 +69,7 @@ func main() {
 	for range 4 {
 		steps.InTurn(func() {
 			now := nanotime()
-			last, rises = now, rises && now >= last
+			last, rises = now, rises && now >= last && cmpstring(gone, "here") < 0
 		})
 	}
 	fmt.Println("the clock rises:", rises)

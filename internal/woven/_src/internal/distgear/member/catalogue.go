@@ -10,6 +10,7 @@ import (
 	"internal/distgear/spine"
 	"internal/stringslite"
 	"runtime"
+	"unsafe"
 )
 
 var (
@@ -31,6 +32,11 @@ func applyNames(m *protocol.Message) {
 		if !names.Add(r.Text()) {
 			refuseState([]string{"a later release of DistGear has written to it; build the program with that release"})
 		}
+	}
+
+	// The program's variables get their stored names when it is initialised.
+	if !thisCopy.hasBegun {
+		followMajorVersion()
 	}
 }
 
@@ -73,6 +79,8 @@ func publish(entries ...string) {
 // An amendment collects the entries that this copy wants to add to the catalogue.
 type amendment struct {
 	definitions []*catalogue.Definition // each behind those that lie within it
+	types       []*abi.Type             // of each definition
+	constants   []*catalogue.Constants
 	facts       []catalogue.Fact
 	listed      map[*abi.Type]bool
 	targets     []*abi.Type // of pointers and slices; they wait, because the present struct may lie within one
@@ -117,7 +125,8 @@ func (a *amendment) define(t *abi.Type) {
 			a.targets = append(a.targets, t.Elem())
 		}
 	}
-	a.definitions = append(a.definitions, d)
+	a.definitions, a.types = append(a.definitions, d), append(a.types, t)
+	a.addConstants(t)
 }
 
 func (a *amendment) conflicts() (reasons []string) {
@@ -132,16 +141,41 @@ func (a *amendment) conflicts() (reasons []string) {
 			reasons = append(reasons, names.FactAt(number).Conflict(f.Value, true))
 		}
 	}
-	return reasons
+
+	ofConstants, _ := a.compareConstants()
+	return append(append(reasons, ofConstants...), a.conflictsOfWidenings()...)
+}
+
+// warn says what the user should know of an amendment without conflicts, before the catalogue has it.
+func (a *amendment) warn() {
+	_, warnings := a.compareConstants()
+	if numberOfBuild() == 0 {
+		warnings = append(warnings, a.warningsOfWidenings()...)
+	}
+	for _, warning := range warnings {
+		warnOnce(warning)
+	}
+
+	for i, d := range a.definitions {
+		if t := a.types[i]; unsafe.Pointer(t) == boundAddress(d.Name) && names.Type(d.Name) == nil {
+			warnOfBinding("a value of the type " + nameInBuild(t))
+		}
+	}
 }
 
 // enact adds the entries, or ends the copy.
 func (a *amendment) enact() {
 	refuseState(a.conflicts())
+	a.warn()
 
 	var entries []string
 	for _, d := range a.definitions {
 		entries = append(entries, d.Entry())
+	}
+	for _, own := range a.constants {
+		for _, note := range own.Notes() {
+			entries = append(entries, note.Entry())
+		}
 	}
 	for _, f := range a.facts {
 		entries = append(entries, f.Entry())
@@ -149,6 +183,16 @@ func (a *amendment) enact() {
 	publish(entries...)
 
 	refuseState(a.conflicts()) // another build may have come first
+
+	entries = nil
+	for _, w := range a.widenings() {
+		for _, d := range w.Definitions() {
+			if names.Type(d.Name) == nil {
+				entries = append(entries, d.Entry())
+			}
+		}
+	}
+	publish(entries...)
 }
 
 // relyOn adds a fact, and returns its number.

@@ -103,7 +103,7 @@ func (o *object) decodeStoredShape(r protocol.Reader) bool {
 	case t == nil || t.Size() == 0:
 		*o = newUnknownObject(number)
 	default:
-		o.shape = memoryShape(layoutOf(t), uintptr(r.Uint())*t.Size(), r.Bool())
+		o.shape = memoryShape(layoutAtArrival(t), uintptr(r.Uint())*t.Size(), r.Bool())
 	}
 	return true
 }
@@ -122,6 +122,11 @@ func applyDeclaration(r *protocol.Reader, kind byte) {
 	}
 	if o.id = id; o.kind == memoryObject {
 		known.memory = o.shape
+	}
+	if widened := widenedShapeInSpine(id, known.encoded); widened != nil {
+		o.shape = widened
+	}
+	if o.kind == memoryObject {
 		o.address = newMemory(id, o.shape)
 	}
 
@@ -145,7 +150,7 @@ func (o *object) decodeShape(r *protocol.Reader) {
 		o.clear() // the content arrives as changes to zeroes
 		image.shared = true
 	case protocol.Map:
-		o.shape = &shape{kind: mapObject, detail: &sharedMap{object: o}}
+		o.shape = &shape{kind: mapObject, detail: &sharedMap{object: o, width: mapWidth{isUndecided: widenings.hasMaps}}}
 		o.address = unsafe.Pointer(maps.NewEmptyMap())
 	case protocol.Channel:
 		o.shape = &shape{kind: channelObject, layout: layoutOf(readType(r)), size: uintptr(r.Uint())}
@@ -161,6 +166,9 @@ func (o *object) decodeShape(r *protocol.Reader) {
 
 func newMemory(id uint64, s *shape) unsafe.Pointer {
 	if lazyFrom != 0 && s.size >= lazyFrom && s.layout.plain {
+		if isCopy && s.layout.hasWiderNumbers() {
+			refuseLazyWidening(s.layout.typ)
+		}
 		return newLazyArray(id, s)
 	}
 	return runtime.DGNew(s.layout.typ, s.size)

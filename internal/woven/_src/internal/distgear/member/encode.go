@@ -26,7 +26,7 @@ type stringHeader struct {
 }
 
 // needsStoredForm reports whether records have other offsets than memory: see stored_encode.go.
-func (l *layout) needsStoredForm() bool { return isCopy && !l.plain }
+func (l *layout) needsStoredForm() bool { return isCopy && (!l.plain || l.hasWiderNumbers()) }
 
 // encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
 // meanwhile.
@@ -77,7 +77,7 @@ func (o *object) encodeCommitted() {
 
 		empty := len(*w)
 		if block, high := o.readCommitted(low), min(low+protocol.BlockSize, o.size); o.layout.needsStoredForm() {
-			storeContent(w, o.layout, o.elements, block, low, high)
+			storeContent(w, o.layout, o.id, o.elements, block, low, high)
 		} else {
 			encodeBlock(w, o.layout, block, low, high)
 		}

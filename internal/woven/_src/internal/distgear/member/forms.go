@@ -27,11 +27,16 @@ type part struct {
 	offset uintptr        // of its first value, within one of its parent
 	size   uintptr        // of one value
 
+	// storedTarget is set if this build has widened the numbers behind a pointer or slice, or those in a map. It is
+	// the stored type of the numbers, or of the map.
+	storedTarget *catalogue.Type
+
 	parent *part
 	fields []*part // in the stored order
 
 	lacks    bool // the state has a field within it that this build has not
 	hasLock  bool // within it, so that programs never move it
+	isWider  bool // it is a number with more bytes than the stored one
 	isHandle bool // it is the pointer in a unique.Handle
 }
 
@@ -47,7 +52,11 @@ func elementOf(t *abi.Type) *abi.Type {
 func formOf(l *layout) *form {
 	if l.form == nil || l.form.growth != names.Growth {
 		t := elementOf(l.typ)
-		stored := storedType(t).Form()
+		if l.stored == nil { // a view has another from the start
+			l.stored = storedType(l.typ)
+		}
+
+		stored := l.stored.Form()
 		f := &form{Form: stored, parts: make([]*part, len(stored.Nodes)), growth: names.Growth}
 		f.top = f.addPart(stored.Top, t, nil, 0)
 		f.eachLacking(f.Top, warnOfLack)
@@ -78,6 +87,11 @@ func (f *form) addPart(node *catalogue.Node, t *abi.Type, parent *part, offset u
 	switch p.kind = node.Type.Kind; p.kind {
 	case catalogue.Pointer, catalogue.Slice:
 		p.findTarget()
+		p.findNarrowerTarget()
+	case catalogue.Map:
+		p.findNarrowerTarget()
+	case catalogue.Int, catalogue.Uint, catalogue.Float:
+		p.isWider = uint64(p.size) > node.Size
 	case catalogue.Lock, catalogue.Counter, catalogue.Tickets:
 		p.hasLock = true
 	case catalogue.Struct:

@@ -132,7 +132,9 @@ func fetchRoots() {
 		}
 	}
 
-	askForLazyArrays(lazyInMember)
+	if !mayWidenArrays() {
+		askForLazyArrays(lazyInMember)
+	}
 	commitRecordsOnly(w)
 	awaitHub()
 }
@@ -179,7 +181,7 @@ func graftSpine() {
 func (s *spineObject) matchesStored() bool {
 	own, stored := s.describe(), s.shared
 	if own.bytesOnCards() > 0 && stored.bytesOnCards() > 0 {
-		return own.layout == stored.layout || own.layout.plain && stored.layout.plain
+		return own.layout.typ == stored.layout.typ || own.layout.plain && stored.layout.plain
 	}
 	return own.kind == stored.kind && own.layout == stored.layout && own.size == stored.size
 }

@@ -56,10 +56,11 @@ type layout struct {
 	immovable bool
 
 	// These are for copies, which fill the last three when they need them.
-	isShape  bool // see isNameOfShape
-	stored   *catalogue.Type
-	form     *form
-	reliedOn uint16 // a bit for each catalogue.Subject
+	isShape     bool // see isNameOfShape
+	isUndecided bool // see wide_objects.go
+	stored      *catalogue.Type
+	form        *form
+	reliedOn    uint16 // a bit for each catalogue.Subject
 }
 
 type field struct {

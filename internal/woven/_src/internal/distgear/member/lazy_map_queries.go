@@ -94,7 +94,7 @@ func (m *lazyMap) adopt(e protocol.Entry) *cachedEntry {
 			key = m.adoptZonedKey(e, key)
 		}
 		element := runtime.DGNew(t.Elem, t.Elem.Size())
-		decodeValue(&protocol.Reader{Rest: e.Element}, layoutOf(t.Elem), element)
+		decodeValue(&protocol.Reader{Rest: e.Element}, m.shared.layoutOfElements(), element)
 		noteGrowth(t.Key.Size() + t.Elem.Size())
 		m.add(identity, key, element)
 	}

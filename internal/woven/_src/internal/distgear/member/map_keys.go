@@ -117,6 +117,7 @@ func encodeInterfaceIdentity(w *protocol.Writer, t *abi.Type, words *[2]unsafe.P
 		refuseUnknownKey((*unknownValue)(words[1]).typeNumber)
 	default:
 		writeType(w, t)
+		refuseWidenedKey(t)
 	}
 
 	switch t := (*abi.Type)(dynamic); {

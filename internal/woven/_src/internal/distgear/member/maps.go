@@ -23,6 +23,8 @@ type sharedMap struct {
 	lazy  *lazyMap   // nil while the process has all entries
 	zoned *zonedKeys // nil until a copy meets a key with a time zone
 
+	width mapWidth
+
 	// The changes since the last commit, which are applied in this order. A key that was deleted and
 	// then assigned is in both maps. These are not nil exactly while the map is in changedMaps.
 	cleared           bool
@@ -176,7 +178,7 @@ func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 		m.zoned = nil
 	}
 
-	b, keys, elements := &entryBuffers, layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
+	b, keys, elements := &entryBuffers, layoutOf(m.typ.Key), m.layoutOfElements()
 	add := func(key, element unsafe.Pointer) {
 		if hasZone(m.typ.Key, key) {
 			m.encodeZonedKey(&b.key, &b.identity, key, element != nil)
@@ -204,8 +206,10 @@ func (m *sharedMap) endRecord() {
 	b, w := &entryBuffers, &draft.maps
 	if isCopy {
 		_, _ = storedType(m.typ.Key), storedType(m.typ.Elem) // `distgear state show` has only the catalogue
+		b.mapType.Uint(m.storedType().Number)
+	} else {
+		writeType(&b.mapType, &m.typ.Type)
 	}
-	writeType(&b.mapType, &m.typ.Type)
 	w.Record(protocol.RecordEntries, m.id)
 	w.Bytes(b.mapType)
 	w.Bytes(b.entries)
@@ -221,11 +225,11 @@ func (m *sharedMap) apply(mapType, entries []byte) {
 	}
 	if r := (&protocol.Reader{Rest: mapType}); !isCopy {
 		m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
-	} else if m.typ = (*runtime.DGMapType)(unsafe.Pointer(mapTypeByNumber(r.Uint()))); m.typ == nil {
+	} else if m.adoptType(r.Uint()); m.typ == nil {
 		return // only fields that this build lacks lead to the map
 	}
 	t, native := m.typ, (*maps.Map)(m.address)
-	keys, elements := layoutOf(t.Key), layoutOf(t.Elem)
+	keys, elements := layoutOf(t.Key), m.layoutOfElements()
 
 	// The map copies its keys, so one buffer serves for all.
 	buffer := runtime.DGNew(t.Key, t.Key.Size())

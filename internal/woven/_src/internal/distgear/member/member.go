@@ -80,6 +80,9 @@
 //   - catalogue.go, upgrades.go, name_clashes.go: agreeing with other builds on types; admitting a build
 //   - type_names.go, symbols.go, forms.go: the stored names of types, and of code and variables; the places of fields
 //   - stored_encode.go, stored_pointers.go, stored_decode.go: writing and applying the stored form
+//   - constants.go, modules.go: what values mean, and whose state it is
+//   - widenings.go, wide_numbers.go, wide_objects.go, wide_maps.go: numbers that are wider than the stored ones
+//   - constant_values.go, generic_interfaces.go: pointers into the image; interfaces in closures of generic code
 //   - unknown.go: what only another build understands
 //   - copy_guards.go: changes that are right only in one process
 //   - lazy_map*.go: large maps, of which a copy has the entries that it uses; begin with lazy_map.go

@@ -63,6 +63,10 @@ func (d *restorer) locate(place uint64) (_ *part, p unsafe.Pointer, rest uint64)
 func (d *restorer) apply(r *protocol.Reader) {
 	var c protocol.Change
 	for value := *r; r.Change(&c); value = *r {
+		if place, isWide := catalogue.PlaceOfWide(c.Offset); isWide {
+			d.applyApart(place, c.Bytes)
+			continue
+		}
 		if c.Code == protocol.ChangeBytes {
 			d.numbers(c.Offset, c.Bytes)
 			continue
@@ -75,14 +79,16 @@ func (d *restorer) apply(r *protocol.Reader) {
 		_, _ = value.Byte(), value.Uint()
 		switch leaf, p, _ := d.locate(c.Offset); {
 		case leaf == nil:
+		case leaf.isWider:
+			d.widenedSum(leaf, p, c.Number)
 		case leaf.kind == catalogue.Interface:
 			storeLeaf(p, restoreInterface(&value, leaf.typ), d.shared)
 			d.restoreZoneInInterface(p, leaf.typ)
 		case c.Code == protocol.ChangePointer:
-			storeLeaf(p, restorePointer(&value, leaf.kind == catalogue.Func), d.shared)
+			storeLeaf(p, readStoredPointer(&value).resolve(leaf.pointee(), leaf.kind == catalogue.Func), d.shared)
 			d.restoreZone(p, leaf.target)
 		case c.Code == protocol.ChangeString:
-			storeLeaf(p, stringHeader{restorePointer(&value, false), uintptr(value.Uint())}, d.shared)
+			storeLeaf(p, stringHeader{readStoredPointer(&value).resolve(pointee{}, false), uintptr(value.Uint())}, d.shared)
 		default:
 			decodeLeaf(&value, c.Code, p, d.shared)
 		}
@@ -94,7 +100,9 @@ func (d *restorer) numbers(place uint64, values []byte) {
 	for len(values) > 0 {
 		leaf, p, rest := d.locate(place)
 		n := min(rest, uint64(len(values)))
-		if leaf != nil && d.shared {
+		if leaf != nil && leaf.isWider {
+			n = d.widenedNumbers(leaf, p, rest, values)
+		} else if leaf != nil && d.shared {
 			runtime.DGFreezeTwins()
 			storeSharedNumbers(p, nil, values[:n])
 			runtime.DGThawTwins()
@@ -132,11 +140,7 @@ func readStoredPointer(r *protocol.Reader) (s storedPointer) {
 	return s
 }
 
-func restorePointer(r *protocol.Reader, isFunction bool) unsafe.Pointer {
-	return readStoredPointer(r).resolve(isFunction)
-}
-
-func (s storedPointer) resolve(isFunction bool) unsafe.Pointer {
+func (s storedPointer) resolve(to pointee, isFunction bool) unsafe.Pointer {
 	var start unsafe.Pointer
 	switch s.to {
 	case protocol.ToImage:
@@ -152,6 +156,9 @@ func (s storedPointer) resolve(isFunction bool) unsafe.Pointer {
 	default:
 		o := table.find(s.number)
 		require(o != nil, "the hub names an object that this process does not hold")
+		if hasWidenings() {
+			to.fit(o, s.address)
+		}
 		if offset, exists := o.offsetOfAddress(s.address); exists || isFunction {
 			return unsafe.Add(o.placeForPointers(), offset)
 		}
@@ -170,6 +177,9 @@ func restoreInterface(r *protocol.Reader, static *abi.Type) (words [2]unsafe.Poi
 	}
 
 	t := typeByNumber(number)
+	if t != nil && static.NumMethod() > 0 {
+		static = interfaceBehind(static, t)
+	}
 	if t == nil || static.NumMethod() > 0 && !runtime.DGImplements(t, static) {
 		return newUnknownValue(static, pointer, number)
 	}
@@ -177,6 +187,6 @@ func restoreInterface(r *protocol.Reader, static *abi.Type) (words [2]unsafe.Poi
 	if words[0] = unsafe.Pointer(t); static.NumMethod() > 0 {
 		words[0] = unsafe.Pointer(runtime.DGItab(static.InterfaceType(), t))
 	}
-	words[1] = pointer.resolve(t.Kind() == abi.Func)
+	words[1] = pointer.resolve(pointeeInInterface(t), t.Kind() == abi.Func)
 	return words
 }

@@ -14,6 +14,7 @@ import (
 type storer struct {
 	w         *protocol.Writer
 	form      *form
+	id        uint64 // of the object; 0 for a value
 	elements  uint64
 	low, high uintptr
 	source    unsafe.Pointer // the bytes from low on
@@ -25,14 +26,16 @@ type storer struct {
 	// For content: the one layer to encode, and the place of storedRun.
 	layer int
 	runAt uint64
+
+	apart int // counts the numbers that storeApart has written as facts
 }
 
 // storedRun collects the numbers of adjacent fields.
 var storedRun []byte
 
 // storeContent is encodeBlock for a copy.
-func storeContent(w *protocol.Writer, l *layout, elements uint64, p unsafe.Pointer, low, high uintptr) {
-	s := storer{w: w, form: formOf(l), elements: elements, low: low, high: high, source: p}
+func storeContent(w *protocol.Writer, l *layout, id, elements uint64, p unsafe.Pointer, low, high uintptr) {
+	s := storer{w: w, form: formOf(l), id: id, elements: elements, low: low, high: high, source: p}
 
 	// The layers lie far apart, and the hub would open another block for each element.
 	for s.layer = range s.form.Layers {
@@ -44,14 +47,14 @@ func storeContent(w *protocol.Writer, l *layout, elements uint64, p unsafe.Point
 // storeValue is encodeValue for a copy, without the end.
 func storeValue(w *protocol.Writer, l *layout, p unsafe.Pointer) {
 	if f := formOf(l); l.size > 0 {
-		storeContent(w, l, uint64(l.size/f.top.size), p, 0, l.size)
+		storeContent(w, l, 0, uint64(l.size/f.top.size), p, 0, l.size)
 	}
 }
 
 // storeChanges is encodeChanges for a copy.
 func (o *object) storeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low, high uintptr) {
 	s := storer{
-		w: w, form: formOf(o.layout), elements: o.elements, low: low, high: high,
+		w: w, form: formOf(o.layout), id: o.id, elements: o.elements, low: low, high: high,
 		source: unsafe.Add(o.address, low), object: o, twin: twinOfLow,
 	}
 	s.walk(s.form.top, 0, 0, o.elements, o.isRow)
@@ -63,13 +66,17 @@ func (s *storer) walk(p *part, start uintptr, first, count uint64, mayMove bool)
 	if low >= high || p.kind != catalogue.Struct && (p.Size == 0 || s.object == nil && p.Layer != s.layer) {
 		return
 	}
+	if p.isWider {
+		s.widenedNumbers(p, low, high, first+uint64((low-start)/p.size))
+		return
+	}
 	if p.kind < catalogue.Counter {
 		s.numbers(p, low, high-low, p.Place(s.elements, first)+uint64(low-start))
 		return
 	}
 
 	for i := (low - start) / p.size; start+i*p.size < high; i++ {
-		at, value, before := start+i*p.size, first+uint64(i), len(*s.w)
+		at, value, before := start+i*p.size, first+uint64(i), len(*s.w)+s.apart
 		if p.kind != catalogue.Struct {
 			s.leaf(p, at, uintptr(p.Place(s.elements, value)))
 		}
@@ -77,7 +84,7 @@ func (s *storer) walk(p *part, start uintptr, first, count uint64, mayMove bool)
 			s.walk(field, at+field.offset, value*field.Len, field.Len, field.Len > 1)
 		}
 
-		if p.lacks && mayMove && !p.hasLock && s.object != nil && len(*s.w) > before {
+		if p.lacks && mayMove && !p.hasLock && s.object != nil && len(*s.w)+s.apart > before {
 			s.reset(p, value)
 		}
 	}
@@ -91,12 +98,15 @@ func (s *storer) numbers(p *part, offset, size uintptr, place uint64) {
 		}
 		return
 	}
+	s.addToRun(place, bytesAt(now, size))
+}
 
+func (s *storer) addToRun(place uint64, numbers []byte) {
 	if place != s.runAt+uint64(len(storedRun)) {
 		s.endRun()
 		s.runAt = place
 	}
-	storedRun = append(storedRun, bytesAt(now, size)...)
+	storedRun = append(storedRun, numbers...)
 }
 
 func (s *storer) endRun() {

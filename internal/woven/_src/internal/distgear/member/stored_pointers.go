@@ -55,6 +55,9 @@ func storeInterface(w *protocol.Writer, static *abi.Type, words [2]unsafe.Pointe
 		(*unknownValue)(words[1]).store(w)
 		return
 	}
+	if static.NumMethod() > 0 && layoutOf(static).isShape {
+		noteMethods(static, (*abi.ITab)(words[0]))
+	}
 
 	number := storedType(t).Number
 	relyOnType(catalogue.Needed, t)
@@ -64,7 +67,7 @@ func storeInterface(w *protocol.Writer, static *abi.Type, words [2]unsafe.Pointe
 		}
 		storeWord(w, word.part, words[1])
 	} else {
-		storePointer(w, boxOf(t, words[1]), elementOf(t))
+		storePointerTo(w, boxOf(t, words[1]), pointeeOfBox(t))
 	}
 	w.Uint(number)
 }
@@ -102,9 +105,9 @@ func storeSlice(w *protocol.Writer, slice *part, p unsafe.Pointer, capacity uint
 	case runtime.DGInImage(p) && variableAt(p) == nil, image.ownByObject[found.Start] != 0:
 		p = clone(slice.typ.Elem(), p, capacity) // a constant, or a table of the standard library
 	case found.Start != nil && slice.target.Size() > 0:
-		shareForPointer(p, slice.target, true)
+		shareForPointer(p, slice.pointee(), true)
 	}
-	storePointer(w, p, slice.target)
+	storePointerTo(w, p, slice.pointee())
 }
 
 // storeWord writes a leaf that is one pointer.
@@ -119,8 +122,10 @@ func storeWord(w *protocol.Writer, leaf *part, p unsafe.Pointer) {
 		share(immovable(p, weakAnchor))
 	case leaf.isHandle && symbols.variableOf[p] == "":
 		refuseHandle(leaf)
+	case leaf.kind == catalogue.Pointer && runtime.DGInImage(p):
+		p = lastingTarget(p, leaf)
 	}
-	storePointer(w, p, leaf.target)
+	storePointerTo(w, p, leaf.pointee())
 }
 
 // refuseHandle reports a unique.Handle, which equals none that another copy makes.
@@ -135,6 +140,12 @@ func refuseHandle(leaf *part) {
 
 // storePointer is encodePointer for a copy. target is the type that p leads to, without arrays, or nil.
 func storePointer(w *protocol.Writer, p unsafe.Pointer, target *abi.Type) {
+	storePointerTo(w, p, pointee{typ: target})
+}
+
+// storePointerTo is storePointer for a target that this build may have widened.
+func storePointerTo(w *protocol.Writer, p unsafe.Pointer, to pointee) {
+	target := to.typ
 	if isEmpty := target != nil && target.Size() == 0; p == nil || isEmpty || p == nothing() {
 		if p != nil && isEmpty {
 			relyOnType(catalogue.Needed, target)
@@ -150,12 +161,15 @@ func storePointer(w *protocol.Writer, p unsafe.Pointer, target *abi.Type) {
 	case o == nil && storeByName(w, p, found, target):
 		return
 	case o == nil:
-		o = shareForPointer(p, target, false)
+		o = shareForPointer(p, to, false)
 	case o.unknownPointer() != nil:
 		o.storeUnknownPointer(w, p)
 		return
 	}
 
+	if hasWidenings() {
+		to.checkWidth(o, p)
+	}
 	address := o.addressOfValue(p, target)
 	w.Byte(protocol.ToObject)
 	writeObject(w, o)
@@ -181,12 +195,16 @@ func storeByName(w *protocol.Writer, p unsafe.Pointer, found runtime.DGObject, t
 	case name != "":
 	case word != 0:
 		start, name = found.Start, bindToBuild(unnamedOnHeap, fromImage(uint64(word)))
+		warnOfBinding(describeLibraryValue(target))
 	case !runtime.DGInImage(p) || variableAt(p) != nil:
 		return false
 	case runtime.DGIsCode(p):
-		describe = factOfFunction
+		if describe = factOfFunction; symbols.functionOf[p] == "" {
+			warnOfBinding("the function " + runtime.FuncForPC(uintptr(p)).Name())
+		}
 	default:
 		name = bindToBuild(unnamedStatic, p)
+		warnOfBinding(describeLibraryValue(target))
 	}
 
 	// An offset means nothing to a build that lays the value out differently.
@@ -201,7 +219,9 @@ func storeByName(w *protocol.Writer, p unsafe.Pointer, found runtime.DGObject, t
 }
 
 // shareForPointer returns the object around p, which is private or lies in the image.
-func shareForPointer(p unsafe.Pointer, target *abi.Type, isOfSlice bool) *object {
+func shareForPointer(p unsafe.Pointer, to pointee, isOfSlice bool) *object {
+	target := to.typ
+
 	// Each copy has initialised its own variables, so the others get a shared one as an object on the heap.
 	switch v := variableAt(p); {
 	case v == nil:
@@ -212,7 +232,7 @@ func shareForPointer(p unsafe.Pointer, target *abi.Type, isOfSlice bool) *object
 			", of which each copy has its own; add " + v.Name + " to roots: in distgear.yaml")
 	default:
 		judgeNewData(p)
-		return share(v.describe())
+		return share(to.asStored(v.describe()))
 	}
 
 	judgeNewData(p)
@@ -228,7 +248,7 @@ func shareForPointer(p unsafe.Pointer, target *abi.Type, isOfSlice bool) *object
 	if isOfSlice && o.kind == memoryObject && o.layout.typ == target {
 		o.shape = memoryShape(o.layout, o.size, true)
 	}
-	return share(o)
+	return share(to.asStored(o))
 }
 
 // restoreType gives a private object the type that a pointer to it has, if generic code has made it. That knows

@@ -138,7 +138,7 @@ func (t *token) decideOnSum() {
 // made it of a part of a number, or of something else. All processes get the same answer.
 func (t *token) canBeSummed(width uint8) bool {
 	size, low := uintptr(width), uintptr(t.object.offsetOf(t.word))
-	if uintptr(t.word)%size != 0 || low+size > t.object.size {
+	if uintptr(t.word)%size != 0 || low+size > t.object.size || t.isWidened() {
 		return false
 	}
 
@@ -178,7 +178,7 @@ func (o *object) compareSums(low, high uintptr) (rest uintptr) {
 	for _, summed := range table.sums[cardOf(unsafe.Add(o.address, low))] {
 		t := summed.get()
 		offset := uintptr(o.offsetOf(t.word))
-		if t.object != o || offset < low || offset >= high {
+		if t.object != o || offset < low || offset >= high || t.isWidened() {
 			continue
 		}
 

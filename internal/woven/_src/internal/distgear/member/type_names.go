@@ -76,7 +76,13 @@ func indexTypes() {
 
 	runtime.DGEachLinkedType(indexType)
 	eachNamedReference(runtime.DGReferenceType, func(_ string, r runtime.DGReference) { indexType((*abi.Type)(r.Address)) })
+	for _, t := range numberTypes {
+		indexType(t)
+	}
 	x.names[funcValueType], x.byName[catalogue.FuncValue] = catalogue.FuncValue, funcValueType
+
+	followMovedTypes()
+	indexConstants()
 }
 
 func indexType(t *abi.Type) {

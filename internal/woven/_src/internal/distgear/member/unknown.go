@@ -40,7 +40,10 @@ func (s storedPointer) keep() unknownPointer {
 	if s.to != protocol.ToObject {
 		return unknownPointer{s, nil}
 	}
-	return unknownPointer{s, table.find(s.number).placeForPointers()}
+
+	o := table.find(s.number)
+	pointee{}.fit(o, s.address) // so that it stays where it is
+	return unknownPointer{s, o.placeForPointers()}
 }
 
 func (u *unknownPointer) store(w *protocol.Writer) {

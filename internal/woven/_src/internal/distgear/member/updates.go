@@ -7,6 +7,7 @@ package member
 // update's conclusion, and waits for the last frame.
 
 import (
+	"internal/distgear/catalogue"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 )
@@ -23,7 +24,9 @@ func applyUpdate(m *protocol.Message) {
 	}
 	applied.Reset()
 	for len(r.Rest) > 0 {
-		applyRecord(r)
+		if !widenings.hasMaps || !postponeRecord(r) {
+			applyRecord(r)
+		}
 	}
 	if r.Failed {
 		fail("the hub has sent a malformed update")
@@ -31,7 +34,7 @@ func applyUpdate(m *protocol.Message) {
 
 	if goesOn := m.Write; !goesOn {
 		replaceArrivedZones()
-		applyConclusion(m.Process, &protocol.Reader{Rest: conclusion})
+		concludeWithMaps(func() { applyConclusion(m.Process, &protocol.Reader{Rest: conclusion}) })
 		conclusion = emptied(conclusion)
 	}
 }
@@ -111,13 +114,16 @@ func applyConclusion(from uint32, r *protocol.Reader) {
 }
 
 // factOfWhole is the key of a channel's buffer, of a map's being paged, and of memory's being hollow. Any
-// other is a process with waiters at a channel, or one more than the address of a summed word.
+// other is a process with waiters at a channel, one more than the address of a summed word, or a catalogue.WideKey.
 const factOfWhole = 0
 
 // applyFact applies a fact. A deleted one is empty, and so reads as zeroes.
 func (o *object) applyFact(key uint64, value *protocol.Reader) {
+	place, isWide := catalogue.PlaceOfWide(key)
 	switch c, isChannel := o.detail.(*channel); {
 	case o.kind == unknownObject:
+	case isWide:
+		o.applyWideFact(place, value)
 	case isChannel && key == factOfWhole:
 		c.applyBuffer(value)
 	case isChannel:
@@ -127,6 +133,7 @@ func (o *object) applyFact(key uint64, value *protocol.Reader) {
 	case key == factOfWhole:
 		o.applyHollow(value.Bool())
 	default:
+		o.decideWidthForToken()
 		o.applySummed(key-1, value.Byte())
 	}
 }

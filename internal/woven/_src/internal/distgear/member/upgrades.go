@@ -19,6 +19,7 @@ var (
 
 // admitBuild is the part of the join that ends a copy which would misread the state.
 func admitBuild() {
+	refuseOtherProgram()
 	a := describeBuild()
 	refuseState(a.conflictsAtJoin())
 	a.enact()
@@ -88,12 +89,16 @@ func compareAndExit() {
 	})
 	thisCopy.roots = filter(thisCopy.roots, func(r *root) bool { return r.typ != nil }) // the others are in dead code
 
+	refuseOtherProgram()
 	refuseState([]string{homebound})
 	indexTypes()
 	indexCode()
 	planOwnFields()
 	noteSentinels() // those that the compiler has initialised
-	refuseState(describeBuild().conflictsAtJoin())
+
+	a := describeBuild()
+	refuseState(a.conflictsAtJoin())
+	a.warn()
 	runtime.DGExit(0)
 }
 
@@ -123,6 +128,8 @@ func refuseState(reasons []string) {
 // describeBuild lists the roots, the types that they lead to, and this build's version of each stored type.
 func describeBuild() *amendment {
 	a := &amendment{facts: []catalogue.Fact{{Subject: catalogue.Build, Name: buildName()}}}
+	a.addModule()
+
 	visited := map[*abi.Type]bool{}
 	for _, r := range thisCopy.roots {
 		a.facts = append(a.facts, catalogue.Fact{Subject: catalogue.Root, Name: r.storedName(), Value: storedName(r.typ)})
@@ -140,6 +147,7 @@ func describeBuild() *amendment {
 			a.addType(t)
 		}
 	}
+	widenings.scanned = len(names.Types)
 	return a
 }
 
@@ -170,9 +178,14 @@ func (a *amendment) addReachable(t *abi.Type, visited map[*abi.Type]bool) {
 
 // conflictsOfFacts compares the build with the facts that have come since its last call.
 func conflictsOfFacts() (reasons []string) {
+	noteWideningsOfNewTypes()
+
 	joinedAt := numberOfBuild()
 	for _, f := range names.Facts[factsCompared:] {
-		factsCompared++
+		if factsCompared++; f.Subject == catalogue.Outgrown {
+			reasons = append(reasons, conflictOfOutgrown(f))
+			continue
+		}
 
 		// A build may lack what was added since its first join. If it lacks more, its lists have lost an entry.
 		isLater := joinedAt != 0 && names.Number(f.Subject, f.Name) > joinedAt

@@ -1,0 +1,1 @@
+roots: main.main.srv, main.serial, main.ranks, main.recent

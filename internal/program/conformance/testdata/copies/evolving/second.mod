@@ -1,0 +1,3 @@
+module copies/v2
+
+go 1.25.0

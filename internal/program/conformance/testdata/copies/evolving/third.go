@@ -1,0 +1,29 @@
+//go:build third
+
+package main
+
+type (
+	book struct{ Title string }
+)
+
+const (
+	admin role = iota
+	owner
+	member
+	numRoles
+)
+
+const (
+	paid = iota
+	reminded
+	owing
+)
+
+const draft stage = "Draft"
+
+const (
+	defaultTimeout seconds = 30
+	maxTimeout     seconds = 60
+)
+
+func ownSample(string) any { return nil }

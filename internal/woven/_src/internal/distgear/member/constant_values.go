@@ -1,0 +1,57 @@
+package member
+
+// This file deals with pointers to parts of a copy's image that no variable names.
+
+import (
+	"internal/abi"
+	"runtime"
+	"unsafe"
+)
+
+// storedConstants has the copy on the heap of each part of the image that travels by value.
+var storedConstants = map[unsafe.Pointer]unsafe.Pointer{}
+
+// lastingTarget returns what to store for a pointer into the image: p, or a copy that means the same in every build.
+func lastingTarget(p unsafe.Pointer, leaf *part) unsafe.Pointer {
+	if variableAt(p) != nil || symbols.variableOf[p] != "" || runtime.DGIsCode(p) {
+		return p
+	}
+
+	switch target := leaf.target; {
+	case target == nil && isFunctionValue(p): // as in a reflect.Value, and so in the Funcs of a template
+		return clone(funcValueType, p, 1)
+	case target != nil && isEmbedded(target):
+		if storedConstants[p] == nil {
+			storedConstants[p] = clone(target, p, 1)
+		}
+		return storedConstants[p]
+	}
+	return p
+}
+
+// isFunctionValue reports whether p is what a variable holds for a function without variables.
+func isFunctionValue(p unsafe.Pointer) bool {
+	return uintptr(p)%wordSize == 0 && runtime.DGImageRest(p) >= wordSize && symbols.functionOf[*(*unsafe.Pointer)(p)] != ""
+}
+
+// isEmbedded reports whether a type is that of a file in an embed.FS, or of the list of those. Neither ever changes.
+func isEmbedded(t *abi.Type) bool {
+	if t.Kind() == abi.Slice {
+		t = t.Elem()
+	}
+	return qualifiedName(t) == "embed.file"
+}
+
+// warnOfBinding reports the store of something that only this build can read.
+func warnOfBinding(what string) {
+	warnOnce(describeCode(callerInProgram()) + " stores " + what + ", which means nothing to any other build, so the next will be refused; " +
+		"keep it out of the state, or list the field that leads to it in own:")
+}
+
+// describeLibraryValue is for warnOfBinding. target is nil for an unsafe.Pointer.
+func describeLibraryValue(target *abi.Type) string {
+	if target == nil {
+		return "an unsafe.Pointer or a reflect.Value that leads into this build's own data"
+	}
+	return "a pointer to a " + nameInBuild(target) + " in this build's own data"
+}

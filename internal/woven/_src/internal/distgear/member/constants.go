@@ -1,0 +1,38 @@
+package member
+
+// This file compares the constants of a build's stored types with those that the state has noted.
+
+import (
+	"internal/abi"
+	"internal/distgear/catalogue"
+	"runtime"
+)
+
+// constantTexts has what the compiler says about the constants of each package.
+var constantTexts []string
+
+func indexConstants() {
+	eachNamedReference(runtime.DGReferenceConstants, func(text string, _ runtime.DGReference) { constantTexts = append(constantTexts, text) })
+}
+
+// addConstants follows the definition of a type. One without constants is compared too: it may have had some.
+func (a *amendment) addConstants(t *abi.Type) {
+	name := qualifiedName(t)
+	if _, pkg := runtime.DGTypeName(t); moduleOf(pkg) == "" || typeIndex.locals[t] != "" || !isNumberOrBool(t.Kind()) && t.Kind() != abi.String {
+		return
+	}
+
+	own := &catalogue.Constants{Type: storedName(t), All: catalogue.ParseConstants(name, constantTexts)}
+	for i := range own.All {
+		own.All[i].Name = upgradeRules.StoredName(own.All[i].Name)
+	}
+	a.constants = append(a.constants, own)
+}
+
+func (a *amendment) compareConstants() (reasons, warnings []string) {
+	for _, own := range a.constants {
+		moreReasons, moreWarnings := names.CompareConstants(own, &upgradeRules, isAdmitted)
+		reasons, warnings = append(reasons, moreReasons...), append(warnings, moreWarnings...)
+	}
+	return reasons, warnings
+}
