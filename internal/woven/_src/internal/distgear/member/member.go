@@ -84,7 +84,9 @@
 //   - widenings.go, wide_numbers.go, wide_objects.go, wide_maps.go: numbers that are wider than the stored ones
 //   - constant_values.go, generic_interfaces.go: pointers into the image; interfaces in closures of generic code
 //   - unknown.go: what only another build understands
-//   - copy_guards.go: changes that are right only in one process
+//   - copy_guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
+//   - replaced_settings.go, digests.go, startup_values.go: naming the settings that the state replaces; comparing them; what is none
+//   - zones.go, zoned_keys.go: knowing time zones by their content; the keys of maps that have one
 //   - lazy_map*.go: large maps, of which a copy has the entries that it uses; begin with lazy_map.go
 //
 // Paged maps are in paged*.go; begin with paged.go.
