@@ -251,6 +251,11 @@ func casesOfMessages() []adviceCase {
 			scene: "optional", settings: "roots: main.downloaded main.profiled", isDeployed: true, before: "a count",
 			says: "cannot answer from the state", follow: "name only roots", chosen: "roots: main.downloaded", after: countsTogether,
 		},
+		{
+			scene: "bound", settings: "roots: main.launches", before: "a note x -> a", says: "means nothing to any other build",
+			follow: "if no other copy uses", chosen: "own: main.launchRecord.arguments; dropped: main.launchRecord.arguments",
+			after: "refused drop; b note x -> a; b note y -> b; c note y -> b",
+		},
 		{scene: "misspelt", settings: "roots: main.signaturs", says: "matches nothing", follow: "the nearest names", after: countsTogether},
 		{scene: "ambiguous", settings: "roots: store.Hits", says: "may mean", follow: "write one of these", after: countsTogether},
 	}

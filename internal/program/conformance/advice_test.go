@@ -153,6 +153,7 @@ func (tr *trial) followAdvice(t *testing.T) {
 //	a COMMAND              it need not answer
 //	a start, a run         it starts and need not serve; it starts and ends with exit code 0
 //	a stop, a kill         it ends by its own shutdown; it is killed
+//	a drop                 it is refused, and the later copies drop what its refusal names
 func (tr *trial) playScript(t *testing.T, built copiedServer, script string) (copies map[string]*runningCopy, last *runningCopy) {
 	s := tr.hub
 	s.options.Binary, s.sharing = built.options.Binary, launch.Sharing(tr.keys.write(t, t.TempDir()).Copies)
@@ -163,6 +164,13 @@ func (tr *trial) playScript(t *testing.T, built copiedServer, script string) (co
 	copies = map[string]*runningCopy{}
 	for step := range strings.SplitSeq(script, "; ") {
 		name, command, _ := strings.Cut(step, " ")
+		if command == "drop" {
+			refused := s.spawn(t, tr.scene, name)
+			refused.awaitExit(t, protocol.ExitRefused)
+			s = s.withDropsOf(t, refused.stderr.String())
+			continue
+		}
+
 		if command == "start" || command == "run" {
 			copies[name] = s.spawn(t, tr.scene, name)
 		} else if copies[name] == nil {

@@ -44,8 +44,8 @@ func isEmbedded(t *abi.Type) bool {
 
 // warnOfBinding reports the store of something that only this build can read.
 func warnOfBinding(what string) {
-	warnOnce(describeCode(callerInProgram()) + " stores " + what + ", which means nothing to any other build, so the next will be refused; " +
-		"keep it out of the state, or list the field that leads to it in own:")
+	warnOnce(describeCode(callerInProgram()) + " stores " + what + ", which means nothing to any other build, so the next will be refused " +
+		"until it drops that; keep it out of the state; if no other copy uses the field that leads to it, list that in own: and in dropped:")
 }
 
 // describeLibraryValue is for warnOfBinding. target is nil for an unsafe.Pointer.
