@@ -56,6 +56,7 @@ func noteWidening(w catalogue.Widening) {
 	}
 
 	x.owners[w.Owner], x.hasMaps = true, x.hasMaps || w.IsInMap
+	delete(x.outgrown, w.Number()) // no fact has ended the builds that lack this one
 	if w.IsIndirect {
 		x.targets[w.Stored] = append(x.targets[w.Stored], typeByName(w.Own))
 	}
