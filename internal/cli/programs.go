@@ -192,9 +192,8 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		Local: p.settings.Local, Survive: survivalOf(p.settings.Survive), Repeat: p.settings.Repeat, Grace: p.settings.Grace,
 	}
 
-	if !p.hasRoots() {
-		a.warnOfUnreadRoots(p.dir, targets)
-	}
+	a.warnOfSettings(ctx, p.goArgs, targets)
+	a.warnOfIdleState(&p.settings)
 	if p.hasRoots() || c.Flags().Changed("copies") {
 		return a.runCopies(c, builder, p, run, targets, options)
 	}
@@ -317,8 +316,8 @@ func (a *app) buildProgramCmd() *cobra.Command {
 			Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
 			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local, Patience: p.settings.Patience,
 		}
+		a.warnOfSettings(c.Context(), p.goArgs, p.rest)
 		if !p.hasRoots() {
-			a.warnOfUnreadRoots(p.dir, p.rest)
 			if err := a.configureSurvival(builder, &p.settings, &config); err != nil {
 				return err
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/distgear/distgear/internal/program/guard"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/settings"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // versionWithCopies marks a built file with roots. An agent that knows no copies refuses it, and does not run it
@@ -89,24 +90,6 @@ func (a *app) configureCopies(c *cobra.Command, dir string, config *bundle.Confi
 	return err
 }
 
-// warnOfUnreadRoots warns if roots are named beside a package's source. Only the working directory's file counts.
-func (a *app) warnOfUnreadRoots(dir string, targets []string) {
-	for _, target := range targets {
-		if strings.HasSuffix(target, ".go") {
-			target = filepath.Dir(target)
-		}
-		if !filepath.IsAbs(target) {
-			target = filepath.Join(dir, target)
-		}
-
-		file := filepath.Join(target, distgear.ConfigFile)
-		if s, err := settings.OfFile(file); err == nil && len(s.Copies.Roots) > 0 {
-			_, _ = fmt.Fprintf(a.errs, "distgear: %s names roots and is not read, so this program has no copies: run the command in %s\n", file, target)
-			return
-		}
-	}
-}
-
 // runBuiltCopy is runBundle for a program with roots.
 func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *settings.Settings, options launch.Options) error {
 	// The compiled code knows only the roots of its build, whatever a file in the working directory says now.
@@ -114,11 +97,14 @@ func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *setting
 	s.State, s.Lease = cmp.Or(s.State, built.Copies.State), cmp.Or(s.Lease, built.Copies.Lease)
 	options.Env = append(options.Env, nameState(s, built.Name))
 
+	hubOfFile := s.Hub
 	if s.Hub = os.Getenv("DISTGEAR_HUB"); s.Hub != "" {
 		// This process only relays. With more processors, each message wakes threads that find no work.
 		runtime.GOMAXPROCS(1)
-	} else if os.Getenv("DISTGEAR_STATE") != "" {
-		return refuseWithoutHub("DISTGEAR_STATE")
+	} else if variable := variableOfState(); variable != "" {
+		return refuseWithoutHub(variable)
+	} else if hubOfFile != "" { // as the stub says, unless the file pages
+		a.warnf("this server runs alone, and shares nothing: a built file ignores hub in %s; set DISTGEAR_HUB", distgear.ConfigFile)
 	}
 	return a.launchCopies(ctx, s, "", options, launch.RunCopy)
 }
@@ -141,7 +127,8 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 
 	// A child of the server that executes the file again has no hub, and must not be refused for that.
 	options.Env = slices.DeleteFunc(withoutHub(append(os.Environ(), options.Env...)), func(variable string) bool {
-		return strings.HasPrefix(variable, "DISTGEAR_STATE=") || strings.HasPrefix(variable, "DISTGEAR_DURABLE=")
+		name, _, _ := strings.Cut(variable, "=")
+		return name == "DISTGEAR_STATE" || name == "DISTGEAR_RUN" || name == "DISTGEAR_DURABLE"
 	})
 	options.ProcessName = s.Name
 	if s.Hub != "" {
@@ -152,6 +139,7 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 		h.config.Durable = isDurable
 		defer h.close()
 		options.Hub, options.Started = h, h.guardCopy
+		options.Env = append(options.Env, protocol.EnvMustJoin+"="+variableOfState())
 
 		if s.Probe != "" {
 			stop, err := serveProbe(ctx, s.Probe, func() string { return h.whyNotReady(max(options.Processes, 1)) })

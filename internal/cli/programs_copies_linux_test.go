@@ -66,8 +66,23 @@ func builtCopyRunsAlone(t *testing.T, file string) {
 	for _, memory := range []string{"", "64MiB"} {
 		startBackground(t, []string{"DISTGEAR_MEMORY=" + memory}, file, "a").expectOnly(1, `start 1 ["a"] ""`)
 	}
-	for _, variable := range []string{"DISTGEAR_STATE", "DISTGEAR_DURABLE"} {
+	for _, variable := range []string{"DISTGEAR_STATE", "DISTGEAR_RUN", "DISTGEAR_DURABLE"} {
 		startBackground(t, []string{variable + "=true"}, file).expect(2, variable+" is set, but DISTGEAR_HUB is not")
+	}
+	startBackground(t, []string{"DISTGEAR_DURABLE=false"}, file).expect(0, "start 1")
+
+	// What looks like a hub is not ignored in silence.
+	startBackground(t, []string{"DISTGEAR_HUB="}, file).expect(0, "runs alone", "DISTGEAR_HUB is empty")
+	startBackground(t, []string{"distgear_hub_url=127.0.0.1:1"}, file).expect(0, "runs alone", "distgear_hub_url is not read")
+	for _, memory := range []string{"", "64MiB"} {
+		const inFolder = `cd "$1" && printf 'state: a\r\nhub: 127.0.0.1:1\r\n' >distgear.yaml && exec "$0"`
+		startBackground(t, []string{"DISTGEAR_MEMORY=" + memory}, "sh", "-c", inFolder, file, t.TempDir()).expect(0, "runs alone", "ignores hub in distgear.yaml")
+	}
+
+	// A file that has lost its end cannot tell whether it has roots.
+	for _, variable := range []string{"DISTGEAR_STATE", "DISTGEAR_DURABLE"} {
+		const shorten = `head -c -1 "$0" >"$1" && chmod +x "$1" && exec "$1"`
+		startBackground(t, []string{variable + "=true"}, "sh", "-c", shorten, file, filepath.Join(t.TempDir(), "short")).expect(3, variable+" is set", "do not strip")
 	}
 }
 
@@ -76,6 +91,8 @@ func builtCopiesFindTheirState(t *testing.T, file string) {
 	startBackground(t, env, file).expect(0, `no state "counter" yet`, "start 1")
 	startBackground(t, env, file, "{copy}", "", "-h").expectOnly(3, `start 2 ["{copy}" "" "-h"] ""`)
 	startBackground(t, append(env, "DISTGEAR_STATE=other", "DISTGEAR_DURABLE=true"), file).expect(0, `no state "other" yet`, `start 1 [] ""`)
+	startBackground(t, append(env, "DISTGEAR_RUN=other"), file, "a").expectOnly(1, `start 2 ["a"] ""`)
+	startBackground(t, append(env, "DISTGEAR_STATE=other", "DISTGEAR_RUN=third"), file).expect(0, "name different states", `start 3 [] ""`)
 
 	elsewhere := t.TempDir()
 	if err := os.WriteFile(filepath.Join(elsewhere, "distgear.yaml"), []byte("roots: main.other\n"), 0o600); err != nil {

@@ -30,6 +30,18 @@ func (a *app) warnOfSettings(ctx context.Context, args goArgs, targets []string)
 	}
 }
 
+// warnOfIdleState is for `distgear run`. It refuses nothing: a shell that is set up for one server runs other programs too.
+func (a *app) warnOfIdleState(s *settings.Settings) {
+	switch isNamed := variableOfState() == "DISTGEAR_STATE"; {
+	case isNamed && len(s.Copies.Roots) == 0:
+		a.warnf("DISTGEAR_STATE has no effect: %s names no roots", distgear.ConfigFile)
+	case isNamed && s.Hub == "":
+		a.warnf("DISTGEAR_STATE has no effect: without a hub, the state ends with this command")
+	default:
+		a.warnOfTwoStates()
+	}
+}
+
 // idleKeys reports the keys of a file that need roots if it has none, and those that need a home if it has some.
 func idleKeys(s *settings.Settings) []string {
 	c := &s.Copies

@@ -23,7 +23,7 @@ func main() {
 		fmt.Printf("holding %d\n", os.Getpid())
 		time.Sleep(time.Hour)
 	}
-	fmt.Printf("start %d %q %q\n", state.starts, os.Args[1:], os.ExpandEnv("$DISTGEAR_TOKEN$DISTGEAR_STATE$DISTGEAR_DURABLE"))
+	fmt.Printf("start %d %q %q\n", state.starts, os.Args[1:], os.ExpandEnv("$DISTGEAR_TOKEN$DISTGEAR_STATE$DISTGEAR_RUN$DISTGEAR_DURABLE"))
 	state.mu.Unlock()
 	os.Exit(len(os.Args) - 1)
 }

@@ -74,6 +74,7 @@
 // Copies of a server:
 //
 //   - copies.go, join.go: their start and end, and when they join; how they do
+//   - early_clients.go: clients that come before the join
 //   - spine.go, own_fields.go: the objects that each makes at its start; the fields that stay its own
 //   - steps.go, locks.go, answers.go: committing only finished work; locks that survive; holding back answers
 //   - sections.go: which operations split a critical section
