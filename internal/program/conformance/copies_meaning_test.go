@@ -18,6 +18,7 @@ func TestCopies_StoredValuesMeanTheSame(t *testing.T) {
 	t.Run("times in small maps", func(t *testing.T) { testTimesAsKeys(t, s.withNewState(t), "ok", "8 8 8 8") })
 	t.Run("times in lazy maps", func(t *testing.T) { testTimesAsKeys(t, s.withNewState(t), "fill", "608 608 608 608") })
 	t.Run("settings", func(t *testing.T) { testReplacedSettings(t, s.withNewState(t)) })
+	t.Run("reloaded settings", func(t *testing.T) { testReloadedSettings(t, s.withNewState(t)) })
 	t.Run("keys", func(t *testing.T) { testSharedKeys(t, s.withNewState(t)) })
 	t.Run("a state of 0.3.0", func(t *testing.T) { testStateWithShallowDigests(t, s) })
 	t.Run("clocks", func(t *testing.T) { testClocks(t, s.withNewState(t)) })
@@ -93,6 +94,9 @@ func testTimesAsKeys(t *testing.T, s copiedServer, preparation, sizes string) {
 
 const allSettings = "banner secret admins apiKeys prices users first salt ends limit motto chief aliases patterns proxy modulus optional signer peer chain"
 
+// The kept state of 0.3.0 lacks these.
+const laterSettings = " isOpen replicas weekdays opens database"
+
 var replacedSetting = regexp.MustCompile(`(?m)^distgear: (\S+) starts with another value than in the first copy`)
 
 func expectNamedSettings(t *testing.T, said string, want []string) {
@@ -115,8 +119,8 @@ func testReplacedSettings(t *testing.T, s copiedServer) {
 	changed := s.start(t, "two")
 	changed.expect(t, "banner", "one")
 	said := changed.warnings(t)
-	want := strings.Fields(allSettings)
-	expectNamedSettings(t, said, want)
+	want := strings.Fields(allSettings + laterSettings)
+	expectNamedSettings(t, said, append(want, "main.login.phrase"))
 	if strings.Contains(said, "two") {
 		t.Errorf("the copy prints a value:\n%s", said)
 	}
@@ -130,10 +134,37 @@ func testReplacedSettings(t *testing.T, s copiedServer) {
 	for i := range want {
 		want[i] = "main.settings." + want[i]
 	}
-	s.sharing.Own, s.sharing.Dropped, s.sharing.Shared = want[:5], want[:5], want[5:]
+	s.sharing.Own, s.sharing.Dropped, s.sharing.Shared = want[:5], want[:5], append(want[5:], "main.login.phrase")
 	advised := s.start(t, "two")
 	advised.expect(t, "banner", "two")
 	advised.expect(t, "sell", "7")
+	advised.expectNoWarnings(t)
+}
+
+func testReloadedSettings(t *testing.T, s copiedServer) {
+	for _, name := range strings.Fields(allSettings + laterSettings) {
+		s.sharing.Shared = append(s.sharing.Shared, "main.settings."+name)
+	}
+	first := s.start(t, "one")
+	first.expect(t, "reload two", "ok")
+	s.start(t, "two").expectNoWarnings(t)
+
+	// The hub drops the first struct once no copy has it.
+	s = s.withNewState(t)
+	first = s.start(t, "one")
+	first.expect(t, "reload two", "ok")
+	first.kill(t)
+	changed := s.start(t, "three")
+	changed.expect(t, "reloaded", "two")
+	said := changed.warnings(t)
+	expectNamedSettings(t, said, []string{"main.login.phrase"})
+	if !strings.Contains(said, "list main.server.reloaded in own: and in dropped:") {
+		t.Errorf("the advice is not for the pointer that the server assigns:\n%s", said)
+	}
+
+	s.sharing.Own, s.sharing.Dropped = []string{"main.server.reloaded"}, []string{"main.server.reloaded"}
+	advised := s.start(t, "three")
+	advised.expect(t, "reloaded", "three")
 	advised.expectNoWarnings(t)
 }
 
@@ -157,7 +188,7 @@ func testStateWithShallowDigests(t *testing.T, s copiedServer) {
 	// The state has adopted the digests of that copy.
 	changed := kept.start(t, "two")
 	changed.expect(t, "sizes", "608 608 608 608")
-	expectNamedSettings(t, changed.warnings(t), strings.Fields(allSettings))
+	expectNamedSettings(t, changed.warnings(t), strings.Fields(allSettings+laterSettings+" main.login.phrase"))
 
 	// Without them, a copy can judge only strings, numbers, lengths and credentials.
 	expectNamedSettings(t, open().start(t, "two").warnings(t), strings.Fields("banner secret admins apiKeys signer"))

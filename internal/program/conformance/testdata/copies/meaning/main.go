@@ -24,6 +24,7 @@ type server struct {
 	calendar calendar
 	settings settings
 	varying  varying
+	reloaded *reloadable
 	stock    map[string]int
 	touched  time.Duration
 
@@ -36,6 +37,7 @@ func main() {
 	srv.calendar.open()
 	srv.settings.load(os.Args[1])
 	srv.varying.draw()
+	srv.reloaded = newReloadable(os.Args[1])
 	srv.exchange = must(ecdh.P256().GenerateKey(rand.Reader))
 	srv.certificate = selfSigned(must(ecdsaKey()))
 
@@ -65,6 +67,10 @@ func (s *server) serve(command, argument string) any {
 		return s.stock["tea"]
 	case "banner":
 		return s.settings.banner
+	case "reload":
+		s.reloaded = newReloadable(argument)
+	case "reloaded":
+		return s.reloaded.login.phrase
 	case "keys":
 		secret := must(s.exchange.ECDH(must(ecdh.P256().NewPublicKey(s.exchange.PublicKey().Bytes()))))
 		return fmt.Sprintf("%x %x", secret, s.certificate.Certificate[0])

@@ -9,8 +9,10 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base32"
 	"encoding/base64"
 	"encoding/hex"
+	"fmt"
 	"hash/maphash"
 	"math/big"
 	"net/netip"
@@ -47,6 +49,11 @@ type settings struct {
 	signer   ed25519.PrivateKey
 	peer     *ecdh.PrivateKey
 	chain    tls.Certificate
+	isOpen   bool
+	replicas int
+	weekdays [2]int
+	opens    time.Time
+	database string
 }
 
 func (s *settings) load(version string) {
@@ -74,7 +81,24 @@ func (s *settings) load(version string) {
 
 	s.signer, s.peer = ed25519.NewKeyFromSeed(sum[:]), must(ecdh.X25519().NewPrivateKey(sum[:]))
 	s.chain = tls.Certificate{Certificate: [][]byte{sum[:]}, PrivateKey: s.signer}
+
+	// These differ as little as they can.
+	s.opens = time.Unix(1e9, 0).In(time.FixedZone(version, 3600))
+	s.database = rand.Text() + "@" + version
+	if version == "one" {
+		s.isOpen, s.replicas, s.weekdays[1] = true, 1, 1
+	}
 }
+
+// The server replaces a reloadable as a whole.
+type reloadable struct {
+	region string
+	login  *login
+}
+
+type login struct{ phrase string }
+
+func newReloadable(version string) *reloadable { return &reloadable{"north", &login{version}} }
 
 // All that is varying differs at each start.
 type varying struct {
@@ -82,6 +106,8 @@ type varying struct {
 	startedAsNumber       int64
 	sessionKey            []byte
 	inHex, inBase64, text string
+	names                 []string
+	nonce                 [4]byte
 	seed                  maphash.Seed
 	signingKey            *ecdsa.PrivateKey
 	users                 []struct{ joined time.Time }
@@ -97,6 +123,8 @@ func (v *varying) draw() {
 	v.started, v.startedInUTC, v.startedAsNumber = time.Now(), time.Now().UTC(), time.Now().UnixNano()
 	v.sessionKey, v.text, v.seed = random(), rand.Text(), maphash.MakeSeed()
 	v.inHex, v.inBase64 = hex.EncodeToString(random()), base64.URLEncoding.EncodeToString(random())
+	rand.Read(v.nonce[:])
+	v.names = []string{"node-" + rand.Text(), base32.StdEncoding.EncodeToString(random()), fmt.Sprintf("%X/%x", random(), v.nonce)}
 	v.signingKey = must(ecdsaKey())
 	v.users = append(v.users, struct{ joined time.Time }{time.Now()})
 }

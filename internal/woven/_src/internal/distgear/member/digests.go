@@ -41,6 +41,9 @@ type digestedValue struct {
 	address unsafe.Pointer
 }
 
+// firstPath is the path of a whole value. It is not 0, since mix(0, 1) is 0, and true would then equal false.
+const firstPath = 0x243f6a8885a308d3
+
 // mix is stored, and so must never change.
 func mix(digest, word uint64) uint64 {
 	x := (digest*0x9e3779b97f4a7c15 + 1) ^ word
@@ -58,7 +61,7 @@ func mixText(digest uint64, text string) uint64 {
 
 // digest returns the digester once it has added a value, with all that this leads to.
 func (d digester) digest(t *abi.Type, p unsafe.Pointer) digester {
-	for d.add(0, t, p); len(d.pending) > 0; d.pending = d.pending[1:] {
+	for d.add(firstPath, t, p); len(d.pending) > 0; d.pending = d.pending[1:] {
 		d.add(d.pending[0].path, d.pending[0].typ, d.pending[0].address)
 	}
 	return d
@@ -106,7 +109,7 @@ func (d *digester) addNumber(path uint64, t *abi.Type, p unsafe.Pointer) {
 	copy(bytesAt(unsafe.Pointer(&words), t.Size()), bytesAt(p, t.Size()))
 
 	switch kind := t.Kind(); {
-	case t.Size() == wordSize && (hasDrawnBytes(unsafe.String((*byte)(p), wordSize)) || isTimestampOfStart(int64(words[0]))):
+	case hasDrawnBytes(unsafe.String((*byte)(p), t.Size())), t.Size() == wordSize && isTimestampOfStart(int64(words[0])):
 		d.addVarying(path)
 		return
 	case abi.Int <= kind && kind <= abi.Int32:
@@ -120,17 +123,32 @@ func (d *digester) addNumber(path uint64, t *abi.Type, p unsafe.Pointer) {
 }
 
 func (d *digester) addText(path uint64, text string) {
-	if hasDrawnBytes(text) || beginsLikeDrawnText(text) {
+	if hasOnlyZeroes(text) {
+		return
+	}
+	if hasDrawnBytes(text) {
 		d.addVarying(path)
 		return
 	}
 
-	for i := range len(text) {
-		if text[i] != 0 {
-			d.sum += mixText(path, text)
+	// The text around a random word may still be a setting.
+	for {
+		before, after, found := cutDrawnWord(text)
+		if path = mixText(path, before); !found {
+			d.sum += path
 			return
 		}
+		d.variesByStart, text = true, after
 	}
+}
+
+func hasOnlyZeroes(bytes string) bool {
+	for i := range len(bytes) {
+		if bytes[i] != 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // readable cuts a length to the memory at p. A goroutine may have been stopped between the words of a header.
@@ -171,6 +189,7 @@ func (d *digester) addElements(path uint64, element *abi.Type, start unsafe.Poin
 	switch {
 	case element.Kind() == abi.Uint8:
 		d.addText(path, bytes)
+	case isNumberOrBool(element.Kind()) && hasOnlyZeroes(bytes):
 	case isNumberOrBool(element.Kind()) && hasDrawnBytes(bytes): // as in a big.Int
 		d.addVarying(path)
 	default:
@@ -196,7 +215,7 @@ func (d *digester) addMap(path uint64, t *runtime.DGMapType, m *maps.Map) {
 	entries := make([]entry, 0, m.Used())
 	eachEntry(t, m, func(key, element unsafe.Pointer) {
 		ofKey := digester{isStored: d.isStored} // it follows no pointers
-		ofKey.add(0, t.Key, key)
+		ofKey.add(firstPath, t.Key, key)
 		entries = append(entries, entry{mix(path, ofKey.sum), key, element})
 	})
 
@@ -336,10 +355,11 @@ func (d *digester) addStruct(path uint64, t *abi.Type, p unsafe.Pointer) {
 	}
 }
 
-// timeWords are the first fields of a time.Time.
+// timeWords are the fields of a time.Time.
 type timeWords struct {
 	wall    uint64
 	seconds int64 // since the year 1, unless wall has a reading of the monotonic clock
+	zone    unsafe.Pointer
 }
 
 func (d *digester) addTime(path uint64, t *timeWords) {
@@ -352,4 +372,5 @@ func (d *digester) addTime(path uint64, t *timeWords) {
 	}
 	d.addWord(path, uint64(t.seconds))
 	d.addWord(mix(path, 1), t.wall&nanoseconds)
+	d.addPointer(path, zones.typ, t.zone)
 }

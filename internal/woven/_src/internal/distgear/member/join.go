@@ -160,9 +160,10 @@ func graftSpine() {
 	refuseState(reasons)
 
 	joining.discarded = map[unsafe.Pointer]*abi.Type{}
+	successors := findSuccessors()
 	for _, s := range ownSpine.objects {
-		if stored, found := joining.stored[s.path]; s.shared != nil {
-			s.compareFields(stored.Fields)
+		stored, found := joining.stored[s.path]
+		if s.compareFields(stored.Fields, successors[s]); s.shared != nil {
 			s.discardSeeds()
 		} else if found {
 			s.warnOfNewFields(stored.Fields)

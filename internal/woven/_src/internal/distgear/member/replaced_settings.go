@@ -50,26 +50,85 @@ func shallowDigest(t *abi.Type, p unsafe.Pointer) uint64 {
 	return digestOfText(string(content))
 }
 
+// A successor is what the program has put in the place of an object of the spine, as when it reloads its settings.
+type successor struct {
+	address unsafe.Pointer // nil if there is none, or it cannot be read like the object
+	holder  *spineField    // the outermost pointer that the program has assigned
+}
+
+// findSuccessors precedes the graft. It returns those of the objects that the state no longer leads to.
+func findSuccessors() map[*spineObject]successor {
+	successors := map[*spineObject]successor{}
+	for _, s := range ownSpine.objects { // each comes behind one that leads to it
+		outer := successors[s]
+		for i := range s.fields {
+			f := &s.fields[i]
+			if f.target == nil || f.target.isVariable || successors[f.target].address != nil {
+				continue
+			}
+
+			next := successor{holder: outer.holder}
+			if next.holder == nil {
+				next.holder = f
+			}
+			if place := s.storedValue(f, outer); place != nil && f.pointsToWholeTarget() {
+				if p := *(*unsafe.Pointer)(place); !isStandIn(uintptr(p)) && ownSpine.byStart[startOfObject(p)] == nil {
+					next.address = p
+				}
+			}
+
+			// The hub may still have an object that nothing leads to.
+			if shared := f.target.shared; shared == nil || next.address != nil && next.address != shared.address {
+				successors[f.target] = next
+			}
+		}
+	}
+	return successors
+}
+
+// pointsToWholeTarget reports whether all fields of the target lie in the value that the field points to.
+func (f *spineField) pointsToWholeTarget() bool {
+	if f.typ.Kind() != abi.Pointer || *(*unsafe.Pointer)(f.address) != f.target.start {
+		return false
+	}
+	for _, inner := range f.target.fields {
+		if uintptr(inner.address)-uintptr(f.target.start)+inner.typ.Size() > f.typ.Elem().Size() {
+			return false
+		}
+	}
+	return true
+}
+
+// storedValue returns where the state has the value of a field, or nil.
+func (s *spineObject) storedValue(f *spineField, next successor) unsafe.Pointer {
+	switch offset := uintptr(f.address) - uintptr(s.start); {
+	case next.address != nil:
+		return unsafe.Add(next.address, offset)
+	case s.shared != nil && offset+f.typ.Size() <= s.shared.size:
+		return unsafe.Add(s.shared.address, offset)
+	}
+	return nil
+}
+
 // compareFields finds the fields that the state lacks, and reports the settings that are about to be replaced.
-func (s *spineObject) compareFields(encoded []byte) {
+func (s *spineObject) compareFields(encoded []byte, next successor) {
 	stored := readStoredFields(encoded)
 	for i := range s.fields {
 		f := &s.fields[i]
-		f.isNew = stored.lack(f.path)
+		f.isNew = s.shared != nil && stored.lack(f.path)
 
 		first, known := stored.digests[f.path]
-		offset := uintptr(f.address) - uintptr(s.start)
-		if !known || !f.isReadable || offset+f.typ.Size() > s.shared.size {
+		value := s.storedValue(f, next)
+		if !known || !f.isReadable || value == nil && s.shared != nil {
 			continue
 		}
-		value := unsafe.Add(s.shared.address, offset)
 
 		whole, hasWhole := stored.digests[wholeDigest+f.path]
 		differs := hasWhole && whole != f.whole || !hasWhole && f.differsWithoutDigest(first, value)
-		if differs && !f.equals(value) {
-			f.warnOfReplacement()
+		if differs && (value == nil || !f.equals(value)) {
+			f.warnOfReplacement(next.holder)
 		} else {
-			f.adoptsDigest = !hasWhole
+			f.adoptsDigest = !hasWhole && s.shared != nil
 		}
 	}
 }
@@ -89,7 +148,7 @@ func (f *spineField) differsWithoutDigest(first uint64, stored unsafe.Pointer) b
 
 	// Other content of the same length may be a changed setting, or seed data that requests have changed. Only the
 	// field's name or type can tell.
-	if f.texts == 0 || f.variesByStart {
+	if f.texts == 0 || f.variesByStart || stored == nil {
 		return false
 	}
 	d, now := digester{isStored: true, onlyTexts: true}, stored
@@ -123,18 +182,22 @@ func (f *spineField) mayBeCredential() bool {
 	return false
 }
 
-// warnOfReplacement prints no value, since that may be a secret.
-func (f *spineField) warnOfReplacement() {
+// warnOfReplacement prints no value, since that may be a secret. holder is that of a successor, or nil.
+func (f *spineField) warnOfReplacement(holder *spineField) {
 	if f.isListed {
 		return
 	}
 
-	remedy := "list " + f.name + " in own: and in dropped:"
-	switch asListed := (catalogue.Rules{Dropped: []string{f.name}, Renamed: upgradeRules.Renamed}); {
-	case f.owner == nil:
-		remedy = "take " + f.name + " out of roots:, and list " + f.name + " in dropped:"
-	case !asListed.Drops(f.storedName()):
-		remedy = "list " + f.name + " in own:, and list " + f.storedName() + " in dropped:"
+	// An own field of a successor would be zero in all other copies.
+	if holder == nil {
+		holder = f
+	}
+	remedy := "list " + holder.name + " in own: and in dropped:"
+	switch asListed := (catalogue.Rules{Dropped: []string{holder.name}, Renamed: upgradeRules.Renamed}); {
+	case holder.owner == nil:
+		remedy = "take " + holder.name + " out of roots:, and list " + holder.name + " in dropped:"
+	case !asListed.Drops(holder.storedName()):
+		remedy = "list " + holder.name + " in own:, and list " + holder.storedName() + " in dropped:"
 	}
 	warnOnce(f.name + " starts with another value than in the first copy, and the stored one replaces it.\n" +
 		"\tIf that is right, list " + f.name + " in shared: in distgear.yaml.\n" +

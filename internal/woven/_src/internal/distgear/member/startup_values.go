@@ -12,8 +12,11 @@ const (
 	// drawnBytes is the length of the part of each draw that is remembered. Keys and UUIDs change a few bytes.
 	drawnBytes = 6
 
-	// drawnLetters is the length of the beginning by which a draw is recognised in hexadecimal, base 64 or rand.Text.
+	// drawnLetters is the length of the beginning by which a draw is recognised in base 16, 32 or 64, or in rand.Text.
 	drawnLetters = 8
+
+	// shortestDraw is the length below which a draw would too often equal a setting by chance.
+	shortestDraw = 4
 
 	mostDraws = 1 << 16
 )
@@ -21,6 +24,10 @@ const (
 var startUp struct {
 	beganAt int64           // by the wall clock
 	draws   map[string]bool // nil before the first, and after the join
+
+	// beginnings has a bit for the first two bytes of each key of draws. A lookup for each byte of a large cache or
+	// file would keep the world stopped for seconds.
+	beginnings [256][256 / 8]byte
 }
 
 func init() { startUp.beganAt = runtime.DGWallTime() }
@@ -29,7 +36,7 @@ func init() { startUp.beganAt = runtime.DGWallTime() }
 //
 //go:linkname noteDraw
 func noteDraw(drawn []byte) {
-	if len(drawn) < wordSize || !runtime.DGAwaitsJoin.Load() {
+	if len(drawn) < shortestDraw || !runtime.DGAwaitsJoin.Load() {
 		return
 	}
 
@@ -43,23 +50,40 @@ func noteDraw(drawn []byte) {
 	}
 
 	// A big.Int has the bytes in reverse.
-	var reversed [drawnBytes]byte
-	part := drawn[len(drawn)-1-drawnBytes:][:drawnBytes]
-	for i, b := range part {
-		reversed[drawnBytes-1-i] = b
+	part := drawn
+	if len(drawn) >= wordSize {
+		part = drawn[len(drawn)-1-drawnBytes:]
 	}
-	startUp.draws[string(part)], startUp.draws[string(reversed[:])] = true, true
+	part = part[:min(len(part), drawnBytes)]
+	var reversed [drawnBytes]byte
+	for i, b := range part {
+		reversed[len(part)-1-i] = b
+	}
+	addDraw(string(part))
+	addDraw(string(reversed[:len(part)]))
 
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+	const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 	var first uint64
 	var ofText [drawnLetters]byte
-	for i := range drawnLetters {
-		first, ofText[i] = first<<8|uint64(drawn[i]), (letters[:26] + "234567")[drawn[i]%32]
+	for i, b := range drawn[:min(len(drawn), drawnLetters)] {
+		first, ofText[i] = first|uint64(b)<<(56-8*i), base32[b%32]
 	}
-	startUp.draws[string(ofText[:])] = true
-	startUp.draws[spell(first, "0123456789abcdef", 4)] = true
-	startUp.draws[spell(first, letters+"+/", 6)] = true
-	startUp.draws[spell(first, letters+"-_", 6)] = true
+	addDraw(string(ofText[:]))
+	addDraw(spell(first, "0123456789abcdef", 4))
+	addDraw(spell(first, "0123456789ABCDEF", 4))
+	addDraw(spell(first, base32, 5))
+	addDraw(spell(first, letters+"+/", 6))
+	addDraw(spell(first, letters+"-_", 6))
+}
+
+func addDraw(form string) {
+	startUp.draws[form] = true
+	startUp.beginnings[form[0]][form[1]/8] |= 1 << (form[1] % 8)
+}
+
+func isDraw(form string) bool {
+	return startUp.beginnings[form[0]][form[1]/8]&(1<<(form[1]%8)) != 0 && startUp.draws[form]
 }
 
 // spell writes the leading bits of a word in an alphabet with so many bits for each letter.
@@ -72,16 +96,35 @@ func spell(word uint64, alphabet string, bits int) string {
 }
 
 func hasDrawnBytes(bytes string) bool {
+	if len(bytes) < drawnBytes {
+		return len(bytes) >= shortestDraw && isDraw(bytes)
+	}
+
 	for i := 0; i+drawnBytes <= len(bytes) && startUp.draws != nil; i++ {
-		if startUp.draws[bytes[i:i+drawnBytes]] {
+		if isDraw(bytes[i : i+drawnBytes]) {
 			return true
 		}
 	}
 	return false
 }
 
-func beginsLikeDrawnText(text string) bool {
-	return len(text) >= drawnLetters && startUp.draws[text[:drawnLetters]]
+// cutDrawnWord returns the text around the first word that spells a draw.
+func cutDrawnWord(text string) (before, after string, found bool) {
+	for i := 0; i+drawnLetters <= len(text) && startUp.draws != nil; i++ {
+		if isDraw(text[i : i+drawnLetters]) {
+			end := i + drawnLetters
+			for end < len(text) && isOfEncoding(text[end]) {
+				end++
+			}
+			return text[:i], text[end:], true
+		}
+	}
+	return text, "", false
+}
+
+// isOfEncoding reports whether a letter may occur in base 64 or in a UUID.
+func isOfEncoding(b byte) bool {
+	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || b == '+' || b == '/' || b == '-' || b == '_'
 }
 
 // isTimestampOfStart reports whether a number is a moment of this copy's start-up, as time.Time's Unix, UnixMilli,
