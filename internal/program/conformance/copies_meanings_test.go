@@ -80,7 +80,7 @@ func (s copiedServer) withDropsOf(t *testing.T, refusal string) copiedServer {
 }
 
 // placesOfIntegers are those that are int32 in the first build, and int64 in the second.
-var placesOfIntegers = strings.Fields("root ranks recent field array slice long pointer lines scores many tally unused grown boxed queue hits")
+var placesOfIntegers = strings.Fields("root ranks recent field array slice long pointer lines scores many tally unused grown boxed queue hits latest")
 
 func (c *runningCopy) setNumber(t *testing.T, place string, value any) {
 	t.Helper()
@@ -198,7 +198,7 @@ func renumberedConstantsAreRefused(t *testing.T, r releases) {
 	r.first.start(t).expect(t, "user", ann)
 
 	refusal := r.renumbered.expectRefusal(t, "the constant main.member has another value than in the state, and its stored values would mean main.owner",
-		"the constant main.owing has another value", "the constant main.draft has another value")
+		"the constant main.owing has another value", "the constant main.draft has another value", "the constant main.night has another value")
 	if foretold := r.renumbered.withVariable(protocol.EnvCompare + "=1").expectRefusal(t); foretold != refusal {
 		t.Errorf("the comparison says:\n%s\nthe join says:\n%s", foretold, refusal)
 	}

@@ -33,7 +33,7 @@ func (t traits) has(trait byte) bool {
 
 // ParseConstants returns the constants of a type that may give a meaning to its values. The text has lines of the
 // compiler, from all packages: a type, a constant, its value and one trait.
-func ParseConstants(typeName string, texts []string) (constants []Constant) {
+func ParseConstants(typeName string, isText bool, texts []string) (constants []Constant) {
 	var all []Constant
 	found, beginning := map[Constant]traits{}, typeName+" "
 	for _, text := range texts {
@@ -53,11 +53,24 @@ func ParseConstants(typeName string, texts []string) (constants []Constant) {
 		}
 	}
 
+	typed := 0
 	for _, k := range all {
-		t, isBound := found[k], isNameOfBound(k.Name)
-		k.IsCode, k.IsUntyped = t.has('i') || t.has('t') && !isBound, !t.has('n')
+		if found[k].has('n') && !found[k].has('d') {
+			typed++
+		}
+	}
 
-		isSentinel := isBound && !t.has('v') && !(t.has('i') && t.has('t'))
+	for _, k := range all {
+		t, isBound := found[k], hasOuterWord(k.Name, wordsOfBounds)
+		k.IsCode, k.IsUntyped = t.has('i') || t.has('t') && !isBound, !t.has('n')
+		isSentinel := (isBound || hasOuterWord(k.Name, wordsOfSentinels)) && !t.has('v') && !t.has('t')
+
+		// A text is no amount. One of several is a member of a list, even if code only passes it to a function that tests it.
+		if isText {
+			isMember := !k.IsUntyped && typed > 1 && !hasOuterWord(k.Name, "default")
+			k.IsCode, isSentinel = t.has('t') || isMember, false
+		}
+
 		if !isSentinel && !t.has('d') && (k.IsCode || !k.IsUntyped) {
 			constants = append(constants, k)
 		}
@@ -65,8 +78,14 @@ func ParseConstants(typeName string, texts []string) (constants []Constant) {
 	return constants
 }
 
-// isNameOfBound reports whether the first or the last word of a name is one that sentinels and limits have.
-func isNameOfBound(name string) bool {
+// The words in the names of limits and sentinels, and those that only sentinels have.
+const (
+	wordsOfBounds    = "num number count max min last end len limit total sentinel"
+	wordsOfSentinels = "n invalid size"
+)
+
+// hasOuterWord reports whether the first or the last word of a name is in a list.
+func hasOuterWord(name, list string) bool {
 	var words []string
 	_, name = cutLastDot(name)
 	for i := range len(name) {
@@ -79,8 +98,9 @@ func isNameOfBound(name string) bool {
 		words[len(words)-1] += string(rune(name[i] | ('a' - 'A')))
 	}
 
-	for _, word := range [...]string{"num", "number", "count", "max", "min", "last", "end", "len", "limit", "total", "sentinel"} {
-		if len(words) > 0 && (words[0] == word || words[len(words)-1] == word) {
+	for list != "" {
+		var word string
+		if word, list = cut(list, ' '); len(words) > 0 && (words[0] == word || words[len(words)-1] == word) {
 			return true
 		}
 	}

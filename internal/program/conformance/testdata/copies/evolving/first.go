@@ -16,6 +16,8 @@ const (
 	numRoles
 )
 
+const night shift = iota
+
 const (
 	paid = iota
 	owing

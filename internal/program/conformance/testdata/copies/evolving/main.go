@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 type server struct {
@@ -16,6 +17,7 @@ type server struct {
 	numbers []*numbers
 	user    *user
 	kept    map[string]*kept
+	shift   atomic.Pointer[shift]
 }
 
 func main() {
@@ -61,6 +63,8 @@ func (s *server) serve(command, argument string) (answer any) {
 		return s.numbers[0].access(name, value)
 	case "enrol":
 		s.user = &user{member, owing, draft, defaultTimeout}
+		late := night
+		s.shift.Store(&late)
 	case "user":
 		return s.user.describe()
 	case "keep":

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"reflect"
+	"sync/atomic"
 )
 
 // These are roots.
@@ -45,6 +46,7 @@ type numbers struct {
 	boxed   any
 	queue   chan line
 	hits    counter
+	latest  atomic.Pointer[score]
 	byScore any
 }
 
@@ -118,6 +120,12 @@ func (n *numbers) access(name, value string) string {
 			n.hits.Store(parse[signed](value))
 		}
 		return fmt.Sprint(n.hits.Load())
+	case "latest":
+		if value != "" {
+			latest := parse[score](value)
+			n.latest.Store(&latest)
+		}
+		return fmt.Sprint(*n.latest.Load())
 	case "key":
 		n.byScore = map[score]bool{1: true}
 	}

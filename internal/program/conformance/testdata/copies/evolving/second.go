@@ -25,6 +25,8 @@ const (
 	numRoles
 )
 
+const night shift = iota
+
 const (
 	paid = iota
 	owing

@@ -13,6 +13,8 @@ const (
 	numRoles
 )
 
+const night shift = iota + 1
+
 const (
 	paid = iota
 	reminded

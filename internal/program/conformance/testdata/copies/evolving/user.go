@@ -7,6 +7,7 @@ type (
 	standing uint8
 	stage    string
 	seconds  int
+	shift    int
 )
 
 type user struct {

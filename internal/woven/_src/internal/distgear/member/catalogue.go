@@ -119,14 +119,23 @@ func (a *amendment) define(t *abi.Type) {
 				a.define(f.Typ)
 			}
 		})
-	case t.Elem() != nil:
-		// An object names only the elements of its arrays, and numbers may have been allocated as bytes.
-		if d.Elem = storedName(t.Elem()); t.Elem().Kind() == abi.Array || isNumberOrBool(t.Elem().Kind()) {
-			a.targets = append(a.targets, t.Elem())
+		if qualifiedName(t) == "sync/atomic.Pointer" {
+			a.addTarget(t.StructType().Fields[0].Typ.Elem().Elem()) // of [0]*T
 		}
+	case t.Elem() != nil:
+		d.Elem = storedName(t.Elem())
+		a.addTarget(t.Elem())
 	}
 	a.definitions, a.types = append(a.definitions, d), append(a.types, t)
 	a.addConstants(t)
+}
+
+// addTarget is for the type behind a pointer. An object names only the elements of its arrays, and numbers may have been
+// allocated as bytes.
+func (a *amendment) addTarget(t *abi.Type) {
+	if t.Kind() == abi.Array || isNumberOrBool(t.Kind()) {
+		a.targets = append(a.targets, t)
+	}
 }
 
 func (a *amendment) conflicts() (reasons []string) {

@@ -22,7 +22,7 @@ func (a *amendment) addConstants(t *abi.Type) {
 		return
 	}
 
-	own := &catalogue.Constants{Type: storedName(t), All: catalogue.ParseConstants(name, constantTexts)}
+	own := &catalogue.Constants{Type: storedName(t), All: catalogue.ParseConstants(name, t.Kind() == abi.String, constantTexts)}
 	for i := range own.All {
 		own.All[i].Name = upgradeRules.StoredName(own.All[i].Name)
 	}

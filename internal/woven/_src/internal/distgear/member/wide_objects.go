@@ -97,6 +97,8 @@ func narrowerElements(stored *catalogue.Type, own *abi.Type) *catalogue.Type {
 func (p *part) findNarrowerTarget() {
 	switch {
 	case !hasWidenings():
+	case p.kind != catalogue.Map && p.Type.Elem == "" && p.target != nil: // in an atomic.Pointer
+		p.storedTarget = narrowerElements(names.Type(storedName(p.target)), p.target)
 	case p.kind != catalogue.Map:
 		p.storedTarget = narrowerElements(names.Type(p.Type.Elem), p.target)
 	case p.Type.Elem != storedName(p.typ.Elem()):
