@@ -17,6 +17,7 @@ func TestCopies_StoredValuesMeanTheSame(t *testing.T) {
 
 	t.Run("times in small maps", func(t *testing.T) { testTimesAsKeys(t, s.withNewState(t), "ok", "8 8 8 8") })
 	t.Run("times in lazy maps", func(t *testing.T) { testTimesAsKeys(t, s.withNewState(t), "fill", "608 608 608 608") })
+	t.Run("local zones", func(t *testing.T) { testLocalZones(t, s.withNewState(t)) })
 	t.Run("settings", func(t *testing.T) { testReplacedSettings(t, s.withNewState(t)) })
 	t.Run("reloaded settings", func(t *testing.T) { testReloadedSettings(t, s.withNewState(t)) })
 	t.Run("keys", func(t *testing.T) { testSharedKeys(t, s.withNewState(t)) })
@@ -90,6 +91,23 @@ func testTimesAsKeys(t *testing.T, s copiedServer, preparation, sizes string) {
 	c.expect(t, "island 1", "ok")
 	d.expect(t, "island 2", "ok")
 	d.stderr.await(t, "a time.Location whose rules differ")
+}
+
+// The root began is a time in time.Local.
+func testLocalZones(t *testing.T, s copiedServer) {
+	first := s.withVariable("TZ=Europe/Oslo").start(t, "one")
+	first.expect(t, "sell", "8")
+	s.withVariable("TZ=Europe/Rome").start(t, "one").expectNoWarnings(t)
+
+	// This zone differs only in summer.
+	moved := s.withVariable("TZ=Africa/Lagos")
+	said := moved.start(t, "one").warnings(t)
+	if !strings.Contains(said, "this copy has another local time zone than an earlier one") {
+		t.Fatalf("the copy says:\n%s", said)
+	}
+
+	s.withVariable("TZ=Europe/Oslo").start(t, "one").expectNoWarnings(t)
+	moved.withDropsOf(t, said).start(t, "one").expectNoWarnings(t)
 }
 
 const allSettings = "banner secret admins apiKeys prices users first salt ends limit motto chief aliases patterns proxy modulus optional signer peer chain"

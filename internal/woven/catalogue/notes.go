@@ -12,6 +12,7 @@ const (
 	OfModule    Topic = "module "    // the module of a build that has joined; none
 	OfConstant  Topic = "constant "  // its type, a space and its Constant.Entry; its class, as in Constants.Notes
 	OfConstants Topic = "constants " // a type, a space, and a digest of all the constants that some build has of it; none
+	OfLocalZone Topic = "zone "      // a name for the local time zone of a copy that has joined; none
 	OfMethods   Topic = "methods "   // an interface of generic code, " of " and a type in it; the interface that it stands for
 )
 
@@ -39,6 +40,19 @@ func (c *Catalogue) notes(t Topic, beginning string) (found []Fact) {
 func (c *Catalogue) FirstModule() string {
 	if modules := c.notes(OfModule, ""); len(modules) > 0 {
 		return modules[0].Name
+	}
+	return ""
+}
+
+// EarlierLocalZone returns a local time zone that was noted before a copy's own and is not dropped, or "".
+func (c *Catalogue) EarlierLocalZone(own string, rules *Rules) string {
+	for _, f := range c.notes(OfLocalZone, "") {
+		if f.Name == own {
+			break
+		}
+		if !rules.Drops(f.Name) {
+			return f.Name
+		}
 	}
 	return ""
 }

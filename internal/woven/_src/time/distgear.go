@@ -11,6 +11,7 @@ import (
 func init() {
 	member.SetClock(&startNano)
 	member.SetZoneType(Local)
+	member.SetLocalZoneReader(dgLocalOffsets)
 	runtime.DGClockStart = &startNano
 
 	for i := range dgUnnamedZones {

@@ -43,3 +43,10 @@ func LoadLocationFromTZData(name string, data []byte) (*Location, error) {
 	}
 	return l, err
 }
+
+// dgLocalOffsets returns those of a past year, which no update of the database changes.
+func dgLocalOffsets() (winter, summer int) {
+	_, winter = Date(2025, January, 15, 0, 0, 0, 0, &localLoc).Zone()
+	_, summer = Date(2025, July, 15, 0, 0, 0, 0, &localLoc).Zone()
+	return winter, summer
+}

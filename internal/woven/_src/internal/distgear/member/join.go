@@ -32,6 +32,7 @@ var joining struct {
 // joinCopies releases the lock while it waits.
 func joinCopies() {
 	refuseState([]string{homebound})
+	readLocalZone()
 	indexTypes()
 	indexCode()
 

@@ -87,7 +87,7 @@
 //   - unknown.go: what only another build understands
 //   - copy_guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
 //   - replaced_settings.go, digests.go, startup_values.go: naming the settings that the state replaces; comparing them; what is none
-//   - zones.go, zoned_keys.go: knowing time zones by their content; the keys of maps that have one
+//   - zones.go, zoned_keys.go, local_zone.go: knowing time zones by their content; the keys of maps that have one; time.Local
 //   - lazy_map*.go: large maps, of which a copy has the entries that it uses; begin with lazy_map.go
 //
 // Paged maps are in paged*.go; begin with paged.go.

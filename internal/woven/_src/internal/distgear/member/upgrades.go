@@ -129,6 +129,7 @@ func refuseState(reasons []string) {
 func describeBuild() *amendment {
 	a := &amendment{facts: []catalogue.Fact{{Subject: catalogue.Build, Name: buildName()}}}
 	a.addModule()
+	a.addLocalZone()
 
 	visited := map[*abi.Type]bool{}
 	for _, r := range thisCopy.roots {
@@ -182,6 +183,7 @@ func conflictsOfFacts() (reasons []string) {
 
 	joinedAt := numberOfBuild()
 	for _, f := range names.Facts[factsCompared:] {
+		warnOfOtherLocalZone(f)
 		if factsCompared++; f.Subject == catalogue.Outgrown {
 			reasons = append(reasons, conflictOfOutgrown(f))
 			continue
