@@ -27,6 +27,7 @@ func (x *index) passesOn(call *ast.CallExpr) bool {
 		"net/http.Flusher.", "net/http.(*ResponseController).Flush", "net/http.ServeContent", "net/http.ServeFile",
 		"net/http.Get", "net/http.Post", "net/http.(*Client).", "net/http.RoundTripper.", "net/http.(*Transport).RoundTrip",
 		"net/rpc.(*Client).", "net/smtp.SendMail", "net/smtp.(*Client).", "log/syslog.(*Writer).",
+		"os/exec.(*Cmd).Run", "os/exec.(*Cmd).Start",
 		"database/sql.(*DB).Exec", "database/sql.(*DB).Query", "database/sql.(*DB).Begin", "database/sql.(*DB).Ping",
 		"database/sql.(*DB).Prepare", "database/sql.(*Tx).", "database/sql.(*Stmt).", "database/sql.(*Conn).",
 	)

@@ -20,12 +20,12 @@ func TestCopies_WhatSplitsASection(t *testing.T) {
 
 	for want, deeds := range map[string][]string{
 		"whole": {
-			"log", "once", "pool", "timer", "lookup", "range", "pipe in", "dial", "address", "record", "context",
+			"log", "once", "pool", "timer", "lookup", "range", "pipe in", "dial", "address", "record", "context", "output",
 			"HTTP/1: form", "HTTP/1: multipart", "HTTP/1: json", "HTTP/1: close", "HTTP/1, Expect: form", "HTTP/1, TLS, Expect: form",
 			"HTTP/2, TLS: form", "HTTP/2, TLS: json", "HTTP/2, TLS: close", "HTTP/2, TLS, Expect: form",
 		},
 		"split": {
-			"go", "group", "channel", "cancel", "pipe out", "socket", "store", "runlock",
+			"go", "group", "channel", "cancel", "pipe out", "socket", "store", "runlock", "child", "stop",
 			"HTTP/1: flush", "HTTP/1: write", "HTTP/1: call", "HTTP/2, TLS: flush", "HTTP/2, TLS: write", "HTTP/2, TLS: call",
 		},
 	} {

@@ -19,6 +19,8 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
+	"os/signal"
 	"strings"
 	"sync"
 	"time"
@@ -69,6 +71,10 @@ func deeds(conn net.Conn) map[string]func() {
 	go output.Write([]byte("text"))
 	go io.Copy(io.Discard, unread)
 	bank.rates.Store("tea", 1)
+	child := exec.Command("echo", "answer")
+	child.Stdout = conn
+	signalled, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	signalled.Done()
 
 	return map[string]func(){
 		"log":      func() { slog.New(slog.NewJSONHandler(io.Discard, nil)).Info("debit") },
@@ -82,6 +88,9 @@ func deeds(conn net.Conn) map[string]func() {
 		"address":  func() { resolver().LookupIPAddr(awaited, "bank.test.") },
 		"record":   func() { resolver().LookupTXT(awaited, "bank.test.") },
 		"context":  func() { context.AfterFunc(foreignContext{awaited, make(chan struct{})}, func() {}) },
+		"output":   func() { must(exec.Command("echo").Output()) },
+		"child":    func() { child.Run() },
+		"stop":     stop,
 		"go":       func() { go func() {}() },
 		"group":    func() { new(sync.WaitGroup).Go(func() {}) },
 		"channel":  func() { make(chan int, 1) <- 1 },

@@ -82,7 +82,11 @@ func judgeFrame(function string, isProgramCode bool) frameRole {
 		return runsDeferredCall
 	case method == "Read" && hasAnyPrefix(function, "net/http", "crypto/tls."), hasAnyPrefix(function, "net.(*Resolver)."):
 		return obtainsInput
-	case hasAnyPrefix(function, "io.(*PipeWriter).", "context.(*afterFuncCtx)."):
+	case function == "os/exec.(*Cmd).Output", function == "os/exec.(*Cmd).CombinedOutput":
+		return obtainsInput
+	case hasAnyPrefix(function, "io.(*PipeWriter).", "context.(*afterFuncCtx).", "os/signal.(*signalCtx)."):
+		return passesOn
+	case function == "os/exec.(*Cmd).Start": // its goroutines copy the child's output, perhaps to a client
 		return passesOn
 	case hasAnyPrefix(function, "sync.(*Map).", "context.(*cancelCtx).propagateCancel"):
 		return worksForItself
