@@ -38,7 +38,9 @@ func TestWoven(t *testing.T) {
 		}
 	}
 
-	for name, test := range map[string]func(*testing.T, *programHub, string){"outage": wovenOutage, "patient behind a cut": wovenPatientBehindACut} {
+	for name, test := range map[string]func(*testing.T, *programHub, string){
+		"outage": wovenOutage, "patient behind a cut": wovenPatientBehindACut, "end during an outage": wovenEndDuringOutage,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newProgramHub(t, true)
@@ -156,6 +158,23 @@ func wovenOutage(t *testing.T, h *programHub, binary string) {
 		t.Errorf("%d processes are left", got)
 	}
 	expectExits(t, 0, home, a, b)
+}
+
+// A program needs no hub to finish, but its members and the hub's record must not take that for the loss of home.
+func wovenEndDuringOutage(t *testing.T, h *programHub, binary string) {
+	home, member := startWoven(t, binary, h.run, 1), startWoven(t, binary, h.run, 0)
+	home.round()
+
+	h.Close()
+	home.stdin.Close()
+	member.awaitStandstill()
+	testkit.Eventually(t, "home's lease is over", func() bool { return home.relay.LeaseLeft() < -time.Second || home.relay.Err() != nil })
+	h.start(t)
+
+	expectExits(t, 0, home, member)
+	if code, text := member.relay.Result(); code != 0 || member.relay.Err() != nil {
+		t.Errorf("the run has ended with %d, %q, %v; want 0", code, text, member.relay.Err())
+	}
 }
 
 // The hub gives a process up as early as ever. The process learns that only when the link is back.

@@ -226,6 +226,7 @@ func (s *copySupervisor) killAll() {
 // wait waits for the copy to exit, and then reports it to the hub as lost, behind its last message.
 func (c *copyProcess) wait(killed <-chan struct{}) {
 	c.awaitExit()
+	c.warden.endPatience() // no client has seen its last messages, so they are not worth more than a lease
 	if c.leased != nil {
 		c.linkErr = c.leased.Err()
 	}

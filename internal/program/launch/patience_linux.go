@@ -75,7 +75,14 @@ func (w *leaseWarden) isHolding() bool { return w != nil && w.holds.Load() }
 // noteSignal ends the patience of a process that a signal asks to end. Such a process could not act on the signal
 // before the hub is back, and the sender would not wait that long.
 func (w *leaseWarden) noteSignal(received os.Signal) {
-	if w != nil && (received == syscall.SIGINT || received == syscall.SIGTERM || received == syscall.SIGQUIT) {
+	if received == syscall.SIGINT || received == syscall.SIGTERM || received == syscall.SIGQUIT {
+		w.endPatience()
+	}
+}
+
+// endPatience makes the link end with its lease. It may also be called after finish.
+func (w *leaseWarden) endPatience() {
+	if w != nil {
 		w.link.EndPatience()
 	}
 }
@@ -88,6 +95,5 @@ func (w *leaseWarden) finish() (killed bool) {
 
 	close(w.exited)
 	<-w.ended
-	w.link.EndPatience() // for the last messages of the process, no hub is awaited longer than a lease
 	return w.killed
 }

@@ -195,6 +195,11 @@ func (p *process) wait(killed <-chan struct{}) {
 		_, _ = fmt.Fprintln(p.cmd.Stderr, "distgear: the connection to the hub is lost")
 	}
 
+	// Only a success is worth a long wait. Without that report, the hub and all members take the run for failed.
+	if p.number != protocol.Home || p.exitCode() != 0 {
+		p.warden.endPatience()
+	}
+
 	// A child of the process may have inherited the socket. What has been sent stays readable.
 	_ = p.conn.CloseRead()
 	p.awaitDrained(killed)

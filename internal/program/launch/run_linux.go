@@ -252,6 +252,7 @@ func (s *supervisor) checkMembers() {
 func (s *supervisor) killAll() {
 	for _, p := range s.running {
 		p.signal(syscall.SIGKILL)
+		p.warden.endPatience() // home may have exited, and wait to report that
 	}
 	s.killOnce.Do(func() { close(s.killed) })
 }

@@ -144,10 +144,12 @@ func (p *Process) Err() error {
 func (p *Process) Leave() { p.send(proto.Op{Verb: proto.VerbProgramLeave}) }
 
 // End ends the run on behalf of the process, unless the run has ended or the process is lost. It
-// waits for Done, which without a hub takes until the lease ends, but not for a hub that has no
-// room. The text is cut at 128 KiB.
+// waits for Done, which without a hub takes until the lease ends, and for code 0 the patience too.
+// It does not wait for a hub that has no room. The text is cut at 128 KiB.
 func (p *Process) End(code int, text string) {
-	p.EndPatience()
+	if code != 0 {
+		p.EndPatience()
+	}
 	p.send(proto.Op{Verb: proto.VerbProgramEnd, A: uint64(code), Val: []byte(text[:min(len(text), program.MaxChunk)])})
 	for {
 		select {
