@@ -92,6 +92,7 @@ func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary st
 		return v, err
 	}
 	h.config.NeedsState = true
+	h.config.Patience = 0 // a check has nothing to save, and a pipeline waits for it
 
 	var output strings.Builder
 	options := launch.Options{Binary: binary, Hub: h, Env: withoutHub(append(os.Environ(), variables...)), Stderr: &output}
