@@ -34,7 +34,7 @@ type machines struct {
 	hosts    *sshhosts.Hosts  // nil without -hosts
 	uploader *worker.Uploader // nil without -workers
 
-	stderr launch.CopiedOutput // of the members on hosts
+	stdout, stderr launch.CopiedOutput // of the members on hosts
 
 	withdraw context.CancelFunc // of the offer to the workers
 	offering sync.WaitGroup
@@ -54,8 +54,11 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 	if _, isFile := a.errs.(*os.File); !isFile { // the hosts and the workers are reported on while the program writes
 		a.errs = &syncWriter{to: a.errs}
 	}
+	if _, isFile := a.out.(*os.File); !isFile {
+		a.out = &syncWriter{to: a.out}
+	}
 	m = &machines{progress: &ship.Progress{To: a.errs, Terminal: isTerminal(a.errs) && !isDumbTerminal()}, remote: remote, withdraw: func() {}}
-	m.stderr.To = a.errs
+	m.stdout.To, m.stderr.To = a.out, a.errs
 
 	if remote != nil && remote.workers > 0 {
 		c := &remote.config
@@ -66,7 +69,8 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 	}
 	if len(hosts) > 0 {
 		m.hosts = sshhosts.Connect(ctx, sshhosts.Config{
-			Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Grace: flags.grace, Progress: m.progress, Stderr: &m.stderr,
+			Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Grace: flags.grace, Progress: m.progress,
+			Stdout: &m.stdout, Stderr: &m.stderr,
 		})
 	}
 	return m, nil
@@ -85,6 +89,9 @@ func (m *machines) close() {
 
 // outputError follows close after a run that has succeeded. It returns an error if output of a host is lost.
 func (m *machines) outputError() error {
+	if err := m.stdout.Err(); err != nil {
+		return exitErrorf(Exit(protocol.ExitFatal), "standard output lacks what a child process on a host has written: %w; remove the cause and run the program again", err)
+	}
 	if exit := m.stderr.ExitCode(0); exit != 0 {
 		return exitErrorf(Exit(exit), "")
 	}

@@ -38,7 +38,7 @@ func (a *app) workerCmd() *cobra.Command {
 
 			config := worker.Config{
 				Hub:  worker.Hub{URLs: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster},
-				Name: s.Name, Patterns: patterns, Logger: slog.New(slog.NewTextHandler(a.errs, nil)), Stderr: a.errs,
+				Name: s.Name, Patterns: patterns, Logger: slog.New(slog.NewTextHandler(a.errs, nil)), Stdout: a.out, Stderr: a.errs,
 			}
 			described, err := config.Describe()
 			if err != nil {

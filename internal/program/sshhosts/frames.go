@@ -30,6 +30,7 @@ const (
 	kindChunks              // both ways: the next bytes on the process's second socket; none at their end
 	kindBeat                // both ways: a sign of life; to home with the CPU time and memory of the process
 	kindOutput              // to home: from the process's real standard error
+	kindStdout              // to home: from the process's real standard output
 	kindDrained             // to home: the process has closed its link
 	kindLeave               // to home: the process is to be asked to leave
 	kindLeft                // to home: the process has exited with code 0

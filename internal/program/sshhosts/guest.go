@@ -29,8 +29,9 @@ var errHomeGone = errors.New("the connection to home has ended")
 // A guest is the agent on a host. It is the launch.Hub of the member that it starts, and that
 // member's launch.Link, and passes all calls on to home's command.
 type guest struct {
-	wire *wire
-	pid  atomic.Int64 // of the member; zero before its start
+	wire   *wire
+	stdout *stdoutPipe
+	pid    atomic.Int64 // of the member; zero before its start
 
 	chunks atomic.Pointer[net.Conn] // the member's second socket; set before its start
 
@@ -72,6 +73,11 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 		}
 	}
 
+	var err error
+	if g.stdout, err = newStdoutPipe(g.wire); err != nil {
+		return g.fail(err)
+	}
+
 	inUse := []string{cache.Path(o.Program)}
 	if agent := os.Args[0]; filepath.Dir(agent) == filepath.Clean(cache.Dir) { // as bootstrap.sh starts it
 		inUse = append(inUse, agent)
@@ -81,9 +87,10 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 	// If the link is cut, the launcher may wait in a write to it. It has killed the member by then.
 	ended := make(chan error, 1)
 	go func() {
+		defer g.stdout.close()
 		_, err := launch.Run(connected, launch.Options{
-			Binary: cache.Path(o.Program), Name: o.Name, ProcessName: o.Process, Hub: g, Stderr: (*guestOutput)(g), Signals: true,
-			Grace: o.Grace, Attended: true,
+			Binary: cache.Path(o.Program), Name: o.Name, ProcessName: o.Process, Hub: g, Signals: true,
+			Stdout: g.stdout.writer, Stderr: (*guestOutput)(g), Grace: o.Grace, Attended: true,
 			Started: func(_ int, p *os.Process) { g.pid.Store(int64(p.Pid)) },
 		})
 		err = g.fail(err)
@@ -163,7 +170,7 @@ func (g *guest) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
 	go link.deliverTo(conn)
 	go func() {
 		defer close(g.drained)
-		link.sendFrom(conn)
+		link.sendFrom(g.stdout.before(conn))
 		_ = g.wire.send(kindDrained, nil) // the other goroutine notices a broken wire
 	}()
 

@@ -4,12 +4,14 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // Home may hang up as soon as it learns of a loss, so a cause that comes later is never shown.
@@ -32,6 +34,29 @@ func TestServe_NamesTheCauseBeforeTheLoss(t *testing.T) {
 		if !strings.Contains(said.String(), cause) {
 			t.Errorf("%q: before the loss the guest has said %q, want %q", script, &said, cause)
 		}
+	}
+}
+
+// Otherwise the program could end before home has the output of a child that has exited.
+func TestServe_SendsStandardOutputBeforeLaterMessages(t *testing.T) {
+	const size, rounds = 100_000, 20 // the size is more than a pipe holds
+	home := startMember(t, fmt.Sprintf("#!/bin/sh\nfor i in $(seq %d); do head -c %d /dev/zero; printf m >&$%s; done\n", rounds, size, protocol.EnvLink))
+
+	output, messages := 0, 0
+	for k, data, err := home.receive(); k != kindGone; k, data, err = home.receive() {
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case k == kindStdout:
+			output += len(data)
+		case k == kindStream:
+			if messages += len(data); output < messages*size {
+				t.Fatalf("message %d has come after %d bytes of output, want %d", messages, output, messages*size)
+			}
+		}
+	}
+	if output != rounds*size || messages != rounds {
+		t.Errorf("home has got %d bytes and %d messages, want %d and %d", output, messages, rounds*size, rounds)
 	}
 }
 

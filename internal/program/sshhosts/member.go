@@ -109,6 +109,8 @@ func (h *Host) forwardToHub(hub *stream, chunks net.Conn, link launch.Link) erro
 			h.memory.Store(int64(binary.LittleEndian.Uint64(data[8:])))
 		case k == kindOutput && !reported: // afterwards the launcher only repeats the trace that home prints
 			_, _ = h.all.config.Stderr.Write(data)
+		case k == kindStdout:
+			_, _ = h.all.config.Stdout.Write(data) // the writer keeps a failure for the exit code
 		case k == kindFails:
 			h.all.config.Progress.Notify("host %s: %s", h.Name, ship.Printable(string(data)))
 		case k == kindDrained:

@@ -25,7 +25,7 @@
 //   - sshhosts.go, names.go, ranges.go: all hosts of a run; how users write them
 //   - host.go, ssh.go, bootstrap.sh: preparing one host
 //   - member.go: home's side of a running member
-//   - guest.go: the host's side
+//   - guest.go, output.go: the host's side
 //   - frames.go: what the two sides send
 package sshhosts
 
@@ -60,7 +60,9 @@ type Config struct {
 	Grace time.Duration // as in launch.Options
 
 	Progress *ship.Progress // required
-	Stderr   io.Writer      // required; takes the members' real standard error, from several goroutines
+
+	// These are required. They take the members' real streams, which child processes inherit, from several goroutines.
+	Stdout, Stderr io.Writer
 }
 
 // Hosts are the machines of one run.

@@ -134,7 +134,7 @@ func (j *job) runMember(ctx context.Context, agent string) error {
 		"DISTGEAR_HUB="+hub.URLs, "DISTGEAR_TOKEN="+hub.Token, "DISTGEAR_CREDENTIALS="+hub.Credentials, "DISTGEAR_TLS="+hub.TLS,
 		"DISTGEAR_CLUSTER="+hub.Cluster, "DISTGEAR_NAME="+j.name, "DISTGEAR_RUN="+j.Offer.Run, "DISTGEAR_DURABLE="+strconv.FormatBool(j.Offer.Durable),
 	)
-	cmd.Stderr = io.MultiWriter(&stderr, j.config.Stderr)
+	cmd.Stdout, cmd.Stderr = j.config.Stdout, io.MultiWriter(&stderr, j.config.Stderr)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	launch.Detach(cmd)
 

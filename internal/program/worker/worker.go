@@ -22,7 +22,9 @@ type Config struct {
 	Cache    ship.Cache
 
 	Logger *slog.Logger
-	Stderr io.Writer // takes the real standard error of members
+
+	// These take the real streams of members, which their child processes inherit.
+	Stdout, Stderr io.Writer
 }
 
 // A standing worker. The goroutine of Run owns state and job; each job has a goroutine of its own.
