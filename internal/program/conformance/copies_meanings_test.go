@@ -157,6 +157,14 @@ func widerNumbersAreNeverCut(t *testing.T, r releases) {
 		last.expectNumber(t, place, 3)
 	}
 	last.expectNumber(t, "others", -2)
+
+	// The last of several changes counts, whichever of them fit.
+	const large = "5000000000 "
+	for _, burst := range []string{large + "1 2", large + "3", "4 " + large + "5 " + large, "6 7", large, "0 8"} {
+		writer.expect(t, "number burst "+burst, "ok")
+		words := strings.Fields(burst)
+		reader.expectNumber(t, "hits", words[len(words)-1])
+	}
 }
 
 // Copies that only add to a word send differences, which have the stored width.

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"sync/atomic"
 )
 
@@ -120,6 +121,10 @@ func (n *numbers) access(name, value string) string {
 			n.hits.Store(parse[signed](value))
 		}
 		return fmt.Sprint(n.hits.Load())
+	case "burst": // each assignment is a step, and they mostly travel together
+		for word := range strings.FieldsSeq(value) {
+			n.hits.Store(parse[signed](word))
+		}
 	case "latest":
 		if value != "" {
 			latest := parse[score](value)

@@ -87,12 +87,15 @@ func skipRecordOfConclusion(r *protocol.Reader, kind byte) {
 }
 
 func applyConclusion(from uint32, r *protocol.Reader) {
+	outdated := findOutdatedWideFacts(*r)
 	for len(r.Rest) > 0 {
 		switch r.Byte() {
 		case protocol.RecordNote:
 			applyNote(from, r.Note().Body)
 		case protocol.RecordFact:
-			readObject(r).applyFact(r.Uint(), &protocol.Reader{Rest: r.Bytes()})
+			if o, key, value := readObject(r), r.Uint(), r.Bytes(); !outdated[len(r.Rest)] {
+				o.applyFact(key, &protocol.Reader{Rest: value})
+			}
 		case protocol.RecordValues:
 			c, _ := readChannel(r), r.Uint()
 			c.applyValues(&protocol.Reader{Rest: r.Bytes()})

@@ -84,9 +84,7 @@ func (s *storer) widenedNumbers(p *part, low, high uintptr, value uint64) {
 			encodeRun(s.w, unsafe.Pointer(&bits), uintptr(place), uintptr(p.Size))
 		}
 
-		// A copy applies facts behind all changes of an update, which may also bring it the former fact.
 		if fits && !didFit {
-			s.storeApart(p, place, wide)
 			draft.channels.Fact(s.id, catalogue.WideKey(place), nil)
 		}
 	}
@@ -133,6 +131,34 @@ func (d *restorer) applyApart(place uint64, number []byte) {
 		copy(bytesAt(unsafe.Pointer(&wide), wordSize), number[1:])
 		leaf.store(at, wide, d.shared)
 	}
+}
+
+type wideFactKey struct{ object, key uint64 }
+
+// findOutdatedWideFacts returns those of a conclusion that a later one replaces or deletes, each as the length of what
+// follows it. A copy applies facts behind all changes of an update, so such a fact would undo a later change.
+func findOutdatedWideFacts(r protocol.Reader) map[int]bool {
+	if !hasWidenings() {
+		return nil
+	}
+
+	outdated, latest := map[int]bool{}, map[wideFactKey]int{}
+	for len(r.Rest) > 0 {
+		kind := r.Byte()
+		if kind != protocol.RecordFact {
+			skipRecordOfConclusion(&r, kind)
+			continue
+		}
+
+		fact, _ := wideFactKey{r.Object(), r.Uint()}, r.Bytes()
+		if _, isWide := catalogue.PlaceOfWide(fact.key); isWide {
+			if earlier, found := latest[fact]; found {
+				outdated[earlier] = true
+			}
+			latest[fact] = len(r.Rest)
+		}
+	}
+	return outdated
 }
 
 // applyWideFact is applyApart for an object.
