@@ -109,7 +109,7 @@ func (c *chaos) restoreHubs() {
 		if !reader.connect(at.address) {
 			c.t.Fatal("a waiting copy refuses connections")
 		}
-		defer reader.disconnect()
+		c.t.Cleanup(reader.disconnect)
 		reader.link.send(read.String())
 		readers = append(readers, reader)
 	}

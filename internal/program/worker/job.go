@@ -60,7 +60,11 @@ func (j *job) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
+	return j.runKeepingFiles(ctx, agent)
+}
 
+// runKeepingFiles is runMember, and keeps the cache from removing the files meanwhile.
+func (j *job) runKeepingFiles(ctx context.Context, agent string) error {
 	// A member may go on for long after it was asked to leave.
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var keeping sync.WaitGroup

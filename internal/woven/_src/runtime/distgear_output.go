@@ -62,7 +62,7 @@ func DGWriteAll(fd int, b []byte) (errno int) {
 // DGRaiseBrokenPipe ends the process as package os does, unless the program ignores or catches SIGPIPE.
 func DGRaiseBrokenPipe() { systemstack(sigpipe) }
 
-// DGFailureCode, unless it is 0, replaces the exit code 0. It is set once output is lost.
+// DGFailureCode replaces the exit code 0, unless it is 0 too. It is set once output is lost.
 var DGFailureCode atomic.Int32
 
 // dgExitIfFailed is the last step of an exit with code 0.

@@ -35,7 +35,7 @@ func init() { startUp.beganAt = runtime.DGWallTime() }
 // noteDraw follows each use of crypto/rand's generator. It takes the lock, and keeps no pointer to the bytes.
 //
 //go:linkname noteDraw
-func noteDraw(drawn []byte) {
+func noteDraw(drawn []byte) { //nolint:unused // package drbg calls it by its link name
 	if len(drawn) < shortestDraw || !runtime.DGAwaitsJoin.Load() {
 		return
 	}
