@@ -188,6 +188,8 @@ func testReloadedSettings(t *testing.T, s copiedServer) {
 
 // In the kept state, one copy of version 0.3.0 has got "fill", "book 01" and "sell", and the next one "book 02".
 func testStateWithShallowDigests(t *testing.T, s copiedServer) {
+	// The stored seed fits only the processor and the release of Go that have drawn it.
+	s.sharing.Own, s.sharing.Dropped = []string{"main.varying.seed"}, []string{"main.varying.seed", "hash/maphash.Seed"}
 	open := func() copiedServer {
 		dir := t.TempDir()
 		compat.Unpack(t, "../../compat/testdata/meaning/state-1.tgz", dir)

@@ -202,6 +202,9 @@ func renumberedConstantsAreRefused(t *testing.T, r releases) {
 	harmless := r.widened.start(t)
 	harmless.expect(t, "user", ann)
 	harmless.stderr.await(t, "this build lacks the constant main.published, and its stored values would mean main.public")
+	if said := harmless.stderr.String(); strings.Contains(said, "renumbered") {
+		t.Errorf("a harmless build is warned:\n%s", said)
+	}
 	first.expect(t, "user", ann)
 	r.first.start(t).expect(t, "user", ann)
 
@@ -214,6 +217,7 @@ func renumberedConstantsAreRefused(t *testing.T, r releases) {
 	advised := r.renumbered.withDropsOf(t, refusal).start(t)
 	advised.expect(t, "enrol", "ok")
 	advised.expect(t, "user", ann)
+	advised.stderr.await(t, "this build has renumbered main.gold.")
 	r.first.spawn(t).stderr.await(t, "a later build has given main.member another value")
 }
 

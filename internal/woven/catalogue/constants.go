@@ -22,6 +22,15 @@ type Constant struct {
 // Entry returns what the user lists in dropped to give up this meaning of the value.
 func (k Constant) Entry() string { return k.Name + "#" + k.Value }
 
+// Package returns the path of the package that declares the constant.
+func (k Constant) Package() string {
+	pkg, _ := cutLastDot(k.Name)
+	return pkg
+}
+
+// PlainType stands for all types without a name. No build can tell which stored numbers hold such constants.
+const PlainType = "int"
+
 // traits are letters: n if the declaration has the type, i if it has iota, d if it has only other constants of the type,
 // t if code tests a value for the constant, and v if code assigns or passes it.
 type traits string
@@ -160,6 +169,13 @@ func (s *Constants) find(matches func(Constant) bool) (Constant, bool) {
 // CompareConstants returns the reasons why a build with these constants must not use the state, and what the user
 // should know if it may. A copy that has joined already may lack those of a later build.
 func (c *Catalogue) CompareConstants(own *Constants, rules *Rules, hasJoined bool) (reasons, warnings []string) {
+	if warning := c.warnOfDoubtfulChanges(own, rules); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	if own.Type == PlainType {
+		return nil, warnings
+	}
+
 	_, recordedAt := c.Noted(OfConstants, own.name())
 	for _, note := range c.notes(OfConstant, own.Type+" ") {
 		var stored Constant
@@ -189,6 +205,39 @@ func (c *Catalogue) CompareConstants(own *Constants, rules *Rules, hasJoined boo
 		}
 	}
 	return reasons, warnings
+}
+
+// warnOfDoubtfulChanges names the constants with a new value that may give stored values another meaning: those of
+// PlainType, and ranks, which look like amounts. To refuse these would stop many harmless builds. Only the first
+// build with a value gets the warning.
+func (c *Catalogue) warnOfDoubtfulChanges(own *Constants, rules *Rules) string {
+	const mostNamed = 5
+	var list string
+	changed := 0
+	for _, k := range own.All {
+		mayBeRank := !k.IsCode && len(own.All) > 1 && !hasOuterWord(k.Name, wordsOfBounds+" default timeout")
+		if _, known := c.Noted(OfConstant, own.Type+" "+k.Entry()); known != 0 || own.Type != PlainType && !mayBeRank {
+			continue
+		}
+
+		for _, earlier := range c.notes(OfConstant, own.Type+" "+k.Name+"#") {
+			if !rules.Drops(k.Name + "#" + earlier.Name) {
+				if changed++; changed <= mostNamed {
+					list += ", " + k.Name
+				}
+				break
+			}
+		}
+	}
+
+	if changed == 0 {
+		return ""
+	}
+	if changed > mostNamed {
+		list += " and " + decimal(uint64(changed-mostNamed)) + " more"
+	}
+	return "this build has renumbered " + list[len(", "):] + ". Stored values keep their numbers: if any stands for such a constant, " +
+		"give that its value back, and add new constants at the end"
 }
 
 func takenBy(heir Constant) string {

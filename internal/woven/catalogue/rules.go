@@ -176,7 +176,12 @@ func (f Fact) Conflict(value string, exists bool) string {
 	case KeyType:
 		return f.Name + " is the key of a stored map with the fields " + f.Value + ", and has " + value + " in this build" + remedy
 	default:
-		return "the stored bytes of " + f.Name + " depend on its layout or on the processor, and that differs here" + remedy
+		reason := "the stored bytes of " + f.Name + " depend on its layout or on the processor, and that differs here"
+		if hasPrefix(f.Name, "hash/") || hasPrefix(f.Name, "crypto/") { // the user cannot leave these as they were
+			return reason + "; use the Go and the kind of processor that have stored it, or store it no more: list " + f.Name +
+				" in dropped:, and its fields in own: and in dropped:"
+		}
+		return reason + remedy
 	}
 }
 

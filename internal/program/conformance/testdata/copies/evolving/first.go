@@ -16,6 +16,12 @@ const (
 	numRoles
 )
 
+// These have no type at all.
+const (
+	bronze = iota
+	gold
+)
+
 const night shift = iota
 
 const (

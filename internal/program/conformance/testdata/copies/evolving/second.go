@@ -25,6 +25,13 @@ const (
 	numRoles
 )
 
+// These have no type at all.
+const (
+	bronze = iota
+	gold
+	platinum
+)
+
 const night shift = iota
 
 const (

@@ -13,6 +13,13 @@ const (
 	numRoles
 )
 
+// These have no type at all.
+const (
+	bronze = iota
+	silver
+	gold
+)
+
 const night shift = iota + 1
 
 const (

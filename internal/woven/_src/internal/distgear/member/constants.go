@@ -5,6 +5,7 @@ package member
 import (
 	"internal/abi"
 	"internal/distgear/catalogue"
+	"internal/distgear/spine"
 	"runtime"
 )
 
@@ -25,6 +26,18 @@ func (a *amendment) addConstants(t *abi.Type) {
 	own := &catalogue.Constants{Type: storedName(t), All: catalogue.ParseConstants(name, t.Kind() == abi.String, constantTexts)}
 	for i := range own.All {
 		own.All[i].Name = upgradeRules.StoredName(own.All[i].Name)
+	}
+	a.constants = append(a.constants, own)
+}
+
+// addPlainConstants adds the program's enumerations that have no type of their own.
+func (a *amendment) addPlainConstants() {
+	own := &catalogue.Constants{Type: catalogue.PlainType}
+	for _, k := range catalogue.ParseConstants(catalogue.PlainType, false, constantTexts) {
+		if module := moduleOf(k.Package()); module != "" && ownership.modules[module] == spine.Program {
+			k.Name = upgradeRules.StoredName(k.Name)
+			own.All = append(own.All, k)
+		}
 	}
 	a.constants = append(a.constants, own)
 }

@@ -129,6 +129,7 @@ func refuseState(reasons []string) {
 func describeBuild() *amendment {
 	a := &amendment{facts: []catalogue.Fact{{Subject: catalogue.Build, Name: buildName()}}}
 	a.addModule()
+	a.addPlainConstants()
 	a.addLocalZone()
 
 	visited := map[*abi.Type]bool{}

@@ -25,6 +25,9 @@ const (
 	dgAssigned   = "v"
 )
 
+// dgPlainType stands for all types without a name, as catalogue.PlainType does. Only their enumerations are listed.
+const dgPlainType = "int"
+
 // A dgConstantList collects the lines of one package.
 type dgConstantList struct {
 	info       *types2.Info
@@ -56,7 +59,14 @@ func (pw *pkgWriter) dgListConstants(noders []*noder) {
 // note adds a trait of a constant that stands for a value of a type.
 func (list dgConstantList) note(c *types2.Const, t types2.Type, trait string) {
 	named, isNamed := types2.Unalias(t).(*types2.Named)
-	if !isNamed || !dgIsOfProgram(named.Obj()) || !dgIsOfProgram(c) || c.Name() == "_" {
+	if !dgIsOfProgram(c) || c.Name() == "_" {
+		return
+	}
+
+	owner := dgPlainType
+	if isNamed && dgIsOfProgram(named.Obj()) {
+		owner = named.Obj().Pkg().Path() + "." + named.Obj().Name()
+	} else if isNamed || trait != dgEnumerated {
 		return
 	}
 
@@ -70,8 +80,7 @@ func (list dgConstantList) note(c *types2.Const, t types2.Type, trait string) {
 		value = fmt.Sprintf("x%08x", digest.Sum32())
 	}
 
-	owner := named.Obj()
-	list.lines[fmt.Sprintf("%s.%s %s.%s %s %s\n", owner.Pkg().Path(), owner.Name(), c.Pkg().Path(), c.Name(), value, trait)] = true
+	list.lines[fmt.Sprintf("%s %s.%s %s %s\n", owner, c.Pkg().Path(), c.Name(), value, trait)] = true
 }
 
 // dgIsOfProgram reports whether a package outside the standard library declares something at its top level.
