@@ -22,7 +22,7 @@ func TestCopies_SettingsOfEveryType(t *testing.T) {
 	for _, f := range findingsWithCode(t, "meaning", "setting", func(*Copies) {}) {
 		got = append(got, strings.TrimPrefix(f.Name, "main.server."))
 	}
-	want := strings.Fields("main.blocked secret admins prices staff digest ends limit motto aliases identity main.quota.sizes")
+	want := strings.Fields("main.blocked secret admins prices staff digest ends limit motto aliases main.quota.sizes")
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)
 	}

@@ -110,7 +110,7 @@ func testLocalZones(t *testing.T, s copiedServer) {
 	moved.withDropsOf(t, said).start(t, "one").expectNoWarnings(t)
 }
 
-const allSettings = "banner secret admins apiKeys prices users first salt ends limit motto chief aliases patterns proxy modulus optional signer peer chain"
+const allSettings = "banner secret admins apiKeys prices users first salt ends limit motto chief aliases patterns proxy modulus optional signer peer"
 
 // The kept state of 0.3.0 lacks these.
 const laterSettings = " isOpen replicas weekdays opens database"
@@ -217,10 +217,17 @@ func testStateWithShallowDigests(t *testing.T, s copiedServer) {
 func testSharedKeys(t *testing.T, s copiedServer) {
 	// This is the state of a release that left such keys to each copy.
 	earlier := s
-	earlier.sharing.Own = []string{"main.server.exchange", "main.server.certificate"}
+	earlier.sharing.Own = []string{"main.server.exchange"}
 	old := earlier.start(t, "one")
 	ownKeys := old.ask("keys")
 
+	// A certificate of package tls stays each copy's own unless it is listed.
+	_, ownCertificate, _ := strings.Cut(ownKeys, " ")
+	if _, certificate, _ := strings.Cut(s.start(t, "one").ask("keys"), " "); certificate == ownCertificate {
+		t.Error("a tls.Certificate is shared by default")
+	}
+
+	s.sharing.Shared = []string{"main.server.certificate"}
 	a := s.start(t, "one")
 	keys := a.ask("keys")
 	b := s.start(t, "one")

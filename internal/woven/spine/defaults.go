@@ -86,8 +86,10 @@ func (t *Type) isKeyOfService() bool {
 	case "crypto/ecdh", "crypto/dsa", "crypto/mlkem", "crypto/mldsa":
 		return t.Kind == Struct
 	}
+
+	// A tls.Certificate is missing on purpose. It mostly comes from a file that is renewed, or that names one host.
 	name := t.Package + "." + t.Name
-	return name == "crypto/tls.Certificate" || name == "crypto/x509.CertificateRequest" || name == "crypto/x509.RevocationList"
+	return name == "crypto/x509.CertificateRequest" || name == "crypto/x509.RevocationList"
 }
 
 // holdsHandlers reports whether the type is a collection of things that work in one process only.

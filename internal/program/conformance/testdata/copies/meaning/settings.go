@@ -48,7 +48,6 @@ type settings struct {
 	optional *int
 	signer   ed25519.PrivateKey
 	peer     *ecdh.PrivateKey
-	chain    tls.Certificate
 	isOpen   bool
 	replicas int
 	weekdays [2]int
@@ -80,7 +79,6 @@ func (s *settings) load(version string) {
 	}
 
 	s.signer, s.peer = ed25519.NewKeyFromSeed(sum[:]), must(ecdh.X25519().NewPrivateKey(sum[:]))
-	s.chain = tls.Certificate{Certificate: [][]byte{sum[:]}, PrivateKey: s.signer}
 
 	// These differ as little as they can.
 	s.opens = time.Unix(1e9, 0).In(time.FixedZone(version, 3600))
