@@ -61,12 +61,13 @@ func (s *site) checkCopies(t *testing.T) {
 	customer := client{http: &http.Client{Jar: jar, Timeout: testkit.Patience}}
 	for i, address := range testkit.FreeAddrs(t, deployment.Spec.Replicas) {
 		h, url := s.newPod(&deployment, i), "http://"+address
-		if !slices.Contains(h.env, "DISTGEAR_PROBE=:"+probePort.ContainerPort.String()) {
-			t.Errorf("the variables %v do not open the port %v", h.env, probePort)
+		at := slices.Index(h.env, "DISTGEAR_PROBE=:"+probePort.ContainerPort.String())
+		if at < 0 {
+			t.Fatalf("the variables %v do not open the port %v", h.env, probePort)
 		}
 
 		probes := testkit.FreeAddrs(t, 1)[0]
-		start(t, h.name, append(s.localize(h, h.env), "DISTGEAR_PROBE="+probes), shop, address)
+		start(t, h.name, append(s.localize(h, slices.Delete(h.env, at, at+1)), "DISTGEAR_PROBE="+probes), shop, address)
 		await(t, func() error { return customer.send("GET", url+c.StartupProbe.HTTPGet.Path, nil) })
 		await(t, func() error { return customer.send("GET", "http://"+probes+c.ReadinessProbe.HTTPGet.Path, nil) })
 		must(t, customer.send("GET", "http://"+probes+c.LivenessProbe.HTTPGet.Path, nil))
