@@ -32,10 +32,10 @@ var startUp struct {
 
 func init() { startUp.beganAt = runtime.DGWallTime() }
 
-// noteDraw follows each use of crypto/rand's generator. It takes the lock, and keeps no pointer to the bytes.
+// NoteDraw follows each use of crypto/rand's generator. It takes the lock, and keeps no pointer to the bytes.
 //
-//go:linkname noteDraw
-func noteDraw(drawn []byte) { //nolint:unused // package drbg calls it by its link name
+//go:linkname NoteDraw
+func NoteDraw(drawn []byte) {
 	if len(drawn) < shortestDraw || !runtime.DGAwaitsJoin.Load() {
 		return
 	}
