@@ -76,8 +76,9 @@ func libraryEdits() map[string][]patch.Edit {
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 		"net/http":  {patch.AtStart("Transport.roundTrip", "dgBeginRequest(); defer dgEndRequest()")},
 
-		"hash/maphash": {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
-		"crypto/x509":  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
+		"hash/maphash":            {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
+		"crypto/x509":             {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
+		"crypto/internal/sysrand": {patch.AtStart("Read", "defer dgNoteDraw($1)")},
 		"crypto/internal/fips140/drbg": {
 			patch.AtStart("Read", "defer dgNoteDraw($1)"),
 			patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`)),
