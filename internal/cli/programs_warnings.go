@@ -128,7 +128,7 @@ func packageFolders(ctx context.Context, args goArgs, targets []string) (folders
 			folders = append(folders, filepath.Dir(target))
 		case isPath && !strings.Contains(target, "..."):
 			folders = append(folders, target)
-		case !strings.Contains(target, "@"): // that would be a download, in which nobody can run the command
+		case !strings.Contains(target, "@"): // a target with a version is downloaded, and has no folder of the user
 			patterns = append(patterns, target)
 		}
 	}

@@ -151,7 +151,7 @@ func (b *bankCopy) awaitStandstill() {
 	b.stderr.await(b.t, "this copy stands still and waits")
 }
 
-// probe returns the status 0 if nobody answers.
+// probe asks a copy whether it is ready. The status is 0 if the request fails.
 func probe(address string) (status int, text string) {
 	client := &http.Client{Timeout: testkit.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 	response, err := client.Get("http://" + address + "/readyz")

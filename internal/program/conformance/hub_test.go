@@ -150,7 +150,7 @@ func wovenOutage(t *testing.T, h *programHub, binary string) {
 		for _, p := range []*wovenProcess{home, a, b} {
 			p.awaitStandstill()
 		}
-		testkit.Elapse(launch.DefaultLease + time.Second) // a member that somebody else has stopped is killed by then
+		testkit.Elapse(launch.DefaultLease + time.Second) // by then the launcher would have killed a member that an operator had stopped
 		h.start(t)
 	})
 

@@ -57,7 +57,7 @@ func (c *Catalogue) EarlierLocalZone(own string, rules *Rules) string {
 	return ""
 }
 
-// OtherProgram returns why a build of a module must not use a state whose name nobody has chosen, or "".
+// OtherProgram returns why a build of a module must not use a state that has the default name, or "".
 func (c *Catalogue) OtherProgram(module, state string) string {
 	modules := c.notes(OfModule, "")
 	if module == "" || len(modules) == 0 {
