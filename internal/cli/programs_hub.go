@@ -204,18 +204,22 @@ func (h *remoteHub) notify(line string) {
 	}
 }
 
-// close ends all sessions. It reports whether one of them has lost the hub.
-func (h *remoteHub) close() (fenced bool) {
+// close ends all sessions. If one of them has lost the hub, it returns the cause.
+func (h *remoteHub) close() (cause string) {
 	for _, p := range h.attached {
-		if errors.Is(p.Err(), relay.ErrFenced) {
-			fenced = true
+		switch err := p.Err(); {
+		case !errors.Is(err, relay.ErrFenced):
+		case p.IsPatient(): // such a relay has waited long enough to know more, as of a restore
+			cause = err.Error()
+		default:
+			cause = fmt.Sprintf("the hub at %s has ended, the link was cut, or this process stood still for too long", address.Redact(h.config.Hub))
 		}
 		p.Close()
 	}
 	if h.guard != nil {
 		h.guard.Dismiss()
 	}
-	return fenced
+	return cause
 }
 
 // failureElsewhere returns an error with the run's exit code if home is on another machine and the
@@ -278,7 +282,7 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 	}
 
 	err := a.launchProgram(ctx, options)
-	fenced := h.close()
+	cause := h.close()
 	if h.forWorker && (err == nil || len(h.attached) > 0 && h.attached[0].Err() == nil) {
 		return nil // the run is over, and home reports how
 	}
@@ -288,8 +292,8 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 	if err == nil {
 		return h.failureElsewhere()
 	}
-	if fenced { // the process has reported the loss, but knows neither the address nor the causes
-		_, _ = fmt.Fprintf(a.errs, "\tthe hub at %s has ended, the link was cut, or this process stood still for too long\n", address.Redact(h.config.Hub))
+	if cause != "" { // the process has reported the loss, but knows neither the address nor the causes
+		_, _ = fmt.Fprintf(a.errs, "\t%s\n", cause)
 	}
 	return err
 }
