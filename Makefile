@@ -42,12 +42,12 @@ soak:
 		go test -race -count=1 -shuffle=on ./... && go test -race -count=1 -run TestHubGone . -hubgone 12s \
 		&& DISTGEAR_TIMED=1 go test -count=1 -timeout 30m -run 'TestChaos|TestTakeover' ./hub -chaos 10 \
 		&& DISTGEAR_TIMED=1 go test -count=1 -p 1 -parallel 1 -run '^Test($(TIMED))$$' ./hub ./internal/tasks ./internal/ledger/replica ./internal/broker ./internal/runs/journal \
-		&& go test -count=1 -run TestHugeCommit ./internal/program/conformance -commit 2300 -hang 5m \
-		&& go test -count=1 -run TestCopies/kills ./internal/program/conformance -runs 1000 \
-		&& go test -count=1 -timeout 30m -run TestCopies_Chaos ./internal/program/conformance -kills 1000 \
-		&& DISTGEAR_TESTS=whole go test -count=1 -timeout 30m -run TestCopies_Outages ./internal/program/conformance -outage 3m -hang 5m \
-		&& go test -count=1 -timeout 2h -run 'TestSurvival_(Shapes|Examples|Files)' ./internal/program/conformance -strikes 1000 \
-		&& go test -count=1 -timeout 2h -run 'Test(Moving|Losing)$$' ./internal/program/conformance -runs 10 \
+		&& go test -count=1 -run TestHugeCommit ./internal/programtest/conformance -commit 2300 -hang 5m \
+		&& go test -count=1 -run TestCopies/kills ./internal/programtest/conformance -runs 1000 \
+		&& go test -count=1 -timeout 30m -run TestCopies_Chaos ./internal/programtest/conformance -kills 1000 \
+		&& DISTGEAR_TESTS=whole go test -count=1 -timeout 30m -run TestCopies_Outages ./internal/programtest/conformance -outage 3m -hang 5m \
+		&& go test -count=1 -timeout 2h -run 'TestSurvival_(Shapes|Examples|Files)' ./internal/programtest/conformance -strikes 1000 \
+		&& go test -count=1 -timeout 2h -run 'Test(Moving|Losing)$$' ./internal/programtest/conformance -runs 10 \
 		&& go test -count=1 -run TestCrash ./internal/runs -whole \
 		&& go test -count=1 -timeout 20m -run TestChaos ./internal/tasks -soak 60s \
 		&& go test -race -count=1 -timeout 20m -run TestDurable_Chaos . -chaos 60s \
@@ -71,24 +71,24 @@ jitter:
 
 # Every unchanged program RUNS times on a busy machine. A failure prints the command that repeats it.
 corpus:
-	DISTGEAR_SEED=new go test -v -timeout 0 -run '^TestPrograms$$' ./internal/program/conformance -runs $(RUNS) -busy 2
+	DISTGEAR_SEED=new go test -v -timeout 0 -run '^TestPrograms$$' ./internal/programtest/conformance -runs $(RUNS) -busy 2
 
 # A GOROOT in .bin/goroot, in which an editor understands the woven runtime.
 goroot:
-	go run ./internal/program/workbench goroot
+	go run ./internal/programtest/workbench goroot
 
 runtime-lint:
 	bash .ci/run runtime
 
 # Which statements of the woven runtime the corpus reaches; to add one program: make runtime-coverage COVER="-add -run TestPrograms/zoo"
 runtime-coverage:
-	go run ./internal/program/workbench coverage $(COVER)
+	go run ./internal/programtest/workbench coverage $(COVER)
 
 # Go's own tests, with objects made in one process and used in another; for a library: make judge JUDGE=MODULE@VERSION
 # crypto/x509 is left out, because its tests generate large RSA keys at the start of every process.
 judge:
-	go run ./internal/program/judge $(JUDGE)
-	go test -tags simd -run '^TestVectorStores$$' ./internal/program/conformance
+	go run ./internal/programtest/judge $(JUDGE)
+	go test -tags simd -run '^TestVectorStores$$' ./internal/programtest/conformance
 
 bench:
 	go test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...

@@ -19,7 +19,7 @@ import (
 	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // recordedPrograms is a programBackend with the runs "a/b", which follows an order to stop, "deaf",

@@ -16,7 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"

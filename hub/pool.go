@@ -8,8 +8,8 @@ import (
 
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/program/pool"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // poolServer connects a pool.State to the standing workers and the uploaders. All hubs receive

@@ -5,7 +5,7 @@ import (
 
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/program/pool"
+	"github.com/distgear/distgear/internal/programhub/pool"
 	"github.com/distgear/distgear/internal/rights"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // programServer tells the relays of woven programs where their runs are kept, and keeps those that

@@ -10,7 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program/pages"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // compareEvery is how often the record of program runs is compared with the hub's states.

@@ -10,7 +10,7 @@ import (
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"

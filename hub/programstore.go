@@ -6,7 +6,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/pages"
-	"github.com/distgear/distgear/internal/program/store"
+	"github.com/distgear/distgear/internal/programhub/store"
 )
 
 const (

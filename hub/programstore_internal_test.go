@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine/program/pages"
-	"github.com/distgear/distgear/internal/program/store"
+	"github.com/distgear/distgear/internal/programhub/store"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )

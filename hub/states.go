@@ -16,8 +16,8 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
-	"github.com/distgear/distgear/internal/program/stateview"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/stateview"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // maxListedStates keeps a list within one message.

@@ -8,7 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/testkit"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/internal/cli/show"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 func programPath(name string) string { return "/v1/programs/" + url.PathEscape(name) }

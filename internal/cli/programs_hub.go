@@ -22,9 +22,9 @@ import (
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/guard"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/pool"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/settings"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/pool"
-	"github.com/distgear/distgear/internal/program/ship"
 	"github.com/distgear/distgear/internal/program/sshhosts"
 	"github.com/distgear/distgear/internal/program/worker"
+	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

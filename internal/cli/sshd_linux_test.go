@@ -114,7 +114,7 @@ func TestSSHD_Hosts(t *testing.T) {
 	})
 
 	t.Run("lazy arrays", func(t *testing.T) {
-		const folder = "../program/conformance/testdata/programs/lazyfaults"
+		const folder = "../programtest/conformance/testdata/programs/lazyfaults"
 		expected, err := os.ReadFile(folder + "/expected.txt")
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/internal/cli/show"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 func (a *app) stateCmd() *cobra.Command {

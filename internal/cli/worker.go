@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/ship"
 	"github.com/distgear/distgear/internal/program/sshhosts"
 	"github.com/distgear/distgear/internal/program/toolchain"
 	"github.com/distgear/distgear/internal/program/worker"
+	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/settings"
 )
 

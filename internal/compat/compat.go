@@ -9,7 +9,7 @@
 //
 // testdata/copies has the states of a woven server. Their test lies with that server's builds:
 //
-//	go test ./internal/program/conformance -run TestCopies_Upgrades/kept -fill state-2.tgz
+//	go test ./internal/programtest/conformance -run TestCopies_Upgrades/kept -fill state-2.tgz
 //
 // testdata/meaning has a state with times as keys and with settings, for TestCopies_StoredValuesMeanTheSame.
 package compat

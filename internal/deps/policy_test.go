@@ -89,11 +89,11 @@ var policy = []importRule{
 	// Edits Go's source, and copies the messages into the standard library.
 	{path: "internal/program/toolchain", may: "internal/program/patch internal/woven"},
 	{path: "internal/woven/protocol/protocoltest", may: "internal/woven/protocol"}, // for tests
-	{path: "internal/program/survey"},                                              // for tests
+	{path: "internal/programtest/survey"},                                          // for tests
 	// Interprets the requests to a run's store.
 	{path: "internal/machine/program/pages", pure: true, may: "internal/woven/protocol"},
 	// Serves those requests, from a file or through a hub.
-	{path: "internal/program/store", may: "internal/disk internal/machine/program/pages internal/woven/protocol"},
+	{path: "internal/programhub/store", may: "internal/disk internal/machine/program/pages internal/woven/protocol"},
 	// The shared objects of a run, and who holds each.
 	{path: "internal/machine/program/heap", pure: true, may: "internal/woven/protocol"},
 	{path: "internal/machine/program/heap/heaptest", may: "internal/woven/protocol/protocoltest internal/woven/protocol"}, // for tests
@@ -104,7 +104,7 @@ var policy = []importRule{
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Serves a coordinator over local sockets.
-	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/program/store internal/woven/protocol"},
+	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/programhub/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/roots", may: "internal/spelling"},
 	{path: "internal/program/check", may: "internal/program/roots internal/woven/spine"},
@@ -130,14 +130,14 @@ var policy = []importRule{
 	// ── The ledger.
 
 	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
-	{path: "internal/program/status"},
-	{path: "internal/program/bundle", may: "internal/woven"},
+	{path: "internal/programhub/status"},
+	{path: "internal/program/bundle"},
 	// The files that other machines need for a run, and their cache.
-	{path: "internal/program/ship", may: "internal/bytesize internal/program/bundle github.com/klauspost/compress/zstd"},
+	{path: "internal/programhub/ship", may: "internal/bytesize github.com/klauspost/compress/zstd"},
 	// Reads the state of copies for operators, at the hub.
-	{path: "internal/program/stateview", may: "internal/machine/program/coordinator internal/machine/program/heap internal/program/status internal/woven/catalogue internal/woven/protocol"},
+	{path: "internal/programhub/stateview", may: "internal/machine/program/coordinator internal/machine/program/heap internal/programhub/status internal/woven/catalogue internal/woven/protocol"},
 	// The hub's side of standing workers, and its messages.
-	{path: "internal/program/pool", may: "internal/bytesize internal/program/ship internal/program/status"},
+	{path: "internal/programhub/pool", may: "internal/bytesize internal/programhub/ship internal/programhub/status"},
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
@@ -145,7 +145,7 @@ var policy = []importRule{
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
-	{path: "internal/ledger", may: "internal/program/status internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
+	{path: "internal/ledger", may: "internal/programhub/status internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// The only package that reads YAML; checks addresses, labels and times.
 	{path: "internal/settings", may: "internal/spelling internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
@@ -153,13 +153,13 @@ var policy = []importRule{
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
 	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/program/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/program/pool internal/program/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/program/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/programhub/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/programhub/pool internal/programhub/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
-	{path: "internal/program/relay", may: "internal/program/status internal/machine/program/pages internal/program/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
+	{path: "internal/program/relay", may: "internal/programhub/status internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Ends the sessions of a launcher that was killed.
 	{path: "internal/program/guard", may: "internal/program/relay"},
 	// Lends a node's sessions to subsystems, which must not import the root.
-	{path: "internal/nodeapi", may: "record internal/program/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "internal/nodeapi", may: "record internal/programhub/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 
 	// ── Runs of events, and tasks of executors.
 
@@ -180,7 +180,7 @@ var policy = []importRule{
 	{path: ".", may: "internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
-	{path: "internal/scrape", may: "internal/program/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
+	{path: "internal/scrape", may: "internal/programhub/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
 	// Serves a scrape over HTTP.
 	{path: "metrics", may: ". internal/scrape"},
 	// The only package that knows the client library of Prometheus.
@@ -211,15 +211,15 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/tasks internal/program/pool internal/program/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "gateway", may: "internal/tasks internal/programhub/pool internal/programhub/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
 	// Standing workers, and the runs that ask for them.
-	{path: "internal/program/worker", may: "internal/address internal/broker internal/ledger internal/program/launch internal/program/pool internal/program/ship"},
+	{path: "internal/program/worker", may: "internal/address internal/broker internal/ledger internal/program/launch internal/programhub/pool internal/programhub/ship"},
 	// Members on other machines, through ssh.
-	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/program/ship"},
+	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/programhub/ship"},
 	// Calls both go commands, and joins their outputs.
-	{path: "internal/program/build", may: "internal/settings internal/program/roots internal/program/bundle internal/program/toolchain"},
+	{path: "internal/program/build", may: "internal/settings internal/program/roots internal/program/bundle internal/programhub/ship internal/program/toolchain internal/woven"},
 	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/program/guard internal/program/pool internal/program/ship internal/program/sshhosts internal/program/worker internal/program/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/roots internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	{path: "internal/cli", may: "internal/program/guard internal/programhub/pool internal/programhub/ship internal/program/sshhosts internal/program/worker internal/programhub/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/roots internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Draw records, and run the demo.
 	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
 	// Only calls the command line.
@@ -254,11 +254,11 @@ var policy = []importRule{
 	// Runs a shop through the public API, and again linked with shrunk bounds.
 	{path: "internal/shopweek", may: ". executor hub schedule shared space internal/bounds"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/program/conformance", may: "hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	{path: "internal/programtest/conformance", may: "hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	// Gives the woven runtime an editor, linters and coverage.
-	{path: "internal/program/workbench", may: "internal/program/toolchain internal/woven"},
+	{path: "internal/programtest/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.
-	{path: "internal/program/judge", may: "internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	{path: "internal/programtest/judge", may: "internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	{path: "internal/deps"},
 }
 

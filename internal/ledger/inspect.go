@@ -3,7 +3,7 @@ package ledger
 import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // The kinds of command by which nodes ask a hub. Input and result are JSON. The

@@ -25,7 +25,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/program/pool"
+	"github.com/distgear/distgear/internal/programhub/pool"
 	"github.com/distgear/distgear/record"
 )
 

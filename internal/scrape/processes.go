@@ -6,7 +6,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // maxProcesses is how many processes of program runs a scrape describes.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // inspectProgramRun is an Inspector for a run with a live process, a lost one and a silent one.

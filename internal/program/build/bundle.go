@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/program/bundle"
+	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/settings"
 )
 
@@ -106,7 +107,7 @@ func (b *Builder) writeOverlay() (string, error) {
 	}
 
 	stubFile, overlayFile := filepath.Join(b.work.Name(), "stub.go"), filepath.Join(b.work.Name(), "overlay.json")
-	path, source := bundle.Stub(b.toolchain.PlainRoot)
+	path, source := plainStub(b.toolchain.PlainRoot)
 	overlay.Replace[path] = stubFile
 	data, _ := json.Marshal(overlay) // strings cannot fail
 	return overlayFile, errors.Join(os.WriteFile(stubFile, source, 0o600), os.WriteFile(overlayFile, data, 0o600))
@@ -159,7 +160,7 @@ func (b *Builder) writeParts(w io.Writer, config bundle.Config) error {
 	}
 	defer agent.Close()
 
-	return bundle.Write(w, plain, woven, bundle.LoadedPart(agent), config)
+	return bundle.Write(w, plain, woven, ship.LoadedPart(agent), config)
 }
 
 // checkReplaceable refuses to replace anything but an executable or an empty file, so that

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
-	"github.com/distgear/distgear/internal/program/store"
+	"github.com/distgear/distgear/internal/programhub/store"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/pages"
-	"github.com/distgear/distgear/internal/program/store"
+	"github.com/distgear/distgear/internal/programhub/store"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // A kind says what a frame between home's command and a guest means. Both ends are the same

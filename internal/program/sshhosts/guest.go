@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // GuestCommand is the hidden command that bootstrap.sh executes, with the folder of the cache.

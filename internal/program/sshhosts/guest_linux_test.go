@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/bytesize"
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 //go:embed bootstrap.sh

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // Load returns the CPU time that the host's member has used so far, and its memory in bytes.

@@ -38,7 +38,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // Lease is how long a host may be silent before its member is lost. It is the default at a hub too.

@@ -30,7 +30,7 @@ import (
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/program/pool"
+	"github.com/distgear/distgear/internal/programhub/pool"
 )
 
 const platform = runtime.GOOS + "/" + runtime.GOARCH

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/pool"
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // MemberCommand is the hidden command with which a worker starts a run's agent:

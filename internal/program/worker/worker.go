@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/program/pool"
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // Config describes a standing worker. Only Name may be empty.

@@ -63,7 +63,7 @@ func measureCoverage(ctx context.Context, tools *toolchain.Toolchain, repository
 // runCorpus runs the tests of package conformance at whole length. Every go command below them
 // inherits the overlay, which names only files of the woven GOROOT.
 func runCorpus(ctx context.Context, overlay string, testFlags []string) error {
-	args := []string{"test", "./internal/program/conformance", "-count=1", "-vet=off", "-timeout=0", "-skip=^TestPlain$"}
+	args := []string{"test", "./internal/programtest/conformance", "-count=1", "-vet=off", "-timeout=0", "-skip=^TestPlain$"}
 	cmd := exec.CommandContext(ctx, "go", append(args, testFlags...)...)
 	cmd.Env = append(os.Environ(), "DISTGEAR_TESTS=whole", "GOFLAGS="+os.Getenv("GOFLAGS")+" '"+overlay+"'")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr

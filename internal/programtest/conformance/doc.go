@@ -1,11 +1,11 @@
 // Package conformance tests that a program on several processes does what it does alone. It has only tests.
 //
-//	go test ./internal/program/conformance                                # a sample
-//	go test ./internal/program/conformance -run TestPrograms/dekker       # one program
-//	go test ./internal/program/conformance -timeout 0 -runs 300 -busy 2   # all, on a busy machine
-//	go test ./internal/program/conformance -release go1.27.3              # with another Go
-//	go test ./internal/program/conformance -run TestPrograms -arm64       # under qemu-aarch64-static
-//	go test ./internal/program/conformance -run Survival -strikes 100     # take many members away
+//	go test ./internal/programtest/conformance                                # a sample
+//	go test ./internal/programtest/conformance -run TestPrograms/dekker       # one program
+//	go test ./internal/programtest/conformance -timeout 0 -runs 300 -busy 2   # all, on a busy machine
+//	go test ./internal/programtest/conformance -release go1.27.3              # with another Go
+//	go test ./internal/programtest/conformance -run TestPrograms -arm64       # under qemu-aarch64-static
+//	go test ./internal/programtest/conformance -run Survival -strikes 100     # take many members away
 //
 // Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from the seed and its
 // number. A failure prints the command that draws them again; the order of goroutines is not

@@ -2,9 +2,9 @@
 // compiles only within a woven GOROOT, so editors, linters and go test -cover do not see it by
 // themselves. Run it from the root of the repository:
 //
-//	go run ./internal/program/workbench goroot                   # make goroot
-//	go run ./internal/program/workbench lint GOLANGCI-LINT       # make runtime-lint
-//	go run ./internal/program/workbench coverage [-add] [FLAGS]  # make runtime-coverage
+//	go run ./internal/programtest/workbench goroot                   # make goroot
+//	go run ./internal/programtest/workbench lint GOLANGCI-LINT       # make runtime-lint
+//	go run ./internal/programtest/workbench coverage [-add] [FLAGS]  # make runtime-coverage
 //
 // goroot makes .bin/goroot for an editor. lint runs go vet and the given golangci-lint, and fails
 // on a finding in one of our files. coverage runs the corpus, with the given flags of go test, and

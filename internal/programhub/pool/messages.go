@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // The claims of confined connections begin with these. No node has such a name.

@@ -1,4 +1,4 @@
-package bundle
+package build
 
 import (
 	"os"
@@ -8,8 +8,8 @@ import (
 	"github.com/distgear/distgear/internal/woven"
 )
 
-// Stub returns the file to add to the standard library in goroot for the plain part.
-func Stub(goroot string) (path string, source []byte) {
+// plainStub returns the file to add to the standard library in goroot for the plain part.
+func plainStub(goroot string) (path string, source []byte) {
 	const syscalls, syscallsBefore126 = "internal/runtime/syscall/linux", "internal/runtime/syscall"
 
 	text := woven.Stub()

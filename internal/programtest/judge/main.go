@@ -1,9 +1,9 @@
 // Judge runs the tests of Go's standard library, or of any module, with objects that one process
 // makes and another uses.
 //
-//	go run ./internal/program/judge compress/... hash/crc32   # packages, as for the go command
-//	go run ./internal/program/judge example.com/module@v1.2.3 # all packages of a module
-//	go run ./internal/program/judge -run TestRead example.com/module@v1.2.3/sub/...
+//	go run ./internal/programtest/judge compress/... hash/crc32   # packages, as for the go command
+//	go run ./internal/programtest/judge example.com/module@v1.2.3 # all packages of a module
+//	go run ./internal/programtest/judge -run TestRead example.com/module@v1.2.3/sub/...
 //
 // Most tests start no goroutine, so under `distgear test` they never leave home. The judge builds
 // them from changed copies of their files, in which calls hop to other processes: constructors and

@@ -22,7 +22,7 @@ func TestAdvice_EachFindingHasACase(t *testing.T) {
 	namesSetting := regexp.MustCompile(`the setting |\bin (own|shared)\b|\bto roots\b`)
 
 	seen := 0
-	for file, function := range functionsIn(t, "../check/*.go") {
+	for file, function := range functionsIn(t, "../../program/check/*.go") {
 		for node := range ast.Preorder(function) {
 			// A rule is its kind, its code and its advice. Verdicts on fields and go statements have no advice.
 			rule, ok := node.(*ast.CompositeLit)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 var agent, program = ship.New([]byte("agent")).ID, ship.New([]byte("program")).ID

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )

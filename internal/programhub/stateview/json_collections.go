@@ -12,7 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 )
 

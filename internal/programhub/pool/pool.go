@@ -30,8 +30,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/program/ship"
-	"github.com/distgear/distgear/internal/program/status"
+	"github.com/distgear/distgear/internal/programhub/ship"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 const (

@@ -29,7 +29,6 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/bytesize"
-	"github.com/distgear/distgear/internal/program/bundle"
 )
 
 // MaxSize is the greatest size of a file, in bytes.
@@ -121,7 +120,7 @@ func ReadAgent() (*File, error) {
 	}
 	defer self.Close() //nolint:errcheck // only read
 
-	loaded := bundle.LoadedPart(self)
+	loaded := LoadedPart(self)
 	content := make([]byte, loaded.Size())
 	if _, err := io.ReadFull(loaded, content); err != nil {
 		return nil, err

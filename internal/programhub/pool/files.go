@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/bytesize"
-	"github.com/distgear/distgear/internal/program/ship"
+	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // A file is the packed agent or program of an offer, as far as it has arrived. A program is one file

@@ -305,6 +305,6 @@ func (r *run) fatalf(format string, args ...any) {
 // settings describes the run, and how to draw it again.
 func (r *run) settings() string {
 	return fmt.Sprintf("%d processes, %v, spread %v, modes %v\n"+
-		"replay: DISTGEAR_SEED=%d go test ./internal/program/conformance -run '^%s$' -from %d -runs 1 -busy %d",
+		"replay: DISTGEAR_SEED=%d go test ./internal/programtest/conformance -run '^%s$' -from %d -runs 1 -busy %d",
 		r.Processes, r.Env, r.Spread, r.Modes, r.seed, strings.ReplaceAll(r.t.Name(), "/", "$/^"), r.number, *busy)
 }

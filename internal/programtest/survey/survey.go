@@ -6,7 +6,7 @@
 // Its test compares each list with the verdicts in testdata, and fails at a name without one. So a
 // new release is supported only after all that it adds has been judged:
 //
-//	go test ./internal/program/survey -goroot /path/to/go
+//	go test ./internal/programtest/survey -goroot /path/to/go
 package survey
 
 import (
