@@ -94,7 +94,7 @@ bench:
 	go test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
 	cd bench && go run .
 
-# Measures everything, and rewrites docs/performance.md, docs/growth.md and the README's table of speeds. See bench/README.md.
+# Measures everything, and rewrites docs/reference/performance.md, docs/reference/growth.md and the README's table of speeds. See bench/README.md.
 figures:
 	cd bench && go run ./pages -n $(ROUNDS)
 
@@ -108,7 +108,7 @@ fuzz:
 api:
 	go test ./internal/deps -run TestAPI -count=1 -rewrite
 
-# Rewrites the pages that are made of the program: docs/cli.md and docs/http.md.
+# Rewrites the pages that are made of the program: docs/reference/commands.md and docs/reference/http.md.
 pages:
 	go test ./internal/cli -run TestReference -count=1 -rewrite
 	go test ./gateway -run TestReference -count=1 -rewrite

@@ -55,7 +55,7 @@
 //
 // A command runs at most once per attempt, and a step never has two attempts at once. When a plan
 // with [Plan.Rollback] fails, every step that was done, or may have been, is undone in reverse
-// order of dependence. docs/guarantees.md lists all guarantees with their tests; comments refer to
+// order of dependence. docs/reference/guarantees.md lists all guarantees with their tests; comments refer to
 // them by number, such as S9.
 //
 // # Failures

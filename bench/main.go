@@ -7,7 +7,7 @@
 //	go run . -sides nats,grpc    only the rivals
 //	go run . -run commands-string -profile /tmp/p   profiles of caller and worker in /tmp/p
 //
-// The command in pages/ runs this one and the others, and writes docs/performance.md from their output.
+// The command in pages/ runs this one and the others, and writes docs/reference/performance.md from their output.
 //
 // # How it measures
 //

@@ -1,4 +1,4 @@
-# Rights for the certificates of `distgear certs --hub HOSTS --node admin,app`. See docs/security.md.
+# Rights for the certificates of `distgear certs --hub HOSTS --node admin,app`. See docs/operating/security.md.
 hubs: # they admit each other by this if they have no token
   may: hub
   certificate: hub

@@ -12,7 +12,7 @@
 // [New] returns the gateway as an http.Handler, for a server of your own. Any node may have a
 // gateway, or several.
 //
-// docs/http.md lists the routes and errors. GET /v1/openapi.json describes every path and
+// docs/reference/http.md lists the routes and errors. GET /v1/openapi.json describes every path and
 // shape.
 //
 // # Guarantees
@@ -34,5 +34,5 @@
 // a gateway behind a proxy needs a token.
 //
 // Beyond loopback, set Config.TLS, or mount the handler from [New] in a server with TLS.
-// Config.Rights gives clients names, rights and limits; see docs/security.md.
+// Config.Rights gives clients names, rights and limits; see docs/operating/security.md.
 package gateway

@@ -61,7 +61,7 @@ type Config struct {
 	Logger *slog.Logger
 
 	// Rights is the path of the file that gives further tokens and client certificates their
-	// rights and limits; see docs/security.md. Changes count within a second. If the file cannot
+	// rights and limits; see docs/operating/security.md. Changes count within a second. If the file cannot
 	// be read, [Listen] fails, and the handler of [New] logs that and accepts only Token.
 	Rights string
 

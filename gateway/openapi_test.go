@@ -309,9 +309,9 @@ func TestOpenAPI_Fields(t *testing.T) {
 	}
 }
 
-// TestProblemTable: docs/http.md lists each type of problem.
+// TestProblemTable: docs/reference/http.md lists each type of problem.
 func TestProblemTable(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "docs", "http.md"))
+	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "http.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ type problem struct {
 
 const typeBase = "https://pkg.go.dev/github.com/distgear/distgear/gateway#"
 
-// titles maps the slug of a problem to its title. docs/http.md lists the problems.
+// titles maps the slug of a problem to its title. docs/reference/http.md lists the problems.
 var titles = map[string]string{
 	"bad-request":        "The request is malformed",
 	"wrong-input":        "The input is not what the event or action takes",

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the routes in docs/http.md anew")
+var rewrite = flag.Bool("rewrite", false, "write the routes in docs/reference/http.md anew")
 
-// TestReference: docs/http.md lists the routes of the OpenAPI document.
+// TestReference: docs/reference/http.md lists the routes of the OpenAPI document.
 func TestReference(t *testing.T) {
-	path := filepath.Join("..", "docs", "http.md")
+	path := filepath.Join("..", "docs", "reference", "http.md")
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func TestReference(t *testing.T) {
 	before, rest, found := strings.Cut(string(page), "`make pages` -->\n")
 	_, after, ends := strings.Cut(rest, "<!-- end of routes -->")
 	if !found || !ends {
-		t.Fatal("docs/http.md has no place for the routes")
+		t.Fatal("docs/reference/http.md has no place for the routes")
 	}
 
 	want := before + "`make pages` -->\n" + routeTables() + "<!-- end of routes -->" + after
@@ -31,7 +31,7 @@ func TestReference(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if want != string(page) {
-		t.Error("docs/http.md is not up to date: run make pages")
+		t.Error("docs/reference/http.md is not up to date: run make pages")
 	}
 }
 

@@ -16,7 +16,7 @@
 // A [Scenario] is a self-checking program that several nodes run at once. [RunScenarios] runs it
 // alone, on nodes and in processes, with and without faults. [Same] runs a whole program as one
 // process and as several, and compares the output. The subpackage history checks the answers that
-// clients received against a model; crash and replay test durable events (docs/testing.md).
+// clients received against a model; crash and replay test durable events (docs/library/testing.md).
 //
 // Nodes.EncodeAll reveals within one process what sending does to values: an unexported field is
 // lost, a pointer is no longer shared, a result is too large.

@@ -1,5 +1,5 @@
 // Command pages measures everything once, and writes the figures into the documentation:
-// docs/performance.md, docs/growth.md, and the table of speeds in README.md. Run it in bench/.
+// docs/reference/performance.md, docs/reference/growth.md, and the table of speeds in README.md. Run it in bench/.
 //
 //	go run ./pages                  measure, keep the raw outputs in results/, and write the pages
 //	go run ./pages -from results    only write the pages, for example after a template has changed

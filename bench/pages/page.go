@@ -51,8 +51,8 @@ func renderPages(from, root string) (map[string]string, error) {
 	}
 
 	return map[string]string{
-		"docs/performance.md": texts["performance"],
-		"docs/growth.md":      texts["growth"],
+		"docs/reference/performance.md": texts["performance"],
+		"docs/reference/growth.md":      texts["growth"],
 		"README.md":           before + speedsBegin + texts["speeds"] + speedsEnd + after,
 	}, nil
 }

@@ -1,5 +1,5 @@
 # One run of a program on the workers of workers.yaml. It starts when the secret home-tls exists:
-# see docs/deploy.md.
+# see docs/operating/deploying.md.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -8,7 +8,7 @@
 //	distgear raise order '"desk"' --id o-1     an order, which waits for: distgear runs signal o-1 paid
 //	rollout                                    the new program, in place of the old one
 //
-// See docs/rollout.md.
+// See docs/library/events.md.
 package main
 
 import (

@@ -1,6 +1,6 @@
 package tests_test
 
-// This file has the code of docs/executors.md, besides its first program.
+// This file has the code of docs/library/executors.md, besides its first program.
 
 import (
 	"context"

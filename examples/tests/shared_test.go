@@ -1,6 +1,6 @@
 package tests_test
 
-// This file has the code of docs/shared.md, besides its first program.
+// This file has the code of docs/library/objects.md, besides its first program.
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-// Tutorial is the program that docs/tutorial.md builds, one command for each of its parts:
+// Tutorial is the program that docs/start/library.md builds, one command for each of its parts:
 //
 //	tutorial upload v2     call an action
 //	tutorial release v2    run a plan; release broken is undone

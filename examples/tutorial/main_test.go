@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// TestAlone: each part of docs/tutorial.md prints what the page says.
+// TestAlone: each part of docs/start/library.md prints what the page says.
 func TestAlone(t *testing.T) {
 	for command, want := range map[string]string{
 		"upload v2":      "upload v2\nuploaded: v2.tar",

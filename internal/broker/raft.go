@@ -9,7 +9,7 @@ import (
 // The election timers of nats-server (4 to 9 s) are package variables without an option. Embedded
 // servers use shorter ones; an external NATS keeps its own. Raft is safe with any timers: short ones
 // only cause needless elections when a disk or a process stalls. When the leader of the log is
-// killed, the ledger is silent until the election has ended. docs/performance.md has that pause with
+// killed, the ledger is silent until the election has ended. docs/reference/performance.md has that pause with
 // both sets of timers, under "Pauses after a failure".
 //
 //go:linkname minElectionTimeout github.com/nats-io/nats-server/v2/server.minElectionTimeout

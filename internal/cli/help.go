@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A helpText is the help of one command. docs/cli.md is generated from these texts.
+// A helpText is the help of one command. docs/reference/commands.md is generated from these texts.
 type helpText struct {
 	short   string // a verb and its object
 	long    string // optional: the full description

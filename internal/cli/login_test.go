@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestLogin follows docs/security.md, from the certificates to the audit.
+// TestLogin follows docs/operating/security.md, from the certificates to the audit.
 func TestLogin(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)

@@ -12,23 +12,23 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/cli.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/commands.md anew")
 
-// TestReference: docs/cli.md is what the commands say of themselves.
+// TestReference: docs/reference/commands.md is what the commands say of themselves.
 func TestReference(t *testing.T) {
 	root := newRoot(new(app))
 	makeHelpStrict(root)
 	addHelp(root)
 	want := reference(root)
 
-	path := filepath.Join("..", "..", "docs", "cli.md")
+	path := filepath.Join("..", "..", "docs", "reference", "commands.md")
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil { //nolint:gosec // a page
 			t.Fatal(err)
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("docs/cli.md is not up to date, %v: run make pages", err)
+		t.Errorf("docs/reference/commands.md is not up to date, %v: run make pages", err)
 	}
 }
 
@@ -52,7 +52,7 @@ func TestHelpTexts(t *testing.T) {
 	}
 }
 
-// TestHelpGroups: a command without a group would be missing from docs/cli.md.
+// TestHelpGroups: a command without a group would be missing from docs/reference/commands.md.
 func TestHelpGroups(t *testing.T) {
 	root := newRoot(new(app))
 	makeHelpStrict(root)

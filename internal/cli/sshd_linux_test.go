@@ -221,7 +221,7 @@ func TestSSHD_Hosts(t *testing.T) {
 
 // followTutorialOnMachines runs the commands of the tutorial's last sections, and compares their output.
 func followTutorialOnMachines(t *testing.T, l *lab) {
-	page, err := os.ReadFile("../../docs/programs-tutorial.md")
+	page, err := os.ReadFile("../../docs/start/program.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/testkit"
 )
 
-// TestProgramsTutorial: commands of docs/programs-tutorial.md print what the page shows. Those that
+// TestProgramsTutorial: commands of docs/start/program.md print what the page shows. Those that
 // need a woven toolchain are part of the whole length.
 //
 // The page also shows that the goroutines of the first version wait for a lock. That verdict comes from
@@ -19,7 +19,7 @@ import (
 func TestProgramsTutorial(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join("..", "..")
-	page, err := os.ReadFile(filepath.Join(root, "docs", "programs-tutorial.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "start", "program.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// named matches the tests that a sentence of docs/guarantees.md names: `TestX`, `TestX/sub`, in backticks.
+// named matches the tests that a sentence of docs/reference/guarantees.md names: `TestX`, `TestX/sub`, in backticks.
 var named = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Za-z0-9_]*)(/[^`]*)?`")
 
 // TestGuarantees: each promise (a list item or a row of a table) names the tests that hold it, and those tests exist.
@@ -56,7 +56,7 @@ func TestGuarantees(t *testing.T) {
 	}
 }
 
-// The sections of docs/guarantees.md whose rows and items are no promises that a test holds.
+// The sections of docs/reference/guarantees.md whose rows and items are no promises that a test holds.
 const (
 	limitsHeading     = "Limits"
 	unpromisedHeading = "What is not promised"
@@ -64,7 +64,7 @@ const (
 
 func readGuarantees(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, "docs", "guarantees.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "reference", "guarantees.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ var excerpt = regexp.MustCompile("(?s)<!-- ([^ \n]+\\.go) -->\n```go\n(.*?)\n```
 
 // TestExcerpts: code that a page has from a program is in that program, line for line; … stands for what is left out.
 func TestExcerpts(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
+	pages, err := filepath.Glob(filepath.Join(root, "docs", "*", "*.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,12 +183,12 @@ func TestExcerpts(t *testing.T) {
 	}
 }
 
-// exported matches what docs/concepts.md names of the API: `Plan`, `distgear.Plan`, `Run.Do`, `executor.Every`.
+// exported matches what docs/start/choosing.md names of the API: `Plan`, `distgear.Plan`, `Run.Do`, `executor.Every`.
 var exported = regexp.MustCompile("`(?:([a-z]+)\\.)?([A-Z][A-Za-z]+)(?:\\.([A-Z][A-Za-z]+))?(?:: true|\\([a-z]*\\))?`")
 
-// TestConcepts: the names in docs/concepts.md are those of the API.
+// TestConcepts: the names in docs/start/choosing.md are those of the API.
 func TestConcepts(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "concepts.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "start", "choosing.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

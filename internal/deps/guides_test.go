@@ -23,8 +23,8 @@ func asProgram(source string) string {
 // checks. So the program is compiled and run without a test binary of its own.
 func TestFirstPrograms(t *testing.T) {
 	for page, example := range map[string]string{
-		"docs/executors.md": "examples/tests/example_executor_test.go",
-		"docs/shared.md":    "examples/tests/example_shared_test.go",
+		"docs/library/executors.md": "examples/tests/example_executor_test.go",
+		"docs/library/objects.md":    "examples/tests/example_shared_test.go",
 	} {
 		source := readText(t, example)
 		output := exampleOutput.FindStringSubmatch(source)
@@ -39,9 +39,9 @@ func TestFirstPrograms(t *testing.T) {
 	}
 }
 
-// TestRecipes: the files that docs/recipes.md sends a contributor to exist.
+// TestRecipes: the files that docs/internals/recipes.md sends a contributor to exist.
 func TestRecipes(t *testing.T) {
-	paths := regexp.MustCompile("`([\\w/]+\\.(?:go|md|json|txtar))`").FindAllStringSubmatch(readText(t, "docs/recipes.md"), -1)
+	paths := regexp.MustCompile("`([\\w/]+\\.(?:go|md|json|txtar))`").FindAllStringSubmatch(readText(t, "docs/internals/recipes.md"), -1)
 	if len(paths) < 30 {
 		t.Fatalf("only %d files were found: does the pattern still fit the page?", len(paths))
 	}

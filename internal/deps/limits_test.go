@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TestLimits: each row of the tables of limits in docs/guarantees.md names the constant that has its value.
+// TestLimits: each row of the tables of limits in docs/reference/guarantees.md names the constant that has its value.
 // A name stands for all constants of that name, which then agree, or for those of one package: `runs.maxKept`.
 func TestLimits(t *testing.T) {
 	constants := constantsOf(t, load(t))

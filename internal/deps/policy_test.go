@@ -20,7 +20,7 @@ const (
 	screen = "charm.land/bubbletea/v2 charm.land/lipgloss/v2 github.com/charmbracelet/colorprofile github.com/charmbracelet/x/term github.com/charmbracelet/x/ansi"
 )
 
-// policy is the picture of docs/architecture.md as a table, from the bottom up: imports point down only. A package that is not here fails the test: add its
+// policy is the picture of docs/internals/architecture.md as a table, from the bottom up: imports point down only. A package that is not here fails the test: add its
 // row, and think about the arrow. Packages of one level that users import (shared, executor, schedule) do not import each other; gateway shows them all.
 var policy = []importRule{
 	// ── Values and texts.

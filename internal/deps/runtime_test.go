@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// What docs/runtime.md names, in backticks.
+// What docs/internals/runtime.md names, in backticks.
 var (
 	// A place is a file and what it declares: (`member/tokens.go`: `AcquireWord`, `token.acquire`).
 	placeInPage = regexp.MustCompile("\\(`([^`]+\\.go)`: ([^)]+)\\)")
@@ -23,9 +23,9 @@ var (
 	declaredName = regexp.MustCompile(`^(\w+\.)?(\w*[a-z][A-Z]|DG)\w*$`)
 )
 
-// TestRuntimePage: the folders, files and functions that docs/runtime.md names exist.
+// TestRuntimePage: the folders, files and functions that docs/internals/runtime.md names exist.
 func TestRuntimePage(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "runtime.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "internals", "runtime.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func TestArchive(t *testing.T) {
 	info, err := buildinfo.ReadFile(program)
 	must(t, err)
 	want := []string{
-		"LICENSE", "docs/deploy.md", "deploy/kubernetes/hubs.yaml", "licenses/go/LICENSE",
+		"LICENSE", "docs/operating/deploying.md", "deploy/kubernetes/hubs.yaml", "licenses/go/LICENSE",
 		"licenses/" + module + "/internal/console/dist/licenses.txt",
 	}
 	for _, dep := range info.Deps {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The file that docs/deploy.md installs has an entry for each folder that `distgear certs` makes there.
+// The file that docs/operating/deploying.md installs has an entry for each folder that `distgear certs` makes there.
 func TestDeployedFile(t *testing.T) {
 	file, err := Open("../../deploy/rights.yaml", slog.New(slog.DiscardHandler))
 	if err != nil {

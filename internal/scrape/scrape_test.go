@@ -260,7 +260,7 @@ func TestScrape_NamesAgreeWithPageDashboardAndAlerts(t *testing.T) {
 	}
 
 	selector, matcher := regexp.MustCompile(`\b((?:distgear|go|process)_\w+)(\{.*?\})?`), regexp.MustCompile(`(\w+)!?(="\w+")`)
-	for _, path := range []string{"docs/monitoring.md", "deploy/grafana/dashboard.json", "deploy/prometheus/alerts.yml"} {
+	for _, path := range []string{"docs/operating/monitoring.md", "deploy/grafana/dashboard.json", "deploy/prometheus/alerts.yml"} {
 		for _, m := range selector.FindAllStringSubmatch(read(path), -1) {
 			lines := strings.Join(regexp.MustCompile(`\b`+m[1]+`\b.*`).FindAllString(text, -1), "\n")
 			if lines == "" {
@@ -274,10 +274,10 @@ func TestScrape_NamesAgreeWithPageDashboardAndAlerts(t *testing.T) {
 		}
 	}
 
-	page := read("docs/monitoring.md")
+	page := read("docs/operating/monitoring.md")
 	for name := range s.Families {
 		if strings.HasPrefix(name, "distgear_") && !strings.Contains(page, "`"+name+"`") {
-			t.Errorf("docs/monitoring.md lacks %s", name)
+			t.Errorf("docs/operating/monitoring.md lacks %s", name)
 		}
 	}
 }

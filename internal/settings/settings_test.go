@@ -228,9 +228,9 @@ func write(t *testing.T, text string) string {
 	return file
 }
 
-// docs/configuration.md has a row for each setting, and its distgear.yaml is one.
+// docs/reference/configuration.md has a row for each setting, and its distgear.yaml is one.
 func TestPage(t *testing.T) {
-	text, err := os.ReadFile("../../docs/configuration.md")
+	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@
 // The source of commands keeps a table of slots for each destination. A command occupies a slot
 // until the source knows its outcome. The destination keeps the latest generation of each slot with
 // its outcome, so it can answer again without running the command again. This is the slot table of
-// NFSv4.1 sessions (RFC 5661, section 2.10.6); see also docs/architecture.md.
+// NFSv4.1 sessions (RFC 5661, section 2.10.6); see also docs/internals/architecture.md.
 //
 // A send is a one-way command. It has no slot and no report; credits from the destination limit how
 // many sends are in flight.

@@ -1,5 +1,5 @@
 // Package woven holds the source of all that runs inside a woven process. Package toolchain adds it
-// to a copy of the user's Go; docs/runtime.md explains how it works.
+// to a copy of the user's Go; docs/internals/runtime.md explains how it works.
 //
 // There are three kinds of source:
 //

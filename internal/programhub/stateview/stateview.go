@@ -1,5 +1,5 @@
 // Package stateview describes the state of a server's copies for operators, without any build of the server. It reads
-// the stored form of package catalogue; docs/copies-state.md describes the results.
+// the stored form of package catalogue; docs/reference/stored-types.md describes the results.
 //
 //	value, err := stateview.Show(inspection, status.StateRequest{Path: "srv.carts[anna]", Limit: 100})
 //	locks, err := stateview.Locks(inspection, 20)

@@ -23,7 +23,7 @@
 // The package lies below sync and has no write barriers. It must not use generic code of other
 // packages: the linker would let the program use these instances, too.
 //
-// docs/runtime.md explains the words, and follows a store, a Lock, a send, a go statement and an
+// docs/internals/runtime.md explains the words, and follows a store, a Lock, a send, a go statement and an
 // eviction through the files.
 //
 // # Files
