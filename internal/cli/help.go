@@ -119,7 +119,7 @@ Short goroutines usually stay at home; -spread all sends them to other processes
   luck        what is right only by luck of scheduling
   refused     cgo, plugins, timers that are sent over channels
 
-Beneath each go statement that may travel, it says whether its goroutines would survive the loss of their process, and names the lines that would expose them. For that it follows calls into all modules, and reports what is possible. Only a run shows whether checkpoints cost too much.
+Beneath each go statement that may travel, it says whether its goroutines would survive the loss of their process, and names the lines that would make them unrecoverable. For that it follows calls into all modules, and reports what is possible. Only a run shows whether checkpoints cost too much.
 
 Otherwise the command looks only at types, and reports nothing when it is in doubt. It does not read assembly or linknames, some of which keep a whole program at home. Whether a goroutine does travel is decided while the program runs, by what it holds and what moving it gains. To see what really happens, use "distgear run" with -explain or -race.
 
@@ -176,7 +176,7 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 	},
 	"state": {
 		short: "List, show and drop the states that copies of servers share",
-		long:  `A state is what the roots of a server lead to. It stays at the hub when all copies have ended. Without a subcommand, this lists the states.`,
+		long:  `A state is all that is reachable from the roots of a server. It stays at the hub when all copies have ended. Without a subcommand, this lists the states.`,
 		example: `  distgear state list
   distgear state show shop 'srv.sessions[anna]'
   distgear state locks shop

@@ -170,7 +170,7 @@ func (c *copyChecker) checkRoot(r root) {
 	}
 	if f := c.functionOf(r.variable); f == nil {
 		c.reportVariable(r.variable, r.name, rule{Differs, "unreached-root", "name a root that start-up makes"},
-			"no call seems to lead to the root %s, and a copy joins only when all roots exist", r.name)
+			"no call seems to reach the root %s, and a copy joins only when all roots exist", r.name)
 	} else if c.mayRepeat(f) {
 		c.reportVariable(r.variable, r.name, rule{Differs, "repeated-root", "name the variable that keeps the one value"},
 			"the root %s may be made more than once, which ends the copy", r.name)

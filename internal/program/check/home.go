@@ -18,7 +18,7 @@ func (c *checker) runsOnlyAtHome(node ast.Node) bool {
 func (c *checker) howToKeepAtHome(node ast.Node) string {
 	free, isTraced := c.freeStartsBefore(node, 0)
 	if !isTraced {
-		return "list the go statements that lead here in the setting home"
+		return "list the go statements that reach this line in the setting home"
 	}
 
 	var places []string

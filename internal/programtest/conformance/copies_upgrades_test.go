@@ -133,7 +133,7 @@ func olderBuildsPassOnWhatTheyLack(t *testing.T, b builds) {
 	newer.expect(t, "keep receipt", "ok")
 
 	for command, message := range map[string]string{
-		"call ann": "has stored this function, and this build lacks it", "payment ann": "lacks its type", "text ann": "leads to main.cart.coupon",
+		"call ann": "has stored this function, and this build lacks it", "payment ann": "lacks its type", "text ann": "points to main.cart.coupon",
 		"use receipt": "the linker has left out its methods",
 	} {
 		if got := older.ask(command); !strings.Contains(got, message) {
@@ -156,7 +156,7 @@ func hazardsOfUpgradesAreReported(t *testing.T, b builds) {
 	older.expect(t, "guest", "ok")
 	older.stderr.await(t, "shares what main.guest points to")
 
-	b.second.withVariable("WITH_SEED=1").expectRefusal(t, "leads to a main.cart of this copy's start-up")
+	b.second.withVariable("WITH_SEED=1").expectRefusal(t, "a main.cart of this copy's start-up is reachable from a new root")
 	dropping := b.second
 	dropping.sharing.Dropped = []string{"main.cart.legacy", "main.key"}
 	dropping.expectRefusal(t, "main.key is listed in dropped:")

@@ -52,7 +52,7 @@ func TestPlacement_ByGain(t *testing.T) {
 		"many locks":   `it uses a lock or atomic word in the variable main.shards at main.go:\d+, once in `,
 		"small writes": `it uses a file at main.go:\d+, once in `,
 		"descriptor":   `it uses the descriptor of a file`,
-		"large heap":   `sharing what its goroutines lead to would take `,
+		"large heap":   `sharing the data reachable from its goroutines would take `,
 	} {
 		t.Run(use, func(t *testing.T) {
 			want := fmt.Sprintln(limit == "")

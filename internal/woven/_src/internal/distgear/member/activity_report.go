@@ -109,7 +109,7 @@ func (s *site) why() string {
 	case inMembers && s.Arrived() == 0:
 		return "It is started in members, and travels on only if another process is idle."
 	case inMembers && placer.Resting:
-		return "It has travelled, but the members rest now, because moving data and locks costs more than their work gains."
+		return "It has travelled, but the members take no work for now, because moving data and locks costs more than their work gains."
 	case inMembers:
 		return "It travels, because its goroutines waited for a processor while a member was idle."
 	case len(others) == 0:

@@ -105,9 +105,9 @@ func (s *anchorSearch) find(run func()) bool {
 		return false
 	}
 	if s.isOver() {
-		s.site.heaviest = "what its goroutines lead to"
+		s.site.heaviest = "the data reachable from its goroutines"
 		if s.through != "" {
-			s.site.heaviest = "what the variable " + s.through + " leads to"
+			s.site.heaviest = "the data reachable from the variable " + s.through
 		}
 		return false
 	}

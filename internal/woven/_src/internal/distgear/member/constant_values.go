@@ -45,13 +45,13 @@ func isEmbedded(t *abi.Type) bool {
 // warnOfBinding reports the store of something that only this build can read.
 func warnOfBinding(what string) {
 	warnOnce(describeCode(callerInProgram()) + " stores " + what + ", which means nothing to any other build, so the next will be refused " +
-		"until it drops that; keep it out of the state; if no other copy uses the field that leads to it, list that in own: and in dropped:")
+		"until it drops that; keep it out of the state; if no other copy uses the field from which it is reachable, list that in own: and in dropped:")
 }
 
 // describeLibraryValue is for warnOfBinding. target is nil for an unsafe.Pointer.
 func describeLibraryValue(target *abi.Type) string {
 	if target == nil {
-		return "an unsafe.Pointer or a reflect.Value that leads into this build's own data"
+		return "an unsafe.Pointer or a reflect.Value that points into this build's own data"
 	}
 	return "a pointer to a " + nameInBuild(target) + " in this build's own data"
 }

@@ -118,7 +118,7 @@ func judgeNewData(p unsafe.Pointer) {
 
 func refuseDiscarded(p unsafe.Pointer) {
 	if t := joining.discarded[startOfObject(p)]; t != nil {
-		refuseState([]string{"a new root or field leads to a " + storedName(t) + " of this copy's start-up, which the stored ones replace; " +
+		refuseState([]string{"a " + storedName(t) + " of this copy's start-up is reachable from a new root or field, but the stored objects replace it; " +
 			"leave the new one empty at the start, and fill it later under its lock"})
 	}
 }

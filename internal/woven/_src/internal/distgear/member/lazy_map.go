@@ -225,7 +225,7 @@ func (m *sharedMap) applyStale(mapType []byte, length uint64, keys []byte) {
 
 func (m *sharedMap) refuseRace() {
 	name, _ := runtime.DGTypeName(&m.typ.Type)
-	fail("concurrent map writes: this copy and another have changed a " + name + " at once; guard it with a lock that the roots lead to")
+	fail("concurrent map writes: this copy and another have changed a " + name + " at once; guard it with a lock that is reachable from the roots")
 }
 
 func (m *lazyMap) invalidate(identity string, exists bool) {

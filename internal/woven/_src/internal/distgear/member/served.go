@@ -258,7 +258,7 @@ func forgetServed(process uint32) {
 		if op.process != process {
 			continue
 		}
-		require(op.ticket != 0, "home has an operation of an exposed goroutine whose process is gone")
+		require(op.ticket != 0, "home has an operation of an unrecoverable goroutine whose process is gone")
 		if op.withdraw() {
 			delete(serving.open, op)
 		}

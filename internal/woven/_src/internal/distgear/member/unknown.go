@@ -97,7 +97,7 @@ func (o *object) storeUnknownPointer(w *protocol.Writer, p unsafe.Pointer) {
 // panicIfUnknown follows an access to a stand-in. It releases the lock if it panics.
 func (o *object) panicIfUnknown() {
 	if u := o.unknownPointer(); u != nil {
-		text := "distgear: this pointer leads to " + u.describe() + ", which only another build has"
+		text := "distgear: this pointer points to " + u.describe() + ", which only another build has"
 		unlock()
 		panic(text)
 	}
