@@ -41,7 +41,7 @@ func TestGuarantees(t *testing.T) {
 
 	found := 0
 	for heading, text := range sections(page) {
-		if heading == limitsHeading || heading == unpromisedHeading { // TestLimits checks the former
+		if heading == unpromisedHeading {
 			continue
 		}
 		for _, p := range promises(text) {
@@ -56,11 +56,8 @@ func TestGuarantees(t *testing.T) {
 	}
 }
 
-// The sections of docs/reference/guarantees.md whose rows and items are no promises that a test holds.
-const (
-	limitsHeading     = "Limits"
-	unpromisedHeading = "What is not promised"
-)
+// unpromisedHeading is the section of docs/reference/guarantees.md whose items are no promises that a test holds.
+const unpromisedHeading = "What is not promised"
 
 func readGuarantees(t *testing.T) string {
 	t.Helper()

@@ -24,7 +24,7 @@ func asProgram(source string) string {
 func TestFirstPrograms(t *testing.T) {
 	for page, example := range map[string]string{
 		"docs/library/executors.md": "examples/tests/example_executor_test.go",
-		"docs/library/objects.md":    "examples/tests/example_shared_test.go",
+		"docs/library/objects.md":   "examples/tests/example_shared_test.go",
 	} {
 		source := readText(t, example)
 		output := exampleOutput.FindStringSubmatch(source)

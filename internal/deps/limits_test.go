@@ -13,12 +13,18 @@ import (
 	"time"
 )
 
-// TestLimits: each row of the tables of limits in docs/reference/guarantees.md names the constant that has its value.
+// tableOfConstants matches a table whose last column is headed "Constant".
+var tableOfConstants = regexp.MustCompile(`(?m)^\|.*\| Constant \|\n(?:\|.*\n)+`)
+
+// TestLimits: in docs/reference/limits.md, each row of a table with the column "Constant" names the constant that has its value.
 // A name stands for all constants of that name, which then agree, or for those of one package: `runs.maxKept`.
 func TestLimits(t *testing.T) {
 	constants := constantsOf(t, load(t))
-	rows := promises(sections(readGuarantees(t))[limitsHeading])
-	if len(rows) < 50 {
+	var rows []string
+	for _, table := range tableOfConstants.FindAllString(readText(t, "docs/reference/limits.md"), -1) {
+		rows = append(rows, promises(table)...)
+	}
+	if len(rows) < 100 {
 		t.Errorf("only %d limits were found: does the test still fit the page?", len(rows))
 	}
 	for _, row := range rows {
@@ -57,8 +63,8 @@ func (l limit) is(value int64) bool {
 
 var (
 	written = regexp.MustCompile(`^(\d+(?: \d{3})*(?:\.\d+)?)(?: ([a-zA-Z]+))?(?:, encoded)?$`)
-	units   = map[string]float64{"": 1, "bytes": 1, "MB": 1e6, "KiB": 1 << 10, "MiB": 1 << 20}
-	times   = map[string]time.Duration{"s": time.Second, "min": time.Minute, "h": time.Hour, "day": 24 * time.Hour, "days": 24 * time.Hour}
+	units   = map[string]float64{"": 1, "bytes": 1, "MB": 1e6, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
+	times   = map[string]time.Duration{"ms": time.Millisecond, "s": time.Second, "min": time.Minute, "h": time.Hour, "day": 24 * time.Hour, "days": 24 * time.Hour}
 )
 
 // amount reads a number with its unit, such as "10 000" or "1.5 s".
