@@ -11,10 +11,15 @@ import (
 	"testing"
 )
 
-// named matches the tests that a sentence of docs/reference/guarantees.md names: `TestX`, `TestX/sub`, in backticks.
-var named = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Za-z0-9_]*)(/[^`]*)?`")
+var (
+	pageComment = regexp.MustCompile(`(?s)<!--.*?-->`)
 
-// TestGuarantees: each promise (a list item or a row of a table) names the tests that hold it, and those tests exist.
+	// testName matches a test that a page names: TestX, or TestX/sub.
+	testName = regexp.MustCompile(`\b((?:Test|Fuzz|Example)[A-Z_]\w*)(/[\w/-]+)?`)
+)
+
+// TestGuarantees: each promise of docs/reference/guarantees.md (a list item or a row of a table) has a comment
+// that names the tests that hold it, and those tests exist.
 func TestGuarantees(t *testing.T) {
 	tests := map[string]*file{}
 	load(t).each(func(_ string, f *file) {
@@ -27,7 +32,7 @@ func TestGuarantees(t *testing.T) {
 	})
 
 	page := readGuarantees(t)
-	for _, n := range named.FindAllStringSubmatch(page, -1) {
+	for _, n := range testName.FindAllStringSubmatch(page, -1) {
 		f := tests[n[1]]
 		if f == nil {
 			t.Errorf("there is no test %s", n[1])
@@ -46,8 +51,8 @@ func TestGuarantees(t *testing.T) {
 		}
 		for _, p := range promises(text) {
 			found++
-			if !named.MatchString(p) {
-				t.Errorf("no test is named in: %s", p)
+			if !slices.ContainsFunc(pageComment.FindAllString(p, -1), testName.MatchString) {
+				t.Errorf("no comment names a test in: %s", p)
 			}
 		}
 	}
