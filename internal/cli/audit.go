@@ -28,11 +28,11 @@ func (a *app) auditCmd() *cobra.Command {
 				return err
 			}
 
-			if !a.json {
+			if !a.JSON {
 				return a.printAudit(list.Records)
 			}
 			for _, raw := range list.Records {
-				if err := a.printResult(string(raw)); err != nil {
+				if err := a.PrintResult(string(raw)); err != nil {
 					return err
 				}
 			}
@@ -66,5 +66,5 @@ func (a *app) printAudit(records []json.RawMessage) error {
 		}
 		rows = append(rows, []string{fmt.Sprint(r.Number), r.At.Local().Format(time.RFC3339), r.Who, r.From, r.Method + " " + r.Path, cmp.Or(r.Run, "-"), status, cmp.Or(r.Reason, "-")})
 	}
-	return a.printTable(rows)
+	return a.PrintTable(rows)
 }

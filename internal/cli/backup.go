@@ -12,6 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/settings"
 )
 
@@ -26,15 +27,15 @@ func (a *app) backupCmd() *cobra.Command {
 				return a.verifyBackup(c.Context(), args[0])
 			}
 			if c.Flags().Changed("gateway") {
-				return exitErrorf(Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
+				return command.Errorf(command.Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
 			}
 
-			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.token, TLS: a.tls}
+			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.Token, TLS: a.TLS}
 			if err := s.Fill(distgear.ConfigFile); err != nil {
-				return exitErrorf(NeverRan, "%w", err)
+				return command.Errorf(command.NeverRan, "%w", err)
 			}
 			if s.Hub == "" && s.Serve != "" {
-				return exitErrorf(Usage, "the settings host a hub instead of joining one: give --hub the address that nodes join")
+				return command.Errorf(command.Usage, "the settings host a hub instead of joining one: give --hub the address that nodes join")
 			}
 
 			err := hub.Backup(c.Context(), args[0], hub.BackupConfig{
@@ -43,17 +44,17 @@ func (a *app) backupCmd() *cobra.Command {
 				Token:       s.Token,
 				Credentials: s.Credentials,
 				TLS:         s.TLS,
-				Logger:      slog.New(slog.NewTextHandler(a.errs, &slog.HandlerOptions{Level: slog.LevelWarn})),
+				Logger:      slog.New(slog.NewTextHandler(a.Errs, &slog.HandlerOptions{Level: slog.LevelWarn})),
 			})
 			if err != nil {
-				return exitErrorf(NeverRan, "%w", err)
+				return command.Errorf(command.NeverRan, "%w", err)
 			}
 
-			if a.json {
+			if a.JSON {
 				b, _ := json.Marshal(map[string]string{"dir": args[0]}) // strings cannot fail
-				return a.printResult(string(b))
+				return a.PrintResult(string(b))
 			}
-			return a.printResult(args[0])
+			return a.PrintResult(args[0])
 		},
 	}
 
@@ -68,27 +69,27 @@ func (a *app) backupCmd() *cobra.Command {
 func (a *app) verifyBackup(ctx context.Context, dir string) error {
 	info, err := hub.VerifyBackup(ctx, dir)
 	if err != nil {
-		return exitErrorf(Failed, "%w", err)
+		return command.Errorf(command.Failed, "%w", err)
 	}
 	a.noteUnlisted(info)
 
-	if a.json {
+	if a.JSON {
 		b, _ := json.Marshal(info) // plain data cannot fail
-		return a.printResult(string(b))
+		return a.PrintResult(string(b))
 	}
 	text := fmt.Sprintf("cluster %s, up to record %d", info.Cluster, info.LastRecord)
 	if !info.Made.IsZero() {
 		text += ", made " + info.Made.Format(time.RFC3339)
 	}
 	if info.Complete {
-		return a.printResult("whole: " + text)
+		return a.PrintResult("whole: " + text)
 	}
-	return a.printResult("readable: " + text)
+	return a.PrintResult("readable: " + text)
 }
 
 // noteUnlisted says what could not be verified.
 func (a *app) noteUnlisted(info hub.BackupInfo) {
 	if !info.Complete {
-		a.printNote("it has no list of its files, since an earlier release wrote it or its hub was killed: it can be read up to record %d, but later records may be missing", info.LastRecord)
+		a.PrintNote("it has no list of its files, since an earlier release wrote it or its hub was killed: it can be read up to record %d, but later records may be missing", info.LastRecord)
 	}
 }

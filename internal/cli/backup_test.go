@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // The settings in distgear.yaml hold for the hub, its gateway, the gateway's clients and backup.
@@ -44,19 +46,19 @@ func TestConfigFile_TokenAndBackup(t *testing.T) {
 
 	for _, c := range []struct {
 		args string
-		code Exit
+		code command.Exit
 		want string
 	}{
-		{"nodes --gateway " + urls.Gateway, OK, "alive"},
-		{"backup copy --json --hub " + urls.Hub, OK, `{"dir":"copy"}`},
-		{"backup copy --hub " + urls.Hub, NeverRan, "name a new directory"},
-		{"backup copy --verify", OK, "whole: cluster shop, up to record "},
-		{"backup . --verify", Failed, "neither a backup"},
-		{"backup copy --verify --hub " + urls.Hub, Usage, "verify"},
-		{"restore copy restored --json", OK, `"complete":true,"dirs":["restored"]}`},
-		{"restore copy restored", NeverRan, "name a new directory"},
-		{"restore copy two --hubs a,b", NeverRan, "not three"},
-		{"backup other --gateway " + urls.Gateway, Usage, "--hub"},
+		{"nodes --gateway " + urls.Gateway, command.OK, "alive"},
+		{"backup copy --json --hub " + urls.Hub, command.OK, `{"dir":"copy"}`},
+		{"backup copy --hub " + urls.Hub, command.NeverRan, "name a new directory"},
+		{"backup copy --verify", command.OK, "whole: cluster shop, up to record "},
+		{"backup . --verify", command.Failed, "neither a backup"},
+		{"backup copy --verify --hub " + urls.Hub, command.Usage, "verify"},
+		{"restore copy restored --json", command.OK, `"complete":true,"dirs":["restored"]}`},
+		{"restore copy restored", command.NeverRan, "name a new directory"},
+		{"restore copy two --hubs a,b", command.NeverRan, "not three"},
+		{"backup other --gateway " + urls.Gateway, command.Usage, "--hub"},
 	} {
 		var stdout, stderr bytes.Buffer
 		code := Run(ctx, strings.Fields(c.args), nil, &stdout, &stderr)

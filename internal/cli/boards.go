@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/blackboard"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 )
 
@@ -78,8 +79,8 @@ func (a *app) boardOrderCmd(verb, note string) *cobra.Command {
 
 // printBoardOrder says what follows from an order that is stored. note is its usual effect.
 func (a *app) printBoardOrder(raw json.RawMessage, name, verb, note string) error {
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 
 	var answer struct {
@@ -97,7 +98,7 @@ func (a *app) printBoardOrder(raw json.RawMessage, name, verb, note string) erro
 	case verb == "step" && s.State == blackboard.StateStopped && s.Pending == 0:
 		note = "stored, but no offer runs while the board is stopped: `distgear boards resume %s` ends that"
 	}
-	a.printNote(note, show.ShellQuote(name)) // users paste the note's commands into a shell
+	a.PrintNote(note, show.ShellQuote(name)) // users paste the note's commands into a shell
 	return nil
 }
 
@@ -115,8 +116,8 @@ func (a *app) boardsShowCmd() *cobra.Command {
 			path := boardPath(args[0]) + "?limit=" + strconv.Itoa(limit)
 			if watch {
 				return a.watchList(c.Context(), cl, path, "board", func(raw json.RawMessage) error {
-					if !a.json && isTerminal(a.out) && !isDumbTerminal() {
-						_, _ = fmt.Fprint(a.out, "\x1b[H\x1b[2J") // clears the screen; printBoard reports a failure to write
+					if !a.JSON && command.IsTerminal(a.Out) && !command.IsDumbTerminal() {
+						_, _ = fmt.Fprint(a.Out, "\x1b[H\x1b[2J") // clears the screen; printBoard reports a failure to write
 					}
 					return a.printBoard(raw)
 				})
@@ -136,8 +137,8 @@ func (a *app) boardsShowCmd() *cobra.Command {
 }
 
 func (a *app) printBoard(raw json.RawMessage) error {
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 
 	var s blackboard.Snapshot
@@ -173,7 +174,7 @@ func (a *app) printBoard(raw json.RawMessage) error {
 	}
 
 	for _, table := range [][][]string{statusRows(&s), hypotheses, agenda, trace} {
-		if err := a.printTable(table); err != nil {
+		if err := a.PrintTable(table); err != nil {
 			return err
 		}
 	}
@@ -293,7 +294,7 @@ func (p *tracePrinter) printStream(ctx context.Context, cl *client, path string,
 			return err
 		}
 	}
-	return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
+	return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
 }
 
 func (p *tracePrinter) printRecord(raw json.RawMessage) error {
@@ -304,13 +305,13 @@ func (p *tracePrinter) printRecord(raw json.RawMessage) error {
 
 	text := show.OneLine(traceLine(&r))
 	switch {
-	case p.app.json:
+	case p.app.JSON:
 		text = string(raw)
 	case !p.begun:
 		text = traceHeading() + "\n" + text
 	}
 	p.last, p.begun = r.Seq, true
-	return p.app.printResult(text)
+	return p.app.PrintResult(text)
 }
 
 // traceFormat has fixed widths, because later records are not known yet.

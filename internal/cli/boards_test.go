@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // cancelOnText ends a command that watches, once it has written a text.
@@ -65,7 +66,7 @@ func TestBoards_Commands(t *testing.T) {
 
 	for _, c := range []struct {
 		args string
-		exit Exit
+		exit command.Exit
 		want string
 	}{
 		{"", 0, `riddle +paused +0 +1 +1 +0 +0 `},
@@ -80,8 +81,8 @@ func TestBoards_Commands(t *testing.T) {
 		{"stop riddle --reason enough", 0, `stopped`},
 		{"show riddle --json", 0, `"state":"stopped","reason":"enough"`},
 		{"step riddle", 0, `no offer runs while the board is stopped`},
-		{"show nothing", NeverRan, `board "nothing"`},
-		{"why riddle 3", Usage, `such as 17\.2`},
+		{"show nothing", command.NeverRan, `board "nothing"`},
+		{"why riddle 3", command.Usage, `such as 17\.2`},
 	} {
 		if _, err := b.Wait(t.Context()); err != nil {
 			t.Fatal(err)
@@ -105,7 +106,7 @@ func TestBoards_OrdersWithoutANode(t *testing.T) {
 	n := geartest.Alone(t, geartest.Nodes{}).Here()
 	server := httptest.NewServer(gateway.New(n, gateway.Config{Logger: slog.New(slog.DiscardHandler)}))
 	defer server.Close()
-	want := func(args string, exit Exit, text string) {
+	want := func(args string, exit command.Exit, text string) {
 		t.Helper()
 		var out bytes.Buffer
 		if got := Run(t.Context(), strings.Fields("--gateway "+server.URL+" "+args), strings.NewReader(""), &out, &out); got != exit || !strings.Contains(out.String(), text) {
@@ -124,13 +125,13 @@ func TestBoards_OrdersWithoutANode(t *testing.T) {
 		t.Fatal(err)
 	}
 	runToRest()
-	want("doctor", Failed, "findings: 1") // only that the node is alone
+	want("doctor", command.Failed, "findings: 1") // only that the node is alone
 
 	for _, verb := range []string{"pause", "step", "stop", "resume"} {
 		want("boards "+verb+" b", 0, "stored, but no node runs b")
 	}
-	want("doctor", Failed, `no node runs board "b"; updates and orders that wait: 4`)
+	want("doctor", command.Failed, `no node runs board "b"; updates and orders that wait: 4`)
 
 	runToRest()
-	want("doctor", Failed, "findings: 1")
+	want("doctor", command.Failed, "findings: 1")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/internal/certs"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/settings"
 )
 
@@ -26,27 +27,27 @@ func (a *app) certsCmd() *cobra.Command {
 		Use: "certs DIR", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if c.Flags().Changed("valid") && flags.validity <= 0 {
-				return exitErrorf(Usage, "--valid must be more than zero")
+				return command.Errorf(command.Usage, "--valid must be more than zero")
 			}
 			requests, err := flags.requests(certs.Issued(args[0]))
 			if err != nil {
-				return exitErrorf(Usage, "%w", err)
+				return command.Errorf(command.Usage, "%w", err)
 			}
 
 			for _, r := range requests {
 				folder, err := certs.Issue(args[0], r)
 				if err != nil {
-					return exitErrorf(Failed, "%w", err)
+					return command.Errorf(command.Failed, "%w", err)
 				}
-				if a.json {
+				if a.JSON {
 					b, _ := json.Marshal(map[string]string{"name": r.Name, "dir": folder}) // strings cannot fail
 					folder = string(b)
 				}
-				if err := a.printResult(folder); err != nil {
+				if err := a.PrintResult(folder); err != nil {
 					return err
 				}
 			}
-			a.printNote("copy each folder to its machines and name it in DISTGEAR_TLS; the folder %s stays here, and is secret", certs.AuthorityFolder)
+			a.PrintNote("copy each folder to its machines and name it in DISTGEAR_TLS; the folder %s stays here, and is secret", certs.AuthorityFolder)
 			return nil
 		},
 	}

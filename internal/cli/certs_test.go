@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 func TestCerts_MakeAWorkingSet(t *testing.T) {
 	t.Chdir(t.TempDir())
-	expect := func(args string, code Exit, want string) {
+	expect := func(args string, code command.Exit, want string) {
 		t.Helper()
 		var out bytes.Buffer
 		if got := Run(t.Context(), strings.Fields(args), nil, &out, &out); got != code || !strings.Contains(filepath.ToSlash(out.String()), want) {
@@ -21,14 +23,14 @@ func TestCerts_MakeAWorkingSet(t *testing.T) {
 		}
 	}
 
-	expect("certs c --renew", Usage, "no certificates to renew")
-	expect("certs c --hub h1:4222", Usage, "without scheme and port")
-	expect("certs c --node Hub", Usage, "choose another")
-	expect("certs c", OK, "c/hub\nc/node\n")
-	expect("certs c", Usage, "has certificates already")
-	expect("certs c --node ann --json", OK, `"name":"ann"`)
-	expect("certs c --renew --valid 48h", OK, "c/ann\nc/hub\nc/node\n")
-	expect("hub --listen 127.0.0.1:0 --http 127.0.0.1:0 --tls c/node", NeverRan, "a client's certificate")
+	expect("certs c --renew", command.Usage, "no certificates to renew")
+	expect("certs c --hub h1:4222", command.Usage, "without scheme and port")
+	expect("certs c --node Hub", command.Usage, "choose another")
+	expect("certs c", command.OK, "c/hub\nc/node\n")
+	expect("certs c", command.Usage, "has certificates already")
+	expect("certs c --node ann --json", command.OK, `"name":"ann"`)
+	expect("certs c --renew --valid 48h", command.OK, "c/ann\nc/hub\nc/node\n")
+	expect("hub --listen 127.0.0.1:0 --http 127.0.0.1:0 --tls c/node", command.NeverRan, "a client's certificate")
 
 	if err := os.WriteFile("rights.yaml", []byte("ann: {may: hub, certificate: ann}\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -48,7 +50,7 @@ func TestCerts_MakeAWorkingSet(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	expect("whoami --tls c/ann --gateway "+urls.Gateway, OK, "ann")
-	expect("backup copy --tls c/node --hub "+urls.Hub, NeverRan, `refused the certificate of "node"`)
-	expect("backup copy --tls c/ann --hub "+urls.Hub, OK, "copy")
+	expect("whoami --tls c/ann --gateway "+urls.Gateway, command.OK, "ann")
+	expect("backup copy --tls c/node --hub "+urls.Hub, command.NeverRan, `refused the certificate of "node"`)
+	expect("backup copy --tls c/ann --hub "+urls.Hub, command.OK, "copy")
 }

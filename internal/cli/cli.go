@@ -1,24 +1,22 @@
 // Package cli implements the distgear command. It runs a demo, starts a hub, and operates a
-// cluster through its gateway.
+// cluster through its gateway. The commands for unchanged programs are in package programs, whose
+// tests of whole commands are here, since they need the whole command line.
 //
 //	os.Exit(int(cli.Main(os.Args[1:])))
 //
 // # Guarantees
 //
 // Results go to standard output, everything else to standard error. With --json, every line of
-// standard output is a JSON value. The exit codes are the constants of type Exit. The commands run,
-// build and test instead have the output and exit code of the program or of the go command.
+// standard output is a JSON value. The exit codes are the constants of type command.Exit.
 //
 // # Files
 //
-//   - cli.go: the root command and exit codes
+//   - cli.go: the root command
 //   - help.go, usage.go, complete.go: help texts, usage errors, shell completion
 //   - client.go, watch.go: requests to the gateway; watches that reconnect
-//   - output.go, escape.go: printing; escaping of users' text
+//   - age.go, escape.go: ages in tables; escaping of users' text
 //   - inspect.go: the commands locks, objects and queues, and the list code that others share
 //   - durable.go: the subcommands of runs that apply only to durable runs
-//   - programs.go, programs_hub.go, goflags.go: the commands run, build and test
-//   - programs_machines.go: the hosts and workers of a run
 //   - programruns.go: the command programs
 //
 // Every other file has the command that it is named for.
@@ -38,39 +36,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/cli/command"
+	"github.com/distgear/distgear/internal/cli/programs"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/settings"
 )
 
-// Exit is an exit code of the command.
-type Exit int
-
-// The exit codes.
-const (
-	OK          Exit = 0
-	Failed      Exit = 1 // the operation ran and failed
-	Usage       Exit = 2
-	NeverRan    Exit = 3
-	Unknown     Exit = 4 // the operation may have run
-	Unreachable Exit = 5 // no gateway answers
-)
-
-// exitError is an error with its exit code.
-type exitError struct {
-	code Exit
-	err  error
-}
-
-func (e *exitError) Error() string { return e.err.Error() }
-func (e *exitError) Unwrap() error { return e.err }
-
-func exitErrorf(code Exit, format string, args ...any) error {
-	return &exitError{code, fmt.Errorf(format, args...)}
-}
-
 // Main runs the command with the given arguments and returns its exit code. The first interrupt
 // stops the command gracefully, the second immediately.
-func Main(args []string) Exit {
+func Main(args []string) command.Exit {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
@@ -78,8 +52,8 @@ func Main(args []string) Exit {
 }
 
 // Run is like Main, but uses the given context and standard streams.
-func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) Exit {
-	root := newRoot(&app{in: in, out: out, errs: errs})
+func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) command.Exit {
+	root := newRoot(&app{Env: command.Env{In: in, Out: out, Errs: errs}})
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -89,10 +63,10 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		return OK
+		return command.OK
 	}
 
-	exitErr, hasCode := errors.AsType[*exitError](err)
+	exitErr, hasCode := errors.AsType[*command.Error](err)
 	if !hasCode { // cobra refused the arguments
 		err = fmt.Errorf("%w%s\nusage: %s", err, suggestSubcommands(cmd), usageLines(cmd))
 	}
@@ -101,18 +75,15 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	}
 
 	if hasCode {
-		return exitErr.code
+		return exitErr.Code
 	}
-	return Usage
+	return command.Usage
 }
 
-// app holds the standard streams and global flags, which all commands share.
+// app gives the commands of this package their streams and global flags.
 type app struct {
-	in        io.Reader
-	out, errs io.Writer
-
-	json                bool
-	gateway, token, tls string
+	command.Env
+	gateway string
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -122,14 +93,14 @@ func newRoot(a *app) *cobra.Command {
 	}
 
 	f := root.PersistentFlags()
-	f.BoolVar(&a.json, "json", false, "write JSON, one value per line")
+	f.BoolVar(&a.JSON, "json", false, "write JSON, one value per line")
 	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
-	f.StringVar(&a.token, "token", "", "access token: the cluster's, or one from its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
-	f.StringVar(&a.tls, "tls", "", "`folder` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
+	f.StringVar(&a.Token, "token", "", "access token: the cluster's, or one from its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
+	f.StringVar(&a.TLS, "tls", "", "`folder` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
 
+	root.AddCommand(programs.Commands(&a.Env)...)
 	root.AddCommand(
-		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.programRunsCmd(), a.stateCmd(), a.testBinaryCmd(), a.agentCmd(), a.guardCmd(),
-		a.workerCmd(), a.memberCmd(), a.guestCmd(),
+		a.programRunsCmd(), a.stateCmd(),
 		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(), a.boardsCmd(),
@@ -139,7 +110,7 @@ func newRoot(a *app) *cobra.Command {
 	)
 	a.addCompletion(root)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return exitErrorf(Usage, "%w\nsee %s --help", flagError(err), c.CommandPath())
+		return command.Errorf(command.Usage, "%w\nsee %s --help", command.FlagError(err), c.CommandPath())
 	})
 	return root
 }
@@ -149,7 +120,7 @@ func newRoot(a *app) *cobra.Command {
 func requireNonEmptyArgs(c *cobra.Command, args []string) error {
 	for i, what := range strings.Fields(c.Use)[1:] {
 		if i < len(args) && args[i] == "" && what == strings.ToUpper(what) && !strings.HasPrefix(what, "[") {
-			return exitErrorf(Usage, "%s is empty\nusage: %s", what, c.UseLine())
+			return command.Errorf(command.Usage, "%s is empty\nusage: %s", what, c.UseLine())
 		}
 	}
 	return nil
@@ -162,7 +133,7 @@ func (a *app) resolveToken() string {
 
 // resolveSettings returns the settings from the global flags, the environment and distgear.yaml.
 func (a *app) resolveSettings() settings.Settings {
-	s := settings.Settings{Token: cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN")), TLS: cmp.Or(a.tls, os.Getenv("DISTGEAR_TLS"))}
+	s := settings.Settings{Token: cmp.Or(a.Token, os.Getenv("DISTGEAR_TOKEN")), TLS: cmp.Or(a.TLS, os.Getenv("DISTGEAR_TLS"))}
 	_ = s.Fill(distgear.ConfigFile) // a faulty file stops a hub, in Join, but not a gateway's client
 	return s
 }

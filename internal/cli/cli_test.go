@@ -20,6 +20,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
@@ -188,7 +189,7 @@ func becomes(ts *testscript.TestScript, _ bool, args []string) {
 		var out bytes.Buffer
 		code := Run(context.Background(), []string{"runs", "show", args[0], "--json"}, strings.NewReader(""), &out, io.Discard)
 		var rec record.Run
-		return code == OK && json.Unmarshal(out.Bytes(), &rec) == nil && string(rec.State) == args[1]
+		return code == command.OK && json.Unmarshal(out.Bytes(), &rec) == nil && string(rec.State) == args[1]
 	})
 }
 
@@ -212,7 +213,7 @@ func TestHub_PortInUse(t *testing.T) {
 	for flag, free := range map[string]string{"--listen": "--http", "--http": "--listen"} {
 		var out, errs bytes.Buffer
 		code := Run(t.Context(), []string{"hub", flag, taken.Addr().String(), free, "127.0.0.1:0"}, strings.NewReader(""), &out, &errs)
-		if code != NeverRan || !strings.Contains(errs.String(), "give another one with "+flag) {
+		if code != command.NeverRan || !strings.Contains(errs.String(), "give another one with "+flag) {
 			t.Errorf("%s: exit code %d\n%s%s", flag, code, &out, &errs)
 		}
 	}
@@ -221,7 +222,7 @@ func TestHub_PortInUse(t *testing.T) {
 func TestDemoPlain(t *testing.T) {
 	t.Parallel()
 	var out, errs bytes.Buffer
-	if code := Run(t.Context(), []string{"demo", "--plain"}, strings.NewReader(""), &out, &errs); code != OK {
+	if code := Run(t.Context(), []string{"demo", "--plain"}, strings.NewReader(""), &out, &errs); code != command.OK {
 		t.Fatalf("exit code %d\n%s%s", code, &out, &errs)
 	}
 	for _, want := range []string{
@@ -237,7 +238,7 @@ func TestDemoPlain(t *testing.T) {
 func TestDemoJSON(t *testing.T) {
 	t.Parallel()
 	var out, errs bytes.Buffer
-	if code := Run(t.Context(), []string{"demo", "--json"}, strings.NewReader(""), &out, &errs); code != OK {
+	if code := Run(t.Context(), []string{"demo", "--json"}, strings.NewReader(""), &out, &errs); code != command.OK {
 		t.Fatalf("exit code %d\n%s%s", code, &out, &errs)
 	}
 	types := map[string]int{}
@@ -260,7 +261,7 @@ func TestDemoJSON(t *testing.T) {
 func TestDemoDurable(t *testing.T) {
 	t.Parallel()
 	var out, errs bytes.Buffer
-	if code := Run(t.Context(), []string{"demo", "--durable", "--plain"}, strings.NewReader(""), &out, &errs); code != OK {
+	if code := Run(t.Context(), []string{"demo", "--durable", "--plain"}, strings.NewReader(""), &out, &errs); code != command.OK {
 		t.Fatalf("exit code %d\n%s%s", code, &out, &errs)
 	}
 	for _, want := range []string{

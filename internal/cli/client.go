@@ -26,6 +26,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/internal/certs"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/settings"
 )
@@ -55,13 +56,13 @@ func (a *app) gatewayURL() (string, error) {
 
 	u, err := url.Parse(base)
 	if err == nil && (u.Scheme == "nats" || u.Scheme == "tls") {
-		return "", exitErrorf(Usage, "%s is where nodes join, not a gateway: give the URL that the hub printed as its gateway, such as %s", base, defaultGateway)
+		return "", command.Errorf(command.Usage, "%s is where nodes join, not a gateway: give the URL that the hub printed as its gateway, such as %s", base, defaultGateway)
 	}
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return "", exitErrorf(Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
+		return "", command.Errorf(command.Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
 	}
 	if u.Scheme == "http" && a.wantsTLS() && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
-		return "", exitErrorf(Usage, "TLS is set, but %s would get the token in the clear: give --gateway with https://", base)
+		return "", command.Errorf(command.Usage, "TLS is set, but %s would get the token in the clear: give --gateway with https://", base)
 	}
 	return strings.TrimRight(base, "/"), nil
 }
@@ -91,13 +92,13 @@ func (a *app) newClient() (*client, error) {
 	if s := a.resolveSettings(); fallback == (login{}) {
 		fallback = login{s.Token, s.TLS}
 	}
-	c := &client{base: base, getTimeout: defaultGetTimeout, verbatim: a.json, sawNATS: new(atomic.Bool)}
-	c.token = strings.TrimSpace(cmp.Or(a.token, os.Getenv("DISTGEAR_TOKEN"), fallback.Token))
+	c := &client{base: base, getTimeout: defaultGetTimeout, verbatim: a.JSON, sawNATS: new(atomic.Bool)}
+	c.token = strings.TrimSpace(cmp.Or(a.Token, os.Getenv("DISTGEAR_TOKEN"), fallback.Token))
 
 	var secure *tls.Config
-	if dir := cmp.Or(a.tls, os.Getenv("DISTGEAR_TLS"), fallback.TLS); dir != "" {
-		if c.certs, err = certs.Open(dir, slog.New(slog.NewTextHandler(a.errs, nil))); err != nil {
-			return nil, exitErrorf(Usage, "%w", err)
+	if dir := cmp.Or(a.TLS, os.Getenv("DISTGEAR_TLS"), fallback.TLS); dir != "" {
+		if c.certs, err = certs.Open(dir, slog.New(slog.NewTextHandler(a.Errs, nil))); err != nil {
+			return nil, command.Errorf(command.Usage, "%w", err)
 		}
 		secure = c.certs.Client()
 	}
@@ -172,28 +173,28 @@ func (p *problem) err() error {
 	case "unknown-schedule":
 		text += "\n`distgear schedules` lists those there are"
 	case "not-ready":
-		return exitErrorf(Failed, "%w: %s", errNotReady, text)
+		return command.Errorf(command.Failed, "%w: %s", errNotReady, text)
 	case "over-limit", "overloaded", "unavailable", "stopping":
 		text += ": try again later"
 	}
 
-	code := Failed
+	code := command.Failed
 	if slug == "bad-request" {
-		return exitErrorf(Usage, "%s", text)
+		return command.Errorf(command.Usage, "%s", text)
 	}
 	switch p.Outcome {
 	case "never ran":
-		code = NeverRan
+		code = command.NeverRan
 	case "unknown":
-		code = Unknown
+		code = command.Unknown
 		if p.Run != "" {
 			text += "\n`distgear runs show " + show.ShellQuote(p.Run) + "` tells more"
 		}
 	}
 	if slug == "wrong-input" {
-		return exitErrorf(code, "%w", wrongInputError(text))
+		return command.Errorf(code, "%w", wrongInputError(text))
 	}
-	return exitErrorf(code, "%s", text)
+	return command.Errorf(code, "%s", text)
 }
 
 // wrongInputError is the gateway's reason for refusing an input or the value of a signal.
@@ -216,7 +217,7 @@ func adviseLenient(err error, advice string) error {
 func (c *client) do(ctx context.Context, method, path string, body []byte, accept string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, exitErrorf(Usage, "%w", err)
+		return nil, command.Errorf(command.Usage, "%w", err)
 	}
 
 	if body != nil {
@@ -249,25 +250,25 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, accep
 		}
 		// Unless dialling failed, a request that changes state may have taken effect.
 		if op, ok := errors.AsType[*net.OpError](err); method != http.MethodGet && (!ok || op.Op != "dial") {
-			return nil, exitErrorf(Unknown, "%s did not answer: %w", c.base, err)
+			return nil, command.Errorf(command.Unknown, "%s did not answer: %w", c.base, err)
 		}
-		return nil, exitErrorf(Unreachable, "no hub answers at %s: start one with `distgear hub`, or say where it is with --gateway (%w)", c.base, err)
+		return nil, command.Errorf(command.Unreachable, "no hub answers at %s: start one with `distgear hub`, or say where it is with --gateway (%w)", c.base, err)
 
 	case res.StatusCode >= 400:
 		defer res.Body.Close()
 		p := problem{Status: res.StatusCode}
 		b, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // use whatever part arrived
 		if strings.Contains(string(b), "HTTP request to an HTTPS server") {
-			return nil, exitErrorf(Unreachable, "%s wants TLS: give --gateway with https://", c.base)
+			return nil, command.Errorf(command.Unreachable, "%s wants TLS: give --gateway with https://", c.base)
 		}
 		if json.Unmarshal(b, &p) != nil || p.Type == "" {
-			return nil, exitErrorf(Unreachable, "%s answers %s, but is no gateway of DistGear", c.base, res.Status)
+			return nil, command.Errorf(command.Unreachable, "%s answers %s, but is no gateway of DistGear", c.base, res.Status)
 		}
 		if res.StatusCode == http.StatusUnauthorized && c.token != "" {
-			return nil, exitErrorf(NeverRan, "the gateway does not take this token: give another with --token or DISTGEAR_TOKEN")
+			return nil, command.Errorf(command.NeverRan, "the gateway does not take this token: give another with --token or DISTGEAR_TOKEN")
 		}
 		if why := c.certs.ExplainAnonymous(); res.StatusCode == http.StatusUnauthorized && why != "" {
-			return nil, exitErrorf(NeverRan, "%w\n%s", p.err(), why)
+			return nil, command.Errorf(command.NeverRan, "%w\n%s", p.err(), why)
 		}
 		if other, ok := moveSlashesToQuery(path); ok && strings.HasSuffix(p.Type, "#not-found") {
 			// A proxy has decoded the slashes. This form is only the second try, since older gateways refuse it.
@@ -300,16 +301,16 @@ func moveSlashesToQuery(target string) (string, bool) {
 func (c *client) wrongProtocolError(err error) error {
 	switch text := err.Error(); {
 	case c.sawNATS != nil && c.sawNATS.Load():
-		return exitErrorf(Unreachable, "%s speaks NATS: nodes join a hub there (DISTGEAR_HUB). The hub's gateway has another port, which it printed when it started: give that with --gateway, such as %s", c.base, defaultGateway)
+		return command.Errorf(command.Unreachable, "%s speaks NATS: nodes join a hub there (DISTGEAR_HUB). The hub's gateway has another port, which it printed when it started: give that with --gateway, such as %s", c.base, defaultGateway)
 	case strings.Contains(text, "server gave HTTP response to HTTPS client"):
-		return exitErrorf(Unreachable, "%s speaks HTTP without TLS: give --gateway with http://", c.base)
+		return command.Errorf(command.Unreachable, "%s speaks HTTP without TLS: give --gateway with http://", c.base)
 	case strings.Contains(text, "tls: ") && strings.Contains(text, "certificate"):
 		if c.certs == nil {
-			return exitErrorf(Unreachable, "%s: %w\ngive --tls or DISTGEAR_TLS a folder with the cluster's ca.crt", c.base, err)
+			return command.Errorf(command.Unreachable, "%s: %w\ngive --tls or DISTGEAR_TLS a folder with the cluster's ca.crt", c.base, err)
 		}
-		return exitErrorf(Unreachable, "%s: %w", c.base, c.certs.Explain(err))
+		return command.Errorf(command.Unreachable, "%s: %w", c.base, c.certs.Explain(err))
 	case strings.Contains(text, "malformed HTTP"):
-		return exitErrorf(Unreachable, "%s speaks something else than HTTP: it is no gateway of DistGear", c.base)
+		return command.Errorf(command.Unreachable, "%s speaks something else than HTTP: it is no gateway of DistGear", c.base)
 	}
 	return nil
 }
@@ -321,7 +322,7 @@ const defaultGetTimeout = 15 * time.Second
 func (c *client) call(ctx context.Context, method, path string, in, out any) error {
 	if method == http.MethodGet {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, c.getTimeout, exitErrorf(Unreachable, "%s does not answer: is it frozen? Ask another hub, with --gateway", c.base))
+		ctx, cancel = context.WithTimeoutCause(ctx, c.getTimeout, command.Errorf(command.Unreachable, "%s does not answer: is it frozen? Ask another hub, with --gateway", c.base))
 		defer cancel()
 	}
 
@@ -329,7 +330,7 @@ func (c *client) call(ctx context.Context, method, path string, in, out any) err
 	if in != nil {
 		var err error
 		if body, err = json.Marshal(in); err != nil {
-			return exitErrorf(Usage, "%w", err)
+			return command.Errorf(command.Usage, "%w", err)
 		}
 	}
 
@@ -363,7 +364,7 @@ func (c *client) raise(ctx context.Context, path string, input []byte) (out []by
 		if ctx.Err() != nil {
 			return nil, 0, context.Cause(ctx)
 		}
-		return nil, 0, exitErrorf(Unknown, "the answer of %s broke off: %w", c.base, err)
+		return nil, 0, command.Errorf(command.Unknown, "the answer of %s broke off: %w", c.base, err)
 	}
 	return bytes.TrimSpace(out), res.StatusCode, nil
 }
@@ -373,7 +374,7 @@ func (c *client) truncatedError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return exitErrorf(Unreachable, "the answer of %s broke off: %w", c.base, err)
+	return command.Errorf(command.Unreachable, "the answer of %s broke off: %w", c.base, err)
 }
 
 // streamEvent is a server-sent event.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/testkit"
 )
 
@@ -73,7 +74,7 @@ func TestNodesWatch_HubReturns(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var out, errs screen
-	code := make(chan Exit, 1)
+	code := make(chan command.Exit, 1)
 	go func() {
 		code <- Run(ctx, []string{"nodes", "--watch", "--gateway", "http://" + addr}, strings.NewReader(""), &out, &errs)
 	}()
@@ -86,7 +87,7 @@ func TestNodesWatch_HubReturns(t *testing.T) {
 	defer again()
 	testkit.Eventually(t, "the hub is listed again", func() bool { return alive() > before })
 	cancel()
-	if c := <-code; c != OK || strings.Count(errs.String(), "waiting") != 1 {
+	if c := <-code; c != command.OK || strings.Count(errs.String(), "waiting") != 1 {
 		t.Errorf("interrupted: exit code %d, %s", c, &errs)
 	}
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -94,7 +95,7 @@ func TestNodesWatch_HubReturns(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-	if c := Run(t.Context(), []string{"nodes", "--watch", "--gateway", "http://" + l.Addr().String()}, strings.NewReader(""), &out, &errs); c != Unreachable {
+	if c := Run(t.Context(), []string{"nodes", "--watch", "--gateway", "http://" + l.Addr().String()}, strings.NewReader(""), &out, &errs); c != command.Unreachable {
 		t.Errorf("without a hub: exit code %d", c)
 	}
 }
@@ -105,13 +106,13 @@ func TestRaise_InterruptedInput(t *testing.T) {
 	defer w.Close() // ends who reads
 	ctx, cancel := context.WithCancel(t.Context())
 	var out, errs screen
-	code := make(chan Exit, 1)
+	code := make(chan command.Exit, 1)
 	go func() { code <- Run(ctx, []string{"raise", "x", "-"}, r, &out, &errs) }()
 	if _, err := w.Write([]byte("[1,")); err != nil { // it reads
 		t.Fatal(err)
 	}
 	cancel()
-	if c := <-code; c != NeverRan || !strings.Contains(errs.String(), "nothing was raised") {
+	if c := <-code; c != command.NeverRan || !strings.Contains(errs.String(), "nothing was raised") {
 		t.Errorf("exit code %d, %s", c, &errs)
 	}
 }
@@ -124,7 +125,7 @@ func TestToken_Wrong(t *testing.T) {
 	for token, want := range map[string]string{"": "wants a token", "guess": "does not take this token"} {
 		var out, errs screen
 		args := []string{"nodes", "--gateway", "http://" + addr, "--token", token}
-		if c := Run(t.Context(), args, strings.NewReader(""), &out, &errs); c != NeverRan || !strings.Contains(errs.String(), want) {
+		if c := Run(t.Context(), args, strings.NewReader(""), &out, &errs); c != command.NeverRan || !strings.Contains(errs.String(), want) {
 			t.Errorf("token %q: exit code %d, %s", token, c, &errs)
 		}
 	}
@@ -137,7 +138,7 @@ func TestLocksWatch_HubReturns(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var out, errs screen
-	code := make(chan Exit, 1)
+	code := make(chan command.Exit, 1)
 	go func() {
 		code <- Run(ctx, []string{"locks", "--watch", "--gateway", "http://" + addr}, strings.NewReader(""), &out, &errs)
 	}()
@@ -150,7 +151,7 @@ func TestLocksWatch_HubReturns(t *testing.T) {
 	defer stop2()
 	testkit.Eventually(t, "the locks are listed again", func() bool { return shown() > before })
 	cancel()
-	if c := <-code; c != OK {
+	if c := <-code; c != command.OK {
 		t.Errorf("exit code %d: %s", c, errs.String())
 	}
 }
@@ -164,7 +165,7 @@ func TestClient_FrozenGateway(t *testing.T) {
 	defer l.Close()
 	c := client{base: "http://" + l.Addr().String(), getTimeout: 50 * time.Millisecond}
 	err = c.call(t.Context(), "GET", "/v1/doctor", nil, new(any))
-	if e, ok := errors.AsType[*exitError](err); !ok || e.code != Unreachable || !strings.Contains(err.Error(), "frozen") {
+	if e, ok := errors.AsType[*command.Error](err); !ok || e.Code != command.Unreachable || !strings.Contains(err.Error(), "frozen") {
 		t.Fatal(err)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 func (a *app) consoleCmd() *cobra.Command {
@@ -28,10 +30,10 @@ func (a *app) consoleCmd() *cobra.Command {
 			// The token stays out of the address: other users could read it in the list of processes.
 			address := cl.base + "/"
 			text := address
-			if a.json {
+			if a.JSON {
 				text = fmt.Sprintf(`{"url":%q}`, address)
 			}
-			if err := a.printResult(text); err != nil || noOpen {
+			if err := a.PrintResult(text); err != nil || noOpen {
 				return err
 			}
 
@@ -52,16 +54,16 @@ func (c *client) findConsole(ctx context.Context) error {
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, c.base+"/", nil)
 	if err != nil {
-		return exitErrorf(Usage, "%w", err)
+		return command.Errorf(command.Usage, "%w", err)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return exitErrorf(NeverRan, "no gateway answers: %w; start one with `distgear hub`, or name it with --gateway", err)
+		return command.Errorf(command.NeverRan, "no gateway answers: %w; start one with `distgear hub`, or name it with --gateway", err)
 	}
 	defer resp.Body.Close()
 
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
-		return exitErrorf(NeverRan, "%s has no console (%s): it may be of an earlier release", c.base, resp.Status)
+		return command.Errorf(command.NeverRan, "%s has no console (%s): it may be of an earlier release", c.base, resp.Status)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/demo"
 )
 
@@ -18,14 +19,14 @@ func (a *app) demoCmd() *cobra.Command {
 		Use:  "demo",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			o := demo.Options{Out: a.out, Mode: demo.Plain, Durable: durable}
+			o := demo.Options{Out: a.Out, Mode: demo.Plain, Durable: durable}
 			switch {
-			case a.json:
+			case a.JSON:
 				o.Mode = demo.JSON
-			case !plain && isTerminal(a.out) && !isDumbTerminal(): // live mode moves the cursor
-				o.Mode, o.Ink = demo.Live, a.ink()
-				if isTerminal(a.in) {
-					o.In = a.in
+			case !plain && command.IsTerminal(a.Out) && !command.IsDumbTerminal(): // live mode moves the cursor
+				o.Mode, o.Ink = demo.Live, a.Ink()
+				if command.IsTerminal(a.In) {
+					o.In = a.In
 				}
 			}
 
@@ -33,10 +34,10 @@ func (a *app) demoCmd() *cobra.Command {
 			defer stop()
 			err := demo.Run(ctx, o)
 			if errors.Is(err, context.Canceled) {
-				return exitErrorf(Failed, "interrupted")
+				return command.Errorf(command.Failed, "interrupted")
 			}
 			if err != nil {
-				return exitErrorf(Failed, "%w", err)
+				return command.Errorf(command.Failed, "%w", err)
 			}
 			return nil
 		},
@@ -52,8 +53,8 @@ func (a *app) demoWorkerCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use: "demo-worker", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := demo.Worker(c.Context(), cluster.NodeName(name), hub, root, a.in, a.out); err != nil {
-				return exitErrorf(Failed, "%w", err)
+			if err := demo.Worker(c.Context(), cluster.NodeName(name), hub, root, a.In, a.Out); err != nil {
+				return command.Errorf(command.Failed, "%w", err)
 			}
 			return nil
 		},

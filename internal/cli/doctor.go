@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -33,15 +34,15 @@ func (a *app) doctorCmd() *cobra.Command {
 			}
 
 			text := string(raw)
-			if !a.json {
+			if !a.JSON {
 				text = describeHealth(&h)
 			}
-			if err := a.printResult(text); err != nil {
+			if err := a.PrintResult(text); err != nil {
 				return err
 			}
 
 			if !h.Well {
-				return exitErrorf(Failed, "findings: %d", len(h.Findings))
+				return command.Errorf(command.Failed, "findings: %d", len(h.Findings))
 			}
 			return nil
 		},

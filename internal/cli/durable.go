@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 )
 
@@ -44,7 +45,7 @@ func (a *app) runsApproveCmd() *cobra.Command {
 		Use: "approve ID NAME --yes|--no", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if yes == no {
-				return exitErrorf(Usage, "decide: --yes or --no")
+				return command.Errorf(command.Usage, "decide: --yes or --no")
 			}
 
 			body := map[string]any{"name": args[1], "approved": yes}
@@ -100,14 +101,14 @@ func (a *app) runsForkCmd() *cobra.Command {
 				return err
 			}
 
-			if a.json {
+			if a.JSON {
 				b, err := json.Marshal(fork)
 				if err != nil {
-					return exitErrorf(Unknown, "%w", err)
+					return command.Errorf(command.Unknown, "%w", err)
 				}
-				return a.printResult(string(b))
+				return a.PrintResult(string(b))
 			}
-			return a.printResult(fork.Run)
+			return a.PrintResult(fork.Run)
 		},
 	}
 
@@ -120,8 +121,8 @@ func (a *app) runsAdoptCmd() *cobra.Command {
 		Use: "adopt ID", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			err := a.sendRunOperation(c.Context(), runPath(args[0])+"/adopt", nil, args[0])
-			if e, ok := errors.AsType[*exitError](err); ok && strings.Contains(err.Error(), "parked again") {
-				return exitErrorf(e.code, "%w\nstart a program that can go on with it, such as the version that began it: then it goes on by itself; or `distgear runs cancel %s` undoes it", err, show.ShellQuote(args[0]))
+			if e, ok := errors.AsType[*command.Error](err); ok && strings.Contains(err.Error(), "parked again") {
+				return command.Errorf(e.Code, "%w\nstart a program that can go on with it, such as the version that began it: then it goes on by itself; or `distgear runs cancel %s` undoes it", err, show.ShellQuote(args[0]))
 			}
 			return err
 		},
@@ -134,7 +135,7 @@ func (a *app) runsTerminateCmd() *cobra.Command {
 		Use: "terminate ID --reason WHY", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if reason == "" {
-				return exitErrorf(Usage, "terminate needs a --reason: what the run did stays done, and its record says why")
+				return command.Errorf(command.Usage, "terminate needs a --reason: what the run did stays done, and its record says why")
 			}
 			return a.sendRunOperation(c.Context(), runPath(args[0])+"/terminate", map[string]string{"reason": reason}, args[0])
 		},

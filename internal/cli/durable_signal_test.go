@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
@@ -43,7 +44,7 @@ func TestSignal_Misspelt(t *testing.T) {
 					t.Error(err)
 				}
 			}()
-			send := func(want Exit, says string, args ...string) {
+			send := func(want command.Exit, says string, args ...string) {
 				t.Helper()
 				var out bytes.Buffer
 				if code := Run(t.Context(), append([]string{"runs", "signal"}, append(args, "--gateway", s.URL())...), strings.NewReader(""), &out, &out); code != want || !strings.Contains(out.String(), says) {
@@ -60,13 +61,13 @@ func TestSignal_Misspelt(t *testing.T) {
 					rec, err := n.FindRun(t.Context(), f.ID())
 					return err == nil && len(rec.Waits) > 0
 				})
-				send(NeverRan, `did you mean "amount"?`, id, "paid", `{"amuont": 3}`)
-				send(NeverRan, "nothing was sent", id, "paid", `{"amount": 3, "colour": "red"}`)
-				send(NeverRan, "want a number", id, "paid", `{"amount": "3"}`)
+				send(command.NeverRan, `did you mean "amount"?`, id, "paid", `{"amuont": 3}`)
+				send(command.NeverRan, "nothing was sent", id, "paid", `{"amount": 3, "colour": "red"}`)
+				send(command.NeverRan, "want a number", id, "paid", `{"amount": "3"}`)
 				if want > 0 {
-					send(OK, "", id, "paid", `{"amount": 3.0}`)
+					send(command.OK, "", id, "paid", `{"amount": 3.0}`)
 				} else {
-					send(OK, "", id, "paid", `{"amuont": 3}`, "--lenient")
+					send(command.OK, "", id, "paid", `{"amuont": 3}`, "--lenient")
 				}
 				if out, err := f.Wait(t.Context()); err != nil || out != want {
 					t.Errorf("%s: %d, %v", id, out, err)

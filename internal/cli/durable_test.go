@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/gateway"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/testkit"
 )
 
@@ -75,7 +76,7 @@ func TestParkedRuns(t *testing.T) {
 		return leave
 	}
 
-	distgearCommand := func(want Exit, says string, args ...string) {
+	distgearCommand := func(want command.Exit, says string, args ...string) {
 		t.Helper()
 		var out bytes.Buffer
 		if code := Run(t.Context(), append(args, "--gateway", s.URL()), strings.NewReader(""), &out, &out); code != want || !strings.Contains(out.String(), says) {
@@ -99,17 +100,17 @@ func TestParkedRuns(t *testing.T) {
 	}
 
 	leave := program("old", false)
-	distgearCommand(OK, "o1", "raise", "order", `"a book"`, "--async", "--id", "o1")
+	distgearCommand(command.OK, "o1", "raise", "order", `"a book"`, "--async", "--id", "o1")
 	becomes("waiting")
-	distgearCommand(OK, "until woken", "tasks", "distgear:events")
-	distgearCommand(OK, "until something wakes it", "tasks", "show", "distgear:events", "o1")
+	distgearCommand(command.OK, "until woken", "tasks", "distgear:events")
+	distgearCommand(command.OK, "until something wakes it", "tasks", "show", "distgear:events", "o1")
 	leave()
 
 	leave = program("new", true)
-	distgearCommand(OK, "", "runs", "signal", "o1", "paid")
+	distgearCommand(command.OK, "", "runs", "signal", "o1", "paid")
 	becomes("parked")
-	distgearCommand(NeverRan, "start a program", "runs", "adopt", "o1")
-	distgearCommand(Failed, "distgear runs adopt ID", "doctor")
+	distgearCommand(command.NeverRan, "start a program", "runs", "adopt", "o1")
+	distgearCommand(command.Failed, "distgear runs adopt ID", "doctor")
 	leave()
 
 	// A node retries parked runs a moment after it has joined. If it left just then, the run waits for a node.
@@ -122,14 +123,14 @@ func TestParkedRuns(t *testing.T) {
 		leave()
 	}
 
-	distgearCommand(NeverRan, "start a program", "runs", "adopt", "o1")
-	distgearCommand(NeverRan, "start a program", "runs", "cancel", "o1")
-	distgearCommand(NeverRan, "distgear runs cancel o1", "tasks", "cancel", "distgear:events", "o1")
+	distgearCommand(command.NeverRan, "start a program", "runs", "adopt", "o1")
+	distgearCommand(command.NeverRan, "start a program", "runs", "cancel", "o1")
+	distgearCommand(command.NeverRan, "distgear runs cancel o1", "tasks", "cancel", "distgear:events", "o1")
 	becomes("parked")
 
 	leave = program("newer", true)
 	defer leave()
-	distgearCommand(OK, "", "runs", "cancel", "o1")
+	distgearCommand(command.OK, "", "runs", "cancel", "o1")
 	becomes("cancelled")
-	distgearCommand(OK, "step check: new: check, after nothing\n", "runs", "show", "o1") // the whole reason why it was parked
+	distgearCommand(command.OK, "step check: new: check, after nothing\n", "runs", "show", "o1") // the whole reason why it was parked
 }

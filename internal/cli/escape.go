@@ -2,11 +2,9 @@ package cli
 
 import (
 	"encoding/json"
-	"fmt"
 	"reflect"
-	"strings"
-	"unicode/utf8"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 )
 
@@ -14,9 +12,9 @@ import (
 // strings in v for a terminal.
 func (a *app) decode(raw json.RawMessage, v any) error {
 	if err := json.Unmarshal(raw, v); err != nil {
-		return exitErrorf(Unknown, "the gateway sent what this version does not know: %w", err)
+		return command.Errorf(command.Unknown, "the gateway sent what this version does not know: %w", err)
 	}
-	if !a.json {
+	if !a.JSON {
 		escapeStrings(reflect.ValueOf(v))
 	}
 	return nil
@@ -31,7 +29,7 @@ func (c *client) escapeForTerminal(v any) {
 
 // escapeStrings makes all strings in v safe to write to a terminal. Names, reasons and errors
 // come from users and may contain anything. Raw JSON is left unchanged: it has its own escapes,
-// and printResult handles the remaining control characters.
+// and PrintResult handles the remaining control characters.
 func escapeStrings(v reflect.Value) {
 	switch v.Kind() { //nolint:exhaustive // others have no text
 	case reflect.Pointer:
@@ -70,23 +68,4 @@ func escapeStrings(v reflect.Value) {
 			v.SetMapIndex(key, text)
 		}
 	}
-}
-
-// escapeC1 escapes DEL and the C1 control characters, which JSON may contain unescaped. The
-// escapes do not change the value of a JSON string. ESC is kept: users' text has been escaped
-// already, so any colour sequence is the command's own.
-func escapeC1(text string) string {
-	var b strings.Builder
-	last := 0
-	for i, r := range text {
-		if r >= 0x7f && r <= 0x9f {
-			fmt.Fprintf(&b, `%s\u%04x`, text[last:i], r)
-			last = i + utf8.RuneLen(r)
-		}
-	}
-
-	if last == 0 {
-		return text
-	}
-	return b.String() + text[last:]
 }

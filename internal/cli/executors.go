@@ -85,12 +85,12 @@ func (a *app) sendOperation(ctx context.Context, method, path string, body any, 
 		return err
 	}
 
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 	for i := range args {
 		args[i] = show.ShellQuote(fmt.Sprint(args[i])) // users paste the note's commands into a shell
 	}
-	a.printNote(note, args...)
+	a.PrintNote(note, args...)
 	return nil
 }

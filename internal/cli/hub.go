@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -48,18 +49,18 @@ func (a *app) hubCmd() *cobra.Command {
 		Use:  "hub",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			log := slog.New(slog.NewTextHandler(a.errs, nil))
+			log := slog.New(slog.NewTextHandler(a.Errs, nil))
 			ctx, token := c.Context(), a.resolveToken()
 			resolved := a.resolveSettings()
 			rights = cmp.Or(rights, resolved.Rights)
 			if 0 < programMemory && programMemory < 1<<20 {
-				a.printNote("--program-memory is only %d bytes, so programs will work from disk; a size takes a unit, as in 4GiB", programMemory)
+				a.PrintNote("--program-memory is only %d bytes, so programs will work from disk; a size takes a unit, as in 4GiB", programMemory)
 			}
 			if 0 < retainBytes && retainBytes < 1<<20 {
-				a.printNote("--retain-size is only %d bytes, so the hub will soon refuse durable runs and tasks; a size takes a unit, as in 20GiB", retainBytes)
+				a.PrintNote("--retain-size is only %d bytes, so the hub will soon refuse durable runs and tasks; a size takes a unit, as in 20GiB", retainBytes)
 			}
 			if peers != "" {
-				a.printNote("waiting until two of the hubs %s are there", peers)
+				a.PrintNote("waiting until two of the hubs %s are there", peers)
 			}
 
 			n, err := distgear.Join(ctx, distgear.Config{
@@ -68,7 +69,7 @@ func (a *app) hubCmd() *cobra.Command {
 				TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights, MaxLevel: maxLevel,
 			})
 			if err != nil {
-				return exitErrorf(NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
+				return command.Errorf(command.NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
 			}
 			leave := func() error {
 				lctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
@@ -78,7 +79,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			s, err := gateway.Listen(n, http, gateway.Config{Token: token, TLS: resolved.TLS, Rights: rights, Logger: log, Origins: allowedOrigins(origins), Grace: requestGrace})
 			if err != nil {
-				return exitErrorf(NeverRan, "the gateway does not start: %w%s", errors.Join(err, leave()), portInUseHint(err, "--http"))
+				return command.Errorf(command.NeverRan, "the gateway does not start: %w%s", errors.Join(err, leave()), portInUseHint(err, "--http"))
 			}
 
 			ledger := "not known yet: see distgear doctor"
@@ -89,11 +90,11 @@ func (a *app) hubCmd() *cobra.Command {
 				ledger = describeStorage(&h)
 			}
 
-			if a.json {
+			if a.JSON {
 				b, _ := json.Marshal(map[string]string{"hub": address.Redact(n.HubURL()), "gateway": s.URL(), "node": string(n.Name()), "ledger": ledger}) // strings only
-				err = a.printResult(string(b))
+				err = a.PrintResult(string(b))
 			} else {
-				err = a.printResult(fmt.Sprintf("hub      %s\ngateway  %s\nledger   %s", address.Redact(n.HubURL()), s.URL(), ledger))
+				err = a.PrintResult(fmt.Sprintf("hub      %s\ngateway  %s\nledger   %s", address.Redact(n.HubURL()), s.URL(), ledger))
 			}
 			if err != nil {
 				return errors.Join(err, s.Close(), leave())
@@ -101,7 +102,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			err = errors.Join(s.Serve(ctx), leave())
 			if err != nil {
-				return exitErrorf(Failed, "%w", err)
+				return command.Errorf(command.Failed, "%w", err)
 			}
 			return nil
 		},

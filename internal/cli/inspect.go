@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/shared"
@@ -157,17 +158,17 @@ func (a *app) printList(what string, raw json.RawMessage, table func(*listRespon
 		return err
 	}
 	if f.More {
-		a.printNote("there are more: give a PREFIX, or a larger --limit")
+		a.PrintNote("there are more: give a PREFIX, or a larger --limit")
 	}
 
-	if a.json {
+	if a.JSON {
 		for _, name := range []string{what, "cycles", "workers"} {
 			var lines []json.RawMessage
 			if rawLists[name] != nil && json.Unmarshal(rawLists[name], &lines) != nil {
-				return exitErrorf(Unknown, "the gateway sent what this version does not know")
+				return command.Errorf(command.Unknown, "the gateway sent what this version does not know")
 			}
 			for _, l := range lines {
-				if err := a.printResult(string(l)); err != nil {
+				if err := a.PrintResult(string(l)); err != nil {
 					return err
 				}
 			}
@@ -175,11 +176,11 @@ func (a *app) printList(what string, raw json.RawMessage, table func(*listRespon
 		return nil
 	}
 
-	if err := a.printTable(table(&f)); err != nil {
+	if err := a.PrintTable(table(&f)); err != nil {
 		return err
 	}
 	for _, c := range f.Cycles {
-		if err := a.printResult("\nWAIT-FOR CYCLE" + describeCycle(c)); err != nil {
+		if err := a.PrintResult("\nWAIT-FOR CYCLE" + describeCycle(c)); err != nil {
 			return err
 		}
 	}

@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/shared"
 )
 
 func TestObjects_SayWhereMemoryIs(t *testing.T) {
 	var out strings.Builder
-	err := (&app{out: &out}).printTable(memoryRows([]shared.ObjectInfo{
+	err := (&command.Env{Out: &out}).PrintTable(memoryRows([]shared.ObjectInfo{
 		{Name: "carts", Kind: "map", InMemory: 1 << 20, OnDisk: 3 << 29, DiskReads: 9, DiskReadsPerSecond: 1.8},
 		{Name: "small", Kind: "map", InMemory: 100},
 		{Name: "distgear.program/shop", Kind: "program", OnDisk: 12 << 30, Program: &shared.ProgramInfo{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 )
@@ -126,7 +127,7 @@ func TestWatchLocks(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		out := &until{text: "accounts", stop: cancel}
 		var errs bytes.Buffer
-		if code := Run(ctx, []string{"locks", "--gateway", url, "-w", flag}, strings.NewReader(""), out, &errs); code != OK {
+		if code := Run(ctx, []string{"locks", "--gateway", url, "-w", flag}, strings.NewReader(""), out, &errs); code != command.OK {
 			t.Errorf("exit code %d\n%s%s", code, &out.b, &errs)
 		}
 		cancel()
@@ -139,7 +140,7 @@ func TestWatchRuns(t *testing.T) {
 	url, _ := serve(t)
 	cmd := func(args ...string) {
 		var out bytes.Buffer
-		if code := Run(t.Context(), append(args, "--gateway", url), strings.NewReader(""), &out, &out); code != OK {
+		if code := Run(t.Context(), append(args, "--gateway", url), strings.NewReader(""), &out, &out); code != command.OK {
 			t.Errorf("%q: exit code %d\n%s", args, code, &out)
 		}
 	}
@@ -165,7 +166,7 @@ func TestWatchRuns(t *testing.T) {
 				t.Errorf("not once %q", w)
 			}
 		}
-		if code != OK {
+		if code != command.OK {
 			t.Errorf("exit code %d\n%s%s", code, &ended.b, &errs)
 		}
 	}
@@ -181,7 +182,7 @@ func TestWatchTasks(t *testing.T) {
 			out.text = "frame-1"
 		}
 		var errs bytes.Buffer
-		if code := Run(ctx, append(args, "--gateway", url), strings.NewReader(""), out, &errs); code != OK {
+		if code := Run(ctx, append(args, "--gateway", url), strings.NewReader(""), out, &errs); code != command.OK {
 			t.Errorf("%q: exit code %d\n%s%s", args, code, &out.b, &errs)
 		}
 		cancel()
@@ -189,13 +190,13 @@ func TestWatchTasks(t *testing.T) {
 	// Of a task that ends it ends as that does.
 	out := &until{text: "leased", stop: func() {
 		var errs bytes.Buffer
-		if code := Run(t.Context(), []string{"tasks", "cancel", "render", "frame-1", "--gateway", url}, strings.NewReader(""), &errs, &errs); code != OK {
+		if code := Run(t.Context(), []string{"tasks", "cancel", "render", "frame-1", "--gateway", url}, strings.NewReader(""), &errs, &errs); code != command.OK {
 			t.Errorf("exit code %d\n%s", code, &errs)
 		}
 	}}
 	out.stop = sync.OnceFunc(out.stop)
 	var errs bytes.Buffer
-	if code := Run(t.Context(), []string{"tasks", "show", "render", "frame-1", "-w", "--gateway", url}, strings.NewReader(""), out, &errs); code != Failed || !strings.Contains(errs.String(), "cancelled") {
+	if code := Run(t.Context(), []string{"tasks", "show", "render", "frame-1", "-w", "--gateway", url}, strings.NewReader(""), out, &errs); code != command.Failed || !strings.Contains(errs.String(), "cancelled") {
 		t.Errorf("exit code %d\n%s%s", code, &out.b, &errs)
 	}
 }
@@ -212,13 +213,13 @@ func TestHub_SaysWhereTheLedgerIs(t *testing.T) {
 		out := &until{text: want, stop: cancel}
 		var errs bytes.Buffer
 		code := Run(ctx, append([]string{"hub", "--cluster", "tiers", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"}, args...), strings.NewReader(""), out, &errs)
-		if code != OK || !strings.Contains(out.b.String(), want) {
+		if code != command.OK || !strings.Contains(out.b.String(), want) {
 			t.Errorf("exit code %d\n%s%s", code, &out.b, &errs)
 		}
 		cancel()
 	}
 	var out, errs bytes.Buffer
-	if code := Run(t.Context(), []string{"hub", "--listen", "127.0.0.1:0", "--peers", "127.0.0.1:1"}, strings.NewReader(""), &out, &errs); code != NeverRan || !strings.Contains(errs.String(), "three") {
+	if code := Run(t.Context(), []string{"hub", "--listen", "127.0.0.1:0", "--peers", "127.0.0.1:1"}, strings.NewReader(""), &out, &errs); code != command.NeverRan || !strings.Contains(errs.String(), "three") {
 		t.Errorf("exit code %d\n%s%s", code, &out, &errs)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/rights"
 )
 
@@ -64,9 +65,9 @@ func (a *app) loginCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if cl.token = strings.TrimSpace(a.token); cl.token == "" {
+			if cl.token = strings.TrimSpace(a.Token); cl.token == "" {
 				if cl.token, err = a.askForToken(c.Context(), cl.base); err != nil {
-					return exitErrorf(NeverRan, "no token was read: %w", err)
+					return command.Errorf(command.NeverRan, "no token was read: %w", err)
 				}
 			}
 			if err := a.printIdentity(c.Context(), cl); err != nil {
@@ -79,9 +80,9 @@ func (a *app) loginCmd() *cobra.Command {
 			}
 			path, err := l.save(cl.base)
 			if err != nil {
-				return exitErrorf(Failed, "the login cannot be kept: %w", err)
+				return command.Errorf(command.Failed, "the login cannot be kept: %w", err)
 			}
-			a.printNote("commands for %s now use this login, which is kept in %s", cl.base, path)
+			a.PrintNote("commands for %s now use this login, which is kept in %s", cl.base, path)
 			return nil
 		},
 	}
@@ -89,17 +90,17 @@ func (a *app) loginCmd() *cobra.Command {
 
 // askForToken reads a line from standard input, which a terminal does not show.
 func (a *app) askForToken(ctx context.Context, gateway string) (string, error) {
-	if !isTerminal(a.in) {
-		data, err := io.ReadAll(io.LimitReader(a.in, 64<<10))
+	if !command.IsTerminal(a.In) {
+		data, err := io.ReadAll(io.LimitReader(a.In, 64<<10))
 		return strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")), err
 	}
 
-	fd := a.in.(term.File).Fd()
+	fd := a.In.(term.File).Fd()
 	state, err := term.GetState(fd)
 	if err != nil {
 		return "", err
 	}
-	a.printNote("token for %s, or none to sign in by certificate:", gateway)
+	a.PrintNote("token for %s, or none to sign in by certificate:", gateway)
 
 	// An interrupt does not end the read, which is then left to the end of the process.
 	var typed []byte
@@ -130,9 +131,9 @@ func (a *app) logoutCmd() *cobra.Command {
 				err = os.Remove(path)
 			}
 			if errors.Is(err, os.ErrNotExist) {
-				a.printNote("there is no login for %s", base)
+				a.PrintNote("there is no login for %s", base)
 			} else if err != nil {
-				return exitErrorf(Failed, "%w", err)
+				return command.Errorf(command.Failed, "%w", err)
 			}
 			return nil
 		},
@@ -161,11 +162,11 @@ func (a *app) printIdentity(ctx context.Context, cl *client) error {
 		return err
 	}
 
-	if a.json {
+	if a.JSON {
 		b, _ := json.Marshal(me) // strings only
-		return a.printResult(string(b))
+		return a.PrintResult(string(b))
 	}
-	return a.printResult(me.Name + " may: " + cmp.Or(strings.Join(me.May, ", "), "nothing"))
+	return a.PrintResult(me.Name + " may: " + cmp.Or(strings.Join(me.May, ", "), "nothing"))
 }
 
 func (a *app) tokenCmd() *cobra.Command {
@@ -180,15 +181,15 @@ func (a *app) tokenCmd() *cobra.Command {
 				_, err = rights.Parse([]byte(entry))
 			}
 			if err != nil {
-				return exitErrorf(Usage, "%w", err)
+				return command.Errorf(command.Usage, "%w", err)
 			}
 
-			if a.json {
+			if a.JSON {
 				b, _ := json.Marshal(map[string]string{"token": token, "entry": entry}) // strings only
-				return a.printResult(string(b))
+				return a.PrintResult(string(b))
 			}
-			a.printNote("the token of %q, which is shown only now: %s", args[0], token)
-			return a.printResult("\n" + entry) // the file's last line may have no end
+			a.PrintNote("the token of %q, which is shown only now: %s", args[0], token)
+			return a.PrintResult("\n" + entry) // the file's last line may have no end
 		},
 	}
 	c.Flags().StringSliceVar(&may, "may", []string{"look"}, "`rights` of the token: look, raise, operate, join, upload")

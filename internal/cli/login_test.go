@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // TestLogin follows docs/operating/security.md, from the certificates to the audit.
@@ -17,7 +19,7 @@ func TestLogin(t *testing.T) {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
 		t.Setenv(name, dir)
 	}
-	expect := func(command, input string, code Exit, text string) string {
+	expect := func(command, input string, code command.Exit, text string) string {
 		t.Helper()
 		var out, errs strings.Builder
 		got := Run(t.Context(), strings.Fields(command), strings.NewReader(input), &out, &errs)
@@ -27,10 +29,10 @@ func TestLogin(t *testing.T) {
 		return out.String()
 	}
 
-	expect("certs certs --hub 127.0.0.1 --node viewer", "", OK, "")
-	expect("token anna --may rule", "", Usage, "none of look")
+	expect("certs certs --hub 127.0.0.1 --node viewer", "", command.OK, "")
+	expect("token anna --may rule", "", command.Usage, "none of look")
 	var anna map[string]string
-	err := json.Unmarshal([]byte(expect("token anna --may operate --json", "", OK, "")), &anna)
+	err := json.Unmarshal([]byte(expect("token anna --may operate --json", "", command.OK, "")), &anna)
 	if err == nil {
 		err = os.WriteFile("rights.yaml", []byte("viewer: {may: look, certificate: viewer}\n"+anna["entry"]), 0o600)
 	}
@@ -40,20 +42,20 @@ func TestLogin(t *testing.T) {
 	url := startSecuredHub(t)
 	t.Setenv("DISTGEAR_GATEWAY", url)
 
-	expect("whoami", "", Unreachable, "give --tls")
-	expect("login --tls certs/viewer", "wrong", NeverRan, "does not take this token")
-	expect("login --tls certs/viewer", "", OK, "viewer may: look")
-	expect("runs cancel r", "", NeverRan, `does not allow "viewer" to operate`)
+	expect("whoami", "", command.Unreachable, "give --tls")
+	expect("login --tls certs/viewer", "wrong", command.NeverRan, "does not take this token")
+	expect("login --tls certs/viewer", "", command.OK, "viewer may: look")
+	expect("runs cancel r", "", command.NeverRan, `does not allow "viewer" to operate`)
 
-	expect("login", anna["token"]+"\r\n", OK, "anna may: look, raise, operate")
+	expect("login", anna["token"]+"\r\n", command.OK, "anna may: look, raise, operate")
 	t.Chdir("certs")
-	expect("runs cancel r", "", NeverRan, "runs list")
-	expect("audit", "", OK, "POST /v1/runs/r/cancel")
-	expect("audit --json", "", OK, `"who":"anna"`)
-	expect("whoami --tls viewer --gateway "+startSecuredHub(t), "", OK, "viewer may")
+	expect("runs cancel r", "", command.NeverRan, "runs list")
+	expect("audit", "", command.OK, "POST /v1/runs/r/cancel")
+	expect("audit --json", "", command.OK, `"who":"anna"`)
+	expect("whoami --tls viewer --gateway "+startSecuredHub(t), "", command.OK, "viewer may")
 
-	expect("logout", "", OK, "")
-	expect("whoami --tls hub", "", NeverRan, `no rights file lists the certificate "hub"`)
+	expect("logout", "", command.OK, "")
+	expect("whoami --tls hub", "", command.NeverRan, `no rights file lists the certificate "hub"`)
 }
 
 func TestGatewayURL_NeverInTheClearWithTLS(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 func (a *app) nodesCmd() *cobra.Command {
@@ -51,9 +52,9 @@ func (a *app) nodesCmd() *cobra.Command {
 			}
 			slices.SortStableFunc(found, newestFirst)
 
-			if a.json {
+			if a.JSON {
 				for _, n := range found {
-					if err := a.printResult(string(n.raw)); err != nil {
+					if err := a.PrintResult(string(n.raw)); err != nil {
 						return err
 					}
 				}
@@ -64,7 +65,7 @@ func (a *app) nodesCmd() *cobra.Command {
 			for _, n := range found {
 				rows = append(rows, memberRow(n.Member))
 			}
-			return a.printTable(append(rows, programTables(c.Context(), cl, &f)...))
+			return a.PrintTable(append(rows, programTables(c.Context(), cl, &f)...))
 		},
 	}
 
@@ -91,7 +92,7 @@ func nodeStates() (all []string) {
 func (f *nodeFilter) validate() error {
 	for _, s := range f.states {
 		if !slices.Contains(nodeStates(), s) {
-			return exitErrorf(Usage, "%s is no state of a node: want one of %s", s, strings.Join(nodeStates(), ", "))
+			return command.Errorf(command.Usage, "%s is no state of a node: want one of %s", s, strings.Join(nodeStates(), ", "))
 		}
 	}
 	return nil
@@ -161,16 +162,16 @@ func (a *app) watchNodesOnce(ctx context.Context, cl *client, f *nodeFilter, see
 		}
 
 		text := fmt.Sprintf("%s  %-8s %s  (incarnation %d)  %s", m.Since.Local().Format("15:04:05.000"), m.State, m.Name, m.Incarnation, strings.Join(visibleKinds(m), ","))
-		if a.json {
+		if a.JSON {
 			b, err := json.Marshal(m)
 			if err != nil {
-				return exitErrorf(Unknown, "%w", err)
+				return command.Errorf(command.Unknown, "%w", err)
 			}
 			text = string(b)
 		}
-		if err := a.printResult(text); err != nil {
+		if err := a.PrintResult(text); err != nil {
 			return err
 		}
 	}
-	return exitErrorf(Unreachable, "the hub at %s has left", cl.base)
+	return command.Errorf(command.Unreachable, "the hub at %s has left", cl.base)
 }

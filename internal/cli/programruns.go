@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/programhub/status"
 )
@@ -87,31 +88,31 @@ func (a *app) printStop(raw json.RawMessage, name string) error {
 	if err := a.decode(raw, &run); err != nil {
 		return err
 	}
-	if a.json {
-		if err := a.printResult(string(raw)); err != nil {
+	if a.JSON {
+		if err := a.PrintResult(string(raw)); err != nil {
 			return err
 		}
 	}
 
 	if run.State != status.Ended {
-		return exitErrorf(Unknown, "no process has followed the order to stop yet; the hub repeats it, and `distgear programs show %s` shows the result", show.ShellQuote(name))
+		return command.Errorf(command.Unknown, "no process has followed the order to stop yet; the hub repeats it, and `distgear programs show %s` shows the result", show.ShellQuote(name))
 	}
-	if !a.json {
-		a.printNote("%s has ended", show.OneLine(name))
+	if !a.JSON {
+		a.PrintNote("%s has ended", show.OneLine(name))
 	}
 	return nil
 }
 
 func (a *app) printProgramRun(raw json.RawMessage) error {
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 
 	var run status.Run
 	if err := a.decode(raw, &run); err != nil {
 		return err
 	}
-	return a.printTable(appendTables(runHeadRows(&run), processRows(&run), statementRows(&run), movedLockRows(&run), timelineRows(&run)))
+	return a.PrintTable(appendTables(runHeadRows(&run), processRows(&run), statementRows(&run), movedLockRows(&run), timelineRows(&run)))
 }
 
 // appendTables appends the tables that have more than a heading, each behind an empty row.

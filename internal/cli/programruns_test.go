@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -31,37 +32,37 @@ func TestProgramRuns_ListShowAndStop(t *testing.T) {
 	}
 	peer.Send(protocol.Message{Kind: protocol.Report, Body: activity.Append(new(protocol.Usage).Append(nil))})
 
-	command := func(args string) (Exit, string) {
+	call := func(args string) (command.Exit, string) {
 		var out bytes.Buffer
 		code := Run(t.Context(), append(strings.Fields(args), "--gateway", gateway), strings.NewReader(""), &out, &out)
 		return code, regexp.MustCompile(` +`).ReplaceAllString(out.String(), " ")
 	}
 	testkit.Eventually(t, "home's activity", func() bool {
-		_, out := command("programs show a/b\x1b")
+		_, out := call("programs show a/b\x1b")
 		return strings.Contains(out, "main.work")
 	})
 
 	for _, c := range []struct {
 		args string
-		code Exit
+		code command.Exit
 		want string
 	}{
-		{"programs", OK, `\na/b\S+ waiting \(0 of 2 members\) \w+ 1 h1 \d+% 3MiB\n$`},
-		{"programs b", OK, `^NAME .*\n$`},
-		{"programs --json", OK, `^\{"name":"a/b\\u001b",.*\}\n$`},
-		{"programs show a/b\x1b", OK, `(?s)\n1 \(home\) north \[2J h1 alive .* 1.5s .*\nmain.work main.go:21 2 5 4ms It pays.\n.*\nmain.mu lock 7 2s\n.* began the run\n$`},
-		{"nodes", OK, `(?s)^NAME STATE .*\n\nPROGRAM RUN .*\na/b\S+ 1 \(home\) north \[2J h1 alive `},
-		{"nodes hub", OK, `^NAME .*\nhub .*\n$`},
-		{"nodes north --json", OK, `^$`},
-		{"programs show a", NeverRan, `knows no program run of this name: "a"`},
-		{"programs stop a", NeverRan, `knows no program run`},
+		{"programs", command.OK, `\na/b\S+ waiting \(0 of 2 members\) \w+ 1 h1 \d+% 3MiB\n$`},
+		{"programs b", command.OK, `^NAME .*\n$`},
+		{"programs --json", command.OK, `^\{"name":"a/b\\u001b",.*\}\n$`},
+		{"programs show a/b\x1b", command.OK, `(?s)\n1 \(home\) north \[2J h1 alive .* 1.5s .*\nmain.work main.go:21 2 5 4ms It pays.\n.*\nmain.mu lock 7 2s\n.* began the run\n$`},
+		{"nodes", command.OK, `(?s)^NAME STATE .*\n\nPROGRAM RUN .*\na/b\S+ 1 \(home\) north \[2J h1 alive `},
+		{"nodes hub", command.OK, `^NAME .*\nhub .*\n$`},
+		{"nodes north --json", command.OK, `^$`},
+		{"programs show a", command.NeverRan, `knows no program run of this name: "a"`},
+		{"programs stop a", command.NeverRan, `knows no program run`},
 	} {
-		if code, out := command(c.args); code != c.code || !regexp.MustCompile(c.want).MatchString(out) || strings.Contains(out, "\x1b") {
+		if code, out := call(c.args); code != c.code || !regexp.MustCompile(c.want).MatchString(out) || strings.Contains(out, "\x1b") {
 			t.Errorf("%q: exit code %d\n%s", c.args, code, out)
 		}
 	}
 
-	if code, out := command("programs stop a/b\x1b --reason=enough"); code != OK && code != Unknown {
+	if code, out := call("programs stop a/b\x1b --reason=enough"); code != command.OK && code != command.Unknown {
 		t.Fatalf("stop: exit code %d\n%s", code, out)
 	}
 	testkit.Receive(t, "the end of the run", home.Done())
@@ -69,7 +70,7 @@ func TestProgramRuns_ListShowAndStop(t *testing.T) {
 		t.Errorf("home ends with %d, %q", code, text)
 	}
 	testkit.Eventually(t, "the end in the list", func() bool {
-		_, out := command("programs")
+		_, out := call("programs")
 		return strings.Contains(out, "ended (exit code 2)")
 	})
 }

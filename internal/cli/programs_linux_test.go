@@ -16,6 +16,7 @@ import (
 // TestPrograms runs the scripts for run, build, test and check. Those that need a woven toolchain, which
 // takes minutes to prepare, are part of the whole length.
 func TestPrograms(t *testing.T) {
+	t.Parallel()
 	scripts, err := filepath.Glob(filepath.Join("testdata", "programs", testkit.Sized("plain", "*")+".txtar"))
 	if err != nil {
 		t.Fatal(err)

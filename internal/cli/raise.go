@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/userjson"
 	"github.com/distgear/distgear/record"
@@ -32,7 +33,7 @@ func (a *app) raiseCmd() *cobra.Command {
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if delay < 0 || timeout < 0 {
-				return exitErrorf(Usage, "--delay and --timeout must not be negative")
+				return command.Errorf(command.Usage, "--delay and --timeout must not be negative")
 			}
 			input, err := a.readInput(c.Context(), args[1:], "raised")
 			if err != nil && !errors.Is(err, userjson.ErrEmpty) { // the event decides: it may take no input
@@ -105,27 +106,27 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 	}
 
 	advice := "`distgear runs watch " + show.ShellQuote(r.id) + "` tells more"
-	switch e, _ := errors.AsType[*exitError](err); {
+	switch e, _ := errors.AsType[*command.Error](err); {
 	case errors.Is(err, context.Canceled):
-		return exitErrorf(Unknown, "interrupted; the run goes on: %s", advice)
-	case e != nil && e.code == Unknown:
-		return exitErrorf(Unknown, "%w\n%s", err, advice)
-	case e != nil && e.code == Failed:
+		return command.Errorf(command.Unknown, "interrupted; the run goes on: %s", advice)
+	case e != nil && e.Code == command.Unknown:
+		return command.Errorf(command.Unknown, "%w\n%s", err, advice)
+	case e != nil && e.Code == command.Failed:
 		flushProgress()
 		return err
 	case err != nil:
 		return err
 	case status == http.StatusAccepted && !r.async:
-		return exitErrorf(Unknown, "not over after %v; the run goes on: %s", r.timeout, advice)
-	case r.async && a.json: // not out, which is the result if the run has ended already
+		return command.Errorf(command.Unknown, "not over after %v; the run goes on: %s", r.timeout, advice)
+	case r.async && a.JSON: // not out, which is the result if the run has ended already
 		out, _ = json.Marshal(map[string]string{"run": r.id})
-		return a.printResult(string(out))
+		return a.PrintResult(string(out))
 	case r.async:
-		return a.printResult(r.id)
+		return a.PrintResult(r.id)
 	}
 
 	flushProgress()
-	return a.printResult(cmp.Or(string(out), "null"))
+	return a.PrintResult(cmp.Or(string(out), "null"))
 }
 
 // printProgress waits until a run exists, and prints its changes to standard error until it ends.
@@ -151,15 +152,15 @@ func (a *app) printProgress(ctx context.Context, cl *client, r raiseRequest, acc
 
 	for ctx.Err() == nil {
 		_, err := reportChanges(ctx, records, id, func(c show.Change) error {
-			if a.json {
+			if a.JSON {
 				b, _ := json.Marshal(c) // strings and numbers
-				a.printNote("%s", b)
+				a.PrintNote("%s", b)
 			} else {
-				a.printNote("%s", c)
+				a.PrintNote("%s", c)
 			}
 			return nil
 		})
-		if e, ok := errors.AsType[*exitError](err); !ok || e.code != NeverRan {
+		if e, ok := errors.AsType[*command.Error](err); !ok || e.Code != command.NeverRan {
 			return // the run has ended, or the response to the raise will report the error
 		}
 
@@ -191,7 +192,7 @@ func explainInterrupt(err error, advice string) error {
 	if !errors.Is(err, context.Canceled) {
 		return err
 	}
-	return exitErrorf(Unknown, "interrupted: %s", advice)
+	return command.Errorf(command.Unknown, "interrupted: %s", advice)
 }
 
 // readInput returns the JSON in args[0], or on standard input for "-". It returns nil if args is
@@ -205,25 +206,25 @@ func (a *app) readInput(ctx context.Context, args []string, verb string) ([]byte
 	b := []byte(args[0])
 	if args[0] == "-" {
 		var err error
-		if b, err = readAll(ctx, io.LimitReader(a.in, 2*distgear.MaxPayload+4)); ctx.Err() != nil { // UTF-16 takes twice the bytes
-			return nil, exitErrorf(NeverRan, "interrupted while reading the input: nothing was %s", verb)
+		if b, err = readAll(ctx, io.LimitReader(a.In, 2*distgear.MaxPayload+4)); ctx.Err() != nil { // UTF-16 takes twice the bytes
+			return nil, command.Errorf(command.NeverRan, "interrupted while reading the input: nothing was %s", verb)
 		} else if err != nil {
-			return nil, exitErrorf(Usage, "reading the input: %w", err)
+			return nil, command.Errorf(command.Usage, "reading the input: %w", err)
 		}
 	}
 
 	text, err := userjson.Text(b)
 	switch {
 	case len(b) > distgear.MaxPayload && (err != nil || len(text) > distgear.MaxPayload):
-		return nil, exitErrorf(Usage, "the input is larger than %d bytes: pass large data by reference", distgear.MaxPayload)
+		return nil, command.Errorf(command.Usage, "the input is larger than %d bytes: pass large data by reference", distgear.MaxPayload)
 	case errors.Is(err, userjson.ErrEmpty): // an empty file, or a variable that is not set
-		return nil, exitErrorf(Usage, "the input is empty: nothing was %s (leave it out if there is none; null is a value): %w", verb, err)
+		return nil, command.Errorf(command.Usage, "the input is empty: nothing was %s (leave it out if there is none; null is a value): %w", verb, err)
 	case err != nil:
 		hint := ""
 		if args[0] != "-" && strings.Contains(err.Error(), "double quotes") { // the shell may have removed them
 			hint = ` (single quotes keep them in a shell: '"text"', '{"name": "text"}')`
 		}
-		return nil, exitErrorf(Usage, "the input is no JSON: %w%s", err, hint)
+		return nil, command.Errorf(command.Usage, "the input is no JSON: %w%s", err, hint)
 	}
 	return text, nil
 }
@@ -276,7 +277,7 @@ func reportChanges(ctx context.Context, records iter.Seq2[record.Run, error], id
 		return last, context.Cause(ctx)
 	}
 	if !last.State.Final() {
-		return last, exitErrorf(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(string(id)))
+		return last, command.Errorf(command.Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(string(id)))
 	}
 	return last, nil
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // handlerTransport serves requests without a network.
@@ -47,7 +49,7 @@ func TestRaise_ProgressOfAnotherRun(t *testing.T) {
 			})}
 
 			var notes bytes.Buffer
-			a := &app{out: io.Discard, errs: &notes}
+			a := &app{Env: command.Env{Out: io.Discard, Errs: &notes}}
 			err := a.raise(t.Context(), cl, raiseRequest{event: c.event, id: "a", input: []byte(c.input)})
 			if accepted := c.status == http.StatusOK; accepted != (err == nil) || accepted != strings.Contains(notes.String(), "order: ok") {
 				t.Errorf("%s %s: %v, after %q", c.event, c.input, err, &notes)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 const readyInterval = 250 * time.Millisecond
@@ -28,10 +30,10 @@ func (a *app) readyCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.json {
-				return a.printResult(string(answer))
+			if a.JSON {
+				return a.PrintResult(string(answer))
 			}
-			return a.printResult("ready")
+			return a.PrintResult("ready")
 		},
 	}
 	c.Flags().Var((*durationFlag)(&wait), "wait", "keep asking for this `time`, also while the hub is starting")
@@ -43,8 +45,8 @@ func (c *client) awaitReady(ctx context.Context, deadline time.Time) (json.RawMe
 	for {
 		var answer json.RawMessage
 		err := c.call(ctx, "GET", "/readyz", nil, &answer)
-		exit, ok := errors.AsType[*exitError](err)
-		temporary := ok && exit.code == Unreachable || errors.Is(err, errNotReady)
+		exit, ok := errors.AsType[*command.Error](err)
+		temporary := ok && exit.Code == command.Unreachable || errors.Is(err, errNotReady)
 		if !temporary || time.Now().After(deadline) {
 			return answer, err
 		}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 func TestReady(t *testing.T) {
@@ -14,11 +16,11 @@ func TestReady(t *testing.T) {
 		problem string // the first answer; the second is OK
 		status  int
 		wait    string
-		want    Exit
+		want    command.Exit
 	}{
-		{"not-ready", 503, "0s", Failed},
-		{"not-ready", 503, "1m", OK},
-		{"unauthorized", 401, "1m", NeverRan},
+		{"not-ready", 503, "0s", command.Failed},
+		{"not-ready", 503, "1m", command.OK},
+		{"unauthorized", 401, "1m", command.NeverRan},
 	} {
 		var asked atomic.Bool
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

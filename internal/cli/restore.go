@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // restoreCmd returns the command "restore". It works on files only.
@@ -20,15 +21,15 @@ func (a *app) restoreCmd() *cobra.Command {
 		Use: "restore FROM DIR", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if c.Flags().Changed("hubs") && len(hubs) == 0 {
-				return exitErrorf(Usage, "--hubs is empty: give it three names, or leave it out for a single hub")
+				return command.Errorf(command.Usage, "--hubs is empty: give it three names, or leave it out for a single hub")
 			}
 
 			info, err := hub.Restore(c.Context(), args[0], args[1], hub.RestoreConfig{
 				Hubs: hubs, Cluster: clusterName, OneOfThree: oneOfThree,
-				Logger: slog.New(slog.NewTextHandler(a.errs, &slog.HandlerOptions{Level: slog.LevelError})),
+				Logger: slog.New(slog.NewTextHandler(a.Errs, &slog.HandlerOptions{Level: slog.LevelError})),
 			})
 			if err != nil {
-				return exitErrorf(NeverRan, "%w", err)
+				return command.Errorf(command.NeverRan, "%w", err)
 			}
 			a.noteUnlisted(info)
 
@@ -40,14 +41,14 @@ func (a *app) restoreCmd() *cobra.Command {
 				}
 			}
 
-			if a.json {
+			if a.JSON {
 				b, _ := json.Marshal(struct { // plain data cannot fail
 					hub.BackupInfo
 					Dirs []string `json:"dirs"`
 				}{info, dirs})
-				return a.printResult(string(b))
+				return a.PrintResult(string(b))
 			}
-			return a.printResult(strings.Join(dirs, "\n"))
+			return a.PrintResult(strings.Join(dirs, "\n"))
 		},
 	}
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/record"
 )
@@ -82,12 +83,12 @@ func (a *app) watchRuns(ctx context.Context, path string) error {
 			}
 			previous = current
 		}
-		return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
+		return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
 	})
 }
 
 func (a *app) printRunChange(r record.Run) error {
-	if a.json {
+	if a.JSON {
 		return a.printRunJSON(r)
 	}
 
@@ -102,7 +103,7 @@ func (a *app) printRunChange(r record.Run) error {
 	if r.Error != "" {
 		text += "  (" + show.OneLine(r.Error) + ")"
 	}
-	return a.printResult(text)
+	return a.PrintResult(text)
 }
 
 type runList struct {
@@ -121,12 +122,12 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 		return err
 	}
 	if list.More {
-		a.printNote("there are more: give a larger --limit, a --state or an --event")
+		a.PrintNote("there are more: give a larger --limit, a --state or an --event")
 	}
 
 	rows := [][]string{{"ID", "EVENT", "STATE", "NODE", "STARTED", "TOOK"}}
 	for _, r := range list.Runs {
-		if a.json {
+		if a.JSON {
 			if err := a.printRunJSON(r); err != nil {
 				return err
 			}
@@ -139,18 +140,18 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 		rows = append(rows, []string{string(r.ID), r.Event, string(r.State), cmp.Or(string(r.Node), "-"), formatAge(r.Started), took})
 	}
 
-	if a.json {
+	if a.JSON {
 		return nil
 	}
-	return a.printTable(rows)
+	return a.PrintTable(rows)
 }
 
 func (a *app) printRunJSON(r record.Run) error {
 	b, err := json.Marshal(r)
 	if err != nil {
-		return exitErrorf(Unknown, "%w", err)
+		return command.Errorf(command.Unknown, "%w", err)
 	}
-	return a.printResult(string(b))
+	return a.PrintResult(string(b))
 }
 
 func runPath(id string) string { return "/v1/runs/" + url.PathEscape(id) }
@@ -174,14 +175,14 @@ func (a *app) runsShowCmd() *cobra.Command {
 				}
 			}
 
-			if a.json {
+			if a.JSON {
 				b, err := json.Marshal(rec)
 				if err != nil {
-					return exitErrorf(Unknown, "%w", err)
+					return command.Errorf(command.Unknown, "%w", err)
 				}
-				return a.printResult(string(b))
+				return a.PrintResult(string(b))
 			}
-			return a.printResult(rec.describe(a.ink()))
+			return a.PrintResult(rec.describe(a.Ink()))
 		},
 	}
 }
@@ -271,7 +272,7 @@ func (a *app) runsWatchCmd() *cobra.Command {
 		Use: "watch ID",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return exitErrorf(Usage, "say which run: distgear runs watch ID; `distgear runs list --watch` tells what becomes of all")
+				return command.Errorf(command.Usage, "say which run: distgear runs watch ID; `distgear runs list --watch` tells what becomes of all")
 			}
 			return nil
 		},
@@ -286,7 +287,7 @@ func (a *app) runsWatchCmd() *cobra.Command {
 				return explainInterrupt(err, "the run goes on")
 			}
 			if state != record.OK {
-				return exitErrorf(Failed, "the run is %s", state)
+				return command.Errorf(command.Failed, "the run is %s", state)
 			}
 			return nil
 		},
@@ -302,14 +303,14 @@ func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (rec
 	}
 
 	emit := func(v any, text func() string) error {
-		if !a.json {
-			return a.printResult(text())
+		if !a.JSON {
+			return a.PrintResult(text())
 		}
 		b, err := json.Marshal(v)
 		if err != nil {
-			return exitErrorf(Unknown, "%w", err)
+			return command.Errorf(command.Unknown, "%w", err)
 		}
-		return a.printResult(string(b))
+		return a.PrintResult(string(b))
 	}
 
 	if !rec.Durable {
@@ -329,7 +330,7 @@ func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (rec
 			since = e.At
 		}
 		width = max(width, len(e.Step))
-		if err := emit(e.Entry, func() string { return show.EntryLine(&e.Entry, since, width, a.ink()) }); err != nil {
+		if err := emit(e.Entry, func() string { return show.EntryLine(&e.Entry, since, width, a.Ink()) }); err != nil {
 			return "", err
 		}
 	}
@@ -337,7 +338,7 @@ func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (rec
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
-	return "", exitErrorf(Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(id))
+	return "", command.Errorf(command.Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(id))
 }
 
 // journalEvent is an event of a journal stream: an entry, or the run's final state.
@@ -368,14 +369,14 @@ func (a *app) sendRunOperation(ctx context.Context, path string, body any, id st
 		return err
 	}
 
-	if a.json {
+	if a.JSON {
 		b, err := json.Marshal(accepted)
 		if err != nil {
-			return exitErrorf(Unknown, "%w", err)
+			return command.Errorf(command.Unknown, "%w", err)
 		}
-		return a.printResult(string(b))
+		return a.PrintResult(string(b))
 	}
-	a.printNote("the run was told: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(id))
+	a.PrintNote("the run was told: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(id))
 	return nil
 }
 
@@ -388,9 +389,9 @@ func (a *app) runsUndoCmd() *cobra.Command {
 			how := record.Resolution(args[2])
 			switch {
 			case how != record.Retry && how != record.Skip && how != record.MarkDone:
-				return exitErrorf(Usage, "%s is neither retry, skip nor done", how)
+				return command.Errorf(command.Usage, "%s is neither retry, skip nor done", how)
 			case how != record.Retry && reason == "":
-				return exitErrorf(Usage, "%s needs a --reason: it is logged where the run is", how)
+				return command.Errorf(command.Usage, "%s needs a --reason: it is logged where the run is", how)
 			}
 			return a.sendRunOperation(c.Context(), runPath(args[0])+"/undo/"+url.PathEscape(args[1]), map[string]string{"how": string(how), "reason": reason}, args[0])
 		},

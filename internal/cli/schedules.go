@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/schedule"
@@ -23,7 +24,7 @@ func schedulePath(name string) (string, error) {
 	case !ok:
 		return "/v1/schedules/" + url.PathEscape(name), nil
 	case executorName == "" || scheduleName == "":
-		return "", exitErrorf(Usage, "%s is no name of a schedule: want NAME, or EXECUTOR/NAME", name)
+		return "", command.Errorf(command.Usage, "%s is no name of a schedule: want NAME, or EXECUTOR/NAME", name)
 	}
 	return executorPath(executorName) + "/schedules/" + url.PathEscape(scheduleName), nil
 }
@@ -91,15 +92,15 @@ func (a *app) schedulesShowCmd() *cobra.Command {
 			if err := cl.call(c.Context(), "GET", path, nil, &raw); err != nil {
 				return err
 			}
-			if a.json {
-				return a.printResult(string(raw))
+			if a.JSON {
+				return a.PrintResult(string(raw))
 			}
 
 			var s schedules.Info
 			if err := a.decode(raw, &s); err != nil {
 				return err
 			}
-			return a.printResult(describeSchedule(&s))
+			return a.PrintResult(describeSchedule(&s))
 		},
 	}
 }
@@ -163,8 +164,8 @@ func (a *app) runSchedule(ctx context.Context, name string) error {
 	if err := cl.call(ctx, "POST", path+"/run", nil, &raw); err != nil {
 		return err
 	}
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 
 	var begun struct{ Run, Executor, Task string }
@@ -172,9 +173,9 @@ func (a *app) runSchedule(ctx context.Context, name string) error {
 		return err
 	}
 	if begun.Run != "" {
-		a.printNote("raised: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(begun.Run))
+		a.PrintNote("raised: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(begun.Run))
 	} else {
-		a.printNote("submitted: `distgear tasks show %s %s` shows what becomes of it", show.ShellQuote(begun.Executor), show.ShellQuote(begun.Task))
+		a.PrintNote("submitted: `distgear tasks show %s %s` shows what becomes of it", show.ShellQuote(begun.Executor), show.ShellQuote(begun.Task))
 	}
-	return a.printResult(begun.Run + begun.Task)
+	return a.PrintResult(begun.Run + begun.Task)
 }

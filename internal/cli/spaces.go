@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/space"
 )
@@ -55,8 +56,8 @@ func (a *app) getFromSpace(ctx context.Context, path string, v any, printText fu
 		return err
 	}
 
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 	if err := a.decode(raw, v); err != nil {
 		return err
@@ -74,7 +75,7 @@ func (a *app) spacesShowCmd() *cobra.Command {
 				for i, cell := range spaceRow(&info) {
 					rows = append(rows, []string{strings.ToLower(spaceColumns()[i]), cell})
 				}
-				return a.printTable(rows)
+				return a.PrintTable(rows)
 			})
 		},
 	}
@@ -88,7 +89,7 @@ func (a *app) spacesCountCmd() *cobra.Command {
 				Count int `json:"count"`
 			}
 			path := spacePath(args[0]) + "/count?" + url.Values{"match": args[1:]}.Encode()
-			return a.getFromSpace(c.Context(), path, &answer, func() error { return a.printResult(strconv.Itoa(answer.Count)) })
+			return a.getFromSpace(c.Context(), path, &answer, func() error { return a.PrintResult(strconv.Itoa(answer.Count)) })
 		},
 	}
 }
@@ -141,12 +142,12 @@ func (a *app) printEntries(raw json.RawMessage) error {
 		return err
 	}
 	if list.More {
-		a.printNote("there are more: give a PATTERN, or a larger --limit")
+		a.PrintNote("there are more: give a PATTERN, or a larger --limit")
 	}
 
-	if a.json {
+	if a.JSON {
 		for _, e := range list.Entries {
-			if err := a.printResult(string(e)); err != nil {
+			if err := a.PrintResult(string(e)); err != nil {
 				return err
 			}
 		}
@@ -165,7 +166,7 @@ func (a *app) printEntries(raw json.RawMessage) error {
 		}
 		rows = append(rows, []string{strconv.FormatUint(e.ID, 10), strconv.FormatUint(e.Revision, 10), expires, strconv.Itoa(e.Attempts), readableJSON(e.Value)})
 	}
-	return a.printTable(rows)
+	return a.PrintTable(rows)
 }
 
 // watchEntries prints the matches and then their changes. After a lost connection it begins again. It
@@ -180,7 +181,7 @@ func (a *app) watchEntries(ctx context.Context, cl *client, name, path string) e
 
 			seen()
 			if !noted {
-				a.printNote("distgear: there is no space %q yet; waiting until there is", name)
+				a.PrintNote("distgear: there is no space %q yet; waiting until there is", name)
 			}
 			select {
 			case <-time.After(reconnectDelay):
@@ -205,12 +206,12 @@ func (a *app) streamEntries(ctx context.Context, cl *client, path string, seen f
 		}
 		printEvent = a.printSpaceChange
 	}
-	return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
+	return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
 }
 
 func (a *app) printSpaceChange(raw json.RawMessage) error {
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 
 	var c struct {
@@ -220,7 +221,7 @@ func (a *app) printSpaceChange(raw json.RawMessage) error {
 	if err := a.decode(raw, &c); err != nil {
 		return err
 	}
-	return a.printResult(fmt.Sprintf("%s  %-9s  %d  %s", time.Now().Format(time.TimeOnly), c.Kind, c.Entry.ID, readableJSON(c.Entry.Value)))
+	return a.PrintResult(fmt.Sprintf("%s  %-9s  %d  %s", time.Now().Format(time.TimeOnly), c.Kind, c.Entry.ID, readableJSON(c.Entry.Value)))
 }
 
 // readableJSON returns compact JSON for a terminal. It undoes the escapes that Go adds for the sake of HTML.

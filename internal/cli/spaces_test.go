@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/space"
 )
 
@@ -36,18 +37,18 @@ func TestSpaces(t *testing.T) {
 	url, _ := serveSpace(t)
 	for _, c := range []struct {
 		args string
-		code Exit
+		code command.Exit
 		want string
 	}{
-		{"", OK, `^NAME +ENTRIES +CLAIMED .*\na/table +3 +0 `},
-		{"--json", OK, `^{"name":"a/table","entries":3,`},
-		{"show a/table", OK, `^name +a/table\nentries +3\n`},
-		{"count a/table 0=fork", OK, `^2\n$`},
-		{"read a/table 0=fork 1>1", OK, `^ID .* VALUE\n2 +2 +- +0 +\["fork",2\]\n$`},
-		{"read a/table 1=3", OK, regexp.QuoteMeta(`["<\u001b[2J\u009b\u202e\n>",3]`)},
-		{"read a/table --json --limit 1", OK, `^there are more.*\n{"id":1,"revision":1,"value":\["fork",1\]}\n$`},
-		{"read a/table fork", Usage, `want FIELD=VALUE`},
-		{"read none", NeverRan, `there is no space "none"`},
+		{"", command.OK, `^NAME +ENTRIES +CLAIMED .*\na/table +3 +0 `},
+		{"--json", command.OK, `^{"name":"a/table","entries":3,`},
+		{"show a/table", command.OK, `^name +a/table\nentries +3\n`},
+		{"count a/table 0=fork", command.OK, `^2\n$`},
+		{"read a/table 0=fork 1>1", command.OK, `^ID .* VALUE\n2 +2 +- +0 +\["fork",2\]\n$`},
+		{"read a/table 1=3", command.OK, regexp.QuoteMeta(`["<\u001b[2J\u009b\u202e\n>",3]`)},
+		{"read a/table --json --limit 1", command.OK, `^there are more.*\n{"id":1,"revision":1,"value":\["fork",1\]}\n$`},
+		{"read a/table fork", command.Usage, `want FIELD=VALUE`},
+		{"read none", command.NeverRan, `there is no space "none"`},
 	} {
 		var out strings.Builder
 		code := Run(t.Context(), append([]string{"spaces", "--gateway", url}, strings.Fields(c.args)...), nil, &out, &out)
@@ -69,7 +70,7 @@ func watchSpace(t *testing.T, url string) (expect func(want string)) {
 	})
 	go func() {
 		defer w.Close()
-		if code := Run(ctx, []string{"spaces", "read", "a/table", "1=2", "--watch", "--gateway", url}, nil, w, w); code != OK {
+		if code := Run(ctx, []string{"spaces", "read", "a/table", "1=2", "--watch", "--gateway", url}, nil, w, w); code != command.OK {
 			t.Errorf("exit code %d", code)
 		}
 	}()

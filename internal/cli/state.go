@@ -69,8 +69,8 @@ func (a *app) stateShowCmd() *cobra.Command {
 
 // printStateValue prints the value as the result, and notes on what it lacks.
 func (a *app) printStateValue(name string, raw json.RawMessage) error {
-	if a.json {
-		return a.printResult(string(raw))
+	if a.JSON {
+		return a.PrintResult(string(raw))
 	}
 
 	var v status.StateValue
@@ -82,16 +82,16 @@ func (a *app) printStateValue(name string, raw json.RawMessage) error {
 
 	// The gateway escapes these for web pages. The first pair keeps an escaped backslash from beginning an escape.
 	readable := strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
-	if err := a.printResult(readable.Replace(indented.String())); err != nil {
+	if err := a.PrintResult(readable.Replace(indented.String())); err != nil {
 		return err
 	}
 
 	for _, o := range v.Omitted {
-		command := "distgear state show " + show.ShellQuote(name) + " " + show.ShellQuote(o.Path)
+		next := "distgear state show " + show.ShellQuote(name) + " " + show.ShellQuote(o.Path)
 		if o.Next != "" {
-			command += " --after " + show.ShellQuote(o.Next)
+			next += " --after " + show.ShellQuote(o.Next)
 		}
-		a.printNote("left out: %s; see %s", o.What, command)
+		a.PrintNote("left out: %s; see %s", o.What, next)
 	}
 	return nil
 }
@@ -119,13 +119,13 @@ func (a *app) printMovingLocks(raw json.RawMessage) error {
 		return err
 	}
 	if list.More {
-		a.printNote("there are more: give a larger --limit")
+		a.PrintNote("there are more: give a larger --limit")
 	}
 
-	if a.json {
+	if a.JSON {
 		for _, l := range list.Locks {
 			line, _ := json.Marshal(l) // strings and numbers
-			if err := a.printResult(string(line)); err != nil {
+			if err := a.PrintResult(string(line)); err != nil {
 				return err
 			}
 		}
@@ -136,7 +136,7 @@ func (a *app) printMovingLocks(raw json.RawMessage) error {
 	for _, l := range list.Locks {
 		rows = append(rows, []string{l.Name, cmp.Or(l.Type, "-"), fmt.Sprint(l.Moves), fmt.Sprint(l.ToRead)})
 	}
-	return a.printTable(rows)
+	return a.PrintTable(rows)
 }
 
 func (a *app) stateDropCmd() *cobra.Command {
@@ -151,10 +151,10 @@ func (a *app) stateDropCmd() *cobra.Command {
 				return err
 			}
 
-			if a.json {
-				return a.printResult(string(raw))
+			if a.JSON {
+				return a.PrintResult(string(raw))
 			}
-			a.printNote("%s is dropped", show.OneLine(args[0]))
+			a.PrintNote("%s is dropped", show.OneLine(args[0]))
 			return nil
 		},
 	}

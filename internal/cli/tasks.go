@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 )
 
@@ -36,7 +37,7 @@ func (a *app) tasksListCmd(use string) *cobra.Command {
 		Use: use, Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.state != "" && !slices.Contains(executor.TaskStates(), f.state) {
-				return exitErrorf(Usage, "%s is no state of a task: want one of %s", f.state, strings.Join(executor.TaskStates(), ", "))
+				return command.Errorf(command.Usage, "%s is no state of a task: want one of %s", f.state, strings.Join(executor.TaskStates(), ", "))
 			}
 
 			cl, err := a.newClient()
@@ -83,13 +84,13 @@ func (a *app) printTasks(raw json.RawMessage) error {
 		return err
 	}
 	if l.Next != "" {
-		a.printNote("there are more: --after %s, or a larger --limit", l.Next)
+		a.PrintNote("there are more: --after %s, or a larger --limit", l.Next)
 	}
 
 	rows := [][]string{{"ID", "ACTION", "STATE", "SINCE", "NODE", "KEY", "ATTEMPTS", "PROGRESS", "ERROR"}}
 	for _, t := range l.Tasks {
-		if a.json {
-			if err := a.printResult(string(t)); err != nil {
+		if a.JSON {
+			if err := a.PrintResult(string(t)); err != nil {
 				return err
 			}
 			continue
@@ -105,10 +106,10 @@ func (a *app) printTasks(raw json.RawMessage) error {
 		})
 	}
 
-	if a.json {
+	if a.JSON {
 		return nil
 	}
-	return a.printTable(rows)
+	return a.PrintTable(rows)
 }
 
 // formatTaskSince formats how long a task has been in its state, or when a delayed task is due.
@@ -181,8 +182,8 @@ func (a *app) watchTask(ctx context.Context, cl *client, path string) error {
 			}
 			seen()
 
-			if !a.json && state != "" {
-				if err := a.printResult("── " + time.Now().Format("15:04:05")); err != nil {
+			if !a.JSON && state != "" {
+				if err := a.PrintResult("── " + time.Now().Format("15:04:05")); err != nil {
 					return err
 				}
 			}
@@ -190,11 +191,11 @@ func (a *app) watchTask(ctx context.Context, cl *client, path string) error {
 				return err
 			}
 		}
-		return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
+		return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
 	})
 
 	if err == nil && isFinalTaskState(state) && state != "ok" {
-		return exitErrorf(Failed, "the task is %s", state)
+		return command.Errorf(command.Failed, "the task is %s", state)
 	}
 	return err
 }
@@ -210,10 +211,10 @@ func (a *app) printTask(raw json.RawMessage) (state string, err error) {
 		return "", err
 	}
 
-	if a.json {
-		return t.State, a.printResult(string(raw))
+	if a.JSON {
+		return t.State, a.PrintResult(string(raw))
 	}
-	return t.State, a.printResult(describeTask(&t))
+	return t.State, a.PrintResult(describeTask(&t))
 }
 
 // durableEvents is the name of the executor whose tasks are the runs of durable events.
@@ -308,7 +309,7 @@ func (a *app) tasksParkCmd() *cobra.Command {
 		Use: "park EXECUTOR ID", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if reason == "" {
-				return exitErrorf(Usage, "park needs a --reason: the task keeps it for who looks after it")
+				return command.Errorf(command.Usage, "park needs a --reason: the task keeps it for who looks after it")
 			}
 			body := map[string]string{"reason": reason}
 			return a.sendOperation(c.Context(), "POST", taskPath(args)+"/park", body, "told: `distgear tasks retry %s %s` has it run again", args[0], args[1])

@@ -1,14 +1,13 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/durations"
 )
 
@@ -32,23 +31,6 @@ func (d *durationFlag) String() string {
 
 // Type implements pflag.Value.
 func (d *durationFlag) Type() string { return "duration" }
-
-// flagError replaces a strconv error, which names a Go function, with what the flag expects.
-func flagError(err error) error {
-	number, ok := errors.AsType[*strconv.NumError](err)
-	if !ok {
-		return err
-	}
-
-	want := "want a whole number, such as 100"
-	switch {
-	case number.Func == "ParseBool":
-		want = "want true or false"
-	case errors.Is(number, strconv.ErrRange):
-		want = "the number is too large"
-	}
-	return errors.New(strings.Replace(err.Error(), number.Error(), want, 1))
-}
 
 // suggestSubcommands suggests the subcommands whose names resemble the first argument of c.
 func suggestSubcommands(c *cobra.Command) string {
@@ -99,7 +81,7 @@ func makeHelpStrict(root *cobra.Command) {
 					err = about.ValidateArgs(rest)
 				}
 				if err != nil {
-					return exitErrorf(Usage, "%w\n`%s --help` lists the commands", err, about.CommandPath())
+					return command.Errorf(command.Usage, "%w\n`%s --help` lists the commands", err, about.CommandPath())
 				}
 				show(c, args)
 				return nil

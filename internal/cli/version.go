@@ -21,13 +21,13 @@ func (a *app) versionCmd() *cobra.Command {
 				build = cmp.Or(info.Main.Version, build)
 			}
 
-			if a.json {
-				return a.printResult(fmt.Sprintf(`{"version":%q,"build":%q,"go":%q,"platform":%q}`, distgear.Version, build, runtime.Version(), platform))
+			if a.JSON {
+				return a.PrintResult(fmt.Sprintf(`{"version":%q,"build":%q,"go":%q,"platform":%q}`, distgear.Version, build, runtime.Version(), platform))
 			}
-			if err := a.printResult("distgear " + distgear.Version); err != nil {
+			if err := a.PrintResult("distgear " + distgear.Version); err != nil {
 				return err
 			}
-			a.printNote("built from %s with %s for %s", build, runtime.Version(), platform)
+			a.PrintNote("built from %s with %s for %s", build, runtime.Version(), platform)
 			return nil
 		},
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"time"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // reconnectDelay is how long a watch waits before it tries an unreachable gateway again.
@@ -19,13 +21,13 @@ func (a *app) watchWithReconnect(ctx context.Context, once func(seen func()) err
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // an interrupt is the normal end of a watch
 		}
-		if e, ok := errors.AsType[*exitError](err); !seen || !ok || e.code != Unreachable {
+		if e, ok := errors.AsType[*command.Error](err); !seen || !ok || e.Code != command.Unreachable {
 			return err
 		}
 
 		if !warned {
 			warned = true
-			a.printNote("distgear: %v; waiting until it is back", err)
+			a.PrintNote("distgear: %v; waiting until it is back", err)
 		}
 		t := time.NewTimer(reconnectDelay)
 		select {
@@ -46,8 +48,8 @@ func (a *app) watchList(ctx context.Context, cl *client, path, name string, show
 			}
 			seen()
 
-			if !a.json {
-				if err := a.printResult("── " + time.Now().Format("15:04:05")); err != nil {
+			if !a.JSON {
+				if err := a.PrintResult("── " + time.Now().Format("15:04:05")); err != nil {
 					return err
 				}
 			}
@@ -55,6 +57,6 @@ func (a *app) watchList(ctx context.Context, cl *client, path, name string, show
 				return err
 			}
 		}
-		return exitErrorf(Unreachable, "the gateway at %s has ended the stream", cl.base)
+		return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
 	})
 }

@@ -17,6 +17,7 @@ type importRule struct {
 
 const (
 	nats   = "github.com/nats-io/nats-server/v2 github.com/nats-io/nats.go"
+	cobra  = "github.com/spf13/cobra github.com/spf13/pflag"
 	screen = "charm.land/bubbletea/v2 charm.land/lipgloss/v2 github.com/charmbracelet/colorprofile github.com/charmbracelet/x/term github.com/charmbracelet/x/ansi"
 )
 
@@ -218,10 +219,18 @@ var policy = []importRule{
 	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/programhub/ship"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/settings internal/program/roots internal/program/bundle internal/programhub/ship internal/program/toolchain internal/woven"},
-	// A client of the gateway, which also starts hubs and backs them up, and builds and runs programs.
-	{path: "internal/cli", may: "internal/program/guard internal/programhub/pool internal/programhub/ship internal/program/sshhosts internal/program/worker internal/programhub/status internal/certs internal/rights . blackboard hub internal/settings cluster record executor gateway lifecycle schedule shared space internal/address internal/bytesize internal/cli/... internal/program/build internal/program/roots internal/program/bundle internal/program/check internal/program/toolchain internal/program/launch internal/program/relay internal/woven/protocol internal/schedules internal/durations internal/userjson github.com/spf13/cobra github.com/spf13/pflag " + screen},
-	// Draw records, and run the demo.
-	{path: "internal/cli/...", may: ". cluster record gateway internal/cli/... github.com/spf13/cobra github.com/spf13/pflag " + screen},
+	// Draws records, and escapes users' text.
+	{path: "internal/cli/show", may: ". cluster record gateway " + screen},
+	{path: "internal/cli/demo", may: ". cluster record gateway internal/cli/show " + cobra + " " + screen},
+	// The streams, exit codes and output of all commands.
+	{path: "internal/cli/command", may: "internal/cli/show " + screen},
+	// Builds, checks and runs programs.
+	{path: "internal/cli/programs", may: ". internal/cli/command internal/cli/show internal/address internal/bytesize internal/durations internal/settings internal/woven/protocol " +
+		"internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
+		"internal/program/sshhosts internal/program/toolchain internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
+	// A client of the gateway, which also starts hubs and backs them up.
+	{path: "internal/cli", may: ". blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
+		"internal/address internal/bytesize internal/certs internal/durations internal/program/relay internal/programhub/pool internal/programhub/status internal/rights internal/schedules internal/settings internal/userjson " + cobra + " " + screen},
 	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},
 	// Packs the archives. Its tests join clusters of the built program, and read manifests.
@@ -379,7 +388,7 @@ func checkPure(t *testing.T, tr *tree, f *file) {
 	})
 }
 
-// TestPolicyTable checks the table itself: each arrow points to a line above it, or to a package of its own package.
+// TestPolicyTable checks the table itself: each arrow points to a line above it.
 func TestPolicyTable(t *testing.T) {
 	seen := map[string]bool{}
 	for i, r := range policy {
@@ -392,7 +401,7 @@ func TestPolicyTable(t *testing.T) {
 				continue // a module
 			}
 			at := slices.IndexFunc(policy, func(q importRule) bool { return q.path == e })
-			if at < 0 || at > i && e != r.path+"/..." {
+			if at < 0 || at > i {
 				t.Errorf("%s may import %s, which is not below it", r.path, e)
 			}
 			if r.pure && (at < 0 || !policy[at].pure) {

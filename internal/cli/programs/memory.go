@@ -1,9 +1,10 @@
-package cli
+package programs
 
 import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/launch"
 )
 
@@ -16,9 +17,9 @@ func parseMemory(text string) (int64, error) {
 	bytes, err := bytesize.Parse(text)
 	switch {
 	case err != nil:
-		return 0, exitErrorf(Usage, "memory (DISTGEAR_MEMORY): %w", err)
+		return 0, command.Errorf(command.Usage, "memory (DISTGEAR_MEMORY): %w", err)
 	case bytes > 0 && bytes < launch.MinMemory:
-		return 0, exitErrorf(Usage, "memory (DISTGEAR_MEMORY) is %s: want at least %s", bytesize.Format(bytes), bytesize.Format(launch.MinMemory))
+		return 0, command.Errorf(command.Usage, "memory (DISTGEAR_MEMORY) is %s: want at least %s", bytesize.Format(bytes), bytesize.Format(launch.MinMemory))
 	}
 	return bytes, nil
 }

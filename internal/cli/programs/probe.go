@@ -1,4 +1,4 @@
-package cli
+package programs
 
 // This file answers the probes of load balancers and of Kubernetes for a copy. The server's own port cannot: its
 // answers wait for the hub, and the kernel completes its connections even while it stands still.
@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // probeTimeout limits each phase of a probe's connection.
@@ -21,11 +23,11 @@ func serveProbe(ctx context.Context, address string, whyNotReady func() string) 
 		address = ":" + address
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return nil, exitErrorf(Usage, "DISTGEAR_PROBE is %.100q: want an address such as :8081 or 127.0.0.1:8081", address)
+		return nil, command.Errorf(command.Usage, "DISTGEAR_PROBE is %.100q: want an address such as :8081 or 127.0.0.1:8081", address)
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 	if err != nil {
-		return nil, exitErrorf(NeverRan, "DISTGEAR_PROBE: %w; each copy on a machine needs an address of its own", err)
+		return nil, command.Errorf(command.NeverRan, "DISTGEAR_PROBE: %w; each copy on a machine needs an address of its own", err)
 	}
 
 	// The patterns name no method, since HAProxy asks with OPTIONS by default.

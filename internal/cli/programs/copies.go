@@ -1,4 +1,4 @@
-package cli
+package programs
 
 // This file runs a program with roots as copies.
 
@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/build"
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/guard"
@@ -83,7 +84,7 @@ func (a *app) configureCopies(c *cobra.Command, dir string, config *bundle.Confi
 	}
 	s, err := settings.OfFile(filepath.Join(dir, distgear.ConfigFile))
 	if s.Hub != "" {
-		_, _ = fmt.Fprintf(a.errs, "distgear: the built file ignores hub in %s: without DISTGEAR_HUB it runs alone, and shares nothing\n", distgear.ConfigFile)
+		_, _ = fmt.Fprintf(a.Errs, "distgear: the built file ignores hub in %s: without DISTGEAR_HUB it runs alone, and shares nothing\n", distgear.ConfigFile)
 	}
 	config.Version, config.Copies = versionWithCopies, &bundle.Copies{Sharing: bundle.Sharing(s.Copies), State: s.State, Lease: s.Lease}
 	config.Patience = s.Patience
@@ -111,7 +112,7 @@ func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *setting
 
 // refuseWithoutHub returns the error for a variable that shows that the user counts on a hub.
 func refuseWithoutHub(variable string) error {
-	return exitErrorf(Usage, "%s is set, but DISTGEAR_HUB is not, so the state would end with this command: set the hub's address, or unset %[1]s", variable)
+	return command.Errorf(command.Usage, "%s is set, but DISTGEAR_HUB is not, so the state would end with this command: set the hub's address, or unset %[1]s", variable)
 }
 
 // launchCopies is launchProgram for copies, with or without a hub. options.Env adds to the environment, and
@@ -119,7 +120,7 @@ func refuseWithoutHub(variable string) error {
 func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable string, options launch.Options, run copyLauncher) error {
 	isDurable, err := parseDurable(durable)
 	if err != nil {
-		return exitErrorf(Usage, "%w", err)
+		return command.Errorf(command.Usage, "%w", err)
 	}
 	if isDurable && s.Hub == "" {
 		return refuseWithoutHub("DISTGEAR_DURABLE")
@@ -132,9 +133,9 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 	})
 	options.ProcessName = s.Name
 	if s.Hub != "" {
-		h, err := newStateHub(s, options.Binary, a.errs)
+		h, err := newStateHub(s, options.Binary, a.Errs)
 		if err != nil {
-			return exitErrorf(NeverRan, "%w", err)
+			return command.Errorf(command.NeverRan, "%w", err)
 		}
 		h.config.Durable = isDurable
 		defer h.close()
@@ -149,7 +150,7 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 			defer stop()
 		}
 	} else if s.Probe != "" {
-		_, _ = fmt.Fprintln(a.errs, "distgear: DISTGEAR_PROBE has no effect: these copies have no hub to wait for")
+		_, _ = fmt.Fprintln(a.Errs, "distgear: DISTGEAR_PROBE has no effect: these copies have no hub to wait for")
 	}
 
 	return a.launchWith(ctx, options, func(ctx context.Context, o launch.Options) (int, error) {
@@ -161,6 +162,6 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 func (a *app) guardCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: guard.Command, Hidden: true, Args: cobra.NoArgs,
-		Run: func(*cobra.Command, []string) { guard.Serve(a.in) },
+		Run: func(*cobra.Command, []string) { guard.Serve(a.In) },
 	}
 }

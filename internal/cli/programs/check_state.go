@@ -1,4 +1,4 @@
-package cli
+package programs
 
 // This file is `distgear check -hub`. The built program itself compares its types with the state's, so the
 // verdict comes from the code that decides at a join.
@@ -17,6 +17,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/address"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/program/build"
 	"github.com/distgear/distgear/internal/program/launch"
@@ -61,7 +62,7 @@ func nameState(s *settings.Settings, program string) string {
 
 // compareWithState prints whether the program can join its state, and returns an error unless it can.
 func (a *app) compareWithState(ctx context.Context, args goArgs, s *settings.Settings) error {
-	builder, err := build.New(ctx, build.Config{Dir: args.dir, Flags: args.flags, Stdout: a.errs, Stderr: a.errs})
+	builder, err := build.New(ctx, build.Config{Dir: args.dir, Flags: args.flags, Stdout: a.Errs, Stderr: a.Errs})
 	if err != nil {
 		return err
 	}
@@ -87,7 +88,7 @@ func (a *app) compareWithState(ctx context.Context, args goArgs, s *settings.Set
 func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary string) (stateVerdict, error) {
 	variables := []string{protocol.EnvCompare + "=1", nameState(s, filepath.Base(binary))}
 	v := stateVerdict{Name: s.State}
-	h, err := newStateHub(s, binary, a.errs)
+	h, err := newStateHub(s, binary, a.Errs)
 	if err != nil {
 		return v, err
 	}
@@ -126,13 +127,13 @@ func (a *app) printVerdict(v stateVerdict) error {
 	for _, reason := range slices.Concat(v.Reasons, v.Warnings) {
 		text += "\n\t" + show.OneLine(reason)
 	}
-	if a.json {
+	if a.JSON {
 		encoded, _ := json.Marshal(v) // strings cannot fail
 		text = string(encoded)
 	}
 
-	if err := a.printResult(text); err != nil || v.Kind != "incompatible" {
+	if err := a.PrintResult(text); err != nil || v.Kind != "incompatible" {
 		return err
 	}
-	return exitErrorf(Failed, "a copy of this build would be refused")
+	return command.Errorf(command.Failed, "a copy of this build would be refused")
 }

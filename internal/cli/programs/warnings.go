@@ -1,4 +1,4 @@
-package cli
+package programs
 
 // This file warns of settings of a program that are not read, have no effect, or contradict each other. They
 // are not refused, since a build that has worked must go on working.
@@ -19,7 +19,7 @@ import (
 )
 
 func (a *app) warnf(format string, args ...any) {
-	_, _ = fmt.Fprintf(a.errs, "distgear: "+format+"\n", args...)
+	_, _ = fmt.Fprintf(a.Errs, "distgear: "+format+"\n", args...)
 }
 
 // warnOfSettings is for the commands that read the source of targets.

@@ -1,4 +1,4 @@
-package cli
+package programs
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/program/check"
 	"github.com/distgear/distgear/internal/program/launch"
@@ -83,11 +84,11 @@ func (a *app) printFindings(findings []check.Finding, copies *check.Copies) erro
 		counts[f.Kind]++
 
 		text := describeFinding(f)
-		if a.json {
+		if a.JSON {
 			encoded, _ := json.Marshal(f) // strings and numbers cannot fail
 			text = string(encoded)
 		}
-		if err := a.printResult(text); err != nil {
+		if err := a.PrintResult(text); err != nil {
 			return err
 		}
 	}
@@ -95,16 +96,24 @@ func (a *app) printFindings(findings []check.Finding, copies *check.Copies) erro
 	if copies != nil {
 		return a.summarizeCopies(findings, counts, copies.Roots)
 	}
-	if !a.json {
-		a.printNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
+	if !a.JSON {
+		a.PrintNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
 		if counts[check.Travels] > 0 {
-			a.printNote("whether goroutines do travel is decided while they run: see `distgear run -explain`")
+			a.PrintNote("whether goroutines do travel is decided while they run: see `distgear run -explain`")
 		}
 	}
 	if counts[check.Refused]+counts[check.Luck] > 0 {
-		return exitErrorf(Failed, "refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck])
+		return a.faultsFound("refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck])
 	}
 	return nil
+}
+
+// faultsFound returns the error with which check ends after faults, and says where they are explained.
+func (a *app) faultsFound(format string, counts ...any) error {
+	if !a.JSON {
+		a.PrintNote("each kind of finding is explained at https://github.com/distgear/distgear/blob/main/docs/reference/findings.md")
+	}
+	return command.Errorf(command.Failed, format, counts...)
 }
 
 // summarizeCopies ends the findings about copies. It returns an error if one is a fault.
@@ -117,18 +126,18 @@ func (a *app) summarizeCopies(findings []check.Finding, counts map[check.Kind]in
 	}
 
 	switch {
-	case a.json:
+	case a.JSON:
 	case len(roots) > 0:
-		a.printNote("roots and fields that copies share: %d; fields that each has for itself: %d", counts[check.Shared], counts[check.Own])
+		a.PrintNote("roots and fields that copies share: %d; fields that each has for itself: %d", counts[check.Shared], counts[check.Own])
 	case len(suggested) > 0:
-		a.printNote("put this line into distgear.yaml, and check again:")
-		a.printNote("roots: [%s]", strings.Join(suggested, ", "))
+		a.PrintNote("put this line into distgear.yaml, and check again:")
+		a.PrintNote("roots: [%s]", strings.Join(suggested, ", "))
 	default:
-		a.printNote("no root to suggest: found no state that a lock guards and that copies could share")
+		a.PrintNote("no root to suggest: found no state that a lock guards and that copies could share")
 	}
 
 	if counts[check.Refused]+counts[check.Wrong]+counts[check.Luck] > 0 {
-		return exitErrorf(Failed, "refused: %d; wrong as copies: %d; right only by luck: %d", counts[check.Refused], counts[check.Wrong], counts[check.Luck])
+		return a.faultsFound("refused: %d; wrong as copies: %d; right only by luck: %d", counts[check.Refused], counts[check.Wrong], counts[check.Luck])
 	}
 	return nil
 }

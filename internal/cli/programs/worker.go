@@ -1,4 +1,4 @@
-package cli
+package programs
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/sshhosts"
 	"github.com/distgear/distgear/internal/program/toolchain"
@@ -33,12 +34,12 @@ func (a *app) workerCmd() *cobra.Command {
 			case s.Hub == "":
 				return usageErrorf(c, "give the hub's address with --hub or DISTGEAR_HUB")
 			case runtime.GOOS != "linux":
-				return exitErrorf(NeverRan, "a worker needs Linux, and this is %s", runtime.GOOS)
+				return command.Errorf(command.NeverRan, "a worker needs Linux, and this is %s", runtime.GOOS)
 			}
 
 			config := worker.Config{
 				Hub:  worker.Hub{URLs: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster},
-				Name: s.Name, Patterns: patterns, Logger: slog.New(slog.NewTextHandler(a.errs, nil)), Stdout: a.out, Stderr: a.errs,
+				Name: s.Name, Patterns: patterns, Logger: slog.New(slog.NewTextHandler(a.Errs, nil)), Stdout: a.Out, Stderr: a.Errs,
 			}
 			described, err := config.Describe()
 			if err != nil {
@@ -48,7 +49,7 @@ func (a *app) workerCmd() *cobra.Command {
 				err = worker.Run(c.Context(), config)
 			}
 			if err != nil {
-				return exitErrorf(NeverRan, "worker %s: %w", described.Name, err)
+				return command.Errorf(command.NeverRan, "worker %s: %w", described.Name, err)
 			}
 			return nil
 		},
@@ -71,7 +72,7 @@ func programsFolder(flag string) (string, error) {
 
 	dir, err := cacheFolder(ship.Folder)
 	if err != nil {
-		return "", exitErrorf(NeverRan, "%w: give a folder for programs with --dir", err)
+		return "", command.Errorf(command.NeverRan, "%w: give a folder for programs with --dir", err)
 	}
 	return dir, nil
 }
@@ -111,7 +112,7 @@ func (a *app) guestCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: sshhosts.GuestCommand, Hidden: true, DisableFlagParsing: true, Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return programError(c.Context(), sshhosts.Serve(c.Context(), a.in, a.out, ship.Cache{Dir: args[0]}))
+			return programError(c.Context(), sshhosts.Serve(c.Context(), a.In, a.Out, ship.Cache{Dir: args[0]}))
 		},
 	}
 }

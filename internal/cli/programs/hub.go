@@ -1,4 +1,4 @@
-package cli
+package programs
 
 import (
 	"cmp"
@@ -19,6 +19,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/address"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/guard"
 	"github.com/distgear/distgear/internal/program/launch"
@@ -101,7 +102,7 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 	}
 
 	if err := errors.Join(faults...); err != nil {
-		return nil, exitErrorf(Usage, "%w", err)
+		return nil, command.Errorf(command.Usage, "%w", err)
 	}
 	return h, nil
 }
@@ -119,7 +120,7 @@ func parseDurable(flag string) (bool, error) {
 // requireHome makes the process home, for something that only home can have.
 func (h *remoteHub) requireHome(what string) error {
 	if h.config.Role == relay.Member {
-		return exitErrorf(Usage, "%s needs the role home, and the role (DISTGEAR_ROLE) is member", what)
+		return command.Errorf(command.Usage, "%s needs the role home, and the role (DISTGEAR_ROLE) is member", what)
 	}
 	h.config.Role = relay.Home
 	return nil
@@ -236,7 +237,7 @@ func (h *remoteHub) failureElsewhere() error {
 
 		cause, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(text), "distgear: "), "\n")
 		cause = cmp.Or(strings.TrimSuffix(cause, ":"), "see the output of home")
-		return exitErrorf(Exit(code), "the run %q has ended with exit code %d: %s", h.config.Name, code, cause)
+		return command.Errorf(command.Exit(code), "the run %q has ended with exit code %d: %s", h.config.Name, code, cause)
 	}
 	return nil
 }
@@ -261,21 +262,21 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 	h.wantedName = h.config.Name
 	isMember := h.config.Role == relay.Member
 	if isMember && !h.forWorker { // under a wrong name it would wait for ever
-		_, _ = fmt.Fprintf(a.errs, "distgear: joining the run %q at %s as soon as it has begun\n", h.config.Name, address.Redact(h.config.Hub))
+		_, _ = fmt.Fprintf(a.Errs, "distgear: joining the run %q at %s as soon as it has begun\n", h.config.Name, address.Redact(h.config.Hub))
 	}
 
 	options.Env = withoutHub(append(os.Environ(), options.Env...))
 	options.Hub, options.Members, options.ProcessName = h, h.members, h.config.ProcessName
 	options.Started = h.recordStart
 	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused, protocol.ModeWatched)
-	h.errs, h.hasArgs, h.config.Notify = a.errs, len(options.Args) > 0, h.notify
+	h.errs, h.hasArgs, h.config.Notify = a.Errs, len(options.Args) > 0, h.notify
 	if m != nil {
 		if err := m.addTo(&options, program); err != nil {
 			return programError(ctx, err)
 		}
 	}
 	if err := h.identifyBuild(options.Binary); err != nil {
-		return exitErrorf(NeverRan, "%w", err)
+		return command.Errorf(command.NeverRan, "%w", err)
 	}
 	if options.Members > 0 {
 		h.config.Awaited = options.Members + max(options.Processes, 1) - 1
@@ -286,14 +287,14 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 	if h.forWorker && (err == nil || len(h.attached) > 0 && h.attached[0].Err() == nil) {
 		return nil // the run is over, and home reports how
 	}
-	if exit, ok := errors.AsType[*exitError](err); ok && isMember && len(h.attached) == 0 && exit.code == exitBySIGTERM {
+	if exit, ok := errors.AsType[*command.Error](err); ok && isMember && len(h.attached) == 0 && exit.Code == exitBySIGTERM {
 		return nil // it has left before the run began
 	}
 	if err == nil {
 		return h.failureElsewhere()
 	}
 	if cause != "" { // the process has reported the loss, but knows neither the address nor the causes
-		_, _ = fmt.Fprintf(a.errs, "\t%s\n", cause)
+		_, _ = fmt.Fprintf(a.Errs, "\t%s\n", cause)
 	}
 	return err
 }
@@ -314,11 +315,11 @@ func (a *app) agentCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			fd, err := strconv.Atoi(args[0])
 			if err != nil {
-				return exitErrorf(Usage, "%s is called by programs from `distgear build` only", bundle.AgentCommand)
+				return command.Errorf(command.Usage, "%s is called by programs from `distgear build` only", bundle.AgentCommand)
 			}
 			program, err := bundle.Unpack(fd)
 			if err != nil {
-				return exitErrorf(NeverRan, "%w", err)
+				return command.Errorf(command.NeverRan, "%w", err)
 			}
 			defer program.Woven.Close() //nolint:errcheck // it is in memory
 
@@ -340,7 +341,7 @@ func canRunBundleOf(version string) bool {
 // runBundle runs a built program as one process of a run. args begins with the program's name.
 func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []string) error {
 	if !canRunBundleOf(program.Version) {
-		return exitErrorf(NeverRan, "%s was built by distgear %s, but the one on PATH is %s: use the same version", args[0], program.Version, distgear.Version)
+		return command.Errorf(command.NeverRan, "%s was built by distgear %s, but the one on PATH is %s: use the same version", args[0], program.Version, distgear.Version)
 	}
 
 	var s settings.Settings
@@ -371,7 +372,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	}
 	for _, mode := range modes {
 		if mode != protocol.ModeExplain && mode != protocol.ModeVerify && mode != protocol.ModeRace {
-			return exitErrorf(Usage, "DISTGEAR_MODES has %q: want explain, verify or race", mode)
+			return command.Errorf(command.Usage, "DISTGEAR_MODES has %q: want explain, verify or race", mode)
 		}
 	}
 
@@ -399,7 +400,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	s.Name = cmp.Or(s.Name, taskName)
 	if run.role == "member" {
 		// By default srun sends its input to all tasks, and stalls once one of them has left too much unread.
-		go func() { _, _ = io.Copy(io.Discard, a.in) }() // it ends with this process
+		go func() { _, _ = io.Copy(io.Discard, a.In) }() // it ends with this process
 	}
 	remote, err := newRemoteHub(&s, run, "auto")
 	if err != nil {

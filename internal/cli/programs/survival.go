@@ -1,9 +1,10 @@
-package cli
+package programs
 
 import (
 	"cmp"
 	"fmt"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/build"
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/launch"
@@ -41,7 +42,7 @@ func (a *app) configureSurvival(builder *build.Builder, s *settings.Settings, co
 
 	goVersion, arch := builder.Target()
 	line, err := survivalOf(s.Survive).Without(launch.WhyNoSurvival(goVersion, arch, config.Modes))
-	_, _ = fmt.Fprint(a.errs, line)
+	_, _ = fmt.Fprint(a.Errs, line)
 	return err
 }
 
@@ -58,9 +59,9 @@ func (a *app) applySurvival(options *launch.Options, s *settings.Settings, built
 
 	line, err := options.Survive.Without("an earlier distgear has built the file; build it again")
 	if err != nil {
-		return exitErrorf(NeverRan, "%w", err)
+		return command.Errorf(command.NeverRan, "%w", err)
 	}
-	_, _ = fmt.Fprint(a.errs, line)
+	_, _ = fmt.Fprint(a.Errs, line)
 	options.Survive = launch.SurviveOff
 	return nil
 }

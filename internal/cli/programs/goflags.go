@@ -1,10 +1,12 @@
-package cli
+package programs
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 // The flags of the go command that take a value. Any other flag is passed on by itself, for Go to
@@ -67,7 +69,7 @@ func parseGoArgs(c *cobra.Command, args []string) (parsed goArgs, err error) {
 				value = own.NoOptDefVal
 			}
 			if err := own.Value.Set(value); err != nil {
-				return parsed, usageErrorf(c, "invalid value %q for the flag -%s: %w", value, name, flagError(err))
+				return parsed, usageErrorf(c, "invalid value %q for the flag -%s: %w", value, name, command.FlagError(err))
 			}
 			own.Changed = true
 		case name == "C":
@@ -97,5 +99,5 @@ func splitProgram(words []string) (targets, args []string) {
 }
 
 func usageErrorf(c *cobra.Command, format string, args ...any) error {
-	return exitErrorf(Usage, format+"\nsee %s --help", append(args, c.CommandPath())...)
+	return command.Errorf(command.Usage, format+"\nsee %s --help", append(args, c.CommandPath())...)
 }

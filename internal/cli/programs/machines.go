@@ -1,4 +1,4 @@
-package cli
+package programs
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/sshhosts"
 	"github.com/distgear/distgear/internal/program/worker"
@@ -46,25 +47,25 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 	for _, list := range flags.list {
 		more, err := sshhosts.ParseHosts(list)
 		if err != nil {
-			return nil, exitErrorf(Usage, "-hosts: %w", err)
+			return nil, command.Errorf(command.Usage, "-hosts: %w", err)
 		}
 		hosts = append(hosts, more...)
 	}
 
-	if _, isFile := a.errs.(*os.File); !isFile { // the hosts and the workers are reported on while the program writes
-		a.errs = &syncWriter{to: a.errs}
+	if _, isFile := a.Errs.(*os.File); !isFile { // the hosts and the workers are reported on while the program writes
+		a.Errs = &syncWriter{to: a.Errs}
 	}
-	if _, isFile := a.out.(*os.File); !isFile {
-		a.out = &syncWriter{to: a.out}
+	if _, isFile := a.Out.(*os.File); !isFile {
+		a.Out = &syncWriter{to: a.Out}
 	}
-	m = &machines{progress: &ship.Progress{To: a.errs, Terminal: isTerminal(a.errs) && !isDumbTerminal()}, remote: remote, withdraw: func() {}}
-	m.stdout.To, m.stderr.To = a.out, a.errs
+	m = &machines{progress: &ship.Progress{To: a.Errs, Terminal: command.IsTerminal(a.Errs) && !command.IsDumbTerminal()}, remote: remote, withdraw: func() {}}
+	m.stdout.To, m.stderr.To = a.Out, a.Errs
 
 	if remote != nil && remote.workers > 0 {
 		c := &remote.config
 		hub := worker.Hub{URLs: c.Hub, Token: c.Token, Credentials: c.Credentials, TLS: c.TLS, Cluster: c.Cluster}
 		if m.uploader, err = worker.DialUploader(ctx, hub, m.progress); err != nil {
-			return nil, exitErrorf(NeverRan, "%w", err)
+			return nil, command.Errorf(command.NeverRan, "%w", err)
 		}
 	}
 	if len(hosts) > 0 {
@@ -90,10 +91,10 @@ func (m *machines) close() {
 // outputError follows close after a run that has succeeded. It returns an error if output of a host is lost.
 func (m *machines) outputError() error {
 	if err := m.stdout.Err(); err != nil {
-		return exitErrorf(Exit(protocol.ExitFatal), "standard output lacks what a child process on a host has written: %w; remove the cause and run the program again", err)
+		return command.Errorf(command.Exit(protocol.ExitFatal), "standard output lacks what a child process on a host has written: %w; remove the cause and run the program again", err)
 	}
 	if exit := m.stderr.ExitCode(0); exit != 0 {
-		return exitErrorf(Exit(exit), "")
+		return command.Errorf(command.Exit(exit), "")
 	}
 	return nil
 }
@@ -117,7 +118,7 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 	var ready []*sshhosts.Host
 	if m.hosts != nil {
 		if ready, err = m.hosts.Send(program, name); errors.Is(err, sshhosts.ErrMissing) {
-			return exitErrorf(NeverRan, "%w; with -allow-missing the run goes on without", err)
+			return command.Errorf(command.NeverRan, "%w; with -allow-missing the run goes on without", err)
 		} else if err != nil {
 			return err
 		}
@@ -154,7 +155,7 @@ func (m *machines) startOffer(ctx context.Context, home launch.Link, program *sh
 	ctx, m.withdraw = context.WithCancel(ctx)
 	m.offering.Go(func() {
 		if err := m.uploader.Offer(ctx, offer, program, hasBegun); err != nil {
-			home.End(int(NeverRan), "distgear: "+err.Error()+"\n")
+			home.End(int(command.NeverRan), "distgear: "+err.Error()+"\n")
 		}
 	})
 }
@@ -174,7 +175,7 @@ func (h hubOfHost) Attach(ctx context.Context, conn net.Conn) (launch.Link, erro
 
 // launchOnHosts is launchProgram for a run whose members are on hosts, and which has no real hub.
 func (a *app) launchOnHosts(ctx context.Context, m *machines, options launch.Options) error {
-	options.Stderr = a.errs
+	options.Stderr = a.Errs
 	hub := launch.NewInProcess(&options)
 	defer hub.Close()
 

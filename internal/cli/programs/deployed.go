@@ -1,4 +1,4 @@
-package cli
+package programs
 
 // This file keeps a built file that is deployed as a copy from running as something else. The stub of the file
 // has the checks that come before this command runs.
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/settings"
 )
 
@@ -25,7 +26,7 @@ func variableOfState() string {
 func (a *app) checkBuildWithoutRoots(name string, s *settings.Settings) error {
 	const advice = "build it in the folder whose " + distgear.ConfigFile + " names the roots"
 	if variableOfState() == "DISTGEAR_STATE" { // the other variable names a program run too
-		return exitErrorf(NeverRan, "DISTGEAR_STATE is set, but %s was built without roots, so it would share and store nothing: %s, or unset DISTGEAR_STATE", name, advice)
+		return command.Errorf(command.NeverRan, "DISTGEAR_STATE is set, but %s was built without roots, so it would share and store nothing: %s, or unset DISTGEAR_STATE", name, advice)
 	}
 
 	if file, _ := settings.OfFile(distgear.ConfigFile); len(s.Copies.Roots) > 0 || file.State != "" {

@@ -1,11 +1,14 @@
-package cli
+package programs
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 func TestParseGoArgs(t *testing.T) {
@@ -22,7 +25,11 @@ func TestParseGoArgs(t *testing.T) {
 		"build -n 3":                                "distgear build does not take the flag -n",
 		"test -exec sudo":                           "distgear test does not take the flag -exec",
 	} {
-		c, args, err := newRoot(new(app)).Find(strings.Fields(line))
+		root := &cobra.Command{Use: "distgear"}
+		root.PersistentFlags().String("token", "", "")
+		root.PersistentFlags().Bool("json", false, "")
+		root.AddCommand(Commands(new(command.Env))...)
+		c, args, err := root.Find(strings.Fields(line))
 		if err != nil {
 			t.Fatal(err)
 		}

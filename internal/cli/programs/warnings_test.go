@@ -1,4 +1,4 @@
-package cli
+package programs
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/cli/command"
 )
 
 func TestWarnOfSettings(t *testing.T) {
@@ -51,7 +53,7 @@ func TestWarnOfSettings(t *testing.T) {
 		}
 
 		var said strings.Builder
-		(&app{errs: &said}).warnOfSettings(t.Context(), goArgs{dir: filepath.Join(module, c.dir)}, strings.Fields(c.target))
+		(&app{&command.Env{Errs: &said}}).warnOfSettings(t.Context(), goArgs{dir: filepath.Join(module, c.dir)}, strings.Fields(c.target))
 		if got := filepath.ToSlash(said.String()); !strings.Contains(got, c.want) || strings.Count(got, "\n") != min(len(c.want), 1) {
 			t.Errorf("%+v: got %q", c, got)
 		}

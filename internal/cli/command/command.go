@@ -1,0 +1,67 @@
+// Package command has what all subcommands of distgear share: the streams and global flags, the
+// exit codes, and the way to print results and notes.
+//
+// A subcommand returns an error from Errorf to choose the exit code. Results go to standard output,
+// everything else to standard error.
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+)
+
+// Env holds the standard streams and the global flags of one call of distgear.
+type Env struct {
+	In        io.Reader
+	Out, Errs io.Writer
+
+	JSON       bool
+	Token, TLS string // as the flags give them; empty leaves them to the environment and distgear.yaml
+}
+
+// Exit is an exit code of the command.
+type Exit int
+
+// The exit codes.
+const (
+	OK          Exit = 0
+	Failed      Exit = 1 // the operation ran and failed
+	Usage       Exit = 2
+	NeverRan    Exit = 3
+	Unknown     Exit = 4 // the operation may have run
+	Unreachable Exit = 5 // no gateway answers
+)
+
+// Error is an error with its exit code.
+type Error struct {
+	Code Exit
+	Err  error
+}
+
+func (e *Error) Error() string { return e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
+// Errorf returns an *Error. If its text is empty, the command exits without a message.
+func Errorf(code Exit, format string, args ...any) error {
+	return &Error{code, fmt.Errorf(format, args...)}
+}
+
+// FlagError replaces a strconv error, which names a Go function, with what the flag expects.
+func FlagError(err error) error {
+	number, ok := errors.AsType[*strconv.NumError](err)
+	if !ok {
+		return err
+	}
+
+	want := "want a whole number, such as 100"
+	switch {
+	case number.Func == "ParseBool":
+		want = "want true or false"
+	case errors.Is(number, strconv.ErrRange):
+		want = "the number is too large"
+	}
+	return errors.New(strings.Replace(err.Error(), number.Error(), want, 1))
+}

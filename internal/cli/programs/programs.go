@@ -1,0 +1,36 @@
+// Package programs implements the commands for unchanged programs: run, build, test, check and
+// worker, and the hidden commands by which these start themselves again.
+//
+//	root.AddCommand(programs.Commands(env)...)
+//
+// The commands run, build and test have the output and exit code of the program or of the go
+// command. Their help texts are in package cli, with all others.
+//
+// # Files
+//
+//   - call.go, goflags.go: what run, build and test share; Go's flags
+//   - run.go, build.go, check.go, check_state.go, worker.go: the commands
+//   - hub.go, machines.go, slurm.go: runs at a hub, and their hosts and workers
+//   - copies.go, copies_hub.go, deployed.go, probe.go: copies of a server, and built files
+//
+// Every other file has the setting that it is named for.
+package programs
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear/internal/cli/command"
+)
+
+// app gives the commands of this package their streams and global flags.
+type app struct{ *command.Env }
+
+// Commands returns the commands of this package. They read env when they run, after the global
+// flags have been parsed into it.
+func Commands(env *command.Env) []*cobra.Command {
+	a := &app{env}
+	return []*cobra.Command{
+		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.workerCmd(),
+		a.testBinaryCmd(), a.agentCmd(), a.guardCmd(), a.memberCmd(), a.guestCmd(),
+	}
+}
