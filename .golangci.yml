@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 10m
-  build-tags: [release, sshd]
+  build-tags: [promtool, release, sshd]
 
 linters:
   default: none

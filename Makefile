@@ -1,5 +1,5 @@
-# make check is what CI runs (.ci/run); steps of it: make check STEPS="lint test"
-.PHONY: quick check check-release test frozen lint soak jitter corpus goroot runtime-lint runtime-coverage judge bench figures fuzz api pages release console
+# make check is what CI runs (.ci/run); steps of it: make check STEPS="lint race". docs/internals/ci.md explains them.
+.PHONY: quick check check-full check-release test frozen lint soak jitter corpus goroot runtime-lint runtime-coverage judge bench figures fuzz api pages release console
 
 BASE  ?=
 STEPS ?=
@@ -22,7 +22,11 @@ check:
 quick:
 	@go run ./internal/testkit/quick -base "$(BASE)"
 
-# The same with the long form of every step; CONTRIBUTING.md lists the differences.
+# All steps, at whole length. Run it before an issue closes.
+check-full:
+	bash .ci/run --full $(STEPS)
+
+# The same, and longer still.
 check-release:
 	bash .ci/run --release $(STEPS)
 
@@ -30,7 +34,7 @@ test:
 	go test ./...
 
 lint:
-	bash .ci/run gofmt lint
+	bash .ci/run format lint
 
 # The tests that measure a time which a page states. Only DISTGEAR_TIMED=1 makes them judge it.
 TIMED = Takeover|Node_HolderIsGone|Membership_DiesDuringATakeover|Recovery|Process_FrozenThawedKilled|StandbyTakesOver|Dial_DeadAddresses|Match_Many

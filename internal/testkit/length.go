@@ -15,7 +15,7 @@ func Sized[T any](plain, whole T) T {
 }
 
 // Whole reports whether tests run at full length. A plain `go test ./...` runs samples of what is
-// long; `make check` sets DISTGEAR_TESTS=whole.
+// long; `make check-full` sets DISTGEAR_TESTS=whole.
 func Whole() bool { return os.Getenv("DISTGEAR_TESTS") == "whole" }
 
 // SetParallel sets how many parallel tests of a package run at once, regardless of the number of

@@ -6,6 +6,8 @@
 //
 // The command runs gofmt on the changed files, and then vet and the tests of the changed packages.
 // Their importers follow, the nearest first, until the time is up. The verdict names what is left.
+//
+// With -list it only prints those packages, in that order. .ci/run chooses its tests by that.
 package main
 
 import (
@@ -29,12 +31,36 @@ const batchSize = 5
 func main() {
 	base := flag.String("base", "", "the `commit` that the change is based on")
 	limit := flag.Duration("limit", 150*time.Second, "the `time` after which no further importers are started")
+	onlyList := flag.Bool("list", false, "print the affected packages, and check nothing")
 	flag.Parse()
 
-	if err := check(context.Background(), *base, *limit); err != nil {
-		fmt.Println("── FAILED:", err)
+	var err error
+	if *onlyList {
+		err = list(context.Background(), *base)
+	} else {
+		err = check(context.Background(), *base, *limit)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "── FAILED:", err)
 		os.Exit(1)
 	}
+}
+
+func list(ctx context.Context, base string) error {
+	changed, err := changedFiles(ctx, base)
+	if err != nil {
+		return err
+	}
+	packages, err := listPackages(ctx)
+	if err != nil {
+		return err
+	}
+
+	direct, importers := affected(packages, changed)
+	for _, name := range slices.Concat(direct, importers) {
+		fmt.Println("./" + name)
+	}
+	return nil
 }
 
 func check(ctx context.Context, base string, limit time.Duration) error {

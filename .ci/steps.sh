@@ -1,0 +1,321 @@
+# shellcheck shell=bash disable=SC2154
+# The steps of the check. Each step_NAME runs in a subshell, in the root of the mirror, and fails at its
+# first failing command. $form is landing, full or release; docs/internals/ci.md lists the differences.
+
+conformance=./internal/programtest/conformance
+machines=(./internal/machine/... ./internal/ledger/fsm ./internal/objects/lockcache ./internal/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
+
+# These only compute, or wait for the go command. They start no goroutine, so -race would only slow them down.
+sequential=(./geartest/history ./internal/{deps,membership/members,userjson,woven/readahead,program/check} ./internal/programtest/{survey,workbench})
+
+# At whole length these move hundreds of megabytes, which takes minutes with -race.
+bulky=(./hub ./examples/wordcount)
+bulky_stored='^TestStored_MovesToThreeAndBack$' # it has no smaller size
+# The last five repeat TestPrograms in other modes of the woven runtime, which -race does not see.
+bulky_programs='^Test(Paged_LargerThanMemory|Paged_Model|Moves_ABufferTakesAtMostTwiceItsSize|Collection_MemoryIsFlat|LazyMapsOfCopies|Verify|Steps|Race|Moving|Losing)$'
+
+race=(-race -gcflags=all=-dwarf=false) # debug information takes a tenth of the compiler's time
+
+# By default the race detector delays the exit of each test binary, and of each process that one starts, by a second.
+export GORACE=${GORACE:-atexit_sleep_ms=10}
+
+# ── What steps are written with
+
+is_release() { [ "$form" = release ]; }
+
+for_release() { # for_release LONG USUAL: prints the first in the check of a release, and otherwise the second
+	if is_release; then echo "$1"; else echo "${2:-}"; fi
+}
+
+not_checked() { # not_checked WHAT REASON: reports what cannot run here; the verdict repeats it
+	echo "NOT CHECKED: $1: $2" | tee -a "$logs/left"
+}
+
+give_up() { echo "$1" >&2 && exit 1; }
+
+shorten() { tee -a "$logs/$step.tests" | awk -f "$root/.ci/compact.awk"; } # the log keeps all of the output
+
+go_test() { # go_test ARGUMENTS…: without vet, which the linter has run
+	# go test compiles and links one package while it runs another. The running one has leases, and so comes first.
+	go test -vet=off -toolexec 'env GOGC=400 nice -n 10' "$@" 2>&1 | shorten
+}
+
+affected() { # prints the import paths of the packages that the changes since this step last passed can affect
+	local base folders=./...
+	if [ "$form" = landing ] && base=$(last_passed "$step"); then
+		folders=$(go run ./internal/testkit/quick -list -base "$base") || return
+	fi
+	xargs go list <<<"$folders"
+}
+
+among() { grep -xFf <(go list "$@") || [ $? = 1 ]; } # among PATTERN…: passes on the import paths that match
+
+except() { grep -vxFf <(go list "$@") || [ $? = 1 ]; } # except PATTERN…: passes on the others
+
+with_goroutines() { # with_goroutines PATTERN…: prints those packages that start a goroutine, in their code or tests; in others -race can find nothing
+	local package dir
+	go list -f '{{.ImportPath}} {{.Dir}}' "$@" | while read -r package dir; do
+		if grep -qE '^\s*go \w|\.Go\(|AfterFunc\(' "$dir"/*.go; then echo "$package"; fi
+	done
+}
+
+# ── Every landing
+
+step_format() {
+	local unformatted
+	unformatted=$(git ls-files -z '*.go' | xargs -0 gofmt -l -s)
+	[ -z "$unformatted" ] || give_up "gofmt -s would change: $unformatted"
+}
+
+step_modules() {
+	local module
+	for module in . bench tools; do go -C $module mod verify; done
+	for module in . bench; do go -C $module mod tidy -diff; done # tools has no packages of its own
+}
+
+step_build() { # the linter and the tests start together, and would both compile what neither has finished
+	GOGC=400 go list -export -test ./... >/dev/null
+}
+
+step_lint() {
+	local module
+	if need_shellcheck; then shellcheck -x .ci/run .ci/mirror .ci/*.sh; else not_checked "the scripts in .ci" "there is no shellcheck"; fi
+
+	need_linter
+	for module in . bench; do
+		# The linter's cache has absolute paths. If they lead to another clone, it misses nolint comments.
+		(cd $module && GOLANGCI_LINT_CACHE=$cache/check/lint GOGC=300 GOMEMLIMIT=6GiB \
+			"$linter" run --config "$root/.golangci.yml" --allow-parallel-runners --timeout 1h ./...)
+	done
+}
+
+step_runtime() { # vet and staticcheck for what compiles only within the woven Go
+	need_linter
+	GOGC=300 go run ./internal/programtest/workbench lint "$linter"
+}
+
+step_types() { # of the console; and its embedded files are what its sources give
+	need_npm || give_up "the console needs Node.js 20 or later, with npm"
+	cd internal/console/_web || exit
+	npm ci --no-audit --no-fund --prefer-offline
+	npm run check
+
+	rm -rf "$bin/console"
+	node build.js "$bin/console"
+	diff -rq "$bin/console" ../dist || give_up "internal/console/dist is not up to date: run make console"
+}
+
+step_weave() { # makes the Go that builds woven programs, so that those minutes count against no other test's timeout
+	GOGC=400 go_test -count=1 -timeout 20m -run '^TestPrepare_HappensOnce$' ./internal/program/toolchain
+}
+
+step_test() { # the README's command, as it is written
+	go clean -testcache # Go does not see what the programs that tests build and start have read
+	go test ./... 2>&1 | shorten
+}
+
+# ── The steps that choose their packages by the change
+
+step_whole() { # every interleaving of the state machines, without -race
+	local packages
+	affected >"$logs/affected.whole"
+	mapfile -t packages < <(among "${machines[@]}" "${sequential[@]}" <"$logs/affected.whole")
+	DISTGEAR_TESTS=whole go_test -timeout 1h "${packages[@]}" # internal/deps is always among them
+	if is_release; then go_test -timeout 1h ./internal/cron -all; fi # every clock change of every time zone
+}
+
+step_race() { # also the fuzz seeds
+	need_c_compiler || give_up "-race needs a C compiler: install gcc"
+	need_ip || not_checked "links cut in network namespaces" "there is no ip command, so a proxy cuts them"
+	if [ "$form" = landing ]; then race_affected; else race_all; fi
+}
+
+race_all() {
+	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/cli "${machines[@]}") whole plain=("${machines[@]}") status=0
+	if ! is_release; then
+		flags+=(-skip "$bulky_stored")
+		elsewhere+=("${sequential[@]}" "${bulky[@]}")
+		mapfile -t plain < <(go list "${bulky[@]}" && with_goroutines "${machines[@]}")
+	fi
+	mapfile -t whole < <(go list ./... | except "${elsewhere[@]}")
+
+	DISTGEAR_TESTS=whole go_test "${flags[@]}" "${whole[@]}" || status=1
+	go_test "${flags[@]}" -parallel 4 "${plain[@]}" || status=1 # more would only compete for the processors
+	return $status
+}
+
+race_affected() { # at plain length: the changed packages, and then their importers, nearest first, while there is time
+	local useful packages batch=8
+	mapfile -t useful < <(with_goroutines "${machines[@]}" && go list ./... | except $conformance "${machines[@]}" "${sequential[@]}")
+	affected >"$logs/affected"
+	mapfile -t packages < <(among "${useful[@]}" <"$logs/affected")
+
+	# The time is looked at between batches, because an interrupted test would leave its processes behind.
+	if ! last_passed race >/dev/null; then batch=${#packages[@]}; fi
+	while [ ${#packages[@]} -gt 0 ]; do
+		go_test "${race[@]}" -timeout 20m -skip "$bulky_stored" -parallel 4 -p 3 "${packages[@]:0:batch}"
+		packages=("${packages[@]:batch}")
+		if ((${#packages[@]} > 0 && SECONDS > limit - 120)) && ! is_changed "${packages[0]}"; then
+			echo "DEFERRED to make check-full: -race for ${packages[*]#"$(go list -m)/"}" >>"$logs/left"
+			return
+		fi
+	done
+}
+
+is_changed() { # is_changed PACKAGE: reports whether its own source has changed since the step race last passed
+	! git -C "$(go list -f '{{.Dir}}' "$1")" diff --quiet "$(last_passed race)" HEAD -- ':(glob)*.go'
+}
+
+# ── Unchanged programs
+
+step_programs() { # the corpus; by itself, because it keeps every processor busy
+	local run=(-count=1 -timeout 20m "$conformance")
+	if [ "$form" = landing ]; then
+		go_test "${run[@]}" -run '^TestEveryProgram$' -landing
+		return
+	fi
+
+	need_c_compiler || give_up "-race needs a C compiler: install gcc"
+	if need_haproxy; then run+=(-haproxy "$(command -v haproxy)"); else not_checked "the shop behind a load balancer" "there is no haproxy"; fi
+	if is_release; then
+		DISTGEAR_TESTS=whole go_test "${race[@]}" "${run[@]}"
+		return
+	fi
+
+	DISTGEAR_TESTS=whole go_test "${race[@]}" "${run[@]}" -skip "$bulky_programs" -third
+	DISTGEAR_TESTS=whole go_test "${run[@]}" -run "$bulky_programs" -third
+	go_test "${race[@]}" "${run[@]}" -run "$bulky_programs"
+}
+
+step_commands() { # at whole length, the command line's tests build and run woven programs
+	local flags=(-count=1 -timeout 20m)
+	if [ "$form" != landing ]; then flags+=("${race[@]}"); fi
+	DISTGEAR_TESTS=whole go_test "${flags[@]}" ./internal/cli
+}
+
+step_machines() { # run -hosts with a real sshd, in network namespaces; and built files with privileges
+	if [ "$(id -u)" != 0 ] || ! unshare --net true; then
+		not_checked "hosts over ssh" "network namespaces need root"
+	elif ! need_sshd || ! need_c_compiler; then
+		not_checked "hosts over ssh" "there is no sshd, ssh, ip or C compiler"
+	else
+		go_test "${race[@]}" -count=1 -timeout 20m -tags sshd -run '^Test(SSHD|Root)_' ./internal/cli
+	fi
+}
+
+# For a release, copies also run with other releases of Go and on arm64, and read the kept state there.
+sample="Programs|Verify|Race|Finding_.*|IndirectEffects$(for_release '|Copies_Upgrades.*|Copies_StoredValuesMeanTheSame')"
+
+step_releases() { # a sample of the corpus with other supported releases of Go
+	local release goroot
+	for release in ${DISTGEAR_RELEASES:-conda:1.25 $(for_release go1.27.3)}; do
+		if ! goroot=$(goroot_of "$release"); then
+			not_checked "$release" "this release of Go is not available here"
+			continue
+		fi
+
+		echo "$release:"
+		go_test -run '^TestRelease_' ./internal/programtest/survey -goroot "$goroot"
+		go_test -timeout 20m -run "^Test($sample|Placement_.*|Barriers_.*)\$" $conformance -release "$goroot"
+		# Survival is on only for releases with which the whole corpus moves.
+		go_test -timeout 20m -run "^TestMoving\$$(for_release /.)" $conformance -release "$goroot"
+	done
+}
+
+step_arm64() { # a sample of the corpus under qemu, where a run takes ten times as long
+	if need_qemu; then
+		go_test -count=1 -timeout 30m -run "^Test($sample|Restart)\$" $conformance -arm64 -runs "$(for_release 4 1)" -hang 3m
+	else
+		not_checked arm64 "there is no qemu-aarch64-static"
+	fi
+}
+
+# ── Deployment and operation
+
+step_console() { # in a browser, with a real cluster
+	need_npm || give_up "the console needs Node.js 20 or later, with npm"
+	need_chromium || give_up "the console's tests need Chromium: install it, or name it in CHROMIUM"
+	cd internal/console/_web || exit
+	npm ci --no-audit --no-fund --prefer-offline
+	npm test
+}
+
+step_ship() { # go install, an archive, the files in deploy/, and an upgrade from the release before
+	local skip='^$'
+	if ! git cat-file -e "$(cat internal/release/testdata/previous.txt)^{tree}" 2>/dev/null; then
+		not_checked upgrade "this clone lacks the release before (git fetch --unshallow)"
+		skip+='|TestUpgrade'
+	fi
+	if ! need_systemd; then
+		not_checked "systemd unit" "there is no systemd-analyze"
+		skip+='|TestSystemd_Valid'
+	fi
+	if ! need_kubernetes; then
+		not_checked "Kubernetes manifest" "micromamba could not install kube-apiserver and etcd"
+		skip+='|TestKubernetes_Valid'
+	fi
+	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -tags release -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/release
+}
+
+step_monitoring() { # promtool reads a real scrape, the alerts and the dashboard's queries
+	need_promtool || give_up "install promtool, which comes with Prometheus"
+	go_test -count=1 -tags promtool -run '^TestPromtool_' ./internal/scrape
+}
+
+step_vuln() { # a finding fails; a vulnerability database that cannot be reached does not
+	local module out
+	build_tool golang.org/x/vuln/cmd/govulncheck
+	for module in . bench; do
+		if out=$(govulncheck -C $module ./... 2>&1); then
+			echo "$module: $out"
+		elif grep -qE 'fetching vulnerabilities|dial tcp|no such host|lookup .* on|server misbehaving|Forbidden' <<<"$out" && ! grep -q '^Vulnerability #' <<<"$out"; then
+			not_checked "vulnerabilities of module $module" "the database could not be reached"
+		else
+			give_up "$out"
+		fi
+	done
+}
+
+# ── Load, faults and random input
+
+step_chaos() { # masters, workers, submitters and hubs are killed and frozen
+	need_c_compiler || give_up "-race needs a C compiler: install gcc"
+	go_test "${race[@]}" -count=1 -timeout 10m -run '^TestDurable_Chaos$' . -chaos "$(for_release 60s 15s)"
+	go_test -count=1 -timeout 10m -run '^TestChaos$' ./internal/tasks -soak "$(for_release 60s 15s)"
+}
+
+step_bulk() { # at whole length without -race: the tests of the bulky packages, from each file that asks for the length
+	local package tests
+	for package in "${bulky[@]}"; do
+		tests=$(grep -lE 'testkit\.(Sized|Whole)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
+		DISTGEAR_TESTS=whole go_test -run "^($tests)\$" "$package"
+	done
+	DISTGEAR_TESTS=whole go_test -run "$bulky_stored" ./internal/compat
+}
+
+step_fuzz() { # five targets that the seed chooses, or for a release all. Each gets 10 000 inputs: a bound in seconds fails now and then when it is over
+	local all first i at
+	mapfile -t all < <(git grep -oE '^func Fuzz\w+' -- '*_test.go' ':!*/testdata/*' | sed -E 's|^|./|; s|/[^/]*:func |:|')
+	first=$(cksum <<<"$DISTGEAR_SEED" | cut -d' ' -f1)
+
+	# Neighbours often share a package, which is then compiled once.
+	for ((i = first; i < first + $(for_release ${#all[@]} 5); i++)); do
+		at=${all[i % ${#all[@]}]}
+		echo "$at"
+		# Only our packages guide the fuzzer: `go test -fuzz` would compile NATS and the standard library again.
+		go test -c -vet=off -ldflags=-w "-gcflags=$(for_release ./...=)-d=libfuzzer" -o "$bin/fuzz.test" "${at%:*}"
+		(cd "${at%:*}" && "$bin/fuzz.test" -test.run '^$' -test.fuzz "^${at#*:}\$" -test.fuzztime 10000x -test.fuzzminimizetime 1x -test.fuzzcachedir "$bin/fuzz")
+	done
+}
+
+step_bench() { # each benchmark once, so that they keep working; the figures come from `make bench`
+	local once=(-vet=off -bench . -benchtime 1x) stores=(./hub ./internal/program/host) size=(-store 8) others
+	need_rivals || not_checked "benchmarks of some rivals" "there is no redis-server or no PostgreSQL"
+	if is_release; then size=(); fi
+
+	# For a package without benchmarks, go test would link a binary in vain.
+	mapfile -t others < <(git grep -l '^func Benchmark' -- '*_test.go' ':!bench' ':!*/testdata/*' | xargs dirname | sort -u | sed 's|^|./|' | xargs go list | except "${stores[@]}")
+	go test "${once[@]}" -run '^$' "${others[@]}"
+	go test "${once[@]}" -run '^$' "${stores[@]}" "${size[@]}"
+	go test -C bench "${once[@]}" ./...
+}
