@@ -26,7 +26,7 @@ const (
 	LevelRetention
 	// LevelDeploys adds nested durable tasks, slots for each call of Work, tasks that run alone after a loss,
 	// limits that last while their node is attached, sizes that change, and exact numbers in patterns.
-	// From it on, all nodes that have a destroyed object open are notified.
+	// From it on, all nodes that have a destroyed object open are notified, and durable woven programs may send notices.
 	LevelDeploys
 
 	// MaxLevel is the highest level that this program understands.

@@ -63,6 +63,9 @@ type ProgramAnswer struct {
 	Checkpoints   bool   `json:"checkpoints,omitempty"`
 	NoCheckpoints string `json:"noCheckpoints,omitempty"`
 
+	// Notices says that every hub which may keep the run knows protocol.Notice.
+	Notices bool `json:"notices,omitempty"`
+
 	// HasState says that a copy has joined a state of this name. It is unknown if the ledger was Busy.
 	HasState bool `json:"hasState,omitempty"`
 

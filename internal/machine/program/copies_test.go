@@ -174,6 +174,7 @@ func TestState_ACopyEndsOnlyItself(t *testing.T) {
 	frames := [][]byte{nil, {1, 0, 0, 0, 99}, {255, 255, 255, 255}}
 	for _, m := range []*protocol.Message{
 		torn, {Kind: protocol.End}, {Kind: protocol.Stuck}, {Kind: protocol.Forget}, {Kind: protocol.Greeting}, {Kind: protocol.Lease},
+		{Kind: protocol.Notice, Process: 2},
 		{Kind: protocol.Names, Body: []byte{9}}, {Kind: protocol.Piece, Count: 99}, {Kind: protocol.Piece, Body: []byte{0}},
 		{Kind: protocol.Commit, Starts: []protocol.Goroutine{{To: 9, Pinned: true}}},
 	} {

@@ -25,10 +25,13 @@ const (
 	SurviveOff
 )
 
-// A LimitedLink leads to a hub that may be unable to keep checkpoints. All other hubs can.
+// A LimitedLink leads to a hub that may be of an earlier release. The hubs of all other links can do everything.
 type LimitedLink interface {
 	// WhyNoCheckpoints returns "" if the hub keeps the checkpoints of this run.
 	WhyNoCheckpoints() string
+
+	// CarriesNotices reports whether the processes of this run may send protocol.Notice.
+	CarriesNotices() bool
 }
 
 // WhyNoSurvival returns why a build cannot take checkpoints, or "" if it can.
@@ -84,11 +87,14 @@ func (o *Options) whyNoSurvival(home Link) string {
 	return reason
 }
 
-// modesOfHome returns Modes together with those of Survive and Attended. The members get them from home.
+// modesOfHome returns Modes together with those of Survive, of Attended and of the hub. The members get them from home.
 func (o *Options) modesOfHome(home Link) ([]string, error) {
 	modes := slices.Clone(o.Modes)
 	if o.Attended {
 		modes = append(modes, protocol.ModeLosses)
+	}
+	if limited, ok := home.(LimitedLink); !ok || limited.CarriesNotices() {
+		modes = append(modes, protocol.ModeNotices)
 	}
 	if o.Survive == SurviveOff {
 		return modes, nil

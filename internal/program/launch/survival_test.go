@@ -28,10 +28,28 @@ func TestWhyNoSurvival(t *testing.T) {
 
 type limitedLink struct {
 	Link
-	why string
+	why     string
+	notices bool
 }
 
 func (l limitedLink) WhyNoCheckpoints() string { return l.why }
+func (l limitedLink) CarriesNotices() bool     { return l.notices }
+
+func TestModesOfHome_HasNoticesOnlyIfTheHubCarriesThem(t *testing.T) {
+	for name, test := range map[string]struct {
+		link Link
+		want bool
+	}{
+		"the launcher's own hub": {struct{ Link }{}, true},
+		"a hub of this release":  {limitedLink{notices: true}, true},
+		"an earlier hub":         {limitedLink{}, false},
+	} {
+		o := Options{Survive: SurviveOff}
+		if modes, err := o.modesOfHome(test.link); err != nil || slices.Contains(modes, protocol.ModeNotices) != test.want {
+			t.Errorf("%s: the modes are %v, and the error %v", name, modes, err)
+		}
+	}
+}
 
 func TestModesOfHome(t *testing.T) {
 	for _, why := range []string{"", "the hub is old"} {

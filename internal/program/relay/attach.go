@@ -177,6 +177,9 @@ func (p *Process) WhyNoCheckpoints() string {
 	return p.place.NoCheckpoints
 }
 
+// CarriesNotices reports whether the processes of the run may send protocol.Notice.
+func (p *Process) CarriesNotices() bool { return p.place.Notices }
+
 // check trims the token, and returns all faults of the configuration.
 func (cfg *Config) check() (err error) {
 	cfg.Token, err = address.Token(cfg.Token)

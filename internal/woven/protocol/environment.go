@@ -59,6 +59,7 @@ const (
 	ModeUnused  = "unused"  // say at the end if no member has had any work, and why
 	ModeSteps   = "steps"   // for tests: commit only finished steps, as copies do
 	ModeWatched = "watched" // report an Activity, which costs a little for each goroutine and each wait
+	ModeNotices = "notices" // all hubs that may keep the run know the message Notice
 )
 
 // Exit codes that are not the program's own.

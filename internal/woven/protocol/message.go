@@ -114,6 +114,11 @@ const (
 	// Key.Object, unless 0, is the same time since 1970. The copy sends it back, to show that it is alive. A copy
 	// that gets none before it joins needs none: its hub loses no process that has not exited.
 	Lease
+
+	// Notice carries a Body to the process Process, which gets it with the sender in Process. The hub neither reads
+	// nor keeps it, and drops it if that process is gone. It is in the one order, but is no commit, and leaves an
+	// idle process idle. Only a run with ModeNotices may send it.
+	Notice
 )
 
 // Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.

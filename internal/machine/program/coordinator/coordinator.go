@@ -161,6 +161,8 @@ func (m *Machine) receive(p *process, frame []byte) {
 		m.forget(message.Finished)
 	case protocol.Greeting:
 		m.forwardGreeting(from, message.Process, frame)
+	case protocol.Notice:
+		m.forwardNotice(from, &message)
 	case protocol.Enter:
 		m.enter(p, message.Write)
 	case protocol.Names:
@@ -321,6 +323,13 @@ func (m *Machine) forwardGreeting(from, to uint32, frame []byte) {
 	m.deliver(p, frame, false)
 	for held.Len() > 0 {
 		m.emit(to, held.Next(int(protocol.FrameSize(held.Bytes()))), false)
+	}
+}
+
+// forwardNotice drops a notice for a process that is gone. Its sender gets, or has got, the Left of that process.
+func (m *Machine) forwardNotice(from uint32, notice *protocol.Message) {
+	if to := m.find(notice.Process); to != nil {
+		m.send(to, &protocol.Message{Kind: protocol.Notice, Process: from, Body: notice.Body})
 	}
 }
 

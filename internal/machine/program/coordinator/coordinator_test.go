@@ -167,6 +167,32 @@ func TestIdle(t *testing.T) {
 	f.expect(outputs{1: {busy}, 2: {{Kind: protocol.Start, Starts: []protocol.Goroutine{a, c}}}, 3: {busy, {Kind: protocol.Start, Starts: []protocol.Goroutine{b}}}})
 }
 
+func TestNotice(t *testing.T) {
+	f := newFixture(t, 3)
+	notice := func(process uint32) protocol.Message {
+		return protocol.Message{Kind: protocol.Notice, Process: process, Body: []byte("text")}
+	}
+	f.from(2, protocol.Message{Kind: protocol.Idle, Count: 4})
+	clear(f.sent)
+
+	// It reaches one process, which stays idle.
+	f.from(3, notice(2))
+	f.expect(outputs{2: {notice(3)}})
+
+	// It does not come back, whether its receiver is lost before or after.
+	f.Lose(2)
+	f.from(1, notice(2))
+	left := protocol.Message{Kind: protocol.Left, Process: 2}
+	f.expect(outputs{1: {left}, 3: {left}})
+
+	// A new member gets it behind the greeting.
+	greeting := protocol.Message{Kind: protocol.Greeting, Process: f.Join()}
+	clear(f.sent)
+	f.from(3, notice(4))
+	f.from(1, greeting)
+	f.expect(outputs{4: {greeting, notice(3)}})
+}
+
 func TestFeed_PiecesOfEverySize(t *testing.T) {
 	first, second := protocol.Message{Kind: protocol.Sync, Count: 1}, protocol.Message{Kind: protocol.Sync, Count: 2}
 	stream := first.Append(second.Append(first.Append(nil)))
