@@ -74,14 +74,15 @@ var policy = []importRule{
 
 	{path: "internal/woven/protocol", pure: true},
 	// Compiled into woven programs, below package sync.
-	{path: "internal/woven/placement", pure: true},
 	{path: "internal/woven/pacer", pure: true},
+	{path: "internal/woven/placement", pure: true, may: "internal/woven/pacer"},
 	{path: "internal/woven/keyfilter", pure: true},
 	{path: "internal/woven/masks"}, // stores parts of words, which takes unsafe
 	{path: "internal/woven/readahead", pure: true},
 	{path: "internal/woven/asm", pure: true},
 	{path: "internal/woven/pathmap", pure: true},
-	{path: "internal/woven/spine", pure: true},
+	{path: "internal/woven/resources", pure: true},
+	{path: "internal/woven/spine", pure: true, may: "internal/woven/resources"},
 	{path: "internal/woven/catalogue", pure: true},
 	{path: "internal/woven/tenure", pure: true},
 	// Embeds the source of all that runs inside a woven process.
@@ -108,7 +109,7 @@ var policy = []importRule{
 	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/programhub/store internal/woven/protocol"},
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/roots", may: "internal/spelling"},
-	{path: "internal/program/check", may: "internal/program/roots internal/woven/spine"},
+	{path: "internal/program/check", may: "internal/program/roots internal/woven/resources internal/woven/spine"},
 	// Starts the processes of a run, by default with a host of their own.
 	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/host internal/woven/protocol"},
 

@@ -6,13 +6,15 @@
 //   - _src is laid out like GOROOT/src. It has the files that are added to Go's compiler, runtime and
 //     library, and package member. They compile only within the woven GOROOT.
 //   - The other folders are ordinary pure packages with unit tests. They are copied to
-//     GOROOT/src/internal/distgear, and lie below package sync there. Package asm goes into the assembler.
+//     GOROOT/src/internal/distgear, and lie below package sync there. They may import each other. Package asm
+//     goes into the assembler.
 //   - _stub has the one file that is added to the runtime of a bundle's plain part.
 //
 // Nothing here imports another part of DistGear.
 package woven
 
 import (
+	"bytes"
 	"embed"
 	"io/fs"
 	"path"
@@ -30,9 +32,10 @@ var added embed.FS
 //go:embed catalogue/catalogue.go catalogue/dropped.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
 //go:embed catalogue/constants.go catalogue/notes.go catalogue/widths.go
 //go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
-//go:embed pacer/collections.go pacer/evictions.go pacer/sweeps.go
+//go:embed pacer/collections.go pacer/evictions.go pacer/share.go pacer/sweeps.go
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/running.go placement/site.go placement/statement.go
-//go:embed spine/defaults.go spine/spine.go
+//go:embed placement/costs.go placement/credit.go placement/debts.go placement/results.go
+//go:embed resources/resources.go spine/defaults.go spine/spine.go
 //go:embed tenure/sum.go tenure/tenure.go
 var copied embed.FS
 
@@ -43,8 +46,13 @@ var stub string
 func Files() map[string][]byte {
 	files := map[string][]byte{}
 	eachFile(added, func(name string, text []byte) { files[strings.TrimPrefix(name, "_src/")] = text })
-	eachFile(copied, func(name string, text []byte) { files[placeOfCopy(name)] = text })
+	eachFile(copied, func(name string, text []byte) { files[placeOfCopy(name)] = redirectImports(text) })
 	return files
+}
+
+// redirectImports lets the copy of an ordinary package import the copies of the others.
+func redirectImports(text []byte) []byte {
+	return bytes.ReplaceAll(text, []byte(`"github.com/distgear/distgear/internal/woven/`), []byte(`"internal/distgear/`))
 }
 
 // placeOfCopy returns the path beneath GOROOT/src for a file of an ordinary package.

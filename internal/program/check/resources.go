@@ -5,36 +5,18 @@ import (
 	"go/constant"
 	"go/types"
 	"slices"
+
+	"github.com/distgear/distgear/internal/woven/resources"
 )
 
 // The resources that may not even be sent over a channel.
 const (
-	aTimer  = "a timer"
-	aTicker = "a ticker"
+	aTimer  = resources.Timer
+	aTicker = resources.Ticker
 )
 
-// resourceOfType names the resource that the values of a type are, or returns "". An os.File is
-// none, because regular files keep no goroutine at home.
-func resourceOfType(name string) string {
-	switch name {
-	case "os.Root":
-		return "an os.Root"
-	case "net.Conn", "net.PacketConn", "net.Listener", "net.TCPConn", "net.UDPConn", "net.UnixConn", "net.IPConn",
-		"net.TCPListener", "net.UnixListener", "crypto/tls.Conn", "net/http.ResponseWriter", "net/http/httptest.Server":
-		return "a socket"
-	case "net/http.Transport", "database/sql.DB":
-		return "a pool of connections"
-	case "os.Process":
-		return "a child process"
-	case "time.Timer":
-		return aTimer
-	case "time.Ticker":
-		return aTicker
-	case "weak.Pointer":
-		return "a weak pointer"
-	}
-	return ""
-}
+// resourceOfType names the resource that the values of a type are, or returns "".
+func resourceOfType(name string) string { return resources.OfType(name).Finding }
 
 // resourceOfCall names the resource that a function returns under an ordinary type, or returns "".
 func resourceOfCall(name string) string {

@@ -4,7 +4,8 @@ package main
 //
 //   - Each of our files is a link to its source, so an edit lands in the repository. A link to a
 //     whole folder would catch new files too, but the go command finds no packages in one.
-//   - Go's own files, with the edits of package toolchain, are read-only copies.
+//   - Go's own files, with the edits of package toolchain, are read-only copies. So is a file of a pure
+//     package that imports another, because its import paths differ from those in the repository.
 //
 // So a file that is regular and writable was written by a person, and is never deleted.
 //
@@ -18,6 +19,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/distgear/distgear/internal/program/toolchain"
@@ -60,12 +62,24 @@ func makeEditorRoot(tools *toolchain.Toolchain, repository, root string) error {
 			return err
 		}
 		_ = os.Remove(link) // one of our files may replace one of Go's
-		if err := os.Symlink(filepath.Join(repository, source), link); err != nil {
+		if text := changed[name]; hasRedirectedImports(source, text) {
+			err = writeFile(link, text, readOnly)
+		} else {
+			err = os.Symlink(filepath.Join(repository, source), link)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// hasRedirectedImports reports whether the woven text of a file differs from its source in the repository.
+func hasRedirectedImports(source string, text []byte) bool {
+	return !strings.HasPrefix(source, addedDir) && importOfCopy.Match(text)
+}
+
+var importOfCopy = regexp.MustCompile(`(?m)^(import |\t)"internal/distgear/`)
 
 // refuseStrayFiles reports the files beneath src that the repository lacks: new ones, and those
 // that a program has saved by replacing the link. It does not move them, because the source may

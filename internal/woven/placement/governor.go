@@ -111,3 +111,28 @@ func (g *Governor) Review(m Moment, yields int64) (again int64, whenIdle bool) {
 	}
 	return min(g.restUntil, m.Now+timeSlice), !m.SomeIdle
 }
+
+// WordWaits measures the processor time that a process loses while its goroutines wait for the tokens of locks
+// and atomic words. Its zero value is ready to use.
+type WordWaits struct {
+	goroutines int
+	since      int64 // when their number last changed
+	unclaimed  int64
+}
+
+// Count changes the number of waiting goroutines, and returns the time that was lost since the last change. Each
+// of them has kept a processor from working, as far as there are any.
+func (w *WordWaits) Count(delta int, now int64, processors int) (lost int64) {
+	lost = int64(min(w.goroutines, processors)) * (now - w.since)
+	w.unclaimed += lost
+	w.goroutines += delta
+	w.since = now
+	return lost
+}
+
+// Claim returns the time that was lost since its last call, for the tally of a goroutine whose wait has ended.
+func (w *WordWaits) Claim() int64 {
+	lost := w.unclaimed
+	w.unclaimed = 0
+	return lost
+}

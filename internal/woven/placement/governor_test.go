@@ -75,3 +75,18 @@ func TestGovernor_ARestEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestWordWaits_LoseAtMostAllProcessors(t *testing.T) {
+	var w WordWaits
+	for i, step := range []struct {
+		delta     int
+		now, lost int64
+	}{{1, 100, 0}, {1, 110, 10}, {1, 120, 20}, {-3, 130, 20}, {1, 500, 0}} {
+		if lost := w.Count(step.delta, step.now, 2); lost != step.lost {
+			t.Errorf("step %d has lost %d, want %d", i, lost, step.lost)
+		}
+	}
+	if first, again := w.Claim(), w.Claim(); first != 50 || again != 0 {
+		t.Errorf("the claims are %d and %d, want 50 and 0", first, again)
+	}
+}

@@ -1,6 +1,6 @@
 // Package placement decides in which process of a woven program a goroutine runs. It is a pure state
-// machine, which is compiled into every woven program and therefore imports nothing. Every process
-// has one Placer, and one Site for each go statement.
+// machine, which is compiled into every woven program and therefore imports no standard package. Every
+// process has one Placer, and one Site for each go statement.
 //
 // A goroutine travels most cheaply before it has begun; running.go has the exceptions. So the Placer
 // judges it by its siblings:
@@ -13,6 +13,9 @@
 //     rest start as processors become idle.
 //  4. Goroutines may depend on each other, so each starts in the end, even if no processor is idle.
 //  5. Home goes on weighing the work of other processes against what they cost it (governor.go).
+//
+// The other decisions on cost are here too: which running goroutines a new member gets (debts.go), which
+// results are too heavy (results.go), and when checkpoints pause (credit.go). costs.go has all estimates.
 //
 // The user's settings override this for the go statements that they name: see Statement.
 //

@@ -30,8 +30,8 @@ func (pl *Placer) IdleProcessorsOf(process uint32) int {
 	return 0
 }
 
-// Surplus returns how many running goroutines of a site are to move to a new member with some processors.
-func (pl *Placer) Surplus(p Process, s *Site, processors int) int {
+// surplus returns how many running goroutines of a site are to move to a new member with some processors.
+func (pl *Placer) surplus(p Process, s *Site, processors int) int {
 	own := p.Processors()
 	if s.Live <= own || s.AtHome || len(s.waiting) >= processors {
 		return 0 // a goroutine that has not begun travels more cheaply

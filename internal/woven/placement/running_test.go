@@ -37,7 +37,7 @@ func TestSurplus(t *testing.T) {
 		"synchronising":       {Site{Live: 12, verdict: Locking}, 2, 0},
 		"some have not begun": {Site{Live: 12, waiting: make([]Goroutine, 2)}, 2, 0},
 	} {
-		if got := new(Placer).Surplus(twoProcessors{}, &test.site, test.processors); got != test.want {
+		if got := new(Placer).surplus(twoProcessors{}, &test.site, test.processors); got != test.want {
 			t.Errorf("%s: %d goroutines move, want %d", name, got, test.want)
 		}
 	}

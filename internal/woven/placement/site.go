@@ -56,6 +56,8 @@ type Site struct {
 	counts    Counts // on which the verdict rests
 
 	account
+	results results
+	owed    []goroutineDebt // at most one for each member
 }
 
 // Verdict returns the verdict on the site's goroutines, as of the last look at its probes, and what it

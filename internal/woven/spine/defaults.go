@@ -3,6 +3,8 @@ package spine
 // This file has the defaults. They go by what a field holds, because servers keep their stores behind
 // interfaces and in containers of other modules as often as in maps of their own.
 
+import "github.com/distgear/distgear/internal/woven/resources"
+
 // reasonToOwn says what a field is if each copy is to have its own, and is otherwise empty.
 func reasonToOwn(f Field) string {
 	t := f.Type.target()
@@ -60,36 +62,25 @@ func (t *Type) IsLock() bool {
 
 func (t *Type) isSyncMap() bool { return t.Package == "sync" && t.Name == "Map" }
 
-// isResource reports whether the type is a struct of the standard library that is more than a value. A
-// sync.Once counts, since in a server it mostly starts or stops something.
+// isResource reports whether the type is a struct of the standard library that is more than a value.
 func (t *Type) isResource() bool {
-	if t.Kind != Struct || t.Origin != Library || t.isKeyOfService() {
+	if t.Kind != Struct || t.Origin != Library {
 		return false
 	}
-
-	switch t.Package {
-	case "sync/atomic", "container/list", "container/ring", "math/big", "net/netip", "crypto/rsa", "crypto/ecdsa":
-		return false
-	}
-	switch t.Package + "." + t.Name {
-	case "sync.Mutex", "sync.RWMutex", "sync.Cond", "sync.Map", "time.Time", "bytes.Buffer", "strings.Builder",
-		"hash/maphash.Seed", "crypto/x509.Certificate":
-		return false
-	}
-	return true
+	entry := t.asField()
+	return entry != resources.Value && entry != resources.Key
 }
 
 // isKeyOfService reports whether the type is a key or certificate that is shared as a field, and yet shows that the
 // struct around it is a client or a server.
-func (t *Type) isKeyOfService() bool {
-	switch t.Package {
-	case "crypto/ecdh", "crypto/dsa", "crypto/mlkem", "crypto/mldsa":
-		return t.Kind == Struct
-	}
+func (t *Type) isKeyOfService() bool { return t.asField() == resources.Key }
 
-	// A tls.Certificate is missing on purpose. It mostly comes from a file that is renewed, or that names one host.
-	name := t.Package + "." + t.Name
-	return name == "crypto/x509.CertificateRequest" || name == "crypto/x509.RevocationList"
+// asField returns the type's entry in the table of resources.
+func (t *Type) asField() resources.Field {
+	if entry := resources.OfType(t.Package + "." + t.Name).Field; entry != 0 || t.Kind != Struct {
+		return entry
+	}
+	return resources.OfPackage(t.Package).Field
 }
 
 // holdsHandlers reports whether the type is a collection of things that work in one process only.
@@ -104,12 +95,7 @@ func (t *Type) holdsHandlers() bool {
 }
 
 func (t *Type) isHandler() bool {
-	switch t.Package + "." + t.Name {
-	case "net.Listener", "net.TCPConn", "os.File", "io.Writer", "io.Closer", "net/http.Handler", "net/http.Server",
-		"net/http.ResponseWriter", "html/template.Template", "text/template.Template", "database/sql.Stmt", "database/sql.DB":
-		return true
-	}
-	return t.Kind == Func || t.Name == "Conn" && t.Origin != Program
+	return t.asField() == resources.Handler || t.Kind == Func || t.Name == "Conn" && t.Origin != Program
 }
 
 // isMachinery tells the clients, routers, loggers and metrics of other modules from their containers.
@@ -151,7 +137,8 @@ func (t *Type) leadsTo(wanted func(*Type) bool) bool {
 		if seen[next] {
 			continue
 		}
-		if seen[next] = true; wanted(next) {
+		seen[next] = true
+		if wanted(next) {
 			return true
 		}
 

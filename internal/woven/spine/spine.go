@@ -8,7 +8,7 @@
 //	for _, v := range plan.Verdicts { ... }
 //
 // The woven runtime and `distgear check` both describe their types to this package, so they agree. It
-// imports nothing, because it is also compiled into woven programs, below package sync.
+// imports no standard package, because it is also compiled into woven programs, below package sync.
 package spine
 
 // Kind is the kind of a type, as far as it matters here.

@@ -123,6 +123,9 @@ func DGInMember() bool { return DGProcess > 1 && dgCanBlock() }
 // DGSetInside marks the goroutine as running the upper half, or the program again.
 func DGSetInside(inside bool) { getg().dg.inside = inside }
 
+// DGIsInside reports whether the goroutine is marked as running the upper half.
+func DGIsInside() bool { return getg().dg.inside }
+
 // DGSetting returns the value of one of the launcher's environment variables.
 func DGSetting(name string) string {
 	for _, entry := range dgSettings {

@@ -16,17 +16,8 @@ import (
 	"unsafe"
 )
 
-// What it takes to share an object and a byte with one other process, and to search an object: the
-// processor time of both processes and the hub, in nanoseconds. Most of it goes into fresh pages, for the
-// copy and for twins. Estimates are better than a clock here,
-// which would make placement depend on the machine's load.
-const (
-	shareObjectCost = 2000
-	shareBytesCost  = 6000 // of a thousand
-	searchCost      = 150
-	mostOfString    = 1 << 30 // the length of a string that is being written may be any number
-	wordsPerObject  = 16      // so many pointers take as long to search as an object
-)
+// mostOfString bounds what a string weighs. The length of one that is being written may be any number.
+const mostOfString = 1 << 30
 
 // An anchorSearch walks all that goroutines of one site lead to. It remembers what it has found
 // harmless, for the next goroutine, and is of no further use once find has reported false. It never
@@ -50,8 +41,7 @@ type anchorSearch struct {
 	sawContainer bool // a private object into which the program can put others
 	callsKernel  bool // the code that it has followed may use a descriptor by its number
 
-	objects, bytes int64 // that would become shared
-	steps, words   int64 // the objects that it has visited, and the pointers in them
+	placement.Weight
 }
 
 // A lead is a pointer that the search has yet to follow.
@@ -65,7 +55,7 @@ func newSearch(s *site, budget int64) *anchorSearch {
 
 	// The commit that takes a goroutine away also takes all that this process has changed.
 	if len(departures) == 0 {
-		search.bytes = changedBytes()
+		search.Bytes = changedBytes()
 	}
 	return search
 }
@@ -75,14 +65,7 @@ func changedBytes() int64 {
 	return int64(len(runtime.DGHotCards())) * runtime.DGCardSize
 }
 
-func (s *anchorSearch) time() int64 { return (s.steps + s.words/wordsPerObject) * searchCost }
-
-// cost returns what it takes to share the objects that the search has found, or to find them.
-func (s *anchorSearch) cost() int64 {
-	return max(s.objects*shareObjectCost+s.bytes*shareBytesCost/1000, s.time())
-}
-
-func (s *anchorSearch) isOver() bool { return s.anchor != "" || s.cost() > s.budget }
+func (s *anchorSearch) isOver() bool { return s.anchor != "" || s.Cost() > s.budget }
 
 // find reports whether a goroutine can travel within the budget. If it has an anchor, its whole site
 // stays from now on.
@@ -159,7 +142,7 @@ func (s *anchorSearch) noteAnchor(what string) {
 }
 
 func (s *anchorSearch) follow(p unsafe.Pointer) {
-	s.words++
+	s.Words++
 	if p != nil && (s.thorough && !s.weighing || !runtime.DGInImage(p)) {
 		s.pending = append(s.pending, lead{p, s.through})
 	}
@@ -176,7 +159,7 @@ func (s *anchorSearch) followCode(entry uintptr) {
 func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
 	before := len(s.visited)
 	s.visited[uintptr(p)] = true
-	s.steps++
+	s.Visits++
 	return len(s.visited) > before
 }
 
@@ -213,8 +196,8 @@ func (s *anchorSearch) visitVariable(v *variable) {
 		return
 	}
 	if v.object == nil {
-		s.objects++
-		s.bytes += int64(v.Size)
+		s.Objects++
+		s.Bytes += int64(v.Size)
 	}
 	s.visitMemory(layoutOf(v.Type), v.Address, v.Size)
 }
@@ -262,8 +245,8 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 		o = &described
 		s.sawContainer = s.sawContainer || o.kind == mapObject || o.kind == channelObject ||
 			o.kind == memoryObject && !o.layout.plain && !o.layout.isClosure && qualifiedName(o.layout.typ) != "sync.WaitGroup"
-		s.objects++
-		s.bytes += int64(o.bytesOnCards())
+		s.Objects++
+		s.Bytes += int64(o.bytesOnCards())
 	}
 
 	switch {
@@ -305,10 +288,8 @@ func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
 		return
 	}
 
-	// An entry costs about half as much as an object.
-	if entries := int64((*maps.Map)(m).Used()); !(*maps.Map)(m).DG.Shared {
-		s.objects += entries / 2
-		s.bytes += entries * int64(t.Key.Size()+t.Elem.Size())
+	if !(*maps.Map)(m).DG.Shared {
+		s.AddMap(int64((*maps.Map)(m).Used()), int64(t.Key.Size()+t.Elem.Size()))
 	}
 	if s.isOver() || !t.Key.Pointers() && !t.Elem.Pointers() {
 		return
@@ -347,7 +328,7 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 		case kindWeak:
 			s.noteAnchor(weakAnchor)
 		case kindString:
-			s.bytes += int64(min((*stringHeader)(p).length, mostOfString))
+			s.Bytes += int64(min((*stringHeader)(p).length, mostOfString))
 		case kindMethods:
 			if table := *(**abi.ITab)(p); table != nil && s.thorough {
 				s.followMethods(table)

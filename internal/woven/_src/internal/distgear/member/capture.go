@@ -150,7 +150,7 @@ func (c *capture) shareRest(s *site) {
 		search.follow(p)
 	}
 	search.visitPending()
-	charge(search.time())
+	charge(search.SearchTime())
 
 	switch {
 	case search.anchor != "" || search.sawFile && !isHome():
@@ -167,7 +167,7 @@ func (c *capture) shareRest(s *site) {
 }
 
 func (c *capture) cost() int64 {
-	return checkpointCost + int64(len(c.parts))*copyObjectCost + c.size*copyBytesCost/1000
+	return placement.CostOfCapture(int64(len(c.parts)), c.size)
 }
 
 func (c *capture) encode() {

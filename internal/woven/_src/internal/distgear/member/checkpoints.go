@@ -17,6 +17,8 @@ package member
 // to a task, a token or the like may be live across that call; capture.go refuses those.
 
 import (
+	"internal/distgear/pacer"
+	"internal/distgear/placement"
 	"runtime"
 	"unsafe"
 )
@@ -49,18 +51,23 @@ func checkpointBefore(mayOffer bool) (done receipt, wasPerformed bool) {
 			}
 			break
 		}
-		if done, wasPerformed = takeReceipt(); wasPerformed {
+
+		// The goroutine has resumed here. Without a receipt its operation begins again, behind a new checkpoint.
+		done, wasPerformed = takeReceipt()
+		if wasPerformed {
 			break
 		}
 	}
 	return done, wasPerformed
 }
 
+// relativesShare paces the waits of awaitRelatives for each site, because helpers may have much left to do.
+var relativesShare = pacer.Share{Parts: 200, Burst: 2000 * millisecond}
+
 // awaitRelatives begins an operation that may take a checkpoint, and may release the lock. A helper that has given
 // its answer needs a moment more to end. If that cost the checkpoint, a worker would be exposed for its next task.
 func awaitRelatives() {
-	// Helpers may have much left to do. So waiting takes one part in waitShare of the time, apart from a burst.
-	const freeYields, waitShare, burst = 2, 200, 2000 * millisecond
+	const freeYields = 2
 
 	t := currentTask()
 	if !runtime.DGCheckpoints || t == nil || !t.first {
@@ -81,7 +88,7 @@ func awaitRelatives() {
 	// A wait that succeeds within the first yields is free. Any other counts for at most soon, since the processor
 	// has spent the rest on other goroutines.
 	if now := runtime.DGNow(); f.live > 1 || yields > freeYields {
-		s.awaitsRelativesFrom = max(s.awaitsRelativesFrom, now-burst) + waitShare*min(now-began, soon)
+		s.awaitsRelativesFrom = relativesShare.Next(s.awaitsRelativesFrom, now, min(now-began, soon))
 	}
 }
 
@@ -113,7 +120,7 @@ func mayCapture() bool {
 func (f *family) refuse(why string) {
 	if !f.reported {
 		f.why = why + ", in " + describeCode(callerInProgram())
-		charge(checkpointCost)
+		charge(placement.CheckpointCost)
 	}
 }
 
@@ -121,6 +128,10 @@ func (f *family) refuse(why string) {
 //
 //go:noinline
 func recordCapture() bool {
+	if settings.verify {
+		checkCapture()
+	}
+
 	// What is about to become shared must not be copied.
 	for _, each := range departures {
 		shareBehind(closureOf(each.run))
@@ -128,8 +139,8 @@ func recordCapture() bool {
 
 	t := currentTask()
 	f := t.family
-	captured, refusal := captureObjects(t, f.entangled, allowance()+t.reserve())
-	if cost := captured.costOfSending(); refusal == "" && cost > allowance()+t.reserve() {
+	captured, refusal := captureObjects(t, f.entangled, credit.BudgetOfCheckpoint(t.checkpoints))
+	if cost := captured.costOfSending(); refusal == "" && cost > credit.BudgetOfCheckpoint(t.checkpoints) {
 		charge(cost) // which begins a pause
 		refusal = tooCostly
 	}
@@ -143,14 +154,13 @@ func recordCapture() bool {
 		commitWithin(soon) // until then a loss could end the program
 	}
 	if f.reported {
-		delete(indispensable, f)
-		families[f] = true
+		families.markRecoverable(f)
 	}
 	recycle(f.last)
 	f.replaceRecord(captured)
 	f.prepaid = captured.costOfSending()
 	charge(f.prepaid)
-	t.drawOnReserve(capturing.cost() + f.prepaid)
+	f.drawn = min(credit.DrawOnReserve(capturing.cost()+f.prepaid, t.checkpoints), f.prepaid)
 	f.updateRecord()
 	f.seen.Store(false)
 	f.name, f.why = t.site.name, ""
@@ -174,12 +184,13 @@ func (t *task) foundFamily(parent *family) bool {
 
 	search := searchForSurvival(t.site, survival.always || t.site.Spread)
 	search.follow(closureOf(t.run))
-	if search.visitPending(); search.isTooMuch() || search.sawFile {
-		charge(search.time())
+	search.visitPending()
+	if search.isTooMuch() || search.sawFile {
+		charge(search.SearchTime())
 		return false
 	}
 	if !t.site.Spread {
-		charge(search.cost())
+		charge(search.Cost())
 	}
 	shareBehind(closureOf(t.run))
 	parent.expose("") // if it started again, it would start this goroutine a second time

@@ -13,8 +13,9 @@ import (
 var draft struct {
 	objects, contents, drop, output, memory, maps, channels protocol.Writer
 
-	message  protocol.Message // without its Body
-	unfilled []*object        // declared, and without content so far
+	message  protocol.Message    // without its Body
+	unfilled []*object           // declared, and without content so far
+	notices  []*protocol.Message // these follow the commit
 
 	// again is set when an object becomes shared that may have released goroutines while it was
 	// private. What they wrote before may lie on cards that were compared already.
@@ -23,6 +24,7 @@ var draft struct {
 
 // share makes a private object shared, as of the next commit, which must follow at once.
 func share(private object) *object {
+	assertLockHeld()
 	o := &private
 	if o.kind == mapObject && hasLostKeys(o.address) {
 		*o = immovable(o.address, lostKeysAnchor)
@@ -56,15 +58,17 @@ func shareVariables() {
 // go on writing meanwhile, and it may stop the world for a moment. Of a large commit it writes most
 // itself, and waits for the hub to take that: see pieces.go.
 func commit() {
+	assertLockHeld()
+
 	// Any commit may be the one that lets the program end, also that of a survey.
 	if reports.wanted {
 		reportWork(runtime.DGNow(), true)
 	}
 
-	if isNeeded := schedule.commitAt == 1 || schedule.commitWhenIdle || len(changedChannels) > 0; isNeeded {
-		survival.sharedEarly = 0
+	if isNeeded := schedule.isUrgent() || schedule.commitWhenIdle || len(changedChannels) > 0; isNeeded {
+		credit.WaiveEarlySharing()
 	}
-	chargeEarlySharing(0)
+	credit.ChargeEarlySharing(0)
 
 	before := table.bytes
 	encodeDrop()
@@ -114,6 +118,10 @@ func commit() {
 		m.Kind, m.Body = protocol.Changes, body
 		send(m)
 	}
+	for _, notice := range draft.notices {
+		send(notice)
+	}
+	draft.notices = nil
 
 	askForConfirmation()
 	clear(steps.changed)

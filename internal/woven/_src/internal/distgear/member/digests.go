@@ -8,6 +8,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/resources"
 	"internal/runtime/maps"
 	"internal/stringslite"
 	"runtime"
@@ -310,14 +311,9 @@ func wayToDigest(t *abi.Type) int {
 		return asAtomicPointer
 	case "sync.Map", "sync.dgMap":
 		return byFields
-	case "time.Timer", "time.Ticker", "net.netFD", "net/http.Transport", "database/sql.DB":
-		return notAtAll
 	}
 
-	// These hold locks, resources and the state of random generators, and no settings.
-	switch _, pkg := runtime.DGTypeName(t); pkg {
-	case "sync", "internal/sync", "runtime", "internal/distgear/member", "os", "internal/poll", "context", "reflect", "internal/abi", "weak",
-		"log", "log/slog", "hash/maphash", "math/rand", "math/rand/v2":
+	if _, pkg := runtime.DGTypeName(t); resources.OfType(qualifiedName(t)).NoSettings || resources.OfPackage(pkg).NoSettings {
 		return notAtAll
 	}
 	if isKeyOrCertificate(t) {

@@ -7,6 +7,7 @@ package member
 // repeat waives exposure, but none of the three: a descriptor means nothing in another process.
 
 import (
+	"internal/distgear/placement"
 	"internal/runtime/atomic"
 	"runtime"
 	"unsafe"
@@ -15,9 +16,6 @@ import (
 // FollowsEffects is set in a member of a program that takes checkpoints, before it runs any goroutine. Any other
 // member only needs each family's first effect.
 var FollowsEffects bool
-
-// confirmationCost is charged for a round trip to the hub, in nanoseconds.
-const confirmationCost = 100 * microsecond
 
 // A resource is a descriptor, child process or mapped file of this process.
 type resource struct {
@@ -32,15 +30,15 @@ type resource struct {
 
 // familyOutside is the part of a family that this file keeps.
 type familyOutside struct {
-	held     map[int]*resource // what it has made or used; an entry counts while resources has the same
+	held     map[int]*resource // what it has made or used; an entry counts while openResources has the same
 	underWay int               // calls of BeginEffect without their EndEffect
 	rawCalls atomic.Int32      // system calls that may have left something in this process
 
 	hasConfirmed bool // it has waited for the hub before, which it would do only once without checkpoints
 }
 
-// resources has these keys: a descriptor, the negative ID of a child process, and the address of a mapping.
-var resources = map[int]*resource{}
+// openResources has these keys: a descriptor, the negative ID of a child process, and the address of a mapping.
+var openResources = map[int]*resource{}
 
 // withFamily runs f under the lock, if the caller is code of the program and has a family.
 func withFamily(f func(*task, *family)) {
@@ -130,7 +128,7 @@ func (f *family) exposeAtHub(deed string) {
 		return
 	}
 	if runtime.DGCheckpoints && f.hasConfirmed {
-		charge(confirmationCost)
+		charge(placement.ConfirmationCost)
 	}
 	f.hasConfirmed = true
 	f.confirmExposure(describeDeed(deed))
@@ -140,7 +138,7 @@ func (f *family) exposeAtHub(deed string) {
 func withResource(key int, f func(*resource)) {
 	if FollowsEffects && runtime.DGInMember() {
 		lock()
-		if r := resources[key]; r != nil {
+		if r := openResources[key]; r != nil {
 			f(r)
 		}
 		unlock()
@@ -151,7 +149,7 @@ func withResource(key int, f func(*resource)) {
 func Acquired(key int, what string) {
 	if FollowsEffects && runtime.DGInMember() {
 		lock()
-		resources[key] = &resource{what: what}
+		openResources[key] = &resource{what: what}
 		hold(key)
 		unlock()
 	}
@@ -159,7 +157,7 @@ func Acquired(key int, what string) {
 
 // hold gives a resource to the caller's family, beside any others that hold it.
 func hold(key int) {
-	t, r := currentTask(), resources[key]
+	t, r := currentTask(), openResources[key]
 	if t == nil || t.family.held[key] == r {
 		return
 	}
@@ -172,7 +170,7 @@ func hold(key int) {
 
 // holdWrapped follows the sharing of an object that begins with a poll.FD, which the caller may never have used.
 func holdWrapped(wrapper unsafe.Pointer) {
-	for key, r := range resources {
+	for key, r := range openResources {
 		if r.wrapper == uintptr(wrapper) {
 			hold(key)
 		}
@@ -182,7 +180,7 @@ func holdWrapped(wrapper unsafe.Pointer) {
 // Released precedes the end of a resource, after which the kernel may give out its key again.
 func Released(key int) {
 	withResource(key, func(*resource) {
-		delete(resources, key)
+		delete(openResources, key)
 		if t := currentTask(); t != nil {
 			delete(t.family.held, key)
 		}
@@ -207,10 +205,10 @@ func Pin(descriptor int) {
 func UseDescriptor(descriptor int) {
 	finalizerEffect("used a file or socket")
 	withFamily(func(t *task, f *family) {
-		r := resources[descriptor]
+		r := openResources[descriptor]
 		if r == nil {
 			r = &resource{what: "a file or socket"}
-			resources[descriptor] = r
+			openResources[descriptor] = r
 		}
 		hold(descriptor)
 
@@ -231,7 +229,7 @@ func (f *familyOutside) refusal() string {
 
 	for key, r := range f.held {
 		switch {
-		case resources[key] != r:
+		case openResources[key] != r:
 			delete(f.held, key)
 		case r.isPinned:
 			return "it holds the descriptor of " + r.what

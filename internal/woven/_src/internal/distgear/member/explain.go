@@ -4,20 +4,17 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/pacer"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 )
 
-const (
-	// mostExplained is the number of go statements that get a table: those with the most work.
-	mostExplained = 12
+// mostExplained is the number of go statements that get a table: those with the most work.
+const mostExplained = 12
 
-	// The tables for a signal are renewed after renewalGap, and with one part in renewalShare of home's time
-	// at most.
-	renewalGap   = 50 * millisecond
-	renewalShare = 100
-)
+// renewalShare paces the renewals of the tables for a signal.
+var renewalShare = pacer.Share{Parts: 100, LeastGap: 50 * millisecond}
 
 // renewAt is when the tables for a signal are out of date.
 var renewAt int64
@@ -48,7 +45,7 @@ func renewLastWords() {
 		began := runtime.DGNow()
 		tables := siteTables()
 		runtime.DGSetLastWords(&tables)
-		renewAt = began + max(renewalGap, renewalShare*(runtime.DGNow()-began))
+		renewAt = began + renewalShare.Gap(runtime.DGNow()-began)
 	}
 }
 
@@ -69,7 +66,8 @@ func reportLastWork() {
 	}
 
 	var records protocol.Writer
-	if encodeReports(&records, runtime.DGNow()); len(records) > 0 {
+	encodeReports(&records, runtime.DGNow())
+	if len(records) > 0 {
 		commitRecordsOnly(records, protocol.Home)
 	}
 }
@@ -201,10 +199,8 @@ const (
 
 // obstacleAway is obstacle for a site whose goroutines have travelled.
 func (s *site) obstacleAway() (obstacle, advice string) {
-	const callCost = 100 * microsecond
-
 	here, away := &s.here, &s.away
-	moving, waited, calling := here.moving+away.moving, here.waited+away.waited, away.calls*callCost
+	moving, waited, calling := here.moving+away.moving, here.waited+away.waited, away.calls*placement.CallCost
 
 	// A wait for a token includes the commits that go before it, so only the rest is the token's fault.
 	waited -= moving
@@ -220,9 +216,9 @@ func (s *site) obstacleAway() (obstacle, advice string) {
 		return "the processes wait for " + here.hindrance, adviceOnLocks
 	case most == calling:
 		return "it uses files or sockets of another process", adviceOnFiles
-	case (here.objects+away.objects)*shareObjectCost > moving/4:
+	case placement.CostOfSharing(here.objects+away.objects, 0) > moving/4:
 		return "it passes many small objects between the processes", "pass slices of values instead of pointers"
-	case (here.bytes+away.bytes)*shareBytesCost/1000 > moving/4:
+	case placement.CostOfSharing(0, here.bytes+away.bytes) > moving/4:
 		return "it moves much data for its work", "do more with the data in one goroutine, and let that reach only its part"
 	}
 	return "its jobs are short, or each writes to many places", "make the jobs longer, and let each write one stretch of memory"
@@ -243,7 +239,8 @@ func (s *site) describeSample(kind runtime.DGSyncKind) string {
 			if kind == runtime.DGLocking {
 				text = describeWord(sample.Address, pc)
 			}
-			if counts[text]++; counts[text] > counts[commonest] {
+			counts[text]++
+			if counts[text] > counts[commonest] {
 				commonest = text
 			}
 		}

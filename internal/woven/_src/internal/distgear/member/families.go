@@ -38,21 +38,49 @@ type family struct {
 	inChanged bool
 }
 
-var (
-	families        = map[*family]bool{} // the live ones that are not reported
-	changedFamilies []*family            // those of which the next commit may have to say something
-	indispensable   = map[*family]bool{} // the live families that were reported
-	goroutineIDs    uint64
-)
+// A familySet has the families of this process. Whenever the lock is free:
+//
+//   - A family is in one of the two maps while it has a goroutine or a timer, and afterwards in neither. Its field
+//     reported says in which.
+//   - A family is in changed, once, if its field inChanged is set. That is so if the hub lacks its record, unless
+//     it is seen.
+type familySet struct {
+	unreported    map[*family]bool
+	indispensable map[*family]bool // the loss of this process would end the program
+	changed       []*family        // those of which the next commit may have to say something
+}
+
+var families = familySet{unreported: map[*family]bool{}, indispensable: map[*family]bool{}}
+
+func (s *familySet) count() int { return len(s.unreported) + len(s.indispensable) }
+
+func (s *familySet) markIndispensable(f *family) {
+	delete(s.unreported, f)
+	s.indispensable[f] = true
+}
+
+func (s *familySet) markRecoverable(f *family) {
+	delete(s.indispensable, f)
+	s.unreported[f] = true
+}
+
+func (s *familySet) remove(f *family) {
+	delete(s.indispensable, f)
+	delete(s.unreported, f)
+}
+
+// goroutineIDs counts the IDs that this process has made, for goroutines and for tickets.
+var goroutineIDs uint64
 
 func nextGoroutineID() uint64 {
+	assertLockHeld()
 	goroutineIDs++
 	return protocol.ID(self, goroutineIDs)
 }
 
 func newFamily(id uint64, name string) *family {
 	f := &family{id: id, name: name}
-	families[f] = true
+	families.unreported[f] = true
 	return f
 }
 
@@ -79,8 +107,7 @@ func (f *family) leave() {
 		return
 	}
 
-	delete(indispensable, f)
-	delete(families, f)
+	families.remove(f)
 	f.replaceRecord(state{})
 	finish(f.id)
 }
@@ -94,12 +121,13 @@ func finish(id uint64) {
 func (f *family) noteChange() {
 	if !f.inChanged {
 		f.inChanged = true
-		changedFamilies = append(changedFamilies, f)
+		families.changed = append(families.changed, f)
 	}
 }
 
 // expose precedes an effect, and lasts until the next checkpoint. why is empty if one is about to be tried.
 func (f *family) expose(why string) {
+	assertLockHeld()
 	f.seen.Store(true)
 	f.noteChange()
 	if why != "" {
@@ -135,7 +163,7 @@ func noteAcquire() {
 }
 
 func exposeAll(why string) {
-	for f := range families {
+	for f := range families.unreported {
 		f.expose(why)
 	}
 }
@@ -166,8 +194,7 @@ func (o *object) exposeIfNamedByAssembly(before int) {
 func (f *family) report() protocol.Goroutine {
 	f.reported = true
 	exposuresReported++
-	delete(families, f)
-	indispensable[f] = true
+	families.markIndispensable(f)
 
 	name, s := f.name, f.last.site
 	f.last = state{site: s, ticket: f.last.ticket} // which would keep objects alive for nothing
@@ -199,23 +226,31 @@ func listSeenFamilies() {
 	}
 	if runtime.DGEffectNoted.Load() {
 		runtime.DGEffectNoted.Store(false)
-		for f := range families {
+		for f := range families.unreported {
 			if f.seen.Load() {
 				f.noteChange()
 			}
 		}
 	}
 
+	if settings.verify {
+		checkChangedFamilies()
+	}
+
 	m := &draft.message
-	for _, f := range changedFamilies {
+	for _, f := range families.changed {
 		f.inChanged = false
-		if families[f] && f.seen.Load() {
+		if families.unreported[f] && f.seen.Load() {
 			m.Seen = append(m.Seen, f.report())
 			m.Checkpoints = filter(m.Checkpoints, func(g protocol.Goroutine) bool { return g.ID != f.id })
 		}
 	}
-	clear(changedFamilies)
-	changedFamilies = changedFamilies[:0]
+	clear(families.changed)
+	families.changed = families.changed[:0]
+
+	if settings.verify {
+		checkFamiliesInDraft()
+	}
 }
 
 // Tracked reports whether the goroutine belongs to a family.
@@ -230,7 +265,8 @@ func HasLeft(process uint32) bool {
 
 // confirmExposure returns once the hub knows that the family is exposed. It may release the lock.
 func (f *family) confirmExposure(why string) {
-	if f.expose(why); f.confirmed {
+	f.expose(why)
+	if f.confirmed {
 		return
 	}
 	if !f.reported {

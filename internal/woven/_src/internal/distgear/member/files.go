@@ -10,16 +10,10 @@ package member
 // it again.
 
 import (
+	"internal/distgear/placement"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
-)
-
-// What a change at home is charged with, in nanoseconds: for the call, and for a thousand bytes. It takes the time of
-// home and the hub too.
-const (
-	fileCallCost  = 800 * microsecond
-	fileBytesCost = 2 * shareBytesCost
 )
 
 // These are set by packages internal/poll and os. Each takes an object that begins with a poll.FD.
@@ -41,7 +35,7 @@ func saveFile(l *layout, p unsafe.Pointer) (state []byte, refusal string) {
 	if state != nil {
 		return state, ""
 	}
-	if r := resources[descriptor]; r != nil {
+	if r := openResources[descriptor]; r != nil {
 		what = r.what
 	}
 	return nil, "it holds " + what + refusal
@@ -87,16 +81,9 @@ func ChangesAtHome(bytes int, paths ...string) bool {
 		}
 	}
 
-	cost := int64(bytes) * fileBytesCost / 1000
-	if Apart {
-		cost = cost/2 + fileCallCost/8 // its own system calls go to home too
-	} else {
-		cost += fileCallCost
-	}
-
-	// The goroutine waits for that long, and idle processors do not make up for it.
-	processors, goroutines := int64(runtime.DGProcessors()), int64(len(families)+len(indispensable))
-	if charge(cost * max(processors/goroutines, 1)); pauseIfCostly() {
+	processors, goroutines := int64(runtime.DGProcessors()), int64(families.count())
+	charge(placement.CostOfFileCall(int64(bytes), Apart, processors, goroutines))
+	if pauseIfCostly() {
 		return false
 	}
 	if !Apart {
@@ -112,7 +99,7 @@ type fileCall struct{ began, processors, goroutines int64 }
 // needs no lock.
 func (c *fileCall) end() {
 	if c.began != 0 {
-		Charge((runtime.DGNow() - c.began) * c.processors / c.goroutines / survivalShare)
+		Charge(placement.EarnedBy((runtime.DGNow() - c.began) * c.processors / c.goroutines))
 		c.began = 0
 	}
 }
@@ -142,7 +129,7 @@ func AbsolutePath(path string) string {
 func PrivateDescriptors() (wrappers []unsafe.Pointer) {
 	withFamily(func(_ *task, f *family) {
 		for key, r := range f.held {
-			if resources[key] != r || r.wrapper == 0 || f.live > 1 {
+			if openResources[key] != r || r.wrapper == 0 || f.live > 1 {
 				continue
 			}
 			if p := fromImage(uint64(r.wrapper)); !runtime.DGIsShared(p) {

@@ -38,7 +38,7 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	noteChangeForGate()
 	noteEffect("")
 	if runtime.DGCheckpoints {
-		survival.sharedEarly = 0                                     // a wait group needs a commit anyway
+		credit.WaiveEarlySharing()                                   // a wait group needs a commit anyway
 		runtime.DGMarkWord(unsafe.Pointer(counter), runtime.DGWrite) // another step may own its card
 	} else {
 		runtime.DGHeat(runtime.DGCard(unsafe.Pointer(counter)))

@@ -3,10 +3,11 @@ package member
 // This file is the part of the verify mode that checks the runtime's own state. The invariants stand
 // above the types token, channel, rendezvous, waiter and selection. Most of them say that nothing
 // is forgotten, so a fault that would hang the program ends it with a message instead.
-// paged_invariants.go has the checks of paged maps.
+// paged_invariants.go has the checks of paged maps, and survival_invariants.go those of families and steps.
 
 import (
 	"internal/distgear/protocol"
+	"internal/runtime/atomic"
 	"runtime"
 )
 
@@ -14,19 +15,45 @@ import (
 // case, or an element of a list. Most programs have fewer, and are checked whole at every release.
 const stepsPerRelease = 64
 
-var checks struct {
+// A checkProgress spreads the checks over the releases of the lock.
+type checkProgress struct {
 	next  int // the index in table.checkedTokens at which to go on
 	steps int // that were taken and are not paid for yet
+}
+
+var checks checkProgress
+
+// assertLockHeld is for a function that needs the lock. Without the verify mode it only tests a flag.
+func assertLockHeld() {
+	if settings.verify {
+		checkLockHeld()
+	}
+}
+
+// checkLockHeld finds every caller that has not taken the lock. It finds one that has released the lock for a wait
+// only if no other goroutine holds it: to record the holder would slow down every lock of the program.
+//
+//go:noinline
+func checkLockHeld() {
+	if !runtime.DGIsInside() || atomic.Load(&mutex.word) == 0 {
+		caller, _, _, _ := runtime.Caller(2) // behind assertLockHeld
+		lock()
+		violated(runtime.FuncForPC(caller).Name() + " is called without the lock")
+	}
 }
 
 // checkInvariants precedes the release of the lock. It takes the tokens in turn, each with its
 // channel, so that a program with a million locks does not check them all for every Unlock.
 func checkInvariants() {
+	checkLockHeld()
 	require(!aboutToSelect, "a goroutine releases the lock while it is about to select")
 	require(len(draft.message.Releases) == 0 || schedule.commitAt != 0, "a token was released, and no commit is due")
 	require(!hubKeepsPieces && !openNote.isOpen, "a commit or a note is unfinished")
 	checkPaging()
+	require(len(draft.notices) == 0 || schedule.commitAt != 0, "a notice is to follow a commit, and none is due")
 	checkServing()
+	checkSteps()
+	checkFamilies(familiesPerRelease)
 
 	checks.steps = max(checks.steps-stepsPerRelease, 0)
 	for left := len(table.checkedTokens); left > 0 && checks.steps < stepsPerRelease; left-- {
@@ -35,8 +62,9 @@ func checkInvariants() {
 	}
 }
 
-// checkAllTokens is for a process that has nothing else to do, perhaps because of a fault.
-func checkAllTokens() {
+// checkEverything is for a process that has nothing else to do, perhaps because of a fault.
+func checkEverything() {
+	checkAllFamilies()
 	for _, t := range table.checkedTokens {
 		t.get().check()
 	}
@@ -45,6 +73,7 @@ func checkAllTokens() {
 
 // violated ends the program because of a fault in this package.
 func violated(fault string) {
+	settings.verify = false // the last messages must not meet the fault again
 	end(protocol.ExitFinding, "distgear: internal error in "+describeProcess(self)+": "+fault+
 		"\n\tAn invariant of DistGear's runtime is broken. Please report this, with the program if you can.\n")
 }

@@ -6,6 +6,7 @@ package member
 import (
 	"internal/abi"
 	"internal/distgear/catalogue"
+	"internal/distgear/resources"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
@@ -68,10 +69,16 @@ type field struct {
 	*layout
 }
 
-var (
-	layouts       = map[*abi.Type]*layout{}
-	recentLayouts [127]*layout // some of them, by the address of the type; quicker than the map
+// A layoutCache has the one layout of each type that the process has met, and never loses one. Each entry of
+// recent is nil or in all.
+type layoutCache struct {
+	all    map[*abi.Type]*layout
+	recent [127]*layout // by the address of the type; quicker than the map
+}
 
+var layouts = layoutCache{all: map[*abi.Type]*layout{}}
+
+var (
 	pointerLayout = &layout{kind: kindPointer, size: wordSize}
 	methodsLayout = &layout{kind: kindMethods, size: wordSize}
 	lengthsLayout = &layout{kind: kindNumbers, size: 2 * wordSize, unit: wordSize, plain: true}
@@ -82,15 +89,15 @@ func layoutOf(t *abi.Type) *layout {
 	if t == nil {
 		t = abi.TypeOf(byte(0))
 	}
-	recent := &recentLayouts[uintptr(unsafe.Pointer(t))/32%uintptr(len(recentLayouts))]
+	recent := &layouts.recent[uintptr(unsafe.Pointer(t))/32%uintptr(len(layouts.recent))]
 	if l := *recent; l != nil && l.typ == t {
 		return l
 	}
 
-	l := layouts[t]
+	l := layouts.all[t]
 	if l == nil {
 		l = newLayout(t)
-		layouts[t] = l
+		layouts.all[t] = l
 	}
 	*recent = l
 	return l
@@ -142,8 +149,8 @@ func newLayout(t *abi.Type) *layout {
 	l.isOfRuntime = stringslite.HasPrefix(name, "internal/distgear/member.")
 	l.hasFile = l.hasFile || name == "internal/poll.FD"
 	l.hasOwnState = l.hasOwnState || l.hasFile || name == "runtime.timeTimer"
-	if anchor, immovable := anchorOfType(name); anchor != "" {
-		l.anchor, l.immovable = anchor, immovable
+	if row := resources.OfType(name); row.Anchor != "" {
+		l.anchor, l.immovable = row.Anchor, row.Immovable
 	}
 	return l
 }
@@ -238,29 +245,6 @@ func isOwnField(typeName, name string) bool {
 		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF" && name != "dgPosition"
 	}
 	return false
-}
-
-// anchorOfType returns the fields anchor and immovable for a type of the standard library.
-func anchorOfType(name string) (anchor string, immovable bool) {
-	switch name {
-	case "net.netFD":
-		return "a socket", false
-	case "net/http.Transport":
-		return "an http.Transport, which keeps sockets", false
-	case "database/sql.DB":
-		return "an sql.DB, which keeps connections", false
-	case "runtime.coro":
-		return "an iterator of iter.Pull", true
-	case "os.Process":
-		return "a child process", true
-	case "os.root":
-		return "an os.Root", true
-	case "reflect.MapIter", "internal/runtime/maps.Iter":
-		return "an iterator over a map", true
-	case "runtime.g", "runtime.m", "runtime.synctestBubble", "runtime.pinner":
-		return "a part of Go's runtime", true
-	}
-	return "", false
 }
 
 // eachLeaf calls visit for the leaves that touch the range from low to high, in a row of elements

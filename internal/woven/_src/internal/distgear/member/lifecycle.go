@@ -26,6 +26,7 @@ var settings struct {
 	explain, verify, race bool
 	activity              bool // somebody may watch the run: see activity.go
 	losses                bool // see farewell.go
+	notices               bool // the hub knows protocol.Notice
 	home, spread, repeat  []string
 }
 
@@ -37,6 +38,7 @@ func configure(modes, home, spread, repeat string) {
 	settings.verify = contains(list, protocol.ModeVerify)
 	settings.race = contains(list, protocol.ModeRace)
 	settings.losses = contains(list, protocol.ModeLosses)
+	settings.notices = contains(list, protocol.ModeNotices)
 	settings.activity = contains(list, protocol.ModeWatched)
 	settings.home, settings.spread, settings.repeat = splitList(home), splitList(spread), splitList(repeat)
 
@@ -120,6 +122,7 @@ func noteLeft(process uint32) {
 	runtime.DGSetHasMembers(isHome() && len(others) > 0)
 	reports.senders = without(reports.senders, process)
 	dropFromProfile(process)
+	requests.abandon(process)
 	forgetServed(process)
 	forgetOutputOf(process)
 	for _, c := range table.unbuffered {
@@ -138,10 +141,10 @@ func leaveIfPossible() {
 	}
 
 	// The commit may report another family as seen, and then the member must stay for that.
-	if len(indispensable) == 0 {
+	if len(families.indispensable) == 0 {
 		commit()
 	}
-	if len(indispensable) > 0 {
+	if len(families.indispensable) > 0 {
 		return
 	}
 

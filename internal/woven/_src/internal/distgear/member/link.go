@@ -3,6 +3,7 @@ package member
 // This file is the link to the hub, and the goroutine that serves it.
 
 import (
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -41,7 +42,7 @@ func serveLink() {
 		now := runtime.DGNow()
 		if link.received != before {
 			checkAt = now + stuckAfter
-			began -= messageCost
+			began -= placement.MessageCost
 		}
 
 		// The deadline is used up. service sets a new one for all that is still to do.
@@ -86,7 +87,7 @@ func reportIfStuck() {
 
 	// If the runtime has forgotten a goroutine, that must not pass for a deadlock of the program.
 	if settings.verify && !hasWork() {
-		checkAllTokens()
+		checkEverything()
 	}
 
 	// A goroutine that waits for the lock must not be taken for a blocked one.
@@ -183,6 +184,8 @@ func handle(m *protocol.Message) {
 		for i := range m.Starts {
 			handleStart(&m.Starts[i])
 		}
+	case protocol.Notice:
+		handleNotice(m.Process, m.Body)
 	case protocol.Idle:
 		noteIdle(m.Process, int(m.Count))
 	case protocol.Left:
@@ -215,6 +218,7 @@ func handle(m *protocol.Message) {
 
 // send queues a message for the next write.
 func send(m *protocol.Message) {
+	assertLockHeld()
 	before := len(link.outbox)
 	link.outbox = m.Append(link.outbox)
 	noteSent(len(link.outbox) - before)

@@ -7,12 +7,10 @@ package member
 // them must change first: while a token has lookups, it stays in this process and its word does not change.
 
 import (
+	"internal/distgear/placement"
 	"internal/runtime/atomic"
 	"runtime"
 )
-
-// lookupCost is for taking the lock twice, which a read lock during a pause does not need.
-const lookupCost = 150
 
 // writersBehindLookups has the semaphores of the goroutines in awaitLookups.
 var writersBehindLookups []*uint32
@@ -28,7 +26,8 @@ func BeginLookup(guard *runtime.DGRWMutex) bool {
 	defer unlock()
 	t := tokenOfWord(word)
 	t.acquireFor(runtime.DGRead)
-	if charge(lookupCost); !runtime.DGCheckpoints || allowance() < 0 && pauseIfCostly() {
+	charge(placement.LookupCost)
+	if !runtime.DGCheckpoints || credit.Allowance() < 0 && pauseIfCostly() {
 		return false
 	}
 

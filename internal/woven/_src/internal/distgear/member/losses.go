@@ -29,7 +29,7 @@ var (
 
 // noteLoss follows the end of another process.
 func noteLoss(process uint32) {
-	newcomers = without(newcomers, process)
+	moves.Forget(process)
 	if !isHome() {
 		beginNote(ofSurvival, survivalSettled).Uint(uint64(process))
 		endNoteTo(&draft.channels, protocol.Home)
@@ -61,12 +61,12 @@ func placeOrphans() {
 
 		// Both the sender and home may know of an accepted offer.
 		if len(o.receipts) == 0 {
-			o.receipts = keptReceipts[o.ticket]
+			o.receipts = receiptBook.kept[o.ticket]
 		}
 		if o.ticket != 0 && len(o.receipts) > 0 {
 			o.losses = 0 // it has got further since it last resumed
 		}
-		delete(keptReceipts, o.ticket)
+		delete(receiptBook.kept, o.ticket)
 		o.ticket = 0
 
 		if !o.excused {
@@ -90,7 +90,7 @@ func (t *task) findRefuge() {
 	t.excused = t.losses > 0 // until it has begun there
 
 	members := filter(append([]uint32(nil), others...), func(member uint32) bool { return !contains(leavers, member) })
-	for _, member := range newcomers {
+	for _, member := range moves.Newcomers() {
 		if contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
 			members = []uint32{member} // the others may only be between two tasks
 		}

@@ -35,6 +35,7 @@
 //   - labels.go: what the processes are called
 //   - link.go, service.go: messages from and to the hub; when the process sends
 //   - commit.go, notes.go, wakes.go: making commits; what they say beside changes; which processes get one at once
+//   - notices.go: messages to one process that need no commit
 //   - updates.go: applying what the hub sends of them
 //   - pieces.go, blocks.go: large commits; the memory in which messages wait
 //
@@ -101,12 +102,13 @@
 //
 // Go's tools:
 //
-//   - profile.go, stacks.go, notices.go: the CPU profile; SIGQUIT; the messages of both
+//   - profile.go, stacks.go: the CPU profile; SIGQUIT
 //   - coverage.go: the counters of "go test -cover"
 //
 // Modes, reports and helpers:
 //
-//   - verify.go, invariants.go, race.go: changes that no barrier saw; broken invariants; races
+//   - verify.go, race.go: changes that no barrier saw; races
+//   - invariants.go, survival_invariants.go: broken invariants of the lock, tokens and channels; of families and steps
 //   - usage.go, unused.go: how much memory is where; members that had no work
 //   - activity.go, activity_traffic.go, activity_report.go: where goroutines run; what moves; home's report of both
 //   - text.go, sort.go: what packages strings, strconv and slices would give

@@ -10,32 +10,23 @@ import (
 	"unsafe"
 )
 
-// mostAttempts is how many synchronisations of a site's goroutines may pass without a move until a debt is void.
-const mostAttempts = 256
+// A mover is the state behind the moves of this process.
+type mover struct {
+	placement.Balancer
 
-// balanceEvery is the least time between two looks for running goroutines that idle members could have.
-const balanceEvery = 200 * millisecond
-
-// A debt is the number of a site's running goroutines that an idle member is to get.
-type debt struct {
-	to                   uint32
-	goroutines, attempts int
+	graceEndsAt int64 // 0 until the member is leaving, and constant from then on
+	forTest     int   // the number of moves in ModeMoves
 }
 
-var (
-	newcomers   []uint32 // the members that have joined the running program, and have got no goroutine yet
-	balanceAt   int64
-	graceEndsAt int64
-	testMoves   int
-)
+var moves mover
 
 // moveIfDue follows a checkpoint, and does not return if the goroutine moves.
 //
 //go:noinline
 func moveIfDue(word unsafe.Pointer) {
 	t := currentTask()
-	if !leaving && !survival.moves && (len(t.site.debts) == 0 || t.checkpoints < 3) {
-		return // a goroutine with fewer is hardly the worker of a pool
+	if !leaving && !survival.moves && !t.site.MayPayWith(t.checkpoints) {
+		return
 	}
 
 	runtime.DGWakeAll(word)
@@ -64,7 +55,8 @@ func (t *task) moveTo(process uint32, from state) {
 // rebuild the goroutine in the same process, with a new stack and new private objects.
 func (t *task) moveForTest() {
 	const firstMoves, farEvery = 256, 64
-	if testMoves++; testMoves <= firstMoves || testMoves%farEvery == 0 {
+	moves.forTest++
+	if moves.forTest <= firstMoves || moves.forTest%farEvery == 0 {
 		to := others[runtime.DGRandom(len(others))]
 		if to == protocol.Home || t.site.readsMappings {
 			to = self // it would stay at home
@@ -81,10 +73,10 @@ func beginLeaving() {
 		return
 	}
 
-	leaving = true
-	graceEndsAt = runtime.DGNow() + int64(runtime.DGNumberSetting(protocol.EnvGrace))*millisecond
+	leaving, credit.IsUnlimited = true, true
+	moves.graceEndsAt = runtime.DGNow() + int64(runtime.DGNumberSetting(protocol.EnvGrace))*millisecond
 	if survival.enabled {
-		for f := range families {
+		for f := range families.unreported {
 			f.updateRecord() // which excuses it
 		}
 		commitNow()
@@ -94,9 +86,9 @@ func beginLeaving() {
 // isDrained reports whether a member that leaves would lose no work, or has waited long enough. Goroutines that only
 // wait go on as after a loss.
 func isDrained(now int64) bool {
-	for t := running; t != nil && survival.enabled && now < graceEndsAt; t = t.next {
+	for t := running; t != nil && survival.enabled && now < moves.graceEndsAt; t = t.next {
 		if !t.awaitsOthers() {
-			wakeAt(min(now+soon, graceEndsAt))
+			wakeAt(min(now+soon, moves.graceEndsAt))
 			return false
 		}
 	}
@@ -106,19 +98,17 @@ func isDrained(now int64) bool {
 // noteJoined handles the hub's Joined.
 func noteJoined(process uint32) {
 	if hasBegun := allProcessors != 0; hasBegun || !isHome() {
-		newcomers = append(newcomers, process)
+		moves.NoteNewcomer(process)
 	}
 }
 
-// balance is a part of service on the link's goroutine. It offers running goroutines to newcomers. Other members
-// would not do: one that is idle between two tasks counts as idle, and workers would go back and forth.
+// balance is a part of service on the link's goroutine. It offers running goroutines to newcomers.
 func balance(m moment) {
-	if m.now < balanceAt || running == nil || running.next == nil {
+	if running == nil || running.next == nil || !moves.BeginsLook(m.now) {
 		return
 	}
-	balanceAt = m.now + balanceEvery
 
-	for _, process := range newcomers {
+	for _, process := range moves.Newcomers() {
 		offerRunning(process, placer.IdleProcessorsOf(process))
 	}
 }
@@ -130,42 +120,22 @@ func offerRunning(process uint32, processors int) {
 	}
 
 	for _, s := range sites {
-		s.debts = filter(s.debts, func(d debt) bool { return d.to != process })
-		if n := placer.Surplus(placementHost{}, &s.Site, processors); n > 0 {
-			s.debts = append(s.debts, debt{to: process, goroutines: n})
-		}
+		placer.Offer(placementHost{}, &s.Site, process, processors)
 	}
 	for t := running; t != nil && isHome(); t = t.next {
-		if len(t.site.debts) > 0 && t.HasBegun() {
+		if t.site.OwesGoroutines() && t.HasBegun() {
 			t.Summon()
 		}
 	}
 }
 
 // creditor returns the member that is to get a goroutine of the site now, or 0.
-func (s *site) creditor() uint32 {
-	s.debts = filter(s.debts, func(d debt) bool {
-		return d.goroutines > 0 && d.attempts < mostAttempts && s.Live > runtime.DGProcessors() && !s.AtHome
-	})
+func (s *site) creditor() uint32 { return placer.Creditor(placementHost{}, &s.Site) }
 
-	// Other processes may have been quicker.
-	for i := range s.debts {
-		d := &s.debts[i]
-		if d.attempts++; placer.IdleProcessorsOf(d.to) > 0 {
-			return d.to
-		}
-	}
-	return 0
-}
-
+// pay precedes the move of one of the site's goroutines to its creditor.
 func (s *site) pay(to uint32) {
-	for i := range s.debts {
-		if d := &s.debts[i]; d.to == to {
-			d.goroutines, d.attempts = d.goroutines-1, 0
-		}
-	}
-	placer.NoteIdle(to, 0)
-	newcomers = without(newcomers, to)
+	placer.Pay(&s.Site, to)
+	moves.Forget(to)
 	explainDeparture(s)
 }
 
@@ -185,7 +155,7 @@ func destinationFromHome() uint32 {
 	if survival.moves && len(others) > 0 && !t.site.AtHome {
 		to = others[runtime.DGRandom(len(others))]
 	}
-	if len(t.site.debts) > 0 {
+	if t.site.OwesGoroutines() {
 		t.Summon()
 	}
 
@@ -210,23 +180,25 @@ func moveFromHome(to uint32) {
 		return
 	}
 	search.followFrames(&runtime.DGCaptured)
-	if search.visitPending(); !search.allowsMove() {
-		const searchShare = 64 // of the time, which searches in vain may take
-		balanceAt = max(balanceAt, runtime.DGNow()+searchShare*search.time())
-		t.site.debts = nil
+	search.visitPending()
+	if !search.allowsMove() {
+		moves.NoteVainSearch(runtime.DGNow(), search.SearchTime())
+		t.site.CancelDebts()
 		return
 	}
 
 	shareVariables()
 	commitNow()
-	if captured, refusal := captureObjects(t, true, placement.Unlimited); refusal == "" {
-		if t.site.pay(to); !t.site.Spread {
-			lastPlaced = t.site
-			placer.ForeseeCost(&t.site.Site, search.cost())
+	captured, refusal := captureObjects(t, true, placement.Unlimited)
+	if refusal == "" {
+		t.site.pay(to)
+		if !t.site.Spread {
+			books.lastPlaced = t.site
+			placer.ForeseeCost(&t.site.Site, search.Cost())
 		}
 		t.moveTo(to, captured)
 	}
-	t.site.debts = nil
+	t.site.CancelDebts()
 }
 
 // followFrames follows the pointers on a stack, and the methods of its interfaces, which stack maps do not mark.

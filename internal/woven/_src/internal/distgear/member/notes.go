@@ -30,21 +30,26 @@ const (
 	ofLastOutput
 )
 
-// openNote is the note that is being written.
-var openNote struct {
+// A noteWriter holds the note that is being written. There is one at a time, and none is open while the lock is free.
+type noteWriter struct {
 	body, names protocol.Writer
 	isOpen      bool // writeObject adds to names
 }
 
+var openNote noteWriter
+
 // beginNote returns the place for a note's body. One of the functions below must end it.
 func beginNote(first ...byte) *protocol.Writer {
+	assertLockHeld()
 	n := &openNote
 	n.body, n.names, n.isOpen = append(emptied(n.body), first...), emptied(n.names), true
 	return &n.body
 }
 
 func endNote(section *protocol.Writer, n protocol.Note) {
-	if n.Body, openNote.isOpen = openNote.body, false; len(n.Body) > 0 {
+	openNote.isOpen = false
+	n.Body = openNote.body
+	if len(n.Body) > 0 {
 		section.Note(n)
 	}
 }

@@ -5,6 +5,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/resources"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
@@ -53,11 +54,7 @@ func (s *format) addSlots(t *abi.Type, offset uintptr) {
 		return
 	}
 
-	// Objects of these types are tied to structures of the runtime, which a record cannot hold.
-	switch qualifiedName(t) {
-	case "runtime.timeTimer", "runtime.hchan", "sync.Pool", "internal/runtime/maps.Iter":
-		s.pinned = true
-	}
+	s.pinned = s.pinned || resources.OfType(qualifiedName(t)).Resident
 
 	switch t.Kind() {
 	case abi.Array:

@@ -1,7 +1,7 @@
 package member
 
-// This file lets a member pause its checkpoints and steps while they cost too much. Costs are estimates in
-// nanoseconds: by a clock, a busy machine would expose goroutines just when a loss is most likely.
+// This file lets a member pause its checkpoints and steps while they cost too much. Its placement.Credit
+// decides that.
 
 import (
 	"internal/distgear/placement"
@@ -9,36 +9,16 @@ import (
 	"runtime"
 )
 
-const (
-	checkpointCost = 2000
-	markedCardCost = 60
-	copyObjectCost = 600
-	copyBytesCost  = 150  // of a thousand
-	sendBytesCost  = 4000 // of a thousand, for this process and the hub
+const tooCostly = "checkpoints took more than a tenth of its process's time, and were paused; -survive always keeps them"
 
-	// A member earns one part in survivalShare of its processors' time, and during a pause one in pausedShare.
-	survivalShare, pausedShare = 10, 50
-	firstCredit, mostCredit    = 30 * millisecond, 1000 * millisecond
+// survivalModes are the run's settings, also at home. They never change once the process has joined. Each of moves
+// and flickers implies always, and that implies enabled.
+type survivalModes struct{ enabled, always, moves, flickers bool }
 
-	// The first goroutines of a member fill its caches amid their work, all at once and with large checkpoints. A
-	// reserve that is never refilled pays for those. A loop around a lock gets little of it.
-	firstReserve                      = 500 * millisecond
-	earlyCheckpoints, largeCheckpoint = 32, 200 * microsecond
-
-	// A pause is twice as long as the last, unless that one is long past.
-	firstPause, longestPause = 1000 * millisecond, 32_000 * millisecond
-
-	tooCostly = "checkpoints took more than a tenth of its process's time, and were paused; -survive always keeps them"
+var (
+	survival survivalModes
+	credit   placement.Credit
 )
-
-var survival struct {
-	enabled, always, moves, flickers bool // the run's settings, also at home
-
-	credit, earnedUntil int64
-	reserve             int64
-	sharedEarly         int64 // see chargeEarlySharing
-	pause, resumeAt     int64 // the length and the end of the latest pause
-}
 
 func configureSurvival(modes []string) {
 	s := &survival
@@ -55,59 +35,24 @@ func configureSurvival(modes []string) {
 	} else if s.always {
 		runtime.DGMostMarked = ^uintptr(0)
 	}
-	s.credit, s.reserve, s.earnedUntil = firstCredit, firstReserve, runtime.DGNow()
+	credit.Open(runtime.DGNow())
+	credit.IsUnlimited = s.always || leaving
 	if s.enabled && !isHome() {
 		runtime.DGCheckpoints, runtime.DGSteps, FollowsEffects = true, true, true
 	}
 }
 
-func charge(cost int64) { survival.credit -= cost }
-
-// chargeEarlySharing follows a step that has shared objects at some cost. That is free if a commit is needed anyway
-// before the next step. Otherwise the objects might never have left the process.
-func chargeEarlySharing(cost int64) {
-	charge(survival.sharedEarly)
-	survival.sharedEarly = cost
-}
+func charge(cost int64) { credit.Charge(cost) }
 
 // costOfTable returns what it has cost to share the objects so far.
-func costOfTable() int64 {
-	return int64(objectsMade)*shareObjectCost + int64(table.bytes)*shareBytesCost/1000
-}
+func costOfTable() int64 { return placement.CostOfSharing(int64(objectsMade), int64(table.bytes)) }
 
 // Charge books what the caller spends only in order to survive. It needs no lock.
 func Charge(nanoseconds int64) { runtime.DGCostOfSteps.Add(nanoseconds) }
 
-// allowance returns what the process may spend now.
-func allowance() int64 {
-	if survival.always || leaving {
-		return placement.Unlimited
-	}
-	return survival.credit
-}
-
-// reserve returns what the goroutine's next checkpoint may cost beyond the allowance.
-func (t *task) reserve() int64 {
-	if t.checkpoints >= earlyCheckpoints || survival.pause > 0 || allowance() == placement.Unlimited {
-		return 0
-	}
-	return survival.reserve
-}
-
-// drawOnReserve follows the charges for a checkpoint.
-func (t *task) drawOnReserve(cost int64) {
-	if cost >= largeCheckpoint {
-		drawn := min(cost, t.reserve())
-		survival.reserve -= drawn
-		survival.credit += drawn
-		t.family.drawn = min(drawn, t.family.prepaid)
-	}
-}
-
-// searchForSurvival returns a search among objects that are to be shared only for the sake of checkpoints. No pause
-// would make them private again, so only a few small ones are worth it.
+// searchForSurvival returns a search among objects that are to be shared only for the sake of checkpoints.
 func searchForSurvival(s *site, atAnyPrice bool) *anchorSearch {
-	search := &anchorSearch{site: s, budget: 50 * microsecond, visited: map[uintptr]bool{}}
+	search := &anchorSearch{site: s, budget: placement.EarlySharingBudget, visited: map[uintptr]bool{}}
 	if atAnyPrice {
 		search.budget = placement.Unlimited
 	}
@@ -119,32 +64,18 @@ func (s *anchorSearch) isTooMuch() bool {
 	return s.isOver() || s.sawContainer && s.budget != placement.Unlimited
 }
 
-func earnCredit(now, share int64) {
-	s := &survival
-	earned := (now - s.earnedUntil) * int64(runtime.DGProcessors()) / share
-
-	// A member that has long been idle must not spend all that time on its first short task.
-	most := int64(mostCredit)
-	if running == nil {
-		most = max(s.credit, firstCredit)
-	}
-	s.credit, s.earnedUntil = min(s.credit+earned-runtime.DGCostOfSteps.Swap(0), most), now
+// takeShift describes the member to its credit, and hands over what goroutines have spent without the lock.
+func takeShift(now int64) placement.Shift {
+	return placement.Shift{Now: now, Processors: runtime.DGProcessors(), IsIdle: running == nil, Spent: runtime.DGCostOfSteps.Swap(0)}
 }
 
 // pauseIfCostly reports whether it has begun a pause.
 func pauseIfCostly() bool {
-	s, now := &survival, runtime.DGNow()
-	if earnCredit(now, survivalShare); allowance() >= 0 {
-		return false
+	begins := credit.BeginsPause(takeShift(runtime.DGNow()))
+	if begins {
+		pauseCheckpoints()
 	}
-
-	if now-s.resumeAt > longestPause {
-		s.pause = 0
-	}
-	s.pause = min(max(2*s.pause, firstPause), longestPause)
-	s.credit, s.resumeAt = 0, now+s.pause
-	pauseCheckpoints()
-	return true
+	return begins
 }
 
 func pauseCheckpoints() {
@@ -162,11 +93,12 @@ func pauseCheckpoints() {
 func reviewPause(now int64) {
 	switch {
 	case !runtime.DGCheckpoints:
-		if earnCredit(now, pausedShare); now >= survival.resumeAt || leaving {
+		isOver := credit.EndsPause(takeShift(now))
+		if isOver || leaving {
 			resumeCheckpoints()
 		}
 	case survival.flickers && runtime.DGRandom(8+table.count()/256) == 0:
-		survival.resumeAt = now + int64(runtime.DGRandom(millisecond))
+		credit.PauseUntil(now + int64(runtime.DGRandom(millisecond)))
 		pauseCheckpoints()
 	default:
 		pauseIfCostly()
@@ -178,15 +110,15 @@ func reviewPause(now int64) {
 func resumeCheckpoints() {
 	exposeFinalizer()
 	runtime.DGSwitchCheckpoints(true)
-	for f := range families {
+	for f := range families.unreported {
 		if f.seen.Load() {
 			f.expose(tooCostly)
 		}
 	}
 
 	commit()
-	for f := range indispensable {
-		f.entangled = f.entangled || len(indispensable) > 1
+	for f := range families.indispensable {
+		f.entangled = f.entangled || len(families.indispensable) > 1
 	}
 
 	wakeWaitersForCheckpoints()

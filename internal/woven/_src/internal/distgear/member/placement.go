@@ -90,10 +90,10 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 	for _, g := range goroutines {
 		t := g.(*task)
 		complete := search.find(t.run)
-		shipped.Search = search.time()
+		shipped.Search = search.SearchTime()
 		if !complete {
 			if !s.AtHome {
-				shipped.Lacking = search.cost()
+				shipped.Lacking = search.Cost()
 			}
 			break
 		}
@@ -101,7 +101,7 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 		explainDeparture(s)
 		t.departTo(to)
 		shipped.Goroutines++
-		shipped.Cost = search.cost()
+		shipped.Cost = search.Cost()
 	}
 	return shipped
 }
@@ -130,7 +130,7 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 	s.privateLocks = private * runtime.DGSampleCount / max(samples, 1)
 	s.FewLocks = 2*int64(len(words)) <= samples
 	s.privateFiles = complete && !search.sawFile
-	return search.time()
+	return search.SearchTime()
 }
 
 // noteIdle records that a process with so many processors asks for goroutines, or with 0 that it no
@@ -138,10 +138,10 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 func noteIdle(process uint32, processors int) {
 	placer.NoteIdle(process, processors)
 	if processors == 0 {
-		newcomers = without(newcomers, process)
+		moves.Forget(process)
 	}
 	if !contains(others, process) {
-		balanceAt = 0
+		moves.LookSoon()
 	}
 	noteReady(process)
 }

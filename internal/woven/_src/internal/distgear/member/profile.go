@@ -24,19 +24,25 @@ type MemberProfile struct {
 	Samples Samples
 }
 
-// profile is home's state. Package pprof lets a profile begin only after the one before has ended.
-var profile struct {
+// A profileAtHome collects the members' samples. Package pprof lets a profile begin only after the one before has
+// ended. Each process in sampling is in members, and complete is nil if sampling is empty.
+type profileAtHome struct {
 	rate     int // in samples a second; 0 unless new members are to take part
 	members  map[uint32]MemberProfile
 	sampling []uint32 // the members whose last samples have not come
 	complete *uint32  // a semaphore, while FinishProfile waits
 }
 
-// sampler is a member's state.
-var sampler struct {
+// A samplerState is a member's part in a profile. At most one goroutine of the sampler runs.
+type samplerState struct {
 	running bool // its goroutine has not sent the last samples
 	stopped bool // Go's profiler was turned off for that goroutine
 }
+
+var (
+	profile profileAtHome
+	sampler samplerState
+)
 
 // StartProfile follows the start of home's profiler, and starts those of the members.
 func StartProfile() {
@@ -60,9 +66,9 @@ func includeInProfile(process uint32) {
 }
 
 func sendProfileRate(to uint32) {
-	var w protocol.Writer
+	w := protocol.Writer{noticeProfileRate}
 	w.Uint(uint64(profile.rate))
-	sendNotice(to, noticeProfileRate, w)
+	sendNotice(to, w)
 }
 
 // FinishProfile stops the members' profilers, and returns their samples. It releases the lock until each
@@ -149,7 +155,7 @@ func sendSamples() {
 		var samples Samples
 		samples, last = ReadSamples()
 
-		var w protocol.Writer
+		w := protocol.Writer{noticeSamples}
 		w.Bool(last)
 		for sample, count := range samples {
 			w.Text(sample)
@@ -157,7 +163,7 @@ func sendSamples() {
 		}
 
 		lock()
-		sendNotice(protocol.Home, noticeSamples, w)
+		sendNotice(protocol.Home, w)
 		sampler.running = !last
 		unlock()
 	}

@@ -31,21 +31,31 @@ type receipt struct {
 	layout *layout
 }
 
-var (
-	keptReceipts = map[uint64][]receipt{} // at home. A send and the receive behind it have one ticket
-	spentTickets []uint64                 // in a member, for its next commit
-)
+// A bookOfReceipts has the receipts that lie apart from their checkpoints. No ticket in it is 0.
+type bookOfReceipts struct {
+	// kept is home's. It has a ticket until the checkpoint is replaced, or resumes. A send and the receive behind it
+	// have one ticket.
+	kept map[uint64][]receipt
+
+	// spent is a member's, for its next commit: the tickets of replaced checkpoints for which home may keep receipts.
+	spent []uint64
+}
+
+var receiptBook = bookOfReceipts{kept: map[uint64][]receipt{}}
 
 func (r receipt) encode(w *protocol.Writer) {
 	w.Uint(r.result)
-	if w.Bool(r.value != nil); r.value != nil {
+	w.Bool(r.value != nil)
+	if r.value != nil {
 		writeType(w, r.layout.typ)
 		encodeValue(w, r.layout, r.value, r.layout.size)
 	}
 }
 
 func decodeReceipt(r *protocol.Reader) (decoded receipt) {
-	if decoded.result = r.Uint(); r.Bool() {
+	decoded.result = r.Uint()
+	hasValue := r.Bool()
+	if hasValue {
 		decoded.layout = layoutOf(readType(r))
 		decoded.value = runtime.DGNew(decoded.layout.typ, decoded.layout.size)
 		decodeValue(r, decoded.layout, decoded.value)
@@ -71,8 +81,9 @@ func takeReceipt() (next receipt, ok bool) {
 	if t == nil || len(t.replays) == 0 {
 		return next, false
 	}
-	if next, t.replays = t.replays[0], t.replays[1:]; len(t.replays) == 0 {
-		t.replays = nil
+	next, t.replays = t.replays[0], t.replays[1:]
+	if len(t.replays) == 0 {
+		t.replays = nil // the array must not keep the received values alive
 	}
 	return next, true
 }
@@ -109,7 +120,7 @@ func keepReceipt(ticket uint64, done receipt) {
 	switch {
 	case ticket == 0:
 	case isHome():
-		keptReceipts[ticket] = append(keptReceipts[ticket], done)
+		receiptBook.kept[ticket] = append(receiptBook.kept[ticket], done)
 	default:
 		w := beginNote(ofSurvival, survivalReceipt)
 		w.Uint(ticket)
@@ -119,17 +130,17 @@ func keepReceipt(ticket uint64, done receipt) {
 }
 
 func encodeSpentTickets() {
-	if len(spentTickets) == 0 {
+	if len(receiptBook.spent) == 0 {
 		return
 	}
 
 	w := beginNote(ofSurvival, survivalSpent)
-	w.Uint(uint64(len(spentTickets)))
-	for _, ticket := range spentTickets {
+	w.Uint(uint64(len(receiptBook.spent)))
+	for _, ticket := range receiptBook.spent {
 		w.Uint(ticket)
 	}
 	endNoteTo(&draft.channels, protocol.Home)
-	spentTickets = spentTickets[:0]
+	receiptBook.spent = receiptBook.spent[:0]
 }
 
 func applySurvival(from uint32, r *protocol.Reader) {
@@ -138,7 +149,7 @@ func applySurvival(from uint32, r *protocol.Reader) {
 		keepReceipt(r.Uint(), decodeReceipt(r))
 	case survivalSpent:
 		for range r.Uint() {
-			delete(keptReceipts, r.Uint())
+			delete(receiptBook.kept, r.Uint())
 		}
 	case survivalRecall:
 		returnServed(from)
@@ -227,5 +238,5 @@ func endTicket(hasActed, triedBefore bool) bool {
 	if !runtime.DGCheckpoints {
 		return false
 	}
-	return leaving || hasActed && (survival.moves || len(t.site.debts) > 0 || !triedBefore && t.Seen.Load())
+	return leaving || hasActed && (survival.moves || t.site.OwesGoroutines() || !triedBefore && t.Seen.Load())
 }

@@ -1,21 +1,12 @@
 package member
 
 // This file carries a member's requests for files to home, and home's answers back. Home uses the same way to
-// have a member close its duplicate of a file.
-//
-// Both travel like goroutines, in a Start, which the hub hands to one process only. Call would not
-// do: it works through shared memory, so the hub would keep every file.
+// have a member close its duplicate of a file. Both requests and answers are notices.
 
 import (
 	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"runtime"
-)
-
-// The names that tell requests and answers from goroutines.
-const (
-	requestName = "a request for a file"
-	answerName  = "an answer about a file"
 )
 
 // These are set by package syscall. They run at home, on goroutines of their own.
@@ -27,18 +18,52 @@ var (
 // CloseDuplicate is set by package internal/poll. It runs in a member, on a goroutine of its own.
 var CloseDuplicate func(object uint64)
 
+// A requestTable has the requests of this process that have no answer yet. A goroutine waits for each of them, and
+// each has gone to a process that is not known to be gone.
+type requestTable struct {
+	open   map[uint64]*openRequest
+	lastID uint64
+}
+
 type openRequest struct {
+	to       uint32
 	answered uint32 // a semaphore
 	answer   []byte
 }
 
-var (
-	openRequests = map[uint64]*openRequest{}
+var requests = requestTable{open: map[uint64]*openRequest{}}
 
-	// news counts the occasions on which this process may have learnt that a file has changed.
-	// Every synchronisation with another process is one, since it begins with a message.
-	news atomic.Uint64
-)
+// begin returns a new request, and the notice that the caller must send for it.
+func (t *requestTable) begin(to uint32, content []byte) (request *openRequest, body []byte) {
+	t.lastID++
+	request = &openRequest{to: to}
+	t.open[t.lastID] = request
+
+	w := protocol.Writer{noticeRequest}
+	w.Uint(t.lastID)
+	return request, append(w, content...)
+}
+
+// complete wakes the goroutine that has asked.
+func (t *requestTable) complete(id uint64, answer []byte) {
+	request := t.open[id]
+	delete(t.open, id)
+	request.answer = append([]byte(nil), answer...)
+	runtime.DGUnpark(&request.answered)
+}
+
+// abandon completes the requests to a process that is gone. All its answers have come before that news.
+func (t *requestTable) abandon(process uint32) {
+	for id, request := range t.open {
+		if request.to == process {
+			t.complete(id, nil)
+		}
+	}
+}
+
+// news counts the occasions on which this process may have learnt that a file has changed.
+// Every synchronisation with another process is one, since it begins with a message.
+var news atomic.Uint64
 
 // News returns a number that changes before any goroutine can know of a change of a file.
 func News() uint64 { return news.Load() }
@@ -49,7 +74,7 @@ func News() uint64 { return news.Load() }
 func AddNews() uint64 { return news.Add(1) }
 
 // AskHome sends a request, and releases the lock while it waits for the answer. If the request has an
-// effect, the hub learns that together with it.
+// effect, the hub learns that first.
 func AskHome(request []byte, hasEffect bool) []byte {
 	if hasEffect {
 		untrackedFileEffect("changed a file directly")
@@ -58,22 +83,23 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	lock()
 	defer unlock()
 
-	open, m := newRequest(protocol.Home, request)
-	if t := currentTask(); hasEffect && t != nil {
-		if !t.family.reported {
-			t.family.expose(describeDeed("changed a file directly"))
-			m.Seen = []protocol.Goroutine{t.family.report()}
-		}
+	var seen []protocol.Goroutine
+	if t := currentTask(); hasEffect && t != nil && !t.family.reported {
+		t.family.expose(describeDeed("changed a file directly"))
+		seen = append(seen, t.family.report())
 	}
+	open, body := requests.begin(protocol.Home, request)
 
 	// The file may be standard output, so an effect must not overtake what has been printed.
 	if hasEffect && len(draft.output) > 0 {
-		draft.message.Starts = append(draft.message.Starts, m.Starts...)
-		draft.message.Seen = append(draft.message.Seen, m.Seen...)
+		draft.message.Seen = append(draft.message.Seen, seen...)
+		draft.notices = append(draft.notices, newNotice(protocol.Home, body))
 		commitNow()
 	} else {
-		send(&m)
-		write()
+		if seen != nil {
+			send(&protocol.Message{Kind: protocol.Commit, Seen: seen})
+		}
+		sendNotice(protocol.Home, body)
 	}
 
 	park(&open.answered)
@@ -86,83 +112,30 @@ func CloseDuplicateIn(process uint32, object uint64) {
 	lock()
 	defer unlock()
 
+	if !contains(others, process) {
+		return
+	}
+
 	var request protocol.Writer
 	request.Uint(object)
-	open, m := newRequest(process, request)
-	send(&m)
-	write()
+	open, body := requests.begin(process, request)
+	sendNotice(process, body)
 	park(&open.answered)
 }
 
-func newRequest(to uint32, request []byte) (*openRequest, protocol.Message) {
-	id, open := nextGoroutineID(), new(openRequest)
-	openRequests[id] = open
-	return open, protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{{ID: id, To: to, Name: requestName, Body: request}}}
-}
-
-// handleStart takes what the hub has handed to this process.
-func handleStart(g *protocol.Goroutine) {
-	switch g.Name {
-	case requestName:
-		saidIdle = false // the hub takes every Start for work
-		if protocol.Maker(g.ID) == self {
-			completeRequest(g.ID, nil) // the member is gone
-		} else {
-			go serveRequest(g.ID, append([]byte(nil), g.Body...))
-		}
-	case answerName:
-		saidIdle = false
-		takeAnswer(g)
-	case noticeName:
-		saidIdle = false
-		takeNotice(g)
-	default:
-		AddNews()
-		admit(g)
-	}
-}
-
 // serveRequest runs on a goroutine of its own: a system call may block, and must not hold the lock.
-func serveRequest(id uint64, request []byte) {
-	from, m := protocol.Maker(id), protocol.Message{Kind: protocol.Commit}
-	var answer []byte
+func serveRequest(from uint32, id uint64, request []byte) {
+	answer := protocol.Writer{noticeAnswer}
+	answer.Uint(id)
 	if isHome() {
-		answer = ServeRequest(from, request)
+		answer = append(answer, ServeRequest(from, request)...)
 	} else {
 		CloseDuplicate((&protocol.Reader{Rest: request}).Uint())
-		m.Finished = []uint64{id}
 	}
-
-	var body protocol.Writer
-	body.Uint(id)
-	body.Bytes(answer)
 
 	lock()
-	m.Starts = []protocol.Goroutine{{ID: nextGoroutineID(), To: from, Name: answerName, Body: body}}
-	send(&m)
-	write()
+	sendNotice(from, answer)
 	unlock()
-}
-
-func takeAnswer(g *protocol.Goroutine) {
-	// The hub keeps what it hands to a member, like a goroutine, until it is finished.
-	if !isHome() {
-		send(&protocol.Message{Kind: protocol.Commit, Finished: []uint64{g.ID}})
-	}
-
-	r := protocol.Reader{Rest: g.Body}
-	completeRequest(r.Uint(), r.Bytes())
-}
-
-// completeRequest wakes the goroutine that has asked.
-func completeRequest(id uint64, answer []byte) {
-	open := openRequests[id]
-	if open == nil {
-		return // the hub returns to home what was meant for a member that is gone
-	}
-	delete(openRequests, id)
-	open.answer = append([]byte(nil), answer...)
-	runtime.DGUnpark(&open.answered)
 }
 
 // InformAll sends this process's changes to all others, although none waits for them. The caller does not hold the lock.

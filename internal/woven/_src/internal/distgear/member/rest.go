@@ -8,31 +8,21 @@ import (
 	"runtime"
 )
 
-const (
-	// messageCost is the time that a wake-up by a message takes from a process, beyond handling it.
-	messageCost = 15 * microsecond
+// A restState is what a process keeps for rests.
+type restState struct {
+	governor placement.Governor // only home uses it
+	waits    placement.WordWaits
 
-	// slowPathCost is about the time of an operation on a word whose token is not cached, in nanoseconds.
-	// To read the clock would take as long again.
-	slowPathCost = 80
-)
+	// sleepers has the semaphores of the goroutines that rest. It is empty at home, and unless placer.Resting is set.
+	sleepers []*uint32
+}
 
-var (
-	governor placement.Governor // at home
-	resters  []*uint32          // in a member: the semaphores of the goroutines that rest
-
-	// wordWaits are the goroutines that wait for the token of a word, since their number last changed.
-	wordWaits struct {
-		goroutines int
-		since      int64
-		lost       int64 // the processor time that no goroutine has booked yet
-	}
-)
+var resting restState
 
 // weighWork passes a member's report to the governor. The user has decided about a site that is spread.
 func weighWork(s *site, work int64) {
 	if !s.Spread {
-		governor.NoteWork(work, runtime.DGNow())
+		resting.governor.NoteWork(work, runtime.DGNow())
 	}
 }
 
@@ -46,17 +36,18 @@ func reviewRest(m moment) {
 	}
 
 	if placer.RestIsOutdated {
-		governor.EndRest()
+		resting.governor.EndRest()
 	}
 	at := placement.Moment{Now: m.now, SomeIdle: m.someIdle, AllIdle: m.allIdle}
-	if again, whenIdle := governor.Review(at, runtime.DGYields); again != 0 {
+	again, whenIdle := resting.governor.Review(at, runtime.DGYields)
+	if again != 0 {
 		wakeAt(again)
 		if whenIdle {
 			runtime.DGWakeLinkWhen(runtime.DGSomeIdle)
 		}
 	}
 
-	if rests := governor.Rests(); rests != placer.Resting {
+	if rests := resting.governor.Rests(); rests != placer.Resting {
 		placer.SetResting(rests)
 		beginNote(ofPlacement, placementRest).Bool(rests)
 		endNoteToAll(&draft.channels)
@@ -68,10 +59,10 @@ func reviewRest(m moment) {
 func setResting(rests bool) {
 	placer.SetResting(rests)
 	if !rests {
-		for _, semaphore := range resters {
+		for _, semaphore := range resting.sleepers {
 			runtime.DGUnpark(semaphore)
 		}
-		resters = nil
+		resting.sleepers = nil
 	}
 }
 
@@ -87,7 +78,7 @@ func restIfTold() {
 	}
 
 	began, semaphore := runtime.DGNow(), new(uint32)
-	resters = append(resters, semaphore)
+	resting.sleepers = append(resting.sleepers, semaphore)
 	park(semaphore)
 	t.site.ownTally().rested += runtime.DGNow() - began
 }
@@ -96,9 +87,9 @@ func restIfTold() {
 // release the lock.
 func (t *token) beforeSlowPath() {
 	if isHome() {
-		governor.NoteMoving(slowPathCost)
+		resting.governor.NoteMoving(placement.SlowPathCost)
 	} else if task := currentTask(); task != nil {
-		task.Discount(slowPathCost)
+		task.Discount(placement.SlowPathCost)
 	}
 
 	if t.held == noRight {
@@ -117,8 +108,7 @@ func (t *token) await(semaphore *uint32) {
 	park(semaphore)
 	countWordWaits(-1)
 
-	waited := wordWaits.lost
-	wordWaits.lost = 0
+	waited := resting.waits.Claim()
 	if task := currentTask(); task != nil && settings.explain {
 		tally := task.site.ownTally()
 		tally.handOvers++
@@ -131,17 +121,11 @@ func (t *token) await(semaphore *uint32) {
 	}
 }
 
-// countWordWaits changes the number of waiting goroutines. Each of them has kept a processor from working,
-// as far as there are any.
+// countWordWaits changes the number of waiting goroutines, and books the time that they have lost so far.
 func countWordWaits(delta int) {
-	now := runtime.DGNow()
-	lost := int64(min(wordWaits.goroutines, runtime.DGProcessors())) * (now - wordWaits.since)
+	lost := resting.waits.Count(delta, runtime.DGNow(), runtime.DGProcessors())
 	placer.NoteWaiting(lost)
 	if isHome() {
-		governor.NoteWaiting(lost)
+		resting.governor.NoteWaiting(lost)
 	}
-
-	wordWaits.lost += lost
-	wordWaits.goroutines += delta
-	wordWaits.since = now
 }

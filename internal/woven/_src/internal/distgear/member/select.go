@@ -73,10 +73,15 @@ func (upperHalf) SendBeforeReceive(send runtime.DGCase, next unsafe.Pointer) (cl
 // perform takes the lock, chooses a case or default, and releases the lock.
 func (s *selection) perform() {
 	lock()
+
+	// A goroutine with relatives can take no checkpoint, so it gives them a moment to end. A mere poll does not wait.
 	if s.block || s.sends > 0 {
 		awaitRelatives()
 	}
 	hasSynchronised = true
+
+	// The select may release the goroutine's writes. With checkpoints its step ends later, together with the
+	// checkpoint, and not at all for a poll that finds nothing.
 	if !runtime.DGCheckpoints {
 		finishStep()
 	}
@@ -84,22 +89,37 @@ func (s *selection) perform() {
 		refuseStandIn(s.cases[i].Channel)
 	}
 
-	if done, wasPerformed := takeReceipt(); wasPerformed {
+	// The operation may have taken place already, and must not be repeated: before the loss from which the goroutine
+	// has resumed, or at home, together with the goroutine's last send.
+	done, wasPerformed := takeReceipt()
+	if wasPerformed {
 		s.replay(done)
 	} else if !s.finishEarlyReceive() {
-		for again := true; again && !s.prepare(); again = s.block && s.chosen < 0 {
+		// prepare takes the checkpoint, and ends the loop if the goroutine has resumed there with a receipt. A select
+		// goes round again if it has begun during a pause, and needs a checkpoint before it waits.
+		for !s.prepare() {
 			setSelecting(s.block)
+
+			// A receive may take a job that home would do better itself.
 			if s.block && s.sends < len(s.cases) {
 				restIfTold()
 			}
 			s.run()
 			setSelecting(false)
+
+			if !s.block || s.chosen >= 0 {
+				break
+			}
 		}
 	}
 	s.noteChoice()
+
+	// For the race mode, the goroutine has now synchronised with all commits that this process has.
 	advanceHorizon()
 
-	if endTicket(s.chosen >= 0, s.triedCheckpoint) {
+	// A checkpoint behind the operation covers an effect that had none before it, and lets the goroutine move.
+	needsCheckpoint := endTicket(s.chosen >= 0, s.triedCheckpoint)
+	if needsCheckpoint {
 		checkpoint()
 	}
 	unlock()
@@ -367,7 +387,8 @@ func (s *selection) visit(i int, c *channel) bool {
 
 // tryWithToken gets a right and then tries a case. It may release the lock.
 func (s *selection) tryWithToken(i int, c *channel, r right, needs protocol.Needs) bool {
-	if waited := c.token.acquire(r, needs); !waited {
+	waited := c.token.acquire(r, needs)
+	if !waited {
 		return false // the lock was held all along, and tryAll tries the case here itself
 	}
 
@@ -398,8 +419,11 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 	began := beginWait()
 	if allShared := len(w.cases) == len(indices); allShared {
 		park(&w.semaphore)
-	} else if claimed, chosen := s.waitWithPrivate(w); !claimed {
-		return chosen
+	} else {
+		claimed, chosen := s.waitWithPrivate(w)
+		if !claimed {
+			return chosen
+		}
 	}
 
 	// Another goroutine has claimed and completed a shared case.
@@ -425,7 +449,8 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 // enqueue puts a case into its queue, and sees to it that other processes can end the wait.
 func (s *selection) enqueue(w *waitingCase) {
 	c, send := w.channel, s.isSend(w.index)
-	if w.sends = send; send {
+	w.sends = send
+	if send {
 		c.copyValue(w.value, s.cases[w.index].Element)
 		c.senders.add(w, s.refused)
 		if !s.isPrepared {

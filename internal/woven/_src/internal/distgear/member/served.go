@@ -291,6 +291,6 @@ func isStillServing(process uint32) bool {
 
 func checkServing() {
 	require(len(serving.outgoing) == 0 || schedule.commitAt != 0, "an operation for home or its outcome is listed, and no commit is due")
-	require(len(serving.waiting) == 0 || survival.enabled || len(indispensable) > 0 || schedule.commitAt != 0, "home has an operation of a member that the hub could do without")
+	require(len(serving.waiting) == 0 || survival.enabled || len(families.indispensable) > 0 || schedule.commitAt != 0, "home has an operation of a member that the hub could do without")
 	require(serving.waiting == nil || serving.open == nil, "a process serves and is served")
 }

@@ -4,6 +4,8 @@ package member
 // once; all else waits for an idle processor or a deadline, and so travels in batches.
 
 import (
+	"internal/distgear/pacer"
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -13,15 +15,18 @@ const (
 	soon       = 5 * millisecond
 	eventually = 25 * millisecond
 
-	// See postponeCostlyCommit.
-	commitShare      = 16
-	longestPostponed = 2000 * millisecond
-
 	panicHold = 100 * millisecond
+
+	// atOnce is the time of a commit that another process waits for. It is long past.
+	atOnce = 1
 )
 
-// schedule says when service has to run next, and when it has to commit.
-var schedule struct {
+// commitShare paces the commits of postponeCostlyCommit.
+var commitShare = pacer.Share{Parts: 16, LongestGap: 2000 * millisecond}
+
+// A serviceSchedule says when service has to run next, and when it has to commit. Whenever the lock is free,
+// commitWhenIdle implies that a commit is due. Only a commit and postponeCostlyCommit make commitAt later.
+type serviceSchedule struct {
 	now      bool  // service must run before the lock is released
 	deadline int64 // when the link's goroutine wakes; 0: never
 
@@ -32,13 +37,18 @@ var schedule struct {
 	heldUntil int64 // see holdForPanic
 }
 
+var schedule serviceSchedule
+
+// isUrgent reports whether commitNow was called since the last commit.
+func (s *serviceSchedule) isUrgent() bool { return s.commitAt == atOnce }
+
 // serviceNow has service run when the lock is released.
 func serviceNow() { schedule.now = true }
 
 // commitNow asks for a commit when the lock is released.
 func commitNow() {
 	schedule.now = true
-	schedule.commitAt = 1 // long past
+	schedule.commitAt = atOnce
 }
 
 // commitWithin asks for a commit after a delay at the latest.
@@ -82,6 +92,7 @@ type moment struct {
 // on the link's goroutine after each batch of messages, and on any other that releases the lock after
 // serviceNow: waking the link's goroutine would delay every hand-over.
 func service(onLink bool) {
+	assertLockHeld()
 	if !joined {
 		return
 	}
@@ -160,14 +171,13 @@ func serveRun(m moment, onLink bool) {
 
 // postponeCostlyCommit is for a busy home that fills a shared array. A commit that no process is known to
 // wait for would send all those writes, again and again, perhaps to members that have no work. So such
-// commits get one part in commitShare of home's time.
+// commits get only a share of home's time.
 func postponeCostlyCommit(m moment) {
-	isUrgent := schedule.commitAt == 1
-	if !isHome() || lastPlaced == nil || isUrgent || m.someIdle || !commitIsDue(m) {
+	if !isHome() || books.lastPlaced == nil || schedule.isUrgent() || m.someIdle || !commitIsDue(m) {
 		return
 	}
 
-	pause := min(commitShare*changedBytes()*shareBytesCost/1000, longestPostponed)
+	pause := commitShare.Gap(placement.CostOfSharing(0, changedBytes()))
 	if pause > eventually && m.now < schedule.committedAt+pause {
 		schedule.commitAt, schedule.commitWhenIdle = m.now+eventually, true
 	}
@@ -193,5 +203,5 @@ func hasWork() bool {
 	case collection.stage != notCollecting, collection.next.requested:
 		return true // a collection may run finalizers
 	}
-	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels) > 0 || placer.HasWaiting() || governor.Rests()
+	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels) > 0 || placer.HasWaiting() || resting.governor.Rests()
 }

@@ -41,12 +41,7 @@ type site struct {
 
 	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
 
-	// In a member; see results.go.
-	harmlessResults int
-	foreseen        int64 // what the costly ones are going to cost, until that is reported
-
-	repeats bool   // its goroutines' effects outside the program may happen twice
-	debts   []debt // see moves.go
+	repeats bool // its goroutines' effects outside the program may happen twice
 
 	here, away tally // of its goroutines in this process, and at home of those in the others
 	activity   siteActivity

@@ -17,11 +17,13 @@ const (
 	mostStacks = 16 << 20
 )
 
-// quitting is home's state from the signal on.
-var quitting struct {
-	deadline int64 // 0 until the members have been asked
-	members  []*memberStacks
+// A quitState is home's state from the signal on. Home asks the members once, and never leaves that state.
+type quitState struct {
+	deadline int64           // 0 until the members have been asked
+	members  []*memberStacks // by ascending number
 }
+
+var quitting quitState
 
 type memberStacks struct {
 	process  uint32
@@ -53,7 +55,7 @@ func askForStacks(now int64) {
 
 	for _, process := range others {
 		quitting.members = append(quitting.members, &memberStacks{process: process})
-		sendNotice(process, noticeStacksWanted, nil)
+		sendNotice(process, []byte{noticeStacksWanted})
 	}
 	sortBy(quitting.members, func(a, b *memberStacks) bool { return a.process < b.process })
 }
@@ -71,7 +73,7 @@ func sendStacks() {
 
 	// The first stack is that of this goroutine, and says nothing about the program.
 	_, rest, _ := stringslite.Cut(string(text), "\n\n")
-	sendNotice(protocol.Home, noticeStacks, []byte(rest))
+	sendNotice(protocol.Home, append([]byte{noticeStacks}, rest...))
 }
 
 func takeStacks(from uint32, text []byte) {

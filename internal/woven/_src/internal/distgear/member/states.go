@@ -3,6 +3,7 @@ package member
 // This file has the form in which a goroutine travels, and in which the hub keeps it.
 
 import (
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"unsafe"
 )
@@ -139,11 +140,10 @@ type record struct {
 
 func (f *family) replaceRecord(s state) {
 	if !f.isSent {
-		charge(f.drawn - f.prepaid)
-		survival.reserve += f.drawn
+		credit.Refund(f.prepaid, f.drawn)
 	}
 	if f.isRemote {
-		spentTickets = append(spentTickets, f.last.ticket)
+		receiptBook.spent = append(receiptBook.spent, f.last.ticket)
 	}
 	f.record = record{last: s, names: f.names[:0]}
 }
@@ -154,11 +154,11 @@ func (f *family) updateRecord() {
 	f.noteChange()
 }
 
-func (s *state) costOfSending() int64 { return int64(len(s.frames)) * sendBytesCost / 1000 }
+func (s *state) costOfSending() int64 { return placement.CostOfSending(int64(len(s.frames))) }
 
 // encodeRecords is a part of each commit. Of several checkpoints of a goroutine only the last is sent.
 func encodeRecords() {
-	for _, f := range changedFamilies {
+	for _, f := range families.changed {
 		if !f.isDue || f.seen.Load() {
 			continue
 		}

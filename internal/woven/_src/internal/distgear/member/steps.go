@@ -13,12 +13,15 @@ package member
 
 import (
 	"internal/distgear/masks"
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
 
-var steps struct {
+// A stepLog is the state of the steps since the last commit. Whenever the lock is free, wordUnderWay is nil and
+// sweeping is not set, and a commit is due if a finished step has changed anything.
+type stepLog struct {
 	// changed has the objects with changes in the draft, so that a survey finds them reached.
 	changed []*object
 	begunAt int // its length before the step that is being finished
@@ -28,6 +31,8 @@ var steps struct {
 	sweeping     bool           // the hot cards are being compared for a step that has not marked all its writes
 	objectsNoted uint64         // objectsMade at the last DGNoteProcessors
 }
+
+var steps stepLog
 
 // A mapsOfStep lists the maps that an open step has changed.
 type mapsOfStep struct{ maps []*sharedMap }
@@ -59,6 +64,7 @@ func finishStep() {
 	if !runtime.DGStepIsOpen() {
 		return
 	}
+	assertLockHeld()
 
 	if runtime.DGCheckpoints {
 		defer endMoving(beginMoving())
@@ -76,10 +82,10 @@ func finishStep() {
 		changed.encode()
 	}
 	if runtime.DGCheckpoints && before > 0 { // without steps, a commit would have each byte only once
-		charge(int64(max(len(draft.memory)+len(draft.maps)-encoded, 0)) * sendBytesCost / 1000)
+		charge(placement.CostOfSending(int64(max(len(draft.memory)+len(draft.maps)-encoded, 0))))
 	}
 	if sweeps && runtime.DGCheckpoints {
-		charge(int64(len(runtime.DGHotCards())) * markedCardCost)
+		charge(int64(len(runtime.DGHotCards())) * placement.MarkedCardCost)
 		steps.sweeping = true
 		compareHotCards()
 		steps.sweeping = false
@@ -92,7 +98,7 @@ func finishStep() {
 		noteEffect("")
 		noteChangeForGate()
 		if runtime.DGCheckpoints {
-			chargeEarlySharing(costOfTable() - cost)
+			credit.ChargeEarlySharing(costOfTable() - cost)
 			commitWithin(mostWorkAtRisk)
 		} else {
 			commitWithin(soon)
@@ -147,7 +153,7 @@ func encodeMarked(card uintptr, marked *runtime.DGMask, origin uintptr) {
 	}
 
 	if runtime.DGCheckpoints {
-		charge(markedCardCost)
+		charge(placement.MarkedCardCost)
 		if origin != runtime.DGGuarded {
 			encodeClaimed(card, marked)
 			return
@@ -193,12 +199,14 @@ func encodeClaimed(card uintptr, marked *runtime.DGMask) {
 	sendFullSections()
 }
 
-// snapshot is a card as it was before any other step had written the bytes that are being compared. Another may
-// begin to write them at any time.
-var snapshot struct {
+// A cardSnapshot is a card as it was before any other step had written the bytes that are being compared. Another may
+// begin to write them at any time. It is taken for one comparison, and so never while the lock is free.
+type cardSnapshot struct {
 	isTaken bool
 	words   [runtime.DGCardSize / wordSize]uint64
 }
+
+var snapshot cardSnapshot
 
 // takeSnapshot reports whether no other step has any of some bytes of a card, as is usual. They then need not be
 // sorted out one by one.
@@ -293,7 +301,8 @@ func (o *object) compareWholeLeaves(low, high uintptr) {
 func (o *object) unitAt(offset uintptr) uintptr {
 	unit := uintptr(1)
 	o.layout.eachLeaf(0, offset, offset+1, func(leaf *layout, _, size uintptr) {
-		if unit = min(size, wordSize); leaf.kind == kindNumbers {
+		unit = min(size, wordSize)
+		if leaf.kind == kindNumbers {
 			unit = leaf.unit
 		}
 	})

@@ -52,28 +52,37 @@ func (t *tally) take(other *tally) {
 	*other = tally{}
 }
 
-var (
-	// timedTasks holds the tasks whose work is reported or explained before they end.
-	timedTasks = map[*task]bool{}
+// A bookkeeping has the work and the costs of this process that are in no site's tally yet.
+type bookkeeping struct {
+	// timed holds the tasks whose work is reported or explained before they end. All of them are running.
+	timed map[*task]bool
 
 	// uncharged is what this process has spent and no site has been charged with. A commit belongs to the
 	// process, so it goes to the site that has worked most at the next report.
-	uncharged       tally
-	objectsCharged  uint64
-	departingSite   *site // of the goroutines that leave in this turn of service
-	lastPlaced      *site // of the last goroutine that has left because the placer saw a gain
-	unreportedSites []*site
+	uncharged      tally
+	objectsCharged uint64 // at most objectsMade
 
-	reports struct {
-		senders []uint32 // the members that have sent goroutines here, and get the reports beside home
+	departingSite *site // of the goroutines that leave in this turn of service
+	lastPlaced    *site // of the last goroutine that has left because the placer saw a gain
+}
 
-		wanted bool  // home weighs or explains this member's work
-		notAt  int64 // no report is made before this time
-		dueAt  int64 // unless 0, one is made at this time even without a commit
-	}
+// A reportPlan says what a member has to report of its tallies, when, and to which processes. It stays empty at home.
+type reportPlan struct {
+	wanted  bool     // home weighs or explains this member's work; never cleared
+	sites   []*site  // those with a tally that was not reported, each once; none unless wanted
+	senders []uint32 // the members that have sent goroutines here, and get the reports beside home
 
-	anyApart bool // some member does not share home's files
+	notAt int64 // no report is made before this time
+	dueAt int64 // unless 0, one is made at this time even without a commit
+}
+
+var (
+	books   = bookkeeping{timed: map[*task]bool{}}
+	reports reportPlan
 )
+
+// anyApart is set once some member does not share home's files.
+var anyApart bool
 
 // watch prepares the measuring of a task that starts here.
 func (t *task) watch(probe bool) {
@@ -93,7 +102,7 @@ func (t *task) watch(probe bool) {
 	t.Lasting = settings.explain || reports.wanted
 	t.Timed = t.Lasting || !s.Spread && !s.AtHome
 	if t.Lasting {
-		timedTasks[t] = true
+		books.timed[t] = true
 	}
 	t.beginCounting()
 }
@@ -102,7 +111,7 @@ func (t *task) watch(probe bool) {
 func (t *task) unwatch() {
 	t.endCounting()
 	if t.Lasting {
-		delete(timedTasks, t)
+		delete(books.timed, t)
 		t.bookWork(t.Worked())
 	}
 }
@@ -116,25 +125,25 @@ func (t *task) bookWork(worked int64) {
 
 // bookAllWork brings the tallies up to date with the tasks that have not ended.
 func bookAllWork(now int64) {
-	for t := range timedTasks {
+	for t := range books.timed {
 		t.bookWork(t.WorkedUntil(now))
 	}
 }
 
 // ownTally returns the tally of this process, for a change that a member is going to report.
 func (s *site) ownTally() *tally {
-	if !isHome() && reports.wanted && !contains(unreportedSites, s) {
-		unreportedSites = append(unreportedSites, s)
+	if !isHome() && reports.wanted && !contains(reports.sites, s) {
+		reports.sites = append(reports.sites, s)
 	}
 	return &s.here
 }
 
 func noteDeparture(t *task) {
 	if t.site.pc != 0 {
-		departingSite = t.site
+		books.departingSite = t.site
 	}
 	if t.site.pc != 0 && !t.site.Spread && !t.guest {
-		lastPlaced = t.site
+		books.lastPlaced = t.site
 	}
 }
 
@@ -161,8 +170,8 @@ func noteCall() {
 
 // noteSent counts a message of this process.
 func noteSent(bytes int) {
-	uncharged.messages++
-	uncharged.bytes += int64(bytes)
+	books.uncharged.messages++
+	books.uncharged.bytes += int64(bytes)
 }
 
 // serviceOnTheWay is service on a goroutine of the program, for which that is no work.
@@ -190,20 +199,20 @@ func endMoving(began, worked int64) {
 // chargeTime books the time since began, in which this process has sent or handled messages.
 func chargeTime(began int64) {
 	time := runtime.DGNow() - began
-	uncharged.moving += time
-	uncharged.objects += int64(objectsMade - objectsCharged)
-	objectsCharged = objectsMade
+	books.uncharged.moving += time
+	books.uncharged.objects += int64(objectsMade - books.objectsCharged)
+	books.objectsCharged = objectsMade
 
-	if lastPlaced != nil {
-		placer.NoteCost(&lastPlaced.Site, time, departingSite != nil)
+	if books.lastPlaced != nil {
+		placer.NoteCost(&books.lastPlaced.Site, time, books.departingSite != nil)
 	}
 
 	// The placer has allowed for the cost of a departure already.
-	if departingSite != nil {
-		departingSite.ownTally().take(&uncharged)
-		departingSite = nil
+	if books.departingSite != nil {
+		books.departingSite.ownTally().take(&books.uncharged)
+		books.departingSite = nil
 	} else if isHome() {
-		governor.NoteMoving(time)
+		resting.governor.NoteMoving(time)
 	}
 }
 
@@ -216,13 +225,13 @@ func reportWork(now int64, commitFollows bool) {
 	}
 
 	// For an explanation, the last commit before the program's end must have the last report.
-	mayReport := reports.wanted && (now >= reports.notAt || settings.explain && len(timedTasks) < 64)
+	mayReport := reports.wanted && (now >= reports.notAt || settings.explain && len(books.timed) < 64)
 	if !isDue && !(commitFollows && mayReport) {
 		return
 	}
-	reports.notAt = now + reportGap + int64(len(timedTasks))*reportGapPerTask
+	reports.notAt = now + reportGap + int64(len(books.timed))*reportGapPerTask
 	reports.dueAt = 0
-	if settings.explain && len(timedTasks) > 0 {
+	if settings.explain && len(books.timed) > 0 {
 		reports.dueAt = now + 4*firstReport
 		wakeAt(reports.dueAt)
 	}
@@ -234,7 +243,8 @@ func reportWork(now int64, commitFollows bool) {
 
 	// A whole commit would send memory that is yet to be written again.
 	var records protocol.Writer
-	if encodeReports(&records, now); len(records) > 0 {
+	encodeReports(&records, now)
+	if len(records) > 0 {
 		commitRecordsOnly(records, protocol.Home)
 	}
 }
@@ -242,24 +252,24 @@ func reportWork(now int64, commitFollows bool) {
 func encodeReports(section *protocol.Writer, now int64) {
 	bookAllWork(now)
 	var busiest *site
-	for _, s := range unreportedSites {
+	for _, s := range reports.sites {
 		if busiest == nil || s.here.work > busiest.here.work {
 			busiest = s
 		}
 	}
 	if busiest != nil {
-		busiest.here.take(&uncharged)
+		busiest.here.take(&books.uncharged)
 	}
 
 	w := beginNote()
-	for _, s := range unreportedSites {
+	for _, s := range reports.sites {
 		w.Byte(ofPlacement)
 		w.Byte(placementReport)
 		w.Uint(uint64(s.pc))
 		w.Uint(uint64(s.code))
 		w.Uint(uint64(s.argument))
 		w.Uint(uint64(s.here.work / microsecond))
-		w.Uint(uint64(s.foreseen / microsecond))
+		w.Uint(uint64(s.TakeForeseen() / microsecond))
 		if settings.explain {
 			w.Uint(uint64(self))
 			for _, n := range s.here.numbers() {
@@ -267,9 +277,9 @@ func encodeReports(section *protocol.Writer, now int64) {
 			}
 			w.Text(s.here.hindrance)
 		}
-		s.here, s.foreseen = tally{}, 0
+		s.here = tally{}
 	}
-	unreportedSites = unreportedSites[:0]
+	reports.sites = reports.sites[:0]
 
 	endNoteTo(section, protocol.Home)
 	for _, member := range reports.senders {
@@ -304,7 +314,7 @@ func applyReport(r *protocol.Reader) {
 			s.addShare(protocol.Share{Process: from, Goroutines: uint64(reported.goroutines)})
 		}
 		s.away.take(&reported)
-		s.here.take(&uncharged)
+		s.here.take(&books.uncharged)
 		weighWork(s, work)
 	}
 }

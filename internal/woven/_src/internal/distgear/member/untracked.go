@@ -12,7 +12,8 @@ var exposuresReported, exposuresConfirmed uint64
 // exposeForUntracked precedes what such a goroutine does outside the program. It releases the lock while it waits
 // for the hub.
 func exposeForUntracked(deed string) {
-	if exposeFinalizer(); len(families) == 0 && exposuresConfirmed == exposuresReported {
+	exposeFinalizer()
+	if len(families.unreported) == 0 && exposuresConfirmed == exposuresReported {
 		return
 	}
 

@@ -1,0 +1,97 @@
+package placement
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestBalancer_BeginsLook(t *testing.T) {
+	const first = 1000 * millisecond
+	for _, test := range []struct {
+		name    string
+		between func(*Balancer)
+		gap     int64
+	}{
+		{"nothing happens", func(*Balancer) {}, balanceEvery},
+		{"a short search in vain", func(b *Balancer) { b.NoteVainSearch(first, millisecond) }, balanceEvery},
+		{"a long one", func(b *Balancer) { b.NoteVainSearch(first, 10*millisecond) }, 640 * millisecond},
+		{"a member becomes ready", (*Balancer).LookSoon, -first},
+	} {
+		var b Balancer
+		began := b.BeginsLook(first)
+		test.between(&b)
+		early := b.BeginsLook(first + test.gap - 1)
+		if inTime := b.BeginsLook(first + test.gap); !began || early || !inTime {
+			t.Errorf("%s: looks at first: %v; too early: %v; in time: %v", test.name, began, early, inTime)
+		}
+	}
+}
+
+func TestBalancer_Newcomers(t *testing.T) {
+	var b Balancer
+	for _, member := range []uint32{5, 3, 4} {
+		b.NoteNewcomer(member)
+	}
+	b.Forget(3)
+	b.Forget(9)
+	if want := []uint32{5, 4}; !slices.Equal(b.Newcomers(), want) {
+		t.Errorf("the newcomers are %v, want %v", b.Newcomers(), want)
+	}
+}
+
+// indebted returns a site that owes two goroutines to the idle member 2.
+func indebted() (*Placer, *Site) {
+	pl, s := new(Placer), &Site{Live: 6}
+	pl.NoteIdle(2, 1)
+	pl.Offer(twoProcessors{}, s, 2, 1)
+	return pl, s
+}
+
+func TestCreditor(t *testing.T) {
+	pay := func(pl *Placer, s *Site) {
+		pl.Pay(s, 2)
+		pl.NoteIdle(2, 1)
+	}
+	attempt := func(n int) func(*Placer, *Site) {
+		return func(pl *Placer, s *Site) {
+			for range n {
+				pl.Creditor(twoProcessors{}, s)
+			}
+		}
+	}
+
+	for _, test := range []struct {
+		name     string
+		change   func(*Placer, *Site)
+		creditor uint32
+		owes     bool
+	}{
+		{"an idle member", attempt(0), 2, true},
+		{"that has got other work", func(pl *Placer, _ *Site) { pl.NoteIdle(2, 0) }, 0, true},
+		{"that has just been paid", func(pl *Placer, s *Site) { pl.Pay(s, 2) }, 0, true},
+		{"and is idle again", pay, 2, true},
+		{"all is paid", func(pl *Placer, s *Site) { pay(pl, s); pay(pl, s) }, 0, false},
+		{"a second offer replaces the first", func(pl *Placer, s *Site) { pl.Offer(twoProcessors{}, s, 2, 1); pay(pl, s); pay(pl, s) }, 0, false},
+		{"another member is idle", func(pl *Placer, s *Site) { pl.NoteIdle(2, 0); pl.NoteIdle(3, 1); pl.Offer(twoProcessors{}, s, 3, 1) }, 3, true},
+		{"the last attempt", attempt(mostAttempts - 1), 2, true},
+		{"too many attempts", attempt(mostAttempts), 0, false},
+		{"a payment renews them", func(pl *Placer, s *Site) { attempt(mostAttempts)(pl, s); pay(pl, s) }, 2, true},
+		{"none to spare any more", func(_ *Placer, s *Site) { s.Live = 2 }, 0, false},
+		{"an anchor was found", func(_ *Placer, s *Site) { s.AtHome = true }, 0, false},
+		{"cancelled", func(_ *Placer, s *Site) { s.CancelDebts() }, 0, false},
+	} {
+		pl, s := indebted()
+		test.change(pl, s)
+		if creditor := pl.Creditor(twoProcessors{}, s); creditor != test.creditor || s.OwesGoroutines() != test.owes {
+			t.Errorf("%s: the creditor is %d and owes %v, want %d and %v", test.name, creditor, s.OwesGoroutines(), test.creditor, test.owes)
+		}
+	}
+}
+
+func TestSite_PaysOnlyWithWorkersOfAPool(t *testing.T) {
+	_, s := indebted()
+	young, old, withoutDebt := s.MayPayWith(poolCheckpoints-1), s.MayPayWith(poolCheckpoints), new(Site).MayPayWith(poolCheckpoints)
+	if young || !old || withoutDebt {
+		t.Errorf("pays with a young goroutine: %v; with an old one: %v; without a debt: %v", young, old, withoutDebt)
+	}
+}

@@ -1,0 +1,51 @@
+package placement
+
+// This file judges the results that goroutines in a member wait to send. Such a result costs nothing until
+// home asks for it. Meanwhile the member would go on to compute many more, all of which must then move.
+
+const (
+	// The search ends when a result costs mostWeighed times its goroutine's work. It has then taken about
+	// as long as that work.
+	mostWeighed = 16
+
+	// Once weighEvery results of a site were harmless, only one in so many is weighed.
+	weighEvery = 16
+)
+
+// results is what a member knows of the results of a site.
+type results struct {
+	harmless int
+	foreseen int64 // what the costly ones are going to cost, until that is reported
+}
+
+// SkipsWeighing reports whether a result of the site may go unweighed, and counts it as harmless then.
+func (s *Site) SkipsWeighing() bool {
+	r := &s.results
+	if r.harmless <= weighEvery || r.harmless%weighEvery == 0 {
+		return false
+	}
+	r.harmless++
+	return true
+}
+
+// BudgetOfWeighing returns the cost at which the search behind the result of so much work may end.
+func BudgetOfWeighing(work int64) int64 { return mostWeighed*work + 2*millisecond }
+
+// JudgeResult reports whether a result costs more than the work that has led to it. The site's waiting guests
+// then go back, and the member must report TakeForeseen with them, so that home does not send them again.
+func (s *Site) JudgeResult(cost, work int64) (isCostly bool) {
+	if cost < work+millisecond {
+		s.results.harmless++
+		return false
+	}
+	s.ReturnsGuests = s.Waits
+	s.results.foreseen += cost
+	return true
+}
+
+// TakeForeseen returns the cost of the costly results since its last call, for home's Placer.ForeseeCost.
+func (s *Site) TakeForeseen() int64 {
+	foreseen := s.results.foreseen
+	s.results.foreseen = 0
+	return foreseen
+}
