@@ -1,8 +1,10 @@
-// Command pages measures everything once, and writes the figures into the documentation:
-// docs/reference/performance.md, docs/reference/growth.md, and the table of speeds in README.md. Run it in bench/.
+// Command pages measures DistGear, and writes the figures into docs/reference/performance.md and
+// into the table of speeds in README.md. Run it in bench/.
 //
-//	go run ./pages                  measure, keep the raw outputs in results/, and write the pages
-//	go run ./pages -from results    only write the pages, for example after a template has changed
+//	go run ./pages                    measure everything, keep the raw outputs in results/, and write the pages
+//	go run ./pages -rows '^real-'     the same for some rows of bench; all other figures stay
+//	go run ./pages -file ended.txt    the same for one of the files of text
+//	go run ./pages -from results      only write the pages, for example after a template has changed
 //	go run ./pages -quick -to /tmp/r -- -run '^call$'    try the measuring; flags after -- go to bench
 //
 // The prose of the pages is in templates/. No figure is typed there: each comes from the raw
@@ -11,8 +13,11 @@
 // # Files
 //
 //   - measure.go: the commands of one run
-//   - results.go: reading their outputs
-//   - page.go: the functions that the templates call, and the list of where DistGear is slower
+//   - renew.go: merging new rows into the kept ones, and recording their commit
+//   - results.go: reading the outputs
+//   - page.go, real.go, survival.go: the functions that the templates call
+//   - origin.go: the commit and the rounds beside each table
+//   - losses.go: the summary of where DistGear is slower
 //   - quantity.go: how figures and ratios are written
 package main
 
@@ -31,6 +36,8 @@ func main() {
 	var m measurement
 	from := flag.String("from", "", "measure nothing, and write the pages from the raw outputs in this `folder`")
 	flag.StringVar(&m.to, "to", "results", "`folder` for the raw outputs")
+	flag.StringVar(&m.rows, "rows", "", "measure only the rows of bench whose names match this regular `expression`")
+	flag.StringVar(&m.file, "file", "", "measure only the figures of this `file` of the results, such as ended.txt")
 	flag.IntVar(&m.rounds, "n", 3, "`rounds` of each row; the pages show medians")
 	flag.StringVar(&m.dir, "dir", "/var/tmp", "`folder` on a disk, for what is to be durable")
 	flag.BoolVar(&m.quick, "quick", false, "small sizes: shows that the measuring works, and writes no page")
@@ -41,6 +48,10 @@ func main() {
 	switch {
 	case *from != "":
 		err = writePages(*from)
+	case m.rows != "" && m.file != "":
+		err = errors.New("give -rows or -file, not both")
+	case m.quick && m.rows+m.file != "":
+		err = errors.New("-quick measures nothing, so it cannot renew figures with -rows or -file")
 	case m.quick:
 		err = m.run()
 	default:

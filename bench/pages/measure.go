@@ -1,8 +1,11 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,13 +24,15 @@ const (
 	fleetFile      = "fleet.txt"
 	threeFleetFile = "fleet-three.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
+	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
 
 const allSides = "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one,survive-off,redis,dbos,goworkflows,temporal,dask"
 
-// A measurement is one run of all programs of bench.
+// A measurement is one run of the programs of bench.
 type measurement struct {
 	to, dir    string
+	rows, file string // the only rows, or the only file, to measure; all if both are empty
 	rounds     int
 	quick      bool
 	benchFlags []string
@@ -40,14 +45,20 @@ type step struct {
 	quick []string // follow args with -quick
 }
 
+// rowsStep returns the step that runs bench, with further flags.
+func (m measurement) rowsStep(flags ...string) step {
+	args := []string{".", "-json", "-n", strconv.Itoa(m.rounds), "-sides", allSides}
+	return step{rowsFile, slices.Concat(args, flags, m.benchFlags), []string{"-quick"}}
+}
+
 func (m measurement) steps() []step {
 	return []step{
-		{rowsFile, append([]string{".", "-json", "-n", strconv.Itoa(m.rounds), "-sides", allSides}, m.benchFlags...), []string{"-quick"}},
+		m.rowsStep(),
 		{growthFile, []string{"./growth"}, []string{"-max", "10", "-probes", "200"}},
 		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}},
 		{endedFile, []string{"./manyruns", "-run", "ended"}, []string{"-base", "10", "-ended", "100", "-settle", "0"}},
 		{backlogFile, []string{"./manyruns", "-run", "backlog"}, []string{"-backlog", "100"}},
-		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000,2000"}, []string{"-nodes", "10", "-idle", "100ms"}},
+		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}},
 	}
 }
@@ -61,28 +72,65 @@ func (m measurement) run() error {
 		return err
 	}
 
+	commit, err := currentCommit()
+	if err != nil {
+		return err
+	}
+
+	steps := m.steps()
+	switch {
+	case m.rows != "":
+		return m.renewRows(m.rows, commit)
+	case m.file != "":
+		i := slices.IndexFunc(steps, func(s step) bool { return s.file == m.file })
+		if i < 0 {
+			return fmt.Errorf("a measurement has no file %s", m.file)
+		}
+		return m.runStep(steps[i], commit)
+	}
+
 	errs := []error{m.recordVersions()}
-	for _, s := range m.steps() {
-		errs = append(errs, m.runStep(s))
+	for _, s := range steps {
+		errs = append(errs, m.runStep(s, commit))
 	}
 	return errors.Join(errs...)
 }
 
-func (m measurement) runStep(s step) error {
+// runStep replaces the file of a step, and records the commit of its figures.
+func (m measurement) runStep(s step, commit string) error {
+	// The file is emptied first, so that no figure of an earlier run stays beside those of this one.
+	out, err := os.Create(filepath.Join(m.to, s.file))
+	if err != nil {
+		return err
+	}
+	var printed bytes.Buffer
+	runErr := errors.Join(m.execute(s, io.MultiWriter(out, &printed)), out.Close())
+	if s.file != rowsFile {
+		return errors.Join(runErr, m.recordCommit(commit, s.file))
+	}
+
+	var report results
+	if err := json.Unmarshal(printed.Bytes(), &report); err != nil {
+		return errors.Join(runErr, fmt.Errorf("%s: %w", s.file, err))
+	}
+	var names []string
+	for _, row := range report.Rows {
+		names = append(names, row.Name)
+	}
+	return errors.Join(runErr, m.recordCommit(commit, names...))
+}
+
+// execute runs the program of a step.
+func (m measurement) execute(s step, stdout io.Writer) error {
 	args := slices.Concat([]string{"run"}, s.args, []string{"-dir", m.dir})
 	if m.quick {
 		args = append(args, s.quick...)
 	}
 	fmt.Fprintln(os.Stderr, "go", strings.Join(args, " "))
 
-	// The file is emptied first, so that no figure of an earlier run stays beside those of this one.
-	out, err := os.Create(filepath.Join(m.to, s.file))
-	if err != nil {
-		return err
-	}
 	cmd := exec.Command("go", args...)
-	cmd.Stdout, cmd.Stderr = out, os.Stderr
-	if err := errors.Join(cmd.Run(), out.Close()); err != nil {
+	cmd.Stdout, cmd.Stderr = stdout, os.Stderr
+	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w", s.file, err)
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"text/template"
@@ -30,7 +29,7 @@ func renderPages(from, root string) (map[string]string, error) {
 	}
 
 	texts := map[string]string{}
-	for _, name := range []string{"performance", "growth", "speeds"} {
+	for _, name := range []string{"performance", "speeds"} {
 		source, err := templates.ReadFile("templates/" + name + ".tmpl")
 		if err == nil {
 			texts[name], err = render(r, name, string(source))
@@ -52,30 +51,29 @@ func renderPages(from, root string) (map[string]string, error) {
 
 	return map[string]string{
 		"docs/reference/performance.md": texts["performance"],
-		"docs/reference/growth.md":      texts["growth"],
-		"README.md":           before + speedsBegin + texts["speeds"] + speedsEnd + after,
+		"README.md":                     before + speedsBegin + texts["speeds"] + speedsEnd + after,
 	}, nil
 }
 
 // A page is the state of one execution of a template.
 type page struct {
-	results *results
-	section string   // the title of the current section
-	slower  []string // the lines of the table of where DistGear is slower
+	results  *results
+	sections []sectionScore // so far; the last is the current one
+	used     []string       // the rows and files whose origin the page has yet to state
 }
 
-// render executes a template twice, because the list of where DistGear is slower stands above the
-// tables from which it is computed.
+// render executes a template twice, because the summary of where DistGear is slower stands above
+// the tables from which it is computed.
 func render(r *results, name, source string) (string, error) {
 	var text strings.Builder
-	var slower []string
+	var losses string
 	for range 2 {
 		p := &page{results: r}
 		t, err := template.New(name).Funcs(template.FuncMap{
 			"section": p.beginSection, "table": tableHead, "row": p.row, "rowByQuotient": p.rowByQuotient,
-			"figure": p.figure, "text": r.textFigure, "curve": p.curve, "list": list, "number": formatCount,
-			"slower": func() string { return strings.Join(slower, "\n") },
-			"rounds": p.rounds, "versions": p.versions, "realPrograms": p.realPrograms, "survivalCost": p.survivalCost,
+			"figure": p.figure, "text": p.textFigure, "curve": p.curve, "list": list, "number": formatCount,
+			"losses": func() string { return losses }, "origins": p.origins, "versions": p.versions,
+			"realPrograms": p.realPrograms, "realSummary": p.realSummary, "survivalCost": p.survivalCost,
 		}).Parse(source)
 		if err != nil {
 			return "", err
@@ -85,7 +83,7 @@ func render(r *results, name, source string) (string, error) {
 		if err := t.Execute(&text, r); err != nil {
 			return "", err
 		}
-		slower = p.slower
+		losses = summarizeLosses(p.sections)
 	}
 	return text.String(), nil
 }
@@ -98,14 +96,24 @@ func tableHead() string { return "| what | DistGear | rival | ratio |\n|---|---|
 
 func tableLine(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |" }
 
-func (p *page) beginSection(title string) string {
-	p.section = title
-	return "## " + title
+func (p *page) beginSection(title string) (string, error) {
+	if len(p.used) > 0 {
+		return "", fmt.Errorf("the figures of %s need {{origins}} before the section %q", p.used[0], title)
+	}
+	p.sections = append(p.sections, sectionScore{title: title})
+	return "## " + title, nil
 }
 
 // figure returns DistGear's figure in a line of a row. See results.rowFigure.
 func (p *page) figure(row, line string) (quantity, error) {
+	p.noteUse(row)
 	return p.results.rowFigure(row, line, "distgear")
+}
+
+// textFigure returns a figure of a file of text. See results.textFigure.
+func (p *page) textFigure(file, key, name, unit string) (quantity, error) {
+	p.noteUse(file)
+	return p.results.textFigure(file, key, name, unit)
 }
 
 // oneHub is the side of DistGear with a single hub, in the rows about three.
@@ -174,16 +182,6 @@ func (p *page) rowByQuotient(row, line, what, quotientLine, rival string) (strin
 	return tableLine(what, ours.String(), rival, ratio), err
 }
 
-// ratio returns the last cell of a line, and notes the line if DistGear's figure is the worse one.
-func (p *page) ratio(what, rival string, quotient float64, unit string) (string, error) {
-	c, err := compare(quotient, unit)
-	if c.worse {
-		anchor := strings.NewReplacer(" ", "-", ",", "").Replace(strings.ToLower(p.section))
-		p.slower = append(p.slower, tableLine("["+p.section+"](#"+anchor+")", what, rival, c.text))
-	}
-	return c.text, err
-}
-
 // curve returns the lines of a table for one curve of the command growth, at the sizes from 10^first
 // to 10^last.
 func (p *page) curve(name string, first, last int, what string) (string, error) {
@@ -192,7 +190,7 @@ func (p *page) curve(name string, first, last int, what string) (string, error) 
 		size := int(math.Pow10(power))
 		cells := []string{what, formatCount(size)}
 		for _, column := range [][2]string{{"rate", "1/s"}, {"cpu", "µs"}, {"wait", "ms"}, {"sync", "ms"}, {"memory", "MiB"}} {
-			q, err := p.results.textFigure(growthFile, name+" "+strconv.Itoa(size), column[0], column[1])
+			q, err := p.textFigure(growthFile, name+" "+strconv.Itoa(size), column[0], column[1])
 			if err != nil {
 				return "", err
 			}
@@ -201,53 +199,6 @@ func (p *page) curve(name string, first, last int, what string) (string, error) 
 		lines, what = append(lines, tableLine(cells...)), ""
 	}
 	return strings.Join(lines, "\n"), nil
-}
-
-// rounds says how often each figure was measured. bench runs some long rows only once.
-func (p *page) rounds() string {
-	n := p.results.Options.N
-	if n == 1 {
-		return "Each workload ran once on each side, so a figure can be off by a third or more, and a ratio near 1 decides nothing." + p.furtherRounds()
-	}
-
-	var once []string
-	for _, row := range p.results.Rows {
-		if len(row.Lines[0].Trials["distgear"]) == 1 {
-			once = append(once, "`"+row.Name+"`")
-		}
-	}
-	text := fmt.Sprintf("Each figure is the median of %d rounds, in which the sides take turns.", n)
-	if len(once) > 0 {
-		text += " These rows of `bench` ran once: " + strings.Join(once, ", ") + "."
-	}
-	return text
-}
-
-// furtherRounds names the groups of rows that were measured again, with more rounds than the others.
-func (p *page) furtherRounds() string {
-	var groups []string
-	rounds := 1
-	for _, row := range p.results.Rows {
-		group, _, _ := strings.Cut(row.Name, "-")
-		if group == "survival" {
-			continue // its section states its rounds
-		}
-		if n := len(row.Lines[0].Trials["distgear"]); n > 1 && !slices.Contains(groups, group) {
-			groups, rounds = append(groups, group), n
-		}
-	}
-	if len(groups) == 0 {
-		return ""
-	}
-
-	text := fmt.Sprintf(" The exceptions are medians of %d rounds, from `bench -run '^(%s)-' -n %[1]d`.", rounds, strings.Join(groups, "|"))
-	for _, row := range p.results.Rows {
-		group, rest, _ := strings.Cut(row.Name, "-")
-		if slices.Contains(groups, group) && rest != "summary" && len(row.Lines[0].Trials["distgear"]) == 1 {
-			text += " The row `" + row.Name + "` ran once."
-		}
-	}
-	return text
 }
 
 // versions lists the versions of NATS and of the rivals.

@@ -8,6 +8,16 @@ import (
 	"testing/fstest"
 )
 
+func TestResults_NameTheirCommits(t *testing.T) {
+	pages, err := renderPages("../results", "../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(pages["docs/reference/performance.md"], "commit unknown") {
+		t.Errorf("results/%s lacks a row: measure it with `go run ./pages -rows NAME` in bench/", commitsFile)
+	}
+}
+
 func TestPagesAreCurrent(t *testing.T) {
 	const root = "../.."
 	pages, err := renderPages("../results", root)
@@ -57,7 +67,6 @@ func TestRender(t *testing.T) {
 		{`{{text "fleet.txt" "10 join" "hub" "s"}}`, "10 ms"},
 		{`{{text "fleet.txt" "100 join" "hub" "s"}}`, "not measured"},
 		{`{{text "largemap.txt" "fill" "rate" "1/s"}}`, "not measured"},
-		{`{{rounds}}`, "Each figure is the median of 3 rounds, in which the sides take turns. These rows of `bench` ran once: `size`."},
 	} {
 		if got, err := renderSample(c.source); err != nil || got != c.want {
 			t.Errorf("%s gives %q, %v; want %q", c.source, got, err, c.want)
@@ -65,24 +74,43 @@ func TestRender(t *testing.T) {
 	}
 }
 
-func TestRender_NamesRowsWithFurtherRounds(t *testing.T) {
-	var r results
-	r.Options.N = 1
-	for name, trials := range map[string][]float64{"call": {1}, "real-a": {1, 2, 3}, "real-b": {1}} {
-		r.Rows = append(r.Rows, benchRow{Name: name, Lines: []benchLine{{Trials: map[string][]float64{"distgear": trials}}}})
+func TestRender_StatesOrigins(t *testing.T) {
+	r, err := readResults(fstest.MapFS{
+		rowsFile: {Data: []byte(`{"Rows": [
+			{"Name": "a", "Lines": [{"Trials": {"distgear": [1, 2, 3]}}]},
+			{"Name": "b", "Lines": [{"Trials": {"distgear": [1, 2, 3]}}]},
+			{"Name": "once", "Lines": [{"Trials": {"distgear": [1]}}]},
+			{"Name": "newer", "Lines": [{"Trials": {"go": [1, 2, 3]}}], "Errors": ["distgear: lost"]}]}`)},
+		fleetFile:   {Data: []byte("10 nodes  join  0.04 s   processor time: hubs 0.01 s, nodes 0.03 s\n")},
+		commitsFile: {Data: []byte("a 111\nb 111\nonce 111\nnewer 222\nfleet.txt 333\n")},
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 
-	got, err := render(&r, "sample", "{{rounds}}")
-	if want := "medians of 3 rounds, from `bench -run '^(real)-' -n 3`. The row `real-b` ran once."; err != nil || !strings.HasSuffix(got, want) {
-		t.Errorf("got %q, %v; want the end %q", got, err, want)
+	for figures, want := range map[string]string{
+		`{{figure "a" ""}}{{figure "b" ""}}{{figure "absent" ""}}`:    "*Measured at commit 111, 3 rounds.*",
+		`{{figure "once" ""}}{{figure "a" ""}}{{figure "b" ""}}`:      "*Measured at commit 111, 3 rounds; `once` at commit 111, 1 round.*",
+		`{{figure "a" ""}}{{figure "newer" ""}}`:                      "*Measured at commit 111, 3 rounds; `newer` at commit 222, 3 rounds.*",
+		`{{figure "a" ""}}{{origins}}{{figure "newer" ""}}`:           "*Measured at commit 222, 3 rounds.*",
+		`{{text "fleet.txt" "10 join" "hub" "s"}}`:                    "*Measured at commit 333, 1 round.*",
+		`{{figure "absent" ""}}{{text "ended.txt" "1" "rate" "1/s"}}`: "*Not measured.*",
+	} {
+		text, err := render(r, "sample", figures+"END{{origins}}")
+		if _, got, _ := strings.Cut(text, "END"); err != nil || got != want {
+			t.Errorf("%s gives %q, %v; want %q", figures, got, err, want)
+		}
 	}
 }
 
-func TestRender_ListsWhereDistGearIsSlower(t *testing.T) {
-	text, err := renderSample(`{{slower}}END{{section "Locks, maps"}}{{row "time" "" "a time" "nats" "grpc" "etcd"}}{{row "rate" "" "a rate" "nats" "grpc"}}`)
+func TestRender_SumsUpWhereDistGearIsSlower(t *testing.T) {
+	text, err := renderSample(`{{losses}}END
+		{{section "Locks, maps"}}{{row "time" "" "a time" "nats" "grpc" "etcd"}}{{row "rate" "" "a rate" "nats" "grpc" "one-hub" "etcd"}}{{origins}}
+		{{section "No loss"}}{{row "time" "" "a time" "grpc"}}{{origins}}
+		{{section "Memory"}}{{row "size" "" "a size" "nats" "grpc"}}`)
 	got, _, _ := strings.Cut(text, "END")
 
-	want := "| [Locks, maps](#locks-maps) | a time | NATS | 2.0 × slower |\n| [Locks, maps](#locks-maps) | a rate | gRPC | 4.0 × slower |"
+	want := "| [Locks, maps](#locks-maps) | 3 of 6 | a rate | 4.0 × slower than gRPC |\n| [Memory](#memory) | 1 of 1 | a size | 2.0 × larger than NATS |"
 	if err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
@@ -90,6 +118,7 @@ func TestRender_ListsWhereDistGearIsSlower(t *testing.T) {
 
 func TestRender_RefusesMistakesInTemplates(t *testing.T) {
 	for _, source := range []string{
+		`{{row "time" "" "no origin"}}{{section "Next"}}`,
 		`{{row "time" "p99" "no such line"}}`,
 		`{{row "time" "" "no such side" "natz"}}`,
 		`{{row "share" "" "a unit without a direction" "nats"}}`,

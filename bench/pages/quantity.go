@@ -66,8 +66,9 @@ const tolerance = 1.05
 
 // A comparison says how DistGear's figure relates to a rival's.
 type comparison struct {
-	text  string // such as "2.8 × faster"
-	worse bool
+	text   string  // such as "2.8 × faster"
+	factor float64 // the greater figure divided by the smaller; 0 if they cannot be compared
+	worse  bool
 }
 
 // compare describes a quotient, DistGear's figure divided by the rival's. The unit decides whether
@@ -88,7 +89,7 @@ func compare(quotient float64, unit string) (comparison, error) {
 	}
 	factor := max(quotient, 1/quotient)
 	if factor < tolerance {
-		return comparison{text: "equal"}, nil
+		return comparison{text: "equal", factor: factor}, nil
 	}
 
 	times := strconv.FormatFloat(factor, 'f', 1, 64)
@@ -96,7 +97,7 @@ func compare(quotient float64, unit string) (comparison, error) {
 		times = formatNumber(math.Round(factor))
 	}
 	if (quotient > 1) == moreIsBetter {
-		return comparison{text: times + " × " + better}, nil
+		return comparison{text: times + " × " + better, factor: factor}, nil
 	}
-	return comparison{text: times + " × " + worse, worse: true}, nil
+	return comparison{text: times + " × " + worse, factor: factor, worse: true}, nil
 }

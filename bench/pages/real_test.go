@@ -23,3 +23,31 @@ func TestRealPrograms(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
+
+func TestRealSummary(t *testing.T) {
+	program := func(one, two, ours float64) benchRow {
+		return benchRow{Name: "real-x", Lines: []benchLine{{Medians: map[string]float64{goOnOne: one, "go": two, "distgear": ours}}}}
+	}
+
+	for _, c := range []struct {
+		rows []benchRow
+		want string
+	}{
+		{
+			[]benchRow{program(2, 1, 1.25), program(2, 1, 2), program(2, 1.8, 4), {Name: realSummaryRow}, {Name: "call"}},
+			"is faster in 1 of these 3 programs, equal in 1 and slower in 1. Plain Go runs 2 of them at least 1.6 times as fast on two processors. " +
+				"DistGear reaches 65 % of that speed, in the median.",
+		},
+		{
+			[]benchRow{program(2, 1, 1), program(2, 1, 0)},
+			"is faster in 1 of these 2 programs, equal in 0 and slower in 0. There is no figure for 1. " +
+				"Plain Go runs 2 of them at least 1.6 times as fast on two processors. DistGear reaches 50 % of that speed, in the median.",
+		},
+		{[]benchRow{program(1, 1, 1)}, "is faster in 0 of these 1 programs, equal in 1 and slower in 0."},
+	} {
+		got, err := render(&results{Rows: c.rows}, "sample", "{{realSummary}}")
+		if want := "Against plain Go on one processor, DistGear " + c.want; err != nil || got != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+}

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// results holds the raw outputs of one measurement. Its exported fields are a part of what
+// results holds the raw outputs of the measurements. Its exported fields are a part of what
 // "bench -json" prints.
 type results struct {
 	Machine struct {
@@ -26,8 +27,11 @@ type results struct {
 	}
 	Rows []benchRow
 
-	texts map[string]textFigures // by file
+	texts   map[string]textFigures // by file
+	commits map[string]string      // by row or file
 }
+
+var errQuick = errors.New("the results are those of -quick, which measures nothing")
 
 type benchRow struct {
 	Name, What string
@@ -84,16 +88,18 @@ func readResults(folder fs.FS) (*results, error) {
 		return nil, fmt.Errorf("%s: %w", rowsFile, err)
 	}
 	if r.Options.Quick {
-		return nil, errors.New("the results are those of -quick, which measures nothing")
+		return nil, errQuick
 	}
 
-	versions, err := readOptional(folder, versionsFile)
+	versions, err := readPairs(folder, versionsFile)
 	if err != nil {
 		return nil, err
 	}
-	for line := range strings.Lines(versions) {
-		module, version, _ := strings.Cut(strings.TrimSpace(line), " ")
-		r.Machine.Modules[module] = version
+	maps.Copy(r.Machine.Modules, versions)
+
+	r.commits, err = readPairs(folder, commitsFile)
+	if err != nil {
+		return nil, err
 	}
 
 	for file, formats := range lineFormats {
@@ -115,6 +121,17 @@ func readOptional(folder fs.FS, file string) (string, error) {
 		return "", nil
 	}
 	return string(data), err
+}
+
+// readPairs reads an optional file whose lines are a name, a blank and a value.
+func readPairs(folder fs.FS, file string) (map[string]string, error) {
+	text, err := readOptional(folder, file)
+	pairs := map[string]string{}
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		pairs[name] = value
+	}
+	return pairs, err
 }
 
 // parseText extracts the figures of all lines. A line of no known form is an error: otherwise a

@@ -22,12 +22,5 @@ func (p *page) survivalCost(row, what string) (string, error) {
 		}
 		speed = fmt.Sprintf("%.0f %%", 100*share)
 	}
-
-	rounds := 0
-	for _, r := range p.results.Rows {
-		if r.Name == row {
-			rounds = len(r.Lines[0].Trials["distgear"])
-		}
-	}
-	return tableLine(what, on.String(), off.String(), speed, formatCount(rounds)), errors.Join(onErr, offErr)
+	return tableLine(what, on.String(), off.String(), speed), errors.Join(onErr, offErr)
 }
