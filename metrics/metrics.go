@@ -3,7 +3,7 @@
 //	http.Handle("GET /metrics", metrics.Handler(n, metrics.Config{}))
 //
 // A gateway has this route already. A program with a registry of Prometheus's client library uses
-// package metrics/collector instead. docs/operating/monitoring.md lists the metrics.
+// package metrics/collector instead. docs/reference/metrics.md lists the metrics.
 //
 // # Guarantees
 //

@@ -1,5 +1,5 @@
 # Three copies of an unchanged server, here examples/unchanged/shop, whose state is at the hubs of
-# hubs.yaml. They start when the secret shop-tls exists: see docs/operating/deploying.md.
+# hubs.yaml. They start when the secret shop-tls exists: see docs/operating/deploying.md#copies-of-a-server.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,5 +1,5 @@
 # One run of a program on the workers of workers.yaml. It starts when the secret home-tls exists:
-# see docs/operating/deploying.md.
+# see docs/operating/deploying.md#an-unchanged-program.
 apiVersion: batch/v1
 kind: Job
 metadata:

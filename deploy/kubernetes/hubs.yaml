@@ -1,5 +1,5 @@
 # Three hubs of DistGear. They start when the secrets hub-token and hub-tls and the config map
-# hub-rights exist: see docs/operating/deploying.md.
+# hub-rights exist: see docs/operating/deploying.md#kubernetes.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,5 +1,5 @@
 # Standing workers for the hubs of hubs.yaml. They fetch each program from the hub, and start when
-# the secret worker-tls exists: see docs/operating/deploying.md.
+# the secret worker-tls exists: see docs/operating/deploying.md#an-unchanged-program.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

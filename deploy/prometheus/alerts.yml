@@ -1,4 +1,4 @@
-# Alerts for DistGear: see docs/operating/monitoring.md. The targets of one job must belong to one cluster.
+# Alerts for DistGear: see docs/operating/monitoring.md#metrics. The targets of one job must belong to one cluster.
 groups:
   - name: distgear
     rules:

@@ -3,7 +3,7 @@
 #
 #   sbatch --ntasks=8 job.sh ./app ARGUMENTS
 #
-# All nodes must see the file and the working directory. See docs/operating/deploying.md.
+# All nodes must see the file and the working directory. See docs/operating/deploying.md#slurm.
 #
 #SBATCH --job-name=distgear
 #SBATCH --ntasks=4

@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// The limits of a server with a Policy. docs/operating/security.md states them.
+// The limits of a server with a Policy. docs/reference/limits.md states them.
 const (
 	maxConnections   = 16384 // of one confined identity
 	maxSubscriptions = 4096  // of one connection

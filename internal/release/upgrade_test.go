@@ -186,7 +186,7 @@ func (u *upgrade) checkOldHubRefuses() {
 	u.commit()
 }
 
-// awaitHub waits as docs/operating/troubleshooting.md says.
+// awaitHub waits as docs/operating/backup.md#upgrades says.
 func (u *upgrade) awaitHub(i int, release string) {
 	env := []string{"DISTGEAR_TOKEN=" + token, "DISTGEAR_GATEWAY=" + u.gateways[i]}
 	program := filepath.Join(u.dir, "new", "distgear")

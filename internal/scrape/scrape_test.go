@@ -260,7 +260,10 @@ func TestScrape_NamesAgreeWithPageDashboardAndAlerts(t *testing.T) {
 	}
 
 	selector, matcher := regexp.MustCompile(`\b((?:distgear|go|process)_\w+)(\{.*?\})?`), regexp.MustCompile(`(\w+)!?(="\w+")`)
-	for _, path := range []string{"docs/operating/monitoring.md", "deploy/grafana/dashboard.json", "deploy/prometheus/alerts.yml"} {
+	for _, path := range []string{
+		"docs/reference/metrics.md", "docs/reference/hubs.md", "docs/operating/monitoring.md", "docs/operating/troubleshooting.md",
+		"deploy/grafana/dashboard.json", "deploy/prometheus/alerts.yml",
+	} {
 		for _, m := range selector.FindAllStringSubmatch(read(path), -1) {
 			lines := strings.Join(regexp.MustCompile(`\b`+m[1]+`\b.*`).FindAllString(text, -1), "\n")
 			if lines == "" {
@@ -274,10 +277,10 @@ func TestScrape_NamesAgreeWithPageDashboardAndAlerts(t *testing.T) {
 		}
 	}
 
-	page := read("docs/operating/monitoring.md")
+	page := read("docs/reference/metrics.md")
 	for name := range s.Families {
 		if strings.HasPrefix(name, "distgear_") && !strings.Contains(page, "`"+name+"`") {
-			t.Errorf("docs/operating/monitoring.md lacks %s", name)
+			t.Errorf("docs/reference/metrics.md lacks %s", name)
 		}
 	}
 }
