@@ -98,7 +98,7 @@ bench:
 	go test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
 	cd bench && go run .
 
-# Measures everything, and rewrites docs/reference/performance.md, docs/reference/growth.md and the README's table of speeds. See bench/README.md.
+# Measures everything, and rewrites docs/reference/performance.md and the README's table of speeds. See bench/README.md.
 figures:
 	cd bench && go run ./pages -n $(ROUNDS)
 
