@@ -22,7 +22,7 @@ const (
 )
 
 // CommitJSON is Commit for a transaction that is written as JSON, by a caller that does not know the Go
-// types of the objects. The gateway serves it as POST /v1/transactions, and docs/library/transactions.md lists the
+// types of the objects. The gateway serves it as POST /v1/transactions, and docs/reference/scripting.md lists the
 // steps.
 //
 //	{"if":   [{"map": "accounts", "key": "ann", "revision": 7}],

@@ -1,6 +1,6 @@
 // Package tests is a small shop with the tests that docs/library/testing.md shows: of values that cross
 // the network, of long waits, of crashes, and of new versions. Its external tests are the code of
-// docs/library/executors.md and docs/library/objects.md.
+// the README, docs/library/executors.md and docs/library/objects.md.
 //
 //	go test ./examples/tests
 package tests

@@ -185,22 +185,15 @@ func TestExcerpts(t *testing.T) {
 	}
 }
 
-// exported matches what docs/start/choosing.md names of the API: `Plan`, `distgear.Plan`, `Run.Do`, `executor.Every`.
+// exported matches what a page names of the API: `Plan`, `distgear.Plan`, `Run.Do`, `executor.Every`.
 var exported = regexp.MustCompile("`(?:([a-z]+)\\.)?([A-Z][A-Za-z]+)(?:\\.([A-Z][A-Za-z]+))?(?:: true|\\([a-z]*\\))?`")
 
-// TestConcepts: the names in docs/start/choosing.md are those of the API.
+// TestConcepts: the names in docs/start/choosing.md and docs/reference/glossary.md are those of the API.
 func TestConcepts(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "start", "choosing.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(filepath.Join(root, "api.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	api := string(text)
+	pages := readText(t, "docs/start/choosing.md") + readText(t, "docs/reference/glossary.md")
+	api := readText(t, "api.txt")
 
-	found := exported.FindAllStringSubmatch(string(page), -1)
+	found := exported.FindAllStringSubmatch(pages, -1)
 	if len(found) < 30 {
 		t.Fatalf("only %d names were found: does the pattern still fit the page?", len(found))
 	}

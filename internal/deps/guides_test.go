@@ -19,10 +19,11 @@ func asProgram(source string) string {
 	return exampleOutput.ReplaceAllString(source, "")
 }
 
-// TestFirstPrograms: a guide lists its first program whole, followed by the output that go test
-// checks. So the program is compiled and run without a test binary of its own.
+// TestFirstPrograms: the README or a guide lists its first program whole, followed by the output that
+// go test checks. So the program is compiled and run without a test binary of its own.
 func TestFirstPrograms(t *testing.T) {
 	for page, example := range map[string]string{
+		"README.md":                 "examples/tests/example_trip_test.go",
 		"docs/library/executors.md": "examples/tests/example_executor_test.go",
 		"docs/library/objects.md":   "examples/tests/example_shared_test.go",
 	} {
