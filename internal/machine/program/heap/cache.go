@@ -194,7 +194,8 @@ func (p *page) weigh() int64 {
 // trim brings the cache within its limits.
 func (c *cache) trim() {
 	for _, p := range c.unweighed {
-		if p.unweighed = false; p.ring != nil {
+		p.unweighed = false
+		if p.ring != nil {
 			weight := p.weigh()
 			p.ring.weight += weight - p.weight
 			p.weight = weight

@@ -8,7 +8,8 @@ import "github.com/distgear/distgear/internal/woven/protocol"
 const valuesPerPart = 16
 
 func (o *object) addTaker(process uint32) {
-	if o.needDetail(); o.shareOf(process) == nil {
+	o.needDetail()
+	if o.shareOf(process) == nil {
 		o.shares = append(o.shares, share{process: process})
 	}
 }

@@ -66,7 +66,8 @@ func (h *Machine) advanceCheck() {
 	switch records := h.recordsUnderCheck(p); {
 	case c.offset < len(records):
 		r := protocol.Reader{Rest: records[c.offset:]}
-		if h.checkRecord(p, &r); r.Failed {
+		h.checkRecord(p, &r)
+		if r.Failed {
 			h.malformed()
 		}
 		c.offset = len(records) - len(r.Rest)

@@ -34,6 +34,13 @@ const (
 	sweeping
 )
 
+// A collector is the state of the collection. All of it is stored, and it advances only by counted work, so that
+// replicas free the same objects at the same points of the log. Its invariants are:
+//
+//   - An object is marked if its mark equals cycle. So a new cycle unmarks all objects without touching any.
+//   - While the collector marks, each object that a marked one names is marked, or is yet to be: by an entry of
+//     visits or of reached, or as a held object at the turn of its group.
+//   - While it sweeps, surviving <= next, and Machine.groups has no valid entries between these.
 type collector struct {
 	phase     phase
 	cycle     uint32
@@ -61,10 +68,11 @@ func (c *collector) earn(work int) {
 
 // reclaimFor calls off a marking, which would take what the process has just begun to keep for garbage.
 func (c *collector) reclaimFor(process uint32) {
-	if c.nextReclaimer = process; c.phase == marking {
+	c.nextReclaimer = process
+	if c.phase == marking {
 		c.phase = resting
 		c.visits.cut(0)
-		c.orphaned++
+		c.orphaned++ // what the marking was begun for is still there
 	}
 }
 
@@ -73,6 +81,7 @@ func (h *Machine) Hurry() { h.collector.hurried = h.collector.orphaned > 0 }
 
 // Collecting reports whether Collect has work.
 func (h *Machine) Collecting() bool {
+	// A collection takes work in proportion to the whole heap, so it begins only when the garbage may be worth that.
 	c := &h.collector
 	cost := max(c.work, uint64(h.objects)*2*costOfObject, leastWork)
 	return c.phase != resting || c.hurried || c.nextReclaimer != 0 || c.orphaned*workPerOrphanedByte >= cost
@@ -85,6 +94,7 @@ func (h *Machine) Collect(idle bool) {
 		return
 	}
 
+	// A collection begins without credit, since commits earn that only while one is under way.
 	c := &h.collector
 	for h.Collecting() && h.MayWork() && (idle || c.credit > 0 || c.phase == resting) {
 		before := h.budget
@@ -92,6 +102,8 @@ func (h *Machine) Collect(idle bool) {
 		spent := uint64(before - h.budget)
 		c.work, c.credit = c.work+spent, c.credit-min(spent, c.credit)
 	}
+
+	// Freeing begins updates, and there may be no commit behind them that would have them sent.
 	for _, p := range h.processes {
 		if p.open {
 			h.post(p.number, nil, false)
@@ -99,28 +111,52 @@ func (h *Machine) Collect(idle bool) {
 	}
 }
 
+// advanceCollection does one small piece of the collection's work.
 func (h *Machine) advanceCollection() {
 	switch c := &h.collector; {
 	case c.phase == resting:
 		h.beginMarking()
+
+	// Visits come before the next group, which keeps their list short. In a sweep they discard the content of
+	// freed objects.
 	case c.visits.length > 0:
 		h.visitNext(&c.visits)
+
+	// Reached objects wait until no visit is left, so that many of one group are marked together.
 	case c.reached.length > 0:
 		h.markReached()
+
+	// Commits append groups meanwhile, so the length is read anew for each.
 	case c.next < h.groups.length:
-		h.budget -= costOfPage + groupSize*costOfObject
-		number := h.groups.at(c.next)
-		h.chargeForGroup(number)
-		if c.next++; c.phase == marking {
-			h.markGroup(number)
-		} else if h.sweepGroup(number) {
-			h.groups.set(c.surviving, number)
-			c.surviving++
-		}
+		h.advanceByGroup()
+
+	// Every group has had its turn, and no visit is left. So whatever is not marked now is garbage.
 	case c.phase == marking:
 		c.phase, c.next = sweeping, 0
+
 	default:
 		h.endSweep()
+	}
+}
+
+// advanceByGroup marks or sweeps the group whose turn it is.
+func (h *Machine) advanceByGroup() {
+	c := &h.collector
+	h.budget -= costOfPage + groupSize*costOfObject
+	number := h.groups.at(c.next)
+	h.chargeForGroup(number)
+	c.next++
+
+	if c.phase == marking {
+		h.markGroup(number)
+		return
+	}
+
+	// The sweep closes the gaps of empty groups as it goes, and endSweep cuts off the rest of the list.
+	survives := h.sweepGroup(number)
+	if survives {
+		h.groups.set(c.surviving, number)
+		c.surviving++
 	}
 }
 
@@ -131,8 +167,12 @@ func (h *Machine) beginMarking() {
 		c.orphaned++ // this collection spares what other processes keep
 	}
 
+	// The holds of a lost process count until here: a marking that was under way may have relied on them.
 	h.processes = slices.DeleteFunc(h.processes, func(p *process) bool { return p.gone })
 	h.markRoots()
+
+	// A goroutine that may start again needs what it names, although no process holds that. The order is sorted,
+	// because replicas must make the same visits.
 	for _, goroutine := range slices.Sorted(maps.Keys(h.carried)) {
 		for _, id := range h.carried[goroutine] {
 			if o := h.find(id); o != nil {
@@ -245,6 +285,8 @@ func (h *Machine) endSweep() {
 		if p.gone || !p.freeing && p.number != c.reclaimer {
 			continue
 		}
+
+		// In the new era, the objects that the process has kept and that were not freed count as plainly held.
 		p.freeing, p.outdated = false, true
 		p.era++
 

@@ -57,7 +57,8 @@ func (h *Machine) Piece(from uint32, section uint64, records []byte) {
 func (h *Machine) Commit(from uint32, body []byte) {
 	r, p := protocol.Reader{Rest: body}, h.live(from)
 	p.clock = max(p.clock, r.Uint())
-	if h.clock = max(h.clock, p.clock); !h.seeded {
+	h.clock = max(h.clock, p.clock)
+	if !h.seeded {
 		h.seed, h.seeded = h.clock, true
 	}
 	h.commit = commit{sender: from, tail: r.Rest, receivers: h.commit.receivers, borrowed: true}
@@ -203,7 +204,9 @@ func (h *Machine) applyToObject(p *process, kind byte, r *protocol.Reader) {
 		h.applyValues(id, o, r)
 	case kind == protocol.RecordTake && isChannel:
 		h.touch(id)
-		if o.addTaker(p.number); r.Bool() {
+		o.addTaker(p.number)
+		wantsValues := r.Bool()
+		if wantsValues {
 			h.supplyValues(p, id)
 		}
 	default:
@@ -219,7 +222,8 @@ func (h *Machine) applyFact(id, key uint64, value []byte) {
 	}
 
 	h.touch(id)
-	if o.setFact(key, value); o.class == protocol.Channel {
+	o.setFact(key, value)
+	if o.class == protocol.Channel {
 		h.markStale(o, factKey{id, key})
 	} else {
 		h.addHolders(o)

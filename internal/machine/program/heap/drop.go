@@ -115,7 +115,8 @@ func (h *Machine) letGo(p *process, id uint64, o *object) {
 	h.setHolders(id, o, h.without(o.holders, p.number))
 	o.leaving = false
 	o.leftMaker = o.leftMaker || p.number == protocol.Maker(id)
-	if hadFact := o.forget(p.number); hadFact {
+	hadFact := o.forget(p.number)
+	if hadFact {
 		h.markStale(o, factKey{id, uint64(p.number)})
 	}
 

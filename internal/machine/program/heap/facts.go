@@ -50,7 +50,8 @@ func (h *Machine) markStale(o *object, changed factKey) {
 			continue
 		}
 		h.budget -= costOfObject
-		if p.stale = append(p.stale, changed); len(p.stale) >= mostStale {
+		p.stale = append(p.stale, changed)
+		if len(p.stale) >= mostStale {
 			h.writerFor(p)
 		}
 	}

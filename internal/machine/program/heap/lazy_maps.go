@@ -78,7 +78,8 @@ func (h *Machine) answerQuery(p *process, id uint64, o *object, r *protocol.Read
 	} else {
 		found, cursor = h.scan(id, o, query, cursor)
 	}
-	if r.Failed = r.Failed || keys.Failed || query > protocol.QueryDigests; r.Failed {
+	r.Failed = r.Failed || keys.Failed || query > protocol.QueryDigests
+	if r.Failed {
 		return
 	}
 	if query != protocol.QueryDigests {
@@ -117,7 +118,8 @@ func (h *Machine) scan(id uint64, o *object, query protocol.Query, cursor uint64
 	for scanned := 0; buckets > 0 && scanned < mostScanned; buckets-- {
 		number, depth := o.bucketAt(cursor)
 		bucket := h.part(id, o, number)
-		if scanned += len(bucket); query == protocol.QueryEntries {
+		scanned += len(bucket)
+		if query == protocol.QueryEntries {
 			found = append(found, bucket...)
 		} else {
 			eachEntry(bucket, func(e protocol.Entry, _ []byte) {
@@ -126,7 +128,8 @@ func (h *Machine) scan(id uint64, o *object, query protocol.Query, cursor uint64
 			})
 		}
 
-		if cursor = (cursor | math.MaxUint64>>depth) + 1; cursor == 0 {
+		cursor = (cursor | math.MaxUint64>>depth) + 1
+		if cursor == 0 {
 			break
 		}
 	}

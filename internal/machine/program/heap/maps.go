@@ -102,7 +102,8 @@ func (h *Machine) applyEntries(id uint64, o *object, r *protocol.Reader) []byte 
 func findEntry(bucket, key []byte) (start, end int) {
 	for r := (protocol.Reader{Rest: bucket}); len(r.Rest) > 0; start = end {
 		e := r.Entry()
-		if end = len(bucket) - len(r.Rest); bytes.Equal(e.ID(), key) {
+		end = len(bucket) - len(r.Rest)
+		if bytes.Equal(e.ID(), key) {
 			break
 		}
 	}

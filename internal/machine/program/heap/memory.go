@@ -66,7 +66,8 @@ func (h *Machine) readChanges(r *protocol.Reader, o *object) (changes []byte, lo
 		low, high = min(low, c.Offset), max(high, c.Offset+size-1)
 	}
 
-	if r.Failed = r.Failed || low == limit; r.Failed {
+	r.Failed = r.Failed || low == limit
+	if r.Failed {
 		return nil, 0, 0
 	}
 	return start[:len(start)-len(r.Rest)-1], low, high

@@ -103,7 +103,8 @@ func (g *group) weigh() int64 {
 	weight := ofGroup + cap(g.objects)*ofObject
 	for i := range g.objects {
 		o := &g.objects[i]
-		if weight += cap(o.first); o.detail != nil {
+		weight += cap(o.first)
+		if o.detail != nil {
 			weight += ofDetail + (len(o.facts)+len(o.shares))*ofFactOrShare
 		}
 	}
@@ -113,7 +114,8 @@ func (g *group) weigh() int64 {
 // find returns an object, or nil. The caller must call touch before it changes the record.
 func (h *Machine) find(id uint64) *object {
 	key := groupKey(id)
-	if h.budget -= costOfObject; key.number != h.lastGroup {
+	h.budget -= costOfObject
+	if key.number != h.lastGroup {
 		h.lastGroup = key.number
 		h.budget -= costOfPage
 	}

@@ -63,9 +63,11 @@ func (c *codec) text(v *string) {
 
 func row[T any](c *codec, elements *[]T, each func(*T)) {
 	count := uint64(len(*elements))
-	if numbers(c, &count); c.reads {
+	numbers(c, &count)
+	if c.reads {
 		c.r.Failed = c.r.Failed || count > uint64(len(c.r.Rest))
-		if *elements = nil; !c.r.Failed && count > 0 {
+		*elements = nil
+		if !c.r.Failed && count > 0 {
 			*elements = make([]T, count)
 		}
 	}
@@ -79,7 +81,8 @@ func (c *codec) ids(ids *[]uint64) { row(c, ids, func(id *uint64) { numbers(c, i
 // optional reports whether a pointer is not nil, in which case its value must follow.
 func optional[T any](c *codec, p **T) bool {
 	exists := *p != nil
-	if c.flags(&exists); exists && c.reads {
+	c.flags(&exists)
+	if exists && c.reads {
 		*p = new(T)
 	}
 	return exists
@@ -91,7 +94,8 @@ func (g *group) append(b []byte) []byte {
 	for i := range g.objects {
 		o := &g.objects[i]
 		isLikeLast := i > 0 && o.encoded == g.objects[i-1].encoded && o.holders == g.objects[i-1].holders
-		if c.w.Bool(isLikeLast); !isLikeLast {
+		c.w.Bool(isLikeLast)
+		if !isLikeLast {
 			c.w.Text(o.encoded)
 			c.w.Text(string(o.holders))
 		}
@@ -171,7 +175,8 @@ func (c *codec) machine(h *Machine) {
 	row(c, &goroutines, func(id *uint64) {
 		numbers(c, id)
 		names := h.carried[*id]
-		if c.ids(&names); c.reads {
+		c.ids(&names)
+		if c.reads {
 			h.carried[*id] = names
 		}
 	})
@@ -212,7 +217,8 @@ func (c *codec) check(x *check) {
 	channels := slices.Sorted(maps.Keys(x.buffers))
 	row(c, &channels, func(id *uint64) {
 		b := x.buffers[*id]
-		if numbers(c, id, &b.taken, &b.put); c.reads {
+		numbers(c, id, &b.taken, &b.put)
+		if c.reads {
 			x.setBuffer(*id, b)
 		}
 	})
@@ -243,7 +249,8 @@ func (c *codec) processes(h *Machine) {
 }
 
 func (c *codec) process(h *Machine, p *process) {
-	if numbers(c, &p.number, &p.era, &p.generation); c.reads {
+	numbers(c, &p.number, &p.era, &p.generation)
+	if c.reads {
 		p.named = h.newList(spaceOfNamed, p.number)
 	}
 	numbers(c, &p.lazyFrom, &p.clock, &p.named.length)

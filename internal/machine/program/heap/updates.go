@@ -51,7 +51,8 @@ func (h *Machine) writerFor(p *process) *protocol.Writer {
 func (h *Machine) passOn(p *process, record []byte) {
 	if place := placeOfWord(record); place != nil && !p.open {
 		p.words = slices.DeleteFunc(p.words, func(earlier []byte) bool { return bytes.HasPrefix(earlier, place) })
-		if h.budget -= costOfObject; len(p.words) < mostWords {
+		h.budget -= costOfObject
+		if len(p.words) < mostWords {
 			p.words = append(p.words, bytes.Clone(record))
 			return
 		}
@@ -68,7 +69,9 @@ func placeOfWord(record []byte) []byte {
 	if r.Byte() != protocol.RecordMemory {
 		return nil
 	}
-	if r.Object(); !r.Change(&c) || c.Code != protocol.ChangeBytes || len(c.Bytes) > wordSize || len(r.Rest) != 1 {
+	r.Object()
+	hasChange := r.Change(&c)
+	if !hasChange || c.Code != protocol.ChangeBytes || len(c.Bytes) > wordSize || len(r.Rest) != 1 {
 		return nil
 	}
 	return record[:len(record)-1-len(c.Bytes)]
@@ -91,7 +94,8 @@ func (h *Machine) sendUpdate(p *process, goesOn bool) {
 	h.owner.Deliver(p.number, h.frame, !goesOn)
 
 	h.budget -= len(h.frame)
-	if p.open, p.records = goesOn, p.records[:0]; cap(p.records) > keptBuffer {
+	p.open, p.records = goesOn, p.records[:0]
+	if cap(p.records) > keptBuffer {
 		p.records, h.frame = nil, nil
 	}
 	if h.config.Congested != nil && h.config.Congested(p.number) {

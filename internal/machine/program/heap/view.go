@@ -75,7 +75,8 @@ func (v *View) page(key pageKey) *page {
 	}
 
 	value, ok := v.heap.config.Store().Get(key.String())
-	if p.data = []byte(value); ok && key.space == spaceOfGroups {
+	p.data = []byte(value)
+	if ok && key.space == spaceOfGroups {
 		p.group = v.decoder.readGroup(p.data)
 	}
 	v.loaded[key] = p
