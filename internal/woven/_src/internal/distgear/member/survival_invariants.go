@@ -20,7 +20,8 @@ func checkSteps() {
 // checkFamilies checks the calling goroutine, which most likely has changed its own family, and some other
 // families. Go begins each range over a map at a random entry, so all have their turn.
 func checkFamilies(most int) {
-	if t := currentTask(); t != nil && !t.done {
+	// A goroutine that has ended, or was misplaced, is not in the list of those that run, and has left its family.
+	if t := currentTask(); t != nil && (t == running || t.previous != nil) {
 		t.check()
 	}
 	checkSomeOf(families.unreported, most)
