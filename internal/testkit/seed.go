@@ -12,16 +12,9 @@ import (
 // DISTGEAR_SEED=new, each call returns another seed.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	seed := uint64(1)
-	switch text := os.Getenv("DISTGEAR_SEED"); text {
-	case "":
-	case "new":
-		seed = uint64(rand.Uint32())
-	default:
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("DISTGEAR_SEED is %q: want a number that is not negative, or new", text)
-		}
+	seed, err := readSeed()
+	if err != nil {
+		t.Fatalf("DISTGEAR_SEED is %q: want a number that is not negative, or new", os.Getenv("DISTGEAR_SEED"))
 	}
 
 	t.Cleanup(func() {
@@ -30,4 +23,15 @@ func Seed(t testing.TB) uint64 {
 		}
 	})
 	return seed
+}
+
+func readSeed() (uint64, error) {
+	switch text := os.Getenv("DISTGEAR_SEED"); text {
+	case "":
+		return 1, nil
+	case "new":
+		return uint64(rand.Uint32()), nil
+	default:
+		return strconv.ParseUint(text, 10, 64)
+	}
 }
