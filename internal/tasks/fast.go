@@ -50,7 +50,7 @@ type FastQueue struct {
 	leaving        atomic.Bool  // the node leaves, or has left; set under mu
 
 	mu        sync.Mutex
-	state     *taskqueue.Machine[*Job]
+	state     any // see stateOf
 	out       taskqueue.Out[*Job]
 	oneItem   [1]taskqueue.Item[*Job] // saves an allocation, as does oneReport
 	oneReport [1]taskqueue.Report[*Job]
@@ -92,6 +92,13 @@ type blockedSubmission struct {
 	accepted int // so many of the first jobs are accepted and registered
 }
 
+// stateOf returns the machine of a queue.
+//
+// A package compiles anew each instance of a generic type that it can reach through the fields or methods of a
+// type that it uses. With a typed field or a method here, each package that uses an executor would compile the
+// machine, which takes seconds.
+func stateOf(f *FastQueue) *taskqueue.Machine[*Job] { return f.state.(*taskqueue.Machine[*Job]) }
+
 // NewFastQueue returns an empty queue. With refuse, submitting to a full queue fails instead of
 // waiting. grace is how long Leave waits for the tasks that running work submits. NewFastQueue does no I/O.
 func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace time.Duration) *FastQueue {
@@ -113,8 +120,8 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace 
 		leaveState:     leaveState{grace: grace},
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
-	f.state.KeepAll(nil)
-	f.state.UseDeployRules()
+	stateOf(f).KeepAll(nil)
+	stateOf(f).UseDeployRules()
 	f.crew.addQueue(f)
 
 	if node.Links != nil {
@@ -179,11 +186,11 @@ func (f *FastQueue) submit(ctx context.Context, j *Job) error {
 	}
 
 	now := f.now()
-	f.state.Advance(now)
+	stateOf(f).Advance(now)
 	f.oneItem[0] = f.newItem(j, now)
 	f.lastReq++
 	who := machine.Who{Session: submitterSession, Req: f.lastReq}
-	n, waits := f.state.Submit(&f.out, who, opts, f.oneItem[:])
+	n, waits := stateOf(f).Submit(&f.out, who, opts, f.oneItem[:])
 	f.oneItem[0] = taskqueue.Item[*Job]{}
 
 	if waits {
@@ -238,8 +245,8 @@ func (f *FastQueue) deepen(js []*Job, depth uint8, key string) {
 			tasks = append(tasks, &j.task)
 		}
 	}
-	f.state.Advance(f.now())
-	f.state.Deepen(&f.out, depth, key, tasks...)
+	stateOf(f).Advance(f.now())
+	stateOf(f).Deepen(&f.out, depth, key, tasks...)
 }
 
 // markAccepted names an accepted job and counts it as pending.
@@ -255,7 +262,7 @@ func (f *FastQueue) markAccepted(j *Job) {
 // attachToExisting makes j a second handle of the task that has its ID. It returns an error if
 // that task is of another action.
 func (f *FastQueue) attachToExisting(j *Job) error {
-	t := f.state.Find(j.id)
+	t := stateOf(f).Find(j.id)
 	if t == nil || t.Kind() != j.spec.Kind {
 		return fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, j.id)
 	}
@@ -290,7 +297,7 @@ func (f *FastQueue) submitAll(ctx context.Context, js []*Job) (int, error) {
 	}
 
 	now := f.now()
-	f.state.Advance(now)
+	stateOf(f).Advance(now)
 	items := make([]taskqueue.Item[*Job], len(js))
 	for i, j := range js {
 		items[i] = f.newItem(j, now)
@@ -298,7 +305,7 @@ func (f *FastQueue) submitAll(ctx context.Context, js []*Job) (int, error) {
 
 	f.lastReq++
 	who := machine.Who{Session: submitterSession, Req: f.lastReq}
-	n, waits := f.state.Submit(&f.out, who, opts, items)
+	n, waits := stateOf(f).Submit(&f.out, who, opts, items)
 	f.registerJobs(js[:n])
 
 	if waits {
@@ -339,7 +346,7 @@ func (f *FastQueue) awaitCapacity(ctx context.Context, who machine.Who, opts tas
 	f.mu.Lock()
 	defer f.unlock()
 	if f.blocked[who.Req] == w {
-		f.state.Advance(f.now())
+		stateOf(f).Advance(f.now())
 		f.abandon(who, w)
 	}
 
@@ -355,7 +362,7 @@ func (f *FastQueue) awaitCapacity(ctx context.Context, who machine.Who, opts tas
 // abandon takes back the jobs of a blocked submission that are not accepted yet.
 func (f *FastQueue) abandon(who machine.Who, w *blockedSubmission) {
 	delete(f.blocked, who.Req)
-	accepted, _ := f.state.AbandonSubmission(&f.out, who)
+	accepted, _ := stateOf(f).AbandonSubmission(&f.out, who)
 	f.registerJobs(w.jobs[w.accepted:accepted])
 	w.accepted = accepted
 }
@@ -381,8 +388,8 @@ func (f *FastQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 		_ = w.Await(ctx)
 
 		f.mu.Lock()
-		f.state.Advance(f.now())
-		f.state.RemoveWorker(&f.out, fw.session, f.node.Name)
+		stateOf(f).Advance(f.now())
+		stateOf(f).RemoveWorker(&f.out, fw.session, f.node.Name)
 		delete(f.workers, fw.session)
 		if f.localWorkers--; f.localWorkers == 0 && f.builtin != nil {
 			f.updateOfferLocked(f.builtin)
@@ -410,7 +417,7 @@ func (f *FastQueue) updateOfferLocked(w *fastWorker) {
 	if f.workers[w.session] != w {
 		return
 	}
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	f.setOffer(w.session, f.offerOf(w))
 }
 
@@ -440,18 +447,18 @@ func (f *FastQueue) Cancel(j *Job) {
 		return
 	}
 
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	if j.cause == nil {
 		j.cause = fmt.Errorf("%w: task %s of %s", fault.ErrCancelled, j.ID(), j.spec.Kind)
 	}
-	_ = f.state.Cancel(&f.out, &j.task) // an error means that the task has ended
+	_ = stateOf(f).Cancel(&f.out, &j.task) // an error means that the task has ended
 	f.unlock()
 }
 
 // Find implements Queue.
 func (f *FastQueue) Find(_ context.Context, j *Job) error {
 	f.mu.Lock()
-	t := f.state.Find(j.id)
+	t := stateOf(f).Find(j.id)
 	if t == nil {
 		left := f.batches == nil
 		f.mu.Unlock()
@@ -478,13 +485,13 @@ func (f *FastQueue) WatchBatch(_ context.Context, name string, done func(BatchEn
 	f.lastReq++
 	who := machine.Who{Session: submitterSession, Req: f.lastReq}
 	f.batches[who.Req] = done
-	f.state.WatchBatch(&f.out, who, name)
+	stateOf(f).WatchBatch(&f.out, who, name)
 	f.unlock()
 
 	return func() {
 		f.mu.Lock()
 		delete(f.batches, who.Req)
-		f.state.UnwatchBatch(who)
+		stateOf(f).UnwatchBatch(who)
 		f.mu.Unlock()
 	}, nil
 }
@@ -499,11 +506,11 @@ func (f *FastQueue) Pause(_ context.Context, reason string) error {
 
 	f.closeBypass()
 	f.paused = reason != ""
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	if reason == "" {
-		f.state.Resume(&f.out)
+		stateOf(f).Resume(&f.out)
 	} else {
-		f.state.Pause(reason)
+		stateOf(f).Pause(reason)
 	}
 	f.unlock()
 	return nil
@@ -515,7 +522,7 @@ func (f *FastQueue) Stats(context.Context) (Stats, error) {
 	defer f.unlock()
 	f.closeBypass()
 
-	s := f.state.Stats()
+	s := stateOf(f).Stats()
 	r := Stats{
 		Waiting: s.Delayed + s.Ready + s.Blocked, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended,
 		Workers: s.Workers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved,
@@ -558,7 +565,7 @@ func (f *FastQueue) Close(now bool) int {
 
 // dropUnstarted ends the tasks that have not started with an error, and returns their number.
 func (f *FastQueue) dropUnstarted(why error) (n int) {
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	f.dropped = true
 
 	for req, w := range f.blocked {
@@ -573,7 +580,7 @@ func (f *FastQueue) dropUnstarted(why error) (n int) {
 
 	var cursor uint64
 	for {
-		page, next := f.state.Page(taskqueue.Filter{}, cursor, 1000)
+		page, next := stateOf(f).Page(taskqueue.Filter{}, cursor, 1000)
 		for _, t := range page {
 			if f.spares(t.Val) {
 				continue
@@ -581,7 +588,7 @@ func (f *FastQueue) dropUnstarted(why error) (n int) {
 			switch t.State {
 			case taskqueue.Delayed, taskqueue.Ready, taskqueue.Parked:
 				t.Val.cause = why
-				_ = f.state.Cancel(&f.out, t)
+				_ = stateOf(f).Cancel(&f.out, t)
 				n++
 			case taskqueue.Leased:
 				n += f.recall(t.Val)
@@ -598,7 +605,7 @@ func (f *FastQueue) dropUnstarted(why error) (n int) {
 // finished.
 func (f *FastQueue) unlock() {
 	f.applyEffects()
-	if d := f.state.Due(); d != f.due && d != 0 {
+	if d := stateOf(f).Due(); d != f.due && d != 0 {
 		f.setTimer(d)
 	}
 
@@ -678,8 +685,8 @@ func (f *FastQueue) tick() {
 	f.mu.Lock()
 	now := f.now()
 	f.due = 0
-	for d := f.state.Due(); d != 0 && d <= now; d = f.state.Due() {
-		f.state.Tick(&f.out, now)
+	for d := stateOf(f).Due(); d != 0 && d <= now; d = stateOf(f).Due() {
+		stateOf(f).Tick(&f.out, now)
 		f.applyEffects()
 	}
 	f.unlock()

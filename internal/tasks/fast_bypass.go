@@ -20,10 +20,10 @@ func (j *Job) canBypass() bool {
 
 // tryOpenBypass opens the bypass unless something needs the machine.
 func (f *FastQueue) tryOpenBypass() {
-	if f.bypassOpen || f.builtin == nil || f.localWorkers > 0 || f.paused || f.closedErr != nil || f.limited || f.state.Unfinished() > 0 || len(f.blocked) > 0 {
+	if f.bypassOpen || f.builtin == nil || f.localWorkers > 0 || f.paused || f.closedErr != nil || f.limited || stateOf(f).Unfinished() > 0 || len(f.blocked) > 0 {
 		return
 	}
-	f.bypassOpen = f.builtin.local.openBypass(f.state.LastNumber(), f.capacity)
+	f.bypassOpen = f.builtin.local.openBypass(stateOf(f).LastNumber(), f.capacity)
 }
 
 // closeBypass closes the bypass and moves its tasks to the machine.
@@ -35,13 +35,13 @@ func (f *FastQueue) closeBypass() {
 	f.bypassOpen = false
 	w := f.builtin.local
 	last, ended, running, waiting := w.closeBypass()
-	f.state.AddEndedOutside(last, ended)
+	stateOf(f).AddEndedOutside(last, ended)
 	if len(running)+len(waiting) == 0 {
 		return
 	}
 
 	now := f.now()
-	f.state.Advance(now)
+	stateOf(f).Advance(now)
 	if len(running) > 0 {
 		o := f.offerOf(f.builtin)
 		o.Slots = max(o.Slots, len(running)) // lent slots may have let more attempts start
@@ -68,7 +68,7 @@ func (f *FastQueue) moveToMachine(as []*Attempt, now int64) {
 	}
 
 	f.lastReq++
-	f.state.Submit(&f.out, machine.Who{Session: submitterSession, Req: f.lastReq}, taskqueue.SubmitOptions{Watch: true}, items) // they fit: see enqueueBypassed
+	stateOf(f).Submit(&f.out, machine.Who{Session: submitterSession, Req: f.lastReq}, taskqueue.SubmitOptions{Watch: true}, items) // they fit: see enqueueBypassed
 	for _, a := range as {
 		f.markAccepted(a.job)
 	}

@@ -70,7 +70,7 @@ func emptyOffer() taskqueue.Offer { return taskqueue.Offer{Kinds: []string{"\n"}
 func (f *FastQueue) startAttempt(s machine.Session, j *Job, l taskqueue.Lease) {
 	w := f.workers[s]
 	if w == nil {
-		f.state.ReturnLeases(&f.out, s, []taskqueue.Lease{l})
+		stateOf(f).ReturnLeases(&f.out, s, []taskqueue.Lease{l})
 		return
 	}
 
@@ -98,7 +98,7 @@ func (f *FastQueue) startAttempt(s machine.Session, j *Job, l taskqueue.Lease) {
 	if !w.local.Enqueue(a) { // the worker is closed; its new offer is yet to come
 		j.local = nil
 		f.setOffer(s, f.offerOf(w))
-		f.state.ReturnLeases(&f.out, s, []taskqueue.Lease{l})
+		stateOf(f).ReturnLeases(&f.out, s, []taskqueue.Lease{l})
 	}
 }
 
@@ -122,9 +122,9 @@ func (f *FastQueue) returnLease(w *fastWorker, j *Job, l taskqueue.Lease) int {
 	dropped := f.dropped && !f.spares(j)
 	if dropped {
 		j.cause = f.closedErr
-		_ = f.state.Cancel(&f.out, &j.task)
+		_ = stateOf(f).Cancel(&f.out, &j.task)
 	}
-	f.state.ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
+	stateOf(f).ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
 	if dropped {
 		return 1
 	}
@@ -166,7 +166,7 @@ func (w *fastWorker) HandleCondition(a *Attempt) {
 	f.mu.Lock()
 	defer f.unlock()
 	f.closeBypass()
-	f.state.SetCondition(w.session, taskqueue.LeaseCondition{Lease: a.Lease(), Condition: a.condition()})
+	stateOf(f).SetCondition(w.session, taskqueue.LeaseCondition{Lease: a.Lease(), Condition: a.condition()})
 }
 
 func (w *fastWorker) ownQueue() nestingQueue { return w.f }
@@ -178,7 +178,7 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 		return false
 	}
 
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 
 	// A remote attempt that this queue did not cancel was cancelled by its node, which leaves or
 	// has lost its session. If the action is idempotent, the attempt counts as given back.
@@ -196,7 +196,7 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 	}
 
 	f.oneReport[0] = r
-	f.state.HandleReports(&f.out, w.session, f.oneReport[:])
+	stateOf(f).HandleReports(&f.out, w.session, f.oneReport[:])
 	f.oneReport[0] = taskqueue.Report[*Job]{}
 	return true
 }
@@ -222,7 +222,7 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 	switch {
 	case t.State == taskqueue.Parked:
 		j.lastReport, j.cause = nil, f.parkedError(t)
-		_ = f.state.Cancel(&f.out, t)
+		_ = stateOf(f).Cancel(&f.out, t)
 	case t.Outcome == taskqueue.OK:
 		j.cause = nil
 	case t.Cause == taskqueue.CauseDeadline:

@@ -91,8 +91,8 @@ func (f *FastQueue) used() bool {
 	f.mu.Lock()
 	defer f.unlock()
 	f.closeBypass()
-	s := f.state.Stats()
-	return f.state.LastNumber() > 0 || s.Blocked > 0 || s.Paused != ""
+	s := stateOf(f).Stats()
+	return stateOf(f).LastNumber() > 0 || s.Blocked > 0 || s.Paused != ""
 }
 
 // timeZero returns the machine's time 0 in ms since 1970.
@@ -103,7 +103,7 @@ func (f *FastQueue) executorState() proto.ExecutorState {
 	f.mu.Lock()
 	defer f.unlock()
 	f.closeBypass()
-	st := proto.NewExecutorState(f.name, f.state)
+	st := proto.NewExecutorState(f.name, stateOf(f))
 
 	now := f.now()
 	if f.lastSample.at == 0 || now-f.lastSample.at >= 500 {
@@ -133,7 +133,7 @@ func (f *FastQueue) latestTasks(q proto.Query) (sts []proto.TaskState, next stri
 	f.closeBypass()
 
 	q.Limit = min(max(q.Limit, 1), 1000)
-	sts, next = proto.LatestTasks(f.state, q, f.nodeNameLocked)
+	sts, next = proto.LatestTasks(stateOf(f), q, f.nodeNameLocked)
 	for i := range sts {
 		f.completeLocked(&sts[i])
 	}
@@ -142,7 +142,7 @@ func (f *FastQueue) latestTasks(q proto.Query) (sts []proto.TaskState, next stri
 
 // completeLocked adds the ID and the progress, which only the job knows, and converts the times.
 func (f *FastQueue) completeLocked(st *proto.TaskState) {
-	if t := f.state.FindNumber(st.Number); t != nil {
+	if t := stateOf(f).FindNumber(st.Number); t != nil {
 		st.ID = t.Val.ID()
 		st.Done, st.Goal = t.Val.Progress()
 	}
@@ -154,10 +154,10 @@ func (f *FastQueue) completeLocked(st *proto.TaskState) {
 func (f *FastQueue) inspectTask(id string, cancel bool) (st proto.TaskState, ok bool) {
 	f.mu.Lock()
 	f.closeBypass()
-	t := f.state.Find(id)
+	t := stateOf(f).Find(id)
 	if origin, number, named := strings.Cut(id, "."); t == nil && named && origin == strconv.FormatUint(f.origin, 36) {
 		if n, err := strconv.ParseUint(number, 36, 64); err == nil {
-			t = f.state.FindNumber(n)
+			t = stateOf(f).FindNumber(n)
 		}
 	}
 	if t == nil {

@@ -84,7 +84,7 @@ func (f *FastQueue) setOffer(s machine.Session, o taskqueue.Offer) {
 	if f.leaving.Load() {
 		o.Slots, o.NestedSlots = 0, max(o.Slots, o.NestedSlots)
 	}
-	f.state.SetOffer(&f.out, s, o)
+	stateOf(f).SetOffer(&f.out, s, o)
 }
 
 // admit returns the options with which a caller submits jobs, or why it may not.
@@ -174,7 +174,7 @@ func (f *FastQueue) deepenNeeded() {
 	}
 
 	var needed []*taskqueue.Task[*Job]
-	f.state.EachUnfinished(func(t *taskqueue.Task[*Job]) {
+	stateOf(f).EachUnfinished(func(t *taskqueue.Task[*Job]) {
 		if f.needingAll > 0 || t.Val.needed.Load() {
 			needed = append(needed, t)
 		}
@@ -184,5 +184,5 @@ func (f *FastQueue) deepenNeeded() {
 			needed = append(needed, &j.task)
 		}
 	}
-	f.state.Deepen(&f.out, 1, "", needed...)
+	stateOf(f).Deepen(&f.out, 1, "", needed...)
 }

@@ -53,7 +53,7 @@ func (f *FastQueue) discoverRemotes() {
 	for _, m := range f.node.LiveMembers() {
 		if n := f.remotes[transport.ID(m.Life)]; n != nil && n.suspect != (m.State == members.Suspect) {
 			n.suspect = !n.suspect
-			f.state.Advance(f.now())
+			stateOf(f).Advance(f.now())
 			for _, w := range n.workers {
 				w.updateOffer()
 			}
@@ -95,12 +95,12 @@ func (n *remoteNode) Report(rep wire.Report) {
 	offers := answer.offers
 	n.nests = answer.conditions != nil
 
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	for number, w := range n.workers {
 		if _, ok := offers[number]; !ok {
 			// The worker gives back its waiting attempts and reports the running ones by itself.
 			w.offer = emptyOffer()
-			f.state.SetOffer(&f.out, w.session, emptyOffer())
+			stateOf(f).SetOffer(&f.out, w.session, emptyOffer())
 		}
 	}
 
@@ -128,11 +128,11 @@ func (w *fastWorker) setConditions(now []taskqueue.LeaseCondition) {
 	listed := make(map[taskqueue.Lease]bool, len(now))
 	for _, c := range now {
 		listed[c.Lease] = true
-		w.f.state.SetCondition(w.session, c)
+		stateOf(w.f).SetCondition(w.session, c)
 	}
 	for _, c := range w.conditions {
 		if !listed[c.Lease] {
-			w.f.state.SetCondition(w.session, taskqueue.LeaseCondition{Lease: c.Lease})
+			stateOf(w.f).SetCondition(w.session, taskqueue.LeaseCondition{Lease: c.Lease})
 		}
 	}
 	w.conditions = now
@@ -145,10 +145,10 @@ func (f *FastQueue) loseRemote(n *remoteNode) {
 	}
 
 	delete(f.remotes, n.id)
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	for _, w := range n.workers {
 		delete(f.workers, w.session)
-		f.state.ExpireSession(&f.out, w.session, n.name)
+		stateOf(f).ExpireSession(&f.out, w.session, n.name)
 	}
 
 	if f.dropped { // its tasks will not be run again
@@ -232,10 +232,10 @@ func (a *remoteAttempt) start(input []byte) {
 	switch {
 	case errors.Is(err, transport.ErrOverloaded):
 		w.stall()
-		f.state.ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
+		stateOf(f).ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
 	case errors.Is(err, transport.ErrOver), errors.Is(err, transport.ErrClosed): // the poll reports the loss
-		f.state.SetOffer(&f.out, w.session, emptyOffer())
-		f.state.ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
+		stateOf(f).SetOffer(&f.out, w.session, emptyOffer())
+		stateOf(f).ReturnLeases(&f.out, w.session, []taskqueue.Lease{l})
 	default:
 		a.fail(err)
 	}
@@ -270,7 +270,7 @@ func (a *remoteAttempt) Report(rep wire.Report) {
 		j.SetProgress(done, total)
 	}
 
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	if inputStored && rep.Outcome == wire.NeverRan && fault.TraceOf(rep.Error).Is(errValueGone) {
 		rep = givenBackReport() // a hub that keeps its data in memory has restarted: store the input again
 	}
@@ -302,7 +302,7 @@ func (w *fastWorker) stall() {
 		w.f.mu.Lock()
 		defer w.f.unlock()
 		if w.stalled && w.f.workers[w.session] == w {
-			w.f.state.Advance(w.f.now())
+			stateOf(w.f).Advance(w.f.now())
 			w.resume()
 		}
 	})
@@ -382,7 +382,7 @@ func (f *FastQueue) handleProgress(in *transport.Inbound) {
 	}
 
 	f.mu.Lock()
-	t := f.state.FindNumber(l.Number)
+	t := stateOf(f).FindNumber(l.Number)
 	if t != nil && t.Epoch == l.Epoch && t.State == taskqueue.Leased { // else the report had the final progress
 		t.Val.SetProgress(done, total)
 	}

@@ -41,7 +41,7 @@ func (s *fastInputStore) Run() {
 		return
 	}
 
-	f.state.Advance(f.now())
+	stateOf(f).Advance(f.now())
 	if err != nil {
 		j.remote = nil
 		rep := fault.NeverRan(fmt.Errorf("input of %s: %w", j.spec.Kind, err), 0)
