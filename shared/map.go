@@ -142,8 +142,8 @@ func encodeTTL(opts []StoreOption) (ms int64, ok bool) {
 	return ms, true
 }
 
-func (m *Map[K, V]) badTTL() error {
-	return fmt.Errorf("%w: a TTL of map %q must be positive", ErrInvalid, m.impl.Name)
+func badTTL(m *objects.MapCore) error {
+	return fmt.Errorf("%w: a TTL of map %q must be positive", ErrInvalid, m.Name)
 }
 
 // NewMap returns the map with the given name. It does no I/O.
@@ -155,7 +155,7 @@ func NewMap[K comparable, V any](n *distgear.Node, name string) *Map[K, V] {
 // of the name. It replaces both default limits; with 0, every Load asks the hub. An entry
 // counts with its encoded value, twice its key, and 200 bytes. In a process that is alone,
 // the whole map stays in memory. The setting may end when the map is destroyed.
-func (m *Map[K, V]) SetCacheSize(bytes int) { m.impl.SetNearBytes(bytes) }
+func (m *Map[K, V]) SetCacheSize(bytes int) { m.impl.Core.SetNearBytes(bytes) }
 
 // Load returns the value of a key, and reports whether there is one. It may miss changes
 // that other nodes have just made; see Map.
@@ -164,24 +164,21 @@ func (m *Map[K, V]) Load(ctx context.Context, key K) (V, bool, error) {
 		return v, ok, err
 	}
 
-	a, err := m.impl.Call(ctx, "load", objects.MapOp[K, V]{Verb: proto.VerbMapLoad, Key: key, Keep: true})
-	return a.Value, err == nil && a.Code == machine.OK, err
+	v, rev, err := m.impl.LoadLatest(ctx, "load", key)
+	return v, rev != 0, err
 }
 
 // LoadLatest returns the value of a key and its revision. It always asks the hub. If there
 // is no entry, it returns the zero value and revision 0.
 func (m *Map[K, V]) LoadLatest(ctx context.Context, key K) (V, Revision, error) {
-	a, err := m.impl.Call(ctx, "load", objects.MapOp[K, V]{Verb: proto.VerbMapLoad, Key: key, Keep: true})
-	if err != nil {
-		return a.Value, 0, err
-	}
-	return a.Value, Revision(a.Num), nil
+	v, rev, err := m.impl.LoadLatest(ctx, "load", key)
+	return v, Revision(rev), err
 }
 
 // TTL returns the time until an entry expires, and reports whether there is an entry. The
 // time is 0 if the entry never expires.
 func (m *Map[K, V]) TTL(ctx context.Context, key K) (left time.Duration, ok bool, err error) {
-	a, err := m.impl.Call(ctx, "time to live", objects.MapOp[K, V]{Verb: proto.VerbMapTimeLeft, Key: key, NoResult: true})
+	a, err := m.impl.Ask(ctx, objects.MapOp{What: "time to live", Verb: proto.VerbMapTimeLeft}, key)
 	if err != nil || a.Code != machine.OK {
 		return 0, false, err
 	}
@@ -192,10 +189,10 @@ func (m *Map[K, V]) TTL(ctx context.Context, key K) (left time.Duration, ok bool
 func (m *Map[K, V]) Store(ctx context.Context, key K, v V, opts ...StoreOption) error {
 	ms, ok := encodeTTL(opts)
 	if !ok {
-		return m.badTTL()
+		return badTTL(m.impl.Core)
 	}
 
-	_, err := m.impl.Call(ctx, "store", objects.MapOp[K, V]{Verb: proto.VerbMapStore, Key: key, Value: v, HasValue: true, TTL: ms})
+	_, _, err := m.impl.Call(ctx, objects.MapOp{What: "store", Verb: proto.VerbMapStore, TTL: ms}, key, v)
 	return err
 }
 
@@ -205,13 +202,13 @@ func (m *Map[K, V]) Store(ctx context.Context, key K, v V, opts ...StoreOption) 
 func (m *Map[K, V]) LoadOrStore(ctx context.Context, key K, v V, opts ...StoreOption) (actual V, loaded bool, err error) {
 	ms, ok := encodeTTL(opts)
 	if !ok {
-		return actual, false, m.badTTL()
+		return actual, false, badTTL(m.impl.Core)
 	}
 
-	a, err := m.impl.Call(ctx, "load or store", objects.MapOp[K, V]{Verb: proto.VerbMapLoadOrStore, Key: key, Value: v, HasValue: true, TTL: ms})
+	a, actual, err := m.impl.Call(ctx, objects.MapOp{What: "load or store", Verb: proto.VerbMapLoadOrStore, TTL: ms}, key, v)
 	loaded = a.Aux == 1
 	if err != nil || loaded {
-		return a.Value, loaded, err
+		return actual, loaded, err
 	}
 	return v, false, nil
 }
@@ -222,18 +219,16 @@ func (m *Map[K, V]) LoadOrStore(ctx context.Context, key K, v V, opts ...StoreOp
 func (m *Map[K, V]) CompareAndSwap(ctx context.Context, key K, rev Revision, v V, opts ...StoreOption) (now Revision, ok bool, err error) {
 	ms, validTTL := encodeTTL(opts)
 	if !validTTL {
-		return 0, false, m.badTTL()
+		return 0, false, badTTL(m.impl.Core)
 	}
 
-	a, err := m.impl.Call(ctx, "compare and swap", objects.MapOp[K, V]{
-		Verb: proto.VerbMapCompareAndSwap, Key: key, Value: v, HasValue: true, Rev: uint64(rev), TTL: ms, NoResult: true,
-	})
+	a, _, err := m.impl.Call(ctx, objects.MapOp{What: "compare and swap", Verb: proto.VerbMapCompareAndSwap, Rev: uint64(rev), TTL: ms, NoResult: true}, key, v)
 	return Revision(a.Num), err == nil && a.Code == machine.OK, err
 }
 
 // Delete deletes the entry of a key, and reports whether there was one.
 func (m *Map[K, V]) Delete(ctx context.Context, key K) (bool, error) {
-	a, err := m.impl.Call(ctx, "delete", objects.MapOp[K, V]{Verb: proto.VerbMapDelete, Key: key})
+	a, err := m.impl.Ask(ctx, objects.MapOp{What: "delete", Verb: proto.VerbMapDelete}, key)
 	return err == nil && a.Code == machine.OK, err
 }
 
@@ -244,7 +239,7 @@ func (m *Map[K, V]) CompareAndDelete(ctx context.Context, key K, rev Revision) (
 		return false, fmt.Errorf("%w: revision 0 is no entry", ErrInvalid)
 	}
 
-	a, err := m.impl.Call(ctx, "compare and delete", objects.MapOp[K, V]{Verb: proto.VerbMapDelete, Key: key, Rev: uint64(rev), NoResult: true})
+	a, err := m.impl.Ask(ctx, objects.MapOp{What: "compare and delete", Verb: proto.VerbMapDelete, Rev: uint64(rev)}, key)
 	return err == nil && a.Code == machine.OK, err
 }
 
@@ -276,7 +271,7 @@ func (m *Map[K, V]) compute(ctx context.Context, key K, f func(old V, ok bool) (
 	var zero V
 	ms, validTTL := encodeTTL(opts)
 	if !validTTL {
-		return zero, false, m.badTTL()
+		return zero, false, badTTL(m.impl.Core)
 	}
 
 	// An outdated value from memory does no harm: the hub refuses its revision.
@@ -285,25 +280,24 @@ func (m *Map[K, V]) compute(ctx context.Context, key K, f func(old V, ok bool) (
 		return zero, false, err
 	}
 	if !inMemory {
-		a, err := m.impl.Call(ctx, "compute", objects.MapOp[K, V]{Verb: proto.VerbMapLoad, Key: key, Keep: true})
+		old, rev, err = m.impl.LoadLatest(ctx, "compute", key)
 		if err != nil {
 			return zero, false, err
 		}
-		old, rev = a.Value, a.Num
 	}
 
 	for {
 		v, keep := f(old, rev != 0)
 
-		op := objects.MapOp[K, V]{Verb: proto.VerbMapCompareAndSwap, Key: key, Value: v, HasValue: true, Rev: rev, TTL: ms}
+		op := objects.MapOp{What: "compute", Verb: proto.VerbMapCompareAndSwap, Rev: rev, TTL: ms}
 		if !keep {
 			if rev == 0 {
 				return zero, false, nil // there was no entry when the hub was asked, and there is to be none
 			}
-			op = objects.MapOp[K, V]{Verb: proto.VerbMapDelete, Key: key, Rev: rev}
+			op = objects.MapOp{What: "compute", Verb: proto.VerbMapDelete, Rev: rev}
 		}
 
-		a, err := m.impl.Call(ctx, "compute", op)
+		a, newer, err := m.impl.Call(ctx, op, key, v)
 		if err != nil {
 			return zero, false, err
 		}
@@ -318,19 +312,21 @@ func (m *Map[K, V]) compute(ctx context.Context, key K, f func(old V, ok bool) (
 		if err := context.Cause(ctx); err != nil {
 			return zero, false, err
 		}
-		old, rev = a.Value, a.Num
+		old, rev = newer, a.Num
 	}
 }
 
 // Clear deletes all entries in one change, and returns how many there were.
 func (m *Map[K, V]) Clear(ctx context.Context) (int, error) {
-	a, err := m.impl.Call(ctx, "clear", objects.MapOp[K, V]{Verb: proto.VerbMapClear})
+	var none K
+	a, err := m.impl.Ask(ctx, objects.MapOp{What: "clear", Verb: proto.VerbMapClear}, none)
 	return int(a.Aux), err
 }
 
 // Len returns the number of entries.
 func (m *Map[K, V]) Len(ctx context.Context) (int, error) {
-	a, err := m.impl.Call(ctx, "len", objects.MapOp[K, V]{Verb: proto.VerbMapLen})
+	var none K
+	a, err := m.impl.Ask(ctx, objects.MapOp{What: "len", Verb: proto.VerbMapLen}, none)
 	return int(a.Num), err
 }
 
@@ -350,26 +346,14 @@ type Entry[K comparable, V any] struct {
 // which means that one entry could not be decoded; the others follow.
 func (m *Map[K, V]) All(ctx context.Context) iter.Seq2[Entry[K, V], error] {
 	return func(yield func(Entry[K, V], error) bool) {
-		var cursor uint64
-		for {
-			p, err := m.impl.Page(ctx, cursor)
-			if err != nil {
-				yield(Entry[K, V]{}, err)
-				return
+		m.impl.Core.Range(ctx, func(item *objects.MapItem, err error) bool {
+			var e Entry[K, V]
+			if err == nil {
+				e.Revision = Revision(item.Revision)
+				e.Key, e.Value, err = m.impl.Decode(item)
 			}
-
-			for i := range p.Len {
-				k, v, rev, err := p.Entry(i)
-				if !yield(Entry[K, V]{k, v, Revision(rev)}, err) {
-					return
-				}
-			}
-
-			if p.Next == 0 {
-				return
-			}
-			cursor = p.Next
-		}
+			return yield(e, err)
+		})
 	}
 }
 
@@ -429,22 +413,24 @@ type Change[K comparable, V any] struct {
 // the node was 32 MiB behind the hub. Nobody waits for a slow loop. Call Watch again, and
 // then read the present value.
 func (m *Map[K, V]) Watch(ctx context.Context, key K) iter.Seq2[Change[K, V], error] {
-	return publicChanges(m.impl.Watch(ctx, key, false))
+	return m.decodeChanges(m.impl.Watch(ctx, key))
 }
 
 // WatchAll returns an iterator over the changes of all keys; see Watch.
 func (m *Map[K, V]) WatchAll(ctx context.Context) iter.Seq2[Change[K, V], error] {
-	var none K
-	return publicChanges(m.impl.Watch(ctx, none, true))
+	return m.decodeChanges(m.impl.Core.WatchAll(ctx))
 }
 
-func publicChanges[K comparable, V any](changes iter.Seq2[objects.Change[K, V], error]) iter.Seq2[Change[K, V], error] {
+func (m *Map[K, V]) decodeChanges(items iter.Seq2[*objects.MapItem, error]) iter.Seq2[Change[K, V], error] {
 	return func(yield func(Change[K, V], error) bool) {
-		for c, err := range changes {
-			if !yield(Change[K, V]{ChangeKind(c.Kind), c.Key, c.Value, Revision(c.Revision)}, err) {
-				return
+		items(func(item *objects.MapItem, err error) bool {
+			var c Change[K, V]
+			if err == nil {
+				c.Kind, c.Revision = ChangeKind(item.Kind), Revision(item.Revision)
+				c.Key, c.Value, err = m.impl.Decode(item)
 			}
-		}
+			return yield(c, err)
+		})
 	}
 }
 
@@ -452,32 +438,37 @@ func publicChanges[K comparable, V any](changes iter.Seq2[objects.Change[K, V], 
 // independent of the map: operations of the map do not lock it. Its name is made of the name
 // of the map and the key.
 func (m *Map[K, V]) Key(key K) *Mutex {
-	name, err := m.impl.LockName(key)
-	if err != nil {
-		return &Mutex{lock: objects.InvalidLock(m.impl.Host, m.impl.Name, err)}
+	encoded, err := m.impl.EncodeKey(key)
+	return keyMutex(m.node, m.impl.Core, encoded, err)
+}
+
+// keyMutex returns the mutex of an encoded key. keyErr is why the key could not be encoded, or nil.
+func keyMutex(n *distgear.Node, m *objects.MapCore, key []byte, keyErr error) *Mutex {
+	if keyErr != nil {
+		return &Mutex{lock: objects.InvalidLock(m.Host, m.Name, keyErr)}
 	}
 
-	mutex := NewMutex(m.node, name)
-	if m.impl.ChecksKeys() {
-		mutex.key = mapKey[K, V]{m.impl, key}
+	mutex := NewMutex(n, m.LockName(key))
+	if m.ChecksKeys() {
+		mutex.key = &checkedKey{m, key}
 	}
 	return mutex
 }
 
-// A mapKey is the checkedKey of a Map.
-type mapKey[K comparable, V any] struct {
-	m   *objects.Map[K, V]
-	key K
+// A checkedKey is a key of a map, which other programs may write differently.
+type checkedKey struct {
+	m       *objects.MapCore
+	encoded []byte
 }
 
-func (k mapKey[K, V]) check(ctx context.Context) error {
-	err := k.m.CheckKey(ctx, k.key)
+func (k *checkedKey) check(ctx context.Context) error {
+	err := k.m.CheckKey(ctx, k.encoded)
 	if errors.Is(err, ErrDestroyed) { // that concerns the map, and not the mutex
-		err = k.m.CheckKey(ctx, k.key)
+		err = k.m.CheckKey(ctx, k.encoded)
 	}
 	return err
 }
 
 // Destroy destroys the map for all nodes. Its entries are deleted, and watchers get
 // ErrDestroyed. The name may be used again.
-func (m *Map[K, V]) Destroy(ctx context.Context) error { return m.impl.Destroy(ctx) }
+func (m *Map[K, V]) Destroy(ctx context.Context) error { return m.impl.Core.Destroy(ctx) }

@@ -29,11 +29,8 @@ import (
 // the node nor at the hub.
 type Mutex struct {
 	lock *objects.Lock
-	key  checkedKey // nil unless it is the mutex of a map's key
+	key  *checkedKey // nil unless it is the mutex of a map's key
 }
-
-// A checkedKey is a key of a map, which other programs may write differently.
-type checkedKey interface{ check(context.Context) error }
 
 func (m *Mutex) checkKey(ctx context.Context) error {
 	if m.key == nil {

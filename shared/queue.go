@@ -144,7 +144,7 @@ func (q *Queue[T]) Len(ctx context.Context) (int, error) { return q.impl.Len(ctx
 // from this queue, or to put into the other one, are served first. Of several waiting calls of
 // Transfer any may be the next.
 func (q *Queue[T]) Transfer(ctx context.Context, to *Queue[T]) (T, error) {
-	if to == nil || to.impl.Node != q.impl.Node {
+	if to == nil || to.impl.Core.Node != q.impl.Core.Node {
 		var zero T
 		return zero, fmt.Errorf("%w: transfer to a queue of another node", ErrInvalid)
 	}

@@ -19,7 +19,7 @@ func (t MapTx[K, V]) Load(key K) (V, bool, error) { return t.m.impl.LoadIn(t.tx.
 func (t MapTx[K, V]) Store(key K, v V, opts ...StoreOption) {
 	ms, ok := encodeTTL(opts)
 	if !ok {
-		_ = t.tx.impl().Fail(t.m.badTTL())
+		_ = t.tx.impl().Fail(badTTL(t.m.impl.Core))
 	}
 	t.m.impl.StoreIn(t.tx.impl(), key, v, ms)
 }

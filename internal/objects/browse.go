@@ -8,26 +8,26 @@ import (
 )
 
 // PageValues fills p with the entries of a map of a process that is alone, if q asks for this map.
-func (m *Map[K, V]) PageValues(p *proto.Page, q proto.Query) {
+func (m *MapCore) PageValues(p *proto.Page, q proto.Query) {
 	if m.alone == nil || m.Name != q.ID {
 		return
 	}
 
 	m.alone.mu.Lock()
 	defer m.alone.mu.Unlock()
-	proto.PageValues(p, q, m.alone.machine, func(v V) string { return string(EncodeLocal(m.Base, v)) })
+	proto.PageValues(p, q, machineOf(m.alone), func(c *cell) string { return string(EncodeLocal(m.Base, m.values.unwrap(c))) })
 }
 
 // PageValues fills p with the items of a queue of a process that is alone, if query asks for this
 // queue.
 func (q *Queue[T]) PageValues(p *proto.Page, query proto.Query) {
-	if q.alone == nil || q.Name != query.ID {
+	if q.alone == nil || q.Core.Name != query.ID {
 		return
 	}
 
 	q.alone.mu.Lock()
 	defer q.alone.mu.Unlock()
-	proto.PageValues(p, query, &q.alone.machine, func(v T) string { return string(EncodeLocal(q.Base, v)) })
+	proto.PageValues(p, query, &q.alone.machine, func(v T) string { return string(EncodeLocal(q.Core.Base, v)) })
 }
 
 // EncodeLocal encodes a value of a process that is alone, for display. A value that shares memory

@@ -14,26 +14,26 @@ import (
 )
 
 // An aloneMap is the state of a map in a process that is alone. It uses the same machine as the hub, with
-// values as they are. In front of the machine it has all entries a second time, by their keys as they are, so
+// values in cells. In front of the machine it has all entries a second time, by their keys as they are, so
 // that a Load needs no lock and no encoded key. Both change together, under mu.
-type aloneMap[K comparable, V any] struct {
-	m       *Map[K, V]
+type aloneMap struct {
+	m       *MapCore
 	numbers *aloneNumbers
 	rank    uint64 // among the maps and queues that a transaction locks
 	start   time.Time
-	front   sync.Map // K → *aloneEntry[V]
+	front   sync.Map // boxed key → *aloneEntry
 
-	aloneLock // its mu guards what follows
-	machine   *machine.Map[V]
-	out       machine.Out[V] // what the machine reports; empty while mu is free
-	watchers  map[uint64]*watcher[K, V]
+	aloneLock                    // its mu guards what follows
+	machine   any                // see machineOf
+	out       machine.Out[*cell] // what the machine reports; empty while mu is free
+	watchers  map[uint64]*watcher
 	lastWho   uint64 // number of the last watcher
 
 	// Entries that expire.
-	seesExpiry   bool         // expiryWatch is registered
-	expiringKeys map[string]K // the keys of entries with a TTL, by their encoded form, to find them in front
-	timer        *time.Timer
-	timerDue     int64 // when the timer fires, in the time of now; 0 if it does not run
+	seesExpiry bool                   // expiryWatch is registered
+	expiring   map[string]*aloneEntry // the entries with a TTL, by their encoded keys
+	timer      *time.Timer
+	timerDue   int64 // when the timer fires, in the time of now; 0 if it does not run
 }
 
 // The machine reports to these callers. Watchers have higher numbers than expiryWatch.
@@ -41,95 +41,124 @@ const expiryWatch = 1 // registered by the map itself, to remove expired entries
 
 var aloneCaller = machine.Who{Session: 1}
 
-type aloneEntry[V any] struct {
+type aloneEntry struct {
+	key        any // boxed
 	encodedKey string
-	value      atomic.Pointer[aloneValue[V]] // nil once it is removed from front, and while a transaction changes it
+	value      atomic.Pointer[cell] // nil once it is removed from front, and while a transaction changes it
 }
 
 // current returns the value of an entry, which may be nil.
-func (e *aloneEntry[V]) current() *aloneValue[V] {
+func (e *aloneEntry) current() *cell {
 	if e == nil {
 		return nil
 	}
 	return e.value.Load()
 }
 
-type aloneValue[V any] struct {
-	v   V
-	rev uint64
+// An aloneOp is a MapOp with its key and value, as an aloneMap performs it.
+type aloneOp struct {
+	MapOp
+	key    string      // encoded
+	entry  *aloneEntry // of the key in front, as found under mu; nil if there is none
+	newKey any         // the boxed key, if the operation adds the entry
+	value  *cell       // if the operation stores it; the map keeps it
 }
 
-func newAloneMap[K comparable, V any](m *Map[K, V], numbers *aloneNumbers) *aloneMap[K, V] {
-	return &aloneMap[K, V]{
-		m: m, numbers: numbers, rank: numbers.objects.Add(1), start: time.Now(), aloneLock: aloneLock{base: m.Base},
-		machine: machine.NewMap[V](numbers.revisions.Load()), lastWho: expiryWatch, watchers: map[uint64]*watcher[K, V]{},
+// stores reports whether the machine will store the value of the operation, unless the map is full. Only then
+// does the value need a cell. The caller holds mu.
+func (op *aloneOp) stores() bool {
+	switch op.Verb {
+	case proto.VerbMapStore:
+		return true
+	case proto.VerbMapLoadOrStore:
+		return op.entry == nil
+	case proto.VerbMapCompareAndSwap:
+		return op.entry.current().revision() == op.Rev
+	default:
+		return false
 	}
 }
+
+func newAloneMap(m *MapCore, numbers *aloneNumbers) *aloneMap {
+	return &aloneMap{
+		m: m, numbers: numbers, rank: numbers.objects.Add(1), start: time.Now(), aloneLock: aloneLock{base: m.Base},
+		machine: machine.NewMap[*cell](numbers.revisions.Load()), lastWho: expiryWatch, watchers: map[uint64]*watcher{},
+	}
+}
+
+// machineOf returns the machine of a map.
+//
+// A package compiles anew each instance of a generic type that it can reach through the fields or methods of a
+// type that it uses. With a typed field or a method here, each package that uses a Map would compile the machine.
+func machineOf(a *aloneMap) *machine.Map[*cell] { return a.machine.(*machine.Map[*cell]) }
 
 // now returns the time for the machine: milliseconds, never 0.
-func (a *aloneMap[K, V]) now() int64 { return time.Since(a.start).Milliseconds() + 1 }
+func (a *aloneMap) now() int64 { return time.Since(a.start).Milliseconds() + 1 }
 
-// load returns an entry.
-func (a *aloneMap[K, V]) load(key K) (v V, rev uint64, ok bool) {
-	value := a.entry(key).current()
-	if value == nil {
-		return v, 0, false
-	}
-	return value.v, value.rev, true
+// entry returns the entry of a boxed, canonical key in front, or nil.
+func (a *aloneMap) entry(key any) *aloneEntry {
+	found, _ := a.front.Load(key)
+	e, _ := found.(*aloneEntry)
+	return e
 }
 
-// entry returns the entry of a key in front, or nil.
-func (a *aloneMap[K, V]) entry(key K) *aloneEntry[V] {
-	e, _ := a.front.Load(key)
-	entry, _ := e.(*aloneEntry[V])
-	return entry
+// entryAt is entry for a key pointer.
+func (a *aloneMap) entryAt(key any) *aloneEntry {
+	e, _ := a.m.keys.find(&a.front, key).(*aloneEntry)
+	return e
 }
 
-// deleteFront removes a key from front. A transaction that has read the entry notices that by its value.
-func (a *aloneMap[K, V]) deleteFront(key K) {
-	if e := a.entry(key); e != nil {
+// deleteFront removes an entry, which may be nil, from front. A transaction that has read the entry notices
+// that by its value.
+func (a *aloneMap) deleteFront(e *aloneEntry) {
+	if e != nil {
 		e.value.Store(nil)
-		a.front.Delete(key)
+		a.front.Delete(e.key)
 	}
 }
 
-func (a *aloneMap[K, V]) clearFront() {
+func (a *aloneMap) clearFront() {
 	a.front.Range(func(_, e any) bool {
-		e.(*aloneEntry[V]).value.Store(nil)
+		e.(*aloneEntry).value.Store(nil)
 		return true
 	})
 	a.front.Clear()
 }
 
-// call performs an operation.
-func (a *aloneMap[K, V]) call(ctx context.Context, what string, op *MapOp[K, V]) (answer MapAnswer[V], err error) {
-	var key string
-	if op.hasKey() {
-		if key, err = a.encodedKey(op.Key); err != nil {
-			return answer, err
-		}
-	}
-
-	if err := a.lock(ctx, what); err != nil {
-		return answer, err
+// call performs an operation, and returns the value of its answer, which may be nil. key is boxed and canonical.
+// The caller has set op.key, and op.entry as it has found it without a lock.
+//
+// call calls fill if the operation stores, to set op.value and, if op.entry is nil, op.newKey. So an operation
+// that stores nothing allocates nothing.
+func (a *aloneMap) call(ctx context.Context, op *aloneOp, key any, fill func()) (MapAnswer, *cell, error) {
+	if err := a.lock(ctx, op.What); err != nil {
+		return MapAnswer{}, nil, err
 	}
 	defer a.mu.Unlock()
 
-	answer, ok := a.perform(op, key, a.advance(setsExpiry(op.TTL)))
+	now := a.advance(setsExpiry(op.TTL))
+	if op.hasKey() && op.entry.current() == nil { // the entry may have been added or replaced before the lock was held
+		op.entry = a.entry(key)
+	}
+	if op.stores() {
+		fill()
+	}
+
+	answer, value, ok := a.perform(op, now)
 	switch {
 	case !ok:
-		return answer, fmt.Errorf("%w: %s of map %q", ErrInvalid, what, a.m.Name)
+		return answer, nil, fmt.Errorf("%w: %s of map %q", ErrInvalid, op.What, a.m.Name)
 	case answer.Code == machine.Invalid && answer.Aux == machine.Full:
-		return answer, a.m.fullError()
+		return answer, nil, a.m.fullError()
 	}
-	return answer, nil
+	return answer, value, nil
 }
 
 func setsExpiry(ttl int64) bool { return ttl != 0 && ttl != machine.KeepTTL }
 
 // advance removes the entries that have expired, and returns the time for the machine. It reads the clock only
 // if entries expire, or are about to, because that costs as much as an operation. The caller holds mu.
-func (a *aloneMap[K, V]) advance(setsTTL bool) (now int64) {
+func (a *aloneMap) advance(setsTTL bool) (now int64) {
 	if !setsTTL && a.timerDue == 0 {
 		return 0
 	}
@@ -143,15 +172,15 @@ func (a *aloneMap[K, V]) advance(setsTTL bool) (now int64) {
 }
 
 // perform applies an operation, and reports false if there is no such operation. The caller holds mu.
-func (a *aloneMap[K, V]) perform(op *MapOp[K, V], key string, now int64) (answer MapAnswer[V], ok bool) {
-	if !a.apply(op, key, now) {
-		return answer, false
+func (a *aloneMap) perform(op *aloneOp, now int64) (answer MapAnswer, value *cell, ok bool) {
+	if !a.apply(op, now) {
+		return answer, nil, false
 	}
 
 	first := &a.out.Effects[0]
-	answer = MapAnswer[V]{first.Code, first.Num, first.Aux, first.Val}
+	answer, value = MapAnswer{first.Code, first.Num, first.Aux}, first.Val
 	if answer.Code == machine.OK {
-		a.updateFront(op, key, &answer)
+		a.updateFront(op, answer)
 	}
 	a.notifyWatchers(a.out.Effects[1:])
 	a.out.Reset()
@@ -159,35 +188,21 @@ func (a *aloneMap[K, V]) perform(op *MapOp[K, V], key string, now int64) (answer
 	if a.seesExpiry {
 		a.setTimer()
 	}
-	return answer, true
-}
-
-// encodedKey returns a key as the machine has it. That of an existing entry need not be encoded again.
-func (a *aloneMap[K, V]) encodedKey(key K) (string, error) {
-	if e, ok := a.front.Load(key); ok {
-		return e.(*aloneEntry[V]).encodedKey, nil
-	}
-
-	var room [64]byte
-	b, err := a.m.keys.append(room[:0], key)
-	if err != nil {
-		return "", err
-	}
-	return string(b), nil
+	return answer, value, true
 }
 
 // apply calls the machine, whose first effect is the answer. It returns false if there is no such operation.
-func (a *aloneMap[K, V]) apply(op *MapOp[K, V], key string, now int64) bool {
-	m, out := a.machine, &a.out
+func (a *aloneMap) apply(op *aloneOp, now int64) bool {
+	m, out, key := machineOf(a), &a.out, op.key
 	switch op.Verb {
 	case proto.VerbMapLoad:
 		m.Load(out, aloneCaller, key, false)
 	case proto.VerbMapStore:
-		m.Store(out, aloneCaller, key, op.Value, now, op.TTL)
+		m.Store(out, aloneCaller, key, op.value, now, op.TTL)
 	case proto.VerbMapLoadOrStore:
-		m.LoadOrStore(out, aloneCaller, key, op.Value, now, op.TTL)
+		m.LoadOrStore(out, aloneCaller, key, op.value, now, op.TTL)
 	case proto.VerbMapCompareAndSwap:
-		m.CompareAndSwap(out, aloneCaller, key, op.Rev, op.Value, now, op.TTL)
+		m.CompareAndSwap(out, aloneCaller, key, op.Rev, op.value, now, op.TTL)
 	case proto.VerbMapDelete:
 		m.Delete(out, aloneCaller, key, op.Rev)
 	case proto.VerbMapClear:
@@ -203,53 +218,51 @@ func (a *aloneMap[K, V]) apply(op *MapOp[K, V], key string, now int64) bool {
 }
 
 // updateFront repeats in front what an operation has changed.
-func (a *aloneMap[K, V]) updateFront(op *MapOp[K, V], key string, answer *MapAnswer[V]) {
+func (a *aloneMap) updateFront(op *aloneOp, answer MapAnswer) {
 	switch op.Verb {
 	case proto.VerbMapStore, proto.VerbMapCompareAndSwap:
-		a.storeFront(op, key, answer.Num)
+		a.storeFront(op, answer.Num)
 	case proto.VerbMapLoadOrStore:
 		if loaded := answer.Aux == 1; !loaded {
-			a.storeFront(op, key, answer.Num)
+			a.storeFront(op, answer.Num)
 		}
 	case proto.VerbMapDelete:
-		a.deleteFront(op.Key)
-		delete(a.expiringKeys, key)
+		a.deleteFront(op.entry)
+		delete(a.expiring, op.key)
 	case proto.VerbMapClear:
 		a.clearFront()
-		a.expiringKeys = nil
+		a.expiring = nil
 	default:
 	}
 }
 
-func (a *aloneMap[K, V]) storeFront(op *MapOp[K, V], key string, rev uint64) {
-	switch op.TTL {
-	case machine.KeepTTL: // if the entry expires, its key is in expiringKeys already
-	case 0:
-		delete(a.expiringKeys, key)
-	default:
-		if a.expiringKeys == nil {
-			a.expiringKeys = map[string]K{}
-		}
-		a.expiringKeys[key] = op.Key
+func (a *aloneMap) storeFront(op *aloneOp, rev uint64) {
+	op.value.rev = rev // no other goroutine has the cell yet
+
+	e := op.entry
+	if e != nil {
+		e.value.Store(op.value)
+	} else {
+		e = &aloneEntry{key: op.newKey, encodedKey: op.key}
+		e.value.Store(op.value)
+		a.front.Store(e.key, e)
 	}
 
-	value := &aloneValue[V]{op.Value, rev}
-	e := op.front
-	if e == nil {
-		e = a.entry(op.Key)
+	switch op.TTL {
+	case machine.KeepTTL: // if the entry expires, it is in expiring already
+	case 0:
+		delete(a.expiring, op.key)
+	default:
+		if a.expiring == nil {
+			a.expiring = map[string]*aloneEntry{}
+		}
+		a.expiring[op.key] = e
 	}
-	if e != nil {
-		e.value.Store(value)
-		return
-	}
-	e = &aloneEntry[V]{encodedKey: key}
-	e.value.Store(value)
-	a.front.Store(op.Key, e)
 }
 
 // notifyWatchers passes effects of the machine on. The caller holds mu, and has made the changes in front: a
 // watcher may load an entry at once, which takes no lock.
-func (a *aloneMap[K, V]) notifyWatchers(effects []machine.Effect[V]) {
+func (a *aloneMap) notifyWatchers(effects []machine.Effect[*cell]) {
 	for i := range effects {
 		e := &effects[i]
 
@@ -261,10 +274,10 @@ func (a *aloneMap[K, V]) notifyWatchers(effects []machine.Effect[V]) {
 		case machine.Gone:
 			w.finish(a.m.userError("watch", ledger.ErrGone))
 		case machine.Changed:
-			if !w.push(item[V]{kind: e.Aux, key: e.Key, value: e.Val, rev: e.Num}) {
+			if !w.push(MapItem{Kind: e.Aux, Revision: e.Num, key: e.Key, value: e.Val}) {
 				delete(a.watchers, w.request)
-				var answer machine.Out[V] // not needed; a.out is in use
-				a.machine.Unwatch(&answer, e.To)
+				var answer machine.Out[*cell] // not needed; a.out is in use
+				machineOf(a).Unwatch(&answer, e.To)
 			}
 		default:
 		}
@@ -272,23 +285,23 @@ func (a *aloneMap[K, V]) notifyWatchers(effects []machine.Effect[V]) {
 }
 
 // watchExpiry makes the machine report expired entries.
-func (a *aloneMap[K, V]) watchExpiry() {
+func (a *aloneMap) watchExpiry() {
 	if a.seesExpiry {
 		return
 	}
 	a.seesExpiry = true
-	a.machine.Watch(&a.out, machine.Who{Session: 1, Req: expiryWatch}, "", true)
+	machineOf(a).Watch(&a.out, machine.Who{Session: 1, Req: expiryWatch}, "", true)
 	a.out.Reset()
 }
 
 // expire removes the entries that have expired.
-func (a *aloneMap[K, V]) expire(now int64) {
-	for due := a.machine.Due(); due != 0 && due <= now; due = a.machine.Due() { // the machine removes a limited number at once
-		a.machine.Tick(&a.out, now)
+func (a *aloneMap) expire(now int64) {
+	for due := machineOf(a).Due(); due != 0 && due <= now; due = machineOf(a).Due() { // the machine removes a limited number at once
+		machineOf(a).Tick(&a.out, now)
 		for i := range a.out.Effects {
 			if e := &a.out.Effects[i]; e.To.Req == expiryWatch {
-				a.deleteFront(a.expiringKeys[e.Key])
-				delete(a.expiringKeys, e.Key)
+				a.deleteFront(a.expiring[e.Key])
+				delete(a.expiring, e.Key)
 			}
 		}
 
@@ -298,8 +311,8 @@ func (a *aloneMap[K, V]) expire(now int64) {
 }
 
 // setTimer sets the timer to when the next entry expires.
-func (a *aloneMap[K, V]) setTimer() {
-	due := a.machine.Due()
+func (a *aloneMap) setTimer() {
+	due := machineOf(a).Due()
 	if due == a.timerDue {
 		return
 	}
@@ -317,7 +330,7 @@ func (a *aloneMap[K, V]) setTimer() {
 	a.timer.Reset(wait)
 }
 
-func (a *aloneMap[K, V]) onTimer() {
+func (a *aloneMap) onTimer() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -329,28 +342,26 @@ func (a *aloneMap[K, V]) onTimer() {
 	a.setTimer()
 }
 
-// page reads the entries at a cursor. next is 0 after the last ones.
-func (a *aloneMap[K, V]) page(ctx context.Context, cursor uint64) (items []item[V], next uint64, err error) {
+func (a *aloneMap) page(ctx context.Context, cursor uint64) (items []MapItem, next uint64, err error) {
 	if err := a.lock(ctx, "range"); err != nil {
 		return nil, 0, err
 	}
 	defer a.mu.Unlock()
 
-	a.machine.Range(&a.out, aloneCaller, cursor, maxPage)
+	machineOf(a).Range(&a.out, aloneCaller, cursor, maxPage)
 	for i := range a.out.Effects {
 		e := &a.out.Effects[i]
 		if e.Aux == 0 {
 			next = e.Num
 			break
 		}
-		items = append(items, item[V]{key: e.Key, value: e.Val, rev: e.Num})
+		items = append(items, MapItem{Revision: e.Num, key: e.Key, value: e.Val})
 	}
 	a.out.Reset()
 	return items, next, nil
 }
 
-// watch registers a watcher.
-func (a *aloneMap[K, V]) watch(ctx context.Context, w *watcher[K, V]) error {
+func (a *aloneMap) watch(ctx context.Context, w *watcher) error {
 	if err := a.lock(ctx, "watch"); err != nil {
 		return err
 	}
@@ -359,12 +370,12 @@ func (a *aloneMap[K, V]) watch(ctx context.Context, w *watcher[K, V]) error {
 	a.lastWho++
 	w.request = a.lastWho
 	a.watchers[w.request] = w
-	a.machine.Watch(&a.out, machine.Who{Session: 1, Req: w.request}, w.key, w.allKeys)
+	machineOf(a).Watch(&a.out, machine.Who{Session: 1, Req: w.request}, w.key, w.allKeys)
 	a.out.Reset()
 	return nil
 }
 
-func (a *aloneMap[K, V]) unwatch(w *watcher[K, V]) {
+func (a *aloneMap) unwatch(w *watcher) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
@@ -372,38 +383,41 @@ func (a *aloneMap[K, V]) unwatch(w *watcher[K, V]) {
 		return
 	}
 	delete(a.watchers, w.request)
-	a.machine.Unwatch(&a.out, machine.Who{Session: 1, Req: w.request})
+	machineOf(a).Unwatch(&a.out, machine.Who{Session: 1, Req: w.request})
 	a.out.Reset()
 }
 
-func (a *aloneMap[K, V]) len() int {
+func (a *aloneMap) len() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.machine.Entries()
+	return machineOf(a).Entries()
 }
 
-// destroy empties the map after its name was given up. The map can be used again.
-func (a *aloneMap[K, V]) destroy() {
+func (a *aloneMap) destroy() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	a.hasName, a.seesExpiry, a.expiringKeys = false, false, nil
-	a.machine.Destroy(&a.out)
+	a.hasName, a.seesExpiry, a.expiring = false, false, nil
+	machineOf(a).Destroy(&a.out)
 	a.clearFront()
 	a.notifyWatchers(a.out.Effects)
 	a.out.Reset()
 	clear(a.watchers)
 
 	// The node may forget the map now.
-	if a.timerDue = 0; a.timer != nil {
+	a.timerDue = 0
+	if a.timer != nil {
 		a.timer.Stop()
 	}
-	a.numbers.revisions.raise(a.machine.Revision())
+	a.numbers.revisions.raise(machineOf(a).Revision())
 	a.base.unpin()
 }
 
-// close ends the map because the node has left.
-func (a *aloneMap[K, V]) close() {
+// Event implements ledger.Sink. The ledger knows only the name of the map, and has nothing to report.
+func (a *aloneMap) Event(*proto.Output) {}
+
+// Lost implements ledger.Sink. It ends the map, because the node has left.
+func (a *aloneMap) Lost() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 

@@ -11,23 +11,23 @@ import (
 func TestAloneMap_RemovesBeforeItNotifies(t *testing.T) {
 	const hour = 3600 * 1000 // ms
 
-	removals := map[string]func(*aloneMap[string, int]){
-		"expiry": func(a *aloneMap[string, int]) {
+	removals := map[string]func(*aloneMap){
+		"expiry": func(a *aloneMap) {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			a.expire(a.now() + hour)
 		},
-		"destroy": (*aloneMap[string, int]).destroy,
+		"destroy": (*aloneMap).destroy,
 	}
 	for name, remove := range removals {
 		t.Run(name, func(t *testing.T) {
-			m := &Map[string, int]{Base: &Base{}, keys: newKeyCodec[string]()}
+			m := &MapCore{Base: &Base{}}
 			a := newAloneMap(m, &aloneNumbers{})
 			a.hasName = true
-			defer a.close()
+			defer a.Lost()
 
-			watch := func() *watcher[string, int] {
-				w := &watcher[string, int]{m: m, allKeys: true, changed: make(chan struct{}, 1)}
+			watch := func() *watcher {
+				w := &watcher{m: m, allKeys: true, changed: make(chan struct{}, 1)}
 				if err := a.watch(t.Context(), w); err != nil {
 					t.Fatal(err)
 				}
@@ -35,8 +35,9 @@ func TestAloneMap_RemovesBeforeItNotifies(t *testing.T) {
 			}
 			first, second := watch(), watch()
 
-			store := &MapOp[string, int]{Verb: proto.VerbMapStore, Key: "k", Value: 1, TTL: hour}
-			if _, err := a.call(t.Context(), "store", store); err != nil {
+			store := &aloneOp{MapOp: MapOp{Verb: proto.VerbMapStore, TTL: hour}, key: "rk"}
+			fill := func() { store.newKey, store.value = "k", newCell(1) }
+			if _, _, err := a.call(t.Context(), store, "k", fill); err != nil {
 				t.Fatal(err)
 			}
 			<-first.changed
@@ -45,7 +46,7 @@ func TestAloneMap_RemovesBeforeItNotifies(t *testing.T) {
 			second.mu.Lock() // stops the map right after it has notified first
 			removing.Go(func() { remove(a) })
 			<-first.changed
-			if _, _, ok := a.load("k"); ok {
+			if a.entry("k").current() != nil {
 				t.Error("the entry is still there when a watcher learns of its removal")
 			}
 			second.mu.Unlock()

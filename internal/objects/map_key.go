@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"reflect"
 	"strings"
@@ -10,49 +9,46 @@ import (
 
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
-// A keyCodec encodes the keys of a map. It refuses keys that would not be found again after they were
-// decoded.
+// keyRules say which keys of a type a map accepts. They refuse keys that would not be found again after they
+// were decoded.
 //
 // All nodes must agree on which keys are valid, because one node reads what another has stored. Comparing the
 // decoded key with the original is not enough for that: equal times decode to different Go values, since a
 // time points to its location, and each node has its own. Therefore keys are compared, and kept in the near
 // cache, in a canonical form.
-type keyCodec[K comparable] struct {
-	codec codec.Of[K]
-	err   error // why K cannot be the type of keys, or nil
+type keyRules struct {
+	err error // why the type cannot be that of keys, or nil
 
 	roundTrips bool // every key decodes to itself, so that it need not be checked
-	hasForms   bool // different values may stand for the same key; see canonical
-	hasTimes   bool // K contains times
+	hasForms   bool // different values may stand for the same key; see keyCodec.canonical
+	hasTimes   bool // the type contains times
 
 	// zones has the locations of canonical times, by their offsets from UTC.
 	zones *sync.Map // int → *time.Location
 }
 
-func newKeyCodec[K comparable]() keyCodec[K] {
-	t := reflect.TypeFor[K]()
-	c := keyCodec[K]{codec: codec.For[K]()}
-
+// newKeyRules returns the rules for keys of type t. fault is the result of codec.Of.EncodeFault.
+func newKeyRules(t reflect.Type, fault error) keyRules {
+	var r keyRules
 	if bad := invalidPart(t, true); bad != nil {
-		c.err = fmt.Errorf("%w: %v cannot be the key of a map: it has %v in it", ErrInvalid, t, bad)
-	} else if err := c.codec.EncodeFault(); err != nil {
-		c.err = fmt.Errorf("%w: key: %w", ErrInvalid, err)
+		r.err = fmt.Errorf("%w: %v cannot be the key of a map: it has %v in it", ErrInvalid, t, bad)
+	} else if fault != nil {
+		r.err = fmt.Errorf("%w: key: %w", ErrInvalid, fault)
 	}
 
 	k := t.Kind()
 	isSimple := k == reflect.String || k == reflect.Bool || k >= reflect.Int && k <= reflect.Uintptr
 	isBuiltIn := t.PkgPath() == "" // other types may encode themselves in their own way
-	c.roundTrips = isSimple && isBuiltIn
+	r.roundTrips = isSimple && isBuiltIn
 
-	c.hasTimes = hasPart(t, isTime)
-	c.hasForms = c.hasTimes || hasPart(t, isFloat)
-	if c.hasTimes {
-		c.zones = &sync.Map{}
+	r.hasTimes = hasPart(t, isTime)
+	r.hasForms = r.hasTimes || hasPart(t, isFloat)
+	if r.hasTimes {
+		r.zones = &sync.Map{}
 	}
-	return c
+	return r
 }
 
 var timeType = reflect.TypeFor[time.Time]()
@@ -105,33 +101,23 @@ func hasPart(t reflect.Type, is func(reflect.Type) bool) bool {
 	return false
 }
 
-// canonical returns the one value that represents all values of a key: zeros are positive, and times with the
-// same instant and the same offset from UTC have the same location.
-//
-// It is not inlined, so that only its own copy of the key escapes to the heap.
-//
-//go:noinline
-func (c *keyCodec[K]) canonical(k K) K {
-	c.makeCanonical(reflect.ValueOf(&k).Elem())
-	return k
-}
-
-func (c *keyCodec[K]) makeCanonical(v reflect.Value) {
+// makeCanonical makes an addressable key, or a part of one, canonical.
+func (r *keyRules) makeCanonical(v reflect.Value) {
 	switch {
 	case isTime(v.Type()):
 		t := settable(v, timeType).Addr().Interface().(*time.Time)
-		*t = c.canonicalTime(*t)
+		*t = r.canonicalTime(*t)
 	case v.CanFloat():
 		if v.Float() == 0 {
 			settable(v, v.Type()).SetFloat(0)
 		}
 	case v.Kind() == reflect.Array:
 		for i := range v.Len() {
-			c.makeCanonical(v.Index(i))
+			r.makeCanonical(v.Index(i))
 		}
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			c.makeCanonical(v.Field(i))
+			r.makeCanonical(v.Field(i))
 		}
 	}
 }
@@ -142,18 +128,18 @@ func settable(v reflect.Value, t reflect.Type) reflect.Value {
 	return reflect.NewAt(t, v.Addr().UnsafePointer()).Elem()
 }
 
-func (c *keyCodec[K]) canonicalTime(t time.Time) time.Time {
+func (r *keyRules) canonicalTime(t time.Time) time.Time {
 	if hasMonotonicReading(t) {
-		return t // append refuses it, because the reading means nothing to other processes
+		return t // keyCodec.append refuses it, because the reading means nothing to other processes
 	}
 
 	_, offset := t.Zone()
 	if offset == 0 {
 		return t.UTC()
 	}
-	zone, ok := c.zones.Load(offset)
+	zone, ok := r.zones.Load(offset)
 	if !ok {
-		zone, _ = c.zones.LoadOrStore(offset, time.FixedZone("", offset))
+		zone, _ = r.zones.LoadOrStore(offset, time.FixedZone("", offset))
 	}
 	return t.In(zone.(*time.Location))
 }
@@ -165,12 +151,52 @@ func hasMonotonicReading(t time.Time) bool { return !identical(t, t.Round(0)) }
 // does.
 func identical[T comparable](a, b T) bool { return a == b }
 
+// changedError returns the error for a key that is another one after it was decoded.
+func (r *keyRules) changedError(key, decoded any) error {
+	if r.hasTimes && strings.Contains(fmt.Sprint(key), " m=") {
+		return fmt.Errorf("%w: the key %v has a reading of the monotonic clock, which other nodes do not know: t.Round(0) is the time without it", ErrInvalid, key)
+	}
+	return fmt.Errorf("%w: the key %v is %v when it is decoded again", ErrInvalid, key, decoded)
+}
+
+// anyKeys is a keyCodec of any type. Its keys are canonical, and passed as key pointers; see MapCore.
+type anyKeys interface {
+	newPointer() any
+	box(key any) any
+
+	// find returns what a sync.Map has for the boxed key, or nil.
+	find(in *sync.Map, key any) any
+
+	// recode decodes a key, and encodes it again. If the payload does not decode, key is nil.
+	recode(payload []byte) (key any, encoded []byte, err error)
+
+	// hasUnknown reports whether the JSON of a key has fields that the type lacks.
+	hasUnknown(text []byte) bool
+}
+
+// A keyCodec encodes the keys of a map, and applies their rules.
+type keyCodec[K comparable] struct {
+	codec codec.Of[K]
+	rules keyRules
+}
+
+// canonical returns the one value that represents all values of a key: zeros are positive, and times with the
+// same instant and the same offset from UTC have the same location.
+//
+// It is not inlined, so that only its own copy of the key escapes to the heap.
+//
+//go:noinline
+func (c *keyCodec[K]) canonical(k K) K {
+	c.rules.makeCanonical(reflect.ValueOf(&k).Elem())
+	return k
+}
+
 // append appends the encoded key to dst.
 func (c *keyCodec[K]) append(dst []byte, k K) ([]byte, error) {
-	if c.err != nil {
-		return dst, c.err
+	if c.rules.err != nil {
+		return dst, c.rules.err
 	}
-	if c.hasForms {
+	if c.rules.hasForms {
 		k = c.canonical(k)
 	}
 
@@ -180,50 +206,56 @@ func (c *keyCodec[K]) append(dst []byte, k K) ([]byte, error) {
 	}
 	encoded := b[len(dst):]
 
-	if !c.roundTrips {
-		if err := c.checkRoundTrip(k, encoded); err != nil {
-			return dst, err
+	if !c.rules.roundTrips {
+		decoded, err := c.codec.New(encoded)
+		if err != nil {
+			return dst, fmt.Errorf("%w: a key does not decode again: %w", ErrInvalid, err)
+		}
+		if c.rules.hasForms {
+			decoded = c.canonical(decoded)
+		}
+		if decoded != k {
+			return dst, c.rules.changedError(k, decoded)
 		}
 	}
+
 	if len(encoded) > ledger.MaxOpSize {
 		return dst, fmt.Errorf("%w: a key of %d bytes", ErrInvalid, len(encoded))
 	}
 	return b, nil
 }
 
-// checkRoundTrip returns an error if a key, in its canonical form, is another one after it was decoded.
-func (c *keyCodec[K]) checkRoundTrip(k K, encoded []byte) error {
-	decoded, err := c.codec.New(encoded)
-	if err != nil {
-		return fmt.Errorf("%w: a key does not decode again: %w", ErrInvalid, err)
-	}
-	if c.hasForms {
-		decoded = c.canonical(decoded)
+// text returns the encoded key as the machine of an aloneMap has it. e is the entry of the key, or nil: the key
+// of an existing entry need not be encoded again.
+func (c *keyCodec[K]) text(k K, e *aloneEntry) (string, error) {
+	if e != nil {
+		return e.encodedKey, nil
 	}
 
-	switch {
-	case decoded == k:
-		return nil
-	case c.hasTimes && strings.Contains(fmt.Sprint(k), " m="):
-		return fmt.Errorf("%w: the key %v has a reading of the monotonic clock, which other nodes do not know: t.Round(0) is the time without it", ErrInvalid, k)
-	}
-	return fmt.Errorf("%w: the key %v is %v when it is decoded again", ErrInvalid, k, decoded)
+	var room [64]byte
+	b, err := c.append(room[:0], k)
+	return string(b), err
 }
 
-// LockName returns the name that the lock of a key has in the ledger. If the names of the map and the key are
-// too long together, it has their hashes.
-func (m *Map[K, V]) LockName(key K) (string, error) {
-	if m.Err != nil {
-		return "", m.Err
-	}
-	encoded, err := m.keys.append(nil, key)
+func (c *keyCodec[K]) newPointer() any { return new(K) }
+func (c *keyCodec[K]) box(key any) any { return *key.(*K) }
+
+func (c *keyCodec[K]) find(in *sync.Map, key any) any {
+	found, _ := in.Load(*key.(*K))
+	return found
+}
+
+func (c *keyCodec[K]) recode(payload []byte) (key any, encoded []byte, err error) {
+	k, err := c.codec.New(payload)
 	if err != nil {
-		return "", err
+		return nil, nil, err
 	}
 
-	if len(m.Name)+len(proto.KeySeparator)+len(encoded) <= MaxName {
-		return m.Name + proto.KeySeparator + string(encoded), nil
+	if c.rules.hasForms {
+		k = c.canonical(k)
 	}
-	mapHash, keyHash := sha256.Sum256([]byte(m.Name)), sha256.Sum256(encoded)
-	return fmt.Sprintf("%x%s%x", mapHash[:16], proto.KeySeparator, keyHash), nil
+	encoded, err = c.append([]byte{}, k) // not nil, even if it stays empty; see NamedStep.encodedKey
+	return &k, encoded, err
 }
+
+func (c *keyCodec[K]) hasUnknown(text []byte) bool { return c.codec.UnknownIn(text) != "" }

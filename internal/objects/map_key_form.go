@@ -37,23 +37,22 @@ const (
 //
 // Sorting the fields would give all versions one form, but not that of the keys that are stored already. A
 // stored record of the form would outlive the last entry, and refuse programs that harm nobody.
-type keyForm[K comparable] struct {
+type keyForm struct {
 	claim     *Base
 	mayOmit   bool          // the key has fields that are left out when they are zero
 	checking  chan struct{} // holds an element while a goroutine checks
-	confirmed atomic.Pointer[confirmedForm[K]]
+	confirmed atomic.Pointer[confirmedForm]
 }
 
 // A confirmedForm is the result of a check that has passed.
-type confirmedForm[K comparable] struct {
+type confirmedForm struct {
 	session machine.Session // 0 if the hub's disk was full, so that step 1 is still to be done
 	claim   *ledger.Object
-	strays  map[K]string // keys that are stored in another form, among others that fit
+	strays  map[string]string // keys that are stored in another form, among others that fit, by their own form
 }
 
-// newKeyForm returns nil if keys of type K have no fields.
-func newKeyForm[K comparable](h Host, mapName string) *keyForm[K] {
-	t := reflect.TypeFor[K]()
+// newKeyForm returns nil if keys of type t have no fields.
+func newKeyForm(h Host, mapName string, t reflect.Type) *keyForm {
 	if !hasPart(t, codec.IsObject) || t.Kind() == reflect.Struct && !codec.IsObject(t) {
 		return nil
 	}
@@ -63,7 +62,7 @@ func newKeyForm[K comparable](h Host, mapName string) *keyForm[K] {
 		name = fmt.Sprintf("%s%x", keyFormPrefix, sha256.Sum256([]byte(mapName)))
 	}
 
-	f := &keyForm[K]{checking: make(chan struct{}, 1)}
+	f := &keyForm{checking: make(chan struct{}, 1)}
 	digest := sha256.Sum256(f.describe(nil, t))
 	f.claim = NewBase(h, ID{Kind: proto.KindWaitGroup, Name: name, Param: uint64(binary.BigEndian.Uint32(digest[:]))}, nil)
 	return f
@@ -71,7 +70,7 @@ func newKeyForm[K comparable](h Host, mapName string) *keyForm[K] {
 
 // describe appends the names and the order of the fields that every key has. It leaves out those that may be
 // omitted, since a version that adds one still agrees with the others on all their keys.
-func (f *keyForm[K]) describe(b []byte, t reflect.Type) []byte {
+func (f *keyForm) describe(b []byte, t reflect.Type) []byte {
 	switch {
 	case t.Kind() == reflect.Array:
 		return f.describe(fmt.Appendf(b, "[%d]", t.Len()), t.Elem())
@@ -91,7 +90,7 @@ func (f *keyForm[K]) describe(b []byte, t reflect.Type) []byte {
 }
 
 // release lets programs with another form use the map, which was destroyed or does not fit.
-func (f *keyForm[K]) release() {
+func (f *keyForm) release() {
 	if f == nil {
 		return
 	}
@@ -101,11 +100,11 @@ func (f *keyForm[K]) release() {
 }
 
 // ChecksKeys reports whether CheckKey has anything to check.
-func (m *Map[K, V]) ChecksKeys() bool { return m.form != nil }
+func (m *MapCore) ChecksKeys() bool { return m.form != nil }
 
-// CheckKey returns ErrMismatch if other programs write a key with other bytes than this one. It asks the hub
-// once in each session.
-func (m *Map[K, V]) CheckKey(ctx context.Context, key K) error {
+// CheckKey returns ErrMismatch if other programs write an encoded key with other bytes than this one. It asks
+// the hub once in each session.
+func (m *MapCore) CheckKey(ctx context.Context, key []byte) error {
 	if m.form == nil {
 		return nil
 	}
@@ -124,7 +123,7 @@ func (m *Map[K, V]) CheckKey(ctx context.Context, key K) error {
 }
 
 // currentForm returns the result of this session's check, or nil.
-func (m *Map[K, V]) currentForm() *confirmedForm[K] {
+func (m *MapCore) currentForm() *confirmedForm {
 	c := m.form.confirmed.Load()
 	if session, ok := m.Node.Ledger.Session(); c == nil || !ok || c.session != session {
 		return nil
@@ -132,7 +131,7 @@ func (m *Map[K, V]) currentForm() *confirmedForm[K] {
 	return c
 }
 
-func (m *Map[K, V]) confirmForm(ctx context.Context) (*confirmedForm[K], error) {
+func (m *MapCore) confirmForm(ctx context.Context) (*confirmedForm, error) {
 	f := m.form
 	select {
 	case f.checking <- struct{}{}:
@@ -146,17 +145,18 @@ func (m *Map[K, V]) confirmForm(ctx context.Context) (*confirmedForm[K], error) 
 
 	// A map can be read while the hub's disk is full, but no object can be opened. With a store as the
 	// purpose, OpenFor does not wait for room.
-	c := &confirmedForm[K]{claim: f.claim.object()}
+	c := &confirmedForm{claim: f.claim.object()}
 	var err error
 	var full *ledger.DiskFullError
 	var other *ledger.KindError
-	switch c.session, err = c.claim.OpenFor(ctx, proto.Op{Verb: proto.VerbMapStore}); {
+	c.session, err = c.claim.OpenFor(ctx, proto.Op{Verb: proto.VerbMapStore})
+	switch {
 	case errors.As(err, &full):
 		if earlier := f.confirmed.Load(); earlier != nil {
 			return earlier, nil
 		}
 	case errors.As(err, &other):
-		return nil, m.keyMismatch(fmt.Sprintf("another node uses it with keys of other fields than %v", reflect.TypeFor[K]()))
+		return nil, m.keyMismatch(fmt.Sprintf("another node uses it with keys of other fields than %v", m.keyType))
 	case err != nil:
 		return nil, m.userError("use", err)
 	}
@@ -172,8 +172,8 @@ func (m *Map[K, V]) confirmForm(ctx context.Context) (*confirmedForm[K], error) 
 
 // compareStoredKeys returns an error if the first keys of the map have another form. If only some have, as
 // after a mistake over HTTP, the other entries must stay usable: then it returns those keys.
-func (m *Map[K, V]) compareStoredKeys(ctx context.Context) (strays map[K]string, err error) {
-	var sample []item[V]
+func (m *MapCore) compareStoredKeys(ctx context.Context) (strays map[string]string, err error) {
+	var sample []MapItem
 	for page, cursor := 0, uint64(0); len(sample) == 0 && page < sampledPages && (page == 0 || cursor != 0); page++ {
 		if sample, cursor, err = m.askPage(ctx, cursor, sampledKeys); err != nil {
 			return nil, err
@@ -181,24 +181,20 @@ func (m *Map[K, V]) compareStoredKeys(ctx context.Context) (strays map[K]string,
 	}
 
 	var misfit string // for the error
-	fitting, strays := 0, map[K]string{}
+	fitting, strays := 0, map[string]string{}
 	for i := range sample {
 		stored := []byte(sample[i].key)
-		key, err := m.keys.codec.New(stored)
-		var own []byte
-		if err == nil {
-			own, err = m.keys.append(nil, key)
-		}
+		_, own, err := m.keys.recode(stored)
 
 		switch {
 		case err != nil:
-			misfit = fmt.Sprintf("it has the key %s, which is no %v", showKey(stored), reflect.TypeFor[K]())
+			misfit = fmt.Sprintf("it has the key %s, which is no %v", showKey(stored), m.keyType)
 		case string(own) == string(stored):
 			fitting++
 		default:
 			misfit = describeMisfit(stored, own)
-			if m.keys.codec.UnknownIn(stored[min(1, len(stored)):]) == "" { // else only a later version can name it
-				strays[m.keys.canonical(key)] = string(stored)
+			if !m.keys.hasUnknown(stored[min(1, len(stored)):]) { // else only a later version can name it
+				strays[string(own)] = string(stored)
 			}
 		}
 	}
@@ -214,14 +210,10 @@ func (m *Map[K, V]) compareStoredKeys(ctx context.Context) (strays map[K]string,
 }
 
 // checkStray returns an error if the only entry of a key is stored in another form.
-func (m *Map[K, V]) checkStray(ctx context.Context, c *confirmedForm[K], key K) error {
-	stored, ok := c.strays[m.keys.canonical(key)]
+func (m *MapCore) checkStray(ctx context.Context, c *confirmedForm, own []byte) error {
+	stored, ok := c.strays[string(own)]
 	if !ok {
 		return nil
-	}
-	own, err := m.keys.append(nil, key)
-	if err != nil {
-		return err
 	}
 
 	a, err := m.Do(ctx, "load", proto.Op{Verb: proto.VerbMapLoad, Key: own}, true)
@@ -238,6 +230,6 @@ func describeMisfit(stored, own []byte) string {
 	return fmt.Sprintf("it has the key %s, which this program writes as %s", showKey(stored), showKey(own))
 }
 
-func (m *Map[K, V]) keyMismatch(reason string) error {
+func (m *MapCore) keyMismatch(reason string) error {
 	return fmt.Errorf("%w: map %q: %s: keep the order, names and tags of the key's fields, tag an added field with `json:\",omitzero\"`, or use a map of another name", ErrMismatch, m.Name, reason)
 }

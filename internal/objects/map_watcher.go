@@ -14,14 +14,6 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// A Change is a change of a map.
-type Change[K comparable, V any] struct {
-	Kind     uint64 // machine.Stored, Deleted, Expired or Cleared
-	Key      K
-	Value    V
-	Revision uint64
-}
-
 // How many changes a watcher keeps for its loop.
 const (
 	maxWatchItems = 8192
@@ -33,8 +25,8 @@ const (
 //
 // It ends by finish, which sets what the loop gets after the last change, and by end, after which no more
 // changes are sent to it.
-type watcher[K comparable, V any] struct {
-	m       *Map[K, V]
+type watcher struct {
+	m       *MapCore
 	allKeys bool
 	key     string // encoded
 
@@ -47,18 +39,26 @@ type watcher[K comparable, V any] struct {
 	mu          sync.Mutex
 	request     uint64 // its number; 0 until it is known
 	isConfirmed bool   // confirmed is closed
-	items       []item[V]
+	items       []MapItem
 	bytes       int
 	err         error // why the watch has ended; the loop gets it after items
 	endSent     bool  // the hub was asked to end the watch
 }
 
-// Watch registers a watch for the changes of a key, or of all keys, and returns an iterator over them. The
-// iterator can be used once.
-func (m *Map[K, V]) Watch(ctx context.Context, key K, allKeys bool) iter.Seq2[Change[K, V], error] {
-	w, err := m.startWatcher(ctx, key, allKeys)
+// watch registers a watch for the changes of an encoded key, or of all keys, and returns an iterator over them.
+// keyErr is why the key could not be encoded, or nil.
+func (m *MapCore) watch(ctx context.Context, key []byte, keyErr error, allKeys bool) iter.Seq2[*MapItem, error] {
+	w := &watcher{m: m, allKeys: allKeys, key: string(key), changed: make(chan struct{}, 1), confirmed: make(chan struct{})}
+
+	err := keyErr
+	if err == nil && !allKeys {
+		err = m.CheckKey(ctx, key)
+	}
+	if err == nil {
+		err = m.store.watch(ctx, w)
+	}
 	if err != nil {
-		return func(yield func(Change[K, V], error) bool) { yield(Change[K, V]{}, err) }
+		return func(yield func(*MapItem, error) bool) { yield(nil, err) }
 	}
 
 	stopAfterFunc := context.AfterFunc(ctx, func() {
@@ -66,38 +66,20 @@ func (m *Map[K, V]) Watch(ctx context.Context, key K, allKeys bool) iter.Seq2[Ch
 		w.end()
 	})
 
-	return func(yield func(Change[K, V], error) bool) {
+	return func(yield func(*MapItem, error) bool) {
 		defer w.end()
 		defer stopAfterFunc()
 		w.loop(ctx, yield)
 	}
 }
 
-func (m *Map[K, V]) startWatcher(ctx context.Context, key K, allKeys bool) (*watcher[K, V], error) {
-	if m.Err != nil {
-		return nil, m.Err
-	}
-
-	w := &watcher[K, V]{m: m, allKeys: allKeys, changed: make(chan struct{}, 1), confirmed: make(chan struct{})}
-	if !allKeys {
-		encoded, err := m.keys.append(nil, key)
-		if err != nil {
-			return nil, err
-		}
-		if err := m.CheckKey(ctx, key); err != nil {
-			return nil, err
-		}
-		w.key = string(encoded)
-	}
-
-	if m.alone != nil {
-		return w, m.alone.watch(ctx, w)
-	}
-	return w, w.begin(ctx)
+// WatchAll is Map.Watch for the changes of all keys.
+func (m *MapCore) WatchAll(ctx context.Context) iter.Seq2[*MapItem, error] {
+	return m.watch(ctx, nil, m.Err, true)
 }
 
-// begin asks the hub for the changes and waits until it has confirmed that.
-func (w *watcher[K, V]) begin(ctx context.Context) error {
+// watch asks the hub for the changes and waits until it has confirmed that.
+func (c *clusterMap) watch(ctx context.Context, w *watcher) error {
 	err := errTryAgain
 	for errors.Is(err, errTryAgain) {
 		err = w.sendWatch(ctx)
@@ -117,7 +99,7 @@ func (w *watcher[K, V]) begin(ctx context.Context) error {
 
 // sendWatch asks the hub for the changes. It returns errTryAgain if the session was lost before the hub was
 // asked.
-func (w *watcher[K, V]) sendWatch(ctx context.Context) (err error) {
+func (w *watcher) sendWatch(ctx context.Context) (err error) {
 	w.obj = w.m.object()
 	if w.session, err = w.obj.Open(ctx); err != nil {
 		return w.m.userError("watch", err)
@@ -146,16 +128,16 @@ func (w *watcher[K, V]) sendWatch(ctx context.Context) (err error) {
 }
 
 // loop yields the changes, and then why the watch has ended.
-func (w *watcher[K, V]) loop(ctx context.Context, yield func(Change[K, V], error) bool) {
+func (w *watcher) loop(ctx context.Context, yield func(*MapItem, error) bool) {
 	for {
 		items, ended := w.takeItems()
 		if err := context.Cause(ctx); err != nil {
-			yield(Change[K, V]{}, err)
+			yield(nil, err)
 			return
 		}
 
 		for i := range items {
-			if !yield(w.m.decodeChange(&items[i])) {
+			if !yield(&items[i], nil) {
 				return
 			}
 		}
@@ -163,7 +145,7 @@ func (w *watcher[K, V]) loop(ctx context.Context, yield func(Change[K, V], error
 		switch {
 		case len(items) > 0: // there may be more by now
 		case ended != nil:
-			yield(Change[K, V]{}, ended)
+			yield(nil, ended)
 			return
 		default:
 			select {
@@ -174,23 +156,15 @@ func (w *watcher[K, V]) loop(ctx context.Context, yield func(Change[K, V], error
 	}
 }
 
-func (w *watcher[K, V]) takeItems() (items []item[V], ended error) {
+func (w *watcher) takeItems() (items []MapItem, ended error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	items, w.items, w.bytes = w.items, nil, 0
 	return items, w.err
 }
 
-func (m *Map[K, V]) decodeChange(e *item[V]) (c Change[K, V], err error) {
-	c.Kind, c.Revision = e.kind, e.rev
-	if e.kind != machine.Cleared {
-		c.Key, c.Value, err = m.decodeItem(e)
-	}
-	return c, err
-}
-
 // push adds a change. It returns false if the watch has ended, maybe because the loop is too slow.
-func (w *watcher[K, V]) push(e item[V]) bool {
+func (w *watcher) push(e MapItem) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -209,7 +183,7 @@ func (w *watcher[K, V]) push(e item[V]) bool {
 }
 
 // finish sets why the watch has ended. Only the first reason counts.
-func (w *watcher[K, V]) finish(reason error) {
+func (w *watcher) finish(reason error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err == nil {
@@ -218,7 +192,7 @@ func (w *watcher[K, V]) finish(reason error) {
 	w.wake()
 }
 
-func (w *watcher[K, V]) wake() {
+func (w *watcher) wake() {
 	select {
 	case w.changed <- struct{}{}:
 	default:
@@ -226,13 +200,13 @@ func (w *watcher[K, V]) wake() {
 }
 
 // end ends the watch, so that no more changes are sent.
-func (w *watcher[K, V]) end() {
+func (w *watcher) end() {
 	w.finish(context.Canceled)
-	if w.m.alone != nil {
-		w.m.alone.unwatch(w)
-		return
-	}
+	w.m.store.unwatch(w)
+}
 
+// unwatch asks the hub to end a watch, once.
+func (c *clusterMap) unwatch(w *watcher) {
 	w.mu.Lock()
 	request := w.request
 	send := request != 0 && !w.endSent
@@ -244,7 +218,7 @@ func (w *watcher[K, V]) end() {
 	}
 }
 
-func (w *watcher[K, V]) setConfirmed() {
+func (w *watcher) setConfirmed() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.isConfirmed {
@@ -254,14 +228,14 @@ func (w *watcher[K, V]) setConfirmed() {
 }
 
 // Output implements ledger.Receiver.
-func (w *watcher[K, V]) Output(o *proto.Output) (done bool) {
+func (w *watcher) Output(o *proto.Output) (done bool) {
 	switch o.Code {
 	case machine.OK:
 		w.setConfirmed()
 		return false
 
 	case machine.Changed:
-		e := item[V]{kind: o.Aux, key: string(o.Key), rev: o.Num}
+		e := MapItem{Kind: o.Aux, Revision: o.Num, key: string(o.Key)}
 		if o.Aux == machine.Stored {
 			e.encoded = bytes.Clone(o.Val)
 		}
@@ -282,7 +256,7 @@ func (w *watcher[K, V]) Output(o *proto.Output) (done bool) {
 }
 
 // Lost implements ledger.Receiver.
-func (w *watcher[K, V]) Lost() {
+func (w *watcher) Lost() {
 	w.finish(fmt.Errorf("%w while watching map %q: changes may be missing", w.m.lostError(), w.m.Name))
 	w.setConfirmed()
 }

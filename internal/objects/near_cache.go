@@ -26,43 +26,49 @@ const (
 // removed.
 //
 // load takes no lock. Everything else holds mu.
-type nearCache[K comparable, V any] struct {
-	byKey sync.Map // K → *nearEntry[K, V]
+type nearCache struct {
+	byKey sync.Map // boxed key → *nearEntry
 
 	mu       sync.Mutex
-	entries  map[string]*nearEntry[K, V] // by encoded key
-	ring     []*nearEntry[K, V]          // the same entries, for evict
-	hand     int                         // index in ring where evict goes on
+	entries  map[string]*nearEntry // by encoded key
+	ring     []*nearEntry          // the same entries, for evict
+	hand     int                   // index in ring where evict goes on
 	bytes    int
 	limit    int    // of entries; 0 means nearEntries
 	maxBytes int    // 0 means nearBytes
 	lastDrop uint64 // number of the last VerbMapDrop; see update
 }
 
-type nearEntry[K comparable, V any] struct {
-	key        K
+type nearEntry struct {
+	key        any // boxed
 	encodedKey string
-	value      atomic.Pointer[nearValue[V]]
+	value      atomic.Pointer[nearValue]
 	used       atomic.Bool // it was read since evict has passed it
 	index      int         // in ring
 	size       int
 }
 
 // A nearValue is the value of an entry at a revision. It is valid as long as its session.
-type nearValue[V any] struct {
+type nearValue struct {
 	session machine.Session
 	rev     uint64
 	encoded []byte
-	decoded atomic.Pointer[V] // nil, or the decoded value, if that can be shared
+	decoded atomic.Pointer[cell] // nil, or the decoded value, if that can be shared
 }
 
-func (n *nearCache[K, V]) load(key K) *nearValue[V] {
-	p, ok := n.byKey.Load(key)
+// load returns the value of a boxed, canonical key, or nil.
+func (n *nearCache) load(key any) *nearValue {
+	found, _ := n.byKey.Load(key)
+	return useNear(found)
+}
+
+// useNear returns the value of what was found in nearCache.byKey, or nil, and notes that it was read.
+func useNear(found any) *nearValue {
+	e, ok := found.(*nearEntry)
 	if !ok {
 		return nil
 	}
 
-	e := p.(*nearEntry[K, V])
 	if !e.used.Load() { // a write would slow down other readers
 		e.used.Store(true)
 	}
@@ -75,7 +81,7 @@ func (n *nearCache[K, V]) load(key K) *nearValue[V] {
 // An entry that was loaded is added, unless a VerbMapDrop was sent after the Load. For this may have removed the
 // hub's note that the node keeps the entry, or it follows a change whose answer nobody waited for. It does
 // not matter which key was dropped: drops are rare, and many come at once.
-func (n *nearCache[K, V]) update(c *mapCall[K, V], session machine.Session, number uint64) {
+func (n *nearCache) update(c *mapCall, session machine.Session, number uint64) {
 	if c.code != machine.OK {
 		return
 	}
@@ -84,13 +90,13 @@ func (n *nearCache[K, V]) update(c *mapCall[K, V], session machine.Session, numb
 	case proto.VerbMapLoad:
 		hubNotes := c.aux == 1
 		if hubNotes {
-			c.entry = &nearValue[V]{session: session, rev: c.num, encoded: c.value}
+			c.entry = &nearValue{session: session, rev: c.num, encoded: c.value}
 			n.add(c, number)
 		}
 	case proto.VerbMapStore, proto.VerbMapCompareAndSwap:
 		n.mu.Lock()
 		if e := n.entries[string(c.sentKey)]; e != nil { // the hub still notes that the node keeps the entry
-			n.setValue(e, &nearValue[V]{session: session, rev: c.num, encoded: bytes.Clone(c.sentValue)})
+			n.setValue(e, &nearValue{session: session, rev: c.num, encoded: bytes.Clone(c.sentValue)})
 			n.evict(c.m.object(), session)
 		}
 		n.mu.Unlock()
@@ -103,7 +109,7 @@ func (n *nearCache[K, V]) update(c *mapCall[K, V], session machine.Session, numb
 }
 
 // add adds the entry of c, which was loaded by the operation with the given number.
-func (n *nearCache[K, V]) add(c *mapCall[K, V], number uint64) {
+func (n *nearCache) add(c *mapCall, number uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -116,9 +122,9 @@ func (n *nearCache[K, V]) add(c *mapCall[K, V], number uint64) {
 		return
 	}
 
-	e := &nearEntry[K, V]{key: c.key, encodedKey: string(c.sentKey), index: len(n.ring)}
+	e := &nearEntry{key: c.m.keys.box(c.key), encodedKey: string(c.sentKey), index: len(n.ring)}
 	if n.entries == nil {
-		n.entries = map[string]*nearEntry[K, V]{}
+		n.entries = map[string]*nearEntry{}
 	}
 	n.entries[e.encodedKey] = e
 	n.ring = append(n.ring, e)
@@ -127,7 +133,7 @@ func (n *nearCache[K, V]) add(c *mapCall[K, V], number uint64) {
 	n.evict(c.m.object(), c.entry.session)
 }
 
-func (n *nearCache[K, V]) setValue(e *nearEntry[K, V], v *nearValue[V]) {
+func (n *nearCache) setValue(e *nearEntry, v *nearValue) {
 	const overhead = 200 // bytes for the structs and the maps
 	n.bytes -= e.size
 	e.size = 2*len(e.encodedKey) + len(v.encoded) + overhead
@@ -137,7 +143,7 @@ func (n *nearCache[K, V]) setValue(e *nearEntry[K, V], v *nearValue[V]) {
 
 // forgetUnknown removes what an operation may have changed whose answer the caller has not waited for. The
 // next Load asks the hub, which has applied the change by then, if it is ever applied.
-func (n *nearCache[K, V]) forgetUnknown(c *mapCall[K, V]) {
+func (n *nearCache) forgetUnknown(c *mapCall) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -151,7 +157,7 @@ func (n *nearCache[K, V]) forgetUnknown(c *mapCall[K, V]) {
 
 // sendDrop tells the hub that the node does not keep an entry any more. If that fails, the hub sends a
 // notification that is not needed.
-func (n *nearCache[K, V]) sendDrop(obj *ledger.Object, session machine.Session, key []byte) {
+func (n *nearCache) sendDrop(obj *ledger.Object, session machine.Session, key []byte) {
 	if number, err := obj.Start(session, nil, proto.Op{Verb: proto.VerbMapDrop, Key: key}); err == nil {
 		n.lastDrop = number
 	}
@@ -160,7 +166,7 @@ func (n *nearCache[K, V]) sendDrop(obj *ledger.Object, session machine.Session, 
 // evict does nothing unless the cache is too large. Then it removes entries that were not read lately, until
 // an eighth of the room is free. It goes round the ring, and spares an entry once if it was read since the
 // last time (the clock algorithm).
-func (n *nearCache[K, V]) evict(obj *ledger.Object, session machine.Session) {
+func (n *nearCache) evict(obj *ledger.Object, session machine.Session) {
 	limit, maxBytes := cmp.Or(n.limit, nearEntries), cmp.Or(n.maxBytes, nearBytes)
 	if len(n.ring) <= limit && n.bytes <= maxBytes {
 		return
@@ -180,17 +186,17 @@ func (n *nearCache[K, V]) evict(obj *ledger.Object, session machine.Session) {
 }
 
 // resize replaces both limits by one of bytes.
-func (n *nearCache[K, V]) resize(m *Map[K, V], size int) {
+func (n *nearCache) resize(b *Base, size int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	n.limit, n.maxBytes = machine.MaxCachers, max(size, 1)
 	if len(n.ring) > 0 {
-		n.evict(m.object(), 0)
+		n.evict(b.object(), 0)
 	}
 }
 
-func (n *nearCache[K, V]) removeEntry(e *nearEntry[K, V]) {
+func (n *nearCache) removeEntry(e *nearEntry) {
 	n.byKey.Delete(e.key)
 	delete(n.entries, e.encodedKey)
 	n.bytes -= e.size
@@ -204,7 +210,7 @@ func (n *nearCache[K, V]) removeEntry(e *nearEntry[K, V]) {
 }
 
 // hide makes an entry absent until update sets its new value or removes it.
-func (n *nearCache[K, V]) hide(key []byte) {
+func (n *nearCache) hide(key []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if e := n.entries[string(key)]; e != nil {
@@ -212,7 +218,7 @@ func (n *nearCache[K, V]) hide(key []byte) {
 	}
 }
 
-func (n *nearCache[K, V]) remove(key []byte) {
+func (n *nearCache) remove(key []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if e := n.entries[string(key)]; e != nil {
@@ -220,26 +226,26 @@ func (n *nearCache[K, V]) remove(key []byte) {
 	}
 }
 
-func (n *nearCache[K, V]) clear() {
+func (n *nearCache) clear() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.clearLocked()
 }
 
-func (n *nearCache[K, V]) clearLocked() {
+func (n *nearCache) clearLocked() {
 	n.byKey.Clear()
 	n.entries, n.ring, n.hand, n.bytes = nil, nil, 0, 0
 }
 
 // loseSession removes everything. In the next session, the numbers of operations begin again.
-func (n *nearCache[K, V]) loseSession() {
+func (n *nearCache) loseSession() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.clearLocked()
 	n.lastDrop = 0
 }
 
-func (n *nearCache[K, V]) len() int {
+func (n *nearCache) len() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.ring)

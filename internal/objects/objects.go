@@ -18,7 +18,8 @@
 //   - Request is an operation with several answers. Barriers use it.
 //   - Granter is an object that grants something until it is released: a semaphore or an
 //     election.
-//   - Lock, Map, Queue, Space, Subscription and Observer have a file each.
+//   - Lock, Space, Subscription and Observer have a file each.
+//   - Map and Queue are generic. What needs no types is in MapCore and QueueCore, so that it is compiled once.
 //   - Tx is an attempt of a transaction. The files tx_*.go have what it does to each kind of object.
 //
 // # Failures

@@ -8,19 +8,17 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// A Queue is a named queue at a node. Its items are in the ledger, and every operation goes there. In a
-// process that is alone, an aloneQueue has the items.
+// A Queue is a named queue at a node. Its items are in the ledger, and its Core sends every operation there. In
+// a process that is alone, an aloneQueue has the items.
+//
+// Like a Map, it embeds nothing, because each instantiation would get a wrapper for each promoted method.
 type Queue[T any] struct {
-	*Base
-
+	Core  *QueueCore
 	items codec.Of[T]
-	bound machine.Bound
 	alone *aloneQueue[T] // nil in a cluster
 }
 
@@ -32,14 +30,8 @@ func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
 	id := ID{Kind: proto.KindQueue, Name: name, Param: uint64(capacity)}
 
 	existing := Share(h, id, func() *Queue[T] {
-		q := &Queue[T]{items: codec.ForRoundTrip[T](), bound: machine.Bound{Capacity: capacity, Limit: maxItems}}
-		q.Base = NewBase(h, id, q)
-		if capacity < 0 || capacity > maxItems {
-			q.Err = fmt.Errorf("%w: the capacity of queue %q is 0 to %d, not %d", ErrInvalid, name, maxItems, capacity)
-		}
-		if q.Err == nil {
-			q.Err = CheckType[T](q.Base, "the items")
-		}
+		q := &Queue[T]{items: codec.ForRoundTrip[T]()}
+		q.Core = newQueueCore(NewBase(h, id, q), machine.Bound{Capacity: capacity, Limit: maxItems}, q.items.EncodeFault())
 		if h.Node.Ledger.Alone() {
 			q.alone = newAloneQueue(q, numbers)
 		}
@@ -47,13 +39,13 @@ func GetQueue[T any](h Host, name string, capacity, maxItems int) *Queue[T] {
 	})
 	if q, ok := existing.(*Queue[T]); ok {
 		if q.alone != nil {
-			q.pin()
+			q.Core.pin()
 		}
 		return q
 	}
 
-	q := &Queue[T]{Base: NewBase(h, id, nil)}
-	q.Err = fmt.Errorf("%w: queue %q has another type of items in this process: %s, not %v", ErrMismatch, name, existing, q)
+	q := &Queue[T]{Core: &QueueCore{Base: NewBase(h, id, nil)}}
+	q.Core.Err = fmt.Errorf("%w: queue %q has another type of items in this process: %s, not %v", ErrMismatch, name, existing, q)
 	return q
 }
 
@@ -73,7 +65,7 @@ func (q *Queue[T]) Lost() {
 
 // Destroy destroys the queue for all nodes.
 func (q *Queue[T]) Destroy(ctx context.Context) error {
-	if err := q.Base.Destroy(ctx); err != nil {
+	if err := q.Core.Destroy(ctx); err != nil {
 		return err
 	}
 	if q.alone != nil {
@@ -84,7 +76,7 @@ func (q *Queue[T]) Destroy(ctx context.Context) error {
 
 // Size describes the queue of a process that is alone.
 func (q *Queue[T]) Size() Size {
-	s := Size{Kind: q.Kind, Name: q.Name}
+	s := Size{Kind: q.Core.Kind, Name: q.Core.Name}
 	if q.alone != nil {
 		s.Length, s.Takers, s.Putters = q.alone.size()
 	}
@@ -96,11 +88,11 @@ var encodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Put adds an item at the end. If there is no room, it waits or returns false.
 func (q *Queue[T]) Put(ctx context.Context, item T, wait bool) (bool, error) {
-	if q.Err != nil {
-		return false, q.Err
+	if q.Core.Err != nil {
+		return false, q.Core.Err
 	}
 	if q.alone != nil {
-		item, err := AsSent(q.Base, q.items, item, 0)
+		item, err := AsSent(q.Core.Base, q.items, item, 0)
 		if err != nil {
 			return false, err
 		}
@@ -113,105 +105,66 @@ func (q *Queue[T]) Put(ctx context.Context, item T, wait bool) (bool, error) {
 	if *buf, err = q.items.Append((*buf)[:0], item); err != nil {
 		return false, fmt.Errorf("%w: item: %w", ErrInvalid, err)
 	}
+	return q.Core.put(ctx, *buf, wait)
+}
 
-	op := proto.Op{Verb: proto.VerbQueuePut, Val: *buf}
-	var a ledger.Answer
-	if wait {
-		a, err = q.object().Wait(ctx, op)
-	} else {
-		op.B = 1
-		a, err = q.object().Do(ctx, op, false)
+// PutSome puts the first of the given items, without waiting for the answer to each. It returns how many of
+// them are in the queue. If it returns fewer than there are and no error, the caller continues with the
+// others.
+func (q *Queue[T]) PutSome(ctx context.Context, items []T) (int, error) {
+	if q.Core.Err != nil {
+		return 0, q.Core.Err
 	}
-	if err != nil {
-		return false, q.userError("put", err)
+	if q.alone == nil {
+		return q.Core.putSome(ctx, len(items), func(dst []byte, i int) ([]byte, error) { return q.items.Append(dst, items[i]) })
 	}
-	return q.putResult(a.Code, wait)
-}
 
-// putResult returns the result of a Put for the answer of the ledger.
-func (q *Queue[T]) putResult(code machine.Code, wait bool) (bool, error) {
-	switch {
-	case code == machine.OK:
-		return true, nil
-	case code == machine.Refused && wait: // a queue without a capacity does not let anybody wait
-		return false, q.fullError()
-	case code == machine.Refused:
-		return false, nil
+	for i, item := range items {
+		if _, err := q.Put(ctx, item, true); err != nil {
+			return i, err
+		}
 	}
-	return false, fmt.Errorf("%w: put into queue %q", ErrInvalid, q.Name)
-}
-
-// fullError is the error of a queue that has no capacity, and as many items as a queue may have.
-func (q *Queue[T]) fullError() error {
-	return fmt.Errorf("%w: queue %q has %d items", fault.ErrOverloaded, q.Name, q.bound.Limit)
-}
-
-// An itemTaker collects an answer with one item at most.
-type itemTaker struct {
-	code machine.Code
-	item []byte
-}
-
-// Collect implements ledger.Collector.
-func (t *itemTaker) Collect(_ machine.Session, o *proto.Output) (done bool) {
-	t.code, t.item = o.Code, append(t.item[:0], o.Val...)
-	return true
+	return len(items), nil
 }
 
 // Take removes the first item and returns it. If there is none, it waits or returns false.
 func (q *Queue[T]) Take(ctx context.Context, wait bool) (v T, ok bool, err error) {
 	switch {
-	case q.Err != nil:
-		return v, false, q.Err
+	case q.Core.Err != nil:
+		return v, false, q.Core.Err
 	case q.alone != nil:
 		return q.alone.take(ctx, wait)
-	case wait:
-		return q.askItem(ctx, "take", proto.Op{Verb: proto.VerbQueueTake, A: 1}, true)
 	}
-	return q.askItem(ctx, "take", proto.Op{Verb: proto.VerbQueueTake, A: 1, B: 1}, false)
+	return q.decodeFound(q.Core.take(ctx, wait))
 }
 
 // Peek returns the first item.
 func (q *Queue[T]) Peek(ctx context.Context) (v T, ok bool, err error) {
 	switch {
-	case q.Err != nil:
-		return v, false, q.Err
+	case q.Core.Err != nil:
+		return v, false, q.Core.Err
 	case q.alone != nil:
 		if v, ok, err = q.alone.peek(ctx); ok {
-			v, err = AsSent(q.Base, q.items, v, 0)
+			v, err = AsSent(q.Core.Base, q.items, v, 0)
 		}
 		return v, ok, err
 	}
-	return q.askItem(ctx, "peek", proto.Op{Verb: proto.VerbQueuePeek}, false)
+	return q.decodeFound(q.Core.askItem(ctx, "peek", proto.Op{Verb: proto.VerbQueuePeek}, false))
 }
 
-// askItem sends an operation that is answered with an item, or with Refused if there is none.
-func (q *Queue[T]) askItem(ctx context.Context, what string, op proto.Op, wait bool) (v T, ok bool, err error) {
-	t := &itemTaker{}
-	if wait {
-		err = q.object().WaitInto(ctx, op, t)
-	} else {
-		readsOnly := op.Verb == proto.VerbQueuePeek
-		err = q.object().DoInto(ctx, op, t, readsOnly)
+// decodeFound decodes the result of QueueCore.askItem.
+func (q *Queue[T]) decodeFound(item []byte, found bool, askErr error) (v T, ok bool, err error) {
+	if !found {
+		return v, false, askErr
 	}
-	if err != nil {
-		return v, false, q.userError(what, err)
-	}
-
-	switch t.code {
-	case machine.OK:
-		v, err = q.decode(t.item)
-		return v, err == nil, err
-	case machine.Refused:
-		return v, false, nil
-	}
-	return v, false, fmt.Errorf("%w: %s of queue %q", ErrInvalid, what, q.Name)
+	v, err = q.decode(item)
+	return v, err == nil, err
 }
 
 func (q *Queue[T]) decode(b []byte) (T, error) {
 	v, err := q.items.New(b)
 	if err != nil {
-		err = fmt.Errorf("%w: an item of queue %q: %w", ErrInvalid, q.Name, err)
+		err = fmt.Errorf("%w: an item of queue %q: %w", ErrInvalid, q.Core.Name, err)
 	}
 	return v, err
 }
@@ -219,70 +172,29 @@ func (q *Queue[T]) decode(b []byte) (T, error) {
 // Len returns the number of items.
 func (q *Queue[T]) Len(ctx context.Context) (int, error) {
 	switch {
-	case q.Err != nil:
-		return 0, q.Err
+	case q.Core.Err != nil:
+		return 0, q.Core.Err
 	case q.alone != nil:
 		return q.alone.len(ctx)
 	}
-	a, err := q.Do(ctx, "len", proto.Op{Verb: proto.VerbQueueLen}, true)
-	return int(a.Num), err
-}
-
-// An itemsTaker collects an answer with several items.
-type itemsTaker struct {
-	mu   sync.Mutex // outputs may still come when the context has ended
-	code machine.Code
-	data []byte
-	ends []int // of each item in data
-}
-
-// Collect implements ledger.Collector.
-func (t *itemsTaker) Collect(_ machine.Session, o *proto.Output) (done bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	t.code = o.Code
-	if o.Code != machine.OK {
-		return true
-	}
-	t.data = append(t.data, o.Val...)
-	t.ends = append(t.ends, len(t.data))
-	isLast := o.Aux == 0
-	return isLast
+	return q.Core.len(ctx)
 }
 
 // TakeSome removes up to limit items and returns them. verb is VerbQueueTake or VerbQueueDrain. With wait, it waits while
 // there is no item. It may return items together with an error.
 func (q *Queue[T]) TakeSome(ctx context.Context, verb proto.Verb, limit int, wait bool) ([]T, error) {
-	if q.Err != nil {
-		return nil, q.Err
+	if q.Core.Err != nil {
+		return nil, q.Core.Err
 	}
 	if q.alone != nil {
 		return q.alone.takeSome(ctx, limit, wait)
 	}
 
-	t := &itemsTaker{}
-	op := proto.Op{Verb: verb, A: uint64(limit)}
-	var err error
-	if wait {
-		err = q.object().WaitInto(ctx, op, t)
-	} else {
-		err = q.object().DoInto(ctx, op, t, false)
-	}
-	if err != nil {
-		err = q.userError("take", err)
-	}
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err == nil && t.code != machine.OK && t.code != machine.Refused {
-		return nil, fmt.Errorf("%w: take of queue %q", ErrInvalid, q.Name)
-	}
-
-	items := make([]T, 0, len(t.ends))
+	data, ends, err := q.Core.takeSome(ctx, verb, limit, wait)
+	items := make([]T, 0, len(ends))
 	start := 0
-	for _, end := range t.ends {
-		v, decodeErr := q.decode(t.data[start:end:end])
+	for _, end := range ends {
+		v, decodeErr := q.decode(data[start:end:end])
 		start = end
 		if decodeErr != nil {
 			err = errors.Join(err, decodeErr)
@@ -296,67 +208,16 @@ func (q *Queue[T]) TakeSome(ctx context.Context, verb proto.Verb, limit int, wai
 // Transfer moves the first item to the end of another queue of the same node, and returns it. It waits while
 // that is not possible.
 func (q *Queue[T]) Transfer(ctx context.Context, to *Queue[T]) (v T, err error) {
-	if err := errors.Join(q.Err, to.Err); err != nil {
+	if err := errors.Join(q.Core.Err, to.Core.Err); err != nil {
 		return v, err
 	}
 	if q.alone != nil {
 		return q.alone.transfer(ctx, to.alone)
 	}
 
-	for {
-		v, err := q.transferInSession(ctx, to)
-		if !errors.Is(err, errTryAgain) {
-			return v, err
-		}
-	}
-}
-
-// transferInSession asks the hub for a Transfer. It returns errTryAgain if the operation was not sent, or if
-// the hub has answered that it may be possible now.
-func (q *Queue[T]) transferInSession(ctx context.Context, to *Queue[T]) (v T, err error) {
-	from, into := q.object(), to.object()
-	session, err := from.Open(ctx)
+	item, err := q.Core.transfer(ctx, to.Core)
 	if err != nil {
-		return v, q.userError("transfer", err)
+		return v, err
 	}
-	intoSession, err := into.Open(ctx)
-	if err != nil {
-		return v, to.userError("transfer", err)
-	}
-	if session != intoSession {
-		return v, errTryAgain
-	}
-
-	t := &itemTaker{}
-	err = from.WaitInSession(ctx, session, proto.Op{Verb: proto.VerbQueueTransfer, A: into.Handle(), Local: into}, t)
-	switch {
-	case ledger.NotSent(err):
-		return v, errTryAgain
-	case errors.Is(err, ledger.ErrGone):
-		return v, q.transferGone(ctx, to)
-	case err != nil:
-		return v, q.userError("transfer", err)
-	}
-
-	switch t.code {
-	case machine.OK:
-		return q.decode(t.item)
-	case machine.Refused:
-		return v, to.fullError()
-	case machine.Wake:
-		if err := context.Cause(ctx); err != nil {
-			return v, err
-		}
-		return v, errTryAgain
-	}
-	return v, fmt.Errorf("%w: transfer from queue %q to %q", ErrInvalid, q.Name, to.Name)
-}
-
-// transferGone returns the error of a Transfer between two queues of which one was destroyed. Len notices
-// which one it was and closes its handle, so that the next operation creates the queue again.
-func (q *Queue[T]) transferGone(ctx context.Context, to *Queue[T]) error {
-	err := q.userError("transfer", ledger.ErrGone)
-	_, _ = q.Len(ctx)
-	_, _ = to.Len(ctx)
-	return err
+	return q.decode(item)
 }

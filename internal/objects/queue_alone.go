@@ -64,7 +64,7 @@ func getAloneNumbers(h Host) *aloneNumbers {
 func newAloneQueue[T any](q *Queue[T], numbers *aloneNumbers) *aloneQueue[T] {
 	return &aloneQueue[T]{
 		q: q, numbers: numbers, id: machine.Session(numbers.objects.Add(1)),
-		aloneLock: aloneLock{base: q.Base}, waiting: map[uint64]*queueWaiter[T]{},
+		aloneLock: aloneLock{base: q.Core.Base}, waiting: map[uint64]*queueWaiter[T]{},
 	}
 }
 
@@ -135,7 +135,7 @@ func (a *aloneQueue[T]) wait(ctx context.Context, who machine.Who, what string) 
 	case 0:
 		return item, 0, fault.ErrLeft
 	case machine.Gone:
-		return item, 0, a.q.userError(what, ledger.ErrGone)
+		return item, 0, a.q.Core.userError(what, ledger.ErrGone)
 	}
 	return w.item, w.code, nil
 }
@@ -160,18 +160,18 @@ func (a *aloneQueue[T]) put(ctx context.Context, item T, wait bool) (bool, error
 	}
 
 	who := a.newRequest()
-	a.machine.Put(&a.out, who, item, a.q.bound, wait)
+	a.machine.Put(&a.out, who, item, a.q.Core.bound, wait)
 	code, _ := a.readAnswer(who)
 	if code != 0 || !wait {
 		a.mu.Unlock()
-		return a.q.putResult(code, wait)
+		return a.q.Core.putResult(code, wait)
 	}
 
 	_, code, err := a.wait(ctx, who, "put")
 	if err != nil {
 		return false, err
 	}
-	return a.q.putResult(code, wait)
+	return a.q.Core.putResult(code, wait)
 }
 
 func (a *aloneQueue[T]) take(ctx context.Context, wait bool) (item T, ok bool, err error) {
@@ -285,7 +285,7 @@ func (a *aloneQueue[T]) transfer(ctx context.Context, to *aloneQueue[T]) (item T
 
 		// The numbers of transfers are above those of all other requests.
 		who := machine.Who{Req: 1<<63 + a.numbers.transfers.Add(1)}
-		machine.Transfer(&a.out, &a.machine, &to.machine, who, to.q.bound, true)
+		machine.Transfer(&a.out, &a.machine, &to.machine, who, to.q.Core.bound, true)
 
 		var code machine.Code
 		for i := range a.out.Effects {
@@ -319,9 +319,9 @@ func (a *aloneQueue[T]) transferError(to *aloneQueue[T], code machine.Code) erro
 	case machine.OK:
 		return nil
 	case machine.Refused:
-		return to.q.fullError()
+		return to.q.Core.fullError()
 	}
-	return fmt.Errorf("%w: transfer from queue %q to %q", ErrInvalid, a.q.Name, to.q.Name)
+	return fmt.Errorf("%w: transfer from queue %q to %q", ErrInvalid, a.q.Core.Name, to.q.Core.Name)
 }
 
 // waitForTransfer waits until a transfer may be possible. The caller holds mu of both queues, and

@@ -18,25 +18,16 @@ const (
 	maxPutBytes = 4 << 20
 )
 
-// PutSome puts the first of the given items, without waiting for the answer to each. It returns how many of
-// them are in the queue. If it returns fewer than there are and no error, the caller continues with the
-// others.
-func (q *Queue[T]) PutSome(ctx context.Context, items []T) (int, error) {
-	if q.Err != nil {
-		return 0, q.Err
-	}
-	if q.alone != nil {
-		return q.putSomeAlone(ctx, items)
-	}
-
+// putSome is Queue.PutSome for so many items. appendItem appends the encoded item with index i to dst.
+func (q *QueueCore) putSome(ctx context.Context, count int, appendItem func(dst []byte, i int) ([]byte, error)) (int, error) {
 	obj := q.object()
 	session, err := obj.OpenFor(ctx, proto.Op{Verb: proto.VerbQueuePut})
 	if err != nil {
 		return 0, q.userError("put", err)
 	}
 
-	b := newPutBatch(obj.Handle(), min(len(items), maxPutItems))
-	sendErr := q.sendPuts(b, obj, session, items)
+	b := newPutBatch(obj.Handle(), min(count, maxPutItems))
+	sendErr := q.sendPuts(b, obj, session, appendItem)
 	if errors.Is(sendErr, errTryAgain) {
 		return 0, context.Cause(ctx)
 	}
@@ -67,22 +58,13 @@ func (q *Queue[T]) PutSome(ctx context.Context, items []T) (int, error) {
 	}
 }
 
-func (q *Queue[T]) putSomeAlone(ctx context.Context, items []T) (int, error) {
-	for i, item := range items {
-		if _, err := q.Put(ctx, item, true); err != nil {
-			return i, err
-		}
-	}
-	return len(items), nil
-}
-
 // sendPuts sends items until the batch is full. It returns why it has stopped earlier, if the caller has to
 // know: errTryAgain if nothing was sent because the session was lost.
-func (q *Queue[T]) sendPuts(b *putBatch, obj *ledger.Object, session machine.Session, items []T) (err error) {
+func (q *QueueCore) sendPuts(b *putBatch, obj *ledger.Object, session machine.Session, appendItem func(dst []byte, i int) ([]byte, error)) (err error) {
 	var buf []byte
 	bytes := 0
 	for i := range b.receivers {
-		if buf, err = q.items.Append(buf[:0], items[i]); err != nil {
+		if buf, err = appendItem(buf[:0], i); err != nil {
 			return fmt.Errorf("%w: item: %w", ErrInvalid, err)
 		}
 		bytes += len(buf)
@@ -107,7 +89,7 @@ func (q *Queue[T]) sendPuts(b *putBatch, obj *ledger.Object, session machine.Ses
 
 // putSomeResult returns the result of PutSome for the answers to its puts. sendErr is why no more items were
 // sent.
-func (q *Queue[T]) putSomeResult(ctx context.Context, codes []machine.Code, sendErr error) (int, error) {
+func (q *QueueCore) putSomeResult(ctx context.Context, codes []machine.Code, sendErr error) (int, error) {
 	for i, code := range codes {
 		switch code {
 		case machine.OK:

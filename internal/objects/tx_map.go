@@ -2,91 +2,54 @@ package objects
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
 
 // A mapPart is what a transaction does to a map. An entry is checked by its revision.
-type mapPart[K comparable, V any] struct {
+type mapPart struct {
 	partBase
-	m       *Map[K, V]
-	entries []txEntry[K, V]
-	byKey   map[K]int // index in entries; nil while there are few
-	now     int64     // of the aloneMap, while it is locked
-	room    [1]txEntry[K, V]
+	m       *MapCore
+	entries []txEntry
+	keys    interface{ reset() } // the txKeys that has the part; nil for CommitNamed
+	now     int64                // of the aloneMap, while it is locked
+	room    [1]txEntry
 }
 
 // A txEntry is a key that a transaction has read or changed.
-type txEntry[K comparable, V any] struct {
-	key        K
-	encodedKey string         // in a process that is alone
-	call       *mapCall[K, V] // in a cluster: has the encoded key and value, and updates the near cache
-	value      V              // as the transaction sees it, if known, in a process that is alone
-	loaded     *nearValue[V]  // what the transaction has read, in a cluster
-	rev        uint64         // that it must have, if read
+type txEntry struct {
+	key        any        // a key pointer
+	encodedKey string     // in a process that is alone
+	call       *mapCall   // in a cluster: has the encoded key and value, and updates the near cache
+	value      *cell      // as the transaction sees it, in a process that is alone; its own only if changed
+	loaded     *nearValue // what the transaction has read, in a cluster
+	rev        uint64     // that it must have, if read
 	ttl        int64
-	front      *aloneEntry[V] // where the process that is alone has it; may be nil
-	hidden     *aloneValue[V] // what hideChanged has taken out of front
+	front      *aloneEntry // where the process that is alone has it; may be nil
+	hidden     *cell       // what hideChanged has taken out of front
 
 	read, near    bool
 	known, exists bool
 	changed       bool
 }
 
-// txEntry returns the entry of a key in a transaction, or nil if the attempt has failed. It is valid until
-// the next call.
-func (m *Map[K, V]) txEntry(tx *Tx, key K) (*mapPart[K, V], *txEntry[K, V]) {
-	existing, ok := tx.part(m.Base)
-	if !ok {
-		return nil, nil
+// addPart makes an empty part that of the map in a transaction.
+func (m *MapCore) addPart(tx *Tx, p *mapPart) {
+	p.base, p.m, p.entries = m.Base, m, p.room[:0]
+	if m.alone != nil {
+		p.local = p
 	}
-	p, _ := existing.(*mapPart[K, V])
-	if p == nil {
-		if p, _ = tx.sparePart().(*mapPart[K, V]); p == nil {
-			p = &mapPart[K, V]{}
-		}
-		if p.base, p.m, p.entries = m.Base, m, p.room[:0]; m.alone != nil {
-			p.local = p
-		}
-		tx.parts = append(tx.parts, p)
-	}
-
-	if m.keys.hasTimes {
-		key = m.keys.canonical(key)
-	}
-	if e := p.find(key); e != nil {
-		return p, e
-	}
-
-	e := p.add(key)
-	err := e.encodeKey(m)
-	if err == nil {
-		err = m.CheckKey(tx.ctx, key)
-	}
-	if err != nil {
-		_ = tx.Fail(err)
-		return nil, nil
-	}
-	return p, e
+	tx.parts = append(tx.parts, p)
 }
 
-func (e *txEntry[K, V]) encodeKey(m *Map[K, V]) (err error) {
-	if m.alone == nil {
-		e.call = m.calls.Get().(*mapCall[K, V])
-		return e.call.encode(&MapOp[K, V]{Verb: proto.VerbMapDelete, Key: e.key})
-	}
-
-	if e.front = m.alone.entry(e.key); e.front != nil {
-		e.encodedKey = e.front.encodedKey
-		return nil
-	}
-	e.encodedKey, err = m.alone.encodedKey(e.key)
-	return err
+// add adds the entry of a key pointer. The result is valid until the next call.
+func (p *mapPart) add(key any) *txEntry {
+	p.entries = append(p.entries, txEntry{key: key})
+	return &p.entries[len(p.entries)-1]
 }
 
-func (e *txEntry[K, V]) conflict(m *Map[K, V]) *Conflict {
+func (e *txEntry) conflict(m *MapCore) *Conflict {
 	key := []byte(e.encodedKey)
 	if e.call != nil {
 		key = e.call.sentKey
@@ -94,76 +57,30 @@ func (e *txEntry[K, V]) conflict(m *Map[K, V]) *Conflict {
 	return &Conflict{Object: m.Name, Key: showKey(key)}
 }
 
-func (p *mapPart[K, V]) find(key K) *txEntry[K, V] {
-	if p.byKey != nil {
-		if i, ok := p.byKey[key]; ok {
-			return &p.entries[i]
-		}
-		return nil
+// load reads an entry, unless the transaction knows it. It reports whether the attempt goes on.
+func (p *mapPart) load(tx *Tx, e *txEntry) bool {
+	if e.known {
+		return true
+	}
+	if !tx.countRead() {
+		return false
 	}
 
-	for i := range p.entries {
-		if p.entries[i].key == key {
-			return &p.entries[i]
-		}
+	if err := p.read(tx, e); err != nil {
+		_ = tx.Fail(err)
+		return false
 	}
-	return nil
-}
-
-func (p *mapPart[K, V]) add(key K) *txEntry[K, V] {
-	const few = 8
-	p.entries = append(p.entries, txEntry[K, V]{key: key})
-
-	if len(p.entries) > few {
-		if p.byKey == nil {
-			p.byKey = map[K]int{}
-		}
-		for i := len(p.byKey); i < len(p.entries); i++ {
-			p.byKey[p.entries[i].key] = i
-		}
-	}
-	return &p.entries[len(p.entries)-1]
-}
-
-// LoadIn returns the value of a key in a transaction, and reports whether there is one.
-func (m *Map[K, V]) LoadIn(tx *Tx, key K) (v V, ok bool, err error) {
-	p, e := m.txEntry(tx, key)
-	if e == nil {
-		return v, false, tx.err
-	}
-
-	if !e.known {
-		if !tx.countRead() {
-			return v, false, tx.err
-		}
-		if err := p.read(tx, e); err != nil {
-			return v, false, tx.Fail(err)
-		}
-		e.read, e.known, e.exists = true, true, e.rev != 0
-		tx.farReads = tx.farReads || !e.near
-	}
-
-	// Each call returns a value of its own, which the caller may modify before it stores it or gives up.
-	switch {
-	case !e.exists:
-	case m.alone != nil:
-		v, err = ownCopy(m.Base, m.values, e.value, 0)
-	case e.changed:
-		v, err = m.decode(e.call.sentValue)
-	default:
-		v, err = m.decodeNear(e.loaded)
-	}
-	if err != nil {
-		return v, false, tx.Fail(err)
-	}
-	return v, e.exists, nil
+	e.read, e.known, e.exists = true, true, e.rev != 0
+	tx.farReads = tx.farReads || !e.near
+	return true
 }
 
 // read sets the value and the revision of an entry.
-func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) error {
+func (p *mapPart) read(tx *Tx, e *txEntry) error {
 	m := p.m
 	if !tx.farReads {
-		if p.loadNear(e); e.rev != 0 && tx.nearReadsHold() {
+		p.loadNear(e)
+		if e.rev != 0 && tx.nearReadsHold() {
 			e.near, tx.unchecked = true, true
 			return nil
 		}
@@ -171,66 +88,53 @@ func (p *mapPart[K, V]) read(tx *Tx, e *txEntry[K, V]) error {
 
 	if m.alone != nil {
 		return tx.readFar(func(*steps) {
-			e.value, e.rev, _ = m.alone.load(e.key)
-			e.front = m.alone.entry(e.key)
+			e.front = m.alone.entryAt(e.key)
+			p.loadNear(e)
 			e.near = e.rev != 0
 		})
 	}
 
-	c := &mapCall[K, V]{m: m, key: e.key, verb: proto.VerbMapLoad, sentKey: e.call.sentKey}
+	c := &mapCall{m: m, key: e.key, verb: proto.VerbMapLoad, sentKey: e.call.sentKey}
 	if err := tx.readFar(func(s *steps) { s.add(p, proto.Op{Verb: c.verb, Key: c.sentKey, A: 1}, c) }); err != nil {
 		return err
 	}
-	e.rev, e.near = c.num, c.entry != nil && c.num != 0
-	if e.loaded = c.entry; e.loaded == nil && e.rev != 0 {
-		e.loaded = &nearValue[V]{encoded: c.value}
+	e.rev, e.near, e.loaded = c.num, c.entry != nil && c.num != 0, c.entry
+	if e.loaded == nil && e.rev != 0 {
+		e.loaded = &nearValue{encoded: c.value}
 	}
 	return nil
 }
 
 // loadNear sets the value and the revision of an entry from the node's memory; revision 0 means that it is
 // not there.
-func (p *mapPart[K, V]) loadNear(e *txEntry[K, V]) {
-	e.rev = 0
-	if p.m.alone == nil {
-		if e.loaded = p.m.validNear(e.key); e.loaded != nil {
-			e.rev = e.loaded.rev
-		}
-	} else if value := e.front.current(); value != nil {
-		e.value, e.rev = value.v, value.rev
+func (p *mapPart) loadNear(e *txEntry) {
+	if p.m.alone != nil {
+		e.value = e.front.current()
+		e.rev = e.value.revision()
+		return
+	}
+
+	e.rev, e.loaded = 0, p.m.ifValid(p.m.cluster.nearAt(e.key))
+	if e.loaded != nil {
+		e.rev = e.loaded.rev
 	}
 }
 
-// RequireRevision makes the revision of an entry a condition, without reading it.
-func (m *Map[K, V]) RequireRevision(tx *Tx, key K, rev uint64) {
-	switch _, e := m.txEntry(tx, key); {
-	case e == nil || !tx.countRead():
+// require makes the revision of an entry a condition, without reading it.
+func (p *mapPart) require(tx *Tx, e *txEntry, rev uint64) {
+	switch {
+	case !tx.countRead():
 	case e.read && e.rev != rev:
-		_ = tx.Fail(e.conflict(m))
+		_ = tx.Fail(e.conflict(p.m))
 	default:
 		e.read, e.rev, tx.farReads, tx.unchecked = true, rev, true, true
 	}
 }
 
-// StoreIn sets the value of a key in a transaction. ttl is as in a MapOp.
-func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
-	_, e := m.txEntry(tx, key)
-	if e == nil {
-		return
-	}
-
-	var err error
-	if m.alone != nil {
-		e.value, err = ownCopy(m.Base, m.values, v, len(e.encodedKey))
-	} else if e.call.sentValue, err = m.values.Append(e.call.sentValue[:0], v); err != nil {
-		err = fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, m.Name, err)
-	}
-	if err != nil {
-		_ = tx.Fail(err)
-		return
-	}
+// noteStore records that a transaction stores the value that the caller has set in e. ttl is as in a MapOp.
+func (p *mapPart) noteStore(tx *Tx, e *txEntry, ttl int64) {
 	if e.loaded != nil {
-		m.warnOfDroppedFields(e.key)
+		p.m.cluster.warnOfDroppedFields(e.key)
 	}
 
 	// After an earlier change in this transaction, KeepTTL refers to that.
@@ -243,18 +147,16 @@ func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
 	e.known, e.exists, e.changed, tx.changes = true, true, true, true
 }
 
-// DeleteIn deletes the entry of a key in a transaction.
-func (m *Map[K, V]) DeleteIn(tx *Tx, key K) {
-	if _, e := m.txEntry(tx, key); e != nil {
-		var none V
-		if e.value, e.ttl = none, 0; e.call != nil {
-			e.call.sentValue = e.call.sentValue[:0]
-		}
-		e.known, e.exists, e.changed, tx.changes = true, false, true, true
+// noteDelete records that a transaction deletes the entry.
+func (e *txEntry) noteDelete(tx *Tx) {
+	e.value, e.ttl = nil, 0
+	if e.call != nil {
+		e.call.sentValue = e.call.sentValue[:0]
 	}
+	e.known, e.exists, e.changed, tx.changes = true, false, true, true
 }
 
-func (p *mapPart[K, V]) nearReadsHold() bool {
+func (p *mapPart) nearReadsHold() bool {
 	hold := true
 	for i := range p.entries {
 		if e := &p.entries[i]; e.read && e.near && p.nearRevision(e) != e.rev {
@@ -264,18 +166,18 @@ func (p *mapPart[K, V]) nearReadsHold() bool {
 	return hold
 }
 
-func (p *mapPart[K, V]) nearRevision(e *txEntry[K, V]) uint64 {
+// nearRevision returns the revision that an entry has in the node's memory, or 0.
+func (p *mapPart) nearRevision(e *txEntry) uint64 {
 	if p.m.alone != nil {
-		if value := e.front.current(); value != nil {
-			return value.rev
-		}
-	} else if value := p.m.near.load(e.key); value != nil {
+		return e.front.current().revision()
+	}
+	if value := p.m.cluster.nearAt(e.key); value != nil {
 		return value.rev
 	}
 	return 0
 }
 
-func (p *mapPart[K, V]) addConditions(s *steps, near bool) {
+func (p *mapPart) addConditions(s *steps, near bool) {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.read && (near || !e.near) {
 			s.add(p, proto.Op{Verb: proto.IfMapRevision, Key: e.call.sentKey, A: e.rev}, nil)
@@ -283,14 +185,14 @@ func (p *mapPart[K, V]) addConditions(s *steps, near bool) {
 	}
 }
 
-func (e *txEntry[K, V]) verb() proto.Verb {
+func (e *txEntry) verb() proto.Verb {
 	if e.exists {
 		return proto.VerbMapStore
 	}
 	return proto.VerbMapDelete
 }
 
-func (p *mapPart[K, V]) addChanges(s *steps) {
+func (p *mapPart) addChanges(s *steps) {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.changed {
 			e.call.verb = e.verb()
@@ -299,15 +201,15 @@ func (p *mapPart[K, V]) addChanges(s *steps) {
 	}
 }
 
-func (p *mapPart[K, V]) hideChanged() {
+func (p *mapPart) hideChanged() {
 	for i := range p.entries {
 		switch e := &p.entries[i]; {
 		case !e.changed:
 		case p.m.alone == nil:
-			p.m.near.hide(e.call.sentKey)
+			p.m.cluster.near.hide(e.call.sentKey)
 		default:
 			if e.front.current() == nil { // it may have been added since
-				e.front = p.m.alone.entry(e.key)
+				e.front = p.m.alone.entryAt(e.key)
 			}
 			if e.front != nil {
 				e.hidden = e.front.value.Swap(nil)
@@ -316,29 +218,30 @@ func (p *mapPart[K, V]) hideChanged() {
 	}
 }
 
-func (p *mapPart[K, V]) forgetChanged() {
+func (p *mapPart) forgetChanged() {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.changed {
-			p.m.near.forgetUnknown(e.call)
+			p.m.cluster.near.forgetUnknown(e.call)
 		}
 	}
 }
 
-func (p *mapPart[K, V]) recycle() {
+func (p *mapPart) recycle() {
 	for i := range p.entries {
 		if c := p.entries[i].call; c != nil {
-			p.m.calls.Put(c)
+			p.m.cluster.calls.Put(c)
 		}
 	}
-	*p = mapPart[K, V]{}
+	p.keys.reset()
+	*p = mapPart{keys: p.keys}
 }
 
 // The rest of this file implements localPart.
 
-func (p *mapPart[K, V]) rank() uint64 { return p.m.alone.rank }
-func (p *mapPart[K, V]) unlock()      { p.m.alone.mu.Unlock() }
+func (p *mapPart) rank() uint64 { return p.m.alone.rank }
+func (p *mapPart) unlock()      { p.m.alone.mu.Unlock() }
 
-func (p *mapPart[K, V]) lock(ctx context.Context) error {
+func (p *mapPart) lock(ctx context.Context) error {
 	if err := p.m.alone.lock(ctx, "transaction"); err != nil {
 		return err
 	}
@@ -351,32 +254,43 @@ func (p *mapPart[K, V]) lock(ctx context.Context) error {
 	return nil
 }
 
-func (p *mapPart[K, V]) conflict() *Conflict {
+func (p *mapPart) conflict() *Conflict {
 	for i := range p.entries {
 		e := &p.entries[i]
 		if !e.read || e.near && p.nearRevision(e) == e.rev {
 			continue
 		}
-		if p.m.alone.machine.RevisionOf(e.encodedKey) != e.rev {
+		if machineOf(p.m.alone).RevisionOf(e.encodedKey) != e.rev {
 			return e.conflict(p.m)
 		}
 	}
 	return nil
 }
 
-func (p *mapPart[K, V]) fits() bool {
-	return p.m.alone.machine.Entries()+len(p.entries) <= machine.MaxMapEntries
+func (p *mapPart) fits() bool {
+	return machineOf(p.m.alone).Entries()+len(p.entries) <= machine.MaxMapEntries
 }
 
-func (p *mapPart[K, V]) apply() {
+func (p *mapPart) apply() {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.changed {
-			p.m.alone.perform(&MapOp[K, V]{Verb: e.verb(), Key: e.key, Value: e.value, TTL: e.ttl, front: e.front}, e.encodedKey, p.now)
+			p.applyEntry(e)
 		}
 	}
 }
 
-func (p *mapPart[K, V]) unhide() {
+// applyEntry performs the change of an entry. hideChanged has brought e.front up to date.
+func (p *mapPart) applyEntry(e *txEntry) MapAnswer {
+	op := aloneOp{MapOp: MapOp{Verb: e.verb(), TTL: e.ttl}, key: e.encodedKey, entry: e.front, value: e.value}
+	if e.exists && e.front == nil {
+		op.newKey = p.m.keys.box(e.key)
+	}
+
+	answer, _, _ := p.m.alone.perform(&op, p.now)
+	return answer
+}
+
+func (p *mapPart) unhide() {
 	for i := range p.entries {
 		if e := &p.entries[i]; e.hidden != nil {
 			e.front.value.Store(e.hidden)
@@ -384,8 +298,8 @@ func (p *mapPart[K, V]) unhide() {
 	}
 }
 
-func (p *mapPart[K, V]) subscribe(ctx context.Context, changed chan struct{}) (stop func(), err error) {
-	var watchers []*watcher[K, V]
+func (p *mapPart) subscribe(ctx context.Context, changed chan struct{}) (stop func(), err error) {
+	var watchers []*watcher
 	stop = func() {
 		for _, w := range watchers {
 			p.m.alone.unwatch(w)
@@ -394,7 +308,7 @@ func (p *mapPart[K, V]) subscribe(ctx context.Context, changed chan struct{}) (s
 
 	for i := range p.entries {
 		if e := &p.entries[i]; e.read {
-			w := &watcher[K, V]{m: p.m, key: e.encodedKey, changed: changed}
+			w := &watcher{m: p.m, key: e.encodedKey, changed: changed}
 			if err := p.m.alone.watch(ctx, w); err != nil {
 				stop()
 				return nil, err

@@ -52,63 +52,67 @@ func unusedQueue(tx *Tx, id ID) ID {
 	return id
 }
 
-func (q *Queue[T]) queueID() ID { return q.ID }
+func (q *Queue[T]) queueID() ID { return q.Core.ID }
 
-// decodeTyped decodes JSON that a person wrote. A field that T lacks is an error.
-func decodeTyped[T any](values codec.Of[T], text []byte) (v T, err error) {
+// writtenPayload returns the payload for JSON that a person wrote. When it is decoded, a field that the type
+// lacks is an error.
+func writtenPayload(text []byte) ([]byte, error) {
 	input, err := userjson.Input(text, false)
 	if err != nil {
-		return v, err
+		return nil, err
 	}
-	return values.New(append([]byte{codec.TagJSON}, input...))
+	return append([]byte{codec.TagJSON}, input...), nil
 }
 
-// A namedMap is the local part of a map for CommitNamed.
-type namedMap[K comparable, V any] struct {
-	*mapPart[K, V]
+// A namedMap is the local part of a map for CommitNamed. Its mapPart has an entry for each step. That part hides
+// the changed entries from readers, and checks that they fit.
+type namedMap struct {
+	*mapPart
 	steps   []*NamedStep
-	ops     []MapOp[K, V] // of each step
 	failure **NamedError
 }
 
-func (m *Map[K, V]) addNamed(tx *Tx, steps []*NamedStep, failure **NamedError) error {
-	if m.Err != nil {
-		return &NamedError{steps[0], m.Err}
-	}
+func (m *MapCore) addNamed(tx *Tx, steps []*NamedStep, failure **NamedError) error {
+	p := &mapPart{}
+	m.addPart(tx, p)
+	p.local = &namedMap{p, steps, failure}
 
-	local := &namedMap[K, V]{steps: steps, ops: make([]MapOp[K, V], len(steps)), failure: failure}
-	for i, st := range steps {
-		op := &local.ops[i]
-		if err := m.decodeStep(st, op); err != nil {
+	for _, st := range steps {
+		key, err := m.decodeKey(st)
+		if err != nil {
 			return err
 		}
 
-		// The mapPart hides the changed entries from readers, and checks that they fit.
-		switch local.mapPart, _ = m.txEntry(tx, op.Key); st.Verb {
+		e := p.add(key)
+		e.encodedKey = string(st.encodedKey)
+		switch st.Verb {
 		case proto.VerbMapStore:
-			m.StoreIn(tx, op.Key, op.Value, op.TTL)
+			if e.value, err = m.decodeValue(st); err != nil {
+				return err
+			}
+			p.noteStore(tx, e, st.TTL)
 		case proto.VerbMapDelete:
-			m.DeleteIn(tx, op.Key)
+			e.noteDelete(tx)
 		default:
 		}
-		if tx.err != nil {
-			return &NamedError{st, tx.err}
-		}
 	}
-
-	local.local = local
 	return nil
 }
 
-func (m *Map[K, V]) decodeStep(st *NamedStep, op *MapOp[K, V]) (err error) {
-	op.Verb, op.TTL = st.Verb, st.TTL
-	if op.Key, err = m.decodeKey(st); err != nil || st.Verb != proto.VerbMapStore {
-		return err
+// decodeValue returns the value that a step stores.
+func (m *MapCore) decodeValue(st *NamedStep) (value *cell, err error) {
+	payload, err := writtenPayload(st.Value)
+	if err == nil {
+		value, err = m.values.decodeCell(payload)
 	}
-	if op.Value, err = decodeTyped(m.values, st.Value); err != nil {
-		return st.fail(ErrInvalid, "the value does not fit %s, which is a %v: %v", st.describe(), m, err)
+	if err != nil {
+		return nil, st.fail(ErrInvalid, "the value does not fit %s, which is a %v: %v", st.describe(), m, err)
 	}
-	return nil
+
+	if err := m.values.checkCell(value, len(st.encodedKey)); err != nil {
+		return nil, &NamedError{st, err}
+	}
+	return value, nil
 }
 
 // refuse records why a local part refuses a step, and returns what ends Tx.confirmAlone.
@@ -118,18 +122,16 @@ func refuse(failure **NamedError, err *NamedError) *Conflict {
 }
 
 // conflict also performs the reads, so that a value without JSON is found before anything changes.
-func (p *namedMap[K, V]) conflict() *Conflict {
+func (p *namedMap) conflict() *Conflict {
 	for i, st := range p.steps {
 		switch st.Verb {
 		case proto.IfMapRevision:
-			if p.m.alone.machine.RevisionOf(string(st.encodedKey)) != st.Num {
+			if machineOf(p.m.alone).RevisionOf(string(st.encodedKey)) != st.Num {
 				return refuse(p.failure, st.refused(proto.Overtaken))
 			}
 		case proto.VerbMapLoad:
-			v, rev, found := p.m.alone.load(p.ops[i].Key)
-			st.Result = NamedResult{Found: found, Num: rev}
-			if err := encodeResult(st, p.m.values, v); err != nil {
-				return refuse(p.failure, err)
+			if err := p.readInto(st, p.entries[i].key); err != nil {
+				return refuse(p.failure, st.noJSON(err))
 			}
 		case proto.VerbMapStore:
 			if !p.mapPart.fits() {
@@ -141,34 +143,66 @@ func (p *namedMap[K, V]) conflict() *Conflict {
 	return nil
 }
 
-// fits is true because conflict has checked each store.
-func (p *namedMap[K, V]) fits() bool { return true }
+// readInto sets the result of a step that reads the entry of a key pointer.
+func (p *namedMap) readInto(st *NamedStep, key any) (err error) {
+	value := p.m.alone.entryAt(key).current()
+	st.Result = NamedResult{Found: value != nil, Num: value.revision()}
+	if value != nil {
+		st.Result.Payload, err = p.m.values.encodeCell(value)
+	}
+	return err
+}
 
-func (p *namedMap[K, V]) apply() {
+// fits is true because conflict has checked each store.
+func (p *namedMap) fits() bool { return true }
+
+func (p *namedMap) apply() {
 	for i, st := range p.steps {
 		if st.isChange() {
-			answer, _ := p.m.alone.perform(&p.ops[i], string(st.encodedKey), p.now)
+			answer := p.applyEntry(&p.entries[i])
 			st.Result = NamedResult{Found: answer.Code == machine.OK, Num: answer.Num}
 		}
 	}
 }
 
-// encodeResult sets the payload of a step's result, if the step has found a value.
-func encodeResult[T any](st *NamedStep, values codec.Of[T], v T) *NamedError {
-	var err error
-	if st.Result.Found {
-		if st.Result.Payload, err = values.Append(nil, v); err != nil {
-			return &NamedError{st, fmt.Errorf("%w: a value of %s has no JSON: %w", ErrInvalid, st.describe(), err)}
-		}
-	}
-	return nil
+// noJSON returns the error of a step that has found a value that cannot be encoded.
+func (st *NamedStep) noJSON(err error) *NamedError {
+	return &NamedError{st, fmt.Errorf("%w: a value of %s has no JSON: %w", ErrInvalid, st.describe(), err)}
 }
 
 // A namedQueue is the local part of a queue for CommitNamed.
-type namedQueue[T any] struct {
-	*queuePart[T]
+type namedQueue struct {
+	anyQueuePart
 	steps   []*NamedStep
 	failure **NamedError
+}
+
+// anyQueuePart is a queuePart of any type, in a process that is alone. The caller of its own methods holds the
+// lock of the queue.
+type anyQueuePart interface {
+	localPart
+
+	length() int
+
+	// encodeFirst returns the first item of the queue, if there is one. With take, it returns the first that the
+	// part has not taken yet, and takes it.
+	encodeFirst(take bool) (payload []byte, found bool, err error)
+}
+
+func (p *queuePart[T]) length() int { return p.q.alone.machine.Length() }
+
+func (p *queuePart[T]) encodeFirst(take bool) (payload []byte, found bool, err error) {
+	position := 0
+	if take {
+		position = p.taken
+		p.taken++
+	}
+
+	v, found := p.q.alone.machine.At(position)
+	if found {
+		payload, err = p.q.items.Append(nil, v)
+	}
+	return payload, found, err
 }
 
 func (q *Queue[T]) addNamed(tx *Tx, steps []*NamedStep, failure **NamedError) error {
@@ -176,17 +210,22 @@ func (q *Queue[T]) addNamed(tx *Tx, steps []*NamedStep, failure **NamedError) er
 	if p == nil {
 		return &NamedError{steps[0], tx.err}
 	}
-	p.local = &namedQueue[T]{p, steps, failure}
+	p.local = &namedQueue{p, steps, failure}
 
 	for _, st := range steps {
 		if st.Verb != proto.VerbQueuePut {
 			continue
 		}
-		v, err := decodeTyped(q.items, st.Value)
+		var v T
+		payload, err := writtenPayload(st.Value)
+		if err == nil {
+			v, err = q.items.New(payload)
+		}
 		if err != nil {
 			return st.fail(ErrInvalid, "the value does not fit %s, whose items are of type %v: %v", st.describe(), q, err)
 		}
-		if q.PutIn(tx, v); tx.err != nil {
+		q.PutIn(tx, v)
+		if tx.err != nil {
 			return &NamedError{st, tx.err}
 		}
 	}
@@ -194,7 +233,7 @@ func (q *Queue[T]) addNamed(tx *Tx, steps []*NamedStep, failure **NamedError) er
 }
 
 // conflict also performs the reads, like that of a namedMap, and counts the takes.
-func (p *namedQueue[T]) conflict() *Conflict {
+func (p *namedQueue) conflict() *Conflict {
 	var lastPut *NamedStep
 	for _, st := range p.steps {
 		if st.Verb == proto.VerbQueuePut {
@@ -211,24 +250,19 @@ func (p *namedQueue[T]) conflict() *Conflict {
 }
 
 // check performs a step that is no put.
-func (p *namedQueue[T]) check(st *NamedStep) *NamedError {
-	queue := &p.q.alone.machine
+func (p *namedQueue) check(st *NamedStep) *NamedError {
+	length := uint64(p.length())
 	if st.Verb == proto.IfQueueLen {
-		if uint64(queue.Length()) != st.Num {
+		if length != st.Num {
 			return st.refused(proto.Overtaken)
 		}
 		return nil
 	}
 
-	position := 0
-	if st.Verb == proto.VerbQueueTake {
-		position = p.taken
-		p.taken++
-	}
-	v, found := queue.At(position)
-	st.Result = NamedResult{Found: found, Num: uint64(queue.Length())}
-	if err := encodeResult(st, p.q.items, v); err != nil {
-		return err
+	payload, found, err := p.encodeFirst(st.Verb == proto.VerbQueueTake)
+	st.Result = NamedResult{Found: found, Num: length, Payload: payload}
+	if err != nil {
+		return st.noJSON(err)
 	}
 
 	if st.Verb != proto.VerbQueuePeek && !found || st.Verb == proto.IfQueueItem && !bytes.Equal(st.Result.Digest(), st.Digest) {

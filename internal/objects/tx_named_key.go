@@ -23,7 +23,7 @@ import (
 // map has. Only for an empty map is it taken from the step.
 func encodeKeys(tx *Tx, steps []*NamedStep) error {
 	name := steps[0].Name
-	if m, ok := tx.owner.Node.Existing(ID{Kind: proto.KindMap, Name: name}).(keyEncoder); ok {
+	if m, ok := tx.owner.Node.Existing(ID{Kind: proto.KindMap, Name: name}).(*MapCore); ok {
 		for _, st := range steps {
 			if err := m.encodeKey(tx.ctx, st); err != nil {
 				return err
@@ -47,36 +47,31 @@ func encodeKeys(tx *Tx, steps []*NamedStep) error {
 	return nil
 }
 
-// A keyEncoder is a Map of any types.
-type keyEncoder interface {
-	encodeKey(ctx context.Context, st *NamedStep) error
-}
-
-func (m *Map[K, V]) encodeKey(ctx context.Context, st *NamedStep) error {
-	key, err := m.decodeKey(st)
-	if err != nil {
+func (m *MapCore) encodeKey(ctx context.Context, st *NamedStep) error {
+	if _, err := m.decodeKey(st); err != nil {
 		return err
 	}
-	if err := m.CheckKey(ctx, key); err != nil {
+	if err := m.CheckKey(ctx, st.encodedKey); err != nil {
 		return &NamedError{st, err}
 	}
 	return nil
 }
 
-// decodeKey returns the key of a step in its canonical form, and sets st.encodedKey.
-func (m *Map[K, V]) decodeKey(st *NamedStep) (key K, err error) {
+// decodeKey returns the key of a step as a key pointer, and sets st.encodedKey.
+func (m *MapCore) decodeKey(st *NamedStep) (key any, err error) {
 	if m.Err != nil {
-		return key, &NamedError{st, m.Err}
-	}
-	if key, err = decodeTyped(m.keys.codec, st.Key); err != nil {
-		return key, st.fail(ErrInvalid, "key %.200s does not fit %s, which is a %v: %v", st.Key, st.describe(), m, err)
+		return nil, &NamedError{st, m.Err}
 	}
 
-	if m.keys.hasForms {
-		key = m.keys.canonical(key)
+	payload, err := writtenPayload(st.Key)
+	if err == nil {
+		key, st.encodedKey, err = m.keys.recode(payload)
 	}
-	if st.encodedKey, err = m.keys.append([]byte{}, key); err != nil {
-		return key, &NamedError{st, err}
+	switch {
+	case key == nil:
+		return nil, st.fail(ErrInvalid, "key %.200s does not fit %s, which is a %v: %v", st.Key, st.describe(), m, err)
+	case err != nil:
+		return nil, &NamedError{st, err}
 	}
 	return key, nil
 }

@@ -33,7 +33,7 @@ type txItem[T any] struct {
 }
 
 func (q *Queue[T]) txPart(tx *Tx) *queuePart[T] {
-	existing, ok := tx.part(q.Base)
+	existing, ok := tx.part(q.Core.Base)
 	if !ok {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (q *Queue[T]) txPart(tx *Tx) *queuePart[T] {
 		return existing.(*queuePart[T])
 	}
 
-	p := &queuePart[T]{partBase: partBase{base: q.Base}, q: q, maxLen: math.MaxInt}
+	p := &queuePart[T]{partBase: partBase{base: q.Core.Base}, q: q, maxLen: math.MaxInt}
 	if q.alone != nil {
 		p.local = p
 	}
@@ -59,9 +59,9 @@ func (q *Queue[T]) PutIn(tx *Tx, v T) {
 	var item txItem[T]
 	var err error
 	if q.alone != nil {
-		item.value, err = ownCopy(q.Base, q.items, v, 0)
+		item.value, err = ownCopy(q.Core.Base, q.items, v, 0)
 	} else if item.encoded, err = q.items.Append(nil, v); err != nil {
-		err = fmt.Errorf("%w: an item of queue %q: %w", ErrInvalid, q.Name, err)
+		err = fmt.Errorf("%w: an item of queue %q: %w", ErrInvalid, q.Core.Name, err)
 	}
 	if err != nil {
 		_ = tx.Fail(err)
@@ -97,7 +97,7 @@ func (q *Queue[T]) FirstIn(tx *Tx, remove bool) (v T, ok bool, err error) {
 	}
 
 	if q.alone != nil {
-		v, err = ownCopy(q.Base, q.items, item.value, 0)
+		v, err = ownCopy(q.Core.Base, q.items, item.value, 0)
 	} else {
 		v, err = q.decode(item.encoded)
 	}
@@ -182,11 +182,11 @@ func (p *queuePart[T]) addChanges(s *steps) {
 }
 
 func (p *queuePart[T]) awaitRoom() error {
-	switch capacity := p.q.bound.Capacity; {
+	switch capacity := p.q.Core.bound.Capacity; {
 	case capacity == 0:
-		return p.q.fullError()
+		return p.q.Core.fullError()
 	case len(p.puts) > capacity:
-		return fmt.Errorf("%w: a transaction puts %d items into queue %q, whose capacity is %d", ErrInvalid, len(p.puts), p.q.Name, capacity)
+		return fmt.Errorf("%w: a transaction puts %d items into queue %q, whose capacity is %d", ErrInvalid, len(p.puts), p.q.Core.Name, capacity)
 	case p.q.alone != nil:
 		p.minLen = max(p.minLen, p.fullAt())
 	default:
@@ -196,7 +196,7 @@ func (p *queuePart[T]) awaitRoom() error {
 }
 
 // fullAt returns the least length at which the changes do not fit into this node's capacity.
-func (p *queuePart[T]) fullAt() int { return p.q.bound.Capacity + p.taken - len(p.puts) + 1 }
+func (p *queuePart[T]) fullAt() int { return p.q.Core.bound.Capacity + p.taken - len(p.puts) + 1 }
 
 // The rest of this file implements localPart.
 
@@ -208,12 +208,14 @@ func (p *queuePart[T]) unhide()                        {}
 func (p *queuePart[T]) conflict() *Conflict {
 	local := p.q.alone
 	if length := local.machine.Length(); length < p.minLen || length > p.maxLen || len(p.seen) > 0 && local.head() != p.head {
-		return &Conflict{Object: p.q.Name}
+		return &Conflict{Object: p.q.Core.Name}
 	}
 	return nil
 }
 
-func (p *queuePart[T]) fits() bool { return len(p.puts)-p.taken <= p.q.alone.machine.Room(p.q.bound) }
+func (p *queuePart[T]) fits() bool {
+	return len(p.puts)-p.taken <= p.q.alone.machine.Room(p.q.Core.bound)
+}
 
 func (p *queuePart[T]) apply() {
 	if p.taken+len(p.puts) == 0 {
@@ -225,7 +227,7 @@ func (p *queuePart[T]) apply() {
 		items[i] = p.puts[i].value
 	}
 	local := p.q.alone
-	local.machine.Exchange(&local.out, p.taken, items, p.q.bound)
+	local.machine.Exchange(&local.out, p.taken, items, p.q.Core.bound)
 	local.readAnswer(machine.Who{})
 }
 

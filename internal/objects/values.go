@@ -12,7 +12,11 @@ import (
 //
 // A process that is alone passes values as they are. It logs a warning instead, once for each object.
 func CheckType[T any](b *Base, what string) error {
-	err := codec.For[T]().EncodeFault()
+	return b.checkFault(codec.For[T]().EncodeFault(), what)
+}
+
+// checkFault is CheckType for the result of codec.Of.EncodeFault.
+func (b *Base) checkFault(err error, what string) error {
 	if err == nil {
 		return nil
 	}
