@@ -1,5 +1,11 @@
 package hub
 
+import (
+	"context"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+)
+
 // ProgramsInMemory returns the number of sessions, objects and stores that the hub keeps for programs.
 func (h *Hub) ProgramsInMemory() int {
 	h.programs.mu.Lock()
@@ -20,4 +26,41 @@ func (h *Hub) SetProgramDiskFull(full bool) {
 // SetDiskNearlyFull makes the disk count as too full for large durable program runs, or as it is.
 func (h *Hub) SetDiskNearlyFull(full bool) {
 	h.programs.extraReserve.Store(map[bool]int64{true: 1 << 60}[full])
+}
+
+// HoldLedger keeps the goroutine that applies the ledger's entries busy while f runs.
+func (h *Hub) HoldLedger(ctx context.Context, f func()) error {
+	held, released := make(chan error, 2), make(chan struct{}) // held has room for both senders
+	defer close(released)
+	go func() {
+		held <- h.ledgerServer.ledger.Do(ctx, func() {
+			held <- nil
+			<-released
+		})
+	}()
+
+	if err := <-held; err != nil {
+		return err
+	}
+	f()
+	return nil
+}
+
+// PendingInLedger returns the bytes of the entries that the ledger has accepted, and not yet applied.
+func (h *Hub) PendingInLedger() int { return h.ledgerServer.ledger.Stats().Pending }
+
+// RoundsAndEntries returns how many rounds the ledger has applied, and how many entries all its objects have at
+// that moment. Expired entries count until they are removed.
+func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err error) {
+	srv := h.ledgerServer
+	err = srv.ledger.Do(ctx, func() {
+		stats := srv.ledger.Stats()
+		rounds = int(stats.Last) + stats.InFlight
+
+		page, _ := srv.state.Page(proto.Query{What: proto.QueryObjects})
+		for _, o := range page.Objects {
+			entries += o.Entries
+		}
+	})
+	return rounds, entries, err
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -153,6 +154,23 @@ func TestCopiesState_OutlivesCopiesAndRestarts(t *testing.T) {
 	h.run.Name = "with a home"
 	attachProcess(t, h.run)
 	expectRefusalOf(t, h.run, relay.Copy, program.NameHasHome)
+}
+
+// A hub whose ledger pauses still knows which names are taken. Only a ledger that stays busy is passed over.
+func TestCopiesState_KeepsItsNameWhileTheLedgerIsBusy(t *testing.T) {
+	t.Parallel()
+	h := newProgramHub(t, false)
+	joinText(t, h.run).Close()
+
+	var refused sync.WaitGroup
+	succeed(t, h.HoldLedger(within(t), func() {
+		refused.Go(func() { expectRefusalOf(t, h.run, relay.Home, program.NameHasState) })
+		testkit.Elapse(400 * time.Millisecond)
+	}))
+	refused.Wait()
+
+	h.run.Name = "in memory"
+	succeed(t, h.HoldLedger(within(t), func() { attachProcess(t, h.run).Expect(protocol.Welcome) }))
 }
 
 func TestCopiesState_InMemory(t *testing.T) {

@@ -38,6 +38,10 @@ type programServer struct {
 	arrived entryQueue
 	garbage gcpace.Pacer
 
+	// The queries in a row for which the ledger was too busy, and the time of the last. Only answerQueries uses them.
+	misses   int
+	missedAt time.Time
+
 	extraReserve atomic.Int64 // bytes of the disk that durable runs must leave in addition; only tests set it
 
 	mu       sync.Mutex
@@ -60,6 +64,12 @@ type programServer struct {
 
 // maxProgramQueries is how many queries may wait. Relays repeat those that are dropped.
 const maxProgramQueries = 256
+
+// A query waits ledgerWait for the ledger. After mostMisses such waits in a row, the hub answers without the ledger.
+const (
+	ledgerWait = 250 * time.Millisecond
+	mostMisses = 8
+)
 
 func newProgramServer(h *Hub) *programServer {
 	srv := &programServer{
@@ -134,8 +144,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	var inLedger, isState bool
 	var load durableLoad
 	if stored != nil {
-		// A ledger that is too busy to answer does not hold up runs that do without it.
-		ctx, cancel := context.WithTimeout(h.ctx, 250*time.Millisecond)
+		ctx, cancel := context.WithTimeout(h.ctx, ledgerWait)
 		defer cancel()
 		err := stored.ledger.Do(ctx, func() {
 			inLedger, isState = stored.state.HasProgram(query.Name), stored.state.HasState(query.Name)
@@ -143,6 +152,13 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 			load = stored.measureLoad(query.Name)
 		})
 		answer.Busy = err != nil
+
+		// Without the ledger, a name that is taken there looks free, so a short pause gets no answer: the relay asks
+		// again. But a ledger that stays busy does not hold up runs that do without it.
+		misses := srv.countMisses(answer.Busy)
+		if answer.Busy && misses < mostMisses {
+			return answer, false
+		}
 	}
 	answer.NoRoom = srv.lackOfRoom(load)
 
@@ -191,6 +207,18 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 		answer.Prefix = h.prefix
 	}
 	return answer, true
+}
+
+// countMisses records whether the ledger was too busy for a query, and returns for how many in a row it was.
+func (srv *programServer) countMisses(missed bool) int {
+	// After a long time without queries, the ledger may have recovered unnoticed.
+	if !missed || time.Since(srv.missedAt) > mostMisses*ledgerWait {
+		srv.misses = 0
+	}
+	if missed {
+		srv.misses, srv.missedAt = srv.misses+1, time.Now()
+	}
+	return srv.misses
 }
 
 // checkLevelsOfRun adds to an answer what the cluster's level denies a durable run with a heap, and reports
