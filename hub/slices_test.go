@@ -4,12 +4,14 @@ import (
 	"context"
 	"flag"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -25,6 +27,8 @@ type largeJob struct {
 // A bystander is a node that holds a lock, and measures how long its calls take.
 type bystander struct {
 	t       *testing.T
+	hub     *hub.Hub
+	node    *distgear.Node
 	counter *shared.Counter
 }
 
@@ -56,6 +60,43 @@ func (b *bystander) during(what string, f func()) {
 	}
 }
 
+// duringExpiry is during for the removal of entries that expire at end. Other nodes get their turn between two
+// rounds of the ledger, so it also checks that no round removes more than a slice.
+func (b *bystander) duringExpiry(what string, end time.Time, length func() (int, error)) {
+	testkit.Elapse(time.Until(end) - time.Second)
+	ctx, expired := context.WithCancel(b.t.Context())
+	var watching sync.WaitGroup
+	rounds, entries, err := b.hub.RoundsAndEntries(ctx)
+	b.check(nil, err)
+
+	// The deadlines differ by the latencies of the writes. The ledger is held past them, so that all are due at once.
+	b.check(nil, b.hub.HoldLedger(ctx, func() {
+		watching.Go(func() { b.watchRemovals(ctx, what, rounds, entries) })
+		testkit.Elapse(time.Until(end) + 250*time.Millisecond)
+	}))
+
+	b.during(what, func() { awaitEmpty(b, length) })
+	expired()
+	watching.Wait()
+}
+
+// watchRemovals compares the entries that go with the rounds that pass, until ctx ends.
+func (b *bystander) watchRemovals(ctx context.Context, what string, lastRounds, lastEntries int) {
+	const mostPerRound = 2048
+
+	pace := time.NewTicker(time.Millisecond)
+	defer pace.Stop()
+	for isLast := false; !isLast; <-pace.C {
+		isLast = ctx.Err() != nil
+		rounds, entries, err := b.hub.RoundsAndEntries(b.t.Context())
+		if removed := lastEntries - entries; err != nil || removed > mostPerRound*(rounds-lastRounds) {
+			b.t.Errorf("%s: %d rounds have removed %d entries; error: %v", what, rounds-lastRounds, removed, err)
+			return
+		}
+		lastRounds, lastEntries = rounds, entries
+	}
+}
+
 func (b *bystander) check(_ any, err error) {
 	if err != nil {
 		b.t.Error(err)
@@ -84,16 +125,17 @@ func inParallel(n, goroutines int, f func(i int)) {
 	all.Wait()
 }
 
-// Large objects are searched, expire and are dropped while another node keeps its lock. Without -large the
-// objects are just large enough for the hub to work in slices, and no time is judged.
+// Large objects are searched, expire and are dropped while another node keeps its lock. Its calls overtake a long
+// search, and pass between the slices of an expiry. Without -large the objects are just large enough for the hub to
+// work in slices, and no time is judged.
 //
 //	go test ./hub -run TestLargeObjects -v -timeout 30m -large 3000000
 func TestLargeObjects(t *testing.T) {
 	t.Parallel()
 	size := max(*large, 6000) / 2000 * 2000
-	ctx, url := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"}).URL()
-	n, other := joinHub(t, url), joinHub(t, url)
-	b := &bystander{t, shared.NewCounter(other, "bystander")}
+	ctx, h := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	n, other := joinHub(t, h.URL()), joinHub(t, h.URL())
+	b := &bystander{t, h, other, shared.NewCounter(other, "bystander")}
 	lock := shared.NewMutex(other, "bystander's")
 	held, err := lock.Lock(ctx)
 	if err != nil {
@@ -137,7 +179,27 @@ func searchLargeSpace(ctx context.Context, b *bystander, n *distgear.Node, size 
 	})
 	b.during("counting all by a pattern", func() { b.expect("all", size)(jobs.Count(ctx, space.Prefix("Customer", "c"))) })
 	b.during("a second range", func() { b.expect("none", 0)(jobs.Count(ctx, space.Prefix("Customer", "c"), space.Less("Frame", 0))) })
+	overtakeSearch(ctx, b, jobs)
 	b.during("destroying the space", func() { b.check(nil, jobs.Destroy(ctx)) })
+}
+
+// overtakeSearch has a query that needs a new index arrive at the ledger, and then the bystander's write of the only
+// match. The query finds that entry only if the write has not waited for it.
+func overtakeSearch(ctx context.Context, b *bystander, jobs *space.Space[largeJob]) {
+	// The pending bytes show what has arrived. Each call is far larger than all that precedes it, even if that is sent again.
+	kind, customer := strings.Repeat("k", 1<<10), strings.Repeat("c", 64<<10)
+	theirs := space.New[largeJob](b.node, "searched")
+	b.check(theirs.Count(ctx))
+
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	b.check(nil, b.hub.HoldLedger(ctx, func() {
+		calls.Go(func() { b.expect("matches written during a search", 1)(jobs.Count(ctx, space.Eq("Kind", kind))) })
+		testkit.Eventually(b.t, "the query has arrived", func() bool { return b.hub.PendingInLedger() >= len(kind) })
+
+		calls.Go(func() { b.check(theirs.Write(ctx, largeJob{Kind: kind, Customer: customer})) })
+		testkit.Eventually(b.t, "the write has arrived", func() bool { return b.hub.PendingInLedger() >= len(customer) })
+	}))
 }
 
 // awaitEmpty asks for a length until it is 0.
@@ -155,13 +217,13 @@ func awaitEmpty(b *bystander, length func() (int, error)) {
 func expireLargeSpace(ctx context.Context, b *bystander, n *distgear.Node, size int, after time.Duration) {
 	jobs, end := space.New[largeJob](n, "expiring"), time.Now().Add(after)
 	writeJobs(ctx, b, jobs, size, func() []space.WriteOption { return []space.WriteOption{space.TTL(max(time.Until(end), 1))} })
-	b.during("expiry of all entries", func() { awaitEmpty(b, func() (int, error) { return jobs.Count(ctx) }) })
+	b.duringExpiry("expiry of all entries", end, func() (int, error) { return jobs.Count(ctx) })
 }
 
 func expireLargeMap(ctx context.Context, b *bystander, n *distgear.Node, size int, after time.Duration) {
 	m, end := shared.NewMap[string, int](n, "expiring keys"), time.Now().Add(after)
 	inParallel(size, 500, func(i int) { b.check(nil, m.Store(ctx, strconv.Itoa(i), i, shared.TTL(max(time.Until(end), 1)))) })
-	b.during("expiry of all keys", func() { awaitEmpty(b, func() (int, error) { return m.Len(ctx) }) })
+	b.duringExpiry("expiry of all keys", end, func() (int, error) { return m.Len(ctx) })
 
 	b.during("storing keys", func() { inParallel(size, 500, func(i int) { b.check(nil, m.Store(ctx, strconv.Itoa(i), i)) }) })
 	b.during("clearing the map", func() { b.check(m.Clear(ctx)) })
