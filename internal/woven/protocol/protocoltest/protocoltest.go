@@ -7,8 +7,10 @@ package protocoltest
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -22,11 +24,41 @@ type Peer struct {
 	reader *bufio.Reader
 }
 
-// New returns the peer on conn. The connection fails after two minutes, and closes with the test.
+// patience is longer than the usual lease in tests, for whose end a peer may have to wait.
+const patience = 2 * time.Minute
+
+// New returns the peer on conn, which closes with the test. A read or write fails once no byte has passed for two
+// minutes. With DISTGEAR_TIMED=1 the peer has two minutes in all, which finds a slow hub, but only on an idle machine.
 func New(t testing.TB, conn net.Conn) *Peer {
-	_ = conn.SetDeadline(time.Now().Add(2 * time.Minute))
+	if os.Getenv("DISTGEAR_TIMED") == "1" {
+		_ = conn.SetDeadline(time.Now().Add(patience))
+	} else {
+		conn = patientConn{conn}
+	}
+
 	t.Cleanup(func() { _ = conn.Close() })
 	return &Peer{Conn: conn, t: t, reader: bufio.NewReader(conn)}
+}
+
+// A patientConn limits the time without progress.
+type patientConn struct{ net.Conn }
+
+// Read implements net.Conn.
+func (c patientConn) Read(b []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(patience)) // Read reports a closed connection
+	return c.Conn.Read(b)
+}
+
+// Write implements net.Conn. One call may carry a whole heap, so it goes on for as long as bytes pass.
+func (c patientConn) Write(b []byte) (int, error) {
+	for written := 0; ; {
+		_ = c.SetWriteDeadline(time.Now().Add(patience)) // Write reports a closed connection
+		n, err := c.Conn.Write(b[written:])
+		written += n
+		if n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return written, err
+		}
+	}
 }
 
 // Pipe returns a peer and the hub's end of its link, which has no buffer.
