@@ -121,6 +121,9 @@ type user[In, Out any] struct {
 // clients is how many clients there are.
 const clients = 6
 
+// spareHistories is how many objects a client may use after the day, to make up for histories without order.
+const spareHistories = 40
+
 // more counts down.
 func (c *user[In, Out]) more() bool { c.left--; return c.left >= 0 && (!c.day || c.Going()) }
 
@@ -185,6 +188,9 @@ func allDay[S, In, Out any](name string, model func() history.Model[S, In, Out],
 
 // random is a scenario: object after object of one kind, each used some times by each client, until the day
 // is over. No client waits for another one.
+//
+// A history without order cannot be checked, and most must have one. A single stall of the hub can cost several, and
+// a short day on a busy machine has few. So the clients go on after the day until most have an order, within a limit.
 func random[S, In, Out any](name string, times int, model func() history.Model[S, In, Out], use func(ctx context.Context, c *user[In, Out]) error) func() geartest.Scenario {
 	return func() geartest.Scenario {
 		var mu sync.Mutex
@@ -198,6 +204,11 @@ func random[S, In, Out any](name string, times int, model func() history.Model[S
 			}
 			return all[i]
 		}
+		mostHaveOrder := func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return 2*len(disorder) < len(all)
+		}
 		return geartest.Scenario{
 			Name: name,
 			Run: func(ctx context.Context, p *geartest.Part) error {
@@ -210,7 +221,14 @@ func random[S, In, Out any](name string, times int, model func() history.Model[S
 				for k := range errs {
 					r := rand.New(rand.NewPCG(p.Rand.Uint64(), 0))
 					wg.Go(func() {
-						for i := 0; i < most && (i == 0 || p.Going()) && errs[k] == nil; i++ {
+						for i, spare := 0, spareHistories; errs[k] == nil; i++ {
+							if i > 0 && (i >= most || !p.Going()) {
+								if mostHaveOrder() || spare == 0 {
+									return
+								}
+								spare--
+							}
+
 							c := &user[In, Out]{Part: p, rand: r, id: p.Index + k*p.Count, name: fmt.Sprint(name, " ", i), h: round(i), left: times}
 							c.disorder = func() {
 								mu.Lock()
@@ -244,6 +262,9 @@ func random[S, In, Out any](name string, times int, model func() history.Model[S
 					}
 				}
 				t.Logf("%d histories, %d operations, %d of them unknown; %d histories more without order", len(all)-len(disorder), ops, unknown, len(disorder))
+				if !mostHaveOrder() {
+					t.Errorf("%d of %d histories have no order, and were not checked", len(disorder), len(all))
+				}
 			},
 		}
 	}
