@@ -9,6 +9,7 @@ import (
 	"image"
 	"io"
 	"mime"
+	"os"
 	"strings"
 
 	"corpus/internal/steps"
@@ -29,6 +30,13 @@ func look() {
 }
 
 func main() {
+	// The first use of mime loads the machine's table, with some ten thousand operations on locks and no output.
+	// A goroutine that is rebuilt after each of them takes so long that the run can count as hung. An
+	// argument leaves the first use to that goroutine.
+	if len(os.Args) == 1 {
+		mime.TypeByExtension(".png")
+	}
+
 	steps.InTurn(register, look)
 	look()
 }
