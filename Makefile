@@ -37,7 +37,7 @@ lint:
 	bash .ci/run format lint
 
 # The tests that measure a time which a page states. Only DISTGEAR_TIMED=1 makes them judge it.
-TIMED = Takeover|Node_HolderIsGone|Membership_DiesDuringATakeover|Recovery|Process_FrozenThawedKilled|StandbyTakesOver|Dial_DeadAddresses|Match_Many
+TIMED = Takeover|Node_HolderIsGone|Membership_DiesDuringATakeover|Recovery|Process_FrozenThawedKilled|StandbyTakesOver|Dial_DeadAddresses|Match_Many|ProgramHeap_.*|Programs_.*|CopiesState_.*
 
 # The same tests again and again with other seeds, under the race detector. A failure prints its seed.
 soak:
@@ -46,6 +46,8 @@ soak:
 		go test -race -count=1 -shuffle=on ./... && go test -race -count=1 -run TestHubGone . -hubgone 12s \
 		&& DISTGEAR_TIMED=1 go test -count=1 -timeout 30m -run 'TestChaos|TestTakeover' ./hub -chaos 10 \
 		&& DISTGEAR_TIMED=1 go test -count=1 -p 1 -parallel 1 -run '^Test($(TIMED))$$' ./hub ./internal/tasks ./internal/ledger/replica ./internal/broker ./internal/runs/journal \
+		&& DISTGEAR_TIMED=1 bash .ci/run console \
+		&& go test -count=1 -timeout 30m -run TestLargeObjects ./hub -large 1000000 \
 		&& go test -count=1 -run TestHugeCommit ./internal/programtest/conformance -commit 2300 -hang 5m \
 		&& go test -count=1 -run TestCopies/kills ./internal/programtest/conformance -runs 1000 \
 		&& go test -count=1 -timeout 30m -run TestCopies_Chaos ./internal/programtest/conformance -kills 1000 \
