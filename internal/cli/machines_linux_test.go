@@ -31,9 +31,15 @@ type background struct {
 
 func startBackground(t *testing.T, env []string, args ...string) *background {
 	t.Helper()
+	return startBackgroundIn(t, "", env, args...)
+}
+
+// startBackgroundIn starts a command whose working directory is dir.
+func startBackgroundIn(t *testing.T, dir string, env []string, args ...string) *background {
+	t.Helper()
 	b := &background{t: t, cmd: exec.CommandContext(t.Context(), args[0], args[1:]...), exited: make(chan struct{})}
 	b.cmd.Env, b.cmd.Stdout, b.cmd.Stderr, b.cmd.WaitDelay = append(os.Environ(), env...), b, b, testkit.Patience
-	b.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	b.cmd.Dir, b.cmd.SysProcAttr = dir, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 
 	var err error
 	if b.stdin, err = b.cmd.StdinPipe(); err != nil {
