@@ -194,7 +194,7 @@ func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.Program
 	case !query.Durable && inLedger:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
 	case !query.Durable:
-		answer.Prefix = srv.prefix
+		answer.Prefix, answer.Notices = srv.prefix, true // no other hub ever sees this run
 	case inMemory:
 		answer.Refusal = "this process is durable, and its other processes are not; start all of them alike"
 	case !outlivesHub:
@@ -229,6 +229,9 @@ func (srv *ledgerServer) checkLevelsOfRun(answer *proto.ProgramAnswer) (decided 
 	} else if decided && answer.Checkpoints {
 		answer.NoCheckpoints, decided = srv.checkLevel(proto.LevelCheckpoints, "in a durable run it")
 	}
+
+	// A run without notices loses nothing that its user could see, so the answer does not wait for this level.
+	answer.Notices = proto.Level(srv.appliedLevel.Load()) >= proto.LevelDeploys
 	return decided
 }
 
