@@ -59,6 +59,9 @@ type DGUpperHalf interface {
 	Close(channel unsafe.Pointer) (wasOpen bool)
 	Len(channel unsafe.Pointer) int
 
+	ConsiderPaging(t *DGMapType, m *maps.Map) // precedes a change of a map, and may make the map a paged one
+	FillHollow(hollow unsafe.Pointer)         // returns when the object has its content
+
 	// These are called with the lock held, and EndMapChange releases it.
 	Assigning(t *DGMapType, m *maps.Map, key, element unsafe.Pointer)
 	Deleting(t *DGMapType, m *maps.Map, key unsafe.Pointer)

@@ -64,6 +64,6 @@ func DGFollow(p unsafe.Pointer) {
 
 func dgFollow(p unsafe.Pointer) {
 	if DGIsHollow(p) {
-		DGPager.Fill(noescape(p))
+		DGUpper.FillHollow(noescape(p))
 	}
 }

@@ -9,18 +9,13 @@ import (
 	"unsafe"
 )
 
-// DGPager is set by package member. Maps and keys may lie on the caller's stack.
+// DGPager is set by the upper half: in a run for paged maps, and in a copy for lazy ones.
+// Maps and keys may lie on the caller's stack.
 var DGPager interface {
-	// Consider precedes a change of a map, and may make the map a paged one.
-	Consider(t *DGMapType, m *maps.Map)
-
 	// Clone copies a paged map.
 	Clone(m *maps.Map) *maps.Map
 
-	// Fill returns when a hollow object has its content.
-	Fill(hollow unsafe.Pointer)
-
-	// Unlike those above, these are called with the lock held. They may release it while they wait,
+	// Unlike Clone, these are called with the lock held. They may release it while they wait,
 	// and EndMapChange releases it in the end.
 	Assign(m *maps.Map, key unsafe.Pointer) (element unsafe.Pointer)
 	Delete(m *maps.Map, key unsafe.Pointer)
@@ -58,7 +53,7 @@ func dgUnescaped(m *maps.Map) *maps.Map { return (*maps.Map)(noescape(unsafe.Poi
 func dgBeginPagedChange(t *DGMapType, m *maps.Map) bool {
 	// Most programs have no reason to page, and never call the upper half here.
 	if !m.DGIsPaged() && (DGPaging.Named || DGMemoryIsShort()) && dgCanBlock() {
-		DGPager.Consider(t, dgUnescaped(m))
+		DGUpper.ConsiderPaging(t, dgUnescaped(m))
 	}
 	if !m.DGIsPaged() {
 		return false

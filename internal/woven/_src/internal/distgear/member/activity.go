@@ -85,19 +85,19 @@ func countAllWork(now int64) {
 
 // ownShare returns the share of this process, for a change that a member is going to send.
 func (s *site) ownShare() *protocol.Share {
-	if !isHome() && !s.activity.unsent {
+	if inMember && !s.activity.unsent {
 		s.activity.unsent = true
 		activity.unsent = append(activity.unsent, s)
 	}
 	return &s.activity.own
 }
 
-// sendActivity is a part of service.
+// sendActivity is a part of a member's service.
 //
 // A member whose goroutines all wait has no news, and sends nothing. Otherwise the hub would never find
 // all processes stuck.
 func sendActivity(now int64, commitFollows bool) {
-	if !settings.activity || isHome() {
+	if !settings.activity {
 		return
 	}
 
@@ -119,7 +119,7 @@ func sendActivity(now int64, commitFollows bool) {
 
 // sendAllActivity sends what a member has not told home yet, if there is anything.
 func sendAllActivity(now int64) {
-	if !settings.activity || isHome() {
+	if !settings.activity {
 		return
 	}
 

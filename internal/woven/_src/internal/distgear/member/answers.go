@@ -31,7 +31,7 @@ type heldAnswer struct {
 
 // noteChangeForGate counts a change that the next commit carries.
 func noteChangeForGate() {
-	if isCopy {
+	if runtime.DGIsCopy {
 		answers.finished++
 		answers.mustWait.Store(true)
 	}

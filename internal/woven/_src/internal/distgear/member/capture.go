@@ -153,7 +153,7 @@ func (c *capture) shareRest(s *site) {
 	charge(search.SearchTime())
 
 	switch {
-	case search.anchor != "" || search.sawFile && !isHome():
+	case search.anchor != "" || search.sawFile && inMember:
 		if c.refusal = "it has a file that other goroutines may use"; search.anchor != "" {
 			c.refusal = "it has " + search.anchor
 		}

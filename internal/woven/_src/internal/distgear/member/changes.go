@@ -24,7 +24,8 @@ func ChangeProcesses(c *Change) (result int, err error) {
 	lock()
 	defer unlock()
 
-	if result, err = ApplyChange(c); err == nil && !isCopy {
+	result, err = ApplyChange(c)
+	if err == nil && role.sharesSurroundings() {
 		c.remember()
 		c.encode()
 		commitNow()
@@ -38,7 +39,7 @@ func ForbidMembers(function string) {
 	lock()
 	defer unlock()
 
-	if isCopy {
+	if !role.sharesSurroundings() {
 		return
 	}
 	if len(others) > 0 {

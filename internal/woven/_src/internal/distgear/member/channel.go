@@ -68,7 +68,7 @@ var changedChannels []*channel
 func takeChannel(o *object, index uint32) *channel {
 	c := &channel{object: o, token: newToken(o, o.address), capacity: int(o.size)}
 	c.token.channel = c
-	c.isTaker = self == protocol.Home || o.isOriginal() || c.capacity == 0 || c.layout.size == 0
+	c.isTaker = atHome || o.isOriginal() || c.capacity == 0 || c.layout.size == 0
 	if c.capacity == 0 {
 		table.unbuffered = append(table.unbuffered, untrace(c))
 	}

@@ -62,9 +62,7 @@ func (upperHalf) Collect() {
 	lock()
 	defer unlock()
 
-	if pagesMaps() {
-		evictForProgram()
-	}
+	paging.side.beforeRequestedCollection()
 	if image.shared {
 		beginNote(ofCollection, collectionWanted)
 		endNoteToAll(&draft.channels)
@@ -94,7 +92,7 @@ func collectionIsDue(now int64) bool {
 		return true
 	case !image.shared:
 		return false // no goroutine has travelled, so nothing is shared
-	case pagesMaps() && len(resident.maps) > 0 && eviction.IsReclaimingDue(c.pace.Growth()):
+	case paging.side.needsCollection():
 		return true
 	}
 
@@ -118,10 +116,7 @@ func advanceCollection(now int64) {
 		c.next.requested, c.next.recalled, c.hasShed = false, false, false
 		c.lastFreed, c.bytesOfLast = 0, 0
 		c.pace.Begin(now)
-		if pagesMaps() && gate.reclaims.Begin(c.present.requested, len(resident.maps) > 0) {
-			recallEntries()
-			c.awaited = append(c.awaited, others...)
-		}
+		paging.side.beginCollection()
 	}
 	if c.stage == awaitingMembers && len(c.awaited) == 0 {
 		c.stage = announced
@@ -186,12 +181,7 @@ func endCollectionIfAnswered() {
 	live, _ := runtime.DGCollectorState()
 	c.pace.Freed(int64(c.bytesOfLast+overhead*c.lastFreed), live)
 
-	if pagesMaps() {
-		endCollectionForPaging()
-	} else if c.present.recalled {
-		beginNote(ofCollection, collectionDone)
-		commitNoteToHome()
-	}
+	paging.side.endCollection()
 	serviceNow()
 }
 
@@ -211,11 +201,4 @@ func tracePause(reason string, since int64) {
 	}
 }
 
-func writeTrace(event string) {
-	line := "distgear: " + describeProcess(self) + " " + event + "\n"
-	if isHome() {
-		runtime.DGWriteMessage([]byte(line))
-	} else {
-		encodeOutput(2, []byte(line))
-	}
-}
+func writeTrace(event string) { role.trace("distgear: " + describeProcess(self) + " " + event + "\n") }

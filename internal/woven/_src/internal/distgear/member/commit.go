@@ -207,7 +207,7 @@ func fillNewObjects() {
 		if o.bytesOnCards() > 0 && o.layout.hasCounter {
 			draft.again = true
 		}
-		if isCopy && o.kind == memoryObject {
+		if runtime.DGIsCopy && o.kind == memoryObject {
 			o.refuseLostFields()
 		}
 		o.encodeContent()

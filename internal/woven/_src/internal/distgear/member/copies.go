@@ -18,9 +18,6 @@ type copyHalf struct{}
 
 func init() { runtime.DGCopies = copyHalf{} }
 
-// isCopy is set before any package is initialised.
-var isCopy bool
-
 // overdueAfter is the time after which a copy says why it has not joined.
 const overdueAfter = 10_000 * millisecond
 
@@ -43,9 +40,6 @@ var thisCopy struct {
 }
 
 func configureCopy() {
-	configure(runtime.DGSetting(protocol.EnvModes), "", "", "")
-	settings.activity, settings.explain, settings.race, runtime.DGReportWrites = false, false, false, false
-	runtime.DGProcess = protocol.Home
 	configureLazyMaps()
 	configureUpgrade()
 	noteLibraryVariables()
@@ -100,25 +94,6 @@ func leaveCopies() {
 				" reaches nobody; name an earlier moment with join: in distgear.yaml")
 		}
 	}
-}
-
-// serveCopy is service for a copy, which has no goroutines to place.
-func serveCopy(m moment, onLink bool) {
-	if onLink {
-		m.someIdle, m.allIdle = runtime.DGIdle()
-		dropUnusedTwins(m.now)
-		sayIfOverdue(m.now)
-	}
-	shedEntries()
-	advanceCollection(m.now)
-	endAttempts(m.now)
-	makeOffers(m)
-	releaseTokens(m)
-
-	if commitIsDue(m) {
-		commit()
-	}
-	requestTokens()
 }
 
 func (copyHalf) NoteRoot(source string, variable any, isResult bool) {

@@ -42,7 +42,7 @@ func isCoverCounter(p unsafe.Pointer) bool {
 // find that a goroutine has released others.
 func encodeCoverage() {
 	words := runtime.DGCoverCounters()
-	if len(words) == 0 || isHome() {
+	if len(words) == 0 || !inMember {
 		return
 	}
 	if coverage.sent == nil {

@@ -49,10 +49,10 @@ func (o *object) declare() {
 }
 
 func (o *object) encodeShape() string {
-	if isCopy && o.bytesOnCards() > 0 {
+	if runtime.DGIsCopy && o.bytesOnCards() > 0 {
 		return o.encodeStoredShape()
 	}
-	if isCopy && o.kind == channelObject && o.layout.size == 0 {
+	if runtime.DGIsCopy && o.kind == channelObject && o.layout.size == 0 {
 		relyOnType(catalogue.Needed, o.layout.typ) // the hub gets no values of such a channel
 	}
 
@@ -138,7 +138,7 @@ func applyDeclaration(r *protocol.Reader, kind byte) {
 
 // decodeShape reads what encodeShape writes. It sets the address too, but for a memory object.
 func (o *object) decodeShape(r *protocol.Reader) {
-	if isCopy && o.decodeStoredShape(*r) {
+	if runtime.DGIsCopy && o.decodeStoredShape(*r) {
 		return
 	}
 
@@ -166,7 +166,7 @@ func (o *object) decodeShape(r *protocol.Reader) {
 
 func newMemory(id uint64, s *shape) unsafe.Pointer {
 	if lazyFrom != 0 && s.size >= lazyFrom && s.layout.plain {
-		if isCopy && s.layout.hasWiderNumbers() {
+		if runtime.DGIsCopy && s.layout.hasWiderNumbers() {
 			refuseLazyWidening(s.layout.typ)
 		}
 		return newLazyArray(id, s)

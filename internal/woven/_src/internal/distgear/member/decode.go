@@ -20,7 +20,7 @@ func decodeValue(r *protocol.Reader, l *layout, p unsafe.Pointer) {
 // decode is decodeChanges for an object.
 func (o *object) decode(r *protocol.Reader, shared bool) {
 	// A variable of a copy may begin within a word, and be smaller than what the other copies have of it.
-	if isCopy && (o.kind != memoryObject || o.layout.needsStoredForm()) {
+	if runtime.DGIsCopy && (o.kind != memoryObject || o.layout.needsStoredForm()) {
 		o.restore(r, shared)
 	} else {
 		decodeChanges(r, o.address, shared)

@@ -26,7 +26,7 @@ type stringHeader struct {
 }
 
 // needsStoredForm reports whether records have other offsets than memory: see stored_encode.go.
-func (l *layout) needsStoredForm() bool { return isCopy && (!l.plain || l.hasWiderNumbers()) }
+func (l *layout) needsStoredForm() bool { return runtime.DGIsCopy && (!l.plain || l.hasWiderNumbers()) }
 
 // encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
 // meanwhile.

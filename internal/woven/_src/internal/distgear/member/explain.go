@@ -41,7 +41,7 @@ func explainAtExit() {
 
 // renewLastWords gives the runtime the tables that it prints if the program ends in any other way.
 func renewLastWords() {
-	if settings.explain && isHome() {
+	if settings.explain && atHome {
 		began := runtime.DGNow()
 		tables := siteTables()
 		runtime.DGSetLastWords(&tables)

@@ -16,9 +16,9 @@ func sendFarewell() {
 	}
 }
 
-// reportLoss handles a Left. The hub sends End in its place if the program cannot go on.
+// reportLoss handles a Left at home. The hub sends End in its place if the program cannot go on.
 func reportLoss(process uint32) {
-	if isHome() && settings.losses && contains(others, process) && !contains(farewells, process) {
+	if settings.losses && contains(others, process) && !contains(farewells, process) {
 		runtime.DGWriteMessage([]byte("distgear: " + describeProcess(process) + " was lost; the program goes on\n"))
 	}
 	farewells = without(farewells, process)

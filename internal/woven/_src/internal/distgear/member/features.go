@@ -23,8 +23,8 @@ func agreeOnFeatures(fd int32) {
 	runtime.DGUseLink(fd)
 	openChunks()
 	runFeatures = runtime.DGOwnFeatures()
-	if isCopy = runtime.DGSetting(protocol.EnvRoots) != ""; isCopy {
-		runtime.DGIsCopy = true
+	runtime.DGIsCopy = runtime.DGSetting(protocol.EnvRoots) != ""
+	if runtime.DGIsCopy {
 		return // copies come and go, so there is no set of machines to agree
 	}
 

@@ -10,7 +10,7 @@ import (
 
 func (upperHalf) SetFinalizerElsewhere(address unsafe.Pointer, object, finalizer any) bool {
 	owner := OwnerIfElsewhere(address)
-	if owner == 0 || isCopy {
+	if owner == 0 || !role.sharesSurroundings() {
 		return false
 	}
 	if !HasLeft(owner) {

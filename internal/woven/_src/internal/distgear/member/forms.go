@@ -187,7 +187,7 @@ func (o *object) addressOfSpot(s spot) uint64 {
 
 // addressOfWord returns what the hub and the other processes call a word of the object, or the object itself.
 func (o *object) addressOfWord(word unsafe.Pointer) uint64 {
-	if !isCopy || o.bytesOnCards() == 0 {
+	if !runtime.DGIsCopy || o.bytesOnCards() == 0 {
 		return o.offsetOf(word)
 	}
 	return o.addressOfSpot(o.innermost(uintptr(o.offsetOf(word))))
@@ -195,7 +195,7 @@ func (o *object) addressOfWord(word unsafe.Pointer) uint64 {
 
 // offsetOfAddress undoes addressOfWord and addressOfValue. It reports false if this build lacks the field.
 func (o *object) offsetOfAddress(address uint64) (offset uintptr, exists bool) {
-	if !isCopy || o.bytesOnCards() == 0 || address == 0 {
+	if !runtime.DGIsCopy || o.bytesOnCards() == 0 || address == 0 {
 		return uintptr(address), o.kind != unknownObject
 	}
 
@@ -211,7 +211,7 @@ func (o *object) offsetOfAddress(address uint64) (offset uintptr, exists bool) {
 // placeOfWord returns the offset that a change of a number has in a record.
 func (o *object) placeOfWord(word unsafe.Pointer) uintptr {
 	offset := uintptr(o.offsetOf(word))
-	if !isCopy {
+	if !runtime.DGIsCopy {
 		return offset
 	}
 	s := o.innermost(offset)

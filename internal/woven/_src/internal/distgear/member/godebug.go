@@ -6,7 +6,7 @@ import "runtime"
 
 func init() {
 	runtime.DGGodebugChanged = func() {
-		if isCopy {
+		if !role.sharesSurroundings() {
 			return
 		}
 		lock()

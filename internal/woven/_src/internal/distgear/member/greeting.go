@@ -42,8 +42,8 @@ func greet(member uint32) {
 func applyGreeting(body []byte) {
 	r := protocol.Reader{Rest: body}
 	r.Uint() // the features, which adoptFeatures has read
-	configure(r.Text(), r.Text(), r.Text(), r.Text())
-	configurePaging(r.Text(), r.Uint())
+	configureRun(r.Text(), r.Text(), r.Text(), r.Text())
+	configurePaging(pagingInMember{}, r.Text(), r.Uint())
 	configurePaths(r.Text(), r.Text(), r.Text())
 	decodeLabels(&r)
 	noteReady(protocol.Home)

@@ -28,7 +28,7 @@ var (
 // AddToCounter takes the lock so that no commit holds the addition without the writes before it.
 func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	lock()
-	if p := unsafe.Pointer(counter); isCopy && objectAt(p).kindOfWord(p).own {
+	if p := unsafe.Pointer(counter); runtime.DGIsCopy && objectAt(p).kindOfWord(p).own {
 		defer unlock()
 		return atomic.Xaddint32((*int32)(counter), delta)
 	}

@@ -3,7 +3,6 @@ package member
 // This file acts on what the compiler has found that no barrier can watch.
 
 import (
-	"internal/distgear/protocol"
 	"internal/stringslite"
 	"runtime"
 )
@@ -65,10 +64,10 @@ func StaysHomebound() bool {
 func (upperHalf) OnlyThisProcess(function string) {
 	lock()
 	defer unlock()
-	if isCopy {
+	if !role.sharesSurroundings() {
 		return // each copy makes its own settings
 	}
-	if image.shared || !isHome() {
+	if image.shared || inMember {
 		fail(describeCode(callerInProgram()) + " calls " + function + " after goroutines have travelled; call it before the first go statement")
 	}
 	keepProgramAtHome("the program calls " + function + ", which holds for one process only")
@@ -80,16 +79,18 @@ func (upperHalf) HashesAddress(ofSharedObject bool) {
 	runtime.DGSetKnowsAddresses(true)
 	lock()
 	defer unlock()
-	if isCopy && !ofSharedObject || self == protocol.Home && len(others) == 0 {
-		return
-	}
 
-	what := describeCode(callerInProgram()) + " hashes the address of an object, which differs between processes"
-	if isHome() && !image.shared {
-		keepProgramAtHome(what)
-	} else if ofSharedObject {
-		fail(what + "; use a key without pointers, or one of Go's own maps")
+	switch {
+	case atHome && len(others) == 0:
+	case atHome && !image.shared:
+		keepProgramAtHome(describeHashing())
+	case ofSharedObject:
+		fail(describeHashing() + "; use a key without pointers, or one of Go's own maps")
 	}
+}
+
+func describeHashing() string {
+	return describeCode(callerInProgram()) + " hashes the address of an object, which differs between processes"
 }
 
 func keepProgramAtHome(reason string) {

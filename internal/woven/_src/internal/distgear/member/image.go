@@ -36,7 +36,7 @@ func readImage(packages []*runtime.DGPackage) {
 	image.packages = packages
 	image.byPage = map[uintptr][]*variable{}
 	for _, p := range packages {
-		if isCopy && !p.IsOfProgram() {
+		if runtime.DGIsCopy && !p.IsOfProgram() {
 			continue // a copy has the whole standard library for itself
 		}
 		for i := range p.Variables() {

@@ -140,7 +140,7 @@ func (upperHalf) Fault(address uintptr) {
 		o.panicIfUnknown()
 		misplaced(protocol.Maker(o.id), o.detail.(string))
 	}
-	if !isHome() && runtime.DGInMappings(fromImage(uint64(address))) {
+	if inMember && runtime.DGInMappings(fromImage(uint64(address))) {
 		lock()
 		misplaced(protocol.Home, "mapped memory")
 	}
@@ -170,12 +170,5 @@ func misplaced(owner uint32, what string) {
 		park(new(uint32))
 	}
 
-	advice := "keep the goroutine that made it at home, with -home"
-	if isCopy {
-		// In data, a field that is listed in own would be zero in this copy, and a receive from it would wait for ever.
-		advice = "no setting shares that: store what it is made from, such as a deadline, and make it in the copy that uses it"
-	} else if t != nil && !isHome() {
-		advice = "keep this goroutine at home, with -home " + t.site.place
-	}
-	fail(describeCode(callerInProgram()) + " uses " + what + " of another process; " + advice)
+	fail(describeCode(callerInProgram()) + " uses " + what + " of another process; " + role.adviceOnMisplaced(t))
 }

@@ -49,7 +49,9 @@ func checkInvariants() {
 	require(!aboutToSelect, "a goroutine releases the lock while it is about to select")
 	require(len(draft.message.Releases) == 0 || schedule.commitAt != 0, "a token was released, and no commit is due")
 	require(!hubKeepsPieces && !openNote.isOpen, "a commit or a note is unfinished")
-	checkPaging()
+	if joined {
+		role.check()
+	}
 	require(len(draft.notices) == 0 || schedule.commitAt != 0, "a notice is to follow a commit, and none is due")
 	checkServing()
 	checkSteps()

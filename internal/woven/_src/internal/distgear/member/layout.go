@@ -142,7 +142,7 @@ func newLayout(t *abi.Type) *layout {
 	if l.isType {
 		l.anchor, l.immovable = reflectAnchor, true
 	}
-	if text, _ := runtime.DGTypeName(t); isCopy {
+	if text, _ := runtime.DGTypeName(t); runtime.DGIsCopy {
 		l.isShape = isNameOfShape(text)
 	}
 	l.isWeakHandle = name == "runtime.weakHandleBox" || name == "internal/runtime/atomic.Uintptr"
@@ -160,7 +160,7 @@ func isNumberOrBool(kind abi.Kind) bool { return abi.Bool <= kind && kind <= abi
 // addFields makes l the layout of a struct.
 func (l *layout) addFields(typeName string) {
 	l.kind, l.isClosure = kindStruct, isClosureType(l.typ)
-	l.plain = !isCopy // another build may have other fields
+	l.plain = !runtime.DGIsCopy // another build may have other fields
 	for i, f := range l.typ.StructType().Fields {
 		switch {
 		case f.Typ.Size() == 0:
@@ -235,12 +235,12 @@ func isOwnField(typeName, name string) bool {
 	case "runtime.timer":
 		return name != "arg" // the function of AfterFunc: the hub must know all that an object leads to
 	case "google.golang.org/protobuf/internal/impl.MessageState":
-		return isCopy // it caches a pointer to the tables of its process, which are made again on demand
+		return runtime.DGIsCopy // it caches a pointer to the tables of its process, which are made again on demand
 	case "sync.Pool":
 		return name != "New"
 	case "internal/poll.FD":
 		if name == "dgForMember" {
-			return isCopy // copies have no members, and do not store it
+			return runtime.DGIsCopy // copies have no members, and do not store it
 		}
 		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF" && name != "dgPosition"
 	}

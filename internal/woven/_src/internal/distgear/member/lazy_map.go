@@ -40,10 +40,9 @@ type lazyMap struct {
 }
 
 // lazyPager receives the calls of package runtime.
-type lazyPager struct{ pager }
+type lazyPager struct{}
 
 func configureLazyMaps() {
-	configurePaging("", 0) // no map is paged as at home
 	runtime.DGPager, runtime.DGBeforeAssign = lazyPager{}, makeLazyIfLarge
 	maps.DGLookUp, maps.DGAdvance = lookUpLazily, advanceLazily
 	configureShedding()

@@ -16,13 +16,13 @@ var (
 	mayBegin       uint32 // a semaphore
 
 	// allProcessors is the sum over the processes with which the program began. It stays the same,
-	// because programs ask twice and expect one answer.
+	// because programs ask twice and expect one answer. In a copy it is 0.
 	allProcessors, allCPUs int
 )
 
 // settings are those of home's launcher.
 var settings struct {
-	text                  [4]string // the arguments of configure, for greetings
+	text                  [4]string // the arguments of configureRun, for greetings
 	explain, verify, race bool
 	activity              bool // somebody may watch the run: see activity.go
 	losses                bool // see farewell.go
@@ -30,8 +30,8 @@ var settings struct {
 	home, spread, repeat  []string
 }
 
-// configure applies home's settings: at home when the hub has welcomed it, in a member from the greeting.
-func configure(modes, home, spread, repeat string) {
+// configureRun applies home's settings: at home when the hub has welcomed it, in a member from the greeting.
+func configureRun(modes, home, spread, repeat string) {
 	list := splitList(modes)
 	settings.text = [...]string{modes, home, spread, repeat}
 	settings.explain = contains(list, protocol.ModeExplain)
@@ -43,9 +43,14 @@ func configure(modes, home, spread, repeat string) {
 	settings.home, settings.spread, settings.repeat = splitList(home), splitList(spread), splitList(repeat)
 
 	runtime.DGReportWrites = settings.race
-	runtime.DGSteps = isCopy || contains(list, protocol.ModeSteps)
-	runtime.DGTwinAll = settings.verify
+	runtime.DGSteps = contains(list, protocol.ModeSteps)
 	configureSurvival(list)
+	openRuntime()
+}
+
+// openRuntime follows the settings. From then on the runtime's hooks call this package, and service sends.
+func openRuntime() {
+	runtime.DGTwinAll = settings.verify
 	runtime.DGSetProcess(self)
 	joined = true
 }
@@ -58,28 +63,6 @@ func (upperHalf) Join(packages []*runtime.DGPackage) {
 	table = newTable()
 	go serveLink()
 	runtime.DGPark(&mayBegin)
-}
-
-// welcome takes the number that the hub has given this process. A member then waits for its greeting.
-func welcome(process uint32) {
-	self, labels[process] = process, ownLabel()
-	if isCopy {
-		configureCopy()
-		return
-	}
-	if !isHome() {
-		runtime.DGLeavesOnSIGTERM.Store(true)
-		return
-	}
-
-	configure(runtime.DGSetting(protocol.EnvModes), runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread), runtime.DGSetting(protocol.EnvRepeat))
-	configurePagingAtHome()
-	askForLazyArrays(lazyAtHome)
-	rememberUmask()
-	watchForUnusedMembers(runtime.DGSetting(protocol.EnvModes))
-	reportAtExit()
-	awaitedMembers = runtime.DGNumberSetting(protocol.EnvMembers) + 1
-	countArrival()
 }
 
 // countArrival counts a process that is ready, and lets the program begin after the last awaited one.
@@ -100,7 +83,7 @@ func countArrival() {
 func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 	lock()
 	defer unlock()
-	if !isCopy && isOfProgram(caller) && homebound == "" {
+	if isOfProgram(caller) && homebound == "" {
 		return allProcessors, allCPUs
 	}
 	return 0, 0
@@ -109,27 +92,27 @@ func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 func noteReady(process uint32) {
 	if process != self && !contains(others, process) {
 		others = append(others, process)
-		runtime.DGSetHasMembers(isHome())
 		includeInProfile(process)
 		countArrival()
 	}
 }
 
-// noteLeft forgets a process that has left or was lost.
+// noteLeft forgets a process of the run that has left or was lost.
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
 	others = without(others, process)
-	runtime.DGSetHasMembers(isHome() && len(others) > 0)
 	reports.senders = without(reports.senders, process)
 	dropFromProfile(process)
 	requests.abandon(process)
 	forgetServed(process)
 	forgetOutputOf(process)
+	forgetWaitersOf(process)
+}
+
+// forgetWaitersOf forgets the senders and receivers that a process has announced at channels without a buffer.
+func forgetWaitersOf(process uint32) {
 	for _, c := range table.unbuffered {
 		c.get().forget(process)
-	}
-	if survival.enabled {
-		noteLoss(process)
 	}
 }
 
@@ -165,42 +148,18 @@ func (upperHalf) Exit(code int) {
 	end(code&0xff, "")
 }
 
-// Crash sends the output of a member that is about to die of a panic, and keeps the lock, so that
-// nothing else leaves the process.
+// Crash is called in a process that is about to die of a panic. It keeps the lock, so that nothing else leaves the
+// process.
 func (upperHalf) Crash() {
 	lock()
-	if isCopy {
-		return
-	}
-	reportLastWork()
-	commitOutputOnly()
-	write()
+	role.crash()
 }
 
 // fail ends the program as after a panic.
 func fail(reason string) { end(protocol.ExitFatal, "distgear: "+reason+"\n") }
 
 // end ends the program. The text goes to home's standard error.
-func end(code int, text string) {
-	if !isHome() {
-		commitOutputOnly()
-		send(&protocol.Message{Kind: protocol.End, Count: uint64(code), Body: []byte(text)})
-		write()
-	}
-	exit(code, []byte(text))
-}
-
-// exit ends this process. The program's exit code is home's, so a member has nothing to report.
-func exit(code int, text []byte) {
-	if !isHome() {
-		runtime.DGExit(0)
-	}
-	finishQuit()
-	runtime.DGStopIfDying()
-	runtime.DGSayLastWords()
-	writeCauseOfEnd(text)
-	runtime.DGExit(code)
-}
+func end(code int, text string) { role.exit(code, text) }
 
 // die ends a process that cannot tell the others.
 func die(reason string) {

@@ -16,9 +16,9 @@ const (
 	stuckAfter = 100 * millisecond
 )
 
-// link is the socket that leads to the hub. Any holder of the lock may queue and write messages, but
+// A hubLink is the socket that leads to the hub. Any holder of the lock may queue and write messages, but
 // only the link's goroutine handles those that arrive.
-var link struct {
+type hubLink struct {
 	fd     int32
 	inbox  protocol.Queue // read, and not handled yet
 	outbox []byte
@@ -28,6 +28,8 @@ var link struct {
 	stuckAt  uint64    // received, when the hub was last told of being stuck
 	syncing  []*uint32 // semaphores of the goroutines that wait for a Sync, in order
 }
+
+var link hubLink
 
 // serveLink is the link's goroutine. It releases the lock only between its turns and in reportIfStuck,
 // so nothing that handles a message may wait for another message.
@@ -78,7 +80,7 @@ func serveLink() {
 // reportIfStuck tells the hub if only a message can make this process go on. The hub reports a deadlock
 // once all processes have said so. It may release the lock.
 func reportIfStuck() {
-	if !joined || awaitedMembers > 0 || isCopy {
+	if !joined || awaitedMembers > 0 || runtime.DGIsCopy {
 		return // the program has not begun, or another copy may come at any time
 	}
 	if link.stuckAt == link.received {
@@ -165,54 +167,14 @@ func handle(m *protocol.Message) {
 	switch m.Kind {
 	case protocol.Welcome:
 		welcome(m.Process)
-	case protocol.Joined:
-		noteJoined(m.Process)
-		if self == protocol.Home {
-			greet(m.Process)
-		}
-	case protocol.Greeting:
-		applyGreeting(m.Body)
-	case protocol.Commit:
-		noteLabel(m)
 	case protocol.Update:
 		AddNews()
 		applyUpdate(m)
 	case protocol.Grant, protocol.Recall, protocol.Invalidate:
 		AddNews()
 		handleTokenMessage(m)
-	case protocol.Start:
-		for i := range m.Starts {
-			handleStart(&m.Starts[i])
-		}
-	case protocol.Notice:
-		handleNotice(m.Process, m.Body)
-	case protocol.Idle:
-		noteIdle(m.Process, int(m.Count))
-	case protocol.Left:
-		reportLoss(m.Process)
-		stopAwaiting(m.Process)
-		noteLeft(m.Process)
-		closeFilesOf(m.Process)
-	case protocol.Names:
-		handleNames(m)
-	case protocol.Enter:
-		beginTurn(m.Body)
-	case protocol.Lease:
-		renewLease(m)
-	case protocol.Sync:
-		if m.Count != 0 {
-			answers.confirmed = m.Count
-			releaseAnswers()
-			return
-		}
-		runtime.DGUnpark(link.syncing[0])
-		link.syncing = link.syncing[1:]
-	case protocol.Leave:
-		beginLeaving()
-	case protocol.End:
-		renewLastWords()
-		reportAtEnd()
-		exit(int(m.Count), []byte(protocol.AddLabel(string(m.Body), labelOf)))
+	default:
+		role.handle(*m)
 	}
 }
 
@@ -253,4 +215,10 @@ func awaitHub() {
 	send(&protocol.Message{Kind: protocol.Sync})
 	write()
 	park(done)
+}
+
+// endWaitForHub handles the hub's answer to awaitHub.
+func (l *hubLink) endWaitForHub() {
+	runtime.DGUnpark(l.syncing[0])
+	l.syncing = l.syncing[1:]
 }

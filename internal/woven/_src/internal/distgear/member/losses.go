@@ -27,17 +27,16 @@ var (
 	suspects []*task // in a member: the goroutines that were lost before, until they get further
 )
 
-// noteLoss follows the end of another process.
-func noteLoss(process uint32) {
-	moves.Forget(process)
-	if !isHome() {
-		beginNote(ofSurvival, survivalSettled).Uint(uint64(process))
-		endNoteTo(&draft.channels, protocol.Home)
-		wake(protocol.Home)
-		commitNow()
-		return
-	}
+// reportSettlement follows the end of another process. It tells home that this member will accept no further offer of it.
+func reportSettlement(process uint32) {
+	beginNote(ofSurvival, survivalSettled).Uint(uint64(process))
+	endNoteTo(&draft.channels, protocol.Home)
+	wake(protocol.Home)
+	commitNow()
+}
 
+// awaitSettlement follows the end of a member at home. Its orphans wait until each other member has reported.
+func awaitSettlement(process uint32) {
 	leavers = without(leavers, process)
 	unsettled[process] = append([]uint32(nil), others...)
 	for lost := range unsettled {

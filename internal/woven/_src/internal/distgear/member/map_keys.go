@@ -6,6 +6,7 @@ import (
 	"internal/abi"
 	"internal/distgear/catalogue"
 	"internal/distgear/protocol"
+	"runtime"
 	"unsafe"
 )
 
@@ -46,7 +47,7 @@ func encodeIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 	case abi.String:
 		w.Text(*(*string)(p))
 	case abi.Pointer, abi.Chan, abi.UnsafePointer:
-		if isCopy {
+		if runtime.DGIsCopy {
 			storeWord(w, formOf(layoutOf(t)).top, *(*unsafe.Pointer)(p))
 		} else {
 			encodePointer(w, *(*unsafe.Pointer)(p))
@@ -66,7 +67,7 @@ func encodeIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 			encodeIdentity(w, t.Elem(), unsafe.Add(p, offset))
 		}
 	case abi.Struct:
-		if isCopy && layoutOf(t).kind != kindWeak {
+		if runtime.DGIsCopy && layoutOf(t).kind != kindWeak {
 			encodeStoredIdentity(w, t, p)
 			return
 		}
@@ -109,7 +110,7 @@ func encodeInterfaceIdentity(w *protocol.Writer, t *abi.Type, words *[2]unsafe.P
 		dynamic = unsafe.Pointer((*abi.ITab)(dynamic).Type)
 	}
 	switch t := (*abi.Type)(dynamic); {
-	case !isCopy:
+	case !runtime.DGIsCopy:
 		encodePointer(w, dynamic)
 	case t == nil:
 		w.Uint(0)

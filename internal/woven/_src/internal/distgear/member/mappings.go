@@ -22,7 +22,7 @@ func Exclusively(f func()) {
 func IsHomeOfOthers() bool {
 	lock()
 	defer unlock()
-	return isHome() && len(others) > 0
+	return atHome && len(others) > 0
 }
 
 // ChangeMappings runs change at home, with the lock held, and has the members follow unless it returns nil.

@@ -159,7 +159,7 @@ func (m *sharedMap) encodeLog() {
 
 // encodeAll encodes the whole of a map that has become shared.
 func (m *sharedMap) encodeAll() {
-	if header := (*maps.Map)(m.address); header.DGIsPaged() && isCopy {
+	if header := (*maps.Map)(m.address); header.DGIsPaged() && runtime.DGIsCopy {
 		fail(lostLazyMap)
 	} else if header.DGIsPaged() {
 		encodeNews(header)
@@ -204,7 +204,7 @@ func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
 // endRecord moves the entries so far into the draft.
 func (m *sharedMap) endRecord() {
 	b, w := &entryBuffers, &draft.maps
-	if isCopy {
+	if runtime.DGIsCopy {
 		_, _ = storedType(m.typ.Key), storedType(m.typ.Elem) // `distgear state show` has only the catalogue
 		b.mapType.Uint(m.storedType().Number)
 	} else {
@@ -223,7 +223,7 @@ func (m *sharedMap) apply(mapType, entries []byte) {
 	if m.lazy != nil {
 		m.refuseRace() // the hub has counted fewer entries than this copy
 	}
-	if r := (&protocol.Reader{Rest: mapType}); !isCopy {
+	if r := (&protocol.Reader{Rest: mapType}); !runtime.DGIsCopy {
 		m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
 	} else if m.adoptType(r.Uint()); m.typ == nil {
 		return // only fields that this build lacks lead to the map

@@ -114,10 +114,7 @@
 //   - text.go, sort.go: what packages strings, strconv and slices would give
 package member
 
-import (
-	"internal/distgear/protocol"
-	"runtime"
-)
+import "runtime"
 
 // Durations, in nanoseconds.
 const (
@@ -143,12 +140,6 @@ type paddedMutex struct {
 	word uint32 // a copy reads the next word too
 	_    [runtime.DGCardSize]byte
 }
-
-// isHome reports whether the process runs main, and has its own files, output and exit code.
-func isHome() bool { return self == protocol.Home || isCopy }
-
-// pagesMaps reports whether the process keeps the entries of paged maps.
-func pagesMaps() bool { return self == protocol.Home }
 
 // lock takes the lock. From then on the runtime's hooks ignore the goroutine, so that the package's
 // own channels, maps and go statements do not lead back into it.

@@ -67,9 +67,9 @@ func (t *task) moveForTest() {
 	resume(t.family.last, takeCapturedFiles())
 }
 
-// beginLeaving handles the hub's Leave, and SIGTERM.
+// beginLeaving handles the hub's Leave, and SIGTERM, which only a member catches.
 func beginLeaving() {
-	if leaving || isHome() {
+	if leaving {
 		return
 	}
 
@@ -95,13 +95,6 @@ func isDrained(now int64) bool {
 	return true
 }
 
-// noteJoined handles the hub's Joined.
-func noteJoined(process uint32) {
-	if hasBegun := allProcessors != 0; hasBegun || !isHome() {
-		moves.NoteNewcomer(process)
-	}
-}
-
 // balance is a part of service on the link's goroutine. It offers running goroutines to newcomers.
 func balance(m moment) {
 	if running == nil || running.next == nil || !moves.BeginsLook(m.now) {
@@ -122,7 +115,7 @@ func offerRunning(process uint32, processors int) {
 	for _, s := range sites {
 		placer.Offer(placementHost{}, &s.Site, process, processors)
 	}
-	for t := running; t != nil && isHome(); t = t.next {
+	for t := running; t != nil && atHome; t = t.next {
 		if t.site.OwesGoroutines() && t.HasBegun() {
 			t.Summon()
 		}

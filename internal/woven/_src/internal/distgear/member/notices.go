@@ -65,10 +65,10 @@ func disguiseNotice(to uint32, body []byte) *protocol.Message {
 }
 
 // handleStart takes a goroutine that the hub has handed to this process, or a notice in that disguise.
-func handleStart(g *protocol.Goroutine) {
+func handleStart(g *protocol.Goroutine, arrive arrival) {
 	if settings.notices || g.Name != nameOfDisguise {
 		AddNews()
-		admit(g)
+		admit(g, arrive)
 		return
 	}
 

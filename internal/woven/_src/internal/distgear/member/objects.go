@@ -166,7 +166,7 @@ func describePrivate(p unsafe.Pointer, found runtime.DGObject) object {
 
 // shapeOfSlot returns the shape of memory with as many elements as fit into a size.
 func shapeOfSlot(l *layout, size uintptr) *shape {
-	if size = size / l.size * l.size; !isCopy {
+	if size = size / l.size * l.size; !runtime.DGIsCopy {
 		return memoryShape(l, size, false)
 	}
 
@@ -191,7 +191,7 @@ func describeChannel(p unsafe.Pointer) object {
 }
 
 func (v *variable) describe() object {
-	if isCopy {
+	if runtime.DGIsCopy {
 		s := *shapeOfSlot(layoutOf(v.Type), v.Size)
 		s.kind = variableObject
 		return object{address: v.Address, shape: &s}

@@ -165,7 +165,7 @@ func isOfSpine(t *abi.Type) bool { return ownership.plan.IsSpine(spineType(t)) }
 // isOwnInCopy reports whether each copy has a field of a struct for itself, beside those of isOwnField.
 func isOwnInCopy(t *abi.Type, field int) bool {
 	if ownership.plan == nil {
-		return isCopy && lockKindOf(t) != noLock
+		return runtime.DGIsCopy && lockKindOf(t) != noLock
 	}
 	if pointedTo, encloses := ownership.enclosing[t]; encloses {
 		return !contains(pointedTo, field)

@@ -58,20 +58,12 @@ type pager struct{}
 
 func pagedOf(header *maps.Map) *pagedMap { return (*pagedMap)(header.DGState()) }
 
-// beginPaging makes an ordinary map a paged one. Home takes over the entries. A member drops them,
-// since home has the same ones when it learns of this.
+// beginPaging makes an ordinary map a paged one.
 func beginPaging(t *runtime.DGMapType, header *maps.Map) {
 	m := &pagedMap{typ: t, keyCodec: newKeyCodec(t.Key)}
-	if isHome() {
-		m.prefix = nextPrefix()
-		m.becomeResident()
-		beginEvictions()
-	}
+	paging.side.takeEntries(m, header)
 
-	eachEntry(t, header, func(key, element unsafe.Pointer) {
-		if isHome() {
-			m.add(m.encodeKey(key), *(*unsafe.Pointer)(element))
-		}
+	eachEntry(t, header, func(_, element unsafe.Pointer) {
 		*(*unsafe.Pointer)(element) = nil // a range under way keeps the old table, which must not keep the value
 	})
 	header.DGPage(&m.DGPaged, new(maps.Map))
@@ -94,7 +86,8 @@ func lookUp(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	}
 
 	if e == nil {
-		if e = fetchEntry(header, m.encodeKey(key)); e == nil {
+		e = fetchEntry(header, m.encodeKey(key))
+		if e == nil {
 			return nil
 		}
 	}
@@ -108,13 +101,7 @@ func lookUp(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 func fetchEntry(header *maps.Map, key string) *entry {
 	lock()
 	defer unlock()
-	if isHome() {
-		return pagedOf(header).get(key)
-	}
-	if entries := askHome(&request{operation: requestGet, object: unsafe.Pointer(header), key: key}); len(entries) > 0 {
-		return entries[0]
-	}
-	return nil
+	return paging.side.get(header, key)
 }
 
 // pagedAssignment is the one under way in a member. Compiled code stores its value.
@@ -123,12 +110,7 @@ var pagedAssignment *request
 // Assign returns the place in which the caller stores the value, before it calls EndMapChange.
 // It may release the lock.
 func (pager) Assign(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
-	encoded := pagedOf(header).encodeKey(key)
-	if isHome() {
-		return unsafe.Pointer(&assignEntry(header, encoded).value)
-	}
-	pagedAssignment = &request{operation: requestAssign, object: unsafe.Pointer(header), key: encoded}
-	return unsafe.Pointer(&pagedAssignment.value)
+	return paging.side.assign(header, pagedOf(header).encodeKey(key))
 }
 
 // endPagedAssignment sends a member's assignment to home, now that it has its value, and waits for the
@@ -142,32 +124,17 @@ func endPagedAssignment() {
 
 // Delete deletes a key. It may release the lock.
 func (pager) Delete(header *maps.Map, key unsafe.Pointer) {
-	encoded := pagedOf(header).encodeKey(key)
-	if isHome() {
-		deleteEntry(header, encoded)
-	} else {
-		askHome(&request{operation: requestDelete, object: unsafe.Pointer(header), key: encoded})
-	}
+	paging.side.remove(header, pagedOf(header).encodeKey(key))
 }
 
 // Clear deletes all keys. It may release the lock.
-func (pager) Clear(header *maps.Map) {
-	if isHome() {
-		clearEntries(header)
-	} else {
-		askHome(&request{operation: requestClear, object: unsafe.Pointer(header)})
-	}
-}
+func (pager) Clear(header *maps.Map) { paging.side.clear(header) }
 
 // Clone returns a paged map with the same entries. The caller does not hold the lock.
 func (pager) Clone(header *maps.Map) *maps.Map {
 	t, clone := pagedOf(header).typ, maps.NewEmptyMap()
 	runtime.DGTagMap(t, clone)
-	if !isHome() {
-		AtHome(func() { copyEntries(clone, header) })
-	} else {
-		copyEntries(clone, header)
-	}
+	AtHome(func() { copyEntries(clone, header) })
 	return clone
 }
 
@@ -190,14 +157,10 @@ func copyEntries(empty, from *maps.Map) {
 	}
 }
 
-// Fill returns when the hollow object that p points into has its content. The caller does not hold
+// FillHollow returns when the hollow object that p points into has its content. The caller does not hold
 // the lock.
-func (pager) Fill(p unsafe.Pointer) {
+func (upperHalf) FillHollow(p unsafe.Pointer) {
 	lock()
 	defer unlock()
-	if start := runtime.DGFind(p).Start; isHome() {
-		fillHollow(start)
-	} else {
-		askHome(&request{operation: requestFill, object: start})
-	}
+	paging.side.fill(runtime.DGFind(p).Start)
 }

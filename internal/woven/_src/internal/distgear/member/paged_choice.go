@@ -16,12 +16,16 @@ import (
 // mostly parts of values, and are evicted with those.
 const leastPaged = 1000
 
-// paging is constant once the process has joined.
-var paging struct {
+// pagingSettings are constant once the process has joined.
+type pagingSettings struct {
+	side      pagingSide
 	names     []string     // of variables and types, from the settings
 	variables []*variable  // that those name
 	memory    pacer.Memory // at home only
 }
+
+// A copy keeps this side. It pages no map, so the side has nothing to do.
+var paging = pagingSettings{side: pagingInMember{}}
 
 // configurePagingAtHome reads the settings for paged maps, and warns of those that have no effect.
 func configurePagingAtHome() {
@@ -31,7 +35,7 @@ func configurePagingAtHome() {
 		Machine:   uint64(runtime.DGNumberSetting(protocol.EnvMachineMemory)),
 		NamedMaps: names != "",
 	}
-	configurePaging(names, paging.memory.Ceiling())
+	configurePaging(pagingAtHome{}, names, paging.memory.Ceiling())
 
 	if homebound != "" && len(paging.names) > 0 {
 		runtime.DGWriteMessage([]byte("distgear: no map is paged: " + homebound + "\n"))
@@ -60,9 +64,10 @@ func encodePagingSettings(w *protocol.Writer) {
 	w.Uint(runtime.DGPaging.Ceiling)
 }
 
-// configurePaging applies home's settings, in any process. It ends the program if they name a variable
-// that cannot be paged.
-func configurePaging(names string, ceiling uint64) {
+// configurePaging applies home's settings, at home or in a member. It ends the program if they name a
+// variable that cannot be paged.
+func configurePaging(side pagingSide, names string, ceiling uint64) {
+	paging.side = side
 	runtime.DGPager = pager{}
 	maps.DGLookUp = lookUp
 	maps.DGAdvance = advanceRange
@@ -87,8 +92,8 @@ func isNamedForPaging(name string) bool {
 	return len(paging.names) > 0 && (contains(paging.names, name) || contains(paging.names, afterLastSlash(name)))
 }
 
-// Consider makes a map a paged one if there is a reason. The caller does not hold the lock.
-func (pager) Consider(t *runtime.DGMapType, header *maps.Map) {
+// ConsiderPaging makes a map a paged one if there is a reason. The caller does not hold the lock.
+func (upperHalf) ConsiderPaging(t *runtime.DGMapType, header *maps.Map) {
 	reason := whyToPage(t, header)
 	if reason == "" {
 		return
@@ -114,8 +119,8 @@ func whyToPage(t *runtime.DGMapType, header *maps.Map) string {
 	switch {
 	case !inNamedVariable && header.Used() < leastPaged:
 		return ""
-	case !isHome() && !header.DG.Shared:
-		return "" // home would own the map, and does not know it
+	case !paging.side.mayPage(header):
+		return ""
 	case !canEncodeKey(t.Key) || !canTravel(&t.Type):
 		return ""
 	case inNamedVariable || isNamedForPaging(qualifiedName(t.Elem.Elem())):

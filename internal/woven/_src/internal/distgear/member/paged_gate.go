@@ -89,12 +89,9 @@ func leavePaging() {
 	}
 }
 
-// servePaging does what is due without any operation on a map. The link's goroutine calls it, several
+// servePaging does what is due without any operation on a map. Home's link goroutine calls it, several
 // times a second at least.
 func servePaging(now int64) {
-	if !isHome() {
-		return
-	}
 	reportUsage(now)
 	retryWriteIfDue(now)
 

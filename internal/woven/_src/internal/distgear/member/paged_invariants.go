@@ -5,11 +5,7 @@ package member
 // checkPaging is the part of checkInvariants for paged maps. It runs whenever the lock is released, so
 // it looks at no entry.
 func checkPaging() {
-	if !joined || isCopy {
-		return
-	}
 	checkGate()
-	checkLending()
 
 	if len(store.writing) > 0 && len(store.reads) > 0 {
 		violated("a write to the store overlaps a read")
@@ -24,8 +20,6 @@ func checkGate() {
 	switch {
 	case gate.users < 0:
 		violated("more operations on paged maps have ended than begun")
-	case !pagesMaps() && (gate.users > 0 || gate.hidden || len(gate.waiters) > 0 || eviction.underWay):
-		violated("a member uses the gate of paged maps")
 	case gate.hidden != (resident == nil) || !surveyor.runs && gate.hidden != (table.holdings.residents != nil):
 		violated("the resident entries are not where the gate says")
 	case gate.hidden && (!gate.reclaims.Reclaiming || collection.stage < surveying):
@@ -37,15 +31,11 @@ func checkGate() {
 	}
 }
 
-// checkLending checks that no request or filled object can be forgotten.
-func checkLending() {
-	if pagesMaps() {
-		if len(lending.waiting) > 0 {
-			violated("home waits for an answer about a paged map")
-		}
-		return
+// checkBorrowing checks that a member leaves the gate alone, and can forget no request or filled object.
+func checkBorrowing() {
+	if gate.users > 0 || gate.hidden || len(gate.waiters) > 0 || eviction.underWay {
+		violated("a member uses the gate of paged maps")
 	}
-
 	if len(lending.filled) > 0 {
 		violated("an object is still hollow after the commit that has filled it")
 	}

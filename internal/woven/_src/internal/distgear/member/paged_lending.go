@@ -209,7 +209,7 @@ func encodePaging() {
 	}
 	for _, q := range lending.outgoing {
 		to := uint32(protocol.Home)
-		if isHome() {
+		if q.process != self {
 			to = q.process
 			q.encodeAnswer(beginNote(ofPaging, pagingAnswer))
 		} else {
@@ -257,14 +257,7 @@ func encodeNews(header *maps.Map) {
 		w.Text(key)
 	}
 	m.news = mapNews{}
-
-	// Home may not hold a map that a member has paged. The hub keeps the entries until home has taken them.
-	if isHome() {
-		endNoteAbout(&draft.maps, o)
-		draft.maps.Record(protocol.RecordWithdraw, o.id)
-	} else {
-		endNoteTo(&draft.maps, protocol.Home)
-	}
+	paging.side.endNews(o)
 }
 
 // encode writes a request, and shares its object and its value.
@@ -327,12 +320,12 @@ func applyPaging(from uint32, r *protocol.Reader) {
 
 // applyPaged reads the fact of encodeNews. It pages the map if this process has not yet.
 func applyPaged(header *maps.Map, r *protocol.Reader) {
-	if t := (*runtime.DGMapType)(unsafe.Pointer(readType(r))); !header.DGIsPaged() {
+	t := (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
+	if !header.DGIsPaged() {
 		beginPaging(t, header)
 	}
-	if header.DGSetLen(r.Uint()); isHome() {
-		noteNews(header)
-	}
+	header.DGSetLen(r.Uint())
+	paging.side.followNews(header)
 }
 
 // applyNews reads the note of encodeNews, and drops the entries that are out of date.
@@ -358,15 +351,4 @@ func applyAnswer(r *protocol.Reader) {
 	}
 	q.recalls = lending.recalls
 	runtime.DGUnpark(&q.semaphore)
-}
-
-// markFilledObjects is called when all changes of a commit are in place. Goroutines use an object
-// without the lock as soon as it is not hollow, so its maps must be complete too.
-func markFilledObjects() {
-	if !isHome() {
-		for _, start := range lending.filled {
-			markFilled(start)
-		}
-		lending.filled = nil
-	}
 }

@@ -71,13 +71,13 @@ func (c *cursor) refill(header *maps.Map) bool {
 	m, first := pagedOf(header), !c.spans.Begun()
 	var entries []*entry
 	if first {
-		entries = listSpan(header, c.spans.Begin(m.rangeStart))
+		entries = paging.side.list(header, c.spans.Begin(m.rangeStart))
 	} else {
-		entries = listSpan(header, c.spans.Next())
+		entries = paging.side.list(header, c.spans.Next())
 	}
 	if len(entries) == 0 {
 		if s, more := c.spans.Wrap(); more {
-			entries = listSpan(header, s)
+			entries = paging.side.list(header, s)
 		}
 	}
 	if len(entries) == 0 {
@@ -98,12 +98,4 @@ func (c *cursor) refill(header *maps.Map) bool {
 		}
 	}
 	return true
-}
-
-// listSpan returns the first entries of a span. It may release the lock.
-func listSpan(header *maps.Map, s readahead.Span) []*entry {
-	if isHome() {
-		return pagedOf(header).list(s)
-	}
-	return askHome(&request{operation: requestList, object: unsafe.Pointer(header), span: s})
 }

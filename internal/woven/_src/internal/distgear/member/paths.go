@@ -73,7 +73,7 @@ func ownDirectory() string { return stringslite.TrimSuffix(string(runtime.DGDire
 
 // DirectoryChanged makes the other processes follow a change of the working directory.
 func DirectoryChanged() {
-	if runtime.DGProcess != 0 && !isCopy {
+	if runtime.DGProcess != 0 && role.sharesSurroundings() {
 		lock()
 		encodeDirectory()
 		unlock()

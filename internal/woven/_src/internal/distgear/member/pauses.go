@@ -37,7 +37,7 @@ func configureSurvival(modes []string) {
 	}
 	credit.Open(runtime.DGNow())
 	credit.IsUnlimited = s.always || leaving
-	if s.enabled && !isHome() {
+	if s.enabled && inMember {
 		runtime.DGCheckpoints, runtime.DGSteps, FollowsEffects = true, true, true
 	}
 }

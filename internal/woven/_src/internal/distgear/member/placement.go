@@ -42,7 +42,7 @@ func placeWaitingTasks(m *moment) {
 	if !placer.HasWaiting() {
 		return
 	}
-	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: isHome(), SomeIdle: m.someIdle, AllIdle: m.allIdle}
+	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: atHome, SomeIdle: m.someIdle, AllIdle: m.allIdle}
 	placer.PlaceWaiting(placementHost{}, &at)
 	m.someIdle, m.allIdle = at.SomeIdle, at.AllIdle
 }

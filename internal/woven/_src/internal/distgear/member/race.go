@@ -128,7 +128,7 @@ func noteWriteAt(e extent, store uintptr, place func() uintptr) {
 		}
 	}
 
-	if isHome() {
+	if atHome {
 		a.check(e)
 	}
 }
@@ -144,7 +144,7 @@ func encodeWrites() {
 	wake(protocol.Home)
 
 	for _, a := range unsentWrites {
-		if isHome() {
+		if atHome {
 			a.object = nil // table.lastWrites must not keep it alive
 			continue
 		}

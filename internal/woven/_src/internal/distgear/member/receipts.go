@@ -119,7 +119,7 @@ func (t *task) handOutTicket() uint64 {
 func keepReceipt(ticket uint64, done receipt) {
 	switch {
 	case ticket == 0:
-	case isHome():
+	case atHome:
 		receiptBook.kept[ticket] = append(receiptBook.kept[ticket], done)
 	default:
 		w := beginNote(ofSurvival, survivalReceipt)

@@ -127,7 +127,7 @@ func CloseDuplicateIn(process uint32, object uint64) {
 func serveRequest(from uint32, id uint64, request []byte) {
 	answer := protocol.Writer{noticeAnswer}
 	answer.Uint(id)
-	if isHome() {
+	if atHome {
 		answer = append(answer, ServeRequest(from, request)...)
 	} else {
 		CloseDuplicate((&protocol.Reader{Rest: request}).Uint())
@@ -144,13 +144,6 @@ func InformAll() {
 	wakeAll()
 	commitWithin(eventually)
 	unlock()
-}
-
-// closeFilesOf closes at home what a member that is gone had open.
-func closeFilesOf(process uint32) {
-	if isHome() && CloseFilesOf != nil {
-		go CloseFilesOf(process)
-	}
 }
 
 // RequireHome does not return in a member: the goroutine starts again at home, or the program ends.

@@ -26,15 +26,8 @@ func weighWork(s *site, work int64) {
 	}
 }
 
-// reviewRest is a part of service on the link's goroutine.
+// reviewRest is a part of home's service on the link's goroutine.
 func reviewRest(m moment) {
-	if !isHome() {
-		if leaving {
-			setResting(false)
-		}
-		return
-	}
-
 	if placer.RestIsOutdated {
 		resting.governor.EndRest()
 	}
@@ -69,7 +62,7 @@ func setResting(rests bool) {
 // restIfTold precedes an operation by which a goroutine would take a job or a token away from home. It
 // releases the lock while the goroutine rests.
 func restIfTold() {
-	if !placer.Resting || isHome() || leaving {
+	if !placer.Resting || atHome || leaving {
 		return
 	}
 	t := currentTask()
@@ -86,7 +79,7 @@ func restIfTold() {
 // beforeSlowPath precedes an operation on a word under the lock, which is no work but a cost. It may
 // release the lock.
 func (t *token) beforeSlowPath() {
-	if isHome() {
+	if atHome {
 		resting.governor.NoteMoving(placement.SlowPathCost)
 	} else if task := currentTask(); task != nil {
 		task.Discount(placement.SlowPathCost)
@@ -125,7 +118,7 @@ func (t *token) await(semaphore *uint32) {
 func countWordWaits(delta int) {
 	lost := resting.waits.Count(delta, runtime.DGNow(), runtime.DGProcessors())
 	placer.NoteWaiting(lost)
-	if isHome() {
+	if atHome {
 		resting.governor.NoteWaiting(lost)
 	}
 }

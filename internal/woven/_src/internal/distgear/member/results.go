@@ -11,7 +11,7 @@ import (
 // weighResult looks at a value that the running goroutine waits to send. It keeps the lock.
 func weighResult(l *layout, value unsafe.Pointer) {
 	t := currentTask()
-	if isHome() || l.plain || t == nil || !t.guest || t.site.Spread {
+	if !inMember || l.plain || t == nil || !t.guest || t.site.Spread {
 		return
 	}
 	s := t.site

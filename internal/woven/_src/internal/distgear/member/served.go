@@ -75,11 +75,11 @@ var serving struct {
 	open map[*servedOperation]bool
 }
 
-// mayBeServed reports whether the running goroutine may send an operation to home. Its first one fetches the
-// token: many new goroutines that each wait for home would make the member look idle, and get it ever more.
+// mayBeServed reports whether the running goroutine is a member's, and may send an operation to home. Its first one
+// fetches the token: many new goroutines that each wait for home would make the member look idle, and get it ever more.
 func mayBeServed() bool {
 	t := currentTask()
-	return !isHome() && t != nil && t.Seen != nil && (t.Seen.Load() || t.hasTicket && t.checkpoints > 1)
+	return t != nil && t.Seen != nil && (t.Seen.Load() || t.hasTicket && t.checkpoints > 1)
 }
 
 // sendToHome lists the operation for a commit. The goroutine then parks at its semaphore.
@@ -134,26 +134,33 @@ func (op *servedOperation) answer(performed bool, result uint64) {
 // encodeServing empties serving.outgoing into the draft, and shares what the values lead to.
 func encodeServing() {
 	for _, op := range serving.outgoing {
-		w, to := beginNote(ofServing), uint32(protocol.Home)
-		switch {
-		case isHome():
-			to = op.process
-			op.encodeOutcome(w)
-		case op.cases != nil:
-			op.encodeSelect(w)
-		default:
-			op.encodeChange(w)
-		}
-		endNoteTo(&draft.channels, to)
-		wake(to)
-
-		for each := op; each != nil && !isHome(); each = each.next {
-			each.eachToken((*token).warnRivals)
+		if op.process == self {
+			op.encodeRequest()
+		} else {
+			op.encodeOutcome(beginNote(ofServing))
+			endNoteTo(&draft.channels, op.process)
+			wake(op.process)
 		}
 		sendFullSections()
 	}
 	clear(serving.outgoing)
 	serving.outgoing = serving.outgoing[:0]
+}
+
+// encodeRequest adds a member's operation to the draft.
+func (op *servedOperation) encodeRequest() {
+	w := beginNote(ofServing)
+	if op.cases != nil {
+		op.encodeSelect(w)
+	} else {
+		op.encodeChange(w)
+	}
+	endNoteTo(&draft.channels, protocol.Home)
+	wake(protocol.Home)
+
+	for each := op; each != nil; each = each.next {
+		each.eachToken((*token).warnRivals)
+	}
 }
 
 func (op *servedOperation) eachToken(visit func(*token)) {
@@ -179,7 +186,8 @@ func (t *token) warnRivals() {
 
 // applyRival reads what warnRivals writes. One warning is enough for all members.
 func applyRival(r *protocol.Reader) {
-	if t := readObject(r).tokenAt(r.Uint()); !isHome() {
+	t := readObject(r).tokenAt(r.Uint())
+	if inMember {
 		t.pace.NoteRival()
 		t.served = 1
 	}

@@ -136,7 +136,7 @@ func (s *selection) countServed(order []int, delta int32) {
 
 // noteChoice follows a select. It tells package tenure of an operation for which the token was of use.
 func (s *selection) noteChoice() {
-	if s.chosen < 0 || s.waited && !isHome() {
+	if s.chosen < 0 || s.waited && inMember {
 		return
 	}
 	if c := channelAt(s.cases[s.chosen].Channel); c != nil {

@@ -6,7 +6,6 @@ package member
 import (
 	"internal/distgear/pacer"
 	"internal/distgear/placement"
-	"internal/distgear/protocol"
 	"runtime"
 )
 
@@ -77,7 +76,7 @@ func wakeAt(at int64) {
 // holdForPanic holds back what the deferred calls of a panic release, until it is recovered. With
 // "defer wg.Done()" main would otherwise return before the panic has ended the program.
 func holdForPanic() {
-	if schedule.heldUntil == 0 && self != protocol.Home {
+	if schedule.heldUntil == 0 && !atHome {
 		schedule.heldUntil = runtime.DGNow() + panicHold
 	}
 }
@@ -104,15 +103,7 @@ func service(onLink bool) {
 	}
 	schedule.heldUntil = 0
 
-	if isCopy {
-		if onLink {
-			sayIfClockWasSet()
-		}
-		serveCopy(m, onLink)
-	} else {
-		serveRun(m, onLink)
-	}
-
+	role.serve(m, onLink)
 	schedule.now = false
 	write()
 
@@ -124,56 +115,11 @@ func service(onLink bool) {
 	}
 }
 
-// serveRun is the middle of service at home and in a member.
-func serveRun(m moment, onLink bool) {
-	if onLink {
-		servePaging(m.now)
-	}
-	advanceCollection(m.now)
-
-	// Goroutines, offers and tokens leave in the commit, so they are chosen before it.
-	if onLink {
-		m.someIdle, m.allIdle = runtime.DGIdle()
-		placeWaitingTasks(&m)
-		reviewRest(m)
-		balance(m)
-	}
-	if len(orphans) > 0 {
-		placeOrphans()
-	}
-	if onLink && survival.enabled && !isHome() {
-		reviewPause(m.now)
-		acquitSuspects()
-	}
-	if onLink {
-		reviewFinalizers(m.now)
-	}
-	makeOffers(m)
-	releaseTokens(m)
-	postponeCostlyCommit(m)
-	commits := commitIsDue(m)
-	if !commits {
-		reportWork(m.now, false)
-	}
-	sendActivity(m.now, commits)
-	if commits {
-		commit()
-		schedule.committedAt = m.now
-	}
-
-	requestTokens()
-	if onLink {
-		announceIdleness(m)
-		dropUnusedTwins(m.now)
-		leaveIfPossible()
-	}
-}
-
 // postponeCostlyCommit is for a busy home that fills a shared array. A commit that no process is known to
 // wait for would send all those writes, again and again, perhaps to members that have no work. So such
 // commits get only a share of home's time.
 func postponeCostlyCommit(m moment) {
-	if !isHome() || books.lastPlaced == nil || schedule.isUrgent() || m.someIdle || !commitIsDue(m) {
+	if books.lastPlaced == nil || schedule.isUrgent() || m.someIdle || !commitIsDue(m) {
 		return
 	}
 

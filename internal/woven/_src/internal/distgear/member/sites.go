@@ -139,7 +139,7 @@ func (s *site) applySettings() {
 func (s *site) keepAtHome(reason string) {
 	s.AtHome, s.reason = true, reason
 	line := s.name + " stays at home: " + reason
-	if reason != byConfiguration && (!isHome() || explained[s.departureLine()]) {
+	if reason != byConfiguration && (inMember || explained[s.departureLine()]) {
 		line = "further goroutines of " + s.name + " stay where they are started: " + reason
 	}
 

@@ -121,7 +121,7 @@ func noteSharingByStep() {
 	if steps.objectsNoted != objectsMade {
 		steps.objectsNoted = objectsMade
 		runtime.DGNoteProcessors()
-		if !isCopy {
+		if !runtime.DGIsCopy {
 			commitWithin(soon)
 		}
 	}
@@ -263,7 +263,7 @@ func (o *object) encodeWritten(low, high, origin uintptr) {
 	}
 
 	o.exposeIfNamedByAssembly(before)
-	if n := len(steps.changed); isCopy || n == steps.begunAt || steps.changed[n-1] != o {
+	if n := len(steps.changed); runtime.DGIsCopy || n == steps.begunAt || steps.changed[n-1] != o {
 		steps.changed = append(steps.changed, o)
 	}
 	if origin > runtime.DGVague && needsLock(o) {
@@ -319,7 +319,7 @@ func (o *object) unitAt(offset uintptr) uintptr {
 
 // addToStep precedes a change of the map by the calling goroutine.
 func (m *sharedMap) addToStep() {
-	if isCopy && !runtime.DGHoldsSharedLock() && needsLock(m.object) {
+	if runtime.DGIsCopy && !runtime.DGHoldsSharedLock() && needsLock(m.object) {
 		refuseUnlockedChange(m.object, 0, callerInProgram())
 	}
 

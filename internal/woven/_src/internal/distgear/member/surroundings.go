@@ -2,10 +2,7 @@ package member
 
 // This file gives all processes one clock, and prints their explanations at home.
 
-import (
-	"internal/distgear/protocol"
-	"runtime"
-)
+import "runtime"
 
 var explained = map[string]bool{}
 
@@ -15,18 +12,7 @@ func explain(line string) {
 		return
 	}
 	explained[line] = true
-
-	if isHome() {
-		runtime.DGWriteMessage([]byte("distgear: " + line + "\n"))
-		return
-	}
-
-	// This may be called while another note is open.
-	body := protocol.Writer{ofExplanation}
-	body.Text(line)
-	draft.output.Note(protocol.Note{To: protocol.Home, Body: body})
-	wake(protocol.Home)
-	commitWhenIdle(eventually)
+	role.explain(line)
 }
 
 // clockStart is what package time subtracts from the machine's monotonic clock. A process moves it

@@ -93,7 +93,7 @@ func encodeDrop() {
 
 	c.finalizable = nil
 	var locked map[*object]bool
-	if isCopy {
+	if runtime.DGIsCopy {
 		locked = lockedObjects()
 	}
 	for i, record := range s.records {
@@ -140,12 +140,12 @@ func (o *object) mustBeKept() bool {
 	switch {
 	case runtime.DGHasFinalizer(o.address):
 		return true
-	case gate.hidden, settings.race && isHome():
+	case gate.hidden, settings.race && atHome:
 		return true // an entry of a paged map may lead to it, or home remembers who has written to it
 	case runtime.DGMayBeExposed(o.address) && !collection.present.recalled:
 		return true // but not after a recall: home could never evict a value that a member keeps
 	case o.kind == mapObject:
-		return pagesMaps() && (*maps.Map)(o.address).DGIsPaged()
+		return paging.side.keeps((*maps.Map)(o.address))
 	case o.kind == memoryObject:
 		return o.layout.hasOwnState
 	}

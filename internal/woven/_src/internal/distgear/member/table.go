@@ -156,9 +156,8 @@ func (t *objectTable) freeBatch(ids []uint64) {
 	for _, o := range objects {
 		o.forgetWrites()
 		o.unshare()
-		if o.id = 0; !isHome() {
-			markFilled(o.address) // at home a hollow object is a page, and stays one
-		}
+		o.id = 0
+		paging.side.letGo(o)
 	}
 }
 

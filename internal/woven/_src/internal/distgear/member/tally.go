@@ -132,7 +132,7 @@ func bookAllWork(now int64) {
 
 // ownTally returns the tally of this process, for a change that a member is going to report.
 func (s *site) ownTally() *tally {
-	if !isHome() && reports.wanted && !contains(reports.sites, s) {
+	if reports.wanted && !contains(reports.sites, s) {
 		reports.sites = append(reports.sites, s)
 	}
 	return &s.here
@@ -147,8 +147,9 @@ func noteDeparture(t *task) {
 	}
 }
 
+// noteGuest follows the arrival of a goroutine in a member.
 func noteGuest(t *task, sender uint32) {
-	if isHome() || t.site.pc == 0 || t.site.Spread && !settings.explain {
+	if t.site.pc == 0 || t.site.Spread && !settings.explain {
 		return
 	}
 	if sender != protocol.Home && sender != self && !contains(reports.senders, sender) {
@@ -211,7 +212,7 @@ func chargeTime(began int64) {
 	if books.departingSite != nil {
 		books.departingSite.ownTally().take(&books.uncharged)
 		books.departingSite = nil
-	} else if isHome() {
+	} else if atHome {
 		resting.governor.NoteMoving(time)
 	}
 }
@@ -302,14 +303,14 @@ func applyReport(r *protocol.Reader) {
 	}
 
 	// A member that does not know the site has sent none of its goroutines.
-	if sites[key] == nil && !isHome() {
+	if sites[key] == nil && inMember {
 		return
 	}
 	s := siteAt(key.pc, key.code)
 	s.noteArgument(argument)
 	placer.NoteWorkAway(&s.Site, work)
 	placer.ForeseeCost(&s.Site, foreseen)
-	if isHome() {
+	if atHome {
 		if settings.explain && !settings.activity { // which would count them a second time
 			s.addShare(protocol.Share{Process: from, Goroutines: uint64(reported.goroutines)})
 		}

@@ -76,14 +76,14 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 
 	// A member needs a task even for a goroutine that stays: the hub must know what would die with it.
 	// Nothing could come of measuring such a goroutine at home, but an explanation.
-	if isHome() && (s.AtHome && !settings.explain || s.SkipsWatching()) {
+	if atHome && (s.AtHome && !settings.explain || s.SkipsWatching()) {
 		s.here.goroutines++
 		return false
 	}
 
 	t := &task{state: state{run: f, site: s, labels: runtime.DGLabels()}}
 	switch parent := currentFamily(); {
-	case isHome():
+	case atHome:
 	case parent == nil:
 		t.joinFamily(newSeenFamily(s.name))
 	case !t.foundFamily(parent):
@@ -135,7 +135,7 @@ func (t *task) begin() func() {
 		t.replays, t.checkpoints = from.receipts, 1
 		resume(from, nil)
 	}
-	if survival.moves && isHome() && t.site.Spread {
+	if survival.moves && atHome && t.site.Spread {
 		t.Summon()
 	}
 	unlock()
@@ -183,7 +183,7 @@ func (t *task) end() {
 		t.pooled = pooled{}
 	}
 	t.unwatch()
-	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && !isHome() || t.site.ReturnsGuests)
+	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && inMember || t.site.ReturnsGuests)
 }
 
 // departTo lets the task leave with the next commit, and asks for that commit.
@@ -216,26 +216,37 @@ func encodeDepartures() {
 	departures = nil
 }
 
-// admit takes a goroutine that the hub has sent, and places it.
-func admit(g *protocol.Goroutine) {
-	from, holder := decodeState(&protocol.Reader{Rest: g.Body})
-	t, sender := &task{state: from, guest: true}, protocol.Maker(g.ID)
+// An arrival is what a role does with a goroutine that the hub has sent, before that is placed.
+type arrival func(t *task, g *protocol.Goroutine)
 
-	if isHome() {
-		finish(g.ID) // the program does not outlive home, so the hub need not keep the goroutine
-	} else {
-		t.joinFamily(newFamily(g.ID, g.Name))
-		t.first = true
-		if t.family.replaceRecord(from); g.Pinned {
-			t.family.tether = "it works for a goroutine of another process"
-			t.family.expose("")
-		}
-	}
+// admit takes a goroutine that the hub has sent, and places it.
+func admit(g *protocol.Goroutine, arrive arrival) {
+	from, holder := decodeState(&protocol.Reader{Rest: g.Body})
+	t := &task{state: from, guest: true}
+	arrive(t, g)
 
 	saidIdle = false
-	noteGuest(t, sender)
 	advanceHorizon()
+	t.placeGuest(holder, protocol.Maker(g.ID))
+}
 
+// arriveAtHome lets the hub forget the goroutine: the program does not outlive home.
+func (t *task) arriveAtHome(g *protocol.Goroutine) { finish(g.ID) }
+
+// arriveInMember founds the goroutine's family, whose state the hub keeps.
+func (t *task) arriveInMember(g *protocol.Goroutine) {
+	t.joinFamily(newFamily(g.ID, g.Name))
+	t.first = true
+	t.family.replaceRecord(t.state)
+	if g.Pinned {
+		t.family.tether = "it works for a goroutine of another process"
+		t.family.expose("")
+	}
+	noteGuest(t, protocol.Maker(g.ID))
+}
+
+// placeGuest places a goroutine that was meant for the process holder. If that is another, it is gone or leaving.
+func (t *task) placeGuest(holder, sender uint32) {
 	switch {
 	case holder == self || !survival.enabled:
 		t.place()

@@ -140,7 +140,7 @@ func tokenOfWord(word unsafe.Pointer) *token {
 	t := table.wordTokens[uintptr(word)].get()
 	if t == nil {
 		t = newToken(objectAt(word), word)
-		if isCopy {
+		if runtime.DGIsCopy {
 			t.wordKind = t.object.kindOfWord(word)
 		}
 		if t.own {

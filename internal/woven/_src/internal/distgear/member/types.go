@@ -38,7 +38,7 @@ func requireThatItTravels(t *abi.Type) {
 }
 
 func writeType(w *protocol.Writer, t *abi.Type) {
-	if requireThatItTravels(t); isCopy {
+	if requireThatItTravels(t); runtime.DGIsCopy {
 		w.Uint(storedType(t).Number)
 		return
 	}
@@ -52,7 +52,7 @@ func writeType(w *protocol.Writer, t *abi.Type) {
 
 func readType(r *protocol.Reader) *abi.Type {
 	first := r.Uint()
-	if isCopy {
+	if runtime.DGIsCopy {
 		return typeByNumber(first)
 	}
 	if kind := abi.Kind(first); uint64(kind) == first && isDerivable(kind) {

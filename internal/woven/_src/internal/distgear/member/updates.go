@@ -17,11 +17,7 @@ var conclusion protocol.Writer
 
 func applyUpdate(m *protocol.Message) {
 	r := &protocol.Reader{Rest: m.Body}
-	if clock := int64(r.Uint()); isCopy {
-		followOtherClock(clock)
-	} else {
-		advanceClock(clock)
-	}
+	role.followClock(int64(r.Uint()))
 	applied.Reset()
 	for len(r.Rest) > 0 {
 		if !widenings.hasMaps || !postponeRecord(r) {
@@ -112,7 +108,7 @@ func applyConclusion(from uint32, r *protocol.Reader) {
 	}
 
 	// All changes are in place, so goroutines that read without the lock may go on.
-	markFilledObjects()
+	paging.side.markFilled()
 	wakeGroupsAndConditions()
 }
 

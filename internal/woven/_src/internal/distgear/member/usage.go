@@ -74,7 +74,7 @@ func reportAtExit() {
 // reportAtEnd does the same when the hub has ended the program. It does not wait for room in the link,
 // which may not be read any more.
 func reportAtEnd() {
-	if !settings.activity || !isHome() || link.broken {
+	if !settings.activity || link.broken {
 		return
 	}
 	if report := nextReport(runtime.DGNow()); report != nil {

@@ -111,7 +111,7 @@ func (m *sharedMap) storedType() *catalogue.Type {
 
 // layoutOfElements is layoutOf for them.
 func (m *sharedMap) layoutOfElements() *layout {
-	if !isCopy {
+	if !runtime.DGIsCopy {
 		return layoutOf(m.typ.Elem)
 	}
 

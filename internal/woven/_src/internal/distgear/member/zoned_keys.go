@@ -63,7 +63,7 @@ func eachZone(t *abi.Type, p unsafe.Pointer, visit func(place **Zone)) {
 }
 
 func hasZone(t *abi.Type, key unsafe.Pointer) (has bool) {
-	if isCopy {
+	if runtime.DGIsCopy {
 		eachZone(t, key, func(**Zone) { has = true })
 	}
 	return has

@@ -1,0 +1,112 @@
+package member
+
+// This file has the role of home: the process of a run that runs main, greets the members, keeps the paged maps,
+// and takes in the goroutines of members that are gone.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+type homeRole struct {
+	partOfRun
+	runsMain
+}
+
+// configure applies the launcher's settings. The program begins when the awaited members have come.
+func (homeRole) configure() {
+	atHome = true
+	modes := runtime.DGSetting(protocol.EnvModes)
+	configureRun(modes, runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread), runtime.DGSetting(protocol.EnvRepeat))
+	configurePagingAtHome()
+	askForLazyArrays(lazyAtHome)
+	rememberUmask()
+	watchForUnusedMembers(modes)
+	reportAtExit()
+
+	awaitedMembers = runtime.DGNumberSetting(protocol.EnvMembers) + 1
+	countArrival()
+}
+
+func (r homeRole) handle(m protocol.Message) {
+	switch m.Kind {
+	case protocol.Joined:
+		// The members that the program has waited for have had their part of all goroutines.
+		if hasBegun := allProcessors != 0; hasBegun {
+			moves.NoteNewcomer(m.Process)
+		}
+		greet(m.Process)
+	case protocol.Idle:
+		// This comes first, because the last awaited member lets the program begin.
+		if m.Process != self {
+			runtime.DGSetHasMembers(true)
+		}
+		r.partOfRun.handle(&m)
+	case protocol.Start:
+		for i := range m.Starts {
+			handleStart(&m.Starts[i], (*task).arriveAtHome)
+		}
+	case protocol.Left:
+		r.handleLeft(m.Process)
+	case protocol.End:
+		renewLastWords()
+		reportAtEnd()
+		r.exitAsTold(&m)
+	default:
+		r.partOfRun.handle(&m)
+	}
+}
+
+func (homeRole) handleLeft(member uint32) {
+	reportLoss(member)
+	stopAwaiting(member)
+	noteLeft(member)
+	runtime.DGSetHasMembers(len(others) > 0)
+	if survival.enabled {
+		awaitSettlement(member)
+	}
+	if CloseFilesOf != nil {
+		go CloseFilesOf(member)
+	}
+}
+
+func (homeRole) serve(m moment, onLink bool) {
+	if onLink {
+		servePaging(m.now)
+	}
+	advanceCollection(m.now)
+
+	// Goroutines, offers and tokens leave in the commit, so they are chosen before it.
+	if onLink {
+		m.someIdle, m.allIdle = runtime.DGIdle()
+		placeWaitingTasks(&m)
+		reviewRest(m)
+		balance(m)
+	}
+	if len(orphans) > 0 {
+		placeOrphans()
+	}
+	makeOffers(m)
+	releaseTokens(m)
+
+	postponeCostlyCommit(m)
+	if commitIsDue(m) {
+		commit()
+		schedule.committedAt = m.now
+	}
+
+	requestTokens()
+	if onLink {
+		announceIdleness(m)
+		dropUnusedTwins(m.now)
+	}
+}
+
+func (homeRole) check() {
+	checkPaging()
+	require(len(lending.waiting) == 0, "home waits for an answer about a paged map")
+}
+
+func (homeRole) adviceOnMisplaced(*task) string { return adviceOnMaker }
+
+const adviceOnMaker = "keep the goroutine that made it at home, with -home"
