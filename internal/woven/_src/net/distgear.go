@@ -3,22 +3,23 @@ package net
 // What yields a new descriptor runs in the process that has the socket, and the result stays there.
 
 import (
+	"internal/distgear/copies"
 	"internal/distgear/member"
 	"os"
 )
 
 func (fd *netFD) accept() (accepted *netFD, err error) {
-	member.AtAccept(false)
+	copies.AtAccept(false)
 	fd.pfd.DGAtOwner(func() { accepted, err = fd.acceptNative() })
-	member.AtAccept(err == nil)
+	copies.AtAccept(err == nil)
 	return accepted, err
 }
 
-func dgBeforeSendingDatagram() { member.BeforeSendingDatagram() }
+func dgBeforeSendingDatagram() { copies.BeforeSendingDatagram() }
 
 func dgAfterReadingDatagram(err error) {
 	if err == nil {
-		member.AfterReceivingDatagram()
+		copies.AfterReceivingDatagram()
 	}
 }
 

@@ -2,14 +2,14 @@ package reflect
 
 import (
 	"internal/abi"
-	"internal/distgear/member"
+	"internal/distgear/typeinfo"
 	"runtime"
 	"unsafe"
 )
 
 // A woven process makes for itself the types that another has derived with this package.
 func init() {
-	member.DeriveType = func(kind abi.Kind, element *abi.Type, length int) *abi.Type {
+	typeinfo.Deriver = func(kind abi.Kind, element *abi.Type, length int) *abi.Type {
 		switch kind {
 		case abi.Pointer:
 			return PointerTo(toType(element)).common()

@@ -2,8 +2,8 @@ package runtime
 
 // The files distgear*.go are the lower half of a woven program's runtime: barriers and fast paths,
 // and access to what only package runtime can see. The upper half, which knows the other
-// processes, is internal/distgear/member; names that begin with DG are exported for it and for the
-// standard library.
+// processes, is internal/distgear/member, with internal/distgear/copies for copies of a server. Names
+// that begin with DG are exported for these and for the standard library.
 //
 // This file has the contract between the halves, and the start and end of a process.
 
@@ -53,6 +53,11 @@ type DGUpperHalf interface {
 	Awaiting(counter unsafe.Pointer) (listens bool)
 	Synchronised(listened bool)
 	CheckWrites() // takes the writes that -race has logged
+
+	// These are for the locks of copies.
+	AdmitToLock(lock unsafe.Pointer, use DGLockUse) DGAdmission
+	IsOwnLock(lock unsafe.Pointer, use DGLockUse) bool
+	LockIsFree(lock unsafe.Pointer, use DGLockUse)
 
 	Select(cases []DGCase, sends int, block bool) (chosen int, received, closed bool)
 	SendBeforeReceive(send DGCase, next unsafe.Pointer) (closed bool)

@@ -9,7 +9,7 @@ import (
 	"unsafe"
 )
 
-// DGCopies is set by package member.
+// DGCopies is set by package copies.
 var DGCopies interface {
 	NoteRoot(name string, variable any, isResult bool)
 	AfterInit()
@@ -19,10 +19,7 @@ var DGCopies interface {
 	AtGoStatement(pc uintptr)
 	AtWait(channel unsafe.Pointer)
 
-	AdmitToLock(lock unsafe.Pointer, use DGLockUse) DGAdmission
 	UsesDiscarded()
-	IsOwnLock(lock unsafe.Pointer, use DGLockUse) bool
-	LockIsFree(lock unsafe.Pointer, use DGLockUse)
 	SplitsSection() bool
 }
 

@@ -79,7 +79,7 @@ func (m *dgCopyMutex) admit(use DGLockUse) bool {
 
 	a, writes := m.cached(), use&DGForReading == 0
 	if a == DGAdmitsNone || a == DGAdmitsReaders && writes {
-		a = DGCopies.AdmitToLock(unsafe.Pointer(m), use)
+		a = DGUpper.AdmitToLock(unsafe.Pointer(m), use)
 	}
 	if a == DGAdmitsAll && writes {
 		getg().dgNoteSharedLock(m)
@@ -94,7 +94,7 @@ func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
 	}
 
 	a := m.cached()
-	isShared := a < DGIsOwnLock || a == DGAdmitsNone && !DGCopies.IsOwnLock(unsafe.Pointer(m), use)
+	isShared := a < DGIsOwnLock || a == DGAdmitsNone && !DGUpper.IsOwnLock(unsafe.Pointer(m), use)
 	if isShared && use&DGForReading == 0 && dgCanBlock() {
 		DGUpper.FinishStep() // the token may leave now, and what the lock guards must go first
 	} else {
@@ -105,7 +105,7 @@ func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
 // afterUnlock lets the token leave if another copy waits for it.
 func (m *dgCopyMutex) afterUnlock(use DGLockUse) {
 	if m.cached() == DGAdmitsNone {
-		DGCopies.LockIsFree(unsafe.Pointer(m), use)
+		DGUpper.LockIsFree(unsafe.Pointer(m), use)
 	}
 }
 

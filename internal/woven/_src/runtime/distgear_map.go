@@ -202,3 +202,11 @@ func dg_mapclear(t *DGMapType, m *maps.Map) {
 	}
 	dgEndMapChange()
 }
+
+// DGThawMaps lets private maps change again. That happens whenever the upper half releases its lock.
+func DGThawMaps() {
+	if DGMapsFrozen.Load() {
+		DGMapsFrozen.Store(false)
+		DGWakeAll(unsafe.Pointer(&DGMapsFrozen))
+	}
+}

@@ -4,7 +4,7 @@ package sync
 // runtime/distgear_sync.go and runtime/distgear_rwmutex.go.
 
 import (
-	_ "internal/distgear/member" // nearly every program imports sync, and gets the upper half by it
+	_ "internal/distgear/copies" // nearly every program imports sync, and gets the whole upper half by it
 	"runtime"
 	"unsafe"
 )

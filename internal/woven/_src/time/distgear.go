@@ -3,15 +3,15 @@ package time
 // In a woven program, a timer stays in the process that made it, and all have home's time zone.
 
 import (
+	"internal/distgear/copies"
 	"internal/distgear/member"
 	"runtime"
 	"unsafe"
 )
 
 func init() {
-	member.SetClock(&startNano)
-	member.SetZoneType(Local)
-	member.SetLocalZoneReader(dgLocalOffsets)
+	copies.SetZoneType(Local)
+	copies.SetLocalZoneReader(dgLocalOffsets)
 	runtime.DGClockStart = &startNano
 
 	for i := range dgUnnamedZones {
@@ -42,7 +42,7 @@ func initLocal() { member.AtHome(initLocalNative) }
 
 func dgCall(owner uint32, f func()) {
 	if runtime.DGIsCopy {
-		member.WarnOfOtherCopys("timer, which only that copy can stop or reset")
+		copies.WarnOfOtherCopys("timer, which only that copy can stop or reset")
 		return
 	}
 	member.Call(owner, "use of a timer", f)

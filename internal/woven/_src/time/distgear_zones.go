@@ -3,7 +3,7 @@ package time
 // In a copy of a server, zones with the same content are one *Location, so that equal times are == in all copies.
 
 import (
-	"internal/distgear/member"
+	"internal/distgear/copies"
 	"runtime"
 	"sync/atomic"
 	"unsafe"
@@ -11,11 +11,11 @@ import (
 
 // Package member reads a Location as a Zone.
 var (
-	_ [unsafe.Offsetof(Location{}.zone)]byte   = [unsafe.Offsetof(member.Zone{}.Offsets)]byte{}
-	_ [unsafe.Offsetof(Location{}.tx)]byte     = [unsafe.Offsetof(member.Zone{}.Changes)]byte{}
-	_ [unsafe.Offsetof(Location{}.extend)]byte = [unsafe.Offsetof(member.Zone{}.Rule)]byte{}
-	_ [unsafe.Sizeof(zone{})]byte              = [unsafe.Sizeof(member.Zone{}.Offsets[0])]byte{}
-	_ [unsafe.Sizeof(zoneTrans{})]byte         = [unsafe.Sizeof(member.Zone{}.Changes[0])]byte{}
+	_ [unsafe.Offsetof(Location{}.zone)]byte   = [unsafe.Offsetof(copies.Zone{}.Offsets)]byte{}
+	_ [unsafe.Offsetof(Location{}.tx)]byte     = [unsafe.Offsetof(copies.Zone{}.Changes)]byte{}
+	_ [unsafe.Offsetof(Location{}.extend)]byte = [unsafe.Offsetof(copies.Zone{}.Rule)]byte{}
+	_ [unsafe.Sizeof(zone{})]byte              = [unsafe.Sizeof(copies.Zone{}.Offsets[0])]byte{}
+	_ [unsafe.Sizeof(zoneTrans{})]byte         = [unsafe.Sizeof(copies.Zone{}.Changes[0])]byte{}
 )
 
 // dgRecentZones has fixed zones by their offsets. It spares most calls of Parse the lock of package member.
@@ -32,7 +32,7 @@ func dgKeptFixedZone(name string, offset int) *Location {
 }
 
 func dgKeptZone(l *Location) *Location {
-	return (*Location)(unsafe.Pointer(member.KeepZone((*member.Zone)(unsafe.Pointer(l)))))
+	return (*Location)(unsafe.Pointer(copies.KeepZone((*copies.Zone)(unsafe.Pointer(l)))))
 }
 
 // LoadLocationFromTZData also makes the results of LoadLocation.

@@ -3,6 +3,7 @@ package poll
 // In a woven program, the methods of a file or socket run in the process that opened it.
 
 import (
+	"internal/distgear/copies"
 	"internal/distgear/member"
 	"runtime"
 	"syscall"
@@ -31,7 +32,7 @@ func (fd *FD) dgOwner() uint32 {
 	owner := member.OwnerIfElsewhere(unsafe.Pointer(fd))
 	if owner != 0 && runtime.DGIsCopy {
 		fd.fdmu.increfAndClose()
-		member.WarnOfOtherCopys("file or socket, which acts as if it were closed")
+		copies.WarnOfOtherCopys("file or socket, which acts as if it were closed")
 		return 0
 	}
 	if owner == 0 {
@@ -43,12 +44,12 @@ func (fd *FD) dgOwner() uint32 {
 // dgBeforeWrite lets a copy write to a socket only what cannot be lost.
 func (fd *FD) dgBeforeWrite() {
 	if runtime.DGIsCopy && !fd.isFile {
-		member.BeforeAnswer()
+		copies.BeforeAnswer()
 	}
 }
 
 // dgBeforeDatagram is to a server of datagrams what Accept is to others.
-func dgBeforeDatagram() { member.AtAccept(false) }
+func dgBeforeDatagram() { copies.AtAccept(false) }
 
 // dgPlace is dgOwner for a method that is about to run there. Placement counts those.
 func (fd *FD) dgPlace() uint32 {

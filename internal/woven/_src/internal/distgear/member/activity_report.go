@@ -2,7 +2,11 @@ package member
 
 // This file makes home's protocol.Activity of the counts of all processes. None of it releases the lock.
 
-import "internal/distgear/protocol"
+import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
+	"internal/distgear/protocol"
+)
 
 // A statementRow adds up the sites of one name: a go statement has several if it was inlined or is generic.
 type statementRow struct {
@@ -18,7 +22,7 @@ func currentActivity(now int64) *protocol.Activity {
 
 func busiestStatements() (statements []protocol.Statement) {
 	rows := statementRows()
-	sortBy(rows, func(a, b *statementRow) bool {
+	lite.SortBy(rows, func(a, b *statementRow) bool {
 		if a.work != b.work {
 			return a.work > b.work
 		}
@@ -37,7 +41,7 @@ func busiestStatements() (statements []protocol.Statement) {
 func statementRows() (rows []*statementRow) {
 	byName := map[string]*statementRow{}
 	for _, s := range sites {
-		if s.here.goroutines == 0 && len(s.activity.inMembers) == 0 || !isOfProgram(s.pc) {
+		if s.here.goroutines == 0 && len(s.activity.inMembers) == 0 || !image.IsOfProgram(s.pc) {
 			continue
 		}
 
@@ -70,10 +74,10 @@ func largestShares(shares map[uint32]protocol.Share) (list []protocol.Share) {
 	for _, share := range shares {
 		list = append(list, share)
 	}
-	sortBy(list, func(a, b protocol.Share) bool { return a.Work > b.Work || a.Work == b.Work && a.Process < b.Process })
+	lite.SortBy(list, func(a, b protocol.Share) bool { return a.Work > b.Work || a.Work == b.Work && a.Process < b.Process })
 
 	list = list[:min(len(list), protocol.MaxShares)]
-	sortBy(list, func(a, b protocol.Share) bool { return a.Process < b.Process })
+	lite.SortBy(list, func(a, b protocol.Share) bool { return a.Process < b.Process })
 	return list
 }
 
@@ -81,7 +85,7 @@ func busiestLocks() (locks []protocol.Lock) {
 	for _, l := range traffic {
 		locks = append(locks, protocol.Lock{Name: shorten(l.Name), Channel: l.Channel, Moves: l.Moves, Waited: l.Waited})
 	}
-	sortBy(locks, func(a, b protocol.Lock) bool { return a.Moves > b.Moves || a.Moves == b.Moves && a.Name < b.Name })
+	lite.SortBy(locks, func(a, b protocol.Lock) bool { return a.Moves > b.Moves || a.Moves == b.Moves && a.Name < b.Name })
 	return locks[:min(len(locks), protocol.MaxLocks)]
 }
 

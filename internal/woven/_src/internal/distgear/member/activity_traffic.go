@@ -6,6 +6,7 @@ package member
 // this releases the lock.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -49,7 +50,7 @@ func (t *token) noteUser() {
 	for _, pc := range pcs[:runtime.DGReturnAddresses(pcs[:])] {
 		user, known := userByFrame[pc]
 		if !known {
-			user = firstInProgram(runtime.DGInlinedCalls(pc))
+			user = image.FirstInProgram(runtime.DGInlinedCalls(pc))
 			userByFrame[pc] = user
 		}
 		if user != 0 {

@@ -9,7 +9,10 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/placement"
+	"internal/distgear/typeinfo"
 	"internal/runtime/maps"
 	"internal/stringslite"
 	"runtime"
@@ -102,10 +105,10 @@ func (s *anchorSearch) find(run func()) bool {
 
 // weighVariables adds the cost of all variables, which the first goroutine that travels takes with it.
 func (s *anchorSearch) weighVariables() {
-	if !image.shared && len(departures) == 0 && s.budget != placement.Unlimited {
+	if !table.hasVariables && len(departures) == 0 && s.budget != placement.Unlimited {
 		s.site.heaviest = "the program's variables"
 		s.weighing = true
-		for _, v := range image.variables {
+		for _, v := range image.Variables() {
 			s.visitVariable(v)
 		}
 		s.visitPending()
@@ -130,7 +133,7 @@ func (s *anchorSearch) visitPending() {
 func (s *anchorSearch) reaches(address uintptr) bool {
 	start, index, _ := runtime.DGDescribeAddress(address)
 	if start == 0 {
-		return variableAt(fromImage(uint64(address))) != nil
+		return image.VariableAt(image.Pointer(uint64(address))) != nil
 	}
 	return index != 0 || s.visited[start]
 }
@@ -150,8 +153,8 @@ func (s *anchorSearch) follow(p unsafe.Pointer) {
 
 // followCode follows a function, unless it belongs to the standard library.
 func (s *anchorSearch) followCode(entry uintptr) {
-	if _, ofProgram := referencesOf(entry); ofProgram {
-		s.follow(fromImage(uint64(entry)))
+	if _, ofProgram := image.ReferencesOf(entry); ofProgram {
+		s.follow(image.Pointer(uint64(entry)))
 	}
 }
 
@@ -165,8 +168,8 @@ func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
 
 // visitImage follows what a variable holds, or what the code of a function names.
 func (s *anchorSearch) visitImage(p unsafe.Pointer) {
-	if v := variableAt(p); v != nil {
-		if v.hasName() {
+	if v := image.VariableAt(p); v != nil {
+		if v.HasName() {
 			s.through = v.Name
 		}
 		s.visitVariable(v)
@@ -176,7 +179,7 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 		return
 	}
 
-	references, isFunction := referencesOf(uintptr(p))
+	references, isFunction := image.ReferencesOf(uintptr(p))
 	for _, r := range references {
 		s.follow(r.Address)
 	}
@@ -191,11 +194,11 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	}
 }
 
-func (s *anchorSearch) visitVariable(v *variable) {
+func (s *anchorSearch) visitVariable(v *image.Variable) {
 	if !s.firstVisit(v.Address) {
 		return
 	}
-	if v.object == nil {
+	if v.Index == 0 {
 		s.Objects++
 		s.Bytes += int64(v.Size)
 	}
@@ -222,13 +225,13 @@ func asksForDescriptors(entry uintptr) bool {
 // mayTakeDescriptor reports whether a function is one of package syscall, but for the likes of Getpid.
 func mayTakeDescriptor(entry uintptr) bool {
 	name, found := stringslite.CutPrefix(runtime.FuncForPC(entry).Name(), "syscall.")
-	return found && !contains([]string{"rawSyscallNoError", "Getpid", "Getenv", "Environ", "Getpagesize", "Errno.Error", "(*Errno).Error"}, name)
+	return found && !lite.Contains([]string{"rawSyscallNoError", "Getpid", "Getenv", "Environ", "Getpagesize", "Errno.Error", "(*Errno).Error"}, name)
 }
 
 // visitHeap looks at the object that p points into, which may also be a stand-in or foreign memory.
 func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	found := runtime.DGFind(p)
-	if _, own := image.ownByObject[found.Start]; own || derivedTypeAt(found) != nil {
+	if image.WordLeadingTo(found.Start) != 0 || derivedTypeAt(found) != nil {
 		return // every process has such an object of its own
 	}
 	if found.Start != nil && !s.firstVisit(found.Start) {
@@ -244,7 +247,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 		described := describePrivate(p, found)
 		o = &described
 		s.sawContainer = s.sawContainer || o.kind == mapObject || o.kind == channelObject ||
-			o.kind == memoryObject && !o.layout.plain && !o.layout.isClosure && qualifiedName(o.layout.typ) != "sync.WaitGroup"
+			o.kind == memoryObject && !o.layout.plain && !o.layout.isClosure && typeinfo.QualifiedName(o.layout.typ) != "sync.WaitGroup"
 		s.Objects++
 		s.Bytes += int64(o.bytesOnCards())
 	}
@@ -267,7 +270,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 		s.visitMemory(o.layout, o.address, o.size)
 
 		// The finalizer of a file only closes it.
-		if s.anchor == "" && private && runtime.DGHasFinalizer(o.address) && !o.layout.hasFile && qualifiedName(o.layout.typ) != "os.File" {
+		if s.anchor == "" && private && runtime.DGHasFinalizer(o.address) && !o.layout.hasFile && typeinfo.QualifiedName(o.layout.typ) != "os.File" {
 			s.noteAnchor("an object with a finalizer or cleanup")
 		}
 	}
@@ -279,7 +282,7 @@ var IsStream func(descriptor unsafe.Pointer) bool
 
 // isStream reports whether the object is a pipe or device of package os, which begins with its descriptor.
 func (o *object) isStream() bool {
-	return o.kind == memoryObject && o.layout.hasFile && qualifiedName(o.layout.typ) == "os.file" && IsStream(o.address)
+	return o.kind == memoryObject && o.layout.hasFile && typeinfo.QualifiedName(o.layout.typ) == "os.file" && IsStream(o.address)
 }
 
 // visitMap visits the keys and elements of a map. It skips a paged one, whose entries may be on disk.
@@ -301,7 +304,7 @@ func (s *anchorSearch) visitMap(t *runtime.DGMapType, m unsafe.Pointer) {
 	}
 
 	keys, elements := layoutOf(t.Key), layoutOf(t.Elem)
-	eachEntry(t, (*maps.Map)(m), func(key, element unsafe.Pointer) {
+	lite.EachEntry(t, (*maps.Map)(m), func(key, element unsafe.Pointer) {
 		s.visitMemory(keys, key, keys.size)
 		s.visitMemory(elements, element, elements.size)
 	})

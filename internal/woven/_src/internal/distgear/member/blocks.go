@@ -4,6 +4,7 @@ package member
 // garbage they would pile up to the size of all live memory before the collector ran.
 
 import (
+	"internal/distgear/lite"
 	"runtime"
 	"unsafe"
 )
@@ -33,7 +34,7 @@ func (blockMemory) Take(size int) []byte {
 	}
 
 	rounded := (uintptr(size) + runtime.DGBlockSize - 1) &^ (runtime.DGBlockSize - 1)
-	return bytesAt(runtime.DGMapBlock(rounded, blocks.inUse > smallBlocks || size > runtime.DGBlockSize), rounded)[:0]
+	return lite.BytesAt(runtime.DGMapBlock(rounded, blocks.inUse > smallBlocks || size > runtime.DGBlockSize), rounded)[:0]
 }
 
 func (blockMemory) Give(block []byte) {

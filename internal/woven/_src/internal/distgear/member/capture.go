@@ -7,8 +7,11 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
+	"internal/distgear/typeinfo"
 	"internal/runtime/maps"
 	"internal/stringslite"
 	"runtime"
@@ -89,7 +92,7 @@ func (c *channel) chargeSharing() {
 }
 
 func fillSharedEarly() {
-	if discarded = emptied(discarded); len(draft.unfilled) > 0 {
+	if discarded = lite.Emptied(discarded); len(draft.unfilled) > 0 {
 		defer endMoving(beginMoving())
 		fillNewObjects()
 		noteSharingByStep()
@@ -172,7 +175,7 @@ func (c *capture) cost() int64 {
 
 func (c *capture) encode() {
 	clear(c.shared)
-	c.bytes, c.slots, c.shared, c.parts = c.bytes[:0], emptied(c.slots), c.shared[:0], append(c.parts[:0], runtime.DGObject{})
+	c.bytes, c.slots, c.shared, c.parts = c.bytes[:0], lite.Emptied(c.slots), c.shared[:0], append(c.parts[:0], runtime.DGObject{})
 	c.toShare, c.files, c.refusal = nil, nil, runtime.DGCaptured.Refusal
 
 	c.encodeFrames(&runtime.DGCaptured)
@@ -203,7 +206,7 @@ func (c *capture) encodeFrames(f *runtime.DGFrames) {
 	w.Bytes(f.Kinds)
 
 	start := len(*w)
-	*w = append(*w, bytesAt(unsafe.Pointer(&f.Words[0]), uintptr(c.size))...)
+	*w = append(*w, lite.BytesAt(unsafe.Pointer(&f.Words[0]), uintptr(c.size))...)
 	for i, kind := range f.Kinds {
 		switch offset := uintptr(i) * wordSize; kind {
 		case runtime.DGPointer:
@@ -222,9 +225,9 @@ func (c *capture) inspectWord(start int, offset, word uintptr) {
 	}
 
 	if isMadeTable(word) {
-		c.encodePointer(0, start, offset, fromImage(uint64(word)))
+		c.encodePointer(0, start, offset, image.Pointer(uint64(word)))
 	} else if object, _, t := runtime.DGDescribeAddress(word); object == word && t != nil && layoutOf(t).isType {
-		c.encodePointer(0, start, offset, fromImage(uint64(word)))
+		c.encodePointer(0, start, offset, image.Pointer(uint64(word)))
 	}
 }
 
@@ -270,7 +273,7 @@ func (c *capture) slotFor(p unsafe.Pointer) (kind byte, first, second int) {
 	found := runtime.DGFind(p)
 	if found.Start == nil && isMadeTable(uintptr(p)) {
 		table := (*abi.ITab)(p)
-		if !canTravel(table.Type) {
+		if !typeinfo.CanTravel(table.Type) {
 			c.refusal = "it has " + reflectAnchor
 		}
 		return slotMethods, c.list(unsafe.Pointer(table.Inter)), c.list(unsafe.Pointer(table.Type))
@@ -282,7 +285,7 @@ func (c *capture) slotFor(p unsafe.Pointer) (kind byte, first, second int) {
 		}
 		return slotShared, c.list(p), 0
 	}
-	if _, own := image.ownByObject[found.Start]; own || derivedTypeAt(found) != nil {
+	if image.WordLeadingTo(found.Start) != 0 || derivedTypeAt(found) != nil {
 		return slotShared, c.list(p), 0
 	}
 
@@ -312,7 +315,7 @@ func isTableOfMap(t *abi.Type) bool {
 		t = t.Elem()
 	}
 	name, _ := runtime.DGTypeName(t)
-	return qualifiedName(t) == "internal/runtime/maps.table" || t.Kind() == abi.Struct && stringslite.HasPrefix(name, "map.group[")
+	return typeinfo.QualifiedName(t) == "internal/runtime/maps.table" || t.Kind() == abi.Struct && stringslite.HasPrefix(name, "map.group[")
 }
 
 func (c *capture) list(p unsafe.Pointer) int {
@@ -332,7 +335,7 @@ func (c *capture) add(found runtime.DGObject) int {
 	c.parts = append(c.parts, found)
 
 	if c.size += int64(found.Size); c.size+int64(len(c.slots)+16*len(c.shared)) > largestCheckpoint {
-		c.refusal = "its private objects have more than " + decimal(largestCheckpoint>>20) + " MiB"
+		c.refusal = "its private objects have more than " + lite.Decimal(largestCheckpoint>>20) + " MiB"
 	} else if c.cost() > c.budget {
 		c.refusal = tooCostly
 	}
@@ -384,14 +387,14 @@ func (c *capture) classify(found runtime.DGObject) (byte, *layout) {
 	l := layoutOf(found.Type)
 	switch {
 	case l.isOfRuntime:
-		c.refusal = "it is within DistGear's runtime, with a " + qualifiedName(l.typ)
+		c.refusal = "it is within DistGear's runtime, with a " + typeinfo.QualifiedName(l.typ)
 	case l.anchor != "":
 		c.refusal = "it has " + l.anchor
 	case l.hasFile:
 		return partFile, l
 	case l.hasOwnState:
 		return partTimer, l
-	case runtime.DGHasFinalizer(found.Start) && qualifiedName(l.typ) != "os.File":
+	case runtime.DGHasFinalizer(found.Start) && typeinfo.QualifiedName(l.typ) != "os.File":
 		c.refusal = "it has an object with a finalizer or cleanup"
 	case l.plain:
 		return partNumbers, l
@@ -410,12 +413,12 @@ func (c *capture) encodeMemory(part int, l *layout, memory unsafe.Pointer, size 
 		case kindWeak:
 			c.refusal = "it has " + weakAnchor
 		case kindString:
-			copy(c.bytes[start+int(offset)+wordSize:], bytesAt(unsafe.Add(p, wordSize), wordSize))
+			copy(c.bytes[start+int(offset)+wordSize:], lite.BytesAt(unsafe.Add(p, wordSize), wordSize))
 			fallthrough
 		case kindPointer, kindMethods:
 			c.encodePointer(part, start, offset, *(*unsafe.Pointer)(p))
 		default:
-			copy(c.bytes[start+int(offset):], bytesAt(p, size))
+			copy(c.bytes[start+int(offset):], lite.BytesAt(p, size))
 		}
 	})
 }
@@ -425,7 +428,7 @@ func (c *capture) encodeTimer(timer unsafe.Pointer) {
 	if !ok || runtime.DGFind(runtime.DGChannelOf(timer)).Index != 0 {
 		c.refusal = "it has a timer of AfterFunc, or one of a module older than Go 1.23"
 	}
-	c.bytes.Bytes(bytesAt(unsafe.Pointer(&saved), unsafe.Sizeof(saved)))
+	c.bytes.Bytes(lite.BytesAt(unsafe.Pointer(&saved), unsafe.Sizeof(saved)))
 }
 
 // encodeChannel copies a private channel. The goroutine has no relatives, so none waits at it.

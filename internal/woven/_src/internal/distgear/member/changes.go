@@ -4,7 +4,10 @@ package member
 // users and groups, and the root directory. Home makes each change first, and so orders them. A
 // member that cannot follow ends the program, before any goroutine can have learnt of the change.
 
-import "internal/distgear/protocol"
+import (
+	"internal/distgear/image"
+	"internal/distgear/protocol"
+)
 
 // A Change is a call of a function of package syscall.
 type Change struct {
@@ -43,7 +46,7 @@ func ForbidMembers(function string) {
 		return
 	}
 	if len(others) > 0 {
-		fail(describeCode(callerInProgram()) + " calls syscall." + function + ", which would change only one of the program's processes; run it as one process")
+		fail(image.DescribeCaller() + " calls syscall." + function + ", which would change only one of the program's processes; run it as one process")
 	}
 	c := &Change{Function: function}
 	c.remember()

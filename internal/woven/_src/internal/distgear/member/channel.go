@@ -5,6 +5,8 @@ package member
 // process only. A channel without a buffer needs the token just for closing: see rendezvous.go.
 
 import (
+	"internal/distgear/diff"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
@@ -224,7 +226,7 @@ func (upperHalf) Len(p unsafe.Pointer) int {
 
 func (c *channel) noteBufferChange() {
 	c.bufferChanged = true
-	noteChangeForGate()
+	noteChangeForGuard()
 	c.noteChange()
 }
 
@@ -263,17 +265,17 @@ var bufferRecord, bufferValue protocol.Writer
 func (c *channel) encodeBuffer() {
 	w := &draft.channels
 	for i, more := c.committed, c.capacity > 0 && c.layout.size > 0; more; more = i < c.buffer.length {
-		for ; i < c.buffer.length && len(bufferRecord) < longRecord; i++ {
-			encodeValue(&bufferValue, c.layout, c.buffer.at(i), c.layout.size)
+		for ; i < c.buffer.length && len(bufferRecord) < diff.LongRecord; i++ {
+			form.EncodeValue(&bufferValue, c.layout.typ, c.buffer.at(i))
 			bufferRecord.Uint(c.taken + uint64(i))
 			bufferRecord.Bytes(bufferValue)
-			bufferValue = emptied(bufferValue)
+			bufferValue = lite.Emptied(bufferValue)
 		}
 
 		w.Record(protocol.RecordValues, c.id)
 		w.Uint(c.taken)
 		w.Bytes(bufferRecord)
-		bufferRecord = emptied(bufferRecord)
+		bufferRecord = lite.Emptied(bufferRecord)
 		sendFullSections()
 	}
 
@@ -300,9 +302,10 @@ func (c *channel) applyBuffer(r *protocol.Reader) {
 // applyValues fills places of the buffer. It may be sent values that this process has put there itself.
 func (c *channel) applyValues(r *protocol.Reader) {
 	for len(r.Rest) > 0 {
-		if i, value := r.Uint()-c.taken, r.Bytes(); i < uint64(c.buffer.length) {
+		i, value := r.Uint()-c.taken, r.Bytes()
+		if i < uint64(c.buffer.length) {
 			runtime.DGZero(c.layout.typ, c.buffer.at(int(i)))
-			decodeValue(&protocol.Reader{Rest: value}, c.layout, c.buffer.at(int(i)))
+			form.DecodeValue(value, c.layout.typ, c.buffer.at(int(i)))
 		}
 	}
 }

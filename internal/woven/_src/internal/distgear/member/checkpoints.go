@@ -17,6 +17,7 @@ package member
 // to a task, a token or the like may be live across that call; capture.go refuses those.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/pacer"
 	"internal/distgear/placement"
 	"runtime"
@@ -119,7 +120,7 @@ func mayCapture() bool {
 // refuse notes why the calling goroutine has taken no checkpoint.
 func (f *family) refuse(why string) {
 	if !f.reported {
-		f.why = why + ", in " + describeCode(callerInProgram())
+		f.why = why + ", in " + image.DescribeCaller()
 		charge(placement.CheckpointCost)
 	}
 }

@@ -5,6 +5,7 @@ package member
 // no longer holds becomes private, and Go's collector does the rest, finalizers included.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"runtime"
@@ -63,7 +64,7 @@ func (upperHalf) Collect() {
 	defer unlock()
 
 	paging.side.beforeRequestedCollection()
-	if image.shared {
+	if table.hasVariables {
 		beginNote(ofCollection, collectionWanted)
 		endNoteToAll(&draft.channels)
 		commitWhenIdle(soon)
@@ -74,13 +75,13 @@ func (upperHalf) Collect() {
 
 func applyCollection(from uint32, kind byte) {
 	if kind == collectionWanted {
-		collection.next.requested = image.shared
+		collection.next.requested = table.hasVariables
 	} else {
 		stopAwaiting(from)
 	}
 }
 
-func stopAwaiting(member uint32) { collection.awaited = without(collection.awaited, member) }
+func stopAwaiting(member uint32) { collection.awaited = lite.Without(collection.awaited, member) }
 
 // noteGrowth counts an object or an entry that has become shared.
 func noteGrowth(bytes uintptr) { collection.pace.Grow(int64(bytes) + overhead) }
@@ -90,7 +91,7 @@ func collectionIsDue(now int64) bool {
 	switch {
 	case c.next.recalled, c.hasShed:
 		return true
-	case !image.shared:
+	case !table.hasVariables:
 		return false // no goroutine has travelled, so nothing is shared
 	case paging.side.needsCollection():
 		return true
@@ -191,13 +192,13 @@ func traceCollection(verb string, objects int, since int64) {
 		return
 	}
 	took := int(runtime.DGProcessorTime()-since) / microsecond
-	writeTrace(verb + " " + decimal(objects) + " shared objects in " + decimal(took) + " us cpu")
+	writeTrace(verb + " " + lite.Decimal(objects) + " shared objects in " + lite.Decimal(took) + " us cpu")
 }
 
 // tracePause adds such a line for a time in which operations on paged maps had to wait.
 func tracePause(reason string, since int64) {
 	if runtime.DGTracesCollector() {
-		writeTrace("paused paged maps for " + decimal(int(runtime.DGNow()-since)/microsecond) + " us to " + reason)
+		writeTrace("paused paged maps for " + lite.Decimal(int(runtime.DGNow()-since)/microsecond) + " us to " + reason)
 	}
 }
 

@@ -3,6 +3,8 @@ package member
 // This file makes commits, out of the records of protocol/records.go.
 
 import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -45,12 +47,12 @@ func share(private object) *object {
 
 // shareVariables precedes the first goroutine that travels.
 func shareVariables() {
-	if image.shared {
+	if table.hasVariables {
 		return
 	}
-	image.shared = true
-	for _, v := range image.variables {
-		share(v.describe())
+	table.hasVariables = true
+	for _, v := range image.Variables() {
+		share(describeVariable(v))
 	}
 }
 
@@ -123,7 +125,9 @@ func commit() {
 	}
 	draft.notices = nil
 
-	askForConfirmation()
+	if guard != nil {
+		guard.Committed()
+	}
 	clear(steps.changed)
 	steps.changed = steps.changed[:0]
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
@@ -188,10 +192,10 @@ func takeBody(sections ...*protocol.Writer) []byte {
 	body.Uint(uint64(readClock()))
 	for _, section := range sections {
 		body = append(body, *section...)
-		*section = emptied(*section)
+		*section = lite.Emptied(*section)
 	}
 
-	bodyBuffer = emptied(body)
+	bodyBuffer = lite.Emptied(body)
 	return body
 }
 
@@ -206,9 +210,6 @@ func fillNewObjects() {
 		// The content may show a Done of a wait group, so the writes before that Done must follow.
 		if o.bytesOnCards() > 0 && o.layout.hasCounter {
 			draft.again = true
-		}
-		if runtime.DGIsCopy && o.kind == memoryObject {
-			o.refuseLostFields()
 		}
 		o.encodeContent()
 		encodeChangedChannels()

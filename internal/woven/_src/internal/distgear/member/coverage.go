@@ -10,6 +10,7 @@ package member
 // is the same in all processes, and must not be added up.
 
 import (
+	"internal/distgear/diff"
 	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"runtime"
@@ -33,11 +34,6 @@ var coverage struct {
 	growth []uint32 // the sum over all members since the last MergeCoverage
 }
 
-func isCoverCounter(p unsafe.Pointer) bool {
-	words := runtime.DGCoverCounters()
-	return uintptr(p)-uintptr(unsafe.Pointer(unsafe.SliceData(words))) < 4*uintptr(len(words))
-}
-
 // encodeCoverage adds a member's new counts to the draft. It follows the comparison of memory, which may
 // find that a goroutine has released others.
 func encodeCoverage() {
@@ -53,7 +49,7 @@ func encodeCoverage() {
 	var changes protocol.Writer
 	for high := len(words); high > 0; high -= coverChunk {
 		low := max(high-coverChunk, 0)
-		if equal(unsafe.Pointer(&words[low]), unsafe.Pointer(&coverage.sent[low]), 4*uintptr(high-low)) {
+		if diff.Equal(unsafe.Pointer(&words[low]), unsafe.Pointer(&coverage.sent[low]), 4*uintptr(high-low)) {
 			continue
 		}
 		for i := high - 1; i >= low; i-- {

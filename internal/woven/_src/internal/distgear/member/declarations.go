@@ -3,32 +3,40 @@ package member
 // This file declares the objects that this process shares, and makes empty copies of those that it is sent.
 
 import (
-	"internal/distgear/catalogue"
+	"internal/distgear/image"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
 
-var (
-	declared protocol.Declarations // in draft.objects
+// A declarationState has the two streams of declarations. Each declaration may refer to a shape that came before it
+// in its section or frame, and to none of an earlier one.
+type declarationState struct {
+	written protocol.Declarations // in draft.objects
 
 	// Of the frame that is being applied.
-	applied       protocol.Declarations
-	appliedShapes [protocol.ShapeSlots]struct {
+	applied protocol.Declarations
+	shapes  [protocol.ShapeSlots]struct {
 		encoded []byte
 		memory  *shape // nil until a memory object was made of it
 	}
-)
 
-// class returns what the hub knows of an object's type.
-func (s *shape) class() protocol.Class {
+	// These are scratch. As local variables they would be allocated, since the form gets pointers to them.
+	writer protocol.Writer
+	reader protocol.Reader
+}
+
+var declarations declarationState
+
+// Class returns what the hub knows of an object's type.
+func (s *shape) Class() protocol.Class {
 	switch {
 	case s.kind == mapObject:
 		return protocol.Map
 	case s.kind == channelObject:
 		return protocol.Channel
-	case s.kind == immovableObject:
+	case s.kind == immovableObject, s.kind == unknownObject:
 		return protocol.Immovable
 	case s.kind == variableObject && s.layout.plain:
 		return protocol.ArrayVariable
@@ -43,20 +51,14 @@ func (s *shape) class() protocol.Class {
 // declare adds to the draft what another process needs to make an empty copy of the object.
 func (o *object) declare() {
 	if o.encoded == "" {
-		o.encoded = o.encodeShape()
+		o.encoded = form.EncodeShape(o)
 	}
-	declared.Write(&draft.objects, o.id, o.encoded)
+	declarations.written.Write(&draft.objects, o.id, o.encoded)
 }
 
-func (o *object) encodeShape() string {
-	if runtime.DGIsCopy && o.bytesOnCards() > 0 {
-		return o.encodeStoredShape()
-	}
-	if runtime.DGIsCopy && o.kind == channelObject && o.layout.size == 0 {
-		relyOnType(catalogue.Needed, o.layout.typ) // the hub gets no values of such a channel
-	}
-
-	w := append(make(protocol.Writer, 0, 32), byte(o.class()))
+func (nativeForm) EncodeShape(o *Object) string {
+	w := &declarations.writer
+	*w = append((*w)[:0], byte(o.Class()))
 	w.Uint(uint64(o.bytesOnCards()))
 	if o.kind == immovableObject {
 		w.Bool(o.isTimerChannel())
@@ -64,111 +66,75 @@ func (o *object) encodeShape() string {
 
 	switch {
 	case o.kind == memoryObject:
-		writeType(&w, o.layout.typ)
+		form.WriteType(w, o.layout.typ)
 	case o.kind == variableObject:
 		w.Uint(uint64(uintptr(o.address)))
 	case o.kind == channelObject || o.isTimerChannel():
-		writeType(&w, o.layout.typ)
+		form.WriteType(w, o.layout.typ)
 		w.Uint(uint64(o.size))
 	case o.kind == immovableObject:
 		w.Text(o.detail.(string))
 	}
-	return string(w)
-}
-
-// encodeStoredShape describes the memory of a copy. A variable is an ordinary object to the others.
-func (s *shape) encodeStoredShape() string {
-	f, w := formOf(s.layout), protocol.Writer{byte(protocol.Growing)}
-	if s.layout.plain {
-		w[0] = byte(protocol.Array)
-	}
-	w.Uint(f.Size() * s.elements)
-	w.Uint(f.Top.Type.Number)
-	w.Uint(s.elements)
-	w.Bool(s.isRow)
-	return string(w)
-}
-
-// decodeStoredShape reads the shape of memory, or of a channel whose values this build lacks, or reports false.
-func (o *object) decodeStoredShape(r protocol.Reader) bool {
-	class, _ := protocol.Class(r.Byte()), r.Uint()
-	if class == protocol.Map || class == protocol.Immovable {
-		return false
-	}
-
-	number := r.Uint()
-	switch t := typeByNumber(number); {
-	case t != nil && class == protocol.Channel:
-		return false
-	case t == nil || t.Size() == 0:
-		*o = newUnknownObject(number)
-	default:
-		o.shape = memoryShape(layoutAtArrival(t), uintptr(r.Uint())*t.Size(), r.Bool())
-	}
-	return true
+	return string(*w)
 }
 
 // applyDeclaration makes a copy. Its content follows later in the same update, unless it is a lazy array.
 func applyDeclaration(r *protocol.Reader, kind byte) {
-	id, slot, encoded := applied.Read(r, kind)
-	known := &appliedShapes[slot]
+	id, slot, encoded := declarations.applied.Read(r, kind)
+	known := &declarations.shapes[slot]
 	if encoded != nil {
 		known.encoded, known.memory = append(known.encoded[:0], encoded...), nil
 	}
 
+	// Objects of one type mostly arrive together, and only the first has its shape decoded.
 	o := &object{shape: known.memory}
 	if o.shape == nil {
-		o.decodeShape(&protocol.Reader{Rest: known.encoded})
+		isTypical := form.DecodeShape(o, id, known.encoded)
+		if isTypical && o.kind == memoryObject {
+			known.memory = o.shape
+		}
 	}
-	if o.id = id; o.kind == memoryObject {
-		known.memory = o.shape
-	}
-	if widened := widenedShapeInSpine(id, known.encoded); widened != nil {
-		o.shape = widened
-	}
+
+	o.id = id
 	if o.kind == memoryObject {
 		o.address = newMemory(id, o.shape)
 	}
-
 	if o.madeHere() {
 		table.returned[id] = true
 	}
 	register(o)
 }
 
-// decodeShape reads what encodeShape writes. It sets the address too, but for a memory object.
-func (o *object) decodeShape(r *protocol.Reader) {
-	if runtime.DGIsCopy && o.decodeStoredShape(*r) {
-		return
-	}
+func (nativeForm) DecodeShape(o *Object, _ uint64, encoded []byte) (isTypical bool) {
+	r := &declarations.reader
+	*r = protocol.Reader{Rest: encoded}
 
-	switch class, size := protocol.Class(r.Byte()), uintptr(r.Uint()); class {
+	class, size := protocol.Class(r.Byte()), uintptr(r.Uint())
+	switch class {
 	case protocol.Mixed, protocol.Array:
-		o.shape = memoryShape(layoutOf(readType(r)), size, false)
+		o.shape = memoryShape(layoutOf(form.ReadType(r)), size, nil)
 	case protocol.Variable, protocol.ArrayVariable:
-		*o = variableAt(fromImage(r.Uint())).describe()
+		*o = describeVariable(image.VariableAt(image.Pointer(r.Uint())))
 		o.clear() // the content arrives as changes to zeroes
-		image.shared = true
+		table.hasVariables = true
 	case protocol.Map:
-		o.shape = &shape{kind: mapObject, detail: &sharedMap{object: o, width: mapWidth{isUndecided: widenings.hasMaps}}}
+		o.shape = &shape{kind: mapObject, detail: &sharedMap{object: o}}
 		o.address = unsafe.Pointer(maps.NewEmptyMap())
 	case protocol.Channel:
-		o.shape = &shape{kind: channelObject, layout: layoutOf(readType(r)), size: uintptr(r.Uint())}
+		o.shape = &shape{kind: channelObject, layout: layoutOf(form.ReadType(r)), size: uintptr(r.Uint())}
 		o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
 	case protocol.Immovable:
 		if r.Bool() {
-			*o = timerChannel(nil, layoutOf(readType(r)), uintptr(r.Uint()))
+			*o = timerChannel(nil, layoutOf(form.ReadType(r)), uintptr(r.Uint()))
 		} else {
 			*o = immovable(nil, r.Text())
 		}
 	}
+	return true
 }
 
 func newMemory(id uint64, s *shape) unsafe.Pointer {
 	if lazyFrom != 0 && s.size >= lazyFrom && s.layout.plain {
-		if runtime.DGIsCopy && s.layout.hasWiderNumbers() {
-			refuseLazyWidening(s.layout.typ)
-		}
 		return newLazyArray(id, s)
 	}
 	return runtime.DGNew(s.layout.typ, s.size)

@@ -1,42 +1,28 @@
 package member
 
-// This file applies what encode.go writes.
+// This file applies what encode.go writes, in the native form.
 
 import (
+	"internal/distgear/diff"
+	"internal/distgear/image"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
 
 // decodeValue fills zeroed memory that no goroutine can see yet.
-func decodeValue(r *protocol.Reader, l *layout, p unsafe.Pointer) {
-	if l.needsStoredForm() {
-		restoreValue(r, l, p)
-	} else {
-		decodeChanges(r, p, false)
-	}
-}
-
-// decode is decodeChanges for an object.
-func (o *object) decode(r *protocol.Reader, shared bool) {
-	// A variable of a copy may begin within a word, and be smaller than what the other copies have of it.
-	if runtime.DGIsCopy && (o.kind != memoryObject || o.layout.needsStoredForm()) {
-		o.restore(r, shared)
-	} else {
-		decodeChanges(r, o.address, shared)
-	}
-}
+func decodeValue(r *protocol.Reader, p unsafe.Pointer) { decodeChanges(r, p, false) }
 
 // decodeContent fills a part of an object that the update has declared.
 func (o *object) decodeContent(r *protocol.Reader) {
 	if o.kind != memoryObject || o.size > protocol.BlockSize {
 		o.prepareFilling(*r)
-		o.decode(r, true)
+		form.DecodeChanges(r, o, true)
 		return
 	}
 
 	// No goroutine can see it yet, so its twins can follow all at once.
-	o.decode(r, false)
+	form.DecodeChanges(r, o, false)
 	runtime.DGUpdateTwins(o.address, o.address, o.size)
 }
 
@@ -44,7 +30,7 @@ func (o *object) decodeContent(r *protocol.Reader) {
 // to be filled too.
 func (o *object) prepareFilling(r protocol.Reader) {
 	var run protocol.Change
-	if o.kind != memoryObject || !r.Change(&run) || len(run.Bytes) < frozenBytes {
+	if o.kind != memoryObject || !r.Change(&run) || len(run.Bytes) < diff.FrozenBytes {
 		return
 	}
 
@@ -64,10 +50,10 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 		case code != protocol.ChangeBytes && code != protocol.ChangeMasked:
 			decodeLeaf(r, code, p, shared)
 		case shared:
-			decodeSharedNumbers(r, code, start, p)
+			diff.DecodeSharedNumbers(r, code, start, p)
 		default:
-			mask, values := readNumbers(r, code)
-			storeNumbers(p, mask, values)
+			mask, values := diff.ReadNumbers(r, code)
+			diff.StoreNumbers(p, mask, values)
 		}
 	}
 }
@@ -76,22 +62,24 @@ func decodeChanges(r *protocol.Reader, start unsafe.Pointer, shared bool) {
 func decodeLeaf(r *protocol.Reader, code byte, p unsafe.Pointer, shared bool) {
 	switch code {
 	case protocol.ChangePointer:
-		storeLeaf(p, decodePointer(r), shared)
+		diff.StoreLeaf(p, decodePointer(r), shared)
 	case protocol.ChangeText:
 		text := r.Text()
-		storeLeaf(p, text, shared)
+		diff.StoreLeaf(p, text, shared)
 		collection.pace.Grow(int64(len(text)))
 	case protocol.ChangeString:
-		storeLeaf(p, stringHeader{decodePointer(r), uintptr(r.Uint())}, shared)
+		diff.StoreLeaf(p, stringHeader{decodePointer(r), uintptr(r.Uint())}, shared)
 	case protocol.ChangeMethods:
 		// A method table may be made at run time, so it travels as its two types.
 		var table uintptr
-		if t := readType(r); t != nil {
+		t := readType(r)
+		if t != nil {
 			table = uintptr(unsafe.Pointer(runtime.DGItab(readType(r).InterfaceType(), t)))
 		}
-		storeLeaf(p, table, shared)
+		diff.StoreLeaf(p, table, shared)
 	case protocol.ChangeCounter:
-		if delta := int32(r.Uint()); shared {
+		delta := int32(r.Uint())
+		if shared {
 			counterChanged((*runtime.DGCounter)(p), delta)
 		} else {
 			*(*int32)(p) += delta
@@ -99,18 +87,12 @@ func decodeLeaf(r *protocol.Reader, code byte, p unsafe.Pointer, shared bool) {
 	case protocol.ChangeAdd32, protocol.ChangeAdd64:
 		applyDifference(p, code, r.Uint())
 	case protocol.ChangeTickets:
-		if word := r.Uint(); shared {
+		word := r.Uint()
+		if shared {
 			calledTickets = append(calledTickets, ticketsChange{(*runtime.DGTickets)(p), word})
 		} else {
 			*(*uint64)(p) = word
 		}
-	}
-}
-
-func storeLeaf[T any](p unsafe.Pointer, v T, shared bool) {
-	*(*T)(p) = v
-	if shared {
-		runtime.DGUpdateTwins(p, unsafe.Pointer(&v), unsafe.Sizeof(v))
 	}
 }
 
@@ -119,13 +101,13 @@ func decodePointer(r *protocol.Reader) unsafe.Pointer {
 	var start unsafe.Pointer
 	switch r.Byte() {
 	case protocol.ToImage:
-		return fromImage(r.Uint())
+		return image.Pointer(r.Uint())
 	case protocol.ToObject:
 		start = readObject(r).address
 	case protocol.ToType:
 		start = unsafe.Pointer(readType(r))
 	case protocol.ToOwn:
-		start = image.ownByVariable[uintptr(r.Uint())]
+		start = image.TargetOfWord(uintptr(r.Uint()))
 		if start == nil {
 			fail("the standard library was initialised differently in two processes")
 		}

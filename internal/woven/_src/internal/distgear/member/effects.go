@@ -7,6 +7,7 @@ package member
 // repeat waives exposure, but none of the three: a descriptor means nothing in another process.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/placement"
 	"internal/runtime/atomic"
 	"runtime"
@@ -106,7 +107,7 @@ func (upperHalf) Effect() {
 }
 
 func describeDeed(deed string) string {
-	return "it has " + deed + " in " + describeCode(callerInProgram())
+	return "it has " + deed + " in " + image.DescribeCaller()
 }
 
 // repeats reports whether the setting lists the goroutine, or the first of its family.
@@ -235,7 +236,7 @@ func (f *familyOutside) refusal() string {
 			return "it holds the descriptor of " + r.what
 		case r.wrapper == 0:
 			return "it holds " + r.what
-		case runtime.DGIsShared(fromImage(uint64(r.wrapper))):
+		case runtime.DGIsShared(image.Pointer(uint64(r.wrapper))):
 			return "it shares " + r.what + ", which is open in its process"
 		}
 	}

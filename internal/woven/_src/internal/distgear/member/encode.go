@@ -1,48 +1,34 @@
 package member
 
-// This file turns memory into the changes of protocol/changes.go. Other goroutines may be writing
-// meanwhile, so each leaf is read once, into the twin, and encoded from there.
+// This file turns memory into the changes of protocol/changes.go, in the native form. Other goroutines may be
+// writing meanwhile, so each leaf is read once, into the twin, and encoded from there.
 
 import (
 	"internal/abi"
+	"internal/distgear/diff"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
 )
-
-const (
-	// longString is the length from which a string's bytes are an object, which travels once.
-	longString = 1024
-
-	// zeroRun is the size of the blocks of zeroes that are left out of a new object.
-	zeroRun = 512
-)
-
-var zeroes [zeroRun]byte
 
 type stringHeader struct {
 	data   unsafe.Pointer
 	length uintptr
 }
 
-// needsStoredForm reports whether records have other offsets than memory: see stored_encode.go.
-func (l *layout) needsStoredForm() bool { return runtime.DGIsCopy && (!l.plain || l.hasWiderNumbers()) }
-
 // encodeValue writes the changes that turn zeroes into the size bytes at p, which must not change
 // meanwhile.
 func encodeValue(w *protocol.Writer, l *layout, p unsafe.Pointer, size uintptr) {
-	if l.needsStoredForm() {
-		storeValue(w, l, p)
-	} else {
-		encodeBlock(w, l, p, 0, size)
-	}
+	encodeBlock(w, l, p, 0, size)
 	w.Byte(protocol.ChangeEnd)
 }
 
 // encodeBlock encodes the leaves that begin in a range of a value. p holds the value from low on.
 func encodeBlock(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uintptr) {
 	if l.plain {
-		encodeNonZero(w, p, low, high-low)
+		diff.EncodeNonZero(w, p, low, high-low)
 		return
 	}
 	l.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
@@ -50,8 +36,8 @@ func encodeBlock(w *protocol.Writer, l *layout, p unsafe.Pointer, low, high uint
 			return // a string that the block before has encoded
 		}
 		if at := unsafe.Add(p, offset-low); leaf.kind == kindNumbers {
-			encodeNonZero(w, at, offset, size)
-		} else if !isZero(at, size) {
+			diff.EncodeNonZero(w, at, offset, size)
+		} else if !diff.IsZero(at, size) {
 			encodeLeaf(w, leaf, at, offset)
 		}
 	})
@@ -76,11 +62,7 @@ func (o *object) encodeCommitted() {
 		w.Record(protocol.RecordContent, o.id)
 
 		empty := len(*w)
-		if block, high := o.readCommitted(low), min(low+protocol.BlockSize, o.size); o.layout.needsStoredForm() {
-			storeContent(w, o.layout, o.id, o.elements, block, low, high)
-		} else {
-			encodeBlock(w, o.layout, block, low, high)
-		}
+		form.EncodeContent(w, o, o.readCommitted(low), low, min(low+protocol.BlockSize, o.size))
 		if len(*w) == empty {
 			*w = (*w)[:before]
 			continue
@@ -90,29 +72,8 @@ func (o *object) encodeCommitted() {
 	}
 }
 
-func isZero(p unsafe.Pointer, size uintptr) bool { return equal(p, unsafe.Pointer(&zeroes), size) }
-
-func equal(a, b unsafe.Pointer, size uintptr) bool {
-	if size == wordSize {
-		return *(*[wordSize]byte)(a) == *(*[wordSize]byte)(b) // without a call
-	}
-	return string(bytesAt(a, size)) == string(bytesAt(b, size))
-}
-
-// beginChange writes the code and the offset of a change.
-func beginChange(w *protocol.Writer, code byte, offset uintptr) {
-	w.Byte(code)
-	w.Uint(uint64(offset))
-}
-
-// encodeChanges writes how a range on one card differs from its twin, and updates the twin. It
-// never writes a number that is unchanged: another process may be changing that one.
-func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low, high uintptr) {
-	if o.layout.needsStoredForm() {
-		o.storeChanges(w, twinOfLow, low, high)
-		return
-	}
-
+// EncodeChanges never writes a number that is unchanged: another process may be changing that one.
+func (nativeForm) EncodeChanges(w *protocol.Writer, o *Object, twinOfLow unsafe.Pointer, low, high uintptr) {
 	o.layout.eachLeaf(0, low, high, func(leaf *layout, offset, size uintptr) {
 		now := unsafe.Add(o.address, offset)
 		if snapshot.isTaken {
@@ -120,7 +81,7 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 			from, to := max(offset, low), min(offset+size, high)
 			if leaf.kind == kindNumbers {
 				now = inSnapshot(now)
-			} else if equal(inSnapshot(unsafe.Add(o.address, from)), unsafe.Add(twinOfLow, from-low), to-from) {
+			} else if diff.Equal(inSnapshot(unsafe.Add(o.address, from)), unsafe.Add(twinOfLow, from-low), to-from) {
 				return
 			}
 		}
@@ -130,20 +91,20 @@ func (o *object) encodeChanges(w *protocol.Writer, twinOfLow unsafe.Pointer, low
 			return
 		}
 		twin := unsafe.Add(twinOfLow, offset-low)
-		if equal(now, twin, size) {
+		if diff.Equal(now, twin, size) {
 			return
 		}
 
 		switch leaf.kind {
 		case kindNumbers:
-			encodeChangedNumbers(w, now, twin, offset, size, leaf.unit)
+			diff.EncodeChangedNumbers(w, now, twin, offset, size, leaf.unit)
 			return
 		case kindCounter:
 			// Several processes may add to a counter at once, so the difference travels.
 			delta := *(*uint32)(now) - *(*uint32)(twin)
 			*(*uint32)(twin) += delta
 			o.wakeForCounter(int32(delta))
-			beginChange(w, protocol.ChangeCounter, offset)
+			diff.BeginChange(w, protocol.ChangeCounter, offset)
 			w.Uint(uint64(delta))
 			return
 		case kindTickets, kindMethods:
@@ -171,18 +132,15 @@ func encodeChangedString(w *protocol.Writer, now *stringHeader, offset uintptr) 
 func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintptr) {
 	switch leaf.kind {
 	case kindWeak:
-		// The handle is known to this process's collector only, so others get a stand-in.
-		if handle := *(*unsafe.Pointer)(p); handle != nil && !isStandIn(uintptr(handle)) && immovables[handle] == nil {
-			share(immovable(handle, weakAnchor))
-		}
+		shareWeak(*(*unsafe.Pointer)(p))
 		fallthrough
 	case kindPointer:
-		beginChange(w, protocol.ChangePointer, offset)
+		diff.BeginChange(w, protocol.ChangePointer, offset)
 		encodePointer(w, *(*unsafe.Pointer)(p))
 	case kindString:
 		encodeString(w, *(*stringHeader)(p), offset)
 	case kindMethods:
-		beginChange(w, protocol.ChangeMethods, offset)
+		diff.BeginChange(w, protocol.ChangeMethods, offset)
 		if table := *(**abi.ITab)(p); table == nil {
 			writeType(w, nil)
 		} else {
@@ -190,11 +148,11 @@ func encodeLeaf(w *protocol.Writer, leaf *layout, p unsafe.Pointer, offset uintp
 			writeType(w, &table.Inter.Type)
 		}
 	case kindCounter:
-		beginChange(w, protocol.ChangeCounter, offset)
+		diff.BeginChange(w, protocol.ChangeCounter, offset)
 		w.Uint(uint64(*(*uint32)(p)))
 	case kindTickets:
 		wakeAll() // any process may have a waiter
-		beginChange(w, protocol.ChangeTickets, offset)
+		diff.BeginChange(w, protocol.ChangeTickets, offset)
 		w.Uint(*(*uint64)(p))
 	}
 }
@@ -215,8 +173,8 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 	isMissing := !everywhere && !onHeap && !runtime.DGIsReadable(s.data, s.length)
 
 	// The bytes do not travel if every process has them, or may be given them once as an object.
-	if everywhere || isMissing || onHeap && s.length >= longString {
-		beginChange(w, protocol.ChangeString, offset)
+	if everywhere || isMissing || onHeap && s.length >= diff.LongString {
+		diff.BeginChange(w, protocol.ChangeString, offset)
 		encodePointer(w, s.data)
 		w.Uint(uint64(s.length))
 		return
@@ -226,8 +184,8 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 		s.length = min(s.length, uintptr(found.Start)+found.Size-uintptr(s.data))
 	}
 	collection.pace.Grow(int64(s.length))
-	beginChange(w, protocol.ChangeText, offset)
-	w.Bytes(bytesAt(s.data, s.length))
+	diff.BeginChange(w, protocol.ChangeText, offset)
+	w.Bytes(lite.BytesAt(s.data, s.length))
 }
 
 // encodePointer writes a pointer, and shares its object if that is private.
@@ -241,9 +199,9 @@ func encodePointer(w *protocol.Writer, p unsafe.Pointer) {
 	found := runtime.DGFind(p)
 	o := knownObject(p, found)
 	if o == nil {
-		if variable, own := image.ownByObject[found.Start]; own {
+		if word := image.WordLeadingTo(found.Start); word != 0 {
 			w.Byte(protocol.ToOwn)
-			w.Uint(uint64(variable))
+			w.Uint(uint64(word))
 			w.Uint(uint64(uintptr(p) - uintptr(found.Start)))
 			return
 		}
@@ -273,7 +231,8 @@ func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
 
 // writeObject writes the ID of an object. Within a note, that has the hub send the object first.
 func writeObject(w *protocol.Writer, o *object) {
-	if w.Object(o.id); openNote.isOpen {
+	w.Object(o.id)
+	if openNote.isOpen {
 		openNote.names.Object(o.id)
 	}
 }

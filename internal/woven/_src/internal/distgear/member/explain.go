@@ -4,6 +4,8 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/pacer"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
@@ -77,7 +79,7 @@ func siteTables() []byte {
 
 	var left []*site
 	for _, s := range sites {
-		if isOfProgram(s.pc) && s.here.goroutines+s.away.goroutines > 0 {
+		if image.IsOfProgram(s.pc) && s.here.goroutines+s.away.goroutines > 0 {
 			left = append(left, s)
 		}
 	}
@@ -90,11 +92,11 @@ func siteTables() []byte {
 				next = s
 			}
 		}
-		left = without(left, next)
+		left = lite.Without(left, next)
 		text += next.table()
 	}
 	if len(left) > 0 {
-		text += "distgear: go statements with less work: " + decimal(len(left)) + "\n"
+		text += "distgear: go statements with less work: " + lite.Decimal(len(left)) + "\n"
 	}
 	return []byte(text)
 }
@@ -109,7 +111,7 @@ func (s *site) table() string {
 		}
 	}
 
-	row("ran", decimal(int(s.here.goroutines))+" at home, "+decimal(int(s.away.goroutines))+" in members")
+	row("ran", lite.Decimal(int(s.here.goroutines))+" at home, "+lite.Decimal(int(s.away.goroutines))+" in members")
 	row("where", s.describeShares())
 	if s.away.goroutines == 0 {
 		row("work", duration(s.here.work)+" at home")
@@ -133,7 +135,7 @@ func (s *site) describeShares() string {
 	}
 
 	return listMembers(processes, func(process uint32) string {
-		return decimal(int(s.activity.inMembers[process].Goroutines)) + " in " + describeProcess(process)
+		return lite.Decimal(int(s.activity.inMembers[process].Goroutines)) + " in " + describeProcess(process)
 	})
 }
 
@@ -232,7 +234,7 @@ func (s *site) describeSample(kind runtime.DGSyncKind) string {
 		for _, sample := range g.(*task).Probe.Syncs[kind].Samples() {
 			var pc uintptr
 			if sample.Callers != nil {
-				pc = firstInProgram(sample.Callers[:])
+				pc = image.FirstInProgram(sample.Callers[:])
 			}
 
 			text := [...]string{"", "a channel or condition" + usedAt(pc), "a file" + usedAt(pc)}[kind]
@@ -255,7 +257,7 @@ func (s *site) describeSample(kind runtime.DGSyncKind) string {
 // describeWord names a lock or atomic word by its variable or the type of its object.
 func describeWord(address, pc uintptr) string {
 	text := "a lock or atomic word"
-	if v := variableAt(fromImage(uint64(address))); v != nil && v.hasName() {
+	if v := image.VariableAt(image.Pointer(uint64(address))); v != nil && v.HasName() {
 		text += " in the variable " + v.Name
 	} else if _, index, t := runtime.DGDescribeAddress(address); index != 0 && table.at(index).layout != nil {
 		text += " in a " + typeText(table.at(index).layout.typ)
@@ -274,7 +276,7 @@ func usedAt(pc uintptr) string {
 	if pc == 0 {
 		return ""
 	}
-	return " at " + placeOf(frameAt(pc))
+	return " at " + image.PlaceOf(image.FrameAt(pc))
 }
 
 func duration(nanoseconds int64) string {
@@ -290,14 +292,14 @@ func scaled(n int64, units ...string) string {
 		tenths, units = tenths/1000, units[1:]
 	}
 	if tenths >= 100 || tenths%10 == 0 {
-		return decimal(int(tenths/10)) + units[0]
+		return lite.Decimal(int(tenths/10)) + units[0]
 	}
-	return decimal(int(tenths/10)) + "." + decimal(int(tenths%10)) + units[0]
+	return lite.Decimal(int(tenths/10)) + "." + lite.Decimal(int(tenths%10)) + units[0]
 }
 
 func counted(n int64, thing string) string {
 	if n == 1 {
 		return "1 " + thing
 	}
-	return decimal(int(n)) + " " + thing + "s"
+	return lite.Decimal(int(n)) + " " + thing + "s"
 }

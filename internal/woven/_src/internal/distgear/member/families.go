@@ -7,6 +7,8 @@ package member
 // commit holds a later effect, the family is exposed. Home keeps no families: the program does not outlive it.
 
 import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"runtime"
@@ -185,7 +187,7 @@ func exposeSweepers(before int) {
 
 // exposeIfNamedByAssembly is exposeSweepers for an object that any call of assembly may have changed.
 func (o *object) exposeIfNamedByAssembly(before int) {
-	if runtime.DGCheckpoints && latestChange.count != before && o.kind == variableObject && variableAt(o.address).namedByAssembly {
+	if runtime.DGCheckpoints && latestChange.count != before && o.kind == variableObject && image.VariableAt(o.address).NamedByAssembly {
 		exposeAll(writtenUnseen)
 	}
 }
@@ -242,7 +244,7 @@ func listSeenFamilies() {
 		f.inChanged = false
 		if families.unreported[f] && f.seen.Load() {
 			m.Seen = append(m.Seen, f.report())
-			m.Checkpoints = filter(m.Checkpoints, func(g protocol.Goroutine) bool { return g.ID != f.id })
+			m.Checkpoints = lite.Filter(m.Checkpoints, func(g protocol.Goroutine) bool { return g.ID != f.id })
 		}
 	}
 	clear(families.changed)
@@ -260,7 +262,7 @@ func Tracked() bool { return runtime.DGInMember() && currentTask() != nil }
 func HasLeft(process uint32) bool {
 	lock()
 	defer unlock()
-	return !contains(others, process)
+	return !lite.Contains(others, process)
 }
 
 // confirmExposure returns once the hub knows that the family is exposed. It may release the lock.
@@ -282,7 +284,7 @@ func (upperHalf) BeforeCoroutine() {
 	lock()
 	if f := currentFamily(); f != nil {
 		if f.tether == "" {
-			f.tether = "it has called iter.Pull in " + describeCode(callerInProgram())
+			f.tether = "it has called iter.Pull in " + image.DescribeCaller()
 		}
 		f.confirmExposure("")
 	}

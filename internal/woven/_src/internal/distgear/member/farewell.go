@@ -3,7 +3,10 @@ package member
 // This file tells the user of a member that was lost. No launcher can: that of the member may be dead or far away,
 // and that of home does not learn whether the member has left in good order.
 
-import "runtime"
+import (
+	"internal/distgear/lite"
+	"runtime"
+)
 
 // farewells has, at home, the members that are exiting because they were asked to.
 var farewells []uint32
@@ -18,8 +21,8 @@ func sendFarewell() {
 
 // reportLoss handles a Left at home. The hub sends End in its place if the program cannot go on.
 func reportLoss(process uint32) {
-	if settings.losses && contains(others, process) && !contains(farewells, process) {
+	if settings.losses && lite.Contains(others, process) && !lite.Contains(farewells, process) {
 		runtime.DGWriteMessage([]byte("distgear: " + describeProcess(process) + " was lost; the program goes on\n"))
 	}
-	farewells = without(farewells, process)
+	farewells = lite.Without(farewells, process)
 }

@@ -8,6 +8,7 @@ package member
 // only look at what arrives, and leave it in the inbox for Join.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 	_ "unsafe" // for linkname
@@ -50,7 +51,7 @@ func collectFeatures(ahead *lookAhead) {
 			r := protocol.Reader{Rest: m.Body}
 			runFeatures &= runtime.DGFeatures(r.Uint())
 		}
-		if (isFeatures(m) || m.Kind == protocol.Left) && !contains(arrived, m.Process) {
+		if (isFeatures(m) || m.Kind == protocol.Left) && !lite.Contains(arrived, m.Process) {
 			arrived = append(arrived, m.Process)
 		}
 	}

@@ -10,7 +10,9 @@ package member
 // it again.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/placement"
+	"internal/distgear/typeinfo"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
@@ -27,7 +29,7 @@ var (
 // saveFile returns what another process needs for a private object with a descriptor.
 func saveFile(l *layout, p unsafe.Pointer) (state []byte, refusal string) {
 	what := "a file or socket"
-	if qualifiedName(l.typ) != "os.file" {
+	if typeinfo.QualifiedName(l.typ) != "os.file" {
 		return nil, "it holds " + what
 	}
 
@@ -59,7 +61,7 @@ func refuseDescriptors(f *family, _ []unsafe.Pointer) (refusal string) {
 // FailForLostFile ends the program, whose goroutine needs a file that could not be opened again.
 func FailForLostFile(name, cause string) {
 	lock()
-	fail(describeCode(callerInProgram()) + " uses the file " + name + ", which it had open in another process, and which " + cause)
+	fail(image.DescribeCaller() + " uses the file " + name + ", which it had open in another process, and which " + cause)
 }
 
 // ChangesAtHome reports whether the caller is to leave a change of files to home, and books the cost if so. The
@@ -132,7 +134,7 @@ func PrivateDescriptors() (wrappers []unsafe.Pointer) {
 			if openResources[key] != r || r.wrapper == 0 || f.live > 1 {
 				continue
 			}
-			if p := fromImage(uint64(r.wrapper)); !runtime.DGIsShared(p) {
+			if p := image.Pointer(uint64(r.wrapper)); !runtime.DGIsShared(p) {
 				wrappers = append(wrappers, p)
 			}
 		}

@@ -52,8 +52,8 @@ func applyGreeting(body []byte) {
 	}
 	commitCounts = decodeCounts(&r)
 
-	*clockStart = runtime.DGNow() - int64(r.Uint())
-	applyConclusion(protocol.Home, &r)
+	*runtime.DGClockStart = runtime.DGNow() - int64(r.Uint())
+	arriving.conclude(protocol.Home, r.Rest)
 	askForLazyArrays(lazyInMember)
 	announceIfApart()
 }

@@ -3,6 +3,7 @@ package member
 // This file is what wait groups and conditions need beyond shared memory.
 
 import (
+	"internal/distgear/diff"
 	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"runtime"
@@ -35,7 +36,7 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 
 	awaitRelatives()
 	finishStep()
-	noteChangeForGate()
+	noteChangeForGuard()
 	noteEffect("")
 	if runtime.DGCheckpoints {
 		credit.WaiveEarlySharing()                                   // a wait group needs a commit anyway
@@ -119,7 +120,7 @@ func addWithTwin(counter *runtime.DGCounter, delta int32) (count int32) {
 // wakeGroupsAndConditions ends the application of a commit.
 func wakeGroupsAndConditions() {
 	for _, called := range calledTickets {
-		storeLeaf(unsafe.Pointer(called.tickets), called.word, true)
+		diff.StoreLeaf(unsafe.Pointer(called.tickets), called.word, true)
 		called.tickets.Wake()
 	}
 	for _, d := range decrements {

@@ -3,6 +3,7 @@ package member
 // This file acts on what the compiler has found that no barrier can watch.
 
 import (
+	"internal/distgear/image"
 	"internal/stringslite"
 	"runtime"
 )
@@ -33,8 +34,8 @@ func readUnseen(p *runtime.DGPackage) {
 				hiddenOpener = runtime.FuncForPC(uintptr(r.Address)).Name()
 			}
 		case r.Kind == runtime.DGReferenceNamedByAssembly:
-			if v := variableAt(r.Address); v != nil {
-				v.namedByAssembly = true
+			if v := image.VariableAt(r.Address); v != nil {
+				v.NamedByAssembly = true
 				runtime.DGKeepHot(v.Address, v.Size)
 			}
 		}
@@ -67,8 +68,8 @@ func (upperHalf) OnlyThisProcess(function string) {
 	if !role.sharesSurroundings() {
 		return // each copy makes its own settings
 	}
-	if image.shared || inMember {
-		fail(describeCode(callerInProgram()) + " calls " + function + " after goroutines have travelled; call it before the first go statement")
+	if table.hasVariables || inMember {
+		fail(image.DescribeCaller() + " calls " + function + " after goroutines have travelled; call it before the first go statement")
 	}
 	keepProgramAtHome("the program calls " + function + ", which holds for one process only")
 }
@@ -82,7 +83,7 @@ func (upperHalf) HashesAddress(ofSharedObject bool) {
 
 	switch {
 	case atHome && len(others) == 0:
-	case atHome && !image.shared:
+	case atHome && !table.hasVariables:
 		keepProgramAtHome(describeHashing())
 	case ofSharedObject:
 		fail(describeHashing() + "; use a key without pointers, or one of Go's own maps")
@@ -90,7 +91,7 @@ func (upperHalf) HashesAddress(ofSharedObject bool) {
 }
 
 func describeHashing() string {
-	return describeCode(callerInProgram()) + " hashes the address of an object, which differs between processes"
+	return image.DescribeCaller() + " hashes the address of an object, which differs between processes"
 }
 
 func keepProgramAtHome(reason string) {

@@ -8,6 +8,8 @@ package member
 // which is collected like any other. refuseStandIn notices its use.
 
 import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
@@ -33,6 +35,14 @@ var (
 
 func immovable(p unsafe.Pointer, what string) object {
 	return object{address: p, shape: &shape{kind: immovableObject, detail: what}}
+}
+
+// shareWeak precedes the encoding of a weak pointer. Its handle is known to this process's collector only, so the
+// others get a stand-in.
+func shareWeak(handle unsafe.Pointer) {
+	if handle != nil && !isStandIn(uintptr(handle)) && immovables[handle] == nil {
+		share(immovable(handle, weakAnchor))
+	}
 }
 
 func timerChannel(p unsafe.Pointer, element *layout, capacity uintptr) object {
@@ -137,10 +147,14 @@ func (upperHalf) Fault(address uintptr) {
 	if isStandIn(address) {
 		lock()
 		o := standInAt(address)
-		o.panicIfUnknown()
+		if reason, isUnknown := o.Stored.(error); isUnknown {
+			text := reason.Error()
+			unlock()
+			panic(text)
+		}
 		misplaced(protocol.Maker(o.id), o.detail.(string))
 	}
-	if inMember && runtime.DGInMappings(fromImage(uint64(address))) {
+	if inMember && runtime.DGInMappings(image.Pointer(uint64(address))) {
 		lock()
 		misplaced(protocol.Home, "mapped memory")
 	}
@@ -159,7 +173,7 @@ func refuseStandIn(channel unsafe.Pointer) {
 // program ends.
 func misplaced(owner uint32, what string) {
 	t := currentTask()
-	if t != nil && t.canStartAgain() && contains(others, owner) {
+	if t != nil && t.canStartAgain() && lite.Contains(others, owner) {
 		t.site.keepAtHome("it uses " + what)
 		t.site.Live-- // it will never finish here
 		t.delist()
@@ -170,5 +184,5 @@ func misplaced(owner uint32, what string) {
 		park(new(uint32))
 	}
 
-	fail(describeCode(callerInProgram()) + " uses " + what + " of another process; " + role.adviceOnMisplaced(t))
+	fail(image.DescribeCaller() + " uses " + what + " of another process; " + role.adviceOnMisplaced(t))
 }

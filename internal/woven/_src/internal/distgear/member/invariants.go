@@ -6,7 +6,9 @@ package member
 // paged_invariants.go has the checks of paged maps, and survival_invariants.go those of families and steps.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
+	"internal/distgear/typeinfo"
 	"internal/runtime/atomic"
 	"runtime"
 )
@@ -97,18 +99,18 @@ func (t *token) describe() string {
 		return t.object.describe(uintptr(t.object.offsetOf(t.word)))
 	}
 	element, _ := runtime.DGTypeName(t.channel.layout.typ)
-	return "a channel of " + element + " with capacity " + decimal(t.channel.capacity)
+	return "a channel of " + element + " with capacity " + lite.Decimal(t.channel.capacity)
 }
 
 // isListed is contains, and counts its steps.
 func isListed[T comparable](list []T, x T) bool {
 	checks.steps += len(list)
-	return contains(list, x)
+	return lite.Contains(list, x)
 }
 
 func (t *token) check() {
 	checks.steps++
-	if t.lock != noLock {
+	if t.lock != typeinfo.NoLock {
 		t.checkLock()
 		return
 	}
@@ -259,7 +261,7 @@ func (c *channel) checkQueue(q *waitQueue) {
 
 func (c *channel) checkRendezvous() {
 	t := c.token
-	t.require(!contains(c.remoteReceivers, self) && !contains(c.remoteSenders, self), "the process counts itself among the others")
+	t.require(!lite.Contains(c.remoteReceivers, self) && !lite.Contains(c.remoteSenders, self), "the process counts itself among the others")
 	t.require(c.senders.visitors == 0 || len(c.remoteReceivers) > 0, "a sender visits, and no process has receivers")
 	t.require(c.receivers.visitors == 0 || len(c.remoteSenders) > 0, "a receiver visits, and no process has senders")
 

@@ -4,6 +4,7 @@ package member
 // every process gets that has joined by then. One that joins later gets the labels with its greeting.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -37,7 +38,7 @@ func listMembers(members []uint32, describe func(uint32) string) (list string) {
 		return ""
 	}
 	if len(members) > mostListed {
-		list += " and " + decimal(len(members)-mostListed) + " more"
+		list += " and " + lite.Decimal(len(members)-mostListed) + " more"
 	}
 	return list[len(", "):]
 }

@@ -5,10 +5,9 @@ package member
 
 import (
 	"internal/abi"
-	"internal/distgear/catalogue"
 	"internal/distgear/resources"
+	"internal/distgear/typeinfo"
 	"internal/stringslite"
-	"runtime"
 	"unsafe"
 )
 
@@ -55,13 +54,6 @@ type layout struct {
 	// immovable object is not even copied to others.
 	anchor    string
 	immovable bool
-
-	// These are for copies, which fill the last three when they need them.
-	isShape     bool // see isNameOfShape
-	isUndecided bool // see wide_objects.go
-	stored      *catalogue.Type
-	form        *form
-	reliedOn    uint16 // a bit for each catalogue.Subject
 }
 
 type field struct {
@@ -106,7 +98,7 @@ func layoutOf(t *abi.Type) *layout {
 // newLayout describes a type. It does not follow pointers, so it ends for recursive types too.
 func newLayout(t *abi.Type) *layout {
 	l := &layout{typ: t, size: t.Size()}
-	name := qualifiedName(t)
+	name := typeinfo.QualifiedName(t)
 
 	switch kind := t.Kind(); {
 	case name == "runtime.DGCounter":
@@ -115,7 +107,7 @@ func newLayout(t *abi.Type) *layout {
 		l.kind = kindTickets
 	case name == "weak.Pointer":
 		l.kind = kindWeak
-	case isNumberOrBool(kind):
+	case typeinfo.IsNumberOrBool(kind):
 		l.kind, l.unit, l.plain = kindNumbers, uintptr(t.Align()), true
 	case kind == abi.String:
 		l.kind = kindString
@@ -132,18 +124,15 @@ func newLayout(t *abi.Type) *layout {
 			l.kind, l.unit = kindNumbers, l.element.unit
 		}
 	case kind == abi.Struct:
-		l.addFields(name)
+		l.addFields()
 	default:
 		l.kind = kindPointer
 	}
 
 	// The description of a type is on the heap only if package reflect has made it.
-	l.isType = l.isType || name == "internal/abi.Type"
+	l.isType = typeinfo.IsDescription(t)
 	if l.isType {
 		l.anchor, l.immovable = reflectAnchor, true
-	}
-	if text, _ := runtime.DGTypeName(t); runtime.DGIsCopy {
-		l.isShape = isNameOfShape(text)
 	}
 	l.isWeakHandle = name == "runtime.weakHandleBox" || name == "internal/runtime/atomic.Uintptr"
 	l.isOfRuntime = stringslite.HasPrefix(name, "internal/distgear/member.")
@@ -155,20 +144,17 @@ func newLayout(t *abi.Type) *layout {
 	return l
 }
 
-func isNumberOrBool(kind abi.Kind) bool { return abi.Bool <= kind && kind <= abi.Complex128 }
-
 // addFields makes l the layout of a struct.
-func (l *layout) addFields(typeName string) {
-	l.kind, l.isClosure = kindStruct, isClosureType(l.typ)
-	l.plain = !runtime.DGIsCopy // another build may have other fields
+func (l *layout) addFields() {
+	l.kind, l.isClosure = kindStruct, typeinfo.IsClosure(l.typ)
+	l.plain = form.HasPlainStructs()
 	for i, f := range l.typ.StructType().Fields {
 		switch {
 		case f.Typ.Size() == 0:
-		case isOwnField(typeName, f.Name.Name()), isOwnInCopy(l.typ, i):
+		case form.IsOwnField(l.typ, i):
 			l.plain = false // or the field would be copied with the others
 		default:
 			part := layoutOf(f.Typ)
-			l.isType = l.isType || len(l.fields) == 0 && part.isType
 			l.addField(f.Offset, part)
 			l.inherit(part)
 		}
@@ -177,15 +163,6 @@ func (l *layout) addFields(typeName string) {
 	if len(l.fields) == 1 && l.fields[0].kind == kindNumbers && l.fields[0].size == l.size {
 		l.kind, l.unit, l.fields = kindNumbers, l.fields[0].unit, nil
 	}
-}
-
-// isClosureType reports whether a type looks like those that the compiler declares for closures.
-func isClosureType(t *abi.Type) bool {
-	if t.Kind() != abi.Struct || t.HasName() || t.Size() == 0 {
-		return false
-	}
-	first := t.StructType().Fields[0]
-	return first.Name.Name() == "F" && first.Typ.Kind() == abi.Uintptr
 }
 
 // addField adds the leaves and arrays of a struct's next field.
@@ -216,33 +193,18 @@ func (l *layout) inherit(part *layout) {
 	}
 }
 
-// qualifiedName returns the package's path and the name of a type, without type arguments.
-func qualifiedName(t *abi.Type) string {
-	text, pkg := runtime.DGTypeName(t)
-	if pkg == "" {
-		return ""
-	}
-	text, _, _ = stringslite.Cut(text, "[")
-	_, name, _ := stringslite.Cut(text, ".")
-	return pkg + "." + name
-}
-
-// isOwnField reports whether each process has a field for itself.
-func isOwnField(typeName, name string) bool {
-	switch typeName {
+// IsOwnField lists the fields of the standard library that mean nothing in another process.
+func (nativeForm) IsOwnField(t *abi.Type, field int) bool {
+	name := t.StructType().Fields[field].Name.Name()
+	switch typeinfo.QualifiedName(t) {
 	case "runtime.timeTimer":
 		return name != "c" && name != "timer"
 	case "runtime.timer":
 		return name != "arg" // the function of AfterFunc: the hub must know all that an object leads to
-	case "google.golang.org/protobuf/internal/impl.MessageState":
-		return runtime.DGIsCopy // it caches a pointer to the tables of its process, which are made again on demand
 	case "sync.Pool":
 		return name != "New"
 	case "internal/poll.FD":
-		if name == "dgForMember" {
-			return runtime.DGIsCopy // copies have no members, and do not store it
-		}
-		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF" && name != "dgPosition"
+		return name != "Sysfd" && name != "IsStream" && name != "ZeroReadIsEOF" && name != "dgPosition" && name != "dgForMember"
 	}
 	return false
 }

@@ -3,6 +3,8 @@ package member
 // This file has the start and the end of a process, and its knowledge of the others.
 
 import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -32,18 +34,18 @@ var settings struct {
 
 // configureRun applies home's settings: at home when the hub has welcomed it, in a member from the greeting.
 func configureRun(modes, home, spread, repeat string) {
-	list := splitList(modes)
+	list := lite.SplitList(modes)
 	settings.text = [...]string{modes, home, spread, repeat}
-	settings.explain = contains(list, protocol.ModeExplain)
-	settings.verify = contains(list, protocol.ModeVerify)
-	settings.race = contains(list, protocol.ModeRace)
-	settings.losses = contains(list, protocol.ModeLosses)
-	settings.notices = contains(list, protocol.ModeNotices)
-	settings.activity = contains(list, protocol.ModeWatched)
-	settings.home, settings.spread, settings.repeat = splitList(home), splitList(spread), splitList(repeat)
+	settings.explain = lite.Contains(list, protocol.ModeExplain)
+	settings.verify = lite.Contains(list, protocol.ModeVerify)
+	settings.race = lite.Contains(list, protocol.ModeRace)
+	settings.losses = lite.Contains(list, protocol.ModeLosses)
+	settings.notices = lite.Contains(list, protocol.ModeNotices)
+	settings.activity = lite.Contains(list, protocol.ModeWatched)
+	settings.home, settings.spread, settings.repeat = lite.SplitList(home), lite.SplitList(spread), lite.SplitList(repeat)
 
 	runtime.DGReportWrites = settings.race
-	runtime.DGSteps = contains(list, protocol.ModeSteps)
+	runtime.DGSteps = lite.Contains(list, protocol.ModeSteps)
 	configureSurvival(list)
 	openRuntime()
 }
@@ -59,7 +61,13 @@ func openRuntime() {
 // the awaited members have come. In a member it never returns.
 func (upperHalf) Join(packages []*runtime.DGPackage) {
 	origin = ownDirectory()
-	readImage(packages)
+
+	shared := role.sharedPackages(packages)
+	image.Read(packages, shared)
+	for _, p := range shared {
+		readUnseen(p)
+	}
+
 	table = newTable()
 	go serveLink()
 	runtime.DGPark(&mayBegin)
@@ -83,14 +91,14 @@ func countArrival() {
 func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 	lock()
 	defer unlock()
-	if isOfProgram(caller) && homebound == "" {
+	if image.IsOfProgram(caller) && homebound == "" {
 		return allProcessors, allCPUs
 	}
 	return 0, 0
 }
 
 func noteReady(process uint32) {
-	if process != self && !contains(others, process) {
+	if process != self && !lite.Contains(others, process) {
 		others = append(others, process)
 		includeInProfile(process)
 		countArrival()
@@ -100,8 +108,8 @@ func noteReady(process uint32) {
 // noteLeft forgets a process of the run that has left or was lost.
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
-	others = without(others, process)
-	reports.senders = without(reports.senders, process)
+	others = lite.Without(others, process)
+	reports.senders = lite.Without(reports.senders, process)
 	dropFromProfile(process)
 	requests.abandon(process)
 	forgetServed(process)

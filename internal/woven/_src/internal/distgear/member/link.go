@@ -3,14 +3,14 @@ package member
 // This file is the link to the hub, and the goroutine that serves it.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 )
 
 const (
-	mostRead   = 1 << 20 // in one turn of the link's goroutine
-	keptBuffer = 1 << 20 // a larger buffer is not used again
+	mostRead = 1 << 20 // in one turn of the link's goroutine
 
 	// stuckAfter is how long nothing must have happened before the process looks for a deadlock.
 	stuckAfter = 100 * millisecond
@@ -93,7 +93,7 @@ func reportIfStuck() {
 	}
 
 	// A goroutine that waits for the lock must not be taken for a blocked one.
-	thawMaps()
+	runtime.DGThawMaps()
 	runtime.DGUnlock(&mutex.word)
 	blocked := runtime.DGAllBlocked()
 	lock()
@@ -133,18 +133,10 @@ func receive() (readAll bool) {
 // roomFor returns the capacity of a buffer that grows. One that would do at the size that is kept
 // does not get more, or it would be dropped and made again for every commit.
 func roomFor(needed, wanted int) int {
-	if needed <= keptBuffer {
-		return min(wanted, keptBuffer)
+	if needed <= lite.KeptBuffer {
+		return min(wanted, lite.KeptBuffer)
 	}
 	return wanted
-}
-
-// emptied returns a buffer to use again, or nil in place of a large one.
-func emptied(buffer []byte) []byte {
-	if cap(buffer) > keptBuffer {
-		return nil
-	}
-	return buffer[:0]
 }
 
 // read appends to the inbox, and reports whether that was all that had arrived.
@@ -169,7 +161,7 @@ func handle(m *protocol.Message) {
 		welcome(m.Process)
 	case protocol.Update:
 		AddNews()
-		applyUpdate(m)
+		arriving.applyFrame(m)
 	case protocol.Grant, protocol.Recall, protocol.Invalidate:
 		AddNews()
 		handleTokenMessage(m)
@@ -205,7 +197,7 @@ func write() {
 		link.broken = link.broken || !ok
 		wakeAt(runtime.DGNow()) // the link's goroutine must handle what was read
 	}
-	link.outbox = emptied(link.outbox)
+	link.outbox = lite.Emptied(link.outbox)
 }
 
 // awaitHub releases the lock, and waits until the hub has all that was sent.

@@ -11,7 +11,10 @@ package member
 //   - A recalled token is not cached, so each Lock and Unlock has it reviewed.
 
 import (
+	"internal/abi"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
+	"internal/distgear/typeinfo"
 	"runtime"
 	"unsafe"
 )
@@ -22,14 +25,6 @@ const (
 
 	// tryLockPatience is how long TryLock waits for a token. Only time tells that another copy holds the lock.
 	tryLockPatience = 50 * millisecond
-)
-
-type lockKind uint8
-
-const (
-	noLock lockKind = iota
-	mutexLock
-	rwMutexLock
 )
 
 // An attempt is a TryLock that waits.
@@ -44,14 +39,15 @@ var attempts []*attempt
 
 func tokenOfLock(word unsafe.Pointer, use runtime.DGLockUse) *token {
 	t := tokenOfWord(word)
-	if t.lock = mutexLock; use&runtime.DGOfRWMutex != 0 {
-		t.lock = rwMutexLock
+	t.lock = typeinfo.Mutex
+	if use&runtime.DGOfRWMutex != 0 {
+		t.lock = typeinfo.RWMutex
 	}
 	return t
 }
 
 // AdmitToLock returns when no other copy can hold the lock in a way that conflicts with the caller's.
-func (copyHalf) AdmitToLock(word unsafe.Pointer, use runtime.DGLockUse) runtime.DGAdmission {
+func (upperHalf) AdmitToLock(word unsafe.Pointer, use runtime.DGLockUse) runtime.DGAdmission {
 	lock()
 	defer unlock()
 
@@ -62,8 +58,11 @@ func (copyHalf) AdmitToLock(word unsafe.Pointer, use runtime.DGLockUse) runtime.
 
 	t.noteAttempt()
 	isOthersTurn := t.recall != 0 && (t.recallWrite || needed == mayWrite) && runtime.DGNow() >= t.arrivedAt+lockTurn
-	if (t.held < needed || isOthersTurn) && !t.awaitLock(needed, use&runtime.DGTrying != 0) {
-		return runtime.DGAdmitsNone
+	if t.held < needed || isOthersTurn {
+		hasCome := t.awaitLock(needed, use&runtime.DGTrying != 0)
+		if !hasCome {
+			return runtime.DGAdmitsNone
+		}
 	}
 
 	admission := runtime.DGAdmitsAll
@@ -94,7 +93,8 @@ func (t *token) awaitLock(needed right, trying bool) bool {
 		a.until = runtime.DGNow() + tryLockPatience
 		attempts = append(attempts, a)
 	}
-	if park(&a.waiter.semaphore); !a.failed {
+	park(&a.waiter.semaphore)
+	if !a.failed {
 		t.woken--
 	}
 	return !a.failed
@@ -102,28 +102,28 @@ func (t *token) awaitLock(needed right, trying bool) bool {
 
 // endAttempts is a part of service. The hub still grants what a failed attempt has asked for.
 func endAttempts(now int64) {
-	attempts = filter(attempts, func(a *attempt) bool {
+	attempts = lite.Filter(attempts, func(a *attempt) bool {
 		switch t := a.token; {
-		case !contains(t.waiters, a.waiter):
+		case !lite.Contains(t.waiters, a.waiter):
 		case now < a.until:
 			wakeAt(a.until)
 			return true
 		default:
-			t.waiters, a.failed = without(t.waiters, a.waiter), true
+			t.waiters, a.failed = lite.Without(t.waiters, a.waiter), true
 			runtime.DGUnpark(&a.waiter.semaphore)
 		}
 		return false
 	})
 }
 
-func (copyHalf) IsOwnLock(word unsafe.Pointer, use runtime.DGLockUse) bool {
+func (upperHalf) IsOwnLock(word unsafe.Pointer, use runtime.DGLockUse) bool {
 	lock()
 	defer unlock()
 	return tokenOfLock(word, use).own
 }
 
 // LockIsFree follows an Unlock or RUnlock of a lock whose token is not cached.
-func (copyHalf) LockIsFree(word unsafe.Pointer, use runtime.DGLockUse) {
+func (upperHalf) LockIsFree(word unsafe.Pointer, use runtime.DGLockUse) {
 	lock()
 	if t := tokenOfLock(word, use); t.recall != 0 {
 		timedToken = t
@@ -135,7 +135,7 @@ func (copyHalf) LockIsFree(word unsafe.Pointer, use runtime.DGLockUse) {
 
 // admittedHolders counts the goroutines for which the token of a lock must stay.
 func (t *token) admittedHolders() (writers, readers int) {
-	writers, readers = runtime.DGLockHolders(t.word, t.lock == rwMutexLock)
+	writers, readers = runtime.DGLockHolders(t.word, t.lock == typeinfo.RWMutex)
 	for _, w := range t.waiters {
 		if w.right == mayWrite {
 			writers--
@@ -177,11 +177,55 @@ func (t *token) releaseLockIfDue(m moment) (lingers bool) {
 func lockedObjects() map[*object]bool {
 	locked := map[*object]bool{}
 	for _, each := range table.wordTokens {
-		if t := each.get(); t.lock != noLock {
+		if t := each.get(); t.lock != typeinfo.NoLock {
 			if writers, readers := t.admittedHolders(); writers+readers > 0 {
 				locked[t.object] = true
 			}
 		}
 	}
 	return locked
+}
+
+// A wordKind says what a word is that goroutines synchronise by.
+type wordKind struct {
+	own  bool
+	lock typeinfo.LockKind
+}
+
+type wordInType struct {
+	typ    *abi.Type
+	offset uintptr
+}
+
+var wordKinds = map[wordInType]wordKind{}
+
+// kindOfWord describes a word of shared memory in a copy.
+func (o *object) kindOfWord(word unsafe.Pointer) wordKind {
+	if o.layout.plain {
+		return wordKind{}
+	}
+
+	key := wordInType{o.layout.typ, uintptr(o.offsetOf(word)) % o.layout.size}
+	kind, known := wordKinds[key]
+	if !known {
+		kind = kindOfWordIn(key.typ, key.offset)
+		wordKinds[key] = kind
+	}
+	return kind
+}
+
+func kindOfWordIn(t *abi.Type, offset uintptr) wordKind {
+	switch {
+	case t.Kind() == abi.Array:
+		return kindOfWordIn(t.Elem(), offset%t.Elem().Size())
+	case t.Kind() != abi.Struct || typeinfo.LockKindOf(t) != typeinfo.NoLock || typeinfo.FieldAt(t, offset) < 0:
+		return wordKind{lock: typeinfo.LockKindOf(t)}
+	}
+
+	i := typeinfo.FieldAt(t, offset)
+	f := t.StructType().Fields[i]
+	if form.IsOwnField(t, i) {
+		return wordKind{own: true}
+	}
+	return kindOfWordIn(f.Typ, offset-f.Offset)
 }

@@ -3,6 +3,7 @@ package member
 // This file finds a process for each goroutine of a member that is gone. The hub sends all those to home.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -37,7 +38,7 @@ func reportSettlement(process uint32) {
 
 // awaitSettlement follows the end of a member at home. Its orphans wait until each other member has reported.
 func awaitSettlement(process uint32) {
-	leavers = without(leavers, process)
+	leavers = lite.Without(leavers, process)
 	unsettled[process] = append([]uint32(nil), others...)
 	for lost := range unsettled {
 		noteSettled(lost, process)
@@ -45,7 +46,7 @@ func awaitSettlement(process uint32) {
 }
 
 func noteSettled(lost, member uint32) {
-	if unsettled[lost] = without(unsettled[lost], member); len(unsettled[lost]) == 0 {
+	if unsettled[lost] = lite.Without(unsettled[lost], member); len(unsettled[lost]) == 0 {
 		delete(unsettled, lost)
 	}
 }
@@ -53,7 +54,7 @@ func noteSettled(lost, member uint32) {
 // placeOrphans is a part of home's service.
 func placeOrphans() {
 	culprits := ""
-	orphans = filter(orphans, func(o orphan) bool {
+	orphans = lite.Filter(orphans, func(o orphan) bool {
 		if o.ticket != 0 && (isStillServing(o.lostWith) || o.mayOffer && unsettled[o.lostWith] != nil) {
 			return true
 		}
@@ -72,7 +73,7 @@ func placeOrphans() {
 			o.losses++
 		}
 		if o.losses >= mostLosses {
-			culprits += "distgear: " + o.site.name + " was lost with its process " + decimal(o.losses) + " times at the same point, and probably kills it\n"
+			culprits += "distgear: " + o.site.name + " was lost with its process " + lite.Decimal(o.losses) + " times at the same point, and probably kills it\n"
 		} else {
 			o.findRefuge()
 		}
@@ -88,9 +89,9 @@ func placeOrphans() {
 func (t *task) findRefuge() {
 	t.excused = t.losses > 0 // until it has begun there
 
-	members := filter(append([]uint32(nil), others...), func(member uint32) bool { return !contains(leavers, member) })
+	members := lite.Filter(append([]uint32(nil), others...), func(member uint32) bool { return !lite.Contains(leavers, member) })
 	for _, member := range moves.Newcomers() {
-		if contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
+		if lite.Contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
 			members = []uint32{member} // the others may only be between two tasks
 		}
 	}
@@ -114,7 +115,7 @@ func (t *task) beginAsSuspect() {
 
 // acquitSuspects is a part of a member's service. A goroutine that waits for others kills no process.
 func acquitSuspects() {
-	suspects = filter(suspects, func(t *task) bool {
+	suspects = lite.Filter(suspects, func(t *task) bool {
 		last := &t.family.last
 		if !t.done && last.losses > 0 && t.awaitsOthers() && t.family.relativesWait() {
 			last.losses = 0

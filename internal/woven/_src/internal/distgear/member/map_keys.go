@@ -1,12 +1,13 @@
 package member
 
-// This file encodes the keys of maps so that the hub, which knows no Go, can tell equal ones.
+// This file encodes the keys of maps in the native form, so that the hub, which knows no Go, can tell
+// equal ones.
 
 import (
 	"internal/abi"
-	"internal/distgear/catalogue"
+	"internal/distgear/diff"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
-	"runtime"
 	"unsafe"
 )
 
@@ -15,29 +16,20 @@ var unequalKeys uint64
 
 // encodeKey writes the fields Key and Identity of a protocol.Entry.
 func encodeKey(key, identity *protocol.Writer, l *layout, p unsafe.Pointer) {
-	if l.kind == kindString && len(*(*string)(p)) < longString {
-		beginChange(key, protocol.ChangeText, 0)
+	if l.kind == kindString && len(*(*string)(p)) < diff.LongString {
+		diff.BeginChange(key, protocol.ChangeText, 0)
 		key.Text(*(*string)(p))
 		key.Byte(protocol.ChangeEnd)
 		collection.pace.Grow(int64(len(*key)))
 		return
 	}
 
-	if encodeValue(key, l, p, l.size); !isOwnIdentity(l) {
+	encodeValue(key, l, p, l.size)
+
+	// Keys that Go compares as mere memory are equal exactly if their encodings are.
+	if l.typ.TFlag&abi.TFlagRegularMemory == 0 {
 		identity.Byte(0) // it must not be empty
 		encodeIdentity(identity, l.typ, p)
-	}
-}
-
-// isOwnIdentity reports whether equal keys of a type are encoded as the same bytes, and no others.
-func isOwnIdentity(l *layout) bool {
-	return l.typ.TFlag&abi.TFlagRegularMemory != 0 && !l.needsStoredForm()
-}
-
-func decodeKey(encoded []byte, l *layout, p unsafe.Pointer) {
-	latestUnknownType = 0
-	if decodeValue(&protocol.Reader{Rest: encoded}, l, p); latestUnknownType != 0 {
-		refuseUnknownKey(latestUnknownType)
 	}
 }
 
@@ -47,11 +39,7 @@ func encodeIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 	case abi.String:
 		w.Text(*(*string)(p))
 	case abi.Pointer, abi.Chan, abi.UnsafePointer:
-		if runtime.DGIsCopy {
-			storeWord(w, formOf(layoutOf(t)).top, *(*unsafe.Pointer)(p))
-		} else {
-			encodePointer(w, *(*unsafe.Pointer)(p))
-		}
+		encodePointer(w, *(*unsafe.Pointer)(p))
 	case abi.Float32, abi.Complex64:
 		for _, f := range unsafe.Slice((*float32)(p), t.Size()/4) {
 			encodeFloatIdentity(w, float64(f))
@@ -67,33 +55,20 @@ func encodeIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 			encodeIdentity(w, t.Elem(), unsafe.Add(p, offset))
 		}
 	case abi.Struct:
-		if runtime.DGIsCopy && layoutOf(t).kind != kindWeak {
-			encodeStoredIdentity(w, t, p)
-			return
-		}
 		for _, f := range t.StructType().Fields {
 			if !f.Name.IsBlank() && f.Typ.Size() > 0 {
 				encodeIdentity(w, f.Typ, unsafe.Add(p, f.Offset))
 			}
 		}
 	default:
-		*w = append(*w, bytesAt(p, t.Size())...)
-	}
-}
-
-// encodeStoredIdentity takes the fields of a struct in the stored order, which is the same for all builds.
-func encodeStoredIdentity(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
-	relyOnType(catalogue.KeyType, t)
-	for _, field := range formOf(layoutOf(t)).top.fields {
-		for i := range uintptr(field.Len) {
-			encodeIdentity(w, field.typ, unsafe.Add(p, field.offset+i*field.size))
-		}
+		*w = append(*w, lite.BytesAt(p, t.Size())...)
 	}
 }
 
 func encodeFloatIdentity(w *protocol.Writer, f float64) {
 	isNumber := f <= 0 || f > 0
-	switch w.Bool(isNumber); {
+	w.Bool(isNumber)
+	switch {
 	case !isNumber:
 		unequalKeys++
 		w.Object(protocol.ID(self, unequalKeys))
@@ -109,17 +84,7 @@ func encodeInterfaceIdentity(w *protocol.Writer, t *abi.Type, words *[2]unsafe.P
 	if dynamic != nil && t.NumMethod() > 0 {
 		dynamic = unsafe.Pointer((*abi.ITab)(dynamic).Type)
 	}
-	switch t := (*abi.Type)(dynamic); {
-	case !runtime.DGIsCopy:
-		encodePointer(w, dynamic)
-	case t == nil:
-		w.Uint(0)
-	case t == unknownValueType:
-		refuseUnknownKey((*unknownValue)(words[1]).typeNumber)
-	default:
-		writeType(w, t)
-		refuseWidenedKey(t)
-	}
+	encodePointer(w, dynamic)
 
 	switch t := (*abi.Type)(dynamic); {
 	case t == nil:

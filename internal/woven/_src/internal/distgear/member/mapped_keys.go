@@ -7,6 +7,7 @@ package member
 // goes. A private map cannot be found at that time; if it has lost a key, it becomes immovable.
 
 import (
+	"internal/distgear/lite"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
@@ -39,7 +40,7 @@ func eachMappedKey(t *runtime.DGMapType, m *maps.Map, visit func(*stringHeader))
 		return
 	}
 	keys := layoutOf(t.Key)
-	eachEntry(t, m, func(key, _ unsafe.Pointer) { eachMappedString(keys, key, visit) })
+	lite.EachEntry(t, m, func(key, _ unsafe.Pointer) { eachMappedString(keys, key, visit) })
 }
 
 // SaveKeys precedes the unmapping of a range. The caller holds the lock until the memory is gone, so that no
@@ -50,7 +51,7 @@ func SaveKeys(start, size uintptr) {
 	// The copy has the same hash and length, so it can take the place of the key.
 	save := func(s *stringHeader) {
 		if uintptr(s.data)-start < size && runtime.DGIsReadable(s.data, s.length) {
-			s.data = unsafe.Pointer(unsafe.StringData(string(bytesAt(s.data, s.length))))
+			s.data = unsafe.Pointer(unsafe.StringData(string(lite.BytesAt(s.data, s.length))))
 		}
 	}
 

@@ -4,6 +4,7 @@ package member
 // changes of the process, like a new umask, and their numbers begin with the range of addresses.
 
 import (
+	"internal/distgear/lite"
 	"runtime"
 	"unsafe"
 )
@@ -39,7 +40,7 @@ func ChangeMappings(change func() *Change) {
 
 	// A member that joins later need not hear of what is gone. It must hear of a hole in a mapping.
 	isNeeded := c.Function != "Munmap"
-	changes = filter(changes, func(earlier *Change) bool {
+	changes = lite.Filter(changes, func(earlier *Change) bool {
 		if !earlier.isOfMapping() || c.covers(earlier) {
 			return !earlier.isOfMapping()
 		}

@@ -4,6 +4,8 @@ package member
 // logged by key. Reading is native and takes no lock.
 
 import (
+	"internal/distgear/diff"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"internal/runtime/maps"
@@ -19,11 +21,6 @@ const mostLogged = 1 << 16
 type sharedMap struct {
 	*object
 	typ *runtime.DGMapType // nil until something is assigned
-
-	lazy  *lazyMap   // nil while the process has all entries
-	zoned *zonedKeys // nil until a copy meets a key with a time zone
-
-	width mapWidth
 
 	// The changes since the last commit, which are applied in this order. A key that was deleted and
 	// then assigned is in both maps. These are not nil exactly while the map is in changedMaps.
@@ -42,7 +39,7 @@ var (
 	}
 )
 
-// settledMapType waits until a private map can be read, which it can until thawMaps, and returns its
+// settledMapType waits until a private map can be read, which it can until DGThawMaps, and returns its
 // type, or nil if nothing was ever assigned. It keeps the lock while it waits.
 func settledMapType(p unsafe.Pointer) *runtime.DGMapType {
 	// After the fence no change of any map begins, and one that has begun has marked its map.
@@ -60,14 +57,6 @@ func settledMapType(p unsafe.Pointer) *runtime.DGMapType {
 		return (*runtime.DGMapType)(unsafe.Pointer(found.Type))
 	}
 	return nil
-}
-
-// thawMaps lets private maps change again. That happens whenever the lock is released.
-func thawMaps() {
-	if runtime.DGMapsFrozen.Load() {
-		runtime.DGMapsFrozen.Store(false)
-		runtime.DGWakeAll(unsafe.Pointer(&runtime.DGMapsFrozen))
-	}
 }
 
 // changingMap precedes a change of a shared map, and returns its log.
@@ -98,15 +87,17 @@ func (upperHalf) Assigning(t *runtime.DGMapType, native *maps.Map, key, element 
 	assignment.typ, assignment.element, assignment.logged = t, element, logged
 }
 
-// Deleting logs the deletion of a key, if the map has it.
+// Deleting logs the deletion of a key, if the map has it. For a paged map the caller has found that out, and passes
+// the stored key.
 func (upperHalf) Deleting(t *runtime.DGMapType, native *maps.Map, key unsafe.Pointer) {
 	// The caller's key may point into its stack.
-	if key = native.DGStoredKey(t, key); key != nil {
-		logDeletion(t, native, key)
+	if !native.DGIsPaged() {
+		key = native.DGStoredKey(t, key)
 	}
-}
+	if key == nil {
+		return
+	}
 
-func logDeletion(t *runtime.DGMapType, native *maps.Map, key unsafe.Pointer) {
 	m := changingMap(t, native)
 	m.assigned.Delete(t, key)
 	runtime.DGMapAssign(t, m.deleted, key)
@@ -132,14 +123,6 @@ func (upperHalf) EndMapChange() {
 	unlock()
 }
 
-func eachEntry(t *runtime.DGMapType, m *maps.Map, visit func(key, element unsafe.Pointer)) {
-	var entries maps.Iter
-	entries.DGInit(t, m)
-	for entries.Next(); entries.Key() != nil; entries.Next() {
-		visit(entries.Key(), entries.Elem())
-	}
-}
-
 // encodeChangedMaps empties the logs into the draft.
 func encodeChangedMaps() {
 	for _, m := range changedMaps {
@@ -149,98 +132,72 @@ func encodeChangedMaps() {
 	encodePaging()
 }
 
+// encodeLog empties the map's log into the draft.
 func (m *sharedMap) encodeLog() {
-	m.encode(m.cleared, m.deleted, m.assigned)
-	m.cleared, m.deleted, m.assigned = false, nil, nil
-	if m.lazy != nil {
-		m.lazy.endStep()
+	if m.cleared {
+		draft.maps.Record(protocol.RecordClear, m.id)
 	}
+	form.EncodeMap(m.object, m.cleared, m.deleted, m.assigned)
+	m.cleared, m.deleted, m.assigned = false, nil, nil
 }
 
 // encodeAll encodes the whole of a map that has become shared.
 func (m *sharedMap) encodeAll() {
-	if header := (*maps.Map)(m.address); header.DGIsPaged() && runtime.DGIsCopy {
-		fail(lostLazyMap)
-	} else if header.DGIsPaged() {
-		encodeNews(header)
-	} else if m.typ != nil {
-		m.encode(false, new(maps.Map), (*maps.Map)(m.address))
+	if header := (*maps.Map)(m.address); m.typ != nil || header.DGIsPaged() {
+		form.EncodeMap(m.object, false, nil, header)
 	}
 }
 
-// entryBuffers are scratch for encode.
+// entryBuffers are scratch for EncodeMap.
 var entryBuffers struct{ key, element, identity, mapType, entries protocol.Writer }
 
-// encode adds changes of the map to the draft, and shares what their keys and elements lead to.
-func (m *sharedMap) encode(cleared bool, deleted, assigned *maps.Map) {
-	if cleared {
-		draft.maps.Record(protocol.RecordClear, m.id)
-		m.zoned = nil
+func (nativeForm) EncodeMap(o *Object, _ bool, deleted, assigned *maps.Map) {
+	if assigned.DGIsPaged() {
+		encodeNews(assigned) // its entries stay at home
+		return
 	}
 
-	b, keys, elements := &entryBuffers, layoutOf(m.typ.Key), m.layoutOfElements()
+	m := o.detail.(*sharedMap)
+	b, keys, elements := &entryBuffers, layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
 	add := func(key, element unsafe.Pointer) {
-		if hasZone(m.typ.Key, key) {
-			m.encodeZonedKey(&b.key, &b.identity, key, element != nil)
-		} else {
-			encodeKey(&b.key, &b.identity, keys, key)
-		}
+		encodeKey(&b.key, &b.identity, keys, key)
 		if element != nil {
 			encodeValue(&b.element, elements, element, elements.size)
 			noteGrowth(keys.size + elements.size)
 		}
 
 		b.entries.Entry(protocol.Entry{Key: b.key, Element: b.element, Identity: b.identity})
-		b.key, b.element, b.identity = emptied(b.key), emptied(b.element), emptied(b.identity)
-		if len(b.entries) >= longRecord {
+		b.key, b.element, b.identity = lite.Emptied(b.key), lite.Emptied(b.element), lite.Emptied(b.identity)
+		if len(b.entries) >= diff.LongRecord {
 			m.endRecord()
 		}
 	}
-	eachEntry(m.typ, deleted, func(key, _ unsafe.Pointer) { add(key, nil) })
-	eachEntry(m.typ, assigned, add)
+	if deleted != nil {
+		lite.EachEntry(m.typ, deleted, func(key, _ unsafe.Pointer) { add(key, nil) })
+	}
+	lite.EachEntry(m.typ, assigned, add)
 	m.endRecord()
 }
 
 // endRecord moves the entries so far into the draft.
 func (m *sharedMap) endRecord() {
-	b, w := &entryBuffers, &draft.maps
-	if runtime.DGIsCopy {
-		_, _ = storedType(m.typ.Key), storedType(m.typ.Elem) // `distgear state show` has only the catalogue
-		b.mapType.Uint(m.storedType().Number)
-	} else {
-		writeType(&b.mapType, &m.typ.Type)
-	}
-	w.Record(protocol.RecordEntries, m.id)
-	w.Bytes(b.mapType)
-	w.Bytes(b.entries)
-
-	b.mapType, b.entries = b.mapType[:0], emptied(b.entries)
-	sendFullSections()
+	b := &entryBuffers
+	writeType(&b.mapType, &m.typ.Type)
+	AddEntries(m.object, b.mapType, b.entries)
+	b.mapType, b.entries = b.mapType[:0], lite.Emptied(b.entries)
 }
 
 // apply reads what endRecord writes. It changes the map without logging.
 func (m *sharedMap) apply(mapType, entries []byte) {
-	if m.lazy != nil {
-		m.refuseRace() // the hub has counted fewer entries than this copy
-	}
-	if r := (&protocol.Reader{Rest: mapType}); !runtime.DGIsCopy {
-		m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
-	} else if m.adoptType(r.Uint()); m.typ == nil {
-		return // only fields that this build lacks lead to the map
-	}
+	m.typ = (*runtime.DGMapType)(unsafe.Pointer(readType(&protocol.Reader{Rest: mapType})))
 	t, native := m.typ, (*maps.Map)(m.address)
-	keys, elements := layoutOf(t.Key), m.layoutOfElements()
 
 	// The map copies its keys, so one buffer serves for all.
-	buffer := runtime.DGNew(t.Key, t.Key.Size())
+	key := runtime.DGNew(t.Key, t.Key.Size())
 	for r := (protocol.Reader{Rest: entries}); len(r.Rest) > 0; {
-		e, key := r.Entry(), buffer
+		e := r.Entry()
 		runtime.DGZero(t.Key, key)
-		if decodeKey(e.Key, keys, key); hasZone(t.Key, key) {
-			if key = m.receiveZonedKey(e, key); key == nil {
-				continue
-			}
-		}
+		decodeValue(&protocol.Reader{Rest: e.Key}, key)
 		if len(e.Element) == 0 {
 			native.Delete(t, key)
 			continue
@@ -248,7 +205,7 @@ func (m *sharedMap) apply(mapType, entries []byte) {
 
 		element := runtime.DGMapAssign(t, native, key)
 		runtime.DGZero(t.Elem, element)
-		decodeValue(&protocol.Reader{Rest: e.Element}, elements, element)
+		decodeValue(&protocol.Reader{Rest: e.Element}, element)
 		noteGrowth(t.Key.Size() + t.Elem.Size())
 	}
 }

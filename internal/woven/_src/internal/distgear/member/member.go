@@ -16,12 +16,15 @@
 // copies of a server and members with checkpoints keep one, because half-done work would outlive them: see steps.go.
 //
 // One lock guards all variables of the package. Its holder only notes what is to be sent; service
-// sends it, on the link's goroutine or when the lock is released. Exported functions and the methods
-// of upperHalf take the lock themselves. The others are called with it held, and keep it unless their
-// comments say that they may release it: after such a call, anything may have changed.
+// sends it, on the link's goroutine or when the lock is released. What the standard library calls, and the
+// methods of upperHalf, take the lock themselves. The others are called with it held, and keep it unless
+// their comments say that they may release it: after such a call, anything may have changed.
 //
-// The package lies below sync and has no write barriers. It must not use generic code of other
-// packages: the linker would let the program use these instances, too.
+// The package lies below sync and has no write barriers. It must not use generic code from outside
+// internal/distgear: the linker would let the program use these instances, too.
+//
+// A process has one role and one form of objects for life: see roles.go and form.go. Packages image,
+// typeinfo, diff and lite have what this package and package copies both need, and know neither.
 //
 // docs/internals/runtime.md explains the words, and follows a store, a Lock, a send, a go statement and an
 // eviction through the files.
@@ -31,6 +34,7 @@
 // The process and its link:
 //
 //   - member.go: the lock
+//   - roles.go, role_home.go, role_member.go, role_copy.go: what sets the three kinds of process apart
 //   - lifecycle.go, features.go, greeting.go: the start and the end; what a new member gets
 //   - labels.go: what the processes are called
 //   - link.go, service.go: messages from and to the hub; when the process sends
@@ -41,9 +45,10 @@
 //
 // Shared memory:
 //
-//   - objects.go, table.go, image.go: shared objects; finding them; the program's variables and code
+//   - objects.go, table.go: shared objects; finding them
+//   - form.go: how records describe objects; the next two lines have the native form
 //   - layout.go, types.go, declarations.go: types as commits need them; sending types; making copies
-//   - twins.go, encode.go, decode.go, numbers.go, maps.go, map_keys.go: finding, encoding and applying changes
+//   - twins.go, encode.go, decode.go, maps.go, map_keys.go: finding, encoding and applying changes
 //   - lazy.go: large arrays of which the process has only parts
 //   - immovable.go: objects that cannot be copied, and their stand-ins
 //   - collection.go, survey.go, finalizers.go: letting go of shared objects
@@ -72,24 +77,11 @@
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
 //   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a new one
 //
-// Copies of a server:
+// Copies of a server, of which package copies has the most:
 //
-//   - copies.go, join.go: their start and end, and when they join; how they do
-//   - early_clients.go: clients that come before the join
-//   - spine.go, own_fields.go: the objects that each makes at its start; the fields that stay its own
-//   - steps.go, locks.go, answers.go: committing only finished work; locks that survive; holding back answers
-//   - sections.go: which operations split a critical section
-//   - catalogue.go, upgrades.go, name_clashes.go: agreeing with other builds on types; admitting a build
-//   - type_names.go, symbols.go, forms.go: the stored names of types, and of code and variables; the places of fields
-//   - stored_encode.go, stored_pointers.go, stored_decode.go: writing and applying the stored form
-//   - constants.go, modules.go: what values mean, and whose state it is
-//   - widenings.go, wide_numbers.go, wide_objects.go, wide_maps.go: numbers that are wider than the stored ones
-//   - constant_values.go, generic_interfaces.go: pointers into the image; interfaces in closures of generic code
-//   - unknown.go: what only another build understands
-//   - copy_guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
-//   - replaced_settings.go, digests.go, startup_values.go: naming the settings that the state replaces; comparing them; what is none
-//   - zones.go, zoned_keys.go, local_zone.go: knowing time zones by their content; the keys of maps that have one; time.Local
-//   - lazy_map*.go: large maps, of which a copy has the entries that it uses; begin with lazy_map.go
+//   - boundary.go, boundary_objects.go: what the two packages know of each other
+//   - steps.go, locks.go: committing only finished work; locks that survive their holder
+//   - graft.go: letting an object of the copy's start take the place of a stored one
 //
 // Paged maps are in paged*.go; begin with paged.go.
 //
@@ -111,7 +103,6 @@
 //   - invariants.go, survival_invariants.go: broken invariants of the lock, tokens and channels; of families and steps
 //   - usage.go, unused.go: how much memory is where; members that had no work
 //   - activity.go, activity_traffic.go, activity_report.go: where goroutines run; what moves; home's report of both
-//   - text.go, sort.go: what packages strings, strconv and slices would give
 package member
 
 import "runtime"
@@ -168,7 +159,7 @@ func release() {
 		serviceOnTheWay()
 	}
 	noteEndOfUse()
-	thawMaps()
+	runtime.DGThawMaps()
 
 	if settings.verify {
 		checkInvariants()

@@ -3,6 +3,7 @@ package member
 // This file moves running goroutines: out of a member that leaves, and to one that has joined.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"internal/stringslite"
@@ -215,11 +216,11 @@ func (s *anchorSearch) followCallers() bool {
 	var callers [128]uintptr
 	n := runtime.Callers(1, callers[:])
 	for _, pc := range callers[:n] {
-		frame := frameAt(pc)
+		frame := image.FrameAt(pc)
 		name := frame.Function
 		isOurs := stringslite.HasPrefix(name, "runtime.") || stringslite.HasPrefix(name, "internal/distgear/") ||
 			stringslite.HasPrefix(name, "sync.") || stringslite.HasPrefix(name, "sync/atomic.")
-		if !isOurs && firstInProgram([]uintptr{pc}) == 0 {
+		if !isOurs && image.FirstInProgram([]uintptr{pc}) == 0 {
 			return false
 		}
 		s.followCode(frame.Entry)

@@ -4,6 +4,7 @@ package member
 // The hub sends a note's receivers the objects that it names, and does not read the rest.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -42,7 +43,7 @@ var openNote noteWriter
 func beginNote(first ...byte) *protocol.Writer {
 	assertLockHeld()
 	n := &openNote
-	n.body, n.names, n.isOpen = append(emptied(n.body), first...), emptied(n.names), true
+	n.body, n.names, n.isOpen = append(lite.Emptied(n.body), first...), lite.Emptied(n.names), true
 	return &n.body
 }
 

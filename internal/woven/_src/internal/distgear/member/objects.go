@@ -4,7 +4,11 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/diff"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
+	"internal/distgear/typeinfo"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
@@ -18,7 +22,7 @@ const (
 	mapObject
 	channelObject
 	immovableObject // only its maker has it; see immovable.go
-	unknownObject   // in a copy: its build lacks the type; see unknown.go
+	unknownObject   // its type is one that only another build has: see NewUnknown
 )
 
 // An object is the record of a shared object. A process has one for each that it holds, so it is small.
@@ -35,13 +39,12 @@ type shape struct {
 	size   uintptr // in bytes; of a channel, the capacity
 	layout *layout // of its elements
 
-	// Of memory in a copy: the number of its elements as its maker has counted them, and whether it is a slice or an array.
-	elements uint64
-	isRow    bool
+	// Stored is what a form other than the native one keeps about the object. Package member only compares it.
+	Stored any
 
 	encoded string // for declarations; empty until this process has made one
 
-	// detail is a *sharedMap, a *channel, an *unknownPointer, or what an immovable or unknown object is, as a string.
+	// detail is a *sharedMap, a *channel, or what an immovable object is, as a string.
 	detail any
 }
 
@@ -49,14 +52,15 @@ type shape struct {
 const largestClass = 32 << 10
 
 // memoryShape returns the shape of a memory object. Large ones have too many sizes to keep them all.
-func memoryShape(l *layout, size uintptr, isRow bool) *shape {
+func memoryShape(l *layout, size uintptr, stored any) *shape {
 	for _, s := range l.shapes {
-		if s.size == size && s.isRow == isRow {
+		// The test for nil spares the native form a call.
+		if s.size == size && (s.Stored == nil && stored == nil || s.Stored == stored) {
 			return s
 		}
 	}
 
-	s := &shape{kind: memoryObject, size: size, layout: l, elements: uint64(size / l.size), isRow: isRow}
+	s := &shape{kind: memoryObject, size: size, layout: l, Stored: stored}
 	if size <= largestClass {
 		l.shapes = append(l.shapes, s)
 	}
@@ -93,8 +97,8 @@ func objectAt(p unsafe.Pointer) *object {
 	if !runtime.DGInImage(p) {
 		return table.at(runtime.DGFind(p).Index)
 	}
-	if v := variableAt(p); v != nil {
-		return v.object
+	if v := image.VariableAt(p); v != nil {
+		return table.at(v.Index)
 	}
 	return nil
 }
@@ -123,9 +127,9 @@ func register(o *object) {
 	case channelObject:
 		o.detail = takeChannel(o, index)
 	case variableObject:
-		v := variableAt(o.address)
-		v.object = o
-		runtime.DGWatch(o.address, o.size, o.madeHere() || v.namedByAssembly)
+		v := image.VariableAt(o.address)
+		v.Index = index
+		runtime.DGWatch(o.address, o.size, o.madeHere() || v.NamedByAssembly)
 	case memoryObject:
 		runtime.DGWatch(o.address, o.size, o.isOriginal())
 	}
@@ -161,19 +165,9 @@ func describePrivate(p unsafe.Pointer, found runtime.DGObject) object {
 	if l.immovable {
 		return immovable(p, l.anchor)
 	}
-	return object{address: found.Start, shape: shapeOfSlot(l, found.Size)}
-}
 
-// shapeOfSlot returns the shape of memory with as many elements as fit into a size.
-func shapeOfSlot(l *layout, size uintptr) *shape {
-	if size = size / l.size * l.size; !runtime.DGIsCopy {
-		return memoryShape(l, size, false)
-	}
-
-	// Another build may lack the type of the array. The least slot has room to spare for one small value.
-	const leastSlot = 2 * wordSize
-	element := layoutOf(elementOf(l.typ))
-	return memoryShape(element, size, element != l || size > max(l.size, leastSlot))
+	// The object has as many elements as fit into its slot.
+	return object{address: found.Start, shape: memoryShape(l, found.Size/l.size*l.size, nil)}
 }
 
 // describeChannel is describePrivate for a channel.
@@ -184,18 +178,14 @@ func describeChannel(p unsafe.Pointer) object {
 		return timerChannel(p, layoutOf(element), uintptr(cap(*(*chan struct{})(unsafe.Pointer(&p)))))
 	case inBubble:
 		return immovable(p, "a channel of testing/synctest")
-	case !canTravel(element):
+	case !typeinfo.CanTravel(element):
 		return immovable(p, reflectAnchor)
 	}
 	return object{address: p, shape: &shape{kind: channelObject, size: uintptr(capacity), layout: layoutOf(element)}}
 }
 
-func (v *variable) describe() object {
-	if runtime.DGIsCopy {
-		s := *shapeOfSlot(layoutOf(v.Type), v.Size)
-		s.kind = variableObject
-		return object{address: v.Address, shape: &s}
-	}
+// describeVariable is describePrivate for a variable.
+func describeVariable(v *image.Variable) object {
 	return object{address: v.Address, shape: &shape{kind: variableObject, size: v.Size, layout: layoutOf(v.Type)}}
 }
 
@@ -208,12 +198,10 @@ func (o *object) clear() {
 		}
 
 		// A page that is only read takes no memory, and a variable may be huge.
-		for done := uintptr(0); done < size; done += zeroRun {
-			if at, n := unsafe.Add(p, done), min(zeroRun, size-done); !isZero(at, n) {
-				clear(bytesAt(at, n))
+		for done := uintptr(0); done < size; done += diff.ZeroRun {
+			if at, n := unsafe.Add(p, done), min(diff.ZeroRun, size-done); !diff.IsZero(at, n) {
+				clear(lite.BytesAt(at, n))
 			}
 		}
 	})
 }
-
-func bytesAt(p unsafe.Pointer, size uintptr) []byte { return unsafe.Slice((*byte)(p), size) }

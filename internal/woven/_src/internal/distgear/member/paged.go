@@ -19,6 +19,7 @@ package member
 
 import (
 	"internal/distgear/keyfilter"
+	"internal/distgear/lite"
 	"internal/runtime/atomic"
 	"internal/runtime/maps"
 	"runtime"
@@ -63,7 +64,7 @@ func beginPaging(t *runtime.DGMapType, header *maps.Map) {
 	m := &pagedMap{typ: t, keyCodec: newKeyCodec(t.Key)}
 	paging.side.takeEntries(m, header)
 
-	eachEntry(t, header, func(_, element unsafe.Pointer) {
+	lite.EachEntry(t, header, func(_, element unsafe.Pointer) {
 		*(*unsafe.Pointer)(element) = nil // a range under way keeps the old table, which must not keep the value
 	})
 	header.DGPage(&m.DGPaged, new(maps.Map))

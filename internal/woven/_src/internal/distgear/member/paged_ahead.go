@@ -4,6 +4,7 @@ package member
 // whose keys ascend. During a long run the hub reads the next span while the program works on this one.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/readahead"
 )
@@ -58,7 +59,7 @@ func (m *pagedMap) loadSpan(s readahead.Span) []*entry {
 	}
 
 	m.loadEntries(stored)
-	store.spare = emptied(answer) // the records pointed into it
+	store.spare = lite.Emptied(answer) // the records pointed into it
 
 	entries := make([]*entry, len(stored))
 	for i := range stored {

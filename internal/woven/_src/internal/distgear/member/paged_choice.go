@@ -5,8 +5,11 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/pacer"
 	"internal/distgear/protocol"
+	"internal/distgear/typeinfo"
 	"internal/runtime/maps"
 	"internal/stringslite"
 	"runtime"
@@ -19,9 +22,9 @@ const leastPaged = 1000
 // pagingSettings are constant once the process has joined.
 type pagingSettings struct {
 	side      pagingSide
-	names     []string     // of variables and types, from the settings
-	variables []*variable  // that those name
-	memory    pacer.Memory // at home only
+	names     []string          // of variables and types, from the settings
+	variables []*image.Variable // that those name
+	memory    pacer.Memory      // at home only
 }
 
 // A copy keeps this side. It pages no map, so the side has nothing to do.
@@ -51,11 +54,11 @@ func configurePagingAtHome() {
 
 // programHas reports whether a name from the settings is that of a variable or a type.
 func programHas(name string) (found bool) {
-	note := func(candidate string) { found = found || candidate == name || afterLastSlash(candidate) == name }
+	note := func(candidate string) { found = found || candidate == name || lite.AfterLastSlash(candidate) == name }
 	for _, v := range paging.variables {
 		note(v.Name)
 	}
-	runtime.DGEachPointerType(func(t *abi.Type) { note(qualifiedName(t.Elem())) })
+	runtime.DGEachPointerType(func(t *abi.Type) { note(typeinfo.QualifiedName(t.Elem())) })
 	return found
 }
 
@@ -74,10 +77,10 @@ func configurePaging(side pagingSide, names string, ceiling uint64) {
 
 	runtime.DGPaging.Named = names != ""
 	runtime.DGPaging.Ceiling = ceiling
-	paging.names = splitList(names)
+	paging.names = lite.SplitList(names)
 	resident = newResidents()
 
-	for _, v := range image.variables {
+	for _, v := range image.Variables() {
 		if !isNamedForPaging(v.Name) {
 			continue
 		}
@@ -89,7 +92,7 @@ func configurePaging(side pagingSide, names string, ceiling uint64) {
 }
 
 func isNamedForPaging(name string) bool {
-	return len(paging.names) > 0 && (contains(paging.names, name) || contains(paging.names, afterLastSlash(name)))
+	return len(paging.names) > 0 && (lite.Contains(paging.names, name) || lite.Contains(paging.names, lite.AfterLastSlash(name)))
 }
 
 // ConsiderPaging makes a map a paged one if there is a reason. The caller does not hold the lock.
@@ -103,7 +106,7 @@ func (upperHalf) ConsiderPaging(t *runtime.DGMapType, header *maps.Map) {
 	defer unlock()
 	if settings.explain {
 		name, _ := runtime.DGTypeName(&t.Type)
-		explain("the " + name + " in " + describeCode(callerInProgram()) + " is paged: " + reason)
+		explain("the " + name + " in " + image.DescribeCaller() + " is paged: " + reason)
 	}
 	beginPaging(t, header)
 	noteNews(header)
@@ -121,9 +124,9 @@ func whyToPage(t *runtime.DGMapType, header *maps.Map) string {
 		return ""
 	case !paging.side.mayPage(header):
 		return ""
-	case !canEncodeKey(t.Key) || !canTravel(&t.Type):
+	case !canEncodeKey(t.Key) || !typeinfo.CanTravel(&t.Type):
 		return ""
-	case inNamedVariable || isNamedForPaging(qualifiedName(t.Elem.Elem())):
+	case inNamedVariable || isNamedForPaging(typeinfo.QualifiedName(t.Elem.Elem())):
 		return "the settings name it"
 	case runtime.DGMemoryIsShort() && programChangesMap():
 		return "memory is short"
@@ -149,8 +152,8 @@ func programChangesMap() bool {
 	// The first frame outside the runtime is the code that changes the map.
 	var pcs [16]uintptr
 	for _, pc := range pcs[:runtime.Callers(2, pcs[:])] {
-		if name := frameAt(pc).Function; !stringslite.HasPrefix(name, "runtime.") && !stringslite.HasPrefix(name, "internal/") {
-			return isOfProgram(pc) || stringslite.HasPrefix(name, "reflect.")
+		if name := image.FrameAt(pc).Function; !stringslite.HasPrefix(name, "runtime.") && !stringslite.HasPrefix(name, "internal/") {
+			return image.IsOfProgram(pc) || stringslite.HasPrefix(name, "reflect.")
 		}
 	}
 	return false

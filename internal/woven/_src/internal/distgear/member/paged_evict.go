@@ -6,6 +6,7 @@ package member
 
 import (
 	"internal/distgear/keyfilter"
+	"internal/distgear/lite"
 	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"runtime"
@@ -142,7 +143,7 @@ func writeEntries(w *recordWriter) {
 				changed = append(changed, e)
 			}
 		}
-		sortBy(changed, func(a, b *entry) bool { return a.key < b.key })
+		lite.SortBy(changed, func(a, b *entry) bool { return a.key < b.key })
 
 		r.writeDeletions() // first, because a deleted key may have been added again
 		for _, e := range changed {
@@ -169,7 +170,7 @@ func (e *entry) isStored(w *recordWriter) bool {
 // It may release the lock.
 func writePages(w *recordWriter) {
 	leaving := leavingPages()
-	sortBy(leaving, func(a, b *page) bool { return a.number < b.number })
+	lite.SortBy(leaving, func(a, b *page) bool { return a.number < b.number })
 
 	for _, p := range leaving {
 		if record := w.ofPage(p); sumOf(record) != p.sum {
@@ -184,7 +185,7 @@ func writePages(w *recordWriter) {
 
 // dropEvicted forgets the entries and pages that the store has confirmed, and the maps that are dead.
 func dropEvicted() {
-	resident.maps = filter(resident.maps, func(r *residentMap) bool { return !r.isDead() })
+	resident.maps = lite.Filter(resident.maps, func(r *residentMap) bool { return !r.isDead() })
 	for _, r := range resident.maps {
 		before := r.count
 		r.compact()

@@ -5,7 +5,10 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/diff"
+	"internal/distgear/lite"
 	"internal/distgear/resources"
+	"internal/distgear/typeinfo"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
@@ -54,7 +57,7 @@ func (s *format) addSlots(t *abi.Type, offset uintptr) {
 		return
 	}
 
-	s.pinned = s.pinned || resources.OfType(qualifiedName(t)).Resident
+	s.pinned = s.pinned || resources.OfType(typeinfo.QualifiedName(t)).Resident
 
 	switch t.Kind() {
 	case abi.Array:
@@ -101,7 +104,7 @@ func (p piece) eachValue(visit func(s *format, start unsafe.Pointer, size uintpt
 		visit(p.format, p.address, p.size)
 	} else if p.mapType != nil {
 		keys, elements := formatOf(p.mapType.Key), formatOf(p.mapType.Elem)
-		eachEntry(p.mapType, (*maps.Map)(p.address), func(key, element unsafe.Pointer) {
+		lite.EachEntry(p.mapType, (*maps.Map)(p.address), func(key, element unsafe.Pointer) {
 			visit(keys, key, keys.size)
 			visit(elements, element, elements.size)
 		})
@@ -124,5 +127,5 @@ func (at *slot) holdsText(p unsafe.Pointer) bool {
 		return false
 	}
 	s := (*stringHeader)(p)
-	return s.length < longString || s.length < runtime.DGFind(s.data).Size/4
+	return s.length < diff.LongString || s.length < runtime.DGFind(s.data).Size/4
 }

@@ -5,6 +5,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/stringslite"
 	"runtime"
@@ -119,7 +120,7 @@ func (c *keyCodec) encodeKey(key unsafe.Pointer) string {
 	case stringKey:
 		return stringslite.Clone(*(*string)(key))
 	case bytesKey:
-		return string(bytesAt(key, c.keySize))
+		return string(lite.BytesAt(key, c.keySize))
 	}
 	return string(c.appendFields(make([]byte, 0, 128), key))
 }
@@ -129,7 +130,7 @@ func (c *keyCodec) appendFields(b []byte, key unsafe.Pointer) []byte {
 	for _, f := range c.fields {
 		p := unsafe.Add(key, f.offset)
 		if !f.isString {
-			b = append(b, bytesAt(p, f.size)...)
+			b = append(b, lite.BytesAt(p, f.size)...)
 			continue
 		}
 
@@ -148,18 +149,18 @@ func (c *keyCodec) decodeKey(encoded string, key unsafe.Pointer) {
 	switch c.keyKind {
 	case numberKey:
 		n := fromBigEndian(encoded)
-		copy(bytesAt(key, c.keySize), bytesAt(unsafe.Pointer(&n), wordSize)) // amd64 and arm64 have the low bytes first
+		copy(lite.BytesAt(key, c.keySize), lite.BytesAt(unsafe.Pointer(&n), wordSize)) // amd64 and arm64 have the low bytes first
 	case stringKey:
 		*(*string)(key) = encoded
 	case bytesKey:
-		copy(bytesAt(key, c.keySize), encoded)
+		copy(lite.BytesAt(key, c.keySize), encoded)
 	default:
 		r := protocol.Reader{Rest: []byte(encoded)}
 		for _, f := range c.fields {
 			if p := unsafe.Add(key, f.offset); f.isString {
 				*(*string)(p) = r.Text()
 			} else {
-				copy(bytesAt(p, f.size), r.Take(uint64(f.size)))
+				copy(lite.BytesAt(p, f.size), r.Take(uint64(f.size)))
 			}
 		}
 	}

@@ -6,6 +6,8 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -191,7 +193,7 @@ func (l *loader) begin(record []byte) {
 
 // declared reads the declaration of a piece, and allocates it unless it has an address.
 func (l *loader) declared(form byte, address unsafe.Pointer) unsafe.Pointer {
-	p, typ := piece{address: address}, fromImage(l.Uint())
+	p, typ := piece{address: address}, image.Pointer(l.Uint())
 	if form == slotNewMap {
 		p.mapType = (*runtime.DGMapType)(typ)
 	} else {
@@ -214,7 +216,7 @@ func (l *loader) pointer(form byte) unsafe.Pointer {
 	var start unsafe.Pointer
 	switch form {
 	case slotAddress:
-		return fromImage(l.Uint())
+		return image.Pointer(l.Uint())
 	case slotPiece:
 		start = l.pieces[l.Uint()].address
 	case slotPage:
@@ -241,7 +243,7 @@ func (l *loader) fillPieces() {
 
 // value reads what recordWriter.value writes, into a row of elements.
 func (l *loader) value(s *format, start unsafe.Pointer, size uintptr) {
-	memory, done := bytesAt(start, size), uintptr(0)
+	memory, done := lite.BytesAt(start, size), uintptr(0)
 	s.eachSlot(size, func(_ *slot, offset uintptr) {
 		copy(memory[done:offset], l.Take(uint64(offset-done)))
 		done = offset + wordSize

@@ -9,6 +9,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/lite"
 	"runtime"
 	"unsafe"
 )
@@ -163,7 +164,7 @@ func (p *partition) untangle() {
 			cuts = append(cuts, start)
 		}
 	}
-	sortBy(cuts, func(a, b unsafe.Pointer) bool { return uintptr(a) < uintptr(b) })
+	lite.SortBy(cuts, func(a, b unsafe.Pointer) bool { return uintptr(a) < uintptr(b) })
 	for _, start := range cuts {
 		newPage(start)
 	}

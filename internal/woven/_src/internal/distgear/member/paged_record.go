@@ -9,6 +9,8 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -39,7 +41,7 @@ func sumOf(record []byte) checksum {
 func eachReference(record []byte, visit func(number uint64, linked *abi.Type)) []byte {
 	r := protocol.Reader{Rest: record}
 	for number := r.Uint(); number != 0; number = r.Uint() {
-		visit(number, (*abi.Type)(fromImage(r.Uint())))
+		visit(number, (*abi.Type)(image.Pointer(r.Uint())))
 	}
 	return r.Rest
 }
@@ -89,7 +91,7 @@ func (w *recordWriter) finish() []byte {
 
 // value writes a row of elements: each slot in its form, and the bytes between the slots as they are.
 func (w *recordWriter) value(s *format, start unsafe.Pointer, size uintptr) {
-	memory, done := bytesAt(start, size), uintptr(0)
+	memory, done := lite.BytesAt(start, size), uintptr(0)
 	s.eachSlot(size, func(at *slot, offset uintptr) {
 		w.body = append(w.body, memory[done:offset]...)
 		done = offset + wordSize

@@ -4,6 +4,7 @@ package member
 // those change a lookup may miss an entry, and then asks again with the lock.
 
 import (
+	"internal/distgear/lite"
 	"internal/runtime/atomic"
 	"runtime"
 	"unsafe"
@@ -175,7 +176,7 @@ func (m *pagedMap) removeAll() {
 
 // compact drops the removed entries from the list.
 func (r *residentMap) compact() {
-	r.entries = filter(r.entries, func(e *entry) bool { return !e.removed })
+	r.entries = lite.Filter(r.entries, func(e *entry) bool { return !e.removed })
 	r.count = len(r.entries)
 	r.checked = 0 // the indices have changed
 }

@@ -3,6 +3,7 @@ package member
 // This file has the two sides of paged maps: home keeps the entries, and a member asks home for them.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/readahead"
 	"internal/runtime/maps"
@@ -51,7 +52,7 @@ func (pagingAtHome) takeEntries(m *pagedMap, header *maps.Map) {
 	m.prefix = nextPrefix()
 	m.becomeResident()
 	beginEvictions()
-	eachEntry(m.typ, header, func(key, element unsafe.Pointer) { m.add(m.encodeKey(key), *(*unsafe.Pointer)(element)) })
+	lite.EachEntry(m.typ, header, func(key, element unsafe.Pointer) { m.add(m.encodeKey(key), *(*unsafe.Pointer)(element)) })
 }
 
 func (pagingAtHome) get(header *maps.Map, key string) *entry          { return pagedOf(header).get(key) }

@@ -4,13 +4,14 @@ package member
 // map, and that of a page with a zero byte.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
 
 const (
-	writeSize = keptBuffer * 3 / 4 // bytes of changes in one request
-	scanSize  = 192 << 10          // bytes of one answer: what a socket takes at once
+	writeSize = lite.KeptBuffer * 3 / 4 // bytes of changes in one request
+	scanSize  = 192 << 10               // bytes of one answer: what a socket takes at once
 
 	// retryFullAfter is the pause before a write that the hub had no room for is repeated.
 	retryFullAfter = 500 * millisecond
@@ -194,7 +195,7 @@ func handleStoreAnswer(m *protocol.Message) {
 	case status != protocol.StoreDone:
 		fail("the hub cannot keep paged maps: " + r.Text())
 	case m.Count == writeNumber:
-		store.writing = emptied(store.writing)
+		store.writing = lite.Emptied(store.writing)
 		store.wasFull = false
 		wakePaging()
 	default:

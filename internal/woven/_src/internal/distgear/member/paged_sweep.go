@@ -6,6 +6,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/lite"
 	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
@@ -130,7 +131,7 @@ func sweepStore(heap uint64) {
 	s := sweeper{batch: 1, buried: map[*pagedMap]bool{}}
 	s.markAll()
 
-	resident.maps = filter(resident.maps, func(r *residentMap) bool {
+	resident.maps = lite.Filter(resident.maps, func(r *residentMap) bool {
 		if s.buried[r.pagedMap] {
 			r.dropRecords()
 		}
@@ -183,7 +184,7 @@ func (s *sweeper) readEntries(prefix string) {
 			s.read(r.Bytes())
 		}
 		from = string(key)
-		store.spare = emptied(answer)
+		store.spare = lite.Emptied(answer)
 
 		// Only full requests for now: following a list to its end takes one for each element.
 		for len(s.pending) >= pagesPerRead {

@@ -7,6 +7,7 @@ package member
 // its system calls to home, but for paths in local folders and those that describe its machine.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/pathmap"
 	"internal/distgear/protocol"
 	"internal/stringslite"
@@ -34,7 +35,7 @@ func encodePathSettings(w *protocol.Writer) {
 // configurePaths applies what encodePathSettings has written.
 func configurePaths(launcher, local, homeOrigin string) {
 	Apart = launcher != runtime.DGSetting(protocol.EnvLauncher)
-	for _, folder := range splitList(local) {
+	for _, folder := range lite.SplitList(local) {
 		paths.AddLocal(folder, homeOrigin, origin)
 		HasLocalFolders = true
 	}

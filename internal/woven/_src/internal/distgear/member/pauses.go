@@ -4,6 +4,7 @@ package member
 // decides that.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
@@ -26,10 +27,10 @@ func configureSurvival(modes []string) {
 		return
 	}
 
-	s.moves = contains(modes, protocol.ModeMoves)
-	s.flickers = contains(modes, protocol.ModePauses)
-	s.always = s.moves || s.flickers || contains(modes, protocol.ModeSurviveAlways)
-	s.enabled = s.always || contains(modes, protocol.ModeSurvive)
+	s.moves = lite.Contains(modes, protocol.ModeMoves)
+	s.flickers = lite.Contains(modes, protocol.ModePauses)
+	s.always = s.moves || s.flickers || lite.Contains(modes, protocol.ModeSurviveAlways)
+	s.enabled = s.always || lite.Contains(modes, protocol.ModeSurvive)
 	if s.flickers {
 		runtime.DGMostMarked = 8 // so that tests meet steps which sweep
 	} else if s.always {

@@ -3,15 +3,14 @@ package member
 // This file sends a large commit in pieces, so that its sender never holds it whole. The hub keeps them
 // until the commit proper arrives, and drops them if the sender is lost before that.
 
-import "internal/distgear/protocol"
+import (
+	"internal/distgear/lite"
+	"internal/distgear/protocol"
+)
 
 const (
 	// pieceSize is the number of bytes from which a section is sent ahead.
 	pieceSize = 96 << 10
-
-	// longRecord is the number of bytes from which a record with pointers is ended. The hub cannot pause
-	// within one.
-	longRecord = 4 << 10
 
 	// manyDeclarations takes the place of pieceSize for these, which have two bytes each and count as one record.
 	manyDeclarations = 8 << 10
@@ -43,7 +42,7 @@ func sendSection(number int) {
 
 	switch number {
 	case protocol.SectionObjects:
-		declared.Reset()
+		declarations.written.Reset()
 	case protocol.SectionContents:
 		sendSection(protocol.SectionObjects) // the hub applies these two as they come
 	default:
@@ -51,7 +50,7 @@ func sendSection(number int) {
 		latestChange.object = 0 // its record may be gone
 	}
 	send(&protocol.Message{Kind: protocol.Piece, Count: uint64(number), Body: *section})
-	*section = emptied(*section)
+	*section = lite.Emptied(*section)
 }
 
 // takeDraft returns the body of the commit proper, which is valid until the next call of takeBody. It takes
@@ -66,6 +65,6 @@ func takeDraft() (body []byte, hasRecords bool) {
 	}
 
 	hubKeepsPieces = false
-	declared.Reset()
+	declarations.written.Reset()
 	return takeBody(sections[:]...), hasRecords
 }

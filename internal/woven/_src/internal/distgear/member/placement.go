@@ -4,6 +4,7 @@ package member
 // gives the placer what it must know, and does what the placer decides. None of it releases the lock.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
@@ -140,7 +141,7 @@ func noteIdle(process uint32, processors int) {
 	if processors == 0 {
 		moves.Forget(process)
 	}
-	if !contains(others, process) {
+	if !lite.Contains(others, process) {
 		moves.LookSoon()
 	}
 	noteReady(process)

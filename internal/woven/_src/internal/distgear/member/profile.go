@@ -7,6 +7,7 @@ package member
 // home can name the functions. Only package pprof knows what a sample means.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -114,14 +115,14 @@ func takeSamples(from uint32, r *protocol.Reader) {
 
 // dropFromProfile follows the end of a member. One that has left in good order has sent all its samples.
 func dropFromProfile(process uint32) {
-	if contains(profile.sampling, process) {
+	if lite.Contains(profile.sampling, process) {
 		runtime.DGWriteMessage([]byte("distgear: the CPU profile lacks samples of " + profile.members[process].Process + ", which is gone\n"))
 		stopAwaitingSamples(process)
 	}
 }
 
 func stopAwaitingSamples(process uint32) {
-	profile.sampling = without(profile.sampling, process)
+	profile.sampling = lite.Without(profile.sampling, process)
 	if len(profile.sampling) == 0 && profile.complete != nil {
 		runtime.DGUnpark(profile.complete)
 		profile.complete = nil

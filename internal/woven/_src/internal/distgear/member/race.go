@@ -8,8 +8,8 @@ package member
 // a race; but a race is missed in a run in which some other synchronisation fell between the writes.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/protocol"
-	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
@@ -102,7 +102,8 @@ func placeOfWrite(w *runtime.DGLoggedWrite) (pc uintptr) {
 		if caller == 0 {
 			break
 		}
-		if pc = uintptr(caller); isOfProgram(pc) && !stringslite.HasPrefix(frameAt(pc).File, libraryFolder) {
+		pc = uintptr(caller)
+		if image.FirstInProgram([]uintptr{pc}) != 0 {
 			break
 		}
 	}
@@ -110,7 +111,7 @@ func placeOfWrite(w *runtime.DGLoggedWrite) (pc uintptr) {
 }
 
 // noteWrite records a write of the calling goroutine. store is the address of its instruction, or 0.
-func noteWrite(e extent, store uintptr) { noteWriteAt(e, store, callerInProgram) }
+func noteWrite(e extent, store uintptr) { noteWriteAt(e, store, image.Caller) }
 
 // noteWriteAt records a write, and calls place if it needs the write's place in the program.
 func noteWriteAt(e extent, store uintptr, place func() uintptr) {
@@ -159,7 +160,7 @@ func encodeWrites() {
 		sendFullSections()
 	}
 
-	// image.ownByObject keeps the first two maps alive, and would keep their objects too.
+	// Package image keeps the first two maps alive, and would keep their objects too.
 	clear(unsentWrites)
 	clear(latestByStore)
 	unsentWrites, latestByStore = map[extent]*access{}, map[uintptr]*access{}
@@ -197,5 +198,5 @@ func (o *object) forgetWrites() {
 }
 
 func (a *access) describe() string {
-	return "\tby " + describeCode(a.pc) + " in " + describeProcess(a.process) + "\n"
+	return "\tby " + image.Describe(a.pc) + " in " + describeProcess(a.process) + "\n"
 }

@@ -58,7 +58,7 @@ func decodeReceipt(r *protocol.Reader) (decoded receipt) {
 	if hasValue {
 		decoded.layout = layoutOf(readType(r))
 		decoded.value = runtime.DGNew(decoded.layout.typ, decoded.layout.size)
-		decodeValue(r, decoded.layout, decoded.value)
+		decodeValue(r, decoded.value)
 	}
 	return decoded
 }

@@ -8,6 +8,7 @@ package member
 // then tries again.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/tenure"
 	"runtime"
@@ -106,7 +107,7 @@ func (c *channel) noteWaiter(send bool) {
 		c.considerOffers()
 
 		// But it may not have woken this process, unless it knows that senders wait here at times.
-		if !contains(c.knownSenders, self) {
+		if !lite.Contains(c.knownSenders, self) {
 			commitWhenIdle(soon)
 		}
 		return
@@ -176,7 +177,7 @@ func (c *channel) considerOffers() {
 
 // makeOffers is a part of service. It keeps the channels listed whose offers have to wait.
 func makeOffers(m moment) {
-	offeringChannels = filter(offeringChannels, func(c *channel) bool {
+	offeringChannels = lite.Filter(offeringChannels, func(c *channel) bool {
 		c.inOffering = c.postponesOffers(m)
 		if !c.inOffering {
 			c.offerToAll()
@@ -217,7 +218,7 @@ func (c *channel) offerToAll() {
 			c.noteChange()
 			commitNow()
 		}
-		c.remoteReceivers = append(without(c.remoteReceivers, to), to) // they take turns
+		c.remoteReceivers = append(lite.Without(c.remoteReceivers, to), to) // they take turns
 	}
 }
 
@@ -242,7 +243,7 @@ func (c *channel) encodeRendezvous() {
 				w.Uint(o.ticket)
 				w.Uint(uint64(o.sender.index))
 			}
-			encodeValue(w, c.layout, o.sender.value, c.layout.size)
+			form.EncodeValue(w, c.layout.typ, o.sender.value)
 			endNoteTo(&draft.channels, o.to)
 			wake(o.to)
 		}
@@ -269,7 +270,7 @@ func (c *channel) wakeForAnnouncement(receivers, senders bool) {
 	}
 
 	// Any process may have announced receivers without waking this one. See noteSender.
-	if senders && !contains(c.knownSenders, self) {
+	if senders && !lite.Contains(c.knownSenders, self) {
 		c.knownSenders = append(c.knownSenders, self)
 		wakeAll()
 	}
@@ -281,7 +282,7 @@ func (c *channel) wakeForAnnouncement(receivers, senders bool) {
 // noteSender is called when another process shows that it sends on the channel. If that is news, the
 // hub may be keeping this process's announcement back from it.
 func (c *channel) noteSender(process uint32) {
-	if contains(c.knownSenders, process) {
+	if lite.Contains(c.knownSenders, process) {
 		return
 	}
 
@@ -298,7 +299,7 @@ func (c *channel) encodeWaiters() {
 	w := make(protocol.Writer, 0, 3)
 	w.Bool(c.toldReceivers)
 	w.Bool(c.toldSenders)
-	w.Bool(contains(c.knownSenders, self))
+	w.Bool(lite.Contains(c.knownSenders, self))
 	draft.channels.Fact(c.id, uint64(self), w)
 }
 
@@ -310,8 +311,8 @@ func (c *channel) applyWaiters(process uint32, r *protocol.Reader) {
 
 // setWaiters records the announcement of another process.
 func (c *channel) setWaiters(process uint32, receivers, senders bool) {
-	c.remoteReceivers = without(c.remoteReceivers, process)
-	c.remoteSenders = without(c.remoteSenders, process)
+	c.remoteReceivers = lite.Without(c.remoteReceivers, process)
+	c.remoteSenders = lite.Without(c.remoteSenders, process)
 	if receivers {
 		c.remoteReceivers = append(c.remoteReceivers, process)
 		c.giveHeadStart()
@@ -339,12 +340,12 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 	receiver := c.receivers.claimIf(true)
 	if receiver != nil {
 		keepReceipt(ticket, receipt{result: index})
-		decodeValue(r, c.layout, receiver.value)
-		noteChangeForGate() // if the answer were lost, the sender would give the value to another copy
+		r.Rest = form.DecodeValue(r.Rest, c.layout.typ, receiver.value)
+		noteChangeForGuard() // if the answer were lost, the sender would give the value to another copy
 		receiver.complete(transferred)
 		c.token.pace.NoteMiss()
 	} else {
-		decodeValue(r, c.layout, c.newValue())
+		r.Rest = form.DecodeValue(r.Rest, c.layout.typ, c.newValue())
 		refusedAt = runtime.DGNow()
 	}
 
@@ -404,7 +405,7 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 		return
 	}
 	settled, sender := c.offers[i], c.offers[i].sender
-	c.offers = without(c.offers, settled)
+	c.offers = lite.Without(c.offers, settled)
 
 	if accepted {
 		sender.complete(transferred)
@@ -424,5 +425,5 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 func (c *channel) forget(process uint32) {
 	c.setWaiters(process, false, false)
 	c.settleOffer(process, false)
-	c.knownSenders = without(c.knownSenders, process)
+	c.knownSenders = lite.Without(c.knownSenders, process)
 }

@@ -4,6 +4,7 @@ package member
 // have a member close its duplicate of a file. Both requests and answers are notices.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"runtime"
@@ -112,7 +113,7 @@ func CloseDuplicateIn(process uint32, object uint64) {
 	lock()
 	defer unlock()
 
-	if !contains(others, process) {
+	if !lite.Contains(others, process) {
 		return
 	}
 

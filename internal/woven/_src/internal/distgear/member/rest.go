@@ -4,6 +4,7 @@ package member
 // decides that, from the members' reports and from the time that home loses.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/placement"
 	"runtime"
 )
@@ -109,7 +110,7 @@ func (t *token) await(semaphore *uint32) {
 
 		// Each wait is drawn with a chance in proportion to its length.
 		if int64(runtime.DGRandom(1<<20))*(tally.waited>>10) <= waited<<10 {
-			tally.hindrance = describeWord(uintptr(t.word), callerInProgram())
+			tally.hindrance = describeWord(uintptr(t.word), image.Caller())
 		}
 	}
 }

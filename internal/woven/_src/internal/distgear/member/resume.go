@@ -4,6 +4,8 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -71,7 +73,7 @@ func resume(from state, former fileParts) {
 }
 
 func (r *resumption) readRaw(to unsafe.Pointer, size uintptr) {
-	r.Rest = r.Rest[copy(bytesAt(to, size), r.Rest[:size]):]
+	r.Rest = r.Rest[copy(lite.BytesAt(to, size), r.Rest[:size]):]
 }
 
 func (r *resumption) readFrames() {
@@ -83,7 +85,7 @@ func (r *resumption) readFrames() {
 
 	for i, kind := range f.Kinds {
 		if kind == runtime.DGPointer {
-			f.Pointers[i] = fromImage(uint64(f.Words[i]))
+			f.Pointers[i] = image.Pointer(uint64(f.Words[i]))
 		}
 	}
 	r.parts = append(r.parts, unsafe.Pointer(&f.Pointers[0]))
@@ -92,11 +94,11 @@ func (r *resumption) readFrames() {
 func (r *resumption) readPart(kind byte) unsafe.Pointer {
 	if kind == partTimer {
 		var saved runtime.DGTimer
-		copy(bytesAt(unsafe.Pointer(&saved), unsafe.Sizeof(saved)), r.Bytes())
+		copy(lite.BytesAt(unsafe.Pointer(&saved), unsafe.Sizeof(saved)), r.Bytes())
 		return saved.Restore()
 	}
 
-	t, size := (*abi.Type)(fromImage(r.Uint())), uintptr(r.Uint())
+	t, size := (*abi.Type)(image.Pointer(r.Uint())), uintptr(r.Uint())
 	if kind == partChannel {
 		channel, part, n, closed := runtime.DGMakeChannel(t, int(size)), r.Uint(), int(r.Uint()), r.Bool()
 		r.finishers = append(r.finishers, func() { runtime.DGFillChannel(channel, r.parts[part], n, closed) })
@@ -114,7 +116,7 @@ func (r *resumption) readPart(kind byte) unsafe.Pointer {
 
 	p := runtime.DGNew(t, size)
 	if kind == partNumbers {
-		decodeValue(&r.Reader, layoutOf(t), p)
+		decodeValue(&r.Reader, p)
 	} else if r.readRaw(p, size); kind == partFile {
 		r.files = append(r.files, filePart{layoutOf(t), p, append([]byte(nil), r.Bytes()...)})
 	}
@@ -144,7 +146,7 @@ func (r *resumption) readSlot(shared []unsafe.Pointer) {
 // To list the entries of the old ones needs no hash.
 func fillAgain(header *maps.Map) {
 	t, fresh := (*runtime.DGMapType)(unsafe.Pointer(runtime.DGFind(unsafe.Pointer(header)).Type)), maps.NewEmptyMap()
-	eachEntry(t, header, func(key, element unsafe.Pointer) {
+	lite.EachEntry(t, header, func(key, element unsafe.Pointer) {
 		runtime.DGCopy(t.Elem, runtime.DGMapAssign(t, fresh, key), element, 1)
 	})
 	fresh.DG = header.DG

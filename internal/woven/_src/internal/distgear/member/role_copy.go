@@ -1,62 +1,74 @@
 package member
 
 // This file has the role of a copy of a server. It runs main and keeps its goroutines, so it needs no placement, no
-// survival and no paging.
+// survival and no paging. All that only a copy does is in package copies, behind the interfaces of boundary.go.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
 
-type copyRole struct{ runsMain }
+type copyRole struct {
+	runsMain
+	server   Server
+	hasBegun bool // the program has
 
-func init() {
-	if runtime.DGIsCopy {
-		role = copyRole{}
+	// message is the one that the server is handling. As a local variable it would be allocated.
+	message protocol.Message
+}
+
+// sharedPackages leaves out the standard library, which each copy has for itself.
+func (*copyRole) sharedPackages(all []*runtime.DGPackage) (shared []*runtime.DGPackage) {
+	for _, p := range all {
+		if p.IsOfProgram() {
+			shared = append(shared, p)
+		}
 	}
+	return shared
 }
 
 // configure takes one mode only. The others are about members.
-func (copyRole) configure() {
-	settings.verify = contains(splitList(runtime.DGSetting(protocol.EnvModes)), protocol.ModeVerify)
+func (r *copyRole) configure() {
+	settings.verify = lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvModes)), protocol.ModeVerify)
 	runtime.DGSteps = true
 	openRuntime()
 	runtime.DGProcess = protocol.Home // which it is to the standard library
-	configureCopy()
+	r.server.Configure(self, homebound)
 }
 
-func (r copyRole) handle(m protocol.Message) {
-	switch m.Kind {
-	case protocol.Names:
-		handleNames(&m)
-	case protocol.Enter:
-		beginTurn(m.Body)
-	case protocol.Lease:
-		renewLease(&m)
-	case protocol.Sync:
-		if m.Count == 0 {
-			link.endWaitForHub()
-			return
-		}
-		answers.confirmed = m.Count
-		releaseAnswers()
-	case protocol.Left:
+func (r *copyRole) handle(m protocol.Message) {
+	switch {
+	case m.Kind == protocol.Sync && m.Count == 0:
+		link.endWaitForHub()
+	case m.Kind == protocol.Left:
 		forgetWaitersOf(m.Process)
-	case protocol.End:
+	case m.Kind == protocol.End:
 		r.exitAsTold(&m)
+	default:
+		r.message = m
+		r.server.Handle(&r.message)
+	}
+
+	// The names of the program's types depend on the first Names.
+	if m.Kind == protocol.Names && !r.hasBegun {
+		r.hasBegun = true
+		runtime.DGUnpark(&mayBegin)
 	}
 }
 
-func (copyRole) followClock(latest int64) { followOtherClock(latest) }
+func (r *copyRole) followClock(latest int64) { r.server.FollowClock(latest) }
 
-func (copyRole) serve(m moment, onLink bool) {
+func (r *copyRole) serve(m moment, onLink bool) {
 	if onLink {
 		m.someIdle, m.allIdle = runtime.DGIdle()
 		dropUnusedTwins(m.now)
-		sayIfClockWasSet()
-		sayIfOverdue(m.now)
+		r.server.Watch(m.now)
 	}
-	shedEntries()
+	hasShed := r.server.Shed(collection.stage != notCollecting)
+	if hasShed {
+		collection.hasShed = true
+	}
 	advanceCollection(m.now)
 
 	// Offers and tokens leave in the commit, so they are chosen before it.
@@ -69,12 +81,12 @@ func (copyRole) serve(m moment, onLink bool) {
 	requestTokens()
 }
 
-func (copyRole) check() {}
+func (r *copyRole) check() { r.server.Check() }
 
-func (copyRole) sharesSurroundings() bool { return false }
+func (*copyRole) sharesSurroundings() bool { return false }
 
 // adviceOnMisplaced does not name own. In data such a field would be zero in this copy, and a receive from it would
 // wait for ever.
-func (copyRole) adviceOnMisplaced(*task) string {
+func (*copyRole) adviceOnMisplaced(*task) string {
 	return "no setting shares that: store what it is made from, such as a deadline, and make it in the copy that uses it"
 }

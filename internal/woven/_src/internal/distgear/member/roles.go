@@ -9,6 +9,9 @@ import (
 
 // A processRole is what sets home, a member and a copy of a server apart. Its methods are called with the lock held.
 type processRole interface {
+	// sharedPackages chooses those whose variables can become shared. It precedes the hub's Welcome.
+	sharedPackages(all []*runtime.DGPackage) []*runtime.DGPackage
+
 	// configure follows the hub's Welcome.
 	configure()
 
@@ -44,7 +47,7 @@ type processRole interface {
 	sharesSurroundings() bool
 }
 
-// role is chosen before any code of the program runs: for a copy when the packages are initialised, and otherwise by
+// role is chosen before any code of the program runs: for a copy by BecomeCopy, and otherwise by
 // the hub's Welcome. A process that the hub turns away before that ends as quietly as a member.
 var role processRole = memberRole{}
 
@@ -63,6 +66,8 @@ func welcome(process uint32) {
 
 // partOfRun has what home and members have in common.
 type partOfRun struct{}
+
+func (partOfRun) sharedPackages(all []*runtime.DGPackage) []*runtime.DGPackage { return all }
 
 func (partOfRun) followClock(latest int64) { advanceClock(latest) }
 func (partOfRun) sharesSurroundings() bool { return true }

@@ -78,7 +78,7 @@ func (s *selection) perform() {
 	if s.block || s.sends > 0 {
 		awaitRelatives()
 	}
-	hasSynchronised = true
+	steps.hasSynchronised = true
 
 	// The select may release the goroutine's writes. With checkpoints its step ends later, together with the
 	// checkpoint, and not at all for a poll that finds nothing.

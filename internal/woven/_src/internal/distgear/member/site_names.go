@@ -4,6 +4,7 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/image"
 	"internal/distgear/placement"
 	"internal/stringslite"
 	"runtime"
@@ -53,13 +54,13 @@ func (s *site) noteArgument(code uintptr) {
 	}
 	if s.argument != 0 {
 		s.argument = unknownArgument
-		s.setTitle(titleOfUnknown(frameAt(s.pc)))
+		s.setTitle(titleOfUnknown(image.FrameAt(s.pc)))
 		return
 	}
 
 	s.argument = code
 	if code != unknownArgument {
-		s.setTitle(titleOf(code, frameAt(s.pc)))
+		s.setTitle(titleOf(code, image.FrameAt(s.pc)))
 		s.statement.Started = runtime.FuncForPC(code).Name()
 	}
 	s.applySettings()

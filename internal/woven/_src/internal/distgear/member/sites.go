@@ -4,6 +4,8 @@ package member
 // None of it releases the lock.
 
 import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/stringslite"
 	"runtime"
@@ -92,8 +94,8 @@ func newSite(key siteKey) *site {
 		return s
 	}
 
-	frame, code := frameAt(key.pc), runtime.DGUnwrap(key.code)
-	s.place = placeOf(frame)
+	frame, code := image.FrameAt(key.pc), runtime.DGUnwrap(key.code)
+	s.place = image.PlaceOf(frame)
 	s.setTitle(titleOf(code, frame))
 
 	// The closure within a method like WaitGroup.Go has a name that says nothing to the user.
@@ -103,8 +105,8 @@ func newSite(key siteKey) *site {
 	}
 	s.forCaller = stringslite.HasSuffix(frame.Function, ").Go") || stringslite.HasSuffix(frame.Function, ").TryGo")
 
-	s.statement = placement.Statement{Starter: frame.Function, Started: started, Position: frame.File + ":" + decimal(frame.Line)}
-	if !s.forCaller && !isOfProgram(key.pc) {
+	s.statement = placement.Statement{Starter: frame.Function, Started: started, Position: frame.File + ":" + lite.Decimal(frame.Line)}
+	if !s.forCaller && !image.IsOfProgram(key.pc) {
 		// The standard library keeps its state in each process.
 		s.AtHome = true
 		s.housekeeping = placement.IsWithin(frame.Function, "net") || placement.IsWithin(frame.Function, "net/http")

@@ -4,6 +4,7 @@ package member
 // and ends it. runtime/distgear_quit.go takes the signal, and does not rely on this file to finish.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/stringslite"
 	"runtime"
@@ -41,7 +42,7 @@ func serveQuit(now int64) {
 	}
 
 	for _, m := range quitting.members {
-		if !m.answered && contains(others, m.process) && now < quitting.deadline {
+		if !m.answered && lite.Contains(others, m.process) && now < quitting.deadline {
 			wakeAt(quitting.deadline)
 			return
 		}
@@ -57,7 +58,7 @@ func askForStacks(now int64) {
 		quitting.members = append(quitting.members, &memberStacks{process: process})
 		sendNotice(process, []byte{noticeStacksWanted})
 	}
-	sortBy(quitting.members, func(a, b *memberStacks) bool { return a.process < b.process })
+	lite.SortBy(quitting.members, func(a, b *memberStacks) bool { return a.process < b.process })
 }
 
 // sendStacks answers home.

@@ -12,6 +12,8 @@ package member
 // every answer of the process, and two processes with nested locks would wait for each other.
 
 import (
+	"internal/distgear/diff"
+	"internal/distgear/image"
 	"internal/distgear/masks"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
@@ -30,6 +32,8 @@ type stepLog struct {
 	wordUnderWay unsafe.Pointer // unless nil, the holder of the lock is changing this word, which ends its step
 	sweeping     bool           // the hot cards are being compared for a step that has not marked all its writes
 	objectsNoted uint64         // objectsMade at the last DGNoteProcessors
+
+	hasSynchronised bool // the process has used a shared lock, word or channel; never cleared
 }
 
 var steps stepLog
@@ -96,7 +100,7 @@ func finishStep() {
 	if len(steps.changed) > before || sweeps {
 		steps.unpaced += len(steps.changed) - before
 		noteEffect("")
-		noteChangeForGate()
+		noteChangeForGuard()
 		if runtime.DGCheckpoints {
 			credit.ChargeEarlySharing(costOfTable() - cost)
 			commitWithin(mostWorkAtRisk)
@@ -116,6 +120,13 @@ func finishStep() {
 	}
 }
 
+// noteChangeForGuard follows a change that the next commit carries, and that a goroutine may act upon before.
+func noteChangeForGuard() {
+	if guard != nil {
+		guard.Changed()
+	}
+}
+
 // noteSharingByStep follows what may have shared objects outside a commit.
 func noteSharingByStep() {
 	if steps.objectsNoted != objectsMade {
@@ -132,7 +143,9 @@ func noteSharingByStep() {
 func beginChangeOfWord(word unsafe.Pointer, access runtime.DGAccess) {
 	runtime.DGMarkWord(word, access)
 	steps.wordUnderWay = word
-	answers.mustWait.Store(true)
+	if guard != nil {
+		guard.ChangingWord(true)
+	}
 }
 
 func endChangeOfWord() {
@@ -142,7 +155,9 @@ func endChangeOfWord() {
 	if f := currentFamily(); f != nil && f.seen.Load() { // an attempt that has failed needs none
 		checkpointAndWake(word)
 	}
-	answers.mustWait.Store(answers.confirmed < answers.finished)
+	if guard != nil {
+		guard.ChangingWord(false)
+	}
 	keepPaceWithHub()
 }
 
@@ -245,7 +260,7 @@ func memoryAt(address uintptr) *object {
 	if !runtime.DGIsSharedAddress(address) {
 		return nil // the address may be that of a free slot by now
 	}
-	if o := objectAt(fromImage(uint64(address))); o != nil && address-uintptr(o.address) < o.size {
+	if o := objectAt(image.Pointer(uint64(address))); o != nil && address-uintptr(o.address) < o.size {
 		return o
 	}
 	return nil
@@ -266,15 +281,15 @@ func (o *object) encodeWritten(low, high, origin uintptr) {
 	if n := len(steps.changed); runtime.DGIsCopy || n == steps.begunAt || steps.changed[n-1] != o {
 		steps.changed = append(steps.changed, o)
 	}
-	if origin > runtime.DGVague && needsLock(o) {
-		refuseUnlockedChange(o, low, origin)
+	if origin > runtime.DGVague { // only a copy's barrier records where a write without a lock was made
+		guard.CheckUnlocked(o, low, origin, steps.hasSynchronised)
 	}
 }
 
 // compareUnmarked is compare for bytes whose writer is unknown. It leaves out those of open steps.
 func (o *object) compareUnmarked(low, high uintptr, alsoVague bool) {
 	p := unsafe.Add(o.address, low)
-	if runtime.DGIsAbsent(uintptr(p)) || equal(p, runtime.DGTwin(p), high-low) {
+	if runtime.DGIsAbsent(uintptr(p)) || diff.Equal(p, runtime.DGTwin(p), high-low) {
 		return
 	}
 
@@ -319,8 +334,8 @@ func (o *object) unitAt(offset uintptr) uintptr {
 
 // addToStep precedes a change of the map by the calling goroutine.
 func (m *sharedMap) addToStep() {
-	if runtime.DGIsCopy && !runtime.DGHoldsSharedLock() && needsLock(m.object) {
-		refuseUnlockedChange(m.object, 0, callerInProgram())
+	if guard != nil && !runtime.DGHoldsSharedLock() {
+		guard.CheckUnlocked(m.object, 0, 0, steps.hasSynchronised)
 	}
 
 	place := (**mapsOfStep)(unsafe.Pointer(runtime.DGMapsOfStep()))

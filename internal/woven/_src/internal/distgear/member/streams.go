@@ -8,6 +8,7 @@ package member
 // What has failed before that was reported as written, so the program must not exit with 0.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/stringslite"
 	"runtime"
@@ -163,7 +164,7 @@ func applyDirect(fd int, wantsAnswer bool) {
 
 // noteLastOutput notes that a member has answered, or is gone.
 func (s *stream) noteLastOutput(process uint32) {
-	if s.awaited = without(s.awaited, process); len(s.awaited) > 0 {
+	if s.awaited = lite.Without(s.awaited, process); len(s.awaited) > 0 {
 		return
 	}
 	for _, arrived := range s.closers {

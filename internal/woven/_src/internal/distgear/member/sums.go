@@ -22,6 +22,8 @@ package member
 //   - With a shared token, the runtime's fast path adds only to a summed word, and loads only others.
 
 import (
+	"internal/distgear/diff"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/tenure"
 	"internal/runtime/atomic"
@@ -130,7 +132,7 @@ func (t *token) decideOnSum() {
 
 	if width != t.sum.Width() && (width == 0 || t.canBeSummed(width)) {
 		t.setSummed(width)
-		draft.memory.Fact(t.object.id, t.object.addressOfWord(t.word)+1, []byte{width}[:min(width, 1)])
+		draft.memory.Fact(t.object.id, t.key().Offset+1, []byte{width}[:min(width, 1)])
 	}
 }
 
@@ -138,7 +140,7 @@ func (t *token) decideOnSum() {
 // made it of a part of a number, or of something else. All processes get the same answer.
 func (t *token) canBeSummed(width uint8) bool {
 	size, low := uintptr(width), uintptr(t.object.offsetOf(t.word))
-	if uintptr(t.word)%size != 0 || low+size > t.object.size || t.isWidened() {
+	if uintptr(t.word)%size != 0 || low+size > t.object.size || !form.CanSum(t.object, low) {
 		return false
 	}
 
@@ -156,7 +158,7 @@ func cardOf(p unsafe.Pointer) uintptr { return uintptr(p) / runtime.DGCardSize }
 // setSummed makes the word summed with a width, or with 0 ordinary, in this process.
 func (t *token) setSummed(width uint8) {
 	card := cardOf(t.word)
-	list := without(table.sums[card], untrace(t))
+	list := lite.Without(table.sums[card], untrace(t))
 	t.sum.Become(width)
 
 	if width != 0 {
@@ -178,7 +180,7 @@ func (o *object) compareSums(low, high uintptr) (rest uintptr) {
 	for _, summed := range table.sums[cardOf(unsafe.Add(o.address, low))] {
 		t := summed.get()
 		offset := uintptr(o.offsetOf(t.word))
-		if t.object != o || offset < low || offset >= high || t.isWidened() {
+		if t.object != o || offset < low || offset >= high || !form.CanSum(o, offset) {
 			continue
 		}
 
@@ -207,7 +209,7 @@ func (t *token) encodeDifference() {
 	if difference != 0 {
 		w := &draft.memory
 		w.Record(protocol.RecordMemory, t.object.id)
-		beginChange(w, code, t.object.placeOfWord(t.word))
+		diff.BeginChange(w, code, form.PlaceOf(t.object, uintptr(t.object.offsetOf(t.word))))
 		w.Uint(difference)
 		w.Byte(protocol.ChangeEnd)
 		latestChange.count++ // the card is worth staying hot

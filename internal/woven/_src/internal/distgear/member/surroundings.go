@@ -15,17 +15,12 @@ func explain(line string) {
 	role.explain(line)
 }
 
-// clockStart is what package time subtracts from the machine's monotonic clock. A process moves it
-// whenever a commit shows a later time than its own, so time never runs backwards between processes.
-var clockStart = new(int64)
+// readClock returns the time of the monotonic clock, as package time has it.
+func readClock() int64 { return runtime.DGNow() - *runtime.DGClockStart }
 
-// SetClock is called by package time.
-func SetClock(start *int64) { clockStart = start }
-
-func readClock() int64 { return runtime.DGNow() - *clockStart }
-
+// advanceClock follows a commit of another process, so that time never runs backwards between processes.
 func advanceClock(to int64) {
 	if behind := to - readClock(); behind > 0 {
-		*clockStart -= behind
+		*runtime.DGClockStart -= behind
 	}
 }

@@ -3,6 +3,7 @@ package member
 // This file finds shared objects: by ID, and by the index in their tags.
 
 import (
+	"internal/distgear/lite"
 	"runtime"
 	"unsafe"
 )
@@ -31,6 +32,10 @@ type objectTable struct {
 	byIndex     []untraced[object] // 0 at 0, and at the free indices
 	freeIndices []uint32
 	bytes       uint64 // of memory objects and variables
+
+	// hasVariables is set once a goroutine has travelled, or a copy has joined the others. Before that nothing is
+	// shared that a collection could free.
+	hasVariables bool
 
 	// returned has the IDs of the objects that this process has made, has let go of, and was sent again.
 	returned map[uint64]bool
@@ -127,8 +132,8 @@ func (t *objectTable) free(ids []uint64) {
 		t.freeBatch(ids[first:min(first+freeBatchSize, len(ids))])
 	}
 
-	t.unbuffered = filter(t.unbuffered, func(c untraced[channel]) bool { return !c.get().isFreed() })
-	t.checkedTokens = filter(t.checkedTokens, func(checked untraced[token]) bool { return !checked.get().object.isFreed() })
+	t.unbuffered = lite.Filter(t.unbuffered, func(c untraced[channel]) bool { return !c.get().isFreed() })
+	t.checkedTokens = lite.Filter(t.checkedTokens, func(checked untraced[token]) bool { return !checked.get().object.isFreed() })
 	for word, each := range t.wordTokens {
 		if freed := each.get(); freed.object.isFreed() {
 			freed.setSummed(0)
@@ -181,8 +186,8 @@ func (t *objectTable) remove(id uint64) *object {
 
 // prune leaves the freed objects to Go's collector, and reports whether a finalizer waits for one.
 func (h *holdings) prune() (hasFinalizer bool) {
-	h.tokens = filter(h.tokens, func(t *token) bool { return !t.object.isFreed() })
-	h.objects = filter(h.objects, func(o *object) bool {
+	h.tokens = lite.Filter(h.tokens, func(t *token) bool { return !t.object.isFreed() })
+	h.objects = lite.Filter(h.objects, func(o *object) bool {
 		hasFinalizer = hasFinalizer || o.isFreed() && runtime.DGHasFinalizer(o.address)
 		return !o.isFreed()
 	})

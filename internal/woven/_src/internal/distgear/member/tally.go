@@ -4,6 +4,7 @@ package member
 // them. Members report theirs with their commits. None of it releases the lock.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -132,7 +133,7 @@ func bookAllWork(now int64) {
 
 // ownTally returns the tally of this process, for a change that a member is going to report.
 func (s *site) ownTally() *tally {
-	if reports.wanted && !contains(reports.sites, s) {
+	if reports.wanted && !lite.Contains(reports.sites, s) {
 		reports.sites = append(reports.sites, s)
 	}
 	return &s.here
@@ -152,7 +153,7 @@ func noteGuest(t *task, sender uint32) {
 	if t.site.pc == 0 || t.site.Spread && !settings.explain {
 		return
 	}
-	if sender != protocol.Home && sender != self && !contains(reports.senders, sender) {
+	if sender != protocol.Home && sender != self && !lite.Contains(reports.senders, sender) {
 		reports.senders = append(reports.senders, sender)
 	}
 	reports.wanted = true

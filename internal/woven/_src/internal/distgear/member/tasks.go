@@ -4,6 +4,8 @@ package member
 // shared like any object.
 
 import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
@@ -251,7 +253,7 @@ func (t *task) placeGuest(holder, sender uint32) {
 	case holder == self || !survival.enabled:
 		t.place()
 	case holder == anyProcess:
-		leavers = append(without(leavers, sender), sender)
+		leavers = append(lite.Without(leavers, sender), sender)
 		t.findRefuge()
 	default:
 		orphans = append(orphans, orphan{t, holder})
@@ -282,7 +284,7 @@ func Call(process uint32, what string, f func()) {
 	noteEffect("")
 	noteCall()
 	t.site = siteAt(0, 0)
-	t.pinned = "the " + what + " in " + describeCode(callerInProgram())
+	t.pinned = "the " + what + " in " + image.DescribeCaller()
 	t.departTo(process)
 	checkpoint()
 	unlock()

@@ -3,6 +3,7 @@ package member
 // This file counts a function of time.AfterFunc that has yet to run as a goroutine of the family that has set it.
 
 import (
+	"internal/distgear/image"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
@@ -18,13 +19,13 @@ func AddTimer(timer unsafe.Pointer) {
 
 	f := currentFamily()
 	if f == nil {
-		f = newSeenFamily("a timer of " + describeCode(callerInProgram()))
+		f = newSeenFamily("a timer of " + image.DescribeCaller())
 	}
 	f.live++
 	if !f.hasOwnTimer && survival.enabled {
 		var caller [1]uintptr
 		runtime.Callers(3, caller[:]) // of package time
-		f.hasOwnTimer = !stringslite.HasPrefix(frameAt(caller[0]).Function, "context.")
+		f.hasOwnTimer = !stringslite.HasPrefix(image.FrameAt(caller[0]).Function, "context.")
 	}
 	pendingTimers[uintptr(timer)] = append(pendingTimers[uintptr(timer)], f)
 

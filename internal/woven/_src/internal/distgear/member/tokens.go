@@ -5,8 +5,10 @@ package member
 // hub's side is in internal/machine/program/coordinator.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/tenure"
+	"internal/distgear/typeinfo"
 	"internal/runtime/atomic"
 	"runtime"
 	"unsafe"
@@ -146,7 +148,7 @@ func tokenOfWord(word unsafe.Pointer) *token {
 		if t.own {
 			t.held = mayWrite
 		} else {
-			hasSynchronised = true
+			steps.hasSynchronised = true
 		}
 		table.holdings.tokens = append(table.holdings.tokens, t)
 		table.wordTokens[uintptr(word)] = untrace(t)
@@ -159,7 +161,8 @@ func (o *object) tokenAt(address uint64) *token {
 	if c, ok := o.detail.(*channel); ok {
 		return c.token
 	}
-	if offset, exists := o.offsetOfAddress(address); exists {
+	offset, exists := form.OffsetAt(o, address)
+	if exists {
 		return tokenOfWord(unsafe.Add(o.address, offset))
 	}
 	return nil
@@ -187,8 +190,17 @@ func handleTokenMessage(m *protocol.Message) {
 	}
 }
 
+// releaseUnknownToken answers a Recall for a field that this build lacks. The maker of an object is the first
+// writer of all its tokens.
+func releaseUnknownToken(m *protocol.Message) {
+	if m.Kind == protocol.Recall {
+		draft.message.Releases = append(draft.message.Releases, protocol.Release{Key: m.Key, Meets: protocol.Everything})
+		commitNow()
+	}
+}
+
 func (t *token) key() protocol.Key {
-	return protocol.Key{Object: t.object.id, Offset: t.object.addressOfWord(t.word)}
+	return protocol.Key{Object: t.object.id, Offset: form.AddressOf(t.object, uintptr(t.object.offsetOf(t.word)))}
 }
 
 // meets returns the conditions that this process's copy meets.
@@ -328,7 +340,7 @@ func (t *token) granted(write bool, lastWriter uint32) {
 
 // wakeWaiters wakes the goroutines for which the right that is held suffices.
 func (t *token) wakeWaiters() {
-	t.waiters = filter(t.waiters, func(w *tokenWaiter) bool {
+	t.waiters = lite.Filter(t.waiters, func(w *tokenWaiter) bool {
 		if w.right > t.held {
 			return true
 		}
@@ -414,7 +426,7 @@ func (t *token) yieldToRivals() {
 
 // releaseTokens puts the tokens that are due into the next commit.
 func releaseTokens(m moment) {
-	recalledTokens = filter(recalledTokens, func(t *token) bool {
+	recalledTokens = lite.Filter(recalledTokens, func(t *token) bool {
 		t.inRecalled = t.releaseIfDue(m)
 		return t.inRecalled
 	})
@@ -423,7 +435,7 @@ func releaseTokens(m moment) {
 // releaseIfDue reports whether the token lingers, which is to stay only for its tenure or for lookups. Any
 // other token that stays is reviewed at its next use.
 func (t *token) releaseIfDue(m moment) (lingers bool) {
-	if t.lock != noLock {
+	if t.lock != typeinfo.NoLock {
 		return t.releaseLockIfDue(m)
 	}
 	if t.promised {
@@ -469,7 +481,7 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 
 // release gives the token back in the next commit, behind all changes that were made with it.
 func (t *token) release(keepRead bool) {
-	if t.channel == nil && t.lock == noLock {
+	if t.channel == nil && t.lock == typeinfo.NoLock {
 		t.decideOnSum()
 	}
 
@@ -485,7 +497,7 @@ func (t *token) release(keepRead bool) {
 	t.uses = 0
 
 	// Goroutines may be waiting here for a change that only the next writer can make.
-	if t.channel != nil || t.lock != noLock {
+	if t.channel != nil || t.lock != typeinfo.NoLock {
 		t.want()
 	} else {
 		runtime.DGTokenLeft(t.word)

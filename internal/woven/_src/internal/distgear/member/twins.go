@@ -4,6 +4,8 @@ package member
 // runtime/distgear_twins.go keeps them.
 
 import (
+	"internal/distgear/diff"
+	"internal/distgear/image"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
@@ -103,9 +105,9 @@ func eachChangedOnCard(address uintptr, visit func(*object)) {
 
 	tags := runtime.DGTagsOnCard(address)
 	if tags == nil {
-		for _, v := range image.byPage[address/variablePage] {
-			if v.object != nil {
-				visit(v.object)
+		for _, v := range image.VariablesNear(address) {
+			if v.Index != 0 {
+				visit(table.at(v.Index))
 			}
 		}
 	}
@@ -164,7 +166,7 @@ func (o *object) compare(low, high uintptr) {
 func (o *object) compareValues(low, high uintptr) {
 	now := unsafe.Add(o.address, low)
 	twin := runtime.DGTwin(now)
-	if equal(now, twin, high-low) {
+	if diff.Equal(now, twin, high-low) {
 		return
 	}
 
@@ -172,7 +174,7 @@ func (o *object) compareValues(low, high uintptr) {
 	w, chunk := &draft.memory, low/protocol.ChunkSize
 	before, start := len(*w), latestChange.start
 	follows := latestChange.object == o.id && latestChange.chunk == chunk && latestChange.end == before
-	if follows && (o.layout.plain || before-start < longRecord) {
+	if follows && (o.layout.plain || before-start < diff.LongRecord) {
 		*w = (*w)[:before-1]
 	} else {
 		start = before
@@ -180,7 +182,7 @@ func (o *object) compareValues(low, high uintptr) {
 	}
 
 	empty := len(*w)
-	o.encodeChanges(w, twin, low, high)
+	form.EncodeChanges(w, o, twin, low, high)
 	changed := len(*w) > empty // not if only padding differs, or what each process has for itself
 	w.Byte(protocol.ChangeEnd)
 	if !changed {

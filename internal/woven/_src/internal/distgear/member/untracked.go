@@ -3,7 +3,10 @@ package member
 // This file follows the effects of goroutines that run the program's code and have no family: finalizers, cleanups,
 // iterators, and those of net/http that read the body of a request or call a dialer. Each may work for any family.
 
-import "runtime"
+import (
+	"internal/distgear/image"
+	"runtime"
+)
 
 // These count the exposures that this process has reported, and those that the hub is known to have. If every family
 // is exposed and the two are equal, a further effect need not wait for the hub.
@@ -17,7 +20,7 @@ func exposeForUntracked(deed string) {
 		return
 	}
 
-	exposeAll("a finalizer, an iterator or the standard library has " + deed + " in " + describeCode(callerInProgram()))
+	exposeAll("a finalizer, an iterator or the standard library has " + deed + " in " + image.DescribeCaller())
 	commit()
 	reported := exposuresReported
 	awaitHub()
@@ -41,7 +44,7 @@ func finalizerEffect(deed string) {
 	}
 
 	lock()
-	if isOfProgram(callerInProgram()) {
+	if image.IsOfProgram(image.Caller()) {
 		exposeForUntracked(deed)
 	}
 	unlock()

@@ -3,6 +3,7 @@ package member
 // This file tells a user who has started members that they were of no use, and why.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/exithook"
 	"runtime"
@@ -15,7 +16,7 @@ func watchForUnusedMembers(modes string) {
 	if settings.explain {
 		renewLastWords()
 		exithook.Add(exithook.Hook{F: explainAtExit, RunOnFailure: true})
-	} else if contains(splitList(modes), protocol.ModeUnused) {
+	} else if lite.Contains(lite.SplitList(modes), protocol.ModeUnused) {
 		exithook.Add(exithook.Hook{F: reportUnusedMembers})
 	}
 }
@@ -25,7 +26,7 @@ func reportUnusedMembers() {
 	defer unlock()
 
 	// The variables are shared when the first goroutine travels.
-	if len(others) == 0 || image.shared || saidHomebound {
+	if len(others) == 0 || table.hasVariables || saidHomebound {
 		return
 	}
 

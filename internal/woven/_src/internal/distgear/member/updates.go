@@ -7,53 +7,79 @@ package member
 // update's conclusion, and waits for the last frame.
 
 import (
-	"internal/distgear/catalogue"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 )
 
-// conclusion has the records that wait.
-var conclusion protocol.Writer
+// An updateState is what the process keeps of the update that is arriving. Between two updates it is empty.
+type updateState struct {
+	conclusion protocol.Writer // the records that wait
 
-func applyUpdate(m *protocol.Message) {
-	r := &protocol.Reader{Rest: m.Body}
+	// reader is over the present frame, or the conclusion. As a local variable it would be allocated, since the
+	// form gets a pointer to it.
+	reader protocol.Reader
+}
+
+var arriving updateState
+
+// applyFrame handles an Update.
+func (u *updateState) applyFrame(m *protocol.Message) {
+	r := &u.reader
+	*r = protocol.Reader{Rest: m.Body}
 	role.followClock(int64(r.Uint()))
-	applied.Reset()
-	for len(r.Rest) > 0 {
-		if !widenings.hasMaps || !postponeRecord(r) {
-			applyRecord(r)
-		}
-	}
+	declarations.applied.Reset()
+	form.ApplyRecords(r)
 	if r.Failed {
 		fail("the hub has sent a malformed update")
 	}
 
 	if goesOn := m.Write; !goesOn {
-		replaceArrivedZones()
-		concludeWithMaps(func() { applyConclusion(m.Process, &protocol.Reader{Rest: conclusion}) })
-		conclusion = emptied(conclusion)
+		u.conclude(m.Process, u.conclusion)
+		u.conclusion = lite.Emptied(u.conclusion)
+	}
+	*r = protocol.Reader{}
+}
+
+// conclude applies the records that may let a goroutine go on.
+func (u *updateState) conclude(from uint32, records []byte) {
+	u.reader = protocol.Reader{Rest: records}
+	form.Conclude(from, &u.reader)
+
+	// All changes are in place, so goroutines that read without the lock may go on.
+	paging.side.markFilled()
+	wakeGroupsAndConditions()
+}
+
+func (nativeForm) ApplyRecords(r *protocol.Reader) {
+	for len(r.Rest) > 0 {
+		applyRecord(r)
 	}
 }
 
+func (nativeForm) Conclude(from uint32, r *protocol.Reader) {
+	for len(r.Rest) > 0 {
+		concludeRecord(from, r)
+	}
+}
+
+// applyRecord applies the next record of a frame, or puts it aside for the conclusion.
 func applyRecord(r *protocol.Reader) {
-	switch record, kind := r.Rest, r.Rest[0]; r.Byte() {
+	record := r.Rest
+	kind := r.Byte()
+	switch kind {
 	case protocol.RecordDeclare, protocol.RecordLike, protocol.RecordNext:
 		applyDeclaration(r, kind)
 	case protocol.RecordContent:
 		readObject(r).decodeContent(r)
 	case protocol.RecordMemory:
-		readObject(r).decode(r, true)
+		form.DecodeChanges(r, readObject(r), true)
 	case protocol.RecordEntries:
-		replaceArrivedZones() // a key in an interface is an object
 		readObject(r).detail.(*sharedMap).apply(r.Bytes(), r.Bytes())
-	case protocol.RecordStale:
-		readObject(r).detail.(*sharedMap).applyStale(r.Bytes(), r.Uint(), r.Bytes())
 	case protocol.RecordClear:
-		if m := readObject(r).detail.(*sharedMap); m.lazy != nil {
-			m.lazy.clear()
-		} else if m.typ != nil {
+		m := readObject(r).detail.(*sharedMap)
+		if m.typ != nil {
 			(*maps.Map)(m.address).Clear(m.typ)
-			m.zoned = nil
 		}
 	case protocol.RecordDropped:
 		collection.dropped = append(collection.dropped, r.Object())
@@ -64,7 +90,7 @@ func applyRecord(r *protocol.Reader) {
 		fallthrough
 	default:
 		skipRecordOfConclusion(r, kind)
-		conclusion = append(conclusion, record[:len(record)-len(r.Rest)]...)
+		arriving.conclusion = append(arriving.conclusion, record[:len(record)-len(r.Rest)]...)
 	}
 }
 
@@ -82,47 +108,33 @@ func skipRecordOfConclusion(r *protocol.Reader, kind byte) {
 	}
 }
 
-func applyConclusion(from uint32, r *protocol.Reader) {
-	outdated := findOutdatedWideFacts(*r)
-	for len(r.Rest) > 0 {
-		switch r.Byte() {
-		case protocol.RecordNote:
-			applyNote(from, r.Note().Body)
-		case protocol.RecordFact:
-			if o, key, value := readObject(r), r.Uint(), r.Bytes(); !outdated[len(r.Rest)] {
-				o.applyFact(key, &protocol.Reader{Rest: value})
-			}
-		case protocol.RecordValues:
-			c, _ := readChannel(r), r.Uint()
-			c.applyValues(&protocol.Reader{Rest: r.Bytes()})
-		case protocol.RecordAnswer:
-			r.Object()
-			applyQueryAnswer(r.Uint(), r.Bytes())
-		case protocol.RecordSurvey:
-			go survey()
-		case protocol.RecordDropEnd:
-			endDrop(r.Bool())
-		case protocol.RecordFreeEnd:
-			endFreeing(r.Bool())
-		}
+// concludeRecord applies the next record of a conclusion.
+func concludeRecord(from uint32, r *protocol.Reader) {
+	switch r.Byte() {
+	case protocol.RecordNote:
+		applyNote(from, r.Note().Body)
+	case protocol.RecordFact:
+		readObject(r).applyFact(r.Uint(), &protocol.Reader{Rest: r.Bytes()})
+	case protocol.RecordValues:
+		c, _ := readChannel(r), r.Uint()
+		c.applyValues(&protocol.Reader{Rest: r.Bytes()})
+	case protocol.RecordSurvey:
+		go survey()
+	case protocol.RecordDropEnd:
+		endDrop(r.Bool())
+	case protocol.RecordFreeEnd:
+		endFreeing(r.Bool())
 	}
-
-	// All changes are in place, so goroutines that read without the lock may go on.
-	paging.side.markFilled()
-	wakeGroupsAndConditions()
 }
 
 // factOfWhole is the key of a channel's buffer, of a map's being paged, and of memory's being hollow. Any
-// other is a process with waiters at a channel, one more than the address of a summed word, or a catalogue.WideKey.
+// other is a process with waiters at a channel, or one more than the address of a summed word.
 const factOfWhole = 0
 
 // applyFact applies a fact. A deleted one is empty, and so reads as zeroes.
 func (o *object) applyFact(key uint64, value *protocol.Reader) {
-	place, isWide := catalogue.PlaceOfWide(key)
 	switch c, isChannel := o.detail.(*channel); {
 	case o.kind == unknownObject:
-	case isWide:
-		o.applyWideFact(place, value)
 	case isChannel && key == factOfWhole:
 		c.applyBuffer(value)
 	case isChannel:
@@ -132,7 +144,6 @@ func (o *object) applyFact(key uint64, value *protocol.Reader) {
 	case key == factOfWhole:
 		o.applyHollow(value.Bool())
 	default:
-		o.decideWidthForToken()
 		o.applySummed(key-1, value.Byte())
 	}
 }

@@ -6,6 +6,9 @@ package member
 
 import (
 	"internal/abi"
+	"internal/distgear/diff"
+	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
@@ -19,7 +22,7 @@ func verifyBarriers() {
 	table.each(func(o *object) {
 		for low := uintptr(0); low < o.bytesOnCards(); {
 			high := min(low+runtime.DGCardSize-(uintptr(o.address)+low)%runtime.DGCardSize, o.size)
-			if p := unsafe.Add(o.address, low); !runtime.DGIsAbsent(uintptr(p)) && !equal(p, runtime.DGTwin(p), high-low) {
+			if p := unsafe.Add(o.address, low); !runtime.DGIsAbsent(uintptr(p)) && !diff.Equal(p, runtime.DGTwin(p), high-low) {
 				o.verifyRange(low, high)
 			}
 			low = high
@@ -67,11 +70,11 @@ func (o *object) describe(offset uintptr) string {
 	t := o.layout.typ
 	name, _ := runtime.DGTypeName(t)
 	path := pathTo(t, offset%t.Size())
-	if v := variableAt(o.address); v != nil && v.hasName() {
+	if v := image.VariableAt(o.address); v != nil && v.HasName() {
 		return "the variable " + v.Name + path + " (" + name + ")"
 	}
 	if offset >= t.Size() {
-		return "[]" + name + "[" + decimal(int(offset/t.Size())) + "]" + path
+		return "[]" + name + "[" + lite.Decimal(int(offset/t.Size())) + "]" + path
 	}
 	if path == "" {
 		return "a value of type " + name
@@ -83,7 +86,7 @@ func (o *object) describe(offset uintptr) string {
 func pathTo(t *abi.Type, offset uintptr) string {
 	switch t.Kind() {
 	case abi.Array:
-		return "[" + decimal(int(offset/t.Elem().Size())) + "]" + pathTo(t.Elem(), offset%t.Elem().Size())
+		return "[" + lite.Decimal(int(offset/t.Elem().Size())) + "]" + pathTo(t.Elem(), offset%t.Elem().Size())
 	case abi.Struct:
 		for _, f := range t.StructType().Fields {
 			if offset-f.Offset < f.Typ.Size() {

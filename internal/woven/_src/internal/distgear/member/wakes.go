@@ -11,6 +11,7 @@ package member
 // by themselves, so objects, memory and maps wake no process.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -23,7 +24,7 @@ var wakes struct {
 
 // wake has the next commit reach a process at once. It does not ask for that commit.
 func wake(process uint32) {
-	if process != self && !contains(wakes.processes, process) {
+	if process != self && !lite.Contains(wakes.processes, process) {
 		wakes.processes = append(wakes.processes, process)
 	}
 }

@@ -9,6 +9,6 @@ func dgOnlyThisProcess(function string) { runtime.DGOnlyThisProcess(function) }
 
 // The go command does not let this package import package member.
 //
-//go:linkname dgNoteDraw internal/distgear/member.NoteDraw
+//go:linkname dgNoteDraw internal/distgear/copies.NoteDraw
 //go:noescape
 func dgNoteDraw(drawn []byte)

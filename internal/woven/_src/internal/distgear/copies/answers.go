@@ -1,0 +1,128 @@
+package copies
+
+// This file holds back what a copy writes to sockets. Bytes leave only when the hub has confirmed all that the
+// copy had finished by then, so no client sees an answer whose cause can be lost. They also leave only while the
+// copy's lease holds: after that, others may have taken its locks, and what it has read may be stale.
+//
+// To wait for the hub in each Unlock would be simpler. But that is a round trip under every lock, where this is
+// one for all the answers that are ready together.
+
+import (
+	"internal/distgear/lite"
+	"internal/distgear/member"
+	"internal/distgear/protocol"
+	"internal/runtime/atomic"
+	"runtime"
+)
+
+// An answerGate holds back the answers of a copy. Whenever the lock is free, confirmed <= sent <= finished, and
+// mustWait is set if confirmed is behind. At most one commit is under way for the answers that wait.
+//
+// It implements member.Guard, with the method of guards.go.
+type answerGate struct {
+	// These count changes. The hub returns sent as the Count of a Sync.
+	finished, sent, confirmed uint64
+	waiting                   []*heldAnswer // by ascending need
+
+	// These are read without the lock.
+	mustWait        atomic.Bool  // confirmed is behind, or a word is just being changed
+	leaseEndsAt     atomic.Int64 // 0: the copy needs no lease
+	leaseEndsByWall atomic.Int64
+}
+
+var answers answerGate
+
+type heldAnswer struct {
+	needs     uint64
+	semaphore uint32
+}
+
+// Changed counts a change that the next commit carries.
+func (g *answerGate) Changed() {
+	g.finished++
+	g.mustWait.Store(true)
+}
+
+// ChangingWord holds answers back before the step has ended, because other goroutines load the word without the lock.
+func (g *answerGate) ChangingWord(isUnderWay bool) {
+	g.mustWait.Store(isUnderWay || g.confirmed < g.finished)
+}
+
+func holdsLease() bool {
+	end, byWall := answers.leaseEndsAt.Load(), answers.leaseEndsByWall.Load()
+	return end == 0 || runtime.DGNow() < end && (byWall == 0 || runtime.DGWallTime() < byWall)
+}
+
+// BeforeAnswer precedes a copy's write to a socket. The caller does not hold the lock.
+func BeforeAnswer() {
+	if !runtime.DGStepIsOpen() && !answers.mustWait.Load() && holdsLease() {
+		return
+	}
+
+	member.Lock()
+
+	// Within a critical section the step goes on, unless the program itself is answering.
+	if !runtime.DGHoldsSharedLock() || runtime.DGStepIsOpen() && splitsSection(true) {
+		member.FinishStep()
+	}
+	awaitConfirmation()
+	member.Unlock()
+}
+
+// awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
+func awaitConfirmation() {
+	if answers.confirmed == answers.finished && holdsLease() {
+		return
+	}
+
+	held := &heldAnswer{needs: answers.finished}
+	answers.waiting = append(answers.waiting, held)
+	commitForAnswers()
+	member.Park(&held.semaphore)
+}
+
+// commitForAnswers keeps one commit under way. The answers that become ready meanwhile share the next.
+func commitForAnswers() {
+	a := &answers
+	if len(a.waiting) > 0 && a.sent == a.confirmed && a.sent < a.finished {
+		member.CommitNow()
+	}
+}
+
+// Committed asks the hub for a confirmation. If no answer waits yet, the next one need not.
+func (g *answerGate) Committed() {
+	if g.sent < g.finished {
+		g.sent = g.finished
+		member.Send(&protocol.Message{Kind: protocol.Sync, Count: g.sent})
+	}
+}
+
+// confirm handles the hub's answer to that.
+func (g *answerGate) confirm(count uint64) {
+	g.confirmed = count
+	releaseAnswers()
+}
+
+// releaseAnswers follows a confirmation or a new lease.
+func releaseAnswers() {
+	a := &answers
+	a.mustWait.Store(a.confirmed < a.finished)
+	if holdsLease() {
+		a.waiting = lite.Filter(a.waiting, func(held *heldAnswer) bool {
+			if held.needs > a.confirmed {
+				return true
+			}
+			runtime.DGUnpark(&held.semaphore)
+			return false
+		})
+	}
+	commitForAnswers()
+}
+
+// renewLease handles a Lease, and returns it to the launcher as a receipt.
+func renewLease(m *protocol.Message) {
+	answers.leaseEndsAt.Store(int64(min(m.Count, 1<<63-1)))
+	answers.leaseEndsByWall.Store(int64(m.Key.Object))
+	member.Send(m)
+	releaseAnswers()
+}

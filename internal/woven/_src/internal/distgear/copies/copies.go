@@ -1,0 +1,55 @@
+// Package copies is what the upper half of a woven program's runtime needs only in a copy of a server. Copies run beside
+// each other, perhaps in different builds, and share the state that their roots lead to.
+//
+// Package member runs the process: the link, steps, commits, tokens and collections. It knows this package by three
+// interfaces, and member/boundary.go lists what this package may ask of it.
+//
+//   - server is the member.Server: when the copy joins, what it does with the hub's messages, and what it reports.
+//   - storedForm is the member.Form: the bytes that every build can read.
+//   - answerGate is the member.Guard: no client sees what may yet be lost.
+//
+// The lock of package member guards all variables. The functions that the standard library calls and the methods of
+// copyHalf take it themselves. The others are called with it held, and keep it unless their comments say that they may
+// release it. The rules for code below sync hold here too: see docs/internals/runtime.md.
+//
+// # Files
+//
+// The life of a copy:
+//
+//   - lifecycle.go, early_clients.go: its start and end, and when it joins; clients that come before that
+//   - join.go, spine.go, own_fields.go: how it joins; the objects that it makes at its start; the fields that stay its own
+//   - answers.go, sections.go: holding back answers; which operations split a critical section
+//   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
+//   - replaced_settings.go, digests.go, startup_values.go: naming the settings that the state replaces; comparing them; what is none
+//
+// Agreeing with other builds:
+//
+//   - catalogue.go, upgrades.go, name_clashes.go: adding types and facts; admitting a build; names that are used twice
+//   - type_names.go, symbols.go: the stored names of types; those of code and variables
+//   - constants.go, modules.go: what values mean, and whose state it is
+//   - widenings.go, wide_numbers.go, wide_objects.go, wide_maps.go: numbers that are wider than the stored ones
+//   - unknown.go: what only another build understands
+//
+// The stored form:
+//
+//   - stored_form.go, updates.go: what package member calls; the records of an update
+//   - layouts.go, forms.go: what is kept about each type and object; the places of fields
+//   - stored_encode.go, stored_pointers.go, stored_decode.go: writing memory; writing pointers; applying both
+//   - maps.go, map_keys.go: the entries of maps; telling equal keys
+//   - constant_values.go, generic_interfaces.go: pointers into the image; interfaces in closures of generic code
+//   - zones.go, zoned_keys.go, local_zone.go: knowing time zones by their content; the keys of maps that have one; time.Local
+//   - lazy_map*.go: large maps, of which a copy has the entries that it uses; begin with lazy_map.go
+//
+// Helpers:
+//
+//   - invariants.go: the checks of the verify mode
+//   - messages.go, text.go: warnings and refusals; texts
+package copies
+
+const wordSize = 8
+
+// Durations, in nanoseconds.
+const (
+	microsecond = 1000
+	millisecond = 1000 * microsecond
+)

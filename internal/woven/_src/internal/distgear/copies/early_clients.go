@@ -1,0 +1,63 @@
+package copies
+
+// This file decides what becomes of a client that reaches a copy before the copy has joined the others. Its
+// answer would come from a state that is neither shared nor stored.
+
+import (
+	"internal/distgear/member"
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+// rootPatience is how long an early client waits for the roots. A server may open one port, as for its
+// metrics, a moment before it makes them.
+const rootPatience = 3000 * millisecond
+
+// AtAccept is called before a listener waits for a client, and with hasClient when one has come.
+func AtAccept(hasClient bool) {
+	if !runtime.DGAwaitsJoin.Load() {
+		return
+	}
+
+	member.Lock()
+	defer member.Unlock()
+	joinIfReady()
+	if !hasClient || thisCopy.joining {
+		return
+	}
+
+	if thisCopy.joinPoint == "" && runtime.DGSetting(protocol.EnvMustJoin) != "" {
+		joinOrRefuseToServe()
+	} else {
+		warnOnce("this copy serves a client before it has joined the others, with a state of its own: " + whyNotJoined())
+	}
+}
+
+// BeforeSendingDatagram precedes a write to a socket that is not connected.
+func BeforeSendingDatagram() {
+	if runtime.DGAwaitsJoin.Load() {
+		thisCopy.sentDatagram.Store(true)
+	}
+}
+
+// AfterReceivingDatagram is to a server of datagrams what the return of Accept is to others.
+func AfterReceivingDatagram() {
+	if !thisCopy.sentDatagram.Load() {
+		AtAccept(true)
+	}
+}
+
+// joinOrRefuseToServe returns only when the copy has joined. It releases the lock.
+func joinOrRefuseToServe() {
+	// The wait does not end as soon as the roots exist, since the start-up may still be filling them.
+	for began := runtime.DGNow(); !thisCopy.joining && runtime.DGNow() < began+rootPatience; {
+		member.Sleep(10 * millisecond)
+	}
+
+	joinIfReady()
+	if !thisCopy.joining {
+		member.End(protocol.ExitRefused, "distgear: a client has come, and this copy cannot answer from the state that "+
+			runtime.DGSetting(protocol.EnvMustJoin)+" names: "+whyNotJoined()+"\n"+
+			"\tname only roots that the server makes before it serves; if one is meant to come later, name that moment with join: in distgear.yaml\n")
+	}
+}

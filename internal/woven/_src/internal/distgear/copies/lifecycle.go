@@ -1,0 +1,273 @@
+package copies
+
+// This file has the start and the end of a copy of a server, and decides when it joins the others.
+//
+// A copy is the home of its own goroutines. It starts as an ordinary program, because the line after a root's
+// declaration mostly fills it, and would wipe the state of all copies. It joins before it first serves.
+
+import (
+	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
+	"internal/distgear/member"
+	"internal/distgear/protocol"
+	"internal/runtime/atomic"
+	"internal/runtime/exithook"
+	"runtime"
+	"unsafe"
+)
+
+// server implements member.Server, and copyHalf receives the calls of package runtime.
+type (
+	server   struct{}
+	copyHalf struct{}
+)
+
+func init() {
+	if runtime.DGIsCopy {
+		startUp.beganAt = runtime.DGWallTime()
+		runtime.DGCopies = copyHalf{}
+		member.BecomeCopy(server{}, storedForm{}, &answers)
+	}
+}
+
+// overdueAfter is the time after which a copy says why it has not joined.
+const overdueAfter = 10_000 * millisecond
+
+// A root is a variable that the user has named.
+type root struct {
+	source  string         // its name
+	address unsafe.Pointer // nil until the program has declared it
+	typ     *abi.Type
+}
+
+// A copyState says how far the copy has come. hasBegun, joining and the end of runtime.DGAwaitsJoin follow each other
+// in this order, and none is taken back. Goroutines wait only between the last two.
+type copyState struct {
+	number    uint32 // of its process
+	unwatched string // what the program does that no barrier can watch, or ""
+
+	roots     []*root
+	joinPoint string // the user's, or empty
+	listens   bool   // the program can
+	overdueAt int64  // 0 once that is settled
+
+	hasBegun bool
+	joining  bool
+	waiting  []*uint32 // semaphores of the goroutines that wait for the join of another
+
+	// sentDatagram is set, without the lock, once the copy has sent a datagram before its join. What it receives may
+	// then be a reply.
+	sentDatagram atomic.Bool
+}
+
+var thisCopy copyState
+
+func (server) Configure(process uint32, unwatched string) {
+	configureLazyMaps()
+	configureUpgrade()
+	noteLibraryVariables()
+
+	c := &thisCopy
+	c.number, c.unwatched = process, unwatched
+	for _, entry := range lite.SplitList(runtime.DGSetting(protocol.EnvRoots)) {
+		c.roots = append(c.roots, &root{source: entry})
+	}
+	c.joinPoint = runtime.DGSetting(protocol.EnvJoin)
+	c.listens = runtime.DGLinksFunction("net.(*sysListener).listen") || runtime.DGLinksFunction("net.fileListener")
+	c.overdueAt = runtime.DGNow() + overdueAfter
+	runtime.DGAwaitsJoin.Store(true)
+
+	// Stored times have readings of the monotonic clock, which must stay comparable after all copies were gone.
+	*runtime.DGClockStart = runtime.DGNow() - runtime.DGWallTime()
+
+	exithook.Add(exithook.Hook{RunOnFailure: true, F: leaveCopies})
+}
+
+func (server) Handle(m *protocol.Message) {
+	switch m.Kind {
+	case protocol.Names:
+		handleNames(m)
+	case protocol.Enter:
+		joining.beginTurn(m.Body)
+	case protocol.Lease:
+		renewLease(m)
+	case protocol.Sync:
+		answers.confirm(m.Count)
+	}
+}
+
+func (server) Watch(now int64) {
+	sayIfClockWasSet()
+	sayIfOverdue(now)
+}
+
+func handleNames(m *protocol.Message) {
+	applyNames(m)
+	if admission.isGranted {
+		refuseState(conflictsOfFacts()) // before the changes that rely on them
+	}
+
+	// The first Names is all that a comparison needs, so the program never begins.
+	if !thisCopy.hasBegun && runtime.DGSetting(protocol.EnvCompare) != "" {
+		compareAndExit()
+	}
+	thisCopy.hasBegun = true
+}
+
+// leaveCopies runs when main returns or os.Exit is called. An exit within a critical section undoes that.
+func leaveCopies() {
+	runtime.DGStopIfDying()
+	member.Lock()
+	defer member.Unlock()
+
+	if !runtime.DGHoldsSharedLock() {
+		member.FinishStep()
+	}
+	if answers.confirmed < answers.finished {
+		awaitConfirmation()
+	}
+
+	for _, r := range thisCopy.roots {
+		if c := r.channel(); !thisCopy.joining && c != nil && len(*(*chan struct{})(unsafe.Pointer(&c))) > 0 {
+			fail("this copy ends before it has joined the others, so what it has sent on " + r.source +
+				" reaches nobody; name an earlier moment with join: in distgear.yaml")
+		}
+	}
+}
+
+func (copyHalf) NoteRoot(source string, variable any, isResult bool) {
+	member.Lock()
+	defer member.Unlock()
+
+	for _, r := range thisCopy.roots {
+		if r.source != source {
+			continue
+		}
+		if r.address != nil {
+			fail("the root " + source + " is made a second time, in " + image.DescribeCaller() + "; name a variable that exists once")
+		}
+		pointer := (*abi.EmptyInterface)(unsafe.Pointer(&variable))
+		r.address, r.typ = pointer.Data, pointer.Type.Elem()
+		if t, _ := unwrap(r.typ, r.address); isResult && t.Kind() != abi.Interface && !isReference(t) {
+			fail("the root " + source + " returns a value that its caller copies; name the variable that keeps it")
+		}
+	}
+}
+
+func isReference(t *abi.Type) bool {
+	return t.Kind() == abi.Pointer || t.Kind() == abi.Map || t.Kind() == abi.Chan
+}
+
+// exists reports whether the program has made the root. A map may stay nil until its first use.
+func (r *root) exists() bool {
+	if r.address == nil {
+		return false
+	}
+	kind := r.typ.Kind()
+	return kind != abi.Pointer && kind != abi.Interface && kind != abi.Chan || *(*unsafe.Pointer)(r.address) != nil
+}
+
+func (r *root) channel() unsafe.Pointer {
+	if r.exists() && r.typ.Kind() == abi.Chan {
+		return *(*unsafe.Pointer)(r.address)
+	}
+	return nil
+}
+
+// missingRoot returns a root that does not exist yet, or nil.
+func missingRoot() *root {
+	for _, r := range thisCopy.roots {
+		if !r.exists() {
+			return r
+		}
+	}
+	return nil
+}
+
+func (copyHalf) AtJoinPoint() {
+	member.Lock()
+	defer member.Unlock()
+
+	for _, r := range thisCopy.roots {
+		if r.address == nil {
+			fail("the root " + r.source + " does not exist yet at " + thisCopy.joinPoint + "; name a later moment with join: in distgear.yaml")
+		}
+	}
+	joinOnce()
+}
+
+// AtGoStatement lets a program join that is no server. Servers start goroutines long before they are set up.
+func (copyHalf) AtGoStatement(pc uintptr) {
+	member.Lock()
+	if !thisCopy.listens && image.IsOfProgram(pc) {
+		joinIfReady()
+	}
+	member.Unlock()
+}
+
+// AtWait lets a copy join that would wait at a root for other copies.
+func (copyHalf) AtWait(channel unsafe.Pointer) {
+	member.Lock()
+	for _, r := range thisCopy.roots {
+		if r.channel() == channel {
+			joinIfReady()
+		}
+	}
+	member.Unlock()
+}
+
+// joinIfReady may release the lock.
+func joinIfReady() {
+	if thisCopy.joining || thisCopy.joinPoint == "" && missingRoot() == nil {
+		joinOnce()
+	}
+}
+
+// joinOnce returns when the copy has joined. It may release the lock.
+func joinOnce() {
+	switch c := &thisCopy; {
+	case !runtime.DGAwaitsJoin.Load():
+	case c.joining:
+		done := new(uint32)
+		c.waiting = append(c.waiting, done)
+		member.Park(done)
+	default:
+		c.joining = true
+		warnOfEventLoop()
+		joining.join()
+		runtime.DGAwaitsJoin.Store(false)
+		for _, done := range c.waiting {
+			runtime.DGUnpark(done)
+		}
+	}
+}
+
+// warnOfEventLoop reports a server that can serve without package net, where answers wait.
+func warnOfEventLoop() {
+	if runtime.DGLinksFunction("golang.org/x/sys/unix.Accept") || runtime.DGLinksFunction("syscall.EpollWait") {
+		warnOnce("this program can serve clients by raw system calls. Such answers do not wait for the hub, so they may be stale, or their cause lost")
+	}
+}
+
+func sayIfOverdue(now int64) {
+	if c := &thisCopy; !c.joining && c.overdueAt != 0 && now > c.overdueAt {
+		c.overdueAt = 0
+		warnOnce("this copy has not joined the others yet, and shares nothing so far: " + whyNotJoined())
+	}
+}
+
+func whyNotJoined() string {
+	const advice = "; join: in distgear.yaml names another moment"
+	switch missing := missingRoot(); {
+	case thisCopy.joinPoint != "":
+		return "it has not reached " + thisCopy.joinPoint + advice
+	case missing != nil && missing.address == nil:
+		return "the program has not made the root " + missing.source
+	case missing != nil:
+		return "the root " + missing.source + " is nil" + advice
+	case thisCopy.listens:
+		return "it joins at its first Accept" + advice
+	}
+	return "it joins at its first go statement" + advice
+}

@@ -1,0 +1,238 @@
+package copies
+
+// This file lists the objects of a copy's spine, with the paths by which all copies know them.
+
+import (
+	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/lite"
+	"internal/distgear/member"
+	"internal/distgear/protocol"
+	"internal/distgear/spine"
+	"internal/distgear/typeinfo"
+	"runtime"
+	"unsafe"
+)
+
+// mostSpineElements is the length of the longest array whose elements belong to the spine.
+const mostSpineElements = 1024
+
+// A spineObject is an object that this copy has made during its start, and that every other copy makes too.
+// The copy keeps it for good: the hub could not send its own fields again.
+type spineObject struct {
+	path, name string // in the state, and for the user
+	start      unsafe.Pointer
+	isVariable bool
+	needsLock  bool // a change without a shared lock ends the copy
+	fields     []spineField
+	shared     *member.Object // nil until the join, and after it if the state has something else in its place
+}
+
+// A spineField is a shared field of a spineObject, or the whole of one that is no struct of the spine.
+type spineField struct {
+	path, name string // the path begins at the object
+	address    unsafe.Pointer
+	target     *spineObject // what it points to, or nil
+	typ        *abi.Type
+	owner      *abi.Type // the struct whose field has the name, or nil if a root has it
+	index      int       // of that field
+	isListed   bool      // the user has said that it is shared
+	isNew      bool      // the state has no value for it
+
+	// Digests of its value at this copy's start: see replaced_settings.go.
+	first, whole  uint64
+	texts         uint64 // 0 unless it may be a credential
+	isReadable    bool   // whole covers all of the value
+	variesByStart bool
+	adoptsDigest  bool // the state lacks the whole digest, and gets this copy's
+}
+
+type spineLock struct {
+	name    string
+	address unsafe.Pointer
+	kind    typeinfo.LockKind
+}
+
+type typedAddress struct {
+	typ     *abi.Type
+	address uintptr
+}
+
+// A spineListing has the spine as it was at the join, and is constant afterwards. Each object comes behind one that leads
+// to it, and is in byStart.
+type spineListing struct {
+	objects []*spineObject
+	byStart map[unsafe.Pointer]*spineObject
+	locks   []spineLock
+	visited map[typedAddress]bool
+}
+
+var ownSpine spineListing
+
+// listSpine begins anew. The world is stopped.
+func listSpine() {
+	s := &ownSpine
+	s.objects, s.locks = nil, nil
+	s.byStart, s.visited = map[unsafe.Pointer]*spineObject{}, map[typedAddress]bool{}
+
+	// The variables come first: one that another root points to must still be known by its own name.
+	for _, r := range thisCopy.roots {
+		v := addSpineObject(r.source, r.address)
+		if v == nil {
+			fail("the root " + r.source + " has no content that copies could share")
+		}
+		v.path, v.isVariable, v.needsLock = r.storedName(), true, true
+		restoreType(r.address, r.typ)
+	}
+	for _, r := range thisCopy.roots {
+		isListed := lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvShared)), r.source)
+		s.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ, isListed: isListed})
+	}
+}
+
+// addSpineObject returns the entry for the object around p, or nil if that is a constant or has no size.
+func addSpineObject(name string, p unsafe.Pointer) *spineObject {
+	start := startOfObject(p)
+	s := ownSpine.byStart[start]
+	if s == nil && start != nil {
+		s = &spineObject{name: name, start: start}
+		ownSpine.objects, ownSpine.byStart[start] = append(ownSpine.objects, s), s
+	}
+	return s
+}
+
+func startOfObject(p unsafe.Pointer) unsafe.Pointer {
+	if v := image.VariableAt(p); v != nil {
+		return v.Address
+	}
+	return runtime.DGFind(p).Start
+}
+
+// addValue adds a value that lies in the object, and what it points to.
+func (s *spineObject) addValue(v spineField) {
+	t, key := v.typ, typedAddress{v.typ, uintptr(v.address)}
+	if t.Size() == 0 || ownSpine.visited[key] {
+		return
+	}
+	ownSpine.visited[key] = true
+
+	switch {
+	case isOfSpine(t):
+		s.needsLock = true
+		for i, f := range t.StructType().Fields {
+			if verdict := ownership.plan.Verdict(spineType(t), i); !verdict.Own && !f.Name.IsBlank() {
+				s.addValue(spineField{
+					path: v.path + "." + storedNameOfField(t, i), name: verdict.Name, owner: t, index: i,
+					address: unsafe.Add(v.address, f.Offset), typ: f.Typ, isListed: verdict.Listed,
+				})
+			}
+		}
+
+	case t.Kind() == abi.Array && (t.Pointers() || isOfSpine(elementOf(t))) && t.Size()/elementOf(t).Size() <= mostSpineElements:
+		for i := range t.Len() {
+			element := v
+			element.path, element.typ = v.path+"["+lite.Decimal(i)+"]", t.Elem()
+			element.address = unsafe.Add(v.address, uintptr(i)*t.Elem().Size())
+			s.addValue(element)
+		}
+
+	default:
+		eachLockIn(t, v.address, func(lock unsafe.Pointer, kind typeinfo.LockKind) { addSpineLock(v.name, lock, kind) })
+		v.target = followSpine(v)
+		s.fields = append(s.fields, v)
+	}
+}
+
+func addSpineLock(name string, address unsafe.Pointer, kind typeinfo.LockKind) {
+	if key := (typedAddress{nil, uintptr(address)}); !ownSpine.visited[key] {
+		ownSpine.visited[key] = true
+		ownSpine.locks = append(ownSpine.locks, spineLock{name, address, kind})
+	}
+}
+
+// followSpine adds and returns the object that a field points to, if there is one.
+func followSpine(v spineField) *spineObject {
+	t, p := v.typ, v.address
+	if typeinfo.QualifiedName(t) == "sync.Cond" {
+		locker := t.StructType().Fields[typeinfo.FieldAt(t, 0)]
+		t = locker.Typ
+	}
+	t, p = unwrap(t, p)
+	if !isReference(t) || t.Kind() == abi.Pointer && t.Elem() == zones.typ {
+		return nil // a graft would change a zone for all its users
+	}
+
+	v.address, v.typ = *(*unsafe.Pointer)(p), t.Elem()
+	target := addSpineObject(v.name, v.address)
+	switch {
+	case target == nil:
+	case t.Kind() == abi.Pointer:
+		restoreType(v.address, v.typ)
+		v.path = target.enter(v)
+		target.addValue(v)
+	default:
+		target.needsLock = true
+	}
+	return target
+}
+
+// enter returns the path of a value within the object. If the value is a field of a struct that is not shared
+// for another reason, the other fields of that stay each copy's own.
+func (s *spineObject) enter(v spineField) (path string) {
+	t := runtime.DGFind(s.start).Type
+	if variable := image.VariableAt(s.start); variable != nil {
+		t = variable.Type
+	}
+
+	for offset := uintptr(v.address) - uintptr(s.start); t != nil; {
+		if offset >= t.Size() {
+			path, offset = path+"["+lite.Decimal(int(offset/t.Size()))+"]", offset%t.Size()
+		}
+
+		switch {
+		case t != v.typ && t.Kind() == abi.Array:
+			t = t.Elem()
+		case t != v.typ && t.Kind() == abi.Struct && typeinfo.FieldAt(t, offset) >= 0:
+			i := typeinfo.FieldAt(t, offset)
+			if outer := spineType(t); outer.Origin != spine.Library && !isOfSpine(t) && !ownership.plan.IsData(outer) {
+				ownership.enclosing[t] = append(ownership.enclosing[t], i)
+			}
+			f := t.StructType().Fields[i]
+			path, t, offset = path+"."+storedNameOfField(t, i), f.Typ, offset-f.Offset
+		default:
+			return path
+		}
+	}
+	return path
+}
+
+// assignPaths gives a path to the objects that have none, if it is acceptable. Several may lead to one object, and
+// builds that order their fields differently find another one first.
+func assignPaths(acceptable func(path string) bool) {
+	for again := true; again; {
+		again = false
+		for _, s := range ownSpine.objects {
+			for _, f := range s.fields {
+				if path := s.path + f.path + "*"; s.path != "" && f.target != nil && f.target.path == "" && acceptable(path) {
+					f.target.path, again = path, true
+				}
+			}
+		}
+	}
+}
+
+// eachLockIn visits the locks that lie within a value.
+func eachLockIn(t *abi.Type, p unsafe.Pointer, visit func(lock unsafe.Pointer, kind typeinfo.LockKind)) {
+	switch kind := typeinfo.LockKindOf(t); {
+	case kind != typeinfo.NoLock:
+		visit(p, kind)
+	case t.Kind() == abi.Struct:
+		for _, f := range t.StructType().Fields {
+			eachLockIn(f.Typ, unsafe.Add(p, f.Offset), visit)
+		}
+	case t.Kind() == abi.Array && !typeinfo.IsNumberOrBool(t.Elem().Kind()):
+		for i := range uintptr(t.Len()) {
+			eachLockIn(t.Elem(), unsafe.Add(p, i*t.Elem().Size()), visit)
+		}
+	}
+}
