@@ -4,7 +4,8 @@
 // There are three kinds of source:
 //
 //   - _src is laid out like GOROOT/src. It has the files that are added to Go's compiler, runtime and
-//     library, and package member. They compile only within the woven GOROOT.
+//     library, and the packages of the upper half, member and copies. They compile only within the
+//     woven GOROOT.
 //   - The other folders are ordinary pure packages with unit tests. They are copied to
 //     GOROOT/src/internal/distgear, and lie below package sync there. They may import each other. Package asm
 //     goes into the assembler.

@@ -1,7 +1,7 @@
 package check
 
 // This file lists the calls of the standard library that split a critical section. It follows the rule of a running
-// copy, in member/sections.go: what the library does for its own ends, as when it reads a request, splits none.
+// copy, in copies/sections.go: what the library does for its own ends, as when it reads a request, splits none.
 
 import (
 	"go/ast"

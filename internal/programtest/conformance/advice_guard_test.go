@@ -60,7 +60,7 @@ func TestAdvice_EachMessageHasACase(t *testing.T) {
 	namesSetting := regexp.MustCompile(`\b(roots|shared|join|unlocked):|in own:|; name (a|the|what) |with -home`)
 
 	seen := 0
-	for file, function := range functionsIn(t, "../../woven/_src/internal/distgear/member/*.go") {
+	for file, function := range functionsIn(t, "../../woven/_src/internal/distgear/*/*.go") {
 		if text := textIn(function); namesSetting.MatchString(text) {
 			seen++
 			if !slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(text, phrase) }) {

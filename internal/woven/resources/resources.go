@@ -145,6 +145,7 @@ var table = []struct {
 	{"internal/sync.*", Row{NoSettings: true}},
 	{"runtime.*", Row{NoSettings: true}},
 	{"internal/distgear/member.*", Row{NoSettings: true}},
+	{"internal/distgear/copies.*", Row{NoSettings: true}},
 	{"os.*", Row{NoSettings: true}},
 	{"internal/poll.*", Row{NoSettings: true}},
 	{"context.*", Row{NoSettings: true}},

@@ -48,14 +48,14 @@ func (g *answerGate) ChangingWord(isUnderWay bool) {
 	g.mustWait.Store(isUnderWay || g.confirmed < g.finished)
 }
 
-func holdsLease() bool {
-	end, byWall := answers.leaseEndsAt.Load(), answers.leaseEndsByWall.Load()
+func (g *answerGate) holdsLease() bool {
+	end, byWall := g.leaseEndsAt.Load(), g.leaseEndsByWall.Load()
 	return end == 0 || runtime.DGNow() < end && (byWall == 0 || runtime.DGWallTime() < byWall)
 }
 
 // BeforeAnswer precedes a copy's write to a socket. The caller does not hold the lock.
 func BeforeAnswer() {
-	if !runtime.DGStepIsOpen() && !answers.mustWait.Load() && holdsLease() {
+	if !runtime.DGStepIsOpen() && !answers.mustWait.Load() && answers.holdsLease() {
 		return
 	}
 
@@ -65,26 +65,25 @@ func BeforeAnswer() {
 	if !runtime.DGHoldsSharedLock() || runtime.DGStepIsOpen() && splitsSection(true) {
 		member.FinishStep()
 	}
-	awaitConfirmation()
+	answers.awaitConfirmation()
 	member.Unlock()
 }
 
 // awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
-func awaitConfirmation() {
-	if answers.confirmed == answers.finished && holdsLease() {
+func (g *answerGate) awaitConfirmation() {
+	if g.confirmed == g.finished && g.holdsLease() {
 		return
 	}
 
-	held := &heldAnswer{needs: answers.finished}
-	answers.waiting = append(answers.waiting, held)
-	commitForAnswers()
+	held := &heldAnswer{needs: g.finished}
+	g.waiting = append(g.waiting, held)
+	g.commitIfIdle()
 	member.Park(&held.semaphore)
 }
 
-// commitForAnswers keeps one commit under way. The answers that become ready meanwhile share the next.
-func commitForAnswers() {
-	a := &answers
-	if len(a.waiting) > 0 && a.sent == a.confirmed && a.sent < a.finished {
+// commitIfIdle keeps one commit under way. The answers that become ready meanwhile share the next.
+func (g *answerGate) commitIfIdle() {
+	if len(g.waiting) > 0 && g.sent == g.confirmed && g.sent < g.finished {
 		member.CommitNow()
 	}
 }
@@ -100,29 +99,28 @@ func (g *answerGate) Committed() {
 // confirm handles the hub's answer to that.
 func (g *answerGate) confirm(count uint64) {
 	g.confirmed = count
-	releaseAnswers()
+	g.release()
 }
 
-// releaseAnswers follows a confirmation or a new lease.
-func releaseAnswers() {
-	a := &answers
-	a.mustWait.Store(a.confirmed < a.finished)
-	if holdsLease() {
-		a.waiting = lite.Filter(a.waiting, func(held *heldAnswer) bool {
-			if held.needs > a.confirmed {
+// release follows a confirmation or a new lease.
+func (g *answerGate) release() {
+	g.mustWait.Store(g.confirmed < g.finished)
+	if g.holdsLease() {
+		g.waiting = lite.Filter(g.waiting, func(held *heldAnswer) bool {
+			if held.needs > g.confirmed {
 				return true
 			}
 			runtime.DGUnpark(&held.semaphore)
 			return false
 		})
 	}
-	commitForAnswers()
+	g.commitIfIdle()
 }
 
 // renewLease handles a Lease, and returns it to the launcher as a receipt.
-func renewLease(m *protocol.Message) {
-	answers.leaseEndsAt.Store(int64(min(m.Count, 1<<63-1)))
-	answers.leaseEndsByWall.Store(int64(m.Key.Object))
+func (g *answerGate) renewLease(m *protocol.Message) {
+	g.leaseEndsAt.Store(int64(min(m.Count, 1<<63-1)))
+	g.leaseEndsByWall.Store(int64(m.Key.Object))
 	member.Send(m)
-	releaseAnswers()
+	g.release()
 }

@@ -29,17 +29,17 @@ var clocks clockWatch
 // readClock returns the time of the monotonic clock, as package time has it.
 func readClock() int64 { return runtime.DGNow() - *runtime.DGClockStart }
 
-// sayIfClockWasSet is a part of Watch.
-func sayIfClockWasSet() {
+// sayIfSet is a part of Watch.
+func (w *clockWatch) sayIfSet() {
 	// The process may stand still between two readings.
 	clock, wall := readClock(), runtime.DGWallTime()
-	if clocks.saidWasSet || readClock()-clock > toleratedError/2 {
+	if w.saidWasSet || readClock()-clock > toleratedError/2 {
 		return
 	}
 
 	// The other copies may have moved this one's clock, either away from its wall clock or to the right time.
-	if off := distance(clock, wall); off > toleratedError && distance(clock-clocks.movedBy, wall) > toleratedError {
-		clocks.saidWasSet = true
+	if off := distance(clock, wall); off > toleratedError && distance(clock-w.movedBy, wall) > toleratedError {
+		w.saidWasSet = true
 		warnOnce("the clock of this machine was set, or the machine was suspended, since this copy started. The copy keeps its former time, " +
 			"which is off by " + inSeconds(off) + ", and so are the ages of the times that it shares; restart it")
 	}

@@ -13,7 +13,7 @@ import (
 // addConstants follows the definition of a type. One without constants is compared too: it may have had some.
 func (a *amendment) addConstants(t *abi.Type) {
 	name := typeinfo.QualifiedName(t)
-	if _, pkg := runtime.DGTypeName(t); moduleOf(pkg) == "" || typeIndex.locals[t] != "" || !typeinfo.IsNumberOrBool(t.Kind()) && t.Kind() != abi.String {
+	if _, pkg := runtime.DGTypeName(t); ownership.moduleOf(pkg) == "" || typeIndex.locals[t] != "" || !typeinfo.IsNumberOrBool(t.Kind()) && t.Kind() != abi.String {
 		return
 	}
 
@@ -28,7 +28,7 @@ func (a *amendment) addConstants(t *abi.Type) {
 func (a *amendment) addPlainConstants() {
 	own := &catalogue.Constants{Type: catalogue.PlainType}
 	for _, k := range catalogue.ParseConstants(catalogue.PlainType, false, typeIndex.constants) {
-		if module := moduleOf(k.Package()); module != "" && ownership.modules[module] == spine.Program {
+		if module := ownership.moduleOf(k.Package()); module != "" && ownership.modules[module] == spine.Program {
 			k.Name = upgradeRules.StoredName(k.Name)
 			own.All = append(own.All, k)
 		}

@@ -20,7 +20,8 @@
 //   - join.go, spine.go, own_fields.go: how it joins; the objects that it makes at its start; the fields that stay its own
 //   - answers.go, sections.go: holding back answers; which operations split a critical section
 //   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
-//   - replaced_settings.go, digests.go, startup_values.go: naming the settings that the state replaces; comparing them; what is none
+//   - replaced_settings.go, digests.go: naming the settings that the state replaces; comparing them
+//   - startup_values.go: values that differ at each start, and are no settings
 //
 // Agreeing with other builds:
 //

@@ -115,7 +115,7 @@ func (d *digester) addNumber(path uint64, t *abi.Type, p unsafe.Pointer) {
 	copy(lite.BytesAt(unsafe.Pointer(&words), t.Size()), lite.BytesAt(p, t.Size()))
 
 	switch kind := t.Kind(); {
-	case hasDrawnBytes(unsafe.String((*byte)(p), t.Size())), t.Size() == wordSize && isTimestampOfStart(int64(words[0])):
+	case startUp.hasDrawnBytes(unsafe.String((*byte)(p), t.Size())), t.Size() == wordSize && startUp.isTimestamp(int64(words[0])):
 		d.addVarying(path)
 		return
 	case abi.Int <= kind && kind <= abi.Int32:
@@ -132,14 +132,14 @@ func (d *digester) addText(path uint64, text string) {
 	if hasOnlyZeroes(text) {
 		return
 	}
-	if hasDrawnBytes(text) {
+	if startUp.hasDrawnBytes(text) {
 		d.addVarying(path)
 		return
 	}
 
 	// The text around a random word may still be a setting.
 	for {
-		before, after, found := cutDrawnWord(text)
+		before, after, found := startUp.cutDrawnWord(text)
 		path = mixText(path, before)
 		if !found {
 			d.sum += path
@@ -203,7 +203,7 @@ func (d *digester) addElements(path uint64, element *abi.Type, start unsafe.Poin
 	case element.Kind() == abi.Uint8:
 		d.addText(path, bytes)
 	case typeinfo.IsNumberOrBool(element.Kind()) && hasOnlyZeroes(bytes):
-	case typeinfo.IsNumberOrBool(element.Kind()) && hasDrawnBytes(bytes): // as in a big.Int
+	case typeinfo.IsNumberOrBool(element.Kind()) && startUp.hasDrawnBytes(bytes): // as in a big.Int
 		d.addVarying(path)
 	default:
 		for i := range count {
@@ -379,7 +379,7 @@ func (d *digester) addTime(path uint64, t *timeWords) {
 	const hasMonotonic, nanoseconds, secondsUntil1970 = 1 << 63, 1<<30 - 1, 62135596800
 
 	// A certificate that was issued a moment ago is still a setting.
-	if t.wall&hasMonotonic != 0 || !d.isOfKey && isTimestampOfStart(t.seconds-secondsUntil1970) {
+	if t.wall&hasMonotonic != 0 || !d.isOfKey && startUp.isTimestamp(t.seconds-secondsUntil1970) {
 		d.addVarying(path)
 		return
 	}

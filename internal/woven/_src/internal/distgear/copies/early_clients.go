@@ -21,15 +21,15 @@ func AtAccept(hasClient bool) {
 
 	member.Lock()
 	defer member.Unlock()
-	joinIfReady()
+	thisCopy.joinIfReady()
 	if !hasClient || thisCopy.joining {
 		return
 	}
 
 	if thisCopy.joinPoint == "" && runtime.DGSetting(protocol.EnvMustJoin) != "" {
-		joinOrRefuseToServe()
+		thisCopy.joinOrRefuseToServe()
 	} else {
-		warnOnce("this copy serves a client before it has joined the others, with a state of its own: " + whyNotJoined())
+		warnOnce("this copy serves a client before it has joined the others, with a state of its own: " + thisCopy.whyNotJoined())
 	}
 }
 
@@ -48,16 +48,16 @@ func AfterReceivingDatagram() {
 }
 
 // joinOrRefuseToServe returns only when the copy has joined. It releases the lock.
-func joinOrRefuseToServe() {
+func (c *copyState) joinOrRefuseToServe() {
 	// The wait does not end as soon as the roots exist, since the start-up may still be filling them.
-	for began := runtime.DGNow(); !thisCopy.joining && runtime.DGNow() < began+rootPatience; {
+	for began := runtime.DGNow(); !c.joining && runtime.DGNow() < began+rootPatience; {
 		member.Sleep(10 * millisecond)
 	}
 
-	joinIfReady()
-	if !thisCopy.joining {
+	c.joinIfReady()
+	if !c.joining {
 		member.End(protocol.ExitRefused, "distgear: a client has come, and this copy cannot answer from the state that "+
-			runtime.DGSetting(protocol.EnvMustJoin)+" names: "+whyNotJoined()+"\n"+
+			runtime.DGSetting(protocol.EnvMustJoin)+" names: "+c.whyNotJoined()+"\n"+
 			"\tname only roots that the server makes before it serves; if one is meant to come later, name that moment with join: in distgear.yaml\n")
 	}
 }

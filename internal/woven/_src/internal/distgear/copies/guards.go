@@ -40,7 +40,7 @@ func refuseUnlockedChange(o *member.Object, offset, pc uintptr) {
 		what = s.name
 		for _, f := range s.fields {
 			if offset-offsetIn(o, f.address) < f.typ.Size() {
-				what, mayBeStatistic = f.name, typeinfo.IsNumberOrBool(f.typ.Kind()) && !isNameOfRoot(f.name)
+				what, mayBeStatistic = f.name, typeinfo.IsNumberOrBool(f.typ.Kind()) && !thisCopy.isNameOfRoot(f.name)
 			}
 		}
 	}
@@ -61,8 +61,8 @@ func refuseUnlockedChange(o *member.Object, offset, pc uintptr) {
 		"\tNo setting helps with state that one goroutine owns without a lock, because each copy has that goroutine.")
 }
 
-func isNameOfRoot(name string) bool {
-	for _, r := range thisCopy.roots {
+func (c *copyState) isNameOfRoot(name string) bool {
+	for _, r := range c.roots {
 		if r.source == name {
 			return true
 		}
@@ -121,14 +121,14 @@ func discardSeed(t *abi.Type, p unsafe.Pointer) {
 
 // judgeNewData precedes the sharing of an object that a pointer leads to.
 func judgeNewData(p unsafe.Pointer) {
-	warnIfOfVariable(p)
+	symbols.warnIfOfVariable(p)
 	if joining.discarded != nil {
-		refuseDiscarded(p)
+		joining.refuseDiscarded(p)
 	}
 }
 
-func refuseDiscarded(p unsafe.Pointer) {
-	if t := joining.discarded[startOfObject(p)]; t != nil {
+func (j *joinState) refuseDiscarded(p unsafe.Pointer) {
+	if t := j.discarded[startOfObject(p)]; t != nil {
 		refuseState([]string{"a " + storedName(t) + " of this copy's start-up is reachable from a new root or field, but the stored objects replace it; " +
 			"leave the new one empty at the start, and fill it later under its lock"})
 	}

@@ -44,31 +44,31 @@ func (j *joinState) makesLazy(size uintptr) bool { return j.lazyFrom != 0 && siz
 func (j *joinState) join() {
 	refuseState([]string{thisCopy.unwatched})
 	readLocalZone()
-	indexTypes()
-	indexCode()
+	typeIndex.fill()
+	symbols.indexCode()
 
 	// Goroutines may be changing the spine, so it is read again once its locks are held.
 	runtime.DGWithWorldStopped(func() {
-		planOwnFields()
-		listSpine()
+		ownership.make()
+		ownSpine.list()
 	})
 	locks := ownSpine.locks
 	takeLocks(locks)
 	runtime.DGWithWorldStopped(func() {
-		listSpine()
-		digestSpine()
+		ownSpine.list()
+		ownSpine.digest()
 	})
 
 	// Copies join one after the other, or two could each take itself for the first.
 	member.Send(&protocol.Message{Kind: protocol.Enter})
 	member.Flush()
-	member.Park(&joining.hasTurn)
+	member.Park(&j.hasTurn)
 
-	noteSentinels()
-	admitBuild()
-	fetchRoots()
-	graftSpine()
-	shareNewParts()
+	symbols.noteSentinels()
+	admission.admit()
+	j.fetchRoots()
+	j.graftSpine()
+	j.shareNewParts()
 	recordDrops()
 
 	// The first answer must wait for this commit. The hub gives the next copy its turn behind it.
@@ -76,7 +76,7 @@ func (j *joinState) join() {
 	member.CommitJoin()
 	member.Send(&protocol.Message{Kind: protocol.Enter, Write: true})
 	member.Flush()
-	joining.stored, joining.discarded = nil, nil
+	j.stored, j.discarded = nil, nil
 	freeLocks(locks)
 }
 
@@ -120,33 +120,33 @@ func freeLocks(locks []spineLock) {
 
 // beginTurn handles the hub's Enter.
 func (j *joinState) beginTurn(body []byte) {
-	joining.stored = map[string]protocol.Root{}
+	j.stored = map[string]protocol.Root{}
 	for r := (protocol.Reader{Rest: append([]byte(nil), body...)}); len(r.Rest) > 0; {
 		stored := r.Root()
-		joining.stored[stored.Path] = stored
+		j.stored[stored.Path] = stored
 	}
-	runtime.DGUnpark(&joining.hasTurn)
+	runtime.DGUnpark(&j.hasTurn)
 }
 
 // fetchRoots releases the lock, and returns when this copy holds the stored roots.
-func fetchRoots() {
+func (j *joinState) fetchRoots() {
 	// Of several paths to an object, one that the state knows comes first.
-	assignPaths(func(path string) bool { return joining.stored[path].Object != 0 })
-	assignPaths(func(string) bool { return true })
+	ownSpine.assignPaths(func(path string) bool { return j.stored[path].Object != 0 })
+	ownSpine.assignPaths(func(string) bool { return true })
 
-	joining.pairs = map[uint64]*spineObject{}
+	j.pairs = map[uint64]*spineObject{}
 	var w protocol.Writer
 	for _, s := range ownSpine.objects {
-		if stored, found := joining.stored[s.path]; found {
-			joining.pairs[stored.Object] = s
+		if stored, found := j.stored[s.path]; found {
+			j.pairs[stored.Object] = s
 			if s.isVariable {
 				w.Record(protocol.RecordHold, stored.Object)
 			}
 		}
 	}
 
-	if !mayWidenArrays() {
-		joining.lazyFrom = member.AcceptLazyArrays()
+	if !widenings.mayWidenArrays() {
+		j.lazyFrom = member.AcceptLazyArrays()
 	}
 	member.SendRecords(w)
 	member.AwaitHub()
@@ -154,18 +154,18 @@ func fetchRoots() {
 
 // placeForPointers returns the address at which the program is to find a stored object.
 func (j *joinState) placeForPointers(o *member.Object) unsafe.Pointer {
-	if joining.pairs != nil {
-		if s := joining.pairs[o.ID()]; s != nil {
+	if j.pairs != nil {
+		if s := j.pairs[o.ID()]; s != nil {
 			return s.start
 		}
 	}
 	return o.Address()
 }
 
-func graftSpine() {
+func (j *joinState) graftSpine() {
 	// An object that has not arrived was replaced after the first copy's start, so nothing leads to it any more.
 	var reasons []string
-	for id, s := range joining.pairs {
+	for id, s := range j.pairs {
 		s.shared = member.Find(id)
 		if s.shared != nil && !s.matchesStored() {
 			reasons = append(reasons, s.name+" holds another type, or a channel of another capacity, than in the state")
@@ -173,10 +173,10 @@ func graftSpine() {
 	}
 	refuseState(reasons)
 
-	joining.discarded = map[unsafe.Pointer]*abi.Type{}
-	successors := findSuccessors()
+	j.discarded = map[unsafe.Pointer]*abi.Type{}
+	successors := ownSpine.findSuccessors()
 	for _, s := range ownSpine.objects {
-		stored, found := joining.stored[s.path]
+		stored, found := j.stored[s.path]
 		s.compareFields(stored.Fields, successors[s])
 		if s.shared != nil {
 			s.discardSeeds()
@@ -191,7 +191,7 @@ func graftSpine() {
 			}
 		}
 	})
-	joining.pairs = nil
+	j.pairs = nil
 }
 
 // matchesStored reports whether the stored object can be grafted onto this one.
@@ -267,7 +267,7 @@ func (s *spineObject) nextNewField(from uintptr) (start, end uintptr) {
 }
 
 // shareNewParts adds to the draft the roots and fields that the state lacks, and their records.
-func shareNewParts() {
+func (j *joinState) shareNewParts() {
 	// Each object is shared by name, since a mere pointer to a variable would mean each copy's own.
 	for _, s := range ownSpine.objects {
 		if s.isVariable && s.shared == nil {
@@ -294,7 +294,7 @@ func shareNewParts() {
 }
 
 func (s *spineObject) shareAsNew() {
-	refuseDiscarded(s.start)
+	joining.refuseDiscarded(s.start)
 	s.shared = member.Share(describePrivate(s.start))
 	delete(joining.stored, s.path)
 	for i := range s.fields {

@@ -66,7 +66,7 @@ var thisCopy copyState
 func (server) Configure(process uint32, unwatched string) {
 	configureLazyMaps()
 	configureUpgrade()
-	noteLibraryVariables()
+	symbols.noteLibraryVariables()
 
 	c := &thisCopy
 	c.number, c.unwatched = process, unwatched
@@ -81,7 +81,7 @@ func (server) Configure(process uint32, unwatched string) {
 	// Stored times have readings of the monotonic clock, which must stay comparable after all copies were gone.
 	*runtime.DGClockStart = runtime.DGNow() - runtime.DGWallTime()
 
-	exithook.Add(exithook.Hook{RunOnFailure: true, F: leaveCopies})
+	exithook.Add(exithook.Hook{RunOnFailure: true, F: thisCopy.leave})
 }
 
 func (server) Handle(m *protocol.Message) {
@@ -91,32 +91,32 @@ func (server) Handle(m *protocol.Message) {
 	case protocol.Enter:
 		joining.beginTurn(m.Body)
 	case protocol.Lease:
-		renewLease(m)
+		answers.renewLease(m)
 	case protocol.Sync:
 		answers.confirm(m.Count)
 	}
 }
 
 func (server) Watch(now int64) {
-	sayIfClockWasSet()
-	sayIfOverdue(now)
+	clocks.sayIfSet()
+	thisCopy.sayIfOverdue(now)
 }
 
 func handleNames(m *protocol.Message) {
 	applyNames(m)
 	if admission.isGranted {
-		refuseState(conflictsOfFacts()) // before the changes that rely on them
+		refuseState(admission.conflictsOfFacts()) // before the changes that rely on them
 	}
 
 	// The first Names is all that a comparison needs, so the program never begins.
 	if !thisCopy.hasBegun && runtime.DGSetting(protocol.EnvCompare) != "" {
-		compareAndExit()
+		admission.compareAndExit()
 	}
 	thisCopy.hasBegun = true
 }
 
-// leaveCopies runs when main returns or os.Exit is called. An exit within a critical section undoes that.
-func leaveCopies() {
+// leave runs when main returns or os.Exit is called. An exit within a critical section undoes that.
+func (c *copyState) leave() {
 	runtime.DGStopIfDying()
 	member.Lock()
 	defer member.Unlock()
@@ -125,11 +125,11 @@ func leaveCopies() {
 		member.FinishStep()
 	}
 	if answers.confirmed < answers.finished {
-		awaitConfirmation()
+		answers.awaitConfirmation()
 	}
 
-	for _, r := range thisCopy.roots {
-		if c := r.channel(); !thisCopy.joining && c != nil && len(*(*chan struct{})(unsafe.Pointer(&c))) > 0 {
+	for _, r := range c.roots {
+		if channel := r.channel(); !c.joining && channel != nil && len(*(*chan struct{})(unsafe.Pointer(&channel))) > 0 {
 			fail("this copy ends before it has joined the others, so what it has sent on " + r.source +
 				" reaches nobody; name an earlier moment with join: in distgear.yaml")
 		}
@@ -176,8 +176,8 @@ func (r *root) channel() unsafe.Pointer {
 }
 
 // missingRoot returns a root that does not exist yet, or nil.
-func missingRoot() *root {
-	for _, r := range thisCopy.roots {
+func (c *copyState) missingRoot() *root {
+	for _, r := range c.roots {
 		if !r.exists() {
 			return r
 		}
@@ -194,14 +194,14 @@ func (copyHalf) AtJoinPoint() {
 			fail("the root " + r.source + " does not exist yet at " + thisCopy.joinPoint + "; name a later moment with join: in distgear.yaml")
 		}
 	}
-	joinOnce()
+	thisCopy.joinOnce()
 }
 
 // AtGoStatement lets a program join that is no server. Servers start goroutines long before they are set up.
 func (copyHalf) AtGoStatement(pc uintptr) {
 	member.Lock()
 	if !thisCopy.listens && image.IsOfProgram(pc) {
-		joinIfReady()
+		thisCopy.joinIfReady()
 	}
 	member.Unlock()
 }
@@ -211,22 +211,22 @@ func (copyHalf) AtWait(channel unsafe.Pointer) {
 	member.Lock()
 	for _, r := range thisCopy.roots {
 		if r.channel() == channel {
-			joinIfReady()
+			thisCopy.joinIfReady()
 		}
 	}
 	member.Unlock()
 }
 
 // joinIfReady may release the lock.
-func joinIfReady() {
-	if thisCopy.joining || thisCopy.joinPoint == "" && missingRoot() == nil {
-		joinOnce()
+func (c *copyState) joinIfReady() {
+	if c.joining || c.joinPoint == "" && c.missingRoot() == nil {
+		c.joinOnce()
 	}
 }
 
 // joinOnce returns when the copy has joined. It may release the lock.
-func joinOnce() {
-	switch c := &thisCopy; {
+func (c *copyState) joinOnce() {
+	switch {
 	case !runtime.DGAwaitsJoin.Load():
 	case c.joining:
 		done := new(uint32)
@@ -250,23 +250,23 @@ func warnOfEventLoop() {
 	}
 }
 
-func sayIfOverdue(now int64) {
-	if c := &thisCopy; !c.joining && c.overdueAt != 0 && now > c.overdueAt {
+func (c *copyState) sayIfOverdue(now int64) {
+	if !c.joining && c.overdueAt != 0 && now > c.overdueAt {
 		c.overdueAt = 0
-		warnOnce("this copy has not joined the others yet, and shares nothing so far: " + whyNotJoined())
+		warnOnce("this copy has not joined the others yet, and shares nothing so far: " + c.whyNotJoined())
 	}
 }
 
-func whyNotJoined() string {
+func (c *copyState) whyNotJoined() string {
 	const advice = "; join: in distgear.yaml names another moment"
-	switch missing := missingRoot(); {
-	case thisCopy.joinPoint != "":
-		return "it has not reached " + thisCopy.joinPoint + advice
+	switch missing := c.missingRoot(); {
+	case c.joinPoint != "":
+		return "it has not reached " + c.joinPoint + advice
 	case missing != nil && missing.address == nil:
 		return "the program has not made the root " + missing.source
 	case missing != nil:
 		return "the root " + missing.source + " is nil" + advice
-	case thisCopy.listens:
+	case c.listens:
 		return "it joins at its first Accept" + advice
 	}
 	return "it joins at its first go statement" + advice

@@ -54,8 +54,8 @@ func followMajorVersion() {
 var movedTypes = [...][2]string{{"encoding/json.RawMessage", "encoding/json/jsontext.Value"}}
 
 // followMovedTypes gives these types the names that the state knows. It precedes the first use of any type's name.
-func followMovedTypes() {
-	for _, t := range typeIndex.all {
+func (x *typeTable) followMovedTypes() {
+	for _, t := range x.all {
 		for _, pair := range movedTypes {
 			for i, own := range pair {
 				if stored := pair[1-i]; t.HasName() && typeinfo.QualifiedName(t) == own && names.Mentions(stored) && !names.Mentions(own) {

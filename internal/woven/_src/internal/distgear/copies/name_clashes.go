@@ -13,35 +13,35 @@ type claimRegister struct {
 
 var claims claimRegister
 
-// claimName records the stored name of something in this build. kind is a plural, such as "types".
-func claimName(kind, name, stored string) {
+// claim records the stored name of something in this build. kind is a plural, such as "types".
+func (c *claimRegister) claim(kind, name, stored string) {
 	if len(upgradeRules.Renamed) == 0 {
 		return
 	}
-	if claims.owners == nil {
-		claims.owners = map[nameClaim]string{}
+	if c.owners == nil {
+		c.owners = map[nameClaim]string{}
 	}
 
 	claim := nameClaim{kind, stored}
-	if owner := claims.owners[claim]; owner == "" {
-		claims.owners[claim] = name
+	if owner := c.owners[claim]; owner == "" {
+		c.owners[claim] = name
 	} else if owner != name {
-		claims.clashes = append(claims.clashes, "the "+kind+" "+owner+" and "+name+" are both stored as "+stored+
+		c.clashes = append(c.clashes, "the "+kind+" "+owner+" and "+name+" are both stored as "+stored+
 			"; give the new one another name, or list it in renamed: with an old name that was never used")
 	}
 }
 
-// clashesOfNames is called once, when functions and variables have made their claims.
-func clashesOfNames() []string {
+// findClashes is called once, when functions and variables have made their claims.
+func (c *claimRegister) findClashes() []string {
 	for _, r := range thisCopy.roots {
-		claimName("roots", r.source, r.storedName())
+		c.claim("roots", r.source, r.storedName())
 	}
 	for _, t := range typeIndex.all {
 		if len(upgradeRules.Renamed) > 0 && t.HasName() {
-			claimName("types", nameInBuild(t), plainName(t))
+			c.claim("types", nameInBuild(t), plainName(t))
 		}
 	}
 
-	claims.owners = nil
-	return claims.clashes
+	c.owners = nil
+	return c.clashes
 }

@@ -27,10 +27,10 @@ type ownershipPlan struct {
 
 var ownership ownershipPlan
 
-// planOwnFields makes the verdicts, from the types of the roots and from what their interfaces hold now.
-func planOwnFields() {
-	ownership.types, ownership.enclosing = map[*abi.Type]*spine.Type{}, map[*abi.Type][]int{}
-	readModules()
+// make makes the verdicts, from the types of the roots and from what their interfaces hold now.
+func (o *ownershipPlan) make() {
+	o.types, o.enclosing = map[*abi.Type]*spine.Type{}, map[*abi.Type][]int{}
+	o.readModules()
 
 	// The user has named the roots, so their modules count as the program's.
 	for _, r := range thisCopy.roots {
@@ -38,8 +38,8 @@ func planOwnFields() {
 		if t.Kind() == abi.Pointer {
 			t = t.Elem()
 		}
-		if _, pkg := runtime.DGTypeName(t); moduleOf(pkg) != "" {
-			ownership.modules[moduleOf(pkg)] = spine.Program
+		if _, pkg := runtime.DGTypeName(t); o.moduleOf(pkg) != "" {
+			o.modules[o.moduleOf(pkg)] = spine.Program
 		}
 	}
 
@@ -53,18 +53,18 @@ func planOwnFields() {
 		noteDynamicTypes(t, p, visited)
 		roots = append(roots, spine.Root{Name: r.source, Type: spineType(t)})
 	}
-	ownership.plan = spine.Survey(roots, spine.Rules{
+	o.plan = spine.Survey(roots, spine.Rules{
 		Own:    lite.SplitList(runtime.DGSetting(protocol.EnvOwn)),
 		Shared: lite.SplitList(runtime.DGSetting(protocol.EnvShared)),
 	})
-	for _, entry := range ownership.plan.UnknownPaths(roots) {
+	for _, entry := range o.plan.UnknownPaths(roots) {
 		fail("own: or shared: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field; " +
 			"write a name that `distgear check` lists")
 	}
 }
 
-func readModules() {
-	ownership.modules = map[string]spine.Origin{"main": spine.Program, "command-line-arguments": spine.Program}
+func (o *ownershipPlan) readModules() {
+	o.modules = map[string]spine.Origin{"main": spine.Program, "command-line-arguments": spine.Program}
 	for rest := runtime.DGModules(); rest != ""; {
 		var line string
 		line, rest, _ = stringslite.Cut(rest, "\n")
@@ -72,17 +72,17 @@ func readModules() {
 		path, version, _ := stringslite.Cut(line, "\t")
 
 		if kind == "mod" || kind == "dep" && stringslite.HasPrefix(version, "(devel)") {
-			ownership.modules[path] = spine.Program
+			o.modules[path] = spine.Program
 		} else if kind == "dep" {
-			ownership.modules[path] = spine.Dependency
+			o.modules[path] = spine.Dependency
 		}
 	}
 }
 
 // moduleOf returns the module of a package, and "" for the standard library.
-func moduleOf(pkg string) string {
+func (o *ownershipPlan) moduleOf(pkg string) string {
 	for pkg != "" {
-		if _, found := ownership.modules[pkg]; found {
+		if _, found := o.modules[pkg]; found {
 			break
 		}
 		pkg = pkg[:max(len(pkg)-len(lite.AfterLastSlash(pkg))-1, 0)]
@@ -148,7 +148,7 @@ func spineType(t *abi.Type) *spine.Type {
 		text, _, _ = stringslite.Cut(text, "[")
 		s.PackageName, s.Name, _ = stringslite.Cut(text, ".")
 		s.Package, s.Origin = pkg, spine.Library
-		if module := moduleOf(pkg); module != "" {
+		if module := ownership.moduleOf(pkg); module != "" {
 			s.Origin = ownership.modules[module]
 		}
 	} else if t.HasName() {

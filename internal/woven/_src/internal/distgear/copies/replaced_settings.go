@@ -21,9 +21,9 @@ import (
 // path of a field that they lack.
 const wholeDigest = "#"
 
-// digestSpine follows listSpine, with the world stopped.
-func digestSpine() {
-	for _, s := range ownSpine.objects {
+// digest follows ownSpine.list, with the world stopped.
+func (l *spineListing) digest() {
+	for _, s := range l.objects {
 		for i := range s.fields {
 			f := &s.fields[i]
 			own := digester{}.digest(f.typ, f.address)
@@ -61,9 +61,9 @@ type successor struct {
 }
 
 // findSuccessors precedes the graft. It returns those of the objects that the state no longer leads to.
-func findSuccessors() map[*spineObject]successor {
+func (l *spineListing) findSuccessors() map[*spineObject]successor {
 	successors := map[*spineObject]successor{}
-	for _, s := range ownSpine.objects { // each comes behind one that leads to it
+	for _, s := range l.objects { // each comes behind one that leads to it
 		outer := successors[s]
 		for i := range s.fields {
 			f := &s.fields[i]
@@ -76,7 +76,7 @@ func findSuccessors() map[*spineObject]successor {
 				next.holder = f
 			}
 			if place := s.storedValue(f, outer); place != nil && f.pointsToWholeTarget() {
-				if p := *(*unsafe.Pointer)(place); !member.IsStandIn(p) && ownSpine.byStart[startOfObject(p)] == nil {
+				if p := *(*unsafe.Pointer)(place); !member.IsStandIn(p) && l.byStart[startOfObject(p)] == nil {
 					next.address = p
 				}
 			}

@@ -69,15 +69,14 @@ type spineListing struct {
 
 var ownSpine spineListing
 
-// listSpine begins anew. The world is stopped.
-func listSpine() {
-	s := &ownSpine
-	s.objects, s.locks = nil, nil
-	s.byStart, s.visited = map[unsafe.Pointer]*spineObject{}, map[typedAddress]bool{}
+// list begins anew. The world is stopped.
+func (l *spineListing) list() {
+	l.objects, l.locks = nil, nil
+	l.byStart, l.visited = map[unsafe.Pointer]*spineObject{}, map[typedAddress]bool{}
 
 	// The variables come first: one that another root points to must still be known by its own name.
 	for _, r := range thisCopy.roots {
-		v := addSpineObject(r.source, r.address)
+		v := l.addObject(r.source, r.address)
 		if v == nil {
 			fail("the root " + r.source + " has no content that copies could share")
 		}
@@ -86,17 +85,17 @@ func listSpine() {
 	}
 	for _, r := range thisCopy.roots {
 		isListed := lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvShared)), r.source)
-		s.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ, isListed: isListed})
+		l.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ, isListed: isListed})
 	}
 }
 
-// addSpineObject returns the entry for the object around p, or nil if that is a constant or has no size.
-func addSpineObject(name string, p unsafe.Pointer) *spineObject {
+// addObject returns the entry for the object around p, or nil if that is a constant or has no size.
+func (l *spineListing) addObject(name string, p unsafe.Pointer) *spineObject {
 	start := startOfObject(p)
-	s := ownSpine.byStart[start]
+	s := l.byStart[start]
 	if s == nil && start != nil {
 		s = &spineObject{name: name, start: start}
-		ownSpine.objects, ownSpine.byStart[start] = append(ownSpine.objects, s), s
+		l.objects, l.byStart[start] = append(l.objects, s), s
 	}
 	return s
 }
@@ -137,16 +136,16 @@ func (s *spineObject) addValue(v spineField) {
 		}
 
 	default:
-		eachLockIn(t, v.address, func(lock unsafe.Pointer, kind typeinfo.LockKind) { addSpineLock(v.name, lock, kind) })
+		eachLockIn(t, v.address, func(lock unsafe.Pointer, kind typeinfo.LockKind) { ownSpine.addLock(v.name, lock, kind) })
 		v.target = followSpine(v)
 		s.fields = append(s.fields, v)
 	}
 }
 
-func addSpineLock(name string, address unsafe.Pointer, kind typeinfo.LockKind) {
-	if key := (typedAddress{nil, uintptr(address)}); !ownSpine.visited[key] {
-		ownSpine.visited[key] = true
-		ownSpine.locks = append(ownSpine.locks, spineLock{name, address, kind})
+func (l *spineListing) addLock(name string, address unsafe.Pointer, kind typeinfo.LockKind) {
+	if key := (typedAddress{nil, uintptr(address)}); !l.visited[key] {
+		l.visited[key] = true
+		l.locks = append(l.locks, spineLock{name, address, kind})
 	}
 }
 
@@ -163,7 +162,7 @@ func followSpine(v spineField) *spineObject {
 	}
 
 	v.address, v.typ = *(*unsafe.Pointer)(p), t.Elem()
-	target := addSpineObject(v.name, v.address)
+	target := ownSpine.addObject(v.name, v.address)
 	switch {
 	case target == nil:
 	case t.Kind() == abi.Pointer:
@@ -208,10 +207,10 @@ func (s *spineObject) enter(v spineField) (path string) {
 
 // assignPaths gives a path to the objects that have none, if it is acceptable. Several may lead to one object, and
 // builds that order their fields differently find another one first.
-func assignPaths(acceptable func(path string) bool) {
+func (l *spineListing) assignPaths(acceptable func(path string) bool) {
 	for again := true; again; {
 		again = false
-		for _, s := range ownSpine.objects {
+		for _, s := range l.objects {
 			for _, f := range s.fields {
 				if path := s.path + f.path + "*"; s.path != "" && f.target != nil && f.target.path == "" && acceptable(path) {
 					f.target.path, again = path, true

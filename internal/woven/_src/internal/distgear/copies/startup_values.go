@@ -61,8 +61,8 @@ func NoteDraw(drawn []byte) {
 	for i, b := range part {
 		reversed[len(part)-1-i] = b
 	}
-	addDraw(string(part))
-	addDraw(string(reversed[:len(part)]))
+	startUp.addDraw(string(part))
+	startUp.addDraw(string(reversed[:len(part)]))
 
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 	const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
@@ -71,21 +71,21 @@ func NoteDraw(drawn []byte) {
 	for i, b := range drawn[:min(len(drawn), drawnLetters)] {
 		first, ofText[i] = first|uint64(b)<<(56-8*i), base32[b%32]
 	}
-	addDraw(string(ofText[:]))
-	addDraw(spell(first, "0123456789abcdef", 4))
-	addDraw(spell(first, "0123456789ABCDEF", 4))
-	addDraw(spell(first, base32, 5))
-	addDraw(spell(first, letters+"+/", 6))
-	addDraw(spell(first, letters+"-_", 6))
+	startUp.addDraw(string(ofText[:]))
+	startUp.addDraw(spell(first, "0123456789abcdef", 4))
+	startUp.addDraw(spell(first, "0123456789ABCDEF", 4))
+	startUp.addDraw(spell(first, base32, 5))
+	startUp.addDraw(spell(first, letters+"+/", 6))
+	startUp.addDraw(spell(first, letters+"-_", 6))
 }
 
-func addDraw(form string) {
-	startUp.draws[form] = true
-	startUp.beginnings[form[0]][form[1]/8] |= 1 << (form[1] % 8)
+func (l *startUpLog) addDraw(form string) {
+	l.draws[form] = true
+	l.beginnings[form[0]][form[1]/8] |= 1 << (form[1] % 8)
 }
 
-func isDraw(form string) bool {
-	return startUp.beginnings[form[0]][form[1]/8]&(1<<(form[1]%8)) != 0 && startUp.draws[form]
+func (l *startUpLog) isDraw(form string) bool {
+	return l.beginnings[form[0]][form[1]/8]&(1<<(form[1]%8)) != 0 && l.draws[form]
 }
 
 // spell writes the leading bits of a word in an alphabet with so many bits for each letter.
@@ -97,13 +97,13 @@ func spell(word uint64, alphabet string, bits int) string {
 	return string(text[:])
 }
 
-func hasDrawnBytes(bytes string) bool {
+func (l *startUpLog) hasDrawnBytes(bytes string) bool {
 	if len(bytes) < drawnBytes {
-		return len(bytes) >= shortestDraw && isDraw(bytes)
+		return len(bytes) >= shortestDraw && l.isDraw(bytes)
 	}
 
-	for i := 0; i+drawnBytes <= len(bytes) && startUp.draws != nil; i++ {
-		if isDraw(bytes[i : i+drawnBytes]) {
+	for i := 0; i+drawnBytes <= len(bytes) && l.draws != nil; i++ {
+		if l.isDraw(bytes[i : i+drawnBytes]) {
 			return true
 		}
 	}
@@ -111,9 +111,9 @@ func hasDrawnBytes(bytes string) bool {
 }
 
 // cutDrawnWord returns the text around the first word that spells a draw.
-func cutDrawnWord(text string) (before, after string, found bool) {
-	for i := 0; i+drawnLetters <= len(text) && startUp.draws != nil; i++ {
-		if isDraw(text[i : i+drawnLetters]) {
+func (l *startUpLog) cutDrawnWord(text string) (before, after string, found bool) {
+	for i := 0; i+drawnLetters <= len(text) && l.draws != nil; i++ {
+		if l.isDraw(text[i : i+drawnLetters]) {
 			end := i + drawnLetters
 			for end < len(text) && isOfEncoding(text[end]) {
 				end++
@@ -129,11 +129,11 @@ func isOfEncoding(b byte) bool {
 	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || b == '+' || b == '/' || b == '-' || b == '_'
 }
 
-// isTimestampOfStart reports whether a number is a moment of this copy's start-up, as time.Time's Unix, UnixMilli,
+// isTimestamp reports whether a number is a moment of this copy's start-up, as time.Time's Unix, UnixMilli,
 // UnixMicro or UnixNano returns it.
-func isTimestampOfStart(n int64) bool {
+func (l *startUpLog) isTimestamp(n int64) bool {
 	for unit := int64(1); unit <= 1000*millisecond; unit *= 1000 {
-		if began := startUp.beganAt / unit; began <= n && n < 2*began && n <= runtime.DGWallTime()/unit {
+		if began := l.beganAt / unit; began <= n && n < 2*began && n <= runtime.DGWallTime()/unit {
 			return true
 		}
 	}

@@ -156,7 +156,7 @@ func (s storedPointer) resolve(to pointee, isFunction bool) unsafe.Pointer {
 		}
 		return nothing()
 	case protocol.ToOwn:
-		resolveSymbols()
+		symbols.resolve()
 		start = symbols.targets[s.number]
 	case protocol.ToType:
 		start = unsafe.Pointer(typeByNumber(s.number))
@@ -171,7 +171,7 @@ func (s storedPointer) resolve(to pointee, isFunction bool) unsafe.Pointer {
 	}
 
 	if start == nil {
-		return standInForPointer(s)
+		return unknown.standInFor(s)
 	}
 	return unsafe.Add(start, s.address)
 }
@@ -187,7 +187,7 @@ func restoreInterface(r *protocol.Reader, static *abi.Type) (words [2]unsafe.Poi
 		static = interfaceBehind(static, t)
 	}
 	if t == nil || static.NumMethod() > 0 && !runtime.DGImplements(t, static) {
-		return newUnknownValue(static, pointer, number)
+		return unknown.newValue(static, pointer, number)
 	}
 
 	words[0] = unsafe.Pointer(t)

@@ -205,7 +205,7 @@ func storeByName(w *protocol.Writer, p unsafe.Pointer, found runtime.DGObject, t
 
 	start, name := p, symbols.variableOf[p]
 	describe := func(unsafe.Pointer) catalogue.Fact {
-		return catalogue.Fact{Subject: catalogue.Variable, Name: name, Value: typeOfSentinel(p)}
+		return catalogue.Fact{Subject: catalogue.Variable, Name: name, Value: symbols.typeOfSentinel(p)}
 	}
 	switch word := image.WordLeadingTo(found.Start); {
 	case name != "":
@@ -228,7 +228,7 @@ func storeByName(w *protocol.Writer, p unsafe.Pointer, found runtime.DGObject, t
 	if start != p && found.Type != nil {
 		relyOnType(catalogue.Pinned, found.Type)
 	}
-	number := numberOfSymbol(start, describe)
+	number := symbols.numberOf(start, describe)
 	w.Byte(protocol.ToOwn)
 	w.Uint(number)
 	w.Uint(uint64(uintptr(p) - uintptr(start)))

@@ -41,21 +41,21 @@ type symbolTable struct {
 
 var symbols symbolTable
 
-func buildName() string {
-	if symbols.build == "" {
-		symbols.build = hexadecimal(runtime.DGDigestOfImage())
+func (s *symbolTable) buildName() string {
+	if s.build == "" {
+		s.build = hexadecimal(runtime.DGDigestOfImage())
 	}
-	return symbols.build
+	return s.build
 }
 
 // bindToBuild returns a name for a part of the image that means nothing to other builds.
 func bindToBuild(name string, p unsafe.Pointer) string {
-	return name + "@" + buildName() + "-" + lite.Decimal(int(uintptr(p)))
+	return name + "@" + symbols.buildName() + "-" + lite.Decimal(int(uintptr(p)))
 }
 
 // boundAddress undoes bindToBuild. It returns nil for any other name, and for one of another build.
 func boundAddress(name string) unsafe.Pointer {
-	digits, isOwn := stringslite.CutPrefix(name[bytealg.LastIndexByteString(name, '@')+1:], buildName()+"-")
+	digits, isOwn := stringslite.CutPrefix(name[bytealg.LastIndexByteString(name, '@')+1:], symbols.buildName()+"-")
 	var address uint64
 	for i := range len(digits) {
 		if digit := digits[i] - '0'; isOwn && digit < 10 {
@@ -80,32 +80,31 @@ func eachNamedReference(kind uintptr, visit func(name string, r runtime.DGRefere
 }
 
 // noteLibraryVariables runs before the program can have assigned to one.
-func noteLibraryVariables() {
-	s := &symbols
+func (s *symbolTable) noteLibraryVariables() {
 	s.variables, s.variableOf = map[string]unsafe.Pointer{}, map[unsafe.Pointer]string{}
 	s.numbers, s.targets = map[unsafe.Pointer]uint64{}, map[uint64]unsafe.Pointer{}
 	s.constants = map[unsafe.Pointer]unsafe.Pointer{}
 	s.sentinels, s.pointedToBy = map[unsafe.Pointer]*abi.Type{}, map[unsafe.Pointer]string{}
 
-	eachNamedReference(runtime.DGReferencePointer, func(name string, r runtime.DGReference) { noteVariable(name, r.Address) })
+	eachNamedReference(runtime.DGReferencePointer, func(name string, r runtime.DGReference) { s.noteVariable(name, r.Address) })
 	eachNamedReference(runtime.DGReferenceInterface, func(name string, r runtime.DGReference) {
-		noteVariable(name, unsafe.Add(r.Address, wordSize))
+		s.noteVariable(name, unsafe.Add(r.Address, wordSize))
 	})
 }
 
 func (copyHalf) AfterInit() {
 	member.Lock()
-	noteSentinels()
+	symbols.noteSentinels()
 	member.Unlock()
 }
 
 // noteSentinels lets the error in each of the program's variables stand for that of any other copy. Only its first
 // call counts: an error that a variable gets after the initialisation says what has happened to this copy.
-func noteSentinels() {
-	if symbols.hasSentinels {
+func (s *symbolTable) noteSentinels() {
+	if s.hasSentinels {
 		return
 	}
-	symbols.hasSentinels = true
+	s.hasSentinels = true
 
 	for _, v := range image.Variables() {
 		isRoot := false
@@ -113,59 +112,59 @@ func noteSentinels() {
 			isRoot = isRoot || r.address == v.Address
 		}
 		if v.Type != nil && v.HasName() && !isRoot {
-			noteErrorsIn(v.Name, v.Type, v.Address)
+			s.noteErrorsIn(v.Name, v.Type, v.Address)
 		}
 	}
 }
 
-func noteErrorsIn(name string, static *abi.Type, p unsafe.Pointer) {
+func (s *symbolTable) noteErrorsIn(name string, static *abi.Type, p unsafe.Pointer) {
 	switch t, place := unwrap(static, p); {
 	case static.Kind() == abi.Struct:
 		for _, f := range t.StructType().Fields {
-			noteErrorsIn(name+"."+f.Name.Name(), f.Typ, unsafe.Add(p, f.Offset))
+			s.noteErrorsIn(name+"."+f.Name.Name(), f.Typ, unsafe.Add(p, f.Offset))
 		}
 	case t.Kind() != abi.Pointer, t.Elem() == zones.typ: // a zone is known by its content
 	case runtime.DGImplements(t, abi.TypeOf((*error)(nil)).Elem()):
-		noteVariable(name, place)
-		symbols.sentinels[*(*unsafe.Pointer)(place)] = t
+		s.noteVariable(name, place)
+		s.sentinels[*(*unsafe.Pointer)(place)] = t
 	case p == image.VariableAt(p).Address:
-		symbols.pointedToBy[*(*unsafe.Pointer)(place)] = name
+		s.pointedToBy[*(*unsafe.Pointer)(place)] = name
 	}
 }
 
 // typeOfSentinel returns the stored name of an error's type, or "". A stored interface has that type beside the
 // variable's name, and would apply it to whatever another build has in the variable.
-func typeOfSentinel(target unsafe.Pointer) string {
-	if t := symbols.sentinels[target]; t != nil && target != nil {
+func (s *symbolTable) typeOfSentinel(target unsafe.Pointer) string {
+	if t := s.sentinels[target]; t != nil && target != nil {
 		return storedName(t)
 	}
 	return ""
 }
 
 // warnIfOfVariable precedes the sharing of an object that is no part of the spine.
-func warnIfOfVariable(p unsafe.Pointer) {
-	if name := symbols.pointedToBy[p]; name != "" {
+func (s *symbolTable) warnIfOfVariable(p unsafe.Pointer) {
+	if name := s.pointedToBy[p]; name != "" {
 		warnOnce(image.DescribeCaller() + " shares what " + name + " points to. In other copies that variable points to another " +
 			"value; if the program compares or changes it, add " + name + " to roots: in distgear.yaml, which helps for what is stored from then on")
 	}
 }
 
-func noteVariable(name string, word unsafe.Pointer) {
+func (s *symbolTable) noteVariable(name string, word unsafe.Pointer) {
 	target := *(*unsafe.Pointer)(word)
 	if target == nil || target == nothing() {
 		return
 	}
 
 	stored := lastingName(name)
-	if symbols.variables[stored] != target { // a renamed variable may stay as an alias
-		claimName("variables", name, stored)
+	if s.variables[stored] != target { // a renamed variable may stay as an alias
+		claims.claim("variables", name, stored)
 	}
 
-	symbols.variables[stored] = target
+	s.variables[stored] = target
 
 	// Packages are initialised behind those that they import, so the first name is that of the value's maker.
-	if symbols.variableOf[target] == "" {
-		symbols.variableOf[target] = stored
+	if s.variableOf[target] == "" {
+		s.variableOf[target] = stored
 	}
 }
 
@@ -175,14 +174,14 @@ const (
 	unnamedOnHeap = "std.unnamed.heap"
 )
 
-func variableByName(name string) (target unsafe.Pointer, exists bool) {
+func (s *symbolTable) variableByName(name string) (target unsafe.Pointer, exists bool) {
 	switch kind, _, _ := stringslite.Cut(name, "@"); kind {
 	case unnamedStatic:
 		target = boundAddress(name)
 	case unnamedOnHeap:
 		target = image.TargetOfWord(uintptr(boundAddress(name)))
 	default:
-		target = symbols.variables[name]
+		target = s.variables[name]
 	}
 
 	for i := 0; admission.onlyCompares && i < len(image.Variables()); i++ { // they have no values yet
@@ -192,58 +191,56 @@ func variableByName(name string) (target unsafe.Pointer, exists bool) {
 }
 
 // indexCode lists the functions that are used as values, and the dictionaries that generic closures point to.
-func indexCode() {
-	s := &symbols
+func (s *symbolTable) indexCode() {
 	s.functions, s.functionOf = map[string]unsafe.Pointer{}, map[unsafe.Pointer]string{}
 
 	// A literal has code in each function that has inlined its maker, and any of that will do: see the compiler's DGOrigin.
 	eachNamedReference(runtime.DGReferenceFunction, func(name string, r runtime.DGReference) {
 		stored := lastingName(name)
-		claimName("functions", name, stored)
+		claims.claim("functions", name, stored)
 		s.functions[stored], s.functionOf[r.Address] = r.Address, stored
 	})
-	eachNamedReference(runtime.DGReferenceDictionary, func(name string, r runtime.DGReference) { noteVariable(name, unsafe.Pointer(&r.Address)) })
+	eachNamedReference(runtime.DGReferenceDictionary, func(name string, r runtime.DGReference) { s.noteVariable(name, unsafe.Pointer(&r.Address)) })
 }
 
-func functionByName(name string) unsafe.Pointer {
-	if code := symbols.functions[name]; code != nil {
+func (s *symbolTable) functionByName(name string) unsafe.Pointer {
+	if code := s.functions[name]; code != nil {
 		return code
 	}
 	return boundAddress(name)
 }
 
 func (s *symbolTable) factOfFunction(code unsafe.Pointer) catalogue.Fact {
-	name := symbols.functionOf[code]
+	name := s.functionOf[code]
 	if name == "" {
 		name = bindToBuild(runtime.FuncForPC(uintptr(code)).Name(), code)
 	}
 	return catalogue.Fact{Subject: catalogue.Function, Name: name}
 }
 
-// numberOfSymbol returns the number of the fact for some code or value. describe makes it, if there is none.
-func numberOfSymbol(target unsafe.Pointer, describe func(unsafe.Pointer) catalogue.Fact) uint64 {
-	resolveSymbols()
-	if symbols.numbers[target] == 0 {
+// numberOf returns the number of the fact for some code or value. describe makes it, if there is none.
+func (s *symbolTable) numberOf(target unsafe.Pointer, describe func(unsafe.Pointer) catalogue.Fact) uint64 {
+	s.resolve()
+	if s.numbers[target] == 0 {
 		number := relyOn(describe(target))
-		resolveSymbols()
-		if symbols.numbers[target] == 0 {
-			symbols.numbers[target] = number // the name leads to other code of the same literal
+		s.resolve()
+		if s.numbers[target] == 0 {
+			s.numbers[target] = number // the name leads to other code of the same literal
 		}
 	}
-	return symbols.numbers[target]
+	return s.numbers[target]
 }
 
-// resolveSymbols finds the targets of the facts that have come since its last call.
-func resolveSymbols() {
-	s := &symbols
+// resolve finds the targets of the facts that have come since its last call.
+func (s *symbolTable) resolve() {
 	for ; s.resolved < len(names.Facts); s.resolved++ {
 		var target unsafe.Pointer
 		f := names.Facts[s.resolved]
 		switch f.Subject {
 		case catalogue.Variable:
-			target, _ = variableByName(f.Name)
+			target, _ = s.variableByName(f.Name)
 		case catalogue.Function:
-			target = functionByName(f.Name)
+			target = s.functionByName(f.Name)
 			if target == nil {
 				target = codeOfUnknownFunction()
 			}

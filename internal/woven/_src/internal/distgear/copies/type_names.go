@@ -20,7 +20,8 @@ import (
 type printedName struct{ text, pkg string }
 
 func printedNameOf(t *abi.Type) (name printedName) {
-	if name.text = typeIndex.locals[t]; name.text == "" {
+	name.text = typeIndex.locals[t]
+	if name.text == "" {
 		name.text, name.pkg = runtime.DGTypeName(t)
 	}
 	return name
@@ -67,9 +68,8 @@ type typeTable struct {
 
 var typeIndex typeTable
 
-// indexTypes lists the types of the image. All roots must exist.
-func indexTypes() {
-	x := &typeIndex
+// fill lists the types of the image. All roots must exist.
+func (x *typeTable) fill() {
 	x.position, x.namesakes, x.uses = map[*abi.Type]int{}, map[printedName][]*abi.Type{}, map[*abi.Type][]typeUse{}
 	x.names, x.byName, x.byNumber = map[*abi.Type]string{}, map[string]*abi.Type{}, map[uint64]*abi.Type{}
 	x.locals, x.mapTypes = map[*abi.Type]string{}, map[uint64]*abi.Type{}
@@ -82,24 +82,23 @@ func indexTypes() {
 	})
 
 	for _, r := range thisCopy.roots {
-		noteTypeUse(r.typ, typeUse{root: r})
-		indexType(r.typ)
+		x.noteUse(r.typ, typeUse{root: r})
+		x.add(r.typ)
 	}
 	x.ofRoots = len(x.all)
 
-	runtime.DGEachLinkedType(indexType)
-	eachNamedReference(runtime.DGReferenceType, func(_ string, r runtime.DGReference) { indexType((*abi.Type)(r.Address)) })
+	runtime.DGEachLinkedType(x.add)
+	eachNamedReference(runtime.DGReferenceType, func(_ string, r runtime.DGReference) { x.add((*abi.Type)(r.Address)) })
 	for _, t := range numberTypes {
-		indexType(t)
+		x.add(t)
 	}
 	x.names[funcValueType], x.byName[catalogue.FuncValue] = catalogue.FuncValue, funcValueType
 
-	followMovedTypes()
+	x.followMovedTypes()
 	eachNamedReference(runtime.DGReferenceConstants, func(text string, _ runtime.DGReference) { x.constants = append(x.constants, text) })
 }
 
-func indexType(t *abi.Type) {
-	x := &typeIndex
+func (x *typeTable) add(t *abi.Type) {
 	if _, listed := x.position[t]; t == nil || listed {
 		return
 	}
@@ -110,31 +109,31 @@ func indexType(t *abi.Type) {
 		x.namesakes[name] = append(x.namesakes[name], t)
 	}
 	if t.HasName() {
-		noteTypeUse(t.Key(), typeUse{owner: t, field: -1, suffix: ".key"})
-		noteTypeUse(t.Elem(), typeUse{owner: t, field: -1, suffix: ".element"})
+		x.noteUse(t.Key(), typeUse{owner: t, field: -1, suffix: ".key"})
+		x.noteUse(t.Elem(), typeUse{owner: t, field: -1, suffix: ".element"})
 	}
 
-	indexType(t.Key())
-	indexType(t.Elem())
+	x.add(t.Key())
+	x.add(t.Elem())
 	if t.Kind() == abi.Struct {
 		for i, f := range t.StructType().Fields {
 			if !typeinfo.IsClosure(t) {
-				noteTypeUse(f.Typ, typeUse{owner: t, field: i})
+				x.noteUse(f.Typ, typeUse{owner: t, field: i})
 			}
-			indexType(f.Typ)
+			x.add(f.Typ)
 		}
 	}
 }
 
-func noteTypeUse(t *abi.Type, use typeUse) {
+func (x *typeTable) noteUse(t *abi.Type, use typeUse) {
 	switch {
 	case t == nil || t.HasName():
 	case t.Kind() == abi.Struct && t.Size() > 0:
-		typeIndex.uses[t] = append(typeIndex.uses[t], use)
+		x.uses[t] = append(x.uses[t], use)
 	default:
-		noteTypeUse(t.Elem(), use)
+		x.noteUse(t.Elem(), use)
 		use.suffix += ".key"
-		noteTypeUse(t.Key(), use)
+		x.noteUse(t.Key(), use)
 	}
 }
 
@@ -156,7 +155,7 @@ func storedName(t *abi.Type) string {
 	}
 
 	// The compiler and package reflect make some array, slice, pointer and closure types a second time.
-	name := chooseName(t)
+	name := typeIndex.chooseName(t)
 	if x.byName[name] != nil && (t.HasName() || !typeinfo.IsDerivable(t.Kind()) && !typeinfo.IsClosure(t)) {
 		name = bindToBuild(name, unsafe.Pointer(t))
 	}
@@ -169,7 +168,7 @@ func storedName(t *abi.Type) string {
 
 var channelNames = [...]string{abi.RecvDir: "<-chan ", abi.SendDir: "chan<- ", abi.BothDir: "chan "}
 
-func chooseName(t *abi.Type) string {
+func (x *typeTable) chooseName(t *abi.Type) string {
 	requireThatItTravels(t)
 	switch kind := t.Kind(); {
 	case t.HasName():
@@ -185,7 +184,7 @@ func chooseName(t *abi.Type) string {
 		return "map[" + storedName(t.Key()) + "]" + storedName(t.Elem())
 	case typeinfo.IsClosure(t):
 		// Without a lasting name for its code, another copy could not find the type.
-		if _, listed := typeIndex.position[t]; !listed {
+		if _, listed := x.position[t]; !listed {
 			return bindToBuild("closure", unsafe.Pointer(t))
 		}
 
@@ -196,7 +195,7 @@ func chooseName(t *abi.Type) string {
 		return "closure{F" + fields + "}"
 	}
 
-	uses := typeIndex.uses[t]
+	uses := x.uses[t]
 	for _, use := range uses {
 		if names.Type(use.name()) != nil {
 			return use.name()
@@ -205,7 +204,7 @@ func chooseName(t *abi.Type) string {
 	if len(uses) > 0 {
 		return uses[0].name()
 	}
-	return nameAmongNamesakes(t)
+	return x.nameAmongNamesakes(t)
 }
 
 // plainName returns the name of a type whether or not another has it too.
@@ -219,8 +218,7 @@ func nameInBuild(t *abi.Type) string {
 	return name.text
 }
 
-func nameAmongNamesakes(t *abi.Type) string {
-	x := &typeIndex
+func (x *typeTable) nameAmongNamesakes(t *abi.Type) string {
 	namesakes, plain, content := x.namesakes[printedNameOf(t)], plainName(t), digestOfContent(t)
 
 	hasTwin, isOnlyOfRoots := false, x.position[t] < x.ofRoots
@@ -311,26 +309,26 @@ func typeByNumber(number uint64) *abi.Type {
 
 // mapTypeByNumber is typeByNumber for a map, which may have been filled under any name for its keys and elements.
 // It returns nil only if no variable of this build can have the map.
-func mapTypeByNumber(number uint64) *abi.Type {
+func (x *typeTable) mapTypeByNumber(number uint64) *abi.Type {
 	if t := typeByNumber(number); t != nil {
 		return t
 	}
-	if t, known := typeIndex.mapTypes[number]; known {
+	if t, known := x.mapTypes[number]; known {
 		return t
 	}
 
 	stored := names.TypeAt(number)
 	key, element := typeByName(stored.Key), typeByName(stored.Elem)
-	typeIndex.mapTypes[number] = nil
+	x.mapTypes[number] = nil
 	if isNameOfShape(stored.Name) {
 		refuseState([]string{"generic code has stored a " + stored.Name + ", which this build lacks"})
 	}
-	for _, t := range typeIndex.all {
+	for _, t := range x.all {
 		if t.Kind() == abi.Map && t.Key() == key && t.Elem() == element {
-			typeIndex.mapTypes[number] = t
+			x.mapTypes[number] = t
 		}
 	}
-	return typeIndex.mapTypes[number]
+	return x.mapTypes[number]
 }
 
 // isNameOfShape reports whether a type is one of those that generic code uses for all with the same layout.

@@ -85,12 +85,12 @@ func (u *unknownPointer) describe() string {
 	return field.FullName()
 }
 
-func standInForPointer(s storedPointer) unsafe.Pointer {
-	if unknown.pointers[s] == nil {
+func (u *unknownThings) standInFor(s storedPointer) unsafe.Pointer {
+	if u.pointers[s] == nil {
 		kept := s.keep()
-		unknown.pointers[s] = member.NewStandIn(&kept)
+		u.pointers[s] = member.NewStandIn(&kept)
 	}
-	return unknown.pointers[s]
+	return u.pointers[s]
 }
 
 // storeWhole is store for a pointer at an offset into the stand-in. This build cannot say what a part is.
@@ -114,21 +114,21 @@ type unknownValue struct {
 
 var unknownValueType = abi.TypeOf(unknownValue{})
 
-func newUnknownValue(static *abi.Type, pointer storedPointer, typeNumber uint64) [2]unsafe.Pointer {
+func (u *unknownThings) newValue(static *abi.Type, pointer storedPointer, typeNumber uint64) [2]unsafe.Pointer {
 	// A type switch takes its default for such a value, and no panic tells.
-	if name := names.TypeAt(typeNumber).Name; typeNumber != unknown.latestType && !upgradeRules.Drops(name) {
+	if name := names.TypeAt(typeNumber).Name; typeNumber != u.latestType && !upgradeRules.Drops(name) {
 		warnOnce("another build has stored a " + name + " in an interface; this build can pass it on, but not use it")
 	}
-	unknown.latestType = typeNumber
+	u.latestType = typeNumber
 
 	value := unsafe.Pointer(&unknownValue{pointer.keep(), typeNumber})
 	if static.NumMethod() == 0 {
 		return [2]unsafe.Pointer{unsafe.Pointer(unknownValueType), value}
 	}
-	if unknown.tables[static] == nil {
-		unknown.tables[static] = runtime.DGNewItab(static.InterfaceType(), unknownValueType, abi.FuncPCABIInternal(unknownMethod))
+	if u.tables[static] == nil {
+		u.tables[static] = runtime.DGNewItab(static.InterfaceType(), unknownValueType, abi.FuncPCABIInternal(unknownMethod))
 	}
-	return [2]unsafe.Pointer{unsafe.Pointer(unknown.tables[static]), value}
+	return [2]unsafe.Pointer{unsafe.Pointer(u.tables[static]), value}
 }
 
 func (v *unknownValue) store(w *protocol.Writer) {

@@ -22,20 +22,20 @@ type admissionState struct {
 
 var admission admissionState
 
-// admitBuild is the part of the join that ends a copy which would misread the state.
-func admitBuild() {
+// admit is the part of the join that ends a copy which would misread the state.
+func (s *admissionState) admit() {
 	refuseOtherProgram()
 	a := describeBuild()
 	refuseState(a.conflictsAtJoin())
 	a.enact()
-	admission.isGranted = true
-	refuseState(conflictsOfFacts())
+	s.isGranted = true
+	refuseState(s.conflictsOfFacts())
 	a.warnOfRevivals()
 }
 
 // conflictsAtJoin returns all reasons against the result of describeBuild.
 func (a *amendment) conflictsAtJoin() []string {
-	reasons := append(clashesOfNames(), a.conflicts()...)
+	reasons := append(claims.findClashes(), a.conflicts()...)
 	for _, r := range thisCopy.roots {
 		if upgradeRules.Drops(r.storedName()) {
 			reasons = append(reasons, catalogue.StillListed("the root "+r.source))
@@ -48,11 +48,11 @@ func (a *amendment) conflictsAtJoin() []string {
 			reasons = append(reasons, names.Revivals(d, &upgradeRules)...)
 		}
 	}
-	return append(reasons, conflictsOfFacts()...)
+	return append(reasons, admission.conflictsOfFacts()...)
 }
 
 // numberOfBuild returns the number of the entry that this build has made at its first join, or 0.
-func numberOfBuild() uint64 { return names.Number(catalogue.Build, buildName()) }
+func numberOfBuild() uint64 { return names.Number(catalogue.Build, symbols.buildName()) }
 
 func (a *amendment) warnOfRevivals() {
 	var messages []string
@@ -82,9 +82,9 @@ func recordDrops() {
 	publish(entries...)
 }
 
-// compareAndExit gives the verdict of admitBuild without running the program. The compiler knows the roots' types.
-func compareAndExit() {
-	admission.onlyCompares = true
+// compareAndExit gives the verdict of admission.admit without running the program. The compiler knows the roots' types.
+func (s *admissionState) compareAndExit() {
+	s.onlyCompares = true
 	eachNamedReference(runtime.DGReferenceRoot, func(name string, r runtime.DGReference) {
 		for _, root := range thisCopy.roots {
 			if root.source == name {
@@ -97,10 +97,10 @@ func compareAndExit() {
 
 	refuseOtherProgram()
 	refuseState([]string{thisCopy.unwatched})
-	indexTypes()
-	indexCode()
-	planOwnFields()
-	noteSentinels() // those that the compiler has initialised
+	typeIndex.fill()
+	symbols.indexCode()
+	ownership.make()
+	symbols.noteSentinels() // those that the compiler has initialised
 
 	a := describeBuild()
 	refuseState(a.conflictsAtJoin())
@@ -120,7 +120,7 @@ func guessOwnership(t *abi.Type, field int, isOwn bool) bool {
 
 // describeBuild lists the roots, the types that they lead to, and this build's version of each stored type.
 func describeBuild() *amendment {
-	a := &amendment{facts: []catalogue.Fact{{Subject: catalogue.Build, Name: buildName()}}}
+	a := &amendment{facts: []catalogue.Fact{{Subject: catalogue.Build, Name: symbols.buildName()}}}
 	a.addModule()
 	a.addPlainConstants()
 	a.addLocalZone()
@@ -172,15 +172,15 @@ func (a *amendment) addReachable(t *abi.Type, visited map[*abi.Type]bool) {
 }
 
 // conflictsOfFacts compares the build with the facts that have come since its last call.
-func conflictsOfFacts() (reasons []string) {
-	noteWideningsOfNewTypes()
+func (s *admissionState) conflictsOfFacts() (reasons []string) {
+	widenings.noteNewTypes()
 
 	joinedAt := numberOfBuild()
-	for _, f := range names.Facts[admission.factsCompared:] {
+	for _, f := range names.Facts[s.factsCompared:] {
 		warnOfOtherLocalZone(f)
-		admission.factsCompared++
+		s.factsCompared++
 		if f.Subject == catalogue.Outgrown {
-			reasons = append(reasons, conflictOfOutgrown(f))
+			reasons = append(reasons, widenings.conflictOfOutgrown(f))
 			continue
 		}
 
@@ -196,7 +196,7 @@ func conflictsOfFacts() (reasons []string) {
 // relativesOfLiteral lists what a missing function literal may have become. The user cannot guess those names.
 func relativesOfLiteral(f catalogue.Fact) (text string) {
 	owner, _, isLiteral := stringslite.Cut(f.Name, ".func")
-	if f.Subject != catalogue.Function || !isLiteral || functionByName(f.Name) != nil {
+	if f.Subject != catalogue.Function || !isLiteral || symbols.functionByName(f.Name) != nil {
 		return ""
 	}
 
@@ -223,10 +223,10 @@ func ownValueOf(f catalogue.Fact) (value string, exists bool) {
 			}
 		}
 	case catalogue.Variable:
-		target, found := variableByName(f.Name)
-		return typeOfSentinel(target), found
+		target, found := symbols.variableByName(f.Name)
+		return symbols.typeOfSentinel(target), found
 	case catalogue.Function:
-		exists = functionByName(f.Name) != nil
+		exists = symbols.functionByName(f.Name) != nil
 	case catalogue.Needed, catalogue.KeyType, catalogue.Pinned, catalogue.Leading:
 		if t := typeByName(f.Name); t != nil {
 			return factAbout(f.Subject, t).Value, true
@@ -272,7 +272,8 @@ func dependsOnProcessor(t *abi.Type) bool {
 }
 
 func describeLayout(t *abi.Type) (text string) {
-	if t = elementOf(t); storedKind(t) == catalogue.Struct {
+	t = elementOf(t)
+	if storedKind(t) == catalogue.Struct {
 		eachStoredField(t, func(name string, f *abi.StructField, _ bool) {
 			text += name + " " + lite.Decimal(int(f.Offset)) + "{" + describeLayout(f.Typ) + "}"
 		})

@@ -105,7 +105,7 @@ func (m *storedMap) layoutOfElements() *layout {
 func (m *storedMap) adoptType(number uint64) {
 	t := m.width.wide
 	if m.width.narrow == nil {
-		t = mapTypeByNumber(number)
+		t = typeIndex.mapTypeByNumber(number)
 
 		// The name of the stored type may be that of a widened one, although the field has none.
 		if t != nil && hasWidenings() && !m.width.isUndecided && storedName(t.Elem()) != names.TypeAt(number).Elem {

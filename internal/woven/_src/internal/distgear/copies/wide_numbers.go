@@ -79,7 +79,7 @@ func (s *storer) widenedNumbers(p *part, low, high uintptr, value uint64) {
 		bits, fits := narrow(wide, p.Type.AsNumber())
 		switch {
 		case !fits:
-			outgrow(numberOf(p.typ))
+			widenings.outgrow(numberOf(p.typ))
 			s.storeApart(p, place, wide)
 		case s.object == nil:
 			s.addToRun(place, lite.BytesAt(unsafe.Pointer(&bits), uintptr(p.Size)))

@@ -21,13 +21,13 @@ type viewKey struct {
 	stored *catalogue.Type
 }
 
-func newView(key viewKey) *layout {
-	if layouts.views[key] == nil {
+func (c *layoutCache) newView(key viewKey) *layout {
+	if c.views[key] == nil {
 		view := *layoutOf(key.typ)
 		view.stored, view.form, view.shapes = key.stored, nil, nil
-		layouts.views[key] = &view
+		c.views[key] = &view
 	}
-	return layouts.views[key]
+	return c.views[key]
 }
 
 // viewOf returns the layout of a type whose values are stored as those of another, or of itself.
@@ -35,7 +35,7 @@ func viewOf(t *abi.Type, stored *catalogue.Type) *layout {
 	if stored.Name == storedName(t) {
 		return layoutOf(t)
 	}
-	return newView(viewKey{t, stored})
+	return layouts.newView(viewKey{t, stored})
 }
 
 // layoutAtArrival is layoutOf for the elements of an object that the hub declares.
@@ -43,7 +43,7 @@ func layoutAtArrival(t *abi.Type) *layout {
 	if len(widenings.targets) == 0 || widenings.targets[storedName(t)] == nil {
 		return layoutOf(t)
 	}
-	l := newView(viewKey{t, storedType(t)})
+	l := layouts.newView(viewKey{t, storedType(t)})
 	l.isUndecided = true
 	return l
 }
@@ -52,8 +52,8 @@ func layoutAtArrival(t *abi.Type) *layout {
 func (l *layout) hasWiderNumbers() bool { return hasWidenings() && formOf(l).top.isWider }
 
 // mayWidenArrays reports whether some objects have to be converted, which a lazy array cannot be.
-func mayWidenArrays() bool {
-	for _, w := range widenings.all {
+func (x *wideningSet) mayWidenArrays() bool {
+	for _, w := range x.all {
 		if isNamedNumber := w.Name == w.Owner && !w.IsInMap; w.IsIndirect || isNamedNumber {
 			return true
 		}
@@ -216,6 +216,6 @@ func (to pointee) checkWidth(o *member.Object, p unsafe.Pointer) {
 	case s.size != to.typ.Size():
 		refuseTwoWidths(s, to.typ)
 	case to.stored == nil || to.stored.Size != s.Size:
-		outgrow(numberOf(to.typ))
+		widenings.outgrow(numberOf(to.typ))
 	}
 }

@@ -49,8 +49,7 @@ func (a *amendment) widenings() (all []catalogue.Widening) {
 	return all
 }
 
-func noteWidening(w catalogue.Widening) {
-	x := &widenings
+func (x *wideningSet) note(w catalogue.Widening) {
 	for _, known := range x.all {
 		if known.Name == w.Name && known.Owner == w.Owner {
 			return
@@ -68,51 +67,51 @@ func noteWidening(w catalogue.Widening) {
 	}
 }
 
-// noteWideningsOfNewTypes precedes the first value of a type that another build has added. The maps and slices in that
+// noteNewTypes precedes the first value of a type that another build has added. The maps and slices in that
 // may arrive before the value itself.
-func noteWideningsOfNewTypes() {
+func (x *wideningSet) noteNewTypes() {
 	var a amendment
-	for ; widenings.scanned < len(names.Types); widenings.scanned++ {
-		if t := typeByName(names.Types[widenings.scanned].Name); t != nil {
+	for ; x.scanned < len(names.Types); x.scanned++ {
+		if t := typeByName(names.Types[x.scanned].Name); t != nil {
 			a.addType(t)
 		}
 	}
 	for _, w := range a.widenings() {
-		noteWidening(w)
+		x.note(w)
 	}
 }
 
 // conflictsOfWidenings notes those of the amendment, and returns the reasons against them.
 func (a *amendment) conflictsOfWidenings() (reasons []string) {
 	for _, w := range a.widenings() {
-		noteWidening(w)
+		widenings.note(w)
 	}
 
 	for _, t := range a.types {
 		if t.Kind() == abi.Map {
-			reasons = append(reasons, conflictOfKey(t.Key()))
+			reasons = append(reasons, widenings.conflictOfKey(t.Key()))
 		} else if names.Number(catalogue.KeyType, storedName(t)) != 0 {
-			reasons = append(reasons, conflictOfKey(t))
+			reasons = append(reasons, widenings.conflictOfKey(t))
 		}
 	}
 	return reasons
 }
 
 // conflictOfKey returns a reason if a key has a widened number. The hub tells keys apart by their bytes.
-func conflictOfKey(t *abi.Type) string {
+func (x *wideningSet) conflictOfKey(t *abi.Type) string {
 	if !hasWidenings() {
 		return ""
 	}
-	if widenings.owners[storedName(t)] {
+	if x.owners[storedName(t)] {
 		return storedName(t) + " is or lies in the key of a stored map, and has wider numbers in this build; leave it as it was, and store new values under another name"
 	}
 
 	switch t.Kind() {
 	case abi.Array:
-		return conflictOfKey(t.Elem())
+		return x.conflictOfKey(t.Elem())
 	case abi.Struct:
 		for _, f := range t.StructType().Fields {
-			if reason := conflictOfKey(f.Typ); reason != "" {
+			if reason := x.conflictOfKey(f.Typ); reason != "" {
 				return reason
 			}
 		}
@@ -123,16 +122,16 @@ func conflictOfKey(t *abi.Type) string {
 // refuseWidenedKey is for the type in an interface, which shows only with a value.
 func refuseWidenedKey(t *abi.Type) {
 	if hasWidenings() {
-		refuseState([]string{conflictOfKey(t)})
+		refuseState([]string{widenings.conflictOfKey(t)})
 	}
 }
 
 // conflictOfOutgrown returns a reason if this build would cut a number that another has stored.
-func conflictOfOutgrown(f catalogue.Fact) string {
+func (x *wideningSet) conflictOfOutgrown(f catalogue.Fact) string {
 	if owner := f.Value; owner != "" && typeByName(owner) == nil {
 		return ""
 	}
-	return f.ConflictOfOutgrown(widenings.all, &upgradeRules)
+	return f.ConflictOfOutgrown(x.all, &upgradeRules)
 }
 
 func numberOf(t *abi.Type) catalogue.Number {
@@ -141,14 +140,14 @@ func numberOf(t *abi.Type) catalogue.Number {
 
 // outgrow precedes the store of a number that narrower builds would misread. A slice does not know the field that
 // leads to it, so this counts for all that were widened to such numbers.
-func outgrow(number catalogue.Number) {
-	if widenings.outgrown[number] {
+func (x *wideningSet) outgrow(number catalogue.Number) {
+	if x.outgrown[number] {
 		return
 	}
-	widenings.outgrown[number] = true
+	x.outgrown[number] = true
 
 	var entries []string
-	for _, w := range widenings.all {
+	for _, w := range x.all {
 		if w.Number() == number && w.CanOutgrow() {
 			entries = append(entries, w.Outgrown().Entry())
 			if !names.Has(w.Outgrown().Entry()) {

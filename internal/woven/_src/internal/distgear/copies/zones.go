@@ -53,7 +53,7 @@ type zoneTable struct {
 	byContent map[zoneContent]*Zone
 	isKept    map[*Zone]bool
 	byName    map[string]zoneName
-	recent    map[uint64]*Zone // the results of ownZone, by the ID of the stored object
+	recent    map[uint64]*Zone // the results of zones.own, by the ID of the stored object
 
 	absentKeys int // numbers the cached entries of lazy maps that have no identity yet: see zonedEntryOf
 }
@@ -71,7 +71,7 @@ func KeepZone(z *Zone) *Zone {
 
 	member.Lock()
 	defer member.Unlock()
-	return keepZone(z, content)
+	return zones.keep(z, content)
 }
 
 func (z *Zone) content() zoneContent {
@@ -88,17 +88,17 @@ func (z *Zone) content() zoneContent {
 	return zoneContent{z.name, rules}
 }
 
-func keepZone(z *Zone, content zoneContent) *Zone {
-	if kept := zones.byContent[content]; kept != nil {
+func (t *zoneTable) keep(z *Zone, content zoneContent) *Zone {
+	if kept := t.byContent[content]; kept != nil {
 		return kept
 	}
-	if len(zones.byContent) == mostZones {
+	if len(t.byContent) == mostZones {
 		return z
 	}
 
-	zones.byContent[content], zones.isKept[z] = z, true
+	t.byContent[content], t.isKept[z] = z, true
 	if z.isOfDatabase() {
-		known := zones.byName[z.name]
+		known := t.byName[z.name]
 		known.versions++
 		known.record(z.name)
 	}
@@ -123,20 +123,20 @@ func (n zoneName) record(name string) {
 	}
 }
 
-// ownZone returns this copy's zone for a pointer from the state. The content of its object must have arrived.
-func ownZone(z *Zone) *Zone {
+// own returns this copy's zone for a pointer from the state. The content of its object must have arrived.
+func (t *zoneTable) own(z *Zone) *Zone {
 	o := objectAt(unsafe.Pointer(z))
-	if o == nil || o.Class() != protocol.Mixed || o.Type() != zones.typ || o.Address() != unsafe.Pointer(z) {
+	if o == nil || o.Class() != protocol.Mixed || o.Type() != t.typ || o.Address() != unsafe.Pointer(z) {
 		return z // time.UTC and time.Local are stored by name
 	}
 
-	own := zones.recent[o.ID()]
+	own := t.recent[o.ID()]
 	if own == nil {
-		if len(zones.recent) == mostZones {
-			clear(zones.recent)
+		if len(t.recent) == mostZones {
+			clear(t.recent)
 		}
-		own = keepZone(z, z.content())
-		zones.recent[o.ID()] = own
+		own = t.keep(z, z.content())
+		t.recent[o.ID()] = own
 	}
 	return own
 }
@@ -148,7 +148,7 @@ func (d *restorer) restoreZone(place unsafe.Pointer, target *abi.Type) {
 	case d.isObject:
 		arriving.zones = append(arriving.zones, z)
 	default:
-		*z = ownZone(*z) // the hub sends values behind all that they lead to
+		*z = zones.own(*z) // the hub sends values behind all that they lead to
 	}
 }
 
@@ -162,7 +162,7 @@ func (d *restorer) restoreZoneInInterface(place unsafe.Pointer, static *abi.Type
 // so the hub hears nothing of it.
 func (u *updateState) replaceZones() {
 	for _, place := range u.zones {
-		own := ownZone(*place)
+		own := zones.own(*place)
 		if own != *place {
 			diff.StoreLeaf(unsafe.Pointer(place), own, true)
 		}

@@ -36,14 +36,16 @@ type siteActivity struct {
 	memberReason string // why a member keeps the site's goroutines, if one does
 }
 
-// countedTasks has the running tasks, with the part of each one's work that is in its site's share.
-var countedTasks = map[*task]int64{}
-
-// activity is the state of a member.
-var activity struct {
+// An activityLog has what a process counts for the report of its activity. Only a member has unsent sites, each once.
+type activityLog struct {
 	unsent            []*site
 	beganAt, lookedAt int64
+
+	// counted has the running tasks, with the part of each one's work that is in its site's share.
+	counted map[*task]int64
 }
+
+var activity = activityLog{counted: map[*task]int64{}}
 
 // beginCounting precedes the start of a task in this process, and follows the other choices of its timing.
 func (t *task) beginCounting() {
@@ -55,7 +57,7 @@ func (t *task) beginCounting() {
 	}
 
 	t.Timed, t.Shown = true, true
-	countedTasks[t] = 0
+	activity.counted[t] = 0
 	t.site.ownShare().Goroutines++
 }
 
@@ -63,20 +65,20 @@ func (t *task) beginCounting() {
 func (t *task) endCounting() {
 	if t.Shown {
 		t.countWork(t.Worked())
-		delete(countedTasks, t)
+		delete(activity.counted, t)
 	}
 }
 
 func (t *task) countWork(worked int64) {
-	if counted := countedTasks[t]; worked > counted {
+	if counted := activity.counted[t]; worked > counted {
 		t.site.ownShare().Work += uint64(worked - counted)
-		countedTasks[t] = worked
+		activity.counted[t] = worked
 	}
 }
 
 // countAllWork brings the shares up to date with the tasks that have not ended.
-func countAllWork(now int64) {
-	for t := range countedTasks {
+func (log *activityLog) countAllWork(now int64) {
+	for t := range log.counted {
 		if !t.AwaitsCoroutine() { // a blocked one would be news for ever, and hide a deadlock
 			t.countWork(t.WorkedUntil(now))
 		}
@@ -92,53 +94,53 @@ func (s *site) ownShare() *protocol.Share {
 	return &s.activity.own
 }
 
-// sendActivity is a part of a member's service.
+// sendIfDue is a part of a member's service.
 //
 // A member whose goroutines all wait has no news, and sends nothing. Otherwise the hub would never find
 // all processes stuck.
-func sendActivity(now int64, commitFollows bool) {
+func (log *activityLog) sendIfDue(now int64, commitFollows bool) {
 	if !settings.activity {
 		return
 	}
 
 	gap := int64(mostActivityGap)
 	if commitFollows {
-		gap = min(max((now-activity.beganAt)/activityShare, leastActivityGap), gap)
+		gap = min(max((now-log.beganAt)/activityShare, leastActivityGap), gap)
 	}
-	if now < activity.lookedAt+gap+int64(len(countedTasks))*reportGapPerTask {
+	if now < log.lookedAt+gap+int64(len(log.counted))*reportGapPerTask {
 		return
 	}
 
 	if commitFollows {
-		encodeAllActivity(beginNote(), now)
+		log.encodeAll(beginNote(), now)
 		endNoteTo(&draft.channels, protocol.Home)
 	} else {
-		sendAllActivity(now)
+		log.sendAll(now)
 	}
 }
 
-// sendAllActivity sends what a member has not told home yet, if there is anything.
-func sendAllActivity(now int64) {
+// sendAll sends what a member has not told home yet, if there is anything.
+func (log *activityLog) sendAll(now int64) {
 	if !settings.activity {
 		return
 	}
 
 	// A whole commit would send memory that is yet to be written again.
-	encodeAllActivity(beginNote(), now)
+	log.encodeAll(beginNote(), now)
 	commitNoteToHome()
 }
 
-func encodeAllActivity(w *protocol.Writer, now int64) {
-	activity.lookedAt = now
-	countAllWork(now)
-	encodeShares(w)
-	encodeTraffic(w)
+func (log *activityLog) encodeAll(w *protocol.Writer, now int64) {
+	log.lookedAt = now
+	log.countAllWork(now)
+	log.encodeShares(w)
+	traffic.encode(w)
 }
 
 // encodeShares adds the goroutines that have begun or ended. Every commit has them, because it may be the
 // one that lets main return.
-func encodeShares(w *protocol.Writer) {
-	for _, s := range activity.unsent {
+func (log *activityLog) encodeShares(w *protocol.Writer) {
+	for _, s := range log.unsent {
 		a := &s.activity
 		w.Byte(ofPlacement)
 		w.Byte(placementShare)
@@ -155,7 +157,7 @@ func encodeShares(w *protocol.Writer) {
 		}
 		a.own, a.unsent, a.toldReason = protocol.Share{}, false, s.reason
 	}
-	activity.unsent = activity.unsent[:0]
+	log.unsent = log.unsent[:0]
 }
 
 // applyShare reads one site's part of what encodeShares writes.

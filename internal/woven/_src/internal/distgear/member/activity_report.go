@@ -16,7 +16,7 @@ type statementRow struct {
 }
 
 func currentActivity(now int64) *protocol.Activity {
-	countAllWork(now)
+	activity.countAllWork(now)
 	return &protocol.Activity{Statements: busiestStatements(), Locks: busiestLocks()}
 }
 
@@ -82,7 +82,7 @@ func largestShares(shares map[uint32]protocol.Share) (list []protocol.Share) {
 }
 
 func busiestLocks() (locks []protocol.Lock) {
-	for _, l := range traffic {
+	for _, l := range traffic.byName {
 		locks = append(locks, protocol.Lock{Name: shorten(l.Name), Channel: l.Channel, Moves: l.Moves, Waited: l.Waited})
 	}
 	lite.SortBy(locks, func(a, b protocol.Lock) bool { return a.Moves > b.Moves || a.Moves == b.Moves && a.Name < b.Name })
@@ -100,8 +100,8 @@ func (s *site) why() string {
 	}
 
 	switch {
-	case homebound != "":
-		return "It stays at home, because " + homebound + "."
+	case homebound.reason != "":
+		return "It stays at home, because " + homebound.reason + "."
 	case reason == byConfiguration:
 		return "It stays where it is started, because the setting home names it."
 	case reason != "" && inMembers:
@@ -116,7 +116,7 @@ func (s *site) why() string {
 		return "It has travelled, but the members take no work for now, because moving data and locks costs more than their work gains."
 	case inMembers:
 		return "It travels, because its goroutines waited for a processor while a member was idle."
-	case len(others) == 0:
+	case len(peers.ready) == 0:
 		return "It stays at home, because the run has no member."
 	}
 

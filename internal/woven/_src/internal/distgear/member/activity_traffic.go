@@ -11,16 +11,27 @@ import (
 	"runtime"
 )
 
-// traffic has the counts of this process, and at home those of all. Tokens of one name share an entry,
-// so the size of the program bounds their number, and the counts outlive the objects. A member empties
-// the entries when it tells home.
-var traffic = map[string]*protocol.Lock{}
+// A trafficLog counts the moves of tokens: those of this process, and at home those of all. Tokens of one name share an
+// entry, so the size of the program bounds their number, and the counts outlive the objects. A member empties the entries
+// when it tells home.
+type trafficLog struct {
+	byName map[string]*protocol.Lock
 
-func trafficNamed(name string, channel bool) *protocol.Lock {
-	l := traffic[name]
+	// These are caches. To describe code takes far longer than a lookup, and some programs make new locks and channels all
+	// the time.
+	byKey       map[trafficKey]*protocol.Lock
+	userByFrame map[uintptr]uintptr // the program's innermost call in a frame, or 0, by return address
+}
+
+var traffic = trafficLog{
+	byName: map[string]*protocol.Lock{}, byKey: map[trafficKey]*protocol.Lock{}, userByFrame: map[uintptr]uintptr{},
+}
+
+func (log *trafficLog) named(name string, channel bool) *protocol.Lock {
+	l := log.byName[name]
 	if l == nil {
 		l = &protocol.Lock{Name: name, Channel: channel}
-		traffic[name] = l
+		log.byName[name] = l
 	}
 	return l
 }
@@ -33,12 +44,6 @@ type trafficKey struct {
 	channel  bool
 }
 
-// To describe code takes far longer than a lookup, and some programs make new locks and channels all the time.
-var (
-	trafficByKey = map[trafficKey]*protocol.Lock{}
-	userByFrame  = map[uintptr]uintptr{} // the program's innermost call in a frame, or 0, by return address
-)
-
 // noteUser precedes a wait of the running goroutine. The first in the program's code gives the token its
 // place: to walk the stack for every wait would take too long.
 func (t *token) noteUser() {
@@ -48,10 +53,10 @@ func (t *token) noteUser() {
 
 	var pcs [16]uintptr
 	for _, pc := range pcs[:runtime.DGReturnAddresses(pcs[:])] {
-		user, known := userByFrame[pc]
+		user, known := traffic.userByFrame[pc]
 		if !known {
 			user = image.FirstInProgram(runtime.DGInlinedCalls(pc))
-			userByFrame[pc] = user
+			traffic.userByFrame[pc] = user
 		}
 		if user != 0 {
 			t.usedAt, t.traffic = user, nil
@@ -78,14 +83,14 @@ func (t *token) findTraffic() *protocol.Lock {
 	}
 
 	switch {
-	case trafficByKey[key] != nil:
+	case traffic.byKey[key] != nil:
 		// Another token has had the same name.
 	case key.channel:
-		trafficByKey[key] = trafficNamed("a channel of "+typeText(key.layout.typ)+usedAt(t.usedAt), true)
+		traffic.byKey[key] = traffic.named("a channel of "+typeText(key.layout.typ)+usedAt(t.usedAt), true)
 	default:
-		trafficByKey[key] = trafficNamed(describeWord(uintptr(t.word), t.usedAt), false)
+		traffic.byKey[key] = traffic.named(describeWord(uintptr(t.word), t.usedAt), false)
 	}
-	return trafficByKey[key]
+	return traffic.byKey[key]
 }
 
 // beginWait returns the time for countWait. It reads the clock only if that is of use.
@@ -110,8 +115,8 @@ func (t *token) countServedMove(began int64) {
 	t.countWait(began)
 }
 
-func encodeTraffic(w *protocol.Writer) {
-	for _, l := range traffic {
+func (log *trafficLog) encode(w *protocol.Writer) {
+	for _, l := range log.byName {
 		if l.Moves+l.Waited > 0 {
 			w.Byte(ofPlacement)
 			w.Byte(placementTraffic)
@@ -124,9 +129,9 @@ func encodeTraffic(w *protocol.Writer) {
 	}
 }
 
-// applyTraffic reads one entry of what encodeTraffic writes.
-func applyTraffic(r *protocol.Reader) {
-	l := trafficNamed(r.Text(), r.Bool())
+// apply reads one entry of what traffic.encode writes.
+func (log *trafficLog) apply(r *protocol.Reader) {
+	l := log.named(r.Text(), r.Bool())
 	l.Moves += r.Uint()
 	l.Waited += r.Uint()
 }

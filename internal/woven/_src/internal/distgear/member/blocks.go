@@ -17,40 +17,41 @@ const (
 	mostSpareBlocks = 2
 )
 
-// blockMemory implements protocol.Memory.
-type blockMemory struct{}
-
-var blocks struct {
+// A blockPool implements protocol.Memory. It keeps at most mostSpareBlocks, all of the usual size. Its zero value is
+// in use before any package is initialised.
+type blockPool struct {
 	inUse int
 	spare [][]byte
 }
 
-func (blockMemory) Take(size int) []byte {
-	blocks.inUse++
-	if last := len(blocks.spare) - 1; last >= 0 && size <= runtime.DGBlockSize {
-		block := blocks.spare[last]
-		blocks.spare = blocks.spare[:last]
+var blocks blockPool
+
+func (p *blockPool) Take(size int) []byte {
+	p.inUse++
+	if last := len(p.spare) - 1; last >= 0 && size <= runtime.DGBlockSize {
+		block := p.spare[last]
+		p.spare = p.spare[:last]
 		return block
 	}
 
 	rounded := (uintptr(size) + runtime.DGBlockSize - 1) &^ (runtime.DGBlockSize - 1)
-	return lite.BytesAt(runtime.DGMapBlock(rounded, blocks.inUse > smallBlocks || size > runtime.DGBlockSize), rounded)[:0]
+	return lite.BytesAt(runtime.DGMapBlock(rounded, p.inUse > smallBlocks || size > runtime.DGBlockSize), rounded)[:0]
 }
 
-func (blockMemory) Give(block []byte) {
-	blocks.inUse--
-	if cap(block) == runtime.DGBlockSize && len(blocks.spare) < mostSpareBlocks {
-		blocks.spare = append(blocks.spare, block[:0])
+func (p *blockPool) Give(block []byte) {
+	p.inUse--
+	if cap(block) == runtime.DGBlockSize && len(p.spare) < mostSpareBlocks {
+		p.spare = append(p.spare, block[:0])
 	} else {
 		unmapBlock(block)
 	}
 }
 
-func dropSpareBlocks() {
-	for _, block := range blocks.spare {
+func (p *blockPool) dropSpare() {
+	for _, block := range p.spare {
 		unmapBlock(block)
 	}
-	blocks.spare = nil
+	p.spare = nil
 }
 
 func unmapBlock(block []byte) {

@@ -103,7 +103,7 @@ func AwaitHub() { awaitHub() }
 // true. It waits for more with the lock held. The link's goroutine handles them all afterwards.
 func LookAhead(suffices func(m *protocol.Message) bool) {
 	m := new(protocol.Message)
-	for shown, isDone := 0, false; ; read() {
+	for shown, isDone := 0, false; ; link.read() {
 		index := 0
 		link.inbox.Each(func(frame []byte) {
 			index++
@@ -128,8 +128,8 @@ func LookAhead(suffices func(m *protocol.Message) bool) {
 // AcceptLazyArrays lets the hub send large arrays without their content. It returns the size from which the hub
 // does, or 0 if this machine does not allow it.
 func AcceptLazyArrays() (from uintptr) {
-	askForLazyArrays(lazyInMember)
-	return lazyFrom
+	lazyArrays.askFor(lazyInMember)
+	return lazyArrays.from
 }
 
 // The draft.

@@ -100,8 +100,8 @@ func NewUnknown(address unsafe.Pointer, stored any) Object {
 // NewStandIn returns an address for something that this build lacks. An access to it panics with the text of the
 // reason, which is also the field Stored of its object. It is never freed.
 func NewStandIn(reason error) unsafe.Pointer {
-	return newStandIn(&object{shape: &shape{kind: immovableObject, Stored: reason}})
+	return immovables.newStandIn(&object{shape: &shape{kind: immovableObject, Stored: reason}})
 }
 
 // IsStandIn reports whether every access to p faults, because the object is elsewhere.
-func IsStandIn(p unsafe.Pointer) bool { return isStandIn(uintptr(p)) }
+func IsStandIn(p unsafe.Pointer) bool { return immovables.isStandIn(uintptr(p)) }

@@ -56,14 +56,18 @@ type capture struct {
 	refusal   string
 }
 
+// A madeTableSet has the method tables that the runtime has made, as of the last capture. Stack maps do not mark method
+// tables, and these differ between processes. All lie between lowest and highest.
+type madeTableSet struct {
+	made            map[uintptr]bool
+	lowest, highest uintptr
+	seen            uintptr // the runtime's count of all tables
+}
+
+var methodTables = madeTableSet{made: map[uintptr]bool{}, lowest: ^uintptr(0)}
+
 var (
 	capturing capture
-
-	// Stack maps do not mark method tables, and those that the runtime makes differ between processes.
-	madeTables       = map[uintptr]bool{}
-	allMethodTables  uintptr
-	lowestMadeTable  = ^uintptr(0)
-	highestMadeTable uintptr
 
 	discarded protocol.Writer // for what is encoded only to be shared
 )
@@ -92,7 +96,8 @@ func (c *channel) chargeSharing() {
 }
 
 func fillSharedEarly() {
-	if discarded = lite.Emptied(discarded); len(draft.unfilled) > 0 {
+	discarded = lite.Emptied(discarded)
+	if len(draft.unfilled) > 0 {
 		defer endMoving(beginMoving())
 		fillNewObjects()
 		noteSharingByStep()
@@ -111,11 +116,13 @@ func captureObjects(t *task, sharesAll bool, budget int64) (captured state, refu
 	c := &capturing
 	defer clear(runtime.DGCaptured.Pointers)
 	c.sharesAll, c.budget = sharesAll, budget
-	noteMadeTables()
+	methodTables.refresh()
 	fillSharedEarly()
 
-	if c.encode(); len(c.toShare) > 0 && c.refusal == "" {
-		if c.shareRest(t.site); c.refusal == "" {
+	c.encode()
+	if len(c.toShare) > 0 && c.refusal == "" {
+		c.shareRest(t.site)
+		if c.refusal == "" {
 			c.encode()
 		}
 	}
@@ -134,17 +141,17 @@ func captureObjects(t *task, sharesAll bool, budget int64) (captured state, refu
 	return captured, ""
 }
 
-func noteMadeTables() {
+func (s *madeTableSet) refresh() {
 	var made []uintptr
-	made, allMethodTables = runtime.DGMadeMethodTables(allMethodTables)
+	made, s.seen = runtime.DGMadeMethodTables(s.seen)
 	for _, address := range made {
-		madeTables[address] = true
-		lowestMadeTable, highestMadeTable = min(lowestMadeTable, address), max(highestMadeTable, address)
+		s.made[address] = true
+		s.lowest, s.highest = min(s.lowest, address), max(s.highest, address)
 	}
 }
 
-func isMadeTable(address uintptr) bool {
-	return lowestMadeTable <= address && address <= highestMadeTable && madeTables[address]
+func (s *madeTableSet) isMade(address uintptr) bool {
+	return s.lowest <= address && address <= s.highest && s.made[address]
 }
 
 func (c *capture) shareRest(s *site) {
@@ -157,7 +164,8 @@ func (c *capture) shareRest(s *site) {
 
 	switch {
 	case search.anchor != "" || search.sawFile && inMember:
-		if c.refusal = "it has a file that other goroutines may use"; search.anchor != "" {
+		c.refusal = "it has a file that other goroutines may use"
+		if search.anchor != "" {
 			c.refusal = "it has " + search.anchor
 		}
 	case search.isTooMuch():
@@ -187,7 +195,8 @@ func (c *capture) encode() {
 
 	// To clear a map takes as long as it has ever been large.
 	const smallMap = 64
-	if clear(c.parts); len(c.indices) > smallMap {
+	clear(c.parts)
+	if len(c.indices) > smallMap {
 		c.indices = nil
 	}
 	clear(c.indices)
@@ -224,7 +233,7 @@ func (c *capture) inspectWord(start int, offset, word uintptr) {
 		return
 	}
 
-	if isMadeTable(word) {
+	if methodTables.isMade(word) {
 		c.encodePointer(0, start, offset, image.Pointer(uint64(word)))
 	} else if object, _, t := runtime.DGDescribeAddress(word); object == word && t != nil && layoutOf(t).isType {
 		c.encodePointer(0, start, offset, image.Pointer(uint64(word)))
@@ -271,7 +280,7 @@ func (c *capture) encodePointer(part, start int, offset uintptr, p unsafe.Pointe
 
 func (c *capture) slotFor(p unsafe.Pointer) (kind byte, first, second int) {
 	found := runtime.DGFind(p)
-	if found.Start == nil && isMadeTable(uintptr(p)) {
+	if found.Start == nil && methodTables.isMade(uintptr(p)) {
 		table := (*abi.ITab)(p)
 		if !typeinfo.CanTravel(table.Type) {
 			c.refusal = "it has " + reflectAnchor
@@ -334,7 +343,8 @@ func (c *capture) add(found runtime.DGObject) int {
 	c.indices[uintptr(found.Start)] = len(c.parts)
 	c.parts = append(c.parts, found)
 
-	if c.size += int64(found.Size); c.size+int64(len(c.slots)+16*len(c.shared)) > largestCheckpoint {
+	c.size += int64(found.Size)
+	if c.size+int64(len(c.slots)+16*len(c.shared)) > largestCheckpoint {
 		c.refusal = "its private objects have more than " + lite.Decimal(largestCheckpoint>>20) + " MiB"
 	} else if c.cost() > c.budget {
 		c.refusal = tooCostly
@@ -350,7 +360,8 @@ func (c *capture) encodePart(part int) {
 	}
 
 	kind, l := c.classify(found)
-	if w.Byte(kind); c.refusal != "" {
+	w.Byte(kind)
+	if c.refusal != "" {
 		return
 	}
 	if kind == partTimer {

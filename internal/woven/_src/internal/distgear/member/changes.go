@@ -19,8 +19,15 @@ type Change struct {
 // ApplyChange is set by package syscall. It changes this process, and is called with the lock held.
 var ApplyChange func(c *Change) (result int, err error)
 
-// changes holds, at home, what a new member has to repeat.
-var changes []*Change
+// A changeLog has what the program has changed about its process. Only home remembers changes.
+type changeLog struct {
+	list []*Change // what a new member has to repeat, in its order
+
+	anyWithdrawn bool // a mapping that members had may have come to differ from its file; never cleared
+	anyUnmapped  bool // this process has unmapped memory of the program; until then no key of a map is lost
+}
+
+var changes changeLog
 
 // ChangeProcesses makes a change at home, where it must be called, and then in the members.
 func ChangeProcesses(c *Change) (result int, err error) {
@@ -45,7 +52,7 @@ func ForbidMembers(function string) {
 	if !role.sharesSurroundings() {
 		return
 	}
-	if len(others) > 0 {
+	if len(peers.ready) > 0 {
 		fail(image.DescribeCaller() + " calls syscall." + function + ", which would change only one of the program's processes; run it as one process")
 	}
 	c := &Change{Function: function}
@@ -68,13 +75,13 @@ func rememberUmask() {
 
 // remember keeps a change for the members that join later.
 func (c *Change) remember() {
-	for i, earlier := range changes {
+	for i, earlier := range changes.list {
 		if c.replaces(earlier) {
-			changes[i] = c
+			changes.list[i] = c
 			return
 		}
 	}
-	changes = append(changes, c)
+	changes.list = append(changes.list, c)
 }
 
 // replaces reports whether a member that repeats c can leave out an earlier change. Changes of users
@@ -104,8 +111,8 @@ func (c *Change) encode() {
 	endNoteToAll(&draft.output)
 }
 
-func encodeChangesSoFar() {
-	for _, c := range changes {
+func (l *changeLog) encodeAll() {
+	for _, c := range l.list {
 		c.encode()
 	}
 }

@@ -32,7 +32,7 @@ import (
 //   - committed is buffer.length, unless bufferChanged is set.
 //   - bufferChanged implies inChanged, and that the process is the token's writer at least until
 //     its next commit.
-//   - inChanged implies that the channel is in changedChannels, and that a commit is due.
+//   - inChanged implies that the channel is in channels.changed, and that a commit is due.
 //   - senders is empty if the channel is closed, and receivers if it is also drained.
 //   - In the token's writer, no receiver waits while the buffer has a value, and no sender while it
 //     has room.
@@ -63,8 +63,18 @@ type channel struct {
 	rendezvous
 }
 
-// changedChannels holds the channels that the next commit has to encode.
-var changedChannels []*channel
+// A channelBacklog has the channels that the process has yet to look at. A channel is in changed exactly if its inChanged
+// is set, and in offering if its inOffering is.
+type channelBacklog struct {
+	changed  []*channel // the next commit has to encode them
+	offering []*channel // makeOffers has to look at them
+
+	refusedAt int64 // when this process last refused an offer
+
+	record, value protocol.Writer // scratch for encodeBuffer
+}
+
+var channels channelBacklog
 
 // takeChannel moves the state of a native channel into a shared one.
 func takeChannel(o *object, index uint32) *channel {
@@ -235,15 +245,15 @@ func (c *channel) noteBufferChange() {
 func (c *channel) noteChange() {
 	if !c.inChanged {
 		c.inChanged = true
-		changedChannels = append(changedChannels, c)
+		channels.changed = append(channels.changed, c)
 		commitWithin(soon)
 	}
 }
 
-func encodeChangedChannels() {
-	encodeServing()
-	for i := 0; i < len(changedChannels); i++ { // the values may be channels, which join the list
-		c := changedChannels[i]
+func (b *channelBacklog) encodeChanged() {
+	serving.encode()
+	for i := 0; i < len(b.changed); i++ { // the values may be channels, which join the list
+		c := b.changed[i]
 		if c.bufferChanged {
 			c.encodeBuffer()
 		}
@@ -255,35 +265,32 @@ func encodeChangedChannels() {
 		c.bufferChanged, c.inChanged = false, false
 		sendFullSections()
 	}
-	changedChannels = changedChannels[:0]
+	b.changed = b.changed[:0]
 }
-
-// bufferRecord and bufferValue are scratch for encodeBuffer.
-var bufferRecord, bufferValue protocol.Writer
 
 // encodeBuffer sends the hub the new values, and the holders the state. It wakes no process.
 func (c *channel) encodeBuffer() {
 	w := &draft.channels
 	for i, more := c.committed, c.capacity > 0 && c.layout.size > 0; more; more = i < c.buffer.length {
-		for ; i < c.buffer.length && len(bufferRecord) < diff.LongRecord; i++ {
-			form.EncodeValue(&bufferValue, c.layout.typ, c.buffer.at(i))
-			bufferRecord.Uint(c.taken + uint64(i))
-			bufferRecord.Bytes(bufferValue)
-			bufferValue = lite.Emptied(bufferValue)
+		for ; i < c.buffer.length && len(channels.record) < diff.LongRecord; i++ {
+			form.EncodeValue(&channels.value, c.layout.typ, c.buffer.at(i))
+			channels.record.Uint(c.taken + uint64(i))
+			channels.record.Bytes(channels.value)
+			channels.value = lite.Emptied(channels.value)
 		}
 
 		w.Record(protocol.RecordValues, c.id)
 		w.Uint(c.taken)
-		w.Bytes(bufferRecord)
-		bufferRecord = lite.Emptied(bufferRecord)
+		w.Bytes(channels.record)
+		channels.record = lite.Emptied(channels.record)
 		sendFullSections()
 	}
 
-	bufferRecord.Bool(c.closed)
-	bufferRecord.Uint(c.taken)
-	bufferRecord.Uint(uint64(c.buffer.length))
-	w.Fact(c.id, factOfWhole, bufferRecord)
-	bufferRecord = bufferRecord[:0]
+	channels.record.Bool(c.closed)
+	channels.record.Uint(c.taken)
+	channels.record.Uint(uint64(c.buffer.length))
+	w.Fact(c.id, factOfWhole, channels.record)
+	channels.record = channels.record[:0]
 }
 
 // applyBuffer applies the latest state that encodeBuffer has sent. The hub may have left out earlier ones.
@@ -318,7 +325,8 @@ func (c *channel) becomeTaker() {
 	var w protocol.Writer
 	w.Record(protocol.RecordTake, c.id)
 	w.Bool(mustWait)
-	if commitRecordsOnly(w); mustWait {
+	commitRecordsOnly(w)
+	if mustWait {
 		awaitHub()
 	}
 	c.isTaker = true

@@ -31,7 +31,9 @@ const (
 	collectionDone               // to home: the sender has let go of the entries that were recalled
 )
 
-var collection struct {
+// A collectionState is the process's one collection. Its stage only advances, and then returns to notCollecting. awaited is
+// empty but in awaitingMembers, and dropped and freed are empty between two updates.
+type collectionState struct {
 	stage   int
 	pace    pacer.Collections
 	awaited []uint32 // the members, in awaitingMembers
@@ -47,14 +49,16 @@ var collection struct {
 	lastFreed, bytesOfLast uint64
 }
 
-// collectionUsage fills in what home knows of its shared objects. Bytes leaves out the content of maps and
+var collection collectionState
+
+// fillUsage fills in what home knows of its shared objects. Bytes leaves out the content of maps and
 // channels, and short strings.
-func collectionUsage(u *protocol.Usage) {
+func (c *collectionState) fillUsage(u *protocol.Usage) {
 	u.Objects = uint64(table.count())
 	u.Bytes = table.bytes
-	u.Collections = collection.completed
-	u.LastCollection = uint64(collection.pace.Took())
-	u.LastFreed = collection.lastFreed
+	u.Collections = c.completed
+	u.LastCollection = uint64(c.pace.Took())
+	u.LastFreed = c.lastFreed
 }
 
 // Collect is called by runtime.GC. It asks all processes for a collection, and waits for none. At home it
@@ -73,21 +77,20 @@ func (upperHalf) Collect() {
 	}
 }
 
-func applyCollection(from uint32, kind byte) {
+func (c *collectionState) applyNote(from uint32, kind byte) {
 	if kind == collectionWanted {
-		collection.next.requested = table.hasVariables
+		c.next.requested = table.hasVariables
 	} else {
-		stopAwaiting(from)
+		c.stopAwaiting(from)
 	}
 }
 
-func stopAwaiting(member uint32) { collection.awaited = lite.Without(collection.awaited, member) }
+func (c *collectionState) stopAwaiting(member uint32) { c.awaited = lite.Without(c.awaited, member) }
 
 // noteGrowth counts an object or an entry that has become shared.
 func noteGrowth(bytes uintptr) { collection.pace.Grow(int64(bytes) + overhead) }
 
-func collectionIsDue(now int64) bool {
-	c := &collection
+func (c *collectionState) isDue(now int64) bool {
 	switch {
 	case c.next.recalled, c.hasShed:
 		return true
@@ -105,14 +108,13 @@ func collectionIsDue(now int64) bool {
 	return due
 }
 
-// advanceCollection is a part of service.
-func advanceCollection(now int64) {
-	c := &collection
+// advance is a part of service.
+func (c *collectionState) advance(now int64) {
 	if eviction.underWay {
 		return // it needs the residents, and calls service when it has ended
 	}
 
-	if c.stage == notCollecting && collectionIsDue(now) {
+	if c.stage == notCollecting && c.isDue(now) {
 		c.stage, c.present = awaitingMembers, c.next
 		c.next.requested, c.next.recalled, c.hasShed = false, false, false
 		c.lastFreed, c.bytesOfLast = 0, 0
@@ -126,25 +128,25 @@ func advanceCollection(now int64) {
 }
 
 // endDrop applies the hub's answer to a survey.
-func endDrop(wasOfUse bool) {
-	c := &collection
-	letGo(&c.dropped)
+func (c *collectionState) endDrop(wasOfUse bool) {
+	c.letGo(&c.dropped)
 
-	if c.stage = answered; !wasOfUse {
+	c.stage = answered
+	if !wasOfUse {
 		c.next.requested, c.next.recalled = true, c.next.recalled || c.present.recalled
 		c.present.recalled = false
 	} else if gate.hidden {
 		c.stage = reclaiming
 	}
-	endCollectionIfAnswered()
+	c.endIfAnswered()
 }
 
 // endFreeing lets go of the objects that this process has kept until no other reached them.
-func endFreeing(endsReclaiming bool) {
-	c := &collection
-	if letGo(&c.freed); endsReclaiming {
+func (c *collectionState) endFreeing(endsReclaiming bool) {
+	c.letGo(&c.freed)
+	if endsReclaiming {
 		c.stage = answered
-		endCollectionIfAnswered()
+		c.endIfAnswered()
 	}
 
 	// The other kept objects are plainly held again, and the program may be waiting for their finalizers.
@@ -154,14 +156,14 @@ func endFreeing(endsReclaiming bool) {
 }
 
 // letGo makes the objects of a list private, and empties it.
-func letGo(ids *[]uint64) {
+func (c *collectionState) letGo(ids *[]uint64) {
 	defer traceCollection("freed", len(*ids), runtime.DGProcessorTime())
 	before := table.bytes
 	table.free(*ids)
 	pruneHoldings()
 
-	collection.lastFreed += uint64(len(*ids))
-	collection.bytesOfLast += before - table.bytes
+	c.lastFreed += uint64(len(*ids))
+	c.bytesOfLast += before - table.bytes
 	*ids = nil
 }
 
@@ -171,8 +173,7 @@ func pruneHoldings() {
 	}
 }
 
-func endCollectionIfAnswered() {
-	c := &collection
+func (c *collectionState) endIfAnswered() {
 	if c.stage != answered || surveyor.runs {
 		return
 	}

@@ -9,10 +9,10 @@ import (
 	"runtime"
 )
 
-// draft is the next commit. Its sections take effect in this order: objects before the pointers to them,
+// A draftCommit is the next commit. Its sections take effect in this order: objects before the pointers to them,
 // a drop before the changes since its survey, output before anything can go on, memory before maps hash
 // their keys, and all of them before channels wake goroutines.
-var draft struct {
+type draftCommit struct {
 	objects, contents, drop, output, memory, maps, channels protocol.Writer
 
 	message  protocol.Message    // without its Body
@@ -22,7 +22,15 @@ var draft struct {
 	// again is set when an object becomes shared that may have released goroutines while it was
 	// private. What they wrote before may lie on cards that were compared already.
 	again bool
+
+	// hubKeepsPieces is set while pieces of the draft wait at the hub, and never when the lock is free.
+	hubKeepsPieces bool
+
+	wakes wakeList
+	body  protocol.Writer // scratch for takeBody
 }
+
+var draft draftCommit
 
 // share makes a private object shared, as of the next commit, which must follow at once.
 func share(private object) *object {
@@ -34,8 +42,8 @@ func share(private object) *object {
 	if o.kind == mapObject {
 		o.detail = &sharedMap{object: o, typ: settledMapType(o.address)}
 	}
-	o.id = protocol.ID(self, objectsMade)
-	objectsMade++
+	o.id = protocol.ID(self, table.made)
+	table.made++
 	register(o)
 	o.declare()
 	if runtime.DGCheckpoints {
@@ -67,16 +75,16 @@ func commit() {
 		reportWork(runtime.DGNow(), true)
 	}
 
-	if isNeeded := schedule.isUrgent() || schedule.commitWhenIdle || len(changedChannels) > 0; isNeeded {
+	if isNeeded := schedule.isUrgent() || schedule.commitWhenIdle || len(channels.changed) > 0; isNeeded {
 		credit.WaiveEarlySharing()
 	}
 	credit.ChargeEarlySharing(0)
 
 	before := table.bytes
-	encodeDrop()
+	surveyor.encodeDrop()
 	encodeDepartures()
 	encodeRecords()
-	encodeShares(beginNote())
+	activity.encodeShares(beginNote())
 	endNoteTo(&draft.channels, protocol.Home)
 
 	// Each pointer that is encoded may share further objects, and some of those call for another
@@ -90,12 +98,12 @@ func commit() {
 		if runtime.DGSteps {
 			settleYoungObjects()
 		}
-		settled := objectsMade
-		compareHotCards()
-		encodeChangedMaps()
+		settled := table.made
+		twins.compareHotCards()
+		mapLogs.encode()
 		fillNewObjects()
 		if !draft.again {
-			runtime.DGUnsettled.Store(objectsMade != settled)
+			runtime.DGUnsettled.Store(table.made != settled)
 			break
 		}
 	}
@@ -106,16 +114,16 @@ func commit() {
 		dropAllIdleTwins()
 	}
 	if settings.race {
-		encodeWrites()
+		race.encode()
 	}
-	encodeCoverage()
+	coverage.encode()
 
 	// Last, because a goroutine is marked before it writes: the commit holds no write of another.
 	listSeenFamilies()
 
 	m := &draft.message
-	addressCommit(m)
-	body, hasRecords := takeDraft()
+	draft.address(m)
+	body, hasRecords := draft.take()
 	if hasRecords || len(m.Seen)+len(m.Checkpoints)+len(m.Starts)+len(m.Finished)+len(m.Releases) > 0 || m.Needs != 0 {
 		m.Kind, m.Body = protocol.Changes, body
 		send(m)
@@ -158,12 +166,12 @@ func commitOutputOnly() {
 // commitRecordsOnly sends records that concern no memory, and wakes some processes for them.
 func commitRecordsOnly(records protocol.Writer, woken ...uint32) {
 	// The hub would take this message for the end of a large step, and apply that without its checkpoint.
-	if hubKeepsPieces {
+	if draft.hubKeepsPieces {
 		commit()
 	}
 
 	if len(records) > 0 {
-		m := protocol.Message{Kind: protocol.Changes, Body: takeBody(&records)}
+		m := protocol.Message{Kind: protocol.Changes, Body: draft.takeBody(&records)}
 		m.SetWakes(woken)
 		send(&m)
 	}
@@ -176,15 +184,13 @@ func commitNoteToHome() {
 	commitRecordsOnly(records, protocol.Home)
 }
 
-var bodyBuffer protocol.Writer
-
 // takeBody empties sections into a body, which is valid until the next call.
-func takeBody(sections ...*protocol.Writer) []byte {
+func (d *draftCommit) takeBody(sections ...*protocol.Writer) []byte {
 	size := 2 * wordSize
 	for _, section := range sections {
 		size += len(*section)
 	}
-	body := bodyBuffer
+	body := d.body
 	if size > cap(body) {
 		body = make([]byte, 0, roomFor(size, 2*size))
 	}
@@ -195,13 +201,13 @@ func takeBody(sections ...*protocol.Writer) []byte {
 		*section = lite.Emptied(*section)
 	}
 
-	bodyBuffer = lite.Emptied(body)
+	d.body = lite.Emptied(body)
 	return body
 }
 
 // fillNewObjects encodes the content of new objects and changed channels, and of all they lead to.
 func fillNewObjects() {
-	encodeChangedChannels()
+	channels.encodeChanged()
 	for len(draft.unfilled) > 0 {
 		last := len(draft.unfilled) - 1
 		o := draft.unfilled[last]
@@ -212,7 +218,7 @@ func fillNewObjects() {
 			draft.again = true
 		}
 		o.encodeContent()
-		encodeChangedChannels()
+		channels.encodeChanged()
 		sendFullSections()
 	}
 }

@@ -25,8 +25,8 @@ const (
 	coverChunk = 128
 )
 
-// coverage has copies of all words of runtime.DGCoverCounters, or none before their first use.
-var coverage struct {
+// A coverageCounts has copies of all words of runtime.DGCoverCounters, or none before their first use.
+type coverageCounts struct {
 	sent []uint32 // in a member: the words as of its last commit
 
 	// At home.
@@ -34,30 +34,32 @@ var coverage struct {
 	growth []uint32 // the sum over all members since the last MergeCoverage
 }
 
-// encodeCoverage adds a member's new counts to the draft. It follows the comparison of memory, which may
+var coverage coverageCounts
+
+// encode adds a member's new counts to the draft. It follows the comparison of memory, which may
 // find that a goroutine has released others.
-func encodeCoverage() {
+func (c *coverageCounts) encode() {
 	words := runtime.DGCoverCounters()
 	if len(words) == 0 || !inMember {
 		return
 	}
-	if coverage.sent == nil {
-		coverage.sent = make([]uint32, len(words))
+	if c.sent == nil {
+		c.sent = make([]uint32, len(words))
 	}
 
 	// Goroutines go on counting. Read backwards, no counter is seen without its header.
 	var changes protocol.Writer
 	for high := len(words); high > 0; high -= coverChunk {
 		low := max(high-coverChunk, 0)
-		if diff.Equal(unsafe.Pointer(&words[low]), unsafe.Pointer(&coverage.sent[low]), 4*uintptr(high-low)) {
+		if diff.Equal(unsafe.Pointer(&words[low]), unsafe.Pointer(&c.sent[low]), 4*uintptr(high-low)) {
 			continue
 		}
 		for i := high - 1; i >= low; i-- {
-			if now := atomic.Load(&words[i]); now != coverage.sent[i] {
+			if now := atomic.Load(&words[i]); now != c.sent[i] {
 				changes.Uint(uint64(i))
 				changes.Uint(uint64(now))
-				changes.Uint(uint64(now - coverage.sent[i]))
-				coverage.sent[i] = now
+				changes.Uint(uint64(now - c.sent[i]))
+				c.sent[i] = now
 			}
 		}
 	}
@@ -68,18 +70,18 @@ func encodeCoverage() {
 	}
 }
 
-// applyCoverage keeps the counts apart. Home's goroutines need not count atomically, so one of them
+// apply keeps the counts apart. Home's goroutines need not count atomically, so one of them
 // could overwrite an addition to the counter itself.
-func applyCoverage(changes []byte) {
-	if coverage.latest == nil {
+func (c *coverageCounts) apply(changes []byte) {
+	if c.latest == nil {
 		size := len(runtime.DGCoverCounters())
-		coverage.latest, coverage.growth = make([]uint32, size), make([]uint32, size)
+		c.latest, c.growth = make([]uint32, size), make([]uint32, size)
 	}
 
 	for r := (protocol.Reader{Rest: changes}); len(r.Rest) > 0 && !r.Failed; {
 		i := r.Uint()
-		coverage.latest[i] = uint32(r.Uint())
-		coverage.growth[i] += uint32(r.Uint())
+		c.latest[i] = uint32(r.Uint())
+		c.growth[i] += uint32(r.Uint())
 	}
 }
 

@@ -78,10 +78,10 @@ func (nativeForm) EncodeShape(o *Object) string {
 	return string(*w)
 }
 
-// applyDeclaration makes a copy. Its content follows later in the same update, unless it is a lazy array.
-func applyDeclaration(r *protocol.Reader, kind byte) {
-	id, slot, encoded := declarations.applied.Read(r, kind)
-	known := &declarations.shapes[slot]
+// apply makes a copy. Its content follows later in the same update, unless it is a lazy array.
+func (d *declarationState) apply(r *protocol.Reader, kind byte) {
+	id, slot, encoded := d.applied.Read(r, kind)
+	known := &d.shapes[slot]
 	if encoded != nil {
 		known.encoded, known.memory = append(known.encoded[:0], encoded...), nil
 	}
@@ -134,8 +134,8 @@ func (nativeForm) DecodeShape(o *Object, _ uint64, encoded []byte) (isTypical bo
 }
 
 func newMemory(id uint64, s *shape) unsafe.Pointer {
-	if lazyFrom != 0 && s.size >= lazyFrom && s.layout.plain {
-		return newLazyArray(id, s)
+	if lazyArrays.from != 0 && s.size >= lazyArrays.from && s.layout.plain {
+		return lazyArrays.allocate(id, s)
 	}
 	return runtime.DGNew(s.layout.typ, s.size)
 }

@@ -80,7 +80,7 @@ func decodeLeaf(r *protocol.Reader, code byte, p unsafe.Pointer, shared bool) {
 	case protocol.ChangeCounter:
 		delta := int32(r.Uint())
 		if shared {
-			counterChanged((*runtime.DGCounter)(p), delta)
+			releases.counterChanged((*runtime.DGCounter)(p), delta)
 		} else {
 			*(*int32)(p) += delta
 		}
@@ -89,7 +89,7 @@ func decodeLeaf(r *protocol.Reader, code byte, p unsafe.Pointer, shared bool) {
 	case protocol.ChangeTickets:
 		word := r.Uint()
 		if shared {
-			calledTickets = append(calledTickets, ticketsChange{(*runtime.DGTickets)(p), word})
+			releases.tickets = append(releases.tickets, ticketsChange{(*runtime.DGTickets)(p), word})
 		} else {
 			*(*uint64)(p) = word
 		}

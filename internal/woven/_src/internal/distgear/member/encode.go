@@ -163,7 +163,7 @@ func encodeString(w *protocol.Writer, s stringHeader, offset uintptr) {
 	var found runtime.DGObject
 
 	// A string in a mapping travels by value: a process may have to hash it, and lack the mapping.
-	everywhere := s.data == nil || runtime.DGInImage(s.data) || isStandIn(uintptr(s.data))
+	everywhere := s.data == nil || runtime.DGInImage(s.data) || immovables.isStandIn(uintptr(s.data))
 	if !everywhere {
 		found = runtime.DGFind(s.data)
 	}
@@ -223,10 +223,10 @@ func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
 	switch {
 	case found.Index != 0:
 		return table.at(found.Index)
-	case isStandIn(uintptr(p)):
-		return standInAt(uintptr(p))
+	case immovables.isStandIn(uintptr(p)):
+		return immovables.standInAt(uintptr(p))
 	}
-	return immovables[p]
+	return immovables.own[p]
 }
 
 // writeObject writes the ID of an object. Within a note, that has the hub send the object first.

@@ -62,7 +62,7 @@ func (upperHalf) PrepareLastWords() {
 
 // reportLastWork lets the tables and the Activity count the goroutine with which a member ends the program.
 func reportLastWork() {
-	sendAllActivity(runtime.DGNow())
+	activity.sendAll(runtime.DGNow())
 	if !settings.explain {
 		return
 	}
@@ -134,7 +134,7 @@ func (s *site) describeShares() string {
 		processes[i] = share.Process
 	}
 
-	return listMembers(processes, func(process uint32) string {
+	return peers.listMembers(processes, func(process uint32) string {
 		return lite.Decimal(int(s.activity.inMembers[process].Goroutines)) + " in " + describeProcess(process)
 	})
 }
@@ -159,8 +159,8 @@ func (s *site) describeCost() string {
 // obstacle returns what has held a site back, and what the user can change. Both are empty if nothing has.
 func (s *site) obstacle() (obstacle, advice string) {
 	switch {
-	case homebound != "":
-		return "no goroutine may travel: " + homebound, ""
+	case homebound.reason != "":
+		return "no goroutine may travel: " + homebound.reason, ""
 	case s.reason == byConfiguration:
 		return "the setting home names it", ""
 	case s.reason != "":
@@ -172,8 +172,8 @@ func (s *site) obstacle() (obstacle, advice string) {
 	verdict, counts := s.Verdict()
 	every := func(n int64) string { return ", once in " + duration(counts.Work/max(n, 1)) + " of work" }
 	switch {
-	case !s.Held && s.wasAskedToMove && hiddenOpener != "":
-		return "its running goroutines could not leave home, since the program uses " + hiddenOpener + " as a value", "start the members first"
+	case !s.Held && s.wasAskedToMove && homebound.hiddenOpener != "":
+		return "its running goroutines could not leave home, since the program uses " + homebound.hiddenOpener + " as a value", "start the members first"
 	case !s.Held && s.wasAskedToMove:
 		return "its goroutines were running when a member joined, and could not leave home", "start the members first"
 	case !s.Held && s.Arrived() > 0:

@@ -152,7 +152,7 @@ func (t *task) noteEffect(why string) {
 		t.family.expose(why)
 	} else if runtime.DGCheckpoints {
 		exposeAll("a finalizer, an iterator or the standard library has had an effect in its process")
-		exposeFinalizer()
+		untracked.exposeFinalizer()
 	}
 }
 
@@ -195,7 +195,7 @@ func (o *object) exposeIfNamedByAssembly(before int) {
 // report returns the family's entry for the Seen of a commit, which the caller must send.
 func (f *family) report() protocol.Goroutine {
 	f.reported = true
-	exposuresReported++
+	untracked.reported++
 	families.markIndispensable(f)
 
 	name, s := f.name, f.last.site
@@ -224,7 +224,7 @@ func (f *family) reasonOfExposure() string {
 // listSeenFamilies adds to the draft the families that have become exposed, and takes out their checkpoints.
 func listSeenFamilies() {
 	if FollowsEffects && !runtime.DGCheckpoints {
-		exposeFinalizer()
+		untracked.exposeFinalizer()
 	}
 	if runtime.DGEffectNoted.Load() {
 		runtime.DGEffectNoted.Store(false)
@@ -262,7 +262,7 @@ func Tracked() bool { return runtime.DGInMember() && currentTask() != nil }
 func HasLeft(process uint32) bool {
 	lock()
 	defer unlock()
-	return !lite.Contains(others, process)
+	return !lite.Contains(peers.ready, process)
 }
 
 // confirmExposure returns once the hub knows that the family is exposed. It may release the lock.

@@ -8,9 +8,6 @@ import (
 	"runtime"
 )
 
-// farewells has, at home, the members that are exiting because they were asked to.
-var farewells []uint32
-
 // sendFarewell is the last message of a member that leaves.
 func sendFarewell() {
 	if settings.losses {
@@ -20,9 +17,9 @@ func sendFarewell() {
 }
 
 // reportLoss handles a Left at home. The hub sends End in its place if the program cannot go on.
-func reportLoss(process uint32) {
-	if settings.losses && lite.Contains(others, process) && !lite.Contains(farewells, process) {
+func (p *roster) reportLoss(process uint32) {
+	if settings.losses && lite.Contains(p.ready, process) && !lite.Contains(p.farewells, process) {
 		runtime.DGWriteMessage([]byte("distgear: " + describeProcess(process) + " was lost; the program goes on\n"))
 	}
-	farewells = lite.Without(farewells, process)
+	p.farewells = lite.Without(p.farewells, process)
 }

@@ -20,9 +20,9 @@ var runFeatures runtime.DGFeatures
 var agreeHook = agreeOnFeatures
 
 func agreeOnFeatures(fd int32) {
-	link.fd, link.inbox.Memory = fd, blockMemory{}
+	link.fd, link.inbox.Memory = fd, &blocks
 	runtime.DGUseLink(fd)
-	openChunks()
+	lazyArrays.open()
 	runFeatures = runtime.DGOwnFeatures()
 	runtime.DGIsCopy = runtime.DGSetting(protocol.EnvRoots) != ""
 	if runtime.DGIsCopy {
@@ -90,10 +90,10 @@ func adoptFeatures(ahead *lookAhead, process uint32) {
 func isFeatures(m *protocol.Message) bool { return m.Kind == protocol.Commit }
 
 // noteLabel takes the label of a member from the commit with its features.
-func noteLabel(m *protocol.Message) {
+func (p *roster) noteLabel(m *protocol.Message) {
 	r := protocol.Reader{Rest: m.Body}
 	r.Uint()
-	labels[m.Process] = r.Text()
+	p.labels[m.Process] = r.Text()
 }
 
 func listFeatures(features runtime.DGFeatures, prefix, suffix, separator string) (list string) {
@@ -129,7 +129,8 @@ func (at *lookAhead) next() *protocol.Message {
 
 		if frame != nil {
 			m := new(protocol.Message)
-			if *at++; !m.Parse(frame) || m.Kind == protocol.End {
+			*at++
+			if !m.Parse(frame) || m.Kind == protocol.End {
 				return nil
 			}
 			return m
@@ -139,6 +140,6 @@ func (at *lookAhead) next() *protocol.Message {
 			return nil
 		}
 		runtime.DGPoll(link.fd, runtime.DGReadable)
-		read()
+		link.read()
 	}
 }

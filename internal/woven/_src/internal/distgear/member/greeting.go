@@ -8,13 +8,6 @@ import (
 	"runtime"
 )
 
-// A member gets arrays lazily from lazyInMember bytes on. What reaches home is mostly a result that it is
-// going to read whole, so there only a much larger one is worth the wait at its first use.
-const lazyInMember, lazyAtHome = 1 << 20, 32 << 20
-
-// lazyFrom is the size that this process has told the hub, or 0.
-var lazyFrom uintptr
-
 // greet answers a Joined at home.
 func greet(member uint32) {
 	commit() // the member would get the notes of the draft twice
@@ -26,46 +19,36 @@ func greet(member uint32) {
 	}
 	encodePagingSettings(&w)
 	encodePathSettings(&w)
-	encodeLabels(&w)
-	encodeProcesses(&w, others)
-	commitCounts.encode(&w)
+	peers.encodeLabels(&w)
+	encodeProcesses(&w, peers.ready)
+	race.commits.encode(&w)
 
 	// The draft is empty, and lends a section.
-	encodeChangesSoFar()
+	changes.encodeAll()
 	encodeDirectory()
 	encodeGodebug()
 	encodeDirectStreams()
-	send(&protocol.Message{Kind: protocol.Greeting, Process: member, Body: append(w, takeBody(&draft.output)...)})
+	send(&protocol.Message{Kind: protocol.Greeting, Process: member, Body: append(w, draft.takeBody(&draft.output)...)})
 }
 
 // applyGreeting reads what greet writes. Afterwards the member has joined.
 func applyGreeting(body []byte) {
 	r := protocol.Reader{Rest: body}
 	r.Uint() // the features, which adoptFeatures has read
-	configureRun(r.Text(), r.Text(), r.Text(), r.Text())
+	settings.configure(r.Text(), r.Text(), r.Text(), r.Text())
 	configurePaging(pagingInMember{}, r.Text(), r.Uint())
 	configurePaths(r.Text(), r.Text(), r.Text())
-	decodeLabels(&r)
-	noteReady(protocol.Home)
+	peers.decodeLabels(&r)
+	peers.noteReady(protocol.Home)
 	for _, process := range decodeProcesses(&r) {
-		noteReady(process)
+		peers.noteReady(process)
 	}
-	commitCounts = decodeCounts(&r)
+	race.commits = decodeCounts(&r)
 
 	*runtime.DGClockStart = runtime.DGNow() - int64(r.Uint())
 	arriving.conclude(protocol.Home, r.Rest)
-	askForLazyArrays(lazyInMember)
+	lazyArrays.askFor(lazyInMember)
 	announceIfApart()
-}
-
-// askForLazyArrays precedes the first object that the hub sends this process.
-func askForLazyArrays(from uintptr) {
-	if canBeLazy() {
-		lazyFrom = from
-		w := protocol.Writer{protocol.RecordLazy}
-		w.Uint(uint64(from))
-		commitRecordsOnly(w)
-	}
 }
 
 func encodeProcesses(w *protocol.Writer, processes []uint32) {

@@ -20,11 +20,14 @@ type ticketsChange struct {
 	word    uint64
 }
 
-// What the commit that is being applied releases, once all its changes are in place.
-var (
-	decrements    []decrement
-	calledTickets []ticketsChange
-)
+// groupReleases are what the update that is being applied does to wait groups and conditions, once all its changes are in
+// place. Both lists are empty between two updates.
+type groupReleases struct {
+	decrements []decrement
+	tickets    []ticketsChange
+}
+
+var releases groupReleases
 
 // AddToCounter takes the lock so that no commit holds the addition without the writes before it.
 func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
@@ -84,8 +87,9 @@ func (upperHalf) Awaiting(counter unsafe.Pointer) (listens bool) {
 	if t := currentTask(); runtime.DGCheckpoints && t != nil && !t.calls {
 		checkpoint() // a member that leaves does not wait for the goroutine, and must not lose its work
 	}
-	if listens = !objectAt(counter).madeHere(); listens {
-		beginListening()
+	listens = !objectAt(counter).madeHere()
+	if listens {
+		listening.begin()
 	}
 	unlock()
 	return listens
@@ -95,7 +99,7 @@ func (upperHalf) Awaiting(counter unsafe.Pointer) (listens bool) {
 func (upperHalf) Synchronised(listened bool) {
 	lock()
 	if listened {
-		endListening()
+		listening.end()
 	}
 	noteAcquire()
 	advanceHorizon()
@@ -104,11 +108,11 @@ func (upperHalf) Synchronised(listened bool) {
 
 // counterChanged applies what another process has added to a counter. A decrease waits for the end
 // of the commit: a Wait reads the counter without the lock, and must find all changes in place.
-func counterChanged(counter *runtime.DGCounter, delta int32) {
+func (g *groupReleases) counterChanged(counter *runtime.DGCounter, delta int32) {
 	if delta > 0 {
 		addWithTwin(counter, delta)
 	} else {
-		decrements = append(decrements, decrement{counter, delta})
+		g.decrements = append(g.decrements, decrement{counter, delta})
 	}
 }
 
@@ -117,13 +121,13 @@ func addWithTwin(counter *runtime.DGCounter, delta int32) (count int32) {
 	return atomic.Xaddint32((*int32)(counter), delta)
 }
 
-// wakeGroupsAndConditions ends the application of a commit.
-func wakeGroupsAndConditions() {
-	for _, called := range calledTickets {
+// wakeAll ends the application of a commit.
+func (g *groupReleases) wakeAll() {
+	for _, called := range g.tickets {
 		diff.StoreLeaf(unsafe.Pointer(called.tickets), called.word, true)
 		called.tickets.Wake()
 	}
-	for _, d := range decrements {
+	for _, d := range g.decrements {
 		count := addWithTwin(d.counter, d.delta)
 		if count == 0 {
 			d.counter.Wake()
@@ -132,6 +136,6 @@ func wakeGroupsAndConditions() {
 		}
 	}
 
-	decrements = decrements[:0]
-	calledTickets = calledTickets[:0]
+	g.decrements = g.decrements[:0]
+	g.tickets = g.tickets[:0]
 }

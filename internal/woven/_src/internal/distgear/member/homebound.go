@@ -8,30 +8,33 @@ import (
 	"runtime"
 )
 
-var (
-	// homebound is the reason why no goroutine of the program may travel and no map be paged, or "".
-	homebound string
-
-	saidHomebound bool
+// A confinement has the reasons why goroutines stay at home. The first reason of each kind is kept for good.
+type confinement struct {
+	reason  string // why no goroutine of the program may travel and no map be paged, or ""
+	wasSaid bool
 
 	// hiddenOpener names a function like syscall.Open that the program uses as a value, or is "". The compiler
 	// cannot tell which calls lead there, so any running goroutine may have the number of a descriptor.
 	hiddenOpener string
-)
+
+	firstKept string // explains the first go statement whose goroutines were kept at home
+}
+
+var homebound confinement
 
 // readUnseen reads the start of a package's references. The variables are known by now.
-func readUnseen(p *runtime.DGPackage) {
+func (c *confinement) readUnseen(p *runtime.DGPackage) {
 	references := p.References()
 	for i, r := range references {
 		switch {
 		case r.Kind == runtime.DGReferenceFrom:
 			return
 		case runtime.DGDropped(r.Address):
-		case r.Kind == runtime.DGReferenceUnseen && homebound == "":
-			homebound = references[i+1].Text() + ", which DistGear cannot watch"
+		case r.Kind == runtime.DGReferenceUnseen && c.reason == "":
+			c.reason = references[i+1].Text() + ", which DistGear cannot watch"
 		case r.Kind == runtime.DGReferenceFunction && p.IsOfProgram() && stringslite.HasPrefix(references[i+1].Text(), "syscall."):
-			if hiddenOpener == "" && mayTakeDescriptor(uintptr(r.Address)) {
-				hiddenOpener = runtime.FuncForPC(uintptr(r.Address)).Name()
+			if c.hiddenOpener == "" && mayTakeDescriptor(uintptr(r.Address)) {
+				c.hiddenOpener = runtime.FuncForPC(uintptr(r.Address)).Name()
 			}
 		case r.Kind == runtime.DGReferenceNamedByAssembly:
 			if v := image.VariableAt(r.Address); v != nil {
@@ -42,21 +45,21 @@ func readUnseen(p *runtime.DGPackage) {
 	}
 }
 
-// staysHomebound reports whether the program must stay at home. The user has asked for several
+// holds reports whether the program must stay at home. The user has asked for several
 // processes, and so is told also without the mode that explains.
-func staysHomebound() bool {
-	if homebound != "" && !saidHomebound && len(others) > 0 {
-		saidHomebound = true
-		runtime.DGWriteMessage([]byte("distgear: every goroutine stays at home: " + homebound + "\n"))
+func (c *confinement) holds() bool {
+	if c.reason != "" && !c.wasSaid && len(peers.ready) > 0 {
+		c.wasSaid = true
+		runtime.DGWriteMessage([]byte("distgear: every goroutine stays at home: " + c.reason + "\n"))
 	}
-	return homebound != ""
+	return c.reason != ""
 }
 
-// StaysHomebound is staysHomebound for the judge, which must not force such a program to travel.
+// StaysHomebound is homebound.holds for the judge, which must not force such a program to travel.
 func StaysHomebound() bool {
 	lock()
 	defer unlock()
-	return staysHomebound()
+	return homebound.holds()
 }
 
 // OnlyThisProcess precedes a function of the standard library whose setting is meant for the whole
@@ -71,7 +74,7 @@ func (upperHalf) OnlyThisProcess(function string) {
 	if table.hasVariables || inMember {
 		fail(image.DescribeCaller() + " calls " + function + " after goroutines have travelled; call it before the first go statement")
 	}
-	keepProgramAtHome("the program calls " + function + ", which holds for one process only")
+	homebound.keepProgram("the program calls " + function + ", which holds for one process only")
 }
 
 // HashesAddress keeps the program at home if it can. Later, only the address of a shared object can
@@ -82,9 +85,9 @@ func (upperHalf) HashesAddress(ofSharedObject bool) {
 	defer unlock()
 
 	switch {
-	case atHome && len(others) == 0:
+	case atHome && len(peers.ready) == 0:
 	case atHome && !table.hasVariables:
-		keepProgramAtHome(describeHashing())
+		homebound.keepProgram(describeHashing())
 	case ofSharedObject:
 		fail(describeHashing() + "; use a key without pointers, or one of Go's own maps")
 	}
@@ -94,9 +97,9 @@ func describeHashing() string {
 	return image.DescribeCaller() + " hashes the address of an object, which differs between processes"
 }
 
-func keepProgramAtHome(reason string) {
-	if homebound == "" {
-		homebound = reason
+func (c *confinement) keepProgram(reason string) {
+	if c.reason == "" {
+		c.reason = reason
 	}
 	for _, s := range sites {
 		s.AtHome = true // for the goroutines that wait to be placed

@@ -24,14 +24,17 @@ const (
 	standInRoom = 16 << 30
 )
 
-var (
-	immovables = map[unsafe.Pointer]*object{} // those of this process
+// An immovableTable has the immovable objects of this process, and the stand-ins for those of others. It only grows.
+type immovableTable struct {
+	own map[unsafe.Pointer]*object
 
-	standInStart unsafe.Pointer // of the reserved addresses; nil until the first stand-in
-	standIns     []*object      // in the order of their addresses, standInSize apart
+	start    unsafe.Pointer // of the reserved addresses; nil until the first stand-in
+	standIns []*object      // in the order of their addresses, standInSize apart
 
 	hasChannelStandIns bool
-)
+}
+
+var immovables = immovableTable{own: map[unsafe.Pointer]*object{}}
 
 func immovable(p unsafe.Pointer, what string) object {
 	return object{address: p, shape: &shape{kind: immovableObject, detail: what}}
@@ -40,7 +43,7 @@ func immovable(p unsafe.Pointer, what string) object {
 // shareWeak precedes the encoding of a weak pointer. Its handle is known to this process's collector only, so the
 // others get a stand-in.
 func shareWeak(handle unsafe.Pointer) {
-	if handle != nil && !isStandIn(uintptr(handle)) && immovables[handle] == nil {
+	if handle != nil && !immovables.isStandIn(uintptr(handle)) && immovables.own[handle] == nil {
 		share(immovable(handle, weakAnchor))
 	}
 }
@@ -53,50 +56,50 @@ func timerChannel(p unsafe.Pointer, element *layout, capacity uintptr) object {
 
 func (s *shape) isTimerChannel() bool { return s.kind == immovableObject && s.layout != nil }
 
-// registerImmovable makes an immovable object known by its address here: its own in the process that
+// register makes an immovable object known by its address here: its own in the process that
 // made it, and that of a new stand-in elsewhere.
-func registerImmovable(o *object, index uint32) {
+func (t *immovableTable) register(o *object, index uint32) {
 	if o.isTimerChannel() {
 		if !o.madeHere() {
 			o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
 			runtime.DGTakeChannel(o.address, index)
-			hasChannelStandIns = true
+			t.hasChannelStandIns = true
 		}
 		runtime.DGShare(o.address, 0, index)
 		return
 	}
 	if o.madeHere() {
-		immovables[o.address] = o
+		t.own[o.address] = o
 		return
 	}
-	newStandIn(o)
+	t.newStandIn(o)
 }
 
 // newStandIn gives an object its address, and returns that.
-func newStandIn(o *object) unsafe.Pointer {
-	if standInStart == nil {
-		standInStart = runtime.DGReserve(standInRoom)
+func (t *immovableTable) newStandIn(o *object) unsafe.Pointer {
+	if t.start == nil {
+		t.start = runtime.DGReserve(standInRoom)
 	}
-	if standInStart == nil || len(standIns) == standInRoom/standInSize {
+	if t.start == nil || len(t.standIns) == standInRoom/standInSize {
 		fail("no addresses are left for the timers and other objects of other processes")
 	}
-	o.address = unsafe.Add(standInStart, len(standIns)*standInSize)
-	standIns = append(standIns, o)
+	o.address = unsafe.Add(t.start, len(t.standIns)*standInSize)
+	t.standIns = append(t.standIns, o)
 	return o.address
 }
 
-func isStandIn(address uintptr) bool {
-	return standInStart != nil && address-uintptr(standInStart) < standInRoom
+func (t *immovableTable) isStandIn(address uintptr) bool {
+	return t.start != nil && address-uintptr(t.start) < standInRoom
 }
 
-func standInAt(address uintptr) *object {
-	return standIns[min(int(address-uintptr(standInStart))/standInSize, len(standIns)-1)]
+func (t *immovableTable) standInAt(address uintptr) *object {
+	return t.standIns[min(int(address-uintptr(t.start))/standInSize, len(t.standIns)-1)]
 }
 
 // OwnerIfElsewhere returns the process that made the object at p, or 0 for this process. The caller
 // does not hold the lock.
 func OwnerIfElsewhere(p unsafe.Pointer) uint32 {
-	if !isStandIn(uintptr(p)) && !runtime.DGIsShared(p) {
+	if !immovables.isStandIn(uintptr(p)) && !runtime.DGIsShared(p) {
 		return 0
 	}
 	lock()
@@ -104,7 +107,7 @@ func OwnerIfElsewhere(p unsafe.Pointer) uint32 {
 
 	o := objectAt(p)
 	if o == nil {
-		o = standInAt(uintptr(p))
+		o = immovables.standInAt(uintptr(p))
 	}
 	if o.madeHere() {
 		return 0
@@ -144,9 +147,9 @@ func RequireHere(p unsafe.Pointer, what string) {
 
 // Fault is called for a bad access. It returns unless the address is a stand-in, or mapped at home only.
 func (upperHalf) Fault(address uintptr) {
-	if isStandIn(address) {
+	if immovables.isStandIn(address) {
 		lock()
-		o := standInAt(address)
+		o := immovables.standInAt(address)
 		if reason, isUnknown := o.Stored.(error); isUnknown {
 			text := reason.Error()
 			unlock()
@@ -173,7 +176,7 @@ func refuseStandIn(channel unsafe.Pointer) {
 // program ends.
 func misplaced(owner uint32, what string) {
 	t := currentTask()
-	if t != nil && t.canStartAgain() && lite.Contains(others, owner) {
+	if t != nil && t.canStartAgain() && lite.Contains(peers.ready, owner) {
 		t.site.keepAtHome("it uses " + what)
 		t.site.Live-- // it will never finish here
 		t.delist()

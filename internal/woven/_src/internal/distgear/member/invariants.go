@@ -50,7 +50,7 @@ func checkInvariants() {
 	checkLockHeld()
 	require(!aboutToSelect, "a goroutine releases the lock while it is about to select")
 	require(len(draft.message.Releases) == 0 || schedule.commitAt != 0, "a token was released, and no commit is due")
-	require(!hubKeepsPieces && !openNote.isOpen, "a commit or a note is unfinished")
+	require(!draft.hubKeepsPieces && !openNote.isOpen, "a commit or a note is unfinished")
 	if joined {
 		role.check()
 	}
@@ -163,7 +163,7 @@ func (t *token) checkWants() {
 	t.require(!t.askedRead || t.wantsRead, "a Want to read is open, and no reader waits")
 
 	if t.inWanted {
-		t.require(isListed(wantedTokens, t), "its token is missing in wantedTokens")
+		t.require(isListed(tokens.wanted, t), "its token is missing in wantedTokens")
 		return
 	}
 	t.require(t.held == mayWrite || t.allNeeds()&^t.askedNeeds == 0, "a goroutine waits to write, and the hub is not asked")
@@ -178,7 +178,7 @@ func (t *token) checkRecall() {
 	t.require(!t.passing || t.channel != nil && t.channel.capacity > 0 && t.held != mayRead, "its token is passing, and may not go back unasked")
 
 	if t.inRecalled {
-		t.require(isListed(recalledTokens, t), "its token is missing in recalledTokens")
+		t.require(isListed(tokens.recalled, t), "its token is missing in recalledTokens")
 		return
 	}
 	if t.recall == 0 || t.woken > 0 {
@@ -206,7 +206,7 @@ func (c *channel) check() {
 		t.require(c.committed == length, "its buffer differs from that of the last commit")
 	}
 	if c.inChanged {
-		t.require(isListed(changedChannels, c), "it is missing in changedChannels")
+		t.require(isListed(channels.changed, c), "it is missing in changedChannels")
 		t.require(schedule.commitAt != 0, "it has changed, and no commit is due")
 	}
 
@@ -300,7 +300,7 @@ func (c *channel) checkOffers() {
 	}
 
 	if c.inOffering {
-		t.require(isListed(offeringChannels, c), "it is missing in offeringChannels")
+		t.require(isListed(channels.offering, c), "it is missing in offeringChannels")
 		return
 	}
 	for _, process := range c.remoteReceivers {

@@ -9,26 +9,35 @@ import (
 	"runtime"
 )
 
-// labels has the protocol.Label of each process, by number. It keeps those of processes that are gone,
-// since a message may name them.
-var labels = map[uint32]string{}
+// A roster has the other processes of a run. In a copy it has only its own label.
+type roster struct {
+	ready []uint32 // those that are ready for goroutines, each once, and never this process
+
+	// labels has the protocol.Label of each process, by number. It keeps those of processes that are gone,
+	// since a message may name them.
+	labels map[uint32]string
+
+	farewells []uint32 // at home: the members that are exiting because they were asked to
+}
+
+var peers = roster{labels: map[uint32]string{}}
 
 func ownLabel() string { return runtime.DGSetting(protocol.EnvLabel) }
 
-func labelOf(process uint32) string { return labels[process] }
+func (p *roster) labelOf(process uint32) string { return p.labels[process] }
 
 // describeProcess returns "process 3 (NAME on HOST)", for messages.
 func describeProcess(process uint32) string {
-	return protocol.DescribeProcess(process, labels[process])
+	return protocol.DescribeProcess(process, peers.labels[process])
 }
 
 // listMembers describes the first few of some members. It returns "" if all are called as home is.
-func listMembers(members []uint32, describe func(uint32) string) (list string) {
+func (p *roster) listMembers(members []uint32, describe func(uint32) string) (list string) {
 	const mostListed = 8
 
 	differ := false
 	for i, process := range members {
-		differ = differ || labels[process] != labels[self]
+		differ = differ || p.labels[process] != p.labels[self]
 		if i < mostListed {
 			list += ", " + describe(process)
 		}
@@ -43,17 +52,17 @@ func listMembers(members []uint32, describe func(uint32) string) (list string) {
 	return list[len(", "):]
 }
 
-func encodeLabels(w *protocol.Writer) {
-	w.Uint(uint64(len(labels)))
-	for process, label := range labels {
+func (p *roster) encodeLabels(w *protocol.Writer) {
+	w.Uint(uint64(len(p.labels)))
+	for process, label := range p.labels {
 		w.Uint(uint64(process))
 		w.Text(label)
 	}
 }
 
-func decodeLabels(r *protocol.Reader) {
+func (p *roster) decodeLabels(r *protocol.Reader) {
 	for range r.Uint() {
 		process := uint32(r.Uint())
-		labels[process] = r.Text()
+		p.labels[process] = r.Text()
 	}
 }

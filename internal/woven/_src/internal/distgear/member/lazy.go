@@ -16,32 +16,47 @@ var (
 	_ [protocol.MostChunks]struct{} = [runtime.DGMostChunks]struct{}{}
 )
 
-var (
-	canFetchChunks bool
-	lazyGeneration uint32 // of the arrays that are declared now: see protocol/chunks.go
-)
+// A lazyArrayState says whether arrays arrive lazily. from is 0 unless canFetch is set, and is set once.
+type lazyArrayState struct {
+	canFetch   bool    // there is a second socket, and the kernel allows what lazy arrays need
+	from       uintptr // the size that this process has told the hub, or 0
+	generation uint32  // of the arrays that are declared now: see protocol/chunks.go
+}
 
-// openChunks takes over the second socket, before the process sends its first message.
-func openChunks() {
+var lazyArrays lazyArrayState
+
+// open takes over the second socket, before the process sends its first message.
+func (a *lazyArrayState) open() {
 	if fd := runtime.DGNumberSetting(protocol.EnvChunks); fd != 0 {
-		canFetchChunks = runtime.DGUseChunks(int32(fd))
+		a.canFetch = runtime.DGUseChunks(int32(fd))
 	}
 }
 
-// canBeLazy reports whether there is a second socket, and the kernel allows what lazy arrays need.
-func canBeLazy() bool { return canFetchChunks }
+// A member gets arrays lazily from lazyInMember bytes on. What reaches home is mostly a result that it is
+// going to read whole, so there only a much larger one is worth the wait at its first use.
+const lazyInMember, lazyAtHome = 1 << 20, 32 << 20
 
-// newLazyArray allocates the copy of a large object that has only numbers. The hub must be ready to
+// askFor precedes the first object that the hub sends this process.
+func (a *lazyArrayState) askFor(from uintptr) {
+	if a.canFetch {
+		a.from = from
+		w := protocol.Writer{protocol.RecordLazy}
+		w.Uint(uint64(from))
+		commitRecordsOnly(w)
+	}
+}
+
+// allocate allocates the copy of a large object that has only numbers. The hub must be ready to
 // answer for it: a process that cannot afford absent chunks fetches them at once.
-func newLazyArray(id uint64, s *shape) unsafe.Pointer {
-	p, mustFetch := runtime.DGNewLazy(id, lazyGeneration, s.layout.typ, s.size)
+func (a *lazyArrayState) allocate(id uint64, s *shape) unsafe.Pointer {
+	p, mustFetch := runtime.DGNewLazy(id, a.generation, s.layout.typ, s.size)
 	if mustFetch {
 		fetchArray(p, s.size)
 	}
 	return p
 }
 
-// isLazy reports whether newLazyArray has made the object, even if all its chunks have arrived.
+// isLazy reports whether lazyArrays.allocate has made the object, even if all its chunks have arrived.
 func (o *object) isLazy() bool {
 	return o.size > largestClass && o.kind == memoryObject && runtime.DGIsLazy(o.address)
 }

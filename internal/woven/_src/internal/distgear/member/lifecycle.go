@@ -9,22 +9,26 @@ import (
 	"runtime"
 )
 
+// A programStart holds the program back until the process is ready. In a member it does so for good.
+type programStart struct {
+	awaited   int // at home; it counts home too, and falls below 0 with the members that come later
+	semaphore uint32
+
+	// processors is the sum over the processes with which the program began. It stays the same, because programs ask
+	// twice and expect one answer. It is 0 until then, and in a copy.
+	processors, cpus int
+}
+
+var beginning programStart
+
 var (
 	joined  bool // the process has its number and the settings; never cleared
 	leaving bool // the hub has asked this member to leave; never cleared, and never set at home
-
-	// Home waits for some members before it runs the program.
-	awaitedMembers int    // counts home too, and falls below 0 with those that come later
-	mayBegin       uint32 // a semaphore
-
-	// allProcessors is the sum over the processes with which the program began. It stays the same,
-	// because programs ask twice and expect one answer. In a copy it is 0.
-	allProcessors, allCPUs int
 )
 
-// settings are those of home's launcher.
-var settings struct {
-	text                  [4]string // the arguments of configureRun, for greetings
+// runSettings are those of home's launcher. They are constant once joined is set. A copy has none but verify.
+type runSettings struct {
+	text                  [4]string // the arguments of settings.configure, for greetings
 	explain, verify, race bool
 	activity              bool // somebody may watch the run: see activity.go
 	losses                bool // see farewell.go
@@ -32,19 +36,21 @@ var settings struct {
 	home, spread, repeat  []string
 }
 
-// configureRun applies home's settings: at home when the hub has welcomed it, in a member from the greeting.
-func configureRun(modes, home, spread, repeat string) {
-	list := lite.SplitList(modes)
-	settings.text = [...]string{modes, home, spread, repeat}
-	settings.explain = lite.Contains(list, protocol.ModeExplain)
-	settings.verify = lite.Contains(list, protocol.ModeVerify)
-	settings.race = lite.Contains(list, protocol.ModeRace)
-	settings.losses = lite.Contains(list, protocol.ModeLosses)
-	settings.notices = lite.Contains(list, protocol.ModeNotices)
-	settings.activity = lite.Contains(list, protocol.ModeWatched)
-	settings.home, settings.spread, settings.repeat = lite.SplitList(home), lite.SplitList(spread), lite.SplitList(repeat)
+var settings runSettings
 
-	runtime.DGReportWrites = settings.race
+// configure applies home's settings: at home when the hub has welcomed it, in a member from the greeting.
+func (s *runSettings) configure(modes, home, spread, repeat string) {
+	list := lite.SplitList(modes)
+	s.text = [...]string{modes, home, spread, repeat}
+	s.explain = lite.Contains(list, protocol.ModeExplain)
+	s.verify = lite.Contains(list, protocol.ModeVerify)
+	s.race = lite.Contains(list, protocol.ModeRace)
+	s.losses = lite.Contains(list, protocol.ModeLosses)
+	s.notices = lite.Contains(list, protocol.ModeNotices)
+	s.activity = lite.Contains(list, protocol.ModeWatched)
+	s.home, s.spread, s.repeat = lite.SplitList(home), lite.SplitList(spread), lite.SplitList(repeat)
+
+	runtime.DGReportWrites = s.race
 	runtime.DGSteps = lite.Contains(list, protocol.ModeSteps)
 	configureSurvival(list)
 	openRuntime()
@@ -65,25 +71,25 @@ func (upperHalf) Join(packages []*runtime.DGPackage) {
 	shared := role.sharedPackages(packages)
 	image.Read(packages, shared)
 	for _, p := range shared {
-		readUnseen(p)
+		homebound.readUnseen(p)
 	}
 
 	table = newTable()
 	go serveLink()
-	runtime.DGPark(&mayBegin)
+	runtime.DGPark(&beginning.semaphore)
 }
 
 // countArrival counts a process that is ready, and lets the program begin after the last awaited one.
-func countArrival() {
-	awaitedMembers--
-	if awaitedMembers != 0 {
+func (p *programStart) countArrival() {
+	p.awaited--
+	if p.awaited != 0 {
 		return
 	}
 
 	// Nothing has run yet, so all members are idle.
-	allProcessors = runtime.DGProcessors() + placer.IdleProcessors()
-	allCPUs = max(runtime.NumCPU(), allProcessors)
-	runtime.DGUnpark(&mayBegin)
+	p.processors = runtime.DGProcessors() + placer.IdleProcessors()
+	p.cpus = max(runtime.NumCPU(), p.processors)
+	runtime.DGUnpark(&p.semaphore)
 }
 
 // Processors lets a program that starts a worker for each processor use the other processes too.
@@ -91,28 +97,28 @@ func countArrival() {
 func (upperHalf) Processors(caller uintptr) (processors, cpus int) {
 	lock()
 	defer unlock()
-	if image.IsOfProgram(caller) && homebound == "" {
-		return allProcessors, allCPUs
+	if image.IsOfProgram(caller) && homebound.reason == "" {
+		return beginning.processors, beginning.cpus
 	}
 	return 0, 0
 }
 
-func noteReady(process uint32) {
-	if process != self && !lite.Contains(others, process) {
-		others = append(others, process)
+func (p *roster) noteReady(process uint32) {
+	if process != self && !lite.Contains(p.ready, process) {
+		p.ready = append(p.ready, process)
 		includeInProfile(process)
-		countArrival()
+		beginning.countArrival()
 	}
 }
 
 // noteLeft forgets a process of the run that has left or was lost.
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
-	others = lite.Without(others, process)
+	peers.ready = lite.Without(peers.ready, process)
 	reports.senders = lite.Without(reports.senders, process)
 	dropFromProfile(process)
 	requests.abandon(process)
-	forgetServed(process)
+	serving.forget(process)
 	forgetOutputOf(process)
 	forgetWaitersOf(process)
 }
@@ -143,7 +149,7 @@ func leaveIfPossible() {
 		stopSampler() // a later turn finds that its samples are sent
 		return
 	}
-	sendAllActivity(runtime.DGNow())
+	activity.sendAll(runtime.DGNow())
 	sendFarewell()
 	write()
 	runtime.DGExit(0)

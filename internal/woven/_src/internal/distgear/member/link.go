@@ -39,7 +39,7 @@ func serveLink() {
 
 	for checkAt := int64(0); ; {
 		before, began := link.received, runtime.DGNow()
-		readAll := receive()
+		readAll := link.receive()
 
 		now := runtime.DGNow()
 		if link.received != before {
@@ -53,7 +53,7 @@ func serveLink() {
 			runtime.DGWakeLinkAt(0)
 			if now >= checkAt {
 				checkAt = now + stuckAfter
-				reportIfStuck()
+				link.reportIfStuck()
 			}
 		}
 
@@ -79,11 +79,11 @@ func serveLink() {
 
 // reportIfStuck tells the hub if only a message can make this process go on. The hub reports a deadlock
 // once all processes have said so. It may release the lock.
-func reportIfStuck() {
-	if !joined || awaitedMembers > 0 || runtime.DGIsCopy {
+func (l *hubLink) reportIfStuck() {
+	if !joined || beginning.awaited > 0 || runtime.DGIsCopy {
 		return // the program has not begun, or another copy may come at any time
 	}
-	if link.stuckAt == link.received {
+	if l.stuckAt == l.received {
 		return // the hub knows
 	}
 
@@ -99,17 +99,17 @@ func reportIfStuck() {
 	lock()
 
 	if blocked && !hasWork() {
-		link.stuckAt = link.received
-		send(&protocol.Message{Kind: protocol.Stuck, Count: link.received})
+		l.stuckAt = l.received
+		send(&protocol.Message{Kind: protocol.Stuck, Count: l.received})
 	}
 }
 
 // receive handles the messages that have arrived, and reports whether it has emptied the socket.
-func receive() (readAll bool) {
-	readAll = read()
+func (l *hubLink) receive() (readAll bool) {
+	readAll = l.read()
 
 	// Handling a message may write, and writing may append to the inbox.
-	for frame := link.inbox.Next(); frame != nil; frame = link.inbox.Next() {
+	for frame := l.inbox.Next(); frame != nil; frame = l.inbox.Next() {
 		var m protocol.Message
 		if !m.Parse(frame) {
 			die("the hub has sent a malformed message")
@@ -117,14 +117,14 @@ func receive() (readAll bool) {
 
 		// Answers of the store are outside the hub's one order, so the hub does not count them.
 		if m.Kind == protocol.Store {
-			handleStoreAnswer(&m)
+			store.handleAnswer(&m)
 			continue
 		}
-		link.received++
+		l.received++
 		handle(&m)
 	}
 
-	if link.broken {
+	if l.broken {
 		die("the connection to the hub is lost")
 	}
 	return readAll
@@ -140,12 +140,12 @@ func roomFor(needed, wanted int) int {
 }
 
 // read appends to the inbox, and reports whether that was all that had arrived.
-func read() bool {
+func (l *hubLink) read() bool {
 	for total := 0; total < mostRead; {
-		room := link.inbox.Room()
+		room := l.inbox.Room()
 		n, ok := runtime.DGReadLink(room)
-		link.inbox.Fill(n)
-		link.broken = link.broken || !ok
+		l.inbox.Fill(n)
+		l.broken = l.broken || !ok
 		if n < len(room) {
 			return true
 		}
@@ -193,7 +193,7 @@ func write() {
 		}
 
 		runtime.DGPoll(link.fd, runtime.DGReadable|runtime.DGWritable)
-		read()
+		link.read()
 		link.broken = link.broken || !ok
 		wakeAt(runtime.DGNow()) // the link's goroutine must handle what was read
 	}

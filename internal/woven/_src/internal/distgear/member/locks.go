@@ -35,7 +35,13 @@ type attempt struct {
 	failed bool
 }
 
-var attempts []*attempt
+// A lockBook is what a copy keeps for its locks beside their tokens.
+type lockBook struct {
+	attempts []*attempt              // each until service finds it granted or overdue
+	kinds    map[wordInType]wordKind // a cache for kindOfWord
+}
+
+var locks = lockBook{kinds: map[wordInType]wordKind{}}
 
 func tokenOfLock(word unsafe.Pointer, use runtime.DGLockUse) *token {
 	t := tokenOfWord(word)
@@ -91,7 +97,7 @@ func (t *token) awaitLock(needed right, trying bool) bool {
 
 	if trying {
 		a.until = runtime.DGNow() + tryLockPatience
-		attempts = append(attempts, a)
+		locks.attempts = append(locks.attempts, a)
 	}
 	park(&a.waiter.semaphore)
 	if !a.failed {
@@ -101,8 +107,8 @@ func (t *token) awaitLock(needed right, trying bool) bool {
 }
 
 // endAttempts is a part of service. The hub still grants what a failed attempt has asked for.
-func endAttempts(now int64) {
-	attempts = lite.Filter(attempts, func(a *attempt) bool {
+func (b *lockBook) endAttempts(now int64) {
+	b.attempts = lite.Filter(b.attempts, func(a *attempt) bool {
 		switch t := a.token; {
 		case !lite.Contains(t.waiters, a.waiter):
 		case now < a.until:
@@ -126,7 +132,7 @@ func (upperHalf) IsOwnLock(word unsafe.Pointer, use runtime.DGLockUse) bool {
 func (upperHalf) LockIsFree(word unsafe.Pointer, use runtime.DGLockUse) {
 	lock()
 	if t := tokenOfLock(word, use); t.recall != 0 {
-		timedToken = t
+		tokens.timed = t
 		t.review()
 		serviceNow()
 	}
@@ -157,7 +163,7 @@ func (t *token) releaseLockIfDue(m moment) (lingers bool) {
 		return false
 	}
 
-	end, stays := processPace.Stays(&t.pace, m.now, m.allIdle)
+	end, stays := tokens.pace.Stays(&t.pace, m.now, m.allIdle)
 	if runtime.DGHasSleepers(t.word) {
 		end = t.arrivedAt + lockTurn
 		stays = m.now < end && !m.allIdle
@@ -197,8 +203,6 @@ type wordInType struct {
 	offset uintptr
 }
 
-var wordKinds = map[wordInType]wordKind{}
-
 // kindOfWord describes a word of shared memory in a copy.
 func (o *object) kindOfWord(word unsafe.Pointer) wordKind {
 	if o.layout.plain {
@@ -206,10 +210,10 @@ func (o *object) kindOfWord(word unsafe.Pointer) wordKind {
 	}
 
 	key := wordInType{o.layout.typ, uintptr(o.offsetOf(word)) % o.layout.size}
-	kind, known := wordKinds[key]
+	kind, known := locks.kinds[key]
 	if !known {
 		kind = kindOfWordIn(key.typ, key.offset)
-		wordKinds[key] = kind
+		locks.kinds[key] = kind
 	}
 	return kind
 }

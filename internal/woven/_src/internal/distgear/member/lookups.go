@@ -56,14 +56,16 @@ func (t *task) endLookup() {
 	}
 
 	t.looksUp = nil
-	if held.lookups--; held.lookups > 0 {
+	held.lookups--
+	if held.lookups > 0 {
 		return
 	}
 
 	for _, semaphore := range writersBehindLookups {
 		runtime.DGUnpark(semaphore)
 	}
-	if writersBehindLookups = nil; held.recall != 0 {
+	writersBehindLookups = nil
+	if held.recall != 0 {
 		serviceNow()
 	}
 }

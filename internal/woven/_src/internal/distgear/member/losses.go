@@ -17,16 +17,19 @@ type orphan struct {
 	lostWith uint32
 }
 
-var (
+// A lossBook has the goroutines whose process is gone. Only home has orphans, and only a member has suspects.
+type lossBook struct {
 	orphans []orphan
 
-	// unsettled has, for a process that is gone, the members that may yet accept an offer of it.
-	unsettled = map[uint32][]uint32{}
+	// unsettled has, for a process that is gone, the members that may yet accept an offer of it. No list is empty.
+	unsettled map[uint32][]uint32
 
 	leavers []uint32 // the members that are known to be leaving
 
-	suspects []*task // in a member: the goroutines that were lost before, until they get further
-)
+	suspects []*task // the goroutines that were lost before, until they get further
+}
+
+var losses = lossBook{unsettled: map[uint32][]uint32{}}
 
 // reportSettlement follows the end of another process. It tells home that this member will accept no further offer of it.
 func reportSettlement(process uint32) {
@@ -37,25 +40,26 @@ func reportSettlement(process uint32) {
 }
 
 // awaitSettlement follows the end of a member at home. Its orphans wait until each other member has reported.
-func awaitSettlement(process uint32) {
-	leavers = lite.Without(leavers, process)
-	unsettled[process] = append([]uint32(nil), others...)
-	for lost := range unsettled {
-		noteSettled(lost, process)
+func (b *lossBook) awaitSettlement(process uint32) {
+	b.leavers = lite.Without(b.leavers, process)
+	b.unsettled[process] = append([]uint32(nil), peers.ready...)
+	for lost := range b.unsettled {
+		b.noteSettled(lost, process)
 	}
 }
 
-func noteSettled(lost, member uint32) {
-	if unsettled[lost] = lite.Without(unsettled[lost], member); len(unsettled[lost]) == 0 {
-		delete(unsettled, lost)
+func (b *lossBook) noteSettled(lost, member uint32) {
+	b.unsettled[lost] = lite.Without(b.unsettled[lost], member)
+	if len(b.unsettled[lost]) == 0 {
+		delete(b.unsettled, lost)
 	}
 }
 
 // placeOrphans is a part of home's service.
-func placeOrphans() {
+func (b *lossBook) placeOrphans() {
 	culprits := ""
-	orphans = lite.Filter(orphans, func(o orphan) bool {
-		if o.ticket != 0 && (isStillServing(o.lostWith) || o.mayOffer && unsettled[o.lostWith] != nil) {
+	b.orphans = lite.Filter(b.orphans, func(o orphan) bool {
+		if o.ticket != 0 && (serving.servesStill(o.lostWith) || o.mayOffer && b.unsettled[o.lostWith] != nil) {
 			return true
 		}
 
@@ -89,7 +93,7 @@ func placeOrphans() {
 func (t *task) findRefuge() {
 	t.excused = t.losses > 0 // until it has begun there
 
-	members := lite.Filter(append([]uint32(nil), others...), func(member uint32) bool { return !lite.Contains(leavers, member) })
+	members := lite.Filter(append([]uint32(nil), peers.ready...), func(member uint32) bool { return !lite.Contains(losses.leavers, member) })
 	for _, member := range moves.Newcomers() {
 		if lite.Contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
 			members = []uint32{member} // the others may only be between two tasks
@@ -110,12 +114,12 @@ func (t *task) beginAsSuspect() {
 	t.family.updateRecord()
 	commit()
 	awaitHub()
-	suspects = append(suspects, t)
+	losses.suspects = append(losses.suspects, t)
 }
 
 // acquitSuspects is a part of a member's service. A goroutine that waits for others kills no process.
-func acquitSuspects() {
-	suspects = lite.Filter(suspects, func(t *task) bool {
+func (b *lossBook) acquitSuspects() {
+	b.suspects = lite.Filter(b.suspects, func(t *task) bool {
 		last := &t.family.last
 		if !t.done && last.losses > 0 && t.awaitsOthers() && t.family.relativesWait() {
 			last.losses = 0
@@ -124,7 +128,7 @@ func acquitSuspects() {
 		}
 		return !t.done && last.losses > 0
 	})
-	if len(suspects) > 0 {
+	if len(b.suspects) > 0 {
 		wakeAt(runtime.DGNow() + eventually)
 	}
 }

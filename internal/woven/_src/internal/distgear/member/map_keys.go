@@ -11,9 +11,6 @@ import (
 	"unsafe"
 )
 
-// unequalKeys counts the NaNs in keys, each of which differs from all.
-var unequalKeys uint64
-
 // encodeKey writes the fields Key and Identity of a protocol.Entry.
 func encodeKey(key, identity *protocol.Writer, l *layout, p unsafe.Pointer) {
 	if l.kind == kindString && len(*(*string)(p)) < diff.LongString {
@@ -70,8 +67,8 @@ func encodeFloatIdentity(w *protocol.Writer, f float64) {
 	w.Bool(isNumber)
 	switch {
 	case !isNumber:
-		unequalKeys++
-		w.Object(protocol.ID(self, unequalKeys))
+		mapLogs.unequalKeys++
+		w.Object(protocol.ID(self, mapLogs.unequalKeys))
 	case f == 0: // of either sign
 		w.Uint(0)
 	default:

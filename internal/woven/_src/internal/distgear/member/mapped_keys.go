@@ -15,9 +15,6 @@ import (
 
 const lostKeysAnchor = "a map whose keys lie in unmapped memory"
 
-// anyUnmapped is set once this process has unmapped memory of the program. Until then no key is lost.
-var anyUnmapped bool
-
 // eachMappedString visits the strings of a key whose bytes lie neither in the heap nor in the image.
 func eachMappedString(l *layout, key unsafe.Pointer, visit func(*stringHeader)) {
 	if l.plain {
@@ -46,7 +43,7 @@ func eachMappedKey(t *runtime.DGMapType, m *maps.Map, visit func(*stringHeader))
 // SaveKeys precedes the unmapping of a range. The caller holds the lock until the memory is gone, so that no
 // commit is reading a string there.
 func SaveKeys(start, size uintptr) {
-	anyUnmapped = true
+	changes.anyUnmapped = true
 
 	// The copy has the same hash and length, so it can take the place of the key.
 	save := func(s *stringHeader) {
@@ -55,7 +52,7 @@ func SaveKeys(start, size uintptr) {
 		}
 	}
 
-	for _, m := range changedMaps {
+	for _, m := range mapLogs.changed {
 		eachMappedKey(m.typ, m.deleted, save)
 		eachMappedKey(m.typ, m.assigned, save)
 	}
@@ -63,7 +60,7 @@ func SaveKeys(start, size uintptr) {
 
 // hasLostKeys reports whether a private map has a key that cannot be read.
 func hasLostKeys(m unsafe.Pointer) (lost bool) {
-	if anyUnmapped {
+	if changes.anyUnmapped {
 		eachMappedKey(settledMapType(m), (*maps.Map)(m), func(s *stringHeader) {
 			lost = lost || !runtime.DGIsReadable(s.data, s.length)
 		})

@@ -9,9 +9,6 @@ import (
 	"unsafe"
 )
 
-// anyWithdrawn is set at home once a mapping that members had may have come to differ from its file.
-var anyWithdrawn bool
-
 // Exclusively runs f with the lock held. The caller does not hold the lock.
 func Exclusively(f func()) {
 	lock()
@@ -23,7 +20,7 @@ func Exclusively(f func()) {
 func IsHomeOfOthers() bool {
 	lock()
 	defer unlock()
-	return atHome && len(others) > 0
+	return atHome && len(peers.ready) > 0
 }
 
 // ChangeMappings runs change at home, with the lock held, and has the members follow unless it returns nil.
@@ -36,11 +33,11 @@ func ChangeMappings(change func() *Change) {
 		return
 	}
 
-	anyWithdrawn = anyWithdrawn || c.Function == "Mprotect"
+	changes.anyWithdrawn = changes.anyWithdrawn || c.Function == "Mprotect"
 
 	// A member that joins later need not hear of what is gone. It must hear of a hole in a mapping.
 	isNeeded := c.Function != "Munmap"
-	changes = lite.Filter(changes, func(earlier *Change) bool {
+	changes.list = lite.Filter(changes.list, func(earlier *Change) bool {
 		if !earlier.isOfMapping() || c.covers(earlier) {
 			return !earlier.isOfMapping()
 		}
@@ -48,7 +45,7 @@ func ChangeMappings(change func() *Change) {
 		return true
 	})
 	if isNeeded {
-		changes = append(changes, c)
+		changes.list = append(changes.list, c)
 	}
 
 	// No member can have a pointer to the memory before the next commit.
@@ -73,7 +70,7 @@ func (c *Change) covers(other *Change) bool {
 
 // isWhole reports whether no part of a mapping has been withdrawn.
 func (c *Change) isWhole() bool {
-	for _, other := range changes {
+	for _, other := range changes.list {
 		if other != c && other.isOfMapping() && other.overlaps(c) {
 			return false
 		}
@@ -81,10 +78,10 @@ func (c *Change) isWhole() bool {
 	return true
 }
 
-// latestChangeAt returns nil in a member, or if nothing is mapped at p any more.
-func latestChangeAt(p unsafe.Pointer) *Change {
-	for i := len(changes) - 1; i >= 0; i-- {
-		if c := changes[i]; c.isOfMapping() && c.has(int(uintptr(p))) {
+// latestAt returns nil in a member, or if nothing is mapped at p any more.
+func (l *changeLog) latestAt(p unsafe.Pointer) *Change {
+	for i := len(l.list) - 1; i >= 0; i-- {
+		if c := l.list[i]; c.isOfMapping() && c.has(int(uintptr(p))) {
 			return c
 		}
 	}
@@ -100,7 +97,7 @@ func (s *site) mayMissMapping() bool { return s.readsMappings && anyApart && !Ap
 
 // mayMeetNewMapping reports whether the site's goroutines need a thorough search every time. A shared object
 // may have come to lead to a mapping that only home has.
-func (s *site) mayMeetNewMapping() bool { return s.readsMappings && anyWithdrawn }
+func (s *site) mayMeetNewMapping() bool { return s.readsMappings && changes.anyWithdrawn }
 
 // visitMapping reports whether p points into a mapping, which it has then dealt with.
 func (s *anchorSearch) visitMapping(p unsafe.Pointer) bool {
@@ -112,9 +109,9 @@ func (s *anchorSearch) visitMapping(p unsafe.Pointer) bool {
 	}
 	s.site.readsMappings = true
 
-	switch c := latestChangeAt(p); {
+	switch c := changes.latestAt(p); {
 	case c == nil || c.Function == "Munmap":
-	case c.Function == "Mprotect" || !c.isWhole() && anyWithdrawn:
+	case c.Function == "Mprotect" || !c.isWhole() && changes.anyWithdrawn:
 		s.anchor = "mapped memory that the program has protected or mapped anew"
 	}
 	return true

@@ -23,21 +23,29 @@ type sharedMap struct {
 	typ *runtime.DGMapType // nil until something is assigned
 
 	// The changes since the last commit, which are applied in this order. A key that was deleted and
-	// then assigned is in both maps. These are not nil exactly while the map is in changedMaps.
+	// then assigned is in both maps. These are not nil exactly while the map is in mapLogs.changed.
 	cleared           bool
 	deleted, assigned *maps.Map
-	step              *mapsOfStep // with steps, this list has the map in place of changedMaps
+	step              *mapsOfStep // with steps, this list has the map in place of mapLogs.changed
 }
 
-var (
-	changedMaps []*sharedMap
+// A mapBook has the changes of shared maps that are not in the draft yet.
+type mapBook struct {
+	changed []*sharedMap // those with a log; empty with steps, which have their own lists
 
-	// assignment is the one under way. Compiled code stores its value.
+	// assignment is the one under way. Compiled code stores its value. Its typ is nil whenever the lock is free.
 	assignment struct {
 		typ             *runtime.DGMapType
 		element, logged unsafe.Pointer
 	}
-)
+
+	// scratch is for EncodeMap, and empty between two maps.
+	scratch struct{ key, element, identity, mapType, entries protocol.Writer }
+
+	unequalKeys uint64 // counts the NaNs in keys, each of which differs from all
+}
+
+var mapLogs mapBook
 
 // settledMapType waits until a private map can be read, which it can until DGThawMaps, and returns its
 // type, or nil if nothing was ever assigned. It keeps the lock while it waits.
@@ -69,7 +77,7 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 		m.typ = t
 		m.deleted, m.assigned = maps.NewEmptyMap(), maps.NewEmptyMap()
 		if !runtime.DGSteps {
-			changedMaps = append(changedMaps, m)
+			mapLogs.changed = append(mapLogs.changed, m)
 		}
 	}
 	if runtime.DGSteps {
@@ -84,7 +92,7 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 // Assigning logs the key of an assignment. EndMapChange copies the element, once that is stored.
 func (upperHalf) Assigning(t *runtime.DGMapType, native *maps.Map, key, element unsafe.Pointer) {
 	logged := runtime.DGMapAssign(t, changingMap(t, native).assigned, key)
-	assignment.typ, assignment.element, assignment.logged = t, element, logged
+	mapLogs.assignment.typ, mapLogs.assignment.element, mapLogs.assignment.logged = t, element, logged
 }
 
 // Deleting logs the deletion of a key, if the map has it. For a paged map the caller has found that out, and passes
@@ -115,7 +123,7 @@ func (upperHalf) Clearing(t *runtime.DGMapType, native *maps.Map) {
 
 // EndMapChange completes a change of a shared or paged map, and releases the lock.
 func (upperHalf) EndMapChange() {
-	if a := &assignment; a.typ != nil {
+	if a := &mapLogs.assignment; a.typ != nil {
 		runtime.DGCopy(a.typ.Elem, a.logged, a.element, 1)
 		a.typ = nil
 	}
@@ -123,13 +131,13 @@ func (upperHalf) EndMapChange() {
 	unlock()
 }
 
-// encodeChangedMaps empties the logs into the draft.
-func encodeChangedMaps() {
-	for _, m := range changedMaps {
+// encode empties the logs into the draft.
+func (b *mapBook) encode() {
+	for _, m := range b.changed {
 		m.encodeLog()
 	}
-	changedMaps = changedMaps[:0]
-	encodePaging()
+	b.changed = b.changed[:0]
+	lending.encode()
 }
 
 // encodeLog empties the map's log into the draft.
@@ -148,9 +156,6 @@ func (m *sharedMap) encodeAll() {
 	}
 }
 
-// entryBuffers are scratch for EncodeMap.
-var entryBuffers struct{ key, element, identity, mapType, entries protocol.Writer }
-
 func (nativeForm) EncodeMap(o *Object, _ bool, deleted, assigned *maps.Map) {
 	if assigned.DGIsPaged() {
 		encodeNews(assigned) // its entries stay at home
@@ -158,7 +163,7 @@ func (nativeForm) EncodeMap(o *Object, _ bool, deleted, assigned *maps.Map) {
 	}
 
 	m := o.detail.(*sharedMap)
-	b, keys, elements := &entryBuffers, layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
+	b, keys, elements := &mapLogs.scratch, layoutOf(m.typ.Key), layoutOf(m.typ.Elem)
 	add := func(key, element unsafe.Pointer) {
 		encodeKey(&b.key, &b.identity, keys, key)
 		if element != nil {
@@ -181,7 +186,7 @@ func (nativeForm) EncodeMap(o *Object, _ bool, deleted, assigned *maps.Map) {
 
 // endRecord moves the entries so far into the draft.
 func (m *sharedMap) endRecord() {
-	b := &entryBuffers
+	b := &mapLogs.scratch
 	writeType(&b.mapType, &m.typ.Type)
 	AddEntries(m.object, b.mapType, b.entries)
 	b.mapType, b.entries = b.mapType[:0], lite.Emptied(b.entries)

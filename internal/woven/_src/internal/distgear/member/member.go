@@ -39,8 +39,8 @@
 //   - labels.go: what the processes are called
 //   - link.go, service.go: messages from and to the hub; when the process sends
 //   - commit.go, notes.go, wakes.go: making commits; what they say beside changes; which processes get one at once
-//   - notices.go: messages to one process that need no commit
 //   - updates.go: applying what the hub sends of them
+//   - notices.go: messages to one process that need no commit
 //   - pieces.go, blocks.go: large commits; the memory in which messages wait
 //
 // Shared memory:
@@ -64,7 +64,8 @@
 //
 // Goroutines:
 //
-//   - tasks.go, sites.go, site_names.go, placement.go: starting them; their go statements and the names of those; the link to package placement
+//   - tasks.go, sites.go, site_names.go: starting them; their go statements; the names of those
+//   - placement.go: the link to package placement
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
 //   - tally.go, results.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
 //
@@ -83,7 +84,7 @@
 //   - steps.go, locks.go: committing only finished work; locks that survive their holder
 //   - graft.go: letting an object of the copy's start take the place of a stored one
 //
-// Paged maps are in paged*.go; begin with paged.go.
+// Paged maps are in paged*.go; begin with paged.go. paged_sides.go has what differs between home and a member.
 //
 // The program's surroundings:
 //
@@ -120,9 +121,7 @@ func init() { runtime.DGUpper = upperHalf{} }
 
 var (
 	mutex = new(paddedMutex)
-
-	self   uint32   // the number of this process
-	others []uint32 // the other processes that are ready for goroutines
+	self  uint32 // the number of this process
 )
 
 // paddedMutex has cards of its own, so that it is always locked by the fast path.
@@ -151,14 +150,14 @@ func unlock() {
 // release is unlock for a goroutine that stays within this package.
 func release() {
 	// Pieces must not wait at the hub while other goroutines have the lock.
-	if hubKeepsPieces {
+	if draft.hubKeepsPieces {
 		commit()
 		write()
 	}
 	if schedule.now {
 		serviceOnTheWay()
 	}
-	noteEndOfUse()
+	tokens.noteEndOfUse()
 	runtime.DGThawMaps()
 
 	if settings.verify {

@@ -58,7 +58,7 @@ func (t *task) moveForTest() {
 	const firstMoves, farEvery = 256, 64
 	moves.forTest++
 	if moves.forTest <= firstMoves || moves.forTest%farEvery == 0 {
-		to := others[runtime.DGRandom(len(others))]
+		to := peers.ready[runtime.DGRandom(len(peers.ready))]
 		if to == protocol.Home || t.site.readsMappings {
 			to = self // it would stay at home
 		}
@@ -109,7 +109,7 @@ func balance(m moment) {
 
 // offerRunning decides how many running goroutines a member with idle processors is to get.
 func offerRunning(process uint32, processors int) {
-	if !survival.enabled || processors == 0 || homebound != "" || runtime.DGChoseOneProcessor() {
+	if !survival.enabled || processors == 0 || homebound.reason != "" || runtime.DGChoseOneProcessor() {
 		return
 	}
 
@@ -146,15 +146,15 @@ func (upperHalf) Summoned() {
 func destinationFromHome() uint32 {
 	t := currentTask()
 	to := t.site.creditor()
-	if survival.moves && len(others) > 0 && !t.site.AtHome {
-		to = others[runtime.DGRandom(len(others))]
+	if survival.moves && len(peers.ready) > 0 && !t.site.AtHome {
+		to = peers.ready[runtime.DGRandom(len(peers.ready))]
 	}
 	if t.site.OwesGoroutines() {
 		t.Summon()
 	}
 
 	t.site.wasAskedToMove = t.site.wasAskedToMove || to != 0
-	if t.MayHoldDescriptor || hiddenOpener != "" || runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound != "" {
+	if t.MayHoldDescriptor || homebound.hiddenOpener != "" || runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound.reason != "" {
 		return 0
 	}
 	return to

@@ -90,11 +90,11 @@ func applyNote(from uint32, body []byte) {
 		case ofPlacement:
 			applyPlacement(r)
 		case ofCoverage:
-			applyCoverage(r.Bytes())
+			coverage.apply(r.Bytes())
 		case ofCount:
-			setCommitCount(from, r.Uint())
+			race.setCommitCount(from, r.Uint())
 		case ofWrite:
-			applyWrite(from, r)
+			race.apply(from, r)
 		case ofOffer:
 			readChannel(r).applyOffer(from, r)
 		case ofAnswer:
@@ -102,11 +102,11 @@ func applyNote(from uint32, body []byte) {
 		case ofServing:
 			applyServing(from, r)
 		case ofPaging:
-			applyPaging(from, r)
+			lending.applyNote(from, r)
 		case ofCollection:
-			applyCollection(from, r.Byte())
+			collection.applyNote(from, r.Byte())
 		case ofFarewell:
-			farewells = append(farewells, from)
+			peers.farewells = append(peers.farewells, from)
 		case ofSurvival:
 			applySurvival(from, r)
 		default:

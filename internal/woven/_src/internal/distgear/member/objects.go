@@ -75,19 +75,14 @@ func (s *shape) bytesOnCards() uintptr {
 	return 0
 }
 
-var (
-	objectsMade   uint64 // the number of objects that this process has shared
-	objectsFenced uint64 // objectsMade at the last fence
-)
-
 // fence waits for the operations that began before an object was shared or a token was uncached.
 func fence() {
 	runtime.DGFence()
-	objectsFenced = objectsMade
+	table.fenced = table.made
 }
 
 func (o *object) sharedSinceFence() bool {
-	return o.madeHere() && o.id >= protocol.ID(self, objectsFenced)
+	return o.madeHere() && o.id >= protocol.ID(self, table.fenced)
 }
 
 func (o *object) isFreed() bool { return o.id == 0 }
@@ -115,7 +110,7 @@ func register(o *object) {
 	index := table.add(o)
 	noteGrowth(o.size)
 	if o.kind == immovableObject {
-		registerImmovable(o, index)
+		immovables.register(o, index)
 		return
 	}
 

@@ -119,7 +119,7 @@ func (pager) Assign(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 func endPagedAssignment() {
 	if q := pagedAssignment; q != nil {
 		pagedAssignment = nil
-		askHome(q)
+		lending.askHome(q)
 	}
 }
 
@@ -144,7 +144,7 @@ func (pager) Clone(header *maps.Map) *maps.Map {
 func copyEntries(empty, from *maps.Map) {
 	lock()
 	beginPaging(pagedOf(from).typ, empty)
-	noteNews(empty)
+	lending.noteNews(empty)
 	unlock()
 
 	for c := new(cursor); ; {

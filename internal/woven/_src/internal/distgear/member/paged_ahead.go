@@ -74,5 +74,5 @@ func (m *pagedMap) beginScan(s readahead.Span) *storeRead {
 	if s.Bounded {
 		before = m.prefix + s.Before
 	}
-	return beginScan(m.prefix+s.From, s.Exclusive, before, m.ahead.Affordable(s, batchSize))
+	return store.beginScan(m.prefix+s.From, s.Exclusive, before, m.ahead.Affordable(s, batchSize))
 }

@@ -40,8 +40,8 @@ func configurePagingAtHome() {
 	}
 	configurePaging(pagingAtHome{}, names, paging.memory.Ceiling())
 
-	if homebound != "" && len(paging.names) > 0 {
-		runtime.DGWriteMessage([]byte("distgear: no map is paged: " + homebound + "\n"))
+	if homebound.reason != "" && len(paging.names) > 0 {
+		runtime.DGWriteMessage([]byte("distgear: no map is paged: " + homebound.reason + "\n"))
 	}
 
 	// Only a warning: the same settings serve the tests of all packages.
@@ -109,12 +109,12 @@ func (upperHalf) ConsiderPaging(t *runtime.DGMapType, header *maps.Map) {
 		explain("the " + name + " in " + image.DescribeCaller() + " is paged: " + reason)
 	}
 	beginPaging(t, header)
-	noteNews(header)
+	lending.noteNews(header)
 }
 
 // whyToPage returns the reason to page a map of pointers, or "". The caller does not hold the lock.
 func whyToPage(t *runtime.DGMapType, header *maps.Map) string {
-	if homebound != "" {
+	if homebound.reason != "" {
 		return "" // the program may rely on addresses, which an eviction changes
 	}
 

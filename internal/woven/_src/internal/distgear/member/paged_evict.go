@@ -16,8 +16,8 @@ import (
 // mostCensuses bounds one eviction, in which the program may go on dropping unstorable objects.
 const mostCensuses = 6
 
-// eviction is used at home only. gate says how an eviction is kept apart from operations and collections.
-var eviction struct {
+// An evictionState is used at home only. gate says how an eviction is kept apart from operations and collections.
+type evictionState struct {
 	pacer.Evictions
 
 	// underWay is set from the decision to evict until the end of evict, so also while that waits for
@@ -30,35 +30,37 @@ var eviction struct {
 	filters keyfilter.Budget // of all maps
 }
 
+var eviction evictionState
+
 // hashForFilter needs no seed: keys that collide cost a read, and are never mistaken for each other.
 func hashForFilter(key string) uint64 { return runtime.DGHash(key, 0) }
 
-// beginEvictions is called whenever home pages a map.
-func beginEvictions() {
-	eviction.Begin(paging.memory)
-	eviction.filters.Bytes = eviction.FilterBytes()
+// begin is called whenever home pages a map.
+func (v *evictionState) begin() {
+	v.Begin(paging.memory)
+	v.filters.Bytes = v.FilterBytes()
 }
 
-// evictForProgram evicts all that can be evicted. It is a part of runtime.GC at home.
+// runForProgram evicts all that can be evicted. It is a part of runtime.GC at home.
 // It may release the lock.
-func evictForProgram() {
-	if !eviction.Begun() {
+func (v *evictionState) runForProgram() {
+	if !v.Begun() {
 		return
 	}
-	for eviction.underWay {
-		awaitPaging()
+	for v.underWay {
+		gate.await()
 	}
-	eviction.DropHot()
-	evict()
+	v.DropHot()
+	v.run()
 }
 
-// evict moves to the store what only paged maps lead to, and sweeps the store if that is due. No other
+// run moves to the store what only paged maps lead to, and sweeps the store if that is due. No other
 // eviction may be under way, and the caller must not be within an operation. It may release the lock.
-func evict() {
+func (v *evictionState) run() {
 	defer tracePause("evict", runtime.DGNow())
-	eviction.underWay = true
+	v.underWay = true
 	for gate.users > 0 || collection.stage >= announced {
-		awaitPaging()
+		gate.await()
 	}
 
 	resident.withdraw()
@@ -67,7 +69,7 @@ func evict() {
 		w := &recordWriter{joins: p.joins}
 		writeEntries(w)
 		writePages(w)
-		flushStore()
+		store.flush()
 		dropEvicted()
 	}
 	resident.restore()
@@ -75,14 +77,14 @@ func evict() {
 	// Only a garbage collection frees what was dropped, and shows how much is left.
 	runtime.GC()
 	_, live := runtime.DGHeapSize()
-	eviction.Ended(live)
-	if sweepIsDue(live) {
-		sweepStore(live)
+	v.Ended(live)
+	if sweep.isDue(live) {
+		sweep.run(live)
 	}
 
-	eviction.underWay = false
+	v.underWay = false
 	resident.adoptNewMaps()
-	wakePaging()
+	gate.wake()
 	serviceNow() // a collection may have waited
 }
 
@@ -155,8 +157,8 @@ func writeEntries(w *recordWriter) {
 				r.filter.Add(e.key, hashForFilter, r.count, &eviction.filters)
 				sweep.pace.AddEntryRecord(len(record))
 			}
-			changeStore(protocol.StorePut, r.prefix, e.key, record)
-			sendChangesIfMany()
+			store.change(protocol.StorePut, r.prefix, e.key, record)
+			store.sendChangesIfMany()
 		}
 	}
 }
@@ -177,8 +179,8 @@ func writePages(w *recordWriter) {
 			if p.sum == (checksum{}) {
 				sweep.pace.AddPageRecord(len(record))
 			}
-			changeStore(protocol.StorePut, "", pageKey(p.number), record)
-			sendChangesIfMany()
+			store.change(protocol.StorePut, "", pageKey(p.number), record)
+			store.sendChangesIfMany()
 		}
 	}
 }

@@ -17,18 +17,18 @@ import (
 	"unsafe"
 )
 
-// gate orders the operations, evictions and collections at home.
+// A pagingGate orders the operations, evictions and collections at home.
 //
-// An operation runs on a goroutine of the program, or on one that serves a member, between enterPaging
-// and leavePaging. Any number may be under way. An eviction runs on the goroutine that finds it due.
+// An operation runs on a goroutine of the program, or on one that serves a member, between gate.enter
+// and gate.leave. Any number may be under way. An eviction runs on the goroutine that finds it due.
 // Collections are advanced by service, which cannot wait. So the others wait for a collection:
 //
 //   - No operation begins while an eviction is under way, and an eviction first waits until users is 0
 //     and no collection is under way. So it has the residents to itself, and may release the lock.
 //   - No collection begins while an eviction is under way, even one that still waits.
 //   - A collection does not wait for operations. It may hide the residents from one that waits for the store.
-//     Therefore every wait ends only when they are back: see awaitPaging and storeRead.wait.
-var gate struct {
+//     Therefore every wait ends only when they are back: see gate.await and storeRead.wait.
+type pagingGate struct {
 	users int // operations under way
 
 	// hidden is set from home's survey in a collection that reclaims until that collection ends.
@@ -36,64 +36,66 @@ var gate struct {
 	hidden   bool
 	hiddenAt int64
 
-	// waiters has a semaphore for each goroutine in awaitPaging. They wait for different things, so all
+	// waiters has a semaphore for each goroutine in gate.await. They wait for different things, so all
 	// are woken at any change, and each looks at its own condition again.
 	waiters []*uint32
 
 	reclaims pacer.Reclaims // the kind of the latest collection
 }
 
-// awaitPaging waits until the gate or the store has changed, and the residents are not hidden.
+var gate pagingGate
+
+// await waits until the gate or the store has changed, and the residents are not hidden.
 // It releases the lock.
-func awaitPaging() {
+func (g *pagingGate) await() {
 	for {
 		semaphore := new(uint32)
-		gate.waiters = append(gate.waiters, semaphore)
+		g.waiters = append(g.waiters, semaphore)
 		park(semaphore)
-		if !gate.hidden {
+		if !g.hidden {
 			return
 		}
 	}
 }
 
 // awaitResidents returns when the residents are not hidden. It may release the lock.
-func awaitResidents() {
-	if gate.hidden {
-		awaitPaging()
+func (g *pagingGate) awaitResidents() {
+	if g.hidden {
+		g.await()
 	}
 }
 
-// wakePaging follows any change for which a goroutine may be in awaitPaging.
-func wakePaging() {
-	for _, semaphore := range gate.waiters {
+// wake follows any change for which a goroutine may be in gate.await.
+func (g *pagingGate) wake() {
+	for _, semaphore := range g.waiters {
 		runtime.DGUnpark(semaphore)
 	}
-	gate.waiters = nil
+	g.waiters = nil
 }
 
-// enterPaging begins an operation, after an eviction if one is due. It may release the lock.
-func enterPaging() {
-	for eviction.underWay || gate.hidden {
-		awaitPaging()
+// enter begins an operation, after an eviction if one is due. It may release the lock.
+func (g *pagingGate) enter() {
+	for eviction.underWay || g.hidden {
+		g.await()
 	}
 	if size, _ := runtime.DGHeapSize(); eviction.IsDue(size) {
-		evict()
+		eviction.run()
 	}
-	gate.users++
+	g.users++
 }
 
-func leavePaging() {
-	gate.users--
-	if gate.users == 0 && eviction.underWay {
-		wakePaging()
+func (g *pagingGate) leave() {
+	g.users--
+	if g.users == 0 && eviction.underWay {
+		g.wake()
 	}
 }
 
 // servePaging does what is due without any operation on a map. Home's link goroutine calls it, several
 // times a second at least.
 func servePaging(now int64) {
-	reportUsage(now)
-	retryWriteIfDue(now)
+	usage.reportIfDue(now)
+	store.retryWriteIfDue(now)
 
 	if eviction.underWay || gate.hidden || len(resident.maps) == 0 {
 		return
@@ -104,7 +106,7 @@ func servePaging(now int64) {
 		eviction.underWay = true
 		go func() {
 			lock()
-			evict()
+			eviction.run()
 			unlock()
 		}()
 	}
@@ -114,8 +116,8 @@ func servePaging(now int64) {
 // because they could not become private and be used again.
 //
 //go:noinline
-func hideResidents() (kept []unsafe.Pointer) {
-	if !gate.reclaims.Reclaiming {
+func (g *pagingGate) hideResidents() (kept []unsafe.Pointer) {
+	if !g.reclaims.Reclaiming {
 		return nil
 	}
 	table.each(func(o *object) {
@@ -126,7 +128,7 @@ func hideResidents() (kept []unsafe.Pointer) {
 
 	resident.withdraw()
 	table.holdings.residents, resident = resident, nil
-	gate.hidden, gate.hiddenAt = true, runtime.DGNow()
+	g.hidden, g.hiddenAt = true, runtime.DGNow()
 	return kept
 }
 
@@ -142,17 +144,17 @@ func (o *object) canBeReclaimed() bool {
 	return false
 }
 
-// endCollectionForPaging is called at home when a collection has ended.
-func endCollectionForPaging() {
-	if gate.hidden {
-		gate.hidden = false
+// endCollection is called at home when a collection has ended.
+func (g *pagingGate) endCollection() {
+	if g.hidden {
+		g.hidden = false
 		resident, table.holdings.residents = table.holdings.residents, nil
 		resident.restore()
 		resident.adoptNewMaps()
-		tracePause("collect", gate.hiddenAt)
-		if gate.reclaims.PlainFollows {
+		tracePause("collect", g.hiddenAt)
+		if g.reclaims.PlainFollows {
 			collection.next.requested = true
 		}
 	}
-	wakePaging() // an eviction waits for the end of any collection
+	g.wake() // an eviction waits for the end of any collection
 }

@@ -23,8 +23,8 @@ func (m *pagedMap) mayBeEvicted(key string) bool {
 
 // get returns the entry of a key, or nil, and makes it resident. It may release the lock.
 func (m *pagedMap) get(key string) *entry {
-	enterPaging()
-	defer leavePaging()
+	gate.enter()
+	defer gate.leave()
 
 	if e := m.find(key); e != nil {
 		return e
@@ -34,7 +34,7 @@ func (m *pagedMap) get(key string) *entry {
 	}
 
 	if !m.readAheadFor(key) {
-		if record := getRecord(m.prefix + key); record != nil {
+		if record := store.getRecord(m.prefix + key); record != nil {
 			m.loadEntries([]storedEntry{{key: key, record: record}})
 		}
 	}
@@ -43,8 +43,8 @@ func (m *pagedMap) get(key string) *entry {
 
 // list returns the first entries of a span, and makes them resident. It may release the lock.
 func (m *pagedMap) list(s readahead.Span) []*entry {
-	enterPaging()
-	defer leavePaging()
+	gate.enter()
+	defer gate.leave()
 
 	// With all keys in the store, evictions do not change the order of a range. The records are empty,
 	// since a resident entry overrides its record. The place in the list is kept in the map, because
@@ -55,8 +55,8 @@ func (m *pagedMap) list(s readahead.Span) []*entry {
 		m.resident.checked++
 		if !e.listed && !e.removed {
 			e.listed = true
-			changeStore(protocol.StorePut, m.prefix, e.key, nil)
-			sendChangesIfMany()
+			store.change(protocol.StorePut, m.prefix, e.key, nil)
+			store.sendChangesIfMany()
 		}
 	}
 	return m.loadSpan(s)
@@ -65,18 +65,18 @@ func (m *pagedMap) list(s readahead.Span) []*entry {
 // writeDeletions adds the deleted keys to the store's next write.
 func (m *pagedMap) writeDeletions() {
 	for key := range m.deleted {
-		changeStore(protocol.StoreDelete, m.prefix, key, nil)
+		store.change(protocol.StoreDelete, m.prefix, key, nil)
 	}
 	m.deleted = nil
 }
 
-// enterToChange is enterPaging for a change. No lookup of the program overlaps a change, but that of a
+// enterToChange is gate.enter for a change. No lookup of the program overlaps a change, but that of a
 // dead member may still be under way, and could bring a deleted entry back. It may release the lock.
 func (m *pagedMap) enterToChange() {
 	for m.guests > 0 {
-		awaitPaging()
+		gate.await()
 	}
-	enterPaging()
+	gate.enter()
 }
 
 // findToChange returns the entry of a key, or nil, and takes it back from the members. It does not load
@@ -84,7 +84,7 @@ func (m *pagedMap) enterToChange() {
 func (m *pagedMap) findToChange(key string) *entry {
 	e := m.find(key)
 	if e == nil && m.mayBeEvicted(key) {
-		record := getRecord(m.prefix + key)
+		record := store.getRecord(m.prefix + key)
 		if m.find(key) != nil {
 			runtime.DGFatal("concurrent map writes")
 		}
@@ -111,7 +111,7 @@ func (m *pagedMap) findToChange(key string) *entry {
 func assignEntry(header *maps.Map, key string) *entry {
 	m := pagedOf(header)
 	m.enterToChange()
-	defer leavePaging()
+	defer gate.leave()
 
 	e := m.findToChange(key)
 	if e == nil {
@@ -120,7 +120,7 @@ func assignEntry(header *maps.Map, key string) *entry {
 		e.serial = entriesMade
 		header.DGSetLen(header.Used() + 1)
 	}
-	noteNews(header)
+	lending.noteNews(header)
 	return e
 }
 
@@ -128,7 +128,7 @@ func assignEntry(header *maps.Map, key string) *entry {
 func deleteEntry(header *maps.Map, key string) {
 	m := pagedOf(header)
 	m.enterToChange()
-	defer leavePaging()
+	defer gate.leave()
 
 	e := m.findToChange(key)
 	if e == nil {
@@ -136,7 +136,7 @@ func deleteEntry(header *maps.Map, key string) {
 	}
 	m.remove(e)
 	header.DGSetLen(header.Used() - 1)
-	noteNews(header)
+	lending.noteNews(header)
 
 	// The store learns of deletions in batches.
 	if !e.listed {
@@ -148,7 +148,7 @@ func deleteEntry(header *maps.Map, key string) {
 	m.deleted[key] = true
 	if len(m.deleted) == mostDeleted {
 		m.writeDeletions()
-		sendChanges()
+		store.sendChanges()
 	}
 }
 
@@ -156,21 +156,21 @@ func deleteEntry(header *maps.Map, key string) {
 func clearEntries(header *maps.Map) {
 	m := pagedOf(header)
 	m.enterToChange()
-	defer leavePaging()
+	defer gate.leave()
 
 	m.removeAll()
 	m.dropRecords()
 	header.DGSetLen(0)
 	m.news.cleared = true
 	m.news.stale = nil
-	noteNews(header)
-	sendChanges()
+	lending.noteNews(header)
+	store.sendChanges()
 }
 
 // dropRecords adds the deletion of all the map's records to the store's next write. The pages that they
 // lead to stay until a sweep.
 func (m *pagedMap) dropRecords() {
-	changeStore(protocol.StoreDrop, m.prefix, "", nil)
+	store.change(protocol.StoreDrop, m.prefix, "", nil)
 	m.evicted = 0
 	m.deleted = nil
 	m.filter.Reset(&eviction.filters)
@@ -179,8 +179,8 @@ func (m *pagedMap) dropRecords() {
 // fillHollow loads the content of an object, unless another goroutine has done so.
 // It may release the lock.
 func fillHollow(start unsafe.Pointer) {
-	enterPaging()
-	defer leavePaging()
+	gate.enter()
+	defer gate.leave()
 
 	if runtime.DGIsHollow(start) {
 		var l loader

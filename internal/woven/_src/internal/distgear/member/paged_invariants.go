@@ -5,7 +5,7 @@ package member
 // checkPaging is the part of checkInvariants for paged maps. It runs whenever the lock is released, so
 // it looks at no entry.
 func checkPaging() {
-	checkGate()
+	gate.check()
 
 	if len(store.writing) > 0 && len(store.reads) > 0 {
 		violated("a write to the store overlaps a read")
@@ -15,16 +15,16 @@ func checkPaging() {
 	}
 }
 
-// checkGate checks that operations, evictions and collections are kept apart.
-func checkGate() {
+// check checks that operations, evictions and collections are kept apart.
+func (g *pagingGate) check() {
 	switch {
-	case gate.users < 0:
+	case g.users < 0:
 		violated("more operations on paged maps have ended than begun")
-	case gate.hidden != (resident == nil) || !surveyor.runs && gate.hidden != (table.holdings.residents != nil):
+	case g.hidden != (resident == nil) || !surveyor.runs && g.hidden != (table.holdings.residents != nil):
 		violated("the resident entries are not where the gate says")
-	case gate.hidden && (!gate.reclaims.Reclaiming || collection.stage < surveying):
+	case g.hidden && (!g.reclaims.Reclaiming || collection.stage < surveying):
 		violated("the resident entries are hidden outside a collection that reclaims")
-	case len(newlyPaged) > 0 && !gate.hidden && !eviction.underWay:
+	case len(newlyPaged) > 0 && !g.hidden && !eviction.underWay:
 		violated("a paged map is not among the residents")
 	case eviction.kept != nil:
 		violated("objects are kept for a census that has ended")

@@ -4,7 +4,7 @@ package member
 // ordered with the memory that they point to, and with the tokens that guard the maps.
 //
 //  1. A goroutine of a member calls askHome, and waits.
-//  2. Home's link goroutine gets the request in applyPaging, and starts a goroutine for serve.
+//  2. Home's link goroutine gets the request in lending.applyNote, and starts a goroutine for serve.
 //  3. Home's next commit has the answer. It shares the values, and marks their entries as lent.
 //  4. The member keeps the entries, so that the next lookup takes no message.
 //  5. When a lent entry changes, home's next commit names it as stale, and all members drop it. Before
@@ -68,14 +68,14 @@ type mapNews struct {
 	stale   []string // the keys of lent entries that have changed since then
 }
 
-// lending has the messages about paged maps that are under way. Goroutines that use a map or serve a
+// A lendingState has the messages about paged maps that are under way. Goroutines that use a map or serve a
 // member add to it, any goroutine that commits empties its lists, and the link's goroutine applies
 // what arrives. All hold the lock.
 //
 // One rule keeps members up to date: home takes the mark lent from an entry only together with news or
 // a recall that makes the members drop it. Those leave with the next commit, and so no later than the
 // token or value by which a member could learn of a change.
-var lending struct {
+type lendingState struct {
 	// For the next commit.
 	changed  []*maps.Map // shared maps with news, each once
 	outgoing []*request  // in a member new ones, which are in waiting too; at home answered ones
@@ -90,37 +90,39 @@ var lending struct {
 	recalls     uint64              // the number of recalls that have arrived
 }
 
+var lending lendingState
+
 // noteNews follows a change of a paged map, and lets the next commit report it. Of a private map no
 // member knows.
-func noteNews(header *maps.Map) {
+func (l *lendingState) noteNews(header *maps.Map) {
 	news := &pagedOf(header).news
 	if !header.DG.Shared || news.noted {
 		return
 	}
 	news.noted = true
-	lending.changed = append(lending.changed, header)
+	l.changed = append(l.changed, header)
 }
 
 // askHome sends a request, waits for the answer, and returns its entries. It releases the lock.
-func askHome(q *request) []*entry {
+func (l *lendingState) askHome(q *request) []*entry {
 	if q.changesMap() {
 		finishStep()
 		noteEffect("it has changed a paged map")
 	}
 
-	if lending.waiting == nil {
-		lending.waiting = map[uint64]*request{}
+	if l.waiting == nil {
+		l.waiting = map[uint64]*request{}
 	}
-	lending.lastRequest++
-	q.process, q.number = self, lending.lastRequest
-	lending.waiting[q.number] = q
-	lending.outgoing = append(lending.outgoing, q)
+	l.lastRequest++
+	q.process, q.number = self, l.lastRequest
+	l.waiting[q.number] = q
+	l.outgoing = append(l.outgoing, q)
 	commitNow()
 	park(&q.semaphore)
 
 	// After a recall home no longer takes the entries for lent, and would not report their changes. They
 	// are still good for this one operation.
-	if len(q.entries) > 0 && q.recalls == lending.recalls {
+	if len(q.entries) > 0 && q.recalls == l.recalls {
 		pagedOf((*maps.Map)(q.object)).keepLent(q.entries)
 	}
 	return q.entries
@@ -146,7 +148,7 @@ func (q *request) countGuests(delta int) {
 	m := pagedOf((*maps.Map)(q.object))
 	m.guests += delta
 	if m.guests == 0 {
-		wakePaging()
+		gate.wake()
 	}
 }
 
@@ -197,17 +199,17 @@ func recallEntries() {
 	}
 }
 
-// encodePaging empties the lists of lending into the draft. It is a part of each commit, behind the
+// encode empties the lists of lending into the draft. It is a part of each commit, behind the
 // changes of ordinary maps.
-func encodePaging() {
+func (l *lendingState) encode() {
 	// News come first: a goroutine that an answer wakes must not find stale entries.
-	for _, header := range lending.changed {
+	for _, header := range l.changed {
 		encodeNews(header)
 	}
-	for _, start := range lending.filled {
+	for _, start := range l.filled {
 		draft.maps.Fact(objectAt(start).id, factOfWhole, nil)
 	}
-	for _, q := range lending.outgoing {
+	for _, q := range l.outgoing {
 		to := uint32(protocol.Home)
 		if q.process != self {
 			to = q.process
@@ -218,7 +220,7 @@ func encodePaging() {
 		endNoteTo(&draft.maps, to)
 		wake(to)
 	}
-	lending.changed, lending.filled, lending.outgoing = nil, nil, nil
+	l.changed, l.filled, l.outgoing = nil, nil, nil
 }
 
 // encodeIfHollow follows the content of a new object.
@@ -300,7 +302,7 @@ func (q *request) encodeAnswer(w *protocol.Writer) {
 	}
 }
 
-func applyPaging(from uint32, r *protocol.Reader) {
+func (l *lendingState) applyNote(from uint32, r *protocol.Reader) {
 	switch r.Byte() {
 	case pagingNews:
 		applyNews(r)
@@ -309,9 +311,9 @@ func applyPaging(from uint32, r *protocol.Reader) {
 		q.countGuests(1)
 		go q.serve()
 	case pagingAnswer:
-		applyAnswer(r)
+		l.applyAnswer(r)
 	case pagingRecall:
-		lending.recalls++
+		l.recalls++
 		resident.withdraw()
 		resident.maps = nil
 		collection.next.recalled = true
@@ -342,13 +344,13 @@ func applyNews(r *protocol.Reader) {
 }
 
 // applyAnswer reads what encodeAnswer writes, and wakes the goroutine that has asked.
-func applyAnswer(r *protocol.Reader) {
+func (l *lendingState) applyAnswer(r *protocol.Reader) {
 	entriesMade = r.Uint()
-	q := lending.waiting[r.Uint()]
-	delete(lending.waiting, q.number)
+	q := l.waiting[r.Uint()]
+	delete(l.waiting, q.number)
 	for range r.Uint() {
 		q.entries = append(q.entries, &entry{key: r.Text(), serial: r.Uint(), value: decodePointer(r)})
 	}
-	q.recalls = lending.recalls
+	q.recalls = l.recalls
 	runtime.DGUnpark(&q.semaphore)
 }

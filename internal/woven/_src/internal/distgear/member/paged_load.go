@@ -92,7 +92,7 @@ func (m *pagedMap) loadEntries(stored []storedEntry) {
 			s.entry.serial = s.serial
 			s.entry.listed = true
 			m.evicted--
-			usage.Faults++
+			usage.latest.Faults++
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (l *loader) needReferences(record []byte) {
 // It may release the lock.
 func (l *loader) fetchPages() {
 	for done := 0; done < len(l.numbers); done = len(l.records) {
-		for _, record := range getPages(l.numbers[done:min(done+pagesPerRead, len(l.numbers))]) {
+		for _, record := range store.getPages(l.numbers[done:min(done+pagesPerRead, len(l.numbers))]) {
 			if record == nil {
 				fail("the hub has lost an object of a paged map")
 			}
@@ -175,7 +175,7 @@ func (l *loader) decodePages() {
 
 		if runtime.DGIsHollow(p.address) {
 			l.filled = append(l.filled, p.address)
-			usage.Faults++
+			usage.latest.Faults++
 		}
 	}
 }

@@ -122,7 +122,7 @@ func (p *partition) meet(pointer unsafe.Pointer, linked *abi.Type) {
 
 	// Cut a long list or a large tree, so that it can be loaded in parts.
 	if linked != nil && p.size > largeRecord && isSingle(found, linked) {
-		p.pages = append(p.pages, newPage(found.Start))
+		p.pages = append(p.pages, sweep.newPage(found.Start))
 		return
 	}
 	p.owners[uintptr(found.Start)] = walk
@@ -166,6 +166,6 @@ func (p *partition) untangle() {
 	}
 	lite.SortBy(cuts, func(a, b unsafe.Pointer) bool { return uintptr(a) < uintptr(b) })
 	for _, start := range cuts {
-		newPage(start)
+		sweep.newPage(start)
 	}
 }

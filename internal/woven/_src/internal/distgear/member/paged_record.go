@@ -119,7 +119,7 @@ func (w *recordWriter) pointer(p unsafe.Pointer, linked *abi.Type) {
 	// An object that stays in memory needs a number too, so that the loaded value leads to the same one.
 	target := resident.pageAt[found.Start]
 	if target == nil && runtime.DGWasReached(p) {
-		target = newPage(found.Start)
+		target = sweep.newPage(found.Start)
 	}
 	switch index, isJoin := w.joins[found.Start]; {
 	case target != nil:

@@ -49,9 +49,9 @@ type pagingAtHome struct{}
 func (pagingAtHome) mayPage(*maps.Map) bool { return true }
 
 func (pagingAtHome) takeEntries(m *pagedMap, header *maps.Map) {
-	m.prefix = nextPrefix()
+	m.prefix = store.nextPrefix()
 	m.becomeResident()
-	beginEvictions()
+	eviction.begin()
 	lite.EachEntry(m.typ, header, func(key, element unsafe.Pointer) { m.add(m.encodeKey(key), *(*unsafe.Pointer)(element)) })
 }
 
@@ -71,12 +71,12 @@ func (pagingAtHome) endNews(o *object) {
 	draft.maps.Record(protocol.RecordWithdraw, o.id)
 }
 
-func (pagingAtHome) followNews(header *maps.Map) { noteNews(header) }
+func (pagingAtHome) followNews(header *maps.Map) { lending.noteNews(header) }
 
 // markFilled leaves lending.filled to the next commit. Home has filled those objects itself.
 func (pagingAtHome) markFilled() {}
 
-func (pagingAtHome) beforeRequestedCollection() { evictForProgram() }
+func (pagingAtHome) beforeRequestedCollection() { eviction.runForProgram() }
 
 func (pagingAtHome) needsCollection() bool {
 	return len(resident.maps) > 0 && eviction.IsReclaimingDue(collection.pace.Growth())
@@ -87,7 +87,7 @@ func (pagingAtHome) beginCollection() {
 	reclaims := gate.reclaims.Begin(collection.present.requested, len(resident.maps) > 0)
 	if reclaims {
 		recallEntries()
-		collection.awaited = append(collection.awaited, others...)
+		collection.awaited = append(collection.awaited, peers.ready...)
 	}
 }
 
@@ -96,7 +96,7 @@ func (pagingAtHome) keeps(header *maps.Map) bool { return header.DGIsPaged() }
 // letGo leaves a hollow object as it is: at home it is a page, and stays one.
 func (pagingAtHome) letGo(*object) {}
 
-func (pagingAtHome) endCollection() { endCollectionForPaging() }
+func (pagingAtHome) endCollection() { gate.endCollection() }
 
 // pagingInMember has only the entries that home has lent.
 type pagingInMember struct{}
@@ -108,7 +108,7 @@ func (pagingInMember) mayPage(header *maps.Map) bool { return header.DG.Shared }
 func (pagingInMember) takeEntries(*pagedMap, *maps.Map) {}
 
 func (pagingInMember) get(header *maps.Map, key string) *entry {
-	entries := askHome(&request{operation: requestGet, object: unsafe.Pointer(header), key: key})
+	entries := lending.askHome(&request{operation: requestGet, object: unsafe.Pointer(header), key: key})
 	if len(entries) == 0 {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (pagingInMember) get(header *maps.Map, key string) *entry {
 }
 
 func (pagingInMember) list(header *maps.Map, s readahead.Span) []*entry {
-	return askHome(&request{operation: requestList, object: unsafe.Pointer(header), span: s})
+	return lending.askHome(&request{operation: requestList, object: unsafe.Pointer(header), span: s})
 }
 
 // assign leaves it to endPagedAssignment to ask home, because the value is not stored yet.
@@ -126,15 +126,15 @@ func (pagingInMember) assign(header *maps.Map, key string) unsafe.Pointer {
 }
 
 func (pagingInMember) remove(header *maps.Map, key string) {
-	askHome(&request{operation: requestDelete, object: unsafe.Pointer(header), key: key})
+	lending.askHome(&request{operation: requestDelete, object: unsafe.Pointer(header), key: key})
 }
 
 func (pagingInMember) clear(header *maps.Map) {
-	askHome(&request{operation: requestClear, object: unsafe.Pointer(header)})
+	lending.askHome(&request{operation: requestClear, object: unsafe.Pointer(header)})
 }
 
 func (pagingInMember) fill(hollow unsafe.Pointer) {
-	askHome(&request{operation: requestFill, object: hollow})
+	lending.askHome(&request{operation: requestFill, object: hollow})
 }
 
 // endNews names home, which may not hold a map that a member has paged.

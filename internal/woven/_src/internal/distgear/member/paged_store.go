@@ -20,12 +20,12 @@ const (
 	writeNumber = 0
 )
 
-// store is used at home only. Goroutines within an operation or an eviction send requests and wait; the
-// link's goroutine takes the answers, and repeats a write that was refused.
+// A storeClient is used at home only. Goroutines within an operation or an eviction send requests and wait;
+// the link's goroutine takes the answers, and repeats a write that was refused.
 //
 // Either one write is under way, or any number of reads, never both: reads and writes may take
 // different ways to the store, and a write is not atomic.
-var store struct {
+type storeClient struct {
 	prefixes uint64                // the number of maps that have got one
 	lastRead uint64                // reads are numbered from 1
 	reads    map[uint64]*storeRead // without an answer, by number
@@ -38,6 +38,8 @@ var store struct {
 	wasFull bool            // the user has been told that the hub refuses it
 }
 
+var store storeClient
+
 // A storeRead is a request for records. At most one goroutine waits for it.
 type storeRead struct {
 	answer    []byte
@@ -46,10 +48,10 @@ type storeRead struct {
 }
 
 // nextPrefix returns a string that begins no other, and whose last byte can be incremented.
-func nextPrefix() string {
-	store.prefixes++
+func (c *storeClient) nextPrefix() string {
+	c.prefixes++
 	var w protocol.Writer
-	w.Uint(store.prefixes)
+	w.Uint(c.prefixes)
 	return string(w)
 }
 
@@ -61,21 +63,21 @@ func endOfPrefix(prefix string) string {
 
 func pageKey(number uint64) string { return "\x00" + bigEndian(number) }
 
-func storeIsBusy() bool { return len(store.reads)+len(store.writing) > 0 }
+func (c *storeClient) isBusy() bool { return len(c.reads)+len(c.writing) > 0 }
 
 // beginRead sends a request, whose answer sees all earlier changes. It may release the lock.
-func beginRead(request []byte) *storeRead {
-	flushStore()
-	if store.reads == nil {
-		store.reads = map[uint64]*storeRead{}
+func (c *storeClient) beginRead(request []byte) *storeRead {
+	c.flush()
+	if c.reads == nil {
+		c.reads = map[uint64]*storeRead{}
 	}
-	read := &storeRead{version: store.version}
-	store.lastRead++
-	store.reads[store.lastRead] = read
-	send(&protocol.Message{Kind: protocol.Store, Count: store.lastRead, Body: request})
+	read := &storeRead{version: c.version}
+	c.lastRead++
+	c.reads[c.lastRead] = read
+	send(&protocol.Message{Kind: protocol.Store, Count: c.lastRead, Body: request})
 
 	// Other goroutines are likely to ask too, and then all requests go together.
-	if len(store.reads) == 1 {
+	if len(c.reads) == 1 {
 		write()
 	} else {
 		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
@@ -86,27 +88,27 @@ func beginRead(request []byte) *storeRead {
 // wait returns the answer, at a time when the residents are not hidden. It releases the lock.
 func (read *storeRead) wait() []byte {
 	park(&read.semaphore)
-	awaitResidents()
+	gate.awaitResidents()
 	return read.answer
 }
 
 // getRecord returns the record of a key, or nil. It releases the lock.
-func getRecord(key string) []byte {
+func (c *storeClient) getRecord(key string) []byte {
 	w := append(make(protocol.Writer, 0, len(key)+wordSize), protocol.StoreGet)
 	w.Text(key)
-	if r := (protocol.Reader{Rest: beginRead(w).wait()}); r.Bool() {
+	if r := (protocol.Reader{Rest: c.beginRead(w).wait()}); r.Bool() {
 		return r.Bytes()
 	}
 	return nil
 }
 
 // getPages returns the records of pages, and nil for those that have none. It releases the lock.
-func getPages(numbers []uint64) (records [][]byte) {
+func (c *storeClient) getPages(numbers []uint64) (records [][]byte) {
 	w := protocol.Writer{protocol.StoreGet}
 	for _, number := range numbers {
 		w.Text(pageKey(number))
 	}
-	r := protocol.Reader{Rest: beginRead(w).wait()}
+	r := protocol.Reader{Rest: c.beginRead(w).wait()}
 	records = make([][]byte, len(numbers))
 	for i := range records {
 		if r.Bool() {
@@ -118,20 +120,20 @@ func getPages(numbers []uint64) (records [][]byte) {
 
 // beginScan asks for keys and records in turn. The caller may give the answer back to store.spare.
 // It may release the lock.
-func beginScan(from string, exclusive bool, before string, limit int) *storeRead {
+func (c *storeClient) beginScan(from string, exclusive bool, before string, limit int) *storeRead {
 	w := protocol.Writer{protocol.StoreScan}
 	w.Text(from)
 	w.Bool(exclusive)
 	w.Text(before)
 	w.Uint(uint64(limit))
 	w.Uint(scanSize)
-	return beginRead(w)
+	return c.beginRead(w)
 }
 
-// changeStore notes a change. It does not wait: the caller goes on with sendChangesIfMany.
-func changeStore(change byte, prefix, key string, record []byte) {
-	store.version++
-	w := &store.changes
+// change notes a change. It does not wait: the caller goes on with sendChangesIfMany.
+func (c *storeClient) change(change byte, prefix, key string, record []byte) {
+	c.version++
+	w := &c.changes
 	if len(*w) == 0 {
 		w.Byte(protocol.StoreWrite)
 	}
@@ -144,79 +146,79 @@ func changeStore(change byte, prefix, key string, record []byte) {
 }
 
 // sendChangesIfMany bounds the memory that changes take. It may release the lock.
-func sendChangesIfMany() {
-	if len(store.changes) >= writeSize {
-		sendChanges()
+func (c *storeClient) sendChangesIfMany() {
+	if len(c.changes) >= writeSize {
+		c.sendChanges()
 	}
 }
 
 // sendChanges sends the changes as one write, and does not wait for its answer. It may release the lock.
-func sendChanges() {
-	for mustWaitToWrite() {
-		awaitPaging()
+func (c *storeClient) sendChanges() {
+	for c.mustWaitToWrite() {
+		gate.await()
 	}
-	if len(store.changes) > 0 {
-		store.writing, store.changes = store.changes, store.writing // the empty buffer is used again
-		sendWrite()
+	if len(c.changes) > 0 {
+		c.writing, c.changes = c.changes, c.writing // the empty buffer is used again
+		c.sendWrite()
 	}
 }
 
-func mustWaitToWrite() bool {
-	if len(store.writing) > 0 {
-		return true // even without further changes: flushStore relies on that
+func (c *storeClient) mustWaitToWrite() bool {
+	if len(c.writing) > 0 {
+		return true // even without further changes: store.flush relies on that
 	}
 
 	// No write overlaps a read, not even one that was made ahead and is of no use now.
-	return len(store.changes) > 0 && len(store.reads) > 0
+	return len(c.changes) > 0 && len(c.reads) > 0
 }
 
-func sendWrite() {
-	send(&protocol.Message{Kind: protocol.Store, Count: writeNumber, Body: store.writing})
+func (c *storeClient) sendWrite() {
+	send(&protocol.Message{Kind: protocol.Store, Count: writeNumber, Body: c.writing})
 	write()
 }
 
-// flushStore waits until the store has all changes. It may release the lock.
-func flushStore() {
-	for len(store.changes)+len(store.writing) > 0 {
-		sendChanges()
+// flush waits until the store has all changes. It may release the lock.
+func (c *storeClient) flush() {
+	for len(c.changes)+len(c.writing) > 0 {
+		c.sendChanges()
 	}
 }
 
-// handleStoreAnswer runs on the link's goroutine, and wakes the goroutines that the answer lets go on.
-func handleStoreAnswer(m *protocol.Message) {
+// handleAnswer runs on the link's goroutine, and wakes the goroutines that the answer lets go on.
+func (c *storeClient) handleAnswer(m *protocol.Message) {
 	r := protocol.Reader{Rest: m.Body}
 	switch status := r.Byte(); {
 	case status == protocol.StoreFull:
-		if !store.wasFull {
+		if !c.wasFull {
 			runtime.DGWriteMessage([]byte("distgear: paged maps wait until the hub has room: " + r.Text() + "\n"))
 		}
-		store.wasFull = true
-		store.retryAt = runtime.DGNow() + retryFullAfter
+		c.wasFull = true
+		c.retryAt = runtime.DGNow() + retryFullAfter
 	case status != protocol.StoreDone:
 		fail("the hub cannot keep paged maps: " + r.Text())
 	case m.Count == writeNumber:
-		store.writing = lite.Emptied(store.writing)
-		store.wasFull = false
-		wakePaging()
+		c.writing = lite.Emptied(c.writing)
+		c.wasFull = false
+		gate.wake()
 	default:
-		read := store.reads[m.Count]
-		delete(store.reads, m.Count)
-		if len(store.reads) == 0 && len(store.changes) > 0 {
-			wakePaging() // a write may have waited for the last read
+		read := c.reads[m.Count]
+		delete(c.reads, m.Count)
+		if len(c.reads) == 0 && len(c.changes) > 0 {
+			gate.wake() // a write may have waited for the last read
 		}
 
 		// The answer is copied, because the message lies in the link's inbox.
 		if len(r.Rest) > scanSize/4 {
-			read.answer, store.spare = store.spare, nil
+			read.answer, c.spare = c.spare, nil
 		}
 		read.answer = append(read.answer, r.Rest...)
 		runtime.DGUnpark(&read.semaphore)
 	}
 }
 
-func retryWriteIfDue(now int64) {
-	if store.retryAt != 0 && store.retryAt <= now {
-		store.retryAt = 0
-		sendWrite()
+func (c *storeClient) retryWriteIfDue(now int64) {
+	if c.retryAt != 0 && c.retryAt <= now {
+		c.retryAt = 0
+		c.sendWrite()
 	}
 }

@@ -14,12 +14,14 @@ import (
 	"unsafe"
 )
 
-// sweep is used at home only, by the evicting goroutine.
-var sweep struct {
+// A sweepState is used at home only, by the evicting goroutine.
+type sweepState struct {
 	inUse bitset // the numbers of all pages, in memory and in the store
 	next  uint64 // no lesser number is free
 	pace  pacer.Sweeps
 }
+
+var sweep sweepState
 
 type bitset []uint64
 
@@ -33,14 +35,14 @@ func (s *bitset) add(n uint64) {
 }
 
 // newPage makes an object a page, with the least free number. 0 is none: it ends the list in a record.
-func newPage(start unsafe.Pointer) *page {
-	for sweep.next == 0 || sweep.inUse.has(sweep.next) {
-		sweep.next++
+func (w *sweepState) newPage(start unsafe.Pointer) *page {
+	for w.next == 0 || w.inUse.has(w.next) {
+		w.next++
 	}
-	sweep.inUse.add(sweep.next)
-	sweep.pace.AddPage()
+	w.inUse.add(w.next)
+	w.pace.AddPage()
 
-	p := resident.addPage(sweep.next, start)
+	p := resident.addPage(w.next, start)
 	if objectAt(start) == nil {
 		_, storable := pieceOf(runtime.DGFind(start))
 		p.pinned = !storable
@@ -59,8 +61,8 @@ type sweeper struct {
 	buried map[*pagedMap]bool // maps that only records can lead to, and none has so far
 }
 
-// sweepIsDue reports whether to sweep. It is given the size of the heap after an eviction.
-func sweepIsDue(heap uint64) bool {
+// isDue reports whether to sweep. It is given the size of the heap after an eviction.
+func (w *sweepState) isDue(heap uint64) bool {
 	var pinned pacer.Pinned
 	for _, p := range resident.pages {
 		if p.pinned {
@@ -68,7 +70,7 @@ func sweepIsDue(heap uint64) bool {
 			pinned.Map = pinned.Map || p.asMap() != nil
 		}
 	}
-	return sweep.pace.IsDue(heap, eviction.Floor(), pinned)
+	return w.pace.IsDue(heap, eviction.Floor(), pinned)
 }
 
 // asMap returns the paged map whose header the page is, or nil.
@@ -125,9 +127,9 @@ func (s *sweeper) markAll() {
 	}
 }
 
-// sweepStore deletes the pages and maps that nothing leads to. It may release the lock.
-func sweepStore(heap uint64) {
-	sweep.pace.Begin(heap)
+// run deletes the pages and maps that nothing leads to. It may release the lock.
+func (w *sweepState) run(heap uint64) {
+	w.pace.Begin(heap)
 	s := sweeper{batch: 1, buried: map[*pagedMap]bool{}}
 	s.markAll()
 
@@ -137,19 +139,19 @@ func sweepStore(heap uint64) {
 		}
 		return !s.buried[r.pagedMap]
 	})
-	for number := range uint64(64 * len(sweep.inUse)) {
-		if sweep.inUse.has(number) && !s.live.has(number) {
+	for number := range uint64(64 * len(w.inUse)) {
+		if w.inUse.has(number) && !s.live.has(number) {
 			if p := resident.pages[number]; p != nil {
 				resident.removePage(p)
 			}
-			changeStore(protocol.StoreDelete, "", pageKey(number), nil)
-			sendChangesIfMany()
+			store.change(protocol.StoreDelete, "", pageKey(number), nil)
+			store.sendChangesIfMany()
 		}
 	}
-	flushStore()
+	store.flush()
 
-	sweep.inUse = s.live
-	sweep.next = 0
+	w.inUse = s.live
+	w.next = 0
 }
 
 // mark notes that a page is in use. If it is the header of a buried map, that map is in use too.
@@ -173,7 +175,7 @@ func (s *sweeper) read(record []byte) {
 // readEntries marks the pages that the records of a map point to. It releases the lock.
 func (s *sweeper) readEntries(prefix string) {
 	for from, exclusive := prefix, false; ; exclusive = true {
-		answer := beginScan(from, exclusive, endOfPrefix(prefix), scanSize).wait()
+		answer := store.beginScan(from, exclusive, endOfPrefix(prefix), scanSize).wait()
 		if len(answer) == 0 {
 			return
 		}
@@ -196,7 +198,7 @@ func (s *sweeper) readEntries(prefix string) {
 // readSome reads a batch of the pending pages, and marks those that they point to. It releases the lock.
 func (s *sweeper) readSome() {
 	rest := max(len(s.pending)-s.batch, 0)
-	records := getPages(s.pending[rest:])
+	records := store.getPages(s.pending[rest:])
 	s.pending = s.pending[:rest]
 
 	// The sizes of pages are not known beforehand, so the next batch goes by those of this one.

@@ -46,7 +46,7 @@ func configureSurvival(modes []string) {
 func charge(cost int64) { credit.Charge(cost) }
 
 // costOfTable returns what it has cost to share the objects so far.
-func costOfTable() int64 { return placement.CostOfSharing(int64(objectsMade), int64(table.bytes)) }
+func costOfTable() int64 { return placement.CostOfSharing(int64(table.made), int64(table.bytes)) }
 
 // Charge books what the caller spends only in order to survive. It needs no lock.
 func Charge(nanoseconds int64) { runtime.DGCostOfSteps.Add(nanoseconds) }
@@ -81,11 +81,11 @@ func pauseIfCostly() bool {
 
 func pauseCheckpoints() {
 	runtime.DGSwitchCheckpoints(false)
-	takeFreedItems()
+	freed.take()
 	table.each(func(o *object) {
 		if m, ok := o.detail.(*sharedMap); ok && m.step != nil {
 			m.step = nil
-			changedMaps = append(changedMaps, m)
+			mapLogs.changed = append(mapLogs.changed, m)
 		}
 	})
 }
@@ -109,7 +109,7 @@ func reviewPause(now int64) {
 // resumeCheckpoints ends a pause. During that, families may have passed each other objects that no commit has met.
 // So the next checkpoint of each shares all that it leads to.
 func resumeCheckpoints() {
-	exposeFinalizer()
+	untracked.exposeFinalizer()
 	runtime.DGSwitchCheckpoints(true)
 	for f := range families.unreported {
 		if f.seen.Load() {

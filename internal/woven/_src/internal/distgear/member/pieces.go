@@ -21,9 +21,6 @@ var sections = [protocol.Sections]*protocol.Writer{
 	&draft.objects, &draft.contents, &draft.drop, &draft.output, &draft.memory, &draft.maps, &draft.channels,
 }
 
-// hubKeepsPieces is set while pieces of the draft wait at the hub, and never when the lock is free.
-var hubKeepsPieces bool
-
 // sendFullSections is called between two records of a commit. It keeps the lock, but may wait for the hub.
 func sendFullSections() {
 	for number, section := range &sections {
@@ -46,25 +43,25 @@ func sendSection(number int) {
 	case protocol.SectionContents:
 		sendSection(protocol.SectionObjects) // the hub applies these two as they come
 	default:
-		hubKeepsPieces = true
+		draft.hubKeepsPieces = true
 		latestChange.object = 0 // its record may be gone
 	}
 	send(&protocol.Message{Kind: protocol.Piece, Count: uint64(number), Body: *section})
 	*section = lite.Emptied(*section)
 }
 
-// takeDraft returns the body of the commit proper, which is valid until the next call of takeBody. It takes
+// take returns the body of the commit proper, which is valid until the next call of takeBody. It takes
 // effect behind all pieces, so with any of those the other sections must become pieces too.
-func takeDraft() (body []byte, hasRecords bool) {
-	hasRecords = hubKeepsPieces
+func (d *draftCommit) take() (body []byte, hasRecords bool) {
+	hasRecords = d.hubKeepsPieces
 	for number, section := range &sections {
-		if hubKeepsPieces {
+		if d.hubKeepsPieces {
 			sendSection(number)
 		}
 		hasRecords = hasRecords || len(*section) > 0
 	}
 
-	hubKeepsPieces = false
+	d.hubKeepsPieces = false
 	declarations.written.Reset()
-	return takeBody(sections[:]...), hasRecords
+	return d.takeBody(sections[:]...), hasRecords
 }

@@ -33,7 +33,7 @@ func (t *task) place() {
 		return
 	}
 
-	here := placement.Situation{Leaving: leaving, Serial: runtime.DGChoseOneProcessor(), Others: others}
+	here := placement.Situation{Leaving: leaving, Serial: runtime.DGChoseOneProcessor(), Others: peers.ready}
 	placer.Place(placementHost{}, &t.site.Site, t, here)
 }
 
@@ -141,10 +141,10 @@ func noteIdle(process uint32, processors int) {
 	if processors == 0 {
 		moves.Forget(process)
 	}
-	if !lite.Contains(others, process) {
+	if !lite.Contains(peers.ready, process) {
 		moves.LookSoon()
 	}
-	noteReady(process)
+	peers.noteReady(process)
 }
 
 // announceIdleness asks for goroutines when a processor has nothing to do, and takes that back when

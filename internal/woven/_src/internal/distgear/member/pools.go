@@ -82,12 +82,14 @@ func (p *pooled) find(pool unsafe.Pointer) *keptItems {
 	return nil
 }
 
-// freed has the items that any goroutine may use again, until the next one finds none of its own. A pool has a lock
-// of its own, and so cannot be filled under ours.
-var freed struct {
+// freedItems are those that any goroutine may use again, until the next one finds none of its own. A pool has a
+// lock of its own, and so cannot be filled under ours.
+type freedItems struct {
 	pools  []keptItems
 	exists atomic.Bool
 }
+
+var freed freedItems
 
 // free follows a checkpoint or the end of the goroutine, which holds the lock.
 func (p *pooled) free() {
@@ -106,15 +108,15 @@ func (p *pooled) free() {
 	p.pools = p.pools[:0]
 }
 
-func takeFreedItems() (pools []keptItems) {
-	pools, freed.pools = freed.pools, nil
-	freed.exists.Store(false)
+func (f *freedItems) take() (pools []keptItems) {
+	pools, f.pools = f.pools, nil
+	f.exists.Store(false)
 	return pools
 }
 
 func (p *pooled) refillPools() {
 	lock()
-	pools := takeFreedItems()
+	pools := freed.take()
 	unlock()
 
 	p.refills = true

@@ -51,7 +51,7 @@ func StartProfile() {
 	defer unlock()
 
 	profile.rate, profile.members = runtime.DGProfileRate(), map[uint32]MemberProfile{}
-	for _, process := range others {
+	for _, process := range peers.ready {
 		includeInProfile(process)
 	}
 }

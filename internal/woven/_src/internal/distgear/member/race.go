@@ -30,13 +30,16 @@ type extent struct {
 	offset, size uintptr
 }
 
-var (
-	commitCounts, horizon counts
+// A raceLog is the state of the race mode. horizon is an earlier value of commits, and each access in race.latestByStore is
+// in unsent too.
+type raceLog struct {
+	commits, horizon counts
 
-	// unsentWrites holds the first write to each extent since the last commit.
-	unsentWrites  = map[extent]*access{}
-	latestByStore = map[uintptr]*access{}
-)
+	unsent        map[extent]*access // the first write to each extent since the last commit
+	latestByStore map[uintptr]*access
+}
+
+var race = raceLog{unsent: map[extent]*access{}, latestByStore: map[uintptr]*access{}}
 
 func (c counts) of(process uint32) uint64 {
 	if int(process) < len(c) {
@@ -59,29 +62,29 @@ func decodeCounts(r *protocol.Reader) (c counts) {
 	return c
 }
 
-func setCommitCount(process uint32, count uint64) {
-	next := make(counts, max(len(commitCounts), int(process)+1))
-	copy(next, commitCounts)
+func (l *raceLog) setCommitCount(process uint32, count uint64) {
+	next := make(counts, max(len(l.commits), int(process)+1))
+	copy(next, l.commits)
 	next[process] = max(next[process], count)
-	commitCounts = next
+	l.commits = next
 }
 
 func advanceHorizon() {
 	if settings.race {
-		noteLoggedWrites()
-		horizon = commitCounts
+		race.noteLoggedWrites()
+		race.horizon = race.commits
 	}
 }
 
 func (upperHalf) CheckWrites() {
 	lock()
-	noteLoggedWrites()
+	race.noteLoggedWrites()
 	unlock()
 }
 
 // noteLoggedWrites takes the writes that the barrier has logged. It must run before the horizon or
 // the number of this process's commits changes, since a write is noted with both.
-func noteLoggedWrites() {
+func (l *raceLog) noteLoggedWrites() {
 	runtime.DGTakeWrites(func(w runtime.DGLoggedWrite) {
 		for done := uintptr(0); done < w.Size; {
 			p := unsafe.Add(nil, w.Start+done)
@@ -91,7 +94,7 @@ func noteLoggedWrites() {
 			}
 			e := extent{o, uintptr(o.offsetOf(p)), min(w.Size-done, o.size-uintptr(o.offsetOf(p)))}
 			done += e.size
-			noteWriteAt(e, w.Store, func() uintptr { return placeOfWrite(&w) })
+			l.noteWriteAt(e, w.Store, func() uintptr { return placeOfWrite(&w) })
 		}
 	})
 }
@@ -111,21 +114,21 @@ func placeOfWrite(w *runtime.DGLoggedWrite) (pc uintptr) {
 }
 
 // noteWrite records a write of the calling goroutine. store is the address of its instruction, or 0.
-func noteWrite(e extent, store uintptr) { noteWriteAt(e, store, image.Caller) }
+func noteWrite(e extent, store uintptr) { race.noteWriteAt(e, store, image.Caller) }
 
 // noteWriteAt records a write, and calls place if it needs the write's place in the program.
-func noteWriteAt(e extent, store uintptr, place func() uintptr) {
+func (l *raceLog) noteWriteAt(e extent, store uintptr, place func() uintptr) {
 	// A loop that fills an array makes one record.
-	a := latestByStore[store]
-	if a != nil && a.object == e.object && unsafe.SliceData(a.horizon) == unsafe.SliceData(horizon) && e.offset-a.offset <= a.size {
+	a := l.latestByStore[store]
+	if a != nil && a.object == e.object && unsafe.SliceData(a.horizon) == unsafe.SliceData(l.horizon) && e.offset-a.offset <= a.size {
 		a.size = max(a.size, e.offset+e.size-a.offset)
-	} else if unsentWrites[e] != nil {
+	} else if l.unsent[e] != nil {
 		return
 	} else {
-		a = &access{extent: e, process: self, commit: commitCounts.of(self) + 1, pc: place(), horizon: horizon}
-		unsentWrites[e] = a
+		a = &access{extent: e, process: self, commit: l.commits.of(self) + 1, pc: place(), horizon: l.horizon}
+		l.unsent[e] = a
 		if store != 0 {
-			latestByStore[store] = a
+			l.latestByStore[store] = a
 		}
 	}
 
@@ -134,17 +137,18 @@ func noteWriteAt(e extent, store uintptr, place func() uintptr) {
 	}
 }
 
-// encodeWrites tells all processes the number of the commit, and home its writes.
-func encodeWrites() {
-	if noteLoggedWrites(); len(unsentWrites) == 0 {
+// encode tells all processes the number of the commit, and home its writes.
+func (l *raceLog) encode() {
+	l.noteLoggedWrites()
+	if len(l.unsent) == 0 {
 		return
 	}
-	setCommitCount(self, commitCounts.of(self)+1)
-	beginNote(ofCount).Uint(commitCounts.of(self))
+	l.setCommitCount(self, l.commits.of(self)+1)
+	beginNote(ofCount).Uint(l.commits.of(self))
 	endNote(&draft.memory, protocol.Note{})
 	wake(protocol.Home)
 
-	for _, a := range unsentWrites {
+	for _, a := range l.unsent {
 		if atHome {
 			a.object = nil // table.lastWrites must not keep it alive
 			continue
@@ -161,14 +165,14 @@ func encodeWrites() {
 	}
 
 	// Package image keeps the first two maps alive, and would keep their objects too.
-	clear(unsentWrites)
-	clear(latestByStore)
-	unsentWrites, latestByStore = map[extent]*access{}, map[uintptr]*access{}
+	clear(l.unsent)
+	clear(l.latestByStore)
+	l.unsent, l.latestByStore = map[extent]*access{}, map[uintptr]*access{}
 }
 
-func applyWrite(from uint32, r *protocol.Reader) {
+func (l *raceLog) apply(from uint32, r *protocol.Reader) {
 	e := extent{readObject(r), uintptr(r.Uint()), uintptr(r.Uint())}
-	a := &access{process: from, commit: commitCounts.of(from), pc: uintptr(r.Uint()), horizon: decodeCounts(r)}
+	a := &access{process: from, commit: l.commits.of(from), pc: uintptr(r.Uint()), horizon: decodeCounts(r)}
 	a.check(e)
 }
 
@@ -177,7 +181,8 @@ func (a *access) check(e extent) {
 	for offset := e.offset; offset < e.offset+e.size; offset++ {
 		address := uintptr(e.object.address) + offset
 		if word == nil || address%wordSize == 0 {
-			if word = table.lastWrites[address/wordSize]; word == nil {
+			word = table.lastWrites[address/wordSize]
+			if word == nil {
 				word = new([wordSize]*access)
 				table.lastWrites[address/wordSize] = word
 			}

@@ -154,7 +154,7 @@ func applySurvival(from uint32, r *protocol.Reader) {
 	case survivalRecall:
 		returnServed(from)
 	case survivalSettled:
-		noteSettled(uint32(r.Uint()), from)
+		losses.noteSettled(uint32(r.Uint()), from)
 	}
 }
 
@@ -201,7 +201,7 @@ func (s *selection) shareValues() (mayOffer bool) {
 
 	// A value may lead to the channel of another case.
 	for again := true; again; {
-		before := objectsMade
+		before := table.made
 		s.isPrepared = true
 		for _, send := range s.cases[:s.sends] {
 			if c := channelAt(send.Channel); c != nil {
@@ -211,7 +211,7 @@ func (s *selection) shareValues() (mayOffer bool) {
 			}
 			mayOffer = mayOffer || send.Channel != nil && cap(*(*chan struct{})(unsafe.Pointer(&send.Channel))) == 0
 		}
-		again = !s.isPrepared && objectsMade != before
+		again = !s.isPrepared && table.made != before
 	}
 	return mayOffer
 }

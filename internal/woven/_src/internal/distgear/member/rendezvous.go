@@ -22,9 +22,6 @@ const mostBackOff = millisecond
 // process has refused an offer while its own was open, the bound is some round trips.
 const backOffTrips, longestBackOff = 4, 250 * millisecond
 
-// refusedAt is when this process last refused an offer.
-var refusedAt int64
-
 // mostRefusals is how often a process may lose against others before they give way.
 const mostRefusals = 8
 
@@ -48,11 +45,11 @@ const postponeFor = 100 * microsecond
 //   - A sender visits only while remoteReceivers is not empty, and a receiver likewise.
 //   - hasReceivers is set while a receiver waits.
 //   - toldReceivers is hasReceivers, and toldSenders is set exactly if a sender waits, unless the
-//     channel is in changedChannels.
+//     channel is in channels.changed.
 //   - offers has at most one to each process. Its sender is claimed, and is not completed. If it is
-//     not sent, the channel is in changedChannels.
+//     not sent, the channel is in channels.changed.
 //   - No sender is forgotten: while one waits, each of remoteReceivers has an open offer, or
-//     inOffering is set, and the channel is in offeringChannels.
+//     inOffering is set, and the channel is in channels.offering.
 //   - A sender and a receiver wait at the same time only if they are cases of one select, or if one
 //     of them is visiting.
 type rendezvous struct {
@@ -90,14 +87,11 @@ type offer struct {
 // backOff draws the pause after the offer's refusal.
 func (o offer) backOff(now int64) int64 {
 	most := int64(mostBackOff)
-	if refusedAt >= o.madeAt {
+	if channels.refusedAt >= o.madeAt {
 		most = min(max(most, backOffTrips*(now-o.madeAt)), longestBackOff)
 	}
 	return int64(runtime.DGRandom(int(most)))
 }
-
-// offeringChannels holds the channels that makeOffers has to look at.
-var offeringChannels []*channel
 
 // noteWaiter is called when a sender or a receiver has joined its queue.
 func (c *channel) noteWaiter(send bool) {
@@ -170,14 +164,14 @@ func (c *channel) isTurnOfOthers(send bool) bool {
 func (c *channel) considerOffers() {
 	if !c.inOffering && len(c.remoteReceivers) > 0 && !c.senders.empty() {
 		c.inOffering = true
-		offeringChannels = append(offeringChannels, c)
+		channels.offering = append(channels.offering, c)
 		serviceNow()
 	}
 }
 
 // makeOffers is a part of service. It keeps the channels listed whose offers have to wait.
-func makeOffers(m moment) {
-	offeringChannels = lite.Filter(offeringChannels, func(c *channel) bool {
+func (b *channelBacklog) makeOffers(m moment) {
+	b.offering = lite.Filter(b.offering, func(c *channel) bool {
 		c.inOffering = c.postponesOffers(m)
 		if !c.inOffering {
 			c.offerToAll()
@@ -304,7 +298,8 @@ func (c *channel) encodeWaiters() {
 }
 
 func (c *channel) applyWaiters(process uint32, r *protocol.Reader) {
-	if c.setWaiters(process, r.Bool(), r.Bool()); r.Bool() {
+	c.setWaiters(process, r.Bool(), r.Bool())
+	if r.Bool() {
 		c.noteSender(process)
 	}
 }
@@ -346,7 +341,7 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 		c.token.pace.NoteMiss()
 	} else {
 		r.Rest = form.DecodeValue(r.Rest, c.layout.typ, c.newValue())
-		refusedAt = runtime.DGNow()
+		channels.refusedAt = runtime.DGNow()
 	}
 
 	w := beginNote(ofAnswer)
@@ -370,7 +365,8 @@ func (c *channel) applyOffer(from uint32, r *protocol.Reader) {
 
 func (c *channel) applyAnswer(from uint32, r *protocol.Reader) {
 	to, accepted := uint32(r.Uint()), r.Bool()
-	if c.countAnswer(to, accepted); to == self {
+	c.countAnswer(to, accepted)
+	if to == self {
 		c.settleOffer(from, accepted)
 	}
 }

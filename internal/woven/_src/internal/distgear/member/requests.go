@@ -113,7 +113,7 @@ func CloseDuplicateIn(process uint32, object uint64) {
 	lock()
 	defer unlock()
 
-	if !lite.Contains(others, process) {
+	if !lite.Contains(peers.ready, process) {
 		return
 	}
 

@@ -117,7 +117,11 @@ func (r *resumption) readPart(kind byte) unsafe.Pointer {
 	p := runtime.DGNew(t, size)
 	if kind == partNumbers {
 		decodeValue(&r.Reader, p)
-	} else if r.readRaw(p, size); kind == partFile {
+		return p
+	}
+
+	r.readRaw(p, size)
+	if kind == partFile {
 		r.files = append(r.files, filePart{layoutOf(t), p, append([]byte(nil), r.Bytes()...)})
 	}
 	return p

@@ -34,7 +34,7 @@ func (r *copyRole) configure() {
 	runtime.DGSteps = true
 	openRuntime()
 	runtime.DGProcess = protocol.Home // which it is to the standard library
-	r.server.Configure(self, homebound)
+	r.server.Configure(self, homebound.reason)
 }
 
 func (r *copyRole) handle(m protocol.Message) {
@@ -53,7 +53,7 @@ func (r *copyRole) handle(m protocol.Message) {
 	// The names of the program's types depend on the first Names.
 	if m.Kind == protocol.Names && !r.hasBegun {
 		r.hasBegun = true
-		runtime.DGUnpark(&mayBegin)
+		runtime.DGUnpark(&beginning.semaphore)
 	}
 }
 
@@ -62,23 +62,23 @@ func (r *copyRole) followClock(latest int64) { r.server.FollowClock(latest) }
 func (r *copyRole) serve(m moment, onLink bool) {
 	if onLink {
 		m.someIdle, m.allIdle = runtime.DGIdle()
-		dropUnusedTwins(m.now)
+		twins.dropUnused(m.now)
 		r.server.Watch(m.now)
 	}
 	hasShed := r.server.Shed(collection.stage != notCollecting)
 	if hasShed {
 		collection.hasShed = true
 	}
-	advanceCollection(m.now)
+	collection.advance(m.now)
 
 	// Offers and tokens leave in the commit, so they are chosen before it.
-	endAttempts(m.now)
-	makeOffers(m)
-	releaseTokens(m)
+	locks.endAttempts(m.now)
+	channels.makeOffers(m)
+	tokens.releaseDue(m)
 	if commitIsDue(m) {
 		commit()
 	}
-	requestTokens()
+	tokens.request()
 }
 
 func (r *copyRole) check() { r.server.Check() }

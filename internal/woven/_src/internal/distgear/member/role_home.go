@@ -17,22 +17,22 @@ type homeRole struct {
 func (homeRole) configure() {
 	atHome = true
 	modes := runtime.DGSetting(protocol.EnvModes)
-	configureRun(modes, runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread), runtime.DGSetting(protocol.EnvRepeat))
+	settings.configure(modes, runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread), runtime.DGSetting(protocol.EnvRepeat))
 	configurePagingAtHome()
-	askForLazyArrays(lazyAtHome)
+	lazyArrays.askFor(lazyAtHome)
 	rememberUmask()
 	watchForUnusedMembers(modes)
-	reportAtExit()
+	usage.reportAtExit()
 
-	awaitedMembers = runtime.DGNumberSetting(protocol.EnvMembers) + 1
-	countArrival()
+	beginning.awaited = runtime.DGNumberSetting(protocol.EnvMembers) + 1
+	beginning.countArrival()
 }
 
 func (r homeRole) handle(m protocol.Message) {
 	switch m.Kind {
 	case protocol.Joined:
 		// The members that the program has waited for have had their part of all goroutines.
-		if hasBegun := allProcessors != 0; hasBegun {
+		if hasBegun := beginning.processors != 0; hasBegun {
 			moves.NoteNewcomer(m.Process)
 		}
 		greet(m.Process)
@@ -50,7 +50,7 @@ func (r homeRole) handle(m protocol.Message) {
 		r.handleLeft(m.Process)
 	case protocol.End:
 		renewLastWords()
-		reportAtEnd()
+		usage.reportAtEnd()
 		r.exitAsTold(&m)
 	default:
 		r.partOfRun.handle(&m)
@@ -58,12 +58,12 @@ func (r homeRole) handle(m protocol.Message) {
 }
 
 func (homeRole) handleLeft(member uint32) {
-	reportLoss(member)
-	stopAwaiting(member)
+	peers.reportLoss(member)
+	collection.stopAwaiting(member)
 	noteLeft(member)
-	runtime.DGSetHasMembers(len(others) > 0)
+	runtime.DGSetHasMembers(len(peers.ready) > 0)
 	if survival.enabled {
-		awaitSettlement(member)
+		losses.awaitSettlement(member)
 	}
 	if CloseFilesOf != nil {
 		go CloseFilesOf(member)
@@ -74,7 +74,7 @@ func (homeRole) serve(m moment, onLink bool) {
 	if onLink {
 		servePaging(m.now)
 	}
-	advanceCollection(m.now)
+	collection.advance(m.now)
 
 	// Goroutines, offers and tokens leave in the commit, so they are chosen before it.
 	if onLink {
@@ -83,11 +83,11 @@ func (homeRole) serve(m moment, onLink bool) {
 		reviewRest(m)
 		balance(m)
 	}
-	if len(orphans) > 0 {
-		placeOrphans()
+	if len(losses.orphans) > 0 {
+		losses.placeOrphans()
 	}
-	makeOffers(m)
-	releaseTokens(m)
+	channels.makeOffers(m)
+	tokens.releaseDue(m)
 
 	postponeCostlyCommit(m)
 	if commitIsDue(m) {
@@ -95,10 +95,10 @@ func (homeRole) serve(m moment, onLink bool) {
 		schedule.committedAt = m.now
 	}
 
-	requestTokens()
+	tokens.request()
 	if onLink {
 		announceIdleness(m)
-		dropUnusedTwins(m.now)
+		twins.dropUnused(m.now)
 	}
 }
 

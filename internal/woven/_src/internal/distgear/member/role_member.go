@@ -41,7 +41,7 @@ func (r memberRole) handle(m protocol.Message) {
 }
 
 func (memberRole) serve(m moment, onLink bool) {
-	advanceCollection(m.now)
+	collection.advance(m.now)
 
 	// Goroutines, offers and tokens leave in the commit, so they are chosen before it.
 	if onLink {
@@ -53,27 +53,27 @@ func (memberRole) serve(m moment, onLink bool) {
 		balance(m)
 		if survival.enabled {
 			reviewPause(m.now)
-			acquitSuspects()
+			losses.acquitSuspects()
 		}
-		reviewFinalizers(m.now)
+		untracked.reviewFinalizers(m.now)
 	}
-	makeOffers(m)
-	releaseTokens(m)
+	channels.makeOffers(m)
+	tokens.releaseDue(m)
 
 	// Reports travel with the commit if there is one.
 	commits := commitIsDue(m)
 	if !commits {
 		reportWork(m.now, false)
 	}
-	sendActivity(m.now, commits)
+	activity.sendIfDue(m.now, commits)
 	if commits {
 		commit()
 	}
 
-	requestTokens()
+	tokens.request()
 	if onLink {
 		announceIdleness(m)
-		dropUnusedTwins(m.now)
+		twins.dropUnused(m.now)
 		leaveIfPossible()
 	}
 }

@@ -57,7 +57,7 @@ var atHome, inMember bool
 
 // welcome takes the number that the hub has given this process.
 func welcome(process uint32) {
-	self, labels[process] = process, ownLabel()
+	self, peers.labels[process] = process, ownLabel()
 	if process == protocol.Home { // the hub gives that number to no copy
 		role = homeRole{}
 	}
@@ -75,7 +75,7 @@ func (partOfRun) sharesSurroundings() bool { return true }
 func (partOfRun) handle(m *protocol.Message) {
 	switch m.Kind {
 	case protocol.Commit:
-		noteLabel(m)
+		peers.noteLabel(m)
 	case protocol.Idle:
 		noteIdle(m.Process, int(m.Count))
 	case protocol.Notice:
@@ -102,5 +102,5 @@ func (runsMain) exit(code int, text string) {
 
 // exitAsTold handles the hub's End.
 func (r runsMain) exitAsTold(m *protocol.Message) {
-	r.exit(int(m.Count), protocol.AddLabel(string(m.Body), labelOf))
+	r.exit(int(m.Count), protocol.AddLabel(string(m.Body), peers.labelOf))
 }

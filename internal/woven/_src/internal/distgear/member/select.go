@@ -85,7 +85,7 @@ func (s *selection) perform() {
 	if !runtime.DGCheckpoints {
 		finishStep()
 	}
-	for i := 0; hasChannelStandIns && i < len(s.cases); i++ {
+	for i := 0; immovables.hasChannelStandIns && i < len(s.cases); i++ {
 		refuseStandIn(s.cases[i].Channel)
 	}
 
@@ -212,7 +212,7 @@ func (s *selection) seemsReady(order []int) bool {
 func (s *selection) listenForSenders(order []int) {
 	for _, i := range order {
 		if c := channelAt(s.cases[i].Channel); c != nil && !s.isSend(i) && len(c.knownSenders) > 0 {
-			listenForPolls()
+			listening.notePoll()
 		}
 	}
 }
@@ -364,8 +364,8 @@ func (s *selection) visit(i int, c *channel) bool {
 	if s.isSend(i) {
 		partners = &c.remoteReceivers
 	} else if len(*partners) > 0 {
-		beginListening() // for the news that the senders are gone
-		defer endListening()
+		listening.begin() // for the news that the senders are gone
+		defer listening.end()
 	}
 
 	for len(*partners) > 0 {
@@ -442,7 +442,7 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 	if !s.isSend(i) {
 		c.copyValue(s.cases[i].Element, w.chosen.value)
 	}
-	timedToken = c.token // the gap until the goroutine's next operation begins now
+	tokens.timed = c.token // the gap until the goroutine's next operation begins now
 	return s.choose(i, false)
 }
 

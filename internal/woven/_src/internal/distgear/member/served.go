@@ -62,7 +62,9 @@ type servedOperation struct {
 	semaphore uint32
 }
 
-var serving struct {
+// A servingState has the served operations that are under way. checkServing tests its invariants: a member's
+// outgoing requests are all waiting, and home has none that wait.
+type servingState struct {
 	outgoing []*servedOperation // for the next commit: requests of a member, or outcomes of home
 
 	// In a member.
@@ -74,6 +76,8 @@ var serving struct {
 	// At home: those without an outcome. Their goroutines are elsewhere, so only this keeps their channels here.
 	open map[*servedOperation]bool
 }
+
+var serving servingState
 
 // mayBeServed reports whether the running goroutine is a member's, and may send an operation to home. Its first one
 // fetches the token: many new goroutines that each wait for home would make the member look idle, and get it ever more.
@@ -99,7 +103,7 @@ func (op *servedOperation) sendToHome() {
 	// interrupt home once, and no outcome interrupts them.
 	serving.latest[serving.requests%len(serving.latest)] = currentTask()
 	serving.requests++
-	if otherWorkerRuns() {
+	if serving.otherWorkerRuns() {
 		commitWhenIdle(soon)
 	} else {
 		commitNow()
@@ -107,8 +111,8 @@ func (op *servedOperation) sendToHome() {
 }
 
 // otherWorkerRuns reports whether another goroutine that was served lately has or wants a processor.
-func otherWorkerRuns() bool {
-	for _, t := range serving.latest {
+func (s *servingState) otherWorkerRuns() bool {
+	for _, t := range s.latest {
 		if t != nil && t != currentTask() && !t.done && !t.DGTask.Sleeps() {
 			return true
 		}
@@ -131,9 +135,9 @@ func (op *servedOperation) answer(performed bool, result uint64) {
 	commitNow()
 }
 
-// encodeServing empties serving.outgoing into the draft, and shares what the values lead to.
-func encodeServing() {
-	for _, op := range serving.outgoing {
+// encode empties serving.outgoing into the draft, and shares what the values lead to.
+func (s *servingState) encode() {
+	for _, op := range s.outgoing {
 		if op.process == self {
 			op.encodeRequest()
 		} else {
@@ -143,8 +147,8 @@ func encodeServing() {
 		}
 		sendFullSections()
 	}
-	clear(serving.outgoing)
-	serving.outgoing = serving.outgoing[:0]
+	clear(s.outgoing)
+	s.outgoing = s.outgoing[:0]
 }
 
 // encodeRequest adds a member's operation to the draft.
@@ -176,7 +180,8 @@ func (op *servedOperation) eachToken(visit func(*token)) {
 
 // warnRivals tells the other members now and then that fetching the token would hold up this one.
 func (t *token) warnRivals() {
-	if t.served++; t.served == 1 {
+	t.served++
+	if t.served == 1 {
 		w := beginNote(ofServing, servingRival)
 		writeObject(w, t.object)
 		w.Uint(t.object.offsetOf(t.word))
@@ -260,15 +265,15 @@ func applyOutcome(r *protocol.Reader) {
 	runtime.DGUnpark(&op.semaphore)
 }
 
-// forgetServed handles the end of a process. An operation of it that is past waiting goes on, and gets its receipt.
-func forgetServed(process uint32) {
-	for op := range serving.open {
+// forget handles the end of a process. An operation of it that is past waiting goes on, and gets its receipt.
+func (s *servingState) forget(process uint32) {
+	for op := range s.open {
 		if op.process != process {
 			continue
 		}
 		require(op.ticket != 0, "home has an operation of an unrecoverable goroutine whose process is gone")
 		if op.withdraw() {
-			delete(serving.open, op)
+			delete(s.open, op)
 		}
 	}
 }
@@ -287,9 +292,9 @@ func (op *servedOperation) withdraw() bool {
 	return op.waiter != nil && op.waiter.cases[0].queue != nil && op.waiter.claim()
 }
 
-// isStillServing reports whether an operation of a process has yet to get its outcome.
-func isStillServing(process uint32) bool {
-	for op := range serving.open {
+// servesStill reports whether an operation of a process has yet to get its outcome.
+func (s *servingState) servesStill(process uint32) bool {
+	for op := range s.open {
 		if op.process == process {
 			return true
 		}

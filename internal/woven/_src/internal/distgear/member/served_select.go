@@ -91,7 +91,7 @@ func (s *selection) awaitServed(op *servedOperation, order []int) bool {
 	if op.sole {
 		c.token.pace.NoteOwnUse()
 	}
-	timedToken = c.token // the gap until the goroutine's next operation begins now
+	tokens.timed = c.token // the gap until the goroutine's next operation begins now
 	s.waited = true
 	return s.choose(i, false)
 }
@@ -115,7 +115,7 @@ func (s *selection) prefersHome(order []int) (prefers bool) {
 		}
 
 		c.token.noteAttempt()
-		prefers = prefers || processPace.PrefersHome(&c.token.pace)
+		prefers = prefers || tokens.pace.PrefersHome(&c.token.pace)
 	}
 	return prefers
 }

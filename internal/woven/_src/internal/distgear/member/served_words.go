@@ -15,7 +15,8 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	lock()
 	defer unlock()
 
-	if awaitRelatives(); !isBetterServed(word) {
+	awaitRelatives()
+	if !isBetterServed(word) {
 		return 0, false
 	}
 
@@ -42,7 +43,7 @@ func isBetterServed(word unsafe.Pointer) bool {
 	}
 
 	t.noteAttempt()
-	return processPace.PrefersHome(&t.pace) && (mayBeServed() || runtime.DGCheckpoints && currentTask() != nil && currentTask().checkpoints > 0) && t.isOfNumber()
+	return tokens.pace.PrefersHome(&t.pace) && (mayBeServed() || runtime.DGCheckpoints && currentTask() != nil && currentTask().checkpoints > 0) && t.isOfNumber()
 }
 
 func awaitChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) (result uint64) {
@@ -55,7 +56,7 @@ func awaitChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) (result
 	if op.sole {
 		t.pace.NoteOwnUse()
 	}
-	timedToken = t
+	tokens.timed = t
 	advanceHorizon()
 	return op.result
 }
@@ -82,12 +83,14 @@ func (op *servedOperation) serveChange() {
 	}()
 }
 
-// lastChange is the last word that home has changed for a member, and the value that this has left. It
+// A servedChange is the last word that home has changed for a member, and the value that this has left. It
 // shows whether goroutines at home use the word too: the fast path hides them.
-var lastChange struct {
+type servedChange struct {
 	word  uintptr
 	value uint64
 }
+
+var lastChange servedChange
 
 func (op *servedOperation) performChange() {
 	t := op.word

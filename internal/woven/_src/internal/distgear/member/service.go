@@ -144,10 +144,10 @@ func hasWork() bool {
 	switch {
 	case schedule.now, schedule.commitAt != 0:
 		return true // it has something to send
-	case !link.inbox.Empty(), storeIsBusy():
+	case !link.inbox.Empty(), store.isBusy():
 		return true // a message has arrived, or an answer that the hub does not count is on its way
 	case collection.stage != notCollecting, collection.next.requested:
 		return true // a collection may run finalizers
 	}
-	return len(recalledTokens)+len(wantedTokens)+len(offeringChannels) > 0 || placer.HasWaiting() || resting.governor.Rests()
+	return len(tokens.recalled)+len(tokens.wanted)+len(channels.offering) > 0 || placer.HasWaiting() || resting.governor.Rests()
 }

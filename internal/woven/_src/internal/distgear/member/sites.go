@@ -69,7 +69,8 @@ func siteOfCaller(pc, caller, code uintptr) *site {
 	// Skip Callers, this function, Go, the runtime's go, and the method with the go statement.
 	var callers [3]uintptr
 	for _, caller := range callers[:runtime.Callers(5, callers[:])] {
-		if s = siteAt(caller, code); !s.forCaller {
+		s = siteAt(caller, code)
+		if !s.forCaller {
 			break
 		}
 	}
@@ -145,8 +146,8 @@ func (s *site) keepAtHome(reason string) {
 		line = "further goroutines of " + s.name + " stay where they are started: " + reason
 	}
 
-	if firstKept == "" {
-		firstKept = line
+	if homebound.firstKept == "" {
+		homebound.firstKept = line
 	}
 	explain(line)
 }

@@ -42,7 +42,7 @@ func serveQuit(now int64) {
 	}
 
 	for _, m := range quitting.members {
-		if !m.answered && lite.Contains(others, m.process) && now < quitting.deadline {
+		if !m.answered && lite.Contains(peers.ready, m.process) && now < quitting.deadline {
 			wakeAt(quitting.deadline)
 			return
 		}
@@ -54,7 +54,7 @@ func askForStacks(now int64) {
 	quitting.deadline = now + stacksPatience
 	runtime.DGPostponeQuit(quitting.deadline)
 
-	for _, process := range others {
+	for _, process := range peers.ready {
 		quitting.members = append(quitting.members, &memberStacks{process: process})
 		sendNotice(process, []byte{noticeStacksWanted})
 	}

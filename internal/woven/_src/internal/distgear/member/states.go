@@ -95,8 +95,8 @@ func (s *site) encode(w *protocol.Writer) {
 	w.Bool(s.readsMappings)
 	w.Bool(s.Searched)
 	w.Bool(anyApart) // the receiver may have joined after that was announced
-	w.Uint(uint64(allProcessors))
-	w.Uint(uint64(allCPUs))
+	w.Uint(uint64(beginning.processors))
+	w.Uint(uint64(beginning.cpus))
 }
 
 func decodeSite(r *protocol.Reader) *site {
@@ -109,7 +109,7 @@ func decodeSite(r *protocol.Reader) *site {
 	s.readsMappings = r.Bool() || s.readsMappings
 	s.Searched = r.Bool() || s.Searched
 	anyApart = r.Bool() || anyApart
-	allProcessors, allCPUs = int(r.Uint()), int(r.Uint())
+	beginning.processors, beginning.cpus = int(r.Uint()), int(r.Uint())
 	return s
 }
 
@@ -164,7 +164,8 @@ func encodeRecords() {
 		}
 
 		w := beginNote()
-		if f.last.excused = f.last.excused || leaving; f.isSent {
+		f.last.excused = f.last.excused || leaving
+		if f.isSent {
 			openNote.names = append(openNote.names, f.names...)
 			f.last.encodeAdditions(w, f.receiptsSent)
 		} else {

@@ -91,7 +91,7 @@ func finishStep() {
 	if sweeps && runtime.DGCheckpoints {
 		charge(int64(len(runtime.DGHotCards())) * placement.MarkedCardCost)
 		steps.sweeping = true
-		compareHotCards()
+		twins.compareHotCards()
 		steps.sweeping = false
 	}
 	fillNewObjects()
@@ -114,7 +114,7 @@ func finishStep() {
 		if sweeps {
 			commitNow()
 		}
-	} else if sweeps || hubKeepsPieces {
+	} else if sweeps || draft.hubKeepsPieces {
 		commit()
 		write()
 	}
@@ -129,8 +129,8 @@ func noteChangeForGuard() {
 
 // noteSharingByStep follows what may have shared objects outside a commit.
 func noteSharingByStep() {
-	if steps.objectsNoted != objectsMade {
-		steps.objectsNoted = objectsMade
+	if steps.objectsNoted != table.made {
+		steps.objectsNoted = table.made
 		runtime.DGNoteProcessors()
 		if !runtime.DGIsCopy {
 			commitWithin(soon)
@@ -201,7 +201,7 @@ func encodeClaimed(card uintptr, marked *runtime.DGMask) {
 		origin = runtime.DGVague
 	}
 
-	firstNew := protocol.ID(self, objectsMade)
+	firstNew := protocol.ID(self, table.made)
 	eachChangedOnCard(card, func(o *object) {
 		address := uintptr(o.address)
 		for start, end := mask.Run(0); start < masks.Size && (!o.madeHere() || o.id < firstNew); start, end = mask.Run(end) {
@@ -373,9 +373,9 @@ func (m *sharedMap) leaveStep() {
 // new object for private. They are in no step, so nothing would call for another commit.
 func settleYoungObjects() {
 	switch {
-	case objectsFenced == objectsMade:
-	case steps.objectsNoted == objectsMade && runtime.DGProcessorsHavePaused():
-		objectsFenced = objectsMade
+	case table.fenced == table.made:
+	case steps.objectsNoted == table.made && runtime.DGProcessorsHavePaused():
+		table.fenced = table.made
 	default:
 		fence()
 	}

@@ -51,7 +51,8 @@ func Output(fd int, text []byte) (isSent bool) {
 	RequireMapping(text)
 
 	lock()
-	if awaitRelatives(); streams[fd].isDirect {
+	awaitRelatives()
+	if streams[fd].isDirect {
 		unlock()
 		return false
 	}
@@ -121,7 +122,8 @@ func BeforeClosingStream(fd int) {
 	defer unlock()
 
 	s := &streams[fd]
-	if makeDirect(fd); len(s.awaited) > 0 {
+	makeDirect(fd)
+	if len(s.awaited) > 0 {
 		arrived := new(uint32)
 		s.closers = append(s.closers, arrived)
 		park(arrived)
@@ -132,7 +134,7 @@ func BeforeClosingStream(fd int) {
 // makeDirect asks the members to send no further output of a stream with their commits.
 func makeDirect(fd int) {
 	if s := &streams[fd]; !s.isDirect {
-		s.isDirect, s.awaited = true, append([]uint32(nil), others...)
+		s.isDirect, s.awaited = true, append([]uint32(nil), peers.ready...)
 		encodeDirect(fd, true)
 		commitNow()
 	}
@@ -154,7 +156,8 @@ func encodeDirectStreams() {
 
 // applyDirect runs in a member. Its answer follows all its output.
 func applyDirect(fd int, wantsAnswer bool) {
-	if streams[fd].isDirect = true; wantsAnswer {
+	streams[fd].isDirect = true
+	if wantsAnswer {
 		beginNote(ofLastOutput, byte(fd))
 		endNoteTo(&draft.output, protocol.Home)
 		wake(protocol.Home)
@@ -164,7 +167,8 @@ func applyDirect(fd int, wantsAnswer bool) {
 
 // noteLastOutput notes that a member has answered, or is gone.
 func (s *stream) noteLastOutput(process uint32) {
-	if s.awaited = lite.Without(s.awaited, process); len(s.awaited) > 0 {
+	s.awaited = lite.Without(s.awaited, process)
+	if len(s.awaited) > 0 {
 		return
 	}
 	for _, arrived := range s.closers {

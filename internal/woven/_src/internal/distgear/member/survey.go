@@ -14,7 +14,9 @@ import (
 	"unsafe"
 )
 
-var surveyor struct {
+// A surveyState is the survey that is under way. hidden is not nil exactly while runs is set. records and reached have one
+// length, and are nil from the commit with the result on.
+type surveyState struct {
 	runs   bool      // the goroutine of survey
 	hidden *holdings // the runtime takes it away while it marks
 
@@ -23,25 +25,26 @@ var surveyor struct {
 	reached []bool
 }
 
+var surveyor surveyState
+
 // The runtime reads the address of an object at a fixed offset.
 var _ [runtime.DGAddressInRecord]byte = [unsafe.Offsetof(object{}.address)]byte{}
 
-// survey runs on a goroutine of its own.
-func survey() {
-	s := &surveyor
+// run runs on a goroutine of its own.
+func (s *surveyState) run() {
 	lock()
 	defer unlock()
 	defer traceCollection("surveyed", table.count(), runtime.DGProcessorTime())
 
 	// An object with changes that are not committed has to stay, and so has one on a hot card at times.
 	if schedule.heldUntil == 0 {
-		comparisons = 1 << 40
+		twins.comparisons = 1 << 40
 		commit()
 		write()
 	}
 
-	kept := hideResidents()
-	prepareSurvey()
+	kept := gate.hideResidents()
+	s.prepare()
 	runtime.DGBeginSurvey((*unsafe.Pointer)(unsafe.Pointer(&s.hidden)), uintptr(unsafe.Pointer(&s.records[0])), s.reached, gate.hidden)
 	release()
 	runtime.GC()
@@ -56,24 +59,23 @@ func survey() {
 		commitNow()
 	}
 	pruneHoldings()
-	endCollectionIfAnswered()
+	collection.endIfAnswered()
 }
 
-// prepareSurvey leaves no pointer into the table on the caller's stack.
+// prepare leaves no pointer into the table on the caller's stack.
 //
 //go:noinline
-func prepareSurvey() {
+func (s *surveyState) prepare() {
 	// Lists that were emptied by cutting them still point to objects.
-	takeFreedItems()
+	freed.take()
 	draft.unfilled = nil
-	assignment.element, assignment.logged = nil, nil
-	clear(decrements[len(decrements):cap(decrements)])
-	clear(calledTickets[len(calledTickets):cap(calledTickets)])
-	clear(changedMaps[len(changedMaps):cap(changedMaps)])
-	clear(changedChannels[len(changedChannels):cap(changedChannels)])
-	clear(wantedTokens[len(wantedTokens):cap(wantedTokens)])
+	mapLogs.assignment.element, mapLogs.assignment.logged = nil, nil
+	clear(releases.decrements[len(releases.decrements):cap(releases.decrements)])
+	clear(releases.tickets[len(releases.tickets):cap(releases.tickets)])
+	clear(mapLogs.changed[len(mapLogs.changed):cap(mapLogs.changed)])
+	clear(channels.changed[len(channels.changed):cap(channels.changed)])
+	clear(tokens.wanted[len(tokens.wanted):cap(tokens.wanted)])
 
-	s := &surveyor
 	s.records, s.reached = append(s.records, table.byIndex...), make([]bool, len(table.byIndex))
 	for i, record := range s.records {
 		o := record.get()
@@ -85,8 +87,8 @@ func prepareSurvey() {
 
 // encodeDrop begins each commit, and adds the result of a survey as soon as there is one. The rest of that
 // commit has what was written under the tokens that the drop gives back.
-func encodeDrop() {
-	s, c, w := &surveyor, &collection, &draft.drop
+func (s *surveyState) encodeDrop() {
+	c, w := &collection, &draft.drop
 	if c.stage != surveying || !runtime.DGSurveyIsDone() {
 		return
 	}

@@ -33,6 +33,9 @@ type objectTable struct {
 	freeIndices []uint32
 	bytes       uint64 // of memory objects and variables
 
+	made   uint64 // the number of objects that this process has shared
+	fenced uint64 // made at the last fence
+
 	// hasVariables is set once a goroutine has travelled, or a copy has joined the others. Before that nothing is
 	// shared that a collection could free.
 	hasVariables bool
@@ -169,7 +172,8 @@ func (t *objectTable) freeBatch(ids []uint64) {
 func (t *objectTable) remove(id uint64) *object {
 	g := t.groupOf(id)
 	index := g.indices[id%idsPerGroup]
-	if g.indices[id%idsPerGroup] = 0; g.isEmptyAround(id) {
+	g.indices[id%idsPerGroup] = 0
+	if g.isEmptyAround(id) {
 		delete(t.byID, g.number)
 		t.latestGroup = nil
 	}

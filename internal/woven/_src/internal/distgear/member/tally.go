@@ -61,7 +61,7 @@ type bookkeeping struct {
 	// uncharged is what this process has spent and no site has been charged with. A commit belongs to the
 	// process, so it goes to the site that has worked most at the next report.
 	uncharged      tally
-	objectsCharged uint64 // at most objectsMade
+	objectsCharged uint64 // at most table.made
 
 	departingSite *site // of the goroutines that leave in this turn of service
 	lastPlaced    *site // of the last goroutine that has left because the placer saw a gain
@@ -202,8 +202,8 @@ func endMoving(began, worked int64) {
 func chargeTime(began int64) {
 	time := runtime.DGNow() - began
 	books.uncharged.moving += time
-	books.uncharged.objects += int64(objectsMade - books.objectsCharged)
-	books.objectsCharged = objectsMade
+	books.uncharged.objects += int64(table.made - books.objectsCharged)
+	books.objectsCharged = table.made
 
 	if books.lastPlaced != nil {
 		placer.NoteCost(&books.lastPlaced.Site, time, books.departingSite != nil)
@@ -342,6 +342,6 @@ func applyPlacement(r *protocol.Reader) {
 	case placementShare:
 		applyShare(r)
 	case placementTraffic:
-		applyTraffic(r)
+		traffic.apply(r)
 	}
 }

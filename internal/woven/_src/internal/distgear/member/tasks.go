@@ -65,7 +65,7 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	if runtime.DGStepIsOpen() {
 		checkpoint() // a goroutine that joins the family must see these writes
 	}
-	if staysHomebound() {
+	if homebound.holds() {
 		return false
 	}
 	s := siteOfCaller(pc, caller, *(*uintptr)(closureOf(f)))
@@ -145,7 +145,8 @@ func (t *task) begin() func() {
 }
 
 func (t *task) enlist() {
-	if t.next, running = running, t; t.next != nil {
+	t.next, running = running, t
+	if t.next != nil {
 		t.next.previous = t
 	}
 }
@@ -210,7 +211,8 @@ func encodeDepartures() {
 		t.encode(beginNote(), t.to)
 
 		g := protocol.Goroutine{ID: nextGoroutineID(), To: max(t.to, protocol.Home), Name: t.site.name}
-		if g.Body = endBody(g.ID); t.pinned != "" {
+		g.Body = endBody(g.ID)
+		if t.pinned != "" {
 			g.Pinned, g.Name = true, t.pinned
 		}
 		draft.message.Starts = append(draft.message.Starts, g)
@@ -253,10 +255,10 @@ func (t *task) placeGuest(holder, sender uint32) {
 	case holder == self || !survival.enabled:
 		t.place()
 	case holder == anyProcess:
-		leavers = append(lite.Without(leavers, sender), sender)
+		losses.leavers = append(lite.Without(losses.leavers, sender), sender)
 		t.findRefuge()
 	default:
-		orphans = append(orphans, orphan{t, holder})
+		losses.orphans = append(losses.orphans, orphan{t, holder})
 	}
 }
 
@@ -296,7 +298,8 @@ func Call(process uint32, what string, f func()) {
 
 func setCalling(calls bool) {
 	if t := currentTask(); t != nil {
-		if t.calls = calls; !calls {
+		t.calls = calls
+		if !calls {
 			t.fileCall.end()
 		}
 	}

@@ -58,7 +58,8 @@ func BeginTimer(timer unsafe.Pointer) {
 
 func takeTimer(timer unsafe.Pointer) *family {
 	pending := pendingTimers[uintptr(timer)]
-	if pendingTimers[uintptr(timer)] = pending[1:]; len(pending) == 1 {
+	pendingTimers[uintptr(timer)] = pending[1:]
+	if len(pending) == 1 {
 		delete(pendingTimers, uintptr(timer))
 	}
 	return pending[0]

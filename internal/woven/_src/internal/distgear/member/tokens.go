@@ -43,7 +43,7 @@ const (
 //
 //  1. A goroutine of the program that lacks the right joins waiters, and parks (acquire). One that
 //     waits at a buffered channel is in the channel's queue instead.
-//  2. service, on whichever goroutine, sends a Want (requestTokens).
+//  2. service, on whichever goroutine, sends a Want (tokens.request).
 //  3. The link's goroutine gets the Grant, and wakes the waiters (granted).
 //  4. Each of them performs its operation (noteUse). A word that no other process wants is cached
 //     at last, and its operations then take the runtime's fast path, without the lock.
@@ -65,7 +65,7 @@ const (
 //   - passing is set only for a buffered channel, and never in a reader.
 //   - cached is set only for a word, and only with a right. The runtime's fast path knows the word
 //     only while cached is set, and lets only the writer change it at will.
-//   - inWanted and inRecalled imply that the token is in wantedTokens or recalledTokens.
+//   - inWanted and inRecalled imply that the token is in tokens.wanted or tokens.recalled.
 //
 // The obvious design, to release a token as soon as it is recalled, does not work. A token could
 // leave before the goroutine that it came for has run, again and again, and a locked mutex would
@@ -114,15 +114,16 @@ type tokenWaiter struct {
 	semaphore uint32
 }
 
-var (
-	// The tokens that service has to look at.
-	wantedTokens, recalledTokens []*token
+// A tokenBacklog has the tokens that service has to look at. A token is in wanted or recalled exactly if its inWanted or
+// inRecalled is set.
+type tokenBacklog struct {
+	wanted, recalled []*token
 
-	// timedToken is the contended token that the holder of the lock has used.
-	timedToken *token
+	timed *token // the contended token that the holder of the lock has used; nil when the lock is free
+	pace  tenure.Process
+}
 
-	processPace tenure.Process
-)
+var tokens tokenBacklog
 
 func newToken(o *object, word unsafe.Pointer) *token {
 	t := &token{object: o, word: word}
@@ -263,7 +264,7 @@ func (t *token) acquire(r right, needs protocol.Needs) (waited bool) {
 		t.countWait(began)
 		t.woken--
 		t.promised = false
-		timedToken = t
+		tokens.timed = t
 		waited = true
 	}
 	return waited
@@ -273,7 +274,7 @@ func (t *token) acquire(r right, needs protocol.Needs) (waited bool) {
 func (t *token) want() {
 	if !t.inWanted {
 		t.inWanted = true
-		wantedTokens = append(wantedTokens, t)
+		tokens.wanted = append(tokens.wanted, t)
 	}
 	serviceNow()
 }
@@ -286,10 +287,10 @@ func (t *token) allNeeds() protocol.Needs {
 	return t.needs
 }
 
-// requestTokens sends the Wants that the hub does not have yet. It must follow the commit that may
+// request sends the Wants that the hub does not have yet. It must follow the commit that may
 // have released the same tokens: the hub ignores a Want of the token's writer.
-func requestTokens() {
-	for _, t := range wantedTokens {
+func (b *tokenBacklog) request() {
+	for _, t := range b.wanted {
 		t.inWanted = false
 		needs := t.allNeeds()
 
@@ -307,7 +308,7 @@ func requestTokens() {
 			send(&protocol.Message{Kind: protocol.Want, Key: t.key(), Needs: protocol.Always})
 		}
 	}
-	wantedTokens = wantedTokens[:0]
+	b.wanted = b.wanted[:0]
 }
 
 // granted handles a Grant.
@@ -328,7 +329,7 @@ func (t *token) granted(write bool, lastWriter uint32) {
 	t.uses = 0
 	t.countMove()
 	t.arrivedAt = runtime.DGNow()
-	processPace.NoteGrant(&t.pace, t.arrivedAt, len(t.waiters))
+	tokens.pace.NoteGrant(&t.pace, t.arrivedAt, len(t.waiters))
 	t.passing = write && lastWriter != self && t.channel != nil && t.channel.capacity > 0
 
 	t.wakeWaiters()
@@ -373,14 +374,14 @@ func (t *token) invalidated() {
 func (t *token) review() {
 	if !t.inRecalled {
 		t.inRecalled = true
-		recalledTokens = append(recalledTokens, t)
+		tokens.recalled = append(tokens.recalled, t)
 	}
 }
 
 // noteAttempt begins an operation. It reads the clock only under contention.
 func (t *token) noteAttempt() {
-	if processPace.Measures(&t.pace) {
-		processPace.NoteAttempt(&t.pace, runtime.DGNow())
+	if tokens.pace.Measures(&t.pace) {
+		tokens.pace.NoteAttempt(&t.pace, runtime.DGNow())
 	}
 }
 
@@ -393,21 +394,21 @@ func (t *token) noteUse() {
 	}
 
 	// While the token lingers, service has a deadline and need not run for every use.
-	if t.inRecalled && processPace.Busy(&t.pace) && t.uses%reviewEvery != 0 {
+	if t.inRecalled && tokens.pace.Busy(&t.pace) && t.uses%reviewEvery != 0 {
 		return
 	}
 
-	timedToken = t
+	tokens.timed = t
 	t.review()
 	serviceNow()
 }
 
 // noteEndOfUse is called when all that an operation had to send is sent. Sending may take longer
 // than a quick gap, and must not count as time between uses.
-func noteEndOfUse() {
-	if timedToken != nil {
-		processPace.NoteEndOfUse(&timedToken.pace, runtime.DGNow())
-		timedToken = nil
+func (b *tokenBacklog) noteEndOfUse() {
+	if b.timed != nil {
+		b.pace.NoteEndOfUse(&b.timed.pace, runtime.DGNow())
+		b.timed = nil
 	}
 }
 
@@ -424,9 +425,9 @@ func (t *token) yieldToRivals() {
 	}
 }
 
-// releaseTokens puts the tokens that are due into the next commit.
-func releaseTokens(m moment) {
-	recalledTokens = lite.Filter(recalledTokens, func(t *token) bool {
+// releaseDue puts the tokens that are due into the next commit.
+func (b *tokenBacklog) releaseDue(m moment) {
+	b.recalled = lite.Filter(b.recalled, func(t *token) bool {
 		t.inRecalled = t.releaseIfDue(m)
 		return t.inRecalled
 	})
@@ -449,13 +450,13 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	}
 
 	// A channel that processes take turns with goes back unasked, which saves the next one the recall.
-	unasked := t.passing && !processPace.Busy(&t.pace) && t.channel.needs() == 0
+	unasked := t.passing && !tokens.pace.Busy(&t.pace) && t.channel.needs() == 0
 	t.passing = false
 	if t.recall == 0 && !unasked {
 		return false
 	}
 
-	if end, stays := processPace.Stays(&t.pace, m.now, m.allIdle); stays {
+	if end, stays := tokens.pace.Stays(&t.pace, m.now, m.allIdle); stays {
 		wakeAt(end)
 		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
 		return true

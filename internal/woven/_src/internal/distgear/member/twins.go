@@ -23,21 +23,26 @@ const (
 	fewTwins   = 512
 )
 
-var (
-	// Since the last cool-down.
+// A twinPace decides when hot cards are armed again, and when twins are dropped.
+type twinPace struct {
+	// These count since the last cool-down.
 	comparisons int // that have found no change
 	cardsSeen   int // the hot cards that the last commit has compared
 
-	dropTwinsAt int64
-)
+	dropAt int64
+}
 
-// latestChange describes the last record that compare has written, so that it can go on with it.
-var latestChange struct {
+var twins twinPace
+
+// A changeRecord describes the last record that compare has written, so that it can go on with it.
+type changeRecord struct {
 	object     uint64 // the ID, or 0
 	chunk      uintptr
 	start, end int // in draft.memory
 	count      int // of all so far
 }
+
+var latestChange changeRecord
 
 // isFrugal reports whether GOGC is so small that every commit is to drop all the twins it can.
 func isFrugal() bool {
@@ -53,19 +58,19 @@ func (o *object) change(write func()) {
 }
 
 // compareHotCards encodes the changes of shared memory since the last commit.
-func compareHotCards() {
+func (p *twinPace) compareHotCards() {
 	// A hot card is compared at every commit, written or not. Arming the cards again ends that, but
 	// stops the world, so it waits until the comparisons in vain have cost as much. A card that has just
 	// become hot is expected to add to those; one that changes again and again stays hot.
 	cards := runtime.DGHotCards()
-	worthCooling := comparisons+len(cards)-cardsSeen > coolDownAfter+runtime.DGCoolDownCost()
+	worthCooling := p.comparisons+len(cards)-p.cardsSeen > coolDownAfter+runtime.DGCoolDownCost()
 	cools := worthCooling || settings.verify || isFrugal()
 	if cools {
 		cards = runtime.DGCoolDown()
 	}
 
 	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
-	firstNew := protocol.ID(self, objectsMade)
+	firstNew := protocol.ID(self, table.made)
 	latestChange.object = 0
 	defer exposeSweepers(latestChange.count)
 	for i, card := range cards {
@@ -85,15 +90,15 @@ func compareHotCards() {
 		})
 
 		if latestChange.count == before {
-			comparisons += work
+			p.comparisons += work
 		} else {
 			sendFullSections()
 		}
 	}
 
-	cardsSeen = len(cards)
+	p.cardsSeen = len(cards)
 	if cools {
-		comparisons, cardsSeen = 0, 0
+		p.comparisons, p.cardsSeen = 0, 0
 	}
 }
 
@@ -201,16 +206,16 @@ func dropAllIdleTwins() {
 	}
 }
 
-// dropUnusedTwins frees the twins of cards that are no longer written, and spare blocks. It runs
+// dropUnused frees the twins of cards that are no longer written, and spare blocks. It runs
 // on the link's goroutine.
-func dropUnusedTwins(now int64) {
-	if now < dropTwinsAt || settings.verify {
+func (p *twinPace) dropUnused(now int64) {
+	if now < p.dropAt || settings.verify {
 		return
 	}
-	dropSpareBlocks()
+	blocks.dropSpare()
 
 	// Dropping looks at every goroutine, so a process with many does it less often.
-	dropTwinsAt = now + twinPeriod + int64(runtime.DGCoolDownCost())*10*microsecond
+	p.dropAt = now + twinPeriod + int64(runtime.DGCoolDownCost())*10*microsecond
 	if runtime.DGCoolTwins() > fewTwins {
 		runtime.DGDropTwins()
 	}

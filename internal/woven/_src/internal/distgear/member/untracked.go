@@ -8,30 +8,39 @@ import (
 	"runtime"
 )
 
-// These count the exposures that this process has reported, and those that the hub is known to have. If every family
-// is exposed and the two are equal, a further effect need not wait for the hub.
-var exposuresReported, exposuresConfirmed uint64
+// untrackedEffects is what a member keeps for the goroutines without a family.
+type untrackedEffects struct {
+	// These count the exposures that this process has reported, and those that the hub is known to have. If every family
+	// is exposed and the two are equal, a further effect need not wait for the hub.
+	reported, confirmed uint64
 
-// exposeForUntracked precedes what such a goroutine does outside the program. It releases the lock while it waits
+	// finalizing stands for the finalizers and cleanups that have had an effect and have not returned. They go on nowhere
+	// after a loss, and might leave a lock locked or a change half made.
+	finalizing *family
+}
+
+var untracked untrackedEffects
+
+// expose precedes what such a goroutine does outside the program. It releases the lock while it waits
 // for the hub.
-func exposeForUntracked(deed string) {
-	exposeFinalizer()
-	if len(families.unreported) == 0 && exposuresConfirmed == exposuresReported {
+func (u *untrackedEffects) expose(deed string) {
+	u.exposeFinalizer()
+	if len(families.unreported) == 0 && u.confirmed == u.reported {
 		return
 	}
 
 	exposeAll("a finalizer, an iterator or the standard library has " + deed + " in " + image.DescribeCaller())
 	commit()
-	reported := exposuresReported
+	reported := u.reported
 	awaitHub()
-	exposuresConfirmed = max(exposuresConfirmed, reported)
+	u.confirmed = max(u.confirmed, reported)
 }
 
 // untrackedFileEffect is FileEffect for a caller that may have no family.
 func untrackedFileEffect(deed string) {
 	if runtime.DGInMember() && currentTask() == nil {
 		lock()
-		exposeForUntracked(deed)
+		untracked.expose(deed)
 		unlock()
 	}
 }
@@ -45,35 +54,31 @@ func finalizerEffect(deed string) {
 
 	lock()
 	if image.IsOfProgram(image.Caller()) {
-		exposeForUntracked(deed)
+		untracked.expose(deed)
 	}
 	unlock()
 }
 
-// finalizing stands for the finalizers and cleanups of a member that have had an effect and have not returned.
-// They go on nowhere after a loss, and might leave a lock locked or a change half made.
-var finalizing *family
-
 // exposeFinalizer precedes an effect of a goroutine that has no family. During a pause effects are not seen, so each
 // commit calls it, and any finalizer that runs counts.
-func exposeFinalizer() {
-	if this, any := runtime.DGRunsFinalizer(); (this || any && !runtime.DGCheckpoints) && finalizing == nil {
-		finalizing = newSeenFamily("a finalizer or cleanup")
-		finalizing.live, finalizing.tether = 1, "it may have changed shared state, and has not returned"
+func (u *untrackedEffects) exposeFinalizer() {
+	if this, any := runtime.DGRunsFinalizer(); (this || any && !runtime.DGCheckpoints) && u.finalizing == nil {
+		u.finalizing = newSeenFamily("a finalizer or cleanup")
+		u.finalizing.live, u.finalizing.tether = 1, "it may have changed shared state, and has not returned"
 		wakeAt(runtime.DGNow() + soon)
 	}
 }
 
 // reviewFinalizers is a part of a member's service.
-func reviewFinalizers(now int64) {
-	if finalizing == nil {
+func (u *untrackedEffects) reviewFinalizers(now int64) {
+	if u.finalizing == nil {
 		return
 	}
 
 	if _, any := runtime.DGRunsFinalizer(); any {
 		wakeAt(now + eventually)
 	} else {
-		finalizing.leave()
-		finalizing = nil
+		u.finalizing.leave()
+		u.finalizing = nil
 	}
 }

@@ -9,9 +9,6 @@ import (
 	"runtime"
 )
 
-// firstKept explains the first go statement whose goroutines were kept at home.
-var firstKept string
-
 func watchForUnusedMembers(modes string) {
 	if settings.explain {
 		renewLastWords()
@@ -26,12 +23,12 @@ func reportUnusedMembers() {
 	defer unlock()
 
 	// The variables are shared when the first goroutine travels.
-	if len(others) == 0 || table.hasVariables || saidHomebound {
+	if len(peers.ready) == 0 || table.hasVariables || homebound.wasSaid {
 		return
 	}
 
 	text := "distgear: no member has had any work: " + whyNothingTravelled() + "\n"
-	if members := listMembers(others, describeProcess); members != "" {
+	if members := peers.listMembers(peers.ready, describeProcess); members != "" {
 		text += "\tidle: " + members + "\n"
 	}
 	runtime.DGWriteMessage([]byte(text))
@@ -39,11 +36,11 @@ func reportUnusedMembers() {
 
 // whyNothingTravelled returns the most telling reason why all goroutines have stayed at home.
 func whyNothingTravelled() string {
-	if homebound != "" {
-		return homebound
+	if homebound.reason != "" {
+		return homebound.reason
 	}
-	if firstKept != "" {
-		return firstKept
+	if homebound.firstKept != "" {
+		return homebound.firstKept
 	}
 
 	var busiest *site

@@ -48,7 +48,7 @@ func (u *updateState) conclude(from uint32, records []byte) {
 
 	// All changes are in place, so goroutines that read without the lock may go on.
 	paging.side.markFilled()
-	wakeGroupsAndConditions()
+	releases.wakeAll()
 }
 
 func (nativeForm) ApplyRecords(r *protocol.Reader) {
@@ -69,7 +69,7 @@ func applyRecord(r *protocol.Reader) {
 	kind := r.Byte()
 	switch kind {
 	case protocol.RecordDeclare, protocol.RecordLike, protocol.RecordNext:
-		applyDeclaration(r, kind)
+		declarations.apply(r, kind)
 	case protocol.RecordContent:
 		readObject(r).decodeContent(r)
 	case protocol.RecordMemory:
@@ -86,7 +86,7 @@ func applyRecord(r *protocol.Reader) {
 	case protocol.RecordFreed:
 		collection.freed = append(collection.freed, r.Object())
 	case protocol.RecordDropEnd:
-		lazyGeneration = (lazyGeneration + 1) % protocol.Generations
+		lazyArrays.generation = (lazyArrays.generation + 1) % protocol.Generations
 		fallthrough
 	default:
 		skipRecordOfConclusion(r, kind)
@@ -119,11 +119,11 @@ func concludeRecord(from uint32, r *protocol.Reader) {
 		c, _ := readChannel(r), r.Uint()
 		c.applyValues(&protocol.Reader{Rest: r.Bytes()})
 	case protocol.RecordSurvey:
-		go survey()
+		go surveyor.run()
 	case protocol.RecordDropEnd:
-		endDrop(r.Bool())
+		collection.endDrop(r.Bool())
 	case protocol.RecordFreeEnd:
-		endFreeing(r.Bool())
+		collection.endFreeing(r.Bool())
 	}
 }
 

@@ -11,50 +11,53 @@ import (
 
 const reportEvery = 1000 * millisecond
 
-var (
-	usage      protocol.Usage // Faults is counted where they happen; nextReport fills in the rest
+// A usageReporter is used at home only. It never sends the same report twice in a row.
+type usageReporter struct {
+	latest     protocol.Usage // Faults is counted where they happen; next fills in the rest
 	reported   string         // the Body of the last report
 	reportedAt int64
-)
+}
 
-// reportUsage runs on the link's goroutine at home, which wakes after stuckAfter at the latest. It sends
+var usage usageReporter
+
+// reportIfDue runs on the link's goroutine at home, which wakes after stuckAfter at the latest. It sends
 // a report if one is due and has news.
-func reportUsage(now int64) {
-	if now < reportedAt+reportEvery {
+func (u *usageReporter) reportIfDue(now int64) {
+	if now < u.reportedAt+reportEvery {
 		return
 	}
-	reportedAt = now
+	u.reportedAt = now
 
-	if report := nextReport(now); report != nil {
+	if report := u.next(now); report != nil {
 		send(report)
 	}
 }
 
-// nextReport returns nil if nothing has changed since the last report.
-func nextReport(now int64) *protocol.Message {
-	collectionUsage(&usage)
+// next returns nil if nothing has changed since the last report.
+func (u *usageReporter) next(now int64) *protocol.Message {
+	collection.fillUsage(&u.latest)
 	if !gate.hidden { // otherwise the last numbers stand
-		usage.PagedMaps = uint64(len(resident.maps))
-		usage.Resident, usage.Evicted = countEntries()
+		u.latest.PagedMaps = uint64(len(resident.maps))
+		u.latest.Resident, u.latest.Evicted = countEntries()
 	}
 
-	body := usage.Append(nil)
+	body := u.latest.Append(nil)
 	if settings.activity {
 		body = currentActivity(now).Append(body)
-	} else if reported == "" && usage == (protocol.Usage{}) {
+	} else if u.reported == "" && u.latest == (protocol.Usage{}) {
 		return nil
 	}
 
-	if string(body) == reported {
+	if string(body) == u.reported {
 		return nil
 	}
-	reported = string(body)
+	u.reported = string(body)
 	return &protocol.Message{Kind: protocol.Report, Body: body}
 }
 
 // reportAtExit sees to it that even a short run has an Activity, when main returns or os.Exit is called
 // at home.
-func reportAtExit() {
+func (u *usageReporter) reportAtExit() {
 	if !settings.activity {
 		return
 	}
@@ -62,7 +65,7 @@ func reportAtExit() {
 	exithook.Add(exithook.Hook{RunOnFailure: true, F: func() {
 		runtime.DGStopIfDying()
 		lock()
-		if report := nextReport(runtime.DGNow()); report != nil {
+		if report := u.next(runtime.DGNow()); report != nil {
 			send(report)
 			write()
 		}
@@ -73,11 +76,11 @@ func reportAtExit() {
 
 // reportAtEnd does the same when the hub has ended the program. It does not wait for room in the link,
 // which may not be read any more.
-func reportAtEnd() {
+func (u *usageReporter) reportAtEnd() {
 	if !settings.activity || link.broken {
 		return
 	}
-	if report := nextReport(runtime.DGNow()); report != nil {
+	if report := u.next(runtime.DGNow()); report != nil {
 		runtime.DGWriteLink(report.Append(nil))
 	}
 }

@@ -16,28 +16,28 @@ import (
 	"runtime"
 )
 
-// wakes is a part of the draft.
-var wakes struct {
+// A wakeList has the processes that a commit reaches at once. It never has this one.
+type wakeList struct {
 	all       bool
 	processes []uint32
 }
 
 // wake has the next commit reach a process at once. It does not ask for that commit.
 func wake(process uint32) {
-	if process != self && !lite.Contains(wakes.processes, process) {
-		wakes.processes = append(wakes.processes, process)
+	if process != self && !lite.Contains(draft.wakes.processes, process) {
+		draft.wakes.processes = append(draft.wakes.processes, process)
 	}
 }
 
 // wakeAll has the next commit reach all processes at once.
-func wakeAll() { wakes.all = true }
+func wakeAll() { draft.wakes.all = true }
 
-// addressCommit completes the draft's message with whom it wakes.
-func addressCommit(m *protocol.Message) {
-	if !wakes.all {
-		m.SetWakes(wakes.processes)
+// address completes the draft's message with whom it wakes.
+func (d *draftCommit) address(m *protocol.Message) {
+	if !d.wakes.all {
+		m.SetWakes(d.wakes.processes)
 	}
-	wakes.all, wakes.processes = false, wakes.processes[:0]
+	d.wakes.all, d.wakes.processes = false, d.wakes.processes[:0]
 
 	if listening.told && listening.goroutines == 0 && runtime.DGNow() >= listening.until {
 		listening.told = false
@@ -45,31 +45,33 @@ func addressCommit(m *protocol.Message) {
 	}
 }
 
-// listening is for goroutines that wait for a commit whose sender cannot know of them. Meanwhile the
-// hub keeps nothing back from this process.
-var listening struct {
+// listeners are the goroutines that wait for a commit whose sender cannot know of them. Meanwhile the
+// hub keeps nothing back from this process: told is set while there are any.
+type listeners struct {
 	goroutines int
 	until      int64 // for goroutines that poll
 	told       bool  // the hub knows; the first commit after the need has ended takes it back
 }
 
-// beginListening precedes such a wait, and endListening follows it.
-func beginListening() {
-	listening.goroutines++
-	tellListening()
+var listening listeners
+
+// begin precedes such a wait, and listening.end follows it.
+func (l *listeners) begin() {
+	l.goroutines++
+	l.tell()
 }
 
-func endListening() { listening.goroutines-- }
+func (l *listeners) end() { l.goroutines-- }
 
-// listenForPolls follows an operation that has not waited, and may be tried again soon.
-func listenForPolls() {
-	listening.until = runtime.DGNow() + eventually
-	tellListening()
+// notePoll follows an operation that has not waited, and may be tried again soon.
+func (l *listeners) notePoll() {
+	l.until = runtime.DGNow() + eventually
+	l.tell()
 }
 
-func tellListening() {
-	if !listening.told {
-		listening.told = true
+func (l *listeners) tell() {
+	if !l.told {
+		l.told = true
 		send(&protocol.Message{Kind: protocol.Commit, Needs: protocol.Listen})
 		serviceNow()
 	}
