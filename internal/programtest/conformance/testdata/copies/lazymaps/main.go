@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unsafe"
 )
 
 type session struct {
@@ -79,6 +80,17 @@ var commands = map[string]func(n int) any{
 		runtime.GC()
 		group.Wait()
 		return "ok"
+	},
+	"miscount": func(int) any {
+		state.mu.Lock()
+		defer state.mu.Unlock()
+
+		// This is the fault of a runtime that has lost count. The first word of a map is its length.
+		**(**uint64)(unsafe.Pointer(&state.sessions)) = 1
+		for i := range 10_000 {
+			_ = state.sessions["absent "+strconv.Itoa(i)]
+		}
+		return "unnoticed"
 	},
 	"add": func(count int) any {
 		for range count {

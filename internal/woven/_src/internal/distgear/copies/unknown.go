@@ -103,7 +103,7 @@ func (u *unknownPointer) storeWhole(w *protocol.Writer, offset uintptr) {
 
 // Error is the text of the panic at an access to the stand-in.
 func (u *unknownPointer) Error() string {
-	return "distgear: this pointer leads to " + u.describe() + ", which only another build has"
+	return "distgear: this pointer points to " + u.describe() + ", which only another build has"
 }
 
 // An unknownValue is what an interface holds in place of a value whose type this build lacks.
