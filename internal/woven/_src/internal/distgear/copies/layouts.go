@@ -132,16 +132,23 @@ func offsetIn(o *member.Object, p unsafe.Pointer) uintptr { return uintptr(p) - 
 // describePrivate returns the description with which the private object or variable around p would be shared.
 func describePrivate(p unsafe.Pointer) member.Object {
 	o := member.Describe(p, runtime.DGFind(p))
+	if s := naturalShape(&o); s != nil {
+		s.giveTo(&o)
+	}
+	return o
+}
+
+// naturalShape returns the shape for a description of package member, or nil unless that is of memory.
+func naturalShape(o *member.Object) *shape {
 	if class := o.Class(); class == protocol.Map || class == protocol.Channel || class == protocol.Immovable {
-		return o
+		return nil
 	}
 
 	// Another build may lack the type of an array. The least slot has room to spare for one small value.
 	const leastSlot = 2 * wordSize
-	whole, element := o.Type(), layoutOf(elementOf(o.Type()))
-	size := o.Size() / whole.Size() * whole.Size()
-	element.shapeOf(uint64(size/element.size), element.typ != whole || size > max(whole.Size(), leastSlot)).giveTo(&o)
-	return o
+	whole := o.Type()
+	element, size := layoutOf(elementOf(whole)), o.Size()/whole.Size()*whole.Size()
+	return element.shapeOf(uint64(size/element.size), element.typ != whole || size > max(whole.Size(), leastSlot))
 }
 
 // heldObject returns an object that the hub has named.

@@ -79,8 +79,9 @@ func (l *spineListing) list() {
 		v := l.addObject(r.source, r.address)
 		if v == nil {
 			fail("the root " + r.source + " has no content that copies could share")
+		} else {
+			v.path, v.isVariable, v.needsLock = r.storedName(), true, true
 		}
-		v.path, v.isVariable, v.needsLock = r.storedName(), true, true
 		restoreType(r.address, r.typ)
 	}
 	for _, r := range thisCopy.roots {

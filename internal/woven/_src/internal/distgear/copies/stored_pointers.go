@@ -247,7 +247,7 @@ func shareForPointer(p unsafe.Pointer, to pointee, isOfSlice bool) *member.Objec
 			", of which each copy has its own; add " + v.Name + " to roots: in distgear.yaml")
 	default:
 		judgeNewData(p)
-		return member.Share(to.asStored(describePrivate(p)))
+		return to.share(p, false)
 	}
 
 	judgeNewData(p)
@@ -259,11 +259,20 @@ func shareForPointer(p unsafe.Pointer, to pointee, isOfSlice bool) *member.Objec
 		runtime.DGUnshare(found.Start, target) // Go allocates some slices without pointers as mere bytes
 	}
 
-	o := describePrivate(p)
-	if s, isMemory := o.Stored.(*shape); isMemory && isOfSlice && !s.isRow && s.layout.typ == target {
-		s.layout.shapeOf(s.elements, true).giveTo(&o)
+	return to.share(p, isOfSlice)
+}
+
+// share is member.Share for what a pointer leads to. That decides whether the object is a row, and how wide its stored
+// numbers are.
+func (to pointee) share(p unsafe.Pointer, isOfSlice bool) *member.Object {
+	o := member.Describe(p, runtime.DGFind(p))
+	if s := naturalShape(&o); s != nil {
+		if isOfSlice && !s.isRow && s.layout.typ == to.typ {
+			s = s.layout.shapeOf(s.elements, true)
+		}
+		to.asStored(s).giveTo(&o)
 	}
-	return member.Share(to.asStored(o))
+	return member.Share(o)
 }
 
 // restoreType gives a private object the type that a pointer to it has, if generic code has made it. That knows

@@ -190,17 +190,13 @@ func (m memory) decideWidth(target *abi.Type) memory {
 	return memory{m.Object, wide}
 }
 
-// asStored gives the description of a private object the narrow numbers that other builds expect behind the pointer.
-// Once those builds are gone, new objects are stored as they are.
-func (to pointee) asStored(o member.Object) member.Object {
-	if to.stored == nil || to.typ == nil || widenings.outgrown[numberOf(to.typ)] {
-		return o
+// asStored gives the shape of a private object the narrow numbers that other builds expect behind the pointer. Once those
+// builds are gone, new objects are stored as they are.
+func (to pointee) asStored(s *shape) *shape {
+	if to.stored != nil && s.layout.typ == to.typ && !widenings.outgrown[numberOf(to.typ)] {
+		return viewOf(to.typ, to.stored).shapeOf(s.elements, s.isRow)
 	}
-
-	if s, isMemory := o.Stored.(*shape); isMemory && s.layout.typ == to.typ {
-		viewOf(to.typ, to.stored).shapeOf(s.elements, s.isRow).giveTo(&o)
-	}
-	return o
+	return s
 }
 
 // checkWidth precedes the store of a pointer into an object, which may have been shared by way of another field.

@@ -48,6 +48,7 @@ func (r *copyRole) handle(m protocol.Message) {
 	default:
 		r.message = m
 		r.server.Handle(&r.message)
+		r.message.Body = nil // it lies in the inbox
 	}
 
 	// The names of the program's types depend on the first Names.

@@ -38,13 +38,14 @@ func (u *updateState) applyFrame(m *protocol.Message) {
 		u.conclude(m.Process, u.conclusion)
 		u.conclusion = lite.Emptied(u.conclusion)
 	}
-	*r = protocol.Reader{}
+	r.Rest = nil // the frame lies in the inbox
 }
 
 // conclude applies the records that may let a goroutine go on.
 func (u *updateState) conclude(from uint32, records []byte) {
 	u.reader = protocol.Reader{Rest: records}
 	form.Conclude(from, &u.reader)
+	u.reader.Rest = nil // the records of a greeting lie in the inbox
 
 	// All changes are in place, so goroutines that read without the lock may go on.
 	paging.side.markFilled()

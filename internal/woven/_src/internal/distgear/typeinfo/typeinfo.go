@@ -1,4 +1,4 @@
-// Package typeinfo answers the questions about Go's types that both forms of objects ask. It keeps no state.
+// Package typeinfo answers the questions about Go's types that both forms of objects ask.
 package typeinfo
 
 import (
