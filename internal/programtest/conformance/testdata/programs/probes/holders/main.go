@@ -78,7 +78,7 @@ func survey() {
 func markingSurvey() string {
 	stacks := make([]byte, 64<<10)
 	for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-		if strings.Contains(stack, "member.survey(") && strings.Contains(stack, "[wait for GC cycle") {
+		if strings.Contains(stack, "member.(*surveyState).run(") && strings.Contains(stack, "[wait for GC cycle") {
 			return strings.Fields(stack)[1]
 		}
 	}
