@@ -2,7 +2,8 @@
 // what is normal in production. It has only tests, which use the public API. The main one is a seeded
 // scenario, a week of a shop, in real processes.
 //
-//	go test ./internal/shopweek                                      # one hub, 12 deploys
+//	go test ./internal/shopweek                                      # one of the days with an outage
+//	DISTGEAR_TESTS=whole go test ./internal/shopweek                 # one hub, 12 deploys
 //	go test -v -timeout 1h ./internal/shopweek -run Week -long       # three hubs, 102 deploys
 //
 // Webhooks raise orders, which have children, rollbacks, approvals and signals. The programs are
@@ -34,9 +35,10 @@
 //
 // # Shrunk bounds
 //
-// The week runs a second time in a test binary that is linked with the flag of package bounds, and
+// The week also runs in a test binary that is linked with the flag of package bounds, and
 // ends there with a sale that exhausts the hubs' RetainBytes. A refusal is right in that run, and
-// what was refused must have no effect. The rest of the judge is the same.
+// what was refused must have no effect. The rest of the judge is the same. In a plain run the two weeks
+// take turns.
 //
 // # Deploys under load
 //

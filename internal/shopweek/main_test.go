@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,7 +24,10 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(2)
+	testkit.SetParallel(3)
+	if !slices.Contains(os.Args, "-long") {
+		testkit.TakeTurns(2, "TestWeek_ShrunkBounds", "TestWeek")
+	}
 	geartest.Main(m, geartest.Roles{
 		"program":        programRole,
 		"hub":            geartest.HubsRole,
@@ -41,6 +45,8 @@ func TestWeek(t *testing.T) {
 	size := shortWeek()
 	if *long {
 		size = longWeek()
+	} else {
+		size.hardDays = testkit.InTurn(t, size.hardDays...)
 	}
 	w := openShop(t, size)
 	w.live()

@@ -251,13 +251,14 @@ func (w *week) judgeStockroom() {
 	w.stockroom.holders.judge(w.t)
 	taken := w.stockroom.items.judge(w.t, deliveries, mayLose)
 
-	// Each round of deploys replaces every program several times, and so the manager too.
+	// Each round of deploys replaces every program several times, and so the manager too. The rounds are
+	// on Tuesday.
 	var light []string
 	if taken < w.deploys {
 		light = append(light, fmt.Sprint(taken, " items were taken"))
 	}
 	for object, least := range map[string]int{till: 1, manager: 4 * w.size.rounds} {
-		if n := w.stockroom.holders.state(object).cancelled; n < least {
+		if n := w.stockroom.holders.state(object).cancelled; n < least && w.size.has(time.Tuesday) {
 			light = append(light, fmt.Sprintf("%d holders of the %s were stopped", n, object))
 		}
 	}

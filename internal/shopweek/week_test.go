@@ -26,6 +26,7 @@ import (
 
 // A size says how much happens in a week. The numbers of orders do not depend on the machine's speed.
 type size struct {
+	hardDays        []time.Weekday // those of Tuesday to Thursday that the week has
 	hubs            int
 	rounds          int // of ten deploys each
 	ordersPerDeploy int
@@ -40,16 +41,24 @@ type size struct {
 	retainBytes  int64
 }
 
+// hardDays returns the days with an outage. None of them depends on another.
+func hardDays() []time.Weekday { return []time.Weekday{time.Tuesday, time.Wednesday, time.Thursday} }
+
+// has reports whether the week has a day.
+func (s size) has(day time.Weekday) bool {
+	return slices.Contains(s.hardDays, day) || !slices.Contains(hardDays(), day)
+}
+
 func shortWeek() size {
 	return size{
-		hubs: 1, rounds: 1, ordersPerDeploy: 6, backlog: 20, visits: 100, workersAway: 7 * time.Second, ordersAway: 4 * time.Second,
+		hardDays: hardDays(), hubs: 1, rounds: 1, ordersPerDeploy: 6, backlog: 20, visits: 100, workersAway: 7 * time.Second, ordersAway: 4 * time.Second,
 		smallHubRole: "short week hub", retainBytes: 4 << 20,
 	}
 }
 
 func longWeek() size {
 	return size{
-		hubs: 3, rounds: 10, ordersPerDeploy: 12, backlog: 300, visits: 12_000, workersAway: time.Minute, ordersAway: time.Minute,
+		hardDays: hardDays(), hubs: 3, rounds: 10, ordersPerDeploy: 12, backlog: 300, visits: 12_000, workersAway: time.Minute, ordersAway: time.Minute,
 		smallHubRole: "long week hub", retainBytes: 64 << 20,
 	}
 }
@@ -145,23 +154,28 @@ func (w *week) live() {
 
 	began := time.Now()
 	for _, day := range []struct {
-		name string
-		live func()
+		weekday time.Weekday
+		name    string
+		live    func()
 	}{
-		{"Monday: the shop opens", w.openingDay},
-		{"Tuesday: the bank is down, and all programs are deployed", w.bankOutageAndDeploys},
-		{"Wednesday: the workers are away", w.workersAreAway},
-		{"Thursday: the program of the orders is away", w.ordersAreAway},
-		{"Friday: the backlog ends", w.catchUp},
-		{"Saturday: all webhooks come again", w.repeatWebhooks},
-		{"Sunday: a sale", w.sale},
-		{"Sunday night: the stockroom closes", w.closeStockroom},
+		{time.Monday, "the shop opens", w.openingDay},
+		{time.Tuesday, "the bank is down, and all programs are deployed", w.bankOutageAndDeploys},
+		{time.Wednesday, "the workers are away", w.workersAreAway},
+		{time.Thursday, "the program of the orders is away", w.ordersAreAway},
+		{time.Friday, "the backlog ends", w.catchUp},
+		{time.Saturday, "all webhooks come again", w.repeatWebhooks},
+		{time.Sunday, "a sale", w.sale},
+		{time.Sunday, "the stockroom closes at night", w.closeStockroom},
 	} {
 		if w.ctx.Err() != nil {
 			return
 		}
-		w.t.Logf("%5.1f s  %s", time.Since(began).Seconds(), day.name)
-		w.note("%s", day.name)
+		if !w.size.has(day.weekday) {
+			continue
+		}
+
+		w.t.Logf("%5.1f s  %v: %s", time.Since(began).Seconds(), day.weekday, day.name)
+		w.note("%v: %s", day.weekday, day.name)
 		day.live()
 	}
 }
