@@ -18,13 +18,13 @@ import (
 // fills in a cluster that is too old to fold it, and in a process that is alone at 131 MiB.
 func TestDurable_FullJournalIsCancelled(t *testing.T) {
 	t.Parallel()
-	for _, load := range []journalLoad{
+	for _, load := range testkit.InTurn(t, []journalLoad{
 		{plans: 60, steps: 1, in: 30_000, out: 30_000},
 		{plans: 60, steps: 1, in: 30_000, out: 30_000, rollback: true},
 		{plans: 60, steps: 1, in: 60_000, rollback: true},  // a plan is refused
 		{plans: 1, steps: 90, out: 60_000, rollback: true}, // 2 MB of results are outstanding
 		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
-	} {
+	}...) {
 		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, withoutFolding) })
 	}
 }

@@ -21,7 +21,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(8)
+	testkit.SetParallel(12)
+	testkit.TakeTurns(5, // each takes seconds of a processor
+		"TestDurable_FullJournalIsCancelled_Alone", "TestSlowConsumer", "TestBacklog_ParentsDoNotFillTheNode",
+		"TestBacklog_OneEventStarvesNoOther", "TestBacklog_DeepNesting",
+	)
 	geartest.Main(m, geartest.Roles{"worker": geartest.NodeRole(workerHandlers), "hub": hubRole, "slow": geartest.NodeRole(slowHandlers), "jobs": geartest.NodeRole(jobHandlers), "hubs": geartest.HubsRole, "storm": stormRole})
 }
 

@@ -7,4 +7,7 @@ import (
 )
 
 // TestPool_Durable is the table of TestPool for executors whose queue is in the ledger.
-func TestPool_Durable(t *testing.T) { poolTable(t, executor.Config{Durable: true}) }
+func TestPool_Durable(t *testing.T) {
+	t.Parallel()
+	poolTable(t, executor.Config{Durable: true})
+}

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	role := func(cfg executor.Config) func(context.Context, []string) error {
 		return geartest.NodeRole(func(n *distgear.Node) []distgear.Handler { return workAt(n, cfg) })
 	}
-	testkit.SetParallel(4)
+	testkit.SetParallel(6)
 	geartest.Main(m, geartest.Roles{"hub": geartest.HubsRole, "worker": role(executor.Config{}), "durable": role(executor.Config{Durable: true}), "submitter": geartest.NodeRole(submitAt)})
 }
 
@@ -140,8 +140,6 @@ var (
 	}}
 	// slow runs until it is cancelled, or for so many ms.
 	slow = &distgear.Action[int, string]{Name: "slow", Idempotent: true, Do: func(ctx context.Context, ms int) (string, error) {
-		running.Add(1)
-		defer running.Add(-1)
 		executor.Progress(ctx, 1, int64(ms))
 		t := time.NewTimer(time.Duration(ms) * time.Millisecond)
 		defer t.Stop()
@@ -179,8 +177,8 @@ var (
 	// mark tells in which order it was run.
 	mark = &distgear.Action[string, int64]{Name: "mark", Idempotent: true, Do: func(context.Context, string) (int64, error) { return counted.Add(1), nil }}
 
-	running, counted atomic.Int64
-	tries            sync.Map
+	counted atomic.Int64
+	tries   sync.Map
 )
 
 // tried counts the attempts of a task at this worker.

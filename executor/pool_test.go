@@ -25,7 +25,10 @@ func wait[T any](t *testing.T, f *executor.Future[T], err error) (T, error) {
 }
 
 // TestPool is what an executor does in all placements.
-func TestPool(t *testing.T) { poolTable(t, executor.Config{}) }
+func TestPool(t *testing.T) {
+	t.Parallel()
+	poolTable(t, executor.Config{})
+}
 
 func poolTable(t *testing.T, cfg executor.Config) {
 	placements(t, cfg, func(t *testing.T, p *pool) {

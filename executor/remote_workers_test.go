@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -224,11 +225,18 @@ func TestSubmitterGone(t *testing.T) {
 				ttl = testcluster.ShortTTL
 			}
 			c := testcluster.NewWithTTL(t, ttl, geartest.Nodes{Count: 1, Role: "submitter"})
+			var running atomic.Int64
+			countedSlow := &distgear.Action[int, string]{Name: slow.Name, Idempotent: true, Do: func(ctx context.Context, ms int) (string, error) {
+				running.Add(1)
+				defer running.Add(-1)
+				return slow.Do(ctx, ms)
+			}}
+
 			ex := executor.New(c.Here(), poolName)
 			ctx, stop := context.WithCancel(t.Context())
 			var wg sync.WaitGroup
 			wg.Go(func() {
-				if err := ex.Work(ctx, slots, works...); err != nil {
+				if err := ex.Work(ctx, slots, countedSlow, double); err != nil {
 					t.Error(err)
 				}
 			})

@@ -9,6 +9,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(4) // the longest tests wait for timeouts
+	testkit.SetParallel(8) // the longest tests wait for timeouts
 	goleak.VerifyTestMain(m)
 }

@@ -51,6 +51,7 @@ func event[In, Out any](name string, on func(ctx context.Context, r *distgear.Ru
 
 // TestNode_Values: JSON goes in and comes out, whatever type the handler has.
 func TestNode_Values(t *testing.T) {
+	t.Parallel()
 	n := joined(t,
 		event("volume", func(_ context.Context, _ *distgear.Run, v volume) (volume, error) { return v, nil }),
 		event("string", func(_ context.Context, _ *distgear.Run, v string) (string, error) { return v + "!", nil }),

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -136,8 +137,12 @@ func TestLifecycle(t *testing.T) {
 			t.Errorf("closed: %v", err)
 		}
 	}
-	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
+	t.Run("alone", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
+	})
+	t.Run("nodes", func(t *testing.T) {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) { body(t, network.New(hs).Here()) })
+	})
 }
 
 // It is told that an owner was lost, and who owns the run then; who is far behind is cut off.

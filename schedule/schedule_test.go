@@ -94,8 +94,12 @@ func TestSchedule(t *testing.T) {
 			t.Errorf("a time has two runs: %v", all)
 		}
 	}
-	t.Run("alone", func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
-	t.Run("nodes", func(t *testing.T) { body(t, testcluster.New(t, hs).Here()) })
+	t.Run("alone", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { body(t, geartest.Alone(t, hs).Here()) })
+	})
+	t.Run("nodes", func(t *testing.T) {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) { body(t, network.New(hs).Here()) })
+	})
 }
 
 func TestSchedule_Bad(t *testing.T) {

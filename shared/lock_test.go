@@ -18,12 +18,14 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(8)
+	testkit.TakeTurns(3, "TestDoctor_ThreeHubs", "TestConformance_Failovers", "TestObjects_C05_MutateKillValidate/three_hubs")
 	geartest.Main(m, conformanceRoles())
 }
 
 // placements runs a body alone (all nodes are the same one) and in a cluster of
-// three nodes.
+// three nodes. It makes the test parallel.
 func placements(t *testing.T, body func(t *testing.T, nodes []*distgear.Node)) {
+	t.Parallel()
 	t.Run("alone", func(t *testing.T) { body(t, oneNodeThrice(t)) })
 	t.Run("cluster", func(t *testing.T) {
 		body(t, threeNodes(func(cfg distgear.Config) *distgear.Node { return testcluster.Join(t, cfg) }))

@@ -19,6 +19,7 @@ func TestMain(m *testing.M) {
 
 // TestAlone: each part of docs/start/library.md prints what the page says.
 func TestAlone(t *testing.T) {
+	t.Parallel()
 	for command, want := range map[string]string{
 		"upload v2":      "upload v2\nuploaded: v2.tar",
 		"release v2":     "upload v2\nrestart with v2.tar\ndone: running v2.tar",
@@ -38,6 +39,7 @@ func TestAlone(t *testing.T) {
 
 // TestCluster: with a hub the processes share their work and what they count, and a rollout survives the death of one.
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	hub := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, Disk: true, TTL: testkit.ShortTTL}).URLs()
 	first := tutorial(t, "serve", hub, "serves as")
 	tutorial(t, "serve", hub, "serves as")

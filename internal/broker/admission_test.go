@@ -96,6 +96,7 @@ func TestConfined_NoticesReachOnlyTheSender(t *testing.T) {
 }
 
 func TestConfined_Objects(t *testing.T) {
+	t.Parallel()
 	s, direct := startStore(t, ServerConfig{Listen: "127.0.0.1:0", Tier: Memory, Logger: quiet(), Policy: confiningPolicy{}})
 	if _, err := OpenLog(t.Context(), direct, LogConfig{Name: "values", Subject: "values", Memory: true}); err != nil {
 		t.Fatal(err)

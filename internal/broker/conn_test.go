@@ -98,6 +98,7 @@ const hashLike = "$2a$11$abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0"
 
 // Who was given the address of one server of a cluster finds the others.
 func TestDial_OneAddressOfACluster(t *testing.T) {
+	t.Parallel()
 	all := pair(t, hashLike, None)
 	up := make(chan struct{}, 1)
 	c, err := Dial(t.Context(), ConnConfig{URLs: all[0].URL(), Token: hashLike, Logger: quiet(), OnUp: func() { up <- struct{}{} }})
@@ -151,6 +152,7 @@ func TestToken_AsGiven(t *testing.T) {
 
 // What users of NATS have is taken, and what is wrong with it is said.
 func TestDial_Credentials(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		name = filepath.Join(dir, name)

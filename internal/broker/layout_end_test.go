@@ -10,6 +10,7 @@ import (
 // The files name the last number of a stream whichever objects are deleted, so a store from which
 // large values were swept is not taken for a cut one.
 func TestStoredEnd(t *testing.T) {
+	t.Parallel()
 	dir, stream := t.TempDir(), ObjectStream("log")
 	s, conn := startStore(t, ServerConfig{Tier: Sync, Dir: dir})
 	openLog(t, conn, LogConfig{})

@@ -15,6 +15,7 @@ import (
 
 // TestObjects: what was put is read and listed, also after the server began anew in its directory; what was deleted leaves nothing.
 func TestObjects(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cfg := ServerConfig{Tier: Sync, Dir: dir}
 	s, c := startStore(t, cfg)

@@ -306,6 +306,7 @@ func TestClient_EverythingTwice(t *testing.T) {
 
 // The hub ends a session while its operations are being sent again: their outcome is unknown, and none of them is done in the next session.
 func TestClient_ExpiredWhileItSendsAgain(t *testing.T) {
+	t.Parallel()
 	h, s := startTestHub(t)
 	c := join(t, s, testkit.TTL)
 	o := c.Object(proto.KindCounter, "n", 0, nil)

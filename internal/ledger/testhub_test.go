@@ -17,7 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(4)
+	testkit.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 

@@ -159,7 +159,7 @@ func TestCrash_Pairs(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			n := s.run(t, nil)
 			if !*fullReason {
-				for range 400 {
+				for range testkit.Sized(100, 400) {
 					at := 1 + rng.IntN(n)
 					s.run(t, map[int]crash{at: crashes[rng.IntN(len(crashes))], at + 1 + rng.IntN(n): crashes[rng.IntN(len(crashes))]})
 				}

@@ -17,7 +17,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(4)
+	testkit.SetParallel(8)
+	testkit.TakeTurns(2, "TestChaos/3_hubs", "TestChaos/1_hubs")
 	geartest.Main(m, geartest.Roles{"hubs": geartest.HubsRole, "worker": chaosWorker, "submitter": chaosSubmitter, "sleeper": sleeper})
 }
 

@@ -126,6 +126,7 @@ func TestCluster_HubIsLost(t *testing.T) {
 
 // A log that is full takes nothing, says so, and keeps what it has.
 func TestFull(t *testing.T) {
+	t.Parallel()
 	s := server(t, broker.ServerConfig{Tier: broker.Memory})
 	n := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true, MaxBytes: 100 << 10})
 	n.put(t, "kept")

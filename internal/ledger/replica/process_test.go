@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	testkit.SetParallel(6)
+	testkit.SetParallel(12)
 	goleak.VerifyTestMain(m)
 }
 

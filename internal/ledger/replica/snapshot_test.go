@@ -242,6 +242,7 @@ func (s *cutting) Restore(parts iter.Seq[[]byte]) error {
 
 // TestSnapshot_ReadOnAfterACut: a hub that reads its log and gets no answer for a while goes on where it was.
 func TestSnapshot_ReadOnAfterACut(t *testing.T) {
+	t.Parallel()
 	s := server(t, broker.ServerConfig{Listen: "127.0.0.1:0", Tier: broker.Memory})
 	a := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true})
 	a.put(t, "one")
