@@ -60,7 +60,8 @@ type Options struct {
 	Home, Spread []string // entries as in protocol.EnvHome and protocol.EnvSpread
 	Repeat       []string // entries as in protocol.EnvRepeat
 
-	SurvivalOff string // unless empty, why members would take no checkpoints
+	SurvivalOff   string // unless empty, why members would take no checkpoints
+	SurviveAlways bool   // members would take them at any price
 
 	Copies *Copies // nil means that the program has a home
 }

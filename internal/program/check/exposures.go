@@ -28,6 +28,10 @@ func obstacle(code, state string) hazard {
 	return hazard{code: code, when: "if it synchronises " + state}
 }
 
+func runningRelative() hazard {
+	return obstacle("relative", "while a goroutine that it has started still uses its private objects")
+}
+
 func socketUse() hazard { return outsideEffect("socket", "a socket") }
 
 // hazardOfFunction judges a function of the standard library by its full name.

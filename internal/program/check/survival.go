@@ -50,7 +50,9 @@ type conduct struct {
 	calls        []edge
 	exposures    []exposure
 	mapLoops     []*ast.RangeStmt // those that allow no checkpoint
+	unawaited    []ast.Node       // the go statements after which it goes on without waiting
 	synchronises bool
+	meets        bool // it synchronises in another way than by starting a goroutine
 }
 
 type edge struct {
@@ -64,6 +66,7 @@ type survivalChecker struct {
 	homebound map[ast.Node]bool // the go statements whose goroutines cannot travel
 	conducts  map[ast.Node]*conduct
 	loops     map[*ast.RangeStmt]bool // whether the body may synchronise
+	always    bool                    // see Options.SurviveAlways
 }
 
 // addSurvival completes the findings of the go statements that may travel. placements has their indices.
@@ -82,6 +85,7 @@ func (c *checker) addSurvival(placements map[ast.Node]int, o Options) {
 
 		if judge == nil {
 			judge = c.newSurvivalChecker(placements)
+			judge.always = o.SurviveAlways
 		}
 		_, repeats := c.matchingEntry(s, o.Repeat)
 		judge.complete(finding, s, repeats)
@@ -135,15 +139,23 @@ func (j *survivalChecker) complete(finding *Finding, s start, repeats bool) {
 		survival.Verdict, exposures = Exposed, left
 	}
 
+	var remedies []string
 	for _, e := range exposures {
 		what := fmt.Sprintf("would not survive %s: %s", e.when, j.describe(e))
 		if isWaived(e) {
 			what = fmt.Sprintf("would survive and may repeat %s, unless it synchronises while it holds one: %s", e.repeated, j.describe(e))
 		} else if e.repeated != "" {
-			finding.Do = "if its effects outside the program may happen twice, list " + j.place(s.node) + " in the setting repeat"
+			remedies = append(remedies, "if its effects outside the program may happen twice, list "+j.place(s.node)+" in the setting repeat")
+		} else if e.hazard == runningRelative() {
+			remedies = append(remedies, "set survive to always, which gives each new goroutine checkpoints of its own")
 		}
 		at := j.fset.Position(e.at.Pos())
 		survival.Reasons = append(survival.Reasons, Reason{File: at.Filename, Line: at.Line, Code: e.code, What: what})
+	}
+
+	// One remedy at a time keeps the advice short. The next check names the other.
+	if len(remedies) > 0 {
+		finding.Do = remedies[0]
 	}
 }
 
@@ -194,7 +206,14 @@ func (j *survivalChecker) walk(first *conduct, visit func(c *conduct, via ast.No
 
 // exposuresFrom returns the nearest exposure for each hazard.
 func (j *survivalChecker) exposuresFrom(first *conduct) (found []exposure) {
+	var relatives []exposure
+	meets := false
 	j.walk(first, func(c *conduct, via ast.Node) bool {
+		meets = meets || c.meets
+		for _, node := range c.unawaited {
+			relatives = append(relatives, exposure{hazard: runningRelative(), at: node, name: "go", via: via})
+		}
+
 		here := slices.Clip(c.exposures)
 		if i := slices.IndexFunc(c.mapLoops, j.synchronisesIn); i >= 0 {
 			inLoop := hazard{code: "map-range", when: "if it synchronises within a range over a map that is shared or has pointers in its keys"}
@@ -208,6 +227,12 @@ func (j *survivalChecker) exposuresFrom(first *conduct) (found []exposure) {
 		}
 		return true
 	})
+
+	// By default a member saves the cost of sharing what a short goroutine can reach. That goroutine and its starter
+	// then have private objects in common, and neither can take a checkpoint while the other runs.
+	if meets && len(relatives) > 0 && !j.always {
+		found = append(found, relatives[0])
+	}
 	return found
 }
 
@@ -233,12 +258,20 @@ func (j *survivalChecker) conductOf(body ast.Node) *conduct {
 	for _, node := range direct(body) {
 		c.synchronises = c.synchronises || j.needsCheckpoint(node)
 
-		// A goroutine that can travel has checkpoints of its own, and a finding of its own.
+		// A goroutine that can travel has a finding of its own.
 		if _, starts := j.asStart(node); starts || is[*ast.GoStmt](j.parents[node]) {
 			if j.homebound[node] {
 				c.add(obstacle("relative", "while a goroutine that it has started and that cannot travel is alive"), node, "go")
+			} else if starts {
+				c.unawaited = append(c.unawaited, node)
 			}
 			continue
+		}
+
+		// A function that waits after its go statements is taken to wait for their goroutines.
+		c.meets = c.meets || j.needsCheckpoint(node)
+		if j.usesChannel(node) || strings.HasSuffix(j.calleeName(node), "Group).Wait") {
+			c.unawaited = nil
 		}
 
 		switch node := node.(type) {
