@@ -6,12 +6,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
 )
+
+// Each check reads its imports from source. With the default, the collector would take a third of the tests' time.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800)
+	m.Run()
+}
 
 // checkArchive checks the files of an archive, as the module "example" unless it has a go.mod. The
 // findings name files as the archive does.

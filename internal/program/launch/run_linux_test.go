@@ -38,6 +38,8 @@ func TestMain(m *testing.M) {
 		exit, _ := Run(context.Background(), o)
 		os.Exit(exit)
 	}
+
+	testkit.SetParallel(8) // the parallel tests only wait
 	os.Exit(m.Run())
 }
 
