@@ -64,7 +64,7 @@ func TestActivity_CountsGoroutinesAndLocks(t *testing.T) {
 
 	a := r.host.Activity()
 	worker := statementNamed(a, "main.worker")
-	if worker.Place != "main.go:37" || slices.ContainsFunc(worker.Ran, func(s protocol.Share) bool { return s.Work == 0 }) {
+	if worker.Place != "main.go:39" || slices.ContainsFunc(worker.Ran, func(s protocol.Share) bool { return s.Work == 0 }) {
 		r.fatalf("the place is wrong, or a process has no work: %+v", worker)
 	}
 
@@ -124,6 +124,7 @@ func TestActivity_SaysWhyGoroutinesStay(t *testing.T) {
 
 // Home reports while its only processor computes, also of a lock and a channel that only members use.
 func TestActivity_IsFreshWhileHomeComputes(t *testing.T) {
+	t.Parallel()
 	r := newWatchedRun(t, buildProbe(t, woven, "process"), 3, "busy")
 	r.Env = []string{"GOMAXPROCS=1"}
 

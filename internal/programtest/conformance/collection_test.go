@@ -20,7 +20,7 @@ import (
 // hub. With -v the test prints the curves.
 func TestCollection_MemoryIsFlat(t *testing.T) {
 	const processes, parcels = 3, 200
-	waves := testkit.Sized(12, 32)
+	waves := testkit.Sized(8, 32)
 
 	// Less than it would take to keep one object, the payload, or one token of each parcel.
 	slack := map[string]int{"objects": 3 * parcels, "KiB": 16 * parcels, "bytes": 10 * parcels}

@@ -96,8 +96,9 @@ func TestCommuting_ALateMemberTakesPart(t *testing.T) {
 
 // No sum lacks the additions of a member that was killed or has left, unless the program ends for the loss.
 func TestCommuting_ALostMemberLeavesNoWrongSum(t *testing.T) {
+	t.Parallel()
 	binary := filepath.Join(build(t, woven, corpus, "sums"), "sums")
-	for _, what := range []mishap{killed, left} {
+	for _, what := range sample(t, 1, []mishap{killed, left}) {
 		t.Run(string(what), func(t *testing.T) {
 			t.Parallel()
 			testMishap(t, binary, loadProgram(t, "sums").stdout, what)

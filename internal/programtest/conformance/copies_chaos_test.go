@@ -34,18 +34,23 @@ func TestCopies_Chaos(t *testing.T) {
 	tool, bank := buildBank(t)
 
 	// A copy that is cut off from three hubs may find the addresses that they advertise. With one, the cut lasts.
-	for hubs, sample := range map[int][]string{1: {"cut", "freeze"}, 3: {"kill the writer"}} {
+	few, sizes := map[int][]string{1: {"cut", "freeze"}, 3: {"kill the writer"}}, []int{1, 3}
+	if *kills == 0 {
+		sizes = sample(t, 1, sizes)
+	}
+	for _, hubs := range sizes {
 		t.Run(fmt.Sprint("hubs=", hubs), func(t *testing.T) {
 			t.Parallel()
 			c := newChaos(t, startHubProcesses(t, tool, hubs), bank, testkit.TTL)
 			disturbances := c.disturbances()
-			rounds, each := len(sample), 3
+			names := few[hubs]
+			rounds, each := len(names), 3
 			if *kills > 0 {
-				sample, rounds, each = slices.Sorted(maps.Keys(disturbances)), (*kills+killsPerRound-1)/killsPerRound, killsPerRound
+				names, rounds, each = slices.Sorted(maps.Keys(disturbances)), (*kills+killsPerRound-1)/killsPerRound, killsPerRound
 			}
 
 			for round := range rounds {
-				name, began := sample[round%len(sample)], time.Now()
+				name, began := names[round%len(names)], time.Now()
 				t.Logf("round %d: %s", round+1, name)
 				c.runRound(each, disturbances[name])
 				t.Logf("took %v; %d kills and %d answers so far", time.Since(began).Round(time.Millisecond), (round+1)*each, c.history.answered.Load())
@@ -56,10 +61,16 @@ func TestCopies_Chaos(t *testing.T) {
 
 // buildBank returns the command distgear, and the file that it builds of testdata/copies/bank.
 func buildBank(t *testing.T) (tool, bank string) {
-	tool, bank = filepath.Join(build(t, plain, "../../../cmd", "distgear"), "distgear"), filepath.Join(t.TempDir(), "bank")
-	cmd := exec.CommandContext(t.Context(), tool, "build", "-buildvcs=false", "-o", bank, ".")
-	cmd.Dir, cmd.Stderr = "testdata/copies/bank", t.Output()
-	must(t, cmd.Run())
+	own := ownFolder(t, "bank")
+	defer lockFolder(t, own).Close()
+
+	tool, bank = filepath.Join(build(t, plain, "../../../cmd", "distgear"), "distgear"), filepath.Join(own, "bank")
+	if !isBuilt(bank) {
+		cmd := exec.CommandContext(t.Context(), tool, "build", "-buildvcs=false", "-o", bank, ".")
+		cmd.Dir, cmd.Stderr = "testdata/copies/bank", t.Output()
+		must(t, cmd.Run())
+		built.Store(bank, true)
+	}
 	return tool, bank
 }
 

@@ -18,12 +18,13 @@ import (
 type releases struct{ first, widened, renumbered copiedServer }
 
 func TestCopies_UpgradesKeepMeanings(t *testing.T) {
+	t.Parallel()
 	const dir = "testdata/copies/evolving"
 	first := buildCopies(t, dir)
 	widened := buildCopies(t, dir, "-tags=second", "-modfile=second.mod")
 	renumbered := buildCopies(t, dir, "-tags=third", "-modfile=third.mod")
 
-	for name, test := range map[string]func(*testing.T, releases){
+	for name, test := range sampleOfMap(t, 3, map[string]func(*testing.T, releases){
 		"widths":    numbersThatFitReachBothWidths,
 		"outgrown":  widerNumbersAreNeverCut,
 		"sums":      narrowAdditionsReachWideWords,
@@ -33,7 +34,7 @@ func TestCopies_UpgradesKeepMeanings(t *testing.T) {
 		"values":    codeAndConstantsOutlastBuilds,
 		"moved":     movedTypesKeepTheirValues,
 		"names":     printedNamesCanBeDropped,
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := first.withNewState(t)

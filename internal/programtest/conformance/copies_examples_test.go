@@ -23,23 +23,22 @@ import (
 
 var haproxy = flag.String("haproxy", "", "the `path` of HAProxy, to test the shop behind it too")
 
-const exampleServers = "../../../examples/unchanged"
-
 // The example servers behave the same as one ordinary process and as three copies, of which one is killed.
 func TestCopies_Examples(t *testing.T) {
-	for name, test := range map[string]func(*testing.T, site){
+	t.Parallel()
+	for name, test := range sampleOfMap(t, 1, map[string]func(*testing.T, site){
 		"shop":      shopSellsEachItemOnce,
 		"chat":      chatReachesAllClients,
 		"workqueue": workqueueUsesAllWorkers,
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			t.Run("alone", func(t *testing.T) {
 				address := testkit.FreeAddrs(t, 1)[0]
-				startOrdinaryServer(t, address, filepath.Join(build(t, plain, exampleServers, name), name), address)
+				startOrdinaryServer(t, address, buildExample(t, plain, name), address)
 				test(t, site{addresses: []string{address, address, address}})
 			})
 
-			server := buildCopies(t, filepath.Join(exampleServers, name))
+			server := buildCopies(t, filepath.Join(examples, name))
 			t.Run("copies", func(t *testing.T) { test(t, startSite(t, server)) })
 			if name == "shop" && *haproxy != "" {
 				t.Run("haproxy", func(t *testing.T) { test(t, startSite(t, server).behindHAProxy(t)) })
@@ -173,7 +172,7 @@ func startSite(t *testing.T, server copiedServer) site {
 
 // behindHAProxy uses the shop's own configuration, with other ports.
 func (s site) behindHAProxy(t *testing.T) site {
-	config, err := os.ReadFile(filepath.Join(exampleServers, "shop", "haproxy.cfg"))
+	config, err := os.ReadFile(filepath.Join(examples, "shop", "haproxy.cfg"))
 	must(t, err)
 	front, text := testkit.FreeAddrs(t, 1)[0], string(config)
 	for i, address := range append([]string{front}, s.addresses...) {

@@ -8,7 +8,6 @@ package conformance
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -32,24 +31,24 @@ type copiedServer struct {
 	hub     launch.ForCopies
 }
 
+// buildCopies builds a server as `distgear build` does, once in this process.
 func buildCopies(t *testing.T, dir string, flags ...string) copiedServer {
 	var s settings.Settings
 	must(t, s.Fill(filepath.Join(dir, "distgear.yaml")))
-	builder, err := programbuild.New(t.Context(), programbuild.Config{Dir: dir, Flags: append(flags, "-buildvcs=false"), Stdout: t.Output(), Stderr: t.Output()})
-	must(t, err)
-	t.Cleanup(builder.Close)
+	own := ownFolder(t, append([]string{"copies", dir}, flags...)...)
+	defer lockFolder(t, own).Close()
 
-	c := s.Copies
-	binary, err := builder.ExecutableOfCopies(t.Context(), []string{"."}, programbuild.NamesOf(c))
-	must(t, err)
+	path := filepath.Join(own, filepath.Base(dir))
+	if !isBuilt(path) {
+		builder, err := programbuild.New(t.Context(), programbuild.Config{Dir: dir, Flags: append(flags, "-buildvcs=false"), Stdout: t.Output(), Stderr: t.Output()})
+		must(t, err)
+		defer builder.Close()
 
-	if *arm64 { // as for the corpus
-		script, err := filepath.Abs("testdata/qemu.sh")
-		link := filepath.Join(t.TempDir(), "server")
-		must(t, errors.Join(err, os.Symlink(script, link), os.Symlink(binary, link+".arm64")))
-		binary = link
+		binary, err := builder.ExecutableOfCopies(t.Context(), []string{"."}, programbuild.NamesOf(s.Copies))
+		must(t, err)
+		linkBinary(t, binary, path)
 	}
-	return copiedServer{options: launch.Options{Binary: binary}, sharing: launch.Sharing(c)}
+	return copiedServer{options: launch.Options{Binary: path}, sharing: launch.Sharing(s.Copies)}
 }
 
 // withNewState returns the server with a hub of its own.

@@ -12,10 +12,14 @@ import (
 )
 
 func TestLazyMapsOfCopies(t *testing.T) {
+	t.Parallel()
 	built := buildCopies(t, "testdata/copies/lazymaps")
 
-	t.Run("agree with a model", func(t *testing.T) { testLazyMapsAgainstModel(t, built.withNewState(t)) })
-	t.Run("exceed the memory", func(t *testing.T) { testLazyMapBeyondMemory(t, built.withNewState(t)) })
+	for name, test := range sampleOfMap(t, 1, map[string]func(*testing.T, copiedServer){
+		"agree with a model": testLazyMapsAgainstModel, "exceed the memory": testLazyMapBeyondMemory,
+	}) {
+		t.Run(name, func(t *testing.T) { test(t, built.withNewState(t)) })
+	}
 
 	t.Run("odd keys and sync.Map", func(t *testing.T) {
 		server := built.withNewState(t)

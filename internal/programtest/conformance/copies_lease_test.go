@@ -16,6 +16,7 @@ import (
 )
 
 func TestCopies_Leases(t *testing.T) {
+	t.Parallel()
 	server := buildCopies(t, "testdata/copies/semantics")
 	for name, test := range map[string]func(*testing.T, copiedServer, *programHub){
 		"cut": cutCopiesAnswerNothingStale, "restart": copiesOutliveARestart,

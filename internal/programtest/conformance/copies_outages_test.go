@@ -30,18 +30,18 @@ func TestCopies_Outages(t *testing.T) {
 	t.Parallel()
 	tool, bank := buildBank(t)
 
-	for _, hubs := range []int{1, 3} {
+	for _, hubs := range sample(t, 1, []int{1, 3}) {
 		t.Run(fmt.Sprint("hubs=", hubs), func(t *testing.T) {
 			t.Parallel()
 			c := newChaos(t, startHubProcesses(t, tool, hubs), bank, outageLease)
+			during := func(outage func()) func() { return func() { c.runRound(0, outage) } }
+			outages := []func(){during(c.freezeHubs), during(c.killHubs), c.restoreHubs}
 			if hubs > 1 {
-				c.runRound(0, c.deposeWriter)
+				outages = slices.Insert(outages, 0, during(c.deposeWriter))
 			}
-			if hubs == 1 || testkit.Sized(false, true) {
-				c.runRound(0, c.freezeHubs)
+			for _, play := range sample(t, 1, outages) {
+				play()
 			}
-			c.runRound(0, c.killHubs)
-			c.restoreHubs()
 		})
 	}
 

@@ -15,6 +15,7 @@ import (
 // A copy exits within a section, after a deed. What the standard library does for its own ends leaves nothing of
 // the section. What may tell others of the earlier changes has them stored first.
 func TestCopies_WhatSplitsASection(t *testing.T) {
+	t.Parallel()
 	server := buildCopies(t, "testdata/copies/sections")
 	server.options.Lease = testkit.TTL
 
@@ -29,7 +30,7 @@ func TestCopies_WhatSplitsASection(t *testing.T) {
 			"HTTP/1: flush", "HTTP/1: write", "HTTP/1: call", "HTTP/2, TLS: flush", "HTTP/2, TLS: write", "HTTP/2, TLS: call",
 		},
 	} {
-		for _, deed := range deeds {
+		for _, deed := range sample(t, 5, deeds) {
 			t.Run(deed, func(t *testing.T) {
 				s := server.withNewState(t)
 				s.spawn(t, deed).awaitExit(t, 7)
@@ -45,6 +46,7 @@ func TestCopies_WhatSplitsASection(t *testing.T) {
 }
 
 func TestCopies_MessagesStayOutOfFiles(t *testing.T) {
+	t.Parallel()
 	server, path := buildCopies(t, "testdata/copies/sections"), filepath.Join(t.TempDir(), "result")
 	server.options.Lease = testkit.TTL
 

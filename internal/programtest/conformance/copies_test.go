@@ -18,6 +18,7 @@ import (
 )
 
 func TestCopies(t *testing.T) {
+	t.Parallel()
 	server := buildCopies(t, "testdata/copies/semantics")
 	for name, test := range map[string]func(*testing.T, copiedServer){
 		"share":     copiesShareTheirRoots,

@@ -20,9 +20,10 @@ import (
 type builds struct{ first, second, wrong copiedServer }
 
 func TestCopies_Upgrades(t *testing.T) {
+	t.Parallel()
 	const dir = "testdata/copies/upgrades"
 	first, second, wrong := buildCopies(t, dir), buildCopies(t, dir, "-tags=second"), buildCopies(t, dir, "-tags=wrong")
-	for name, test := range map[string]func(*testing.T, builds){
+	for name, test := range sampleOfMap(t, 5, map[string]func(*testing.T, builds){
 		"values":   buildsAgreeOnAllValues,
 		"fields":   olderBuildsKeepNewFields,
 		"unknown":  olderBuildsPassOnWhatTheyLack,
@@ -36,7 +37,7 @@ func TestCopies_Upgrades(t *testing.T) {
 		"dropped":  droppedNamesAreRemembered,
 		"advice":   adviceOfRefusalsWorks,
 		"kept":     keptStatesAreRead,
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := first.withNewState(t)

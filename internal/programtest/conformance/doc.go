@@ -2,10 +2,14 @@
 //
 //	go test ./internal/programtest/conformance                                # a sample
 //	go test ./internal/programtest/conformance -run TestPrograms/dekker       # one program
+//	go test ./internal/programtest/conformance -run EveryProgram -landing     # the rest of the corpus, twice
 //	go test ./internal/programtest/conformance -timeout 0 -runs 300 -busy 2   # all, on a busy machine
 //	go test ./internal/programtest/conformance -release go1.27.3              # with another Go
 //	go test ./internal/programtest/conformance -run TestPrograms -arm64       # under qemu-aarch64-static
 //	go test ./internal/programtest/conformance -run Survival -strikes 100     # take many members away
+//
+// The seed chooses the sample. A test runs all its cases with DISTGEAR_TESTS=whole or -runs, and
+// -run can name any subtest.
 //
 // Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from the seed and its
 // number. A failure prints the command that draws them again; the order of goroutines is not
@@ -29,6 +33,8 @@
 //	stderr        regular expressions, one a line, that standard error matches; otherwise it is empty
 //	explain       the same for what is explained when all goroutines are spread; otherwise some
 //	              goroutine runs in another process and none stays at home
+//
+// A program that cannot survive every loss of a member is listed in mayEnd.
 //
 // The programs in testdata/programs/faulty are wrong on purpose, for the modes that find faults.
 // Those in testdata/programs/probes look at the processes that they run in.

@@ -10,10 +10,15 @@ import (
 	"github.com/distgear/distgear/internal/testkit"
 )
 
+const examples = "../../../examples/unchanged"
+
+func buildExample(t *testing.T, kind buildKind, name string) string {
+	return filepath.Join(build(t, kind, examples, name), name)
+}
+
 // The examples print the same as four processes as they do alone, under either placement.
 func TestExamples(t *testing.T) {
-	const source = "../../../examples/unchanged"
-	for _, example := range []struct {
+	for _, example := range sample(t, 1, []struct {
 		name, excerpt string
 		computes      bool // the default placement must spread it
 	}{
@@ -21,11 +26,9 @@ func TestExamples(t *testing.T) {
 		{"mandelbrot", strings.Repeat("@", 60), true},
 		{"crawler", "/22: 404 Not Found, linked from [/30 /5 /55 /80]\n", false},
 		{"simulation", "step 15  radius 0.", true},
-	} {
+	}) {
 		t.Run(example.name, func(t *testing.T) {
-			binary := func(kind buildKind) string { return filepath.Join(build(t, kind, source, example.name), example.name) }
-
-			reference := drawRun(t, binary(plain), testkit.Seed(t), *from)
+			reference := drawRun(t, buildExample(t, plain, example.name), testkit.Seed(t), *from)
 			alone(reference)
 			reference.Env = nil
 			reference.execute()
@@ -34,7 +37,7 @@ func TestExamples(t *testing.T) {
 				reference.fatalf("the output lacks %q", example.excerpt)
 			}
 
-			repeatSized(t, binary(woven), 1, 4, func(r *run) {
+			repeatSized(t, buildExample(t, woven, example.name), 1, 4, func(r *run) {
 				r.Processes, r.Env, r.Spread = 4, []string{"GOMAXPROCS=1"}, nil
 				if (r.seed+r.number)%2 == 1 {
 					r.spreadAll()

@@ -54,6 +54,7 @@ func TestExplain_EveryEndingHasItsTables(t *testing.T) {
 
 // A signal prints the tables of a moment before, so the pause before it grows until they are complete.
 func TestExplain_ASignalPrintsTheTables(t *testing.T) {
+	t.Parallel()
 	binary := buildProbe(t, woven, "process")
 	for _, sent := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		t.Run(sent.String(), func(t *testing.T) {
@@ -73,6 +74,7 @@ func TestExplain_ASignalPrintsTheTables(t *testing.T) {
 
 // A signal ends the program even if the tables cannot be printed.
 func TestExplain_TablesDoNotHinderASignal(t *testing.T) {
+	t.Parallel()
 	binary := buildProbe(t, woven, "process")
 	for _, ending := range []string{"server with a full pipe", "server with a broken pipe"} {
 		t.Run(ending, func(t *testing.T) {

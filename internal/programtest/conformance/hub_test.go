@@ -25,11 +25,16 @@ import (
 
 // TestWoven runs testdata/rounds through a real hub, as processes that each have a launcher of their own.
 func TestWoven(t *testing.T) {
+	t.Parallel()
 	binary := filepath.Join(build(t, woven, "testdata", "rounds"), "rounds")
 
-	for name, test := range map[string]func(*testing.T, *programHub, string){
-		"late joiners": wovenLateJoiners, "short cuts": wovenShortCuts, "lasting cut": wovenLastingCut, "restart": wovenRestart,
-	} {
+	tests := map[string]func(*testing.T, *programHub, string){
+		"late joiners": wovenLateJoiners, "short cuts": wovenShortCuts, "restart": wovenRestart, "lasting cut, survival off": wovenLastingCutEnds,
+	}
+	if hasSurvival() {
+		tests["lasting cut, survival on"], tests["lasting cut amid rounds"] = wovenLastingCutIsSurvived, wovenLastingCutAmidRounds
+	}
+	for name, test := range tests {
 		for kind, durable := range map[string]bool{"memory": false, "durable": true} {
 			t.Run(name+"/"+kind, func(t *testing.T) {
 				t.Parallel()
@@ -108,21 +113,60 @@ func wovenShortCuts(t *testing.T, h *programHub, binary string) {
 	expectExits(t, 0, home, a, b)
 }
 
-func wovenLastingCut(t *testing.T, h *programHub, binary string) {
-	link, remote := testnats.NewLink(t, h.cfg.Listen), h.run
-	remote.Hub, remote.TTL = link.Addr(), testkit.ShortTTL
-	home, near, far := startWoven(t, binary, h.run, 2), startWoven(t, binary, h.run, 0), startWoven(t, binary, remote, 0)
-	home.round()
-	home.roundsDuring(link.Cut)
-	expectExits(t, protocol.ExitFatal, far)
+// A farRun has home and two members. The test can cut the link of the far one, which has a short lease.
+type farRun struct {
+	home, near, far *wovenProcess
+	link            *testnats.Link
+}
 
-	if home.round() > 0 {
-		t.Log("the program has outlived the member")
-		expectExits(t, 0, home, near)
-		return
+func startFarRun(t *testing.T, h *programHub, binary string, survive launch.Survival) farRun {
+	r, remote := farRun{link: testnats.NewLink(t, h.cfg.Listen)}, h.run
+	remote.Hub, remote.TTL = r.link.Addr(), testkit.ShortTTL
+	r.home = startWovenWith(t, h.run, launch.Options{Binary: binary, Members: 2, Survive: survive})
+	r.near, r.far = startWoven(t, binary, h.run, 0), startWoven(t, binary, remote, 0)
+	return r
+}
+
+// cutHeldRound begins a round, and cuts the link once a worker of the far member has changed shared memory. It
+// returns when that member has ended. The next call of round finishes the round.
+func (r farRun) cutHeldRound(t *testing.T) {
+	fmt.Fprintln(r.home.stdin, "hold 3")
+	_, err := fmt.Fscanln(r.home.stdout)
+	must(t, err)
+	r.link.Cut()
+	expectExits(t, protocol.ExitFatal, r.far)
+}
+
+// With the default setting, the far member's workers go on from their checkpoints.
+func wovenLastingCutIsSurvived(t *testing.T, h *programHub, binary string) {
+	r := startFarRun(t, h, binary, launch.SurviveAuto)
+	r.cutHeldRound(t)
+	if held, next := r.home.round(), r.home.round(); held != 3 || next != 2 {
+		t.Errorf("the rounds have had %d and %d processes, want 3 and 2", held, next)
 	}
-	expectExits(t, protocol.ExitFatal, home)
-	if text := home.stderr.String(); !strings.Contains(text, "process 3 ("+hostname(t)+") was lost") || !strings.Contains(text, "main.worker (main.go:") {
+	expectExits(t, 0, r.home, r.near)
+}
+
+func wovenLastingCutAmidRounds(t *testing.T, h *programHub, binary string) {
+	r := startFarRun(t, h, binary, launch.SurviveAlways)
+	r.home.round()
+	r.home.roundsDuring(r.link.Cut)
+	expectExits(t, protocol.ExitFatal, r.far)
+	if r.home.round() == 0 {
+		t.Error("the program has ended")
+	}
+	expectExits(t, 0, r.home, r.near)
+}
+
+func wovenLastingCutEnds(t *testing.T, h *programHub, binary string) {
+	r := startFarRun(t, h, binary, launch.SurviveOff)
+	r.cutHeldRound(t)
+	if r.home.round() != 0 {
+		t.Error("the program has finished a round without its lost workers")
+	}
+
+	expectExits(t, protocol.ExitFatal, r.home)
+	if text := r.home.stderr.String(); !strings.Contains(text, "process 3 ("+hostname(t)+") was lost") || !strings.Contains(text, "main.worker (main.go:") {
 		t.Errorf("the program does not say what was lost: %q", text)
 	}
 }
@@ -210,20 +254,24 @@ type wovenProcess struct {
 
 // startWoven starts a process that, if it is home, waits for so many members.
 func startWoven(t *testing.T, binary string, run relay.Config, members int) *wovenProcess {
+	return startWovenWith(t, run, launch.Options{Binary: binary, Members: members})
+}
+
+func startWovenWith(t *testing.T, run relay.Config, options launch.Options) *wovenProcess {
 	p := &wovenProcess{t: t, run: run, random: rand.New(rand.NewPCG(testkit.Seed(t), 0)), exited: make(chan struct{})}
 	var input, output *os.File
 	input, p.stdin = filePipe(t)
 	p.stdout, output = filePipe(t)
 
 	started := make(chan struct{})
+	options.Hub, options.Spread = p, []string{"all"}
+	options.Stdin, options.Stdout, options.Stderr = input, output, &p.stderr
+	options.Started = func(_ int, process *os.Process) { p.pid = process.Pid; close(started) }
 	go func() {
 		defer close(p.exited)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*testkit.Patience)
 		defer cancel()
-		p.exit, p.err = launch.Run(ctx, launch.Options{
-			Binary: binary, Hub: p, Members: members, Spread: []string{"all"},
-			Stdin: input, Stdout: output, Stderr: &p.stderr, Started: func(_ int, process *os.Process) { p.pid = process.Pid; close(started) },
-		})
+		p.exit, p.err = launch.Run(ctx, options)
 		output.Close()
 		if p.relay != nil {
 			p.relay.Close()

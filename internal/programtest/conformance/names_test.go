@@ -3,10 +3,8 @@
 package conformance
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -24,7 +22,7 @@ func hostname(t *testing.T) string {
 
 // The running program calls each go statement what check calls it.
 func TestNames_OfGoStatementsAreThoseOfCheck(t *testing.T) {
-	goCommand := func(ctx context.Context, args ...string) *exec.Cmd { return exec.CommandContext(ctx, "go", args...) }
+	t.Parallel()
 	findings, err := check.Run(t.Context(), check.Options{Go: goCommand, Dir: filepath.Join(probes, "process")})
 	must(t, err)
 

@@ -28,11 +28,11 @@ func (r *run) keepLargeMaps(way string, megabytes int) {
 // Maps are paged when memory is short, and what they no longer lead to leaves the disk.
 func TestPaged_LargerThanMemory(t *testing.T) {
 	binary := filepath.Join(build(t, woven, probes, "large"), "large")
-	ways := []string{"list", "flat", "churn", "dropped", "owned", "sessions", "members"}
+	ways := []string{"flat", "list", "churn", "dropped", "owned", "sessions", "members"}
 	for _, way := range ways[:testkit.Sized(1, len(ways))] {
 		t.Run(way, func(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {
-				r.keepLargeMaps(way, testkit.Sized(150, 300))
+				r.keepLargeMaps(way, testkit.Sized(110, 300))
 				if way == "churn" || way == "dropped" || way == "owned" {
 					r.quota = 260e6
 				}
@@ -50,6 +50,7 @@ func TestPaged_LargerThanMemory(t *testing.T) {
 
 // On a full disk the program says so, waits, and goes on with all its entries.
 func TestPaged_FullDisk(t *testing.T) {
+	t.Parallel()
 	repeat(t, filepath.Join(build(t, woven, probes, "large"), "large"), 1, func(r *run) {
 		r.keepLargeMaps("flat", 50)
 		r.quota, r.Stderr = 10e6, onWrite(func() { r.host.SetQuota(0) })
@@ -61,6 +62,7 @@ func TestPaged_FullDisk(t *testing.T) {
 
 // Random graphs in paged maps agree with a model. The memory is so small that the store is swept.
 func TestPaged_Model(t *testing.T) {
+	t.Parallel()
 	repeatSized(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, 8, func(r *run) {
 		r.Args, r.Paged, r.Memory = []string{fmt.Sprint(r.seed + r.number), testkit.Sized("20", "60")}, loadProgram(t, "pagedmodel").paged, 1<<20
 		r.execute()
@@ -71,6 +73,7 @@ func TestPaged_Model(t *testing.T) {
 
 // The loss of a member that uses a paged map is survived or named, and never hangs the others.
 func TestPaged_Deaths(t *testing.T) {
+	t.Parallel()
 	p := loadProgram(t, "pagedmodel")
 	repeatSized(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, 12, func(r *run) {
 		r.spreadAll()

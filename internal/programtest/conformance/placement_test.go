@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,43 +30,77 @@ func TestPlacement_Default(t *testing.T) {
 	}
 }
 
-// runMeasured runs a use of the probe gain on two processes. Placement rests on measured times, which a
-// process that stands still distorts. So the run is repeated, a few times, until it is as expected.
-func runMeasured(t *testing.T, binary, use string, isExpected func(*run) bool) (r *run) {
+// stoodStill is what the probe gain says if placement may have taken a stall for work.
+const stoodStill = "a worker has stood still"
+
+// runGain runs the probe gain on two processes.
+func runGain(t *testing.T, number uint64, args ...string) *run {
 	t.Helper()
-	for attempt := range uint64(5) {
-		r = drawRun(t, binary, testkit.Seed(t), attempt)
-		r.Args, r.Processes, r.Env, r.Spread = []string{use}, 2, []string{"GOMAXPROCS=1"}, nil
-		r.execute()
-		if r.wantExit(0); isExpected(r) {
-			break
-		}
-	}
+	r := drawRun(t, buildProbe(t, woven, "gain"), testkit.Seed(t), number)
+	r.Args, r.Processes, r.Env, r.Spread = args, 2, []string{"GOMAXPROCS=1"}, nil
+	r.execute()
+	r.wantExit(0)
 	return r
 }
 
-// Without configuration a goroutine travels if that pays. Otherwise the explanation names the reason.
+// judgeRate requires that placement decides a use of the probe gain rightly at its first try, in nine of ten runs.
+// A busy machine can spoil any number of runs, so it does nothing without DISTGEAR_TIMED=1.
+func judgeRate(t *testing.T, use string, isRight func(*run) bool) {
+	t.Helper()
+	if os.Getenv("DISTGEAR_TIMED") != "1" {
+		return
+	}
+
+	const runs, mostWrong = 20, 2
+	var wrong []*run
+	for number := range uint64(runs) {
+		if r := runGain(t, number, use); !isRight(r) {
+			wrong = append(wrong, r)
+		}
+	}
+	t.Logf("%d of %d runs were decided wrongly", len(wrong), runs)
+	if len(wrong) > mostWrong {
+		wrong[0].fatalf("want at most %d such runs; this is the first", mostWrong)
+	}
+}
+
+// wantFileUnsent checks that nothing of the probe's file of 8 MiB has passed the hub.
+func (r *run) wantFileUnsent() {
+	r.t.Helper()
+	if sent := r.host.Traffic().Out.Bytes; sent > 100<<10 {
+		r.fatalf("the hub has sent %d bytes", sent)
+	}
+}
+
+// Without configuration a goroutine travels if that pays. Otherwise the explanation names the reason. Package
+// placement tests the decisions with a clock of its own; this test shows that it gets the right counts and costs.
 func TestPlacement_ByGain(t *testing.T) {
-	binary := buildProbe(t, woven, "gain")
+	for _, use := range []string{"tiny first", "private lock", "own processors", "file at hand", "read at", "mapping"} {
+		t.Run(use, func(t *testing.T) {
+			r := runGain(t, *from, use, "persist")
+			r.wantStdout("true\n")
+			r.wantFileUnsent()
+			judgeRate(t, use, func(r *run) bool { return r.stdout.String() == "true\n" })
+		})
+	}
+
 	for use, limit := range map[string]string{
-		"tiny first": "", "private lock": "", "own processors": "", "file at hand": "", "read at": "", "mapping": "",
 		"many locks":   `it uses a lock or atomic word in the variable main.shards at main.go:\d+, once in `,
 		"small writes": `it uses a file at main.go:\d+, once in `,
 		"descriptor":   `it uses the descriptor of a file`,
 		"large heap":   `sharing the data reachable from its goroutines would take `,
 	} {
 		t.Run(use, func(t *testing.T) {
-			want := fmt.Sprintln(limit == "")
-			r := runMeasured(t, binary, use, func(r *run) bool { return r.stdout.String() == want })
-			r.wantStdout(want)
-			if limit != "" {
-				r.wantStderr(`go statement the function literal in main.run \(main.go:\d+\)\n.* ran +2 at home, 0 in members\n.* work .*\n.* limit +` + limit + `.*\n.* change `)
+			table := `go statement the function literal in main.runUntil \(main.go:\d+\)\n.* ran +2 at home, 0 in members\n.* work .*\n.* limit +` + limit + `.*\n.* change `
+			r := runGain(t, *from, use)
+			if strings.Contains(r.stderr.String(), stoodStill) {
+				t.Logf("%s, so it may have looked worth sending", stoodStill)
+			} else {
+				r.wantStdout("false\n")
+				r.wantStderr(table)
+				r.wantFileUnsent()
 			}
-
-			// The file has 8 MiB, and none of it passes the hub.
-			if sent := r.host.Traffic().Out.Bytes; sent > 100<<10 {
-				r.fatalf("the hub has sent %d bytes", sent)
-			}
+			judgeRate(t, use, func(r *run) bool { return regexp.MustCompile(table).MatchString(r.stderr.String()) })
 		})
 	}
 }
@@ -74,9 +109,14 @@ func TestPlacement_ByGain(t *testing.T) {
 func TestPlacement_LargeResultsStayAtHome(t *testing.T) {
 	const most = 6 << 20
 	isCheap := func(r *run) bool { return r.host.Traffic().In.Bytes < most }
-	if r := runMeasured(t, buildProbe(t, woven, "gain"), "large results", isCheap); !isCheap(r) {
+
+	r := runGain(t, *from, "large results")
+	if strings.Contains(r.stderr.String(), stoodStill) {
+		t.Logf("%s, so its result may have looked worth its cost", stoodStill)
+	} else if !isCheap(r) {
 		r.fatalf("the hub has received %d bytes, want less than %d", r.host.Traffic().In.Bytes, most)
 	}
+	judgeRate(t, "large results", isCheap)
 }
 
 // The goroutine that starts Go's first garbage collection waits on a channel for each of the collector's
@@ -110,11 +150,12 @@ func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
 
 // Two workers that contend for one lock get a trial in two processes. Then they take turns.
 func TestPlacement_ContendersTakeTurns(t *testing.T) {
-	r := runMeasured(t, buildProbe(t, woven, "gain"), "one lock", func(r *run) bool {
-		r.wantStdout("40000000\n")
-		return strings.Contains(r.stderr.String(), "rested for")
-	})
-	r.wantStderr(`1 at home, 1 in members`, `rested for`)
+	r := runGain(t, *from, "one lock", "persist")
+	r.wantStdout("true\n")
+	r.wantStderr(`at home, [1-9]\d* in members`, `rested for`)
+
+	tookTurns := regexp.MustCompile(`1 at home, 1 in members(?s:.*)rested for`)
+	judgeRate(t, "one lock", func(r *run) bool { return tookTurns.MatchString(r.stderr.String()) })
 }
 
 // An entry of spread sends away exactly the goroutines that it names, and one of home keeps them.

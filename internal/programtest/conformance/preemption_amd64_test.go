@@ -13,6 +13,7 @@ import (
 // A goroutine that is preempted between its barrier and its store could write to a card that was armed
 // meanwhile. That write would be lost, but too rarely for a run to show it, so this test reads the code.
 func TestBarriers_NoPreemptionBeforeTheStore(t *testing.T) {
+	t.Parallel()
 	tools, err := toolchain.Find(t.Context(), probes)
 	must(t, err)
 	must(t, tools.Prepare(t.Context(), t.Output()))
@@ -58,6 +59,7 @@ func TestBarriers_NoPreemptionBeforeTheStore(t *testing.T) {
 
 // Outside package runtime, a goroutine may change threads between reading g.m and using it. That too is rare.
 func TestThreads_AreHandledOnlyInTheRuntime(t *testing.T) {
+	t.Parallel()
 	tools, err := toolchain.Find(t.Context(), probes)
 	must(t, err)
 	must(t, tools.Prepare(t.Context(), t.Output()))

@@ -21,6 +21,7 @@ import (
 // A CPU profile has the samples of every process, also of one that another launcher starts meanwhile.
 // They have the labels of their goroutines, and one for their process.
 func TestProfile_CoversAllProcesses(t *testing.T) {
+	t.Parallel()
 	repeat(t, buildProbe(t, woven, "tools"), 1, func(r *run) {
 		r.spreadAll()
 		r.Args, r.Processes, r.Modes = []string{"joins"}, 2, []string{protocol.ModeVerify}
@@ -52,6 +53,7 @@ func TestProfile_CoversAllProcesses(t *testing.T) {
 
 // A member that leaves sends its samples first. One that dies is named, and does not hold up the profile.
 func TestProfile_OutlivesAMember(t *testing.T) {
+	t.Parallel()
 	binary := buildProbe(t, woven, "tools")
 	for _, what := range []mishap{left, killed} {
 		t.Run(string(what), func(t *testing.T) {

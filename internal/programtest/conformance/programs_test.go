@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -33,66 +34,132 @@ const (
 // explanation matches a line of ModeExplain.
 var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ranElsewhere + `|` + stayedHome + `|` + stayedLater + `|` + isPaged + `|would (not )?survive)).*\n`)
 
+// landing is for the check after a change of the runtime. It is meant to follow a plain go test with the same seed.
+var landing = flag.Bool("landing", false, "let TestEveryProgram run all of the corpus that a plain go test leaves out")
+
+// mainPrograms are those from which TestPrograms takes its sample. Their binaries are soon all in the cache.
+const mainPrograms = "assembly atomics cleanups condqueue contexts deadlock errgroup filehome homesfiles lazyfaults lazysyscalls panics" +
+	" returnedmaps returnedsync selects served sharedlate sums twins words writearrays writeslices zoo"
+
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {
-	sample := "assembly atomics cleanups condqueue contexts deadlock errgroup filehome homesfiles lazyfaults lazysyscalls panics returnedmaps returnedsync selects served sharedlate sums twins words writearrays writeslices zoo"
+	t.Parallel()
+	names := sampleOfPrograms(t)
 	if *release != "" { // more of what depends on the compiler and the library
-		sample += " accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators" +
-			" homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect"
+		names = append(names, strings.Fields("accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators"+
+			" homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect")...)
 	}
 	if *arm64 { // it maps files; see testdata/qemu.sh
-		sample = strings.Replace(sample, " homesfiles", "", 1) + " lazycopies"
+		names[slices.Index(names, "homesfiles")] = "lazycopies"
 	}
-	testCorpus(t, woven, sample, placementCycle, func(*run) {})
+	eachProgram(t, woven, programNames(t, names), placementCycle, checkAfter(func(*run) {}))
+}
+
+func sampleOfPrograms(t *testing.T) []string {
+	return sampleFor(t, "TestPrograms", 6, strings.Fields(mainPrograms))
+}
+
+// A mode is a further way to run any program of the corpus. Each has a test of its name.
+type mode struct {
+	name   string
+	sample string // the programs that a plain go test runs in it
+	play   func(*run, program)
+
+	needsSurvival bool
+}
+
+func modes() []mode {
+	const checkpointSample = "condqueue contexts errgroup frames selects words zoo"
+	return []mode{
+		{"Verify", "lazyassembly sharedlarge writeslices zoo", checkAfter(inMode(protocol.ModeVerify)), false},
+		{"Steps", "assembly condqueue sharedlate writeslices zoo", checkAfter(inMode(protocol.ModeVerify, protocol.ModeSteps)), false},
+		{"Race", "neighbours zoo", checkAfter(inMode(protocol.ModeRace)), false},
+		{"Moving", checkpointSample, checkAfter(inMode(protocol.ModeMoves)), true},
+		{"Losing", checkpointSample, loseMember, true},
+	}
+}
+
+func testMode(t *testing.T, name string) {
+	t.Parallel()
+	m := modes()[slices.IndexFunc(modes(), func(m mode) bool { return m.name == name })]
+	eachProgram(t, woven, programNames(t, strings.Fields(m.sample)), 1, m.play)
 }
 
 // The write barriers see every change that the programs make.
-func TestVerify(t *testing.T) {
-	testCorpus(t, woven, "lazyassembly sharedlarge writeslices zoo", 1, inMode(protocol.ModeVerify))
-}
+func TestVerify(t *testing.T) { testMode(t, "Verify") }
 
 // Copies of a server commit only finished steps. No write of any program is missing from those.
-func TestSteps(t *testing.T) {
-	testCorpus(t, woven, "assembly condqueue sharedlate writeslices zoo", 1, func(r *run) {
-		inMode(protocol.ModeVerify)(r)
-		r.Modes = append(r.Modes, protocol.ModeSteps)
-	})
-}
+func TestSteps(t *testing.T) { testMode(t, "Steps") }
 
 // No race is reported in programs that have none.
-func TestRace(t *testing.T) {
-	testCorpus(t, woven, "neighbours zoo", 1, inMode(protocol.ModeRace))
-}
+func TestRace(t *testing.T) { testMode(t, "Race") }
 
 // What the corpus expects is what the ordinary toolchain gives.
 func TestPlain(t *testing.T) {
-	testCorpus(t, plain, "panics words", 1, alone)
+	t.Parallel()
+	eachProgram(t, plain, programNames(t, []string{"panics", "words"}), 1, checkAfter(alone))
+}
+
+// TestEveryProgram runs programs twice: spread, and in a mode that the seed chooses. It takes two programs, and with
+// -landing all the others. It leaves out what the tests above do at plain length.
+func TestEveryProgram(t *testing.T) {
+	t.Parallel()
+	all := allPrograms(t)
+	names := sample(t, 2, all)
+	switch {
+	case strings.Contains(selection(), "/"):
+	case takesAll() && !*landing:
+		names = names[:2] // the tests above have every program in every mode
+	case !takesAll() && *landing:
+		done := names
+		names = slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(done, name) })
+	}
+
+	spreadAlready := sampleOfPrograms(t)
+	eachProgram(t, woven, names, 1, func(r *run, p program) {
+		name := filepath.Base(r.Binary)
+		if takesAll() || !slices.Contains(spreadAlready, name) {
+			spread := drawRun(r.t, r.Binary, r.seed, r.number)
+			p.prepare(spread)
+			checkAfter((*run).spreadAll)(spread, p)
+		}
+
+		// The next seed gives each program its next mode.
+		fresh := slices.DeleteFunc(modes(), func(m mode) bool {
+			return slices.Contains(strings.Fields(m.sample), name) || m.needsSurvival && !hasSurvival()
+		})
+		if len(fresh) > 0 {
+			m := fresh[(r.seed+uint64(slices.Index(all, name)))%uint64(len(fresh))]
+			r.t.Logf("in the mode of Test%s", m.name)
+			m.play(r, p)
+		}
+	})
 }
 
 func alone(r *run) { r.Processes, r.Spread, r.Modes, r.Paged = 1, nil, nil, nil }
 
-func inMode(mode string) func(*run) {
+func inMode(added ...string) func(*run) {
 	return func(r *run) {
 		r.spreadAll()
-		r.Modes = append(r.Modes, mode)
+		r.Modes = append(r.Modes, added...)
 	}
 }
 
-// testCorpus has a subtest for each program, which checks count runs after adjust has changed them.
-func testCorpus(t *testing.T, kind buildKind, sample string, count int, adjust func(*run)) {
-	eachProgram(t, kind, sample, count, func(r *run, p program) {
+// checkAfter returns a function that executes and checks a run, after adjust has changed it.
+func checkAfter(adjust func(*run)) func(*run, program) {
+	return func(r *run, p program) {
 		adjust(r)
 		r.execute()
 		p.check(r)
-	})
+	}
 }
 
-// eachProgram has a subtest for each program, which calls body with count runs.
-func eachProgram(t *testing.T, kind buildKind, sample string, count int, body func(*run, program)) {
+// eachProgram has a subtest for each named program, which calls body with count runs.
+func eachProgram(t *testing.T, kind buildKind, names []string, count int, body func(*run, program)) {
 	// Parallel subtests pause until this function returns: only those that -run selects are built.
 	var selected []string
 	var binaries string
-	for _, name := range programNames(t, sample) {
+	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			selected = append(selected, name)
 			t.Parallel()
@@ -117,13 +184,19 @@ func eachProgram(t *testing.T, kind buildKind, sample string, count int, body fu
 }
 
 // programNames returns all programs at whole length, with -runs unless qemu runs them, or if -run
-// names subtests, and otherwise the sample.
-func programNames(t *testing.T, sample string) []string {
-	if !testkit.Whole() && (*runs == 0 || *arm64) && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
-		return strings.Fields(sample)
+// names subtests, and otherwise the few.
+func programNames(t *testing.T, few []string) []string {
+	if !testkit.Whole() && (*runs == 0 || *arm64) && !strings.Contains(selection(), "/") {
+		return few
 	}
+	return allPrograms(t)
+}
 
-	names, err := fs.Glob(os.DirFS(corpus), "*/main.go")
+func allPrograms(t *testing.T) []string { return programsIn(t, corpus) }
+
+// programsIn returns the names of the folders in source that have a main.go.
+func programsIn(t *testing.T, source string) []string {
+	names, err := fs.Glob(os.DirFS(source), "*/main.go")
 	must(t, err)
 	for i, name := range names {
 		names[i] = filepath.Dir(name)

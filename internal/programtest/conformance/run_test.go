@@ -16,6 +16,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -50,6 +51,10 @@ const placementCycle = 4
 const nearLimit = 6
 
 func TestMain(m *testing.M) {
+	if !testkit.Whole() {
+		testkit.SetParallel(plainParallel)
+		debug.SetGCPercent(400) // this process is the hub and the checker, and its data is small at this length
+	}
 	flag.Parse()
 	if err := selectRelease(*release); err != nil {
 		log.Fatal(err)
@@ -60,6 +65,13 @@ func TestMain(m *testing.M) {
 		}
 	}
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + *busy)
+
+	var err error
+	ownBinaries, err = os.MkdirTemp("", "conformance")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(ownBinaries)
 
 	ctx, stop := context.WithCancel(context.Background())
 	var spinners sync.WaitGroup

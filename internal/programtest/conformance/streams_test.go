@@ -29,6 +29,7 @@ func runStreams(t *testing.T, args []string, judge func(*run)) {
 
 // A write that a member takes for done may fail at home. The program then does not exit with 0.
 func TestStreams_LostOutputIsReported(t *testing.T) {
+	t.Parallel()
 	const lacks, full = `distgear: standard output lacks what process \d.* has written: `, "no space left on device"
 
 	for args, want := range map[string]struct {

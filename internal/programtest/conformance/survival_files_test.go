@@ -19,8 +19,9 @@ const batchJobs = "whole scanned listed buffered appended replaced linked main's
 
 // eachBatchJob calls body with a new run of each job of the probe batch, and with the output of one round.
 func eachBatchJob(t *testing.T, runs int, body func(r *run, want string)) {
+	t.Parallel()
 	reference, binary := buildProbe(t, plain, "batch"), buildProbe(t, woven, "batch")
-	for job := range strings.FieldsSeq(batchJobs) {
+	for _, job := range sampleToStrike(t, 2, strings.Fields(batchJobs)) {
 		t.Run(job, func(t *testing.T) {
 			t.Parallel()
 			want := strings.TrimSuffix(outputAlone(t, reference, job), "moved 0\n")
@@ -84,8 +85,9 @@ func TestSurvival_FilesExposeNothing(t *testing.T) {
 // Home closes the files of a lost member, and gives their numbers out again. The member's last requests must not
 // reach the new files. Home is stopped for a moment, so that it learns of the requests and the loss at once.
 func TestSurvival_LateRequests(t *testing.T) {
+	t.Parallel()
 	const members, readers = 3, 32
-	repeat(t, buildProbe(t, woven, "batch"), 10, func(r *run) {
+	repeat(t, buildProbe(t, woven, "batch"), testkit.Sized(3, 10), func(r *run) {
 		r.spreadAll()
 		r.Args, r.Modes, r.Survive = []string{"reread"}, nil, launch.SurviveAlways
 		r.Processes, r.Members, r.Env = 1, members, []string{"GOMAXPROCS=1"}
@@ -110,12 +112,13 @@ func TestSurvival_LateRequests(t *testing.T) {
 
 // In each scene the goroutine kills its members at one point, and goes on at home or ends the program.
 func TestSurvival_Effects(t *testing.T) {
+	t.Parallel()
 	const (
 		lost = `was lost(?s:.*)main\.actor \(scenes\.go:\d+\).*`
 		line = `.* in main\.\S+ \(scenes\.go:\d+\)`
 	)
 	binary := buildProbe(t, woven, "batch")
-	for _, c := range []struct {
+	for _, c := range sample(t, 16, []struct {
 		scene, only    string
 		repeats        bool
 		stdout, stderr string // the program ends with exit code 2 unless stderr is empty
@@ -169,7 +172,7 @@ func TestSurvival_Effects(t *testing.T) {
 		{scene: "child", only: "apart", stdout: "text\n"},
 		{scene: "child", repeats: true, stdout: "text\n"},
 		{scene: "earlier child"},
-	} {
+	}) {
 		for members := range strings.FieldsSeq(cmp.Or(c.only, "together apart")) {
 			t.Run(c.scene+"/"+members, func(t *testing.T) {
 				r := newApartRun(t, binary, c.scene)

@@ -7,11 +7,15 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/program/check"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -31,6 +35,14 @@ const (
 	sceneWorker = `main\.runTasks \(scenes\.go:\d+\)`
 )
 
+// sampleToStrike is sample, but returns all names with -strikes.
+func sampleToStrike(t *testing.T, count int, names []string) []string {
+	if *strikes > 0 {
+		return names
+	}
+	return sample(t, count, names)
+}
+
 // Every shape prints what it prints alone, while its members are killed, stopped and cut off at
 // random moments.
 func TestSurvival_Shapes(t *testing.T) { testShapes(t, testkit.Sized(3, 6), killed, stopped, cut) }
@@ -38,14 +50,15 @@ func TestSurvival_Shapes(t *testing.T) { testShapes(t, testkit.Sized(3, 6), kill
 // The same holds while its members are asked to leave.
 func TestSurvival_ShapesDrain(t *testing.T) { testShapes(t, 1, left) }
 
-func testShapes(t *testing.T, sample int, mishaps ...mishap) {
+func testShapes(t *testing.T, few int, mishaps ...mishap) {
+	t.Parallel()
 	reference, binary := buildProbe(t, plain, "shapes"), buildProbe(t, woven, "shapes")
-	for shape := range strings.FieldsSeq(shapeNames) {
+	for _, shape := range sampleToStrike(t, 5, strings.Fields(shapeNames)) {
 		t.Run(shape, func(t *testing.T) {
 			t.Parallel()
 			want := strings.TrimSuffix(outputAlone(t, reference, shape, "0s"), "moved 0\n")
 
-			wanted, struck, moved := cmp.Or(*strikes, sample), 0, 0
+			wanted, struck, moved := cmp.Or(*strikes, few), 0, 0
 			defer func() { t.Logf("%d strikes within rounds, %d goroutines moved", struck, moved) }()
 			repeat(t, binary, (wanted+strikesPerRun-1)/strikesPerRun, func(r *run) {
 				// Short tasks put most strikes into a hand-over, but the default setting may pause for them.
@@ -88,44 +101,109 @@ func (l *liveRun) wantRest(text string) {
 	}
 }
 
-// The examples survive with no setting, under either placement. The crawler is the exception: it needs repeat for its
-// requests, and survive: always for its short goroutines. Without the second it may end and name its loss.
+// The examples survive under either placement, and with no setting. Only the crawler needs the two that check advises.
 func TestSurvival_Examples(t *testing.T) {
-	for name, args := range map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil, "crawler": nil} {
+	t.Parallel()
+	arguments := map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil, "crawler": nil}
+	for _, name := range sampleToStrike(t, 1, slices.Sorted(maps.Keys(arguments))) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const source = "../../../examples/unchanged"
-			reference, binary := filepath.Join(build(t, plain, source, name), name), filepath.Join(build(t, woven, source, name), name)
+			reference, binary := buildExample(t, plain, name), buildExample(t, woven, name)
 			began := time.Now()
-			want := outputAlone(t, reference, args...)
+			want := outputAlone(t, reference, arguments[name]...)
 			length, seed, struck := time.Since(began), testkit.Seed(t), 0
 
 			defer func() { t.Logf("%d strikes", struck) }()
 			for number := *from; struck < max(*strikes, 1); number++ {
 				r := drawRun(t, binary, seed, number)
-				r.Args, r.Modes, r.Lease, r.Env = args, nil, strikeLease, []string{"GOMAXPROCS=1"}
-				mayEnd := name == "crawler" && number%4 == 3
+				r.Args, r.Modes, r.Lease, r.Env = arguments[name], nil, strikeLease, []string{"GOMAXPROCS=1"}
 				if name == "crawler" {
-					r.Repeat = []string{"all"}
-					if !mayEnd {
-						r.Survive = launch.SurviveAlways
-					}
+					r.Repeat, r.Survive = []string{"all"}, launch.SurviveAlways
 				}
 
 				began = time.Now()
 				l := r.goLive()
-				if n := l.strikeTwice(l.over, length/2, killed, stopped, cut); !mayEnd {
-					struck += n
-				}
-				if l.end(); mayEnd && r.exit == protocol.ExitFatal {
-					r.wantStderr(`was lost`, `follow \(main\.go:\d+\): `)
-					continue
-				}
+				struck += l.strikeTwice(l.over, length/2, killed, stopped, cut)
+				l.end()
 				r.wantExit(0)
 				r.wantStdout(want)
 				length = time.Since(began)
 			}
 		})
+	}
+}
+
+// The verdict of check is what a member reports, for a goroutine that goes on beside one that it has started.
+func TestSurvival_CheckAgreesOnRelatives(t *testing.T) {
+	t.Parallel()
+	for survive, want := range map[launch.Survival]check.Verdict{launch.SurviveAuto: check.Exposed, launch.SurviveAlways: check.Survives} {
+		options := check.Options{Go: goCommand, Dir: filepath.Join(probes, "relatives"), SurviveAlways: survive == launch.SurviveAlways}
+		findings, err := check.Run(t.Context(), options)
+		must(t, err)
+		foretold := findings[slices.IndexFunc(findings, func(f check.Finding) bool { return f.What == "main.worker" })].Survival.Verdict
+
+		repeat(t, buildProbe(t, woven, "relatives"), 1, func(r *run) {
+			r.Spread, r.Survive = []string{"main.worker"}, survive
+			r.execute()
+			r.wantOutcome(outcome{stdout: "1\n", stderr: `main\.worker .* ` + ranElsewhere})
+
+			reported := check.Survives
+			if strings.Contains(r.stderr.String(), "would not survive") {
+				reported = check.Exposed
+			}
+			if foretold != want || reported != want {
+				r.fatalf("check says %s and the member says %s, want %s", foretold, reported, want)
+			}
+		})
+	}
+}
+
+// The crawler's goroutines start others and go on. With the default placement those share private objects, so
+// repeat alone is not enough. With all that check advises, no member reports an exposure.
+func TestSurvival_CheckAgreesOnTheCrawler(t *testing.T) {
+	t.Parallel()
+	advised := followSurvivalAdvice(t, filepath.Join(examples, "crawler"))
+	repeat(t, buildExample(t, woven, "crawler"), 1, func(r *run) {
+		r.Spread, r.Env = nil, []string{"GOMAXPROCS=1"}
+		advised(r)
+		if r.Repeat == nil || r.Survive != launch.SurviveAlways {
+			t.Errorf("check is content with repeat %v and survive %v", r.Repeat, r.Survive)
+		}
+
+		succeed(r)
+		if strings.Contains(r.stderr.String(), "would not survive") {
+			r.fatalf("check says that the goroutines survive, and a member says otherwise")
+		}
+	})
+}
+
+// followSurvivalAdvice adds the settings that check advises for a program, until check says that all its goroutines
+// survive. It returns a function that gives a run those settings.
+func followSurvivalAdvice(t *testing.T, dir string) func(*run) {
+	options := check.Options{Go: goCommand, Dir: dir}
+	for {
+		findings, err := check.Run(t.Context(), options)
+		must(t, err)
+		i := slices.IndexFunc(findings, func(f check.Finding) bool { return f.Survival != nil && f.Survival.Verdict != check.Survives })
+		if i < 0 {
+			break
+		}
+
+		switch advice := findings[i].Do; {
+		case strings.Contains(advice, "in the setting repeat") && options.Repeat == nil:
+			options.Repeat = []string{regexp.MustCompile(`\S+\.go:\d+`).FindString(advice)}
+		case strings.Contains(advice, "set survive to always") && !options.SurviveAlways:
+			options.SurviveAlways = true
+		default:
+			t.Fatalf("check has no further remedy for %s: %+v", findings[i].What, findings[i].Survival)
+		}
+	}
+
+	return func(r *run) {
+		r.Repeat = options.Repeat
+		if options.SurviveAlways {
+			r.Survive = launch.SurviveAlways
+		}
 	}
 }
 
@@ -152,6 +230,7 @@ func (l *liveRun) finisher() (pid int) {
 // A member that is asked to leave finishes the task that it has begun, so that no work is done twice.
 // It does not stay for a goroutine that only waits, and outstays its grace only for an exposed one.
 func TestSurvival_Drain(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		scene    string
 		grace    time.Duration
@@ -189,6 +268,7 @@ func TestSurvival_DrainAfterAFinalizer(t *testing.T) {
 }
 
 func TestSurvival_AJoinerGetsWorkers(t *testing.T) {
+	t.Parallel()
 	for name, processes := range map[string]int{"alone": 1, "with a member": 2} {
 		t.Run(name, func(t *testing.T) {
 			playScene(t, "joins", func(r *run) {
@@ -219,6 +299,7 @@ func untilConclusive(t *testing.T, probe, scene string, play func(*run) (isConcl
 }
 
 func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
+	t.Parallel()
 	for probe, explanation := range map[string]string{"shapes": "could not leave home", "opener": "the program uses syscall.Open as a value"} {
 		t.Run(probe, func(t *testing.T) {
 			untilConclusive(t, probe, "descriptors", func(r *run) bool {
@@ -235,6 +316,7 @@ func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
 
 // A goroutine that kills its member ends the program at the third time, and not before.
 func TestSurvival_ThreeLosses(t *testing.T) {
+	t.Parallel()
 	t.Run("two members", func(t *testing.T) {
 		playScene(t, "poison", func(r *run) {
 			r.Processes = 3
@@ -351,6 +433,7 @@ func TestSurvival_APauseEnds(t *testing.T) {
 }
 
 func TestSurvival_IsExplained(t *testing.T) {
+	t.Parallel()
 	for scene, line := range map[string]string{"sleeps": `would survive`, "listens": `would not survive.*socket`} {
 		t.Run(scene, func(t *testing.T) {
 			t.Parallel()

@@ -1,5 +1,6 @@
 // Rounds adds up squares with new workers, once for each line of its input. It prints the sum and
-// the number of processes that took part.
+// the number of processes that took part. For the line "hold N" it first waits until N processes have a
+// worker, prints an empty line, and reads one.
 package main
 
 import (
@@ -7,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"time"
 )
 
 type tally struct {
@@ -37,11 +39,26 @@ func main() {
 			go worker(jobs, t, &done)
 		}
 
+		var processes int
+		if _, err := fmt.Sscanf(input.Text(), "hold %d", &processes); err == nil {
+			t.awaitProcesses(processes)
+			fmt.Println()
+			input.Scan()
+		}
+
 		for n := 1; n <= 100; n++ {
 			jobs <- n
 		}
 		close(jobs)
 		done.Wait()
 		fmt.Println(t.sum, len(t.processes))
+	}
+}
+
+func (t *tally) awaitProcesses(want int) {
+	for got := 0; got < want; time.Sleep(time.Millisecond) {
+		t.mu.Lock()
+		got = len(t.processes)
+		t.mu.Unlock()
 	}
 }

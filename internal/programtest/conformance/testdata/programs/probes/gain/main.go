@@ -1,5 +1,9 @@
 // Runs two or more workers in the way that the argument names, and prints whether a member has had any.
 // They compute by the clock, so that a fast machine does not make them short.
+//
+// Placement rests on measured times, which a process that stands still distorts. So with the second argument
+// "persist", the probe starts its workers again and again until one has travelled. And where workers should stay,
+// it reports on standard error whether one has stood still while placement was judging it.
 package main
 
 import (
@@ -13,29 +17,129 @@ import (
 	"time"
 )
 
-const long = 200 * time.Millisecond
+const (
+	long     = 200 * time.Millisecond
+	patience = 30 * time.Second // for persisting
+
+	stoodStill = "a worker has stood still"
+)
 
 var (
 	home = os.Getpid()
 	away atomic.Bool
 )
 
+// compute repeats step. A time in which its process stands still counts as a millisecond.
 func compute(duration time.Duration, step func()) {
-	for began := time.Now(); time.Since(began) < duration; {
+	for last := time.Now(); duration > 0; {
 		step()
+		now := time.Now()
+		duration -= min(now.Sub(last), time.Millisecond)
+		last = now
 	}
 }
 
-func run(workers int, work func(worker int)) {
-	var running sync.WaitGroup
-	for worker := range workers {
-		running.Go(func() {
-			if work(worker); os.Getpid() != home {
-				away.Store(true)
+func run(workers int, work func(worker int)) { runUntil(away.Load, workers, work) }
+
+// runUntil runs the workers once, or until isDone reports true if the probe persists.
+func runUntil(isDone func() bool, workers int, work func(worker int)) {
+	persists := len(os.Args) > 2
+	for began := time.Now(); ; {
+		var running sync.WaitGroup
+		for worker := range workers {
+			running.Go(func() {
+				if work(worker); os.Getpid() != home {
+					away.Store(true)
+				}
+			})
+		}
+		running.Wait()
+
+		if !persists || isDone() || time.Since(began) > patience {
+			return
+		}
+	}
+}
+
+// runChatty runs two workers whose steps are so frequent that the second should wait for the first.
+func runChatty(duration time.Duration, step func(number int)) {
+	// Placement judges a goroutine after 1 ms, and later by its last 10 ms. It allows one step in 100 µs.
+	const firstSteps, firstTime, stepTime, longestGap = 200, 800 * time.Microsecond, 50 * time.Microsecond, 8 * time.Millisecond
+
+	// These are nanoseconds of the wall clock, which all processes share.
+	var began, late [2]int64
+	run(2, func(worker int) {
+		steps, last := 0, time.Now().UnixNano()
+		began[worker] = last
+		compute(duration, func() {
+			step(steps)
+			due := last + int64(longestGap)
+			if steps < firstSteps {
+				due = began[worker] + int64(firstTime) + int64(steps)*int64(stepTime)
+			}
+
+			steps, last = steps+1, time.Now().UnixNano()
+			if last > due && late[worker] == 0 {
+				late[worker] = due
 			}
 		})
+	})
+
+	if late[0] != 0 && late[0] < began[1] {
+		fmt.Fprintln(os.Stderr, stoodStill)
 	}
-	running.Wait()
+}
+
+// sendLargeResults starts workers whose results cost far more to move than to compute.
+func sendLargeResults() {
+	type result struct {
+		tree     *node
+		took     time.Duration
+		inMember bool
+	}
+	results := make(chan result)
+	for range 100 {
+		go func() {
+			began := time.Now()
+			tree := grow(15)
+			results <- result{tree, time.Since(began), os.Getpid() != home}
+		}()
+	}
+
+	// A member weighs each result against the time that it took.
+	var longest time.Duration
+	for range 100 {
+		if r := <-results; r.inMember {
+			longest = max(longest, r.took)
+		}
+	}
+	if longest > long/10 {
+		fmt.Fprintln(os.Stderr, stoodStill)
+	}
+}
+
+// contend runs two workers that add to one tally, and reports whether the sum is right. To persist here means to go
+// on until workers in a member have paused twice, as they do in a rest.
+func contend() bool {
+	const additions, stretch, shortestRest = 20_000_000, 1000, 50 * time.Millisecond
+
+	var workers, pauses atomic.Int64
+	common := newTally()
+	runUntil(func() bool { return pauses.Load() >= 2 }, 2, func(int) {
+		paused, inMember := int64(0), os.Getpid() != home
+		for range additions / stretch {
+			began := time.Now()
+			for range stretch {
+				common.add()
+			}
+			if inMember && time.Since(began) > shortestRest {
+				paused++
+			}
+		}
+		workers.Add(1)
+		pauses.Add(paused)
+	})
+	return common.count == additions*int(workers.Load())
 }
 
 func newFile() *os.File {
@@ -80,10 +184,7 @@ func main() {
 	case "private lock":
 		run(2, func(int) { compute(long, newTally().add) })
 	case "many locks":
-		run(2, func(int) {
-			next := 0
-			compute(long/2, func() { shards[next%len(shards)].add(); next++ })
-		})
+		runChatty(long/2, func(number int) { shards[number%len(shards)].add() })
 	case "own processors":
 		runtime.GOMAXPROCS(4)
 		run(4, func(int) { compute(long/2, nothing) })
@@ -92,10 +193,10 @@ func main() {
 		run(2, func(int) { compute(long, func() { runtime.KeepAlive(f) }) })
 	case "small writes":
 		f := newFile()
-		run(2, func(int) { compute(long/8, func() { f.WriteAt([]byte("y"), 0) }) })
+		runChatty(long/8, func(int) { f.WriteAt([]byte("y"), 0) })
 	case "descriptor":
 		f := newFile()
-		run(2, func(int) { compute(long/8, func() { f.Fd() }) })
+		run(2, func(int) { compute(long/2, func() { f.Fd() }) })
 	case "read at":
 		f := newFile()
 		run(2, func(int) {
@@ -122,15 +223,9 @@ func main() {
 		})
 	case "large heap":
 		tree := grow(20)
-		run(2, func(int) { compute(long/16, func() { runtime.KeepAlive(tree) }) })
+		run(2, func(int) { compute(long/2, func() { runtime.KeepAlive(tree) }) })
 	case "large results":
-		results := make(chan *node)
-		for range 100 {
-			go func() { results <- grow(15) }()
-		}
-		for range 100 {
-			<-results
-		}
+		sendLargeResults()
 	case "first collection":
 		run(1, func(int) {
 			// This empties the allocator's caches, so the next small object asks for a collection too.
@@ -138,13 +233,7 @@ func main() {
 			runtime.KeepAlive(make([]byte, 64<<20))
 		})
 	case "one lock":
-		common := newTally()
-		run(2, func(int) {
-			for range 20_000_000 {
-				common.add()
-			}
-		})
-		fmt.Println(common.count)
+		fmt.Println(contend())
 		return
 	}
 	fmt.Println(away.Load())
