@@ -39,12 +39,12 @@ func sampleFor[T any](t *testing.T, test string, count int, cases []T) []T {
 		return cases
 	}
 
-	// Consecutive seeds take consecutive parts of one order, so a few of them cover all cases.
-	order := rand.New(rand.NewPCG(0, uint64(crc32.ChecksumIEEE([]byte(test))))).Perm(len(cases))
-	first := int(testkit.Seed(t)%uint64(len(cases))) * count
+	// Each list has a draw of its own. Otherwise two samples in one test would always meet in the same pairs.
+	list := uint64(len(cases))<<32 | uint64(crc32.ChecksumIEEE([]byte(test)))
+	order := rand.New(rand.NewPCG(testkit.Seed(t), list)).Perm(len(cases))
 	var chosen []T
 	for i, c := range cases {
-		if (order[i]+first)%len(cases) < count {
+		if order[i] < count {
 			chosen = append(chosen, c)
 		}
 	}

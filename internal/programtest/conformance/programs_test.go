@@ -97,7 +97,7 @@ func TestRace(t *testing.T) { testMode(t, "Race") }
 // What the corpus expects is what the ordinary toolchain gives.
 func TestPlain(t *testing.T) {
 	t.Parallel()
-	eachProgram(t, plain, programNames(t, []string{"panics", "words"}), 1, checkAfter(alone))
+	testCorpus(t, plain, "panics words", 1, alone)
 }
 
 // TestEveryProgram runs programs twice: spread, and in a mode that the seed chooses. It takes two programs, and with
@@ -143,6 +143,12 @@ func inMode(added ...string) func(*run) {
 		r.spreadAll()
 		r.Modes = append(r.Modes, added...)
 	}
+}
+
+// testCorpus has a subtest for each program, which checks count runs after adjust has changed them. A plain go test
+// takes only the few.
+func testCorpus(t *testing.T, kind buildKind, few string, count int, adjust func(*run)) {
+	eachProgram(t, kind, programNames(t, strings.Fields(few)), count, checkAfter(adjust))
 }
 
 // checkAfter returns a function that executes and checks a run, after adjust has changed it.

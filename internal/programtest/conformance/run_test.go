@@ -55,6 +55,8 @@ func TestMain(m *testing.M) {
 		testkit.SetParallel(plainParallel)
 		debug.SetGCPercent(400) // this process is the hub and the checker, and its data is small at this length
 	}
+	testkit.TakeTurns(2, "TestCopies_Outages", "TestCopies_Chaos", "TestAdvice_Copies", "TestCollection_MemoryIsFlat",
+		"TestPaged_LargerThanMemory", "TestLazyMapsOfCopies", "TestCopies_UpgradesKeepMeanings", "TestCopies_Upgrades")
 	flag.Parse()
 	if err := selectRelease(*release); err != nil {
 		log.Fatal(err)
