@@ -14,7 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-// Each check reads its imports from source. With the default, the collector would take a third of the tests' time.
+// Each check reads its imports from source, and so makes much garbage. The tests collect that less often.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
 	m.Run()
