@@ -21,7 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(12)
+	testkit.SetParallel(testkit.Sized(12, 8))
 	testkit.TakeTurns(5, // each takes seconds of a processor
 		"TestDurable_FullJournalIsCancelled_Alone", "TestSlowConsumer", "TestBacklog_ParentsDoNotFillTheNode",
 		"TestBacklog_OneEventStarvesNoOther", "TestBacklog_DeepNesting",

@@ -25,7 +25,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(12)
+	testkit.SetParallel(testkit.Sized(12, 8))
 
 	// These take more than a second of a processor, or wait for ten. A plain run has one column.
 	testkit.TakeTurns(3,

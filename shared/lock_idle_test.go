@@ -70,6 +70,7 @@ func TestMutex_IdleIsForgotten(t *testing.T) {
 
 // TestMutex_TidyWhileInUse: whatever is closed under a lock that is wanted.
 func TestMutex_TidyWhileInUse(t *testing.T) {
+	t.Parallel()
 	placements(t, func(t *testing.T, nodes []*distgear.Node) {
 		stop := make(chan struct{})
 		var tidying, users sync.WaitGroup

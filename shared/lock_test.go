@@ -23,9 +23,9 @@ func TestMain(m *testing.M) {
 }
 
 // placements runs a body alone (all nodes are the same one) and in a cluster of
-// three nodes. It makes the test parallel.
+// three nodes. It does not make the test parallel: with -race, so many tests at once could starve the hubs of
+// the conformance tests, whose TTL is short.
 func placements(t *testing.T, body func(t *testing.T, nodes []*distgear.Node)) {
-	t.Parallel()
 	t.Run("alone", func(t *testing.T) { body(t, oneNodeThrice(t)) })
 	t.Run("cluster", func(t *testing.T) {
 		body(t, threeNodes(func(cfg distgear.Config) *distgear.Node { return testcluster.Join(t, cfg) }))

@@ -18,7 +18,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SetParallel(6)
+	testkit.SetParallel(4)
 	geartest.Main(m, geartest.Roles{"scenarios": geartest.ScenarioRole(bagOfTasks), "hoarder": hoarder})
 }
 

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	testkit.SetParallel(12)
+	testkit.SetParallel(testkit.Sized(12, 6))
 	goleak.VerifyTestMain(m)
 }
 
