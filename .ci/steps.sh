@@ -133,7 +133,7 @@ step_race() { # also the fuzz seeds
 race_all() {
 	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/cli "${machines[@]}") whole plain=("${machines[@]}") status=0
 	if ! is_release; then
-		flags+=(-skip "$bulky_stored")
+		flags+=(-skip "$bulky_stored") # with this flag the long tests do not take turns, but all run
 		elsewhere+=("${sequential[@]}" "${bulky[@]}")
 		mapfile -t plain < <(go list "${bulky[@]}" && with_goroutines "${machines[@]}")
 	fi
@@ -146,14 +146,14 @@ race_all() {
 
 race_affected() { # at plain length: the changed packages, and then their importers, nearest first, while there is time
 	local useful packages batch=8
-	mapfile -t useful < <(with_goroutines "${machines[@]}" && go list ./... | except $conformance "${machines[@]}" "${sequential[@]}")
+	mapfile -t useful < <(with_goroutines "${machines[@]}" && go list ./... | except $conformance ./internal/compat "${machines[@]}" "${sequential[@]}")
 	affected >"$logs/affected"
 	mapfile -t packages < <(among "${useful[@]}" <"$logs/affected")
 
 	# The time is looked at between batches, because an interrupted test would leave its processes behind.
 	if ! last_passed race >/dev/null; then batch=${#packages[@]}; fi
 	while [ ${#packages[@]} -gt 0 ]; do
-		go_test "${race[@]}" -timeout 20m -skip "$bulky_stored" -parallel 4 -p 3 "${packages[@]:0:batch}"
+		go_test "${race[@]}" -timeout 20m -parallel 4 -p 3 "${packages[@]:0:batch}"
 		packages=("${packages[@]:batch}")
 		if ((${#packages[@]} > 0 && SECONDS > limit - 120)) && ! is_changed "${packages[0]}"; then
 			echo "DEFERRED to make check-full: -race for ${packages[*]#"$(go list -m)/"}" >>"$logs/left"
@@ -287,7 +287,7 @@ step_chaos() { # masters, workers, submitters and hubs are killed and frozen
 step_bulk() { # at whole length without -race: the tests of the bulky packages, from each file that asks for the length
 	local package tests
 	for package in "${bulky[@]}"; do
-		tests=$(grep -lE 'testkit\.(Sized|Whole)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
+		tests=$(grep -lE 'testkit\.(Sized|Whole|InTurn)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
 		DISTGEAR_TESTS=whole go_test -run "^($tests)\$" "$package"
 	done
 	DISTGEAR_TESTS=whole go_test -run "$bulky_stored" ./internal/compat

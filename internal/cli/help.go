@@ -50,7 +50,9 @@ With -hub, other machines can also join with the same program from "distgear bui
 
 A program with roots in distgear.yaml runs as -copies instead, which each run main and share those roots. With -hub they share them with copies on other machines too, and the state stays at the hub.
 
-The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is tested only under qemu.`,
+The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is tested only under qemu.
+
+What differs from Go, with the message of each refusal and its remedy: https://github.com/distgear/distgear/blob/main/docs/reference/differences.md`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
   distgear run -n 3 -explain -spread main.worker main.go
   distgear run -copies 3 . '127.0.0.1:808{copy}'
