@@ -170,7 +170,8 @@ func refuseTwoWidths(s spot, target *abi.Type) {
 func (m memory) decideWidth(target *abi.Type) memory {
 	stored := m.layout.stored
 	if !lite.Contains(widenings.targets[stored.Name], target) {
-		layoutOf(m.layout.typ).shapeOf(m.elements, m.isRow).giveTo(m.Object)
+		// The object keeps its size: after a graft it may have less room than its maker's elements need.
+		m.Reshape(m.layout.typ, m.Size(), layoutOf(m.layout.typ).shapeOf(m.elements, m.isRow))
 		return asMemory(m.Object)
 	}
 	if m.Size() > largestClass && runtime.DGIsLazy(m.Address()) {
