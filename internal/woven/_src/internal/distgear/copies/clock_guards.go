@@ -46,7 +46,7 @@ func (w *clockWatch) sayIfSet() {
 }
 
 // FollowClock keeps time from running backwards between copies. The hub sends the latest clock that any commit has had.
-func (server) FollowClock(latest int64) {
+func (*server) FollowClock(latest int64) {
 	switch behind := latest - readClock(); {
 	case behind <= 0:
 	case behind < mostSkew:

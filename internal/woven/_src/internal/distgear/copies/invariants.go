@@ -16,7 +16,7 @@ var checkDebt int
 
 // Check looks at the lazy maps only now and then, so that a copy with a million entries does not check them all for
 // every Unlock.
-func (server) Check() {
+func (*server) Check() {
 	answers.check()
 	member.Require(queries.answered+uint64(len(queries.open)) == queries.sent, "a query about a lazy map is neither open nor answered")
 

@@ -133,7 +133,7 @@ func (s *shedder) configure() {
 
 // Shed forgets the entries that were not read again since the last time, if memory is short. Only the collection that
 // follows lets go of what they have led to.
-func (server) Shed(isCollecting bool) bool {
+func (*server) Shed(isCollecting bool) bool {
 	const leastAdded = 64
 
 	// Only a garbage collection after the survey shows what that has freed.

@@ -27,7 +27,7 @@ func init() {
 	if runtime.DGIsCopy {
 		startUp.beganAt = runtime.DGWallTime()
 		runtime.DGCopies = copyHalf{}
-		member.BecomeCopy(server{}, storedForm{}, &answers)
+		member.BecomeCopy(&server{}, &storedForm{}, &answers) // with values, each call would pass a wrapper
 	}
 }
 
@@ -63,7 +63,7 @@ type copyState struct {
 
 var thisCopy copyState
 
-func (server) Configure(process uint32, unwatched string) {
+func (*server) Configure(process uint32, unwatched string) {
 	configureLazyMaps()
 	configureUpgrade()
 	symbols.noteLibraryVariables()
@@ -84,7 +84,7 @@ func (server) Configure(process uint32, unwatched string) {
 	exithook.Add(exithook.Hook{RunOnFailure: true, F: thisCopy.leave})
 }
 
-func (server) Handle(m *protocol.Message) {
+func (*server) Handle(m *protocol.Message) {
 	switch m.Kind {
 	case protocol.Names:
 		handleNames(m)
@@ -97,7 +97,7 @@ func (server) Handle(m *protocol.Message) {
 	}
 }
 
-func (server) Watch(now int64) {
+func (*server) Watch(now int64) {
 	clocks.sayIfSet()
 	thisCopy.sayIfOverdue(now)
 }

@@ -34,7 +34,7 @@ func (m *storedMap) typ() *runtime.DGMapType { return (*runtime.DGMapType)(unsaf
 func (m *storedMap) header() *maps.Map { return (*maps.Map)(m.Address()) }
 func (m *storedMap) isFreed() bool     { return m.ID() == 0 }
 
-func (storedForm) EncodeMap(o *member.Object, cleared bool, deleted, assigned *maps.Map) {
+func (*storedForm) EncodeMap(o *member.Object, cleared bool, deleted, assigned *maps.Map) {
 	if assigned.DGIsPaged() {
 		fail(lostLazyMap) // a map that was lazy is being shared a second time
 	}

@@ -15,13 +15,13 @@ import (
 // storedForm implements member.Form. updates.go has its methods for updates, and maps.go that for maps.
 type storedForm struct{}
 
-func (storedForm) IsOwnField(t *abi.Type, field int) bool { return isOwnField(t, field) }
+func (*storedForm) IsOwnField(t *abi.Type, field int) bool { return isOwnField(t, field) }
 
 // HasPlainStructs reports false, because another build may have other fields.
-func (storedForm) HasPlainStructs() bool { return false }
+func (*storedForm) HasPlainStructs() bool { return false }
 
-func (storedForm) WriteType(w *protocol.Writer, t *abi.Type) { writeType(w, t) }
-func (storedForm) ReadType(r *protocol.Reader) *abi.Type     { return typeByNumber(r.Uint()) }
+func (*storedForm) WriteType(w *protocol.Writer, t *abi.Type) { writeType(w, t) }
+func (*storedForm) ReadType(r *protocol.Reader) *abi.Type     { return typeByNumber(r.Uint()) }
 
 func writeType(w *protocol.Writer, t *abi.Type) {
 	requireThatItTravels(t)
@@ -34,7 +34,7 @@ func requireThatItTravels(t *abi.Type) {
 	}
 }
 
-func (storedForm) EncodeShape(o *member.Object) string {
+func (*storedForm) EncodeShape(o *member.Object) string {
 	if m, isMemory := memoryOf(o); isMemory {
 		return m.shape.encode()
 	}
@@ -57,7 +57,7 @@ func (s *shape) encode() string {
 	return string(w)
 }
 
-func (storedForm) DecodeShape(o *member.Object, id uint64, encoded []byte) (isTypical bool) {
+func (*storedForm) DecodeShape(o *member.Object, id uint64, encoded []byte) (isTypical bool) {
 	r := protocol.Reader{Rest: encoded}
 	class, _ := protocol.Class(r.Byte()), r.Uint()
 	switch class {
@@ -96,7 +96,7 @@ func (storedForm) DecodeShape(o *member.Object, id uint64, encoded []byte) (isTy
 	return !hasWidenings() || joining.pairs == nil
 }
 
-func (storedForm) EncodeContent(w *protocol.Writer, o *member.Object, block unsafe.Pointer, low, high uintptr) {
+func (*storedForm) EncodeContent(w *protocol.Writer, o *member.Object, block unsafe.Pointer, low, high uintptr) {
 	m := asMemory(o)
 	if low == 0 && !isVariable(o) {
 		m.refuseLostFields()
@@ -109,7 +109,7 @@ func (storedForm) EncodeContent(w *protocol.Writer, o *member.Object, block unsa
 	}
 }
 
-func (storedForm) EncodeChanges(w *protocol.Writer, o *member.Object, twinOfLow unsafe.Pointer, low, high uintptr) {
+func (*storedForm) EncodeChanges(w *protocol.Writer, o *member.Object, twinOfLow unsafe.Pointer, low, high uintptr) {
 	if m := asMemory(o); m.layout.isStoredAsIs() {
 		member.Native.EncodeChanges(w, o, twinOfLow, low, high)
 	} else {
@@ -117,7 +117,7 @@ func (storedForm) EncodeChanges(w *protocol.Writer, o *member.Object, twinOfLow 
 	}
 }
 
-func (storedForm) DecodeChanges(r *protocol.Reader, o *member.Object, shared bool) {
+func (*storedForm) DecodeChanges(r *protocol.Reader, o *member.Object, shared bool) {
 	switch m, isMemory := memoryOf(o); {
 	case !isMemory:
 		skipChanges(r) // this build lacks its type
@@ -129,32 +129,32 @@ func (storedForm) DecodeChanges(r *protocol.Reader, o *member.Object, shared boo
 	}
 }
 
-func (storedForm) EncodeValue(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
+func (*storedForm) EncodeValue(w *protocol.Writer, t *abi.Type, p unsafe.Pointer) {
 	storeValue(w, layoutOf(t), p)
 }
 
-func (storedForm) DecodeValue(encoded []byte, t *abi.Type, p unsafe.Pointer) (rest []byte) {
+func (*storedForm) DecodeValue(encoded []byte, t *abi.Type, p unsafe.Pointer) (rest []byte) {
 	return restoreValue(encoded, layoutOf(t), p)
 }
 
-func (storedForm) AddressOf(o *member.Object, offset uintptr) uint64 {
+func (*storedForm) AddressOf(o *member.Object, offset uintptr) uint64 {
 	if m, isMemory := memoryOf(o); isMemory {
 		return m.addressOfSpot(m.innermost(offset))
 	}
 	return uint64(offset)
 }
 
-func (storedForm) OffsetAt(o *member.Object, address uint64) (offset uintptr, exists bool) {
+func (*storedForm) OffsetAt(o *member.Object, address uint64) (offset uintptr, exists bool) {
 	return offsetOfAddress(o, address)
 }
 
 // CanSum refuses a word that is wider than the stored one. Its changes travel as values, since a sum would overflow at
 // the hub.
-func (storedForm) CanSum(o *member.Object, offset uintptr) bool {
+func (*storedForm) CanSum(o *member.Object, offset uintptr) bool {
 	return !hasWidenings() || !asMemory(o).innermost(offset).isWider
 }
 
-func (storedForm) PlaceOf(o *member.Object, offset uintptr) uintptr {
+func (*storedForm) PlaceOf(o *member.Object, offset uintptr) uintptr {
 	m := asMemory(o)
 	s := m.innermost(offset)
 	return uintptr(s.Place(m.elements, s.value)) + s.within

@@ -29,7 +29,7 @@ type wideFactKey struct{ object, key uint64 }
 
 var arriving = updateState{wideFacts: map[wideFactKey]int{}}
 
-func (storedForm) ApplyRecords(r *protocol.Reader) {
+func (*storedForm) ApplyRecords(r *protocol.Reader) {
 	arriving.isUnderWay = true
 	for len(r.Rest) > 0 {
 		isPostponed := widenings.hasMaps && arriving.postpone(r)
@@ -68,7 +68,7 @@ func readMapOfRecord(r *protocol.Reader) *storedMap {
 }
 
 // Conclude applies the postponed entries around the conclusion, whose values may lead to maps too.
-func (storedForm) Conclude(from uint32, r *protocol.Reader) {
+func (*storedForm) Conclude(from uint32, r *protocol.Reader) {
 	u := &arriving
 	u.replaceZones()
 	u.isConcluding = true

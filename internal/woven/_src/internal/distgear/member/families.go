@@ -185,9 +185,10 @@ func exposeSweepers(before int) {
 	}
 }
 
-// exposeIfNamedByAssembly is exposeSweepers for an object that any call of assembly may have changed.
+// exposeIfNamedByAssembly is exposeSweepers for an object that any call of assembly may have changed. Only a
+// process that takes checkpoints calls it: the others spare that call for each object on a hot card.
 func (o *object) exposeIfNamedByAssembly(before int) {
-	if runtime.DGCheckpoints && latestChange.count != before && o.kind == variableObject && image.VariableAt(o.address).NamedByAssembly {
+	if latestChange.count != before && o.kind == variableObject && image.VariableAt(o.address).NamedByAssembly {
 		exposeAll(writtenUnseen)
 	}
 }

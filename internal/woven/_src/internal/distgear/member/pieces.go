@@ -23,6 +23,12 @@ var sections = [protocol.Sections]*protocol.Writer{
 
 // sendFullSections is called between two records of a commit. It keeps the lock, but may wait for the hub.
 func sendFullSections() {
+	// Most commits are small, and one sum shows that more quickly than the loop.
+	d := &draft
+	if len(d.objects)+len(d.contents)+len(d.drop)+len(d.output)+len(d.memory)+len(d.maps)+len(d.channels) < manyDeclarations {
+		return
+	}
+
 	for number, section := range &sections {
 		if len(*section) >= pieceSize || number == protocol.SectionObjects && len(*section) >= manyDeclarations {
 			sendSection(number)

@@ -277,7 +277,9 @@ func (o *object) encodeWritten(low, high, origin uintptr) {
 		return
 	}
 
-	o.exposeIfNamedByAssembly(before)
+	if runtime.DGCheckpoints {
+		o.exposeIfNamedByAssembly(before)
+	}
 	if n := len(steps.changed); runtime.DGIsCopy || n == steps.begunAt || steps.changed[n-1] != o {
 		steps.changed = append(steps.changed, o)
 	}

@@ -148,7 +148,9 @@ func (o *object) compareHot(low, high uintptr) {
 		} else {
 			o.compareUnmarked(low, high, false)
 		}
-		o.exposeIfNamedByAssembly(before)
+		if runtime.DGCheckpoints {
+			o.exposeIfNamedByAssembly(before)
+		}
 	} else {
 		o.compare(low, high)
 	}
