@@ -46,10 +46,11 @@ soak:
 		go test -race -count=1 -shuffle=on ./... && go test -race -count=1 -run TestHubGone . -hubgone 12s \
 		&& DISTGEAR_TIMED=1 go test -count=1 -timeout 30m -run 'TestChaos|TestTakeover' ./hub -chaos 10 \
 		&& DISTGEAR_TIMED=1 go test -count=1 -p 1 -parallel 1 -run '^Test($(TIMED))$$' ./hub ./internal/tasks ./internal/ledger/replica ./internal/broker ./internal/runs/journal \
+		&& DISTGEAR_TIMED=1 go test -count=1 -timeout 30m -run 'TestPlacement_(ByGain|Large|Contenders)' ./internal/programtest/conformance \
 		&& DISTGEAR_TIMED=1 bash .ci/run console \
 		&& go test -count=1 -timeout 30m -run TestLargeObjects ./hub -large 1000000 \
 		&& go test -count=1 -run TestHugeCommit ./internal/programtest/conformance -commit 2300 -hang 5m \
-		&& go test -count=1 -run TestCopies/kills ./internal/programtest/conformance -runs 1000 \
+		&& go test -count=1 -run '^TestCopies$$/kills' ./internal/programtest/conformance -runs 1000 \
 		&& go test -count=1 -timeout 30m -run TestCopies_Chaos ./internal/programtest/conformance -kills 1000 \
 		&& DISTGEAR_TESTS=whole go test -count=1 -timeout 30m -run TestCopies_Outages ./internal/programtest/conformance -outage 3m -hang 5m \
 		&& go test -count=1 -timeout 2h -run 'TestSurvival_(Shapes|Examples|Files)' ./internal/programtest/conformance -strikes 1000 \

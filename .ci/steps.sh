@@ -11,8 +11,8 @@ sequential=(./geartest/history ./internal/{deps,membership/members,userjson,wove
 # At whole length these move hundreds of megabytes, which takes minutes with -race.
 bulky=(./hub ./examples/wordcount)
 bulky_stored='^TestStored_MovesToThreeAndBack$' # it has no smaller size
-# The last five repeat TestPrograms in other modes of the woven runtime, which -race does not see.
-bulky_programs='^Test(Paged_LargerThanMemory|Paged_Model|Moves_ABufferTakesAtMostTwiceItsSize|Collection_MemoryIsFlat|LazyMapsOfCopies|Verify|Steps|Race|Moving|Losing)$'
+# The last six repeat TestPrograms in other modes of the woven runtime, which -race does not see.
+bulky_programs='^Test(Paged_LargerThanMemory|Paged_Model|Moves_ABufferTakesAtMostTwiceItsSize|Collection_MemoryIsFlat|LazyMapsOfCopies|Verify|Verify_WithCheckpoints|Steps|Race|Moving|Losing)$'
 
 race=(-race -gcflags=all=-dwarf=false) # debug information takes a tenth of the compiler's time
 

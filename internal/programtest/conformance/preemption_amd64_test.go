@@ -63,7 +63,7 @@ func TestThreads_AreHandledOnlyInTheRuntime(t *testing.T) {
 	tools, err := toolchain.Find(t.Context(), probes)
 	must(t, err)
 	must(t, tools.Prepare(t.Context(), t.Output()))
-	compile := tools.Woven(t.Context(), "build", "-gcflags=-m", "internal/distgear/member")
+	compile := tools.Woven(t.Context(), "build", "-gcflags=-m", "internal/distgear/...")
 	compile.Dir = probes
 	decisions, err := compile.CombinedOutput()
 	if err != nil {
