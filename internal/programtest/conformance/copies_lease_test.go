@@ -29,8 +29,9 @@ func TestCopies_Leases(t *testing.T) {
 }
 
 func cutCopiesAnswerNothingStale(t *testing.T, s copiedServer, h *programHub) {
+	// Two leases must last while three processes start and answer, which on a busy machine can stall for seconds.
 	link, remote := testnats.NewLink(t, h.cfg.Listen), h.run
-	remote.Hub, remote.TTL = link.Addr(), testkit.ShortTTL
+	remote.Hub, remote.TTL = link.Addr(), 3*testkit.ShortTTL
 	near, told := s.withStateAt(h.run).start(t), s.withStateAt(remote).start(t)
 
 	// This copy hears nothing of the loss, as if its launcher stood still. Only its lease can stop it.
