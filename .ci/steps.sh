@@ -145,7 +145,7 @@ race_all() {
 }
 
 race_affected() { # at plain length: the changed packages, and then their importers, nearest first, while there is time
-	local useful packages batch=8
+	local useful packages batch=4
 	mapfile -t useful < <(with_goroutines "${machines[@]}" && go list ./... | except $conformance ./internal/compat "${machines[@]}" "${sequential[@]}")
 	affected >"$logs/affected"
 	mapfile -t packages < <(among "${useful[@]}" <"$logs/affected")
@@ -153,7 +153,7 @@ race_affected() { # at plain length: the changed packages, and then their import
 	# The time is looked at between batches, because an interrupted test would leave its processes behind.
 	if ! last_passed race >/dev/null; then batch=${#packages[@]}; fi
 	while [ ${#packages[@]} -gt 0 ]; do
-		go_test "${race[@]}" -timeout 20m -parallel 4 -p 3 "${packages[@]:0:batch}"
+		go_test "${race[@]}" -timeout 20m -parallel 4 "${packages[@]:0:batch}"
 		packages=("${packages[@]:batch}")
 		if ((${#packages[@]} > 0 && SECONDS > limit - 120)) && ! is_changed "${packages[0]}"; then
 			echo "DEFERRED to make check-full: -race for ${packages[*]#"$(go list -m)/"}" >>"$logs/left"

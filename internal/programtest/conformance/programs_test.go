@@ -172,9 +172,6 @@ func eachProgram(t *testing.T, kind buildKind, names []string, count int, body f
 			if binaries == "" {
 				t.Fatal("the build failed")
 			}
-			if *onlyBuild {
-				return
-			}
 
 			p := loadProgram(t, name)
 			repeat(t, filepath.Join(binaries, name), count, func(r *run) {

@@ -35,8 +35,7 @@ var (
 	busy = flag.Int("busy", 0, "threads that spin while the tests run")
 	hang = flag.Duration("hang", time.Minute, "time without output after which a run counts as hung")
 
-	third     = flag.Bool("third", false, "at whole length, make a third of the runs of tests that repeat a disturbance; the seed chooses them")
-	onlyBuild = flag.Bool("only-build", false, "build the selected programs of the corpus for a later test, and run none")
+	third = flag.Bool("third", false, "at whole length, make a third of the runs of tests that repeat a disturbance; the seed chooses them")
 
 	release = flag.String("release", "", "the Go that builds the programs: a name for GOTOOLCHAIN, or the absolute path of a GOROOT")
 	arm64   = flag.Bool("arm64", false, "build the programs for arm64, and run them with qemu-aarch64-static")
@@ -73,7 +72,7 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer os.RemoveAll(ownBinaries)
+	defer os.RemoveAll(ownBinaries) //nolint:errcheck // a temporary folder
 
 	ctx, stop := context.WithCancel(context.Background())
 	var spinners sync.WaitGroup
