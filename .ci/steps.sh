@@ -153,9 +153,9 @@ race_affected() { # at plain length: the changed packages, and then their import
 	# The time is looked at between batches, because an interrupted test would leave its processes behind.
 	if ! last_passed race >/dev/null; then batch=${#packages[@]}; fi
 	while [ ${#packages[@]} -gt 0 ]; do
-		go_test "${race[@]}" -timeout 20m -parallel 4 "${packages[@]:0:batch}"
+		go_test "${race[@]}" -timeout 20m -parallel 4 -run . "${packages[@]:0:batch}" # with -run, long tests do not take turns
 		packages=("${packages[@]:batch}")
-		if ((${#packages[@]} > 0 && SECONDS > limit - 120)) && ! is_changed "${packages[0]}"; then
+		if ((${#packages[@]} > 0 && SECONDS > limit - 180)) && ! is_changed "${packages[0]}"; then
 			echo "DEFERRED to make check-full: -race for ${packages[*]#"$(go list -m)/"}" >>"$logs/left"
 			return
 		fi
@@ -171,7 +171,7 @@ is_changed() { # is_changed PACKAGE: reports whether its own source has changed 
 step_programs() { # the corpus; by itself, because it keeps every processor busy
 	local run=(-count=1 -timeout 20m "$conformance")
 	if [ "$form" = landing ]; then
-		go_test "${run[@]}" -run '^TestEveryProgram$' -landing
+		go_test "${run[@]}" -run . -landing # also the tests whose turn it was not
 		return
 	fi
 

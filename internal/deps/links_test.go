@@ -24,6 +24,7 @@ var (
 
 // TestLinks: each link in a page leads to a file, and to a heading if it names one.
 func TestLinks(t *testing.T) {
+	anchors := anchorsByPage{}
 	found := 0
 	for _, page := range textFiles(t) {
 		if path.Ext(page) != ".md" {
@@ -42,7 +43,7 @@ func TestLinks(t *testing.T) {
 			if file != "" {
 				target = path.Join(path.Dir(page), file)
 			}
-			checkTarget(t, page, target, anchor)
+			anchors.checkTarget(t, page, target, anchor)
 		}
 	}
 	if found < 200 {
@@ -52,24 +53,36 @@ func TestLinks(t *testing.T) {
 
 // TestMentionedPages: a page that a message, a comment or a manifest names exists.
 func TestMentionedPages(t *testing.T) {
+	anchors := anchorsByPage{}
 	for _, file := range textFiles(t) {
-		if strings.HasPrefix(file, "internal/testkit/") { // its tests make up trees
+		text := readText(t, file)
+		if !strings.Contains(text, "docs/") || strings.HasPrefix(file, "internal/testkit/") { // the latter's tests make up trees
 			continue
 		}
-		for _, mention := range pageMention.FindAllString(readText(t, file), -1) {
+		for _, mention := range pageMention.FindAllString(text, -1) {
 			page, anchor, _ := strings.Cut(mention, "#")
-			checkTarget(t, file, page, anchor)
+			anchors.checkTarget(t, file, page, anchor)
 		}
 	}
 }
 
-func checkTarget(t *testing.T, source, target, anchor string) {
+// anchorsByPage has the anchors of the pages that have been read so far.
+type anchorsByPage map[string][]string
+
+func (a anchorsByPage) checkTarget(t *testing.T, source, target, anchor string) {
 	t.Helper()
 	if _, err := os.Stat(filepath.Join(root, target)); err != nil {
 		t.Errorf("%s: there is no %s", source, target)
 		return
 	}
-	if anchor != "" && path.Ext(target) == ".md" && !slices.Contains(anchorsOf(readText(t, target)), anchor) {
+	if anchor == "" || path.Ext(target) != ".md" {
+		return
+	}
+
+	if a[target] == nil {
+		a[target] = anchorsOf(readText(t, target))
+	}
+	if !slices.Contains(a[target], anchor) {
 		t.Errorf("%s: %s has no heading for #%s", source, target, anchor)
 	}
 }

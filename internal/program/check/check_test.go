@@ -12,11 +12,14 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // Each check reads its imports from source, and so makes much garbage. The tests collect that less often.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
+	testkit.TakeTurns(2, "TestCopies_DurationsSinceAnOwnMoment", "TestRules", "TestCopies_Rules", "TestSettings") // each loads much of the standard library
 	m.Run()
 }
 
