@@ -11,6 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testkit.TakeTurns(2, "TestCluster", "TestAlone") // the first waits for a lease and for the rollout's pauses
 	geartest.Main(m, geartest.Roles{
 		"hub":      geartest.HubsRole,
 		"tutorial": func(context.Context, []string) error { main(); return nil },

@@ -12,12 +12,16 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testkit.TakeTurns(2, "TestCrash_Pairs", "TestCrash_EachPoint") // each takes seconds of a processor
+	goleak.VerifyTestMain(m)
+}
 
 // fake returns a host whose commands are all OK: another goroutine
 // reports. It also returns what tells of each command.
