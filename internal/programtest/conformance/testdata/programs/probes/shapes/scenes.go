@@ -23,14 +23,14 @@ var scenes = map[string]func(){
 	"listens":     func() { oneTask(func() { defer listen().Close(); announce(); time.Sleep(longTask) }) },
 	"exposed":     func() { oneTask(func() { defer listen().Close(); stayIn(announce()) }) },
 	"closed":      func() { oneTask(func() { listen().Close(); stayIn(announce()) }) },
-	"poison":      func() { oneTask(func() { announce(); killMember() }) },
+	"poison":      func() { deadlyTask(killMember) },
 	"costly":      func() { oneTask(func() { overspend(); stayIn(announce()) }) },
 	"calms":       func() { oneTask(func() { overspend(); workCalmlyIn(announce()) }) },
 	"consults":    consultingTask,
 	"warms up":    func() { oneTask(func() { warmUp(); stayIn(announce()) }) },
 	"forks":       func() { oneTask(func() { forkAndJoin(); stayIn(announce()) }) },
 	"finalizes":   finalizingGoroutine,
-	"delegates":   func() { oneTask(func() { announce(); killMemberByHelper() }) },
+	"delegates":   func() { deadlyTask(killMemberByHelper) },
 	"large step":  largeStep,
 	"recycles":    func() { oneTask(recycleDuringPause) },
 	"descriptors": poolWithDescriptors,
@@ -50,13 +50,18 @@ var (
 
 // oneTask prints in which process a worker has finished a task.
 func oneTask(task func()) {
-	queue, finished := make(chan func()), make(chan int, 1)
-	go runTasks(queue, finished)
-	queue <- task
-
+	finished := startTask(task)
 	input.Scan()
 	close(released)
 	fmt.Println("finished in", <-finished)
+}
+
+// startTask returns when a worker has taken the task.
+func startTask(task func()) <-chan int {
+	queue, finished := make(chan func()), make(chan int, 1)
+	go runTasks(queue, finished)
+	queue <- task
+	return finished
 }
 
 func runTasks(queue <-chan func(), finished chan<- int) {
@@ -162,9 +167,27 @@ func finalizingGoroutine() {
 	input.Scan()
 }
 
+// deadlyTask calls kill only when the hub has the worker's last checkpoint, so that all losses are at the same point.
+// A checkpoint that died with the first member would be taken again in the second, and count as progress there.
+func deadlyTask(kill func()) {
+	finished := startTask(func() {
+		announce()
+		counter.Add(1) // one commit has this change and its checkpoint
+		for counter.Load() < 2 {
+			compute(time.Millisecond) // only a change takes a checkpoint
+		}
+		kill()
+	})
+
+	for counter.Load() == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	counter.Add(1)
+	fmt.Println("finished in", <-finished)
+}
+
 // killMember stands for a task that needs more memory than a machine has.
 func killMember() {
-	<-released
 	if os.Getpid() != home {
 		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	}
@@ -172,7 +195,6 @@ func killMember() {
 
 // killMemberByHelper only waits. The map keeps its helper in its family.
 func killMemberByHelper() {
-	<-released
 	var helper sync.WaitGroup
 	delays := map[int]time.Duration{0: longTask}
 	helper.Go(func() {
