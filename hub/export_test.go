@@ -64,3 +64,6 @@ func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err er
 	})
 	return rounds, entries, err
 }
+
+// MayHaveProgram reports whether a query about this name waits for the ledger.
+func (h *Hub) MayHaveProgram(name string) bool { return h.ledgerServer.mayHaveProgram(name) }

@@ -66,6 +66,8 @@ type ledgerServer struct {
 	quit        chan struct{}
 	wg          sync.WaitGroup
 
+	programNames sync.Map // its keys are the names of the state's programs, which can so be read while the ledger is busy
+
 	workersMu sync.Mutex
 	workers   map[machine.Session]bool // sessions that work for executors
 
@@ -111,7 +113,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 		reads: make(chan []byte, maxReads), ready: make(chan struct{}), roles: make(chan *term, 1), quit: make(chan struct{}),
 		levels: levels, started: time.Now(),
 	}
-	state.Send, state.WorkerChanged = srv.sendFrame, srv.setWorker
+	state.Send, state.WorkerChanged, state.ProgramChanged = srv.sendFrame, srv.setWorker, srv.setProgram
 	if !srv.multiHub {
 		state.UndoRounds = ledgerWindow
 	}

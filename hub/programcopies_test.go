@@ -156,21 +156,33 @@ func TestCopiesState_OutlivesCopiesAndRestarts(t *testing.T) {
 	expectRefusalOf(t, h.run, relay.Copy, program.NameHasHome)
 }
 
-// A hub whose ledger pauses still knows which names are taken. Only a ledger that stays busy is passed over.
+// A name in the ledger stays taken however long the ledger is busy. Runs of other names do not wait meanwhile, even
+// if the name was in the ledger once.
 func TestCopiesState_KeepsItsNameWhileTheLedgerIsBusy(t *testing.T) {
 	t.Parallel()
 	h := newProgramHub(t, false)
 	joinText(t, h.run).Close()
+	h.Close() // from here on the hub knows the name only from its files
+	h.start(t)
+
+	inMemory := h.run
+	inMemory.Name = "in memory"
+	durable := inMemory
+	durable.Durable = true
+	ended := attachProcess(t, durable)
+	if !h.MayHaveProgram(durable.Name) {
+		t.Fatal("the hub does not know the name of a durable run")
+	}
+	ended.Close()
+	testkit.Eventually(t, "the name of an ended run is free", func() bool { return !h.MayHaveProgram(durable.Name) })
 
 	var refused sync.WaitGroup
 	succeed(t, h.HoldLedger(within(t), func() {
 		refused.Go(func() { expectRefusalOf(t, h.run, relay.Home, program.NameHasState) })
-		testkit.Elapse(400 * time.Millisecond)
+		testkit.Elapse(3 * time.Second)
+		attachProcess(t, inMemory).Expect(protocol.Welcome)
 	}))
 	refused.Wait()
-
-	h.run.Name = "in memory"
-	succeed(t, h.HoldLedger(within(t), func() { attachProcess(t, h.run).Expect(protocol.Welcome) }))
 }
 
 func TestCopiesState_InMemory(t *testing.T) {

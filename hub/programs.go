@@ -1,8 +1,6 @@
 package hub
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,7 +14,6 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/machine/program"
 	"github.com/distgear/distgear/internal/programhub/status"
 )
 
@@ -34,13 +31,11 @@ type programServer struct {
 	hub     *Hub
 	prefix  string
 	started time.Time
-	queries chan []byte
 	arrived entryQueue
 	garbage gcpace.Pacer
 
-	// The queries in a row for which the ledger was too busy, and the time of the last. Only answerQueries uses them.
-	misses   int
-	missedAt time.Time
+	queries       chan []byte             // for answerQueries
+	ledgerQueries chan proto.ProgramQuery // for answerLedgerQueries
 
 	extraReserve atomic.Int64 // bytes of the disk that durable runs must leave in addition; only tests set it
 
@@ -62,20 +57,12 @@ type programServer struct {
 	record   status.Record
 }
 
-// maxProgramQueries is how many queries may wait. Relays repeat those that are dropped.
-const maxProgramQueries = 256
-
-// A query waits ledgerWait for the ledger. After mostMisses such waits in a row, the hub answers without the ledger.
-const (
-	ledgerWait = 250 * time.Millisecond
-	mostMisses = 8
-)
-
 func newProgramServer(h *Hub) *programServer {
 	srv := &programServer{
 		hub: h, prefix: fmt.Sprintf("%s.memory.%x", h.prefix, rand.Uint64()), started: time.Now(),
-		queries: make(chan []byte, maxProgramQueries), sessions: map[machine.Session]*liveness{},
-		stores: map[machine.Session]*runStore{}, reports: map[string]usageReport{}, refusals: map[string]refusalReport{},
+		queries: make(chan []byte, maxProgramQueries), ledgerQueries: make(chan proto.ProgramQuery, maxProgramQueries),
+		sessions: map[machine.Session]*liveness{}, stores: map[machine.Session]*runStore{},
+		reports: map[string]usageReport{}, refusals: map[string]refusalReport{},
 		file: statefile.New(h.cfg.Dir), workTimer: time.NewTimer(0),
 	}
 	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame, Volatile: true, Engine: srv.file, ProgramMemory: h.cfg.programMemory()})
@@ -100,139 +87,10 @@ func (h *Hub) servePrograms() error {
 	}
 
 	h.wg.Go(srv.answerQueries)
+	h.wg.Go(srv.answerLedgerQueries)
 	h.wg.Go(srv.expireLoop)
 	h.wg.Go(srv.workLoop)
 	return nil
-}
-
-func (srv *programServer) queueQuery(query []byte) {
-	select {
-	case srv.queries <- query:
-	default:
-	}
-}
-
-func (srv *programServer) answerQueries() {
-	h := srv.hub
-	for {
-		select {
-		case data := <-srv.queries:
-			var query proto.ProgramQuery
-			if json.Unmarshal(data, &query) != nil {
-				continue
-			}
-			if answer, ok := srv.locate(query); ok {
-				data, _ = json.Marshal(answer)                                            // strings and a number
-				_ = h.conn.Publish(ledger.ProgramAnswerSubject(h.prefix, query.ID), data) // the relay asks again
-			}
-		case <-h.ctx.Done():
-			return
-		}
-	}
-}
-
-// locate answers a query, and reports false if this hub does not decide now.
-func (srv *programServer) locate(query proto.ProgramQuery) (answer proto.ProgramAnswer, ok bool) {
-	h := srv.hub
-	h.mu.Lock()
-	decides, stored := h.authority != nil, h.ledgerServer
-	h.mu.Unlock()
-	if !decides {
-		return answer, false
-	}
-
-	var inLedger, isState bool
-	var load durableLoad
-	if stored != nil {
-		ctx, cancel := context.WithTimeout(h.ctx, ledgerWait)
-		defer cancel()
-		err := stored.ledger.Do(ctx, func() {
-			inLedger, isState = stored.state.HasProgram(query.Name), stored.state.HasState(query.Name)
-			answer.HasState = stored.state.HasRoots(query.Name)
-			load = stored.measureLoad(query.Name)
-		})
-		answer.Busy = err != nil
-
-		// Without the ledger, a name that is taken there looks free, so a short pause gets no answer: the relay asks
-		// again. But a ledger that stays busy does not hold up runs that do without it.
-		misses := srv.countMisses(answer.Busy)
-		if answer.Busy && misses < mostMisses {
-			return answer, false
-		}
-	}
-	answer.NoRoom = srv.lackOfRoom(load)
-
-	srv.mu.Lock()
-	if answer.NoRoom != "" {
-		srv.recordShortage(time.Now(), answer.NoRoom)
-	}
-	inMemory := srv.state.HasProgram(query.Name)
-	isState = isState || srv.state.HasState(query.Name)
-	answer.HasState = answer.HasState || srv.state.HasRoots(query.Name)
-	answer.Refused = srv.refusals[query.Name].reason
-	srv.mu.Unlock()
-
-	srv.recordMu.Lock()
-	answer.ProcessName, answer.ProcessHost = srv.record.NameOf(query.Name, query.Process)
-	srv.recordMu.Unlock()
-
-	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
-	answer.Store, answer.Status, answer.Heap, answer.Copies = true, true, true, true
-	answer.Checkpoints = query.Checkpoints
-	outlivesHub := stored != nil && (stored.multiHub || h.cfg.Dir != "")
-	switch {
-	case query.Copy && (inLedger || inMemory) && !isState:
-		answer.Refusal = program.NameHasHome
-	case query.Copy && outlivesHub:
-		answer.Prefix, answer.Durable = h.prefix, true
-		answer.Refusal, ok = stored.checkLevel(proto.LevelCopies, "the state of copies")
-		return answer, ok
-	case query.Copy:
-		answer.Prefix = srv.prefix
-	case isState:
-		answer.Refusal = program.NameHasState
-	case !query.Durable && inLedger:
-		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
-	case !query.Durable:
-		answer.Prefix, answer.Notices = srv.prefix, true // no other hub ever sees this run
-	case inMemory:
-		answer.Refusal = "this process is durable, and its other processes are not; start all of them alike"
-	case !outlivesHub:
-		answer.Refusal = "it is to be durable, and nothing outlives this hub; give the hub a directory, peers, or a NATS with JetStream"
-	case query.Heap:
-		answer.Prefix = h.prefix
-		ok = stored.checkLevelsOfRun(&answer)
-		return answer, ok
-	default:
-		answer.Prefix = h.prefix
-	}
-	return answer, true
-}
-
-// countMisses records whether the ledger was too busy for a query, and returns for how many in a row it was.
-func (srv *programServer) countMisses(missed bool) int {
-	// After a long time without queries, the ledger may have recovered unnoticed.
-	if !missed || time.Since(srv.missedAt) > mostMisses*ledgerWait {
-		srv.misses = 0
-	}
-	if missed {
-		srv.misses, srv.missedAt = srv.misses+1, time.Now()
-	}
-	return srv.misses
-}
-
-// checkLevelsOfRun adds to an answer what the cluster's level denies a durable run with a heap, and reports
-// whether that is decided.
-func (srv *ledgerServer) checkLevelsOfRun(answer *proto.ProgramAnswer) (decided bool) {
-	if answer.Refusal, decided = srv.checkLevel(proto.LevelHeap, "a durable run of this build"); answer.Refusal != "" {
-		answer.Refusal += "; a run that is not durable works now"
-	} else if decided && answer.Checkpoints {
-		answer.NoCheckpoints, decided = srv.checkLevel(proto.LevelCheckpoints, "in a durable run it")
-	}
-
-	// A run without notices loses nothing that its user could see, so the answer does not wait for this level.
-	answer.Notices = proto.Level(srv.appliedLevel.Load()) >= proto.LevelDeploys
-	return decided
 }
 
 func (srv *programServer) handleEntry(entry []byte) {

@@ -95,6 +95,16 @@ func (x *wovenProgram) emitOutputs(c *call) {
 	}
 }
 
+// reportProgram calls Config.ProgramChanged if the object is a program's.
+func (s *State) reportProgram(o *object, exists bool) {
+	if o.kind != proto.KindProgram || s.cfg.ProgramChanged == nil {
+		return
+	}
+	if name, ok := strings.CutPrefix(o.name, proto.ProgramPrefix); ok {
+		s.cfg.ProgramChanged(name, exists)
+	}
+}
+
 // HasProgram reports whether a program of this name runs with a home, or has members that wait for its home.
 func (s *State) HasProgram(name string) bool {
 	_, x := s.program(name)

@@ -68,6 +68,10 @@ type Config struct {
 	// A new writer gets the current set from Workers. It may be nil.
 	WorkerChanged func(of machine.Session, works bool)
 
+	// ProgramChanged is called at every replica when the object of a woven program appears or disappears, also
+	// in Restore. It may be nil.
+	ProgramChanged func(name string, exists bool)
+
 	// Engine stores the tables of objects, and the entries of maps beyond MapMemory bytes. If it is
 	// nil, everything is in memory. Replicas may differ in both.
 	Engine    table.Engine
@@ -209,6 +213,10 @@ func (s *State) reset() {
 	if s.activeSnapshot != nil {
 		s.activeSnapshot.stop()
 	}
+	for _, o := range s.names {
+		s.reportProgram(o, false)
+	}
+
 	*s = State{cfg: s.cfg, epoch: s.epoch,
 		sessions: map[machine.Session]*session{}, names: map[string]*object{}, timed: map[*object]struct{}{}, workers: map[machine.Session]bool{}}
 	s.pool, s.tables = table.NewPool(s.cfg.Engine), map[*object]*table.Map{}
@@ -526,6 +534,7 @@ func (c *call) destroyObject() {
 func (s *State) removeObject(o *object) {
 	if s.names[o.name] == o {
 		s.census.remove(o)
+		s.reportProgram(o, false)
 	}
 	if s.transactions == o {
 		s.transactions = nil

@@ -27,6 +27,7 @@ func (s *State) addObject(o *object) {
 	if x, ok := o.stateMachine.(*wovenProgram); ok {
 		x.bind(s, o)
 	}
+	s.reportProgram(o, true)
 	s.census.counts[o.kind]++
 	s.census.consider(o)
 }

@@ -238,7 +238,7 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	first.asksForCheckpoints = true
 	place, err := askHub(ctx, p.hub, &first, 0)
 	slow.Stop()
-	for err == nil && place.Busy && cfg.NeedsState { // the hub has paused before such an answer
+	for err == nil && place.Busy && cfg.NeedsState { // a hub of an earlier release has paused before such an answer
 		place, err = askHub(ctx, p.hub, cfg, 0)
 	}
 	if err != nil {
@@ -321,7 +321,7 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 			return place, err
 		case <-time.After(queryEvery):
 		case <-ctx.Done():
-			return place, fmt.Errorf("no hub of the cluster %q answers at %s (is it too old to run programs?): %w",
+			return place, fmt.Errorf("no hub of the cluster %q answers at %s (is it too old to run programs, or does its disk stall?): %w",
 				cfg.Cluster, address.Redact(cfg.Hub), context.Cause(ctx))
 		}
 	}
