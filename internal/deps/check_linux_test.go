@@ -29,8 +29,10 @@ func newCheckedTree(t *testing.T) *checkedTree {
 		t.Fatal(err)
 	}
 
-	// The command after false is reached only if a failing command does not end its step.
 	var standIns strings.Builder
+	standIns.WriteString("chrt() { true; }\n") // at the lowest priority, steps would wait for all other tests
+
+	// The command after false is reached only if a failing command does not end its step.
 	for _, match := range regexp.MustCompile(`(?m)^step_(\w+)\(\)`).FindAllSubmatch(source, -1) {
 		c.steps = append(c.steps, string(match[1]))
 		standIns.WriteString(string(match[0]) + ` { echo "$step" >>"$cache/ran"; if [ "$step" = "$FAILING" ]; then false; fi; true; }` + "\n")
@@ -151,8 +153,9 @@ func TestCheck_FailsWithAnyStep(t *testing.T) {
 	c.check("")
 	c.write("internal/console/page.ts", "one")
 
-	// The check starts these in three ways: in the background, among the due ones, and with the time that is left.
-	for _, step := range []string{"lint", "console", "console", "race"} {
+	// The check starts these in three ways: among the due ones, in the background, and with the time that is left.
+	// The console comes twice, since a step that has failed stays due.
+	for _, step := range []string{"console", "console", "lint", "race"} {
 		if _, output := c.check(step); !regexp.MustCompile(`FAILED after \d+ s: ` + step + `;`).MatchString(output) {
 			t.Errorf("the verdict does not name the step %s:\n%s", step, output)
 		}
