@@ -132,9 +132,9 @@ func TestCheck_ChoosesItsStepsByTheChange(t *testing.T) {
 	c := newCheckedTree(t)
 	c.expectAllSteps("on a new machine")
 
-	c.write("docs/page.md", "one")
+	c.write("README.md", "one")
 	first := c.expectDue("after a change of a page")
-	c.write("docs/page.md", "two")
+	c.write("README.md", "two")
 	if second := c.expectDue("after another change of a page"); first == "" || second == "" || first == second {
 		t.Errorf("the deferred steps do not take turns: %q, then %q", first, second)
 	}
