@@ -66,7 +66,8 @@ type ledgerServer struct {
 	quit        chan struct{}
 	wg          sync.WaitGroup
 
-	programNames sync.Map // its keys are the names of the state's programs, which can so be read while the ledger is busy
+	// programNames has a key for each program in the state. Unlike the state, it can be read while the ledger is busy.
+	programNames sync.Map
 
 	workersMu sync.Mutex
 	workers   map[machine.Session]bool // sessions that work for executors

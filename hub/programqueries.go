@@ -2,9 +2,9 @@ package hub
 
 // This file tells the relays of woven programs where their runs are kept.
 //
-// A name belongs either to the ledger or to this hub's memory. So the answer about a name that the ledger has waits for
-// the ledger, however long that is busy. All other names are answered without it, and in a queue of their own, so that
-// a slow disk does not hold up the runs that do without the ledger.
+// The ledger keeps durable runs and states, and this hub's memory keeps the others. A name must not be used in both. So
+// a query about a name in the ledger waits for the ledger, however long that is busy. It waits in a separate queue, so
+// that a slow disk does not hold up the runs in memory.
 
 import (
 	"encoding/json"

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"testing"
 
@@ -245,5 +246,18 @@ func TestProgram_DeferredCommitsArriveInOrderAndInTime(t *testing.T) {
 		if !bytes.Equal(ofWriter.AppendBinary(nil), ofStandby.AppendBinary(nil)) {
 			t.Fatal("the replicas differ")
 		}
+	}
+}
+
+// The hub learns the names of programs also from a snapshot, and forgets them when the state is replaced.
+func TestProgram_RestoreReportsNames(t *testing.T) {
+	names := map[string]bool{}
+	s := &world{State: New(Config{ProgramChanged: func(name string, exists bool) { names[name] = exists }})}
+
+	if err := s.Restore(newProgramWorld(t, 1).Snapshot()); err != nil || !maps.Equal(names, map[string]bool{"p": true}) {
+		t.Errorf("after a snapshot with the program p, the names are %v: %v", names, err)
+	}
+	if err := s.Restore(newWorld().Snapshot()); err != nil || !maps.Equal(names, map[string]bool{"p": false}) {
+		t.Errorf("after a snapshot without programs, the names are %v: %v", names, err)
 	}
 }

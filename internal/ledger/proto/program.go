@@ -72,7 +72,7 @@ type ProgramAnswer struct {
 	// NoRoom is why the processes of a durable run must send nothing for now. It is unknown if the ledger was Busy.
 	NoRoom string `json:"noRoom,omitempty"`
 
-	// Busy says that the hub has answered without its ledger. Only hubs before 0.4.0 do that for a name in the ledger.
+	// Busy says that the hub could not look the name up in its ledger. Only hubs before 0.4.0 set it; later ones wait.
 	Busy bool `json:"busy,omitempty"`
 
 	// Of ProgramQuery.Process, if the hub has had a report of it.

@@ -232,7 +232,7 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	}
 
 	slow := time.AfterFunc(quietWait, func() {
-		cfg.Notify(fmt.Sprintf("the server at %s has no hub of the cluster %q yet, trying for %v", p.hubName, cfg.Cluster, cfg.ConnectTimeout))
+		cfg.Notify(fmt.Sprintf("the server at %s has no hub of the cluster %q yet, or its ledger is busy; trying for %v", p.hubName, cfg.Cluster, cfg.ConnectTimeout))
 	})
 	first := *cfg
 	first.asksForCheckpoints = true
