@@ -43,14 +43,15 @@ func (o *object) verifyRange(low, high uintptr) {
 // requireBarrier ends the program unless a barrier announces the change of a byte, now or soon. It
 // keeps the lock while it waits.
 func (o *object) requireBarrier(offset uintptr) {
-	if runtime.DGSteps && runtime.DGUnmarked(unsafe.Add(o.address, offset), 1, false) == (runtime.DGMask{}) {
-		return // an open step has it
-	}
-
 	// A small write marks only the card on which it begins.
-	card := runtime.DGCard(unsafe.Add(o.address, offset))
-	before := runtime.DGCard(unsafe.Add(o.address, offset-min(offset, runtime.DGSmallWrite)))
+	p := unsafe.Add(o.address, offset)
+	card, before := runtime.DGCard(p), runtime.DGCard(unsafe.Add(o.address, offset-min(offset, runtime.DGSmallWrite)))
 	for since := runtime.DGNow(); !runtime.DGIsHot(card) && !runtime.DGIsHot(before); runtime.Gosched() {
+		// With steps, a barrier marks the bytes and heats no card. A copy that began while its object was private
+		// marks them only afterwards, so the mark too may come during this wait.
+		if runtime.DGSteps && runtime.DGUnmarked(p, 1, false) == (runtime.DGMask{}) {
+			return
+		}
 		if runtime.DGNow()-since > barrierPatience {
 			end(protocol.ExitFinding, "distgear: "+o.describe(offset)+" has changed, and no write barrier saw it in "+describeProcess(self)+"\n")
 		}
