@@ -18,18 +18,27 @@ type Copies struct {
 	Join               string
 	Unlocked           string // "allow" or empty
 
+	Active   string   // "one", "all", or empty, which means all
+	Shutdown string   // "own", "shared", or empty, which means own with one active copy and shared otherwise
+	Settings []string // the fields that follow the deployment
+	Accept   []string // the findings of `distgear check` that the user accepts
+
 	// These say how the build differs from the stored state. An entry of the last is old=new.
 	Dropped, Added, Renamed []string
 }
 
-var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "dropped", "added", "renamed"}
+var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "accept", "dropped", "added", "renamed"}
+
+// AreMeant reports whether the program is to run as copies. With one active copy it needs no roots: a chat may keep
+// nothing but its connections.
+func (c Copies) AreMeant() bool { return len(c.Roots) > 0 || c.Active == "one" }
 
 // read sets one of keysOfCopies.
 func (c *Copies) read(key string, value *yaml.Node) error {
 	if key == "renamed" {
 		value = flattenPairs(value)
 	}
-	text, err := readValue(value, key != "join" && key != "unlocked")
+	text, err := readValue(value, !slices.Contains([]string{"join", "unlocked", "active", "shutdown"}, key))
 	if err != nil {
 		return err
 	}
@@ -49,12 +58,29 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 		c.Renamed, err = parseRenamings(text)
 	case "join":
 		c.Join = text
-	default:
-		if c.Unlocked = strings.ToLower(text); c.Unlocked != "allow" && text != "" {
-			return fmt.Errorf("want allow, not %.40q", text)
+	case "settings":
+		c.Settings = SplitList(text)
+	case "accept":
+		c.Accept = SplitList(text)
+	case "active":
+		if text == "1" {
+			text = "one"
 		}
+		c.Active, err = parseChoice(text, "one", "all")
+	case "shutdown":
+		c.Shutdown, err = parseChoice(text, "own", "shared")
+	default:
+		c.Unlocked, err = parseChoice(text, "allow")
 	}
 	return err
+}
+
+// parseChoice returns one of some words in lower case, or "" for an empty text.
+func parseChoice(text string, words ...string) (string, error) {
+	if word := strings.ToLower(text); word == "" || slices.Contains(words, word) {
+		return word, nil
+	}
+	return "", fmt.Errorf("want %s, not %.40q", strings.Join(words, " or "), text)
 }
 
 // flattenPairs turns a mapping, or a list with mappings, into a list of texts "key=value".

@@ -19,7 +19,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local, Patience: p.settings.Patience,
 		}
 		a.warnOfSettings(c.Context(), p.goArgs, p.rest)
-		if !p.hasRoots() {
+		if !p.hasCopies() {
 			if err := a.configureSurvival(builder, &p.settings, &config); err != nil {
 				return err
 			}

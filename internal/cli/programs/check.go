@@ -53,7 +53,7 @@ func (a *app) checkCmd() *cobra.Command {
 				Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest, Home: s.Home, Spread: s.Spread,
 				Repeat: s.Repeat, SurvivalOff: whySurvivalIsOff(s.Survive, tools), SurviveAlways: s.Survive == settings.SurviveAlways,
 			}
-			if given := s.Copies; asCopies || len(given.Roots) > 0 {
+			if given := s.Copies; asCopies || given.AreMeant() {
 				options.Copies = &check.Copies{Roots: given.Roots, Own: given.Own, Shared: given.Shared, Join: given.Join, Unlocked: given.Unlocked != ""}
 			}
 

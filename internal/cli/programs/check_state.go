@@ -44,7 +44,7 @@ func wantsComparison(c *cobra.Command, s *settings.Settings) (bool, error) {
 		return false, refuseFlagsOfHub(c)
 	case s.Hub == "":
 		return false, usageErrorf(c, "-hub is empty: give an address, such as nats://host:4222")
-	case len(s.Copies.Roots) == 0:
+	case !s.Copies.AreMeant():
 		return false, usageErrorf(c, "-hub compares a build with the state of its copies, and %s names no roots", distgear.ConfigFile)
 	}
 	return true, nil

@@ -31,7 +31,7 @@ const versionWithCopies = distgear.Version + "+copies"
 // A copyLauncher is launch.RunCopies or launch.RunCopy.
 type copyLauncher func(context.Context, launch.Options, launch.Sharing) (int, error)
 
-func (p *programCall) hasRoots() bool { return len(p.settings.Copies.Roots) > 0 }
+func (p *programCall) hasCopies() bool { return p.settings.Copies.AreMeant() }
 
 // refuseFlagsOfHome refuses the flags that mean nothing for copies.
 func refuseFlagsOfHome(c *cobra.Command) error {
@@ -49,7 +49,7 @@ func refuseFlagsOfHome(c *cobra.Command) error {
 
 func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, targets []string, options launch.Options) (err error) {
 	switch {
-	case !p.hasRoots():
+	case !p.hasCopies():
 		return usageErrorf(c, "-copies needs to know what they share: add a line such as `roots: main.main.srv` to %s", distgear.ConfigFile)
 	case p.copies < 1 || p.copies > maxProcesses:
 		return usageErrorf(c, "-copies is %d: want 1 to %d", p.copies, maxProcesses)
@@ -87,7 +87,7 @@ func (a *app) configureCopies(c *cobra.Command, dir string, config *bundle.Confi
 		_, _ = fmt.Fprintf(a.Errs, "distgear: the built file ignores hub in %s: without DISTGEAR_HUB it runs alone, and shares nothing\n", distgear.ConfigFile)
 	}
 	config.Version, config.Copies = versionWithCopies, &bundle.Copies{Sharing: bundle.Sharing(s.Copies), State: s.State, Lease: s.Lease}
-	config.Patience = s.Patience
+	config.Patience, config.Grace = s.Patience, s.Grace
 	return err
 }
 
@@ -96,7 +96,7 @@ func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *setting
 	// The compiled code knows only the roots of its build, whatever a file in the working directory says now.
 	s.Copies = settings.Copies(built.Copies.Sharing)
 	s.State, s.Lease = cmp.Or(s.State, built.Copies.State), cmp.Or(s.Lease, built.Copies.Lease)
-	options.Env = append(options.Env, nameState(s, built.Name))
+	options.Env, options.Grace = append(options.Env, nameState(s, built.Name)), cmp.Or(s.Grace, built.Grace)
 
 	hubOfFile := s.Hub
 	if s.Hub = os.Getenv("DISTGEAR_HUB"); s.Hub != "" {

@@ -29,7 +29,7 @@ func (a *app) checkBuildWithoutRoots(name string, s *settings.Settings) error {
 		return command.Errorf(command.NeverRan, "DISTGEAR_STATE is set, but %s was built without roots, so it would share and store nothing: %s, or unset DISTGEAR_STATE", name, advice)
 	}
 
-	if file, _ := settings.OfFile(distgear.ConfigFile); len(s.Copies.Roots) > 0 || file.State != "" {
+	if file, _ := settings.OfFile(distgear.ConfigFile); s.Copies.AreMeant() || file.State != "" {
 		a.warnf("%s is for copies, but %s was built without roots, so it shares no state: %s", distgear.ConfigFile, name, advice)
 	}
 	return nil

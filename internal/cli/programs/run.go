@@ -55,7 +55,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 
 	a.warnOfSettings(ctx, p.goArgs, targets)
 	a.warnOfIdleState(&p.settings)
-	if p.hasRoots() || c.Flags().Changed("copies") {
+	if p.hasCopies() || c.Flags().Changed("copies") {
 		return a.runCopies(c, builder, p, run, targets, options)
 	}
 

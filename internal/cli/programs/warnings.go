@@ -33,7 +33,7 @@ func (a *app) warnOfSettings(ctx context.Context, args goArgs, targets []string)
 // warnOfIdleState is for `distgear run`. It refuses nothing: a shell that is set up for one server runs other programs too.
 func (a *app) warnOfIdleState(s *settings.Settings) {
 	switch isNamed := variableOfState() == "DISTGEAR_STATE"; {
-	case isNamed && len(s.Copies.Roots) == 0:
+	case isNamed && !s.Copies.AreMeant():
 		a.warnf("DISTGEAR_STATE has no effect: %s names no roots", distgear.ConfigFile)
 	case isNamed && s.Hub == "":
 		a.warnf("DISTGEAR_STATE has no effect: without a hub, the state ends with this command")
@@ -48,9 +48,10 @@ func idleKeys(s *settings.Settings) []string {
 	isSet := map[string]bool{
 		"own": len(c.Own) > 0, "shared": len(c.Shared) > 0, "join": c.Join != "", "unlocked": c.Unlocked != "", "state": s.State != "",
 		"lease": s.Lease != 0, "dropped": len(c.Dropped) > 0, "added": len(c.Added) > 0, "renamed": len(c.Renamed) > 0,
+		"active": c.Active != "", "shutdown": c.Shutdown != "", "settings": len(c.Settings) > 0, "accept": len(c.Accept) > 0,
 	}
 	format := "%s has %s but no roots, so this program has no copies and shares no state: add roots, which `distgear check -as-copies` suggests"
-	if len(c.Roots) > 0 {
+	if c.AreMeant() {
 		isSet = map[string]bool{
 			"home": len(s.Home) > 0, "spread": len(s.Spread) > 0, "paged": len(s.Paged) > 0, "local": len(s.Local) > 0,
 			"repeat": len(s.Repeat) > 0, "survive": s.Survive != "",
@@ -99,7 +100,7 @@ func unreadFiles(ctx context.Context, args goArgs, targets []string) (warnings [
 			seen[dir] = true
 			file := filepath.Join(dir, distgear.ConfigFile)
 			if info, err := os.Stat(file); err == nil && !os.SameFile(info, read) {
-				if s, _ := settings.OfFile(file); len(s.Copies.Roots) > 0 {
+				if s, _ := settings.OfFile(file); s.Copies.AreMeant() {
 					warnings = append(warnings, fmt.Sprintf("%s names roots and is not read, so this program does not share them: run the command in %s", file, dir))
 				} else if dir == folder {
 					warnings = append(warnings, fmt.Sprintf("%s is not read: for its settings, run the command in %s", file, dir))

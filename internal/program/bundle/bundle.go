@@ -67,6 +67,11 @@ type Sharing struct {
 	Roots, Own, Shared []string
 	Join, Unlocked     string
 
+	Active   string   `json:",omitempty"`
+	Shutdown string   `json:",omitempty"`
+	Settings []string `json:",omitempty"`
+	Accept   []string `json:"-"`
+
 	Dropped, Added, Renamed []string
 }
 

@@ -15,17 +15,36 @@ type Sharing struct {
 	Roots, Own, Shared []string
 	Join, Unlocked     string
 
+	Active, Shutdown string // as in distgear.yaml
+	Settings, Accept []string
+
 	Dropped, Added, Renamed []string
+}
+
+// HasOneActive reports whether one copy serves while the others stand by.
+func (s Sharing) HasOneActive() bool { return s.Active == protocol.ActiveOne }
+
+// OwnsShutdown reports whether the shutdown code of a copy leaves the state alone.
+func (s Sharing) OwnsShutdown() bool {
+	return s.Shutdown == protocol.ShutdownOwn || s.Shutdown == "" && s.HasOneActive()
 }
 
 // Environment returns the variables that make a woven process a copy.
 func (s Sharing) Environment() []string {
+	shutdown := ""
+	if s.OwnsShutdown() {
+		shutdown = protocol.ShutdownOwn
+	}
+
 	return []string{
 		protocol.EnvRoots + "=" + strings.Join(s.Roots, ","),
 		protocol.EnvOwn + "=" + strings.Join(s.Own, ","),
 		protocol.EnvShared + "=" + strings.Join(s.Shared, ","),
 		protocol.EnvJoin + "=" + s.Join,
 		protocol.EnvUnlocked + "=" + s.Unlocked,
+		protocol.EnvActive + "=" + s.Active,
+		protocol.EnvShutdown + "=" + shutdown,
+		protocol.EnvSettings + "=" + strings.Join(s.Settings, ","),
 		protocol.EnvDropped + "=" + strings.Join(s.Dropped, ","),
 		protocol.EnvAdded + "=" + strings.Join(s.Added, ","),
 		protocol.EnvRenamed + "=" + strings.Join(s.Renamed, ","),

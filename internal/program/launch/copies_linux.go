@@ -32,6 +32,7 @@ func RunCopy(ctx context.Context, o Options, sharing Sharing) (exit int, err err
 
 func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (exit int, err error) {
 	o.Lease = max(cmp.Or(o.Lease, DefaultLease), time.Millisecond)
+	o.Grace = cmp.Or(o.Grace, DefaultGrace)
 	if o.Env == nil {
 		o.Env = os.Environ()
 	}

@@ -29,6 +29,12 @@ func (r *Reader) Root() Root {
 	return Root{Path: r.Text(), Object: r.Object(), IsVariable: r.Bool(), Fields: r.Bytes()}
 }
 
+// The values of EnvActive and EnvShutdown that change something.
+const (
+	ActiveOne   = "one"
+	ShutdownOwn = "own"
+)
+
 // The environment variables of a copy. Lists are separated by commas.
 const (
 	// EnvRoots makes a process a copy. It lists the roots, as the compiled code names them to the runtime.
@@ -47,6 +53,16 @@ const (
 
 	// EnvUnlocked is "allow" if a copy may change its roots without a shared lock.
 	EnvUnlocked = "DISTGEAR_WOVEN_UNLOCKED"
+
+	// EnvActive is ActiveOne if one copy serves while the others stand by. That also makes a process without roots a copy.
+	EnvActive = "DISTGEAR_WOVEN_ACTIVE"
+
+	// EnvShutdown is ShutdownOwn if a copy drains at SIGTERM, and its shutdown code leaves the state alone. EnvGrace
+	// bounds that.
+	EnvShutdown = "DISTGEAR_WOVEN_SHUTDOWN"
+
+	// EnvSettings lists the fields whose values follow the deployment.
+	EnvSettings = "DISTGEAR_WOVEN_SETTINGS"
 
 	// EnvDropped, EnvAdded and EnvRenamed list the types and fields in which this build may differ from the
 	// stored state. An entry of the last is the old name, "=", and the new one.

@@ -119,6 +119,11 @@ const (
 	// nor keeps it, and drops it if that process is gone. It is in the one order, but is no commit, and leaves an
 	// idle process idle. Only a run with ModeNotices may send it.
 	Notice
+
+	// Retire follows the last commit of a copy whose shutdown code is about to change the state. The hub frees the
+	// copy's tokens and passes its turn on, as after a loss. The copy gets no more changes, and may only fetch what it
+	// lacks of large maps and arrays.
+	Retire
 )
 
 // Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.

@@ -27,6 +27,9 @@ var (
 	// DGIsCopy is set before any package is initialised.
 	DGIsCopy bool
 
+	// DGHasOneActive is set likewise, in a copy that shares the state with no other while it serves.
+	DGHasOneActive bool
+
 	// DGAwaitsJoin is set in a copy until it shares its roots with the others.
 	DGAwaitsJoin atomic.Bool
 )

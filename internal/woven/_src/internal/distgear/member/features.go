@@ -24,7 +24,8 @@ func agreeOnFeatures(fd int32) {
 	runtime.DGUseLink(fd)
 	lazyArrays.open()
 	runFeatures = runtime.DGOwnFeatures()
-	runtime.DGIsCopy = runtime.DGSetting(protocol.EnvRoots) != ""
+	runtime.DGHasOneActive = runtime.DGSetting(protocol.EnvActive) == protocol.ActiveOne
+	runtime.DGIsCopy = runtime.DGSetting(protocol.EnvRoots) != "" || runtime.DGHasOneActive
 	if runtime.DGIsCopy {
 		return // copies come and go, so there is no set of machines to agree
 	}
