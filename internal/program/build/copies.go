@@ -27,7 +27,7 @@ func (b *Builder) ExecutableOfCopies(ctx context.Context, targets []string, name
 
 // NamesOf returns the names in the settings that a build must find in the source.
 func NamesOf(s settings.Copies) roots.Names {
-	return roots.Names{Roots: s.Roots, Fields: slices.Concat(s.Own, s.Shared), Join: s.Join}
+	return roots.Names{Roots: s.Roots, Fields: slices.Concat(s.Own, s.Shared), Settings: s.Settings, Join: s.Join}
 }
 
 // withRoots returns a Builder for woven builds in whose source the roots are marked. It ends with b.
@@ -35,7 +35,7 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 	if hasVersion(targets) || b.flag("overlay") != "" || b.flag("cover") != "" {
 		return nil, errors.New("a program with roots is built from its source as it is: without @version, -overlay and -cover")
 	}
-	packages, err := b.listPackages(ctx, targets)
+	packages, modules, err := b.listPackages(ctx, targets)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,10 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 	if err != nil {
 		return nil, err
 	}
-	overlay, err := b.writeMarked(ctx, files)
+	if files, err = b.leaveModuleCache(ctx, files, modules); err != nil {
+		return nil, err
+	}
+	overlay, err := b.writeMarked(files)
 	if err != nil {
 		return nil, err
 	}
@@ -64,44 +67,40 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 	return &marking, nil
 }
 
-func (b *Builder) listPackages(ctx context.Context, targets []string) (packages []roots.Package, err error) {
+// listPackages also returns the module of each package, by the package's folder.
+func (b *Builder) listPackages(ctx context.Context, targets []string) (packages []roots.Package, modules map[string]*module, err error) {
 	var output bytes.Buffer
-	list := b.command(ctx, Plain, slices.Concat([]string{"list", "-deps", "-json=ImportPath,Name,Dir,GoFiles,Standard"}, b.config.Flags, targets)...)
+	list := b.command(ctx, Plain, slices.Concat([]string{"list", "-deps", "-json=ImportPath,Name,Dir,GoFiles,CgoFiles,Standard,Module"}, b.config.Flags, targets)...)
 	list.Stdout, list.Stderr = &output, b.config.Stderr
 	if err := runGo(list); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
+	modules = map[string]*module{}
 	for decoder := json.NewDecoder(&output); decoder.More(); {
 		var p struct {
 			roots.Package
 
+			CgoFiles []string
 			Standard bool
+			Module   *module
 		}
 		if err := decoder.Decode(&p); err != nil {
-			return nil, fmt.Errorf("go list: %w", err)
+			return nil, nil, fmt.Errorf("go list: %w", err)
 		}
 		if !p.Standard {
-			packages = append(packages, p.Package)
+			p.GoFiles = append(p.GoFiles, p.CgoFiles...)
+			packages, modules[p.Dir] = append(packages, p.Package), p.Module
 		}
 	}
-	return packages, nil
+	return packages, modules, nil
 }
 
 // writeMarked returns the file for -overlay that replaces files.
-func (b *Builder) writeMarked(ctx context.Context, files map[string][]byte) (string, error) {
-	moduleCache, err := b.command(ctx, Plain, "env", "GOMODCACHE").Output()
-	if err != nil {
-		return "", fmt.Errorf("go env: %w", err)
-	}
-
+func (b *Builder) writeMarked(files map[string][]byte) (string, error) {
 	replacements := map[string]string{}
 	for path, text := range files {
-		if strings.HasPrefix(path, strings.TrimSpace(string(moduleCache))+"/") {
-			return "", fmt.Errorf("a root or the join lies in %s, and Go lets no build change its module cache; "+
-				"name a variable of your own module, or run `go mod vendor`", path)
-		}
-		replacements[path] = filepath.Join(b.work.Name(), "marked"+strconv.Itoa(len(replacements))+".go")
+		replacements[path] = filepath.Join(b.work.Name(), "marked"+strconv.Itoa(len(replacements))+filepath.Ext(path))
 		if err := os.WriteFile(replacements[path], text, 0o600); err != nil {
 			return "", err
 		}

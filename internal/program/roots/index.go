@@ -15,9 +15,17 @@ import (
 )
 
 type index struct {
-	positions              *token.FileSet
-	files                  map[string]source
-	roots, fields, moments []*declaration
+	positions                       *token.FileSet
+	files                           map[string]source
+	roots, fields, moments, returns []*declaration
+	assignments                     []assignment
+}
+
+// An assignment gives the result of a call to a variable, or to a part of one.
+type assignment struct {
+	at       token.Pos
+	callee   string    // without its package or receiver
+	variable [2]string // its long name if it is local, and if it is not
 }
 
 type source struct {
@@ -42,7 +50,7 @@ func (p *Package) declare(name string, mark marker) *declaration {
 func (p *Package) mayBeMeant(names Names) bool {
 	file, _, _ := strings.Cut(names.Join, ":")
 	return p.Name == "main" || slices.Contains(p.GoFiles, filepath.Base(file)) ||
-		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, []string{names.Join}), func(name string) bool {
+		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, names.Settings, []string{names.Join, names.joinsAfter()}), func(name string) bool {
 			return strings.HasPrefix(name, p.Name+".") || strings.Contains(name, filepath.Base(p.ImportPath)+".")
 		})
 }
@@ -124,6 +132,9 @@ func (x *index) addFunction(p *Package, f *ast.FuncDecl) {
 	}
 
 	x.moments = append(x.moments, p.declare(name, joinAt(f.Body.Lbrace+1)))
+	x.returns = append(x.returns, p.declare(name, func(string) []insertion {
+		return []insertion{{f.Body.Lbrace + 1, "defer dgruntime.DGJoinAfter()(); "}}
+	}))
 	if f.Type.Results.NumFields() > 0 {
 		x.roots = append(x.roots, p.declare(name, func(root string) []insertion { return markResult(root, f) }))
 	}
@@ -135,8 +146,36 @@ func (x *index) addFunction(p *Package, f *ast.FuncDecl) {
 			x.addStatements(p, name, block.List)
 		case *ast.CaseClause:
 			x.addStatements(p, name, block.Body)
+		case *ast.AssignStmt:
+			x.addAssignment(p, name, block)
 		}
 	}
+}
+
+func (x *index) addAssignment(p *Package, function string, statement *ast.AssignStmt) {
+	if call, isCall := statement.Rhs[0].(*ast.CallExpr); isCall {
+		for _, target := range statement.Lhs {
+			variable := strings.FieldsFunc(types.ExprString(target), func(r rune) bool { return strings.ContainsRune("*(.[)", r) })[0]
+			names := [2]string{p.ImportPath + "." + function + "." + variable, p.ImportPath + "." + variable}
+			x.assignments = append(x.assignments, assignment{statement.Pos(), baseName(call.Fun), names})
+		}
+	}
+}
+
+// refuseLateAssignments reports the statements that give a root the result of the function behind which the copy joins.
+// Each start of a copy would set the state back there.
+func (x *index) refuseLateAssignments(function string, roots []string) (faults []error) {
+	for _, name := range roots {
+		root, _ := find(name, x.roots) // Mark reports its faults
+		for _, a := range x.assignments {
+			if root != nil && strings.HasSuffix(function, "."+a.callee) && slices.Contains(a.variable[:], root.long) {
+				position := x.positions.Position(a.at)
+				faults = append(faults, fmt.Errorf("join: %s:%d assigns to the root %s when %s has returned; name the next statement instead, by its file and line",
+					filepath.Base(position.Filename), position.Line, name, function))
+			}
+		}
+	}
+	return faults
 }
 
 func (x *index) addStatements(p *Package, function string, statements []ast.Stmt) {

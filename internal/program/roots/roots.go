@@ -27,9 +27,18 @@ type Package struct {
 
 // Names are the user's. Each begins with the name of a package, or with the end of its import path.
 type Names struct {
-	Roots  []string
-	Fields []string // those that are listed as own or shared
-	Join   string   // a function, or a file and a line; empty means none
+	Roots    []string
+	Fields   []string // those that are listed as own or shared
+	Settings []string // fields and variables
+	Join     string   // a function, "after" and a function, or a file and a line; empty means none
+}
+
+// joinsAfter returns the function at whose return the copy joins, or "".
+func (n Names) joinsAfter() string {
+	if words := strings.Fields(n.Join); len(words) == 2 && words[0] == "after" {
+		return words[1]
+	}
+	return ""
 }
 
 // An insertion is text for a position.
@@ -59,19 +68,29 @@ func Mark(packages []Package, names Names) (map[string][]byte, error) {
 			marked[d], insertions = true, append(insertions, d.mark(name)...)
 		}
 	}
+	markFields := func(key string, fields []string) {
+		for _, name := range fields {
+			// A path from a root depends on what its interfaces hold, so the copy checks that when it joins.
+			if !slices.ContainsFunc(names.Roots, func(root string) bool { return strings.HasPrefix(name+".", root+".") }) {
+				mark(key, name, x.fields)
+			}
+		}
+	}
 
+	// The join is deferred first, and so follows the deferred call that notes the function's result as a root.
+	after := names.joinsAfter()
+	if after != "" {
+		mark("join", after, x.returns)
+		faults = append(faults, x.refuseLateAssignments(after, names.Roots)...)
+	}
 	for _, name := range names.Roots {
 		mark("roots", name, x.roots)
 	}
-	if names.Join != "" {
+	if names.Join != "" && after == "" {
 		mark("join", names.Join, x.moments)
 	}
-	for _, name := range names.Fields {
-		// A path from a root depends on what its interfaces hold, so the copy checks that when it joins.
-		if !slices.ContainsFunc(names.Roots, func(root string) bool { return strings.HasPrefix(name, root+".") }) {
-			mark("own or shared", name, x.fields)
-		}
-	}
+	markFields("own or shared", names.Fields)
+	markFields("settings", names.Settings)
 
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)

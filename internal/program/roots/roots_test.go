@@ -46,6 +46,7 @@ func TestMark(t *testing.T) {
 		`("main.blank", &dgResult_, true)`:                             root("main.blank"),
 		`var queue chan int; dgruntime`:                                root("main.server.run.queue"),
 		`run() {dgruntime.DGJoinHere()`:                                {Join: "main.server.run"},
+		`{defer dgruntime.DGJoinAfter()(); defer dgruntime.DGNoteRoot`: {Roots: []string{"main.one"}, Settings: []string{"main.one", "main.other"}, Join: "after main.one"},
 		`DGJoinHere(); serve(srv)`:                                     {Join: "main.go:13"},
 	} {
 		text, err := mark(t, names)
@@ -63,6 +64,15 @@ func TestMark_ListsAllFaults(t *testing.T) {
 		Roots: []string{"srv", "main.stroe", "main.limit", "main.one", "shop.one"}, Fields: []string{"main.server.adr"}, Join: "main.go:14",
 	})
 	for _, want := range []string{"are main.main.srv,", "are main.store,", `"main.limit" matches nothing`, "shop.one is there twice", "are main.server.addr,", "join: "} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q in %v", want, err)
+		}
+	}
+}
+
+func TestMark_RefusesAJoinBeforeTheAssignmentOfARoot(t *testing.T) {
+	_, err := mark(t, Names{Roots: []string{"main.main.srv"}, Settings: []string{"main.server.adr"}, Join: "after main.two"})
+	for _, want := range []string{"main.go:12 assigns to the root main.main.srv", `settings: "main.server.adr" matches nothing`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q in %v", want, err)
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-// The remedies for cgo and for a root in the module cache are a variable and a command of Go.
+// The remedy for cgo is a variable of Go. A root in the module cache needs none.
 func TestAdvice_ForTheGoCommand(t *testing.T) {
 	const (
 		tallyMod    = "module example.com/tally\ngo 1.25\n"
@@ -81,13 +81,6 @@ func init() { scenes["tally"] = scene{answer: func(_, _ string) any { return tal
 	if slices.ContainsFunc(checkScenes(t, dir), usesCgo) {
 		t.Error("the finding about cgo has stayed")
 	}
-
-	refusal := refusalOfBuild(t, dir)
-	command := regexp.MustCompile("run `go (.+)`").FindStringSubmatch(refusal)
-	if command == nil {
-		t.Fatalf("no command in: %s", refusal)
-	}
-	runGo(strings.Fields(command[1])...)
 
 	tr := &trial{adviceCase: adviceCase{scene: "tally"}, keys: parseKeys("roots: tally.Hits"), hub: copiedServer{}.withNewState(t)}
 	tr.playScript(t, buildCopies(t, dir), countsTogether)

@@ -110,6 +110,17 @@ func (t *Type) isStore() bool {
 		t.leadsTo(func(t *Type) bool { return t.Kind == Map || t.Kind == Slice && t.Elem.Name != "uint8" || t.isSyncMap() })
 }
 
+// KeepsState reports whether the type is a lock, or a struct with one among its own fields. Such a part of a struct of
+// settings is no setting, unless it is listed itself.
+func (t *Type) KeepsState() bool {
+	for _, f := range t.Fields {
+		if part := f.Type.target(); t.Origin != Library && (part.IsLock() || part.isSyncMap()) {
+			return true
+		}
+	}
+	return t.IsLock() || t.isSyncMap()
+}
+
 // isService reports whether a struct has a lock or a resource among its own fields.
 func (t *Type) isService() bool {
 	for _, f := range t.Fields {

@@ -62,8 +62,8 @@ type Root struct {
 }
 
 // Rules are the user's lists. An entry is a type and a field, "main.server.addr", or a path from a root,
-// "main.main.srv.config.addr".
-type Rules struct{ Own, Shared []string }
+// "main.main.srv.config.addr". One of Settings may also be a root.
+type Rules struct{ Own, Shared, Settings []string }
 
 // A Verdict is about one field of a struct in the spine. It holds for all values of that struct's type.
 type Verdict struct {
@@ -72,9 +72,25 @@ type Verdict struct {
 	Name   string // as Rules would list it
 	Path   string // from a root
 	Own    bool
-	Listed bool   // in Rules
+	Listed bool   // in Own or Shared of Rules
 	Reason string // what the field is, if it is own
+
+	// A setting is Own, unless the copy finds that it has generated the value.
+	Setting Setting
+
+	// Unstored is Own as it would be without Settings. That list changes no stored type, only which values are stored.
+	Unstored bool
 }
+
+// Setting says whether a field follows the deployment, and why.
+type Setting uint8
+
+// The values of a Setting.
+const (
+	NoSetting     Setting = iota
+	ListedSetting         // in Settings of Rules
+	PartOfSetting         // some listed field or root holds a struct of this type, or points to one
+)
 
 // A Plan has the verdicts for some roots.
 type Plan struct {
@@ -97,7 +113,48 @@ func Survey(roots []Root, rules Rules) *Plan {
 			p.follow(root.Type, root.Name, true)
 		}
 	}
+
+	for _, root := range roots {
+		if rules.ListsAsSetting(root.Name) {
+			p.markSettings(root.Type.target())
+		}
+	}
+	for _, v := range p.Verdicts {
+		if v.Setting == ListedSetting {
+			p.markSettings(v.Owner.Fields[v.Index].actual().target())
+		}
+	}
 	return p
+}
+
+// ListsAsSetting reports whether Settings has the name of a root or of another variable.
+func (r Rules) ListsAsSetting(variable string) bool {
+	for _, entry := range r.Settings {
+		if endsWith("/"+variable, "/"+entry) || endsWith("/"+entry, "/"+variable) {
+			return true
+		}
+	}
+	return false
+}
+
+// markSettings makes settings of the fields of a struct of the spine that a setting holds or points to.
+func (p *Plan) markSettings(t *Type) {
+	first, isSpine := p.first[t]
+	for i := 0; isSpine && i < len(t.Fields); i++ {
+		if v, inner := &p.Verdicts[first+i], t.Fields[i].actual().target(); v.Setting == NoSetting && !v.Listed && !inner.KeepsState() {
+			v.makeSetting(PartOfSetting)
+			p.markSettings(inner)
+		}
+	}
+}
+
+func (v *Verdict) makeSetting(why Setting) {
+	v.Own, v.Setting = true, why
+	if why == ListedSetting && !v.Unstored {
+		v.Reason = "listed in settings"
+	} else if !v.Unstored {
+		v.Reason = "a part of a setting"
+	}
 }
 
 // UnknownPaths returns the entries of Rules that begin with a root and name no field.
@@ -107,7 +164,7 @@ func (p *Plan) UnknownPaths(roots []Root) (unknown []string) {
 		paths[v.Path] = true
 	}
 
-	for _, entry := range append(append([]string(nil), p.rules.Own...), p.rules.Shared...) {
+	for _, entry := range append(append(append([]string(nil), p.rules.Own...), p.rules.Shared...), p.rules.Settings...) {
 		for _, root := range roots {
 			if n := len(root.Name) + 1; len(entry) >= n && entry[:n] == root.Name+"." && !paths[entry] {
 				unknown = append(unknown, entry)
@@ -132,7 +189,16 @@ func (p *Plan) Verdict(t *Type, field int) Verdict {
 		return p.Verdicts[first+field]
 	}
 	own := lists(p.rules.Own, t, field, "")
-	return Verdict{Owner: t, Index: field, Own: own, Listed: own}
+	v := Verdict{Owner: t, Index: field, Own: own, Unstored: own, Listed: own || lists(p.rules.Shared, t, field, "")}
+	if t.Name != "" {
+		v.Name = t.PackageName + "." + t.Name + "." + t.Fields[field].Name
+	}
+
+	// Only a value that the roots point to at the join has settings, so this field is not Own in all values.
+	if !v.Listed && lists(p.rules.Settings, t, field, "") {
+		v.Setting = ListedSetting
+	}
+	return v
 }
 
 // follow adds what a shared value leads to.
@@ -155,7 +221,7 @@ func (p *Plan) addStruct(t *Type, path string) {
 
 	p.ancestors[t] = true
 	for i, f := range t.Fields {
-		if !p.Verdict(t, i).Own {
+		if !p.Verdict(t, i).Unstored {
 			p.follow(f.actual(), path+"."+f.Name, false)
 		}
 	}
@@ -196,7 +262,11 @@ func (p *Plan) judge(t *Type, field int, path string) Verdict {
 	default:
 		v.Reason = reasonToOwn(t.Fields[field])
 	}
-	v.Own = v.Reason != ""
+	v.Own, v.Unstored = v.Reason != "", v.Reason != ""
+
+	if !v.Listed && lists(p.rules.Settings, t, field, path) {
+		v.makeSetting(ListedSetting)
+	}
 	return v
 }
 

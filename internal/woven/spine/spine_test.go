@@ -52,3 +52,27 @@ func TestSurvey(t *testing.T) {
 		t.Errorf("unknown paths %v", got)
 	}
 }
+
+func TestSurvey_Settings(t *testing.T) {
+	text, lock := &Type{}, Field{Name: "mu", Type: structOf(Library, "sync", "Mutex")}
+	config := structOf(Program, "main", "config",
+		Field{Name: "secret", Type: text},
+		Field{Name: "seed", Type: text},
+		Field{Name: "db", Type: structOf(Program, "main", "db", Field{Name: "password", Type: text})},
+		Field{Name: "cache", Type: of(Pointer, structOf(Program, "main", "cache", lock, Field{Name: "hits", Type: text}))})
+	server := structOf(Program, "main", "server", Field{Name: "config", Type: of(Pointer, config)}, Field{Name: "count", Type: text})
+
+	plan := Survey([]Root{{"main.srv", of(Pointer, server)}}, Rules{Settings: []string{"main.server.config"}, Shared: []string{"main.config.seed"}})
+	var own []string
+	for _, v := range plan.Verdicts {
+		if v.Own {
+			own = append(own, v.Name)
+		}
+		if v.Unstored || v.Own != (v.Setting != NoSetting) {
+			t.Errorf("%s has the verdict %+v", v.Name, v)
+		}
+	}
+	if want := []string{"main.server.config", "main.config.secret", "main.config.db", "main.db.password"}; !slices.Equal(own, want) {
+		t.Errorf("settings %v, want %v", own, want)
+	}
+}

@@ -51,6 +51,24 @@ func DGJoinHere() {
 	}
 }
 
+// dgCallsBeforeJoin counts the calls that are under way of the function behind which the copy joins.
+var dgCallsBeforeJoin atomic.Int32
+
+// DGJoinAfter begins that function, which defers the result. The outermost call joins, unless it ends in a panic or
+// in Goexit: it may then have done only half of its work.
+func DGJoinAfter() func() {
+	if !DGAwaitsJoin.Load() {
+		return func() {}
+	}
+
+	dgCallsBeforeJoin.Add(1)
+	return func() {
+		if dgCallsBeforeJoin.Add(-1) == 0 && getg()._panic == nil {
+			DGJoinHere()
+		}
+	}
+}
+
 // dgBeforeChannel precedes an operation on a channel, in a process that takes steps.
 func dgBeforeChannel(c *hchan, send, block bool) {
 	if c == nil || !getg().dg.step.open && !DGAwaitsJoin.Load() {

@@ -18,6 +18,7 @@ import (
 // object is shared: package member remembers its verdicts.
 type ownershipPlan struct {
 	plan    *spine.Plan // nil before the join
+	rules   spine.Rules
 	types   map[*abi.Type]*spine.Type
 	modules map[string]spine.Origin
 
@@ -53,12 +54,14 @@ func (o *ownershipPlan) make() {
 		noteDynamicTypes(t, p, visited)
 		roots = append(roots, spine.Root{Name: r.source, Type: spineType(t)})
 	}
-	o.plan = spine.Survey(roots, spine.Rules{
-		Own:    lite.SplitList(runtime.DGSetting(protocol.EnvOwn)),
-		Shared: lite.SplitList(runtime.DGSetting(protocol.EnvShared)),
-	})
+	o.rules = spine.Rules{
+		Own:      lite.SplitList(runtime.DGSetting(protocol.EnvOwn)),
+		Shared:   lite.SplitList(runtime.DGSetting(protocol.EnvShared)),
+		Settings: lite.SplitList(runtime.DGSetting(protocol.EnvSettings)),
+	}
+	o.plan = spine.Survey(roots, o.rules)
 	for _, entry := range o.plan.UnknownPaths(roots) {
-		fail("own: or shared: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field; " +
+		fail("own:, shared: or settings: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field; " +
 			"write a name that `distgear check` lists")
 	}
 }
