@@ -139,14 +139,18 @@ func (srv *programServer) locate(query proto.ProgramQuery, stored *ledgerServer,
 
 	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
 	answer.Store, answer.Status, answer.Heap, answer.Copies = true, true, true, true
-	answer.Checkpoints = query.Checkpoints
+	answer.Checkpoints, answer.Roles = query.Checkpoints, query.Roles != ""
 	outlivesHub := stored != nil && (stored.multiHub || h.cfg.Dir != "")
 	switch {
 	case query.Copy && (found.isRun || inMemory) && !isState:
 		answer.Refusal = program.NameHasHome
 	case query.Copy && outlivesHub:
 		answer.Prefix, answer.Durable = h.prefix, true
-		answer.Refusal, ok = stored.checkLevel(proto.LevelCopies, "the state of copies")
+		if answer.Roles {
+			answer.Refusal, ok = stored.checkLevel(proto.LevelDeploys, query.Roles[:min(len(query.Roles), 100)])
+		} else {
+			answer.Refusal, ok = stored.checkLevel(proto.LevelCopies, "the state of copies")
+		}
 		return answer, ok
 	case query.Copy:
 		answer.Prefix = srv.prefix

@@ -49,8 +49,8 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 	return &stateHub{joinsLate: s.Copies.Join != "", config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
 		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
-		Patience: s.EffectivePatience(nil),
-		Notify:   func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
+		Patience: s.EffectivePatience(nil), Roles: launch.Sharing(s.Copies).SettingWithRoles(),
+		Notify: func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
 	}}, nil
 }
 

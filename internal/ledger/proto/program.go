@@ -42,6 +42,9 @@ type ProgramQuery struct {
 	Heap    bool   `json:"heap,omitempty"`    // the build needs a hub that keeps its heap
 	Copy    bool   `json:"copy,omitempty"`    // the name is that of a state of copies; the hub ignores Durable
 
+	// Roles asks for a hub that knows protocol.Role and protocol.Retire. It names the setting that needs them.
+	Roles string `json:"roles,omitempty"`
+
 	// Checkpoints asks whether the run may have checkpoints. The answer waits while the cluster's level may be about to rise.
 	Checkpoints bool `json:"checkpoints,omitempty"`
 }
@@ -57,6 +60,7 @@ type ProgramAnswer struct {
 	Status  bool   `json:"status,omitempty"`  // the hub takes a status.Report
 	Heap    bool   `json:"heap,omitempty"`    // the hub has understood ProgramQuery.Heap
 	Copies  bool   `json:"copies,omitempty"`  // the hub has understood ProgramQuery.Copy
+	Roles   bool   `json:"roles,omitempty"`   // the hub has understood ProgramQuery.Roles
 	Durable bool   `json:"durable,omitempty"` // for a copy: the state outlives this hub
 
 	// Checkpoints says that the hub has understood ProgramQuery.Checkpoints. NoCheckpoints is why the run may have none.

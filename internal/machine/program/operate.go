@@ -14,3 +14,10 @@ func (m *Machine) Drop() (copies int) {
 	}
 	return copies
 }
+
+// Roles returns who serves a machine that IsState.
+func (m *Machine) Roles() coordinator.Roles { return m.run.Roles() }
+
+// HandOver asks the active copy of a machine that IsState to give up its role. It reports false, and does nothing,
+// unless one copy is active and another stands by.
+func (m *Machine) HandOver() bool { return m.run.HandOver() }

@@ -29,6 +29,17 @@ func (s Sharing) OwnsShutdown() bool {
 	return s.Shutdown == protocol.ShutdownOwn || s.Shutdown == "" && s.HasOneActive()
 }
 
+// SettingWithRoles returns the setting for which the hub has to know protocol.Role or protocol.Retire, or "".
+func (s Sharing) SettingWithRoles() string {
+	switch {
+	case s.HasOneActive():
+		return "active: one"
+	case s.OwnsShutdown():
+		return "shutdown: own"
+	}
+	return ""
+}
+
 // Environment returns the variables that make a woven process a copy.
 func (s Sharing) Environment() []string {
 	shutdown := ""

@@ -75,6 +75,10 @@ type Config struct {
 	// NeedsState is for a Copy that must not begin a state: see ErrNoState.
 	NeedsState bool
 
+	// Roles, unless empty, names the setting for which a Copy sends protocol.Role or protocol.Retire. It refuses
+	// hubs that do not know those.
+	Roles string
+
 	// WithoutHeap is for a build of release 0.2, which also runs at hubs that keep no heaps.
 	WithoutHeap bool
 
@@ -295,7 +299,7 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 	}
 	query, err := json.Marshal(proto.ProgramQuery{
 		ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process,
-		Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy, Checkpoints: cfg.asksForCheckpoints,
+		Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy, Roles: cfg.Roles, Checkpoints: cfg.asksForCheckpoints,
 	})
 	if err != nil {
 		return place, err

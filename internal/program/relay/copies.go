@@ -24,6 +24,8 @@ func (p *Process) checkPlaceOfCopy(cfg *Config, place *proto.ProgramAnswer) erro
 	switch {
 	case !place.Copies:
 		return fmt.Errorf("%w: the hub at %s is of an earlier release, which cannot keep the state of copies; upgrade the hubs", ErrRefused, p.hubName)
+	case cfg.Roles != "" && !place.Roles:
+		return fmt.Errorf("%w: the hub at %s is of an earlier release, which does not know %s; upgrade the hubs", ErrRefused, p.hubName, cfg.Roles)
 	case place.Refusal != "":
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
 	case cfg.Durable && !place.Durable:

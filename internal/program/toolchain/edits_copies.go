@@ -18,7 +18,7 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
 
 	// A signal to a whole service also comes by way of the launcher. That holds for home too.
-	atStart("runtime", "if dgIsEcho($1, $2) { return }", "sighandler")
+	atStart("runtime", "dgEndIfStandby($1); if dgIsEcho($1, $2) { return }", "sighandler")
 
 	// These run within any allocation. Their channel must end no step, and their writes belong to none.
 	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers", "clearpools")
@@ -35,5 +35,12 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	for _, read := range []string{"readFrom", "readFromInet4", "readFromInet6", "readMsgInet4", "readMsgInet6"} {
 		edits["net"] = append(edits["net"], patch.AfterCall("netFD."+read, "KeepAlive", "dgAfterReadingDatagram(err)"))
 	}
+
+	// A standby stands still, and shares its listeners with its launcher. Each collection would enable all goroutines.
+	atStart("runtime", "if dgStandby.isFrozen.Load() { return }", "schedEnableUser")
+	atStart("runtime", "if dgRunsWhileFrozen($1) { return true }", "schedEnabled")
+	atStart("net", "$0.fd.dgBeforeClosingListener()", "TCPListener.close", "UnixListener.close")
+	atStart("net", "dgBeforeListeningForDatagrams($0.net, $2)", "netFD.listenDatagram")
+	edits["net"] = append(edits["net"], patch.Wrap("netFD.listenStream", "fileListener"))
 	return edits
 }

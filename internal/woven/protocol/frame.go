@@ -73,7 +73,7 @@ func (m *Message) Parse(frame []byte) bool {
 		}
 	}
 
-	return !r.Failed && len(r.Rest) == 0 && m.Kind >= Welcome && m.Kind <= Retire
+	return !r.Failed && len(r.Rest) == 0 && m.Kind >= Welcome && m.Kind <= Role
 }
 
 func (w *Writer) key(k Key) {

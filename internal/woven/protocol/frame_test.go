@@ -19,7 +19,7 @@ func fullMessage() Message {
 
 func TestMessage_RoundTrip(t *testing.T) {
 	messages := []Message{fullMessage(), {Kind: End, Process: math.MaxUint32, Count: math.MaxUint64, Body: make([]byte, 1<<24)}}
-	for kind := Welcome; kind <= Notice; kind++ {
+	for kind := Welcome; kind <= Role; kind++ {
 		messages = append(messages, Message{Kind: kind})
 	}
 	for i, want := range messages {

@@ -124,6 +124,14 @@ const (
 	// copy's tokens and passes its turn on, as after a loss. The copy gets no more changes, and may only fetch what it
 	// lacks of large maps and arrays.
 	Retire
+
+	// Role, from a copy with ActiveOne, has its Phase as Count. Such a copy sends no Enter. It gets one when it has
+	// stood by and all other copies that have joined are gone, and keeps that turn until it is lost or retires.
+	//
+	// The hub's Role goes to those copies whenever it may have changed. Process is the active copy or 0, and Count is
+	// the number of copies that serve all at once. Body has two Bytes: the Door of the active copy, and that of the
+	// standby that would follow it. With Write it says nothing but that the receiver is to hand its role over.
+	Role
 )
 
 // Needs is a set of conditions that the object behind a token may meet. The hub only compares sets.

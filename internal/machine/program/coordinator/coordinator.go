@@ -60,6 +60,7 @@ type Machine struct {
 	queued     int // bytes
 
 	copiesState
+	rolesState
 
 	ended bool
 	code  int
@@ -81,6 +82,8 @@ type process struct {
 	partial []byte // the beginning of its next frame
 
 	dismissed bool // a copy that was sent its End, and has yet to be lost
+	retired   bool // a copy that has left its role, and has yet to be lost
+	candidacy
 
 	listens bool // every frame is to wake the process; stored only with a heap, which sends it more
 	behind  bool // its last frame may have been kept back; not stored
@@ -164,7 +167,9 @@ func (m *Machine) receive(p *process, frame []byte) {
 	case protocol.Notice:
 		m.forwardNotice(from, &message)
 	case protocol.Enter:
-		m.enter(p, message.Write)
+		m.enter(p, &message)
+	case protocol.Role:
+		m.setPhase(p, &message)
 	case protocol.Names:
 		m.addNames(p, message.Body)
 	case protocol.Idle:
@@ -216,6 +221,7 @@ func (m *Machine) Lose(number uint32) {
 }
 
 func (m *Machine) lose(number uint32) {
+	lost := m.find(number)
 	m.processes = slices.DeleteFunc(m.processes, func(p *process) bool { return p.number == number })
 	if number == protocol.Home {
 		m.fail("process %d was lost, and with it main.main", number)
@@ -231,7 +237,7 @@ func (m *Machine) lose(number uint32) {
 	}
 	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: number})
 	m.freeTokens(number)
-	m.endTurn(number)
+	m.loseRole(lost)
 	m.restartAtHome(orphans)
 }
 

@@ -16,7 +16,7 @@ const MaxProcess = 1<<24 - 1
 type copiesState struct {
 	ofCopies bool
 	names    nameSet
-	entering []uint32 // the live copies that want to join; it is the turn of the first
+	entering []uint32 // the live copies that want to join; it is the turn of the first, unless a copy is active
 
 	dismissals []Dismissal // not part of the stored state
 }
@@ -59,7 +59,7 @@ func (m *Machine) screen(p *process, message *protocol.Message) bool {
 		if len(message.Starts)+len(message.Checkpoints) > 0 {
 			m.blame(p, "sent goroutines to another")
 		}
-	case protocol.Piece, protocol.Want, protocol.Enter, protocol.Names, protocol.Sync:
+	case protocol.Piece, protocol.Want, protocol.Enter, protocol.Role, protocol.Names, protocol.Sync:
 	case protocol.End:
 		m.dismiss(p, int(message.Count), string(message.Body))
 	default:
@@ -91,8 +91,8 @@ func (m *Machine) expelIfRefused() bool {
 	return sender != 0
 }
 
-// dismiss sends a copy its End, and ignores it from then on. The copy keeps its tokens until it is lost, because
-// it may answer clients until it has read the End or its lease is over.
+// dismiss sends a copy its End, and ignores it from then on. The copy keeps its tokens and its role until it is lost,
+// because it may answer clients until it has read the End or its lease is over.
 func (m *Machine) dismiss(p *process, code int, text string) {
 	m.deliver(p, m.encode(&protocol.Message{Kind: protocol.End, Count: uint64(code), Body: []byte(text)}), false)
 	p.dismissed = true
@@ -101,14 +101,20 @@ func (m *Machine) dismiss(p *process, code int, text string) {
 }
 
 // enter handles an Enter. Copies join one after the other, or two could each take itself for the first.
-func (m *Machine) enter(p *process, ends bool) {
+func (m *Machine) enter(p *process, message *protocol.Message) {
 	switch {
 	case !m.ofCopies:
 		m.fail("process %d wants to join as a copy, and the run has a home", p.number)
-	case ends:
+	case p.phase != 0:
+		m.blame(p, "wants to serve alone, and also with others")
+	case message.Write:
 		m.endTurn(p.number)
 	case slices.Contains(m.entering, p.number):
 		m.blame(p, "asked twice for the turn to join")
+	case m.active != 0:
+		if m.entering = append(m.entering, p.number); message.Count == protocol.UnderstandsRoles {
+			m.send(p, &protocol.Message{Kind: protocol.Role, Process: m.active})
+		}
 	default:
 		if m.entering = append(m.entering, p.number); len(m.entering) == 1 {
 			m.beginTurn()
@@ -117,11 +123,12 @@ func (m *Machine) enter(p *process, ends bool) {
 }
 
 func (m *Machine) endTurn(number uint32) {
-	hadTurn := len(m.entering) > 0 && m.entering[0] == number
+	hadTurn := m.active == 0 && len(m.entering) > 0 && m.entering[0] == number
 	m.entering = slices.DeleteFunc(m.entering, func(n uint32) bool { return n == number })
 	if hadTurn && len(m.entering) > 0 {
 		m.beginTurn()
 	}
+	m.elect()
 }
 
 func (m *Machine) beginTurn() {

@@ -15,6 +15,7 @@ const (
 	versionWithoutHeap = 1
 	versionWithHeap    = 2
 	versionOfCopies    = 3
+	versionWithRoles   = 4 // only once copies have used what needs feature level 8
 )
 
 // ErrMalformed is the error for bytes that are not the state of a Machine.
@@ -26,6 +27,8 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	switch {
 	case m.heap == nil:
 		w.Byte(versionWithoutHeap)
+	case m.usesRoles():
+		w.Byte(versionWithRoles)
 	case m.ofCopies:
 		w.Byte(versionOfCopies)
 	default:
@@ -70,6 +73,9 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	}
 	if m.ofCopies {
 		m.writeCopies(&w)
+	}
+	if m.usesRoles() {
+		m.writeRoles(&w)
 	}
 	return m.appendHeap(w)
 }
@@ -151,7 +157,7 @@ func writeToken(w *protocol.Writer, t *token) {
 func Restore(state []byte, send Send) (*Machine, error) {
 	r := &protocol.Reader{Rest: state}
 	version := r.Byte()
-	if version < versionWithoutHeap || version > versionOfCopies {
+	if version < versionWithoutHeap || version > versionWithRoles {
 		return nil, ErrMalformed
 	}
 	m := New(send)
@@ -172,7 +178,10 @@ func Restore(state []byte, send Send) (*Machine, error) {
 		m.goroutines[g.ID] = goroutine{Goroutine: g, seen: r.Bool()}
 	}
 
-	if version == versionOfCopies && !m.readCopies(r) || version >= versionWithHeap && m.restoreHeap(r) != nil {
+	if version >= versionOfCopies && !m.readCopies(r) || version >= versionWithRoles && !m.readRoles(r) {
+		return nil, ErrMalformed
+	}
+	if version >= versionWithHeap && m.restoreHeap(r) != nil {
 		return nil, ErrMalformed
 	}
 	if r.Failed || len(r.Rest) > 0 || !m.processesValid() || !m.referencesValid() {

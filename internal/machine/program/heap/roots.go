@@ -14,6 +14,11 @@ func (h *Machine) AdmitCopies() { h.ofCopies = true }
 // HasRoots reports whether a copy has ever joined.
 func (h *Machine) HasRoots() bool { return len(h.roots) > 0 }
 
+// HoldsRoot reports whether a process holds a root, as each copy does from its join on.
+func (h *Machine) HoldsRoot(process uint32) bool {
+	return slices.ContainsFunc(h.roots, func(root protocol.Root) bool { return root.IsVariable && h.Holds(process, root.Object) })
+}
+
 // Roots returns one protocol.Root after the other.
 func (h *Machine) Roots() []byte {
 	var w protocol.Writer

@@ -18,6 +18,7 @@
 //
 //   - lifecycle.go, early_clients.go: its start and end, and when it joins; clients that come before that
 //   - join.go, spine.go, own_fields.go: how it joins; the objects that it makes at its start; the fields that stay its own
+//   - standby.go: with one active copy, how it stands by and takes over
 //   - answers.go, sections.go: holding back answers; which operations split a critical section
 //   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
 //   - replaced_settings.go, digests.go: naming the settings that the state replaces; comparing them

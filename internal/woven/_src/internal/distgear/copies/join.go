@@ -47,6 +47,10 @@ func (j *joinState) join() {
 	typeIndex.fill()
 	symbols.indexCode()
 
+	if runtime.DGHasOneActive {
+		standby.letStartUpSettle()
+	}
+
 	// Goroutines may be changing the spine, so it is read again once its locks are held.
 	runtime.DGWithWorldStopped(func() {
 		ownership.make()
@@ -60,8 +64,12 @@ func (j *joinState) join() {
 	})
 
 	// Copies join one after the other, or two could each take itself for the first.
-	member.Send(&protocol.Message{Kind: protocol.Enter})
-	member.Flush()
+	if runtime.DGHasOneActive {
+		standby.standBy()
+	} else {
+		member.Send(&protocol.Message{Kind: protocol.Enter, Count: protocol.UnderstandsRoles})
+		member.Flush()
+	}
 	member.Park(&j.hasTurn)
 
 	symbols.noteSentinels()
@@ -74,8 +82,10 @@ func (j *joinState) join() {
 	// The first answer must wait for this commit. The hub gives the next copy its turn behind it.
 	answers.Changed()
 	member.CommitJoin()
-	member.Send(&protocol.Message{Kind: protocol.Enter, Write: true})
-	member.Flush()
+	if !runtime.DGHasOneActive {
+		member.Send(&protocol.Message{Kind: protocol.Enter, Write: true})
+		member.Flush()
+	}
 	j.stored, j.discarded = nil, nil
 	freeLocks(locks)
 }
@@ -125,6 +135,7 @@ func (j *joinState) beginTurn(body []byte) {
 		stored := r.Root()
 		j.stored[stored.Path] = stored
 	}
+	standby.takeOver()
 	runtime.DGUnpark(&j.hasTurn)
 }
 

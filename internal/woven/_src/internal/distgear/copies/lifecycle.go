@@ -90,6 +90,8 @@ func (*server) Handle(m *protocol.Message) {
 		handleNames(m)
 	case protocol.Enter:
 		joining.beginTurn(m.Body)
+	case protocol.Role:
+		standby.handleRole(m)
 	case protocol.Lease:
 		answers.renewLease(m)
 	case protocol.Sync:
@@ -100,6 +102,7 @@ func (*server) Handle(m *protocol.Message) {
 func (*server) Watch(now int64) {
 	clocks.sayIfSet()
 	thisCopy.sayIfOverdue(now)
+	standby.watch(now)
 }
 
 func handleNames(m *protocol.Message) {
@@ -112,7 +115,11 @@ func handleNames(m *protocol.Message) {
 	if !thisCopy.hasBegun && runtime.DGSetting(protocol.EnvCompare) != "" {
 		admission.compareAndExit()
 	}
+	if !thisCopy.hasBegun {
+		standby.begin()
+	}
 	thisCopy.hasBegun = true
+	standby.afterNames()
 }
 
 // leave runs when main returns or os.Exit is called. An exit within a critical section undoes that.
@@ -237,6 +244,7 @@ func (c *copyState) joinOnce() {
 		warnOfEventLoop()
 		joining.join()
 		runtime.DGAwaitsJoin.Store(false)
+		standby.serve()
 		for _, done := range c.waiting {
 			runtime.DGUnpark(done)
 		}

@@ -21,7 +21,7 @@ type Server interface {
 	// Configure follows the hub's Welcome. unwatched is what the program does that no barrier can watch, or "".
 	Configure(process uint32, unwatched string)
 
-	// Handle acts on a Names, an Enter, a Lease, or a Sync with a count. The program begins behind the first Names.
+	// Handle acts on a Names, an Enter, a Role, a Lease, or a Sync with a count. The program begins behind the first Names.
 	Handle(m *protocol.Message)
 
 	// FollowClock takes the latest time that any copy has had.
@@ -71,6 +71,9 @@ func Unlock() { unlock() }
 
 // Park releases the lock while it waits for a semaphore.
 func Park(semaphore *uint32) { park(semaphore) }
+
+// WakeLockWaiters makes all goroutines that wait for the lock try again when they next run.
+func WakeLockWaiters() { runtime.DGWakeAll(unsafe.Pointer(&mutex.word)) }
 
 // Sleep releases the lock for some nanoseconds.
 func Sleep(nanoseconds int64) {

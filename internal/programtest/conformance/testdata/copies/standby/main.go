@@ -1,0 +1,99 @@
+// Standby is a server with one active copy. It prints the addresses of its two listeners, each on a line.
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+)
+
+var count struct {
+	sync.Mutex
+	n int
+}
+
+func main() {
+	// A program may look for a free port, and bind it again at once.
+	probe := listen("127.0.0.1:0")
+	probe.Close()
+	public := listen(probe.Addr().String())
+	fmt.Println(public.Addr())
+
+	go func() {
+		admin := listen("127.0.0.1:0")
+		fmt.Println(admin.Addr())
+		serve(admin, "admin")
+	}()
+	go flushOften()
+	go shutDown()
+	serve(public, "public")
+}
+
+func listen(address string) net.Listener {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		panic(err)
+	}
+	return l
+}
+
+// flushOften stands for a ticker that writes the state to a file. It does not wait for the lock, so only the freeze
+// keeps it from writing the start-up state. The collector must not end that freeze.
+func flushOften() {
+	for range time.Tick(time.Millisecond) {
+		if len(os.Args) > 1 {
+			fmt.Fprintln(os.Stderr, "flush", count.n)
+			runtime.GC()
+		}
+	}
+}
+
+func shutDown() {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	<-signals
+	fmt.Println("shutdown")
+	os.Exit(0)
+}
+
+func serve(l net.Listener, name string) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			panic(err)
+		}
+		go answer(conn.(*net.TCPConn), name)
+	}
+}
+
+func answer(conn *net.TCPConn, listener string) {
+	defer conn.Close()
+	for lines := bufio.NewReader(conn); ; {
+		switch line, _ := lines.ReadString('\n'); line {
+		case "add\n":
+			count.Lock()
+			count.n++
+			n := count.n
+			count.Unlock()
+			fmt.Fprintln(conn, n)
+		case "who\n":
+			fmt.Fprintln(conn, listener, conn.RemoteAddr(), conn.LocalAddr(), conn.SetNoDelay(true))
+		case "pid\n":
+			fmt.Fprintln(conn, os.Getpid())
+		case "rest\n":
+			n, err := io.Copy(io.Discard, lines)
+			fmt.Fprintln(conn, n, err)
+		case "GET /hang HTTP/1.1\r\n":
+			select {}
+		default:
+			return
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package protocol
+
+// This file is what copies with ActiveOne say to their hub and to their launchers.
+
+// EnvControl is the number of an inherited socket of packets that leads to the launcher of a copy with ActiveOne.
+// The first byte of each packet is one of the Control constants.
+const EnvControl = "DISTGEAR_WOVEN_CONTROL"
+
+// A Phase says how far a copy with ActiveOne has come. It is the Count of the copy's Role, and only grows. The numbers
+// are stored in the ledger.
+type Phase uint8
+
+// The phases.
+const (
+	Starting  Phase = iota + 1 // the program's start-up runs; the Body is a Candidate
+	StandsBy                   // its build is admitted, and it waits for the hub's Enter
+	TakesOver                  // it has read that Enter
+	Serves                     // it has joined
+	Settled                    // it has served for so long that its build is not to blame for its death
+	Drains                     // it takes no more connections
+)
+
+// MaxCandidate is the greatest size of an encoded Candidate, in bytes.
+const MaxCandidate = 2048
+
+// A Candidate describes a copy that wants to be the active one.
+type Candidate struct {
+	Build string // the same for the copies of one executable
+	Label string // for operators
+	Door  []byte // how other launchers reach its launcher; the hub does not read it
+}
+
+// Candidate appends a candidate.
+func (w *Writer) Candidate(c Candidate) {
+	w.Text(c.Build)
+	w.Text(c.Label)
+	w.Bytes(c.Door)
+}
+
+// Candidate reads a candidate.
+func (r *Reader) Candidate() Candidate {
+	return Candidate{Build: r.Text(), Label: r.Text(), Door: r.Bytes()}
+}
+
+// UnderstandsRoles is the Count of an Enter whose sender wants a Role if it has to wait for an active copy.
+const UnderstandsRoles = 1
+
+// The packets on the socket of EnvControl.
+const (
+	// ControlCandidate is the launcher's first packet, which waits when the copy starts. A Candidate without its
+	// Build follows.
+	ControlCandidate byte = iota + 1
+
+	// ControlHeld offers the copy a listening socket, whose descriptor it carries. The copy uses that in place of
+	// a new one. The Requested address of a Listener follows, as a Text.
+	ControlHeld
+
+	// ControlPhase has the copy's Phase as its second byte.
+	ControlPhase
+
+	// ControlRole has the frame of a Role that the hub has sent.
+	ControlRole
+
+	// ControlListener announces a Listener. It carries the descriptors of the listening socket and of its chute.
+	//
+	// A chute is a socket of packets. Each packet to the copy carries the descriptor of a connection, with the client's
+	// address and the address that it has dialled as two Texts. The copy sends one packet when the program closes
+	// the listener, and waits until the launcher has closed both descriptors.
+	ControlListener
+)
+
+// MaxControl is the greatest size of a packet on the socket of EnvControl or on a chute, in bytes.
+const MaxControl = 8192
+
+// A Listener describes a stream listener of a server, so that its counterpart in another copy can be found.
+type Listener struct {
+	IsUnix    bool
+	Requested string // the address as the program has asked for it; empty for an inherited socket
+	Address   string // as it is bound
+	Functions uint64 // a digest of the names of the functions that have opened it
+	Goroutine uint64 // the ID of the goroutine that has
+	IsLate    bool   // it was opened after the point at which a standby stands still
+}
+
+// Listener appends a listener.
+func (w *Writer) Listener(l Listener) {
+	w.Bool(l.IsUnix)
+	w.Text(l.Requested)
+	w.Text(l.Address)
+	w.Uint(l.Functions)
+	w.Uint(l.Goroutine)
+	w.Bool(l.IsLate)
+}
+
+// Listener reads a listener.
+func (r *Reader) Listener() Listener {
+	return Listener{IsUnix: r.Bool(), Requested: r.Text(), Address: r.Text(), Functions: r.Uint(), Goroutine: r.Uint(), IsLate: r.Bool()}
+}
