@@ -15,10 +15,13 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("runtime", "dgEndStep()", "coroswitch", "coroexit")
 	atStart("sync", "runtime.DGEndStepOutsideSection()", "Pool.Put")
 
+	// A goroutine blocks here without a channel, a wait group or a condition.
+	atStart("runtime", "dgEndTurn()", "timeSleep", "poll_runtime_pollWait")
+
 	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
 
 	// A signal to a whole service also comes by way of the launcher. That holds for home too.
-	atStart("runtime", "dgEndIfStandby($1); if dgIsEcho($1, $2) { return }", "sighandler")
+	atStart("runtime", "dgEndIfStandby($1); if dgIsEcho($1, $2) || dgHoldsBack($1) { return }", "sighandler")
 
 	// These run within any allocation. Their channel must end no step, and their writes belong to none.
 	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers", "clearpools")
@@ -34,6 +37,7 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("net", "dgBeforeSendingDatagram()", "netFD.writeTo", "netFD.writeToInet4", "netFD.writeToInet6", "netFD.writeMsgInet4", "netFD.writeMsgInet6")
 	for _, read := range []string{"readFrom", "readFromInet4", "readFromInet6", "readMsgInet4", "readMsgInet6"} {
 		edits["net"] = append(edits["net"], patch.AfterCall("netFD."+read, "KeepAlive", "dgAfterReadingDatagram(err)"))
+		atStart("net", "$0.dgBeforeReadingDatagram()", "netFD."+read)
 	}
 
 	// A standby stands still, and shares its listeners with its launcher. Each collection would enable all goroutines.
@@ -42,5 +46,14 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("net", "$0.fd.dgBeforeClosingListener()", "TCPListener.close", "UnixListener.close")
 	atStart("net", "dgBeforeListeningForDatagrams($0.net, $2)", "netFD.listenDatagram")
 	edits["net"] = append(edits["net"], patch.Wrap("netFD.listenStream", "fileListener"))
+
+	// A copy that drains must know its clients, their requests, and the goroutines that learn of its signal.
+	atStart("net", "$0.dgBeforeClose()", "netFD.Close")
+	atStart("net", "if $0.dgBeforeRead() { defer runtime.DGEndReadingClient() }", "netFD.Read")
+	atStart("net/http", "dgBeginHandler(); defer dgEndHandler()", "serverHandler.ServeHTTP")
+	atStart("net/http", "dgEndHandler()", "response.Hijack")
+	atStart("net/http", "$0.dgBeforeFlush()", "response.FlushError")
+	atStart("net/http", "if dgIsDraining() { return false }", "Server.doKeepAlives")
+	atStart("os/signal", "dgBeginSignal($1)", "process")
 	return edits
 }

@@ -176,8 +176,8 @@ func runtimeEdits() []patch.Edit {
 		patch.FilterLoad("mheap.allocSpan", "memoryLimit", "dgRaiseLimit"),
 
 		// Channels.
-		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer bool; dgBuffer unsafe.Pointer"),
-		patch.AtStart("newTimer", "dgNoteTimer($4)"),
+		patch.AddField("hchan", "", "dgShared uint32; dgOfTimer, dgHasValueOfShutdown, dgIsClosedByShutdown bool; dgKind uint8; dgBuffer unsafe.Pointer"),
+		patch.AtStart("newTimer", "dgNoteTimer($1, $2, $4)"),
 		patch.Wrap("chansend", "chanrecv", "closechan", "chanlen", "selectgo"),
 		patch.BeforeCall("chansend", "panic", "dgFoundClosed(); return false"),
 		patch.BeforeCall("closechan", "panic", "dgFoundClosed(); return"),

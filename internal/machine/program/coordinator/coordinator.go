@@ -170,6 +170,8 @@ func (m *Machine) receive(p *process, frame []byte) {
 		m.enter(p, &message)
 	case protocol.Role:
 		m.setPhase(p, &message)
+	case protocol.Retire:
+		m.retire(p)
 	case protocol.Names:
 		m.addNames(p, message.Body)
 	case protocol.Idle:

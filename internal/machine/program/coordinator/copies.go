@@ -59,7 +59,7 @@ func (m *Machine) screen(p *process, message *protocol.Message) bool {
 		if len(message.Starts)+len(message.Checkpoints) > 0 {
 			m.blame(p, "sent goroutines to another")
 		}
-	case protocol.Piece, protocol.Want, protocol.Enter, protocol.Role, protocol.Names, protocol.Sync:
+	case protocol.Piece, protocol.Want, protocol.Enter, protocol.Role, protocol.Retire, protocol.Names, protocol.Sync:
 	case protocol.End:
 		m.dismiss(p, int(message.Count), string(message.Body))
 	default:

@@ -264,7 +264,7 @@ func (h *Machine) addHolders(o *object) {
 }
 
 func (h *Machine) addReceiver(number uint32) {
-	if c := &h.commit; number != c.sender && h.live(number) != nil {
+	if c := &h.commit; number != c.sender && h.follows(number) {
 		c.receivers = append(c.receivers, number)
 	}
 }

@@ -46,7 +46,7 @@ func (o *object) setFact(key uint64, value []byte) (existed bool) {
 func (h *Machine) markStale(o *object, changed factKey) {
 	for i := range o.holders.count() {
 		p := h.live(o.holders.at(i).process)
-		if p == nil || p.number == h.commit.sender || slices.Contains(p.stale, changed) {
+		if p == nil || p.retired || p.number == h.commit.sender || slices.Contains(p.stale, changed) {
 			continue
 		}
 		h.budget -= costOfObject
@@ -80,7 +80,7 @@ func (h *Machine) sendFacts(p *process, id uint64, o *object) {
 		return
 	}
 	for _, f := range o.facts {
-		if o.class != protocol.Channel || f.key == 0 || h.live(uint32(f.key)) != nil {
+		if o.class != protocol.Channel || f.key == 0 || h.follows(uint32(f.key)) {
 			h.writerFor(p).Fact(id, f.key, f.value)
 		}
 	}

@@ -143,6 +143,7 @@ type process struct {
 	gone         bool // since the last collection began
 	hasVariables bool
 	hasHeld      bool   // any object, ever; stored only for a copy
+	retired      bool   // a copy that gets only what it asks for
 	lazyFrom     uint64 // 0: it has no lazy arrays
 	generation   uint32 // of those that it gets now: see protocol/chunks.go
 	clock        uint64 // the latest that it knows
@@ -231,6 +232,15 @@ func (h *Machine) Lose(number uint32) {
 	}
 	*p = process{number: number, gone: true}
 	h.collector.orphaned++
+}
+
+// Retire ends the changes for a copy, which keeps its objects. The heap must be Free.
+func (h *Machine) Retire(number uint32) { h.process(number).retired = true }
+
+// follows reports whether a process gets the changes of the objects that it holds.
+func (h *Machine) follows(number uint32) bool {
+	p := h.live(number)
+	return p != nil && !p.retired
 }
 
 // live returns a process, or nil if it is gone.

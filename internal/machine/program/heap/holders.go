@@ -2,7 +2,11 @@ package heap
 
 // This file knows which processes hold an object.
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
 
 // holders is a row of holds, by ascending process. Objects with equal rows mostly share their bytes.
 // It may list processes that are gone, until the next collection.
@@ -82,8 +86,9 @@ func (h *Machine) Holds(process uint32, id uint64) bool {
 	return o != nil && o.holders.has(process)
 }
 
-// HasLeftItsMaker reports whether the maker of an object has ever let go of it, and so of its tokens.
+// HasLeftItsMaker reports whether the maker of an object has ever let go of it or has retired, and so lacks its tokens.
 func (h *Machine) HasLeftItsMaker(id uint64) bool {
 	o := h.find(id)
-	return o == nil || o.leftMaker
+	maker := h.live(protocol.Maker(id))
+	return o == nil || o.leftMaker || maker != nil && maker.retired
 }

@@ -39,7 +39,7 @@ func (h *Machine) addressEntries(id uint64, o *object, entries []byte) {
 	var keys protocol.Writer
 	for i := range o.holders.count() {
 		p := h.live(o.holders.at(i).process)
-		if p == nil {
+		if p == nil || p.retired {
 			continue
 		}
 		if h.isLargeMap(o) && o.shareOf(p.number) == nil {

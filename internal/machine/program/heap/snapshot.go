@@ -207,6 +207,13 @@ func (c *codec) copies(h *Machine) {
 	numbers(c, &h.refusal.sender)
 	c.text(&h.refusal.reason)
 	c.check(&h.check)
+
+	// A state without a retired copy ends here, as older hubs expect.
+	if len(c.r.Rest) > 0 || slices.ContainsFunc(h.processes, func(p *process) bool { return p.retired }) {
+		for _, p := range h.processes {
+			c.flags(&p.retired)
+		}
+	}
 }
 
 func (c *codec) check(x *check) {

@@ -10,7 +10,7 @@ import (
 
 func (fd *netFD) accept() (accepted *netFD, err error) {
 	copies.AtAccept(false)
-	fd.pfd.DGAtOwner(func() { accepted, err = fd.dgAccept() })
+	fd.pfd.DGAtOwner(func() { accepted, err = fd.dgAcceptUnlessDraining() })
 	copies.AtAccept(err == nil)
 	return accepted, err
 }

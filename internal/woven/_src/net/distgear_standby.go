@@ -230,6 +230,9 @@ func (fd *netFD) dgAcceptFromKernel() (*netFD, error) {
 			local, _ := syscall.Getsockname(socket)
 			return fd.dgNewConnection(socket, fd.addrFunc()(local), fd.addrFunc()(remote))
 		}
+		if err == syscall.EINVAL && runtime.DGIsDraining() {
+			return nil, syscall.EAGAIN // the listener is the launcher's alone, and the chute may still have clients
+		}
 		if err != syscall.EINTR && err != syscall.ECONNABORTED {
 			return nil, err
 		}

@@ -44,6 +44,7 @@ type DGUpperHalf interface {
 	Lock()
 	Unlock()
 	FinishStep()
+	ExposeTurn()
 
 	// AcquireWord returns with the lock held and the word's token in this process.
 	AcquireWord(word unsafe.Pointer, access DGAccess)
@@ -109,6 +110,7 @@ type dgGoroutine struct {
 
 	copying dgWrite // announced by dgBeforeRange
 	step    dgStep
+	work    dgWork
 }
 
 var (

@@ -19,6 +19,9 @@ var _ [unsafe.Sizeof(scase{})]byte = [unsafe.Sizeof(DGCase{})]byte{}
 func makechan(t *chantype, size int) *hchan {
 	c := makechanNative(t, size)
 	*dgTagAt(uintptr(unsafe.Pointer(c))) = dgTagFor(DGChannelType())
+	if DGOwnsShutdown && dgIsOfExchange(sys.GetCallerPC()) {
+		c.dgKind = dgOfExchange
+	}
 	return c
 }
 
@@ -42,9 +45,13 @@ func DGDescribeChannel(channel unsafe.Pointer) (element *abi.Type, capacity int,
 }
 
 // dgNoteTimer marks the channel of a timer, which Go does not for modules older than 1.23.
-func dgNoteTimer(argument any) {
+func dgNoteTimer(when, period int64, argument any) {
 	if e := efaceOf(&argument); e._type != nil && e._type.Kind() == abi.Chan {
-		(*hchan)(e.data).dgOfTimer = true
+		c := (*hchan)(e.data)
+		c.dgOfTimer, c.dgKind = true, 0
+		if DGOwnsShutdown && period == 0 && when < dgShutdown.clock.Load()+DGLongestWork {
+			c.dgKind = dgFiresSoon
+		}
 	}
 }
 
@@ -136,7 +143,10 @@ func dgWouldHavePanicked() (closed bool) {
 	return closed
 }
 
-func dgPanicSendClosed() { panic(plainError("send on closed channel")) }
+func dgPanicSendClosed() {
+	dgAfterChannels(nil, false)
+	panic(plainError("send on closed channel"))
+}
 
 func dgSelectShared(cases *scase, n, sends int, block bool) (chosen int, received bool) {
 	chosen, received, closed := DGUpper.Select(unsafe.Slice((*DGCase)(noescape(unsafe.Pointer(cases))), n), sends, block)
@@ -161,7 +171,7 @@ func dgSendBeforeReceive(c *hchan, ep unsafe.Pointer, next *hchan) {
 
 func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent bool) {
 	if DGSteps {
-		dgBeforeChannel(c, true, block)
+		dgBeforeChannels([]scase{{c: c}}, 1, block)
 	}
 
 	if c.dgIsShared() {
@@ -179,6 +189,9 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 		}
 	}
 
+	if DGSteps {
+		dgAfterChannels(nil, false)
+	}
 	if sent {
 		dgCountMeeting(unsafe.Pointer(c))
 	}
@@ -187,7 +200,7 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 
 func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {
 	if DGSteps {
-		dgBeforeChannel(c, false, block)
+		dgBeforeChannels([]scase{{c: c}}, 0, block)
 	}
 
 	// The value may go straight into a shared variable. It gets there after the operation, and
@@ -220,6 +233,9 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 	if mayBeShared {
 		DGAfterRange(ep, c.elemtype.Size_) // it may have become shared meanwhile
 	}
+	if DGSteps && selected {
+		dgAfterChannels(c, received)
+	}
 	if received {
 		dgCountMeeting(unsafe.Pointer(c))
 	}
@@ -230,6 +246,9 @@ func closechan(c *hchan) {
 	dgEndStep()
 	if c == nil {
 		panic(plainError("close of nil channel"))
+	}
+	if DGShutsDown() {
+		c.dgIsClosedByShutdown = true
 	}
 	if !c.dgIsShared() {
 		closechanNative(c)
@@ -256,8 +275,8 @@ func chanlen(c *hchan) int {
 
 func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, block bool) (chosen int, received bool) {
 	cases := unsafe.Slice(cas0, nsends+nrecvs)
-	for i := 0; DGSteps && i < len(cases); i++ {
-		dgBeforeChannel(cases[i].c, i < nsends, block)
+	if DGSteps {
+		dgBeforeChannels(cases, nsends, block)
 	}
 
 	shared := dgAnyShared(cases)
@@ -278,6 +297,11 @@ func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, blo
 		chosen, received = dgSelectShared(cas0, len(cases), nsends, block)
 	}
 
+	if DGSteps && chosen >= nsends {
+		dgAfterChannels(cases[chosen].c, received)
+	} else if DGSteps {
+		dgAfterChannels(nil, false)
+	}
 	if chosen >= 0 {
 		dgCountMeeting(unsafe.Pointer(cases[chosen].c))
 	}

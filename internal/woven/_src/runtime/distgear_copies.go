@@ -69,7 +69,34 @@ func DGJoinAfter() func() {
 	}
 }
 
-// dgBeforeChannel precedes an operation on a channel, in a process that takes steps.
+// dgBeforeChannels precedes an operation on some channels, in a process that takes steps. The sends come first.
+func dgBeforeChannels(cases []scase, sends int, block bool) {
+	// Receives go first, so that a turn which one of them ends is not exposed for a send.
+	for i := len(cases) - 1; i >= 0; i-- {
+		dgBeforeChannel(cases[i].c, i < sends, block)
+	}
+
+	if gp := getg(); (DGOwnsShutdown || DGHasOneActive) && !gp.dg.inside {
+		for _, send := range cases[:sends] {
+			gp.dgNoteSend(send.c)
+		}
+		if block {
+			gp.dg.step.turn.neverBlocks = gp.dg.step.turn.neverBlocks && sends == len(cases)
+			gp.dgNoteWait(cases, sends)
+		}
+	}
+}
+
+// dgAfterChannels follows that operation. from is the channel of a receive that has taken place, or nil.
+func dgAfterChannels(from *hchan, hasValue bool) {
+	if gp := getg(); (DGOwnsShutdown || DGHasOneActive) && !gp.dg.inside {
+		gp.dg.work.awaitsChannel = false
+		if from != nil {
+			gp.dgNoteReceive(from, hasValue)
+		}
+	}
+}
+
 func dgBeforeChannel(c *hchan, send, block bool) {
 	if c == nil || !getg().dg.step.open && !DGAwaitsJoin.Load() {
 		return
@@ -77,6 +104,9 @@ func dgBeforeChannel(c *hchan, send, block bool) {
 
 	// A look at an empty channel, such as that of a context, publishes nothing.
 	mustWait := !c.dgIsShared() && (send && full(c) || !send && (c.dgOfTimer || empty(c)))
+	if block && (!send || mustWait || c.dgIsShared() && c.dataqsiz == 0) {
+		dgEndTurn() // a receive counts even if it need not wait, or the turn of a busy owner would never end
+	}
 	dgFinishStep(block || send || !mustWait)
 	if block && mustWait && DGAwaitsJoin.Load() && dgCanBlock() {
 		DGCopies.AtWait(unsafe.Pointer(c))

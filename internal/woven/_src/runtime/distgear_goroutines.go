@@ -127,6 +127,9 @@ func DGGo(f func(), pc uintptr) {
 	gp := getg()
 	systemstack(func() {
 		started := newproc1(*(**funcval)(unsafe.Pointer(&f)), gp, pc, false, waitReasonZero)
+		if DGOwnsShutdown {
+			dgNoteStart(gp, started, pc)
+		}
 		runqput(getg().m.p.ptr(), started, true)
 		wakep()
 	})
@@ -146,6 +149,7 @@ func (t *DGTask) HasBegun() bool { return t.g != nil }
 func DGCurrentTask() *DGTask { return getg().dg.task }
 
 func dgGoexit() {
+	dgEndTurn()
 	dgEndStep()
 	if task := getg().dg.task; task != nil {
 		task.endMeasuring()

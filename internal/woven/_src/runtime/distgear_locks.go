@@ -15,7 +15,7 @@ import (
 // dgCopyMutex is a sync.Mutex, and the beginning of a sync.RWMutex.
 type dgCopyMutex struct {
 	locked uint32
-	holder uint32 // of a shared lock, dgHolderNumber of its writer, or 0; see also dgDiscarded
+	holder uint32 // dgHolderNumber of its writer if it is shared or there is one active copy, or 0; see also dgDiscarded
 }
 
 // dgCopyRWMutex is a sync.RWMutex. A writer holds the mutex, and readers that found a writer queue for it.
@@ -95,7 +95,7 @@ func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
 
 	a := m.cached()
 	isShared := a < DGIsOwnLock || a == DGAdmitsNone && !DGUpper.IsOwnLock(unsafe.Pointer(m), use)
-	if isShared && use&DGForReading == 0 && dgCanBlock() {
+	if isShared && use&DGForReading == 0 && dgCanBlock() && !getg().dgIsInTurn() {
 		DGUpper.FinishStep() // the token may leave now, and what the lock guards must go first
 	} else {
 		dgFinishStep(isShared)
@@ -158,7 +158,10 @@ func (m *dgCopyMutex) lockHere() {
 		if sleeper.since == 0 {
 			sleeper = dgSleeper{since: nanotime(), order: dgArrivals.Add(1)}
 		}
+		turn := &getg().dg.step.turn
+		turn.sleepsAt = m
 		dgSleep(unsafe.Pointer(m), sleeper, waitReasonSyncMutexLock, func() bool { return atomic.Load(&m.locked) != 0 })
+		turn.sleepsAt = nil
 	}
 }
 
@@ -186,6 +189,9 @@ func (m *dgCopyMutex) lock() {
 	}
 	if dgCards[DGCard(unsafe.Pointer(m))] != dgPrivate || m.holder != 0 {
 		m.admit(0)
+	}
+	if DGHasOneActive {
+		m.holder = getg().dgHolderNumber() // see DGTurn.Wait
 	}
 }
 

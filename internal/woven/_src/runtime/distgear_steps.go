@@ -29,6 +29,7 @@ type dgStep struct {
 	marks, latest *dgMarks       // the newest of its list, and the one that it has used last
 	maps          unsafe.Pointer // the upper half's list of the maps that it has changed
 	locks         []*dgCopyMutex // see distgear_locks.go
+	turn          dgTurn
 
 	// These are for members: see distgear_lanes.go.
 	lane       uint8      // 0: it owns no card
@@ -72,6 +73,7 @@ func (gp *g) dgOrigin(pc uintptr) uintptr {
 	if !DGIsCopy || gp.dgHoldsSharedLock() {
 		return DGGuarded
 	}
+	gp.dgBeginTurn(pc)
 	return pc
 }
 
@@ -267,6 +269,7 @@ func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps
 
 	sweeps = step.sweeps
 	step.open, step.sweeps, step.latest = false, false, nil
+	step.turn.beganAt, step.turn.isExposed = 0, 0
 	return sweeps
 }
 
@@ -344,7 +347,7 @@ func DGEndStepOutsideSection() {
 }
 
 // dgFinishStep ends the step outside a critical section. With maySplit it also does so within one, unless the
-// standard library makes the operation for its own ends.
+// standard library makes the operation for its own ends. A turn goes on.
 //
 //go:noinline
 func dgFinishStep(maySplit bool) {
@@ -352,7 +355,9 @@ func dgFinishStep(maySplit bool) {
 	if !gp.dg.step.open || gp.dg.task.KeepsStep() || !dgCanBlock() {
 		return
 	}
-	if !gp.dgHoldsSharedLock() || maySplit && DGCopies.SplitsSection() {
+	if gp.dgIsInTurn() {
+		gp.dgExposeTurn()
+	} else if !gp.dgHoldsSharedLock() || maySplit && DGCopies.SplitsSection() {
 		DGUpper.FinishStep()
 	}
 }

@@ -163,6 +163,11 @@ func (c *DGCounter) Add(delta int32) (count int32) {
 		dgEndStep()
 	}
 
+	// The mark precedes the addition, since a Wait that finds the counter at zero does not sleep.
+	if delta < 0 && DGShutsDown() {
+		c.markOfShutdown().Store(c.address())
+	}
+
 	// The goroutine is pinned, so a commit that shares the counter now waits for the addition.
 	mp := acquirem()
 	shared := DGIsShared(p)
@@ -180,6 +185,8 @@ func (c *DGCounter) Add(delta int32) (count int32) {
 	return count
 }
 
+func (c *DGCounter) address() uintptr { return uintptr(unsafe.Pointer(c)) }
+
 // Wake wakes the goroutines that wait for the counter, unless it is in use again.
 func (c *DGCounter) Wake() {
 	dgWake(unsafe.Pointer(c), func(*dgSleeper) bool { return atomic.Loadint32((*int32)(c)) == 0 })
@@ -190,6 +197,7 @@ func (c *DGCounter) Wait() {
 	positive := func() bool { return atomic.Loadint32((*int32)(c)) != 0 }
 	listens := false
 	if positive() {
+		dgEndTurn()
 		if DGIsShared(unsafe.Pointer(c)) {
 			listens = DGUpper.Awaiting(noescape(unsafe.Pointer(c)))
 		}
@@ -202,6 +210,9 @@ func (c *DGCounter) Wait() {
 	}
 	if DGIsShared(unsafe.Pointer(c)) {
 		DGUpper.Synchronised(listens)
+	}
+	if DGOwnsShutdown && c.markOfShutdown().Load() == c.address() {
+		DGSetShutsDown(true)
 	}
 }
 
@@ -217,6 +228,8 @@ func (t *DGTickets) Draw() uint32 {
 
 // Wait waits until a ticket is called. It needs no token: a commit that changes t calls Wake.
 func (t *DGTickets) Wait(ticket uint32) {
+	dgEndTurn()
+
 	// When a copy joins, the stored tickets replace those that it has drawn.
 	mayBeVoid := getg().dg.step.drewBeforeJoin
 	waiting := func() bool { return !t.called(ticket) && !(mayBeVoid && DGIsShared(unsafe.Pointer(t))) }

@@ -1,8 +1,28 @@
 package http
 
-import "internal/distgear/member"
+import (
+	"internal/distgear/member"
+	"runtime"
+	"strings"
+)
 
 // dgBeginRequest precedes each request, whose system calls are made by the goroutines of the transport.
 func dgBeginRequest() { member.BeginEffect("used a socket for an HTTP request") }
 
 func dgEndRequest() { member.EndEffect() }
+
+// dgBeginHandler precedes a handler, whose answer a copy that drains waits for.
+func dgBeginHandler() { runtime.DGSetHasRequest(true) }
+
+// dgEndHandler follows it, or its taking the connection over.
+func dgEndHandler() { runtime.DGSetHasRequest(false) }
+
+// dgBeforeFlush takes a stream of events for an answer that never ends.
+func (w *response) dgBeforeFlush() {
+	if runtime.DGOwnsShutdown && strings.HasPrefix(w.handlerHeader.get("Content-Type"), "text/event-stream") {
+		dgEndHandler()
+	}
+}
+
+// dgIsDraining lets each answer close its connection, so that the client's next request finds another copy.
+func dgIsDraining() bool { return runtime.DGIsDraining() }

@@ -18,11 +18,12 @@ import (
 // An answerGate holds back the answers of a copy. Whenever the lock is free, confirmed <= sent <= finished, and
 // mustWait is set if confirmed is behind. At most one commit is under way for the answers that wait.
 //
-// It implements member.Guard, with the method of guards.go.
+// It implements member.Guard, with methods of guards.go and shutdown.go.
 type answerGate struct {
 	// These count changes. The hub returns sent as the Count of a Sync.
 	finished, sent, confirmed uint64
 	waiting                   []*heldAnswer // by ascending need
+	hasRetired                bool          // no change counts any more
 
 	// These are read without the lock.
 	mustWait        atomic.Bool  // confirmed is behind, or a word is just being changed
@@ -34,13 +35,32 @@ var answers answerGate
 
 type heldAnswer struct {
 	needs     uint64
+	goroutine uint32
 	semaphore uint32
 }
 
 // Changed counts a change that the next commit carries.
 func (g *answerGate) Changed() {
-	g.finished++
-	g.mustWait.Store(true)
+	if !g.hasRetired {
+		g.finished++
+		g.mustWait.Store(true)
+	}
+}
+
+// HoldsAnswerOf implements member.Guard.
+func (g *answerGate) HoldsAnswerOf(goroutine uint32) bool {
+	for _, held := range g.waiting {
+		if held.needs > g.sent && (goroutine == 0 || held.goroutine == goroutine) {
+			return true
+		}
+	}
+	return false
+}
+
+// WarnOfLongTurn implements member.Guard.
+func (*answerGate) WarnOfLongTurn(place string) {
+	warnOnce("all answers have waited for " + place + ", which has changed the state without a lock in the roots, and has not blocked since. " +
+		"Its changes are stored in parts until it blocks; to avoid both, make the change under such a lock")
 }
 
 // ChangingWord holds answers back before the step has ended, because other goroutines load the word without the lock.
@@ -75,7 +95,7 @@ func (g *answerGate) awaitConfirmation() {
 		return
 	}
 
-	held := &heldAnswer{needs: g.finished}
+	held := &heldAnswer{needs: g.finished, goroutine: runtime.DGGoroutineNumber()}
 	g.waiting = append(g.waiting, held)
 	g.commitIfIdle()
 	member.Park(&held.semaphore)
@@ -88,9 +108,10 @@ func (g *answerGate) commitIfIdle() {
 	}
 }
 
-// Committed asks the hub for a confirmation. If no answer waits yet, the next one need not.
+// Committed asks the hub for a confirmation. If no answer waits yet, the next one need not. A commit that
+// could not wait for the exposed turns covers no answer.
 func (g *answerGate) Committed() {
-	if g.sent < g.finished {
+	if g.sent < g.finished && member.MayCommit() {
 		g.sent = g.finished
 		member.Send(&protocol.Message{Kind: protocol.Sync, Count: g.sent})
 	}
@@ -98,7 +119,9 @@ func (g *answerGate) Committed() {
 
 // confirm handles the hub's answer to that.
 func (g *answerGate) confirm(count uint64) {
-	g.confirmed = count
+	if g.confirmed = count; g.hasRetired && count == g.finished {
+		member.CompleteRetirement()
+	}
 	g.release()
 }
 

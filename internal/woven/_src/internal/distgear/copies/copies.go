@@ -17,6 +17,7 @@
 // The life of a copy:
 //
 //   - lifecycle.go, early_clients.go: its start and end, and when it joins; clients that come before that
+//   - shutdown.go: draining before the program gets its signal
 //   - join.go, spine.go, own_fields.go: how it joins; the objects that it makes at its start; the fields that stay its own
 //   - standby.go: with one active copy, how it stands by and takes over
 //   - answers.go, sections.go: holding back answers; which operations split a critical section

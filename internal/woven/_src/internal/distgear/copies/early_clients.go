@@ -22,6 +22,11 @@ func AtAccept(hasClient bool) {
 	member.Lock()
 	defer member.Unlock()
 	thisCopy.joinIfReady()
+
+	// The start-up goes on behind the first Accept, and its changes would undo those of a client.
+	if !thisCopy.joining && thisCopy.joinPoint != "" && (runtime.DGOwnsShutdown || runtime.DGHasOneActive) {
+		thisCopy.awaitJoin()
+	}
 	if !hasClient || thisCopy.joining {
 		return
 	}

@@ -20,6 +20,11 @@ import (
 // CheckUnlocked ends the copy if the change must be a fault. Data may have been handed to the goroutine that changes
 // it, but only by way of something that all copies share.
 func (*answerGate) CheckUnlocked(o *member.Object, offset, pc uintptr, hasSynchronised bool) {
+	// The one active copy is the only process that has the state, and a copy that has retired has one of its own.
+	if runtime.DGHasOneActive || answers.hasRetired || runtime.DGShutsDown() {
+		return
+	}
+
 	s := ownSpine.byStart[o.Address()]
 	mayBeHandedOver := hasSynchronised && (s == nil || !s.needsLock)
 	if mayBeHandedOver || runtime.DGSetting(protocol.EnvUnlocked) == "allow" {
@@ -58,7 +63,7 @@ func refuseUnlockedChange(o *member.Object, offset, pc uintptr) {
 		advice += "\tIf clients may get another value from each copy, as with a statistic, list " + what + " in own: and in dropped:.\n"
 	}
 	fail(where + " changes " + what + ", and holds no lock of all copies for writing. The change has reached nobody.\n" + advice +
-		"\tNo setting helps with state that one goroutine owns without a lock, because each copy has that goroutine.")
+		"\tIf one goroutine owns the state without a lock, set active: one in distgear.yaml, because otherwise each copy has that goroutine.")
 }
 
 func (c *copyState) isNameOfRoot(name string) bool {

@@ -69,6 +69,9 @@ func (m *storedMap) makeLazy() {
 	m.lazy = &lazyMap{shared: m, typ: m.typ(), seed: runtime.DGSeed()}
 	m.lazy.cache.rebuild(map[string]*cachedEntry{})
 	m.lazy.header().DGPage(&m.lazy.DGPaged, new(maps.Map))
+	if runtime.DGHasOneActive {
+		warming.maps = append(warming.maps, m.lazy)
+	}
 }
 
 // lookUpLazily returns the place of an element, or nil. The caller does not hold the lock.

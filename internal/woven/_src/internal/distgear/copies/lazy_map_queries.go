@@ -22,6 +22,7 @@ var queries queryQueue
 type query struct {
 	of      *lazyMap
 	digests *keyDigests // which it fills; no goroutine waits for such a query
+	warms   bool        // nor for this one: see lazy_map_warming.go
 
 	done   uint32 // a semaphore
 	found  []*cachedEntry
@@ -76,6 +77,10 @@ func (l *queryQueue) applyAnswer(cursor uint64, found []byte) {
 	q.cursor = cursor
 	if q.digests != nil {
 		q.addDigests(found)
+		return
+	}
+	if q.warms {
+		warming.applyAnswer(found)
 		return
 	}
 	for r := (protocol.Reader{Rest: found}); len(r.Rest) > 0; {

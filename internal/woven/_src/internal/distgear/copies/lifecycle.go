@@ -103,11 +103,13 @@ func (*server) Watch(now int64) {
 	clocks.sayIfSet()
 	thisCopy.sayIfOverdue(now)
 	standby.watch(now)
+	warming.advance()
+	shutdown.watch(now)
 }
 
 func handleNames(m *protocol.Message) {
 	applyNames(m)
-	if admission.isGranted {
+	if admission.isGranted && !answers.hasRetired {
 		refuseState(admission.conflictsOfFacts()) // before the changes that rely on them
 	}
 
@@ -236,19 +238,25 @@ func (c *copyState) joinOnce() {
 	switch {
 	case !runtime.DGAwaitsJoin.Load():
 	case c.joining:
-		done := new(uint32)
-		c.waiting = append(c.waiting, done)
-		member.Park(done)
+		c.awaitJoin()
 	default:
 		c.joining = true
 		warnOfEventLoop()
 		joining.join()
+		runtime.DGBeginServing()
 		runtime.DGAwaitsJoin.Store(false)
 		standby.serve()
 		for _, done := range c.waiting {
 			runtime.DGUnpark(done)
 		}
 	}
+}
+
+// awaitJoin releases the lock until another goroutine has joined.
+func (c *copyState) awaitJoin() {
+	done := new(uint32)
+	c.waiting = append(c.waiting, done)
+	member.Park(done)
 }
 
 // warnOfEventLoop reports a server that can serve without package net, where answers wait.

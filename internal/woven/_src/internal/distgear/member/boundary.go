@@ -51,6 +51,17 @@ type Guard interface {
 	// CheckUnlocked may end the copy for a change that a goroutine has made without a shared lock. pc is the place
 	// of the change, or 0 for the caller's. hasSynchronised says that the copy has used a shared lock, word or channel.
 	CheckUnlocked(o *Object, offset, pc uintptr, hasSynchronised bool)
+
+	// HoldsAnswerOf reports whether the goroutine with a runtime.DGGoroutineNumber, or with 0 any, waits for a commit.
+	HoldsAnswerOf(goroutine uint32) bool
+
+	// WarnOfLongTurn precedes the split of a turn that has held up the commits for too long.
+	WarnOfLongTurn(place string)
+
+	// Retired follows the Retire, and must have CompleteRetirement called when the hub has that. WarnOfLateChange follows
+	// a later change by a goroutine that is no shutdown code.
+	Retired()
+	WarnOfLateChange()
 }
 
 // guard is nil but in a copy. It is tested and not called in a run, because steps are a fast path.
@@ -164,6 +175,12 @@ func Wake(process uint32) {
 		wake(process)
 	}
 }
+
+// MayCommit reports whether a commit would have all changes that other goroutines may have seen.
+func MayCommit() bool { return len(turns.exposed) == 0 }
+
+// CompleteRetirement gives the copy all tokens, since no change of another copy arrives any more.
+func CompleteRetirement() { retirement.complete() }
 
 // CommitNow asks for a commit when the lock is released.
 func CommitNow() { commitNow() }

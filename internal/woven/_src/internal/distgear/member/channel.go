@@ -50,6 +50,8 @@ type channel struct {
 	closed     bool
 	closedHere bool // by a goroutine of this process
 
+	hasEndedHere bool // see endHere
+
 	committed     int  // the number of values at the front that the hub has
 	bufferChanged bool // or closed has, since the last commit
 	inChanged     bool
@@ -80,7 +82,7 @@ var channels channelBacklog
 func takeChannel(o *object, index uint32) *channel {
 	c := &channel{object: o, token: newToken(o, o.address), capacity: int(o.size)}
 	c.token.channel = c
-	c.isTaker = atHome || o.isOriginal() || c.capacity == 0 || c.layout.size == 0
+	c.isTaker = atHome || retirement.hasBegun || o.isOriginal() || c.capacity == 0 || c.layout.size == 0
 	if c.capacity == 0 {
 		table.unbuffered = append(table.unbuffered, untrace(c))
 	}
@@ -200,13 +202,16 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 
 	awaitRelatives()
 	c := channelAt(p)
+	if runtime.DGShutsDown() || c.hasEndedHere {
+		return c.endHere()
+	}
 	c.token.acquire(mayWrite, protocol.Always)
 	c.token.noteUse()
 	if c.closed {
 		return false
 	}
 
-	finishStep()
+	releaseStep()
 	noteEffect("")
 	c.closed, c.closedHere = true, true
 	c.noteBufferChange()
@@ -227,6 +232,9 @@ func (upperHalf) Len(p unsafe.Pointer) int {
 
 	refuseStandIn(p)
 	c := channelAt(p)
+	if c.hasEndedHere {
+		return 0
+	}
 	if c.capacity > 0 {
 		c.token.acquire(mayRead, 0)
 		c.token.noteUse()

@@ -69,6 +69,10 @@ func shareVariables() {
 // itself, and waits for the hub to take that: see pieces.go.
 func commit() {
 	assertLockHeld()
+	if retirement.hasBegun {
+		schedule.commitAt, schedule.commitWhenIdle = 0, false
+		return
+	}
 
 	// Any commit may be the one that lets the program end, also that of a survey.
 	if reports.wanted {
@@ -141,6 +145,10 @@ func commit() {
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
 	schedule.commitAt, schedule.commitWhenIdle = 0, false
 
+	// This commit could not wait for the turns, and answers may be waiting for the next.
+	if !MayCommit() {
+		commitWithin(turnReview)
+	}
 	if runtime.DGCheckpoints && runtime.DGUnsettled.Load() {
 		commitWithin(soon)
 	}

@@ -26,6 +26,7 @@ func agreeOnFeatures(fd int32) {
 	runFeatures = runtime.DGOwnFeatures()
 	runtime.DGHasOneActive = runtime.DGSetting(protocol.EnvActive) == protocol.ActiveOne
 	runtime.DGIsCopy = runtime.DGSetting(protocol.EnvRoots) != "" || runtime.DGHasOneActive
+	runtime.DGOwnsShutdown = runtime.DGIsCopy && runtime.DGSetting(protocol.EnvShutdown) == protocol.ShutdownOwn
 	if runtime.DGIsCopy {
 		return // copies come and go, so there is no set of machines to agree
 	}

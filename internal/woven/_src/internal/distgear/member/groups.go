@@ -38,7 +38,10 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	}
 
 	awaitRelatives()
-	finishStep()
+	releaseStep()
+	if runtime.DGShutsDown() {
+		retirement.retire()
+	}
 	noteChangeForGuard()
 	noteEffect("")
 	if runtime.DGCheckpoints {

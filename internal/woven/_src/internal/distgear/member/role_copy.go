@@ -66,6 +66,12 @@ func (r *copyRole) serve(m moment, onLink bool) {
 		twins.dropUnused(m.now)
 		r.server.Watch(m.now)
 	}
+	if retirement.hasBegun {
+		schedule.commitAt, schedule.commitWhenIdle = 0, false
+		locks.endAttempts(m.now)
+		return
+	}
+
 	hasShed := r.server.Shed(collection.stage != notCollecting)
 	if hasShed {
 		collection.hasShed = true
@@ -76,7 +82,7 @@ func (r *copyRole) serve(m moment, onLink bool) {
 	locks.endAttempts(m.now)
 	channels.makeOffers(m)
 	tokens.releaseDue(m)
-	if commitIsDue(m) {
+	if commitIsDue(m) && !turns.holdsCommit(m) {
 		commit()
 	}
 	tokens.request()

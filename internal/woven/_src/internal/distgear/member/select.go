@@ -83,7 +83,10 @@ func (s *selection) perform() {
 	// The select may release the goroutine's writes. With checkpoints its step ends later, together with the
 	// checkpoint, and not at all for a poll that finds nothing.
 	if !runtime.DGCheckpoints {
-		finishStep()
+		releaseStep()
+	}
+	if runtime.DGShutsDown() {
+		retirement.beforeSelect(s)
 	}
 	for i := 0; immovables.hasChannelStandIns && i < len(s.cases); i++ {
 		refuseStandIn(s.cases[i].Channel)
@@ -279,7 +282,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 	}
 
 	switch {
-	case c.closed && (send || c.buffer.length == 0):
+	case c.closed && (send || c.buffer.length == 0), c.hasEndedHere && !send:
 		// This state is final, so the copy is right even without the token.
 		if !send && value != nil {
 			runtime.DGZero(c.layout.typ, value)

@@ -46,6 +46,7 @@ func (upperHalf) FinishStep() {
 	lock()
 	finishStep()
 	keepPaceWithHub()
+	turns.yieldToCommit()
 	unlock()
 }
 
@@ -56,7 +57,7 @@ const mostUnpaced = 1024
 // tight loop makes them faster than the hub applies them. Every request for a token would wait behind megabytes.
 func keepPaceWithHub() {
 	pausesInTime := survival.enabled && !survival.always
-	if _, panicking := runtime.DGPanicking(); steps.unpaced >= mostUnpaced && !panicking && !pausesInTime {
+	if _, panicking := runtime.DGPanicking(); steps.unpaced >= mostUnpaced && !panicking && !pausesInTime && MayCommit() {
 		steps.unpaced = 0
 		commit()
 		awaitHub()
@@ -70,6 +71,12 @@ func finishStep() {
 	}
 	assertLockHeld()
 
+	if guard != nil {
+		if retirement.discardsStep() {
+			return
+		}
+		turns.endTurn()
+	}
 	if runtime.DGCheckpoints {
 		defer endMoving(beginMoving())
 	}
@@ -151,7 +158,7 @@ func beginChangeOfWord(word unsafe.Pointer, access runtime.DGAccess) {
 func endChangeOfWord() {
 	word := steps.wordUnderWay
 	steps.wordUnderWay = nil
-	finishStep()
+	releaseStep()
 	if f := currentFamily(); f != nil && f.seen.Load() { // an attempt that has failed needs none
 		checkpointAndWake(word)
 	}
@@ -175,7 +182,12 @@ func encodeMarked(card uintptr, marked *runtime.DGMask, origin uintptr) {
 		}
 	}
 
-	mask := (*masks.Mask)(marked)
+	eachMarkedRange(card, (*masks.Mask)(marked), func(o *object, low, high uintptr) { o.encodeWritten(low, high, origin) })
+	sendFullSections()
+}
+
+// eachMarkedRange visits the parts of shared objects that a mask has on one card.
+func eachMarkedRange(card uintptr, mask *masks.Mask, visit func(o *object, low, high uintptr)) {
 	for start, end := mask.Run(0); start < masks.Size; start, end = mask.Run(end) {
 		// A run may go on from one object into its neighbour.
 		for at := card + uintptr(start); at < card+uintptr(end); {
@@ -187,11 +199,10 @@ func encodeMarked(card uintptr, marked *runtime.DGMask, origin uintptr) {
 
 			low := at - uintptr(o.address)
 			high := min(card+uintptr(end)-uintptr(o.address), o.size)
-			o.encodeWritten(low, high, origin)
+			visit(o, low, high)
 			at += high - low
 		}
 	}
-	sendFullSections()
 }
 
 // encodeClaimed is encodeMarked for marks that cover more than the step has written, also private objects.
@@ -338,6 +349,7 @@ func (o *object) unitAt(offset uintptr) uintptr {
 func (m *sharedMap) addToStep() {
 	if guard != nil && !runtime.DGHoldsSharedLock() {
 		guard.CheckUnlocked(m.object, 0, 0, steps.hasSynchronised)
+		runtime.DGBeginTurn(runtime.DGInChangeOfMap)
 	}
 
 	place := (**mapsOfStep)(unsafe.Pointer(runtime.DGMapsOfStep()))

@@ -37,7 +37,7 @@ func (s *surveyState) run() {
 	defer traceCollection("surveyed", table.count(), runtime.DGProcessorTime())
 
 	// An object with changes that are not committed has to stay, and so has one on a hot card at times.
-	if schedule.heldUntil == 0 {
+	if schedule.heldUntil == 0 && MayCommit() {
 		twins.comparisons = 1 << 40
 		commit()
 		write()

@@ -129,7 +129,7 @@ func newToken(o *object, word unsafe.Pointer) *token {
 	t := &token{object: o, word: word}
 
 	// The hub assumes the same of a token that it has not heard of.
-	if o.isOriginal() {
+	if o.isOriginal() || retirement.isComplete {
 		t.held = mayWrite
 	}
 	if settings.verify {
@@ -146,10 +146,12 @@ func tokenOfWord(word unsafe.Pointer) *token {
 		if runtime.DGIsCopy {
 			t.wordKind = t.object.kindOfWord(word)
 		}
-		if t.own {
+		steps.hasSynchronised = steps.hasSynchronised || !t.own
+
+		// No other copy can want a token while one is active, and the hub frees all when that is gone. So it need not hear
+		// of this one, and a successor pays no round trip for each lock.
+		if t.own || runtime.DGHasOneActive {
 			t.held = mayWrite
-		} else {
-			steps.hasSynchronised = true
 		}
 		table.holdings.tokens = append(table.holdings.tokens, t)
 		table.wordTokens[uintptr(word)] = untrace(t)

@@ -118,7 +118,9 @@ func concludeRecord(from uint32, r *protocol.Reader) {
 		readObject(r).applyFact(r.Uint(), &protocol.Reader{Rest: r.Bytes()})
 	case protocol.RecordValues:
 		c, _ := readChannel(r), r.Uint()
-		c.applyValues(&protocol.Reader{Rest: r.Bytes()})
+		if values := r.Bytes(); !retirement.hasBegun {
+			c.applyValues(&protocol.Reader{Rest: values})
+		}
 	case protocol.RecordSurvey:
 		go surveyor.run()
 	case protocol.RecordDropEnd:
@@ -136,6 +138,8 @@ const factOfWhole = 0
 func (o *object) applyFact(key uint64, value *protocol.Reader) {
 	switch c, isChannel := o.detail.(*channel); {
 	case o.kind == unknownObject:
+	case isChannel && retirement.hasBegun: // its values and its waiters are for the other copies
+		c.closed = c.closed || key == factOfWhole && value.Bool()
 	case isChannel && key == factOfWhole:
 		c.applyBuffer(value)
 	case isChannel:

@@ -1,0 +1,3 @@
+roots: main.bank, main.sessions
+own: main.accounts.scratch
+active: one

@@ -1,0 +1,3 @@
+roots: main.srv
+shared: main.server.orders
+shutdown: own

@@ -1,0 +1,147 @@
+package member
+
+// This file keeps the turns of the one active copy whole: see runtime/distgear_turns.go.
+//
+// A release within a turn, such as the Unlock in a logger, does not end the step. But another goroutine may then see the
+// turn's changes, build on them, and answer a client. So the turn is *exposed* from then on, and while any turn is, service
+// makes no commit and no answer counts as covered. The next commit then has all of them, with all that followed from them.
+//
+// To end the step at each release would need none of this. But an owner that logs between a debit and a credit, and dies,
+// would leave the debit. A list of harmless locks would not do either, since every library has its own.
+
+import (
+	"internal/distgear/image"
+	"internal/distgear/lite"
+	"runtime"
+)
+
+const (
+	// turnPatience is how long commits wait for a turn that goes on. mutexPatience is how long they wait for one that waits
+	// for a mutex while nothing else runs, so that its holder is likely to wait for the commit.
+	turnPatience  = 500 * millisecond
+	mutexPatience = 20 * millisecond
+
+	// turnReview is the time between two looks at the turns that hold up a commit. A longer gap counts as mostGap, because
+	// the whole process has stood still then.
+	turnReview = millisecond
+	mostGap    = 5 * millisecond
+
+	// mostYield is how long a goroutine stands back after its turn, so that the others can end before it begins the next.
+	mostYield = 5 * millisecond
+)
+
+type exposedTurn struct {
+	runtime.DGTurn
+	heldFor, idleFor int64 // how long it has held up a commit; and that while it waited for a mutex, and nothing ran
+}
+
+// A turnBook has the exposed turns. A turn is in exposed exactly if the runtime has marked it so. heldSince is not 0 only
+// if there is one, and then a commit is due.
+type turnBook struct {
+	exposed               []*exposedTurn
+	heldSince, reviewedAt int64
+}
+
+var turns turnBook
+
+// ExposeTurn precedes the first release within a turn.
+func (upperHalf) ExposeTurn() {
+	lock()
+	releaseStep()
+	unlock()
+}
+
+// releaseStep precedes an operation that may let another goroutine go on. It finishes the step, unless that is a turn.
+func releaseStep() {
+	switch {
+	case !runtime.DGIsInTurn() || retirement.hasBegun:
+		finishStep()
+	case runtime.DGTurnIsExposed():
+	case !stepChangesState():
+		finishStep() // it has written only fields that are the copy's own, and answers need not wait
+	default:
+		turns.exposed = append(turns.exposed, &exposedTurn{DGTurn: runtime.DGExposeTurn()})
+		guard.Changed()
+	}
+}
+
+// endTurn is a part of finishing the calling goroutine's step.
+func (b *turnBook) endTurn() {
+	if runtime.DGTurnIsExposed() {
+		b.keep(func(t *exposedTurn) bool { return !t.IsOfCaller() })
+	}
+}
+
+func (b *turnBook) keep(stays func(*exposedTurn) bool) {
+	if b.exposed = lite.Filter(b.exposed, stays); len(b.exposed) > 0 {
+		return
+	}
+
+	// Even a turn that has undone its changes has counted as one, which some commit must cover.
+	if b.heldSince != 0 {
+		b.heldSince = 0
+		commitNow()
+	} else {
+		commitWithin(soon)
+	}
+}
+
+// yieldToCommit follows the end of a step, and may release the lock. Without it, the turns of several busy owners could
+// overlap for ever.
+func (b *turnBook) yieldToCommit() {
+	since := b.heldSince
+	if since == 0 || runtime.DGNow() < since+turnReview {
+		return
+	}
+	for until := runtime.DGNow() + mostYield; b.heldSince == since && runtime.DGNow() < until; {
+		Sleep(50 * microsecond)
+	}
+}
+
+// holdsCommit is for a commit that is due. It reports whether that has to wait, and then postpones it.
+func (b *turnBook) holdsCommit(m moment) bool {
+	if len(b.exposed) == 0 {
+		return false
+	}
+	if b.heldSince == 0 {
+		b.heldSince, b.reviewedAt = m.now, m.now
+	}
+
+	gap := min(m.now-b.reviewedAt, mostGap)
+	b.reviewedAt = m.now
+	b.keep(func(t *exposedTurn) bool { return !t.splitIfStuck(gap, m.allIdle) })
+	if len(b.exposed) == 0 {
+		return false
+	}
+
+	schedule.commitAt, schedule.commitWhenIdle = m.now+turnReview, false
+	return true
+}
+
+// splitIfStuck moves the changes of a turn so far into the draft if it cannot be expected to end, and reports that.
+func (t *exposedTurn) splitIfStuck(gap int64, isIdle bool) bool {
+	t.heldFor += gap
+	wait, holder := t.Wait()
+	if wait == runtime.DGAwaitsMutex && isIdle {
+		t.idleFor += gap
+	}
+
+	isBlocked := wait == runtime.DGIsBlocked || t.idleFor > mutexPatience ||
+		wait == runtime.DGAwaitsMutex && holder != 0 && guard.HoldsAnswerOf(holder) ||
+		wait == runtime.DGAwaitsReaders && guard.HoldsAnswerOf(0)
+	if !isBlocked && t.heldFor < turnPatience {
+		return false
+	}
+	if !isBlocked {
+		guard.WarnOfLongTurn(image.Describe(t.Place))
+	}
+
+	steps.begunAt, latestChange.object = len(steps.changed), 0
+	if changed := (*mapsOfStep)(t.Split(!isBlocked, encodeMarked)); changed != nil {
+		changed.encode()
+	}
+	fillNewObjects()
+	noteSharingByStep()
+	guard.Changed()
+	return true
+}

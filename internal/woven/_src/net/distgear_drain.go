@@ -1,0 +1,159 @@
+package net
+
+// This file knows the sockets of a copy whose shutdown is its own, and takes the clients away from them when
+// copies/shutdown.go says so. The program still has each descriptor, and closes it as ever.
+
+import (
+	"errors"
+	"internal/distgear/copies"
+	"runtime"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// How far the copy has drained. 0 means that it serves.
+const (
+	dgAcceptsNoMore = iota + 1
+	dgReadsNoMore
+	dgHasHungUp
+)
+
+type dgSocketKind uint8
+
+const (
+	dgOfListener dgSocketKind = iota
+	dgOfClient
+	dgOfDatagrams
+)
+
+// A dgSocket does not point to its netFD, whose finalizer must still close a socket that the program has dropped.
+type dgSocket struct {
+	address uintptr
+	kind    dgSocketKind
+	family  int
+}
+
+// dgSockets has the open sockets by their descriptors. One leaves it before its descriptor is closed.
+var dgSockets struct {
+	mu    sync.Mutex
+	open  map[int]dgSocket
+	phase int
+}
+
+func init() {
+	if runtime.DGOwnsShutdown {
+		dgSockets.open = map[int]dgSocket{}
+		copies.Clients.StopAccepting = func() { dgLeaveListenersToLauncher(); dgDrain(dgAcceptsNoMore) }
+		copies.Clients.EndInput = func() { dgDrain(dgReadsNoMore) }
+		copies.Clients.HangUp = func() { dgDrain(dgHasHungUp) }
+	}
+}
+
+func dgDrain(phase int) {
+	dgSockets.mu.Lock()
+	defer dgSockets.mu.Unlock()
+
+	dgSockets.phase = phase
+	for descriptor, s := range dgSockets.open {
+		s.drain(descriptor, phase)
+	}
+}
+
+// drain ignores errors, since the client may be gone already.
+func (s dgSocket) drain(descriptor, phase int) {
+	switch {
+	case s.kind == dgOfListener && phase >= dgAcceptsNoMore:
+		dgReplace(descriptor, syscall.AF_UNIX, syscall.SOCK_STREAM)
+	case s.kind == dgOfDatagrams && phase >= dgHasHungUp:
+		dgReplace(descriptor, s.family, syscall.SOCK_DGRAM) // the shutdown code may still send with it
+	case s.kind == dgOfClient && phase == dgReadsNoMore:
+		_ = syscall.Shutdown(descriptor, syscall.SHUT_RD)
+	case s.kind == dgOfClient && phase == dgHasHungUp:
+		_ = syscall.Shutdown(descriptor, syscall.SHUT_RDWR)
+	default:
+		return
+	}
+
+	if s.kind != dgOfClient {
+		delete(dgSockets.open, descriptor)
+	}
+}
+
+// dgReplace closes a socket, and gives its descriptor to a new one that no client knows. A shutdown of a listener would also
+// end it for the launcher or the service manager that shares it.
+func dgReplace(descriptor, family, kind int) {
+	idle, err := syscall.Socket(family, kind|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
+	if err == nil {
+		_ = syscall.Dup3(idle, descriptor, syscall.O_CLOEXEC)
+		_ = syscall.Close(idle)
+	}
+}
+
+// dgRegister lists a socket, unless it is closed or another copy's.
+func (fd *netFD) dgRegister(kind dgSocketKind) {
+	_ = fd.pfd.RawControl(func(descriptor uintptr) {
+		dgSockets.mu.Lock()
+		defer dgSockets.mu.Unlock()
+
+		s := dgSocket{uintptr(unsafe.Pointer(fd)), kind, fd.family}
+		if dgSockets.open[int(descriptor)] != s {
+			dgSockets.open[int(descriptor)] = s
+			s.drain(int(descriptor), dgSockets.phase)
+		}
+	})
+}
+
+// dgBeforeClose compares addresses, since the netFD of another copy may have the number of any descriptor.
+func (fd *netFD) dgBeforeClose() {
+	if !runtime.DGOwnsShutdown {
+		return
+	}
+
+	dgSockets.mu.Lock()
+	defer dgSockets.mu.Unlock()
+	if dgSockets.open[fd.pfd.Sysfd].address == uintptr(unsafe.Pointer(fd)) {
+		delete(dgSockets.open, fd.pfd.Sysfd)
+	}
+}
+
+// dgAcceptUnlessDraining is accept. While the copy drains, it waits as if no client came.
+func (fd *netFD) dgAcceptUnlessDraining() (accepted *netFD, err error) {
+	if !runtime.DGOwnsShutdown {
+		return fd.dgAccept()
+	}
+
+	runtime.DGEndWork()
+	fd.dgRegister(dgOfListener)
+	if accepted, err = fd.dgAccept(); accepted != nil {
+		runtime.DGNoteClient()
+		accepted.dgRegister(dgOfClient)
+		return accepted, nil
+	}
+
+	// The descriptor is no listener's any more.
+	if runtime.DGIsDraining() && errors.Is(err, syscall.EINVAL) {
+		err = fd.pfd.RawRead(func(uintptr) bool { return false }) // it returns at a deadline, or when the listener is closed
+	}
+	if err == ErrClosed {
+		runtime.DGSetShutsDown(true) // this is how a server's main function often learns of the signal
+	}
+	return nil, err
+}
+
+// dgBeforeRead reports whether a read is one from a client, which runtime.DGEndReadingClient must follow.
+func (fd *netFD) dgBeforeRead() bool {
+	if !runtime.DGOwnsShutdown || fd.isConnected {
+		return false
+	}
+	runtime.DGBeginReadingClient()
+	return true
+}
+
+// dgBeforeReadingDatagram is to a server of datagrams what accept is to others.
+func (fd *netFD) dgBeforeReadingDatagram() {
+	if runtime.DGOwnsShutdown && !fd.isConnected {
+		runtime.DGEndWork()
+		fd.dgRegister(dgOfDatagrams)
+	}
+}
