@@ -4,7 +4,7 @@ import "github.com/distgear/distgear/internal/program/patch"
 
 // libraryEdits lists, by package, where the standard library calls what _src adds to it.
 func libraryEdits() map[string][]patch.Edit {
-	return withCopyEdits(withFileEdits(map[string][]patch.Edit{
+	return withCgoEdits(withCopyEdits(withFileEdits(map[string][]patch.Edit{
 		"runtime":               runtimeEdits(),
 		"internal/runtime/maps": mapEdits(),
 		"internal/godebug":      {patch.AtStart("Setting.Value", "dgRefresh()")},
@@ -83,7 +83,7 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AtStart("Read", "defer dgNoteDraw($1)"),
 			patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`)),
 		},
-	}))
+	})))
 }
 
 func mapEdits() []patch.Edit {
@@ -215,7 +215,6 @@ func runtimeEdits() []patch.Edit {
 		writes("reflect_memclrNoHeapPointers", "$1, $2"),
 		writes("mapiterinit", "dgExtent($3)"),
 		writes("mapiternext", "dgExtent($1)"),
-		writes("Pinner.Pin", "dgExtent($0)"),
 		patch.Wrap("Frames.Next"),
 		writesThrough("readMetrics", "$1"),
 		writesThrough("readGCStats", "unsafe.Pointer($1)"),

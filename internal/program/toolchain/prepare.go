@@ -64,7 +64,7 @@ func (t *Toolchain) Prepare(ctx context.Context, progress io.Writer) error {
 	// Compiling finds what the added files use and the release lacks. The packages left out are
 	// large, few programs need them, and their additions use next to nothing.
 	packages := slices.DeleteFunc(slices.Sorted(maps.Keys(libraryEdits())), func(pkg string) bool {
-		return strings.HasPrefix(pkg, "net") || strings.HasPrefix(pkg, "crypto")
+		return strings.HasPrefix(pkg, "net") || strings.HasPrefix(pkg, "crypto") || pkg == "runtime/cgo"
 	})
 	if err := t.build(ctx, t.Woven(ctx, append([]string{"build"}, packages...)...)); err != nil {
 		return err

@@ -4,7 +4,6 @@ package toolchain
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -54,27 +53,19 @@ func TestPrepare_RefusesOldReleasesAndOtherSystems(t *testing.T) {
 	}
 }
 
-func TestWoven_RefusesCgoAndPlugins(t *testing.T) {
+func TestWoven_RefusesPlugins(t *testing.T) {
 	tools := find(t)
 	must(t, tools.Prepare(t.Context(), t.Output()))
 
-	refusals := map[string]string{`_ "plugin"`: "package example/library imports plugin"}
-	cgo, err := exec.Command("go", "env", "CGO_ENABLED").Output()
-	must(t, err)
-	if string(cgo) == "1\n" { // otherwise Go itself leaves such files out
-		refusals[`"C"`] = "package example/library uses cgo"
-	}
+	tools.dir = t.TempDir()
+	must(t, files{
+		"go.mod":     []byte("module example/library\ngo 1.25\n"),
+		"library.go": []byte("package library\nimport _ \"plugin\"\n"),
+	}.writeTo(tools.dir))
 
-	for imported, want := range refusals {
-		tools.dir = t.TempDir()
-		must(t, files{
-			"go.mod":     []byte("module example/library\ngo 1.25\n"),
-			"library.go": []byte("package library\nimport " + imported + "\n"),
-		}.writeTo(tools.dir))
-
-		if _, err := output(tools.Woven(t.Context(), "build")); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("import %s: got %v, want %q", imported, err, want)
-		}
+	const want = "package example/library imports plugin"
+	if _, err := output(tools.Woven(t.Context(), "build")); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }
 

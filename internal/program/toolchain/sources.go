@@ -30,10 +30,12 @@ var (
 	fileEditsText []byte
 	//go:embed edits_copies.go
 	copyEditsText []byte
+	//go:embed edits_cgo.go
+	cgoEditsText []byte
 
 	compilerDigest = sync.OnceValue(func() string { return digest(compilerEditsText, compilerFiles()) })
 	libraryDigest  = sync.OnceValue(func() string {
-		return digest(slices.Concat(libraryEditsText, fileEditsText, copyEditsText), libraryFiles())
+		return digest(slices.Concat(libraryEditsText, fileEditsText, copyEditsText, cgoEditsText), libraryFiles())
 	})
 )
 

@@ -20,6 +20,8 @@ func reasonToOwn(f Field) string {
 		return "a function"
 	case t.Kind == Chan:
 		return "a channel"
+	case f.Type.isOfC():
+		return "a pointer to a type of C, or a cgo.Handle"
 	case t.isResource():
 		return "a " + t.PackageName + "." + t.Name
 	case t.holdsHandlers():
@@ -71,6 +73,15 @@ func (t *Type) isResource() bool {
 	return entry != resources.Value && entry != resources.Key
 }
 
+// PrefixOfC begins the names that cgo gives to the types of C.
+const PrefixOfC = "_Ctype_"
+
+// isOfC reports whether the values of the type mean something only to the C code of one process.
+func (t *Type) isOfC() bool {
+	name := t.target().Name
+	return t.Kind == Pointer && name[:min(len(name), len(PrefixOfC))] == PrefixOfC || t.Package == "runtime/cgo" && t.Name == "Handle"
+}
+
 // isKeyOfService reports whether the type is a key or certificate that is shared as a field, and yet shows that the
 // struct around it is a client or a server.
 func (t *Type) isKeyOfService() bool { return t.asField() == resources.Key }
@@ -100,7 +111,7 @@ func (t *Type) isHandler() bool {
 
 // isMachinery tells the clients, routers, loggers and metrics of other modules from their containers.
 func (t *Type) isMachinery() bool {
-	return t.Kind == Interface || t.isResource() && t.Package != "sync" || t.isKeyOfService() || t.holdsHandlers()
+	return t.Kind == Interface || t.isResource() && t.Package != "sync" || t.isKeyOfService() || t.holdsHandlers() || t.isOfC()
 }
 
 // isStore reports whether a value in an interface keeps state: it has a lock and a collection.

@@ -25,6 +25,7 @@ type DGUpperHalf interface {
 	Effect()
 	BeforeCoroutine()
 	Fault(address uintptr)
+	UseC()
 	OnlyThisProcess(function string)
 	HashesAddress(ofSharedObject bool)
 	Print(text []byte)
@@ -188,6 +189,7 @@ func dgInit(tasks []*initTask) {
 		table := dgTakeTable(task)
 		if table != nil {
 			packages = append(packages, table)
+			dgNoteUseOfC(table)
 		}
 		if table == nil || table.ofProgram == 0 {
 			doInit1(task)

@@ -80,6 +80,8 @@ func DGObstacle() string {
 		return "it runs deferred calls for a panic or Goexit"
 	case gp.lockedm != 0:
 		return "it is locked to its thread"
+	case gp.dgArguments.usesC:
+		return "it has used C"
 	case gp.dg.knowsAddresses:
 		return "it has turned the address of an object into a number, a hash or text"
 	case gp.dg.libraryLocks > 0:

@@ -168,9 +168,10 @@ func dgWaitsForGoroutine(reason waitReason) bool {
 	return false
 }
 
-// DGAllBlocked reports whether no goroutine but the caller can ever run, unless the caller acts.
+// DGAllBlocked reports whether no goroutine but the caller can ever run, unless the caller acts. A thread of C
+// may call back at any time, so Go too finds no deadlock in a program with cgo.
 func DGAllBlocked() bool {
-	if _, all := DGIdle(); !all || netpollAnyWaiters() {
+	if _, all := DGIdle(); !all || netpollAnyWaiters() || DGUsesC {
 		return false
 	}
 

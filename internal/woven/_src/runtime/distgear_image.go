@@ -43,6 +43,8 @@ const (
 	DGReferenceDictionary // the type arguments of generic code, or a table of package unicode
 	DGReferenceType       // of a closure, without a name; or a local one, with Go's name, "=" and the lasting one
 	DGReferenceConstants  // the package; in place of a name, the text for catalogue.ParseConstants
+
+	DGReferenceC // the package, if it uses cgo; this one comes first, and has no name
 )
 
 // IsOfProgram reports whether the package is none of the standard library.
@@ -80,13 +82,13 @@ func dgTakeTable(task *initTask) *DGPackage {
 
 func dgNothing() {}
 
-// DGInImage reports whether p points to code, constants or variables.
+// DGInImage reports whether p points to code, constants or Go's variables.
 func DGInImage(p unsafe.Pointer) bool { return DGImageRest(p) > 0 }
 
 // DGImageRest returns the number of bytes from p to the end of the image, or 0 if p is outside it.
 func DGImageRest(p unsafe.Pointer) uintptr {
 	image := &firstmoduledata
-	if uintptr(p) < min(image.text, image.types) || uintptr(p) > image.end {
+	if uintptr(p) < min(image.text, image.types) || uintptr(p) > image.end || DGUsesC && dgIsVariableOfC(uintptr(p)) {
 		return 0
 	}
 	return image.end + 1 - uintptr(p)

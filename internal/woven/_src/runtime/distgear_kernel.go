@@ -151,5 +151,5 @@ func (gp *g) dgCanRead(address, size uintptr) bool {
 	if span := dgSpanOfHeap(address); span != nil {
 		return within(span.base(), span.limit)
 	}
-	return within(gp.stack.lo, gp.stack.hi) || within(firstmoduledata.noptrdata, firstmoduledata.end)
+	return within(gp.stack.lo, gp.stack.hi) || within(min(firstmoduledata.noptrdata, firstmoduledata.data), firstmoduledata.end)
 }

@@ -178,6 +178,7 @@ func DGWatch(p unsafe.Pointer, size uintptr, inUse bool) {
 	// Stopping the world costs about as much as so many twins, for each processor.
 	const twinsPerStop = 64
 
+	dgNoteIfPinned(p)
 	start, end := dgSlotOf(p, size)
 	if cards := int((end - start) / DGCardSize); !inUse || cards < twinsPerStop*int(gomaxprocs)+DGCoolDownCost() {
 		dgWatchRange(start, end, inUse)

@@ -1,6 +1,6 @@
 package runtime
 
-// This file is the barrier for code that has none of its own: assembly, the kernel, and a few
+// This file is the barrier for code that has none of its own: assembly, C, the kernel, and a few
 // functions of the runtime.
 //
 // The caller begins an unseen call, announces all that the call can reach, makes the call, and ends
@@ -31,6 +31,12 @@ const (
 type dgArguments struct {
 	count  uint8 // dgMostAnnounced + 1 stands for more
 	writes [dgMostAnnounced]dgWrite
+
+	// Within a callback, so many calls and writes are those of the C around it: see dgCallback.
+	heldDepth uint16
+	heldCount uint8
+
+	usesC bool // the goroutine has passed DGUseC, and stays in this process
 }
 
 var (
@@ -52,8 +58,8 @@ func DGKeepHot(p unsafe.Pointer, size uintptr) {
 //go:nosplit
 func DGBeginUnseen() {
 	gp := getg()
-	if gp.dg.unseenDepth == 0 {
-		gp.dgArguments.count = 0
+	if a := &gp.dgArguments; gp.dg.unseenDepth == a.heldDepth {
+		a.count = a.heldCount
 	}
 	gp.dg.unseenDepth++
 }
@@ -162,6 +168,7 @@ func dgReheatUnseen() {
 
 	dgAllHot.Store(false)
 	reheat(dgNamedByAssembly)
+	dgReheatPinned()
 	forEachGRace(func(gp *g) {
 		if gp.dg.unseenDepth > 0 {
 			reheat(gp.dgArguments.writes[:min(gp.dgArguments.count, dgMostAnnounced)])
@@ -185,7 +192,7 @@ func dgMayWriteRange(p unsafe.Pointer, size uintptr) {
 //
 //go:nosplit
 func dgMayWriteAt(address uintptr) {
-	if address < firstmoduledata.noptrdata { // most are lengths or strides
+	if address < min(firstmoduledata.noptrdata, firstmoduledata.data) { // most are lengths or strides
 		return
 	}
 	gp := getg()

@@ -117,7 +117,7 @@ func dgCloseUnused() {
 
 // mayBeLocked takes the lock of any process for one of this process, since the kernel names only one lock.
 func (own dgOwnFile) mayBeLocked() bool {
-	if !dgLocking.hasBegun {
+	if !dgLocking.hasBegun && !runtime.DGUsesC { // C takes its locks unseen
 		return false
 	}
 	wholeFile := Flock_t{Type: F_WRLCK}

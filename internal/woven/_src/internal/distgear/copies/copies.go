@@ -23,6 +23,7 @@
 //   - answers.go, sections.go: holding back answers; which operations split a critical section
 //   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
 //   - replaced_settings.go, digests.go: naming the settings that the state replaces; comparing them
+//   - cgo.go: what belongs to each copy's own C
 //   - startup_values.go: values that differ at each start, and are no settings
 //
 // Agreeing with other builds:

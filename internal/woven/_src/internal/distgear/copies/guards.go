@@ -126,6 +126,7 @@ func discardSeed(t *abi.Type, p unsafe.Pointer) {
 
 // judgeNewData precedes the sharing of an object that a pointer leads to.
 func judgeNewData(p unsafe.Pointer) {
+	refuseMemoryOfC(p)
 	symbols.warnIfOfVariable(p)
 	if joining.discarded != nil {
 		joining.refuseDiscarded(p)

@@ -62,6 +62,7 @@ func (j *joinState) join() {
 		ownSpine.list()
 		ownSpine.digest()
 	})
+	ownSpine.refuseFieldsOfC()
 
 	// Copies join one after the other, or two could each take itself for the first.
 	if runtime.DGHasOneActive {

@@ -66,6 +66,7 @@ var thisCopy copyState
 func (*server) Configure(process uint32, unwatched string) {
 	configureLazyMaps()
 	configureUpgrade()
+	configureC(process)
 	symbols.noteLibraryVariables()
 
 	c := &thisCopy

@@ -119,6 +119,11 @@ func storeSlice(w *protocol.Writer, slice *part, p unsafe.Pointer, capacity uint
 
 // storeWord writes a leaf that is one pointer.
 func storeWord(w *protocol.Writer, leaf *part, p unsafe.Pointer) {
+	if leaf.kind == catalogue.Pointer && typeinfo.IsOpaquePointer(leaf.typ) {
+		storePointer(w, p, nil) // its target only seems to have no size
+		return
+	}
+
 	switch {
 	case p == nil || member.IsStandIn(p):
 	case leaf.kind == 0:

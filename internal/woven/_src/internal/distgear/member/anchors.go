@@ -169,6 +169,10 @@ func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
 // visitImage follows what a variable holds, or what the code of a function names.
 func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	if v := image.VariableAt(p); v != nil {
+		if anchor := anchorOfC(v); anchor != "" {
+			s.noteAnchor(anchor)
+			return
+		}
 		if v.HasName() {
 			s.through = v.Name
 		}
@@ -185,6 +189,9 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	}
 	if !isFunction && asksForDescriptors(uintptr(p)) {
 		s.site.usesDescriptors = true
+	}
+	if !isFunction && usesHandles(uintptr(p)) {
+		s.noteAnchor("a cgo.Handle")
 	}
 	if !isFunction && mayTakeDescriptor(uintptr(p)) {
 		s.callsKernel = true

@@ -225,6 +225,8 @@ func knownObject(p unsafe.Pointer, found runtime.DGObject) *object {
 		return table.at(found.Index)
 	case immovables.isStandIn(uintptr(p)):
 		return immovables.standInAt(uintptr(p))
+	case found.Start == nil && immovables.regions.around(p) != nil:
+		return immovables.regions.around(p)
 	}
 	return immovables.own[p]
 }

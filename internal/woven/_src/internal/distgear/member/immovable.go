@@ -32,6 +32,8 @@ type immovableTable struct {
 	standIns []*object      // in the order of their addresses, standInSize apart
 
 	hasChannelStandIns bool
+
+	regions regionTable // for C's memory
 }
 
 var immovables = immovableTable{own: map[unsafe.Pointer]*object{}}
@@ -68,6 +70,10 @@ func (t *immovableTable) register(o *object, index uint32) {
 		runtime.DGShare(o.address, 0, index)
 		return
 	}
+	if o.isRegion() {
+		t.regions.register(o)
+		return
+	}
 	if o.madeHere() {
 		t.own[o.address] = o
 		return
@@ -79,20 +85,25 @@ func (t *immovableTable) register(o *object, index uint32) {
 func (t *immovableTable) newStandIn(o *object) unsafe.Pointer {
 	if t.start == nil {
 		t.start = runtime.DGReserve(standInRoom)
+		runtime.DGStandIns.Start = uintptr(t.start)
 	}
 	if t.start == nil || len(t.standIns) == standInRoom/standInSize {
 		fail("no addresses are left for the timers and other objects of other processes")
 	}
 	o.address = unsafe.Add(t.start, len(t.standIns)*standInSize)
 	t.standIns = append(t.standIns, o)
+	runtime.DGStandIns.Size.Add(standInSize)
 	return o.address
 }
 
 func (t *immovableTable) isStandIn(address uintptr) bool {
-	return t.start != nil && address-uintptr(t.start) < standInRoom
+	return t.start != nil && address-uintptr(t.start) < standInRoom || t.regions.hasStandIn(address)
 }
 
 func (t *immovableTable) standInAt(address uintptr) *object {
+	if t.regions.hasStandIn(address) {
+		return t.regions.standInAt(address)
+	}
 	return t.standIns[min(int(address-uintptr(t.start))/standInSize, len(t.standIns)-1)]
 }
 
@@ -155,6 +166,7 @@ func (upperHalf) Fault(address uintptr) {
 			unlock()
 			panic(text)
 		}
+		o.panicIfOfC()
 		misplaced(protocol.Maker(o.id), o.detail.(string))
 	}
 	if inMember && runtime.DGInMappings(image.Pointer(uint64(address))) {

@@ -8,6 +8,7 @@ import (
 	"internal/distgear/resources"
 	"internal/distgear/typeinfo"
 	"internal/stringslite"
+	"runtime"
 	"unsafe"
 )
 
@@ -107,7 +108,7 @@ func newLayout(t *abi.Type) *layout {
 		l.kind = kindTickets
 	case name == "weak.Pointer":
 		l.kind = kindWeak
-	case typeinfo.IsNumberOrBool(kind):
+	case typeinfo.IsNumberOrBool(kind), typeinfo.IsOpaquePointer(t) && !runtime.DGIsCopy: // C runs at home only
 		l.kind, l.unit, l.plain = kindNumbers, uintptr(t.Align()), true
 	case kind == abi.String:
 		l.kind = kindString

@@ -73,6 +73,7 @@ func (upperHalf) Join(packages []*runtime.DGPackage) {
 	for _, p := range shared {
 		homebound.readUnseen(p)
 	}
+	homebound.readLayoutOfC()
 
 	table = newTable()
 	go serveLink()

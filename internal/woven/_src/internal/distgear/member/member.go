@@ -67,6 +67,7 @@
 //   - tasks.go, sites.go, site_names.go: starting them; their go statements; the names of those
 //   - placement.go: the link to package placement
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
+//   - cgo.go: keeping the users of C at home; stand-ins for C's memory
 //   - tally.go, results.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
 //
 // Survival:

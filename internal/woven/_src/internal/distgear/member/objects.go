@@ -147,7 +147,7 @@ func (o *object) unshare() {
 func describePrivate(p unsafe.Pointer, found runtime.DGObject) object {
 	switch {
 	case found.Start == nil:
-		return immovable(p, foreignAnchor)
+		return describeForeign(p)
 	case found.Unknown:
 		return immovable(p, reflectAnchor)
 	case found.IsMap || found.Type == abi.TypeOf((*maps.Map)(nil)).Elem():

@@ -78,3 +78,9 @@ func LockKindOf(t *abi.Type) LockKind {
 	}
 	return NoLock
 }
+
+// IsOpaquePointer reports whether a type is a pointer to an incomplete type of C. Go cannot follow it, and keeps it as a
+// number: on the stack and in an interface nothing shows that it is an address.
+func IsOpaquePointer(t *abi.Type) bool {
+	return !t.Pointers() && t.Kind() == abi.Pointer && t.Elem().Size() == 0
+}

@@ -32,6 +32,7 @@ const (
 	referenceDictionary
 	referenceType
 	referenceConstants
+	referenceC
 )
 
 type variable struct {
@@ -78,8 +79,8 @@ func DGWriteTable() {
 	var references []reference
 	var program uint64
 	if ofProgram() {
-		refuseImports()
-		program, references = 1, slices.Concat(unseenReferences(table), constantReferences(table), namedReferences(), codeReferences())
+		refusePlugins()
+		program, references = 1, slices.Concat(referencesOfC(table), unseenReferences(table), constantReferences(table), namedReferences(), codeReferences())
 	} else {
 		references = append(libraryReferences(), namedReferences()...)
 	}
@@ -109,14 +110,10 @@ func DGWriteTable() {
 	objw.Global(table, int32(at), obj.RODATA|obj.NOPTR)
 }
 
-func refuseImports() {
-	reasons := map[string]string{
-		"runtime/cgo": "uses cgo, and the memory of C cannot be shared between processes; CGO_ENABLED=0 may select a variant without it",
-		"plugin":      "imports plugin, and code that one process loads does not exist in the others",
-	}
+func refusePlugins() {
 	for _, imported := range typecheck.Target.Imports {
-		if reason, refused := reasons[imported.Path]; refused {
-			base.ErrorfAt(src.NoXPos, 0, "distgear: package %s %s", base.Ctxt.Pkgpath, reason)
+		if imported.Path == "plugin" {
+			base.ErrorfAt(src.NoXPos, 0, "distgear: package %s imports plugin, and code that one process loads does not exist in the others", base.Ctxt.Pkgpath)
 			base.ErrorExit()
 		}
 	}
@@ -178,7 +175,7 @@ func isVariable(s *obj.LSym) bool {
 	if strings.Contains(s.Name, "..") {
 		return s.Size > 0 && (strings.Contains(s.Name, "..stmp_") || strings.Contains(s.Name, "..gobytes."))
 	}
-	return s.Size > 0 && s.Gotype != nil
+	return s.Size > 0 && s.Gotype != nil && !isBorrowedByCgo(s.Name)
 }
 
 // unseenReferences lists what no barrier can watch. The table itself stands for the package.
@@ -216,5 +213,5 @@ func mayLeadToVariable(name string) bool {
 			return false
 		}
 	}
-	return name != ""
+	return !isBorrowedByCgo(name)
 }

@@ -1,7 +1,7 @@
 package ssagen
 
 // This file puts a check wherever the program follows a pointer to an object that may be hollow, and a
-// call wherever it exposes an address.
+// call wherever it exposes an address or converts an opaque pointer of C.
 
 import (
 	"cmd/compile/internal/base"
@@ -28,6 +28,9 @@ func (s *state) exprCheckPtr(n ir.Node, checkPtrOK bool) *ssa.Value {
 	}
 	if reflectdata.DGIsExposure(n) {
 		s.dgCall("DGExposeAddress", v)
+	}
+	if reflectdata.DGIsOpaqueConversion(n) {
+		s.dgCall("dgConvertOpaque", v)
 	}
 	return v
 }

@@ -42,6 +42,7 @@ var dgVerdicts = map[DGVerdict][]string{
 		runtime.FuncForPC runtime.findfunc runtime.funcline1 runtime.funcInfo.entry
 		runtime/pprof.runtime_getProfLabel runtime/pprof.runtime_setProfLabel runtime/pprof.runtime_cyclesPerSecond
 		runtime/pprof.runtime_expandFinalInlineFrame
+		runtime.cgoAlwaysFalse runtime.cgoUse runtime.cgoKeepAlive runtime.cgoNoCallback runtime.cgoCheckPointer runtime.cgoCheckResult
 		sync.runtime_canSpin sync.runtime_doSpin internal/cpu.X86 internal/cpu.ARM64
 		internal/bytealg.MakeNoZero internal/godebug.New
 		time.absClock time.absDate time.Time.abs`),
@@ -75,9 +76,9 @@ func dgJudgeSymbol(symbol string, isVariable bool) DGVerdict {
 		}
 	}
 
-	// Each process has its own private variables of the standard library.
+	// Each process has its own private variables of the standard library. A symbol of C, such as time, has no dot.
 	pkg, name := dgSplitSymbol(symbol)
-	if DGIsStandard(pkg) && (isVariable || dgRestsOnRuntime(pkg) || strings.HasPrefix(name, "runtime")) {
+	if name != "" && DGIsStandard(pkg) && (isVariable || dgRestsOnRuntime(pkg) || strings.HasPrefix(name, "runtime")) {
 		return DGUnknown
 	}
 	return DGHarmless

@@ -40,6 +40,7 @@ func walkAssign(init *ir.Nodes, n ir.Node) ir.Node {
 func dgBeforeWalk(fn *ir.Func) {
 	reflectdata.DGNoteConversions(fn)
 	reflectdata.DGNoteExposures(fn)
+	reflectdata.DGNoteOpaqueConversions(fn)
 	reflectdata.DGNoteRoots(fn)
 	dgJudgeLinknames(fn)
 	dgNoteThreadUser(fn)

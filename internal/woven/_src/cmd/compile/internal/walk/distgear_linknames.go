@@ -21,7 +21,9 @@ func dgJudgeLinknames(fn *ir.Func) {
 	var assignments []*ir.CallExpr
 	ir.VisitList(fn.Body, func(n ir.Node) {
 		if name, ok := n.(*ir.Name); ok {
-			if target, verdict := staticdata.DGJudge(name); verdict == staticdata.DGUnknown {
+			// Only cgo's own functions may have this pragma, and their callers announce the call.
+			target, verdict := staticdata.DGJudge(name)
+			if isOfCgo := target == "runtime.cgocall" && fn.Pragma&ir.CgoUnsafeArgs != 0; verdict == staticdata.DGUnknown && !isOfCgo {
 				staticdata.DGNoteUnseen(fn.LSym, name.Sym().Pkg.Path, "uses "+target+" by linkname")
 			}
 		} else if call := dgAssignmentIn(n); call == n {
