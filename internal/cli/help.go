@@ -110,6 +110,25 @@ Short goroutines usually stay at home; -spread all sends them to other processes
 		example: `  distgear test -n 3 ./...
   distgear test -n 3 -spread all -run TestQueue -v ./queue`,
 	},
+	"init": {
+		short: "Write the settings with which a server runs as copies",
+		long: `Reads a server without running it, and writes distgear.yaml in the working directory, with a reason beside each line. It takes Go's build flags. It chooses:
+
+  roots     the variables that serving changes, their locks, and generated keys
+  active    all if every copy may serve; one if the server is right only in one process
+  shutdown  always own
+  own       sets of connections, and flags such as closed
+  shared    fields that lead to state, and queues of accepted work
+  settings  fields that only start-up sets
+  join      a later moment, if start-up changes the state after the first Accept
+  state     a name, if the program has a common one such as server
+
+It prints what no setting mends, and repeats that in the file. "distgear check" then fails, and "distgear build" warns, until you change the source or list those findings in accept.
+
+The exit code is 0 if all that remains is lost only when a copy is killed or another takes over, and 1 if more remains. The file is written in both cases. The exit code is 2 if the file exists, and 3 if the package cannot be read.`,
+		example: `  distgear init ./cmd/server
+  distgear init -print -tags postgres ./cmd/server`,
+	},
 	"check": {
 		short: "Tell how a Go program will behave as several processes",
 		long: `Reads packages, and what they import from their module, without running them. Of other modules it reports cgo, plugins, and the go statements that the packages can reach. It takes Go's build flags and leaves out test files. Each finding has a place and one of these kinds:
@@ -129,12 +148,15 @@ With roots in distgear.yaml, or with -as-copies, it tells instead what a server 
 
   shared  a root, or a field of one that all copies share
   own     a field that each copy has for itself, and why
-  root    a suggestion for roots
+  root    a suggestion for roots, as "distgear init" chooses them
   wrong   what is right in one process only, such as a private counter of IDs
+  lost    what is right until a copy is killed or another takes over, such as a timer
+
+The key accept in distgear.yaml lists the findings that you accept, each as CODE or CODE:NAME. Their kind is then accepted.
 
 With -hub it also builds the server, and compares it with the state at that hub. No code of the server runs, and the state is not changed. The last finding is compatible, incompatible with all reasons, or new if there is no such state.
 
-The exit code is 1 after a finding of the kinds luck, wrong, refused or incompatible. It is 3 if the hub does not answer, if the packages cannot be read or have type errors, or if a name in roots, own, shared or join matches nothing.`,
+The exit code is 1 after a finding of the kinds luck, wrong, lost, refused or incompatible. It is 3 if the hub does not answer, if the packages cannot be read or have type errors, or if a name in roots, own, shared, settings or join matches nothing.`,
 		example: `  distgear check ./...
   distgear check -as-copies ./cmd/shop
   distgear check -hub nats://h1.example:4222 ./cmd/shop
@@ -421,7 +443,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Programs", "run build test check programs state worker"},
+	{"Programs", "run build test init check programs state worker"},
 	{"Cluster", "hub console nodes doctor ready backup restore"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,17 +24,12 @@ func (a *app) checkCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use: "check [flags] [PACKAGES|FILES]", DisableFlagParsing: true, DisableFlagsInUseLine: true,
 		RunE: func(c *cobra.Command, args []string) error {
-			parsed, err := parseGoArgs(c, args)
+			parsed, err := parseSourceArgs(c, args)
 			if err != nil {
 				return err
 			}
 			if c.Flags().Changed("help") {
 				return c.Help()
-			}
-			for _, word := range parsed.rest {
-				if strings.HasPrefix(word, "-") {
-					return usageErrorf(c, "give the flag %s before the packages", word)
-				}
 			}
 			if err := a.fillSettings(&s, parsed.dir); err != nil {
 				return err
@@ -53,8 +49,8 @@ func (a *app) checkCmd() *cobra.Command {
 				Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest, Home: s.Home, Spread: s.Spread,
 				Repeat: s.Repeat, SurvivalOff: whySurvivalIsOff(s.Survive, tools), SurviveAlways: s.Survive == settings.SurviveAlways,
 			}
-			if given := s.Copies; asCopies || given.AreMeant() {
-				options.Copies = &check.Copies{Roots: given.Roots, Own: given.Own, Shared: given.Shared, Join: given.Join, Unlocked: given.Unlocked != ""}
+			if asCopies || s.Copies.AreMeant() {
+				options.Copies = copiesToCheck(s.Copies)
 			}
 
 			findings, err := check.Run(c.Context(), options)
@@ -77,6 +73,22 @@ func (a *app) checkCmd() *cobra.Command {
 	return c
 }
 
+// parseSourceArgs is parseGoArgs for the commands that only read packages.
+func parseSourceArgs(c *cobra.Command, args []string) (goArgs, error) {
+	parsed, err := parseGoArgs(c, args)
+	if i := slices.IndexFunc(parsed.rest, func(word string) bool { return strings.HasPrefix(word, "-") }); err == nil && i >= 0 && !c.Flags().Changed("help") {
+		return parsed, usageErrorf(c, "give the flag %s before the packages", parsed.rest[i])
+	}
+	return parsed, err
+}
+
+func copiesToCheck(c settings.Copies) *check.Copies {
+	return &check.Copies{
+		Roots: c.Roots, Own: c.Own, Shared: c.Shared, Settings: c.Settings, Accept: c.Accept, Join: c.Join,
+		Unlocked: c.Unlocked != "", OneActive: c.Active == "one", OwnShutdown: c.Shutdown == "own",
+	}
+}
+
 // printFindings prints the findings and their numbers. It returns an error if one is a fault.
 func (a *app) printFindings(findings []check.Finding, copies *check.Copies) error {
 	counts := map[check.Kind]int{}
@@ -94,7 +106,7 @@ func (a *app) printFindings(findings []check.Finding, copies *check.Copies) erro
 	}
 
 	if copies != nil {
-		return a.summarizeCopies(findings, counts, copies.Roots)
+		return a.summarizeCopies(findings, counts, len(copies.Roots) > 0 || copies.OneActive)
 	}
 	if !a.JSON {
 		a.PrintNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
@@ -117,7 +129,7 @@ func (a *app) faultsFound(format string, counts ...any) error {
 }
 
 // summarizeCopies ends the findings about copies. It returns an error if one is a fault.
-func (a *app) summarizeCopies(findings []check.Finding, counts map[check.Kind]int, roots []string) error {
+func (a *app) summarizeCopies(findings []check.Finding, counts map[check.Kind]int, hasSettings bool) error {
 	var suggested []string
 	for _, f := range findings {
 		if f.Kind == check.Root {
@@ -127,19 +139,24 @@ func (a *app) summarizeCopies(findings []check.Finding, counts map[check.Kind]in
 
 	switch {
 	case a.JSON:
-	case len(roots) > 0:
+	case hasSettings:
 		a.PrintNote("roots and fields that copies share: %d; fields that each has for itself: %d", counts[check.Shared], counts[check.Own])
 	case len(suggested) > 0:
-		a.PrintNote("put this line into distgear.yaml, and check again:")
+		a.PrintNote("`distgear init` writes these roots into distgear.yaml, with the other settings that they need:")
 		a.PrintNote("roots: [%s]", strings.Join(suggested, ", "))
 	default:
-		a.PrintNote("no root to suggest: found no state that a lock guards and that copies could share")
+		a.PrintNote("no root to suggest: found no state that outlasts a connection; `distgear init` writes settings for one active copy")
 	}
 
-	if counts[check.Refused]+counts[check.Wrong]+counts[check.Luck] > 0 {
-		return a.faultsFound("refused: %d; wrong as copies: %d; right only by luck: %d", counts[check.Refused], counts[check.Wrong], counts[check.Luck])
+	first := slices.IndexFunc(findings, check.Finding.IsFault)
+	if first < 0 {
+		return nil
 	}
-	return nil
+	if !a.JSON {
+		a.PrintNote("to accept a finding, list it in distgear.yaml, as in: accept: %s", entryFor(findings[first]))
+	}
+	return a.faultsFound("refused: %d; wrong as copies: %d; lost with a copy: %d; right only by luck: %d",
+		counts[check.Refused], counts[check.Wrong], counts[check.Lost], counts[check.Luck])
 }
 
 // describeFinding formats a finding as compilers do, so that editors can go to its place.

@@ -1,5 +1,5 @@
-// Package programs implements the commands for unchanged programs: run, build, test, check and
-// worker, and the hidden commands by which these start themselves again.
+// Package programs implements the commands for unchanged programs: run, build, test, init, check
+// and worker, and the hidden commands by which these start themselves again.
 //
 //	root.AddCommand(programs.Commands(env)...)
 //
@@ -9,7 +9,7 @@
 // # Files
 //
 //   - call.go, goflags.go: what run, build and test share; Go's flags
-//   - run.go, build.go, check.go, check_state.go, worker.go: the commands
+//   - run.go, build.go, init.go, check.go, check_state.go, worker.go: the commands
 //   - hub.go, machines.go, slurm.go: runs at a hub, and their hosts and workers
 //   - copies.go, copies_hub.go, deployed.go, probe.go: copies of a server, and built files
 //
@@ -30,7 +30,7 @@ type app struct{ *command.Env }
 func Commands(env *command.Env) []*cobra.Command {
 	a := &app{env}
 	return []*cobra.Command{
-		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.checkCmd(), a.workerCmd(),
+		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.initCmd(), a.checkCmd(), a.workerCmd(),
 		a.testBinaryCmd(), a.agentCmd(), a.guardCmd(), a.memberCmd(), a.guestCmd(),
 	}
 }

@@ -16,7 +16,8 @@
 // findings may still have races.
 //
 // With Options.Copies it reports instead what the copies of a server share, and what a server that
-// is right alone gets wrong as copies. It then follows calls into all modules.
+// is right alone gets wrong as copies. It then follows calls into all modules. Choose plans such a
+// server's settings, from the same analysis.
 //
 // # Files
 //
@@ -36,8 +37,11 @@
 //   - spine_types.go, state.go: what some roots share
 //   - places.go: whether an expression means shared or private memory
 //   - sections.go: the accesses, with the locks under which they happen
-//   - copies.go, copies_private.go, copies_shared.go, roots.go: the rules, and the suggestion of roots
-//   - copies_advice.go: the remedies that depend on the program
+//   - trails.go, shutdown.go: which calls lead where, and which code runs only at the end
+//   - mutations.go: all that may change a variable
+//   - holders.go, connections.go, choice.go: what lasts and changes, whatever the settings, and the roots that share it
+//   - copies.go, copies_*.go, startup.go, roots.go: the rules, and their remedies
+//   - plan.go: the settings that `distgear init` writes
 package check
 
 import (
@@ -46,6 +50,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
+	"go/types"
 	"os/exec"
 	"slices"
 )
@@ -76,7 +81,7 @@ const (
 	Differs Kind = "differs" // each process has its own value
 	Luck    Kind = "luck"    // right only by luck of scheduling
 	Refused Kind = "refused" // the program is not built, or ends there
-	Unused  Kind = "unused"  // an entry of Home, Spread or Repeat covers no go statement; it has no place
+	Unused  Kind = "unused"  // an entry of Home, Spread, Repeat or Accept matches nothing; it has no place
 )
 
 // The kinds of findings about copies, beside Differs, Luck and Refused. Each root and each field of
@@ -86,6 +91,9 @@ const (
 	Own    Kind = "own"
 	Root   Kind = "root"  // a suggestion for the setting roots
 	Wrong  Kind = "wrong" // right in one process, and wrong as copies
+	Lost   Kind = "lost"  // right until a copy is killed, or another takes over
+
+	Accepted Kind = "accepted" // the setting accept lists the finding
 )
 
 // Finding is one remark on a place in the source, or on a setting.
@@ -97,10 +105,17 @@ type Finding struct {
 	Code   string `json:"code"` // names the rule, for programs that filter
 	What   string `json:"what"`
 	Do     string `json:"do,omitempty"`   // the remedy
-	Name   string `json:"name,omitempty"` // of copies: the variable or field, as the settings name it
+	Name   string `json:"name,omitempty"` // of copies: the variable, field or function, as the settings name it
 
 	Survival *Survival `json:"survival,omitempty"` // of the kind Travels
+
+	variable *types.Var // of copies: what the finding is about, or what its remedy would share
 }
+
+// IsFault reports whether the finding makes `distgear check` fail.
+func (f Finding) IsFault() bool { return slices.Contains([]Kind{Refused, Wrong, Lost, Luck}, f.Kind) }
+
+func (f Finding) isVerdict() bool { return f.Kind == Shared || f.Kind == Own }
 
 // Run checks packages and returns the findings in the order of their places, after those of the
 // kinds Shared and Own. An error means that nothing was checked; for a program that does not

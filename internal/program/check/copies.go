@@ -12,25 +12,32 @@ import (
 	"strings"
 
 	marking "github.com/distgear/distgear/internal/program/roots"
-	"github.com/distgear/distgear/internal/woven/spine"
 )
 
-// Copies has the settings of a server that runs as copies. Without roots, Run suggests some.
+// Copies has the settings of a server that runs as copies. Without roots and OneActive, Run suggests the roots that
+// Choose would take.
 type Copies struct {
-	Roots, Own, Shared []string // as in distgear.yaml
-	Join               string   // only its name is checked
-	Unlocked           bool     // the roots may be changed without a shared lock
+	Roots, Own, Shared, Settings, Accept []string // as in distgear.yaml
+	Join                                 string
+	Unlocked                             bool // the roots may be changed without a shared lock
+	OneActive, OwnShutdown               bool // the first implies the second
 }
 
-// A copyChecker applies the rules for copies to one main package.
+func (c Copies) hasOwnShutdown() bool { return c.OwnShutdown || c.OneActive }
+
+// A copyChecker applies the rules for copies to one main package, with one choice of settings.
 type copyChecker struct {
+	*survey
 	*locator
 	*reporter
+	*origins // both the survey and the locator have it
 	settings Copies
+	roots    []root
 
-	accesses []*access
-	changers map[ast.Node]bool     // the statements and calls that may change the state while the program serves
-	rootsFor map[*types.Var]string // the results of rootFor
+	accesses     []*access
+	storedWrites map[ast.Node][]*access // the changes of the state
+	changers     map[ast.Node]bool      // the statements and calls that may change the state while the program serves
+	rootsFor     map[*types.Var]string  // the results of rootFor
 }
 
 var errNoMain = errors.New("copies are checked from their function main, and none of the packages has one: name the server's main package")
@@ -41,39 +48,66 @@ func checkCopies(p *program, settings Copies) ([]Finding, error) {
 	var findings []Finding
 	var faults []error
 	checked := 0
-	for _, pkg := range p.packages {
-		if pkg.DepOnly || pkg.types.Name() != "main" {
-			continue
-		}
-		command := p.importedBy(pkg)
-		if err := command.checkNames(settings); err != nil {
+	for _, pkg := range p.commands() {
+		if err := p.importedBy(pkg).checkNames(settings); err != nil {
 			faults = append(faults, fmt.Errorf("%s: %w", pkg.ImportPath, err))
 			continue
 		}
 
-		o := newOrigins(newServer(newCallGraph(newIndex(command, func(*sourcePackage) bool { return true }))))
-		c := &copyChecker{reporter: &reporter{files: p.fset}, settings: settings, rootsFor: map[*types.Var]string{}}
-		c.check(o, o.findRoots(settings.Roots))
-		findings = append(findings, c.findings...)
+		if s := surveyCommand(p, pkg); len(settings.Roots) == 0 && !settings.OneActive {
+			findings = append(findings, s.suggestPlan(pkg)...)
+		} else {
+			findings = append(findings, newCopyChecker(s, s.findRoots(settings.Roots), settings).check()...)
+		}
 		checked++
 	}
 	if checked == 0 {
 		return nil, cmp.Or(errors.Join(faults...), errNoMain)
 	}
+	return accept(sortForCopies(findings), settings.Accept), nil
+}
 
-	// The verdicts come first, in the order of the spine, so that what needs attention is at the end.
-	isVerdict := func(f Finding) bool { return f.Kind == Shared || f.Kind == Own }
-	remarks := sortFindings(slices.DeleteFunc(slices.Clone(findings), isVerdict))
-	return append(slices.DeleteFunc(findings, func(f Finding) bool { return !isVerdict(f) }), remarks...), nil
+// commands returns the main packages that the user has named.
+func (p *program) commands() []*sourcePackage {
+	return slices.DeleteFunc(slices.Clone(p.packages), func(pkg *sourcePackage) bool { return pkg.DepOnly || pkg.types.Name() != "main" })
+}
+
+func surveyCommand(p *program, command *sourcePackage) *survey {
+	return newSurvey(newOrigins(newServer(newCallGraph(newIndex(p.importedBy(command), func(*sourcePackage) bool { return true })))))
+}
+
+// sortForCopies puts the verdicts first, in the order of the spine, so that what needs attention is at the end.
+func sortForCopies(findings []Finding) []Finding {
+	remarks := sortFindings(slices.DeleteFunc(slices.Clone(findings), Finding.isVerdict))
+	return append(slices.DeleteFunc(findings, func(f Finding) bool { return !f.isVerdict() }), remarks...)
+}
+
+// accept marks the findings that some entries, CODE or CODE:NAME, list. It reports the entries that match none.
+func accept(findings []Finding, entries []string) []Finding {
+	for _, entry := range entries {
+		code, name, hasName := strings.Cut(entry, ":")
+		isUsed := false
+		for i, f := range findings {
+			if f.Code == code && !f.isVerdict() && f.Kind != Root && f.Kind != Unused && (!hasName || strings.HasSuffix("/"+f.Name, "/"+name)) {
+				findings[i].Kind, findings[i].Do, isUsed = Accepted, "", true
+			}
+		}
+		if !isUsed {
+			findings = append(findings, Finding{
+				Kind: Unused, Code: "unused-entry", Name: entry, What: "the entry " + entry + " of accept matches no finding", Do: "take " + entry + " out of accept",
+			})
+		}
+	}
+	return findings
 }
 
 // checkNames returns the error that a build would, if a name in the settings matches nothing.
 func (p *program) checkNames(settings Copies) error {
 	var packages []marking.Package
 	for _, pkg := range p.packages {
-		packages = append(packages, marking.Package{ImportPath: pkg.ImportPath, Name: pkg.types.Name(), Dir: pkg.Dir, GoFiles: pkg.GoFiles})
+		packages = append(packages, marking.Package{ImportPath: pkg.ImportPath, Name: pkg.types.Name(), Dir: pkg.Dir, GoFiles: slices.Concat(pkg.GoFiles, pkg.CgoFiles)})
 	}
-	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Join: settings.Join})
+	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Settings: settings.Settings, Join: settings.Join})
 	return err
 }
 
@@ -95,48 +129,86 @@ func (o *origins) findRoots(names []string) (roots []root) {
 	return roots
 }
 
-func (c *copyChecker) check(o *origins, roots []root) {
-	rules := spine.Rules{Own: c.settings.Own, Shared: c.settings.Shared}
-	c.locator = newLocator(o, newState(newDescriber(o, o.modulesOf(roots)), roots, rules))
-	c.accesses = traceAccesses(c.locator)
+func newCopyChecker(s *survey, roots []root, settings Copies) *copyChecker {
+	o := s.origins
+	c := &copyChecker{
+		survey: s, origins: o, reporter: &reporter{files: o.fset}, settings: settings, roots: roots,
+		locator:      newLocator(o, newState(newDescriber(o, o.modulesOf(roots)), roots, spineRules(settings))),
+		storedWrites: map[ast.Node][]*access{}, rootsFor: map[*types.Var]string{},
+	}
+	c.accesses = trace(c.locator).accesses
+	for _, a := range c.accesses {
+		if a.isWrite() && c.isStored(a) {
+			c.storedWrites[a.node] = append(c.storedWrites[a.node], a)
+		}
+	}
 	c.findChangers()
+	return c
+}
 
+// check applies the rules that hold with the checker's settings.
+func (c *copyChecker) check() []Finding {
 	for _, pkg := range c.packages {
 		for _, file := range pkg.files {
 			c.checkImports(pkg, file)
 		}
 	}
-	for _, r := range roots {
+	for _, r := range c.roots {
 		c.checkRoot(r)
 	}
 	c.reportVerdicts()
+	c.checkSettings()
 	c.checkPrivateState()
 	c.checkPrivateQueues()
 	c.checkSharedAccesses()
-	c.checkLifecycle()
 	c.checkStoredResources()
 	c.checkStoredDurations()
-
-	for _, code := range c.runningCode() {
-		for _, node := range direct(code) {
-			call, isCall := node.(*ast.CallExpr)
-			if (isCall || is[*ast.ForStmt](node)) && c.state.isSubject(c.declaration(node)) {
-				c.checkTicker(node)
-				if isCall {
-					c.checkSecret(call)
-				}
-			}
+	c.checkDatabases()
+	c.checkLateStart()
+	c.checkDebts()
+	for _, node := range c.running {
+		if call, ok := node.(*ast.CallExpr); ok && c.drawsRandom(call) && c.state.isSubject(c.declaration(node)) {
+			c.checkSecret(call)
 		}
 	}
+	c.checkFurtherHolders()
+
+	if !c.settings.OneActive {
+		c.checkConnections()
+		c.checkOwners()
+		c.checkClocks()
+	}
+	if c.settings.hasOwnShutdown() {
+		c.checkEarlyRetirement()
+	} else {
+		c.checkLifecycle()
+	}
+	c.checkShutdown()
+	return sortForCopies(c.findings)
+}
+
+// isStored reports whether an access is one of the state. What only has a type of the state is taken to be stored if
+// its change is synchronised.
+func (c *copyChecker) isStored(a *access) bool {
+	return c.state.shares(a.variable) && (a.region >= inData || a.region == likelyData && (a.serving.writing > 0 || a.operation == writesAtomically))
+}
+
+// storedVariables returns the roots and the fields that the copies share.
+func (c *copyChecker) storedVariables() []*types.Var {
+	stored := slices.Clone(c.state.dataFields)
+	for _, p := range c.state.spine {
+		if p.isShared {
+			stored = append(stored, p.variable)
+		}
+	}
+	return stored
 }
 
 func (c *copyChecker) findChangers() {
 	c.changers = map[ast.Node]bool{}
 	var pending []ast.Node
 	for _, a := range c.accesses {
-		// What has a type of the state is taken to be stored if its change is synchronised.
-		isStored := a.region >= inData || a.region == likelyData && (a.serving.writing > 0 || a.operation == writesAtomically)
-		if isStored && a.serving.phase != 0 && (a.isWrite() || a.operation == sends) {
+		if c.isStored(a) && a.serving.phase != 0 && (a.isWrite() || a.operation == sends) {
 			pending = append(pending, a.node)
 		}
 	}
@@ -179,22 +251,19 @@ func (c *copyChecker) checkRoot(r root) {
 
 // reportVerdicts says of each root and each field of the spine whether the copies share it.
 func (c *copyChecker) reportVerdicts() {
-	finder := c.newSettingFinder()
 	for _, p := range c.state.spine {
 		verdict, remark := rule{Shared, "field", ""}, ""
 		switch v := p.variable; {
 		case !p.isShared:
 			verdict.kind, remark = Own, ": "+p.reason
-		case !v.IsField() && !slices.Contains(c.settings.Shared, p.name) && finder.isSetting(v):
-			verdict.code, remark = "setting", ": a root that looks like a setting, and keeps the first copy's value"
+		case p.isSetting:
+			verdict.kind, remark = Own, ": a root that is listed in settings"
 		case !v.IsField():
 			remark = ": a root"
 		case p.isListed:
 			remark = ": listed in shared"
 		case types.IsInterface(v.Type()) && p.held != nil:
 			remark = fmt.Sprintf(": if it holds a store when the copy joins, such as a %s.%s", p.held.Elem.PackageName, p.held.Elem.Name)
-		case finder.isSetting(v):
-			verdict.code, remark = "setting", ": looks like a setting, and keeps the first copy's value unless it is listed in own, and in dropped if a hub has stored it"
 		}
 		c.reportVariable(p.variable, p.name, verdict, "%s%s", p.name, remark)
 	}
@@ -232,12 +301,24 @@ func (x *index) isCounter(v *types.Var) bool {
 
 // reportVariable reports a finding at the declaration of v, which the settings call name.
 func (c *copyChecker) reportVariable(v *types.Var, name string, r rule, format string, args ...any) {
-	c.report(v, r, format, args...)
+	c.reportNamed(v, name, r, format, args...)
+	c.findings[len(c.findings)-1].variable = v
+}
+
+// reportUse reports a finding about v at a place where v is used.
+func (c *copyChecker) reportUse(at ast.Node, v *types.Var, r rule, format string, args ...any) {
+	c.reportNamed(at, c.nameOf(v), r, format, args...)
+	c.findings[len(c.findings)-1].variable = v
+}
+
+// reportNamed reports a finding that the setting accept knows by its code and a name.
+func (c *reporter) reportNamed(at interface{ Pos() token.Pos }, name string, r rule, format string, args ...any) {
+	c.report(at, r, format, args...)
 	c.findings[len(c.findings)-1].Name = name
 }
 
 // where names the line of a node within a sentence.
-func (c *reporter) where(node ast.Node) string {
-	at := c.files.Position(node.Pos())
+func (p *program) where(node ast.Node) string {
+	at := p.fset.Position(node.Pos())
 	return fmt.Sprintf("%s:%d", filepath.Base(at.Filename), at.Line)
 }

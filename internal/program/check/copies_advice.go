@@ -90,9 +90,9 @@ func (c *copyChecker) adviceForPrivate(s *privateState, rootOf map[*types.Var]st
 
 // obstacleToSharing returns the advice for state that no setting can share as it is, and otherwise the zero advice.
 func (c *copyChecker) obstacleToSharing(s *privateState) advice {
-	if found := c.newSearch().inType(s.variable.Type(), s.variable.Name()); found != nil && found.what == "a socket" {
+	if found := c.newSearch().inType(s.variable.Type(), s.variable.Name()); found != nil && found.what == "a socket" && !c.settings.OneActive {
 		return advice{
-			"no setting shares " + found.String() + ": to reach the clients of other copies, share channels in its place",
+			setOneActive + ", since copies cannot share " + found.String() + "; or share channels in its place",
 			"each copy needs only its own clients",
 		}
 	}
@@ -106,8 +106,8 @@ func (c *copyChecker) obstacleToSharing(s *privateState) advice {
 	isGuarded := slices.ContainsFunc(s.writes, func(a *access) bool {
 		return a.operation == writesAtomically || a.serving.writing+a.serving.private+a.serving.untraced > 0
 	})
-	if !isGuarded {
-		return advice{"no setting shares state without a lock: keep it in a root, under a lock", valuesMayDiffer}
+	if !isGuarded && !c.settings.OneActive {
+		return advice{"keep it in a root, under a lock; or " + setOneActive + ", with which a root needs no lock", valuesMayDiffer}
 	}
 	return advice{}
 }
@@ -143,7 +143,7 @@ func (c *copyChecker) mayBeStatistic(a *access) bool {
 
 // adviceForUnlockedChange offers own only for a field that no code treats as state by changing it under a shared lock.
 func (c *copyChecker) adviceForUnlockedChange(change *access) string {
-	do := advice{remedy: "take a shared lock for writing"}
+	do := advice{remedy: "take a shared lock for writing; or " + setOneActive}
 	isGuarded := slices.ContainsFunc(c.accesses, func(a *access) bool { return a.variable == change.variable && a.isWrite() && a.serving.writing > 0 })
 	if !isGuarded && c.mayBeStatistic(change) {
 		do.ownIf = valuesMayDiffer
@@ -165,7 +165,7 @@ func (c *copyChecker) adviceForLifecycle(field *types.Var) string {
 	case isFlag || !isState && is[*types.Basic](field.Type().Underlying()):
 		return c.phrase(advice{remove, "it tells only how far this copy has come"}, field)
 	}
-	return "no setting mends this: " + remove
+	return setOwnShutdown + "; or " + remove
 }
 
 // adviceForClose returns the remedy for a shared channel that the end of one copy closes.
@@ -175,7 +175,7 @@ func (c *copyChecker) adviceForClose(channel *part) string {
 	if channel.isListed && !isSentOn && !isClosedForAll {
 		return "take " + channel.name + " out of shared, and list " + channel.name + " in dropped if a hub has stored it"
 	}
-	return "no setting lets it be both shared and closed by one copy: leave it open, and stop this copy's receivers by other means, such as a context"
+	return setOwnShutdown + "; or leave it open, and stop this copy's receivers by other means, such as a context"
 }
 
 // adviceForQueue offers to share a private channel only if that saves its values, and leads to no other fault.
@@ -197,11 +197,11 @@ func (c *copyChecker) adviceForQueue(queue *types.Var) string {
 }
 
 // belongsToOneCopy reports whether a message of type t has a resource, a context or a function, which may capture either.
-func (c *copyChecker) belongsToOneCopy(t types.Type) bool {
+func (x *index) belongsToOneCopy(t types.Type) bool {
 	isBound := func(t types.Type) bool {
-		return is[*types.Signature](t.Underlying()) || c.resourceIn(t) != "" || hasPrefix(typeName(t), "context.", "net/http.Request")
+		return is[*types.Signature](t.Underlying()) || resourceOfType(typeName(t)) != "" || hasPrefix(typeName(t), "context.", "net/http.Request")
 	}
-	return isBound(t) || hasFieldOfType(t, isBound) || c.newSearch().inType(t, "") != nil
+	return isBound(t) || hasFieldOfType(t, isBound) || x.newSearch().inType(t, "") != nil
 }
 
 // uses reports whether any code applies an operation to v, and whether serving code does.

@@ -45,10 +45,45 @@ func (c *copyChecker) checkPrivateState() {
 	}
 
 	for _, s := range states {
-		if len(c.state.spine) > 0 || rootOf[s.variable] == "" {
-			c.reportPrivateState(s, c.adviceForPrivate(s, rootOf))
+		c.reportPrivateState(s, c.adviceForPrivate(s, rootOf))
+	}
+}
+
+// checkFurtherHolders reports the state that the roots leave out, and that has no finding yet. Most is that of libraries,
+// or a second value of a root's type.
+func (c *copyChecker) checkFurtherHolders() {
+	isReported := map[*types.Var]bool{}
+	for _, f := range c.findings {
+		isReported[f.variable] = isReported[f.variable] || strings.HasPrefix(f.Code, "private-")
+	}
+	missing, left := c.chooseRoots(c.roots, func(a asset) bool {
+		return a.role > holdsKey || slices.ContainsFunc(a.path, func(v *types.Var) bool { return isReported[v] || c.state.isNamedOwn(v) })
+	})
+
+	report := func(a asset, remedy string) {
+		v, code, what := a.path[0], "private-state", "%s changes while the program serves (%s), and %s"
+		if a.role == holdsKey {
+			code, what = "private-secret", "%s has a key that start-up draws (%s), and %s"
+		}
+		kind, outcome := c.outcomeOfPrivate()
+		c.reportVariable(v, c.nameOf(v), rule{kind, code, c.phrase(advice{remedy, valuesMayDiffer}, v)}, what, c.nameOf(v), c.where(a.at), outcome)
+	}
+	for _, h := range missing {
+		report(h.assets[0], "add "+c.nameOf(h.variable)+" to roots")
+	}
+	for _, a := range left {
+		if !c.state.shares(a.variable) {
+			report(a, "keep it in a root")
 		}
 	}
+}
+
+// outcomeOfPrivate says what becomes of state that is not shared.
+func (c *copyChecker) outcomeOfPrivate() (Kind, string) {
+	if c.settings.OneActive {
+		return Lost, "a take-over loses it"
+	}
+	return Differs, "each copy has its own"
 }
 
 func abridge(names []string) string {
@@ -79,10 +114,13 @@ func (c *copyChecker) privateStates() (states []*privateState) {
 // loop's variables, a logger, or the table of a process's connections.
 func (c *copyChecker) isState(a *access) bool {
 	v := a.variable
-	if !a.isWrite() || !c.state.isSubject(v) || c.state.isNamedOwn(v) || isLifecycleFlag(v) || isInstrument(c.declaration(a.node)) {
+	if !a.isWrite() || !c.state.isSubject(v) || c.state.isNamedOwn(v) || isLifecycleFlag(v) || c.isInstrument(c.declaration(a.node)) {
 		return false
 	}
-	if isPlainInterface(v.Type()) || c.resourceIn(v.Type()) != "" {
+	if isPlainInterface(v.Type()) || c.resourceIn(v.Type()) != "" || c.connectionsIn(v) != nil || c.isLibraryCache(v) {
+		return false
+	}
+	if c.settings.OneActive && !c.leadsToState(v) {
 		return false
 	}
 
@@ -96,9 +134,13 @@ func (c *copyChecker) isState(a *access) bool {
 }
 
 // isInstrument reports whether a package's path says that it logs, measures or traces.
-func isInstrument(object types.Object) bool {
-	return object != nil && slices.ContainsFunc(strings.Split(object.Pkg().Path(), "/"), func(element string) bool {
-		return slices.Contains([]string{"log", "logging", "logrus", "zap", "zerolog", "client_golang", "otel"}, element)
+func (p *program) isInstrument(object types.Object) bool {
+	pkg := p.packageOf(object)
+	return pkg != nil && slices.ContainsFunc(strings.Split(pkg.ImportPath, "/"), func(element string) bool {
+		return slices.Contains([]string{"log", "logging", "logrus", "zap", "zerolog", "client_golang", "otel"}, element) ||
+			!pkg.isOwn() && slices.Contains([]string{
+				"glog", "golog", "klog", "logr", "logger", "metrics", "go-metrics", "statsd", "trace", "go.opencensus.io", "go.opentelemetry.io", "protobuf",
+			}, element)
 	})
 }
 
@@ -127,14 +169,18 @@ func (c *copyChecker) reportPrivateState(s *privateState, do advice) {
 		if c.isNearSharedWrite(s.writes[i]) {
 			kind, do.ownIf = Wrong, ""
 		}
+		outcome := "copies hand out"
+		if c.settings.OneActive {
+			kind, outcome = Wrong, "a successor hands out"
+		}
 		c.reportVariable(s.variable, name, rule{kind, "private-counter", c.phrase(do, s.variable)},
-			"each copy counts %s for itself (%s), so copies hand out the same numbers", name, c.where(s.writes[i].node))
+			"each copy counts %s for itself (%s), so %s the same numbers", name, c.where(s.writes[i].node), outcome)
 		return
 	}
 
 	// What has a lock of its own, or is atomic, only happens to be changed within the section.
 	for _, a := range s.writes {
-		if a.operation == writes && a.serving.writing > 0 && a.serving.private == 0 {
+		if a.operation == writes && a.serving.writing > 0 && a.serving.private == 0 && !c.settings.OneActive {
 			if do.ownIf == valuesMayDiffer && !c.mayBeStatistic(a) {
 				do.ownIf = ""
 			}
@@ -143,8 +189,9 @@ func (c *copyChecker) reportPrivateState(s *privateState, do advice) {
 			return
 		}
 	}
-	c.reportVariable(s.variable, name, rule{Differs, "private-state", c.phrase(do, s.variable)},
-		"%s changes while the program serves (%s), and each copy has its own", name, c.where(s.writes[0].node))
+	kind, outcome := c.outcomeOfPrivate()
+	c.reportVariable(s.variable, name, rule{kind, "private-state", c.phrase(do, s.variable)},
+		"%s changes while the program serves (%s), and %s", name, c.where(s.writes[0].node), outcome)
 }
 
 // handsOutIDs reports whether a write advances a counter whose values name things. A statistic
@@ -236,34 +283,20 @@ func (c *copyChecker) checkSecret(call *ast.CallExpr) {
 	// A local variable may be on its way into the state.
 	p := c.contents(target)
 	if v := p.variable; p.region == private && (v.IsField() || v.Kind() == types.PackageVar) && !c.state.isNamedOwn(v) {
-		c.report(call, rule{Differs, "private-secret", c.howToShare(v) + "; or give all copies the same value"},
+		kind, _ := c.outcomeOfPrivate()
+		c.reportUse(call, v, rule{kind, "private-secret", c.howToShare(v) + "; or give all copies the same value"},
 			"each copy draws its own %s: what one copy signs with it, the others reject", c.nameOf(v))
 	}
 }
 
-// checkTicker reports periodic work that start-up begins.
-func (c *copyChecker) checkTicker(node ast.Node) {
-	loop, isLoop := node.(*ast.ForStmt)
-	if !isLoop && !c.isCall(node, "time.NewTicker", "time.Tick") || c.phaseOf(node) == serving || isLoop && !c.isPeriodic(loop) {
-		return
-	}
-
-	effect := "its work is done once for each copy"
-	if c.changesState(c.enclosingBody(node)) {
-		effect = "each of them changes the state"
-	}
-	c.report(node, rule{Differs, "ticker", "no setting lets only one copy do it: if the work must not be repeated, keep the time of its last run in a root, and test it under the lock"},
-		"this clock ticks in every copy, and %s", effect)
-}
-
 // isPeriodic reports whether each round of an endless loop waits for the clock.
-func (c *copyChecker) isPeriodic(loop *ast.ForStmt) bool {
+func (s *server) isPeriodic(loop *ast.ForStmt) bool {
 	nodes := direct(loop.Body)
-	if loop.Cond != nil || !c.waitsForWork(loop, c.phaseOf(loop)) {
+	if loop.Cond != nil || !s.waitsForWork(loop, s.phaseOf(loop)) {
 		return false
 	}
 	return slices.ContainsFunc(nodes, func(n ast.Node) bool {
-		return c.isCall(n, "time.After") || c.isCall(n, "time.Sleep") && c.parents[c.parents[n]] == loop.Body && !slices.ContainsFunc(nodes, isReceive)
+		return s.isCall(n, "time.After") || s.isCall(n, "time.Sleep") && s.parents[s.parents[n]] == loop.Body && !slices.ContainsFunc(nodes, isReceive)
 	})
 }
 
@@ -286,10 +319,9 @@ func (c *copyChecker) checkPrivateQueues() {
 		if a.operation != sends || a.serving.phase == 0 || !feedsState[a.variable] || !c.state.isSubject(a.variable) {
 			continue
 		}
-		awaitsReply := slices.ContainsFunc(c.following(a.node), func(s ast.Stmt) bool { return slices.ContainsFunc(direct(s), isReceive) })
-		if !awaitsReply {
+		if !c.awaitsReply(a.node) {
 			delete(feedsState, a.variable)
-			c.report(a.node, rule{Differs, "private-queue", c.adviceForQueue(a.variable)},
+			c.reportUse(a.node, a.variable, rule{Differs, "private-queue", c.adviceForQueue(a.variable)},
 				"changes of the state wait in %s, which dies with its copy: a request that was answered may be lost", c.nameOf(a.variable))
 		}
 	}

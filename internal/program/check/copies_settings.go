@@ -2,41 +2,180 @@ package check
 
 import (
 	"go/ast"
+	"go/token"
 	"go/types"
 	"slices"
-	"strings"
 )
 
-// A settingFinder tells the settings among the shared roots and fields from the data.
+// A settingFinder tells the settings among the roots and their fields from the data.
 type settingFinder struct {
 	*copyChecker
-	changes map[*types.Var]bool // by code that serves
-	drawn   map[*types.Var]bool // filled by crypto/rand.Read
+	changes map[*types.Var]ast.Node // by code that serves
+	visited map[*types.Var]bool
 }
 
 func (c *copyChecker) newSettingFinder() *settingFinder {
-	f := &settingFinder{c, map[*types.Var]bool{}, map[*types.Var]bool{}}
+	f := &settingFinder{c, map[*types.Var]ast.Node{}, map[*types.Var]bool{}}
 	for _, a := range c.accesses {
-		f.changes[a.variable] = f.changes[a.variable] || a.isWrite() && a.serving.phase != 0
-	}
-	for callee, calls := range c.calls {
-		for i := 0; i < len(calls) && fullName(callee) == "crypto/rand.Read"; i++ {
-			f.drawn[c.changedVariable(calls[i].Args[0])] = true
+		if a.isWrite() && a.serving.phase != 0 && a.region >= inData {
+			f.changes[a.variable] = a.node
 		}
 	}
 	return f
 }
 
+// checkSettings reports the settings that the state keeps, and the entries of settings that are none.
+func (c *copyChecker) checkSettings() {
+	for _, p := range c.storedSettings() {
+		if c.state.isSubject(p.variable) && c.isGiven(p.variable) {
+			c.reportVariable(p.variable, p.name, rule{Wrong, "stored-setting", "list " + p.name + " in settings; if the first copy's value is meant, list " + p.name + " in shared"},
+				"%s looks like a setting or a secret, and keeps the first copy's value: a deployment cannot change or revoke it", p.name)
+		}
+	}
+
+	f := c.newSettingFinder()
+	for _, p := range c.state.spine {
+		if !p.isSetting {
+			continue
+		}
+		if write := f.servingChange(p.variable, map[*types.Var]bool{}); write != nil {
+			remedy := "take " + p.name + " out of settings"
+			if !slices.Contains(c.settings.Settings, p.name) {
+				remedy = "list " + p.name + " in shared"
+			}
+			c.reportVariable(p.variable, p.name, rule{Wrong, "changed-setting", remedy},
+				"%s counts as a setting, but changes while the program serves (%s): no other copy gets that change", p.name, c.where(write))
+		}
+	}
+}
+
+// isGiven reports whether start-up may give v or a part of it another value than zero, perhaps by reflection.
+func (c *copyChecker) isGiven(v *types.Var) bool {
+	isEmpty := func(e ast.Expr) bool {
+		literal, ok := e.(*ast.CompositeLit)
+		return ok && len(literal.Elts) == 0 || c.isCall(e, "make")
+	}
+	if v.Exported() && c.packageOf(v).isOwn() || len(c.mutationsOf(v)) > 0 || slices.ContainsFunc(c.sources[v], func(e ast.Expr) bool { return !isEmpty(e) }) {
+		return true
+	}
+	return slices.ContainsFunc(c.partsWithin(v), func(p *part) bool { return !isReference(v.Type()) && c.isGiven(p.variable) })
+}
+
+// storedSettings returns the shared parts of the spine that are settings. A struct of settings stands for its fields.
+func (c *copyChecker) storedSettings() (settings []*part) {
+	f := c.newSettingFinder()
+	for _, r := range c.roots {
+		found, _ := f.settingsAt(c.state.parts[r.variable])
+		settings = append(settings, found...)
+	}
+	return settings
+}
+
+// settingsAt returns the settings at and behind a part, and whether nothing else is stored there.
+func (f *settingFinder) settingsAt(p *part) (settings []*part, isWhole bool) {
+	v := p.variable
+	switch {
+	case !p.isShared || p.isSetting:
+		return nil, true
+	case f.visited[v] && len(f.partsWithin(v)) > 0, f.mayChange(v):
+		return nil, false
+	}
+
+	inner := f.partsWithin(v)
+	if len(inner) == 0 {
+		isWhole = !p.isListed && !slices.Contains(f.settings.Shared, p.name) && f.isSetting(v)
+		if isWhole && !f.visited[v] {
+			settings = []*part{p}
+		}
+		f.visited[v] = true
+		return settings, isWhole
+	}
+
+	f.visited[v], isWhole = true, !p.isListed
+	for _, field := range inner {
+		found, whole := f.settingsAt(field)
+		settings, isWhole = append(settings, found...), isWhole && whole
+	}
+	if isWhole && v.IsField() && len(settings) > 0 {
+		return []*part{p}, true
+	}
+	return settings, isWhole
+}
+
+// partsWithin returns the fields of the struct that v holds or points to, if they have verdicts.
+func (c *copyChecker) partsWithin(v *types.Var) (parts []*part) {
+	for _, fields := range c.structsIn(v, v.Type()) {
+		for field := range fields.Fields() {
+			if p := c.state.parts[field.Origin()]; p != nil {
+				parts = append(parts, p)
+			}
+		}
+	}
+	return parts
+}
+
 // isSetting reports whether start-up alone gives v its value, and does not take that from the clock or draw it. The
 // advice for a setting would give each copy its own data, or its own signing key.
 func (f *settingFinder) isSetting(v *types.Var) bool {
-	if !f.state.isSubject(v) || f.changes[v] || f.isCounter(v) || f.differsAtEachStart(v) {
+	if f.isCounter(v) || f.differsAtEachStart(v) || f.shapesData(v) || f.allocated[v] && f.hasSourceWhileServing(v) {
 		return false
 	}
-	if is[*types.Basic](v.Type().Underlying()) {
-		return true
+	return is[*types.Basic](v.Type().Underlying()) || f.holdsValues(v.Type()) && !f.leadsToChange(v, v.Type(), map[types.Type]bool{})
+}
+
+func (o *origins) hasSourceWhileServing(v *types.Var) bool {
+	return slices.ContainsFunc(o.sources[v], func(e ast.Expr) bool { return o.phaseOfSource(e) == serving })
+}
+
+// mayChange reports whether anything but start-up may change v. The user's dead code counts, since reflection may call it.
+func (f *settingFinder) mayChange(v *types.Var) bool {
+	return f.changes[v] != nil || slices.ContainsFunc(f.mutationsOf(v), func(m mutation) bool {
+		return m.stage != atStart && (m.stage != never || m.isSure && f.isOwnCode(m.node))
+	})
+}
+
+// servingChange returns a write by which serving code changes v or the data behind it, or nil.
+func (f *settingFinder) servingChange(v *types.Var, visited map[*types.Var]bool) ast.Node {
+	visited[v] = true
+	for _, m := range f.mutationsOf(v) {
+		if m.isSure && m.stage == whileServing {
+			return m.node
+		}
 	}
-	return f.holdsValues(v.Type()) && !f.mayChangeUnseen(v) && !f.leadsToChange(v.Type(), map[types.Type]bool{})
+
+	for _, fields := range f.structsIn(v, elementType(v.Type())) {
+		for field := range fields.Fields() {
+			if inner := field.Origin(); f.state.parts[inner] == nil && !visited[inner] && isCollection(v.Type()) {
+				if write := f.servingChange(inner, visited); write != nil {
+					return write
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// shapesData reports whether v is a number by which the program finds its way in a slice, such as a count of shards. It
+// must agree with the stored slice.
+func (f *settingFinder) shapesData(v *types.Var) bool {
+	basic, ok := v.Type().Underlying().(*types.Basic)
+	if !ok || basic.Info()&types.IsInteger == 0 {
+		return false
+	}
+
+	return slices.ContainsFunc(f.mentions[v], func(e ast.Expr) bool {
+		for n := range f.enclosing(e) {
+			switch n := n.(type) {
+			case *ast.IndexExpr:
+				return f.phaseOf(n) == serving && contains(n.Index, e) && !is[*types.Map](f.typeOf(n.X).Underlying())
+			case *ast.BinaryExpr:
+				if (n.Op == token.REM || n.Op == token.AND) && f.phaseOf(n) == serving {
+					return true
+				}
+			}
+		}
+		return false
+	})
 }
 
 // holdsValues leaves out what synchronises, what only collects, and the structs whose fields have verdicts of their own.
@@ -59,34 +198,17 @@ func (f *settingFinder) holdsValues(t types.Type) bool {
 	return true
 }
 
-// mayChangeUnseen reports whether code that is not known to serve treats a collection or an atomic value as data. It
-// may count with it, or be called by reflection.
-func (f *settingFinder) mayChangeUnseen(v *types.Var) bool {
-	for callee, calls := range f.calls {
-		counts := strings.HasPrefix(fullName(callee), "sync/atomic.") && callee.Name() == "Add"
-		if counts && slices.ContainsFunc(calls, func(call *ast.CallExpr) bool { return f.changedVariable(operand(call.Fun)) == v }) {
-			return true
+// leadsToChange reports whether the data that a part of v with type t leads to may change after start-up, or is generated.
+func (f *settingFinder) leadsToChange(v *types.Var, t types.Type, visited map[types.Type]bool) bool {
+	for _, fields := range f.structsIn(v, elementType(t)) {
+		if visited[fields] {
+			continue
 		}
-	}
-	return slices.ContainsFunc(f.writes[v], func(write ast.Node) bool { return is[*ast.IncDecStmt](write) || f.functionAround(write) == nil })
-}
+		visited[fields] = true
 
-// leadsToChange reports whether serving code changes a field of the data that a type leads to.
-func (f *settingFinder) leadsToChange(t types.Type, visited map[types.Type]bool) bool {
-	if t = types.Unalias(t); visited[t] {
-		return false
-	}
-	visited[t] = true
-
-	if named, ok := t.(*types.Named); ok && f.isStandard(named.Obj()) {
-		return slices.ContainsFunc(slices.Collect(named.TypeArgs().Types()), func(t types.Type) bool { return f.leadsToChange(t, visited) })
-	}
-	switch u := t.Underlying().(type) {
-	case interface{ Elem() types.Type }:
-		return f.leadsToChange(u.Elem(), visited)
-	case *types.Struct:
-		for field := range u.Fields() {
-			if v := field.Origin(); f.state.parts[v] == nil && (f.changes[v] || f.leadsToChange(field.Type(), visited)) {
+		for field := range fields.Fields() {
+			inner := field.Origin()
+			if f.state.parts[inner] == nil && (f.mayChange(inner) || f.generated[inner] != nil || f.leadsToChange(inner, field.Type(), visited)) {
 				return true
 			}
 		}
@@ -97,11 +219,7 @@ func (f *settingFinder) leadsToChange(t types.Type, visited map[types.Type]bool)
 // differsAtEachStart agrees with a running copy, which recognises the clock in times and numbers, and not in text.
 func (f *settingFinder) differsAtEachStart(v *types.Var) bool {
 	isText := v.Type().Underlying() == types.Typ[types.String]
-	return f.drawn[v] || f.findInSources(f.sources[v], func(node ast.Node) bool {
-		name := f.calleeName(node)
-		return f.variable(node) != nil && f.drawn[f.variable(node)] || name == "time.Now" && !isText ||
-			strings.HasPrefix(name, "crypto/rand.") || strings.HasPrefix(name, "crypto/") && strings.Contains(name, ".GenerateKey")
-	}) != nil
+	return f.generated[v] != nil || !isText && f.findInSources(f.sources[v], func(node ast.Node) bool { return f.isCall(node, "time.Now") }) != nil
 }
 
 // findInSources returns a wanted node among those that some values are computed from, or nil. It follows variables,
@@ -115,11 +233,7 @@ func (o *origins) findInSources(values []ast.Expr, wanted func(ast.Node) bool) (
 	}
 
 	for i := 0; i < len(values) && found == nil; i++ {
-		value := values[i]
-		if element, ok := value.(*ast.IndexExpr); ok && element.Index == nil { // of a range
-			value = element.X
-		}
-		ast.Inspect(value, func(node ast.Node) bool {
+		ast.Inspect(rangedOver(values[i]), func(node ast.Node) bool {
 			if node == nil || found != nil || isFunction(node) {
 				return false
 			}

@@ -5,6 +5,8 @@ import (
 	"go/types"
 	"slices"
 	"strings"
+
+	"github.com/distgear/distgear/internal/woven/resources"
 )
 
 // checkSharedAccesses reports the uses of the state that lack a shared lock, and the sections that are not atomic.
@@ -33,13 +35,13 @@ func (c *copyChecker) checkSharedAccesses() {
 		switch held := a.serving; {
 		case !c.state.shares(a.variable): // an interface has mixed up unrelated values
 		case a.publishedBy != nil && c.state.isSubject(c.declaration(a.publishedBy)):
-			c.report(a.publishedBy, rule{Differs, "split-section", "if the changes belong together, make all of them before this"},
+			c.reportUse(a.publishedBy, a.variable, rule{Differs, "split-section", "if the changes belong together, make all of them before this"},
 				"this splits a critical section: if the copy dies here, the earlier changes may stay, without that of %s (%s)", c.nameOf(a.variable), c.where(a.node))
-		case held.writing > 0 || held.untraced > 0:
+		case held.writing > 0 || held.untraced > 0 || c.settings.OneActive:
 		case a.operation == writes:
 			c.checkUnlockedChange(a)
 		case a.operation == reads && held.reading == 0 && guarded[a.variable] && (replaced[a.variable] || c.readsContents(a.node)):
-			c.report(a.node, rule{Luck, "unlocked-read", "take the lock, at least for reading"},
+			c.reportUse(a.node, a.variable, rule{Luck, "unlocked-read", "take the lock, at least for reading; or " + setOneActive},
 				"%s is read without its lock: the copy may miss a change that another copy has already answered", c.nameOf(a.variable))
 		}
 		reported[key] = len(c.findings) > before
@@ -63,15 +65,16 @@ func (c *copyChecker) checkUnlockedChange(a *access) {
 	switch {
 	case a.privateLock() != nil:
 		lock := c.nameOf(a.privateLock())
-		c.report(a.node, rule{kind, "private-lock", c.howToShare(a.privateLock())},
+		c.reportUse(a.node, a.variable, rule{kind, "private-lock", c.howToShare(a.privateLock())},
 			"%s is changed under %s, of which each copy has its own: %s", name, lock, outcome)
+		c.findings[len(c.findings)-1].variable = a.privateLock()
 	case a.region != inSpine:
 		// Data may belong to one goroutine, which has taken it from a channel or out of a map.
 	case c.isInOwnerLoop(a.node):
-		c.report(a.node, rule{kind, "owner-goroutine", "no setting shares state that one goroutine owns: guard it with a mutex in the root, or do without copies"},
+		c.reportUse(a.node, a.variable, rule{kind, "owner-goroutine", setOneActive + "; or guard it with a mutex in the root"},
 			"%s has no lock because one goroutine owns it, but each copy runs that goroutine: %s", name, outcome)
 	case !c.settings.Unlocked:
-		c.report(a.node, rule{kind, "unlocked-change", c.adviceForUnlockedChange(a)},
+		c.reportUse(a.node, a.variable, rule{kind, "unlocked-change", c.adviceForUnlockedChange(a)},
 			"%s is changed without a shared lock for writing: %s", name, outcome)
 	}
 }
@@ -131,10 +134,10 @@ func (c *copyChecker) reportClose(closing *access, channel *part) {
 
 	anywhere, whileServing := c.uses(channel.variable, sends)
 	if c.closesForAll(closing) || anywhere && !whileServing {
-		c.report(closing.node, rule{Differs, "shared-close", "close it only if the work of all copies is over"}, what, channel.name)
+		c.reportUse(closing.node, channel.variable, rule{Differs, "shared-close", "close it only if the work of all copies is over"}, what, channel.name)
 		return
 	}
-	c.report(closing.node, rule{Wrong, "shared-close", c.adviceForClose(channel)}, what, channel.name)
+	c.reportUse(closing.node, channel.variable, rule{Wrong, "shared-close", c.adviceForClose(channel)}, what, channel.name)
 }
 
 // closesForAll reports whether an access closes a channel in the course of serving.
@@ -164,15 +167,8 @@ func (c *copyChecker) followsStopRequest(node ast.Node) bool {
 
 // checkStoredResources reports what the state holds that works only in the copy that made it.
 func (c *copyChecker) checkStoredResources() {
-	stored := slices.Clone(c.state.dataFields)
-	for _, p := range c.state.spine {
-		if p.isShared {
-			stored = append(stored, p.variable)
-		}
-	}
-
-	for _, v := range stored {
-		if !c.state.isSubject(v) {
+	for _, v := range c.storedVariables() {
+		if !c.state.isSubject(v) || c.settings.OneActive && c.resourceIn(v.Type()) != "a file" {
 			continue
 		}
 		name := c.nameOf(v)
@@ -183,8 +179,10 @@ func (c *copyChecker) checkStoredResources() {
 					"%s holds a closure (%s): all that it captures becomes shared", name, c.where(closure))
 			}
 		case aTimer, aTicker:
-			c.reportVariable(v, name, rule{Differs, "stored-timer", "no setting shares it: store the deadline, and test it when the value is used"},
+			c.reportVariable(v, name, rule{Differs, "stored-timer", "store the deadline, and test it when the value is used"},
 				"%s holds %s: other copies cannot stop it, and it never fires if its copy dies", name, what)
+		case resources.Socket:
+			c.reportVariable(v, name, rule{Wrong, "stored-resource", setOneActive}, "%s holds %s, which other copies cannot use", name, what)
 		default:
 			c.reportVariable(v, name, rule{Differs, "stored-resource", "no setting shares it: use it only in the copy that opened it, which other copies can reach over a channel in the state"},
 				"%s holds %s, which other copies cannot use", name, what)

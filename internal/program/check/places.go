@@ -30,16 +30,19 @@ func (p place) isShared() bool { return p.region >= likelyData }
 // index.values it covers receivers, results, loops and dynamic calls, and only code that runs.
 type origins struct {
 	*server
-	sources  map[*types.Var][]ast.Expr
-	made     map[*types.Var]phase       // the latest phase in which a local variable, or the struct of a field, is made
-	names    map[*types.Var]*ast.Ident  // the declarations
-	resultOf map[*types.Var]*types.Func // by the first results of declared functions
+	sources   map[*types.Var][]ast.Expr
+	made      map[*types.Var]phase       // the latest phase in which a local variable, or the struct of a field, is made
+	names     map[*types.Var]*ast.Ident  // the declarations
+	resultOf  map[*types.Var]*types.Func // by the first results of declared functions
+	allocated map[*types.Var]bool        // the fields of the structs that serving code makes on the heap
+	callsFor  map[*types.Var][]resultKey // by all results
 }
 
 func newOrigins(s *server) *origins {
 	o := &origins{
 		server: s, sources: map[*types.Var][]ast.Expr{}, made: map[*types.Var]phase{},
-		names: map[*types.Var]*ast.Ident{}, resultOf: map[*types.Var]*types.Func{},
+		names: map[*types.Var]*ast.Ident{}, resultOf: map[*types.Var]*types.Func{}, callsFor: map[*types.Var][]resultKey{},
+		allocated: map[*types.Var]bool{},
 	}
 	for name, object := range s.info.Defs {
 		if v, ok := object.(*types.Var); ok && s.parents[name] != nil {
@@ -52,10 +55,8 @@ func newOrigins(s *server) *origins {
 		}
 	}
 
-	for _, code := range s.runningCode() {
-		for _, node := range direct(code) {
-			o.recordOrigins(node)
-		}
+	for _, node := range s.running {
+		o.recordOrigins(node)
 	}
 	return o
 }
@@ -97,6 +98,11 @@ func (o *origins) recordOrigins(node ast.Node) {
 		}
 	case *ast.CompositeLit:
 		o.recordMade(pointee(o.typeOf(node)), node)
+		if fields, ok := o.typeOf(node).Underlying().(*types.Struct); ok && is[*ast.UnaryExpr](o.parents[node]) && o.phaseOf(node) == serving {
+			for field := range fields.Fields() {
+				o.allocated[field.Origin()] = true
+			}
+		}
 		for field, value := range o.fieldValues(node) {
 			o.addSource(field, value)
 		}
@@ -107,6 +113,10 @@ func (o *origins) recordOrigins(node ast.Node) {
 		for _, f := range o.callees[node] {
 			for i := range min(f.signature.Params().Len(), len(node.Args)) {
 				o.addSource(f.signature.Params().At(i), node.Args[i])
+			}
+			for i := range f.signature.Results().Len() {
+				result := f.signature.Results().At(i)
+				o.callsFor[result] = append(o.callsFor[result], resultKey{node, i})
 			}
 		}
 	case *ast.SelectorExpr:

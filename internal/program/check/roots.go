@@ -173,7 +173,7 @@ func (c *copyChecker) candidatesFor(wanted []*types.Var) (candidates []suggestio
 
 	describers := map[string]*describer{}
 	for _, v := range c.rootVariables() {
-		if !c.packageOf(v).isOwn() || c.state.parts[v] != nil || !c.maySuggest(v) {
+		if !c.packageOf(v).isOwn() || c.state.parts[v] != nil || !c.maySuggest(v) || !c.isAlwaysMade(v) {
 			continue
 		}
 
@@ -186,8 +186,7 @@ func (c *copyChecker) candidatesFor(wanted []*types.Var) (candidates []suggestio
 
 		s := newState(describers[key], roots, c.state.rules)
 		covered := slices.DeleteFunc(slices.Clone(wanted), func(w *types.Var) bool { return !s.shares(w) })
-		storesSockets := slices.ContainsFunc(s.dataFields, func(field *types.Var) bool { return s.isSubject(field) && c.resourceIn(field.Type()) == "a socket" })
-		if len(covered) > 0 && !storesSockets {
+		if len(covered) > 0 {
 			candidates = append(candidates, suggestion{roots[0], covered, len(s.spine)})
 		}
 	}
@@ -195,10 +194,10 @@ func (c *copyChecker) candidatesFor(wanted []*types.Var) (candidates []suggestio
 }
 
 // awkwardness orders the names of one object: the lowest is the one that its user knows best.
-func (c *copyChecker) awkwardness(v *types.Var) int {
+func (o *origins) awkwardness(v *types.Var) int {
 	tests := []bool{
 		types.IsInterface(v.Type()), v.Kind() != types.PackageVar,
-		!strings.HasPrefix(c.nameOf(v), "main.main."), c.resultOf[v] == nil,
+		!strings.HasPrefix(o.nameOf(v), "main.main."), o.resultOf[v] == nil,
 	}
 	rank := 0
 	for _, failed := range tests {

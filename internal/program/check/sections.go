@@ -82,6 +82,8 @@ type tracer struct {
 	byTarget map[accessKey]*access
 	exits    map[visit]exit
 
+	situations map[ast.Node]situation // merges those in which serving code comes to a write or a call, wherever it leads
+
 	publisher ast.Node // what has last set a situation to published
 }
 
@@ -100,9 +102,9 @@ type exit struct {
 	publisher ast.Node // nil unless it lies in the function
 }
 
-// traceAccesses returns the accesses of a program, in the order of the source.
-func traceAccesses(l *locator) []*access {
-	t := &tracer{locator: l, byTarget: map[accessKey]*access{}, exits: map[visit]exit{}}
+// trace collects the accesses of a program, in the order of the source.
+func trace(l *locator) *tracer {
+	t := &tracer{locator: l, byTarget: map[accessKey]*access{}, exits: map[visit]exit{}, situations: map[ast.Node]situation{}}
 	for _, entry := range l.entries {
 		(&frame{tracer: t, now: situation{phase: starting}}).run(entry)
 	}
@@ -111,7 +113,7 @@ func traceAccesses(l *locator) []*access {
 	}
 
 	slices.SortStableFunc(t.accesses, func(a, b *access) int { return int(a.node.Pos() - b.node.Pos()) })
-	return t.accesses
+	return t
 }
 
 // enter follows a call, and returns the situation after it.
@@ -208,6 +210,7 @@ func (f *frame) visit(node ast.Node) (descend bool) {
 		f.call(node)
 	case *ast.AssignStmt, *ast.IncDecStmt:
 		f.walkChildren(node)
+		f.noteSituation(node)
 		for _, target := range f.targets(node) {
 			f.note(node, target, f.locate(target, false), writes)
 		}
@@ -285,6 +288,7 @@ func (f *frame) walkRange(loop *ast.RangeStmt) {
 }
 
 func (f *frame) call(call *ast.CallExpr) {
+	f.noteSituation(call)
 	if f.startsGoroutine(call) {
 		for _, callee := range f.runBy(call) {
 			f.enter(callee, situation{phase: f.phaseOfGoroutine(call, f.now.phase)})
@@ -441,6 +445,12 @@ func (f *frame) noteRead(e ast.Expr) {
 	}
 	if v := f.variable(e); v != nil && f.state.parts[v] != nil && (!v.IsField() || is[*ast.SelectorExpr](e)) {
 		f.note(e, e, f.locate(e, false), reads)
+	}
+}
+
+func (f *frame) noteSituation(node ast.Node) {
+	if f.now.phase == serving {
+		f.situations[node] = f.situations[node].merge(f.now)
 	}
 }
 

@@ -24,6 +24,9 @@ type server struct {
 	*callGraph
 	phases   map[*function]phase // the latest phase in which a function runs
 	handlers []*function         // what the standard library calls while the program serves
+
+	running []ast.Node                    // the nodes of the code that runs
+	runners map[*function][]*ast.CallExpr // the calls among them that run a function; the inverse of runBy
 }
 
 func newServer(g *callGraph) *server {
@@ -44,6 +47,18 @@ func newServer(g *callGraph) *server {
 	for _, f := range g.functions {
 		if s.phases[f] != serving && s.isHandler(f) {
 			s.addHandler(f)
+		}
+	}
+
+	s.runners = map[*function][]*ast.CallExpr{}
+	for _, code := range s.runningCode() {
+		s.running = append(s.running, direct(code)...)
+	}
+	for _, node := range s.running {
+		if call, ok := node.(*ast.CallExpr); ok {
+			for _, f := range s.runBy(call) {
+				s.runners[f] = append(s.runners[f], call)
+			}
 		}
 	}
 	return s

@@ -16,12 +16,13 @@ type root struct {
 
 // A part is a root or a field of the spine.
 type part struct {
-	variable *types.Var
-	name     string
-	isShared bool
-	isListed bool        // in own or shared
-	reason   string      // what the field is, if it is not shared
-	held     *spine.Type // what an interface is taken to hold
+	variable  *types.Var
+	name      string
+	isShared  bool
+	isListed  bool        // in own or shared
+	isSetting bool        // in settings, or within a struct that is
+	reason    string      // what the field is, if it is not shared
+	held      *spine.Type // what an interface is taken to hold
 }
 
 // A state is what the copies of a server share, for one choice of roots.
@@ -61,14 +62,14 @@ func newState(d *describer, roots []root, rules spine.Rules) *state {
 	for _, r := range roots {
 		t := d.describeRoot(r.variable)
 		described = append(described, spine.Root{Name: r.name, Type: t})
-		s.addPart(&part{variable: r.variable, name: r.name, isShared: true, held: t})
+		s.addPart(&part{variable: r.variable, name: r.name, isShared: true, isSetting: rules.ListsAsSetting(r.name), held: t})
 	}
 
 	// A field of a generic struct is one part, but each instance leads to other data.
 	var leads []*types.Var
 	for _, v := range spine.Survey(described, rules).Verdicts {
 		field := d.structs[v.Owner].Field(v.Index)
-		s.addPart(&part{field.Origin(), v.Name, !v.Own, v.Listed, v.Reason, v.Owner.Fields[v.Index].Dynamic})
+		s.addPart(&part{field.Origin(), v.Name, !v.Own, v.Listed, v.Setting != spine.NoSetting, v.Reason, v.Owner.Fields[v.Index].Dynamic})
 		if !v.Own {
 			leads = append(leads, field)
 		}
@@ -143,7 +144,7 @@ func (s *state) shares(v *types.Var) bool {
 // isNamedOwn reports whether the user has said that each copy is to have its own v.
 func (s *state) isNamedOwn(v *types.Var) bool {
 	if p := s.parts[v]; p != nil {
-		return p.isListed && !p.isShared
+		return (p.isListed || p.isSetting) && !p.isShared
 	}
 	return slices.ContainsFunc(s.rules.Own, func(entry string) bool {
 		return strings.HasSuffix(entry, "."+v.Name()) && namesMatch(entry, v.Pkg(), s.localName(v))

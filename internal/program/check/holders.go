@@ -1,0 +1,659 @@
+package check
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/woven/resources"
+)
+
+// A role says what a lasting variable or field means to the copies of a server.
+type role int8
+
+const (
+	holdsState       role = iota + 1 // serving code changes it, or its elements
+	holdsKey                         // start-up draws it at random, and serving code reads it
+	holdsWork                        // a channel in which accepted work waits
+	guardsState                      // a lock under which state changes, or the sync.Once that makes some
+	holdsConnections                 // a set whose entries are of no use without their sockets or goroutines
+	tracksProcess                    // it tells how far this process has come, or describes its connections
+)
+
+// isWanted reports whether the copies are to share what has the role.
+func (r role) isWanted() bool { return r <= guardsState }
+
+// An asset is a variable or field with a role.
+type asset struct {
+	variable *types.Var
+	role     role
+	at       ast.Node     // what shows the role
+	path     []*types.Var // from the holder to the variable, both included
+}
+
+// A holder is a variable that exists from start-up on, with the assets that it leads to.
+type holder struct {
+	variable *types.Var
+	assets   []asset
+}
+
+// A survey is what is known of a server whatever its settings are. Both the choice of settings and the rules use it.
+type survey struct {
+	*mutationFinder
+	holders []holder
+
+	plain       *tracer                            // the accesses of the program without roots
+	generated   map[*types.Var]ast.Node            // what start-up computes from random values, and the call that draws them
+	clients     map[string]bool                    // the other modules that are clients of a service, or embedded databases
+	connecting  map[*types.Var]*binding            // the results of bindingOf
+	ingredients map[*types.Var]map[*types.Var]bool // the results of ingredientsOf
+	turns       []ast.Node                         // the result of clockTurns
+}
+
+func newSurvey(o *origins) *survey {
+	s := &survey{
+		mutationFinder: newMutationFinder(newLifecycle(o)),
+		plain:          trace(newLocator(o, newState(newDescriber(o, nil), nil, spineRules(Copies{})))),
+		connecting:     map[*types.Var]*binding{}, ingredients: map[*types.Var]map[*types.Var]bool{},
+	}
+	s.findGenerated()
+	s.findClients()
+
+	var guards []*types.Var
+	for _, v := range o.rootVariables() {
+		if !s.mayHold(v) {
+			continue
+		}
+		if assets := s.assetsOf(v); len(assets) > 0 {
+			s.holders = append(s.holders, holder{v, assets})
+			guards = append(guards, s.guardsOf(assets)...)
+		}
+	}
+
+	// A lock matters only if state changes under it.
+	for i, h := range s.holders {
+		s.holders[i].assets = slices.DeleteFunc(h.assets, func(a asset) bool { return a.role == guardsState && !slices.Contains(guards, a.variable) })
+	}
+	s.holders = slices.DeleteFunc(s.holders, func(h holder) bool { return len(h.assets) == 0 })
+	return s
+}
+
+// mayHold reports whether v lasts, and is the user's or the way in which the user's code reaches a library's state.
+func (s *survey) mayHold(v *types.Var) bool {
+	if s.isForeign(v) || is[*types.Signature](v.Type().Underlying()) || isPlainInterface(v.Type()) {
+		return false
+	}
+	if s.resultOf[v] == nil && !slices.ContainsFunc(s.mentions[v], s.mayOutlastStart) {
+		return false
+	}
+	if v.Kind() == types.PackageVar {
+		return s.packageOf(v).isOwn() || !isScratch(v.Name()) && !hasWord(v.Name(), "cache", "cached", "caches")
+	}
+
+	f := s.functionOf(v)
+	switch {
+	case f == nil || s.phases[f] == 0 || s.phases[f] == serving:
+		return false
+	case s.resultOf[v] != nil:
+		isOwn := s.isOwnCode(f.body) || slices.ContainsFunc(s.runners[f], func(call *ast.CallExpr) bool { return s.isOwnCode(call) })
+		return isOwn && s.isAlwaysMade(v)
+	}
+	if v.Kind() != types.LocalVar || !s.isOwnCode(f.body) || !s.lasts(v) || s.isAtEnd(s.names[v]) {
+		return false
+	}
+	return s.isUsedWhileServing(v) || s.isAlwaysMade(v)
+}
+
+// mayOutlastStart reports whether a mention of a variable lies in code that runs after start-up, or may hand its value on.
+func (s *survey) mayOutlastStart(e ast.Expr) bool {
+	if at := s.stageOf(e); at != atStart {
+		return at != never
+	}
+	switch parent := s.parents[e].(type) {
+	case *ast.RangeStmt, *ast.BinaryExpr:
+		return false
+	case *ast.CallExpr:
+		return !s.isCall(parent, "len")
+	}
+	return true
+}
+
+// isForeign reports whether object belongs to a logger, to metrics, or to a client that keeps its state elsewhere.
+func (s *survey) isForeign(object types.Object) bool {
+	pkg := s.packageOf(object)
+	return pkg == nil || s.isInstrument(object) || s.clients[pkg.modulePath()]
+}
+
+func isScratch(name string) bool { return hasWord(name, "pool", "pools", "buf", "scratch", "memo") }
+
+// findClients finds the modules that dial and never accept, and those of embedded databases. Their pools and buffers
+// change with each request, and mean nothing to another process.
+func (s *survey) findClients() {
+	dials, serves := map[string]bool{}, map[string]bool{}
+	for _, node := range s.running {
+		if !is[*ast.SelectorExpr](node) {
+			continue
+		}
+		name := fullName(s.object(node))
+		isDial := hasPrefix(name, "net.Dial", "net.(*Dialer).", "crypto/tls.Dial", "net/http.(*Client).Do")
+		isServe := hasPrefix(name, "net.Listener.Accept", "net/http.Hijacker", "net/http.ResponseWriter", "net/http.Error")
+		if !isDial && !isServe {
+			continue
+		}
+		if pkg := s.packageOf(s.declaration(node)); pkg != nil && !pkg.isOwn() {
+			dials[pkg.modulePath()] = dials[pkg.modulePath()] || isDial
+			serves[pkg.modulePath()] = serves[pkg.modulePath()] || isServe
+		}
+	}
+
+	s.clients = map[string]bool{}
+	for _, pkg := range s.packages {
+		if module := pkg.modulePath(); !pkg.isOwn() && (dials[module] && !serves[module] || isDatabase(pkg.ImportPath)) {
+			s.clients[module] = true
+		}
+	}
+}
+
+// findGenerated follows random values from start-up's calls of package crypto into the variables that keep them.
+func (s *survey) findGenerated() {
+	s.generated = map[*types.Var]ast.Node{}
+	var pending []*types.Var
+	mark := func(v *types.Var, draw ast.Node) {
+		if v != nil && s.generated[v] == nil && !isPlainInterface(v.Type()) {
+			s.generated[v], pending = draw, append(pending, v)
+		}
+	}
+
+	for _, node := range s.running {
+		if call, ok := node.(*ast.CallExpr); ok && s.drawsRandom(call) && len(call.Args) > 0 && s.fillsArgument(call, len(call.Args)-1) {
+			mark(s.changedVariable(call.Args[len(call.Args)-1]), call)
+		}
+	}
+
+	// A helper that both start-up and requests call has the phase of the latter, so only the last step must be start-up's.
+	takers := map[*types.Var][]*types.Var{}
+	for _, v := range s.variablesWithSources() {
+		for _, source := range s.sources[v] {
+			if v.Kind() != types.LocalVar && v.Kind() != types.ResultVar && s.phaseOfSource(source) == serving {
+				continue
+			}
+			s.inspectIngredients(source, func(node ast.Node, from *types.Var) {
+				if call, ok := node.(*ast.CallExpr); ok && s.drawsRandom(call) {
+					mark(v, call)
+				} else if from != nil {
+					takers[from] = append(takers[from], v)
+				}
+			})
+		}
+	}
+
+	// The further results of a call belong to its first one, as a certificate does to its key.
+	for _, node := range s.running {
+		if assignment, ok := node.(*ast.AssignStmt); ok && len(assignment.Rhs) == 1 && s.variable(assignment.Lhs[0]) != nil {
+			for _, target := range assignment.Lhs[1:] {
+				takers[s.variable(assignment.Lhs[0])] = append(takers[s.variable(assignment.Lhs[0])], s.variable(target))
+			}
+		}
+	}
+
+	for ; len(pending) > 0; pending = pending[1:] {
+		for _, v := range takers[pending[0]] {
+			mark(v, s.generated[pending[0]])
+		}
+	}
+}
+
+func (o *origins) variablesWithSources() (variables []*types.Var) {
+	for v := range o.sources {
+		variables = append(variables, v)
+	}
+	slices.SortFunc(variables, func(a, b *types.Var) int { return int(a.Pos() - b.Pos()) })
+	return variables
+}
+
+// rangedOver returns the collection if a source stands for the elements of a range, and otherwise the source.
+func rangedOver(source ast.Expr) ast.Expr {
+	if element, ok := source.(*ast.IndexExpr); ok && element.Index == nil {
+		return element.X
+	}
+	return source
+}
+
+func (o *origins) phaseOfSource(source ast.Expr) phase { return o.phaseOf(rangedOver(source)) }
+
+// inspectIngredients visits the calls and variables from which a value is computed. A struct's fields are values of
+// their own, and a function's arguments reach its result through its body.
+func (o *origins) inspectIngredients(source ast.Expr, visit func(node ast.Node, from *types.Var)) {
+	ast.Inspect(rangedOver(source), func(node ast.Node) bool {
+		switch node := node.(type) {
+		case *ast.FuncLit:
+			return false
+		case *ast.CompositeLit:
+			return !o.isStructOfProgram(o.typeOf(node))
+		case *ast.CallExpr:
+			visit(node, nil)
+			for _, callee := range o.callees[node] {
+				visit(nil, firstResult(callee.signature))
+			}
+			return len(o.callees[node]) == 0
+		}
+
+		v := o.variable(node)
+		if v != nil && !(v.IsField() && o.isStandard(v)) {
+			visit(node, v)
+			return false
+		}
+		return true
+	})
+}
+
+func (x *index) drawsRandom(call *ast.CallExpr) bool {
+	name := x.calleeName(call)
+	if name == "io.ReadFull" {
+		return fullName(x.object(call.Args[0])) == "crypto/rand.Reader"
+	}
+	return strings.HasPrefix(name, "crypto/rand.") || strings.HasPrefix(name, "crypto/") && strings.Contains(name, ".GenerateKey")
+}
+
+// An assetSearch walks from one holder through the structs that it leads to.
+type assetSearch struct {
+	*survey
+	visited     map[*types.Var]bool
+	assets      []asset
+	collections [][]*types.Var // the paths to the collections that only start-up fills
+}
+
+func (s *survey) assetsOf(v *types.Var) []asset {
+	search := &assetSearch{survey: s, visited: map[*types.Var]bool{}}
+	search.visit([]*types.Var{v})
+
+	// These come last, since their elements often point back to structs that are reached more directly.
+	for _, path := range search.collections {
+		if v := path[len(path)-1]; slices.ContainsFunc(s.structsIn(v, elementType(v.Type())), s.hasResource) {
+			continue
+		}
+		inner := &assetSearch{survey: s, visited: search.visited}
+		inner.visitStructs(path, elementType(path[len(path)-1].Type()))
+		if i := slices.IndexFunc(inner.assets, func(a asset) bool { return a.role == holdsState || a.role == holdsKey }); i >= 0 {
+			search.add(path, inner.assets[i].role, inner.assets[i].at)
+		}
+	}
+
+	search.findBookkeeping()
+	if !s.packageOf(v).isOwn() && v.Kind() == types.PackageVar && !s.looksLikeStore(search.assets) {
+		return nil
+	}
+	return search.assets
+}
+
+// looksLikeStore tells a library's default store from its registries, counters and caches: only a store also removes
+// what requests have put in. A lock or a sync.Once may belong to a store beside it.
+func (s *survey) looksLikeStore(assets []asset) bool {
+	return !slices.ContainsFunc(assets, func(a asset) bool { return a.role != guardsState }) || slices.ContainsFunc(assets, func(a asset) bool {
+		return a.role == holdsState && s.removalFrom(a.variable) != nil
+	})
+}
+
+// removalFrom returns a write by which serving code takes something out of v, or nil.
+func (s *survey) removalFrom(v *types.Var) ast.Node {
+	for _, m := range s.mutationsOf(v) {
+		if m.isSure && m.stage == whileServing && s.isRemoval(m.node) {
+			return m.node
+		}
+	}
+	return nil
+}
+
+func elementType(t types.Type) types.Type {
+	for range maxDistance {
+		if collection, ok := pointee(t).Underlying().(interface{ Elem() types.Type }); ok {
+			t = collection.Elem()
+		}
+	}
+	return t
+}
+
+func isCollection(t types.Type) bool {
+	switch pointee(t).Underlying().(type) {
+	case *types.Map, *types.Slice, *types.Array:
+		return true
+	}
+	return false
+}
+
+func (s *assetSearch) add(path []*types.Var, r role, at ast.Node) {
+	s.assets = append(s.assets, asset{path[len(path)-1], r, at, slices.Clone(path)})
+}
+
+func (s *assetSearch) visit(path []*types.Var) {
+	v := path[len(path)-1]
+	if s.visited[v] || v.Name() == "_" || s.isLibraryCache(v) {
+		return
+	}
+	s.visited[v] = true
+
+	switch t := v.Type(); {
+	case slices.Contains([]string{"sync.Mutex", "sync.RWMutex", "sync.Once"}, typeName(t)):
+		s.add(path, guardsState, s.names[v])
+	case is[*types.Chan](t.Underlying()):
+		if send := s.workSentOn(v); send != nil {
+			s.add(path, holdsWork, send)
+		}
+	case s.connectionsIn(v) != nil:
+		s.add(path, holdsConnections, s.connectionsIn(v).at)
+	case s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)):
+	case s.flagChange(v) != nil:
+		s.add(path, tracksProcess, s.flagChange(v))
+	case s.changeOf(path) != nil:
+		s.add(path, holdsState, s.changeOf(path))
+	case s.isKey(v):
+		s.add(path, holdsKey, s.generated[v])
+	case isCollection(t):
+		s.collections = append(s.collections, slices.Clone(path))
+	default:
+		known := len(s.assets) + len(s.collections)
+		s.visitStructs(path, t)
+
+		// A container of another module may leave the locking to its user.
+		isContainer := known == len(s.assets)+len(s.collections) && s.packageOf(v).isOwn() && !s.isOwnType(t)
+		if call := s.insertionInto(v, func(ast.Expr) bool { return true }); isContainer && call != nil && !types.IsInterface(t) {
+			s.add(path, holdsState, call)
+		}
+	}
+}
+
+// visitStructs visits the fields of t, or of what the last variable of a path may hold if t is an interface.
+func (s *assetSearch) visitStructs(path []*types.Var, t types.Type) {
+	for _, fields := range s.structsIn(path[len(path)-1], t) {
+		for field := range fields.Fields() {
+			if field.Origin().Type() != field.Type() && s.isStructOfProgram(field.Type()) && is[*types.TypeParam](pointee(field.Origin().Type())) {
+				s.visitStructs(append(path, field.Origin()), field.Type())
+			}
+			s.visit(append(path, field.Origin()))
+		}
+	}
+}
+
+// structsIn returns the structs that a part of v with type t may be or point to, but for those of foreign packages.
+func (s *survey) structsIn(v *types.Var, t types.Type) (structs []*types.Struct) {
+	if named, ok := pointee(t).(*types.Named); ok && fullName(named.Obj()) == "sync/atomic.Pointer" {
+		t = named.TypeArgs().At(0)
+	}
+	held := []types.Type{pointee(t)}
+	if types.IsInterface(t) {
+		held = nil
+		for _, named := range membersOf[*types.Named](s.cell(v)) {
+			if fits(named, t) {
+				held = append(held, named)
+			}
+		}
+	}
+
+	for _, t := range held {
+		if named, ok := t.(*types.Named); s.isStructOfProgram(t) && (!ok || !s.isForeign(named.Obj())) {
+			structs = append(structs, pointee(t).Underlying().(*types.Struct))
+		}
+	}
+	return structs
+}
+
+// isMachinery reports whether t is a function, a type of the standard library that is more than a value, a type of a
+// foreign package, or a collection of such.
+func (s *survey) isMachinery(t types.Type) bool {
+	t = pointee(elementType(t))
+	named, isNamed := t.(*types.Named)
+	switch {
+	case is[*types.Signature](t.Underlying()), isPlainInterface(t):
+		return true
+	case !isNamed || !is[*types.Struct](t.Underlying()) && !types.IsInterface(t):
+		return false
+	case !s.isStandard(named.Obj()):
+		return s.isForeign(named.Obj())
+	case types.IsInterface(t):
+		return !hasPrefix(typeName(t), "crypto.")
+	}
+
+	kind := resources.OfType(typeName(t)).Field
+	if kind == 0 {
+		kind = resources.OfPackage(named.Obj().Pkg().Path()).Field
+	}
+	return kind != resources.Value && kind != resources.Key
+}
+
+// isLibraryCache reports whether a library keeps in v what it can compute again.
+func (s *survey) isLibraryCache(v *types.Var) bool {
+	if pkg := s.packageOf(v); pkg == nil || pkg.isOwn() {
+		return false
+	}
+	if table, ok := v.Type().Underlying().(*types.Map); ok && typeName(table.Key()) == "reflect.Type" {
+		return true
+	}
+
+	// A library that is a cache is the user's store.
+	isInCache := strings.Contains(strings.ToLower(v.Pkg().Path()+strings.TrimSuffix(s.localName(v), v.Name())), "cache")
+	return v.IsField() && (isScratch(v.Name()) || hasWord(v.Name(), "cache", "cached") && !isInCache)
+}
+
+// changeOf returns a write by which serving code changes the last variable of a path or its elements, or nil.
+//
+// A library's write counts only under a lock. Without one it would be a race, so it is that of another value of the
+// same type, which one request has made for itself.
+func (s *survey) changeOf(path []*types.Var) ast.Node {
+	v := path[len(path)-1]
+	hasLock := func(holder *types.Var) bool {
+		return slices.ContainsFunc(s.structsIn(holder, elementType(holder.Type())), func(fields *types.Struct) bool {
+			return hasFieldOfType(fields, func(t types.Type) bool { return hasPrefix(typeName(t), "sync.Mutex", "sync.RWMutex", "sync.Locker") })
+		})
+	}
+
+	for _, m := range s.mutationsOf(v) {
+		if !m.isSure || m.stage != whileServing && m.stage != unseen || s.isForeign(s.declaration(m.node)) {
+			continue
+		}
+		held := s.plain.situations[m.node]
+		isLocked := held.private+held.untraced > 0 && (isCollection(v.Type()) || slices.ContainsFunc(path, hasLock))
+		isSynchronised := m.stage == whileServing && (isLocked || changesAtomically(s.calleeName(m.node)))
+		if (s.isOwnCode(m.node) || isSynchronised) && !s.isLoopVariable(v, m.node) && !s.fillsOnDemand(v, m.node) {
+			return m.node
+		}
+	}
+	return nil
+}
+
+// fillsOnDemand reports whether a write computes a slice that is nil, from nothing that its caller gives it.
+func (s *survey) fillsOnDemand(v *types.Var, write ast.Node) bool {
+	assignment, ok := write.(*ast.AssignStmt)
+	if !ok || !is[*types.Slice](v.Type().Underlying()) || s.variable(assignment.Lhs[0]) != v || s.functionAround(write).signature.Params().Len() > 0 {
+		return false
+	}
+	return !s.adds(write) && !s.isRemoval(write) && slices.ContainsFunc(direct(s.enclosingBody(write)), func(n ast.Node) bool {
+		test, ok := n.(*ast.BinaryExpr)
+		return ok && s.variable(test.X) == v && s.info.Types[test.Y].IsNil()
+	})
+}
+
+func (p *program) isOwnType(t types.Type) bool {
+	named, ok := pointee(t).(*types.Named)
+	return !ok || p.packageOf(named.Obj()) != nil && p.packageOf(named.Obj()).isOwn()
+}
+
+func (s *survey) hasResource(fields *types.Struct) bool {
+	return slices.ContainsFunc(slices.Collect(fields.Fields()), func(field *types.Var) bool {
+		return resourceOfType(typeName(field.Type())) == resources.Socket || slices.Contains([]string{"os.File", "net/http.Server"}, typeName(field.Type()))
+	})
+}
+
+// isLoopVariable reports whether v is a local variable that only steers the goroutine which declares it.
+func (s *survey) isLoopVariable(v *types.Var, write ast.Node) bool {
+	if v.Kind() != types.LocalVar || isCollection(v.Type()) || hasWord(v.Name(), "id", "next", "seq", "sequence", "serial") {
+		return false
+	}
+	declarer := s.enclosingBody(s.names[v])
+	return s.enclosingBody(write) == declarer && !is[*ast.IncDecStmt](write) || s.phases[s.functionAround(s.names[v])] == background && !s.isCounter(v)
+}
+
+// flagChange returns a write of v if v only tells how far its process has come, and otherwise nil.
+func (s *survey) flagChange(v *types.Var) (write ast.Node) {
+	isFlag := isLifecycleFlag(v)
+	if !isFlag && !is[*types.Basic](v.Type().Underlying()) && !hasPrefix(typeName(v.Type()), "sync/atomic.") {
+		return nil
+	}
+
+	for _, m := range s.mutationsOf(v) {
+		switch {
+		case m.stage == whileServing && m.isSure:
+			return nil // a handler that closes something, such as an auction, means it for all copies
+		case m.stage == atEnd, isFlag && m.stage != never:
+			write = m.node
+		}
+	}
+	return write
+}
+
+// isKey reports whether start-up draws v at random for serving code to read. What names the process is no key.
+func (s *survey) isKey(v *types.Var) bool {
+	if s.generated[v] == nil || hasWord(v.Name(), "instance", "node", "host", "process", "replica") || s.isStructOfProgram(v.Type()) {
+		return false
+	}
+	if !s.packageOf(v).isOwn() && !hasWord(v.Name(), "key", "keys", "secret", "salt") {
+		return false
+	}
+	return s.isUsedWhileServing(v)
+}
+
+// workSentOn returns a send by which requests leave plain work in a buffered channel for a lasting goroutine, or nil.
+func (s *survey) workSentOn(v *types.Var) (send ast.Node) {
+	element := v.Type().Underlying().(*types.Chan).Elem()
+	isBuffered := slices.ContainsFunc(s.sources[v], func(e ast.Expr) bool {
+		call, ok := e.(*ast.CallExpr)
+		return ok && len(call.Args) == 2 && s.isCall(call, "make")
+	})
+	if fields, ok := element.Underlying().(*types.Struct); !isBuffered || !s.packageOf(v).isOwn() || ok && fields.NumFields() == 0 {
+		return nil
+	}
+	if s.belongsToOneCopy(element) || is[*types.Chan](element.Underlying()) || types.IsInterface(element) {
+		return nil
+	}
+
+	var turns []ast.Node
+	for _, a := range s.plain.accesses {
+		switch {
+		case a.variable != v && s.variable(a.target) != v:
+		case a.operation == sends && s.stageOf(a.node) == whileServing && !s.awaitsReply(a.node):
+			send = a.node
+		case a.operation == receives && s.phases[s.functionAround(a.node)] != serving:
+			turns = append(turns, s.turnOf(a.node))
+		}
+	}
+
+	// What is only passed on to the clients of this process is of no use to a successor.
+	passesOn := func(n ast.Node) bool {
+		loop, ok := n.(*ast.RangeStmt)
+		return ok && s.variable(loop.X) != nil && s.connectionsIn(s.variable(loop.X)) != nil
+	}
+	if len(turns) == 0 || slices.ContainsFunc(s.nodesRunBy(turns...), passesOn) {
+		return nil
+	}
+	return send
+}
+
+// awaitsReply reports whether a receive follows a send in its function.
+func (x *index) awaitsReply(send ast.Node) bool {
+	return slices.ContainsFunc(x.following(send), func(s ast.Stmt) bool { return slices.ContainsFunc(direct(s), isReceive) })
+}
+
+// turnOf returns the code that handles the value of a receive: its case of a select, or else its loop or its function.
+func (x *index) turnOf(receive ast.Node) ast.Node {
+	if is[*ast.RangeStmt](receive) {
+		return receive
+	}
+	if clause := x.clauseOf(receive); clause != nil {
+		return clause
+	}
+	if loop := x.enclosingLoop(receive); loop != nil {
+		return loop
+	}
+	return x.enclosingBody(receive)
+}
+
+// findBookkeeping finds the flags and numbers that only describe a set of connections beside them. A successor that
+// got them without the set would count clients that are gone, or take the set for made.
+func (s *assetSearch) findBookkeeping() {
+	keepers := map[ast.Node]bool{} // the functions that change a set of connections
+	for _, a := range s.assets {
+		if a.role == holdsConnections {
+			keepers[s.enclosingBody(a.at)] = true
+			for _, m := range s.mutationsOf(a.variable) {
+				keepers[s.enclosingBody(m.node)] = true
+			}
+		}
+	}
+
+	for i, a := range s.assets {
+		basic, isBasic := a.variable.Type().Underlying().(*types.Basic)
+		if a.role != holdsState || !isBasic && !hasPrefix(typeName(a.variable.Type()), "sync/atomic.") {
+			continue
+		}
+		isElsewhere := func(m mutation) bool { return m.stage == whileServing && !keepers[s.enclosingBody(m.node)] }
+		goesBothWays := isBasic && basic.Kind() == types.Bool || s.removalFrom(a.variable) != nil
+		if (goesBothWays || !s.packageOf(a.variable).isOwn()) && !slices.ContainsFunc(s.mutationsOf(a.variable), isElsewhere) && len(keepers) > 0 {
+			s.assets[i].role = tracksProcess
+		}
+	}
+}
+
+// guardsOf returns the locks under which the state among some assets changes, and each sync.Once that makes it.
+func (s *survey) guardsOf(assets []asset) (guards []*types.Var) {
+	for _, a := range assets {
+		if a.role != holdsState && a.role != holdsKey {
+			continue
+		}
+		for _, m := range append(slices.Clip(s.mutationsOf(a.variable)), mutation{node: a.at}) {
+			held := s.plain.situations[m.node]
+			guards = append(guards, held.privateLocks[:held.private]...)
+			for _, node := range direct(s.enclosingBody(m.node)) {
+				if call, ok := node.(*ast.CallExpr); ok && s.isCall(call, "sync.(*Mutex).Lock", "sync.(*RWMutex).Lock") {
+					guards = append(guards, s.receiverOf(call))
+				}
+			}
+		}
+
+		for _, v := range a.path {
+			for _, write := range s.writes[v] {
+				if f := s.functionAround(write); f != nil && len(s.runners[f]) > 0 && s.isCall(s.runners[f][0], onceDo) {
+					guards = append(guards, s.receiverOf(s.runners[f][0]))
+				}
+			}
+		}
+	}
+	return guards
+}
+
+// receiverOf returns the variable or field whose method is called, or nil.
+func (x *index) receiverOf(call *ast.CallExpr) *types.Var {
+	selector, ok := ast.Unparen(call.Fun).(*ast.SelectorExpr)
+	if !ok {
+		return nil
+	}
+	if field := x.promoter(selector); field != nil {
+		return field
+	}
+	return x.changedVariable(selector.X)
+}
+
+// isAddressed reports whether the program works on v itself, rather than on a copy of it.
+func (s *survey) isAddressed(v *types.Var) bool {
+	return slices.ContainsFunc(s.mentions[v], func(e ast.Expr) bool {
+		address, ok := s.parents[e].(*ast.UnaryExpr)
+		selector, isSelected := s.parents[e].(*ast.SelectorExpr)
+		isUsed := s.stageOf(e) != atStart && (isSelected || !s.isStructOfProgram(v.Type()))
+		return ok && address.Op == token.AND || isSelected && s.variable(selector) == nil || isUsed
+	})
+}
+
+// isUsedWhileServing reports whether serving code mentions v.
+func (s *survey) isUsedWhileServing(v *types.Var) bool {
+	return slices.ContainsFunc(s.mentions[v], func(e ast.Expr) bool { return s.stageOf(e) == whileServing || s.stageOf(e) == unseen })
+}

@@ -1,0 +1,280 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/types"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/woven/spine"
+)
+
+// A Plan has the settings with which a server is right as copies, as far as settings can make it so. It always
+// includes shutdown: own.
+type Plan struct {
+	Package, Module string // the import paths of the main package and of its module
+
+	Roots, Own, Shared, Settings []Choice
+	Join                         Choice   // its name is empty if the first Accept is the right moment
+	WhyOneActive                 []string // empty if all copies may serve
+
+	Findings []Finding // what Run reports with these settings
+}
+
+// A Choice is an entry of the settings, and the reason for it.
+type Choice struct{ Name, Why string }
+
+// Copies returns the plan's settings.
+func (p *Plan) Copies() Copies {
+	names := func(choices []Choice) (names []string) {
+		for _, choice := range choices {
+			names = append(names, choice.Name)
+		}
+		return names
+	}
+	return Copies{
+		Roots: names(p.Roots), Own: names(p.Own), Shared: names(p.Shared), Settings: names(p.Settings),
+		Join: p.Join.Name, OneActive: len(p.WhyOneActive) > 0, OwnShutdown: true,
+	}
+}
+
+// Choose plans the settings for the one server among some packages. It ignores the settings in o.
+func Choose(ctx context.Context, o Options) (*Plan, error) {
+	loaded, err := load(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+
+	switch commands := loaded.commands(); len(commands) {
+	case 0:
+		return nil, errNoMain
+	case 1:
+		return surveyCommand(loaded, commands[0]).plan(commands[0]), nil
+	}
+	return nil, errors.New("the settings are those of one program, and there are several: name the server's main package")
+}
+
+// A planner makes a plan step by step. Each step sees the program as the rules do, with the settings so far.
+type planner struct {
+	*survey
+	*Plan
+	roots  []root
+	assets []asset // those of the roots
+}
+
+func (s *survey) plan(command *sourcePackage) *Plan {
+	p := &planner{survey: s, Plan: &Plan{Package: command.ImportPath, Module: command.modulePath()}}
+	chosen, _ := s.chooseRoots(nil, func(asset) bool { return false })
+	for _, h := range chosen {
+		p.addRoot(h.variable, s.reasonForRoot(h))
+	}
+	p.addRootsOfFindings()
+
+	p.listShared()
+	p.listOwn()
+	p.listSettings()
+	p.chooseJoin()
+	p.chooseActive()
+
+	p.Findings = p.checker().check()
+	return p.Plan
+}
+
+func (p *planner) checker() *copyChecker { return newCopyChecker(p.survey, p.roots, p.Copies()) }
+
+func (p *planner) addRoot(v *types.Var, why string) {
+	p.roots, p.Roots = append(p.roots, root{p.nameOf(v), v}), append(p.Roots, Choice{p.nameOf(v), why})
+	for _, h := range p.holders {
+		if h.variable == v {
+			p.assets = append(p.assets, h.assets...)
+		}
+	}
+}
+
+func (s *survey) reasonForRoot(h holder) string {
+	a := slices.MinFunc(h.assets, func(a, b asset) int {
+		if a.role == b.role && isCollection(a.variable.Type()) != isCollection(b.variable.Type()) {
+			return map[bool]int{true: -1, false: 1}[isCollection(a.variable.Type())]
+		}
+		return int(a.role - b.role)
+	})
+	return s.reasonForAsset(a, h.variable)
+}
+
+// reasonForAsset says why the copies share a variable that leads to an asset.
+func (s *survey) reasonForAsset(a asset, from *types.Var) string {
+	subject := "it"
+	if a.variable != from {
+		subject = s.nameOf(a.variable)
+	}
+
+	switch a.role {
+	case holdsKey:
+		return fmt.Sprintf("start-up generates %s (%s), and all copies need the same", subject, s.where(a.at))
+	case holdsWork:
+		return fmt.Sprintf("accepted work waits in %s (%s)", subject, s.where(a.at))
+	case guardsState:
+		return subject + " guards state"
+	}
+	return fmt.Sprintf("serving changes %s (%s)", subject, s.where(a.at))
+}
+
+// addRootsOfFindings adds what matters only because of the other roots: the locks of their data, and the moments from
+// which their durations count.
+func (p *planner) addRootsOfFindings() {
+	c := p.checker()
+	for _, f := range c.check() {
+		why := map[string]string{"private-lock": "it guards state", "private-clock": "the state has durations since then"}[f.Code]
+		if why == "" || f.variable == nil {
+			continue
+		}
+		for _, s := range c.suggestRoots([]*types.Var{f.variable}) {
+			if !slices.Contains(p.roots, s.root) {
+				p.addRoot(s.variable, why)
+			}
+		}
+	}
+}
+
+// stateSoFar returns the verdicts for the settings so far.
+func (p *planner) stateSoFar() *state {
+	return newState(newDescriber(p.origins, p.modulesOf(p.roots)), p.roots, spineRules(p.Copies()))
+}
+
+// listShared lists the fields that lead to wanted assets, and that each copy would have for itself. Each one reveals
+// the verdicts behind it.
+func (p *planner) listShared() {
+	s := p.stateSoFar()
+	for _, a := range p.assets {
+		for _, v := range a.path {
+			if part := s.parts[v]; a.role.isWanted() && part != nil && !part.isShared && !part.isListed {
+				p.Shared = append(p.Shared, Choice{part.name, p.reasonForAsset(a, v)})
+				s = p.stateSoFar()
+			}
+		}
+	}
+}
+
+// listOwn lists the sets of connections, what describes one process, and the collections of its machinery.
+func (p *planner) listOwn() {
+	s := p.stateSoFar()
+	list := func(v *types.Var, why string) {
+		name := p.nameOf(v)
+		if part := s.parts[v]; part != nil {
+			name = part.name
+		} else if s.shares(v) || p.checkNames(Copies{Own: []string{name}}) != nil {
+			return // in data, the successor would find a nil map
+		}
+		if !slices.ContainsFunc(slices.Concat(p.Own, p.Roots), func(c Choice) bool { return c.Name == name }) {
+			p.Own = append(p.Own, Choice{name, why})
+		}
+	}
+
+	for _, a := range p.allAssets(holdsConnections) {
+		if s.shares(a.variable) || p.lookupIn(a.variable) != nil {
+			list(a.variable, fmt.Sprintf("the %s of clients end with their copy", p.connectionsIn(a.variable).tie))
+		}
+	}
+	for _, a := range p.allAssets(tracksProcess) {
+		if s.shares(a.variable) || p.stageOf(a.at) == whileServing {
+			list(a.variable, fmt.Sprintf("this describes one process (%s)", p.where(a.at)))
+		}
+	}
+
+	for _, part := range s.spine {
+		v := part.variable
+		isOnPath := slices.ContainsFunc(p.assets, func(a asset) bool { return slices.Contains(a.path, v) })
+		if part.isShared && v.IsField() && !isOnPath && isCollection(v.Type()) && slices.ContainsFunc(p.structsIn(v, elementType(v.Type())), p.hasResource) {
+			list(v, "the elements have sockets or files of one process")
+		}
+	}
+}
+
+func (p *planner) listSettings() {
+	for _, part := range p.checker().storedSettings() {
+		if part.variable.IsField() {
+			p.Settings = append(p.Settings, Choice{part.name, "only start-up sets these"})
+		}
+	}
+}
+
+func (p *planner) chooseJoin() {
+	c := p.checker()
+	if late := c.lateChanges(); len(late) > 0 {
+		last := late[len(late)-1]
+		p.Join = Choice{c.joinAfter(last), fmt.Sprintf("start-up goes on with the state (%s) when clients may have connected", p.where(last.write))}
+	}
+}
+
+// chooseActive lets all copies serve unless something is then wrong, or not known to be right.
+func (p *planner) chooseActive() {
+	var whys []string
+	for _, a := range p.allAssets(holdsConnections) {
+		if lookup := p.lookupIn(a.variable); lookup != nil && len(whys) == 0 {
+			whys = append(whys, fmt.Sprintf("requests reach other clients through %s (%s)", p.nameOf(a.variable), p.where(lookup)))
+		}
+	}
+
+	c := p.checker()
+	isGiven := map[string]bool{}
+	if owners := c.owners(); len(owners) > 0 {
+		isGiven["owner-goroutine"] = true
+		whys = append(whys, fmt.Sprintf("one goroutine orders the changes that arrive on %s (%s)", p.nameOf(owners[0].channel), p.where(owners[0].receive)))
+	}
+	for _, a := range p.assets {
+		if a.role == guardsState && typeName(a.variable.Type()) == "sync.Once" {
+			whys = append(whys, fmt.Sprintf("the first request makes a store, under %s", p.nameOf(a.variable)))
+		}
+	}
+
+	for _, f := range c.check() {
+		isNoState := f.Code == "private-state" && !p.leadsToState(f.variable)
+		if why := whyOneActive(f); why != "" && !isGiven[f.Code] && !isNoState {
+			isGiven[f.Code] = true
+			whys = append(whys, fmt.Sprintf("%s (%s:%d)", why, f.File[strings.LastIndex(f.File, "/")+1:], f.Line))
+		}
+	}
+
+	if len(whys) == 0 && len(p.roots) == 0 {
+		whys = []string{"no state was found, so this is the safe choice; a server without state needs no copies"}
+	}
+	p.WhyOneActive = whys
+}
+
+// whyOneActive returns "" unless a finding is about all copies serving at once.
+func whyOneActive(f Finding) string {
+	switch f.Code {
+	case "owner-goroutine":
+		return "one goroutine owns " + f.Name
+	case "unlocked-read":
+		return f.Name + " is read without its lock"
+	case "unlocked-change", "private-lock":
+		return f.Name + " is changed without a shared lock"
+	case "private-state", "private-under-lock", "private-counter", "private-secret":
+		return "no root can share " + f.Name
+	case "stored-connection", "stored-resource", "stored-timer":
+		return f.Name + " holds what works in one process only"
+	case "embedded-database":
+		return f.Name + " is an embedded database"
+	case "ticker":
+		if f.Kind == Wrong {
+			return "the periodic work of " + f.Name + " must happen once"
+		}
+	}
+	return ""
+}
+
+func spineRules(c Copies) spine.Rules {
+	return spine.Rules{Own: c.Own, Shared: c.Shared, Settings: c.Settings}
+}
+
+// suggestPlan reports the roots of the plan, and what the plan leaves.
+func (s *survey) suggestPlan(command *sourcePackage) []Finding {
+	plan, r := s.plan(command), &reporter{files: s.fset}
+	for i, root := range s.findRoots(plan.Copies().Roots) {
+		r.reportNamed(root.variable, root.name, rule{Root, "root", ""}, "%s: %s", root.name, plan.Roots[i].Why)
+	}
+	return append(r.findings, slices.DeleteFunc(plan.Findings, Finding.isVerdict)...)
+}

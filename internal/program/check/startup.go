@@ -1,0 +1,287 @@
+package check
+
+import (
+	"fmt"
+	"go/ast"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A lateChange is a statement of start-up that may change the state, or make a root, after the copy has joined.
+type lateChange struct {
+	statement ast.Stmt // directly within its function
+	write     ast.Node
+}
+
+// A startWalk reads start-up code in the order in which it runs, and notes when the copy may have joined.
+type startWalk struct {
+	*copyChecker
+	writes  map[ast.Node]bool   // the changes of the state
+	unmade  map[*types.Var]bool // the local roots that do not exist yet
+	visited map[startVisit]ast.Node
+	toJoin  trail
+	late    []lateChange
+
+	accepting bool // a goroutine may be waiting for clients
+	joined    bool
+	unawaited bool // the code runs in a goroutine that nothing waits for
+}
+
+type startVisit struct {
+	function          *function
+	joined, unawaited bool
+}
+
+// lateChanges returns the late changes in the order in which they run.
+func (c *copyChecker) lateChanges() []lateChange {
+	if len(c.toAccept) == 0 {
+		return nil // the program is no server, and works in its function main
+	}
+
+	w := &startWalk{copyChecker: c, writes: map[ast.Node]bool{}, unmade: map[*types.Var]bool{}, visited: map[startVisit]ast.Node{}}
+	for _, a := range c.accesses {
+		if a.isWrite() && c.isStored(a) && !isLifecycleFlag(a.variable) {
+			w.writes[a.node] = true
+		}
+	}
+	for _, r := range c.roots {
+		if r.variable.Kind() == types.LocalVar {
+			w.unmade[r.variable] = true
+		}
+	}
+
+	w.toJoin = c.trailTo(c.runningNodes(func(n ast.Node) bool {
+		body, isBlock := n.(*ast.BlockStmt)
+		if f := c.byBody[body]; isBlock && f != nil {
+			return w.isJoin(f, "") || w.isJoin(f, "after ")
+		}
+		return is[ast.Stmt](n) && w.isJoinAt(n)
+	}), true)
+
+	for _, entry := range c.entries {
+		if body, ok := entry.(*ast.BlockStmt); ok {
+			w.enter(c.byBody[body], true)
+		}
+	}
+	return w.late
+}
+
+// enter walks a function. If isOutermost is set it notes the late statements, and otherwise it returns the first
+// late write, so that the caller's statement is noted.
+func (w *startWalk) enter(f *function, isOutermost bool) (first ast.Node) {
+	key := startVisit{f, w.joined, w.unawaited}
+	if write, ok := w.visited[key]; ok || w.isForeign(w.declaration(f.body)) {
+		return write
+	}
+	w.visited[key] = nil
+
+	if w.isJoin(f, "") {
+		w.joined = true
+	}
+	for _, statement := range f.body.List {
+		if write := w.walk(statement); write != nil && isOutermost {
+			w.late = append(w.late, lateChange{statement, write})
+		} else if first == nil {
+			first = write
+		}
+	}
+	if w.isJoin(f, "after ") {
+		w.joined = true
+	}
+
+	w.visited[key] = first
+	return first
+}
+
+func (w *startWalk) isJoin(f *function, prefix string) bool {
+	name, ok := strings.CutPrefix(strings.Join(strings.Fields(w.settings.Join), " "), prefix)
+	return ok && f.object != nil && namesMatch(name, f.object.Pkg(), withoutPackage(f.object))
+}
+
+func (w *startWalk) isJoinAt(statement ast.Node) bool {
+	if !strings.Contains(w.settings.Join, ":") {
+		return false
+	}
+	at := w.fset.Position(statement.Pos())
+	name := fmt.Sprintf("/%s/%s:%d", w.declaration(statement).Pkg().Path(), filepath.Base(at.Filename), at.Line)
+	return strings.HasSuffix(name, "/"+w.settings.Join)
+}
+
+// walk returns the first late write within a statement, or nil.
+func (w *startWalk) walk(statement ast.Stmt) (first ast.Node) {
+	note := func(write ast.Node) {
+		if first == nil {
+			first = write
+		}
+	}
+
+	ast.Inspect(statement, func(node ast.Node) bool {
+		if node == nil || isFunction(node) || is[*ast.DeferStmt](node) || w.isStop[node] {
+			return false
+		}
+		if is[ast.Stmt](node) && w.isJoinAt(node) {
+			w.joined = true
+		}
+		if loopBody(node) != nil && w.waitsForWork(node, w.phases[w.functionAround(node)]) {
+			w.noteAccept(w.toAccept.endFrom(node) != nil)
+			return false
+		}
+
+		if name, ok := node.(*ast.Ident); ok && w.info.Defs[name] != nil && w.unmade[w.variable(name)] {
+			if w.joined || w.unawaited {
+				note(name)
+			}
+			defer delete(w.unmade, w.variable(name))
+		}
+		if w.writes[node] && (w.joined || w.unawaited) {
+			note(node)
+		}
+		if call, ok := node.(*ast.CallExpr); ok {
+			note(w.call(call))
+		}
+		return true
+	})
+
+	w.noteAccept(false)
+	return first
+}
+
+// noteAccept lets the copy join at its first Accept once all roots exist, unless the settings name another moment.
+func (w *startWalk) noteAccept(accepts bool) {
+	w.accepting = w.accepting || accepts
+	w.joined = w.joined || w.accepting && len(w.unmade) == 0 && w.settings.Join == ""
+}
+
+func (w *startWalk) call(call *ast.CallExpr) (first ast.Node) {
+	if w.toAccept[call] == call {
+		w.noteAccept(true)
+	}
+	if w.isCall(call, "time.AfterFunc", "context.AfterFunc") {
+		return nil
+	}
+
+	// A goroutine that serves, or that has the join, has a start-up of its own before that.
+	outer := w.unawaited
+	isOutermost := !w.joined && !outer
+	if w.startsGoroutine(call) && w.toAccept[call] == nil && w.toJoin[call] == nil && !w.isAwaited(call) {
+		w.unawaited = true
+	}
+	for _, f := range w.runBy(call) {
+		if write := w.enter(f, isOutermost); first == nil {
+			first = write
+		}
+	}
+	w.unawaited = outer
+	return first
+}
+
+// isAwaited reports whether the function that starts a goroutine waits for something before it accepts clients.
+func (w *startWalk) isAwaited(start *ast.CallExpr) bool {
+	for _, statement := range w.following(start) {
+		if w.isStop[statement] || w.toAccept.endFrom(statement) != nil {
+			return false
+		}
+		isWait := func(n ast.Node) bool {
+			return isReceive(n) && !w.receivesSignal(n) || w.isCall(n, "sync.(*WaitGroup).Wait", "golang.org/x/sync/errgroup.(*Group).Wait")
+		}
+		if !w.accepting && slices.ContainsFunc(direct(statement), isWait) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkLateStart reports the start-up code that each new copy would run on the state of all.
+func (c *copyChecker) checkLateStart() {
+	late := c.lateChanges()
+	if len(late) == 0 {
+		return
+	}
+
+	r := rule{Wrong, "late-start", "finish start-up before the server accepts clients, and wait for the goroutines that take part in it"}
+	if c.settings.hasOwnShutdown() {
+		r.kind = Refused
+	}
+	if join := c.joinAfter(late[len(late)-1]); join != "" && join != c.settings.Join {
+		r.do = "set join: " + join + "; or " + r.do
+	}
+
+	for _, l := range late {
+		function := c.functionName(l.statement)
+		if v := c.variable(l.write); v != nil {
+			c.reportNamed(l.statement, function, r, "the root %s may be made after the copy has joined", c.nameOf(v))
+		} else {
+			c.reportNamed(l.statement, function, r,
+				"start-up changes the state (%s) when the copy may have joined: each copy that starts or takes over does it again, to the state of all", c.where(l.write))
+		}
+	}
+}
+
+// joinAfter returns the value of join for the moment after a change, or "". It prefers the name of a function, which
+// stays right when lines move.
+func (c *copyChecker) joinAfter(l lateChange) string {
+	f := c.functionAround(l.statement)
+	var names []string
+	if c.returnsOnce(f) {
+		names = c.namesOfFunction(f)
+	}
+
+	// What is assigned after the call would come after the join too.
+	via, _ := c.trailTo([]ast.Node{l.write}, false).first(l.statement)
+	if call, ok := via.(*ast.CallExpr); ok && len(c.callees[call]) == 1 && c.returnsOnce(c.callees[call][0]) && c.isCalledAlways(call, l.statement) {
+		names = append(names, c.namesOfFunction(c.callees[call][0])...)
+	}
+	for i := range names {
+		names[i] = "after " + names[i]
+	}
+
+	if i := slices.Index(f.body.List, l.statement) + 1; i < len(f.body.List) {
+		at := c.fset.Position(f.body.List[i].Pos())
+		line := fmt.Sprintf("%s:%d", filepath.Base(at.Filename), at.Line)
+		names = append(names, line, c.declaration(l.statement).Pkg().Path()+"/"+line)
+	}
+
+	for _, name := range names {
+		if c.checkNames(Copies{Roots: c.settings.Roots, Join: name}) == nil {
+			return name
+		}
+	}
+	return ""
+}
+
+// returnsOnce reports whether f is a declared function that start-up calls once, and that neither serves nor waits for ever.
+func (c *copyChecker) returnsOnce(f *function) bool {
+	if f.object == nil || isEntry(f.object) || c.mayRepeat(f) || c.toBlockingAccept.endFrom(f.body) != nil || c.returnsAtEnd[f] {
+		return false
+	}
+	return !slices.ContainsFunc(c.nodesRunBy(f.body), func(n ast.Node) bool {
+		choice, ok := n.(*ast.SelectStmt)
+		return ok && len(choice.Body.List) == 0 || loopBody(n) != nil && c.phases[c.functionAround(n)] != serving && c.waitsForWork(n, background)
+	})
+}
+
+// isCalledAlways reports whether a statement makes a call on each of its paths, and once.
+func (x *index) isCalledAlways(call ast.Node, statement ast.Stmt) bool {
+	for n := range x.enclosing(call) {
+		if n == statement {
+			return true
+		}
+		if is[*ast.BlockStmt](n) {
+			return false
+		}
+	}
+	return false
+}
+
+func (o *origins) namesOfFunction(f *function) []string {
+	local := "." + withoutPackage(f.object)
+	return []string{f.object.Pkg().Name() + local, f.object.Pkg().Path() + local}
+}
+
+// functionName returns the name of the declared function around node, as the settings would give it.
+func (x *index) functionName(node ast.Node) string {
+	declared := x.declaration(node)
+	return declared.Pkg().Name() + "." + withoutPackage(declared)
+}
