@@ -19,6 +19,7 @@ func TestActiveCopy(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, copiedServer){
 		"turns":    turnsStayWhole,
 		"answers":  answersWaitForTheTurn,
+		"queue":    acceptedValuesOutliveTheirWorker,
 		"convoy":   aBlockedTurnHoldsNoAnswer,
 		"endless":  anEndlessTurnIsSplit,
 		"messages": aSuccessorReadsWithoutMessages,
@@ -46,7 +47,21 @@ func answersWaitForTheTurn(t *testing.T, s copiedServer) {
 	c := s.start(t)
 	c.expect(t, "replyanddie", "EOF")
 	c.awaitExit(t, 128+9)
+
+	c = s.start(t)
+	c.expect(t, "fatal", "EOF")
+	c.awaitExit(t, 1)
 	s.start(t).expect(t, "read", "100 0")
+}
+
+func acceptedValuesOutliveTheirWorker(t *testing.T, s copiedServer) {
+	for range 3 {
+		c := s.start(t)
+		c.expect(t, "deposit 5", "ok")
+		c.kill(t)
+	}
+	c := s.start(t)
+	testkit.Eventually(t, "all deposits", func() bool { return c.ask("deposited") == "15" })
 }
 
 func aBlockedTurnHoldsNoAnswer(t *testing.T, s copiedServer) {

@@ -98,7 +98,7 @@ func dgAfterChannels(from *hchan, hasValue bool) {
 }
 
 func dgBeforeChannel(c *hchan, send, block bool) {
-	if c == nil || !getg().dg.step.open && !DGAwaitsJoin.Load() {
+	if step := &getg().dg.step; c == nil || !step.open && !step.turn.hasTaken && !DGAwaitsJoin.Load() {
 		return
 	}
 

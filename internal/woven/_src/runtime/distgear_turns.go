@@ -19,6 +19,8 @@ type dgTurn struct {
 	// neverBlocks makes each release end the step, from a split by DGTurn.Split until the goroutine next blocks.
 	neverBlocks bool
 
+	hasTaken bool // see DGTaker
+
 	sleepsAt *dgCopyMutex // the mutex for which the goroutine waits, or nil
 }
 
@@ -60,8 +62,23 @@ func dgEndTurn() {
 		if wasInTurn {
 			dgEndStep()
 		}
+		if turn.hasTaken && dgCanBlock() {
+			DGUpper.EndTaking()
+		}
 	}
 }
+
+// A DGTaker is a goroutine that receives from a shared queue. Its methods need the upper half's lock.
+type DGTaker struct{ g *g }
+
+// DGCurrentTaker returns the calling goroutine.
+func DGCurrentTaker() DGTaker { return DGTaker{getg()} }
+
+// SetHasTaken has the goroutine call EndTaking before it next blocks. It is the caller, or waits in the upper half.
+func (t DGTaker) SetHasTaken(has bool) { t.g.dg.step.turn.hasTaken = has }
+
+// DGHasTaken reports what was last set so for the caller.
+func DGHasTaken() bool { return getg().dg.step.turn.hasTaken }
 
 // A DGTurn is the exposed turn of some goroutine. Its methods need the upper half's lock, without which the step
 // cannot end.

@@ -24,6 +24,8 @@ type accounts struct {
 	statsMu   sync.Mutex
 	stats     int
 	audit     []chan int
+	deposits  []chan int
+	deposited int // under statsMu
 }
 
 type session struct {
@@ -32,7 +34,7 @@ type session struct {
 }
 
 var (
-	bank     = &accounts{a: 100, audit: []chan int{make(chan int, 1000)}}
+	bank     = &accounts{a: 100, audit: []chan int{make(chan int, 1000)}, deposits: []chan int{make(chan int, 10)}}
 	sessions = map[int]*session{}
 
 	turns   = make(chan func())
@@ -64,12 +66,26 @@ func main() {
 		log.Fatal(err)
 	}
 	fmt.Println(listener.Addr())
+	book := sync.OnceFunc(func() { go bookDeposits() })
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
 			log.Fatal(err)
 		}
+		book() // behind the join, which replaces the channel
 		go serve(conn)
+	}
+}
+
+// bookDeposits takes longer for a deposit than its client waits for the answer.
+func bookDeposits() {
+	for n := range bank.deposits[0] {
+		logger.Print("taken")
+		for began := time.Now(); time.Since(began) < time.Millisecond; {
+		}
+		bank.statsMu.Lock()
+		bank.deposited += n
+		bank.statsMu.Unlock()
 	}
 }
 
@@ -101,6 +117,13 @@ func handle(command, argument string, reply chan<- string) {
 		bank.a--
 		releases[argument]()
 		computeAndDie()
+	case "fatal":
+		bank.a--
+		logger.Print("between")
+		os.Exit(1)
+	case "deposit":
+		bank.deposits[0] <- n
+		reply <- "ok"
 	case "replyanddie":
 		bank.a--
 		reply <- "ok"
@@ -119,6 +142,10 @@ func handle(command, argument string, reply chan<- string) {
 		bank.scratch++
 		logger.Print("read")
 		reply <- fmt.Sprint(bank.a, bank.b)
+	case "deposited":
+		bank.statsMu.Lock()
+		reply <- fmt.Sprint(bank.deposited)
+		bank.statsMu.Unlock()
 	case "fill":
 		for i := range n {
 			sessions[i] = &session{hits: 1}

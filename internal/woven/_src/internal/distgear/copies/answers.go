@@ -82,7 +82,7 @@ func BeforeAnswer() {
 	member.Lock()
 
 	// Within a critical section the step goes on, unless the program itself is answering.
-	if !runtime.DGHoldsSharedLock() || runtime.DGStepIsOpen() && splitsSection(true) {
+	if !runtime.DGHoldsSharedLock() || runtime.DGTurnIsExposed() || runtime.DGStepIsOpen() && splitsSection(true) {
 		member.FinishStep()
 	}
 	answers.awaitConfirmation()
@@ -91,6 +91,7 @@ func BeforeAnswer() {
 
 // awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
 func (g *answerGate) awaitConfirmation() {
+	member.EndTaking()
 	if g.confirmed == g.finished && g.holdsLease() {
 		return
 	}

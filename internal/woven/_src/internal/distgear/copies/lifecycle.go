@@ -52,6 +52,7 @@ type copyState struct {
 	listens   bool   // the program can
 	overdueAt int64  // 0 once that is settled
 
+	succeeds bool // the program exits with code 0
 	hasBegun bool
 	joining  bool
 	waiting  []*uint32 // semaphores of the goroutines that wait for the join of another
@@ -83,6 +84,7 @@ func (*server) Configure(process uint32, unwatched string) {
 	*runtime.DGClockStart = runtime.DGNow() - runtime.DGWallTime()
 
 	exithook.Add(exithook.Hook{RunOnFailure: true, F: thisCopy.leave})
+	exithook.Add(exithook.Hook{F: func() { thisCopy.succeeds = true }}) // the last hook runs first
 }
 
 func (*server) Handle(m *protocol.Message) {
@@ -125,16 +127,19 @@ func handleNames(m *protocol.Message) {
 	standby.afterNames()
 }
 
-// leave runs when main returns or os.Exit is called. An exit within a critical section undoes that.
+// leave runs when main returns or os.Exit is called. An exit within a critical section undoes that, and so does a
+// failure within a turn.
 func (c *copyState) leave() {
 	runtime.DGStopIfDying()
 	member.Lock()
 	defer member.Unlock()
 
-	if !runtime.DGHoldsSharedLock() {
+	if !runtime.DGHoldsSharedLock() && (c.succeeds || !runtime.DGIsInTurn()) {
 		member.FinishStep()
 	}
-	if answers.confirmed < answers.finished {
+
+	// No commit can leave an exposed turn out, and no client has seen what followed it.
+	if answers.confirmed < answers.finished && !runtime.DGTurnIsExposed() {
 		answers.awaitConfirmation()
 	}
 

@@ -177,7 +177,7 @@ func Wake(process uint32) {
 }
 
 // MayCommit reports whether a commit would have all changes that other goroutines may have seen.
-func MayCommit() bool { return len(turns.exposed) == 0 }
+func MayCommit() bool { return len(turns.exposed)+len(turns.takers) == 0 }
 
 // CompleteRetirement gives the copy all tokens, since no change of another copy arrives any more.
 func CompleteRetirement() { retirement.complete() }

@@ -26,7 +26,7 @@ func (r *retirementState) retire() {
 		return
 	}
 
-	turns.exposed, turns.heldSince = nil, 0
+	turns = turnBook{}
 	commit()
 	send(&protocol.Message{Kind: protocol.Retire})
 	guard.Retired()

@@ -320,6 +320,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		if send {
 			c.put(value)
 		} else {
+			turns.noteTaker(c, runtime.DGCurrentTaker())
 			c.take(value)
 		}
 
@@ -406,6 +407,7 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 	s.prepareLate()
 	w := &waiter{
 		task:            currentTask(),
+		taker:           runtime.DGCurrentTaker(),
 		cases:           make([]waitingCase, 0, len(indices)),
 		visiting:        visiting,
 		lacksCheckpoint: !s.triedCheckpoint,

@@ -108,6 +108,7 @@ func finishStep() {
 		steps.unpaced += len(steps.changed) - before
 		noteEffect("")
 		noteChangeForGuard()
+		EndTaking()
 		if runtime.DGCheckpoints {
 			credit.ChargeEarlySharing(costOfTable() - cost)
 			commitWithin(mostWorkAtRisk)

@@ -6,6 +6,10 @@ package member
 // turn's changes, build on them, and answer a client. So the turn is *exposed* from then on, and while any turn is, service
 // makes no commit and no answer counts as covered. The next commit then has all of them, with all that followed from them.
 //
+// A goroutine that has taken a value from a shared queue holds commits back likewise, until it has changed the state or
+// blocks. A death then leaves the value in the queue, or else its effect. The sender may have told a client that the value
+// is accepted. A slow worker must not hold up every answer, so this wait is short.
+//
 // To end the step at each release would need none of this. But an owner that logs between a debit and a credit, and dies,
 // would leave the debit. A list of harmless locks would not do either, since every library has its own.
 
@@ -20,6 +24,9 @@ const (
 	// for a mutex while nothing else runs, so that its holder is likely to wait for the commit.
 	turnPatience  = 500 * millisecond
 	mutexPatience = 20 * millisecond
+
+	// takingPatience is how long a commit waits for all goroutines that have taken a value.
+	takingPatience = 20 * millisecond
 
 	// turnReview is the time between two looks at the turns that hold up a commit. A longer gap counts as mostGap, because
 	// the whole process has stood still then.
@@ -36,10 +43,12 @@ type exposedTurn struct {
 }
 
 // A turnBook has the exposed turns. A turn is in exposed exactly if the runtime has marked it so. heldSince is not 0 only
-// if there is one, and then a commit is due.
+// if there is one or a taker, and then a commit is due.
 type turnBook struct {
 	exposed               []*exposedTurn
+	takers                []runtime.DGTaker
 	heldSince, reviewedAt int64
+	heldFor               int64 // the sum of the gaps since then
 }
 
 var turns turnBook
@@ -73,7 +82,36 @@ func (b *turnBook) endTurn() {
 }
 
 func (b *turnBook) keep(stays func(*exposedTurn) bool) {
-	if b.exposed = lite.Filter(b.exposed, stays); len(b.exposed) > 0 {
+	b.exposed = lite.Filter(b.exposed, stays)
+	b.releaseCommit()
+}
+
+// noteTaker precedes the removal of a value from the buffer of a channel.
+func (b *turnBook) noteTaker(c *channel, taker runtime.DGTaker) {
+	if runtime.DGHasOneActive && c.layout.size > 0 && !retirement.hasBegun && !lite.Contains(b.takers, taker) {
+		taker.SetHasTaken(true)
+		b.takers = append(b.takers, taker)
+	}
+}
+
+// EndTaking precedes the wait of a goroutine that has taken a value.
+func (upperHalf) EndTaking() {
+	lock()
+	EndTaking()
+	unlock()
+}
+
+// EndTaking lets commits go on that wait for the calling goroutine to act on a value.
+func EndTaking() {
+	if taker := runtime.DGCurrentTaker(); runtime.DGHasTaken() {
+		taker.SetHasTaken(false)
+		turns.takers = lite.Without(turns.takers, taker)
+		turns.releaseCommit()
+	}
+}
+
+func (b *turnBook) releaseCommit() {
+	if !MayCommit() {
 		return
 	}
 
@@ -90,7 +128,7 @@ func (b *turnBook) keep(stays func(*exposedTurn) bool) {
 // overlap for ever.
 func (b *turnBook) yieldToCommit() {
 	since := b.heldSince
-	if since == 0 || runtime.DGNow() < since+turnReview {
+	if since == 0 || len(b.exposed) == 0 || runtime.DGNow() < since+turnReview {
 		return
 	}
 	for until := runtime.DGNow() + mostYield; b.heldSince == since && runtime.DGNow() < until; {
@@ -100,17 +138,19 @@ func (b *turnBook) yieldToCommit() {
 
 // holdsCommit is for a commit that is due. It reports whether that has to wait, and then postpones it.
 func (b *turnBook) holdsCommit(m moment) bool {
-	if len(b.exposed) == 0 {
+	if MayCommit() {
 		return false
 	}
 	if b.heldSince == 0 {
-		b.heldSince, b.reviewedAt = m.now, m.now
+		b.heldSince, b.reviewedAt, b.heldFor = m.now, m.now, 0
 	}
 
 	gap := min(m.now-b.reviewedAt, mostGap)
-	b.reviewedAt = m.now
+	if b.reviewedAt, b.heldFor = m.now, b.heldFor+gap; b.heldFor > takingPatience {
+		b.takers = nil
+	}
 	b.keep(func(t *exposedTurn) bool { return !t.splitIfStuck(gap, m.allIdle) })
-	if len(b.exposed) == 0 {
+	if MayCommit() {
 		return false
 	}
 
