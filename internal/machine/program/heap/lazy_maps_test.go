@@ -99,3 +99,25 @@ func TestACollectionReadsAStateOnDiskInOrder(t *testing.T) {
 		t.Errorf("%d objects are left of %d, after %d reads of groups; want one fewer, and a few reads of each", r.heap.objects, length+1, store.groups)
 	}
 }
+
+func TestARetiredCopyGetsOnlyWhatItAsksFor(t *testing.T) {
+	r := newLazyRig(t, protocol.LazyEntries)
+	r.heap.Retire(3)
+	r.restore()
+	r.grow(10)
+
+	var keys protocol.Writer
+	keys.Bytes(keyOf(7))
+	m := r.ask(protocol.QueryKeys, 0, keys)
+	if m.Length != protocol.LazyEntries || r.copies[3].Objects[r.id+7] == nil {
+		t.Errorf("the length is %d, and %d objects are held; want the length of before, and the seventh value", m.Length, len(r.copies[3].Objects))
+	}
+
+	// A token that the hub has not heard of is its maker's, and a retired maker would never answer a Recall.
+	if r.heap.HasLeftItsMaker(r.id) {
+		t.Error("the map has left its maker before that has retired")
+	}
+	if r.heap.Retire(2); !r.heap.HasLeftItsMaker(r.id) {
+		t.Error("a retired copy still has the tokens of its objects")
+	}
+}
