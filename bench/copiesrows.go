@@ -40,8 +40,10 @@ func copiesRows() []row {
 	return []row{
 		load("read", "64 clients read their carts at three servers", all, busy, shopLoad{servers: 3}, reads),
 		load("read-one", "the same at one server", all, busy, shopLoad{servers: 1}, reads),
+		load("read-active", "the same at the active one of three copies", all, busy, shopLoad{servers: 1, oneActive: true}, reads),
 		load("write", "64 clients add to their carts at three servers, with affinity", all, busy, shopLoad{servers: 3, writes: true}, writes),
 		load("write-one", "the same at one server", all, busy, shopLoad{servers: 1, writes: true}, writes),
+		load("write-active", "the same at the active one of three copies", all, busy, shopLoad{servers: 1, writes: true, oneActive: true}, writes),
 		load("write-roaming", "the same at three servers in turn", all[:2], busy, shopLoad{servers: 3, writes: true, roams: true},
 			append([]line{{value: "rate", Unit: "1/s"}}, costs...)),
 		load("write-latency", "one client adds to its cart", all, sized(1, 1, 1), shopLoad{servers: 1, writes: true}, costs),

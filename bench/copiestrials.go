@@ -16,6 +16,8 @@ type shopLoad struct {
 	servers int
 	writes  bool
 	roams   bool // each request of a session goes to the next server
+
+	oneActive bool // the copies have active: one, and two standbys stand beside the server
 }
 
 // A shopper is one client of a shopLoad.
@@ -51,9 +53,24 @@ func (l shopLoad) measure(s *shopSite, sp spec, o options) (map[string]float64, 
 	}, nil
 }
 
+func (l shopLoad) start(s *shopSite, o options) error {
+	if !l.oneActive || s.side != "distgear" {
+		return s.startShops(o, l.servers)
+	}
+
+	bin, err := o.programs.buildShopRelease(s.side, "shop-active", "active: one\n", nil)
+	for i := 0; i < 3 && err == nil; i++ {
+		var server *shopServer
+		if server, err = s.startServer(bin); err == nil {
+			_, err = server.client.newCart() // so the first copy is active before the second starts
+		}
+	}
+	return err
+}
+
 // prepare starts the servers, makes the sessions, and warms up.
 func (l shopLoad) prepare(s *shopSite, sp spec, o options) ([]shopper, error) {
-	if err := s.startShops(o, l.servers); err != nil {
+	if err := l.start(s, o); err != nil {
 		return nil, err
 	}
 	connections := 1

@@ -22,12 +22,12 @@ func (p *programs) buildShop(side string) (string, error) {
 	if side == "redis" {
 		return p.build("redisshop")
 	}
-	return p.buildShopRelease(side, "shop-"+side, nil)
+	return p.buildShopRelease(side, "shop-"+side, "", nil)
 }
 
 // buildNextShop builds a release of the shop whose sessions have two more fields, ahead of the old ones.
 func (p *programs) buildNextShop() (string, error) {
-	return p.buildShopRelease("distgear", "shop-next", map[string]string{
+	return p.buildShopRelease("distgear", "shop-next", "", map[string]string{
 		"type session struct {\n":                 "additions int\nprofile []byte\n",
 		"cart[r.PathValue(\"product\")]++\n":      "customer.additions++\n",
 		"(\"POST /session\", srv.startSession)\n": "srv.addRoutes()\n",
@@ -36,12 +36,16 @@ func (p *programs) buildNextShop() (string, error) {
 
 // buildShopRelease builds the example in a module of its own, once. Each value of insertions is put behind its
 // key in the source. With insertions, the module also has the files of testdata/shop.
-func (p *programs) buildShopRelease(side, name string, insertions map[string]string) (string, error) {
+func (p *programs) buildShopRelease(side, name, moreSettings string, insertions map[string]string) (string, error) {
 	tool, err := p.buildTool(side)
 	if err != nil {
 		return "", err
 	}
 	source, err := os.ReadFile(filepath.Join(exampleShop, "main.go"))
+	if err != nil {
+		return "", err
+	}
+	settings, err := os.ReadFile(filepath.Join(exampleShop, "distgear.yaml"))
 	if err != nil {
 		return "", err
 	}
@@ -59,6 +63,7 @@ func (p *programs) buildShopRelease(side, name string, insertions map[string]str
 	err = errors.Join(
 		os.CopyFS(dir, os.DirFS(exampleShop)),
 		os.WriteFile(filepath.Join(dir, "main.go"), []byte(text), 0o644),
+		os.WriteFile(filepath.Join(dir, "distgear.yaml"), append(settings, moreSettings...), 0o644),
 		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module shop\n\ngo 1.26\n"), 0o644),
 	)
 	if err == nil && insertions != nil {

@@ -1,0 +1,2 @@
+roots: main.main.s
+active: one
