@@ -41,6 +41,14 @@ func (h *handler) dropState(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// handOverState serves POST /v1/states/{name}/handover.
+func (h *handler) handOverState(w http.ResponseWriter, r *http.Request) {
+	_, p := h.readReason(w, r, true)
+	if answer, ok := h.askAboutState(w, r, status.StateRequest{Verb: status.HandOver, Name: r.PathValue("name")}, p); ok {
+		h.writeJSON(w, r, http.StatusAccepted, answer.HandsOver)
+	}
+}
+
 func parseStateRequest(r *http.Request, verb string, parameters ...string) (q status.StateRequest, p *problem) {
 	values, p := parseQuery(r, parameters...)
 	if p != nil {
@@ -83,10 +91,16 @@ func problemOfState(err error, verb string) *problem {
 		}
 	}
 
-	if verb != status.DropState {
+	var title string
+	switch verb {
+	case status.DropState:
+		title = "Nobody could say whether the state is dropped"
+	case status.HandOver:
+		title = "Nobody could say whether the role is handed over"
+	default:
 		return problemOfQuery(err)
 	}
-	return &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "Nobody could say whether the state is dropped", Detail: err.Error(), Outcome: "unknown"}
+	return &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: title, Detail: err.Error(), Outcome: "unknown"}
 }
 
 func (b nodeBackend) askAboutState(ctx context.Context, q status.StateRequest) (answer status.StateAnswer, err error) {

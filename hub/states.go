@@ -1,6 +1,6 @@
 package hub
 
-// This file lists, shows and drops the states of copies.
+// This file lists, shows and drops the states of copies, and hands their roles over.
 
 import (
 	"cmp"
@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/programhub/stateview"
 	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // maxListedStates keeps a list within one message.
@@ -38,6 +39,8 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Locks, a.Error = stateview.Locks(in, q.Limit) })
 	case status.DropState:
 		a.Dropped, err = h.dropState(ctx, q.Name)
+	case status.HandOver:
+		a.HandsOver, err = h.handOver(ctx, q.Name)
 	default:
 		err = status.StateErrorf(status.BadRequest, "this hub cannot %.50q a state", q.Verb)
 	}
@@ -73,7 +76,18 @@ func describeState(s *fsm.State, name string, durable bool) *status.State {
 		return nil
 	}
 	copies, _ := m.Count()
-	return &status.State{Name: name, Copies: copies, Durable: durable, Objects: m.HeapUsage().Objects, InMemory: inMemory, OnDisk: onDisk}
+	state := &status.State{Name: name, Copies: copies, Durable: durable, Objects: m.HeapUsage().Objects, InMemory: inMemory, OnDisk: onDisk}
+
+	roles := m.Roles()
+	if state.Standbys = roles.Standbys; roles.Active != 0 {
+		state.Active = &status.ActiveCopy{Name: roles.Label, Process: roles.Active, Phase: status.Serving}
+		if roles.Phase < protocol.Serves {
+			state.Active.Phase = status.TakingOver
+		} else if roles.Phase == protocol.Drains {
+			state.Active.Phase = status.Draining
+		}
+	}
+	return state
 }
 
 func noSuchState(name string) error {
@@ -135,37 +149,80 @@ func (h *Hub) readState(ctx context.Context, name string, read func(*coordinator
 	}
 }
 
-// dropState deletes a state, and returns what it was.
-func (h *Hub) dropState(ctx context.Context, name string) (state *status.State, err error) {
+// findState returns an error if the hub has no state with that name.
+func (h *Hub) findState(ctx context.Context, name string) (state *status.State, err error) {
 	err = h.visitLedgers(ctx, func(s *fsm.State, durable bool) { state = cmp.Or(state, describeState(s, name, durable)) })
 	if state == nil {
 		return nil, cmp.Or(err, noSuchState(name))
 	}
+	return state, nil
+}
 
-	// A session orders the drop with the copies' attachments, and has its answer only when the log has the drop.
+// operateOnState applies a verb to a state. action is what messages call that.
+func (h *Hub) operateOnState(ctx context.Context, state *status.State, verb proto.Verb, action string) (code machine.Code, number uint64, err error) {
+	// A session orders the verb with the copies' attachments, and has its answer only when the log has the verb.
 	prefix := h.programs.prefix
 	if state.Durable {
 		prefix = h.prefix
 	}
-	client := ledger.New(ledger.Config{Conn: h.conn, Prefix: prefix, Name: "distgear state drop", TTL: 2 * inspectTimeout, Logger: h.log})
+	client := ledger.New(ledger.Config{Conn: h.conn, Prefix: prefix, Name: "distgear state " + action, TTL: 2 * inspectTimeout, Logger: h.log})
 	defer client.Close()
 
-	object, drop := client.Object(proto.KindProgram, proto.ProgramPrefix+name, 0, nil), proto.Op{Verb: proto.VerbProgramDrop}
-	if _, err := object.OpenFor(ctx, drop); err != nil && !errors.Is(err, ledger.ErrOverloaded) {
-		return nil, fmt.Errorf("its ledger is busy, and nothing is dropped; try again: %w", err)
+	object, op := client.Object(proto.KindProgram, proto.ProgramPrefix+state.Name, 0, nil), proto.Op{Verb: verb}
+	if _, err := object.OpenFor(ctx, op); err != nil && !errors.Is(err, ledger.ErrOverloaded) {
+		return 0, 0, fmt.Errorf("its ledger is busy, and the %s has not happened; try again: %w", action, err)
 	}
 
-	switch answer, err := object.Do(ctx, drop, false); {
+	answer, err := object.Do(ctx, op, false)
+	switch {
 	case errors.Is(err, ledger.ErrOverloaded):
-		return nil, errors.New("its disk is too full to record the drop; make some room first")
+		return 0, 0, fmt.Errorf("its disk is too full to record the %s; make some room first", action)
 	case err != nil:
-		return nil, status.StateErrorf(status.OutcomeUnknown, "the ledger has not confirmed the drop; `distgear state list` shows whether it has happened: %v", err)
-	case answer.Code == machine.Refused:
-		return nil, status.StateErrorf(status.Conflict, "the state %q is in use (copies: %d); stop all its copies first", name, answer.Num)
-	case answer.Code != machine.OK:
+		return 0, 0, status.StateErrorf(status.OutcomeUnknown, "the ledger has not confirmed the %s; `distgear state list` shows whether it has happened: %v", action, err)
+	}
+	return answer.Code, answer.Num, nil
+}
+
+// dropState deletes a state, and returns what it was.
+func (h *Hub) dropState(ctx context.Context, name string) (*status.State, error) {
+	state, err := h.findState(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+
+	switch code, copies, err := h.operateOnState(ctx, state, proto.VerbProgramDrop, "drop"); {
+	case err != nil:
+		return nil, err
+	case code == machine.Refused:
+		return nil, status.StateErrorf(status.Conflict, "the state %q is in use (copies: %d); stop all its copies first", name, copies)
+	case code != machine.OK:
 		return nil, noSuchState(name)
 	}
 
 	h.log.Info("a state was dropped", "state", name)
+	return state, nil
+}
+
+// handOver asks the active copy of a state to give up its role, and returns the state as it was.
+func (h *Hub) handOver(ctx context.Context, name string) (*status.State, error) {
+	state, err := h.findState(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	noActiveCopy := status.StateErrorf(status.Conflict, "the state %q has no active copy; only copies that were built with active: one have that role", name)
+	if state.Active == nil {
+		return nil, noActiveCopy
+	}
+
+	switch code, _, err := h.operateOnState(ctx, state, proto.VerbProgramHandOver, "handover"); {
+	case err != nil:
+		return nil, err
+	case code == machine.Refused:
+		return nil, status.StateErrorf(status.Conflict, "no standby of the state %q is ready to take over; start another copy, and wait for its /readyz", name)
+	case code != machine.OK:
+		return nil, noActiveCopy
+	}
+
+	h.log.Info("the active copy of a state was asked to hand over", "state", name, "copy", state.Active.Name)
 	return state, nil
 }

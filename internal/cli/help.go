@@ -84,8 +84,14 @@ With roots in distgear.yaml, the file is instead one copy of a server. Each copy
 
   DISTGEAR_STATE    name of the state; by default as built, or the program's name
   DISTGEAR_LEASE    how long the hub waits for a silent copy; by default 9s
-  DISTGEAR_PROBE    address at which /readyz says whether the copy waits for its hub
+  DISTGEAR_PROBE    address at which /readyz says whether the copy can take clients
   DISTGEAR_DURABLE  true refuses a hub that would keep the state only in memory
+
+With "active: one" it also reads:
+
+  DISTGEAR_FORWARD  address for the connections that standbys forward; by default a free port
+  DISTGEAR_ANNOUNCE address that standbys dial for that, if it is another
+  DISTGEAR_WATCHDOG URL of the server; the active copy is killed if it hangs there
 
 All processes of a program run need the same build. Do not strip or compress the file. A file that was built for another GOARCH can join a program run only if distgear, in the same or a later version, is on the PATH of its machine.`,
 		example: `  distgear build -o render ./cmd/render
@@ -204,6 +210,7 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		example: `  distgear state list
   distgear state show shop 'srv.sessions[anna]'
   distgear state locks shop
+  distgear state handover chat
   distgear state drop shop`,
 	},
 	"state list": {short: "List states"},
@@ -216,6 +223,12 @@ An answer has at most about 256 KiB. The value is marked with "$omitted" where s
 	"state locks": {
 		short: "List the locks that move most between copies",
 		long:  `Counts how often a copy had to ask the hub for a lock, an atomic value or a channel, since the hub has loaded the state. The same field of all values of a type is one item.`,
+	},
+	"state handover": {
+		short: "Make a standby the active copy",
+		long: `For copies that were built with "active: one". The active copy lets its requests finish, closes its connections, and starts again as a standby. The standby that has started last takes over. New connections wait meanwhile.
+
+The command refuses unless a standby is ready, and returns when that serves.`,
 	},
 	"state drop": {
 		short: "Delete a state",

@@ -3,15 +3,19 @@ package cli
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/programhub/status"
 )
@@ -19,7 +23,7 @@ import (
 func (a *app) stateCmd() *cobra.Command {
 	c, list := a.listCmd("states", stateRows), a.listCmd("states", stateRows)
 	c.Use, c.Args, list.Use = "state", cobra.NoArgs, "list [PREFIX]"
-	c.AddCommand(list, a.stateShowCmd(), a.stateLocksCmd(), a.stateDropCmd())
+	c.AddCommand(list, a.stateShowCmd(), a.stateLocksCmd(), a.stateHandoverCmd(), a.stateDropCmd())
 	return c
 }
 
@@ -28,7 +32,24 @@ func stateRows(f *listResponse) [][]string {
 	for _, s := range f.States {
 		rows = append(rows, []string{s.Name, fmt.Sprint(s.Copies), fmt.Sprint(s.Durable), fmt.Sprint(s.Objects), bytesize.Format(s.InMemory), bytesize.Format(s.OnDisk)})
 	}
+
+	if slices.ContainsFunc(f.States, func(s status.State) bool { return s.Active != nil || s.Standbys > 0 }) {
+		rows[0] = append(rows[0], "ACTIVE", "STANDBYS")
+		for i, s := range f.States {
+			rows[i+1] = append(rows[i+1], describeActive(s.Active), fmt.Sprint(s.Standbys))
+		}
+	}
 	return rows
+}
+
+func describeActive(c *status.ActiveCopy) string {
+	switch {
+	case c == nil:
+		return "-"
+	case c.Phase != status.Serving:
+		return c.Name + " (" + c.Phase + ")"
+	}
+	return c.Name
 }
 
 // callAboutState sends a request to the path of a state, followed by rest.
@@ -137,6 +158,66 @@ func (a *app) printMovingLocks(raw json.RawMessage) error {
 		rows = append(rows, []string{l.Name, cmp.Or(l.Type, "-"), fmt.Sprint(l.Moves), fmt.Sprint(l.ToRead)})
 	}
 	return a.PrintTable(rows)
+}
+
+func (a *app) stateHandoverCmd() *cobra.Command {
+	var body struct {
+		Reason string `json:"reason,omitempty"`
+	}
+	wait := 2 * time.Minute
+	c := &cobra.Command{
+		Use: "handover NAME", Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			var state status.State
+			raw, err := a.callAboutState(c, "POST", args[0], "/handover", body)
+			if err == nil {
+				err = a.decode(raw, &state)
+			}
+			if err == nil && wait > 0 {
+				state, err = a.awaitSuccessor(c.Context(), state, wait)
+			}
+
+			switch {
+			case err != nil:
+				return err
+			case a.JSON:
+				line, _ := json.Marshal(state) // strings and numbers
+				return a.PrintResult(string(line))
+			case wait > 0:
+				a.PrintNote("%s is the active copy of %s now", show.OneLine(state.Active.Name), show.OneLine(args[0]))
+			}
+			return nil
+		},
+	}
+
+	c.Flags().StringVar(&body.Reason, "reason", "", "reason, which the audit keeps")
+	c.Flags().Var((*durationFlag)(&wait), "wait", "wait for this `time` until another copy serves; 0 returns at once")
+	return c
+}
+
+// awaitSuccessor returns the state once another copy serves it than before.
+func (a *app) awaitSuccessor(ctx context.Context, before status.State, wait time.Duration) (status.State, error) {
+	cl, err := a.newClient()
+	for deadline := time.Now().Add(wait); err == nil && time.Now().Before(deadline); {
+		var list status.StateList
+		err = cl.call(ctx, "GET", "/v1/states?"+url.Values{"prefix": {before.Name}, "limit": {"1"}}.Encode(), nil, &list)
+		for _, s := range list.States {
+			if s.Name == before.Name && s.Active != nil && s.Active.Phase == status.Serving && (before.Active == nil || s.Active.Process != before.Active.Process) {
+				return s, nil
+			}
+		}
+
+		select {
+		case <-time.After(readyInterval):
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+
+	if err == nil {
+		err = fmt.Errorf("no other copy serves after %v", wait)
+	}
+	return before, command.Errorf(command.Unknown, "the handover has begun, and `distgear state list` shows how far it has come: %v", err)
 }
 
 func (a *app) stateDropCmd() *cobra.Command {

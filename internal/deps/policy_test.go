@@ -110,8 +110,10 @@ var policy = []importRule{
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/roots", may: "internal/spelling"},
 	{path: "internal/program/check", may: "internal/program/roots internal/woven/resources internal/woven/spine"},
+	// Carries the clients of a standby to the active copy.
+	{path: "internal/program/front", may: "internal/transport/direct internal/woven/protocol"},
 	// Starts the processes of a run, by default with a host of their own.
-	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/host internal/woven/protocol"},
+	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/front internal/program/host internal/woven/protocol"},
 
 	// ── NATS, and commands between nodes over it.
 

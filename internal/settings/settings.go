@@ -59,6 +59,9 @@ type Settings struct {
 	// Probe is the address at which the launcher of copies answers probes.
 	Probe string
 
+	// Forward, Announce and Watchdog are for copies with one active copy: see launch.Standby.
+	Forward, Announce, Watchdog string
+
 	Warnings []string // set by Fill: settings that are probably mistakes
 }
 
@@ -68,6 +71,7 @@ type rawSettings struct {
 	TLS, TLSOptional, Rights, NoDirect                               string
 	Labels                                                           map[string]string
 	TTL, State, Lease, Grace, Patience, Probe                        string
+	Forward, Announce, Watchdog                                      string
 	Memory, MapMemory, ProgramMemory, RetainBytes                    string
 	Copies                                                           Copies
 	Survive                                                          Survive
@@ -82,7 +86,7 @@ var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers",
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease", "patience", "probe"}, namesOfSurvival)
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease", "patience", "probe", "forward", "announce", "watchdog"}, namesOfSurvival)
 
 const envPrefix = "DISTGEAR_"
 
@@ -184,6 +188,7 @@ func OfFile(file string) (s Settings, err error) {
 func readEnvironment() (*rawSettings, error) {
 	env := &rawSettings{Memory: os.Getenv(envPrefix + "MEMORY"), Lease: os.Getenv(envPrefix + "LEASE")}
 	env.Patience, env.Probe = os.Getenv(envPrefix+"PATIENCE"), os.Getenv(envPrefix+"PROBE")
+	env.Forward, env.Announce, env.Watchdog = os.Getenv(envPrefix+"FORWARD"), os.Getenv(envPrefix+"ANNOUNCE"), os.Getenv(envPrefix+"WATCHDOG")
 	env.State = cmp.Or(strings.TrimSpace(os.Getenv(envPrefix+"STATE")), os.Getenv(envPrefix+"RUN"))
 	if paged := os.Getenv(envPrefix + "PAGED"); paged != "" {
 		env.Paged = SplitList(paged)
@@ -257,7 +262,8 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		{&s.Cluster, f.Cluster}, {&s.Name, f.Name}, {&s.Dir, f.Dir}, {&s.Token, f.Token}, {&s.Credentials, f.Credentials},
 		{&s.Route, strings.TrimSpace(f.Route)}, {&s.Peers, strings.TrimSpace(f.Peers)}, {&s.Memory, strings.TrimSpace(f.Memory)},
 		{&s.TLS, strings.TrimSpace(f.TLS)}, {&s.Rights, strings.TrimSpace(f.Rights)}, {&s.State, strings.TrimSpace(f.State)},
-		{&s.Probe, strings.TrimSpace(f.Probe)},
+		{&s.Probe, strings.TrimSpace(f.Probe)}, {&s.Forward, strings.TrimSpace(f.Forward)},
+		{&s.Announce, strings.TrimSpace(f.Announce)}, {&s.Watchdog, strings.TrimSpace(f.Watchdog)},
 	} {
 		if *x.to == "" {
 			*x.to = x.v

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -132,6 +133,9 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 		return name == "DISTGEAR_STATE" || name == "DISTGEAR_RUN" || name == "DISTGEAR_DURABLE"
 	})
 	options.ProcessName = s.Name
+	if options.Standby, err = a.optionsOfStandby(s); err != nil {
+		return err
+	}
 	if s.Hub != "" {
 		h, err := newStateHub(s, options.Binary, a.Errs)
 		if err != nil {
@@ -139,11 +143,12 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 		}
 		h.config.Durable = isDurable
 		defer h.close()
-		options.Hub, options.Started = h, h.guardCopy
+		options.Hub, options.Started, options.Standby.Opened = h, h.guardCopy, h.addRole
 		options.Env = append(options.Env, protocol.EnvMustJoin+"="+variableOfState())
 
 		if s.Probe != "" {
-			stop, err := serveProbe(ctx, s.Probe, func() string { return h.whyNotReady(max(options.Processes, 1)) })
+			copies := max(options.Processes, 1)
+			stop, err := serveProbe(ctx, s.Probe, func() string { return h.whyNotReady(copies) }, func() string { return h.whyNotActive(copies) })
 			if err != nil {
 				return err
 			}
@@ -156,6 +161,22 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 	return a.launchWith(ctx, options, func(ctx context.Context, o launch.Options) (int, error) {
 		return run(ctx, o, launch.Sharing(s.Copies))
 	})
+}
+
+// optionsOfStandby checks the variables that are for one active copy.
+func (a *app) optionsOfStandby(s *settings.Settings) (launch.Standby, error) {
+	if !launch.Sharing(s.Copies).HasOneActive() {
+		if s.Watchdog != "" { // the others do no harm, and stay set while a state changes its mode
+			a.warnf("DISTGEAR_WATCHDOG has no effect: this server was built without active: one")
+		}
+		return launch.Standby{}, nil
+	}
+
+	parsed, err := url.Parse(strings.ReplaceAll(s.Watchdog, launch.CopyNumber, "1"))
+	if s.Watchdog != "" && (err != nil || parsed.Scheme != "http" && parsed.Scheme != "https" || parsed.Host == "") {
+		return launch.Standby{}, command.Errorf(command.Usage, "DISTGEAR_WATCHDOG is %.100q: want a URL of the server, such as http://127.0.0.1:8080/health", s.Watchdog)
+	}
+	return launch.Standby{Forward: s.Forward, Announce: s.Announce, Watchdog: s.Watchdog}, nil
 }
 
 // guardCmd returns the hidden command that a launcher of copies starts beside them.

@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc32"
@@ -18,14 +19,16 @@ import (
 )
 
 // A stateHub attaches copies to a state at a real hub. The calls of its methods do not overlap, except
-// for those of whyNotReady.
+// for those of whyNotReady and whyNotActive.
 type stateHub struct {
 	config    relay.Config
-	joinsLate bool         // the user has named the moment, which may be in a request
+	joinsLate bool // the user has named the moment, which may be in a request
+	sharing   launch.Sharing
 	guard     *guard.Guard // nil before the first copy has started
 
-	mu       sync.Mutex       // held by Attach to change attached, and by whyNotReady
-	attached []*relay.Process // in the order of the copies' numbers
+	mu       sync.Mutex       // held to change what follows, and by the probes
+	attached []*relay.Process // in the order of their starts
+	roles    []launch.Role    // one for each copy, if one copy is active
 }
 
 var (
@@ -46,7 +49,7 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 	if _, err := io.Copy(hash, file); err != nil {
 		return nil, err
 	}
-	return &stateHub{joinsLate: s.Copies.Join != "", config: relay.Config{
+	return &stateHub{joinsLate: s.Copies.Join != "", sharing: launch.Sharing(s.Copies), config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
 		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
 		Patience: s.EffectivePatience(nil), Roles: launch.Sharing(s.Copies).SettingWithRoles(),
@@ -76,9 +79,17 @@ func (h *stateHub) whyNotReady(copies int) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if len(h.attached) < copies {
+	if len(h.attached) < copies || h.sharing.HasOneActive() && len(h.roles) < copies {
 		return "it waits for its hub"
 	}
+	if h.sharing.HasOneActive() {
+		var reason string
+		for _, role := range h.roles {
+			reason = cmp.Or(reason, role.WhyNotReady())
+		}
+		return reason
+	}
+
 	for _, p := range h.attached {
 		if reason := p.WhyNotReady(); reason != "" {
 			return reason
@@ -90,13 +101,37 @@ func (h *stateHub) whyNotReady(copies int) string {
 	return ""
 }
 
+// whyNotActive returns why none of so many copies answers clients by itself, or "".
+func (h *stateHub) whyNotActive(copies int) string {
+	if !h.sharing.HasOneActive() {
+		return h.whyNotReady(copies)
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	reason := "it waits for its hub"
+	for _, role := range h.roles {
+		if reason = role.WhyNotActive(); reason == "" {
+			break
+		}
+	}
+	return reason
+}
+
+// addRole is for launch.Standby.Opened.
+func (h *stateHub) addRole(role launch.Role) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.roles = append(h.roles, role)
+}
+
 // describeState says what the user may not expect.
 func (h *stateHub) describeState(p *relay.Process) {
 	c := &h.config
 	if warning := p.Warning(); warning != "" {
 		c.Notify(warning)
 	}
-	if p.FoundNoState() { // under a wrong name, a server would seem to have lost its data
+	if p.FoundNoState() && len(h.sharing.Roots) > 0 { // under a wrong name, a server would seem to have lost its data
 		c.Notify(fmt.Sprintf("the hub at %s has no state %q yet: the first copy that joins begins it", address.Redact(c.Hub), c.Name))
 	}
 	if !p.IsDurable() {
@@ -105,8 +140,8 @@ func (h *stateHub) describeState(p *relay.Process) {
 }
 
 // guardCopy is for launch.Options.Started. A copy is correct without a guard, so a failure does not end it.
-func (h *stateHub) guardCopy(number int, process *os.Process) {
-	will := h.attached[number-1].Will()
+func (h *stateHub) guardCopy(_ int, process *os.Process) {
+	will := h.attached[len(h.attached)-1].Will()
 
 	var err error
 	if h.guard, err = guard.Add(h.guard, process.Pid, will); err != nil {

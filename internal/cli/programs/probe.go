@@ -17,8 +17,9 @@ import (
 // probeTimeout limits each phase of a probe's connection.
 const probeTimeout = 10 * time.Second
 
-// serveProbe serves /readyz and /healthz as a hub's gateway does, until stop is called. The address may be a bare port.
-func serveProbe(ctx context.Context, address string, whyNotReady func() string) (stop func(), err error) {
+// serveProbe serves /readyz and /healthz as a hub's gateway does, and /active, until stop is called. The address may be
+// a bare port.
+func serveProbe(ctx context.Context, address string, whyNotReady, whyNotActive func() string) (stop func(), err error) {
 	if _, err := strconv.ParseUint(address, 10, 16); err == nil {
 		address = ":" + address
 	}
@@ -33,6 +34,7 @@ func serveProbe(ctx context.Context, address string, whyNotReady func() string) 
 	// The patterns name no method, since HAProxy asks with OPTIONS by default.
 	routes := http.NewServeMux()
 	routes.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, whyNotReady()) })
+	routes.HandleFunc("/active", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, whyNotActive()) })
 	routes.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, "") })
 	server := &http.Server{Handler: routes, ReadTimeout: probeTimeout, WriteTimeout: probeTimeout, MaxHeaderBytes: 8 << 10}
 

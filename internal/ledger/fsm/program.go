@@ -50,6 +50,9 @@ func (x *wovenProgram) apply(c *call) {
 	case proto.VerbProgramDrop:
 		x.drop(c)
 		return
+	case proto.VerbProgramHandOver:
+		x.handOver(c)
+		return
 	default:
 		c.invalid()
 		return

@@ -38,3 +38,16 @@ func (x *wovenProgram) drop(c *call) {
 	x.emitOutputs(c)
 	c.answer(machine.OK, 0, 0)
 }
+
+// handOver applies a VerbProgramHandOver.
+func (x *wovenProgram) handOver(c *call) {
+	switch {
+	case !x.IsState() || x.Roles().Active == 0:
+		c.invalid() // as a hub does that knows no roles
+	case !x.HandOver():
+		c.answer(machine.Refused, 0, 0)
+	default:
+		x.emitOutputs(c)
+		c.answer(machine.OK, 0, 0)
+	}
+}

@@ -52,7 +52,7 @@ func (o *Op) ReadOnly() bool {
 // those that may wait for other nodes anyway, those that release something, and those that report on work that has begun.
 func (o *Op) RefusedWhenFull() bool {
 	switch o.Verb {
-	case VerbDestroy, VerbProgramDrop,
+	case VerbDestroy, VerbProgramDrop, VerbProgramHandOver,
 		VerbCounterAdd, VerbCounterStore, VerbCounterCompareAndSet,
 		VerbMapStore, VerbMapLoadOrStore, VerbMapCompareAndSwap, VerbMapDelete, VerbMapClear,
 		VerbQueuePut, VerbQueueDrain, VerbTopicPublish, VerbBarrierReset,

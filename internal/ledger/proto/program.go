@@ -21,6 +21,10 @@ const (
 
 	// VerbProgramDrop deletes the state of copies. It is Refused while Num copies are attached, and Invalid without a state.
 	VerbProgramDrop
+
+	// VerbProgramHandOver asks the active copy of a state to give up its role. It is Refused unless a copy stands by, and
+	// Invalid unless one is active, which it can be only from LevelDeploys on.
+	VerbProgramHandOver
 )
 
 // ProgramPrefix begins the name of a program's object. The name of the program follows.

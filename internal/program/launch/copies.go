@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"net/netip"
 	"strings"
 	"time"
 
@@ -87,4 +88,38 @@ type LeasedLink interface {
 
 	// Err returns why the copy has lost its hub, or nil.
 	Err() error
+}
+
+// A remoteLink is the Link of a copy whose hub may be on another machine.
+type remoteLink interface {
+	LeasedLink
+
+	// WhyNotReady returns why the answers of the copy would wait now, or "".
+	WhyNotReady() string
+
+	// LocalAddress returns the address from which the hub is reached, or the zero value.
+	LocalAddress() netip.Addr
+}
+
+// Standby has the options of copies with one active copy. In its addresses, CopyNumber counts as in the arguments.
+type Standby struct {
+	// Forward is where the launcher takes forwarded connections, and Announce the address that others dial for that.
+	// Empty means a free port of the address from which the hub is reached.
+	Forward, Announce string
+
+	// Watchdog, unless empty, is a URL of the server. The active copy is killed if it hangs there.
+	Watchdog        string
+	WatchdogTimeout time.Duration // of one probe; zero means 3 s
+
+	// Opened, unless nil, is called once for each copy, before its first start.
+	Opened func(Role)
+}
+
+// A Role says what a copy with one active copy can do now. Any goroutine may call its methods.
+type Role interface {
+	// WhyNotReady returns why clients should not come to the copy, or "".
+	WhyNotReady() string
+
+	// WhyNotActive returns why the copy does not answer clients by itself, or "".
+	WhyNotActive() string
 }

@@ -9,10 +9,11 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/distgear/distgear/internal/program/front"
 )
 
 // RunCopies starts o.Processes copies of a server, waits for all, and returns the greatest of their exit codes.
@@ -54,18 +55,17 @@ func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (
 	runtime.LockOSThread() // as in Run
 	defer runtime.UnlockOSThread()
 
-	s := &copySupervisor{Options: o, numbered: numbered, killed: make(chan struct{})}
-	s.exited = make(chan *copyProcess, max(o.Processes, 1)) // each exits once
+	s := &copySupervisor{Options: o, numbered: numbered, hasOneActive: sharing.HasOneActive(), handOvers: make(chan *copyProcess)}
+	s.exited = make(chan *copyProcess, max(o.Processes, 1)) // so many run at a time
+	s.frontClosed = make(chan struct{}, cap(s.exited))      // each front closes once
+	s.life, s.kill = context.WithCancel(context.Background())
 	defer s.killAll()
+
 	for i := range cap(s.exited) {
-		c, interrupt, err := s.prepare(ctx, i+1, signals)
-		if interrupt != 0 {
+		switch interrupt, err := s.launch(ctx, &copyProcess{place: i + 1}, signals); {
+		case interrupt != 0:
 			return exitBySignal + int(interrupt), nil
-		}
-		if err == nil {
-			err = s.start(c, i+1)
-		}
-		if err != nil {
+		case err != nil:
 			return 0, err
 		}
 	}
@@ -80,30 +80,55 @@ type copySupervisor struct {
 	goroutines sync.WaitGroup
 	running    []*copyProcess
 	exited     chan *copyProcess
-	killed     chan struct{} // closed by killAll
+
+	life context.Context // killAll ends it
+	kill context.CancelFunc
+
+	stoppingSince time.Time // when a signal has first asked the copies to end
+
+	// These are for copies with one active copy.
+	hasOneActive  bool
+	handOvers     chan *copyProcess
+	closingFronts int
+	frontClosed   chan struct{}
 }
 
 type copyProcess struct {
 	*process
 
+	place  int // its number among the copies of this launcher
 	name   string
-	leased LeasedLink // nil at a hub within this process
+	leased LeasedLink   // nil at a hub within this process
+	front  *front.Front // nil unless one copy is active; it passes on to the next process in this place
 
 	// These belong to the supervisor.
 	health    health
 	condemned bool
+	handsOver bool
+	overdue   *time.Timer // set with handsOver
 
 	linkErr error // set by wait: why the link has ended before the process
 }
 
+// launch starts a copy, of which only the place and the front are set. Unless the copy runs then, its front is closed.
+func (s *copySupervisor) launch(ctx context.Context, c *copyProcess, signals <-chan os.Signal) (interrupt syscall.Signal, err error) {
+	if interrupt, err = s.prepare(ctx, c, signals); interrupt == 0 && err == nil {
+		err = s.start(ctx, c)
+	}
+	if interrupt != 0 || err != nil {
+		s.closeFront(c)
+	}
+	return interrupt, err
+}
+
 // prepare attaches a copy. A hub may let it wait, so a signal that would end a program ends that wait.
-func (s *copySupervisor) prepare(ctx context.Context, number int, signals <-chan os.Signal) (c *copyProcess, interrupt syscall.Signal, err error) {
-	o := s.Options
-	c = &copyProcess{name: "this copy"}
+func (s *copySupervisor) prepare(ctx context.Context, c *copyProcess, signals <-chan os.Signal) (interrupt syscall.Signal, err error) {
+	o, number := s.Options, c.place
+	c.name = "this copy"
 	if s.numbered {
 		c.name, o.Args = "copy "+strconv.Itoa(number), nil
 		for _, argument := range s.Args {
-			o.Args = append(o.Args, strings.ReplaceAll(argument, CopyNumber, strconv.Itoa(number)))
+			o.Args = append(o.Args, s.numberIn(argument, c))
 		}
 	}
 	if number > 1 {
@@ -129,13 +154,19 @@ func (s *copySupervisor) prepare(ctx context.Context, number int, signals <-chan
 			if c.process = result.process; result.err == nil && interrupt != 0 {
 				c.abandon()
 			}
-			return c, interrupt, result.err
+			return interrupt, result.err
 		}
 	}
 }
 
-func (s *copySupervisor) start(c *copyProcess, number int) error {
-	if err := c.cmd.Start(); err != nil {
+func (s *copySupervisor) start(ctx context.Context, c *copyProcess) (err error) {
+	if s.hasOneActive {
+		err = s.connectFront(ctx, c)
+	}
+	if err == nil {
+		err = c.cmd.Start()
+	}
+	if err != nil {
 		c.abandon()
 		return fmt.Errorf("cannot start %s: %w", c.name, err)
 	}
@@ -146,12 +177,19 @@ func (s *copySupervisor) start(c *copyProcess, number int) error {
 		s.Lease = min(s.Lease, c.leased.TTL())
 	}
 	s.running = append(s.running, c)
+
+	ctx, exited := context.WithCancel(s.life)
 	s.goroutines.Go(func() {
-		c.wait(s.killed)
+		c.wait(s.life.Done())
+		exited()
 		s.exited <- c
 	})
+	if c.front != nil {
+		s.goroutines.Go(func() { s.watchRole(ctx, c) })
+	}
+
 	if s.Started != nil {
-		s.Started(number, c.cmd.Process)
+		s.Started(c.place, c.cmd.Process)
 	}
 	return nil
 }
@@ -164,25 +202,59 @@ func (s *copySupervisor) supervise(ctx context.Context, signals <-chan os.Signal
 	checks := time.NewTicker(interval)
 	defer checks.Stop()
 
-	for len(s.running) > 0 {
+	for len(s.running)+s.closingFronts > 0 {
 		select {
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
 		case received := <-signals:
-			for _, c := range s.running {
-				c.health.interrupted = c.health.interrupted || received == syscall.SIGINT || received == syscall.SIGTERM
-				c.forward(received)
-				c.warden.noteSignal(received)
-			}
+			s.handleSignal(received)
+		case c := <-s.handOvers:
+			s.handOver(c)
+		case <-s.frontClosed:
+			s.closingFronts--
 		case <-checks.C:
 			s.killUnhealthy()
 		case c := <-s.exited:
-			s.printCause(c)
 			s.running = slices.DeleteFunc(s.running, func(other *copyProcess) bool { return other == c })
-			exit = max(exit, c.exitCode())
+			if c.handsOver {
+				c.overdue.Stop()
+			}
+			if !c.handsOver || !s.stoppingSince.IsZero() {
+				s.printCause(c)
+				s.closeFront(c)
+				exit = max(exit, c.exitCode())
+				break
+			}
+
+			next := &copyProcess{place: c.place, front: c.front, health: health{interval: interval, patience: s.Lease}}
+			if interrupt, err := s.launch(ctx, next, signals); interrupt != 0 {
+				s.handleSignal(interrupt)
+			} else if err != nil {
+				return 0, err
+			}
 		}
 	}
 	return exit, nil
+}
+
+func (s *copySupervisor) handleSignal(received os.Signal) {
+	stops := received == syscall.SIGINT || received == syscall.SIGTERM
+	isFirst := stops && s.stoppingSince.IsZero()
+	if isFirst {
+		s.stoppingSince = time.Now()
+	} else if stops && len(s.running) == 0 && time.Since(s.stoppingSince) > echoWithin {
+		s.kill() // only fronts are left, and the user will not wait for their connections
+	}
+
+	for _, c := range s.running {
+		if stops && c.front != nil {
+			c.front.Stop()
+		}
+		if c.health.interrupted = c.health.interrupted || stops; !isFirst || !c.handsOver { // that server has had its signal
+			c.forward(received)
+		}
+		c.warden.noteSignal(received)
+	}
 }
 
 func (s *copySupervisor) printCause(c *copyProcess) {
@@ -220,7 +292,10 @@ func (s *copySupervisor) killAll() {
 	for _, c := range s.running {
 		c.signal(syscall.SIGKILL)
 	}
-	close(s.killed)
+	s.kill()
+	for _, c := range s.running {
+		s.closeFront(c)
+	}
 	s.goroutines.Wait()
 }
 

@@ -74,6 +74,8 @@ type Options struct {
 	// the settings and for each member that is lost, and the command line of a member ends in MemberTag.
 	Attended bool
 
+	Standby Standby // for copies with one active copy
+
 	// Started, unless nil, is called on Run's goroutine with each process and its number.
 	Started func(process int, p *os.Process)
 

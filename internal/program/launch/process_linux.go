@@ -122,11 +122,11 @@ const linkBuffer = 2 << 20
 
 // attach makes the sockets for the link and for chunks, and gives one end of each to the hub.
 func (p *process) attach(ctx context.Context, hub Hub) error {
-	conn, err := p.addSocket(protocol.EnvLink)
+	conn, err := p.addSocket(protocol.EnvLink, syscall.SOCK_STREAM)
 	if err != nil {
 		return err
 	}
-	chunks, err := p.addSocket(protocol.EnvChunks)
+	chunks, err := p.addSocket(protocol.EnvChunks, syscall.SOCK_STREAM)
 	if err != nil {
 		conn.Close()
 		return err
@@ -143,8 +143,8 @@ func (p *process) attach(ctx context.Context, hub Hub) error {
 }
 
 // addSocket gives the command one end of a new socket, with its number in a variable, and returns the other.
-func (p *process) addSocket(variable string) (net.Conn, error) {
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+func (p *process) addSocket(variable string, kind int) (net.Conn, error) {
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, kind|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("socketpair", err)
 	}

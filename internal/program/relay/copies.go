@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
@@ -58,6 +59,12 @@ func (p *Process) FoundNoState() bool {
 
 // TTL returns how long the hub waits for a silent relay.
 func (p *Process) TTL() time.Duration { return p.will.TTL }
+
+// LocalAddress returns the address from which the hub is reached, or the zero value.
+func (p *Process) LocalAddress() netip.Addr {
+	position, _ := p.hub.Position() // through a tunnel it is of loopback, which serves the copies on this machine
+	return position.Address
+}
 
 // Heard returns a number that grows while a copy shows signs of life, which it owes several times within a
 // TTL. The number also grows while the relay does not listen, because it waits for the hub.

@@ -13,6 +13,7 @@ const (
 	ShowState  = "show"
 	StateLocks = "locks"
 	DropState  = "drop"
+	HandOver   = "handover"
 )
 
 // StateRequest asks the deciding hub about states.
@@ -34,6 +35,8 @@ type StateAnswer struct {
 	Value   *StateValue  `json:"value,omitempty"`
 	Locks   *MovingLocks `json:"locks,omitempty"`
 	Dropped *State       `json:"dropped,omitempty"`
+
+	HandsOver *State `json:"handsOver,omitempty"` // as it was before
 }
 
 // The causes of a StateError. With all but OutcomeUnknown, the request has had no effect.
@@ -72,7 +75,25 @@ type State struct {
 	Objects  int64  `json:"objects"`   // with garbage that has yet to be collected
 	InMemory int64  `json:"in_memory"` // bytes, at the hub that answers
 	OnDisk   int64  `json:"on_disk"`
+
+	// These are for copies with one active copy.
+	Active   *ActiveCopy `json:"active,omitempty"`
+	Standbys int         `json:"standbys,omitempty"` // that could take over now
 }
+
+// ActiveCopy describes the one copy that serves a state.
+type ActiveCopy struct {
+	Name    string `json:"name"`
+	Process uint32 `json:"process"` // no two starts of a copy have the same
+	Phase   string `json:"phase"`
+}
+
+// The phases of an ActiveCopy.
+const (
+	TakingOver = "taking-over"
+	Serving    = "serving"
+	Draining   = "draining"
+)
 
 // StateValue is a state, or a part of one, at one moment.
 type StateValue struct {

@@ -2,16 +2,127 @@
 
 package conformance
 
+// This file tests servers with one active copy. Package front has the tests of forwarding that need no woven program.
+
 import (
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
-func TestStandby_TakesOver(t *testing.T) {
+// startWithRole starts a copy of testdata/copies/standby, and waits until it is ready.
+func (s copiedServer) startWithRole(t *testing.T, args ...string) (*runningCopy, launch.Role) {
+	opened := make(chan launch.Role, 1) // it gets one value
+	s.options.Standby.Opened = func(role launch.Role) { opened <- role }
+	c, role := s.spawn(t, args...), testkit.Receive(t, "the role of a copy", opened)
+	testkit.Eventually(t, "the copy is ready", func() bool { return role.WhyNotReady() == "" })
+	c.stdout.await(t, "\n")
+	return c, role
+}
+
+func TestStandby_ForwardsAndTakesOver(t *testing.T) {
+	t.Parallel()
 	s := buildCopies(t, "testdata/copies/standby").withNewState(t)
-	first := s.start(t)
+	first, _ := s.startWithRole(t)
+	second, role := s.startWithRole(t, "flush")
+	frozenAt := time.Now().UnixNano()
+	if role.WhyNotActive() == "" {
+		t.Fatal("the second copy is active")
+	}
+
+	// The server sees the client as if that had come to it, at the listener that corresponds.
+	client := second.dial(t)
+	client.expect(t, "pid", fmt.Sprint(first.process.Pid))
+	client.expect(t, "who", fmt.Sprint("public ", client.conn.LocalAddr(), " ", client.conn.RemoteAddr(), " <nil>"))
+	client.expect(t, "add", "1")
+
+	halfClosed := second.dial(t)
+	halfClosed.send("rest\n12345")
+	must(t, halfClosed.conn.(*net.TCPConn).CloseWrite())
+	if got := halfClosed.answer(); got != "6 <nil>" {
+		t.Errorf("the answer after a half close is %q", got)
+	}
+
+	// The ticker has seen the start-up state until the freeze, and must never see it again.
+	first.kill(t)
+	second.dial(t).expect(t, "add", "2")
+	if got := client.ask("add"); got == "3" {
+		t.Error("a connection has outlived its server")
+	}
+	second.stderr.await(t, "flush 2 ")
+	for line := range strings.Lines(second.stderr.String()) {
+		var at int64
+		if _, err := fmt.Sscanf(line, "flush 0 %d", &at); err == nil && at > frozenAt {
+			t.Fatal("the standby has flushed its start-up state after the freeze")
+		}
+	}
+	if reason := role.WhyNotActive(); reason != "" {
+		t.Errorf("the second copy is not active: %s", reason)
+	}
+}
+
+func TestStandby_EndsWithoutItsShutdownCode(t *testing.T) {
+	t.Parallel()
+	s := buildCopies(t, "testdata/copies/standby").withNewState(t)
+	active, _ := s.startWithRole(t)
+	standby, _ := s.startWithRole(t)
+
+	// The client waits for an answer, so its connection outlasts the standby's server.
+	client := standby.dial(t)
+	client.expect(t, "add", "1")
+	client.send("rest")
+	must(t, standby.process.Signal(syscall.SIGTERM))
+	testkit.Eventually(t, "the exit of the standby's server", func() bool { return standby.process.Signal(syscall.Signal(0)) != nil })
+	must(t, client.conn.(*net.TCPConn).CloseWrite())
+	if got := client.answer(); got != "0 <nil>" {
+		t.Errorf("the last answer is %q", got)
+	}
+
+	if standby.awaitExit(t, 0); strings.Contains(standby.stdout.String(), "shutdown") {
+		t.Error("the standby has run its shutdown code")
+	}
+	active.dial(t).expect(t, "add", "2")
+}
+
+func TestStandby_AStateChangesItsMode(t *testing.T) {
+	t.Parallel()
+	one := buildCopies(t, "testdata/copies/standby").withNewState(t)
+	all := one
+	all.sharing.Active = ""
+
+	first := all.start(t)
 	first.expect(t, "add", "1")
-	second := s.start(t, "flush")
+	second := one.start(t)
+	second.stderr.await(t, "it waits until all copies have stopped that were built without active: one")
+	second.send("add")
 	first.expect(t, "add", "2")
 	first.kill(t)
-	second.expect(t, "add", "3")
+	if got := second.answer(); got != "3" {
+		t.Fatalf("the connection that has waited gets %q", got)
+	}
+
+	third := all.start(t)
+	third.stderr.await(t, "this copy waits until the active copy has stopped")
+	second.expect(t, "add", "4")
+	second.kill(t)
+	third.expect(t, "add", "5")
+}
+
+func TestStandby_TheWatchdogEndsACopyThatHangs(t *testing.T) {
+	t.Parallel()
+	s := buildCopies(t, "testdata/copies/standby").withNewState(t)
+	address := testkit.FreeAddrs(t, 1)[0]
+
+	hanging := s
+	hanging.options.Env = []string{"ADDRESS=" + address}
+	hanging.options.Standby = launch.Standby{Watchdog: "http://" + address + "/hang", WatchdogTimeout: 100 * time.Millisecond}
+	c := hanging.spawn(t)
+	c.awaitExit(t, 128+9)
+	c.stderr.await(t, "has failed 3 probes of DISTGEAR_WATCHDOG")
 }

@@ -82,28 +82,48 @@ func ParseOffer(b []byte) (o Offer, ok bool) {
 	return o, err == nil && !r.Bad() && complete
 }
 
-// A Listener waits for the one connection of its offer.
-type Listener struct {
+// A Greeter is the listening side of an offer. With a listener of the caller's, it serves any number of connections.
+type Greeter struct {
 	Offer Offer
 
-	tcp net.Listener
 	tls *tls.Config // nil without encryption
 }
 
-// Listen listens on a free port of address. Accept must follow.
-func Listen(ctx context.Context, address netip.Addr, encrypt bool) (*Listener, error) {
-	l := &Listener{Offer: Offer{Greeting: newToken(), Secret: newToken()}}
+// NewGreeter returns a greeter whose offer has no address yet.
+func NewGreeter(encrypt bool) (*Greeter, error) {
+	g := &Greeter{Offer: Offer{Greeting: newToken(), Secret: newToken()}}
 	if encrypt {
 		certificate, err := newCertificate()
 		if err != nil {
 			return nil, err
 		}
 		sum := sha256.Sum256(certificate.Certificate[0])
-		l.Offer.Certificate = sum[:]
-		l.tls = &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true}
+		g.Offer.Certificate = sum[:]
+		g.tls = &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true}
+	}
+	return g, nil
+}
+
+// Greet returns a connection whose dialer knows the secret. After an error, tcp is closed.
+func (g *Greeter) Greet(ctx context.Context, tcp net.Conn) (net.Conn, error) {
+	return shakeHands(ctx, tcp, g.greet)
+}
+
+// A Listener waits for the one connection of its offer.
+type Listener struct {
+	*Greeter
+
+	tcp net.Listener
+}
+
+// Listen listens on a free port of address. Accept must follow.
+func Listen(ctx context.Context, address netip.Addr, encrypt bool) (*Listener, error) {
+	g, err := NewGreeter(encrypt)
+	if err != nil {
+		return nil, err
 	}
 
-	var err error
+	l := &Listener{Greeter: g}
 	if l.tcp, err = new(net.ListenConfig).Listen(ctx, "tcp", netip.AddrPortFrom(address, 0).String()); err != nil {
 		return nil, err
 	}
@@ -140,21 +160,21 @@ func (l *Listener) Accept(ctx context.Context) (net.Conn, error) {
 		if err != nil {
 			return nil, errors.Join(context.Cause(ctx), err)
 		}
-		if conn, err := shakeHands(ctx, tcp, l.greet); err == nil {
+		if conn, err := l.Greet(ctx, tcp); err == nil {
 			return conn, nil
 		}
 	}
 }
 
 // greet is the listener's half of the handshake.
-func (l *Listener) greet(conn net.Conn) (net.Conn, error) {
-	if _, err := conn.Write(l.Offer.Greeting); err != nil {
+func (g *Greeter) greet(conn net.Conn) (net.Conn, error) {
+	if _, err := conn.Write(g.Offer.Greeting); err != nil {
 		return nil, err
 	}
-	if l.tls != nil {
-		conn = tls.Server(conn, l.tls)
+	if g.tls != nil {
+		conn = tls.Server(conn, g.tls)
 	}
-	return conn, expect(conn, l.Offer.Secret)
+	return conn, expect(conn, g.Offer.Secret)
 }
 
 // Dial connects to the listener of an offer.

@@ -75,7 +75,7 @@ const MaxControl = 8192
 // A Listener describes a stream listener of a server, so that its counterpart in another copy can be found.
 type Listener struct {
 	IsUnix    bool
-	Requested string // the address as the program has asked for it; empty for an inherited socket
+	Requested string // the network and address that the program has asked for; empty for an inherited socket
 	Address   string // as it is bound
 	Functions uint64 // a digest of the names of the functions that have opened it
 	Goroutine uint64 // the ID of the goroutine that has

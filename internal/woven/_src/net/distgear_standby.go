@@ -8,6 +8,7 @@ package net
 import (
 	"context"
 	"internal/distgear/copies"
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/poll"
 	"net/netip"
@@ -51,7 +52,13 @@ func (fd *netFD) listenStream(ctx context.Context, laddr sockaddr, backlog int, 
 		return fd.listenStreamNative(ctx, laddr, backlog, control)
 	}
 
+	// Only its code tells one request for any free port from another.
 	requested := fd.net + " " + laddr.String()
+	if tcp, isTCP := laddr.(*TCPAddr); isTCP && tcp.Port == 0 {
+		functions, _ := runtime.DGDescribeCallers()
+		requested += " " + lite.Decimal(int(functions>>1))
+	}
+
 	var err error
 	if held := dgTakeHeldSocket(requested); held >= 0 {
 		err = fd.dgListenWith(held)

@@ -3,6 +3,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -21,7 +22,7 @@ var count struct {
 
 func main() {
 	// A program may look for a free port, and bind it again at once.
-	probe := listen("127.0.0.1:0")
+	probe := listen(cmp.Or(os.Getenv("ADDRESS"), "127.0.0.1:0"))
 	probe.Close()
 	public := listen(probe.Addr().String())
 	fmt.Println(public.Addr())
@@ -45,11 +46,12 @@ func listen(address string) net.Listener {
 }
 
 // flushOften stands for a ticker that writes the state to a file. It does not wait for the lock, so only the freeze
-// keeps it from writing the start-up state. The collector must not end that freeze.
+// keeps it from writing the start-up state. The freeze has to find a moment between its collections.
 func flushOften() {
 	for range time.Tick(time.Millisecond) {
 		if len(os.Args) > 1 {
-			fmt.Fprintln(os.Stderr, "flush", count.n)
+			at := time.Now().UnixNano()
+			fmt.Fprintln(os.Stderr, "flush", count.n, at)
 			runtime.GC()
 		}
 	}
