@@ -144,6 +144,7 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 		h.config.Durable = isDurable
 		defer h.close()
 		options.Hub, options.Started, options.Standby.Opened = h, h.guardCopy, h.addRole
+		options.Stopping = func() { h.drains.Store(h.sharing.OwnsShutdown()) }
 		options.Env = append(options.Env, protocol.EnvMustJoin+"="+variableOfState())
 
 		if s.Probe != "" {

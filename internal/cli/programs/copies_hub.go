@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/program/guard"
@@ -25,6 +26,8 @@ type stateHub struct {
 	joinsLate bool // the user has named the moment, which may be in a request
 	sharing   launch.Sharing
 	guard     *guard.Guard // nil before the first copy has started
+
+	drains atomic.Bool // a signal has asked the copies to end, and they take no more clients
 
 	mu       sync.Mutex       // held to change what follows, and by the probes
 	attached []*relay.Process // in the order of their starts
@@ -79,6 +82,9 @@ func (h *stateHub) whyNotReady(copies int) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
+	if h.drains.Load() {
+		return "it is stopping"
+	}
 	if len(h.attached) < copies || h.sharing.HasOneActive() && len(h.roles) < copies {
 		return "it waits for its hub"
 	}
@@ -103,7 +109,7 @@ func (h *stateHub) whyNotReady(copies int) string {
 
 // whyNotActive returns why none of so many copies answers clients by itself, or "".
 func (h *stateHub) whyNotActive(copies int) string {
-	if !h.sharing.HasOneActive() {
+	if !h.sharing.HasOneActive() || h.drains.Load() {
 		return h.whyNotReady(copies)
 	}
 

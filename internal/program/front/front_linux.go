@@ -57,7 +57,6 @@ type Front struct {
 	server    *server       // nil before the first Attach
 	phase     protocol.Phase
 	listeners []*listener
-	stopping  bool
 
 	term          *term  // nil while no copy is known to be active
 	next          []byte // the offer of the door that would follow
@@ -102,15 +101,11 @@ func Open(ctx context.Context, config Config) (*Front, error) {
 // HandOver receives a value when an operator wants another copy to be the active one.
 func (f *Front) HandOver() <-chan struct{} { return f.handOver }
 
-// Stop makes the front report that it is not ready any more.
-func (f *Front) Stop() { f.update(func() { f.stopping = true }) }
-
 // Close follows the exit of the server. It closes the listeners, and lets the connections finish that the front has
 // accepted. It gives them up after Config.Grace, or when ctx ends.
 func (f *Front) Close(ctx context.Context) {
 	f.awaitServer()
 	f.update(func() {
-		f.stopping = true
 		close(f.closing)
 		for len(f.listeners) > 0 {
 			f.takeBacklog(f.listeners[0])
@@ -193,7 +188,7 @@ func (f *Front) guessSuccessor() {
 // WhyNotActive returns why the server does not answer clients by itself now, or "".
 func (f *Front) WhyNotActive() string {
 	f.mu.Lock()
-	serves, server := f.serves() && !f.stopping, f.server
+	serves, server := f.serves(), f.server
 	f.mu.Unlock()
 
 	if !serves {
@@ -218,7 +213,7 @@ func (f *Front) WhyNotReady() string {
 func (f *Front) whyNotForwarding() string {
 	hasReached := time.Since(f.reachedAt) < f.config.Doubt
 	switch t := f.term; {
-	case f.stopping:
+	case f.isClosing():
 		return "it is stopping"
 	case f.phase < protocol.StandsBy:
 		return "its server is starting"

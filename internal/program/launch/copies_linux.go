@@ -246,10 +246,11 @@ func (s *copySupervisor) handleSignal(received os.Signal) {
 		s.kill() // only fronts are left, and the user will not wait for their connections
 	}
 
+	if isFirst && s.Stopping != nil {
+		s.Stopping()
+	}
+
 	for _, c := range s.running {
-		if stops && c.front != nil {
-			c.front.Stop()
-		}
 		if c.health.interrupted = c.health.interrupted || stops; !isFirst || !c.handsOver { // that server has had its signal
 			c.forward(received)
 		}

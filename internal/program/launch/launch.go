@@ -79,6 +79,9 @@ type Options struct {
 	// Started, unless nil, is called on Run's goroutine with each process and its number.
 	Started func(process int, p *os.Process)
 
+	// Stopping, unless nil, is called likewise when a signal first asks copies to end.
+	Stopping func()
+
 	membersStderr *CopiedOutput // set by Run
 }
 
