@@ -171,6 +171,7 @@ is_changed() { # is_changed PACKAGE: reports whether its own source has changed 
 step_programs() { # the corpus; by itself, because it keeps every processor busy
 	local run=(-count=1 -timeout 20m "$conformance")
 	if [ "$form" = landing ]; then
+		need_c_compiler || not_checked "programs with cgo" "there is no C compiler"
 		go_test "${run[@]}" -run . -landing # also the tests whose turn it was not
 		return
 	fi

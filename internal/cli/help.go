@@ -137,14 +137,14 @@ The exit code is 0 if all that remains is lost only when a copy is killed or ano
 	},
 	"check": {
 		short: "Tell how a Go program will behave as several processes",
-		long: `Reads packages, and what they import from their module, without running them. Of other modules it reports cgo, plugins, and the go statements that the packages can reach. It takes Go's build flags and leaves out test files. Each finding has a place and one of these kinds:
+		long: `Reads packages, and what they import from their module, without running them. Of other modules it reports plugins, and the go statements that the packages can reach. It takes Go's build flags and leaves out test files. Each finding has a place and one of these kinds:
 
   may travel  goroutines for which it finds no reason to stay at home; "travels" in JSON
   home        goroutines that stay where they are started, and why
   differs     what each process has for itself, such as os.Getpid
   unused      an entry of home, spread or repeat that matches no go statement
   luck        what is right only by luck of scheduling
-  refused     cgo, plugins, timers that are sent over channels
+  refused     plugins, timers that are sent over channels
 
 Beneath each go statement that may travel, it says whether its goroutines would survive the loss of their process, and names the lines that would make them unrecoverable. For that it follows calls into all modules, and reports what is possible. Only a run shows whether checkpoints cost too much.
 

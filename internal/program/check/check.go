@@ -7,7 +7,7 @@
 // # What is promised
 //
 // Findings are about the named packages, and about what they import from the main modules. Of other
-// modules it reports cgo, plugins, and the go statements that those packages can reach. Test files
+// modules it reports plugins, and the go statements that those packages can reach. Test files
 // are not read, and nothing is compiled.
 //
 // The package judges by types and assignments, the running program by values. It never says that
@@ -27,6 +27,7 @@
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
 //   - survival.go, exposures.go: whether the goroutines of a go statement outlive their member
 //   - processes.go, files.go: what is refused, and what differs between processes
+//   - cgo.go: the uses of C, and its pointers in the state of copies
 //   - home.go: which code runs only at home, and what would keep it there
 //   - ordering.go, races.go: what is right only by luck
 //

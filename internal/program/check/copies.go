@@ -163,6 +163,7 @@ func (c *copyChecker) check() []Finding {
 	c.checkSharedAccesses()
 	c.checkStoredResources()
 	c.checkStoredDurations()
+	c.checkPointersOfC()
 	c.checkDatabases()
 	c.checkLateStart()
 	c.checkDebts()

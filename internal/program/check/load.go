@@ -169,6 +169,9 @@ func (p *program) parse(pkg *sourcePackage, replaced map[string]string) error {
 		file.GoVersion = "" // go/types refuses files for a release after its own
 		pkg.files = append(pkg.files, file)
 	}
+	if !pkg.Standard {
+		declareTypesOfC(pkg)
+	}
 	return nil
 }
 

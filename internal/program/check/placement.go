@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/types"
@@ -18,7 +19,7 @@ func (c *checker) checkPlacement(s start, home, spread []string) {
 		return
 	}
 
-	found := c.newSearch().inExprs(append([]ast.Expr{s.function}, s.args...))
+	found := cmp.Or(c.newSearch().inUseOfC(&ast.CallExpr{Fun: s.function}), c.newSearch().inExprs(append([]ast.Expr{s.function}, s.args...)))
 	entry, isSpread := c.matchingEntry(s, spread)
 	switch {
 	case found != nil && found.optional:

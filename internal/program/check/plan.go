@@ -254,7 +254,7 @@ func whyOneActive(f Finding) string {
 		return f.Name + " is changed without a shared lock"
 	case "private-state", "private-under-lock", "private-counter", "private-secret":
 		return "no root can share " + f.Name
-	case "stored-connection", "stored-resource", "stored-timer":
+	case "stored-connection", "stored-resource", "stored-timer", "c-pointer":
 		return f.Name + " holds what works in one process only"
 	case "embedded-database":
 		return f.Name + " is an embedded database"

@@ -6,14 +6,10 @@ import (
 	"strings"
 )
 
-// checkImports reports cgo and plugins.
+// checkImports reports plugins.
 func (c *reporter) checkImports(pkg *sourcePackage, file *ast.File) {
 	for _, spec := range file.Imports {
-		switch strings.Trim(spec.Path.Value, "`\"") {
-		case "C":
-			c.report(spec, rule{Refused, "cgo", "use a package in pure Go, or set CGO_ENABLED=0 if this one has such a variant"},
-				"package %s uses cgo, and the memory of C cannot be shared", pkg.ImportPath)
-		case "plugin":
+		if strings.Trim(spec.Path.Value, "`\"") == "plugin" {
 			c.report(spec, rule{Refused, "plugin", "link the plugin's packages into the program"},
 				"package %s loads plugins, whose code the other processes would lack", pkg.ImportPath)
 		}

@@ -267,6 +267,8 @@ func (s *search) inCode(body *ast.BlockStmt) (r *resource) {
 			if object.Kind() == types.PackageVar && !s.isStandard(object) {
 				r = s.inVariable(object, object.Pkg().Name()+"."+object.Name())
 			}
+		default:
+			r = s.inUseOfC(node)
 		}
 		if r != nil {
 			return r

@@ -56,6 +56,7 @@ func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (
 	defer runtime.UnlockOSThread()
 
 	s := &copySupervisor{Options: o, numbered: numbered, hasOneActive: sharing.HasOneActive(), handOvers: make(chan *copyProcess)}
+	s.namesDatabases = !sharing.acceptsDatabases()
 	s.exited = make(chan *copyProcess, max(o.Processes, 1)) // so many run at a time
 	s.frontClosed = make(chan struct{}, cap(s.exited))      // each front closes once
 	s.life, s.kill = context.WithCancel(context.Background())
@@ -75,6 +76,8 @@ func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (
 // A copySupervisor owns the processes of one call of RunCopies. Only the goroutine of that call uses it.
 type copySupervisor struct {
 	Options
+
+	namesDatabases bool
 
 	numbered   bool
 	goroutines sync.WaitGroup
@@ -186,6 +189,9 @@ func (s *copySupervisor) start(ctx context.Context, c *copyProcess) (err error) 
 	})
 	if c.front != nil {
 		s.goroutines.Go(func() { s.watchRole(ctx, c) })
+	}
+	if s.namesDatabases {
+		s.goroutines.Go(func() { warnOfDatabases(ctx, s.Stderr, c.name, c.cmd.Process.Pid) })
 	}
 
 	if s.Started != nil {

@@ -116,7 +116,7 @@ func (g *guest) fail(err error) error {
 		return nil
 	}
 	if errors.Is(err, os.ErrNotExist) && g.number != 0 { // the program is there, so its loader is not
-		err = errors.New("the program needs a C library that is not there: set CGO_ENABLED=0")
+		err = errors.New("the program needs a C library that is not there: link it statically, or set CGO_ENABLED=0")
 	}
 	return g.wire.send(kindFails, []byte(err.Error()))
 }

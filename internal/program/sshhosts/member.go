@@ -128,7 +128,7 @@ func (h *Host) forwardToHub(hub *stream, chunks net.Conn, link launch.Link) erro
 			// The runtime has not begun, so this is a fault of the machine and not of the program.
 			var said ship.LastWords
 			_, _ = said.Write(data[1:])
-			h.all.config.Progress.Notify("host %s: the program does not start: %s; if it lacks a library, set CGO_ENABLED=0", h.Name, &said)
+			h.all.config.Progress.Notify("host %s: the program does not start: %s; if it lacks a library, install that there, link it statically, or set CGO_ENABLED=0", h.Name, &said)
 			reported = true
 			h.lose(hub, link)
 		case k == kindEnd && len(data) > 0:

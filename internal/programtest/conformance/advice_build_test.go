@@ -9,16 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 	"testing/fstest"
 
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-// The remedy for cgo is a variable of Go. A root in the module cache needs none.
+// A root in the module cache needs no remedy.
 func TestAdvice_ForTheGoCommand(t *testing.T) {
 	const (
 		tallyMod    = "module example.com/tally\ngo 1.25\n"
@@ -29,9 +26,6 @@ go 1.25.0
 require example.com/tally v1.0.0
 -- distgear.yaml --
 roots: tally.Hits
--- fast.go --
-package main
-import "C"
 -- tally.go --
 package main
 import "example.com/tally"
@@ -68,19 +62,6 @@ func init() { scenes["tally"] = scene{answer: func(_, _ string) any { return tal
 		must(t, cmd.Run())
 	}
 	runGo("mod", "tidy")
-
-	t.Setenv("CGO_ENABLED", "1") // the default on a machine with a C compiler
-	usesCgo := caseOfCgo().isMeantBy
-	findings := checkScenes(t, dir)
-	i := slices.IndexFunc(findings, usesCgo)
-	if i < 0 {
-		t.Fatalf("no finding about cgo among %v", findings)
-	}
-	variable, value, _ := strings.Cut(regexp.MustCompile(`\w+=\w+`).FindString(findings[i].Do), "=")
-	t.Setenv(variable, value)
-	if slices.ContainsFunc(checkScenes(t, dir), usesCgo) {
-		t.Error("the finding about cgo has stayed")
-	}
 
 	tr := &trial{adviceCase: adviceCase{scene: "tally"}, keys: parseKeys("roots: tally.Hits"), hub: copiedServer{}.withNewState(t)}
 	tr.playScript(t, buildCopies(t, dir), countsTogether)

@@ -275,5 +275,7 @@ func casesOfPrograms() []adviceCase {
 	}
 }
 
-// caseOfCgo is for TestAdvice_ForTheGoCommand, since its remedy changes the environment of the whole process.
-func caseOfCgo() adviceCase { return adviceCase{scene: "fast", code: "cgo"} }
+// casesOfC need a C compiler, so TestCgo_Copies follows their advice.
+func casesOfC() []adviceCase {
+	return []adviceCase{{code: "c-pointer"}, {says: "which only this copy has; list "}}
+}

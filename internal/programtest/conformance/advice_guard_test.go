@@ -18,7 +18,7 @@ import (
 )
 
 func TestAdvice_EachFindingHasACase(t *testing.T) {
-	cases := slices.Concat(casesOfFindings(), casesOfPrograms(), []adviceCase{caseOfCgo()})
+	cases := slices.Concat(casesOfFindings(), casesOfPrograms(), casesOfC())
 	namesSetting := regexp.MustCompile(`the setting |\bin (own|shared)\b|\bto roots\b`)
 
 	seen := 0
@@ -50,7 +50,7 @@ func TestAdvice_EachFindingHasACase(t *testing.T) {
 
 func TestAdvice_EachMessageHasACase(t *testing.T) {
 	var phrases []string
-	for _, c := range slices.Concat(casesOfFindings(), casesOfMessages(), casesOfPrograms()) {
+	for _, c := range slices.Concat(casesOfFindings(), casesOfMessages(), casesOfPrograms(), casesOfC()) {
 		if c.says != "" {
 			phrases = append(phrases, c.says)
 		}

@@ -5,10 +5,12 @@ package conformance
 // Go leaves this file out on a machine without a C compiler. The check's step programs installs one.
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/program/check"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -64,6 +66,8 @@ func TestCgo_Copies(t *testing.T) {
 		"refused":   pointersOfCAreRefused,
 		"start":     pointersOfTheStartAreRefused,
 		"successor": successorsCannotUsePointersOfC,
+		"database":  databasesAreNamed,
+		"check":     checkAgreesOnC,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -131,9 +135,37 @@ func successorsCannotUsePointersOfC(t *testing.T, s copiedServer) {
 	next.expect(t, "own", "true")
 }
 
+func databasesAreNamed(t *testing.T, s copiedServer) {
+	c := s.start(t, filepath.Join(t.TempDir(), "shop.db"))
+	c.expect(t, "open database", "0")
+	c.stderr.await(t, "shop.db as an embedded database does")
+}
+
 func wantAnswerWith(t *testing.T, c *runningCopy, request, want string) {
 	t.Helper()
 	if got := c.ask(request); !strings.Contains(got, want) {
 		t.Fatalf("%s: got %q, want %q in it", request, got, want)
+	}
+}
+
+// The check gives the fields the verdicts that the copy does, and its advice is what the cases above follow.
+func checkAgreesOnC(t *testing.T, s copiedServer) {
+	for hasOneActive, kind := range map[bool]check.Kind{false: check.Wrong, true: check.Lost} {
+		findings, err := check.Run(t.Context(), check.Options{
+			Go: goCommand, Dir: "testdata/copies/cgo", Copies: &check.Copies{Roots: s.sharing.Roots, OneActive: hasOneActive},
+		})
+		must(t, err)
+
+		var own, reported []string
+		for _, f := range findings {
+			if f.Kind == check.Own {
+				own = append(own, f.Name)
+			} else if f.Code == "c-pointer" && f.Kind == kind {
+				reported = append(reported, f.Name)
+			}
+		}
+		if got := fmt.Sprint(own, reported); got != "[main.store.session main.store.handle] [main.entry.session main.entry.number main.entry.handle]" {
+			t.Errorf("own and %s: %s", kind, got)
+		}
 	}
 }

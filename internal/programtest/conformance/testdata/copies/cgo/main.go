@@ -3,6 +3,7 @@ package main
 
 /*
 #include <stdlib.h>
+#include <sys/file.h>
 
 typedef struct session session; // incomplete for Go
 
@@ -26,6 +27,7 @@ import (
 	"runtime/cgo"
 	"slices"
 	"sync"
+	"syscall"
 	"unsafe"
 )
 
@@ -95,6 +97,9 @@ func answer(request string) (result any) {
 		C.keep(count)
 	case "add pinned":
 		C.add_kept()
+	case "open database":
+		file, _ := syscall.Open(os.Args[1], syscall.O_RDWR|syscall.O_CREAT, 0o600)
+		return C.flock(C.int(file), C.LOCK_EX)
 	case "count":
 		return *count
 

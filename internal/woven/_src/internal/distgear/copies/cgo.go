@@ -22,7 +22,7 @@ func configureC(process uint32) {
 	}
 }
 
-const pointerToC = "a pointer to C memory or mapped memory, which only this copy has"
+const pointerToC = "a pointer to C memory or mapped memory"
 
 // leadsToC reports whether a pointer leads neither to Go's memory nor to a stand-in, in a program with cgo.
 func leadsToC(p unsafe.Pointer) bool {
@@ -37,7 +37,7 @@ func (l *spineListing) refuseFieldsOfC() {
 			t, p := unwrap(f.typ, f.address)
 			isPointer := t.Kind() == abi.Pointer || t.Kind() == abi.UnsafePointer || t.Kind() == abi.Slice
 			if isPointer && f.owner != nil && leadsToC(*(*unsafe.Pointer)(p)) {
-				fail("the field " + f.name + " has " + pointerToC + "; list " + f.name + " in own: in distgear.yaml")
+				fail("the field " + f.name + " has " + pointerToC + ", which only this copy has; list " + f.name + " in own: in distgear.yaml")
 			}
 		}
 	}
@@ -49,6 +49,7 @@ func (l *spineListing) refuseFieldsOfC() {
 // But a pointer from its start-up would replace the one that each successor has made for itself.
 func refuseMemoryOfC(p unsafe.Pointer) {
 	if leadsToC(p) && (!runtime.DGHasOneActive || runtime.DGAwaitsJoin.Load()) {
-		fail(image.DescribeCaller() + " stores " + pointerToC + "; copy the content to Go's memory, as C.GoBytes does, or keep the pointer outside the roots")
+		fail(image.DescribeCaller() + " stores " + pointerToC + ", which only this copy has; " +
+			"copy the content to Go's memory, as C.GoBytes does, or set active: one in distgear.yaml and make the pointer while serving")
 	}
 }

@@ -90,6 +90,10 @@ const (
 	// The stand-in for a region's first pointer lies in the middle of its slot. So the slot has room for the rest of
 	// the region, and for an array that reaches into the next.
 	regionSlot = 4 << regionShift
+
+	// The slots lie among the kernel's addresses, where every access faults. A limit on addresses would leave no room
+	// to reserve them.
+	firstRegionSlot = 0xffff_a000_0000_0000
 )
 
 // A regionTable has the parts of home's addresses that C's memory lies in. Each is one immovable object, and a pointer
@@ -98,10 +102,8 @@ const (
 // An object for each pointer would not do. A member may slice an array of C without touching it, and the new address
 // would be the stand-in for something else.
 type regionTable struct {
-	own map[uintptr]*object // at home, by number
-
-	start    unsafe.Pointer // in a member, of the reserved addresses; nil until the first stand-in
-	standIns []*object      // in the order of their slots
+	own      map[uintptr]*object // at home, by number
+	standIns []*object           // in a member, in the order of their slots
 }
 
 func (s *shape) isRegion() bool { return !runtime.DGIsCopy && s.detail == any(memoryOfC) }
@@ -128,20 +130,15 @@ func (t *regionTable) register(o *object) {
 		return
 	}
 
-	if t.start == nil {
-		t.start = runtime.DGReserve(mostRegions * regionSlot)
-	}
-	if t.start == nil || len(t.standIns) == mostRegions {
-		fail("no addresses are left for the pointers to home's C memory")
-	}
-	o.address = unsafe.Add(t.start, len(t.standIns)*regionSlot+regionSlot/2)
+	o.address = image.Pointer(firstRegionSlot + uint64(len(t.standIns))*regionSlot + regionSlot/2)
 	t.standIns = append(t.standIns, o)
 }
 
+// hasStandIn needs no lock, since the list only grows.
 func (t *regionTable) hasStandIn(address uintptr) bool {
-	return t.start != nil && address-uintptr(t.start) < mostRegions*regionSlot
+	return address-firstRegionSlot < uintptr(len(t.standIns))*regionSlot
 }
 
 func (t *regionTable) standInAt(address uintptr) *object {
-	return t.standIns[min(int(address-uintptr(t.start))/regionSlot, len(t.standIns)-1)]
+	return t.standIns[(address-firstRegionSlot)/regionSlot]
 }
