@@ -28,6 +28,7 @@
 //   - survival.go, exposures.go: whether the goroutines of a go statement outlive their member
 //   - processes.go, files.go: what is refused, and what differs between processes
 //   - cgo.go: the uses of C, and its pointers in the state of copies
+//   - drivers.go: the embedded databases behind the drivers of package sql
 //   - home.go: which code runs only at home, and what would keep it there
 //   - ordering.go, races.go: what is right only by luck
 //

@@ -35,7 +35,7 @@ func (c *copyChecker) checkDatabases() {
 			continue
 		}
 
-		callee, name := c.object(call.Fun), ""
+		callee, name := c.object(call.Fun), c.embeddedDriverOf(call)
 		if isDatabase(callee.Pkg().Path()) && hasWord(callee.Name(), "open", "new") {
 			name = callee.Pkg().Name()
 		} else if hasWord(callee.Name(), "open", "connect") && len(call.Args) > 0 && c.info.Types[call.Args[0]].Value != nil {
