@@ -295,6 +295,18 @@ func TestCopiesState_NeedsItsLevel(t *testing.T) {
 	expectRefusalOf(t, h.run, relay.Copy, "feature level 5")
 }
 
+func TestCopiesState_RolesNeedTheirLevel(t *testing.T) {
+	t.Parallel()
+	dir, h := t.TempDir(), newProgramHub(t, false)
+	h.Close()
+	h.cfg.Dir, h.cfg.MaxLevel = dir, int(proto.LevelDeploys-1)
+	h.start(t)
+	joinText(t, h.run)
+
+	h.run.Roles = "active: one"
+	expectRefusalOf(t, h.run, relay.Copy, "active: one needs feature level 8")
+}
+
 // BenchmarkCopiesState_Commit measures the way of a commit to the disk and back, for so many requests at once.
 func BenchmarkCopiesState_Commit(b *testing.B) {
 	for _, requests := range []int{1, 32} {

@@ -18,7 +18,6 @@ import (
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/programhub/stateview"
 	"github.com/distgear/distgear/internal/programhub/status"
-	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // maxListedStates keeps a list within one message.
@@ -81,9 +80,9 @@ func describeState(s *fsm.State, name string, durable bool) *status.State {
 	roles := m.Roles()
 	if state.Standbys = roles.Standbys; roles.Active != 0 {
 		state.Active = &status.ActiveCopy{Name: roles.Label, Process: roles.Active, Phase: status.Serving}
-		if roles.Phase < protocol.Serves {
+		if roles.TakesOver {
 			state.Active.Phase = status.TakingOver
-		} else if roles.Phase == protocol.Drains {
+		} else if roles.Drains {
 			state.Active.Phase = status.Draining
 		}
 	}

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		os.Exit(int(Main(os.Args[1:])))
 	}
 	testkit.SetParallel(6)
-	testkit.TakeTurns(3, "TestDemoPlain", "TestDemoJSON", "TestDemoDurable", "TestProgramsTutorial", "TestServerTutorial", "TestWatchRuns")
+	testkit.TakeTurns(3, "TestDemoPlain", "TestDemoJSON", "TestDemoDurable", "TestProgramsTutorial", "TestServerTutorial", "TestWebSocketTutorial", "TestWatchRuns")
 	testscript.Main(m, map[string]func(){"distgear": func() { os.Exit(int(Main(os.Args[1:]))) }})
 }
 

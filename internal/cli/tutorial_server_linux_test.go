@@ -77,6 +77,7 @@ func commandsOfPage(page string) (commands []shownCommand) {
 var (
 	sessionID   = regexp.MustCompile(`"[A-Z2-7]{26}"`)
 	stateSizes  = regexp.MustCompile(`(?m)^(shop +\d+ +true) +\d+ +\S+B +\S+B$`)
+	rowsOfRoles = regexp.MustCompile(`(?m)^(wall +\d+ +true) +\d+ +\S+B +\S+B +`)
 	movesOfLock = regexp.MustCompile(`(?m)^(main\.\S+ +sync\.RWMutex) +\d+ +\d+$`)
 	rowsOfLocks = regexp.MustCompile(`(?m)(^.* MASKED MOVES\n)+`)
 )
@@ -85,6 +86,7 @@ func maskVarying(output string) string {
 	output = preparing.ReplaceAllString(output, "")
 	output = sessionID.ReplaceAllString(output, `"ID"`)
 	output = stateSizes.ReplaceAllString(output, "$1 MASKED SIZES")
+	output = rowsOfRoles.ReplaceAllString(output, "$1 MASKED SIZES ")
 	output = movesOfLock.ReplaceAllString(output, "$1 MASKED MOVES")
 
 	// The locks are listed by their moves, so their order varies too.

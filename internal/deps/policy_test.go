@@ -110,6 +110,8 @@ var policy = []importRule{
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/roots", may: "internal/spelling"},
 	{path: "internal/program/check", may: "internal/program/roots internal/woven/resources internal/woven/spine"},
+	// TCP between two nodes or launchers. It carries messages without reading them.
+	{path: "internal/transport/direct", may: "internal/binenc"},
 	// Carries the clients of a standby to the active copy.
 	{path: "internal/program/front", may: "internal/transport/direct internal/woven/protocol"},
 	// Starts the processes of a run, by default with a host of their own.
@@ -122,8 +124,6 @@ var policy = []importRule{
 	{path: "internal/broker", may: "internal/address internal/certs internal/transport/wire " + nats}, // the only one that knows NATS
 	// The context of a command carries its logger and its span.
 	{path: "internal/runner", may: "internal/observe"},
-	// TCP between two nodes. It carries messages without reading them.
-	{path: "internal/transport/direct", may: "internal/binenc"},
 	// Sends frames over NATS or directly, and runs their commands.
 	{path: "internal/transport", may: "internal/transport/direct internal/transport/wire internal/broker internal/runner internal/codec"},
 	// Errors name nodes and travel in reports.

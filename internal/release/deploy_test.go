@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -39,7 +40,7 @@ type host struct {
 func newSite(t *testing.T, names ...string) *site {
 	s := &site{t: t, program: filepath.Join(t.TempDir(), "distgear"), certs: t.TempDir()}
 	run(t, root, nil, "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", s.program, "./cmd/distgear")
-	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app,worker,home,shop")
+	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app,worker,home,shop,wall")
 
 	for i, name := range names {
 		free := testkit.FreeAddrs(t, 3)
@@ -187,12 +188,16 @@ func TestSystemd_Runs(t *testing.T) {
 	s.installCertificates(home, "home", "/etc/tls")
 	s.checkWorkers(home, worker)
 	s.checkUnitOfCopy(t)
+	s.checkUnitOfActiveCopy(t)
 }
 
 func TestSystemd_Valid(t *testing.T) {
 	for _, name := range []string{"distgear-hub.service", "distgear-worker.service", "distgear-copy.service"} {
 		unit := filepath.Join(t.TempDir(), name)
 		writeFile(t, unit, regexp.MustCompile(`/usr/local/bin/\w+`).ReplaceAll(readFile(t, root, "deploy/systemd", name), []byte("/bin/true")))
+		if name == "distgear-copy.service" {
+			writeFile(t, unit+".d/active.conf", bytes.ReplaceAll(readFile(t, root, "deploy/systemd/active.conf"), []byte("/usr/local/bin/wall"), []byte("/bin/true")))
+		}
 
 		// Without --recursive-errors, an unknown key is only a warning. The threshold is in tenths.
 		run(t, root, nil, "systemd-analyze", "verify", "--recursive-errors=no", unit)

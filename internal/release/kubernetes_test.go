@@ -141,6 +141,7 @@ func TestKubernetes_Runs(t *testing.T) {
 	_, job := readManifest(t, "home.yaml")
 	s.checkWorkers(s.newPod(&job, 0), workers...)
 	t.Run("copies", s.checkCopies) // they end before the hubs
+	t.Run("one active copy", s.checkActivePods)
 }
 
 // newPod returns a host for a pod of a workload. A secret NAME-tls has the certificates of NAME.
@@ -177,7 +178,7 @@ func (c *container) configure(t *testing.T, h *host, namespace string) {
 
 // TestKubernetes_References checks what an API server does not.
 func TestKubernetes_References(t *testing.T) {
-	for _, name := range []string{"hubs.yaml", "copies.yaml"} {
+	for _, name := range []string{"hubs.yaml", "copies.yaml", "active.yaml"} {
 		objects, workload := readManifest(t, name)
 		for _, o := range objects {
 			selector := o.Spec.Selector
@@ -218,7 +219,8 @@ func TestKubernetes_Valid(t *testing.T) {
 	workers, _ := readManifest(t, "workers.yaml")
 	home, _ := readManifest(t, "home.yaml")
 	copies, _ := readManifest(t, "copies.yaml")
-	for _, o := range slices.Concat(objects, workers, home, copies) {
+	active, _ := readManifest(t, "active.yaml")
+	for _, o := range slices.Concat(objects, workers, home, copies, active) {
 		must(t, create(o))
 	}
 

@@ -16,13 +16,14 @@ import (
 // version is set by the linker.
 var version = "1"
 
-// maxHistory is the number of lines that a new client gets.
-const maxHistory = 100
+// keptLines is the number of lines that a new client gets.
+const keptLines = 100
 
 // A wall has no lock: only its goroutine run uses clients and history.
 type wall struct {
 	enter, leave chan *client
 	posts        chan string
+	pings        chan bool
 
 	clients map[*client]bool
 	history []string
@@ -38,10 +39,14 @@ func main() {
 		log.Fatal("usage: wall ADDRESS")
 	}
 
-	w := &wall{enter: make(chan *client), leave: make(chan *client), posts: make(chan string), clients: map[*client]bool{}}
+	w := &wall{
+		enter: make(chan *client), leave: make(chan *client), posts: make(chan string), pings: make(chan bool),
+		clients: map[*client]bool{},
+	}
 	go w.run()
 
 	http.HandleFunc("GET /ws", w.serve)
+	http.HandleFunc("GET /health", func(http.ResponseWriter, *http.Request) { w.pings <- true })
 	server := &http.Server{Addr: os.Args[1], ReadHeaderTimeout: 10 * time.Second}
 	log.Fatal(server.ListenAndServe())
 }
@@ -58,8 +63,9 @@ func (w *wall) run() {
 		case c := <-w.leave:
 			w.remove(c)
 		case line := <-w.posts:
-			w.history = append(w.history[max(0, len(w.history)+1-maxHistory):], line)
+			w.history = append(w.history[max(0, len(w.history)+1-keptLines):], line)
 			w.broadcast(line)
+		case <-w.pings:
 		}
 	}
 }
@@ -89,7 +95,7 @@ func (w *wall) serve(response http.ResponseWriter, request *http.Request) {
 		return
 	}
 
-	c := &client{socket: s, lines: make(chan string, 2*maxHistory)} // with room for the history
+	c := &client{socket: s, lines: make(chan string, 2*keptLines)} // with room for the history
 	go c.write()
 	w.enter <- c
 	for line, err := s.read(); err == nil; line, err = s.read() {

@@ -60,18 +60,21 @@ func TestCopies_Chaos(t *testing.T) {
 }
 
 // buildBank returns the command distgear, and the file that it builds of testdata/copies/bank.
-func buildBank(t *testing.T) (tool, bank string) {
-	own := ownFolder(t, "bank")
+func buildBank(t *testing.T) (tool, bank string) { return buildFile(t, "testdata/copies/bank") }
+
+// buildFile returns the command distgear, and the file that it builds of a folder.
+func buildFile(t *testing.T, dir string) (tool, file string) {
+	own := ownFolder(t, filepath.Base(dir))
 	defer lockFolder(t, own).Close()
 
-	tool, bank = filepath.Join(build(t, plain, "../../../cmd", "distgear"), "distgear"), filepath.Join(own, "bank")
-	if !isBuilt(bank) {
-		cmd := exec.CommandContext(t.Context(), tool, "build", "-buildvcs=false", "-o", bank, ".")
-		cmd.Dir, cmd.Stderr = "testdata/copies/bank", t.Output()
+	tool, file = filepath.Join(build(t, plain, "../../../cmd", "distgear"), "distgear"), filepath.Join(own, filepath.Base(dir))
+	if !isBuilt(file) {
+		cmd := exec.CommandContext(t.Context(), tool, "build", "-buildvcs=false", "-o", file, ".")
+		cmd.Dir, cmd.Stderr = dir, t.Output()
 		must(t, cmd.Run())
-		built.Store(bank, true)
+		built.Store(file, true)
 	}
-	return tool, bank
+	return tool, file
 }
 
 // A chaos is three steady copies, and at times a victim. A steady copy has a long lease, and must not end

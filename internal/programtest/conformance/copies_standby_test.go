@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // startWithRole starts a copy of testdata/copies/standby, and waits until it is ready.
@@ -112,6 +113,29 @@ func TestStandby_AStateChangesItsMode(t *testing.T) {
 	second.expect(t, "add", "4")
 	second.kill(t)
 	third.expect(t, "add", "5")
+}
+
+func TestStandby_EndsWhenItsBuildCouldNotTakeOver(t *testing.T) {
+	t.Parallel()
+	withRoot := buildCopies(t, "testdata/copies/standby").withNewState(t)
+	first, other := withRoot, withRoot
+	first.sharing.Roots, other.sharing.Roots = nil, nil
+	other.options.Binary = buildCopies(t, "testdata/copies/standby", "-gcflags=-N").options.Binary
+
+	active, _ := first.startWithRole(t)
+	early, _ := other.startWithRole(t)
+	successor, _ := withRoot.startWithRole(t)
+	early.dial(t).expect(t, "add", "1")
+
+	// The successor adds its root to the state, which a standby and a new copy both lack. After a kill, the hub would
+	// prefer the other build.
+	must(t, active.process.Signal(syscall.SIGTERM))
+	testkit.Receive(t, "the exit of the active copy", active.exit)
+	successor.dial(t).expect(t, "add", "1")
+	for _, refused := range []*runningCopy{early, other.spawn(t)} {
+		refused.awaitExit(t, protocol.ExitRefused)
+		refused.stderr.await(t, "main.count")
+	}
 }
 
 func TestStandby_TheWatchdogEndsACopyThatHangs(t *testing.T) {

@@ -63,7 +63,7 @@ func TestMain(m *testing.M) {
 		"TestFiles_AreHomes", "TestSurvival_Effects", "TestCopies_WhatSplitsASection", "TestCopies_Examples",
 		"TestSurvival_AJoinerGetsWorkers", "TestLazy_RefusalEndsTheProgram", "TestAdvice_Programs", "TestSurvival_CheckAgreesOnRelatives",
 		"TestAdvice_ForTheGoCommand", "TestRestart", "TestRegistries_FirstUseInAMember", "TestCopies_MessagesStayOutOfFiles",
-		"TestCgo_RunsAtHome", "TestCgo_Copies",
+		"TestCgo_RunsAtHome", "TestCgo_Copies", "TestHandover", "TestHandover_Wall", "TestStandby_EndsWhenItsBuildCouldNotTakeOver",
 	)
 	flag.Parse()
 	if err := selectRelease(*release); err != nil {

@@ -38,14 +38,15 @@ type candidacy struct {
 type Roles struct {
 	Active   uint32 // the number of the active copy, or 0
 	Label    string // of that copy
-	Phase    protocol.Phase
-	Standbys int // the copies that could take over now
+	Standbys int    // the copies that could take over now
+
+	TakesOver, Drains bool // the active copy does not serve yet, or any more
 }
 
 // Roles returns who serves a run of copies.
 func (m *Machine) Roles() (roles Roles) {
 	if p := m.find(m.active); p != nil {
-		roles = Roles{Active: p.number, Label: p.Label, Phase: p.phase}
+		roles = Roles{Active: p.number, Label: p.Label, TakesOver: p.phase < protocol.Serves, Drains: p.phase == protocol.Drains}
 	}
 	for _, p := range m.processes {
 		if m.standsBy(p) {

@@ -3,7 +3,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -22,9 +21,13 @@ var count struct {
 
 func main() {
 	// A program may look for a free port, and bind it again at once.
-	probe := listen(cmp.Or(os.Getenv("ADDRESS"), "127.0.0.1:0"))
-	probe.Close()
-	public := listen(probe.Addr().String())
+	address := os.Getenv("ADDRESS")
+	if address == "" {
+		probe := listen("127.0.0.1:0")
+		address = probe.Addr().String()
+		probe.Close()
+	}
+	public := listen(address)
 	fmt.Println(public.Addr())
 
 	go func() {
