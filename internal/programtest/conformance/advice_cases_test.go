@@ -256,6 +256,14 @@ func casesOfMessages() []adviceCase {
 			follow: "if no other copy uses", chosen: "own: main.launchRecord.arguments; dropped: main.launchRecord.arguments",
 			after: "refused drop; b note x -> a; b note y -> b; c note y -> b",
 		},
+		{
+			scene: "changedtable", settings: "roots: main.plansMu main.plans", before: "a subscribe -> ok; a count -> 1",
+			says: "which has changed in this copy alone", follow: "to roots", after: "a subscribe -> ok; a count -> 1; b count -> 2",
+		},
+		{
+			scene: "salted", settings: "roots: main.signer; settings: main.signer", before: "a show -> a; b show -> b",
+			says: "for the one that it has generated", follow: "if none is", after: "b show -> b",
+		},
 		{scene: "misspelt", settings: "roots: main.signaturs", says: "matches nothing", follow: "the nearest names", after: countsTogether},
 		{scene: "ambiguous", settings: "roots: store.Hits", says: "may mean", follow: "write one of these", after: countsTogether},
 	}

@@ -144,7 +144,7 @@ func testReplacedSettings(t *testing.T, s copiedServer) {
 	}
 
 	// Both pieces of advice work.
-	for _, advice := range []string{"list main.settings.secret in shared:", "list main.settings.secret in own: and in dropped:", "a rollback uses it again"} {
+	for _, advice := range []string{"list main.settings.secret in shared:", "list main.settings.secret in settings:"} {
 		if !strings.Contains(said, advice) {
 			t.Errorf("the copy does not say %q:\n%s", advice, said)
 		}
@@ -152,11 +152,14 @@ func testReplacedSettings(t *testing.T, s copiedServer) {
 	for i := range want {
 		want[i] = "main.settings." + want[i]
 	}
-	s.sharing.Own, s.sharing.Dropped, s.sharing.Shared = want[:5], want[:5], append(want[5:], "main.login.phrase")
+	s.sharing.Shared = append(want, "main.login.phrase")
+	s.start(t, "two").expectNoWarnings(t)
+
+	s.sharing.Settings, s.sharing.Shared = s.sharing.Shared, nil
 	advised := s.start(t, "two")
 	advised.expect(t, "banner", "two")
 	advised.expect(t, "sell", "7")
-	advised.expectNoWarnings(t)
+	expectNamedSettings(t, advised.warnings(t), []string{"database"}) // it has a random part, and so stays shared
 }
 
 func testReloadedSettings(t *testing.T, s copiedServer) {
@@ -176,14 +179,15 @@ func testReloadedSettings(t *testing.T, s copiedServer) {
 	changed.expect(t, "reloaded", "two")
 	said := changed.warnings(t)
 	expectNamedSettings(t, said, []string{"main.login.phrase"})
-	if !strings.Contains(said, "list main.server.reloaded in own: and in dropped:") {
+	if !strings.Contains(said, "list main.server.reloaded in settings:") {
 		t.Errorf("the advice is not for the pointer that the server assigns:\n%s", said)
 	}
 
-	s.sharing.Own, s.sharing.Dropped = []string{"main.server.reloaded"}, []string{"main.server.reloaded"}
+	s.sharing.Settings = []string{"main.server.reloaded"}
 	advised := s.start(t, "three")
 	advised.expect(t, "reloaded", "three")
-	advised.expectNoWarnings(t)
+	expectNamedSettings(t, advised.warnings(t), nil)
+	changed.expect(t, "reloaded", "two")
 }
 
 // In the kept state, one copy of version 0.3.0 has got "fill", "book 01" and "sell", and the next one "book 02".

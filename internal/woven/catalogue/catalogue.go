@@ -69,6 +69,10 @@ type Definition struct {
 	Key, Elem string // Elem of a function is its signature
 	Foreign   bool   // another module than the program's declares it
 	Fields    []Field
+
+	// IsCut is set for a struct of the standard library that the build makes usable without the fields that it does not
+	// share, so that it may lack stored ones. It is not stored.
+	IsCut bool
 }
 
 // A Field is a field of a struct that has a name and a size.

@@ -14,6 +14,7 @@ const (
 	OfConstants Topic = "constants " // a type, a space, and a digest of all the constants that some build has of it; none
 	OfLocalZone Topic = "zone "      // a name for the local time zone of a copy that has joined; none
 	OfMethods   Topic = "methods "   // an interface of generic code, " of " and a type in it; the interface that it stands for
+	OfLateField Topic = "late "      // a field that is stored only in values which copies make after their join; its type
 )
 
 // Note returns the fact that has a note.
@@ -23,6 +24,16 @@ func (t Topic) Note(name, value string) Fact { return Fact{Build, string(t) + na
 func (c *Catalogue) Noted(t Topic, name string) (value string, number uint64) {
 	number = c.Number(Build, string(t)+name)
 	return c.FactAt(number).Value, number
+}
+
+// LateFieldNote returns the note that lets values which are made after the join have a field that is otherwise each
+// copy's own.
+func LateFieldNote(owner string, f Field) Fact { return OfLateField.Note(owner+"."+f.Name, f.Type) }
+
+// HasLateField reports whether the catalogue has that note.
+func (c *Catalogue) HasLateField(owner string, f Field) bool {
+	stored, _ := c.Noted(OfLateField, owner+"."+f.Name)
+	return stored != "" && stored == f.Type
 }
 
 // notes returns those whose names have a beginning, without that, in the order of their entries.

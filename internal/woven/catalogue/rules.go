@@ -124,14 +124,14 @@ func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reas
 		switch i, name := t.find(f), fieldName(d.Name, f.Name); {
 		case i >= 0 && differs(t.Fields[i].Type, f.Type):
 			reasons = append(reasons, changedType(name, t.Fields[i].Type, f.Type))
-		case i < 0 && f.Type != "":
+		case i < 0 && f.Type != "" && !c.HasLateField(d.Name, f):
 			if hasNewField = true; t.Foreign && d.Foreign && !rules.adds(name) {
 				reasons = append(reasons, name+" is new, and its module may not expect the zero that stored values have there; list it in added: if that is right")
 			}
 		}
 	}
 
-	if isKnown || hasJoined && !hasNewField {
+	if isKnown || hasJoined && !hasNewField || d.IsCut {
 		return reasons
 	}
 	return append(reasons, t.missingFields(d, rules)...)

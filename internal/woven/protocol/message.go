@@ -106,7 +106,8 @@ const (
 	Names
 
 	// Enter asks for the turn to join, which one copy has at a time. The hub answers with an Enter whose Body
-	// has one Root after the other. With Write, the sender ends its turn, as its loss does.
+	// has one Root after the other, and whose Finished has the numbers of all copies; a hub of release 0.3.0 leaves that
+	// empty. With Write, the sender ends its turn, as its loss does. A copy that has joined may take further turns.
 	Enter
 
 	// Lease goes from its launcher to a copy. The hub will not count the copy as lost before the time Count of

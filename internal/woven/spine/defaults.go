@@ -40,6 +40,14 @@ func (t *Type) ReasonAgainstRoot() string {
 	return ""
 }
 
+// IsOwnByType reports whether a value works in one process only, whatever field holds it.
+func (t *Type) IsOwnByType() bool {
+	return t.target().Kind != Interface && t.target().Kind != Any && reasonToOwn(Field{Type: t}) != ""
+}
+
+// IsResource reports whether the type is, or points to, a struct of the standard library that is more than a value.
+func (t *Type) IsResource() bool { return t.target().isResource() }
+
 func (f Field) actual() *Type {
 	if f.Dynamic != nil {
 		return f.Dynamic
@@ -121,9 +129,8 @@ func (t *Type) isStore() bool {
 		t.leadsTo(func(t *Type) bool { return t.Kind == Map || t.Kind == Slice && t.Elem.Name != "uint8" || t.isSyncMap() })
 }
 
-// KeepsState reports whether the type is a lock, or a struct with one among its own fields. Such a part of a struct of
-// settings is no setting, unless it is listed itself.
-func (t *Type) KeepsState() bool {
+// keepsState reports whether the type is a lock, or a struct with one among its own fields.
+func (t *Type) keepsState() bool {
 	for _, f := range t.Fields {
 		if part := f.Type.target(); t.Origin != Library && (part.IsLock() || part.isSyncMap()) {
 			return true

@@ -99,12 +99,13 @@ type Plan struct {
 	rules     Rules
 	first     map[*Type]int // the index in Verdicts for the first field of each struct of the spine
 	data      map[*Type]bool
+	ofRoots   map[*Type]bool
 	ancestors map[*Type]bool // the structs that lead from the root to the present field
 }
 
 // Survey finds the spine of the roots.
 func Survey(roots []Root, rules Rules) *Plan {
-	p := &Plan{rules: rules, data: map[*Type]bool{}, ancestors: map[*Type]bool{}}
+	p := &Plan{rules: rules, data: map[*Type]bool{}, ofRoots: map[*Type]bool{}, ancestors: map[*Type]bool{}}
 
 	// A struct may be met as a field before it is met as an element, so the first pass only finds the data.
 	for range 2 {
@@ -114,6 +115,9 @@ func Survey(roots []Root, rules Rules) *Plan {
 		}
 	}
 
+	for _, root := range roots {
+		p.ofRoots[root.Type.target()] = true
+	}
 	for _, root := range roots {
 		if rules.ListsAsSetting(root.Name) {
 			p.markSettings(root.Type.target())
@@ -141,11 +145,18 @@ func (r Rules) ListsAsSetting(variable string) bool {
 func (p *Plan) markSettings(t *Type) {
 	first, isSpine := p.first[t]
 	for i := 0; isSpine && i < len(t.Fields); i++ {
-		if v, inner := &p.Verdicts[first+i], t.Fields[i].actual().target(); v.Setting == NoSetting && !v.Listed && !inner.KeepsState() {
+		if v, inner := &p.Verdicts[first+i], t.Fields[i].actual().target(); v.Setting == NoSetting && !v.Listed && p.MayBePartOfSetting(inner) {
 			v.makeSetting(PartOfSetting)
 			p.markSettings(inner)
 		}
 	}
+}
+
+// MayBePartOfSetting reports whether a field of a struct of settings is a setting too, by the type of its value. A lock,
+// a struct with one, and the struct of a root are state.
+func (p *Plan) MayBePartOfSetting(t *Type) bool {
+	t = t.target()
+	return !t.keepsState() && (t.Kind != Struct || !p.ofRoots[t])
 }
 
 func (v *Verdict) makeSetting(why Setting) {

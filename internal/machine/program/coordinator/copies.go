@@ -132,5 +132,9 @@ func (m *Machine) endTurn(number uint32) {
 }
 
 func (m *Machine) beginTurn() {
-	m.send(m.find(m.entering[0]), &protocol.Message{Kind: protocol.Enter, Body: m.heap.Roots()})
+	turn := protocol.Message{Kind: protocol.Enter, Body: m.heap.Roots()}
+	for _, p := range m.processes {
+		turn.Finished = append(turn.Finished, uint64(p.number))
+	}
+	m.send(m.find(m.entering[0]), &turn)
 }

@@ -111,6 +111,7 @@ func (a *amendment) define(t *abi.Type) {
 	case d.Kind == catalogue.Func:
 		d.Elem = signatureOf(t.FuncType())
 	case d.Kind == catalogue.Struct:
+		d.IsCut = closedFormOf(t) != nil
 		eachStoredField(t, func(name string, f *abi.StructField, isOwn bool) {
 			d.Fields = append(d.Fields, catalogue.Field{Name: name})
 			if !isOwn {
@@ -262,7 +263,7 @@ func eachStoredField(t *abi.Type, visit func(name string, f *abi.StructField, is
 		}
 
 		name := storedNameOfField(t, i)
-		isOwn := isOwnField(t, i)
+		isOwn := isOwnField(t, i) && !isLateField(t, i)
 		if admission.onlyCompares {
 			isOwn = guessOwnership(t, i, isOwn)
 		}

@@ -36,7 +36,7 @@ func (l *spineListing) refuseFieldsOfC() {
 		for _, f := range s.fields {
 			t, p := unwrap(f.typ, f.address)
 			isPointer := t.Kind() == abi.Pointer || t.Kind() == abi.UnsafePointer || t.Kind() == abi.Slice
-			if isPointer && f.owner != nil && leadsToC(*(*unsafe.Pointer)(p)) {
+			if isPointer && !f.isSetting && !thisCopy.isNameOfRoot(f.name) && leadsToC(*(*unsafe.Pointer)(p)) {
 				fail("the field " + f.name + " has " + pointerToC + ", which only this copy has; list " + f.name + " in own: in distgear.yaml")
 			}
 		}

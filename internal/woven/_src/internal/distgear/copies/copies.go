@@ -24,6 +24,9 @@
 //   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
 //   - replaced_settings.go, digests.go: naming the settings that the state replaces; comparing them
 //   - cgo.go: what belongs to each copy's own C
+//   - settings.go, hidden.go: the fields that follow the deployment; keeping their values from the state
+//   - own_values.go, watched_values.go: naming what each copy has made for itself; noticing that such a value changes
+//   - late_fields.go, closed_forms.go: own fields in values that are made after the join; stored connections and contexts
 //   - startup_values.go: values that differ at each start, and are no settings
 //
 // Agreeing with other builds:

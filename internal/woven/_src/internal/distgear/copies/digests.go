@@ -27,7 +27,13 @@ type digester struct {
 	onlyTexts bool // numbers and times do not count, unless they are part of a key or certificate
 	isOfKey   bool // the value is a key or certificate
 
+	// isExact is for a comparison within this copy. Times count, and what works in one process only does not, since that
+	// changes by itself. meet, unless nil, is told of the memory that the value leads to.
+	isExact bool
+	meet    func(unsafe.Pointer)
+
 	variesByStart bool // a part is random or a reading of the clock, and counts as a constant
+	isDrawn       bool // a part is random
 	isPartial     bool // a part could not be read
 
 	visited map[digestedRange]bool
@@ -110,12 +116,28 @@ func (d *digester) addVarying(path uint64) {
 	d.sum += mixText(path, "varies")
 }
 
+func (d *digester) addDrawn(path uint64) {
+	d.isDrawn = true
+	d.addVarying(path)
+}
+
+// enters reports whether the digester reads the memory at p. No digest of a setting may reach the state.
+func (d *digester) enters(p unsafe.Pointer) bool {
+	if d.meet != nil {
+		d.meet(p)
+	}
+	return d.isExact || !ownSpine.isOfSetting(p)
+}
+
 func (d *digester) addNumber(path uint64, t *abi.Type, p unsafe.Pointer) {
 	var words [2]uint64
 	copy(lite.BytesAt(unsafe.Pointer(&words), t.Size()), lite.BytesAt(p, t.Size()))
 
 	switch kind := t.Kind(); {
-	case startUp.hasDrawnBytes(unsafe.String((*byte)(p), t.Size())), t.Size() == wordSize && startUp.isTimestamp(int64(words[0])):
+	case startUp.hasDrawnBytes(unsafe.String((*byte)(p), t.Size())):
+		d.addDrawn(path)
+		return
+	case t.Size() == wordSize && !d.isExact && startUp.isTimestamp(int64(words[0])):
 		d.addVarying(path)
 		return
 	case abi.Int <= kind && kind <= abi.Int32:
@@ -133,7 +155,7 @@ func (d *digester) addText(path uint64, text string) {
 		return
 	}
 	if startUp.hasDrawnBytes(text) {
-		d.addVarying(path)
+		d.addDrawn(path)
 		return
 	}
 
@@ -145,7 +167,7 @@ func (d *digester) addText(path uint64, text string) {
 			d.sum += path
 			return
 		}
-		d.variesByStart, text = true, after
+		d.variesByStart, d.isDrawn, text = true, true, after
 	}
 }
 
@@ -186,7 +208,7 @@ func (d *digester) visit(r digestedRange) bool {
 
 func (d *digester) addSlice(path uint64, element *abi.Type, start unsafe.Pointer, length uintptr) {
 	d.addWord(mixText(path, "length"), uint64(length))
-	if element.Size() == 0 || length == 0 {
+	if element.Size() == 0 || length == 0 || !d.enters(start) {
 		return
 	}
 
@@ -204,7 +226,7 @@ func (d *digester) addElements(path uint64, element *abi.Type, start unsafe.Poin
 		d.addText(path, bytes)
 	case typeinfo.IsNumberOrBool(element.Kind()) && hasOnlyZeroes(bytes):
 	case typeinfo.IsNumberOrBool(element.Kind()) && startUp.hasDrawnBytes(bytes): // as in a big.Int
-		d.addVarying(path)
+		d.addDrawn(path)
 	default:
 		for i := range count {
 			d.add(mix(path, uint64(i)), element, unsafe.Add(start, i*element.Size()))
@@ -214,7 +236,7 @@ func (d *digester) addElements(path uint64, element *abi.Type, start unsafe.Poin
 
 func (d *digester) addMap(path uint64, t *runtime.DGMapType, m *maps.Map) {
 	m = d.mapAt(m)
-	isNew := m != nil && m.Used() > 0 && d.visit(digestedRange{start: unsafe.Pointer(m)})
+	isNew := m != nil && m.Used() > 0 && d.enters(unsafe.Pointer(m)) && d.visit(digestedRange{start: unsafe.Pointer(m)})
 	if !isNew {
 		return
 	}
@@ -229,7 +251,7 @@ func (d *digester) addMap(path uint64, t *runtime.DGMapType, m *maps.Map) {
 	}
 	entries := make([]entry, 0, m.Used())
 	lite.EachEntry(t, m, func(key, element unsafe.Pointer) {
-		ofKey := digester{isStored: d.isStored} // it follows no pointers
+		ofKey := digester{isStored: d.isStored, isExact: d.isExact} // it follows no pointers
 		ofKey.add(firstPath, t.Key, key)
 		entries = append(entries, entry{mix(path, ofKey.sum), key, element})
 	})
@@ -270,9 +292,12 @@ func (d *digester) addPointer(path uint64, target *abi.Type, p unsafe.Pointer) {
 	case member.IsStandIn(p):
 		d.isPartial = true
 	case ownSpine.byStart[startOfObject(p)] != nil: // its fields are compared one by one
+		if d.isExact {
+			d.addWord(path, uint64(uintptr(p)))
+		}
 	case runtime.DGInImage(p) && image.VariableAt(p) == nil: // the standard library fills its tables when it needs them
 	default:
-		isNew := d.visit(digestedRange{target, p, 0})
+		isNew := d.enters(p) && d.visit(digestedRange{target, p, 0})
 		if isNew {
 			d.pending = append(d.pending, digestedValue{path, target, p})
 		}
@@ -343,7 +368,8 @@ func isKeyOrCertificate(t *abi.Type) bool {
 
 func (d *digester) addStruct(path uint64, t *abi.Type, p unsafe.Pointer) {
 	switch s := structDigestOf(t); {
-	case s.way == asTime:
+	case d.isExact && (s.way == asZone || spineType(t).IsOwnByType()):
+	case s.way == asTime && !d.isExact:
 		d.addTime(path, (*timeWords)(p))
 	case s.way == asZone:
 		content := (*Zone)(p).content()
@@ -354,9 +380,10 @@ func (d *digester) addStruct(path uint64, t *abi.Type, p unsafe.Pointer) {
 	case s.way == asAtomicPointer:
 		fields := t.StructType().Fields
 		d.addPointer(path, fields[0].Typ.Elem().Elem(), *(*unsafe.Pointer)(unsafe.Add(p, fields[len(fields)-1].Offset)))
-	case s.way == asKey && !d.isOfKey:
+	case s.way == asKey && !d.isOfKey && !d.isExact:
 		// All of a generated key follows from its random part.
 		if key := (digester{isStored: d.isStored, isOfKey: true}).digest(t, p); key.variesByStart {
+			d.isDrawn = d.isDrawn || key.isDrawn
 			d.addVarying(path)
 		} else if key.sum != 0 {
 			d.sum, d.isPartial = d.sum+mix(path, key.sum), d.isPartial || key.isPartial

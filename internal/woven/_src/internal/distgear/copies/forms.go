@@ -68,7 +68,7 @@ func formOf(l *layout) *form {
 }
 
 func warnOfLack(field *catalogue.Node) {
-	if !upgradeRules.Drops(field.FullName()) {
+	if !upgradeRules.Drops(field.FullName()) && runtime.DGClosedFormOf(field.Parent.Type.Name) == nil {
 		warnOnce("this build lacks " + field.FullName() + ", which another has added. It stays as it is where this copy changes a struct in place, " +
 			"and is zero in the elements of slices, maps and channels that this copy writes")
 	}
@@ -108,6 +108,9 @@ func (f *form) addFields(p *part) {
 	eachStoredField(p.typ, func(name string, field *abi.StructField, isOwn bool) {
 		for _, node := range p.Fields {
 			if node.Name == name && (node.Type == nil) == isOwn {
+				if !isOwn && names.HasLateField(p.Type.Name, catalogue.Field{Name: name, Type: node.Type.Name}) {
+					storedType(field.Typ) // this build's admission may have preceded the note
+				}
 				f.addPart(node, field.Typ, p, field.Offset)
 			}
 		}

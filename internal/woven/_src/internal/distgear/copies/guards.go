@@ -5,7 +5,6 @@ package copies
 
 import (
 	"internal/abi"
-	"internal/distgear/diff"
 	"internal/distgear/image"
 	"internal/distgear/lite"
 	"internal/distgear/member"
@@ -75,29 +74,12 @@ func (c *copyState) isNameOfRoot(name string) bool {
 	return false
 }
 
-// refuseLostFields is called for new shared memory. If that has a type of the spine, the other copies get it
-// without its own fields, which only their start-up could have filled.
-func (m memory) refuseLostFields() {
-	t := m.layout.typ
-	if t.Kind() != abi.Struct || !isOfSpine(t) || ownSpine.byStart[m.Address()] != nil {
-		return
-	}
-
-	for i, f := range t.StructType().Fields {
-		v := ownership.plan.Verdict(spineType(t), i)
-		if v.Own && !v.Listed && !diff.IsZero(unsafe.Add(m.Address(), f.Offset), min(f.Typ.Size(), diff.ZeroRun)) {
-			fail(image.DescribeCaller() + " stores a new value whose field " + v.Name + " would be zero in all other copies, since it is " +
-				v.Reason + "; if other copies use that field, list " + v.Name + " in shared: in distgear.yaml; if they never do, list " + v.Name + " in own:")
-		}
-	}
-}
-
 // discardSeeds precedes a graft, and marks the locks in the elements of the object's maps and slices. A route or a
 // goroutine that has kept a pointer to one would go on with a value that no other copy has.
 func (s *spineObject) discardSeeds() {
 	for _, f := range s.fields {
 		switch element := f.typ.Elem(); {
-		case f.isNew:
+		case f.isNew, f.isSetting:
 		case f.typ.Kind() == abi.Map && element.Kind() == abi.Pointer:
 			lite.EachEntry((*runtime.DGMapType)(unsafe.Pointer(f.typ)), *(**maps.Map)(f.address), func(_, p unsafe.Pointer) { discardSeed(element, p) })
 		case f.typ.Kind() == abi.Slice && !typeinfo.IsNumberOrBool(element.Kind()):
@@ -128,6 +110,7 @@ func discardSeed(t *abi.Type, p unsafe.Pointer) {
 func judgeNewData(p unsafe.Pointer) {
 	refuseMemoryOfC(p)
 	symbols.warnIfOfVariable(p)
+	watched.warnIfOfSetting(p)
 	if joining.discarded != nil {
 		joining.refuseDiscarded(p)
 	}

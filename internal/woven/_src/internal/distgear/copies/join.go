@@ -61,6 +61,8 @@ func (j *joinState) join() {
 	runtime.DGWithWorldStopped(func() {
 		ownSpine.list()
 		ownSpine.digest()
+		ownValues.fill()
+		watched.begin()
 	})
 	ownSpine.refuseFieldsOfC()
 
@@ -130,12 +132,18 @@ func freeLocks(locks []spineLock) {
 }
 
 // beginTurn handles the hub's Enter.
-func (j *joinState) beginTurn(body []byte) {
-	j.stored = map[string]protocol.Root{}
-	for r := (protocol.Reader{Rest: append([]byte(nil), body...)}); len(r.Rest) > 0; {
+func (j *joinState) beginTurn(m *protocol.Message) {
+	roots := map[string]protocol.Root{}
+	for r := (protocol.Reader{Rest: append([]byte(nil), m.Body...)}); len(r.Rest) > 0; {
 		stored := r.Root()
-		j.stored[stored.Path] = stored
+		roots[stored.Path] = stored
 	}
+
+	if settings.copies = append([]uint64(nil), m.Finished...); settings.wantsTurn {
+		settings.takeLaterTurn(roots)
+		return
+	}
+	j.stored = roots
 	standby.takeOver()
 	runtime.DGUnpark(&j.hasTurn)
 }
@@ -146,6 +154,7 @@ func (j *joinState) fetchRoots() {
 	ownSpine.assignPaths(func(path string) bool { return j.stored[path].Object != 0 })
 	ownSpine.assignPaths(func(string) bool { return true })
 
+	symbols.resolve() // while the spine still leads to this copy's own values
 	j.pairs = map[uint64]*spineObject{}
 	var w protocol.Writer
 	for _, s := range ownSpine.objects {
@@ -186,9 +195,15 @@ func (j *joinState) graftSpine() {
 	refuseState(reasons)
 
 	j.discarded = map[unsafe.Pointer]*abi.Type{}
+	adopted := j.adoptStructsOfSettings()
 	successors := ownSpine.findSuccessors()
 	for _, s := range ownSpine.objects {
 		stored, found := j.stored[s.path]
+		reasons = append(reasons, s.compareSettings(stored.Fields, successors[s])...)
+		if holder := successors[s].holder; s.shared == nil && holder != nil && (holder.isNew || holder.isSetting) {
+			continue // the copy is about to share it
+		}
+
 		s.compareFields(stored.Fields, successors[s])
 		if s.shared != nil {
 			s.discardSeeds()
@@ -196,11 +211,17 @@ func (j *joinState) graftSpine() {
 			s.warnOfNewFields(stored.Fields)
 		}
 	}
+	refuseState(reasons)
+
 	runtime.DGWithWorldStopped(func() {
 		for _, s := range ownSpine.objects {
 			if s.shared != nil {
-				s.shared.Graft(describePrivate(s.start), s.nextNewField)
+				s.shared.Graft(describePrivate(s.start), s.nextKeptField)
 			}
+		}
+		for _, former := range adopted {
+			runtime.DGCopy(former.typ.Elem(), former.target, former.own, 1)
+			ownValues.byTarget[former.target] = former.ownValue
 		}
 	})
 	j.pairs = nil
@@ -225,7 +246,7 @@ func (s *spineObject) matchesStored() bool {
 func (s *spineObject) warnOfNewFields(encoded []byte) {
 	stored := readStoredFields(encoded)
 	for _, f := range s.fields {
-		if stored.lack(f.path) && !diff.IsZero(f.address, min(f.typ.Size(), diff.ZeroRun)) {
+		if !f.isSetting && stored.lack(f.path) && !diff.IsZero(f.address, min(f.typ.Size(), diff.ZeroRun)) {
 			warnOnce(f.name + " does not get its start-up value, because a copy has replaced " + s.name + " since the state began")
 		}
 	}
@@ -267,11 +288,11 @@ func eachBeginning(path string, visit func(string)) {
 	}
 }
 
-// nextNewField returns the range of the first new field from an offset on, or the empty one at the object's end.
-func (s *spineObject) nextNewField(from uintptr) (start, end uintptr) {
+// nextKeptField returns the range of the first new field or setting from an offset on, or the empty one at the object's end.
+func (s *spineObject) nextKeptField(from uintptr) (start, end uintptr) {
 	start, end = s.shared.Size(), s.shared.Size()
 	for _, f := range s.fields {
-		if at := offsetIn(s.shared, f.address); f.isNew && from <= at && at < start {
+		if at := offsetIn(s.shared, f.address); (f.isNew || f.isSetting) && from <= at && at < start {
 			start, end = at, at+f.typ.Size()
 		}
 	}
@@ -298,11 +319,14 @@ func (j *joinState) shareNewParts() {
 		}
 	}
 
+	var r revision
 	for _, s := range ownSpine.objects {
 		if s.shared != nil {
-			s.encodeRecord()
+			s.encodeRecord(&r)
 		}
 	}
+	member.AddConcluding(r.records)
+	r.report()
 }
 
 func (s *spineObject) shareAsNew() {
@@ -314,11 +338,14 @@ func (s *spineObject) shareAsNew() {
 	}
 }
 
-func (s *spineObject) encodeRecord() {
+func (s *spineObject) encodeRecord(r *revision) {
 	stored, known := joining.stored[s.path]
-	fields := protocol.Writer(stored.Fields)
+	fields := r.revise(s, stored.Fields).encode()
 	for i := range s.fields {
 		f := &s.fields[i]
+		if f.isSetting {
+			continue // a digest would help to guess it
+		}
 		if f.isNew {
 			fields.Text(f.path)
 			fields.Uint(f.first)
@@ -329,9 +356,8 @@ func (s *spineObject) encodeRecord() {
 		}
 	}
 
-	if !known || len(fields) > len(stored.Fields) {
-		record := protocol.Writer{protocol.RecordRoot}
-		record.Root(protocol.Root{Path: s.path, Object: s.shared.ID(), IsVariable: s.isVariable, Fields: fields})
-		member.AddConcluding(record)
+	if !known || string(fields) != string(stored.Fields) {
+		r.records.Byte(protocol.RecordRoot)
+		r.records.Root(protocol.Root{Path: s.path, Object: s.shared.ID(), IsVariable: s.isVariable, Fields: fields})
 	}
 }

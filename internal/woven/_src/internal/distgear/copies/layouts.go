@@ -26,6 +26,7 @@ type layout struct {
 	isShape   bool // see isNameOfShape
 
 	isUndecided bool // see wide_objects.go
+	isWhole     bool // see late_fields.go
 
 	// These are filled when they are needed.
 	stored   *catalogue.Type

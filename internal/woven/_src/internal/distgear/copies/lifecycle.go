@@ -92,7 +92,7 @@ func (*server) Handle(m *protocol.Message) {
 	case protocol.Names:
 		handleNames(m)
 	case protocol.Enter:
-		joining.beginTurn(m.Body)
+		joining.beginTurn(m)
 	case protocol.Role:
 		standby.handleRole(m)
 	case protocol.Lease:
@@ -105,6 +105,7 @@ func (*server) Handle(m *protocol.Message) {
 func (*server) Watch(now int64) {
 	clocks.sayIfSet()
 	thisCopy.sayIfOverdue(now)
+	watched.watch(now)
 	standby.watch(now)
 	warming.advance()
 	shutdown.watch(now)
@@ -134,6 +135,7 @@ func (c *copyState) leave() {
 	member.Lock()
 	defer member.Unlock()
 
+	watched.compare()
 	if !runtime.DGHoldsSharedLock() && (c.succeeds || !runtime.DGIsInTurn()) {
 		member.FinishStep()
 	}

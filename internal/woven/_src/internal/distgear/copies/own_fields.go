@@ -178,6 +178,9 @@ func isOwnField(t *abi.Type, field int) bool {
 		return true
 	}
 
+	if form := closedFormOf(t); form != nil {
+		return !isLasting(form, t, field)
+	}
 	if ownership.plan == nil {
 		return typeinfo.LockKindOf(t) != typeinfo.NoLock
 	}
@@ -185,7 +188,7 @@ func isOwnField(t *abi.Type, field int) bool {
 		return !lite.Contains(pointedTo, field)
 	}
 	s := spineType(t)
-	return s.IsLock() || ownership.plan.Verdict(s, field).Own
+	return s.IsLock() || ownership.plan.Verdict(s, field).Unstored
 }
 
 // isOwnInAnyCopy lists the fields that the processes of a run share, and that no state stores.

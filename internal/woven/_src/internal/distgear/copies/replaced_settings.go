@@ -8,7 +8,6 @@ package copies
 
 import (
 	"internal/abi"
-	"internal/distgear/catalogue"
 	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/typeinfo"
@@ -26,6 +25,10 @@ func (l *spineListing) digest() {
 	for _, s := range l.objects {
 		for i := range s.fields {
 			f := &s.fields[i]
+			if f.isSetting {
+				continue
+			}
+
 			own := digester{}.digest(f.typ, f.address)
 			f.first, f.whole, f.variesByStart = shallowDigest(f.typ, f.address), own.sum, own.variesByStart
 			f.isReadable = !own.isPartial
@@ -75,7 +78,7 @@ func (l *spineListing) findSuccessors() map[*spineObject]successor {
 			if next.holder == nil {
 				next.holder = f
 			}
-			if place := s.storedValue(f, outer); place != nil && f.pointsToWholeTarget() {
+			if place := s.storedValue(f, outer); place != nil && !f.isSetting && f.pointsToWholeTarget() {
 				if p := *(*unsafe.Pointer)(place); !member.IsStandIn(p) && l.byStart[startOfObject(p)] == nil {
 					next.address = p
 				}
@@ -119,6 +122,9 @@ func (s *spineObject) compareFields(encoded []byte, next successor) {
 	stored := readStoredFields(encoded)
 	for i := range s.fields {
 		f := &s.fields[i]
+		if f.isSetting {
+			continue
+		}
 		f.isNew = s.shared != nil && stored.lack(f.path)
 
 		first, known := stored.digests[f.path]
@@ -193,24 +199,14 @@ func (f *spineField) warnOfReplacement(holder *spineField) {
 		return
 	}
 
-	// An own field of a successor would be zero in all other copies.
+	// A field of a successor is data, and only the pointer to that can follow the deployment.
 	if holder == nil {
 		holder = f
 	}
-	remedy := "list " + holder.name + " in own: and in dropped:"
-	switch asListed := (catalogue.Rules{Dropped: []string{holder.name}, Renamed: upgradeRules.Renamed}); {
-	case holder.owner == nil:
-		remedy = "take " + holder.name + " out of roots:, and list " + holder.name + " in dropped:"
-	case !asListed.Drops(holder.storedName()):
-		remedy = "list " + holder.name + " in own:, and list " + holder.storedName() + " in dropped:"
+	remedy := "If each copy is to keep its value, list " + holder.name + " in settings:."
+	if f.isGenerated {
+		remedy = "It stays shared although it is in settings, because this copy has generated a part of it."
 	}
 	warnOnce(f.name + " starts with another value than in the first copy, and the stored one replaces it.\n" +
-		"\tIf that is right, list " + f.name + " in shared: in distgear.yaml.\n" +
-		"\tIf each copy is to keep its value, " + remedy + ". The old value stays readable in the state, and a rollback uses it again.")
-}
-
-// storedName returns the name of a struct's field as the catalogue has it.
-func (f *spineField) storedName() string {
-	owner, _, _ := stringslite.Cut(storedName(f.owner), "[")
-	return owner + "." + storedNameOfField(f.owner, f.index)
+		"\tIf that is right, list " + f.name + " in shared: in distgear.yaml.\n\t" + remedy)
 }

@@ -25,19 +25,24 @@ type spineObject struct {
 	isVariable bool
 	needsLock  bool // a change without a shared lock ends the copy
 	fields     []spineField
+	ownFields  []spineField // those that the stored types lack
+	hidden     hiddenParts
+	isInWhole  bool           // earlier builds take it for a part of a value that the state keeps: see mayGiveUp
 	shared     *member.Object // nil until the join, and after it if the state has something else in its place
 }
 
-// A spineField is a shared field of a spineObject, or the whole of one that is no struct of the spine.
+// A spineField is a field of a spineObject, or the whole of one that is no struct of the spine.
 type spineField struct {
 	path, name string // the path begins at the object
+	expression string // it begins at a root: see own_values.go
 	address    unsafe.Pointer
 	target     *spineObject // what it points to, or nil
 	typ        *abi.Type
-	owner      *abi.Type // the struct whose field has the name, or nil if a root has it
-	index      int       // of that field
-	isListed   bool      // the user has said that it is shared
-	isNew      bool      // the state has no value for it
+	isListed   bool // the user has said that it is shared, or own
+	isNew      bool // the state has no value for it
+
+	// At most one of these is set, for a field that follows the deployment: see settings.go.
+	isSetting, isGenerated bool
 
 	// Digests of its value at this copy's start: see replaced_settings.go.
 	first, whole  uint64
@@ -46,6 +51,8 @@ type spineField struct {
 	variesByStart bool
 	adoptsDigest  bool // the state lacks the whole digest, and gets this copy's
 }
+
+func (f *spineField) place() place { return place{f.expression, f.typ, f.address} }
 
 type spineLock struct {
 	name    string
@@ -65,12 +72,43 @@ type spineListing struct {
 	byStart map[unsafe.Pointer]*spineObject
 	locks   []spineLock
 	visited map[typedAddress]bool
+
+	// ofSettings has the structs that settings point to, and without a type their other references. Any other field that
+	// leads there means the setting too.
+	ofSettings map[typedAddress]bool
 }
 
 var ownSpine spineListing
 
 // list begins anew. The world is stopped.
 func (l *spineListing) list() {
+	// Another field may lead to a struct of settings before the listed one does.
+	l.ofSettings = map[typedAddress]bool{}
+	for known := -1; known < len(l.ofSettings); {
+		known = len(l.ofSettings)
+		l.listOnce()
+	}
+}
+
+func (l *spineListing) hasPath(path string) bool {
+	for _, s := range l.objects {
+		if s.path == path {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *spineListing) isVariable(p unsafe.Pointer) bool {
+	s := l.byStart[startOfObject(p)]
+	return s != nil && s.isVariable
+}
+
+func (l *spineListing) isOfSetting(p unsafe.Pointer) bool {
+	return l.ofSettings[typedAddress{nil, uintptr(p)}]
+}
+
+func (l *spineListing) listOnce() {
 	l.objects, l.locks = nil, nil
 	l.byStart, l.visited = map[unsafe.Pointer]*spineObject{}, map[typedAddress]bool{}
 
@@ -86,7 +124,10 @@ func (l *spineListing) list() {
 	}
 	for _, r := range thisCopy.roots {
 		isListed := lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvShared)), r.source)
-		l.byStart[r.address].addValue(spineField{name: r.source, address: r.address, typ: r.typ, isListed: isListed})
+		l.byStart[r.address].addValue(spineField{
+			name: r.source, expression: r.storedName(), address: r.address, typ: r.typ,
+			isListed: isListed, isSetting: !isListed && ownership.rules.ListsAsSetting(r.source),
+		})
 	}
 }
 
@@ -115,16 +156,14 @@ func (s *spineObject) addValue(v spineField) {
 		return
 	}
 	ownSpine.visited[key] = true
+	v.isSetting = v.isSetting || ownSpine.ofSettings[key]
 
 	switch {
-	case isOfSpine(t):
-		s.needsLock = true
+	case isOfSpine(t), isStructOfProgram(t) && (v.isSetting || leadsToSetting(t, map[*abi.Type]bool{})):
+		s.needsLock = s.needsLock || isOfSpine(t)
 		for i, f := range t.StructType().Fields {
-			if verdict := ownership.plan.Verdict(spineType(t), i); !verdict.Own && !f.Name.IsBlank() {
-				s.addValue(spineField{
-					path: v.path + "." + storedNameOfField(t, i), name: verdict.Name, owner: t, index: i,
-					address: unsafe.Add(v.address, f.Offset), typ: f.Typ, isListed: verdict.Listed,
-				})
+			if !f.Name.IsBlank() {
+				s.addField(v, i)
 			}
 		}
 
@@ -132,14 +171,40 @@ func (s *spineObject) addValue(v spineField) {
 		for i := range t.Len() {
 			element := v
 			element.path, element.typ = v.path+"["+lite.Decimal(i)+"]", t.Elem()
+			element.expression += element.path[len(v.path):]
 			element.address = unsafe.Add(v.address, uintptr(i)*t.Elem().Size())
 			s.addValue(element)
 		}
 
 	default:
 		eachLockIn(t, v.address, func(lock unsafe.Pointer, kind typeinfo.LockKind) { ownSpine.addLock(v.name, lock, kind) })
+		if v.classify(); v.isSetting {
+			s.hide(v)
+		}
 		v.target = followSpine(v)
 		s.fields = append(s.fields, v)
+	}
+}
+
+// addField adds a field of a struct that lies in the object.
+func (s *spineObject) addField(outer spineField, i int) {
+	verdict, inner := ownership.plan.Verdict(spineType(outer.typ), i), outer.place().field(i)
+	suffix := inner.expression[len(outer.expression):]
+	v := spineField{
+		path: outer.path + suffix, name: verdict.Name, expression: inner.expression,
+		address: inner.address, typ: inner.typ, isListed: verdict.Listed,
+	}
+	if v.name == "" {
+		v.name = outer.name + suffix
+	}
+
+	actual, _ := unwrap(v.typ, v.address)
+	v.isSetting = verdict.Setting == spine.ListedSetting || outer.isSetting && !verdict.Listed && ownership.plan.MayBePartOfSetting(spineType(actual))
+	if !verdict.Unstored {
+		s.addValue(v)
+	} else if v.typ.Size() > 0 {
+		s.ownFields = append(s.ownFields, v)
+		s.hide(v)
 	}
 }
 
@@ -153,6 +218,15 @@ func (l *spineListing) addLock(name string, address unsafe.Pointer, kind typeinf
 // followSpine adds and returns the object that a field points to, if there is one.
 func followSpine(v spineField) *spineObject {
 	t, p := v.typ, v.address
+	if v.isSetting && v.pointsToSettings() {
+		ownSpine.ofSettings[typedAddress{t.Elem(), uintptr(*(*unsafe.Pointer)(p))}] = true
+	} else if reference := valueAt(v.place()).target; v.isSetting || ownSpine.isOfSetting(reference) {
+		if startOfObject(reference) != nil && !ownSpine.isVariable(reference) {
+			ownSpine.ofSettings[typedAddress{nil, uintptr(reference)}] = true
+		}
+		return nil // it stays private, and has a name
+	}
+
 	if typeinfo.QualifiedName(t) == "sync.Cond" {
 		locker := t.StructType().Fields[typeinfo.FieldAt(t, 0)]
 		t = locker.Typ

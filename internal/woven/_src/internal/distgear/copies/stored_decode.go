@@ -6,6 +6,7 @@ import (
 	"internal/abi"
 	"internal/distgear/catalogue"
 	"internal/distgear/diff"
+	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"runtime"
@@ -20,10 +21,11 @@ type restorer struct {
 	size     uintptr
 	shared   bool // it writes the twins too
 	isObject bool // and no value, such as a map's element
+	hidden   hiddenParts
 }
 
 func (m memory) restorer(shared bool) *restorer {
-	return &restorer{formOf(m.layout), m.elements, m.Address(), m.Size(), shared, true}
+	return &restorer{formOf(m.layout), m.elements, m.Address(), m.Size(), shared, true, hiddenPartsOf(m.Object)}
 }
 
 // restoreValue fills zeroed memory that no goroutine can see yet, and returns the bytes that follow.
@@ -37,7 +39,7 @@ func restoreValue(encoded []byte, l *layout, p unsafe.Pointer) (rest []byte) {
 		skipChanges(&r)
 	} else {
 		f := formOf(l)
-		(&restorer{f, uint64(l.size / f.top.size), p, l.size, false, false}).apply(&r)
+		(&restorer{f, uint64(l.size / f.top.size), p, l.size, false, false, nil}).apply(&r)
 	}
 	return r.Rest
 }
@@ -58,7 +60,7 @@ func (d *restorer) locate(place uint64) (_ *part, p unsafe.Pointer, rest uint64)
 	rest = (node.Len-value%node.Len)*node.Size - within
 	if leaf := d.form.parts[node.Index]; leaf != nil {
 		// A variable has no room for the spare elements that its value had on the heap of another copy.
-		if offset := leaf.offsetOf(value) + uintptr(within); offset < d.size {
+		if offset := leaf.offsetOf(value) + uintptr(within); offset < d.size && !d.hidden.contain(offset) {
 			return leaf, unsafe.Add(d.start, offset), rest
 		}
 	}
@@ -67,6 +69,7 @@ func (d *restorer) locate(place uint64) (_ *part, p unsafe.Pointer, rest uint64)
 
 func (d *restorer) apply(r *protocol.Reader) {
 	var c protocol.Change
+	var named []namedSlice
 	for value := *r; r.Change(&c); value = *r {
 		if place, isWide := catalogue.PlaceOfWide(c.Offset); isWide {
 			d.applyApart(place, c.Bytes)
@@ -91,14 +94,42 @@ func (d *restorer) apply(r *protocol.Reader) {
 			diff.StoreLeaf(p, restoreInterface(&value, leaf.typ), d.shared)
 			d.restoreZoneInInterface(p, leaf.typ)
 		case c.Code == protocol.ChangePointer:
-			diff.StoreLeaf(p, readStoredPointer(&value).resolve(leaf.pointee(), leaf.kind == catalogue.Func), d.shared)
+			stored := readStoredPointer(&value)
+			diff.StoreLeaf(p, stored.resolve(leaf.pointee(), leaf.kind == catalogue.Func), d.shared)
 			d.restoreZone(p, leaf.target)
+			if leaf.kind == catalogue.Slice {
+				named = noteSlice(named, p, stored)
+			}
 		case c.Code == protocol.ChangeString:
 			diff.StoreLeaf(p, stringHeader{readStoredPointer(&value).resolve(pointee{}, false), uintptr(value.Uint())}, d.shared)
 		default:
 			member.DecodeLeaf(&value, c.Code, p, d.shared)
 		}
 	}
+
+	for _, s := range named {
+		diff.StoreLeaf(unsafe.Add(s.header, wordSize), [2]int{s.length, s.length}, d.shared)
+	}
+}
+
+// A namedSlice means a slice of this copy's own, whose length replaces the stored one.
+type namedSlice struct {
+	header unsafe.Pointer
+	length int
+}
+
+// noteSlice follows the pointer of a slice. One record may have several for the same slice.
+func noteSlice(named []namedSlice, header unsafe.Pointer, s storedPointer) []namedSlice {
+	named = lite.Filter(named, func(n namedSlice) bool { return n.header != header })
+	if s.to != protocol.ToOwn {
+		return named
+	}
+
+	// A slice of an array in a variable has an address, and keeps its length.
+	if v, isOwn := ownValues.byNumber[s.number]; isOwn && (v.target == nil || v.typ.Kind() == abi.Slice) {
+		named = append(named, namedSlice{header, v.length})
+	}
+	return named
 }
 
 // numbers applies a run of bytes, which may cover several fields.
@@ -158,6 +189,9 @@ func (s storedPointer) resolve(to pointee, isFunction bool) unsafe.Pointer {
 	case protocol.ToOwn:
 		symbols.resolve()
 		start = symbols.targets[s.number]
+		if _, isOwn := ownValues.byNumber[s.number]; isOwn && start == nil {
+			return nil // as in this copy's own field
+		}
 	case protocol.ToType:
 		start = unsafe.Pointer(typeByNumber(s.number))
 	default:

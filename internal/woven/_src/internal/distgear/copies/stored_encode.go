@@ -26,9 +26,12 @@ type storer struct {
 	object *member.Object
 	twin   unsafe.Pointer
 
-	// For content: the one layer to encode, and the place of storedRun.
-	layer int
-	runAt uint64
+	// For content: the one layer to encode, the place of storedRun, and what stays zero.
+	layer  int
+	runAt  uint64
+	hidden hiddenParts
+
+	writesZeroes bool // content is to replace a stored value: see settings.go
 
 	apart int // counts the numbers that storeApart has written as facts
 }
@@ -37,8 +40,8 @@ type storer struct {
 var storedRun []byte
 
 // storeContent writes the leaves that begin in a range of an object or a value. p holds that from low on.
-func storeContent(w *protocol.Writer, l *layout, id, elements uint64, p unsafe.Pointer, low, high uintptr) {
-	s := storer{w: w, form: formOf(l), id: id, elements: elements, low: low, high: high, source: p}
+func storeContent(w *protocol.Writer, l *layout, id, elements uint64, p unsafe.Pointer, low, high uintptr, hidden hiddenParts) {
+	s := storer{w: w, form: formOf(l), id: id, elements: elements, low: low, high: high, source: p, hidden: hidden}
 
 	// The layers lie far apart, and the hub would open another block for each element.
 	for s.layer = range s.form.Layers {
@@ -54,7 +57,7 @@ func storeValue(w *protocol.Writer, l *layout, p unsafe.Pointer) {
 	} else {
 		f := formOf(l) // the catalogue gets the type even if that has no size
 		if l.size > 0 {
-			storeContent(w, l, 0, uint64(l.size/f.top.size), p, 0, l.size)
+			storeContent(w, l, 0, uint64(l.size/f.top.size), p, 0, l.size, nil)
 		}
 	}
 	w.Byte(protocol.ChangeEnd)
@@ -75,6 +78,13 @@ func (s *storer) walk(p *part, start uintptr, first, count uint64, mayMove bool)
 	if low >= high || p.kind != catalogue.Struct && (p.Size == 0 || s.object == nil && p.Layer != s.layer) {
 		return
 	}
+	if p.kind < catalogue.Counter && s.hidden.contain(low) {
+		return
+	}
+	if s.writesZeroes && p.kind.IsNumber() {
+		s.zeroNumbers(p, low, high, first+uint64((low-start)/p.size))
+		return
+	}
 	if p.isWider {
 		s.widenedNumbers(p, low, high, first+uint64((low-start)/p.size))
 		return
@@ -86,7 +96,7 @@ func (s *storer) walk(p *part, start uintptr, first, count uint64, mayMove bool)
 
 	for i := (low - start) / p.size; start+i*p.size < high; i++ {
 		at, value, before := start+i*p.size, first+uint64(i), len(*s.w)+s.apart
-		if p.kind != catalogue.Struct {
+		if p.kind != catalogue.Struct && !s.hidden.contain(at) {
 			s.leaf(p, at, uintptr(p.Place(s.elements, value)))
 		}
 		for _, field := range p.fields {
@@ -146,7 +156,7 @@ func (s *storer) leaf(p *part, offset, place uintptr) {
 	default:
 		s.readChanged(p, offset, &now, &before)
 	}
-	if now == before {
+	if now == before && !s.writesZeroes {
 		return
 	}
 
@@ -164,7 +174,11 @@ func (s *storer) leaf(p *part, offset, place uintptr) {
 		diff.BeginChange(w, protocol.ChangeString, place)
 		storeInterface(w, p.typ, [2]unsafe.Pointer{now.pointer(0), now.pointer(1)})
 	case catalogue.Slice:
-		if now[0] != before[0] || now[2] != before[2] {
+		// Whether a slice has a name also depends on its length.
+		if v, isNamed := ownValues.sliceAt(p.typ.Elem(), now.pointer(0), now[1]); isNamed {
+			diff.BeginChange(w, protocol.ChangePointer, place)
+			ownValues.storeValue(w, v)
+		} else if _, wasNamed := ownValues.byTarget[now.pointer(0)]; wasNamed || now[0] != before[0] || now[2] != before[2] || s.writesZeroes {
 			diff.BeginChange(w, protocol.ChangePointer, place)
 			storeSlice(w, p, now.pointer(0), now[2])
 		}

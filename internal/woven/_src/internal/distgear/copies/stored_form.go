@@ -99,29 +99,35 @@ func (*storedForm) DecodeShape(o *member.Object, id uint64, encoded []byte) (isT
 func (*storedForm) EncodeContent(w *protocol.Writer, o *member.Object, block unsafe.Pointer, low, high uintptr) {
 	m := asMemory(o)
 	if low == 0 && !isVariable(o) {
-		m.refuseLostFields()
+		m.keepOwnFields()
 	}
 
-	if m.layout.isStoredAsIs() {
+	if m.layout.isStoredAsIs() && hiddenPartsOf(o) == nil {
 		member.Native.EncodeContent(w, o, block, low, high)
 	} else {
-		storeContent(w, m.layout, o.ID(), m.elements, block, low, high)
+		storeContent(w, m.layout, o.ID(), m.elements, block, low, high, hiddenPartsOf(o))
 	}
 }
 
 func (*storedForm) EncodeChanges(w *protocol.Writer, o *member.Object, twinOfLow unsafe.Pointer, low, high uintptr) {
-	if m := asMemory(o); m.layout.isStoredAsIs() {
-		member.Native.EncodeChanges(w, o, twinOfLow, low, high)
-	} else {
-		m.storeChanges(w, twinOfLow, low, high)
-	}
+	m := asMemory(o)
+	hiddenPartsOf(o).divide(low, high, func(start, end uintptr, isHidden bool) {
+		switch twin := unsafe.Add(twinOfLow, start-low); {
+		case isHidden:
+			updateTwin(twin, unsafe.Add(o.Address(), start), end-start)
+		case m.layout.isStoredAsIs():
+			member.Native.EncodeChanges(w, o, twin, start, end)
+		default:
+			m.storeChanges(w, twin, start, end)
+		}
+	})
 }
 
 func (*storedForm) DecodeChanges(r *protocol.Reader, o *member.Object, shared bool) {
 	switch m, isMemory := memoryOf(o); {
 	case !isMemory:
 		skipChanges(r) // this build lacks its type
-	case m.layout.isStoredAsIs() && !isVariable(o):
+	case m.layout.isStoredAsIs() && !isVariable(o) && hiddenPartsOf(o) == nil:
 		member.Native.DecodeChanges(r, o, shared)
 	default:
 		// A variable may begin within a word, and be smaller than what the other copies have of it.

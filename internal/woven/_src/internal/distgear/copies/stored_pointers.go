@@ -142,7 +142,10 @@ func storeWord(w *protocol.Writer, leaf *part, p unsafe.Pointer) {
 
 // refuseHandle reports a unique.Handle, which equals none that another copy makes.
 func refuseHandle(leaf *part) {
-	if typeinfo.QualifiedName(leaf.target) != "net/netip.addrDetail" {
+	if isAddress := typeinfo.QualifiedName(leaf.target) == "net/netip.addrDetail"; !isAddress && runtime.DGHasOneActive {
+		warnOnce("this copy stores a " + leaf.Parent.Type.Name + ", which equals none that its successor makes; store its value")
+		return
+	} else if !isAddress {
 		fail(image.DescribeCaller() + " stores a " + leaf.Parent.Type.Name + ", which is unique in one copy only; store its value")
 	}
 
@@ -177,6 +180,9 @@ func storePointerTo(w *protocol.Writer, p unsafe.Pointer, to pointee) {
 		if isStored {
 			return
 		}
+	}
+	if o == nil && ownValues.store(w, p, target) || o != nil && runtime.DGHasOneActive && p != o.Address() && ownValues.storeWithinOwnField(w, o, p, target) {
+		return
 	}
 	if o == nil {
 		o = shareForPointer(p, to, false)
@@ -249,7 +255,7 @@ func shareForPointer(p unsafe.Pointer, to pointee, isOfSlice bool) *member.Objec
 	case v == nil:
 	case v.HasName():
 		fail(image.DescribeCaller() + " shares a pointer to the variable " + v.Name +
-			", of which each copy has its own; add " + v.Name + " to roots: in distgear.yaml")
+			", of which each copy has its own, and which is no constant; add " + v.Name + " to roots: in distgear.yaml")
 	default:
 		judgeNewData(p)
 		return to.share(p, false)

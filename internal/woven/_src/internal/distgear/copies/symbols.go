@@ -236,6 +236,12 @@ func (s *symbolTable) resolve() {
 	for ; s.resolved < len(names.Facts); s.resolved++ {
 		var target unsafe.Pointer
 		f := names.Facts[s.resolved]
+		number := names.Number(f.Subject, f.Name)
+		if f.Subject == catalogue.Variable && isOwnName(f.Name) {
+			s.targets[number] = ownValues.resolve(f, number)
+			continue
+		}
+
 		switch f.Subject {
 		case catalogue.Variable:
 			target, _ = s.variableByName(f.Name)
@@ -246,7 +252,6 @@ func (s *symbolTable) resolve() {
 			}
 		}
 
-		number := names.Number(f.Subject, f.Name)
 		s.targets[number] = target
 		if s.numbers[target] == 0 {
 			s.numbers[target] = number

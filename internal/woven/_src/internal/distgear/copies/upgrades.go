@@ -223,6 +223,9 @@ func ownValueOf(f catalogue.Fact) (value string, exists bool) {
 			}
 		}
 	case catalogue.Variable:
+		if isOwnName(f.Name) {
+			return ownValues.stateOf(f.Name)
+		}
 		target, found := symbols.variableByName(f.Name)
 		return symbols.typeOfSentinel(target), found
 	case catalogue.Function:

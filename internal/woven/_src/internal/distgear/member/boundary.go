@@ -24,6 +24,9 @@ type Server interface {
 	// Handle acts on a Names, an Enter, a Role, a Lease, or a Sync with a count. The program begins behind the first Names.
 	Handle(m *protocol.Message)
 
+	// NoteDeparture follows the loss of another copy.
+	NoteDeparture()
+
 	// FollowClock takes the latest time that any copy has had.
 	FollowClock(latest int64)
 

@@ -98,6 +98,9 @@ func (d *declarationState) apply(r *protocol.Reader, kind byte) {
 	o.id = id
 	if o.kind == memoryObject {
 		o.address = newMemory(id, o.shape)
+		if o.layout.hasOwnState {
+			form.FillOwnFields(o)
+		}
 	}
 	if o.madeHere() {
 		table.returned[id] = true
@@ -132,6 +135,8 @@ func (nativeForm) DecodeShape(o *Object, _ uint64, encoded []byte) (isTypical bo
 	}
 	return true
 }
+
+func (nativeForm) FillOwnFields(*Object) {}
 
 func newMemory(id uint64, s *shape) unsafe.Pointer {
 	if lazyArrays.from != 0 && s.size >= lazyArrays.from && s.layout.plain {

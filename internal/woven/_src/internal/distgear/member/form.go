@@ -35,6 +35,9 @@ type Form interface {
 	// other object with these bytes would get the same shape.
 	DecodeShape(o *Object, id uint64, encoded []byte) (isTypical bool)
 
+	// FillOwnFields follows the allocation of a memory object whose maker has a state of its own in it.
+	FillOwnFields(o *Object)
+
 	// EncodeContent writes the leaves that begin in a range of new memory. block holds the memory from low on.
 	EncodeContent(w *protocol.Writer, o *Object, block unsafe.Pointer, low, high uintptr)
 

@@ -46,7 +46,7 @@ type layout struct {
 	hasCounter   bool // a DGCounter lies somewhere in it
 	isClosure    bool // its first word is the address of code
 	hasFile      bool // a descriptor lies somewhere in it
-	hasOwnState  bool // a descriptor or a timer does, which a process cannot make again from a copy
+	hasOwnState  bool // a descriptor, a timer or a connection does, which a process cannot make again from a copy
 	isWeakHandle bool // an object of this type is what a weak pointer leads to
 	isOfRuntime  bool // this package declares the type
 	isType       bool // it begins with the description of a type
@@ -154,6 +154,7 @@ func (l *layout) addFields() {
 		case f.Typ.Size() == 0:
 		case form.IsOwnField(l.typ, i):
 			l.plain = false // or the field would be copied with the others
+			l.hasOwnState = l.hasOwnState || runtime.DGIsCopy && runtime.DGClosedFormOf(typeinfo.QualifiedName(l.typ)) != nil
 		default:
 			part := layoutOf(f.Typ)
 			l.addField(f.Offset, part)

@@ -43,6 +43,7 @@ func (r *copyRole) handle(m protocol.Message) {
 		link.endWaitForHub()
 	case m.Kind == protocol.Left:
 		forgetWaitersOf(m.Process)
+		r.server.NoteDeparture()
 	case m.Kind == protocol.End:
 		r.exitAsTold(&m)
 	default:

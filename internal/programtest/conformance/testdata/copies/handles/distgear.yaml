@@ -1,0 +1,2 @@
+active: one
+roots: main.main.srv
