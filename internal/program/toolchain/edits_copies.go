@@ -16,12 +16,13 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("sync", "runtime.DGEndStepOutsideSection()", "Pool.Put")
 
 	// A goroutine blocks here without a channel, a wait group or a condition.
-	atStart("runtime", "dgEndTurn()", "timeSleep", "poll_runtime_pollWait")
+	atStart("runtime", "dgEndTurn()", "timeSleep", "poll_runtime_pollWait", "block")
+	atStart("runtime", "dgNoteSleep()", "timeSleep")
 
 	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
 
 	// A signal to a whole service also comes by way of the launcher. That holds for home too.
-	atStart("runtime", "dgEndIfStandby($1); if dgIsEcho($1, $2) || dgHoldsBack($1) { return }", "sighandler")
+	atStart("runtime", "dgEndIfNotJoined($1); if dgIsEcho($1, $2) || dgHoldsBack($1) { return }", "sighandler")
 
 	// These run within any allocation. Their channel must end no step, and their writes belong to none.
 	atStart("runtime", "defer DGSetInside(getg().dg.inside); DGSetInside(true)", "gcBgMarkStartWorkers", "clearpools")
@@ -50,10 +51,11 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	// A copy that drains must know its clients, their requests, and the goroutines that learn of its signal.
 	atStart("net", "$0.dgBeforeClose()", "netFD.Close")
 	atStart("net", "if $0.dgBeforeRead() { defer runtime.DGEndReadingClient() }", "netFD.Read")
-	atStart("net/http", "dgBeginHandler(); defer dgEndHandler()", "serverHandler.ServeHTTP")
+	atStart("net/http", "dgBeginHandler($2); defer dgEndHandler()", "serverHandler.ServeHTTP")
 	atStart("net/http", "dgEndHandler()", "response.Hijack")
 	atStart("net/http", "$0.dgBeforeFlush()", "response.FlushError")
 	atStart("net/http", "if dgIsDraining() { return false }", "Server.doKeepAlives")
+	atStart("context", "$0.dgBeforeCancel()", "cancelCtx.cancel")
 	atStart("os/signal", "dgBeginSignal($1)", "process")
 	return edits
 }

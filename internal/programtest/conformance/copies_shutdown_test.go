@@ -21,7 +21,7 @@ func TestOwnShutdown(t *testing.T) {
 	server := buildCopies(t, "testdata/copies/shutdown")
 	server.options.Modes = []string{protocol.ModeVerify}
 
-	for i, way := range []string{"signal", "context", "listener", "value", "group"} {
+	for i, way := range []string{"signal", "context", "listener", "value", "group", "flag", "quit", "poll", "timer", "condition"} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
 			s := server.withNewState(t)
@@ -33,6 +33,7 @@ func TestOwnShutdown(t *testing.T) {
 	}
 	for name, test := range map[string]func(*testing.T, copiedServer){
 		"unhandled": workIsFinishedWithoutAHandler,
+		"queue":     aDrainingCopyLeavesTheQueueToOthers,
 		"grace":     aCopyEndsAfterItsGrace,
 		"shared":    aSharedShutdownIsStored,
 	} {
@@ -69,7 +70,11 @@ func shutdownLeavesTheStateAlone(t *testing.T, s copiedServer, way string) {
 	for _, command := range []string{"join ann", "job", "job", "spawn", "order"} {
 		c.expect(t, command, "ok")
 	}
-	must(t, c.process.Signal(syscall.SIGTERM))
+	signal := syscall.SIGTERM
+	if way == "quit" {
+		signal = syscall.SIGQUIT
+	}
+	must(t, c.process.Signal(signal))
 	flush := accept()
 	if got := flush.answer(); got != "2000 0" {
 		t.Errorf("the database has got %q, want all sessions", got)
@@ -114,6 +119,22 @@ func workIsFinishedWithoutAHandler(t *testing.T, s copiedServer) {
 	}
 	c.awaitExit(t, 128+int(syscall.SIGTERM))
 	s.start(t, "never", "").expect(t, "read", "sessions 0, clients 0, done 2, closed false")
+}
+
+func aDrainingCopyLeavesTheQueueToOthers(t *testing.T, s copiedServer) {
+	c := s.start(t, "never", "")
+	c.expect(t, "janitor", "ok")
+	for range 10 {
+		c.expect(t, "order", "ok")
+	}
+	must(t, c.process.Signal(syscall.SIGTERM))
+	c.awaitExit(t, 128+int(syscall.SIGTERM))
+	if text := c.stderr.String(); strings.Contains(text, "stops waiting") {
+		t.Errorf("the copy has waited for its janitor: %s", text)
+	}
+
+	next := s.start(t, "never", "")
+	testkit.Eventually(t, "all orders", func() bool { return strings.Contains(next.ask("read"), "done 10,") })
 }
 
 func aCopyEndsAfterItsGrace(t *testing.T, s copiedServer) {

@@ -21,6 +21,7 @@ func TestActiveCopy(t *testing.T) {
 		"answers":  answersWaitForTheTurn,
 		"queue":    acceptedValuesOutliveTheirWorker,
 		"convoy":   aBlockedTurnHoldsNoAnswer,
+		"overlap":  overlappingTurnsLetCommitsPass,
 		"endless":  anEndlessTurnIsSplit,
 		"messages": aSuccessorReadsWithoutMessages,
 	} {
@@ -73,6 +74,17 @@ func aBlockedTurnHoldsNoAnswer(t *testing.T, s copiedServer) {
 	if text := c.stderr.String(); text != "" {
 		t.Errorf("the copy has said %q", text)
 	}
+}
+
+func overlappingTurnsLetCommitsPass(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "overlap", "ok")
+	c.expect(t, "answered", "ok")
+	c.kill(t)
+	if text := c.stderr.String(); strings.Contains(text, "have waited") {
+		t.Errorf("the copy has said %q", text)
+	}
+	s.start(t).expect(t, "read", "100 0")
 }
 
 func anEndlessTurnIsSplit(t *testing.T, s copiedServer) {

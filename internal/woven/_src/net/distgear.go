@@ -21,6 +21,7 @@ func dgAfterReadingDatagram(err error) {
 	if err == nil {
 		copies.AfterReceivingDatagram()
 	}
+	dgNoteIfClosed(err)
 }
 
 func (fd *netFD) dup() (file *os.File, err error) {

@@ -135,15 +135,24 @@ func (fd *netFD) dgAcceptUnlessDraining() (accepted *netFD, err error) {
 	if runtime.DGIsDraining() && errors.Is(err, syscall.EINVAL) {
 		err = fd.pfd.RawRead(func(uintptr) bool { return false }) // it returns at a deadline, or when the listener is closed
 	}
-	if err == ErrClosed {
-		runtime.DGSetShutsDown(true) // this is how a server's main function often learns of the signal
-	}
+	dgNoteIfClosed(err)
 	return nil, err
+}
+
+// dgNoteIfClosed follows a wait for clients. A closed socket is how a server's main function often learns of the signal.
+func dgNoteIfClosed(err error) {
+	if err == ErrClosed {
+		runtime.DGSetShutsDown(true)
+	}
 }
 
 // dgBeforeRead reports whether a read is one from a client, which runtime.DGEndReadingClient must follow.
 func (fd *netFD) dgBeforeRead() bool {
-	if !runtime.DGOwnsShutdown || fd.isConnected {
+	switch {
+	case !runtime.DGOwnsShutdown:
+		return false
+	case fd.isConnected:
+		runtime.DGNoteInput()
 		return false
 	}
 	runtime.DGBeginReadingClient()

@@ -46,7 +46,7 @@ type DGUpperHalf interface {
 	Unlock()
 	FinishStep()
 	ExposeTurn()
-	EndTaking()
+	BeforeBlocking()
 
 	// AcquireWord returns with the lock held and the word's token in this process.
 	AcquireWord(word unsafe.Pointer, access DGAccess)

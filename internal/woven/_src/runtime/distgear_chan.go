@@ -247,7 +247,7 @@ func closechan(c *hchan) {
 	if c == nil {
 		panic(plainError("close of nil channel"))
 	}
-	if DGShutsDown() {
+	if DGHasLearntOfSignal() {
 		c.dgIsClosedByShutdown = true
 	}
 	if !c.dgIsShared() {

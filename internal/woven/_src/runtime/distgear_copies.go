@@ -71,6 +71,10 @@ func DGJoinAfter() func() {
 
 // dgBeforeChannels precedes an operation on some channels, in a process that takes steps. The sends come first.
 func dgBeforeChannels(cases []scase, sends int, block bool) {
+	if block && len(cases) == 1 && cases[0].c == nil {
+		dgEndTurn() // the goroutine blocks for ever
+	}
+
 	// Receives go first, so that a turn which one of them ends is not exposed for a send.
 	for i := len(cases) - 1; i >= 0; i-- {
 		dgBeforeChannel(cases[i].c, i < sends, block)
@@ -98,7 +102,7 @@ func dgAfterChannels(from *hchan, hasValue bool) {
 }
 
 func dgBeforeChannel(c *hchan, send, block bool) {
-	if step := &getg().dg.step; c == nil || !step.open && !step.turn.hasTaken && !DGAwaitsJoin.Load() {
+	if step := &getg().dg.step; c == nil || !step.open && !step.turn.mustYield && !DGAwaitsJoin.Load() {
 		return
 	}
 

@@ -4,21 +4,24 @@ package runtime
 // back, tells whether goroutines still have work that the copy has accepted, and knows which of them are shutdown code.
 //
 // Shutdown code is the goroutine that delivers the signal, and every goroutine that learns of it: one that shutdown code
-// starts, or that finds a channel or listener which it has closed, a value which it has sent, or a wait group which it
-// has counted down. A worker that receives the rest of a closed queue is none until that is empty.
+// starts, or that finds a channel or socket which it has closed, a value which it has sent, or a wait group or condition
+// which it has released. A worker that receives the rest of a closed queue is none until that is empty.
+//
+// A goroutine may also learn of the signal by a flag, which nothing shows. So if the drain has left no work, every
+// goroutine that has never had any counts as shutdown code too.
 
 import (
 	"internal/runtime/atomic"
 	"internal/stringslite"
+	"unsafe"
 )
 
 // DGOwnsShutdown is set before any package is initialised.
 var DGOwnsShutdown bool
 
-// The phases of a copy's end, in their order. A signal that comes before the copy serves skips to the last.
+// The phases of a copy's end, in their order.
 const (
-	dgStarting = iota
-	dgServing
+	dgServing = iota
 	dgDraining
 	dgSignalled // the program has got the signal
 )
@@ -28,24 +31,35 @@ var dgShutdown struct {
 	signal    atomic.Uint32 // the one that is held back
 	isHurried atomic.Bool   // a second has come
 
+	endsOnQuit atomic.Bool // the program takes SIGQUIT like SIGTERM
+	isDrained  atomic.Bool // the program has got the signal, and no goroutine had work then
+
 	hasClients atomic.Bool
 	clock      atomic.Int64 // nanotime, as of the link's latest turn
 
-	// countedDown has the wait groups that shutdown code has counted down, by a hash of their addresses.
-	countedDown [64]atomic.Uintptr
+	// released has the wait groups and conditions that shutdown code has released, by a hash of their addresses.
+	released [256]atomic.Pointer[dgReleased]
+}
+
+type dgReleased struct {
+	address uintptr // a pointer would keep the wait group off its goroutine's stack
+	next    *dgReleased
 }
 
 // dgWork is a part of g.
 type dgWork struct {
-	// takenAt is when the goroutine last took up work: a request, a value from a channel, or its own start. Only work
-	// behind the first client counts.
+	// takenAt is when the goroutine last took up work: a request, a value from a channel, or its own start. Only what
+	// follows the join counts, and of starts only those behind the first client.
 	takenAt int64
+	sleeps  uint8 // since then, up to two
 
+	hasHadWork    bool // or input from a socket that it has dialled, which may have been work
 	shutsDown     bool
 	awaitsChannel bool // it is in an operation on channels that may block
 	isIdle        bool // that operation waits for more work, and not for a part of the present one
 	readsClient   bool
 	hasRequest    bool // it runs a handler of package net/http, which is to answer soon
+	mayPoll       bool // that request may wait for news without end
 }
 
 // The bits of hchan.dgKind. They are constant.
@@ -54,21 +68,27 @@ const (
 	dgFiresSoon              // it belongs to a timer that was to fire once, within DGLongestWork
 )
 
-// DGLongestWork is how long after its beginning a goroutine's work is no longer expected to end.
-const DGLongestWork = 10e9
+// DGLongestWork is how long after its beginning a goroutine's work is no longer expected to end. dgLongestSleeps is that
+// for one which sleeps again and again, as a janitor does.
+const DGLongestWork, dgLongestSleeps = 10e9, 1.5e9
+
+// DGAsksToEnd reports whether a signal begins the program's shutdown.
+//
+//go:nowritebarrierrec
+func DGAsksToEnd(signal uint32) bool {
+	const sigterm = 15
+	return signal == sigterm || signal == _SIGINT || signal == _SIGQUIT && dgShutdown.endsOnQuit.Load()
+}
+
+// DGEndOnQuit follows the program's request for SIGQUIT and SIGTERM on one channel.
+func DGEndOnQuit() { dgShutdown.endsOnQuit.Store(DGOwnsShutdown) }
 
 // dgHoldsBack runs in the signal handler, and reports whether the signal is dealt with.
 //
 //go:nowritebarrierrec
 func dgHoldsBack(signal uint32) bool {
-	const sigterm = 15
-	if !DGOwnsShutdown || signal != sigterm && signal != _SIGINT {
-		return false
-	}
-
 	s := &dgShutdown
-	s.phase.CompareAndSwap(dgStarting, dgSignalled)
-	if s.phase.Load() == dgSignalled {
+	if !DGOwnsShutdown || !DGAsksToEnd(signal) || s.phase.Load() == dgSignalled {
 		return false
 	}
 	if !s.signal.CompareAndSwap(0, signal) {
@@ -76,9 +96,6 @@ func dgHoldsBack(signal uint32) bool {
 	}
 	return true
 }
-
-// DGBeginServing has signals held back from now on.
-func DGBeginServing() { dgShutdown.phase.CompareAndSwap(dgStarting, dgServing) }
 
 // DGBeginDraining sets the clock for goroutines' work. It reports true once, when a signal is held back.
 func DGBeginDraining(now int64) bool {
@@ -93,8 +110,9 @@ func DGIsDraining() bool { return dgShutdown.signal.Load() != 0 }
 func DGIsHurried() bool { return dgShutdown.isHurried.Load() }
 
 // DGDeliverSignal gives the program the signal that was held back, and returns its number.
-func DGDeliverSignal() int {
+func DGDeliverSignal(isDrained bool) int {
 	signal := dgShutdown.signal.Load()
+	dgShutdown.isDrained.Store(isDrained)
 	dgShutdown.phase.Store(dgSignalled)
 	raiseproc(signal)
 	return int(signal)
@@ -106,9 +124,16 @@ func DGSetShutsDown(shutsDown bool) {
 }
 
 // DGShutsDown reports whether the goroutine is shutdown code.
-func DGShutsDown() bool { return getg().dg.work.shutsDown }
+func DGShutsDown() bool { return getg().dg.work.isOfShutdown() }
 
-// DGNoteClient follows the arrival of a client.
+func (w *dgWork) isOfShutdown() bool {
+	return w.shutsDown || !w.hasHadWork && dgShutdown.isDrained.Load()
+}
+
+// DGHasLearntOfSignal reports whether the goroutine is shutdown code for certain. Only such code makes more of it.
+func DGHasLearntOfSignal() bool { return getg().dg.work.shutsDown }
+
+// DGNoteClient follows the arrival of a client, or the join of a program that cannot have any.
 func DGNoteClient() {
 	if !dgShutdown.hasClients.Load() {
 		dgShutdown.hasClients.Store(true)
@@ -116,8 +141,21 @@ func DGNoteClient() {
 }
 
 func (w *dgWork) take() {
-	if dgShutdown.hasClients.Load() {
-		w.takenAt = dgShutdown.clock.Load()
+	if !DGAwaitsJoin.Load() {
+		w.takenAt, w.sleeps, w.hasHadWork = dgShutdown.clock.Load(), 0, true
+	}
+}
+
+func dgNoteSleep() {
+	if gp := getg(); DGOwnsShutdown && !gp.dg.inside && gp.dg.work.sleeps < 2 {
+		gp.dg.work.sleeps++
+	}
+}
+
+// DGNoteInput precedes a read from a socket that the program has dialled.
+func DGNoteInput() {
+	if !DGAwaitsJoin.Load() && !DGShutsDown() {
+		getg().dg.work.hasHadWork = true
 	}
 }
 
@@ -131,8 +169,11 @@ func DGEndReadingClient() {
 	work.readsClient = false
 }
 
-// DGSetHasRequest says whether the goroutine owes the answer to an HTTP request.
-func DGSetHasRequest(has bool) { getg().dg.work.hasRequest = has }
+// DGSetHasRequest says whether the goroutine owes the answer to an HTTP request, and whether that may only wait for news.
+func DGSetHasRequest(has, mayPoll bool) {
+	work := &getg().dg.work
+	work.hasRequest, work.mayPoll = has, mayPoll
+}
 
 // DGEndWork precedes a wait for further clients.
 func DGEndWork() { getg().dg.work.takenAt = 0 }
@@ -140,7 +181,7 @@ func DGEndWork() { getg().dg.work.takenAt = 0 }
 // dgNoteStart follows the go statement at pc, before the new goroutine can run.
 func dgNoteStart(parent, started *g, pc uintptr) {
 	started.dg.work.shutsDown = parent.dg.work.shutsDown && !parent.dg.inside
-	if !parent.dg.inside && !dgIsOfExchange(pc) {
+	if dgShutdown.hasClients.Load() && !parent.dg.inside && !parent.dg.work.isOfShutdown() && !dgIsOfExchange(pc) {
 		started.dg.work.take()
 	}
 }
@@ -159,7 +200,8 @@ func dgIsOfExchange(pc uintptr) bool {
 
 // dgNoteWait precedes an operation that may block at one of some channels.
 func (gp *g) dgNoteWait(cases []scase, sends int) {
-	awaitsWork, awaitsPart := false, sends > 0
+	// A stage that waits to send needs no waiting for: its receiver has work itself, or will never come.
+	awaitsWork, awaitsPart := false, false
 	for _, receive := range cases[sends:] {
 		switch c := receive.c; {
 		case c == nil || c.elemtype.Size_ == 0:
@@ -178,8 +220,7 @@ func (gp *g) dgNoteReceive(c *hchan, hasValue bool) {
 	case hasValue && c.dgHasValueOfShutdown, !hasValue && c.dgIsClosedByShutdown:
 		work.shutsDown = true
 	case !hasValue, c.dgOfTimer, c.dgKind != 0, c.elemtype.Size_ == 0:
-	case c.dgIsShared() && !DGHasOneActive && DGIsDraining():
-		work.takenAt = 0 // other copies may fill this queue for ever
+	case work.isOfShutdown() && !c.dgIsShared(): // it collects the results of those that it has stopped
 	default:
 		work.take()
 	}
@@ -192,24 +233,55 @@ func (gp *g) dgNoteSend(c *hchan) {
 	}
 }
 
-// markOfShutdown returns the place that has the counter's address once shutdown code has counted it down.
-func (c *DGCounter) markOfShutdown() *atomic.Uintptr {
-	return &dgShutdown.countedDown[uint32(c.address())*0x9e3779b1>>26]
+// dgFindReleased returns the list for the address of a wait group or condition, and reports whether that has it.
+func dgFindReleased(address unsafe.Pointer) (list *atomic.Pointer[dgReleased], found bool) {
+	list = &dgShutdown.released[uint32(uintptr(address))*0x9e3779b1>>24]
+	r := list.Load()
+	for r != nil && r.address != uintptr(address) {
+		r = r.next
+	}
+	return list, r != nil
+}
+
+// dgNoteRelease precedes what may end the waits at a wait group or condition.
+func dgNoteRelease(address unsafe.Pointer) {
+	if !DGHasLearntOfSignal() {
+		return
+	}
+
+	if list, found := dgFindReleased(address); !found {
+		r := &dgReleased{uintptr(address), list.Load()}
+		for !list.CompareAndSwap(r.next, r) {
+			r.next = list.Load()
+		}
+	}
+}
+
+// dgNoteEndOfWait follows such a wait.
+func dgNoteEndOfWait(address unsafe.Pointer) {
+	if !DGOwnsShutdown {
+		return
+	}
+	if _, found := dgFindReleased(address); found {
+		DGSetShutsDown(true)
+	}
 }
 
 // A DGActivity is what the goroutines of a draining copy are doing.
 type DGActivity struct {
-	Requests int // HTTP requests whose handlers are at work
-	Waiting  int // those whose handlers wait for another goroutine, perhaps for long
-	Readers  int // goroutines that read from clients
-	Workers  int // goroutines with work that should end soon
-	Others   int // other goroutines that are not blocked
+	Requests   int // HTTP requests that are going to be answered
+	Waiting    int // those that may be waiting for news
+	Readers    int // goroutines that read from clients
+	Workers    int // goroutines with work that should end soon
+	Earlier    int // those of them that have taken it up before a given time
+	Stragglers int // goroutines that are still at much older work, or were never meant to end
+	Others     int // other goroutines that are not blocked
 
 	StartOfWorker uintptr // the go statement of one with a request or with work
 }
 
 // DGSurveyActivity stops the world for a look at all goroutines but the caller.
-func DGSurveyActivity() (a DGActivity) {
+func DGSurveyActivity(earlierThan int64) (a DGActivity) {
 	self, now := getg(), nanotime()
 	world := stopTheWorld(stwUnknown)
 	forEachGRace(func(gp *g) {
@@ -219,8 +291,10 @@ func DGSurveyActivity() (a DGActivity) {
 		}
 
 		work, isIdle := &gp.dg.work, status == _Gwaiting && gp.dgIsIdle(now)
+		age := now - work.takenAt
+		isOverdue := age > DGLongestWork || work.sleeps == 2 && age > dgLongestSleeps
 		switch {
-		case work.hasRequest && isIdle:
+		case work.mayPoll && (isIdle || work.sleeps == 2 && isOverdue):
 			a.Waiting++
 		case work.hasRequest:
 			a.Requests++
@@ -228,11 +302,15 @@ func DGSurveyActivity() (a DGActivity) {
 		case work.readsClient && status == _Gwaiting:
 			a.Readers++
 		case isIdle:
-		case work.takenAt != 0 && now-work.takenAt < DGLongestWork:
+		case work.takenAt != 0 && !isOverdue:
 			a.Workers++
+			a.Earlier += bool2int(work.takenAt < earlierThan)
 			a.StartOfWorker = gp.gopc
 		case status != _Gsyscall && (status != _Gwaiting || gp.dg.inside || gp.waitreason.isMutexWait()):
 			a.Others++
+			a.Stragglers += bool2int(work.takenAt != 0)
+		case work.takenAt != 0:
+			a.Stragglers++
 		}
 	})
 	startTheWorld(world)

@@ -51,14 +51,18 @@ func dgRunsWhileFrozen(gp *g) bool {
 		(gp == dgStandby.joiner.ptr() || stringslite.HasPrefix(funcname(findfunc(gp.startpc)), "internal/distgear/"))
 }
 
-// dgEndIfStandby runs in the signal handler. The shutdown code of a copy that has not taken over would write its
-// start-up state over files and databases.
+// dgEndIfNotJoined runs in the signal handler. The shutdown code of a copy that has not joined would write its
+// start-up state over files and databases, or join in the midst of its work. Only a standby has completed its start.
 //
 //go:nowritebarrierrec
-func dgEndIfStandby(signal uint32) {
-	const terminate = 15
-	if DGHasOneActive && DGAwaitsJoin.Load() && (signal == terminate || signal == _SIGINT) {
+func dgEndIfNotJoined(signal uint32) {
+	const exitBySignal = 128
+	switch {
+	case !DGAwaitsJoin.Load() || !DGHasOneActive && !DGOwnsShutdown || !DGAsksToEnd(signal):
+	case dgStandby.isFrozen.Load():
 		exit(0)
+	default:
+		exit(exitBySignal + int32(signal))
 	}
 }
 

@@ -164,8 +164,8 @@ func (c *DGCounter) Add(delta int32) (count int32) {
 	}
 
 	// The mark precedes the addition, since a Wait that finds the counter at zero does not sleep.
-	if delta < 0 && DGShutsDown() {
-		c.markOfShutdown().Store(c.address())
+	if delta < 0 {
+		dgNoteRelease(p)
 	}
 
 	// The goroutine is pinned, so a commit that shares the counter now waits for the addition.
@@ -184,8 +184,6 @@ func (c *DGCounter) Add(delta int32) (count int32) {
 	}
 	return count
 }
-
-func (c *DGCounter) address() uintptr { return uintptr(unsafe.Pointer(c)) }
 
 // Wake wakes the goroutines that wait for the counter, unless it is in use again.
 func (c *DGCounter) Wake() {
@@ -211,9 +209,7 @@ func (c *DGCounter) Wait() {
 	if DGIsShared(unsafe.Pointer(c)) {
 		DGUpper.Synchronised(listens)
 	}
-	if DGOwnsShutdown && c.markOfShutdown().Load() == c.address() {
-		DGSetShutsDown(true)
-	}
+	dgNoteEndOfWait(unsafe.Pointer(c))
 }
 
 // DGTickets is the state of a sync.Cond: in its upper half the number of tickets that waiters have
@@ -236,12 +232,14 @@ func (t *DGTickets) Wait(ticket uint32) {
 	for waiting() {
 		dgSleep(unsafe.Pointer(t), dgSleeper{order: ticket}, waitReasonSyncCondWait, waiting)
 	}
+	dgNoteEndOfWait(unsafe.Pointer(t))
 	dgCountMeeting(unsafe.Pointer(t))
 }
 
 // Call calls the next ticket, or all that were drawn.
 func (t *DGTickets) Call(all bool) {
 	p := unsafe.Pointer(t)
+	dgNoteRelease(p)
 	for {
 		old := DGLoad64(p)
 		drawn, called := uint32(old>>32), uint32(old)

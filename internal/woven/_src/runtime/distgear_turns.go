@@ -19,7 +19,8 @@ type dgTurn struct {
 	// neverBlocks makes each release end the step, from a split by DGTurn.Split until the goroutine next blocks.
 	neverBlocks bool
 
-	hasTaken bool // see DGTaker
+	hasTaken  bool // see DGTaker
+	mustYield bool // it has held commits back since it last blocked
 
 	sleepsAt *dgCopyMutex // the mutex for which the goroutine waits, or nil
 }
@@ -42,7 +43,7 @@ func DGIsInTurn() bool { return getg().dgIsInTurn() }
 
 func (gp *g) dgIsInTurn() bool {
 	turn := &gp.dg.step.turn
-	return turn.beganAt != 0 && !turn.neverBlocks && !gp.dg.work.shutsDown
+	return turn.beganAt != 0 && !turn.neverBlocks && !gp.dg.work.isOfShutdown()
 }
 
 // dgExposeTurn precedes a release within a turn.
@@ -62,8 +63,9 @@ func dgEndTurn() {
 		if wasInTurn {
 			dgEndStep()
 		}
-		if turn.hasTaken && dgCanBlock() {
-			DGUpper.EndTaking()
+		if turn.mustYield && dgCanBlock() {
+			turn.mustYield = false
+			DGUpper.BeforeBlocking()
 		}
 	}
 }
@@ -74,8 +76,17 @@ type DGTaker struct{ g *g }
 // DGCurrentTaker returns the calling goroutine.
 func DGCurrentTaker() DGTaker { return DGTaker{getg()} }
 
-// SetHasTaken has the goroutine call EndTaking before it next blocks. It is the caller, or waits in the upper half.
-func (t DGTaker) SetHasTaken(has bool) { t.g.dg.step.turn.hasTaken = has }
+// SetHasTaken says whether commits wait for the goroutine. It is the caller, or waits in the upper half.
+func (t DGTaker) SetHasTaken(has bool) {
+	turn := &t.g.dg.step.turn
+	turn.hasTaken, turn.mustYield = has, turn.mustYield || has
+}
+
+// NeedsOnlyAProcessor reports whether the goroutine waits for neither the kernel nor the program.
+func (t DGTaker) NeedsOnlyAProcessor() bool {
+	status := readgstatus(t.g)
+	return status != _Gsyscall && (status != _Gwaiting || t.g.dg.inside)
+}
 
 // DGHasTaken reports what was last set so for the caller.
 func DGHasTaken() bool { return getg().dg.step.turn.hasTaken }
@@ -92,6 +103,7 @@ type DGTurn struct {
 // DGExposeTurn marks the goroutine's turn as exposed, and returns it.
 func DGExposeTurn() DGTurn {
 	gp := getg()
+	gp.dg.step.turn.mustYield = true
 	atomic.Store(&gp.dg.step.turn.isExposed, 1)
 	if pc := gp.dg.step.turn.beganAt; pc != DGInChangeOfMap {
 		return DGTurn{gp, pc}
@@ -119,8 +131,9 @@ const (
 // Wait returns what the goroutine is doing, and for a mutex the DGGoroutineNumber of its holder, or 0.
 func (t DGTurn) Wait() (wait DGWait, holder uint32) {
 	gp := t.g
+	status := readgstatus(gp) // first, because the reason of an earlier wait stays until the next
 	switch reason := gp.waitreason; {
-	case readgstatus(gp) != _Gwaiting, gp.dg.inside && !gp.dg.work.awaitsChannel:
+	case status != _Gwaiting, gp.dg.inside && !gp.dg.work.awaitsChannel:
 		return DGGoesOn, 0
 	case reason == waitReasonSyncMutexLock, reason == waitReasonSemacquire:
 		if m := gp.dg.step.turn.sleepsAt; m != nil {

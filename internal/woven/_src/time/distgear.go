@@ -52,6 +52,12 @@ func (t *Ticker) dgOwner() uint32 { return member.OwnerIfElsewhere(unsafe.Pointe
 
 // AfterFunc lets a function that has yet to run count like a goroutine of the caller's family.
 func AfterFunc(d Duration, f func()) *Timer {
+	if runtime.DGHasLearntOfSignal() {
+		return AfterFuncNative(d, func() {
+			runtime.DGSetShutsDown(true)
+			f()
+		})
+	}
 	if !member.Tracked() {
 		return AfterFuncNative(d, f)
 	}

@@ -12,14 +12,14 @@ func dgBeginRequest() { member.BeginEffect("used a socket for an HTTP request") 
 func dgEndRequest() { member.EndEffect() }
 
 // dgBeginHandler precedes a handler, whose answer a copy that drains waits for.
-func dgBeginHandler() { runtime.DGSetHasRequest(true) }
+func dgBeginHandler(r *Request) { runtime.DGSetHasRequest(true, r.Method == MethodGet) }
 
 // dgEndHandler follows it, or its taking the connection over.
-func dgEndHandler() { runtime.DGSetHasRequest(false) }
+func dgEndHandler() { runtime.DGSetHasRequest(false, false) }
 
-// dgBeforeFlush takes a stream of events for an answer that never ends.
+// dgBeforeFlush takes a stream of events for an answer that never ends, unless it is that to a call.
 func (w *response) dgBeforeFlush() {
-	if runtime.DGOwnsShutdown && strings.HasPrefix(w.handlerHeader.get("Content-Type"), "text/event-stream") {
+	if runtime.DGOwnsShutdown && w.req.Method == MethodGet && strings.HasPrefix(w.handlerHeader.get("Content-Type"), "text/event-stream") {
 		dgEndHandler()
 	}
 }

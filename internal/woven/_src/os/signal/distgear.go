@@ -6,15 +6,20 @@ import (
 	"internal/distgear/member"
 	"os"
 	"runtime"
+	"slices"
 	"syscall"
 )
 
-func Notify(c chan<- os.Signal, sig ...os.Signal) { member.AtHome(func() { NotifyNative(c, sig...) }) }
-func Stop(c chan<- os.Signal)                     { member.AtHome(func() { StopNative(c) }) }
-func Ignore(sig ...os.Signal)                     { member.AtHome(func() { IgnoreNative(sig...) }) }
-func Reset(sig ...os.Signal)                      { member.AtHome(func() { ResetNative(sig...) }) }
+func Notify(c chan<- os.Signal, sig ...os.Signal) {
+	if slices.Contains(sig, os.Signal(syscall.SIGTERM)) && slices.Contains(sig, os.Signal(syscall.SIGQUIT)) {
+		runtime.DGEndOnQuit()
+	}
+	member.AtHome(func() { NotifyNative(c, sig...) })
+}
+
+func Stop(c chan<- os.Signal) { member.AtHome(func() { StopNative(c) }) }
+func Ignore(sig ...os.Signal) { member.AtHome(func() { IgnoreNative(sig...) }) }
+func Reset(sig ...os.Signal)  { member.AtHome(func() { ResetNative(sig...) }) }
 
 // dgBeginSignal precedes the delivery of a signal to the program's channels, whose receivers may thereby become shutdown code.
-func dgBeginSignal(sig os.Signal) {
-	runtime.DGSetShutsDown(sig == syscall.SIGTERM || sig == syscall.SIGINT)
-}
+func dgBeginSignal(sig os.Signal) { runtime.DGSetShutsDown(runtime.DGAsksToEnd(uint32(signum(sig)))) }

@@ -37,10 +37,11 @@ var (
 	bank     = &accounts{a: 100, audit: []chan int{make(chan int, 1000)}, deposits: []chan int{make(chan int, 10)}}
 	sessions = map[int]*session{}
 
-	turns   = make(chan func())
-	logger  = log.New(struct{ io.Writer }{io.Discard}, "", 0) // package log takes no lock for io.Discard itself
-	metric  atomic.Int64
-	writeMu sync.Mutex
+	turns    = make(chan func())
+	logger   = log.New(struct{ io.Writer }{io.Discard}, "", 0) // package log takes no lock for io.Discard itself
+	metric   atomic.Int64
+	answered atomic.Bool
+	writeMu  sync.Mutex
 )
 
 // releases are what an owner does between two writes without meaning to publish anything.
@@ -66,7 +67,11 @@ func main() {
 		log.Fatal(err)
 	}
 	fmt.Println(listener.Addr())
-	book := sync.OnceFunc(func() { go bookDeposits() })
+	book := sync.OnceFunc(func() {
+		for range 4 {
+			go bookDeposits()
+		}
+	})
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
@@ -138,6 +143,23 @@ func handle(command, argument string, reply chan<- string) {
 				}
 			}
 		}()
+	case "overlap":
+		// Each of the two is in a turn at nearly all times. They end when a client has had an answer meanwhile.
+		for _, n := range []*int{&bank.a, &bank.b} {
+			go func() {
+				for ; !answered.Load(); time.Sleep(time.Microsecond) {
+					*n++
+					logger.Print("overlap")
+					syscall.Nanosleep(&syscall.Timespec{Nsec: 20e6}, nil)
+					*n--
+				}
+			}()
+			time.Sleep(10 * time.Millisecond)
+		}
+		reply <- "ok"
+	case "answered":
+		answered.Store(true)
+		reply <- "ok"
 	case "read":
 		bank.scratch++
 		logger.Print("read")

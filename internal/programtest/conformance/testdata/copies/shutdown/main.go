@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -30,6 +31,7 @@ type server struct {
 var (
 	srv     = &server{sessions: map[int]*int{}, clients: map[string]bool{}, orders: make(chan int, 10)}
 	jobs    = make(chan int, 10)
+	worked  = make(chan int, 10)
 	workers sync.WaitGroup
 )
 
@@ -102,6 +104,21 @@ func awaitSignal(way string, listener net.Listener, accept func()) {
 		parts.Go(func() { <-signals })
 		go accept()
 		parts.Wait()
+	case "flag":
+		var stops atomic.Bool
+		go func() { <-signals; stops.Store(true) }()
+		go accept()
+		for !stops.Load() {
+			time.Sleep(time.Millisecond)
+		}
+	case "quit":
+		signal.Notify(signals, syscall.SIGTERM, syscall.SIGQUIT)
+		go accept()
+		<-signals
+	case "poll", "timer", "condition":
+		go accept()
+		<-worked // a goroutine that has had work is shutdown code only if it is seen to learn of the signal
+		awaitIndirectly(way, signals)
 	case "deaf":
 		accept()
 	default:
@@ -110,9 +127,44 @@ func awaitSignal(way string, listener net.Listener, accept func()) {
 	}
 }
 
+func awaitIndirectly(way string, signals chan os.Signal) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var mu sync.Mutex
+	stopped, stops := sync.NewCond(&mu), false
+	go func() {
+		<-signals
+		if way == "timer" {
+			time.AfterFunc(time.Millisecond, cancel)
+			return
+		}
+		cancel()
+		mu.Lock()
+		stops = true
+		mu.Unlock()
+		stopped.Broadcast()
+	}()
+
+	switch way {
+	case "poll":
+		for ticks := time.Tick(time.Millisecond); ctx.Err() == nil; {
+			<-ticks
+		}
+	case "timer":
+		<-ctx.Done()
+	default:
+		mu.Lock()
+		for !stops {
+			stopped.Wait()
+		}
+		mu.Unlock()
+	}
+}
+
 func shutDown(database string) {
-	close(srv.orders)
-	workers.Wait()
+	// The wait group would tell a goroutine of the signal that has learnt of it in no other way.
+	if close(srv.orders); os.Args[1] == "signal" {
+		workers.Wait()
+	}
 
 	srv.mu.Lock()
 	srv.closed = true
@@ -159,8 +211,15 @@ func serve(conn net.Conn) {
 			}
 		case "job":
 			jobs <- 1
+			worked <- 1
 		case "order":
 			srv.orders <- 1
+		case "janitor":
+			go func() {
+				for {
+					time.Sleep(10 * time.Millisecond)
+				}
+			}()
 		case "spawn":
 			go job()
 		case "read":

@@ -22,18 +22,16 @@ func AtAccept(hasClient bool) {
 	member.Lock()
 	defer member.Unlock()
 	thisCopy.joinIfReady()
-
-	// The start-up goes on behind the first Accept, and its changes would undo those of a client.
-	if !thisCopy.joining && thisCopy.joinPoint != "" && (runtime.DGOwnsShutdown || runtime.DGHasOneActive) {
-		thisCopy.awaitJoin()
-	}
 	if !hasClient || thisCopy.joining {
 		return
 	}
 
-	if thisCopy.joinPoint == "" && runtime.DGSetting(protocol.EnvMustJoin) != "" {
+	switch {
+	case thisCopy.joinPoint == "" && runtime.DGSetting(protocol.EnvMustJoin) != "":
 		thisCopy.joinOrRefuseToServe()
-	} else {
+	case thisCopy.joinPoint != "" && (runtime.DGOwnsShutdown || runtime.DGHasOneActive):
+		thisCopy.awaitJoin() // the rest of the start-up would undo the client's changes
+	default:
 		warnOnce("this copy serves a client before it has joined the others, with a state of its own: " + thisCopy.whyNotJoined())
 	}
 }

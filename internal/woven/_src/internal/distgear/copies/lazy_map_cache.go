@@ -89,8 +89,13 @@ func (c *entryCache) rebuild(entries map[string]*cachedEntry) {
 
 // forget removes the entries that a function chooses, but for those with changes that the hub may lack.
 func (m *lazyMap) forget(chooses func(*cachedEntry) bool) {
-	if m.clearedUntil > queries.answered {
+	if m.clearedUntil > queries.answered || !member.MayCommit() {
 		return
+	}
+
+	// Queries may have passed the entries in the draft.
+	if runtime.DGHasOneActive && !answers.hasRetired {
+		member.CommitMaps()
 	}
 
 	kept := map[string]*cachedEntry{}

@@ -34,7 +34,11 @@ func (q *query) send(kind protocol.Query, keys []byte) {
 	if q.of.shared.isFreed() {
 		fail(lostLazyMap)
 	}
-	member.CommitMaps()
+
+	// A commit would tear the exposed turns. Single keys do without one: the changed ones are cached, see forget.
+	if kind != protocol.QueryKeys || member.MayCommit() {
+		member.CommitMaps()
+	}
 	q.post(kind, keys)
 	member.Flush()
 }

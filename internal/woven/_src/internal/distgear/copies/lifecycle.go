@@ -251,8 +251,10 @@ func (c *copyState) joinOnce() {
 		c.joining = true
 		warnOfEventLoop()
 		joining.join()
-		runtime.DGBeginServing()
 		runtime.DGAwaitsJoin.Store(false)
+		if !c.listens {
+			runtime.DGNoteClient()
+		}
 		standby.serve()
 		for _, done := range c.waiting {
 			runtime.DGUnpark(done)

@@ -32,8 +32,8 @@ var Clients = struct{ StopAccepting, EndInput, HangUp func() }{func() {}, func()
 
 // A shutdownState has the times of a copy's end. All are 0 while it serves.
 type shutdownState struct {
-	drainEndsAt, graceEndsAt int64
-	signal                   int // once the program has got it
+	beganAt, drainEndsAt, graceEndsAt int64
+	signal                            int // once the program has got it
 }
 
 var shutdown shutdownState
@@ -43,7 +43,7 @@ func (s *shutdownState) watch(now int64) {
 	if runtime.DGBeginDraining(now) {
 		// The greater part of the grace is for the program's own shutdown.
 		grace := int64(runtime.DGNumberSetting(protocol.EnvGrace)) * millisecond
-		s.drainEndsAt, s.graceEndsAt = now+grace*2/5, now+max(grace, quietPatience)
+		s.beganAt, s.drainEndsAt, s.graceEndsAt = now, now+grace*2/5, now+max(grace, quietPatience)
 		go s.drain()
 	}
 
@@ -63,7 +63,7 @@ func (s *shutdownState) drain() {
 		if a.Waiting > 0 {
 			return a.Requests + a.Workers, a.Waiting
 		}
-		return a.Requests, 0
+		return a.Requests + a.Earlier, 0 // a call of another protocol may end with its connection
 	})
 
 	Clients.EndInput()
@@ -82,7 +82,7 @@ func (s *shutdownState) drain() {
 	// A program without a handler dies of the signal.
 	answers.awaitConfirmation()
 	s.graceEndsAt = max(s.graceEndsAt, runtime.DGNow()+quietPatience)
-	s.signal = runtime.DGDeliverSignal()
+	s.signal = runtime.DGDeliverSignal(last.Requests+last.Workers+last.Stragglers == 0)
 }
 
 // await returns the activity once count finds no goroutine in it that must be waited for, or the time of the drain is over.
@@ -90,7 +90,7 @@ func (s *shutdownState) drain() {
 func (s *shutdownState) await(count func(*runtime.DGActivity) (must, may int)) runtime.DGActivity {
 	for began := runtime.DGNow(); ; {
 		runtime.DGSleep(drainPoll)
-		activity, now := runtime.DGSurveyActivity(), runtime.DGNow()
+		activity, now := runtime.DGSurveyActivity(s.beganAt), runtime.DGNow()
 		must, may := count(&activity)
 
 		isPatient := now < began+quietPatience
@@ -98,6 +98,12 @@ func (s *shutdownState) await(count func(*runtime.DGActivity) (must, may int)) r
 			return activity
 		}
 	}
+}
+
+// PausesAt reports whether a goroutine must wait before it receives from a channel. The other copies may fill a queue for
+// ever, and a value that this copy took behind its drain could die with it.
+func (*answerGate) PausesAt(channel *member.Object) bool {
+	return !runtime.DGHasOneActive && shutdown.beganAt != 0 && shutdown.signal == 0 && ownSpine.byStart[channel.Address()] != nil
 }
 
 // Retired follows the Retire. The confirmation that it asks for is the last one.

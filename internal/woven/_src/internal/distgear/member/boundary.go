@@ -61,6 +61,9 @@ type Guard interface {
 	// WarnOfLongTurn precedes the split of a turn that has held up the commits for too long.
 	WarnOfLongTurn(place string)
 
+	// PausesAt reports whether a copy that drains is to take nothing from a channel for now.
+	PausesAt(channel *Object) bool
+
 	// Retired follows the Retire, and must have CompleteRetirement called when the hub has that. WarnOfLateChange follows
 	// a later change by a goroutine that is no shutdown code.
 	Retired()

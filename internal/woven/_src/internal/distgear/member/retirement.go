@@ -26,8 +26,12 @@ func (r *retirementState) retire() {
 		return
 	}
 
-	turns = turnBook{}
-	commit()
+	// A draft that depends on an exposed turn is given up, as in a death. No answer has covered it.
+	if MayCommit() {
+		commit()
+	}
+	turns.exposed, turns.takers = nil, nil
+	turns.releaseCommit()
 	send(&protocol.Message{Kind: protocol.Retire})
 	guard.Retired()
 	write()
@@ -102,14 +106,22 @@ func (r *retirementState) discardsStep() bool {
 	return true
 }
 
-// beforeSelect retires the copy if shutdown code may give a value to the others, or take one from them.
+// beforeSelect is for a copy that has been asked to end. It retires the copy if shutdown code may give a value to the
+// others, or take one from them. It may release the lock, while the copy drains.
 func (r *retirementState) beforeSelect(s *selection) {
 	for i, each := range s.cases {
 		c := channelAt(each.Channel)
 		if c == nil || c.capacity == 0 && runtime.DGHasOneActive {
 			continue
 		}
-		if s.isSend(i) || c.buffer.length > 0 && !c.hasEndedHere {
+
+		for s.block && !s.isSend(i) && guard.PausesAt(c.object) {
+			Sleep(10 * millisecond)
+		}
+
+		// A worker that has never had a value is none the less one.
+		takes := c.buffer.length > 0 && !c.hasEndedHere && runtime.DGHasLearntOfSignal()
+		if s.isSend(i) && runtime.DGShutsDown() || takes {
 			r.retire()
 		}
 	}

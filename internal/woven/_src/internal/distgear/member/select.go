@@ -85,7 +85,7 @@ func (s *selection) perform() {
 	if !runtime.DGCheckpoints {
 		releaseStep()
 	}
-	if runtime.DGShutsDown() {
+	if runtime.DGOwnsShutdown && runtime.DGIsDraining() {
 		retirement.beforeSelect(s)
 	}
 	for i := 0; immovables.hasChannelStandIns && i < len(s.cases); i++ {

@@ -46,7 +46,6 @@ func (upperHalf) FinishStep() {
 	lock()
 	finishStep()
 	keepPaceWithHub()
-	turns.yieldToCommit()
 	unlock()
 }
 
@@ -122,7 +121,7 @@ func finishStep() {
 		if sweeps {
 			commitNow()
 		}
-	} else if sweeps || draft.hubKeepsPieces {
+	} else if sweeps && MayCommit() || draft.hubKeepsPieces {
 		commit()
 		write()
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// turnPatience is how long commits wait for a turn that goes on. mutexPatience is how long they wait for one that waits
+	// turnPatience is how long a commit waits for turns that go on. mutexPatience is how long they wait for one that waits
 	// for a mutex while nothing else runs, so that its holder is likely to wait for the commit.
 	turnPatience  = 500 * millisecond
 	mutexPatience = 20 * millisecond
@@ -32,23 +32,25 @@ const (
 	// the whole process has stood still then.
 	turnReview = millisecond
 	mostGap    = 5 * millisecond
-
-	// mostYield is how long a goroutine stands back after its turn, so that the others can end before it begins the next.
-	mostYield = 5 * millisecond
 )
 
 type exposedTurn struct {
 	runtime.DGTurn
-	heldFor, idleFor int64 // how long it has held up a commit; and that while it waited for a mutex, and nothing ran
+	idleFor int64 // how long it has held up a commit while it waited for a mutex, and nothing ran
 }
+
+// A yielder is a goroutine that waits for a commit before it begins its next turn.
+type yielder struct{ goroutine, semaphore uint32 }
 
 // A turnBook has the exposed turns. A turn is in exposed exactly if the runtime has marked it so. heldSince is not 0 only
 // if there is one or a taker, and then a commit is due.
 type turnBook struct {
 	exposed               []*exposedTurn
 	takers                []runtime.DGTaker
+	yielders              []*yielder // empty unless heldSince is set
 	heldSince, reviewedAt int64
 	heldFor               int64 // the sum of the gaps since then
+	computedBefore        int64 // the process's CPU time then
 }
 
 var turns turnBook
@@ -94,11 +96,31 @@ func (b *turnBook) noteTaker(c *channel, taker runtime.DGTaker) {
 	}
 }
 
-// EndTaking precedes the wait of a goroutine that has taken a value.
-func (upperHalf) EndTaking() {
+// BeforeBlocking follows a goroutine's turn, or its work on a value. If others still hold a commit back, it waits for
+// that. Otherwise the turns of several busy goroutines could overlap for ever.
+func (upperHalf) BeforeBlocking() {
 	lock()
+	defer unlock()
+
 	EndTaking()
-	unlock()
+	if turns.heldSince != 0 && !runtime.DGTurnIsExposed() {
+		y := &yielder{goroutine: runtime.DGGoroutineNumber()}
+		turns.yielders = append(turns.yielders, y)
+		park(&y.semaphore)
+	}
+}
+
+// wakeYielders wakes the one with a runtime.DGGoroutineNumber, or with 0 all. It reports whether there was any.
+func (b *turnBook) wakeYielders(goroutine uint32) (hasWoken bool) {
+	b.yielders = lite.Filter(b.yielders, func(y *yielder) bool {
+		if goroutine != 0 && y.goroutine != goroutine {
+			return true
+		}
+		hasWoken = true
+		runtime.DGUnpark(&y.semaphore)
+		return false
+	})
+	return hasWoken
 }
 
 // EndTaking lets commits go on that wait for the calling goroutine to act on a value.
@@ -118,21 +140,10 @@ func (b *turnBook) releaseCommit() {
 	// Even a turn that has undone its changes has counted as one, which some commit must cover.
 	if b.heldSince != 0 {
 		b.heldSince = 0
+		b.wakeYielders(0) // they get the lock behind the commit
 		commitNow()
 	} else {
 		commitWithin(soon)
-	}
-}
-
-// yieldToCommit follows the end of a step, and may release the lock. Without it, the turns of several busy owners could
-// overlap for ever.
-func (b *turnBook) yieldToCommit() {
-	since := b.heldSince
-	if since == 0 || len(b.exposed) == 0 || runtime.DGNow() < since+turnReview {
-		return
-	}
-	for until := runtime.DGNow() + mostYield; b.heldSince == since && runtime.DGNow() < until; {
-		Sleep(50 * microsecond)
 	}
 }
 
@@ -143,12 +154,12 @@ func (b *turnBook) holdsCommit(m moment) bool {
 	}
 	if b.heldSince == 0 {
 		b.heldSince, b.reviewedAt, b.heldFor = m.now, m.now, 0
+		b.computedBefore = runtime.DGProcessorTime()
 	}
 
 	gap := min(m.now-b.reviewedAt, mostGap)
-	if b.reviewedAt, b.heldFor = m.now, b.heldFor+gap; b.heldFor > takingPatience {
-		b.takers = nil
-	}
+	b.reviewedAt, b.heldFor = m.now, b.heldFor+gap
+	b.dropSlowTakers()
 	b.keep(func(t *exposedTurn) bool { return !t.splitIfStuck(gap, m.allIdle) })
 	if MayCommit() {
 		return false
@@ -158,10 +169,25 @@ func (b *turnBook) holdsCommit(m moment) bool {
 	return true
 }
 
+// dropSlowTakers does not blame them for the time that a busy machine keeps the processors from this process.
+func (b *turnBook) dropSlowTakers() {
+	if len(b.takers) == 0 || b.heldFor <= takingPatience {
+		return
+	}
+
+	hasComputed := runtime.DGProcessorTime()-b.computedBefore > takingPatience || b.heldFor > turnPatience/2
+	b.takers = lite.Filter(b.takers, func(t runtime.DGTaker) bool { return !hasComputed && t.NeedsOnlyAProcessor() })
+}
+
 // splitIfStuck moves the changes of a turn so far into the draft if it cannot be expected to end, and reports that.
 func (t *exposedTurn) splitIfStuck(gap int64, isIdle bool) bool {
-	t.heldFor += gap
 	wait, holder := t.Wait()
+
+	// A goroutine that yields may have the lock. One that has readers or a descriptor is not known.
+	awaitsLock := wait == runtime.DGAwaitsMutex || wait == runtime.DGAwaitsReaders
+	if awaitsLock && turns.wakeYielders(holder) {
+		return false
+	}
 	if wait == runtime.DGAwaitsMutex && isIdle {
 		t.idleFor += gap
 	}
@@ -169,7 +195,7 @@ func (t *exposedTurn) splitIfStuck(gap int64, isIdle bool) bool {
 	isBlocked := wait == runtime.DGIsBlocked || t.idleFor > mutexPatience ||
 		wait == runtime.DGAwaitsMutex && holder != 0 && guard.HoldsAnswerOf(holder) ||
 		wait == runtime.DGAwaitsReaders && guard.HoldsAnswerOf(0)
-	if !isBlocked && t.heldFor < turnPatience {
+	if !isBlocked && turns.heldFor < turnPatience {
 		return false
 	}
 	if !isBlocked {
