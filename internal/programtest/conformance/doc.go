@@ -38,6 +38,7 @@
 //
 // The programs in testdata/programs/faulty are wrong on purpose, for the modes that find faults.
 // Those in testdata/programs/probes look at the processes that they run in.
+// Those in testdata/programs/cgo need a C compiler: see cgo_test.go.
 // Those in testdata/copies run as copies of a server: see copies_harness_test.go.
 // A new finding or refusal that gives advice needs a case in advice_cases_test.go.
 package conformance
