@@ -15,7 +15,9 @@ func TestOpenDatabases(t *testing.T) {
 		return func(f *os.File) error { return syscall.Flock(int(f.Fd()), how) }
 	}
 	fcntl := func(kind int16) func(*os.File) error {
-		return func(f *os.File) error { return syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: kind}) }
+		return func(f *os.File) error {
+			return syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: kind})
+		}
 	}
 	nothing := func(*os.File) error { return nil }
 
