@@ -23,9 +23,13 @@ func (a *app) buildProgramCmd() *cobra.Command {
 			if err := a.configureSurvival(builder, &p.settings, &config); err != nil {
 				return err
 			}
-		} else if err := a.configureCopies(c, p.dir, &config); err != nil {
+			return builder.Bundle(c.Context(), p.rest, output, config)
+		}
+
+		if err := a.configureCopies(c, p.dir, &config); err != nil {
 			return err
 		}
+		defer a.checkBeside(c.Context(), builder, &p, p.rest)()
 		return builder.Bundle(c.Context(), p.rest, output, config)
 	})
 

@@ -50,7 +50,7 @@ func (a *app) checkCmd() *cobra.Command {
 				Repeat: s.Repeat, SurvivalOff: whySurvivalIsOff(s.Survive, tools), SurviveAlways: s.Survive == settings.SurviveAlways,
 			}
 			if asCopies || s.Copies.AreMeant() {
-				options.Copies = copiesToCheck(s.Copies)
+				options.Copies, options.Cache = copiesToCheck(s.Copies), cacheOfFindings(tools)
 			}
 
 			findings, err := check.Run(c.Context(), options)
@@ -153,7 +153,7 @@ func (a *app) summarizeCopies(findings []check.Finding, counts map[check.Kind]in
 		return nil
 	}
 	if !a.JSON {
-		a.PrintNote("to accept a finding, list it in distgear.yaml, as in: accept: %s", entryFor(findings[first]))
+		a.PrintNote("%s", howToAccept(findings[first]))
 	}
 	return a.faultsFound("refused: %d; wrong as copies: %d; lost with a copy: %d; right only by luck: %d",
 		counts[check.Refused], counts[check.Wrong], counts[check.Lost], counts[check.Luck])

@@ -68,6 +68,7 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 		run.durable = durable.Value.String()
 	}
 
+	defer a.checkBeside(c.Context(), builder, p, targets)()
 	if options.Binary, err = builder.ExecutableOfCopies(c.Context(), targets, build.NamesOf(s.Copies)); err != nil {
 		return err
 	}

@@ -51,6 +51,10 @@ type Config struct {
 
 // A Builder builds programs in a temporary directory.
 type Builder struct {
+	// ApproveCopies is called when a server has compiled, and before anything is written. Its error is that of the build.
+	// Nil approves all.
+	ApproveCopies func(context.Context) error
+
 	config    Config
 	toolchain *toolchain.Toolchain
 	defaults  []string // GOFLAGS

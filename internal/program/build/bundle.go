@@ -34,6 +34,9 @@ func (b *Builder) Bundle(ctx context.Context, targets []string, output string, c
 	if err := b.buildBoth(ctx, weaver.flagsWithoutDebugInfo(), targets); err != nil {
 		return err
 	}
+	if err := b.approve(ctx); err != nil {
+		return err
+	}
 	names, err := b.built(Plain, targets)
 	if err != nil || output == os.DevNull {
 		return err

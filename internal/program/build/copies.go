@@ -22,7 +22,18 @@ func (b *Builder) ExecutableOfCopies(ctx context.Context, targets []string, name
 	if err != nil {
 		return "", err
 	}
-	return marking.Executable(ctx, Woven, targets)
+	executable, err := marking.Executable(ctx, Woven, targets)
+	if err != nil {
+		return "", err
+	}
+	return executable, b.approve(ctx)
+}
+
+func (b *Builder) approve(ctx context.Context) error {
+	if b.ApproveCopies == nil {
+		return nil
+	}
+	return b.ApproveCopies(ctx)
 }
 
 // NamesOf returns the names in the settings that a build must find in the source.

@@ -21,7 +21,7 @@
 //
 // # Files
 //
-//   - load.go: listing, parsing and type-checking
+//   - load.go, cache.go: listing, parsing and type-checking, and how a build spares them
 //   - index.go, effects.go: what the rules ask about the source
 //   - libraries.go: the go statements of other modules
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
@@ -71,6 +71,7 @@ type Options struct {
 	SurviveAlways bool   // members would take them at any price
 
 	Copies *Copies // nil means that the program has a home
+	Cache  string  // a folder that keeps the findings about copies for the next call; empty means none
 }
 
 // Kind classifies a Finding.
@@ -123,12 +124,25 @@ func (f Finding) isVerdict() bool { return f.Kind == Shared || f.Kind == Own }
 // kinds Shared and Own. An error means that nothing was checked; for a program that does not
 // compile it lists the faults with their lines.
 func Run(ctx context.Context, o Options) ([]Finding, error) {
-	loaded, err := load(ctx, o)
+	listed, err := listPackages(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	cached := newCacheEntry(o, listed)
+	if findings, ok := cached.read(); ok {
+		return findings, nil
+	}
+
+	loaded, err := load(ctx, o, listed)
 	if err != nil {
 		return nil, err
 	}
 	if o.Copies != nil {
-		return checkCopies(loaded, *o.Copies)
+		findings, err := checkCopies(loaded, *o.Copies)
+		if err == nil {
+			cached.write(findings)
+		}
+		return findings, err
 	}
 
 	c := &checker{newIndex(loaded, (*sourcePackage).isOwn), &reporter{files: loaded.fset}, o.Home}

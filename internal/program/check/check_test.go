@@ -19,13 +19,12 @@ import (
 // Each check reads its imports from source, and so makes much garbage. The tests collect that less often.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
-	testkit.TakeTurns(2, "TestCopies_DurationsSinceAnOwnMoment", "TestRules", "TestCopies_Rules", "TestSettings") // each loads much of the standard library
+	testkit.TakeTurns(2, "TestCopies_DurationsSinceAnOwnMoment", "TestChoose", "TestRules", "TestCopies_Rules", "TestSettings") // each loads much of the standard library
 	m.Run()
 }
 
-// checkArchive checks the files of an archive, as the module "example" unless it has a go.mod. The
-// findings name files as the archive does.
-func checkArchive(t *testing.T, archive *txtar.Archive, o Options) ([]Finding, error) {
+// writeArchive writes the files of an archive, as the module "example" unless it has a go.mod. It completes o for them.
+func writeArchive(t *testing.T, archive *txtar.Archive, o Options) Options {
 	t.Helper()
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -44,9 +43,16 @@ func checkArchive(t *testing.T, archive *txtar.Archive, o Options) ([]Finding, e
 		cmd.Env = append(os.Environ(), "GOOS=linux", "CGO_ENABLED=1", "GOPROXY=off", "GOFLAGS=", "GOWORK=off")
 		return cmd
 	}
+	return o
+}
+
+// checkArchive checks the files of an archive. The findings name files as the archive does.
+func checkArchive(t *testing.T, archive *txtar.Archive, o Options) ([]Finding, error) {
+	t.Helper()
+	o = writeArchive(t, archive, o)
 	findings, err := Run(t.Context(), o)
 	for i, f := range findings {
-		findings[i].File = filepath.ToSlash(strings.TrimPrefix(f.File, dir+string(filepath.Separator)))
+		findings[i].File = filepath.ToSlash(strings.TrimPrefix(f.File, o.Dir+string(filepath.Separator)))
 	}
 	return findings, err
 }

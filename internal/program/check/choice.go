@@ -115,7 +115,7 @@ func (s *survey) shareAsset(r, h holder, a asset) bool {
 
 	// A map or a pointer that start-up has put into a field is that field's. A field that points to a root is the root's.
 	if len(a.path) == 1 {
-		return isReference(a.variable.Type()) && len(s.writes[a.variable]) == 0 && s.ingredientsOf(r)[a.variable] && !s.hasSourceWhileServing(a.variable)
+		return isReference(a.variable.Type()) && s.ingredientsOf(r)[a.variable] && !s.hasSourceWhileServing(a.variable)
 	}
 	return false
 }

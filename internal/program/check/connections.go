@@ -26,6 +26,8 @@ type binding struct {
 
 	// lingers is set if entries are meant to outlast their connections, or have data that does.
 	lingers bool
+
+	isNested bool // the entries are rooms, whose own sets have the tie
 }
 
 // connectionsIn returns the binding of v if v is a mere set of connections or subscribers, and otherwise nil.
@@ -106,7 +108,7 @@ func (s *survey) addRooms(b *binding, entry types.Type) {
 		}
 	}
 	if found != 0 {
-		b.tie, b.lingers = max(b.tie, found), b.lingers || hasData
+		b.tie, b.lingers, b.isNested = max(b.tie, found), b.lingers || hasData, true
 	}
 }
 
@@ -294,7 +296,7 @@ func (s *survey) lookupIn(v *types.Var) ast.Node {
 				return e
 			}
 		case *ast.CallExpr:
-			if !s.isCall(parent, "delete", "append") {
+			if !s.isCall(parent, "delete", "clear", "append") {
 				return e
 			}
 		case *ast.ReturnStmt:

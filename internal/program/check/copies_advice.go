@@ -184,8 +184,7 @@ func (c *copyChecker) adviceForQueue(queue *types.Var) string {
 
 	channel, isChannel := queue.Type().Underlying().(*types.Chan)
 	isClosed, _ := c.uses(queue, closes)
-	lacksBuffer := slices.ContainsFunc(c.sources[queue], func(e ast.Expr) bool { return c.isCall(e, "make") && len(e.(*ast.CallExpr).Args) == 1 })
-	if !isChannel || isClosed || lacksBuffer || c.belongsToOneCopy(channel.Elem()) {
+	if !isChannel || isClosed || c.lacksBuffer(queue) || c.belongsToOneCopy(channel.Elem()) {
 		return remedy
 	}
 
@@ -194,6 +193,10 @@ func (c *copyChecker) adviceForQueue(queue *types.Var) string {
 		return remedy
 	}
 	return remedy + "; if any copy may do the work, " + setting + ", so that only the work in hand dies with a copy"
+}
+
+func (o *origins) lacksBuffer(channel *types.Var) bool {
+	return slices.ContainsFunc(o.sources[channel], func(e ast.Expr) bool { return o.isCall(e, "make") && len(e.(*ast.CallExpr).Args) == 1 })
 }
 
 // belongsToOneCopy reports whether a message of type t has a resource, a context or a function, which may capture either.

@@ -10,6 +10,10 @@ import (
 // checkStoredDurations reports the moments that each copy notes for itself at its start, if the state gets durations
 // since them. Another copy would count those from its own start.
 func (c *copyChecker) checkStoredDurations() {
+	if !slices.ContainsFunc(c.running, func(node ast.Node) bool { return c.ownMomentIn(node) != nil }) {
+		return // to follow the stored values takes long
+	}
+
 	stored := c.storedValues()
 	for reported := map[*types.Var]bool{nil: true}; ; {
 		var moment *types.Var
@@ -96,7 +100,7 @@ func (c *copyChecker) withoutUnix(e ast.Expr) ast.Expr {
 
 // isOwnMoment reports whether start-up alone sets v, from the clock, and each copy has its own.
 func (c *copyChecker) isOwnMoment(v *types.Var) bool {
-	if c.state.shares(v) || c.state.isNamedOwn(v) || v.Kind() != types.PackageVar && c.made[v] != starting {
+	if c.isForeign(v) || c.state.shares(v) || c.state.isNamedOwn(v) || v.Kind() != types.PackageVar && c.made[v] != starting {
 		return false
 	}
 	if slices.ContainsFunc(c.writes[v], func(write ast.Node) bool { return c.phaseOf(write) > starting }) {

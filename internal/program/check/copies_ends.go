@@ -165,7 +165,7 @@ func (c *copyChecker) checkGhosts(isReported map[*types.Var]bool) {
 
 	before := len(c.findings)
 	for _, v := range c.storedVariables() {
-		if b := c.bindingOf(v); b != nil && !isReported[v] && c.state.isSubject(v) && (c.settings.OneActive || b.tie == toChannel) {
+		if b := c.bindingOf(v); b != nil && !b.isNested && !isReported[v] && c.state.isSubject(v) && (c.settings.OneActive || b.tie == toChannel) {
 			c.reportVariable(v, c.nameOf(v), rule{Lost, "ghost-entries", c.adviceForGhosts(v)}, what, c.nameOf(v), b.tie, c.where(b.at))
 		}
 	}
@@ -183,7 +183,7 @@ func (c *copyChecker) checkSessions() {
 	for _, a := range c.allAssets(holdsConnections) {
 		v := a.variable
 		table, isMap := v.Type().Underlying().(*types.Map)
-		if !c.settings.OneActive || !isMap || c.state.shares(v) || c.connectionsIn(v).tie != toChannel {
+		if !c.settings.OneActive || !isMap || c.state.shares(v) || c.connectionsIn(v).tie != toChannel || c.connectionsIn(v).isNested {
 			continue
 		}
 

@@ -19,10 +19,10 @@ func findingsWithCode(t *testing.T, server, code string, change func(*Copies)) [
 
 func TestCopies_SettingsOfEveryType(t *testing.T) {
 	var got []string
-	for _, f := range findingsWithCode(t, "meaning", "setting", func(*Copies) {}) {
+	for _, f := range findingsWithCode(t, "meaning", "stored-setting", func(*Copies) {}) {
 		got = append(got, strings.TrimPrefix(f.Name, "main.server."))
 	}
-	want := strings.Fields("main.blocked secret admins prices staff digest ends limit motto aliases main.quota.sizes")
+	want := strings.Fields("main.blocked main.quota.sizes secret admins prices staff digest ends limit motto aliases")
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)
 	}

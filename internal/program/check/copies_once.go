@@ -62,7 +62,7 @@ func (c *copyChecker) checkConnections() {
 	}
 
 	for _, v := range c.storedVariables() {
-		if b := c.bindingOf(v); b != nil && b.tie != toChannel && c.state.isSubject(v) {
+		if b := c.bindingOf(v); b != nil && !b.isNested && b.tie != toChannel && c.state.isSubject(v) {
 			c.reportVariable(v, c.nameOf(v), rule{Wrong, "stored-connection", setOneActive},
 				"%s holds %s (%s), which work only in the copy that has made them", c.nameOf(v), b.tie, c.where(b.at))
 		}

@@ -120,7 +120,7 @@ func (c *copyChecker) isState(a *access) bool {
 	if isPlainInterface(v.Type()) || c.resourceIn(v.Type()) != "" || c.connectionsIn(v) != nil || c.isLibraryCache(v) {
 		return false
 	}
-	if c.settings.OneActive && !c.leadsToState(v) {
+	if (c.settings.OneActive || !c.packageOf(v).isOwn()) && !c.leadsToState(v) {
 		return false
 	}
 
@@ -136,9 +136,13 @@ func (c *copyChecker) isState(a *access) bool {
 // isInstrument reports whether a package's path says that it logs, measures or traces.
 func (p *program) isInstrument(object types.Object) bool {
 	pkg := p.packageOf(object)
-	return pkg != nil && slices.ContainsFunc(strings.Split(pkg.ImportPath, "/"), func(element string) bool {
+	return pkg != nil && pkg.isInstrument
+}
+
+func (p *sourcePackage) hasPathOfInstrument() bool {
+	return slices.ContainsFunc(strings.Split(p.ImportPath, "/"), func(element string) bool {
 		return slices.Contains([]string{"log", "logging", "logrus", "zap", "zerolog", "client_golang", "otel"}, element) ||
-			!pkg.isOwn() && slices.Contains([]string{
+			!p.isOwn() && slices.Contains([]string{
 				"glog", "golog", "klog", "logr", "logger", "metrics", "go-metrics", "statsd", "trace", "go.opencensus.io", "go.opentelemetry.io", "protobuf",
 			}, element)
 	})
@@ -319,7 +323,9 @@ func (c *copyChecker) checkPrivateQueues() {
 		if a.operation != sends || a.serving.phase == 0 || !feedsState[a.variable] || !c.state.isSubject(a.variable) {
 			continue
 		}
-		if !c.awaitsReply(a.node) {
+
+		// A loop that reads a connection and passes each message on has answered none of them.
+		if isRelayed := c.lacksBuffer(a.variable) && c.enclosingLoop(a.node) != nil; !isRelayed && !c.awaitsReply(a.node) {
 			delete(feedsState, a.variable)
 			c.reportUse(a.node, a.variable, rule{Differs, "private-queue", c.adviceForQueue(a.variable)},
 				"changes of the state wait in %s, which dies with its copy: a request that was answered may be lost", c.nameOf(a.variable))

@@ -53,7 +53,7 @@ func (c *copyChecker) checkSettings() {
 func (c *copyChecker) isGiven(v *types.Var) bool {
 	isEmpty := func(e ast.Expr) bool {
 		literal, ok := e.(*ast.CompositeLit)
-		return ok && len(literal.Elts) == 0 || c.isCall(e, "make")
+		return ok && len(literal.Elts) == 0 || c.isCall(e, "make", "new")
 	}
 	if v.Exported() && c.packageOf(v).isOwn() || len(c.mutationsOf(v)) > 0 || slices.ContainsFunc(c.sources[v], func(e ast.Expr) bool { return !isEmpty(e) }) {
 		return true
@@ -117,7 +117,7 @@ func (c *copyChecker) partsWithin(v *types.Var) (parts []*part) {
 // isSetting reports whether start-up alone gives v its value, and does not take that from the clock or draw it. The
 // advice for a setting would give each copy its own data, or its own signing key.
 func (f *settingFinder) isSetting(v *types.Var) bool {
-	if f.isCounter(v) || f.differsAtEachStart(v) || f.shapesData(v) || f.allocated[v] && f.hasSourceWhileServing(v) {
+	if f.isCounter(v) || f.flagChange(v) != nil || f.differsAtEachStart(v) || f.shapesData(v) || f.allocated[v] && f.hasSourceWhileServing(v) {
 		return false
 	}
 	return is[*types.Basic](v.Type().Underlying()) || f.holdsValues(v.Type()) && !f.leadsToChange(v, v.Type(), map[types.Type]bool{})

@@ -115,7 +115,7 @@ func (c *counter) ByReflection(n int64) { c.bytes += n; c.stock = c.stock - n; a
 	findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Copies: &Copies{Roots: []string{"tally.all"}}})
 	var got []string
 	for _, f := range findings {
-		if f.Code == "setting" {
+		if f.Code == "stored-setting" {
 			got = append(got, f.Name)
 		}
 	}

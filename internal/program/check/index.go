@@ -265,10 +265,18 @@ func (x *index) bodyOf(function ast.Expr) *ast.BlockStmt {
 
 // calleeName returns the full name of what node calls, or "".
 func (x *index) calleeName(node ast.Node) string {
-	if call, ok := node.(*ast.CallExpr); ok {
-		return fullName(x.object(call.Fun))
+	call, ok := node.(*ast.CallExpr)
+	if !ok {
+		return ""
 	}
-	return ""
+
+	callee := x.object(call.Fun)
+	name, ok := x.fullNames[callee]
+	if !ok {
+		name = fullName(callee)
+		x.fullNames[callee] = name
+	}
+	return name
 }
 
 // isCall reports whether node calls one of the named functions.

@@ -26,6 +26,8 @@ type program struct {
 	info     *types.Info               // of all packages outside the standard library
 	packages []*sourcePackage          // those packages, imports first
 	byPath   map[string]*sourcePackage // with the standard library
+
+	fullNames map[types.Object]string // the results of calleeName
 }
 
 // sourcePackage is one package. The exported fields are those of `go list -json`.
@@ -39,6 +41,8 @@ type sourcePackage struct {
 
 	files []*ast.File
 	types *types.Package
+
+	isInstrument bool // it logs, measures or traces
 }
 
 type module struct {
@@ -55,17 +59,13 @@ func (p *sourcePackage) modulePath() string { return cmp.Or(p.Module, &module{})
 
 // load reads a program from source. Export data would spare it the standard library, but has to be
 // compiled first, and its format changes with the user's Go release.
-func load(ctx context.Context, o Options) (*program, error) {
-	listed, err := listPackages(ctx, o)
-	if err != nil {
-		return nil, err
-	}
+func load(ctx context.Context, o Options, listed []*sourcePackage) (*program, error) {
 	replaced, err := readOverlay(o)
 	if err != nil {
 		return nil, fmt.Errorf("-overlay: %w", err)
 	}
 
-	p := &program{fset: token.NewFileSet(), byPath: map[string]*sourcePackage{}, info: &types.Info{
+	p := &program{fset: token.NewFileSet(), byPath: map[string]*sourcePackage{}, fullNames: map[types.Object]string{}, info: &types.Info{
 		Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
 	}}
 	for _, pkg := range listed {
@@ -79,7 +79,7 @@ func load(ctx context.Context, o Options) (*program, error) {
 			return nil, err
 		}
 
-		p.byPath[pkg.ImportPath] = pkg
+		p.byPath[pkg.ImportPath], pkg.isInstrument = pkg, pkg.hasPathOfInstrument()
 		if pkg.Standard {
 			pkg.files = nil
 		} else {

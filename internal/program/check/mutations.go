@@ -142,8 +142,8 @@ func (o *origins) isFresh(e ast.Expr) bool {
 	if v.Kind() != types.LocalVar {
 		return !isReference(v.Type())
 	}
-	if declarer != o.enclosingBody(e) || o.phaseOf(o.names[v]) != o.phaseOf(e) {
-		return false // it outlasts the closure, or the round of the loop
+	if declarer != o.enclosingBody(e) || o.phaseOf(o.names[v]) != o.phaseOf(e) || o.phaseOf(e) == starting {
+		return false // it outlasts the closure, the round of the loop, or start-up
 	}
 	return !isReference(v.Type()) || o.holdsOnlyNew(v, maxDistance)
 }

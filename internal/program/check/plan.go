@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"go/types"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -42,7 +43,11 @@ func (p *Plan) Copies() Copies {
 
 // Choose plans the settings for the one server among some packages. It ignores the settings in o.
 func Choose(ctx context.Context, o Options) (*Plan, error) {
-	loaded, err := load(ctx, o)
+	listed, err := listPackages(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	loaded, err := load(ctx, o, listed)
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +67,7 @@ type planner struct {
 	*Plan
 	roots  []root
 	assets []asset // those of the roots
+	last   *copyChecker
 }
 
 func (s *survey) plan(command *sourcePackage) *Plan {
@@ -82,7 +88,18 @@ func (s *survey) plan(command *sourcePackage) *Plan {
 	return p.Plan
 }
 
-func (p *planner) checker() *copyChecker { return newCopyChecker(p.survey, p.roots, p.Copies()) }
+// checker returns a new checker for the settings so far. To trace the program takes long, so a checker inherits the
+// trace if only the join and the mode have changed.
+func (p *planner) checker() *copyChecker {
+	settings := p.Copies()
+	if last := p.last; last == nil || len(last.roots) != len(p.roots) || !reflect.DeepEqual(spineRules(last.settings), spineRules(settings)) {
+		p.last = newCopyChecker(p.survey, p.roots, settings)
+	}
+
+	c := *p.last
+	c.settings, c.reporter = settings, &reporter{files: p.fset}
+	return &c
+}
 
 func (p *planner) addRoot(v *types.Var, why string) {
 	p.roots, p.Roots = append(p.roots, root{p.nameOf(v), v}), append(p.Roots, Choice{p.nameOf(v), why})

@@ -118,6 +118,10 @@ func trace(l *locator) *tracer {
 
 // enter follows a call, and returns the situation after it.
 func (t *tracer) enter(f *function, entry situation) situation {
+	if !t.leadsBeyondInstruments[f] {
+		return entry
+	}
+
 	key := visit{f, entry}
 	if _, ok := t.exits[key]; !ok {
 		t.exits[key] = exit{situation: entry} // for recursive calls
@@ -345,7 +349,9 @@ func (f *frame) callStandard(call *ast.CallExpr) {
 		f.publish(call)
 	case subject == nil:
 	case hasPrefix(name, "sync.(*Mutex).", "sync.(*RWMutex).", "sync.Locker."):
-		f.useLock(call, p)
+		if !f.isInstrument(f.declaration(call)) { // each of their locks would multiply the situations
+			f.useLock(call, p)
+		}
 	case name == "close":
 		f.useChannel(call, subject, closes)
 	case changesAtomically(name):

@@ -27,6 +27,9 @@ type server struct {
 
 	running []ast.Node                    // the nodes of the code that runs
 	runners map[*function][]*ast.CallExpr // the calls among them that run a function; the inverse of runBy
+
+	// leadsBeyondInstruments has the functions of the program proper, and those of loggers and metrics that call one.
+	leadsBeyondInstruments map[*function]bool
 }
 
 func newServer(g *callGraph) *server {
@@ -58,6 +61,20 @@ func newServer(g *callGraph) *server {
 		if call, ok := node.(*ast.CallExpr); ok {
 			for _, f := range s.runBy(call) {
 				s.runners[f] = append(s.runners[f], call)
+			}
+		}
+	}
+
+	s.leadsBeyondInstruments = map[*function]bool{}
+	pending := slices.DeleteFunc(slices.Clone(g.functions), func(f *function) bool {
+		declared := s.declaration(f.body)
+		return s.isInstrument(declared) && !s.packageOf(declared).isOwn() || declared != nil && declared.Name() == "ProtoReflect"
+	})
+	for ; len(pending) > 0; pending = pending[1:] {
+		if f := pending[0]; f != nil && !s.leadsBeyondInstruments[f] {
+			s.leadsBeyondInstruments[f] = true
+			for _, call := range s.runners[f] {
+				pending = append(pending, s.functionAround(call))
 			}
 		}
 	}

@@ -1,0 +1,119 @@
+package check
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
+)
+
+// TestChoose plans each server of an archive, and checks it with other settings. The archive's comment has the format.
+// All servers are loaded at once, since most of the time goes to the standard library.
+func TestChoose(t *testing.T) {
+	archive, err := txtar.ParseFile(filepath.Join("testdata", "plans.txtar"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := writeArchive(t, archive, Options{Packages: []string{"./..."}})
+	listed, err := listPackages(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := load(t.Context(), o, listed)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, command := range loaded.commands() {
+		name := path.Base(command.ImportPath)
+		t.Run(name, func(t *testing.T) {
+			source := archive.Files[slices.IndexFunc(archive.Files, func(f txtar.File) bool { return f.Name == name+"/main.go" })]
+			s, plans := surveyCommand(loaded, command), 0
+			for line := range strings.Lines(string(source.Data)) {
+				line = strings.TrimSpace(line)
+				if want, ok := strings.CutPrefix(line, "// init "); ok {
+					plans++
+					if got := describePlan(s.plan(command)); got != want {
+						t.Errorf("\n got %s\nwant %s", got, want)
+					}
+				} else if rest, ok := strings.CutPrefix(line, "// with "); ok {
+					keys, want, _ := strings.Cut(rest, " => ")
+					settings := parseCopies(keys)
+					if got := describeRemarks(newCopyChecker(s, s.findRoots(settings.Roots), settings).check()); got != want {
+						t.Errorf("with %s:\n got %s\nwant %s", keys, got, want)
+					}
+				}
+			}
+			if plans != 1 {
+				t.Errorf("the server has %d plans to compare with", plans)
+			}
+		})
+	}
+}
+
+// parseCopies reads "roots: a b; active: one".
+func parseCopies(text string) Copies {
+	lists := map[string][]string{}
+	for line := range strings.SplitSeq(text, "; ") {
+		key, entries, _ := strings.Cut(line, ": ")
+		lists[key] = strings.Fields(entries)
+	}
+	return Copies{
+		Roots: lists["roots"], Own: lists["own"], Shared: lists["shared"], Settings: lists["settings"], Join: strings.Join(lists["join"], " "),
+		OneActive: lists["active"] != nil, OwnShutdown: lists["shutdown"] != nil,
+	}
+}
+
+func describePlan(p *Plan) string {
+	c, keys := p.Copies(), []string{"active: all"}
+	if c.OneActive {
+		keys[0] = "active: one"
+	}
+	for i, entries := range [][]string{c.Roots, c.Shared, c.Own, c.Settings, strings.Fields(c.Join)} {
+		if len(entries) > 0 {
+			keys = append(keys, []string{"roots", "shared", "own", "settings", "join"}[i]+": "+strings.Join(entries, " "))
+		}
+	}
+	return strings.Join(keys, "; ") + " => " + describeRemarks(p.Findings)
+}
+
+func describeRemarks(findings []Finding) string {
+	var remarks []string
+	for _, f := range findings {
+		if remark := fmt.Sprintf("%s %s:%s", f.Kind, f.Code, f.Name); !f.isVerdict() && f.Kind != Root && !slices.Contains(remarks, remark) {
+			remarks = append(remarks, remark)
+		}
+	}
+	if len(remarks) == 0 {
+		return "nothing"
+	}
+	return strings.Join(remarks, ", ")
+}
+
+func TestAccept(t *testing.T) {
+	findings := []Finding{
+		{Kind: Shared, Code: "field", Name: "main.a"},
+		{Kind: Lost, Code: "lost-timer", Name: "main.a"},
+		{Kind: Lost, Code: "lost-timer", Name: "example/store.b"},
+		{Kind: Wrong, Code: "ticker", Name: "main.a"},
+	}
+	for entries, want := range map[string]string{
+		"lost-timer":                "shared accepted accepted wrong",
+		"lost-timer:main.a ticker":  "shared accepted lost accepted",
+		"lost-timer:store.b":        "shared lost accepted wrong",
+		"lost-timer:a ticker:":      "shared lost lost wrong unused unused",
+		"field lost unused-entry x": "shared lost lost wrong unused unused unused unused",
+	} {
+		var kinds []string
+		for _, f := range accept(slices.Clone(findings), strings.Fields(entries)) {
+			kinds = append(kinds, string(f.Kind))
+		}
+		if got := strings.Join(kinds, " "); got != want {
+			t.Errorf("%s: got %s; want %s", entries, got, want)
+		}
+	}
+}
