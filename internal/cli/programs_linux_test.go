@@ -21,7 +21,8 @@ func TestPrograms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"), filepath.Join("testdata", "check", "check_copies.txtar"))
+	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"), filepath.Join("testdata", "check", "check_copies.txtar"),
+		filepath.Join("testdata", "check", "init.txtar"))
 	gateway, hub := serve(t)
 
 	testscript.Run(t, testscript.Params{

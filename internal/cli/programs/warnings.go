@@ -50,7 +50,7 @@ func idleKeys(s *settings.Settings) []string {
 		"lease": s.Lease != 0, "dropped": len(c.Dropped) > 0, "added": len(c.Added) > 0, "renamed": len(c.Renamed) > 0,
 		"active": c.Active != "", "shutdown": c.Shutdown != "", "settings": len(c.Settings) > 0, "accept": len(c.Accept) > 0,
 	}
-	format := "%s has %s but no roots, so this program has no copies and shares no state: add roots, which `distgear check -as-copies` suggests"
+	format := "%s has %s but no roots, so this program has no copies and shares no state: add roots, which `distgear init -print` suggests"
 	if c.AreMeant() {
 		isSet = map[string]bool{
 			"home": len(s.Home) > 0, "spread": len(s.Spread) > 0, "paged": len(s.Paged) > 0, "local": len(s.Local) > 0,

@@ -194,7 +194,8 @@ func (c *copyChecker) checkSessions() {
 			}
 		}
 		if is[*types.Basic](table.Key().Underlying()) && c.isStructOfProgram(table.Elem()) && !isDeferred {
-			c.reportVariable(v, c.nameOf(v), rule{Lost, "lost-sessions", "let clients begin anew when their entry is unknown, or do the entries' work under a lock"},
+			remedy := "do the entries' work under a lock, and share them; if clients begin anew when their entry is unknown, set accept: lost-sessions:" + c.nameOf(v)
+			c.reportVariable(v, c.nameOf(v), rule{Lost, "lost-sessions", remedy},
 				"each entry of %s needs a goroutine of its copy (%s), so a take-over ends all of them, also in a rolling upgrade", c.nameOf(v), c.where(a.at))
 		}
 	}

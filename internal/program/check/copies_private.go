@@ -61,12 +61,13 @@ func (c *copyChecker) checkFurtherHolders() {
 	})
 
 	report := func(a asset, remedy string) {
-		v, code, what := a.path[0], "private-state", "%s changes while the program serves (%s), and %s"
-		if a.role == holdsKey {
-			code, what = "private-secret", "%s has a key that start-up draws (%s), and %s"
-		}
+		v := a.path[0]
 		kind, outcome := c.outcomeOfPrivate()
-		c.reportVariable(v, c.nameOf(v), rule{kind, code, c.phrase(advice{remedy, valuesMayDiffer}, v)}, what, c.nameOf(v), c.where(a.at), outcome)
+		if remedy = c.phrase(advice{remedy, valuesMayDiffer}, v); a.role == holdsKey {
+			c.reportVariable(v, c.nameOf(v), rule{kind, "private-secret", remedy}, "%s has a key that start-up draws (%s), and %s", c.nameOf(v), c.where(a.at), outcome)
+		} else {
+			c.reportVariable(v, c.nameOf(v), rule{kind, "private-state", remedy}, "%s changes while the program serves (%s), and %s", c.nameOf(v), c.where(a.at), outcome)
+		}
 	}
 	for _, h := range missing {
 		report(h.assets[0], "add "+c.nameOf(h.variable)+" to roots")

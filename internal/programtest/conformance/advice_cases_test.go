@@ -17,6 +17,10 @@ type adviceCase struct {
 	says  string // a part of the message of the last copy in before, or else of the build's error
 	stays bool   // the finding asks the user to make sure of something, and check cannot see that this was done
 
+	// A case of casesOfModes is checked without the other scenes, since its settings or its finding concern the whole program.
+	isCheckedAlone bool
+	leaves         string // the code of a finding about the death of a copy, which the advice does not promise to mend
+
 	follow string // a part of the alternative to follow
 	chosen string // keys that the user sets, where the advice leaves the names open
 
@@ -50,9 +54,9 @@ func casesOfFindings() []adviceCase {
 			scene: "flight", settings: "roots: main.gateway", code: "private-state", follow: "singleflight",
 			after: "a hang key -> begun; a kill; b load key -> page",
 		},
-		{scene: "unguarded", settings: "roots: main.journal", code: "private-state", follow: "no setting", after: countsTogether},
+		{scene: "unguarded", settings: "roots: main.journal", code: "private-state", follow: "under a lock", after: countsTogether},
 		{
-			scene: "sockets", settings: "roots: main.hall", code: "private-under-lock", follow: "no setting",
+			scene: "sockets", settings: "roots: main.hall", code: "private-under-lock", follow: "share channels",
 			after: "a enter ann -> ok; b greet ann -> ok; a listen ann -> hello",
 		},
 		{
@@ -76,7 +80,7 @@ func casesOfFindings() []adviceCase {
 			after: "a deposit -> ok; a kill; b show -> 5",
 		},
 		{
-			scene: "interest", settings: "roots: main.fund", code: "ticker", stays: true, follow: "no setting",
+			scene: "interest", settings: "roots: main.fund", code: "ticker", stays: true, follow: "the time of its last run",
 			after: "a tick -> 1; b tick -> 1; a tick -> 1",
 		},
 		{
@@ -96,8 +100,8 @@ func casesOfFindings() []adviceCase {
 			after: "a read -> hi 1; b write ho -> ok; b read -> ho 1; a read -> ho 2",
 		},
 		{
-			scene: "owner", settings: "roots: main.chessClub", before: "a count", says: "No setting helps with state that one goroutine owns",
-			code: "owner-goroutine", follow: "no setting", after: countsTogether,
+			scene: "owner", settings: "roots: main.chessClub", before: "a count", says: "If one goroutine owns the state without a lock",
+			code: "owner-goroutine", follow: "with a mutex", after: countsTogether,
 		},
 		{
 			scene: "stale", settings: "roots: main.topicMu main.topic", code: "unlocked-read", follow: "take the lock",
@@ -108,11 +112,11 @@ func casesOfFindings() []adviceCase {
 			after: "a sell -> 2; b sell -> 3; a stop; b sell -> 4; c sell -> 5",
 		},
 		{
-			scene: "cleanup", settings: "roots: main.wardrobe", code: "shared-flag", follow: "no setting",
+			scene: "cleanup", settings: "roots: main.wardrobe", code: "shared-flag", follow: "remove this change",
 			after: "a leave x -> 1; b leave y -> 2; a stop; b leave z -> 3",
 		},
 		{
-			scene: "closedqueue", settings: "roots: main.letters", code: "shared-close", follow: "no setting",
+			scene: "closedqueue", settings: "roots: main.letters", code: "shared-close", follow: "leave it open",
 			after: "a post x -> ok; a stop; b post y -> ok; c take -> x; c take -> y",
 		},
 		{
@@ -132,7 +136,7 @@ func casesOfFindings() []adviceCase {
 			after: "a read x -> 4; b read x -> 4",
 		},
 		{
-			scene: "voucher", settings: "roots: main.vouchersMu main.vouchers", code: "stored-timer", follow: "no setting",
+			scene: "voucher", settings: "roots: main.vouchersMu main.vouchers", code: "stored-timer", follow: "store the deadline",
 			after: "a issue 200ms -> ok; a issue 24h -> ok; a kill; b valid 200ms ~> false; b valid 24h -> true",
 		},
 		{
@@ -148,11 +152,49 @@ func casesOfFindings() []adviceCase {
 			chosen: "roots: main.clicks", after: countsTogether,
 		},
 		{
-			scene: "token", settings: "roots: main.safe", before: "old open old -> true; new open new -> false", code: "setting", follow: "in own",
+			scene: "token", settings: "roots: main.safe", before: "old open old -> true; new open new -> false", code: "stored-setting", follow: "in settings",
 			after: "new open new -> true; new open old -> false",
 		},
 		{scene: "plugin", settings: "roots: main.calls", code: "plugin", follow: "link the plugin's packages", after: countsTogether},
 	}
+}
+
+func casesOfModes() []adviceCase {
+	const takesOver = "a count -> 1; a count -> 2; a kill; b count -> "
+
+	cases := []adviceCase{
+		{scene: "wipe", settings: "roots: main.games", code: "shared-shutdown", follow: "shutdown: own", after: "a count -> 1; a term; b count -> 2"},
+		{
+			scene: "flush", settings: "roots: main.minutes; shutdown: own", code: "last-flush", follow: "while the server serves",
+			after: "a count -> 1; a term; b count -> 2",
+		},
+		{scene: "crowd", settings: "roots: main.crowdMu", code: "private-connections", follow: "active: one", after: takesOver + "1"},
+		{
+			scene: "phones", settings: "roots: main.phonesMu main.phones", code: "stored-connection", follow: "active: one", leaves: "ghost-entries",
+			after: "a enter ann -> a; a call ann -> a",
+		},
+		{
+			scene: "files", settings: "roots: main.queries", code: "embedded-database", follow: "active: one", leaves: "embedded-database",
+			after: takesOver + "3",
+		},
+		{scene: "quota", settings: "roots: main.quota; settings: main.allowance.used", code: "changed-setting", follow: "out of settings", after: countsTogether},
+		{scene: "listeners", settings: "roots: main.station", code: "deferred-removal", follow: "in own", after: takesOver + "1"},
+		{scene: "ghosts", settings: "roots: main.television; active: one", code: "ghost-entries", follow: "in own", after: takesOver + "1"},
+		{
+			scene: "codes", settings: "roots: main.codeEnds", code: "lost-timer", follow: "store the deadline",
+			after: "a issue 200ms -> ok; a issue 24h -> ok; a kill; b valid 200ms ~> false; b valid 24h -> true",
+		},
+		{scene: "matches", settings: "roots: main.matchesMu main.matches", code: "lost-goroutine", follow: "under a lock", after: takesOver + "3"},
+		{
+			scene: "dialogues", settings: "roots: main.dialoguesMu; active: one", code: "lost-sessions", follow: "accept:",
+			after: "a begin x -> 1; a ask x -> 2; a kill; b ask x -> unknown; b begin x -> 1",
+		},
+		{scene: "shelves", settings: "roots: main.shelved", code: "late-start", follow: "finish start-up", after: "a sell -> 9; b sell -> 8"},
+	}
+	for i := range cases {
+		cases[i].isCheckedAlone = true
+	}
+	return cases
 }
 
 func casesOfMessages() []adviceCase {

@@ -18,7 +18,7 @@ import (
 )
 
 func TestAdvice_EachFindingHasACase(t *testing.T) {
-	cases := slices.Concat(casesOfFindings(), casesOfPrograms(), casesOfC())
+	cases := slices.Concat(casesOfFindings(), casesOfModes(), casesOfPrograms(), casesOfC())
 	namesSetting := regexp.MustCompile(`the setting |\bin (own|shared)\b|\bto roots\b`)
 
 	seen := 0

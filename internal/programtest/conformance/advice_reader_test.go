@@ -79,6 +79,9 @@ func (k configKeys) follow(clause string) {
 	for _, m := range regexp.MustCompile(`take (`+name+`) out of (\w+)`).FindAllStringSubmatch(clause, -1) {
 		k.remove(m[2], m[1])
 	}
+	for _, m := range regexp.MustCompile(`set (active|shutdown|accept): ([\w.:-]*\w)`).FindAllStringSubmatch(clause, -1) {
+		k.add(m[1], m[2])
+	}
 	for _, m := range regexp.MustCompile(`with -(\w+) (`+name+`)`).FindAllStringSubmatch(clause, -1) {
 		k.add(m[1], m[2])
 	}

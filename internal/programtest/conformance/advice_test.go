@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
@@ -38,6 +39,10 @@ func TestAdvice_Copies(t *testing.T) {
 		}
 	}
 
+	for _, c := range sample(t, 1, casesOfModes()) {
+		trials = append(trials, &trial{adviceCase: c, keys: parseKeys(c.settings), hub: copiedServer{}.withNewState(t)})
+	}
+
 	collectAdvice(t, trials)
 	if t.Failed() {
 		return
@@ -46,15 +51,16 @@ func TestAdvice_Copies(t *testing.T) {
 	for _, tr := range trials {
 		tr.followAdvice(t)
 	}
-	dir := writeScenes(t, trials, true)
-	for _, f := range checkScenes(t, dir) {
-		staysRightly := func(tr *trial) bool { return tr.stays && tr.isMeantBy(f) && f.Kind == check.Differs }
-		if f.Kind != check.Shared && f.Kind != check.Own && !slices.ContainsFunc(trials, staysRightly) {
+	for _, f := range checkTrials(t, trials, true) {
+		staysRightly := func(tr *trial) bool {
+			return tr.stays && tr.isMeantBy(f) && f.Kind == check.Differs || f.Kind == check.Lost && f.Code == tr.leaves && filepath.Base(f.File) == tr.scene+".go"
+		}
+		if f.Kind != check.Shared && f.Kind != check.Own && f.Kind != check.Accepted && !slices.ContainsFunc(trials, staysRightly) {
 			t.Errorf("after the advice, %s:%d has %s: %s", filepath.Base(f.File), f.Line, f.Code, f.What)
 		}
 	}
 
-	mended := buildCopies(t, dir)
+	mended := buildCopies(t, writeScenes(t, trials, true))
 	for _, tr := range trials {
 		t.Run(tr.scene, func(t *testing.T) {
 			t.Parallel()
@@ -110,19 +116,37 @@ func collectAdvice(t *testing.T, trials []*trial) {
 		}
 	})
 
-	findings := checkScenes(t, writeScenes(t, checked, false))
+	findings := checkTrials(t, checked, false)
 	for _, tr := range checked {
 		switch i := slices.IndexFunc(findings, tr.isMeantBy); {
 		case i < 0:
 			t.Errorf("%s has no finding %s", tr.scene, tr.code)
 		case findings[i].Kind == check.Root: // the command prints the names as a line for the file
 			tr.advice = "add " + findings[i].Name + " to roots"
-		case findings[i].Kind == check.Shared: // a verdict has its advice within the sentence
-			tr.advice = strings.Replace(findings[i].What, "it is listed", "list "+findings[i].Name, 1)
 		default:
 			tr.advice = findings[i].Do
 		}
 	}
+}
+
+// checkTrials returns the findings of all scenes.
+func checkTrials(t *testing.T, trials []*trial, isMended bool) (findings []check.Finding) {
+	var together []*trial
+	for _, tr := range trials {
+		if tr.isCheckedAlone {
+			findings = append(findings, checkScenes(t, writeScenes(t, []*trial{tr}, isMended))...)
+		} else {
+			together = append(together, tr)
+		}
+	}
+
+	// To check, the start of each scene follows those of the others. And many scenes have a constant for their root.
+	for _, f := range checkScenes(t, writeScenes(t, together, isMended)) {
+		if f.Code != "late-start" && f.Code != "stored-setting" || slices.ContainsFunc(together, func(tr *trial) bool { return tr.isMeantBy(f) }) {
+			findings = append(findings, f)
+		}
+	}
+	return findings
 }
 
 // followAdvice changes the trial's settings.
@@ -157,6 +181,7 @@ func (tr *trial) followAdvice(t *testing.T) {
 //	a COMMAND              it need not answer
 //	a start, a run         it starts and need not serve; it starts and ends with exit code 0
 //	a stop, a kill         it ends by its own shutdown; it is killed
+//	a term                 it gets SIGTERM, and ends with exit code 0
 //	a drop                 it is refused, and the later copies drop what its refusal names
 func (tr *trial) playScript(t *testing.T, built copiedServer, script string) (copies map[string]*runningCopy, last *runningCopy) {
 	s := tr.hub
@@ -202,6 +227,9 @@ func (c *runningCopy) perform(t *testing.T, command string) {
 	case "stop":
 		c.send(command)
 		c.awaitExit(t, 0)
+	case "term":
+		must(t, c.process.Signal(syscall.SIGTERM))
+		c.awaitExit(t, 0)
 	case "kill":
 		c.kill(t)
 	default:
@@ -218,7 +246,7 @@ func readAdviceArchive(t *testing.T, name string) *txtar.Archive {
 }
 
 func sourceOfScene(t *testing.T, scene string) txtar.File {
-	files := slices.Concat(readAdviceArchive(t, "findings").Files, readAdviceArchive(t, "refusals").Files)
+	files := slices.Concat(readAdviceArchive(t, "findings").Files, readAdviceArchive(t, "modes").Files, readAdviceArchive(t, "refusals").Files)
 	i := slices.IndexFunc(files, func(f txtar.File) bool { return f.Name == scene+".go" })
 	if i < 0 {
 		t.Fatalf("no archive has %s.go", scene)
@@ -253,7 +281,10 @@ func checkScenes(t *testing.T, dir string) []check.Finding {
 
 	options := check.Options{Go: goCommand, Dir: dir, Home: s.Home, Repeat: s.Repeat}
 	if c := s.Copies; len(c.Roots) > 0 {
-		options.Copies = &check.Copies{Roots: c.Roots, Own: c.Own, Shared: c.Shared, Join: c.Join, Unlocked: c.Unlocked != ""}
+		options.Copies = &check.Copies{
+			Roots: c.Roots, Own: c.Own, Shared: c.Shared, Settings: c.Settings, Accept: c.Accept, Join: c.Join,
+			Unlocked: c.Unlocked != "", OneActive: c.Active == "one", OwnShutdown: c.Shutdown == "own",
+		}
 	}
 
 	findings, err := check.Run(t.Context(), options)
