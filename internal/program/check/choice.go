@@ -113,11 +113,11 @@ func (s *survey) shareAsset(r, h holder, a asset) bool {
 		return true
 	}
 
-	// A map or a pointer that start-up has put into a field is that field's. A field that points to a root is the root's.
-	if len(a.path) == 1 {
-		return isReference(a.variable.Type()) && s.ingredientsOf(r)[a.variable] && !s.hasSourceWhileServing(a.variable)
+	// A map or a pointer is the same under each name that start-up has given it.
+	if len(a.path) > 1 || !isReference(a.variable.Type()) || s.hasSourceWhileServing(a.variable) {
+		return false
 	}
-	return false
+	return s.ingredientsOf(r)[a.variable] || s.ingredientsOf(h)[r.variable] && types.Identical(r.variable.Type(), a.variable.Type())
 }
 
 // ingredientsOf returns the variables whose references flow into a holder, or into the fields on the way to its assets.

@@ -57,7 +57,7 @@ func (c *copyChecker) checkFurtherHolders() {
 		isReported[f.variable] = isReported[f.variable] || strings.HasPrefix(f.Code, "private-")
 	}
 	missing, left := c.chooseRoots(c.roots, func(a asset) bool {
-		return a.role > holdsKey || slices.ContainsFunc(a.path, func(v *types.Var) bool { return isReported[v] || c.state.isNamedOwn(v) })
+		return a.role > holdsKey || c.state.data[a.variable] != nil || slices.ContainsFunc(a.path, func(v *types.Var) bool { return isReported[v] || c.state.isNamedOwn(v) })
 	})
 
 	report := func(a asset, remedy string) {

@@ -26,6 +26,10 @@ func (c *copyChecker) newSettingFinder() *settingFinder {
 
 // checkSettings reports the settings that the state keeps, and the entries of settings that are none.
 func (c *copyChecker) checkSettings() {
+	if len(c.toAccept) == 0 && !slices.ContainsFunc(c.accesses, func(a *access) bool { return a.serving.phase != 0 }) {
+		return // the program works in its function main, so all its data would look like settings
+	}
+
 	for _, p := range c.storedSettings() {
 		if c.state.isSubject(p.variable) && c.isGiven(p.variable) {
 			c.reportVariable(p.variable, p.name, rule{Wrong, "stored-setting", "list " + p.name + " in settings; if the first copy's value is meant, list " + p.name + " in shared"},
@@ -99,7 +103,19 @@ func (f *settingFinder) settingsAt(p *part) (settings []*part, isWhole bool) {
 	if isWhole && v.IsField() && len(settings) > 0 {
 		return []*part{p}, true
 	}
+	if v.IsField() && f.isTypeOfData(v.Type()) {
+		return nil, isWhole // an entry for one of its fields would concern those values too
+	}
 	return settings, isWhole
+}
+
+// isTypeOfData reports whether data has fields with the type of a struct, or pointers to it. Those to a struct with a
+// lock lead back to the one service.
+func (c *copyChecker) isTypeOfData(t types.Type) bool {
+	isLock := func(t types.Type) bool { return hasPrefix(typeName(t), "sync.") }
+	return !hasFieldOfType(t, isLock) && slices.ContainsFunc(c.state.dataFields, func(field *types.Var) bool {
+		return types.Identical(pointee(field.Type()), pointee(t)) && c.hasSourceWhileServing(field)
+	})
 }
 
 // partsWithin returns the fields of the struct that v holds or points to, if they have verdicts.
@@ -169,7 +185,7 @@ func (f *settingFinder) shapesData(v *types.Var) bool {
 			case *ast.IndexExpr:
 				return f.phaseOf(n) == serving && contains(n.Index, e) && !is[*types.Map](f.typeOf(n.X).Underlying())
 			case *ast.BinaryExpr:
-				if (n.Op == token.REM || n.Op == token.AND) && f.phaseOf(n) == serving {
+				if (n.Op == token.REM || n.Op == token.AND && hasWord(v.Name(), "mask")) && f.phaseOf(n) == serving {
 					return true
 				}
 			}

@@ -448,6 +448,7 @@ func (s *survey) changeOf(path []*types.Var) ast.Node {
 		})
 	}
 
+	var unseenWrite ast.Node
 	for _, m := range s.mutationsOf(v) {
 		if !m.isSure || m.stage != whileServing && m.stage != unseen || s.isForeign(s.declaration(m.node)) {
 			continue
@@ -455,11 +456,15 @@ func (s *survey) changeOf(path []*types.Var) ast.Node {
 		held := s.plain.situations[m.node]
 		isLocked := held.private+held.untraced > 0 && (isCollection(v.Type()) || slices.ContainsFunc(path, hasLock))
 		isSynchronised := m.stage == whileServing && (isLocked || changesAtomically(s.calleeName(m.node)))
-		if (s.isOwnCode(m.node) || isSynchronised) && !s.isLoopVariable(v, m.node) && !s.fillsOnDemand(v, m.node) {
+		switch {
+		case !s.isOwnCode(m.node) && !isSynchronised, s.isLoopVariable(v, m.node), s.fillsOnDemand(v, m.node):
+		case m.stage == whileServing:
 			return m.node
+		default:
+			unseenWrite = m.node
 		}
 	}
-	return nil
+	return unseenWrite
 }
 
 // fillsOnDemand reports whether a write computes a slice that is nil, from nothing that its caller gives it.

@@ -145,12 +145,11 @@ func (o *origins) isFresh(e ast.Expr) bool {
 	if declarer != o.enclosingBody(e) || o.phaseOf(o.names[v]) != o.phaseOf(e) || o.phaseOf(e) == starting {
 		return false // it outlasts the closure, the round of the loop, or start-up
 	}
-	return !isReference(v.Type()) || o.holdsOnlyNew(v, maxDistance)
+	return !isReference(v.Type()) || o.areNew(o.values[v], maxDistance)
 }
 
-// holdsOnlyNew reports whether each value of a local variable or a result points to a struct that was made for it,
-// at most depth calls away.
-func (o *origins) holdsOnlyNew(v *types.Var, depth int) bool {
+// areNew reports whether there are values, and each points to a struct that was made for it, at most depth calls away.
+func (o *origins) areNew(values []ast.Expr, depth int) bool {
 	isNew := func(source ast.Expr) bool {
 		if address, ok := source.(*ast.UnaryExpr); ok && address.Op == token.AND {
 			local := o.variable(address.X)
@@ -160,10 +159,16 @@ func (o *origins) holdsOnlyNew(v *types.Var, depth int) bool {
 		if !ok || len(o.callees[call]) != 1 {
 			return o.isCall(source, "new")
 		}
-		result := firstResult(o.callees[call][0].signature)
-		return depth > 0 && result != nil && o.holdsOnlyNew(result, depth-1)
+
+		var results []ast.Expr
+		for _, node := range direct(o.callees[call][0].body) {
+			if exit, ok := node.(*ast.ReturnStmt); ok && len(exit.Results) > 0 && !o.info.Types[exit.Results[0]].IsNil() {
+				results = append(results, exit.Results[0])
+			}
+		}
+		return depth > 0 && o.areNew(results, depth-1)
 	}
-	return len(o.sources[v]) > 0 && !slices.ContainsFunc(o.sources[v], func(source ast.Expr) bool { return !isNew(source) })
+	return len(values) > 0 && !slices.ContainsFunc(values, func(value ast.Expr) bool { return !isNew(value) })
 }
 
 // followCopy follows a field of a fresh struct: only what the field refers to may be older.

@@ -243,6 +243,8 @@ func (p *planner) chooseActive() {
 	for _, a := range p.assets {
 		if a.role == guardsState && typeName(a.variable.Type()) == "sync.Once" {
 			whys = append(whys, fmt.Sprintf("the first request makes a store, under %s", p.nameOf(a.variable)))
+		} else if a.role == holdsState && p.stageOf(a.at) == unseen && len(whys) == 0 {
+			whys = append(whys, fmt.Sprintf("the calls that change %s (%s) cannot be followed, so their locks are not known", p.nameOf(a.variable), p.where(a.at)))
 		}
 	}
 

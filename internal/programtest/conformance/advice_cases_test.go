@@ -19,12 +19,13 @@ type adviceCase struct {
 
 	// A case of casesOfModes is checked without the other scenes, since its settings or its finding concern the whole program.
 	isCheckedAlone bool
-	leaves         string // the code of a finding about the death of a copy, which the advice does not promise to mend
+	leaves         string // the codes of findings about the death of a copy, which the advice does not promise to mend
 
 	follow string // a part of the alternative to follow
 	chosen string // keys that the user sets, where the advice leaves the names open
 
 	after string // is played at the mended server
+	tells string // a part of the one message that a mended copy may print
 }
 
 const countsTogether = "a count -> 1; b count -> 2; a count -> 3"
@@ -56,7 +57,7 @@ func casesOfFindings() []adviceCase {
 		},
 		{scene: "unguarded", settings: "roots: main.journal", code: "private-state", follow: "under a lock", after: countsTogether},
 		{
-			scene: "sockets", settings: "roots: main.hall", code: "private-under-lock", follow: "share channels",
+			scene: "sockets", settings: "roots: main.hall", code: "private-under-lock", follow: "share channels", leaves: "ghost-entries",
 			after: "a enter ann -> ok; b greet ann -> ok; a listen ann -> hello",
 		},
 		{
@@ -132,7 +133,7 @@ func casesOfFindings() []adviceCase {
 			after: "a move -> 1 1; b crash -> EOF; a move -> 2 2",
 		},
 		{
-			scene: "download", settings: "roots: main.downloadsMu main.downloads", code: "stored-resource", stays: true, follow: "no setting",
+			scene: "download", settings: "roots: main.downloadsMu main.downloads", code: "stored-resource", stays: true, leaves: "ghost-entries lost-goroutine", follow: "no setting",
 			after: "a read x -> 4; b read x -> 4",
 		},
 		{
@@ -163,7 +164,10 @@ func casesOfModes() []adviceCase {
 	const takesOver = "a count -> 1; a count -> 2; a kill; b count -> "
 
 	cases := []adviceCase{
-		{scene: "wipe", settings: "roots: main.games", code: "shared-shutdown", follow: "shutdown: own", after: "a count -> 1; a term; b count -> 2"},
+		{
+			scene: "wipe", settings: "roots: main.games", code: "shared-shutdown", follow: "shutdown: own",
+			after: "a count -> 1; a term; b count -> 2", tells: "leaves the state to the others",
+		},
 		{
 			scene: "flush", settings: "roots: main.minutes; shutdown: own", code: "last-flush", follow: "while the server serves",
 			after: "a count -> 1; a term; b count -> 2",

@@ -53,7 +53,7 @@ func TestAdvice_Copies(t *testing.T) {
 	}
 	for _, f := range checkTrials(t, trials, true) {
 		staysRightly := func(tr *trial) bool {
-			return tr.stays && tr.isMeantBy(f) && f.Kind == check.Differs || f.Kind == check.Lost && f.Code == tr.leaves && filepath.Base(f.File) == tr.scene+".go"
+			return tr.stays && tr.isMeantBy(f) && f.Kind == check.Differs || f.Kind == check.Lost && strings.Contains(tr.leaves, f.Code) && filepath.Base(f.File) == tr.scene+".go"
 		}
 		if f.Kind != check.Shared && f.Kind != check.Own && f.Kind != check.Accepted && !slices.ContainsFunc(trials, staysRightly) {
 			t.Errorf("after the advice, %s:%d has %s: %s", filepath.Base(f.File), f.Line, f.Code, f.What)
@@ -66,7 +66,11 @@ func TestAdvice_Copies(t *testing.T) {
 			t.Parallel()
 			copies, _ := tr.playScript(t, mended, tr.after)
 			for name, c := range copies {
-				if text := c.stderr.String(); strings.Contains(strings.TrimPrefix(text, "distgear: copy 1: signal: killed"), "distgear:") {
+				text, allowed := strings.TrimPrefix(c.stderr.String(), "distgear: copy 1: signal: killed"), 0
+				if tr.tells != "" && strings.Contains(text, tr.tells) {
+					allowed = 1
+				}
+				if strings.Count(text, "distgear:") > allowed {
 					t.Errorf("after the advice, copy %s says: %s", name, text)
 				}
 			}
