@@ -51,6 +51,7 @@ func reset(s stream) {
 type flow struct {
 	began   time.Time
 	movedAt atomic.Int64 // since began; the far future while a write is under way
+	readAt  atomic.Int64 // since began; an answer may be read before the write of its request has returned
 	ended   chan struct{}
 	broken  bool // its source has failed; set before ended is closed
 }
@@ -60,6 +61,7 @@ func (w *flow) copy(to, from stream) {
 	for buffer := make([]byte, carryBuffer); ; {
 		n, err := from.Read(buffer)
 		if n > 0 {
+			w.readAt.Store(int64(time.Since(w.began)))
 			w.movedAt.Store(1 << 62)
 			_, writeErr := to.Write(buffer[:n])
 			if w.movedAt.Store(int64(time.Since(w.began))); writeErr != nil {
@@ -137,7 +139,7 @@ func (f *Front) awaitEnd(up, down *flow, takenOver <-chan struct{}) (isWhole boo
 			return true
 		case isTakenOver && min(time.Since(takenOverAt), down.quietFor()) > lastBytes, isTakenOver && time.Since(takenOverAt) > f.config.Grace:
 			return downEnded == nil
-		case closing == nil && quiet > betweenRequests && up.movedAt.Load() <= down.movedAt.Load():
+		case closing == nil && quiet > betweenRequests && up.readAt.Load() <= down.readAt.Load():
 			return true
 		}
 	}

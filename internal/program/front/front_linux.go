@@ -61,6 +61,7 @@ type Front struct {
 	term          *term  // nil while no copy is known to be active
 	next          []byte // the offer of the door that would follow
 	servingAtOnce uint64
+	isPassedOver  bool
 
 	reachedAt time.Time // when the front has last reached an active copy
 	said      map[string]bool
@@ -221,6 +222,8 @@ func (f *Front) whyNotForwarding() string {
 		return ""
 	case f.servingAtOnce > 0:
 		return waitForOtherMode
+	case f.isPassedOver: // a rollout must stop before it has replaced the copies that can serve
+		return buildHasFailed
 	case t != nil && !f.hasCounterpart(t):
 		return "the active copy has none of its listeners; give all copies the same ports"
 	case hasReached:
@@ -233,7 +236,10 @@ func (f *Front) whyNotForwarding() string {
 	return "it has not reached the active copy yet"
 }
 
-const waitForOtherMode = "it waits until all copies have stopped that were built without active: one"
+const (
+	waitForOtherMode = "it waits until all copies have stopped that were built without active: one"
+	buildHasFailed   = "its build has died on taking over; deploy another, or stop the copies of other builds to try it again"
+)
 
 func describeUnreachable(t *term) string {
 	return fmt.Sprintf("it does not reach the active copy at %v: %v; that copy's DISTGEAR_FORWARD and DISTGEAR_ANNOUNCE choose the address", t.offer.Address, t.err)

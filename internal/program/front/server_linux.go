@@ -156,6 +156,9 @@ func (f *Front) handleRole(m *protocol.Message) {
 	doors := protocol.Reader{Rest: m.Body}
 	f.beginTerm(bytes.Clone(doors.Bytes()))
 	f.next = bytes.Clone(doors.Bytes())
+	if f.isPassedOver = m.Needs == protocol.PassedOver; f.isPassedOver {
+		f.sayOnce("this copy is not ready, because " + buildHasFailed)
+	}
 	if f.servingAtOnce = m.Count; m.Count > 0 {
 		f.sayOnce("this copy is a standby, and " + waitForOtherMode)
 	}

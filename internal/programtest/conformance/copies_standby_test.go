@@ -138,6 +138,25 @@ func TestStandby_EndsWhenItsBuildCouldNotTakeOver(t *testing.T) {
 	}
 }
 
+func TestStandby_IsNotReadyIfItsBuildHasDiedOnTakingOver(t *testing.T) {
+	t.Parallel()
+	old := buildCopies(t, "testdata/copies/standby").withNewState(t)
+	faulty := old
+	faulty.options.Binary = buildCopies(t, "testdata/copies/standby", "-gcflags=-N").options.Binary
+	faulty.options.Env = []string{"DIES=1"}
+
+	active, _ := old.startWithRole(t)
+	survivor, _ := old.startWithRole(t)
+	_, role := faulty.startWithRole(t)
+	last, _ := faulty.startWithRole(t)
+	active.dial(t).expect(t, "add", "1")
+
+	must(t, active.process.Signal(syscall.SIGTERM))
+	last.awaitExit(t, 1)
+	survivor.dial(t).expect(t, "pid", fmt.Sprint(survivor.process.Pid))
+	testkit.Eventually(t, "the rollout stops", func() bool { return strings.Contains(role.WhyNotReady(), "its build has died on taking over") })
+}
+
 func TestStandby_TheWatchdogEndsACopyThatHangs(t *testing.T) {
 	t.Parallel()
 	s := buildCopies(t, "testdata/copies/standby").withNewState(t)

@@ -45,6 +45,9 @@ func (r *Reader) Candidate() Candidate {
 // UnderstandsRoles is the Count of an Enter whose sender wants a Role if it has to wait for an active copy.
 const UnderstandsRoles = 1
 
+// PassedOver is the Needs of the hub's Role for a copy whose build has died on taking over, while another build is active.
+const PassedOver Needs = 1
+
 // The packets on the socket of EnvControl.
 const (
 	// ControlCandidate is the launcher's first packet, which waits when the copy starts. A Candidate without its

@@ -160,8 +160,12 @@ func (m *Machine) elect() {
 		}
 	}
 	for _, p := range m.processes {
+		role := protocol.Message{Kind: protocol.Role, Process: m.active, Count: uint64(serving), Body: doors}
+		if m.active != 0 && m.find(m.active).Build != p.Build && slices.Contains(m.failedBuilds, p.Build) {
+			role.Needs = protocol.PassedOver
+		}
 		if p.phase != 0 {
-			m.send(p, &protocol.Message{Kind: protocol.Role, Process: m.active, Count: uint64(serving), Body: doors})
+			m.send(p, &role)
 		}
 	}
 }

@@ -52,6 +52,9 @@ func listen(address string) net.Listener {
 // keeps it from writing the start-up state. The freeze has to find a moment between its collections.
 func flushOften() {
 	for range time.Tick(time.Millisecond) {
+		if os.Getenv("DIES") != "" && count.n > 0 {
+			os.Exit(1) // of what it has found in the state
+		}
 		if len(os.Args) > 1 {
 			at := time.Now().UnixNano()
 			fmt.Fprintln(os.Stderr, "flush", count.n, at)
