@@ -75,7 +75,7 @@ func (b *besideCheck) report(ctx context.Context) error {
 	}
 	if b.err != nil {
 		b.warnf("this server could not be checked, and may be wrong as copies: %v", b.err)
-		return nil
+		return nil //nolint:nilerr // a fault of the check must not stop a build
 	}
 
 	// Settings that earlier releases could read never refuse a build, so only the new keys make this finding a refusal.

@@ -26,7 +26,7 @@ func (c *copyChecker) newSettingFinder() *settingFinder {
 
 // checkSettings reports the settings that the state keeps, and the entries of settings that are none.
 func (c *copyChecker) checkSettings() {
-	if len(c.toAccept) == 0 && !slices.ContainsFunc(c.accesses, func(a *access) bool { return a.serving.phase != 0 }) {
+	if len(c.toAccept) == 0 && !slices.ContainsFunc(c.running, func(node ast.Node) bool { return is[*ast.BlockStmt](node) && c.phaseOf(node) == serving }) {
 		return // the program works in its function main, so all its data would look like settings
 	}
 

@@ -95,7 +95,7 @@ require example.com/tally v1.0.0
 -- main.go --
 package main
 import "example.com/tally"
-func main() { tally.Configure(80); go func() {}(); tally.Next() }
+func main() { tally.Configure(80); go func() { for range make(chan int) {} }(); tally.Next() }
 -- vendor/modules.txt --
 # example.com/tally v1.0.0
 ## explicit; go 1.25

@@ -103,7 +103,11 @@ func (s *survey) mayHold(v *types.Var) bool {
 	if v.Kind() != types.LocalVar || !s.isOwnCode(f.body) || !s.lasts(v) || s.isAtEnd(s.names[v]) {
 		return false
 	}
-	return s.isUsedWhileServing(v) || s.isAlwaysMade(v)
+
+	// A second name for a field is often a helper's, which may run again.
+	isMade := func(source ast.Expr) bool { return s.variable(source) == nil || !s.variable(source).IsField() }
+	isSecondName := len(s.sources[v]) > 0 && !slices.ContainsFunc(s.sources[v], isMade)
+	return s.isUsedWhileServing(v) || s.isAlwaysMade(v) && !isSecondName
 }
 
 // mayOutlastStart reports whether a mention of a variable lies in code that runs after start-up, or may hand its value on.
@@ -601,7 +605,7 @@ func (s *assetSearch) findBookkeeping() {
 		if a.role != holdsState || !isBasic && !hasPrefix(typeName(a.variable.Type()), "sync/atomic.") {
 			continue
 		}
-		isElsewhere := func(m mutation) bool { return m.stage == whileServing && !keepers[s.enclosingBody(m.node)] }
+		isElsewhere := func(m mutation) bool { return (m.stage == whileServing || m.stage == unseen) && !keepers[s.enclosingBody(m.node)] }
 		goesBothWays := isBasic && basic.Kind() == types.Bool || s.removalFrom(a.variable) != nil
 		if (goesBothWays || !s.packageOf(a.variable).isOwn()) && !slices.ContainsFunc(s.mutationsOf(a.variable), isElsewhere) && len(keepers) > 0 {
 			s.assets[i].role = tracksProcess

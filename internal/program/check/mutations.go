@@ -130,6 +130,17 @@ func (m *mutationFinder) flowOf(a alias) *flow {
 
 // isFresh reports whether e is a struct that its function has just made or copied, or a part of one.
 func (o *origins) isFresh(e ast.Expr) bool {
+	// A clone that is changed at some depth has been copied to that depth.
+	isClone := func(value ast.Expr) bool {
+		call, ok := value.(*ast.CallExpr)
+		return ok && o.object(call.Fun) != nil && hasWord(o.object(call.Fun).Name(), "clone", "copy")
+	}
+	if v := o.rootVariable(e); v != nil && v.Kind() == types.LocalVar && slices.ContainsFunc(o.values[v], isClone) {
+		for operand(e) != nil {
+			e = operand(e)
+		}
+	}
+
 	for e != nil && !isReference(o.typeOf(e)) && o.variable(e) != o.rootVariable(e) {
 		e = operand(e)
 	}

@@ -73,7 +73,7 @@ func (o *origins) mayRepeat(f *function) bool {
 		if f == nil || isEntry(f.object) {
 			return false
 		}
-		callers := slices.DeleteFunc(slices.Clone(f.callers), func(call *ast.CallExpr) bool { return o.phaseOf(call) == 0 })
+		callers := f.callers // also those whose phase is not known: reflection may run them
 		if o.phases[f] == serving || len(callers) > 0 && o.enclosingLoop(callers[0]) != nil || len(callers) > 1 {
 			return true
 		}

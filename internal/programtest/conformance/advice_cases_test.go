@@ -154,7 +154,7 @@ func casesOfFindings() []adviceCase {
 		},
 		{
 			scene: "token", settings: "roots: main.safe", before: "old open old -> true; new open new -> false", code: "stored-setting", follow: "in settings",
-			after: "new open new -> true; new open old -> false",
+			after: "new open new -> true; new open old -> false", tells: "no longer has the old values",
 		},
 		{scene: "plugin", settings: "roots: main.calls", code: "plugin", follow: "link the plugin's packages", after: countsTogether},
 	}
@@ -239,7 +239,7 @@ func casesOfMessages() []adviceCase {
 		},
 		{
 			scene: "password", settings: "roots: main.gate", before: "a enter a -> 1; b enter b -> 0", says: "starts with another value",
-			follow: "to keep its value", after: "b enter a -> 0; b enter b -> 2",
+			follow: "to keep its value", after: "b enter a -> 0; b enter b -> 2", tells: "no longer has the old values",
 		},
 		{
 			scene: "founder", settings: "roots: main.founders", before: "a show -> [a]; b show -> [a]", says: "starts with another value",
@@ -247,7 +247,7 @@ func casesOfMessages() []adviceCase {
 		},
 		{
 			scene: "guests", settings: "roots: main.invited main.guestsLetIn", before: "a enter a -> 1; b enter b -> 0", says: "starts with another value",
-			follow: "to keep its value", after: "b enter a -> 0; b enter b -> 2",
+			follow: "to keep its value", after: "b enter a -> 0; b enter b -> 2", tells: "no longer has the old values",
 		},
 		{
 			scene: "middle", settings: "roots: main.upstream; own: main.mirror.address", before: "a find x", says: "shares a pointer into the middle",
