@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -200,6 +201,10 @@ func TestCopies_StoredHandlesActAsClosed(t *testing.T) {
 	b.expect(t, "use", answer(false, 3))
 	b.stderr.await(t, "b: audited")
 	b.stderr.await(t, "msg=used path=/hijack")
+	testkit.Eventually(t, "the report of a changed variable", func() bool {
+		b.ask("use")
+		return strings.Contains(b.stderr.String(), "the state points to the variable main.visits, which has changed")
+	})
 	if said := a.stderr.String(); strings.Contains(said, "means nothing to any other build") {
 		t.Errorf("the state is bound to the build: %s", said)
 	}

@@ -76,7 +76,7 @@ func AfterFunc(d Duration, f func()) *Timer {
 
 func (t *Timer) Stop() bool {
 	if owner := member.OwnerIfElsewhere(unsafe.Pointer(t)); owner != 0 {
-		var pending bool
+		pending := runtime.DGHasOneActive // its copy is gone, and a caller that got false would wait for its value
 		if runtime.DGIsCopy || !member.HasLeft(owner) {
 			dgCall(owner, func() { pending = t.Stop() })
 		}

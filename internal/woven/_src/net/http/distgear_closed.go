@@ -36,7 +36,7 @@ func (cr *connReader) dgClose(c *conn) {
 }
 
 func (w *response) dgClose() {
-	w.conn, w.req, w.reqBody, w.cancelCtx = new(conn).dgClose(), &Request{Method: "GET", Body: NoBody}, NoBody, func() {}
+	w.conn, w.req, w.cancelCtx = new(conn).dgClose(), &Request{Method: "GET", Body: NoBody}, func() {}
 	w.w, w.handlerHeader, w.contentLength = dgFailingWriter(), Header{}, -1
 	w.cw.res, w.cw.wroteHeader, w.closeNotifyTriggered = w, true, true
 }

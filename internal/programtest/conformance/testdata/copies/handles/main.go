@@ -33,6 +33,7 @@ type client struct {
 	audit   *log.Logger
 	events  chan string
 	counter *int
+	idle    *time.Timer
 	path    unique.Handle[string]
 }
 
@@ -54,6 +55,7 @@ var (
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &client{w: w, r: r, log: s.log.With("path", r.URL.Path), audit: audit, events: s.events, counter: &visits.count, path: unique.Make(r.URL.Path)}
 	c.ctx, c.cancel = context.WithTimeout(context.WithValue(r.Context(), nameKey{}, "ann"), time.Hour)
+	c.idle = time.NewTimer(time.Hour)
 	control := http.NewResponseController(w)
 	c.notify = control.Flush
 	if r.URL.Path == "/hijack" {
@@ -130,7 +132,14 @@ func (s *server) use() (text string) {
 			_ = c.conn.(*tls.Conn).ConnectionState()
 		}
 
-		c.events <- "event"
+		if !c.idle.Stop() {
+			<-c.idle.C
+		}
+		c.idle.Reset(time.Hour)
+		select {
+		case <-c.idle.C:
+		case c.events <- "event":
+		}
 		*c.counter++
 		c.log.Info("used")
 		c.audit.Print("audited")

@@ -37,7 +37,7 @@ type valueWatch struct {
 	values []*watchedValue
 	dueAt  int64
 
-	hashes    map[*image.Variable]uint64 // of their bytes at the join; nil with one active copy
+	hashes    map[*image.Variable]uint64 // of their bytes at the join
 	isWatched map[*image.Variable]bool
 	parts     map[unsafe.Pointer]string // the objects that settings lead to, with the name of the setting
 }
@@ -46,7 +46,7 @@ var watched valueWatch
 
 // begin follows ownSpine.list, with the world stopped.
 func (w *valueWatch) begin() {
-	w.isWatched, w.parts = map[*image.Variable]bool{}, map[unsafe.Pointer]string{}
+	w.hashes, w.isWatched, w.parts = map[*image.Variable]uint64{}, map[*image.Variable]bool{}, map[unsafe.Pointer]string{}
 	for _, s := range ownSpine.objects {
 		for _, f := range s.fields {
 			if f.isSetting {
@@ -55,11 +55,8 @@ func (w *valueWatch) begin() {
 		}
 	}
 
-	if !runtime.DGHasOneActive {
-		w.hashes = map[*image.Variable]uint64{}
-	}
 	for _, v := range image.Variables() {
-		if w.hashes != nil && v.Size <= largestHashed && v.HasName() {
+		if v.Size <= largestHashed && v.HasName() {
 			w.hashes[v] = hashOfVariable(v)
 		}
 		if v.Type != nil && ownSpine.byStart[v.Address] == nil && isListedVariable(v) {
@@ -78,8 +75,8 @@ func (w *valueWatch) watchSetting(name string, t *abi.Type, p unsafe.Pointer) {
 	w.values = append(w.values, &watchedValue{name, t, p, true, d.sum, !d.isPartial})
 }
 
-// mayName reports whether a pointer into a variable may mean each copy's own. With one active copy, all that lies outside
-// the roots begins anew in a successor anyway.
+// mayName reports whether a pointer into a variable may mean each copy's own. With one active copy that is right until a
+// take-over, so a change is only reported.
 func (w *valueWatch) mayName(v *image.Variable) bool {
 	if !runtime.DGHasOneActive && !w.isWatched[v] && (isMadeToChange(v.Type) || w.hasChanged(v)) {
 		return false
@@ -105,7 +102,7 @@ func isMadeToChange(t *abi.Type) bool {
 
 // watchVariable leaves the first digest to the next comparison, which stops the world.
 func (w *valueWatch) watchVariable(v *image.Variable) {
-	if !runtime.DGHasOneActive && !w.isWatched[v] && ownSpine.byStart[v.Address] == nil {
+	if !w.isWatched[v] && ownSpine.byStart[v.Address] == nil && !spineType(v.Type).IsOwnByType() {
 		w.isWatched[v], w.dueAt = true, 0
 		w.values = append(w.values, &watchedValue{name: v.Name, typ: v.Type, address: v.Address})
 	}
@@ -128,7 +125,7 @@ func (w *valueWatch) compare() bool {
 	runtime.DGWithWorldStopped(func() {
 		for _, v := range w.values {
 			d := digester{isExact: true}.digest(v.typ, v.address)
-			if v.hasSum && !d.isPartial && d.sum != v.sum || !v.isSetting && w.hasChanged(image.VariableAt(v.address)) {
+			if v.hasSum && !d.isPartial && d.sum != v.sum || !v.isSetting && !isMadeToChange(v.typ) && w.hasChanged(image.VariableAt(v.address)) {
 				changed = append(changed, v)
 			} else if !d.isPartial {
 				v.sum, v.hasSum = d.sum, true

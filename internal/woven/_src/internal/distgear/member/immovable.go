@@ -64,6 +64,10 @@ func (t *immovableTable) register(o *object, index uint32) {
 	if o.isTimerChannel() {
 		if !o.madeHere() {
 			o.address = runtime.DGNewChannel(o.layout.typ, int(o.size))
+		}
+
+		// The successor of an active copy finds a timer that never fires.
+		if !o.madeHere() && !runtime.DGHasOneActive {
 			runtime.DGTakeChannel(o.address, index)
 			t.hasChannelStandIns = true
 		}
@@ -167,6 +171,11 @@ func (upperHalf) Fault(address uintptr) {
 			panic(text)
 		}
 		o.panicIfOfC()
+		if runtime.DGHasOneActive {
+			text := "distgear: " + image.DescribeCaller() + " uses " + o.detail.(string) + " of an earlier copy; " + role.adviceOnMisplaced(nil)
+			unlock()
+			panic(text)
+		}
 		misplaced(protocol.Maker(o.id), o.detail.(string))
 	}
 	if inMember && runtime.DGInMappings(image.Pointer(uint64(address))) {
