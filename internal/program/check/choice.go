@@ -188,8 +188,7 @@ func (l *lifecycle) isAlwaysMade(v *types.Var) bool {
 // runsAlways reports whether each branch around a node is one in which the server accepts clients.
 func (l *lifecycle) runsAlways(node ast.Node) bool {
 	for n := range l.enclosing(node) {
-		isBranch := is[*ast.CaseClause](n) || is[*ast.CommClause](n) || is[*ast.BlockStmt](n) && is[ast.Stmt](l.parents[n]) && !is[*ast.BlockStmt](l.parents[n])
-		if isBranch && l.toAccept.endFrom(n) == nil {
+		if l.isBranch(n) && l.toAccept.endFrom(n) == nil {
 			return false
 		}
 	}

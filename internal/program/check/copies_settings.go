@@ -143,10 +143,10 @@ func (o *origins) hasSourceWhileServing(v *types.Var) bool {
 	return slices.ContainsFunc(o.sources[v], func(e ast.Expr) bool { return o.phaseOfSource(e) == serving })
 }
 
-// mayChange reports whether anything but start-up may change v. The user's dead code counts, since reflection may call it.
+// mayChange reports whether anything but start-up may change v. The user's dead code counts if reflection may call it.
 func (f *settingFinder) mayChange(v *types.Var) bool {
 	return f.changes[v] != nil || slices.ContainsFunc(f.mutationsOf(v), func(m mutation) bool {
-		return m.stage != atStart && (m.stage != never || m.isSure && f.isOwnCode(m.node))
+		return m.stage != atStart && (m.stage != never || m.isSure && f.callsByName && f.isOwnCode(m.node))
 	})
 }
 

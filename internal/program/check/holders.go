@@ -42,7 +42,8 @@ type holder struct {
 // A survey is what is known of a server whatever its settings are. Both the choice of settings and the rules use it.
 type survey struct {
 	*mutationFinder
-	holders []holder
+	holders     []holder
+	callsByName bool // the program may call methods by reflection
 
 	plain       *tracer                            // the accesses of the program without roots
 	generated   map[*types.Var]ast.Node            // what start-up computes from random values, and the call that draws them
@@ -60,6 +61,9 @@ func newSurvey(o *origins) *survey {
 	}
 	s.findGenerated()
 	s.findClients()
+	s.callsByName = slices.ContainsFunc(s.running, func(n ast.Node) bool {
+		return hasPrefix(s.calleeName(n), "reflect.Value.Method", "reflect.Type.Method", "text/template.(*Template).Execute", "html/template.(*Template).Execute")
+	})
 
 	var guards []*types.Var
 	for _, v := range o.rootVariables() {
@@ -605,7 +609,9 @@ func (s *assetSearch) findBookkeeping() {
 		if a.role != holdsState || !isBasic && !hasPrefix(typeName(a.variable.Type()), "sync/atomic.") {
 			continue
 		}
-		isElsewhere := func(m mutation) bool { return (m.stage == whileServing || m.stage == unseen) && !keepers[s.enclosingBody(m.node)] }
+		isElsewhere := func(m mutation) bool {
+			return (m.stage == whileServing || m.stage == unseen) && !keepers[s.enclosingBody(m.node)]
+		}
 		goesBothWays := isBasic && basic.Kind() == types.Bool || s.removalFrom(a.variable) != nil
 		if (goesBothWays || !s.packageOf(a.variable).isOwn()) && !slices.ContainsFunc(s.mutationsOf(a.variable), isElsewhere) && len(keepers) > 0 {
 			s.assets[i].role = tracksProcess

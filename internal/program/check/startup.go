@@ -27,6 +27,7 @@ type startWalk struct {
 	accepting bool // a goroutine may be waiting for clients
 	joined    bool
 	unawaited bool // the code runs in a goroutine that nothing waits for
+	isOver    bool // this goroutine serves now, so what follows in it is no start-up
 }
 
 type startVisit struct {
@@ -109,16 +110,21 @@ func (w *startWalk) isJoinAt(statement ast.Node) bool {
 	return strings.HasSuffix(name, "/"+w.settings.Join)
 }
 
-// walk returns the first late write within a statement, or nil.
-func (w *startWalk) walk(statement ast.Stmt) (first ast.Node) {
+// walk returns the first late write within some code, or nil.
+func (w *startWalk) walk(code ast.Node) (first ast.Node) {
 	note := func(write ast.Node) {
 		if first == nil {
 			first = write
 		}
 	}
 
-	ast.Inspect(statement, func(node ast.Node) bool {
-		if node == nil || isFunction(node) || is[*ast.DeferStmt](node) || w.isStop[node] {
+	var made []*types.Var
+	ast.Inspect(code, func(node ast.Node) bool {
+		if node == nil || w.isOver || isFunction(node) || is[*ast.DeferStmt](node) || w.isStop[node] {
+			return false
+		}
+		if node != code && w.isBranch(node) {
+			note(w.walkBranch(node))
 			return false
 		}
 		if is[ast.Stmt](node) && w.isJoinAt(node) {
@@ -126,6 +132,7 @@ func (w *startWalk) walk(statement ast.Stmt) (first ast.Node) {
 		}
 		if loopBody(node) != nil && w.waitsForWork(node, w.phases[w.functionAround(node)]) {
 			w.noteAccept(w.toAccept.endFrom(node) != nil)
+			w.isOver = w.toBlockingAccept.endFrom(node) != nil
 			return false
 		}
 
@@ -133,19 +140,43 @@ func (w *startWalk) walk(statement ast.Stmt) (first ast.Node) {
 			if w.joined || w.unawaited {
 				note(name)
 			}
-			defer delete(w.unmade, w.variable(name))
+			made = append(made, w.variable(name))
 		}
 		if w.writes[node] && (w.joined || w.unawaited) {
 			note(node)
 		}
-		if call, ok := node.(*ast.CallExpr); ok {
+		call, isCall := node.(*ast.CallExpr)
+		if isCall {
+			for _, part := range append([]ast.Expr{call.Fun}, call.Args...) {
+				note(w.walk(part))
+			}
 			note(w.call(call))
 		}
-		return true
+		return !isCall
 	})
 
+	// A root exists only after its statement, so its own initial value comes before the join.
+	for _, v := range made {
+		delete(w.unmade, v)
+	}
 	w.noteAccept(false)
 	return first
+}
+
+// isBranch reports whether node is a block that runs only under a condition.
+func (x *index) isBranch(node ast.Node) bool {
+	parent := x.parents[node]
+	return is[*ast.CaseClause](node) || is[*ast.CommClause](node) || is[*ast.BlockStmt](node) && (is[*ast.IfStmt](parent) || loopBody(parent) != nil)
+}
+
+// walkBranch is walk for a branch. What follows a branch that serves runs only if the branch was not taken.
+func (w *startWalk) walkBranch(branch ast.Node) ast.Node {
+	accepting, joined := w.accepting, w.joined
+	write := w.walk(branch)
+	if w.isOver {
+		w.accepting, w.joined, w.isOver = accepting, joined, false
+	}
+	return write
 }
 
 // noteAccept lets the copy join at its first Accept once all roots exist, unless the settings name another moment.
@@ -157,6 +188,8 @@ func (w *startWalk) noteAccept(accepts bool) {
 func (w *startWalk) call(call *ast.CallExpr) (first ast.Node) {
 	if w.toAccept[call] == call {
 		w.noteAccept(true)
+		w.isOver = w.servesListener(call) && !w.startsGoroutine(call)
+		return nil
 	}
 	if w.isCall(call, "time.AfterFunc", "context.AfterFunc") {
 		return nil
@@ -169,11 +202,12 @@ func (w *startWalk) call(call *ast.CallExpr) (first ast.Node) {
 		w.unawaited = true
 	}
 	for _, f := range w.runBy(call) {
+		w.isOver = false // the callees are alternatives
 		if write := w.enter(f, isOutermost); first == nil {
 			first = write
 		}
 	}
-	w.unawaited = outer
+	w.unawaited, w.isOver = outer, w.isOver && !w.startsGoroutine(call)
 	return first
 }
 
@@ -208,7 +242,8 @@ func (c *copyChecker) checkLateStart() {
 		r.do = "set join: " + join + "; or " + r.do
 	}
 
-	for _, l := range late {
+	// One join mends all, so one finding for each function is enough.
+	for _, l := range slices.CompactFunc(late, func(a, b lateChange) bool { return c.declaration(a.statement) == c.declaration(b.statement) }) {
 		function := c.functionName(l.statement)
 		if v := c.variable(l.write); v != nil {
 			c.reportNamed(l.statement, function, r, "the root %s may be made after the copy has joined", c.nameOf(v))
