@@ -204,6 +204,6 @@ func makeUnixPair() (a, b stream, err error) {
 
 func (p *pairMaker) close() {
 	if p.listener != nil {
-		p.listener.Close()
+		_ = p.listener.Close()
 	}
 }

@@ -75,7 +75,7 @@ func (c *fakeCopy) listen(network, address string, description protocol.Listener
 	packet.Listener(description)
 
 	chute, fd := packetPair()
-	defer syscall.Close(fd) //nolint:errcheck // the front has a copy
+	defer syscall.Close(fd)
 	c.chute = chute
 	c.t.Cleanup(func() { chute.Close() })
 	must(0, must(l.(syscall.Conn).SyscallConn()).Control(func(socket uintptr) {

@@ -157,6 +157,13 @@ func TestStandby_IsNotReadyIfItsBuildHasDiedOnTakingOver(t *testing.T) {
 	testkit.Eventually(t, "the rollout stops", func() bool { return strings.Contains(role.WhyNotReady(), "its build has died on taking over") })
 }
 
+func TestStandby_SaysThatDatagramsAreNotForwarded(t *testing.T) {
+	t.Parallel()
+	s, address := buildCopies(t, "testdata/copies/standby").withNewState(t), testkit.FreeAddrs(t, 1)[0]
+	s.options.Env = []string{"UDP=" + address}
+	s.spawn(t).stderr.await(t, "a standby does not forward what comes to udp "+address)
+}
+
 func TestStandby_TheWatchdogEndsACopyThatHangs(t *testing.T) {
 	t.Parallel()
 	s := buildCopies(t, "testdata/copies/standby").withNewState(t)

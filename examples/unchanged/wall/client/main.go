@@ -3,6 +3,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
@@ -22,7 +23,7 @@ func main() {
 }
 
 func post(address, line string) error {
-	request, err := http.NewRequest(http.MethodGet, "http://"+address+"/ws", nil)
+	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://"+address+"/ws", nil)
 	if err != nil {
 		return err
 	}

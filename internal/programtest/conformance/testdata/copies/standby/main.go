@@ -27,6 +27,9 @@ func main() {
 		address = probe.Addr().String()
 		probe.Close()
 	}
+	if udp := os.Getenv("UDP"); udp != "" {
+		net.ListenPacket("udp", udp)
+	}
 	public := listen(address)
 	fmt.Println(public.Addr())
 
