@@ -18,7 +18,10 @@ home: # it can run any program on the workers
   may: upload
   certificate: home
 
-# For copies of a server, with `--node shop`.
+# For copies of a server, with `--node shop,wall`.
 shop:
   may: join
   certificate: shop
+wall:
+  may: join
+  certificate: wall
