@@ -117,6 +117,9 @@ func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error
 	if len(plan.WhyOneActive) > 0 {
 		mode = "one copy serves, and the others stand by"
 	}
+	if !plan.Accepts {
+		a.warnf("found no place at which %s accepts clients: make sure that it is the server, and name the moment at which it begins to serve with join", plan.Package)
+	}
 	if !onlyPrint {
 		a.PrintNote("wrote %s: %s", file, mode)
 	}
@@ -155,6 +158,9 @@ func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
 	}
 	text.WriteString("shutdown: own  # a copy finishes its requests before it ends, and its shutdown code leaves the state alone\n")
 	if plan.Join.Name != "" {
+		if strings.Contains(plan.Join.Name, ":") {
+			text.WriteString("# Keep this number on its statement when lines move, or call an empty function there and name that.\n")
+		}
 		fmt.Fprintf(&text, "join: %s  # %s\n", plan.Join.Name, plan.Join.Why)
 	}
 

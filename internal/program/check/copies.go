@@ -238,6 +238,10 @@ func (c *copyChecker) changesState(code ast.Node) bool {
 
 // checkRoot reports a root that is not made exactly once.
 func (c *copyChecker) checkRoot(r root) {
+	if c.settings.Join == "" && len(c.toAccept) > 0 && c.resultOf[r.variable] == nil && c.isMadeByRequest(r.variable) {
+		c.reportVariable(r.variable, r.name, rule{Wrong, "unreached-root", "set join: " + cmp.Or(c.joinBeforeServing(), "FUNCTION")},
+			"the root %s is nil until a request makes it, and a copy joins only when all roots exist", r.name)
+	}
 	if r.variable.Kind() == types.PackageVar {
 		return
 	}

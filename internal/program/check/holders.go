@@ -47,6 +47,7 @@ type survey struct {
 
 	plain       *tracer                            // the accesses of the program without roots
 	generated   map[*types.Var]ast.Node            // what start-up computes from random values, and the call that draws them
+	toRandom    trail                              // to the calls that read crypto/rand; drawsRandom makes it
 	clients     map[string]bool                    // the other modules that are clients of a service, or embedded databases
 	connecting  map[*types.Var]*binding            // the results of bindingOf
 	ingredients map[*types.Var]map[*types.Var]bool // the results of ingredientsOf
@@ -245,6 +246,9 @@ func (o *origins) inspectIngredients(source ast.Expr, visit func(node ast.Node, 
 			for _, callee := range o.callees[node] {
 				visit(nil, firstResult(callee.signature))
 			}
+			if method, ok := ast.Unparen(node.Fun).(*ast.SelectorExpr); ok && len(o.callees[node]) > 0 && !isReference(o.typeOf(method.X)) && method.Sel.Name == "String" {
+				o.inspectIngredients(method.X, visit)
+			}
 			return len(o.callees[node]) == 0
 		}
 
@@ -257,10 +261,29 @@ func (o *origins) inspectIngredients(source ast.Expr, visit func(node ast.Node, 
 	})
 }
 
-func (x *index) drawsRandom(call *ast.CallExpr) bool {
-	name := x.calleeName(call)
+// drawsRandom reports whether a call yields a random value. A library's function counts if it draws one and takes
+// nothing that could be a setting, as uuid.NewString does and a salted hash of a password does not.
+func (s *survey) drawsRandom(call *ast.CallExpr) bool {
+	if s.toRandom == nil {
+		s.toRandom = s.trailTo(s.runningNodes(s.readsRandomSource), false)
+	}
+	if draw := s.toRandom[call]; draw == nil || draw == call {
+		return draw != nil
+	}
+
+	result := s.typeOf(call)
+	if tuple, ok := result.(*types.Tuple); ok && tuple.Len() > 0 {
+		result = tuple.At(0).Type()
+	}
+	isVariable := func(arg ast.Expr) bool { return s.info.Types[arg].Value == nil }
+	return !s.isOwnCode(s.toRandom[call]) && is[*types.Basic](elementType(result).Underlying()) && !slices.ContainsFunc(call.Args, isVariable)
+}
+
+func (o *origins) readsRandomSource(node ast.Node) bool {
+	name := o.calleeName(node)
 	if name == "io.ReadFull" {
-		return fullName(x.object(call.Args[0])) == "crypto/rand.Reader"
+		isSource := func(n ast.Node) bool { return fullName(o.object(n)) == "crypto/rand.Reader" }
+		return o.findInSources(node.(*ast.CallExpr).Args[:1], isSource) != nil
 	}
 	return strings.HasPrefix(name, "crypto/rand.") || strings.HasPrefix(name, "crypto/") && strings.Contains(name, ".GenerateKey")
 }

@@ -21,6 +21,8 @@ type Plan struct {
 	Join                         Choice   // its name is empty if the first Accept is the right moment
 	WhyOneActive                 []string // empty if all copies may serve
 
+	Accepts bool // an Accept of package net was found
+
 	Findings []Finding // what Run reports with these settings
 }
 
@@ -71,7 +73,7 @@ type planner struct {
 }
 
 func (s *survey) plan(command *sourcePackage) *Plan {
-	p := &planner{survey: s, Plan: &Plan{Package: command.ImportPath, Module: command.modulePath()}}
+	p := &planner{survey: s, Plan: &Plan{Package: command.ImportPath, Module: command.modulePath(), Accepts: len(s.toAccept) > 0}}
 	chosen, _ := s.chooseRoots(nil, func(asset) bool { return false })
 	for _, h := range chosen {
 		p.addRoot(h.variable, s.reasonForRoot(h))
@@ -218,6 +220,10 @@ func (p *planner) listSettings() {
 }
 
 func (p *planner) chooseJoin() {
+	if i := slices.IndexFunc(p.roots, func(r root) bool { return p.resultOf[r.variable] == nil && p.isMadeByRequest(r.variable) }); i >= 0 {
+		p.Join = Choice{p.checker().joinBeforeServing(), "the copy must not wait for " + p.roots[i].name + ", which a request makes"}
+	}
+
 	c := p.checker()
 	if late := c.lateChanges(); len(late) > 0 {
 		last := late[len(late)-1]

@@ -273,17 +273,59 @@ func (c *copyChecker) joinAfter(l lateChange) string {
 	}
 
 	if i := slices.Index(f.body.List, l.statement) + 1; i < len(f.body.List) {
-		at := c.fset.Position(f.body.List[i].Pos())
-		line := fmt.Sprintf("%s:%d", filepath.Base(at.Filename), at.Line)
-		names = append(names, line, c.declaration(l.statement).Pkg().Path()+"/"+line)
+		names = append(names, c.namesOfLine(f.body.List[i])...)
 	}
+	return c.firstValidJoin(names)
+}
 
+// joinBeforeServing returns the value of join for the user's statement that begins to accept clients, or "".
+func (c *copyChecker) joinBeforeServing() string {
+	var last ast.Stmt
+	visited := map[*function]bool{}
+	for pending := slices.Clone(c.entries); len(pending) > 0; pending = pending[1:] {
+		body, ok := pending[0].(*ast.BlockStmt)
+		if !ok || visited[c.byBody[body]] || !c.isOwnCode(body) {
+			continue
+		}
+		visited[c.byBody[body]] = true
+
+		for _, statement := range slices.Backward(body.List) {
+			if via, _ := c.toAccept.first(statement); via != nil {
+				last = statement
+				for _, f := range c.runBy(via.(*ast.CallExpr)) {
+					pending = append(pending, f.body)
+				}
+				break
+			}
+		}
+	}
+	if last == nil {
+		return ""
+	}
+	return c.firstValidJoin(c.namesOfLine(last))
+}
+
+func (x *index) namesOfLine(statement ast.Stmt) []string {
+	return []string{x.where(statement), x.declaration(statement).Pkg().Path() + "/" + x.where(statement)}
+}
+
+func (c *copyChecker) firstValidJoin(names []string) string {
 	for _, name := range names {
 		if c.checkNames(Copies{Roots: c.settings.Roots, Join: name}) == nil {
 			return name
 		}
 	}
 	return ""
+}
+
+// isMadeByRequest reports whether a variable is nil until a request assigns to it. A copy would wait for such a root.
+func (l *lifecycle) isMadeByRequest(v *types.Var) bool {
+	isOfStart := func(source ast.Expr) bool {
+		f := l.functionAround(rangedOver(source))
+		isByRequest := func(call *ast.CallExpr) bool { return l.isCall(call, onceDo) && l.phaseOf(call) == serving }
+		return l.phaseOfSource(source) != serving && !slices.ContainsFunc(l.runners[f], isByRequest)
+	}
+	return isReference(v.Type()) && !is[*types.Slice](v.Type().Underlying()) && len(l.sources[v]) > 0 && !slices.ContainsFunc(l.sources[v], isOfStart)
 }
 
 // returnsOnce reports whether f is a declared function that start-up calls once, and that neither serves nor waits for ever.
