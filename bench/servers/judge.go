@@ -90,6 +90,7 @@ type judge struct {
 	deployment deployment
 	newModel   func(*trial) model
 	patience   time.Duration
+	linger     time.Duration // how long a crash may take to show
 	dir        string
 	report     io.Writer
 
@@ -131,7 +132,15 @@ func (j *judge) runPhase(p phase) (evidence string, err error) {
 		j.deployment.note(p.name + ": " + s.String())
 		err := j.runStep(s)
 
-		// A crash explains whatever the clients have seen.
+		// A crash explains whatever the clients have seen. They notice it before the copy's launcher has exited.
+		if err != nil {
+			eventually(j.linger, func() error {
+				if j.deployment.crashed() == nil {
+					return err
+				}
+				return nil
+			})
+		}
 		if err = cmp.Or(j.deployment.crashed(), err); err != nil {
 			j.deployment.note("WRONG: " + err.Error())
 			return "", fmt.Errorf("%v: %w", s, err)
@@ -174,7 +183,11 @@ func (j *judge) runStep(s step) error {
 		if !t.hasFault {
 			return nil
 		}
-		if err := j.deployment.stop(s.signal, s.which...); err != nil {
+		if len(s.which) == 1 {
+			t.leaving.Store(&departure{s.which[0], time.Now()})
+		}
+		err := j.deployment.stop(s.signal, s.which...)
+		if t.leaving.Store(nil); err != nil {
 			return err
 		}
 		return j.deployment.start(j.build, s.which...)

@@ -146,7 +146,7 @@ func judgeServer(o options, name string) error {
 	}
 	defer s.close()
 
-	j := &judge{deployment: s, newModel: k.newModel, patience: o.patience, dir: o.dir, report: os.Stdout, servedBy: "no copy"}
+	j := &judge{deployment: s, newModel: k.newModel, patience: o.patience, linger: 2 * time.Second, dir: o.dir, report: os.Stdout, servedBy: "no copy"}
 	wrong := j.run(chosen)
 	fmt.Printf("%s: %s; served by %s\n", name, summarize(wrong), j.servedBy)
 	if len(wrong) > 0 {

@@ -33,6 +33,8 @@ type trial struct {
 	hasFault  bool        // the current step stops a copy
 	disturbed atomic.Bool // connections may break now
 
+	leaving atomic.Pointer[departure] // nil while no single copy is being stopped
+
 	turn, serial     atomic.Int64
 	answered, broken atomic.Int64
 
@@ -55,8 +57,21 @@ func newTrial(d deployment, patience time.Duration, dir string) *trial {
 	return t
 }
 
-// next returns the address of the next copy in turn.
-func (t *trial) next() string { return t.addresses[t.turn.Add(1)%copies] }
+// A departure is a copy that has been told to stop.
+type departure struct {
+	copy  int
+	since time.Time
+}
+
+// next returns the address of the next copy in turn. Like a balancer, it notices late that a copy is leaving.
+// If it never did, busy connections would keep that copy for its whole grace.
+func (t *trial) next() string {
+	i := int(t.turn.Add(1) % copies)
+	if d := t.leaving.Load(); d != nil && d.copy == i && time.Since(d.since) > 500*time.Millisecond {
+		i = (i + 1) % copies
+	}
+	return t.addresses[i]
+}
 
 // name returns a name that the trial has not used.
 func (t *trial) name(prefix string) string { return fmt.Sprint(prefix, t.serial.Add(1)) }
