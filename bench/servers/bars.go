@@ -21,16 +21,17 @@ import (
 // and never for a slow one.
 type measurement struct {
 	run         func(*bench) error
-	count, size int // the defaults of -n and -size
+	count, size int           // the defaults of -n and -size
+	lease       time.Duration // the default of -lease
 }
 
 func measurements() map[string]measurement {
 	return map[string]measurement{
-		"faults":    {measureFaults, 20, 0},
-		"handover":  {measureHandovers, 5, 0},
-		"takeover":  {measureTakeOvers, 5, 100_000},
-		"rounds":    {measureRounds, 1000, 0},
-		"broadcast": {measureBroadcast, 500, 1000},
+		"faults":    {measureFaults, 20, 0, 2 * time.Second},
+		"handover":  {measureHandovers, 5, 0, longLease},
+		"takeover":  {measureTakeOvers, 5, 100_000, 3 * time.Second},
+		"rounds":    {measureRounds, 1000, 0, longLease},
+		"broadcast": {measureBroadcast, 500, 1000, longLease},
 	}
 }
 
@@ -41,7 +42,7 @@ type bench struct {
 }
 
 func measure(o options, m measurement) error {
-	o.count, o.size = cmp.Or(o.count, m.count), cmp.Or(o.size, m.size)
+	o.count, o.size, o.lease = cmp.Or(o.count, m.count), cmp.Or(o.size, m.size), cmp.Or(o.lease, m.lease)
 	s, err := openSite(o, launch{port: 8080, greeting: httpGreeting})
 	if err != nil {
 		return err
@@ -153,6 +154,7 @@ func measureHandovers(b *bench) error {
 					refused.Add(1)
 				}
 				if err != nil {
+					fmt.Printf("%s %v\n", time.Now().Format("15:04:05.000"), err)
 					return err
 				}
 				return counts.add("the count", a.body)
@@ -291,7 +293,7 @@ func measureRounds(b *bench) error {
 		return err
 	}
 	readRounds := func() (float64, error) {
-		time.Sleep(2 * time.Second) // the gateway keeps the cluster's metrics for a moment
+		time.Sleep(2 * time.Second) // so that rounds which follow the last answer count too
 		_, text, err := b.get(gatewayURL + "/metrics")
 		match := roundsMetric.FindStringSubmatch(text)
 		if match == nil {
@@ -305,6 +307,7 @@ func measureRounds(b *bench) error {
 		return err
 	}
 	for _, request := range []string{"POST /count", "GET /count"} {
+		began := time.Now()
 		for range b.count {
 			if _, err := b.trial.expect(http.StatusOK, request, ""); err != nil {
 				return err
@@ -314,10 +317,15 @@ func measureRounds(b *bench) error {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("%d times %s: %.3f ledger rounds for each\n", b.count, request, (after-before)/float64(b.count))
+		fmt.Printf("%d times %s: %.3f ledger rounds for each; %.0f in %.1f s\n", b.count, request, (after-before)/float64(b.count), after-before, time.Since(began).Seconds())
 		before = after
 	}
-	return nil
+
+	after, err := readRounds()
+	if err == nil {
+		fmt.Printf("no request: %.0f ledger rounds in 2 s\n", after-before)
+	}
+	return err
 }
 
 // measureBroadcast has one of the clients speak, with eight messages in flight. With -plain it gives the rate to

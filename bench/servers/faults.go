@@ -21,6 +21,9 @@ func measureFaults(b *bench) error {
 		}
 		links[i], b.hubs[i] = link, link.address
 	}
+
+	// A copy that has lost its role carries its busy clients to the successor for a grace, before it exits.
+	b.env = append(b.env, "DISTGEAR_GRACE=1s")
 	if err := b.start(0, allCopies...); err != nil {
 		return err
 	}

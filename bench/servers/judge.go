@@ -97,10 +97,11 @@ type judge struct {
 	trial    *trial // nil until the copies have started, and after a wrong phase
 	model    model
 	build    int
-	servedBy string
+	servedBy string // empty if the copies have never served
 }
 
-// run reports a verdict for each phase, and returns the names of the wrong ones.
+// run reports a verdict for each phase, and returns the names of the wrong ones. It gives up if the server does
+// not start at all.
 func (j *judge) run(all []phase) (wrong []string) {
 	for _, p := range all {
 		began := time.Now()
@@ -113,6 +114,9 @@ func (j *judge) run(all []phase) (wrong []string) {
 		// The next phase gets a new state, so that its verdict is its own.
 		fmt.Fprintf(j.report, "%-10s  WRONG  %v\n", p.name, err)
 		wrong, j.trial = append(wrong, p.name), nil
+		if j.servedBy == "" {
+			return append(wrong, "start")
+		}
 	}
 	return wrong
 }

@@ -45,7 +45,7 @@ func main() {
 	flag.StringVar(&o.dir, "dir", "", "an empty `folder` for the hub and the logs (default: a temporary one, kept if something is wrong)")
 	flag.StringVar(&o.phases, "phases", "", "run only these `phases`: concurrent, sigterm, upgrade, restart, kill")
 	flag.DurationVar(&o.patience, "patience", 20*time.Second, "a request hangs after this time; a start or an end may take three times as long")
-	flag.DurationVar(&o.lease, "lease", 0, "the copies' lease (default 30s, and 2s in a measurement)")
+	flag.DurationVar(&o.lease, "lease", 0, "the copies' lease (default 30s; 2s for faults, 3s for takeover)")
 	flag.IntVar(&o.count, "n", 0, "the `number` of faults, requests or broadcasts in a measurement")
 	flag.IntVar(&o.size, "size", 0, "the `number` of sessions or of listeners in a measurement")
 	flag.Parse()
@@ -91,10 +91,9 @@ func run(o options, args []string) (err error) {
 	}
 
 	if m, ok := measurements()[args[0]]; ok {
-		o.lease = cmp.Or(o.lease, 2*time.Second)
 		err = measure(o, m)
 	} else {
-		o.lease = cmp.Or(o.lease, 30*time.Second) // a busy machine must not end it
+		o.lease = cmp.Or(o.lease, longLease)
 		err = judgeServer(o, args[0])
 	}
 	if err != nil {
@@ -146,9 +145,9 @@ func judgeServer(o options, name string) error {
 	}
 	defer s.close()
 
-	j := &judge{deployment: s, newModel: k.newModel, patience: o.patience, linger: 2 * time.Second, dir: o.dir, report: os.Stdout, servedBy: "no copy"}
+	j := &judge{deployment: s, newModel: k.newModel, patience: o.patience, linger: 2 * time.Second, dir: o.dir, report: os.Stdout}
 	wrong := j.run(chosen)
-	fmt.Printf("%s: %s; served by %s\n", name, summarize(wrong), j.servedBy)
+	fmt.Printf("%s: %s; served by %s\n", name, summarize(wrong), cmp.Or(j.servedBy, "no copy"))
 	if len(wrong) > 0 {
 		return errWrong
 	}

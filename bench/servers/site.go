@@ -25,6 +25,8 @@ const (
 	hubAddress = bridgeHost + ":4222"
 	gatewayURL = "http://127.0.0.1:8422"
 	probePort  = "9081"
+
+	longLease = 30 * time.Second // a busy machine does not end it
 )
 
 var allCopies = []int{0, 1, 2}
