@@ -47,6 +47,8 @@ linters:
       disable:
         - fieldalignment                # the order of fields is for the reader; where size counts, a test measures it
         - shadow                        # err in a nested scope is idiomatic
+    misspell:
+      ignore-rules: [mosquitto]         # the name of MQTT's usual clients
     nolintlint:
       require-explanation: true
       require-specific: true

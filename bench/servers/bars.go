@@ -172,10 +172,7 @@ func measureHandovers(b *bench) error {
 }
 
 func (b *bench) handOver(old int, bySignal bool) error {
-	move := flow{func() error {
-		_, err := b.operate("state", "handover", b.state())
-		return err
-	}}
+	move := flow{func() error { return b.operate("state", "handover", b.state()) }}
 	if bySignal {
 		move = flow{func() error { return b.stop(syscall.SIGTERM, old) }, func() error { return b.start(0, old) }}
 	}

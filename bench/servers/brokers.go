@@ -105,8 +105,9 @@ func (b broker) subscribe(id, address string, args ...string) (*member, error) {
 	return m, err
 }
 
-// openTunnel forwards one connection to the address, and closes ended when either side has hung up.
-func (b broker) openTunnel(address string) (tunnel string, ended chan struct{}, err error) {
+// openTunnel forwards one connection to the address, and returns its own. It closes the channel when either side
+// has hung up.
+func (b broker) openTunnel(address string) (string, <-chan struct{}, error) {
 	far, err := net.DialTimeout("tcp", address, b.patience)
 	if err != nil {
 		return "", nil, b.classify(address, err)
@@ -118,7 +119,7 @@ func (b broker) openTunnel(address string) (tunnel string, ended chan struct{}, 
 	}
 	b.atEnd(func() { listener.Close() })
 
-	ended = make(chan struct{})
+	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		near, err := listener.Accept()

@@ -77,7 +77,7 @@ func openSite(o options, l launch) (_ *site, err error) {
 	if s.hub, err = startProcess(hub, filepath.Join(o.dir, "hub.log")); err != nil {
 		return nil, err
 	}
-	if _, err := s.operate("ready", "--wait", s.startPatience().String()); err != nil {
+	if err := s.operate("ready", "--wait", s.startPatience().String()); err != nil {
 		s.close()
 		return nil, err
 	}
@@ -102,13 +102,13 @@ func (s *site) command(path string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// operate runs a command of distgear at the site's gateway, and returns its output.
-func (s *site) operate(args ...string) (string, error) {
+// operate runs a command of distgear at the site's gateway.
+func (s *site) operate(args ...string) error {
 	out, err := s.command(s.distgear, args...).CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("distgear %s: %w: %s", strings.Join(args, " "), err, out)
+		return fmt.Errorf("distgear %s: %w: %s", strings.Join(args, " "), err, out)
 	}
-	return string(out), nil
+	return nil
 }
 
 func (s *site) state() string { return fmt.Sprint("judged", s.states) }
