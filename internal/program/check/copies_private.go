@@ -62,7 +62,7 @@ func (c *copyChecker) checkFurtherHolders() {
 
 	report := func(a asset, remedy string) {
 		v := a.path[0]
-		kind, outcome := c.outcomeOfPrivate()
+		kind, outcome := c.outcomeOfPrivate(true)
 		if remedy = c.phrase(advice{remedy, valuesMayDiffer}, v); a.role == holdsKey {
 			c.reportVariable(v, c.nameOf(v), rule{kind, "private-secret", remedy}, "%s has a key that start-up draws (%s), and %s", c.nameOf(v), c.where(a.at), outcome)
 		} else {
@@ -79,10 +79,14 @@ func (c *copyChecker) checkFurtherHolders() {
 	}
 }
 
-// outcomeOfPrivate says what becomes of state that is not shared.
-func (c *copyChecker) outcomeOfPrivate() (Kind, string) {
-	if c.settings.OneActive {
+// outcomeOfPrivate says what becomes of a variable that is not shared. isWanted tells that Choose would share it: beside
+// settings such as those of Choose, the program has then grown since they were written, and the build has to say so.
+func (c *copyChecker) outcomeOfPrivate(isWanted bool) (Kind, string) {
+	switch {
+	case c.settings.OneActive:
 		return Lost, "a take-over loses it"
+	case c.settings.OwnShutdown && isWanted:
+		return Wrong, "each copy has its own"
 	}
 	return Differs, "each copy has its own"
 }
@@ -194,7 +198,7 @@ func (c *copyChecker) reportPrivateState(s *privateState, do advice) {
 			return
 		}
 	}
-	kind, outcome := c.outcomeOfPrivate()
+	kind, outcome := c.outcomeOfPrivate(c.leadsToState(s.variable))
 	c.reportVariable(s.variable, name, rule{kind, "private-state", c.phrase(do, s.variable)},
 		"%s changes while the program serves (%s), and %s", name, c.where(s.writes[0].node), outcome)
 }
@@ -288,7 +292,7 @@ func (c *copyChecker) checkSecret(call *ast.CallExpr) {
 	// A local variable may be on its way into the state.
 	p := c.contents(target)
 	if v := p.variable; p.region == private && (v.IsField() || v.Kind() == types.PackageVar) && !c.state.isNamedOwn(v) {
-		kind, _ := c.outcomeOfPrivate()
+		kind, _ := c.outcomeOfPrivate(c.isKey(v))
 		c.reportUse(call, v, rule{kind, "private-secret", c.howToShare(v) + "; or give all copies the same value"},
 			"each copy draws its own %s: what one copy signs with it, the others reject", c.nameOf(v))
 	}

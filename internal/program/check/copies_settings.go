@@ -40,6 +40,7 @@ func (c *copyChecker) checkSettings() {
 	f := c.newSettingFinder()
 	for _, p := range c.state.spine {
 		if !p.isSetting {
+			f.checkChangingSecret(p)
 			continue
 		}
 		if write := f.servingChange(p.variable, map[*types.Var]bool{}); write != nil {
@@ -55,11 +56,7 @@ func (c *copyChecker) checkSettings() {
 
 // isGiven reports whether start-up may give v or a part of it another value than zero, perhaps by reflection.
 func (c *copyChecker) isGiven(v *types.Var) bool {
-	isEmpty := func(e ast.Expr) bool {
-		literal, ok := e.(*ast.CompositeLit)
-		return ok && len(literal.Elts) == 0 || c.isCall(e, "make", "new")
-	}
-	if v.Exported() && c.packageOf(v).isOwn() || len(c.mutationsOf(v)) > 0 || slices.ContainsFunc(c.sources[v], func(e ast.Expr) bool { return !isEmpty(e) }) {
+	if v.Exported() && c.packageOf(v).isOwn() || len(c.mutationsOf(v)) > 0 || slices.ContainsFunc(c.sources[v], func(e ast.Expr) bool { return !c.isEmptyContainer(e) }) {
 		return true
 	}
 	return slices.ContainsFunc(c.partsWithin(v), func(p *part) bool { return !isReference(v.Type()) && c.isGiven(p.variable) })
@@ -154,7 +151,7 @@ func (f *settingFinder) mayChange(v *types.Var) bool {
 func (f *settingFinder) servingChange(v *types.Var, visited map[*types.Var]bool) ast.Node {
 	visited[v] = true
 	for _, m := range f.mutationsOf(v) {
-		if m.isSure && m.stage == whileServing {
+		if m.isSure && (m.stage == whileServing || m.stage == unseen && f.isOwnCode(m.node)) {
 			return m.node
 		}
 	}
@@ -196,22 +193,28 @@ func (f *settingFinder) shapesData(v *types.Var) bool {
 
 // holdsValues leaves out what synchronises, what only collects, and the structs whose fields have verdicts of their own.
 func (f *settingFinder) holdsValues(t types.Type) bool {
-	switch name := typeName(t); {
-	case name == "sync.Map":
+	if typeName(t) == "sync.Map" {
 		return true
-	case hasPrefix(name, "sync.", "container/", "bytes.", "strings.", "hash/"):
+	} else if isMadeToChange(t) {
 		return false
 	}
 
 	switch u := pointee(t).Underlying().(type) {
-	case *types.Chan, *types.Signature, *types.Interface:
+	case *types.Signature, *types.Interface:
 		return false
 	case *types.Array:
 		return f.holdsValues(u.Elem())
+	case interface{ Elem() types.Type }:
+		return !isMadeToChange(u.Elem()) && !isMadeToChange(elementType(t))
 	case *types.Struct:
 		return u.NumFields() > 0 && f.state.parts[u.Field(u.NumFields()-1).Origin()] == nil
 	}
 	return true
+}
+
+// isMadeToChange reports whether t synchronises or collects.
+func isMadeToChange(t types.Type) bool {
+	return is[*types.Chan](pointee(t).Underlying()) || hasPrefix(typeName(t), "sync.", "container/", "bytes.", "strings.", "hash/")
 }
 
 // leadsToChange reports whether the data that a part of v with type t leads to may change after start-up, or is generated.
@@ -235,7 +238,7 @@ func (f *settingFinder) leadsToChange(v *types.Var, t types.Type, visited map[ty
 // differsAtEachStart agrees with a running copy, which recognises the clock in times and numbers, and not in text.
 func (f *settingFinder) differsAtEachStart(v *types.Var) bool {
 	isText := v.Type().Underlying() == types.Typ[types.String]
-	return f.generated[v] != nil || !isText && f.findInSources(f.sources[v], func(node ast.Node) bool { return f.isCall(node, "time.Now") }) != nil
+	return f.generated[v] != nil && !f.isGeneratedByDefault(v) || !isText && f.findInSources(f.sources[v], func(node ast.Node) bool { return f.isCall(node, "time.Now") }) != nil
 }
 
 // findInSources returns a wanted node among those that some values are computed from, or nil. It follows variables,

@@ -48,6 +48,7 @@ type survey struct {
 	plain       *tracer                            // the accesses of the program without roots
 	generated   map[*types.Var]ast.Node            // what start-up computes from random values, and the call that draws them
 	toRandom    trail                              // to the calls that read crypto/rand; drawsRandom makes it
+	arguments   map[*types.TypeParam][]types.Type  // those with which the user instantiates generic types and functions
 	clients     map[string]bool                    // the other modules that are clients of a service, or embedded databases
 	connecting  map[*types.Var]*binding            // the results of bindingOf
 	ingredients map[*types.Var]map[*types.Var]bool // the results of ingredientsOf
@@ -60,6 +61,7 @@ func newSurvey(o *origins) *survey {
 		plain:          trace(newLocator(o, newState(newDescriber(o, nil), nil, spineRules(Copies{})))),
 		connecting:     map[*types.Var]*binding{}, ingredients: map[*types.Var]map[*types.Var]bool{},
 	}
+	s.findTypeArguments()
 	s.findGenerated()
 	s.findClients()
 	s.callsByName = slices.ContainsFunc(s.running, func(n ast.Node) bool {
@@ -87,7 +89,7 @@ func newSurvey(o *origins) *survey {
 
 // mayHold reports whether v lasts, and is the user's or the way in which the user's code reaches a library's state.
 func (s *survey) mayHold(v *types.Var) bool {
-	if s.isForeign(v) || is[*types.Signature](v.Type().Underlying()) || isPlainInterface(v.Type()) {
+	if s.isForeign(v) || is[*types.Signature](v.Type().Underlying()) && s.madeOnceBy(v) == nil || isPlainInterface(v.Type()) {
 		return false
 	}
 	if s.resultOf[v] == nil && !slices.ContainsFunc(s.mentions[v], s.mayOutlastStart) {
@@ -374,14 +376,16 @@ func (s *assetSearch) visit(path []*types.Var) {
 		}
 	case s.connectionsIn(v) != nil:
 		s.add(path, holdsConnections, s.connectionsIn(v).at)
-	case s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)):
+	case s.madeOnceBy(v) != nil && s.changeOf(path) == nil:
+		s.visitStructs(path, elementType(s.madeOnceBy(v)))
+	case s.madeOnceBy(v) == nil && s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)):
 	case s.flagChange(v) != nil:
 		s.add(path, tracksProcess, s.flagChange(v))
 	case s.changeOf(path) != nil:
 		s.add(path, holdsState, s.changeOf(path))
 	case s.isKey(v):
 		s.add(path, holdsKey, s.generated[v])
-	case isCollection(t):
+	case isCollection(t) || holdsAnyType(t):
 		s.collections = append(s.collections, slices.Clone(path))
 	default:
 		known := len(s.assets) + len(s.collections)
@@ -412,17 +416,8 @@ func (s *survey) structsIn(v *types.Var, t types.Type) (structs []*types.Struct)
 	if named, ok := pointee(t).(*types.Named); ok && fullName(named.Obj()) == "sync/atomic.Pointer" {
 		t = named.TypeArgs().At(0)
 	}
-	held := []types.Type{pointee(t)}
-	if types.IsInterface(t) {
-		held = nil
-		for _, named := range membersOf[*types.Named](s.cell(v)) {
-			if fits(named, t) {
-				held = append(held, named)
-			}
-		}
-	}
 
-	for _, t := range held {
+	for _, t := range s.typesHeldBy(v, t) {
 		if named, ok := t.(*types.Named); s.isStructOfProgram(t) && (!ok || !s.isForeign(named.Obj())) {
 			structs = append(structs, pointee(t).Underlying().(*types.Struct))
 		}

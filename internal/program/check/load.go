@@ -67,6 +67,7 @@ func load(ctx context.Context, o Options, listed []*sourcePackage) (*program, er
 
 	p := &program{fset: token.NewFileSet(), byPath: map[string]*sourcePackage{}, fullNames: map[types.Object]string{}, info: &types.Info{
 		Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
+		Implicits: map[ast.Node]types.Object{}, Instances: map[*ast.Ident]types.Instance{},
 	}}
 	for _, pkg := range listed {
 		if err := ctx.Err(); err != nil {

@@ -210,8 +210,10 @@ func (f *flow) flowInto(v *types.Var, e ast.Expr, distance, wrapped int) {
 func (f *flow) follow(e ast.Expr, distance int) {
 	inner := max(distance-1, 0)
 	switch parent := f.parents[e].(type) {
-	case *ast.ParenExpr, *ast.TypeAssertExpr:
-		f.follow(parent.(ast.Expr), distance)
+	case *ast.ParenExpr:
+		f.follow(parent, distance)
+	case *ast.TypeAssertExpr:
+		f.followAssertion(parent, distance)
 	case *ast.SliceExpr:
 		if parent.X == e {
 			f.follow(parent, max(distance, 1))
@@ -245,8 +247,13 @@ func (f *flow) follow(e ast.Expr, distance int) {
 			f.flowInto(f.variable(parent.Names[i]), e, distance, 0)
 		}
 	case *ast.RangeStmt:
-		if parent.X == e && parent.Value != nil {
-			f.flowInto(f.variable(parent.Value), parent.Value, inner, 0)
+		// An iterator may yield the elements alone, in the place of the keys.
+		element := parent.Value
+		if element == nil && is[*types.Signature](f.typeOf(e).Underlying()) {
+			element = parent.Key
+		}
+		if parent.X == e && element != nil {
+			f.flowInto(f.variable(element), element, inner, 0)
 		}
 	case *ast.ReturnStmt:
 		if function := f.functionAround(parent); function != nil {
@@ -261,8 +268,36 @@ func (f *flow) follow(e ast.Expr, distance int) {
 	case *ast.CallExpr:
 		if parent.Fun != e {
 			f.followArgument(parent, e, distance)
+		} else if f.madeOnceBy(f.variable(e)) != nil {
+			f.followResult(parent, 0, 1)
 		}
 	}
+}
+
+// followAssertion also knows the variable of a type switch, which each case declares anew.
+func (f *flow) followAssertion(assertion *ast.TypeAssertExpr, distance int) {
+	choice, isSwitch := f.parents[f.parents[assertion]].(*ast.TypeSwitchStmt)
+	if !isSwitch || assertion.Type != nil {
+		f.follow(assertion, distance)
+		return
+	}
+	for _, clause := range choice.Body.List {
+		if v, ok := f.info.Implicits[clause].(*types.Var); ok {
+			f.flowInto(v, assertion.X, distance, 0)
+		}
+	}
+}
+
+// madeOnceBy returns the type of the value that v returns, if the user has v from sync.OnceValue, and otherwise nil.
+func (o *origins) madeOnceBy(v *types.Var) types.Type {
+	isOnce := func(source ast.Expr) bool { return o.isCall(source, "sync.OnceValue", "sync.OnceValues") }
+	if !slices.ContainsFunc(o.sources[v], isOnce) || !o.packageOf(v).isOwn() {
+		return nil
+	}
+	if signature, ok := v.Type().Underlying().(*types.Signature); ok {
+		return firstResult(signature).Type()
+	}
+	return nil
 }
 
 // isStructOfProgram reports whether t is a struct outside the standard library, or points to one.
@@ -333,7 +368,8 @@ func (f *flow) followSelector(selector *ast.SelectorExpr, distance int) {
 	switch self := method.Signature().Recv().Type(); {
 	case len(bodies) > 0 || !isCalled || !f.isStandard(method) || types.IsInterface(self) || !isReference(self):
 	case hasPrefix(method.Name(), "Set", "Add", "Sub", "Mul", "Del", "Write", "Reset", "Push", "Insert", "Remove", "Move", "Store", "Swap",
-		"CompareAnd", "LoadOr", "LoadAnd", "Clear", "Truncate", "ReadFrom", "And", "Or", "Init", "Unmarshal"):
+		"CompareAnd", "LoadOr", "LoadAnd", "Clear", "Truncate", "ReadFrom", "And", "Or", "Init", "Unmarshal"),
+		method.Signature().Recv().Name() == "z": // by the convention of math/big
 		if distance <= 1 {
 			f.add(call, true)
 		}
@@ -354,6 +390,8 @@ func (f *flow) followArgument(call *ast.CallExpr, e ast.Expr, distance int) {
 		f.add(call, false)
 	case f.info.Types[call.Fun].IsType(), name == "append" && position == 0:
 		f.follow(call, max(distance, 1))
+	case hasPrefix(name, "maps.All", "maps.Values", "slices.All", "slices.Values", "slices.Backward"):
+		f.follow(call, distance)
 	case name == "append":
 		if !call.Ellipsis.IsValid() && distance < maxDistance {
 			f.follow(call, max(distance, 1)+1)
@@ -400,11 +438,12 @@ func (x *index) fillsArgument(call *ast.CallExpr, position int) bool {
 	}
 
 	switch function, _ := callee.(*types.Func); {
-	case hasPrefix(name, "io.Read", "crypto/rand.Read", "io.Reader.Read"):
+	case hasPrefix(name, "io.Read", "crypto/rand.Read", "io.Reader.Read"),
+		strings.HasPrefix(name, "encoding/") && position == 0 && hasPrefix(callee.Name(), "Put", "Encode", "Decode") && !strings.HasSuffix(name, "String"):
 		return is[*types.Slice](param.Underlying())
 	case position > 0 || function != nil && function.Signature().Recv() != nil:
 		return false
-	case strings.HasPrefix(name, "fmt.Fprint"):
+	case typeName(param) == "io.Writer" && x.isStandard(callee):
 		return !types.IsInterface(x.typeOf(call.Args[0]))
 	case strings.HasPrefix(name, "sort."):
 		return !strings.Contains(name, "Sorted") && !strings.Contains(name, "Search")

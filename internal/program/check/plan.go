@@ -213,7 +213,9 @@ func (p *planner) listOwn() {
 
 func (p *planner) listSettings() {
 	for _, part := range p.checker().storedSettings() {
-		if part.variable.IsField() {
+		if p.generated[part.variable] != nil {
+			p.Settings = append(p.Settings, Choice{part.name, "given to start-up, or else generated and shared"})
+		} else if part.variable.IsField() {
 			p.Settings = append(p.Settings, Choice{part.name, "only start-up sets these"})
 		}
 	}

@@ -1,0 +1,122 @@
+package check
+
+// This file is about the secrets that are no plain settings: those that start-up generates unless it is given one, and
+// those that serving changes too.
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+	"strings"
+)
+
+// isGeneratedByDefault reports whether the deployment may give a generated value instead. As a setting, it is then
+// shared only by the copies that have generated it, so they must be able to recognise it as random.
+func (f *settingFinder) isGeneratedByDefault(v *types.Var) bool {
+	isTestOfIt := func(e ast.Expr) bool {
+		test := f.parents[e]
+		if f.isCall(test, "len") {
+			test = f.parents[test]
+		}
+		return is[*ast.BinaryExpr](test) && is[*ast.IfStmt](f.parents[test]) && f.stageOf(e) == atStart
+	}
+	isInput := func(n ast.Node) bool {
+		return hasPrefix(f.calleeName(n), "os.Getenv", "os.LookupEnv", "os.ReadFile", "flag.") ||
+			slices.ContainsFunc(f.mentions[f.variable(n)], isTestOfIt) && f.variable(n).IsField()
+	}
+	if !slices.ContainsFunc(f.mentions[v], isTestOfIt) && f.findInSources(f.sources[v], isInput) == nil {
+		return false
+	}
+
+	// A hash, a part of the text or an alphabet of the program's own hides where the value has come from.
+	isDerived := func(n ast.Node) bool {
+		part, isPart := n.(*ast.SliceExpr)
+		return isPart && (part.Low != nil || part.High != nil) ||
+			hasPrefix(f.calleeName(n), "crypto/", "hash", "golang.org/x/crypto/") && !f.drawsRandom(n.(*ast.CallExpr))
+	}
+	picksLetter := func(n ast.Node) bool {
+		index, ok := n.(*ast.IndexExpr)
+		return ok && is[*types.Basic](f.typeOf(index.X).Underlying()) || f.isCall(n, "crypto/rand.Int")
+	}
+	return f.findInSources(f.sources[v], isDerived) == nil && !slices.ContainsFunc(direct(f.enclosingBody(f.generated[v])), picksLetter)
+}
+
+// checkChangingSecret reports a shared part that serving changes, and that start-up fills with secrets or a configuration.
+// Only names tell those from seed data.
+func (f *settingFinder) checkChangingSecret(p *part) {
+	v := p.variable
+	basic, isBasic := v.Type().Underlying().(*types.Basic)
+	if !p.isShared || p.isListed || slices.Contains(f.settings.Shared, p.name) || !f.packageOf(v).isOwn() || f.generated[v] != nil {
+		return
+	}
+	if isBasic && basic.Info()&types.IsString == 0 {
+		return
+	}
+
+	changes := slices.DeleteFunc(slices.Clone(f.mutationsOf(v)), func(m mutation) bool { return !m.isSure || m.stage != whileServing })
+	given := f.valuesAtStart(v)
+	if len(changes) == 0 || len(given) == 0 {
+		return
+	}
+
+	namesSecret := func(n ast.Node) bool {
+		if text, ok := n.(*ast.BasicLit); ok && text.Kind == token.STRING && hasPrefix(f.calleeName(f.parents[n]), "os.", "flag.") {
+			return isNameOfSecret(strings.ReplaceAll(strings.Trim(text.Value, "\"`"), "-", "_"))
+		}
+		return f.variable(n) != nil && f.variable(n).IsField() && isNameOfSecret(f.variable(n).Name())
+	}
+	if !isNameOfSecret(v.Name()) && !hasWord(v.Name(), "config", "cfg", "conf") && f.findInSources(given, namesSecret) == nil {
+		return
+	}
+
+	const remedy = "keep what start-up gives in a field that nothing else changes, and make that a setting; if the first copy's value is meant, list "
+	f.reportVariable(v, p.name, rule{Wrong, "stored-setting", remedy + p.name + " in shared"},
+		"%s is state, since it changes while the program serves (%s): a deployment cannot change or revoke what start-up gives it (%s)",
+		p.name, f.where(changes[0].node), f.where(given[0]))
+}
+
+func isNameOfSecret(name string) bool {
+	return hasWord(name, "password", "passwords", "secret", "secrets", "credentials", "admins", "keys", "apikey", "apikeys", "token", "tokens")
+}
+
+// valuesAtStart returns what start-up assigns to v or puts into it, as keys or values, other than an empty container.
+func (f *settingFinder) valuesAtStart(v *types.Var) (values []ast.Expr) {
+	for _, source := range f.sources[v] {
+		if f.runsAtStart(rangedOver(source), map[*function]bool{}) {
+			values = append(values, rangedOver(source))
+		}
+	}
+	for _, m := range f.mutationsOf(v) {
+		if !m.isSure || f.isRemoval(m.node) || !f.runsAtStart(m.node, map[*function]bool{}) {
+			continue
+		}
+		switch write := m.node.(type) {
+		case *ast.CallExpr:
+			values = append(values, write.Args...)
+		case *ast.AssignStmt:
+			if entry, ok := write.Lhs[0].(*ast.IndexExpr); ok {
+				values = append(values, entry.Index, write.Rhs[0])
+			}
+		}
+	}
+	return slices.DeleteFunc(values, f.isEmptyContainer)
+}
+
+func (x *index) isEmptyContainer(e ast.Expr) bool {
+	literal, ok := e.(*ast.CompositeLit)
+	return ok && len(literal.Elts) == 0 || x.isCall(e, "make", "new")
+}
+
+// runsAtStart reports whether start-up runs a node, perhaps in a function that serving calls too.
+func (s *server) runsAtStart(node ast.Node, visited map[*function]bool) bool {
+	f := s.functionAround(node)
+	if s.phaseOf(node) == starting {
+		return true
+	} else if f == nil || visited[f] || s.phaseWithin(node, starting) != starting {
+		return false
+	}
+
+	visited[f] = true
+	return slices.ContainsFunc(s.runners[f], func(call *ast.CallExpr) bool { return !s.startsGoroutine(call) && s.runsAtStart(call, visited) })
+}
