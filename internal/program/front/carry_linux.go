@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// carryBuffer is the size in bytes of a record of TLS. io.Copy would take twice that for each idle connection.
-	carryBuffer = 16 << 10
+	// A flow waits with a buffer of idleBuffer bytes. While its reads fill that, it borrows one for a whole record of TLS.
+	idleBuffer = 1 << 10
+	busyBuffer = 16 << 10
 
 	// After a take-over, a connection stays until the former server's last bytes have not come for lastBytes.
 	lastBytes = 250 * time.Millisecond
@@ -56,9 +57,36 @@ type flow struct {
 	broken  bool // its source has failed; set before ended is closed
 }
 
-func (w *flow) copy(to, from stream) {
+// A flowBuffer gives a flow the room for its next read.
+type flowBuffer struct {
+	pool *sync.Pool // of busy buffers
+	busy *[busyBuffer]byte
+	idle [idleBuffer]byte
+}
+
+// after returns the buffer for the read that follows one of so many bytes.
+func (b *flowBuffer) after(read int) []byte {
+	if read < idleBuffer {
+		if b.busy != nil {
+			b.pool.Put(b.busy)
+			b.busy = nil
+		}
+		return b.idle[:]
+	}
+
+	if b.busy == nil {
+		b.busy, _ = b.pool.Get().(*[busyBuffer]byte) // nil from an empty pool
+	}
+	if b.busy == nil {
+		b.busy = new([busyBuffer]byte)
+	}
+	return b.busy[:]
+}
+
+func (w *flow) copy(to, from stream, pool *sync.Pool) {
 	defer close(w.ended)
-	for buffer := make([]byte, carryBuffer); ; {
+	room := &flowBuffer{pool: pool}
+	for buffer := room.after(0); ; {
 		n, err := from.Read(buffer)
 		if n > 0 {
 			w.readAt.Store(int64(time.Since(w.began)))
@@ -76,6 +104,7 @@ func (w *flow) copy(to, from stream) {
 			w.broken = !errors.Is(err, io.EOF)
 			return
 		}
+		buffer = room.after(n)
 	}
 }
 
@@ -86,8 +115,8 @@ func (w *flow) quietFor() time.Duration { return time.Since(w.began) - time.Dura
 func (f *Front) carry(client, server stream, takenOver <-chan struct{}) {
 	now := time.Now()
 	up, down := &flow{began: now, ended: make(chan struct{})}, &flow{began: now, ended: make(chan struct{})}
-	go up.copy(server, client)
-	go down.copy(client, server)
+	go up.copy(server, client, &f.buffers)
+	go down.copy(client, server, &f.buffers)
 
 	if f.awaitEnd(up, down, takenOver) {
 		defer context.AfterFunc(f.life, func() { reset(client); reset(server) })() // TLS waits to write its goodbye

@@ -50,6 +50,10 @@ const (
 
 	// maxHandshakes bounds what strangers can cost.
 	maxHandshakes = 256
+
+	// maxDials bounds the handshakes that a front makes at once. If all clients of a burst had theirs at once, each
+	// would time out and be repeated.
+	maxDials = 32
 )
 
 func (f *Front) openDoor(ctx context.Context) (err error) {
@@ -202,18 +206,26 @@ func (t *term) forward(ctx context.Context, a arrival) (stream, error) {
 	request.Text(a.remote)
 	request.Text(a.local)
 
-	far, _, err := t.ask(ctx, request)
+	select {
+	case t.dials <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-t.ctx.Done():
+		return nil, context.Cause(t.ctx)
+	}
+	far, _, err := t.ask(ctx, request, func() { <-t.dials })
 	return far, err
 }
 
-// ask sends a request to the door. It returns the connection and the rest of the answer, if the verdict is taken.
-func (t *term) ask(ctx context.Context, request []byte) (far stream, answer *protocol.Reader, err error) {
+// ask sends a request to the door. It returns the connection and the rest of the answer, if the verdict is taken. It
+// calls dialled after the handshake, since the answer may wait for the server.
+func (t *term) ask(ctx context.Context, request []byte, dialled func()) (far stream, answer *protocol.Reader, err error) {
 	ctx, cancel := context.WithTimeout(ctx, direct.HandshakeTimeout+exchangeTimeout)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
 
 	conn, err := direct.Dial(ctx, &t.offer)
-	if err != nil {
+	if dialled(); err != nil {
 		return nil, nil, err
 	}
 	far = conn.(stream)
@@ -256,7 +268,7 @@ func (f *Front) checkDoor(t *term) {
 	// The first checks follow each other quickly, since the server may still be opening its listeners.
 	for began, wait := time.Now(), retryPause; ; wait = min(2*wait, checkEvery) {
 		var listeners []protocol.Listener
-		far, answer, err := t.ask(ctx, []byte{requestCheck})
+		far, answer, err := t.ask(ctx, []byte{requestCheck}, func() {})
 		if err == nil {
 			far.Close()
 			listeners = readListeners(answer)

@@ -44,6 +44,7 @@ type Front struct {
 	greeter *direct.Greeter
 	offer   []byte // of the door
 	pairs   pairMaker
+	buffers sync.Pool // see flowBuffer
 
 	life       context.Context // it ends when Close has waited long enough
 	end        context.CancelFunc
@@ -72,6 +73,7 @@ type term struct {
 	door  []byte
 	offer direct.Offer
 	isOwn bool
+	dials chan struct{} // has an element for each handshake that is made for a client
 
 	ctx context.Context // it ends with the term
 	end context.CancelFunc
@@ -169,7 +171,7 @@ func (f *Front) beginTerm(door []byte) {
 	if !ok || !offer.Address.IsValid() || len(offer.Certificate) == 0 {
 		return
 	}
-	t := &term{door: door, offer: offer, isOwn: bytes.Equal(door, f.offer)}
+	t := &term{door: door, offer: offer, isOwn: bytes.Equal(door, f.offer), dials: make(chan struct{}, maxDials)}
 	t.ctx, t.end = context.WithCancel(f.life)
 	if f.term = t; !t.isOwn {
 		f.goroutines.Go(func() { f.checkDoor(t) })

@@ -1,12 +1,15 @@
 package front
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -268,7 +271,7 @@ func TestDoor_RefusesStrangersAndConnectionsWithoutAnAddress(t *testing.T) {
 	active.listen("tcp", anyPort, protocol.Listener{})
 	active.serve()
 
-	door := &term{ctx: t.Context()}
+	door := &term{ctx: t.Context(), dials: make(chan struct{}, maxDials)}
 	door.offer, _ = direct.ParseOffer(active.offer)
 	whole := arrival{listeners: make([]protocol.Listener, 1), remote: "192.0.2.1:7", local: "192.0.2.2:80"}
 
@@ -287,3 +290,47 @@ func TestDoor_RefusesStrangersAndConnectionsWithoutAnAddress(t *testing.T) {
 		t.Errorf("the server's first connection is from %q", remote)
 	}
 }
+
+func TestDoor_IsDialledOnlyForSomeClientsAtOnce(t *testing.T) {
+	t.Parallel()
+	active := newCopy(t, Config{})
+	active.listen("tcp", anyPort, protocol.Listener{})
+	active.serve()
+
+	door := &term{ctx: t.Context(), dials: make(chan struct{}, 1)}
+	door.offer, _ = direct.ParseOffer(active.offer)
+	a := arrival{listeners: make([]protocol.Listener, 1), remote: "192.0.2.1:7", local: "192.0.2.2:80"}
+
+	// A connection that a server has taken leaves room for the next handshake, and one that is under way does not.
+	limit(t, must(door.forward(t.Context(), a)))
+	door.dials <- struct{}{}
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if _, err := door.forward(ctx, a); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("the next client gets %v, want a wait", err)
+	}
+}
+
+func TestFlow_KeepsALargeBufferOnlyWhileItIsBusy(t *testing.T) {
+	t.Parallel()
+	room := &flowBuffer{pool: new(sync.Pool)}
+	for _, step := range [][2]int{{0, idleBuffer}, {idleBuffer, busyBuffer}, {busyBuffer, busyBuffer}, {5, idleBuffer}} {
+		if got := len(room.after(step[0])); got != step[1] {
+			t.Errorf("a read of %d bytes is followed by a buffer of %d, want %d", step[0], got, step[1])
+		}
+	}
+
+	source, from := must2(makeUnixPair())
+	to, sink := must2(makeUnixPair())
+	go (&flow{ended: make(chan struct{})}).copy(limit(t, to).(stream), limit(t, from).(stream), room.pool)
+	want := bytes.Repeat([]byte("abcdefg"), busyBuffer)
+	go func() {
+		_, _ = source.Write(want) // the reader notices
+		source.Close()
+	}()
+	if got, err := io.ReadAll(limit(t, sink)); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%d of %d bytes have arrived, or others: %v", len(got), len(want), err)
+	}
+}
+
+func must2(a, b stream, err error) (stream, stream) { return must(a, err), b }

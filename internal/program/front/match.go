@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -16,6 +17,24 @@ import (
 // Copies on different machines have the same ports, whatever their builds. Copies on one machine cannot, but their code
 // has mostly the same names. In doubt there is no counterpart: a client of the public port must not reach another.
 func findCounterpart(theirs []protocol.Listener, i int, ours []protocol.Listener) int {
+	k := findAlike(theirs, i, ours)
+	if k < 0 || theirs[i].IsUnix || haveSamePort(theirs[i], ours[k]) {
+		return k
+	}
+
+	// What follows doubts a match by names, since a new build may give a function's name to another listener.
+	sharesPort := func(l protocol.Listener) bool { return len(selectAlike(ours, l, haveSamePort)) > 0 }
+	if slices.ContainsFunc(theirs, sharesPort) && !hasAnyPort(theirs[i]) {
+		return -1 // the copies are given the same ports
+	}
+	if len(theirs)+len(ours) > 2 && isOfLoopback(theirs[i]) != isOfLoopback(ours[k]) {
+		return -1
+	}
+	return k
+}
+
+// findAlike is findCounterpart without its doubts.
+func findAlike(theirs []protocol.Listener, i int, ours []protocol.Listener) int {
 	wanted := theirs[i]
 	if same := selectAlike(ours, wanted, haveSameAddress); len(same) > 0 {
 		return same[0] // if several share a port, the kernel would choose any of them too
@@ -80,4 +99,12 @@ func haveSameKind(_, _ protocol.Listener) bool      { return true }
 func portOf(l protocol.Listener) uint16 {
 	address, _ := netip.ParseAddrPort(l.Address) // a path has the port 0
 	return address.Port()
+}
+
+// hasAnyPort reports whether the program has left the choice of the port to the kernel.
+func hasAnyPort(l protocol.Listener) bool { return strings.Contains(l.Requested, ":0 ") }
+
+func isOfLoopback(l protocol.Listener) bool {
+	address, _ := netip.ParseAddrPort(l.Address) // the caller has a listener of TCP
+	return address.Addr().IsLoopback()
 }

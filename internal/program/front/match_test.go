@@ -10,11 +10,18 @@ import (
 )
 
 // parseListeners reads entries such as "80/1/7": a port, the functions, and the goroutine. A final "+" means late.
+// A leading "L" means loopback, and a leading "?" that the kernel has chosen the port.
 func parseListeners(text string) (list []protocol.Listener) {
 	for entry := range strings.FieldsSeq(text) {
 		l, port := protocol.Listener{IsLate: strings.HasSuffix(entry, "+")}, 0
-		_, _ = fmt.Sscanf(entry, "%d/%d/%d", &port, &l.Functions, &l.Goroutine) // the goroutine is optional
+		_, _ = fmt.Sscanf(strings.TrimLeft(entry, "L?"), "%d/%d/%d", &port, &l.Functions, &l.Goroutine) // the goroutine is optional
 		l.Address = fmt.Sprint("[::]:", port)
+		switch entry[0] {
+		case 'L':
+			l.Address = fmt.Sprint("127.0.0.1:", port)
+		case '?':
+			l.Requested = "tcp :0 7"
+		}
 		list = append(list, l)
 	}
 	return list
@@ -33,6 +40,10 @@ func TestFindCounterpart(t *testing.T) {
 		{"a listener that only the new build has", "81/1 91/2", "82/1", []int{0, -1}},
 		{"one that is opened after the join", "81/1", "82/1 92/1+", []int{0}},
 		{"another build on other ports", "81/1 91/2", "82/3 92/4", []int{-1, -1}},
+		{"a new port with the functions of an old one", "80/1 443/2", "80/1 6060/2", []int{0, -1}},
+		{"a port of the kernel's choice beside the same ports", "80/1 ?40001/2", "80/1 ?40002/2", []int{0, 1}},
+		{"a public port with the functions of a private one", "81/1 443/2", "82/1 L6060/2", []int{0, -1}},
+		{"one listener each, on other interfaces", "81/1", "L82/1", []int{0}},
 		{"loops of different lengths", "81/1 91/1", "72/1 82/1 92/1", []int{-1, -1}},
 	} {
 		theirs, ours := parseListeners(c.theirs), parseListeners(c.ours)
