@@ -171,8 +171,9 @@ func probeServer(ctx context.Context, client *http.Client, address string) (hang
 	}
 	response, err := client.Do(request)
 	if err != nil {
+		// The error is for the log, and its outer part has the URL, whose query may be a secret.
 		netErr, ok := errors.AsType[net.Error](err)
-		return ok && netErr.Timeout(), err
+		return ok && netErr.Timeout(), cmp.Or(errors.Unwrap(err), err)
 	}
 
 	if response.Body.Close(); response.StatusCode >= http.StatusBadRequest {

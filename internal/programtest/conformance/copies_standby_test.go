@@ -138,6 +138,21 @@ func TestStandby_EndsWhenItsBuildCouldNotTakeOver(t *testing.T) {
 	}
 }
 
+func TestStandby_EndsWhenItsRootsHoldOtherKindsOfObjects(t *testing.T) {
+	t.Parallel()
+	s := buildCopies(t, "testdata/copies/standby").withNewState(t)
+	active, _ := s.startWithRole(t)
+
+	for variable, root := range map[string]string{"DEEPER": "main.queue", "LIST": "main.store"} {
+		other := s
+		other.options.Env = []string{variable + "=1"}
+		refused := other.spawn(t)
+		refused.awaitExit(t, protocol.ExitRefused)
+		refused.stderr.await(t, root+" holds another type, or a channel of another capacity")
+	}
+	active.dial(t).expect(t, "add", "1")
+}
+
 func TestStandby_IsNotReadyIfItsBuildHasDiedOnTakingOver(t *testing.T) {
 	t.Parallel()
 	old := buildCopies(t, "testdata/copies/standby").withNewState(t)
@@ -171,8 +186,11 @@ func TestStandby_TheWatchdogEndsACopyThatHangs(t *testing.T) {
 
 	hanging := s
 	hanging.options.Env = []string{"ADDRESS=" + address}
-	hanging.options.Standby = launch.Standby{Watchdog: "http://" + address + "/hang", WatchdogTimeout: 100 * time.Millisecond}
+	hanging.options.Standby = launch.Standby{Watchdog: "http://" + address + "/hang?key=secret", WatchdogTimeout: 100 * time.Millisecond}
 	c := hanging.spawn(t)
 	c.awaitExit(t, 128+9)
 	c.stderr.await(t, "has failed 3 probes of DISTGEAR_WATCHDOG")
+	if strings.Contains(c.stderr.String(), "secret") {
+		t.Error("the log has the query of the URL")
+	}
 }

@@ -45,8 +45,15 @@ func (r *Reader) Candidate() Candidate {
 // UnderstandsRoles is the Count of an Enter whose sender wants a Role if it has to wait for an active copy.
 const UnderstandsRoles = 1
 
-// PassedOver is the Needs of the hub's Role for a copy whose build has died on taking over, while another build is active.
-const PassedOver Needs = 1
+// The Needs of the hub's Role.
+const (
+	// PassedOver is for a copy whose build has died on taking over, while another build is active.
+	PassedOver Needs = iota + 1
+
+	// ShowsRoots is for a copy that waits behind the active one. The Role says nothing but that its Body has the roots,
+	// as that of an Enter does.
+	ShowsRoots
+)
 
 // The packets on the socket of EnvControl.
 const (

@@ -89,6 +89,20 @@ func (m *Machine) setPhase(p *process, message *protocol.Message) {
 	if p.phase = phase; phase <= protocol.StandsBy {
 		m.elect()
 	}
+
+	// Only a join changes what the roots say about their objects.
+	for _, other := range m.processes {
+		if phase == protocol.Serves || phase == protocol.Starting && other == p {
+			m.showRoots(other)
+		}
+	}
+}
+
+// showRoots lets a copy that waits behind the active one find out whether it could take over.
+func (m *Machine) showRoots(p *process) {
+	if m.active != 0 && p.number != m.active && (p.phase == protocol.Starting || p.phase == protocol.StandsBy) {
+		m.send(p, &protocol.Message{Kind: protocol.Role, Needs: protocol.ShowsRoots, Body: m.heap.Roots()})
+	}
 }
 
 func (m *Machine) mayEnterPhase(p *process, phase uint64) bool {

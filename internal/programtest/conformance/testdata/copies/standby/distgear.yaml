@@ -1,2 +1,2 @@
-roots: main.count
+roots: main.count, main.queue, main.store
 active: one

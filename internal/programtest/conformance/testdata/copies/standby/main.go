@@ -19,7 +19,27 @@ var count struct {
 	n int
 }
 
+// The environment chooses what these roots hold, and the build does not show that.
+var (
+	queue = make(chan int, 1+len(os.Getenv("DEEPER")))
+	store = newStore()
+)
+
+type (
+	mapStore  struct{ items map[string]int }
+	listStore struct{ items []string }
+)
+
+func newStore() any {
+	if os.Getenv("LIST") != "" {
+		return new(listStore)
+	}
+	return new(mapStore)
+}
+
 func main() {
+	runtime.KeepAlive([]any{queue, store})
+
 	// A program may look for a free port, and bind it again at once.
 	address := os.Getenv("ADDRESS")
 	if address == "" {
@@ -101,7 +121,7 @@ func answer(conn *net.TCPConn, listener string) {
 		case "rest\n":
 			n, err := io.Copy(io.Discard, lines)
 			fmt.Fprintln(conn, n, err)
-		case "GET /hang HTTP/1.1\r\n":
+		case "GET /hang?key=secret HTTP/1.1\r\n":
 			select {}
 		default:
 			return

@@ -133,12 +133,7 @@ func freeLocks(locks []spineLock) {
 
 // beginTurn handles the hub's Enter.
 func (j *joinState) beginTurn(m *protocol.Message) {
-	roots := map[string]protocol.Root{}
-	for r := (protocol.Reader{Rest: append([]byte(nil), m.Body...)}); len(r.Rest) > 0; {
-		stored := r.Root()
-		roots[stored.Path] = stored
-	}
-
+	roots := readRoots(m.Body)
 	if settings.copies = append([]uint64(nil), m.Finished...); settings.wantsTurn {
 		settings.takeLaterTurn(roots)
 		return
@@ -146,6 +141,16 @@ func (j *joinState) beginTurn(m *protocol.Message) {
 	j.stored = roots
 	standby.takeOver()
 	runtime.DGUnpark(&j.hasTurn)
+}
+
+// readRoots returns the roots in the Body of a message by their paths.
+func readRoots(body []byte) map[string]protocol.Root {
+	roots := map[string]protocol.Root{}
+	for r := (protocol.Reader{Rest: append([]byte(nil), body...)}); len(r.Rest) > 0; {
+		stored := r.Root()
+		roots[stored.Path] = stored
+	}
+	return roots
 }
 
 // fetchRoots releases the lock, and returns when this copy holds the stored roots.
@@ -189,7 +194,7 @@ func (j *joinState) graftSpine() {
 	for id, s := range j.pairs {
 		s.shared = member.Find(id)
 		if s.shared != nil && !s.matchesStored() {
-			reasons = append(reasons, s.name+" holds another type, or a channel of another capacity, than in the state")
+			reasons = append(reasons, s.describeMismatch())
 		}
 	}
 	refuseState(reasons)
@@ -240,6 +245,10 @@ func (s *spineObject) matchesStored() bool {
 		return false
 	}
 	return own.Class() == protocol.Map || own.Type() == stored.Type() && own.Size() == stored.Size()
+}
+
+func (s *spineObject) describeMismatch() string {
+	return s.name + " holds another type, or a channel of another capacity, than in the state"
 }
 
 // warnOfNewFields is for an object that the program has replaced. Its successor is data, and gets no start-up values.
@@ -340,7 +349,7 @@ func (s *spineObject) shareAsNew() {
 
 func (s *spineObject) encodeRecord(r *revision) {
 	stored, known := joining.stored[s.path]
-	fields := r.revise(s, stored.Fields).encode()
+	fields := standby.recordKind(s, r.revise(s, stored.Fields)).encode()
 	for i := range s.fields {
 		f := &s.fields[i]
 		if f.isSetting {

@@ -125,7 +125,7 @@ func handleNames(m *protocol.Message) {
 		standby.begin()
 	}
 	thisCopy.hasBegun = true
-	standby.afterNames()
+	standby.compareAgain()
 }
 
 // leave runs when main returns or os.Exit is called. An exit within a critical section undoes that, and so does a

@@ -11,6 +11,7 @@ import (
 	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"runtime"
+	"unsafe"
 )
 
 const (
@@ -22,11 +23,17 @@ const (
 	probation = 5000 * millisecond
 )
 
+// kindOfObject is the key of the result of digestKind in the record of an object, beside those of its fields. It is stored.
+const kindOfObject = "^"
+
 // A standbyState is what a copy keeps about its role. Its phase is 0 unless runtime.DGHasOneActive.
 type standbyState struct {
 	control   int32 // the socket of protocol.EnvControl, or 0
 	phase     protocol.Phase
 	settlesAt int64 // the end of the probation
+
+	kinds map[*spineObject]uint64  // by digestKind; nil before the freeze
+	roots map[string]protocol.Root // as the hub has last shown them
 }
 
 var standby standbyState
@@ -69,6 +76,11 @@ func (s *standbyState) handleRole(m *protocol.Message) {
 		warnOnce("this copy waits until the active copy has stopped, because that was built with active: one, and this one was not")
 		return
 	}
+	if m.Needs == protocol.ShowsRoots {
+		s.roots = readRoots(m.Body)
+		s.compareAgain()
+		return
+	}
 	s.tellLauncher(m.Append([]byte{protocol.ControlRole}))
 }
 
@@ -87,6 +99,14 @@ func (s *standbyState) standBy() {
 	runtime.DGFreeze()
 	member.WakeLockWaiters() // or an Unlock could wake one of those in place of the link's goroutine
 
+	s.kinds = map[*spineObject]uint64{}
+	for _, o := range ownSpine.objects {
+		if !o.isVariable { // the catalogue has their types
+			s.kinds[o] = digestKind(o.start)
+		}
+	}
+
+	member.AwaitHub() // for the roots that answer the phase Starting
 	symbols.noteSentinels()
 	s.compareBuild()
 	s.enter(protocol.StandsBy, nil)
@@ -96,10 +116,52 @@ func (s *standbyState) standBy() {
 func (s *standbyState) compareBuild() {
 	refuseOtherProgram()
 	refuseState(describeBuild().conflictsAtJoin())
+	refuseState(s.conflictsOfKinds())
 }
 
-// afterNames follows each Names.
-func (s *standbyState) afterNames() {
+// conflictsOfKinds foretells spineObject.matchesStored. A standby has no stored objects, so it relies on what active
+// copies have recorded about them.
+func (s *standbyState) conflictsOfKinds() (reasons []string) {
+	ownSpine.assignPaths(func(path string) bool { return s.roots[path].Object != 0 })
+	for _, o := range ownSpine.objects {
+		for _, e := range readRecord(s.roots[o.path].Fields) {
+			if e.key == kindOfObject && s.kinds[o] != 0 && s.kinds[o] != e.value {
+				reasons = append(reasons, o.describeMismatch())
+			}
+		}
+
+		// The state may know other paths by the time of the join.
+		if !o.isVariable {
+			o.path = ""
+		}
+	}
+	return reasons
+}
+
+// recordKind returns the record of an object with its kind, if this copy takes over and knows that.
+func (s *standbyState) recordKind(o *spineObject, record fieldRecord) fieldRecord {
+	if s.kinds[o] == 0 {
+		return record
+	}
+	record.remove(func(e recordEntry) bool { return e.key == kindOfObject })
+	return append(record, recordEntry{kindOfObject, s.kinds[o]})
+}
+
+// digestKind tells apart the capacities of channels, and the named types of structs. It returns 0 for other objects, whose
+// types may be widened.
+func digestKind(start unsafe.Pointer) uint64 {
+	switch found := runtime.DGFind(start); {
+	case found.Type == nil || found.Unknown || found.IsMap:
+	case found.Type == runtime.DGChannelType():
+		return mix(firstPath, uint64(cap(*(*chan struct{})(unsafe.Pointer(&start)))))
+	case isStructOfProgram(found.Type) && found.Type.HasName():
+		return digestOfText(storedName(found.Type))
+	}
+	return 0
+}
+
+// compareAgain follows each message that says more about the state.
+func (s *standbyState) compareAgain() {
 	if s.phase == protocol.StandsBy {
 		s.compareBuild()
 	}
