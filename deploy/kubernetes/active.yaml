@@ -45,7 +45,7 @@ spec:
               value: hub-0.hub.distgear.svc:4222,hub-1.hub.distgear.svc:4222,hub-2.hub.distgear.svc:4222
             - name: DISTGEAR_STATE # copies with the same name share their state
               value: wall
-            - name: DISTGEAR_MEMORY # of the server alone; the limit below also covers its link to the hubs
+            - name: DISTGEAR_MEMORY # of the server alone; the limit below also covers the launcher, with 45 KiB for each forwarded connection
               value: 384MiB
             - name: DISTGEAR_PROBE # DistGear answers here, also while the server waits for the hubs
               value: ":8081"
