@@ -333,4 +333,4 @@ func TestFlow_KeepsALargeBufferOnlyWhileItIsBusy(t *testing.T) {
 	}
 }
 
-func must2(a, b stream, err error) (stream, stream) { return must(a, err), b }
+func must2(a, b stream, err error) (first, second stream) { return must(a, err), b }
