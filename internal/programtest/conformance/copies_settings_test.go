@@ -154,6 +154,7 @@ func changedSettingsAreReported(t *testing.T, s copiedServer) {
 	b.expectSettings(t, "b")
 	a.stderr.await(t, "the setting main.server.banner has changed")
 	a.stderr.await(t, "the setting main.server.admins has changed")
+	a.stderr.await(t, "the setting main.aliases has changed")
 	a.stderr.await(t, "the state points to the variable main.table, which has changed")
 
 	b.expect(t, "change", "ok")

@@ -1,3 +1,3 @@
 roots: main.main.srv, main.limit
-settings: main.server.banner, main.server.config, main.server.admins, main.server.ports, main.server.token, main.limit, main.theme
+settings: main.server.banner, main.server.config, main.server.admins, main.server.ports, main.server.token, main.limit, main.theme, main.aliases
 join: after main.server.load

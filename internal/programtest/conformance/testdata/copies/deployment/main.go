@@ -55,6 +55,8 @@ type server struct {
 
 type look struct{ name string }
 
+var aliases sync.Map
+
 var (
 	limit int
 	theme *look
@@ -144,6 +146,7 @@ func (s *server) serve(command string) any {
 		}
 	case "change":
 		s.banner, s.admins["intruder"], table.palette[0] = "changed", nil, "blue"
+		aliases.Store("root", "admin")
 	case "exit":
 		os.Exit(0)
 	case "count":

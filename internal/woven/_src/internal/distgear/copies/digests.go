@@ -368,7 +368,7 @@ func isKeyOrCertificate(t *abi.Type) bool {
 
 func (d *digester) addStruct(path uint64, t *abi.Type, p unsafe.Pointer) {
 	switch s := structDigestOf(t); {
-	case d.isExact && (s.way == asZone || spineType(t).IsOwnByType()):
+	case d.isExact && (s.way == asZone || spineType(t).IsOwnByType() && typeinfo.QualifiedName(t) != "sync.dgMap"): // the content of a sync.Map
 	case s.way == asTime && !d.isExact:
 		d.addTime(path, (*timeWords)(p))
 	case s.way == asZone:
