@@ -100,12 +100,26 @@ func (f *settingFinder) valuesAtStart(v *types.Var) (values []ast.Expr) {
 			}
 		}
 	}
-	return slices.DeleteFunc(values, f.isEmptyContainer)
+	return slices.DeleteFunc(values, func(e ast.Expr) bool { return f.staysEmpty(e, maxDistance) })
+}
+
+// staysEmpty reports whether e is a container that start-up makes, at most depth variables or calls away, and never fills.
+func (f *settingFinder) staysEmpty(e ast.Expr, depth int) bool {
+	v := f.variable(e)
+	if call, ok := e.(*ast.CallExpr); ok && len(f.callees[call]) == 1 {
+		v = firstResult(f.callees[call][0].signature)
+	}
+	if v == nil || depth == 0 || len(f.sources[v]) == 0 {
+		return f.isEmptyContainer(e)
+	}
+
+	isFilled := slices.ContainsFunc(f.mutationsOf(v), func(m mutation) bool { return f.runsAtStart(m.node, map[*function]bool{}) })
+	return !isFilled && !slices.ContainsFunc(f.sources[v], func(source ast.Expr) bool { return !f.staysEmpty(source, depth-1) })
 }
 
 func (x *index) isEmptyContainer(e ast.Expr) bool {
 	literal, ok := e.(*ast.CompositeLit)
-	return ok && len(literal.Elts) == 0 || x.isCall(e, "make", "new")
+	return ok && len(literal.Elts) == 0 || x.isCall(e, "make", "new", "container/list.New")
 }
 
 // runsAtStart reports whether start-up runs a node, perhaps in a function that serving calls too.
