@@ -361,6 +361,7 @@ func measureBroadcast(b *bench) error {
 		}
 	}
 
+	cpuBefore := b.cpuTime()
 	began, hearers := time.Now(), make([]atomic.Int64, b.count)
 	for number := range inFlight {
 		speak(number)
@@ -378,7 +379,9 @@ func measureBroadcast(b *bench) error {
 		return nil
 	}))
 	if err == nil {
-		fmt.Printf("%d broadcasts to %d clients of %s: %.0f each second\n", b.count, b.size, b.servedBy(), float64(b.count)/time.Since(began).Seconds())
+		rate, cpu := float64(b.count)/time.Since(began).Seconds(), (b.cpuTime()-cpuBefore)/time.Duration(b.count)
+		fmt.Printf("%d broadcasts to %d clients of %s: %.1f each second, and %v of CPU time for each, with the hub's\n",
+			b.count, b.size, b.servedBy(), rate, cpu.Round(time.Microsecond))
 	}
 	return err
 }

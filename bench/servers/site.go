@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/distgear/distgear/bench/proc"
 )
 
@@ -284,6 +286,23 @@ func (s *site) reset() error {
 	}
 	s.states++
 	return nil
+}
+
+// cpuTime returns the CPU time so far of the hub and the running copies, with all their processes.
+func (s *site) cpuTime() (sum time.Duration) {
+	for _, p := range append(s.running[:], s.hub) {
+		if p == nil {
+			continue
+		}
+		for _, pid := range descendants(p.cmd.Process.Pid) {
+			var used unix.Timespec
+			clock := int32(^pid<<3 | 2) // what clock_getcpuclockid returns
+			if unix.ClockGettime(clock, &used) == nil {
+				sum += time.Duration(used.Nano())
+			}
+		}
+	}
+	return sum
 }
 
 // servedBy says which copies run the server, as their probes tell it.

@@ -1,2 +1,4 @@
-roots: main.main.s
+# What `distgear init` chooses.
 active: one
+roots: main.main.s
+own: main.chat.inboxes
