@@ -52,6 +52,7 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("net", "$0.dgBeforeClose()", "netFD.Close")
 	atStart("net", "if $0.dgBeforeRead() { defer runtime.DGEndReadingClient() }", "netFD.Read")
 	atStart("net/http", "dgBeginHandler($2); defer dgEndHandler()", "serverHandler.ServeHTTP")
+	atStart("net/http", "$0.dgBeforeState($2)", "conn.setState")
 	atStart("net/http", "dgEndHandler()", "response.Hijack")
 	atStart("net/http", "$0.dgBeforeFlush()", "response.FlushError")
 	atStart("net/http", "if dgIsDraining() { return false }", "Server.doKeepAlives")

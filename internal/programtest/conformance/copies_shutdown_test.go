@@ -33,6 +33,7 @@ func TestOwnShutdown(t *testing.T) {
 	}
 	for name, test := range map[string]func(*testing.T, copiedServer){
 		"unhandled": workIsFinishedWithoutAHandler,
+		"newcomer":  aNewConnectionMayBringItsRequest,
 		"queue":     aDrainingCopyLeavesTheQueueToOthers,
 		"grace":     aCopyEndsAfterItsGrace,
 		"shared":    aSharedShutdownIsStored,
@@ -119,6 +120,29 @@ func workIsFinishedWithoutAHandler(t *testing.T, s copiedServer) {
 	}
 	c.awaitExit(t, 128+int(syscall.SIGTERM))
 	s.start(t, "never", "").expect(t, "read", "sessions 0, clients 0, done 2, closed false")
+}
+
+func aNewConnectionMayBringItsRequest(t *testing.T, s copiedServer) {
+	c := s.start(t, "never", "")
+	address := strings.Fields(c.stdout.String())[1]
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+	must(t, err)
+	defer conn.Close()
+	c.stdout.await(t, "connected")
+
+	// The request comes only when the listener is closed, and after several looks of the drain.
+	must(t, c.process.Signal(syscall.SIGTERM))
+	testkit.Eventually(t, "a refused connection", func() bool {
+		other, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+		if err == nil {
+			_ = other.Close()
+		}
+		return err != nil
+	})
+	time.Sleep(60 * time.Millisecond)
+
+	client := &lineClient{conn, bufio.NewReader(conn)}
+	client.expect(t, "GET / HTTP/1.0\r\n\r", "HTTP/1.0 200 OK\r")
 }
 
 func aDrainingCopyLeavesTheQueueToOthers(t *testing.T, s copiedServer) {

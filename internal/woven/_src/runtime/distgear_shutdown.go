@@ -35,6 +35,7 @@ var dgShutdown struct {
 	isDrained  atomic.Bool // the program has got the signal, and no goroutine had work then
 
 	hasClients atomic.Bool
+	newcomers  atomic.Int32
 	clock      atomic.Int64 // nanotime, as of the link's latest turn
 
 	// released has the wait groups and conditions that shutdown code has released, by a hash of their addresses.
@@ -175,6 +176,9 @@ func DGSetHasRequest(has, mayPoll bool) {
 	work.hasRequest, work.mayPoll = has, mayPoll
 }
 
+// DGCountNewcomers changes the number of HTTP connections that have yet to bring a request.
+func DGCountNewcomers(change int32) { dgShutdown.newcomers.Add(change) }
+
 // DGEndWork precedes a wait for further clients.
 func DGEndWork() { getg().dg.work.takenAt = 0 }
 
@@ -271,6 +275,7 @@ func dgNoteEndOfWait(address unsafe.Pointer) {
 type DGActivity struct {
 	Requests   int // HTTP requests that are going to be answered
 	Waiting    int // those that may be waiting for news
+	Newcomers  int // connections whose first request is still to come
 	Readers    int // goroutines that read from clients
 	Workers    int // goroutines with work that should end soon
 	Earlier    int // those of them that have taken it up before a given time
@@ -284,6 +289,7 @@ type DGActivity struct {
 func DGSurveyActivity(earlierThan int64) (a DGActivity) {
 	self, now := getg(), nanotime()
 	world := stopTheWorld(stwUnknown)
+	a.Newcomers = int(dgShutdown.newcomers.Load())
 	forEachGRace(func(gp *g) {
 		status := readgstatus(gp) &^ _Gscan
 		if gp == self || isSystemGoroutine(gp, false) || status != _Gwaiting && status != _Grunnable && status != _Gsyscall && status != _Gpreempted {

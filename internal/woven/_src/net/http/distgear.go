@@ -26,3 +26,16 @@ func (w *response) dgBeforeFlush() {
 
 // dgIsDraining lets each answer close its connection, so that the client's next request finds another copy.
 func dgIsDraining() bool { return runtime.DGIsDraining() }
+
+// dgBeforeState counts the connections whose first request is still to come. Their clients would not try again.
+func (c *conn) dgBeforeState(next ConnState) {
+	if !runtime.DGOwnsShutdown {
+		return
+	}
+
+	if state, since := c.getState(); next == StateNew {
+		runtime.DGCountNewcomers(1)
+	} else if state == StateNew && since != 0 {
+		runtime.DGCountNewcomers(-1)
+	}
+}

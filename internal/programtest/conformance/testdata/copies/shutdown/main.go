@@ -57,7 +57,7 @@ func main() {
 
 	listener, web := listen(), listen()
 	accept := func() {
-		go http.Serve(web, http.HandlerFunc(slowly))
+		go (&http.Server{Handler: http.HandlerFunc(slowly), ConnState: reportNew}).Serve(web)
 		fmt.Printf("%v\n%v\n", listener.Addr(), web.Addr())
 		for {
 			conn, err := listener.Accept()
@@ -184,6 +184,12 @@ func shutDown(database string) {
 	}
 	fmt.Fprintln(conn, sum, len(srv.sessions))
 	bufio.NewReader(conn).ReadString('\n')
+}
+
+func reportNew(_ net.Conn, state http.ConnState) {
+	if state == http.StateNew {
+		fmt.Println("connected")
+	}
 }
 
 func slowly(w http.ResponseWriter, r *http.Request) {

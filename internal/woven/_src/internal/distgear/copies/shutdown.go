@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// drainPoll is the time between two looks at the goroutines. It also lets a request arrive whose client has just connected.
+	// drainPoll is the time between two looks at the goroutines.
 	drainPoll = 20 * millisecond
 
 	// quietPatience is how long each step waits for goroutines that may have no work of a client at all.
@@ -61,9 +61,9 @@ func (s *shutdownState) drain() {
 	s.await(func(a *runtime.DGActivity) (must, may int) {
 		// A handler that waits may have given its request to a worker. Or it waits for news, which may never come.
 		if a.Waiting > 0 {
-			return a.Requests + a.Workers, a.Waiting
+			return a.Requests + a.Workers, a.Waiting + a.Newcomers + a.Others
 		}
-		return a.Requests + a.Earlier, 0 // a call of another protocol may end with its connection
+		return a.Requests + a.Earlier, a.Newcomers + a.Others // a call of another protocol may end with its connection
 	})
 
 	Clients.EndInput()
