@@ -48,22 +48,22 @@ type settingsState struct {
 var settings settingsState
 
 // classify decides, for a field that the user has listed or that lies in a listed one, whether the copy hides it.
-func (v *spineField) classify() {
-	if !v.isSetting || v.pointsToSettings() {
+func (f *spineField) classify() {
+	if !f.isSetting || f.pointsToSettings() {
 		return
 	}
 
-	t, p := unwrap(v.typ, v.address)
+	t, p := unwrap(f.typ, f.address)
 	if t.Kind() == abi.Pointer && *(*unsafe.Pointer)(p) != nil {
 		t, p = t.Elem(), *(*unsafe.Pointer)(p) // which may be an object of the spine by now
 	}
-	v.isGenerated = digester{}.digest(t, p).isDrawn
-	v.isSetting = !v.isGenerated
+	f.isGenerated = digester{}.digest(t, p).isDrawn
+	f.isSetting = !f.isGenerated
 }
 
 // pointsToSettings reports whether a setting is a pointer to a struct whose fields are settings one by one.
-func (v *spineField) pointsToSettings() bool {
-	return v.typ.Kind() == abi.Pointer && isStructOfProgram(v.typ.Elem()) && startOfObject(*(*unsafe.Pointer)(v.address)) != nil
+func (f *spineField) pointsToSettings() bool {
+	return f.typ.Kind() == abi.Pointer && isStructOfProgram(f.typ.Elem()) && startOfObject(*(*unsafe.Pointer)(f.address)) != nil
 }
 
 func isStructOfProgram(t *abi.Type) bool {
