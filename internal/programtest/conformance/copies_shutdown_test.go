@@ -4,9 +4,12 @@ package conformance
 
 import (
 	"bufio"
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -122,15 +125,26 @@ func workIsFinishedWithoutAHandler(t *testing.T, s copiedServer) {
 	s.start(t, "never", "").expect(t, "read", "sessions 0, clients 0, done 2, closed false")
 }
 
+// A new connection gets a second. A trial in which this test itself has stood still for that long shows nothing.
 func aNewConnectionMayBringItsRequest(t *testing.T, s copiedServer) {
-	c := s.start(t, "never", "")
+	testkit.Eventually(t, "a trial without a long pause", func() bool {
+		answer, took := askLateOnANewConnection(t, s.start(t, "never", ""))
+		if took < 900*time.Millisecond && answer != "HTTP/1.0 200 OK\r" {
+			t.Fatalf("the request has got %q", answer)
+		}
+		return took < 900*time.Millisecond
+	})
+}
+
+// askLateOnANewConnection sends its request when the listener is closed, and the drain has had time for several looks.
+func askLateOnANewConnection(t *testing.T, c *runningCopy) (answer string, sinceSignal time.Duration) {
 	address := strings.Fields(c.stdout.String())[1]
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
 	must(t, err)
 	defer conn.Close()
 	c.stdout.await(t, "connected")
 
-	// The request comes only when the listener is closed, and after several looks of the drain.
+	signalled := time.Now()
 	must(t, c.process.Signal(syscall.SIGTERM))
 	testkit.Eventually(t, "a refused connection", func() bool {
 		other, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
@@ -139,10 +153,14 @@ func aNewConnectionMayBringItsRequest(t *testing.T, s copiedServer) {
 		}
 		return err != nil
 	})
-	time.Sleep(60 * time.Millisecond)
 
 	client := &lineClient{conn, bufio.NewReader(conn)}
-	client.expect(t, "GET / HTTP/1.0\r\n\r", "HTTP/1.0 200 OK\r")
+	must(t, conn.SetReadDeadline(time.Now().Add(60*time.Millisecond)))
+	if _, err := client.answers.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Sprint(err), time.Since(signalled)
+	}
+	answer = client.ask("GET / HTTP/1.0\r\n\r")
+	return answer, time.Since(signalled)
 }
 
 func aDrainingCopyLeavesTheQueueToOthers(t *testing.T, s copiedServer) {
