@@ -20,7 +20,7 @@ const (
 	unseen // the function is handed to the standard library, which may call it at any time
 )
 
-// A lifecycle knows where a server begins to accept clients, and which of its code runs because it is told to stop.
+// A lifecycle knows where a server begins to accept clients, and which of its code is shutdown code.
 type lifecycle struct {
 	*origins
 	toAccept, toBlockingAccept trail // the latter does not pass go statements

@@ -5,8 +5,8 @@
 //	f.Attach(control, whyNotLinked) // before each start of the server
 //	f.Close(ctx)                    // after its last exit
 //
-// The server sends its listeners, and the hub's word on who is active, over the socket of protocol.EnvControl. Fronts
-// reach each other at their doors. A door's offer travels through the hub, as in package direct.
+// The server sends its listeners, and the hub's Role messages, over the socket of protocol.EnvControl. Fronts
+// reach each other at their doors, which are the ports of DISTGEAR_FORWARD. A door's offer travels through the hub, as in package direct.
 //
 // # Guarantees
 //

@@ -178,8 +178,8 @@ func (f *Front) beginTerm(door []byte) {
 	}
 }
 
-// guessSuccessor is for a front that has no server to tell it who is active next. A wrong guess only makes connections
-// wait. mu is held.
+// guessSuccessor takes the hub's preferred standby for the active copy, when no server is left to pass on the hub's
+// messages. A wrong guess only makes connections wait. mu is held.
 func (f *Front) guessSuccessor() {
 	next := f.next
 	if f.next = nil; bytes.Equal(next, f.offer) {

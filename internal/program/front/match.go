@@ -49,7 +49,7 @@ func findAlike(theirs []protocol.Listener, i int, ours []protocol.Listener) int 
 			return b[0]
 		}
 
-		// Several listeners are told apart only if a loop has opened them.
+		// Several listeners are matched by their order, but only if the same functions have opened them all, as in a loop.
 		isOther := func(list []protocol.Listener) func(int) bool {
 			return func(k int) bool { return !haveSameFunctions(list[k], wanted) }
 		}

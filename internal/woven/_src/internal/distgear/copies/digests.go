@@ -28,7 +28,7 @@ type digester struct {
 	isOfKey   bool // the value is a key or certificate
 
 	// isExact is for a comparison within this copy. Times count, and what works in one process only does not, since that
-	// changes by itself. meet, unless nil, is told of the memory that the value leads to.
+	// changes by itself. meet, unless nil, is called with each address that the value leads to.
 	isExact bool
 	meet    func(unsafe.Pointer)
 

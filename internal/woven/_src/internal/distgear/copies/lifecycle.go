@@ -271,8 +271,7 @@ func (c *copyState) awaitJoin() {
 
 // warnOfEventLoop reports a server that can serve without package net, where answers wait.
 func warnOfEventLoop() {
-	// Prometheus's exporters can accept from virtual machines through this package, and serve their clients by net/http.
-	accepts := runtime.DGLinksFunction("golang.org/x/sys/unix.Accept") && !runtime.DGLinksFunction("github.com/mdlayher/socket.")
+	accepts := runtime.DGLinksFunction("golang.org/x/sys/unix.Accept")
 	if accepts || runtime.DGLinksFunction("syscall.EpollWait") || runtime.DGLinksFunction("golang.org/x/sys/unix.EpollWait") {
 		warnOnce("this program can serve clients by raw system calls. Such answers do not wait for the hub, so they may be stale, or their cause lost")
 	}

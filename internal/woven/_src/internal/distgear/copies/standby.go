@@ -1,8 +1,8 @@
 package copies
 
-// This file takes a copy with one active copy from its start to its role.
+// This file takes a copy with `active: one` from its start to its take-over.
 //
-//  1. The program starts as usual. The copy tells its launcher who is active, which forwards the clients.
+//  1. The program starts as usual. The copy passes the hub's Role messages to its launcher, which forwards the clients.
 //  2. At the moment of joining, start-up gets a little time to open its other listeners.
 //  3. The copy takes the spine's locks, compares its build with the catalogue, and freezes all other goroutines.
 //  4. The hub gives it the turn, which it keeps. It joins, and only then thaws the goroutines.

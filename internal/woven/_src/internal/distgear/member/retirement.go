@@ -119,7 +119,7 @@ func (r *retirementState) beforeSelect(s *selection) {
 			Sleep(10 * millisecond)
 		}
 
-		// A worker that has never had a value is none the less one.
+		// A goroutine that counts as shutdown code only for lack of work may be an idle worker, and may still take a value.
 		takes := c.buffer.length > 0 && !c.hasEndedHere && runtime.DGHasLearntOfSignal()
 		if s.isSend(i) && runtime.DGShutsDown() || takes {
 			r.retire()

@@ -183,7 +183,7 @@ func (b *turnBook) dropSlowTakers() {
 func (t *exposedTurn) splitIfStuck(gap int64, isIdle bool) bool {
 	wait, holder := t.Wait()
 
-	// A goroutine that yields may have the lock. One that has readers or a descriptor is not known.
+	// A yielder may hold the lock that this turn waits for. If the holder is unknown, as with readers, all yielders wake.
 	awaitsLock := wait == runtime.DGAwaitsMutex || wait == runtime.DGAwaitsReaders
 	if awaitsLock && turns.wakeYielders(holder) {
 		return false
