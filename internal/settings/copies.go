@@ -21,13 +21,14 @@ type Copies struct {
 	Active   string   // "one", "all", or empty, which means all
 	Shutdown string   // "own", "shared", or empty, which means own with one active copy and shared otherwise
 	Settings []string // the fields that follow the deployment
+	Inherit  []string // the statements whose work another copy does if theirs ends first
 	Accept   []string // the findings of `distgear check` that the user accepts
 
 	// These say how the build differs from the stored state. An entry of the last is old=new.
 	Dropped, Added, Renamed []string
 }
 
-var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "accept", "dropped", "added", "renamed"}
+var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "dropped", "added", "renamed"}
 
 // AreMeant reports whether the program is to run as copies. With one active copy it needs no roots: a chat may keep
 // nothing but its connections.
@@ -60,6 +61,8 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 		c.Join = text
 	case "settings":
 		c.Settings = SplitList(text)
+	case "inherit":
+		c.Inherit = SplitList(text)
 	case "accept":
 		c.Accept = SplitList(text)
 	case "active":
