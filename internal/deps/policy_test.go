@@ -107,9 +107,12 @@ var policy = []importRule{
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
 	// Serves a coordinator over local sockets.
 	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/programhub/store internal/woven/protocol"},
+	{path: "internal/program/duties/inherit"}, // the grammar of that key
+	// Finds and marks the statements of those entries.
+	{path: "internal/program/duties", may: "internal/spelling internal/program/duties/inherit"},
 	// Reads source with go/types; its caller supplies the go command.
-	{path: "internal/program/roots", may: "internal/spelling"},
-	{path: "internal/program/check", may: "internal/program/roots internal/woven/resources internal/woven/spine"},
+	{path: "internal/program/roots", may: "internal/spelling internal/program/duties"},
+	{path: "internal/program/check", may: "internal/program/duties internal/program/roots internal/woven/resources internal/woven/spine"},
 	// TCP between two nodes or launchers. It carries messages without reading them.
 	{path: "internal/transport/direct", may: "internal/binenc"},
 	// Carries the clients of a standby to the active copy.
@@ -151,7 +154,7 @@ var policy = []importRule{
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/programhub/status internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// The only package that reads YAML; checks addresses, labels and times.
-	{path: "internal/settings", may: "internal/spelling internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
+	{path: "internal/settings", may: "internal/program/duties/inherit internal/spelling internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
 	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.

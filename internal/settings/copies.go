@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/program/duties/inherit"
 )
 
 // Copies says what the copies of a server share. It belongs to the program's source, so only the file sets it.
@@ -62,7 +63,7 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 	case "settings":
 		c.Settings = SplitList(text)
 	case "inherit":
-		c.Inherit = SplitList(text)
+		c.Inherit, err = parseInherited(text)
 	case "accept":
 		c.Accept = SplitList(text)
 	case "active":
@@ -84,6 +85,15 @@ func parseChoice(text string, words ...string) (string, error) {
 		return word, nil
 	}
 	return "", fmt.Errorf("want %s, not %.40q", strings.Join(words, " or "), text)
+}
+
+// parseInherited returns the entries of inherit, each in the form that inherit.Entry.String gives it.
+func parseInherited(text string) (texts []string, err error) {
+	entries, err := inherit.ParseList(text)
+	for _, entry := range entries {
+		texts = append(texts, entry.String())
+	}
+	return texts, err
 }
 
 // flattenPairs turns a mapping, or a list with mappings, into a list of texts "key=value".
