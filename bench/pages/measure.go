@@ -23,6 +23,9 @@ const (
 	backlogFile    = "backlog.txt"
 	fleetFile      = "fleet.txt"
 	threeFleetFile = "fleet-three.txt"
+	owingFile      = "owing.txt"
+	heirsFile      = "inheriting.txt"
+	largeHeirsFile = "inheriting-large.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -43,23 +46,27 @@ type step struct {
 	file  string   // receives its standard output
 	args  []string // follow "go run"
 	quick []string // follow args with -quick
+	kind  string   // for servers/: follows all flags
 }
 
 // rowsStep returns the step that runs bench, with further flags.
 func (m measurement) rowsStep(flags ...string) step {
 	args := []string{".", "-json", "-n", strconv.Itoa(m.rounds), "-sides", allSides}
-	return step{rowsFile, slices.Concat(args, flags, m.benchFlags), []string{"-quick"}}
+	return step{rowsFile, slices.Concat(args, flags, m.benchFlags), []string{"-quick"}, ""}
 }
 
 func (m measurement) steps() []step {
 	return []step{
 		m.rowsStep(),
-		{growthFile, []string{"./growth"}, []string{"-max", "10", "-probes", "200"}},
-		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}},
-		{endedFile, []string{"./manyruns", "-run", "ended"}, []string{"-base", "10", "-ended", "100", "-settle", "0"}},
-		{backlogFile, []string{"./manyruns", "-run", "backlog"}, []string{"-backlog", "100"}},
-		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}},
-		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}},
+		{growthFile, []string{"./growth"}, []string{"-max", "10", "-probes", "200"}, ""},
+		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}, ""},
+		{endedFile, []string{"./manyruns", "-run", "ended"}, []string{"-base", "10", "-ended", "100", "-settle", "0"}, ""},
+		{backlogFile, []string{"./manyruns", "-run", "backlog"}, []string{"-backlog", "100"}, ""},
+		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
+		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
+		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
+		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
+		{largeHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},
 	}
 }
 
@@ -122,14 +129,20 @@ func (m measurement) runStep(s step, commit string) error {
 
 // execute runs the program of a step.
 func (m measurement) execute(s step, stdout io.Writer) error {
-	args := slices.Concat([]string{"run"}, s.args, []string{"-dir", m.dir})
+	args, env := append([]string{"run"}, s.args...), os.Environ()
 	if m.quick {
 		args = append(args, s.quick...)
+	}
+	if s.kind == "" {
+		args = append(args, "-dir", m.dir)
+	} else {
+		// The -dir of servers/ is the very folder that it fills.
+		args, env = append(args, s.kind), append(env, "TMPDIR="+m.dir)
 	}
 	fmt.Fprintln(os.Stderr, "go", strings.Join(args, " "))
 
 	cmd := exec.Command("go", args...)
-	cmd.Stdout, cmd.Stderr = stdout, os.Stderr
+	cmd.Env, cmd.Stdout, cmd.Stderr = env, stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w", s.file, err)
 	}

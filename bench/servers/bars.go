@@ -17,21 +17,26 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// A measurement runs specimen/ with one active copy, and prints figures. It returns an error for a wrong answer,
+// A measurement runs specimen/ or debtor/, and prints figures. It returns an error for a wrong answer,
 // and never for a slow one.
 type measurement struct {
 	run         func(*bench) error
 	count, size int           // the defaults of -n and -size
 	lease       time.Duration // the default of -lease
+
+	buildsDebtor bool
 }
 
 func measurements() map[string]measurement {
 	return map[string]measurement{
-		"faults":    {measureFaults, 20, 0, 2 * time.Second},
-		"handover":  {measureHandovers, 5, 0, longLease},
-		"takeover":  {measureTakeOvers, 5, 100_000, 3 * time.Second},
-		"rounds":    {measureRounds, 1000, 0, longLease},
-		"broadcast": {measureBroadcast, 500, 1000, longLease},
+		"faults":    {measureFaults, 20, 0, 2 * time.Second, false},
+		"handover":  {measureHandovers, 5, 0, longLease, false},
+		"takeover":  {measureTakeOvers, 5, 100_000, 3 * time.Second, false},
+		"rounds":    {measureRounds, 1000, 0, longLease, false},
+		"broadcast": {measureBroadcast, 500, 1000, longLease, false},
+
+		"inheriting": {measureInheriting, 1, 100_000, longLease, true},
+		"owing":      {measureOwing, 5000, 0, longLease, true},
 	}
 }
 
@@ -43,6 +48,11 @@ type bench struct {
 
 func measure(o options, m measurement) error {
 	o.count, o.size, o.lease = cmp.Or(o.count, m.count), cmp.Or(o.size, m.size), cmp.Or(o.lease, m.lease)
+	if m.buildsDebtor {
+		if err := o.buildDebtors(); err != nil {
+			return err
+		}
+	}
 	s, err := openSite(o, launch{port: 8080, greeting: httpGreeting})
 	if err != nil {
 		return err
@@ -284,6 +294,16 @@ func (b *bench) useSession(i int) error {
 
 var roundsMetric = regexp.MustCompile(`(?m)^distgear_ledger_rounds_total\S* (\S+)$`)
 
+// countRounds returns the hub's ledger rounds so far.
+func (b *bench) countRounds() (float64, error) {
+	_, text, err := b.get(gatewayURL + "/metrics")
+	match := roundsMetric.FindStringSubmatch(text)
+	if match == nil {
+		return 0, errors.Join(err, errors.New("the gateway has no metric of ledger rounds"))
+	}
+	return strconv.ParseFloat(match[1], 64)
+}
+
 // measureRounds counts ledger rounds while one client uses one mutex at all copies in turn.
 func measureRounds(b *bench) error {
 	if err := b.start(0, allCopies...); err != nil {
@@ -291,12 +311,7 @@ func measureRounds(b *bench) error {
 	}
 	readRounds := func() (float64, error) {
 		time.Sleep(2 * time.Second) // so that rounds which follow the last answer count too
-		_, text, err := b.get(gatewayURL + "/metrics")
-		match := roundsMetric.FindStringSubmatch(text)
-		if match == nil {
-			return 0, errors.Join(err, errors.New("the gateway has no metric of ledger rounds"))
-		}
-		return strconv.ParseFloat(match[1], 64)
+		return b.countRounds()
 	}
 
 	before, err := readRounds()

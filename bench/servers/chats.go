@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -82,12 +81,12 @@ func newPostedChat(t *trial) model {
 }
 
 // lobbies models scribble.rs: lobbies and their players stay, players chat, and one that has gone is not counted.
-// No game is started.
+// The clock of a game goes on.
 type lobbies struct{ *trial }
 
 func newLobbies(t *trial) model {
 	l := lobbies{t}
-	return model{story: l.keepLobby, spans: []span{l.chat}, pause: 50 * time.Millisecond}
+	return model{story: l.keepLobby, spans: []span{l.chat, l.abandonGame}, pause: 50 * time.Millisecond}
 }
 
 // open makes a lobby, and returns its ID and the cookie of its first player.
@@ -146,29 +145,60 @@ func (l lobbies) chat() (func() error, error) {
 	return r.span()
 }
 
-func (l lobbies) checkEmpty(id string) error {
-	a, err := l.expect(http.StatusOK, "GET /v1/lobby", "")
+// abandonGame starts a game, whose only player then leaves. The lobby's ticker must end it eight seconds later.
+func (l lobbies) abandonGame() (func() error, error) {
+	id, cookie, err := l.open(true)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var listed []struct {
-		LobbyID     string
-		PlayerCount int
+	m, err := l.joinBySocket("owner", l.next()+"/v1/lobby/"+id+"/ws", http.Header{"Cookie": {cookie}})
+	if err != nil {
+		return nil, err
 	}
-	if json.Unmarshal([]byte(a.body), &listed) != nil {
-		return a.unexpected()
+	defer m.leave()
+	if err := m.send(`{"type":"start"}`); err != nil {
+		return nil, err
+	}
+	if _, err := l.awaitLine(m, `"type":"your-turn"`); err != nil {
+		return nil, err
 	}
 
-	for _, lobby := range listed {
-		if lobby.LobbyID != id {
-			continue
-		}
-		if lobby.PlayerCount > 0 {
-			return fmt.Errorf("a lobby counts %d players after all have left", lobby.PlayerCount)
-		}
-		return nil
+	return func() error {
+		return eventually(l.patience, func() error {
+			lobby, err := l.find(id)
+			if err == nil && lobby.State != "gameOver" {
+				return fmt.Errorf("a game is %s long after its player has left", lobby.State)
+			}
+			return err
+		})
+	}, nil
+}
+
+func (l lobbies) checkEmpty(id string) error {
+	lobby, err := l.find(id)
+	if err == nil && lobby.PlayerCount > 0 {
+		return fmt.Errorf("a lobby counts %d players after all have left", lobby.PlayerCount)
 	}
-	return fmt.Errorf("the lobby %s is not listed", id)
+	return err
+}
+
+type listedLobby struct {
+	LobbyID, State string
+	PlayerCount    int
+}
+
+// find returns a public lobby.
+func (l lobbies) find(id string) (listedLobby, error) {
+	var listed []listedLobby
+	if err := l.expectJSON(&listed, http.StatusOK, "GET /v1/lobby", ""); err != nil {
+		return listedLobby{}, err
+	}
+	for _, lobby := range listed {
+		if lobby.LobbyID == id {
+			return lobby, nil
+		}
+	}
+	return listedLobby{}, fmt.Errorf("the lobby %s is not listed", id)
 }
 
 // newSSHChat models ssh-chat, with OpenSSH: users chat, newcomers get the history, and names become free again.

@@ -6,6 +6,7 @@
 //
 // It prints a verdict for each phase, and exits with 1 if one is wrong, and with 2 if it could not judge.
 // The kinds faults, handover, takeover, rounds and broadcast are measurements, whose server is specimen/.
+// The measurements inheriting and owing take no server, and build debtor/ themselves.
 // It needs Linux, iproute2, and root or user namespaces. See ../README.md.
 package main
 
@@ -40,14 +41,14 @@ var errWrong = errors.New("wrong")
 
 func main() {
 	var o options
-	flag.StringVar(&o.distgear, "distgear", "distgear", "the `command` that runs the hub")
+	flag.StringVar(&o.distgear, "distgear", "", "the `command` that runs the hub (default: distgear; inheriting and owing build it from ../cmd)")
 	flag.BoolVar(&o.plain, "plain", false, "judge one plain process, without a hub and without faults")
 	flag.StringVar(&o.dir, "dir", "", "an empty `folder` for the hub and the logs (default: a temporary one, kept if something is wrong)")
 	flag.StringVar(&o.phases, "phases", "", "run only these `phases`: concurrent, sigterm, upgrade, restart, kill")
 	flag.DurationVar(&o.patience, "patience", 20*time.Second, "a request hangs after this time; a start or an end may take three times as long")
 	flag.DurationVar(&o.lease, "lease", 0, "the copies' lease (default 30s; 2s for faults, 3s for takeover)")
 	flag.IntVar(&o.count, "n", 0, "the `number` of faults, requests or broadcasts in a measurement")
-	flag.IntVar(&o.size, "size", 0, "the `number` of sessions or of listeners in a measurement")
+	flag.IntVar(&o.size, "size", 0, "the `number` of sessions, listeners or timers in a measurement")
 	flag.Parse()
 
 	if os.Getenv(isolatedVar) == "" {
@@ -70,8 +71,8 @@ func exitOn(err error) {
 
 func run(o options, args []string) (err error) {
 	names := slices.Concat(slices.Sorted(maps.Keys(kinds())), slices.Sorted(maps.Keys(measurements())))
-	if len(args) < 2 || len(args) > 3 || !slices.Contains(names, args[0]) {
-		return fmt.Errorf("give KIND SERVER [NEXT]; the kinds are %s", strings.Join(names, ", "))
+	if len(args) == 0 || len(args) > 3 || !slices.Contains(names, args[0]) || (len(args) == 1) != measurements()[args[0]].buildsDebtor {
+		return fmt.Errorf("give KIND SERVER [NEXT], or inheriting or owing alone; the kinds are %s", strings.Join(names, ", "))
 	}
 	if o.plain && args[0] != "broadcast" && kinds()[args[0]].newModel == nil {
 		return fmt.Errorf("%s needs copies: leave out -plain", args[0])
@@ -115,8 +116,8 @@ func (o *options) findPrograms(builds []string) (err error) {
 	for _, build := range builds {
 		o.builds = append(o.builds, find(build))
 	}
-	if !o.plain {
-		o.distgear = find(o.distgear)
+	if !o.plain && (len(builds) > 0 || o.distgear != "") {
+		o.distgear = find(cmp.Or(o.distgear, "distgear"))
 	}
 	return err
 }

@@ -1,0 +1,297 @@
+package main
+
+// This file measures inherited work: what it costs a request to owe it, and how long a copy takes to inherit much.
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+var (
+	//go:embed debtor/main.go
+	debtorSource string
+	//go:embed debtor/distgear.yaml
+	debtorSettings string
+)
+
+// modes has the values of active. Mode i has the builds 2i, with inherit, and 2i+1, without it.
+var modes = []string{"all", "one"}
+
+func (o *options) buildDebtors() error {
+	folder := filepath.Join(o.dir, "debtor")
+	if err := os.MkdirAll(folder, 0o755); err != nil {
+		return err
+	}
+	if o.distgear == "" {
+		o.distgear = filepath.Join(o.dir, "distgear")
+		if out, err := exec.Command("go", "build", "-C", "..", "-o", o.distgear, "./cmd/distgear").CombinedOutput(); err != nil {
+			return fmt.Errorf("run this in bench/, or give -distgear: %w: %s", err, out)
+		}
+	}
+
+	write := func(name, text string) error { return os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644) }
+	if err := errors.Join(write("go.mod", "module debtor\n\ngo 1.25.0\n"), write("main.go", debtorSource)); err != nil {
+		return err
+	}
+
+	for _, mode := range modes {
+		with := strings.Replace(debtorSettings, "active: all", "active: "+mode, 1)
+		without, _, _ := strings.Cut(with, "inherit:")
+		for _, settings := range []string{with, without} {
+			if err := write("distgear.yaml", settings); err != nil {
+				return err
+			}
+			file := filepath.Join(folder, fmt.Sprint("build", len(o.builds)))
+			cmd := exec.Command(o.distgear, "build", "-buildvcs=false", "-o", file, ".")
+			cmd.Dir = folder
+			if out, err := cmd.CombinedOutput(); err != nil {
+				return fmt.Errorf("distgear build: %w: %s", err, out)
+			}
+			o.builds = append(o.builds, file)
+		}
+	}
+	return nil
+}
+
+// startAnew starts three copies of a build with a new state, and returns one that serves.
+func (b *bench) startAnew(build int) (serving int, err error) {
+	b.trial.client.CloseIdleConnections()
+	if err := b.reset(); err != nil {
+		return 0, err
+	}
+	if err := b.start(build, allCopies...); err != nil {
+		return 0, err
+	}
+	return b.findActive()
+}
+
+// post sends a request to one copy, and demands success.
+func (b *bench) post(i int, format string, args ...any) error {
+	a, err := b.trial.sendTo(b.address(i), "POST "+fmt.Sprintf(format, args...), "")
+	if err == nil && a.status != http.StatusOK {
+		return a.unexpected()
+	}
+	return err
+}
+
+// A cost is that of one request.
+type cost struct {
+	rounds float64
+	cpu    time.Duration // of the hub and all copies
+}
+
+// measureOwing compares a request that registers, defers and sets a timer with the same of a build without inherit.
+// The builds take turns, and the figures are medians. No timer fires meanwhile.
+func measureOwing(b *bench) error {
+	const turns = 3
+	for m, mode := range modes {
+		for _, load := range []struct {
+			timer             string
+			clients, requests int
+		}{{"kept", 1, b.count / 5}, {"kept", 16, b.count}, {"discarded", 16, b.count}} {
+			var rounds [2][]float64
+			var cpu [2][]time.Duration
+			for turn := range 2 * turns {
+				side := turn % 2
+				c, err := b.measureVisits(2*m+side, load.timer, load.clients, load.requests)
+				if err != nil {
+					return err
+				}
+				rounds[side], cpu[side] = append(rounds[side], c.rounds), append(cpu[side], c.cpu)
+			}
+
+			for side := range 2 {
+				slices.Sort(rounds[side])
+				slices.Sort(cpu[side])
+			}
+			with, without := cpu[0][turns/2].Seconds()*1e6, cpu[1][turns/2].Seconds()*1e6
+			fmt.Printf("active: %s, %s timers, clients: %d: ledger rounds %.3f, without inherit %.3f; CPU %.0f µs, without %.0f µs: %.2f times\n",
+				mode, load.timer, load.clients, rounds[0][turns/2], rounds[1][turns/2], with, without, with/without)
+		}
+	}
+	return nil
+}
+
+func (b *bench) measureVisits(build int, timer string, clients, requests int) (cost, error) {
+	serving, err := b.startAnew(build)
+	if err != nil {
+		return cost{}, err
+	}
+	visit := func(clients, each int) error {
+		return worst(atOnce(clients, func(int) (err error) {
+			for n := 0; n < each && err == nil; n++ {
+				err = b.post(serving, "/visit?id=%d&timer=%s", b.trial.serial.Add(1), timer)
+			}
+			return err
+		}))
+	}
+
+	// The hub keeps a map in another way once it is large.
+	if err := visit(16, 50); err != nil {
+		return cost{}, err
+	}
+	roundsBefore, err := b.countRounds()
+	if err != nil {
+		return cost{}, err
+	}
+
+	each, cpuBefore := max(1, requests/clients), b.cpuTime()
+	if err := visit(clients, each); err != nil {
+		return cost{}, err
+	}
+	cpu := b.cpuTime() - cpuBefore
+	rounds, err := b.countRounds()
+	return cost{(rounds - roundsBefore) / float64(each*clients), cpu / time.Duration(each*clients)}, err
+}
+
+// measureInheriting kills a copy that has -size timers and a tenth as many clients. At its death every hundredth timer
+// is due, or each.
+func measureInheriting(b *bench) error {
+	for m, mode := range modes {
+		for _, every := range []int{100, 1} {
+			var h inheritance
+			err := errSlowFill
+			for lead := 2*time.Second + time.Duration(b.size)*40*time.Microsecond; errors.Is(err, errSlowFill); lead *= 2 {
+				h, err = b.bequeath(2*m, every, lead)
+			}
+			if err != nil {
+				return err
+			}
+			fmt.Printf("active: %s, %d timers, %d %% due: first answer %.3f s; longest wait %.3f s; all inherited %.2f s; CPU %.2f s\n",
+				mode, b.size, 100/every, h.first.Seconds(), h.longest.Seconds(), h.all.Seconds(), h.cpu.Seconds())
+		}
+	}
+	return nil
+}
+
+var errSlowFill = errors.New("the timers were due before all were set")
+
+// An inheritance has the times from a kill to the first answer of a write, and until all clients are removed and all
+// due timers have fired.
+type inheritance struct {
+	first, all time.Duration
+	longest    time.Duration // that a request has waited meanwhile
+	cpu        time.Duration // of the hub and the other copies
+}
+
+// bequeath gives a copy its clients and timers, and kills it after the lead, when timers are due.
+func (b *bench) bequeath(build, every int, lead time.Duration) (inheritance, error) {
+	victim, err := b.startAnew(build)
+	if err != nil {
+		return inheritance{}, err
+	}
+	hangUp, err := b.connectListeners(victim, b.size/10)
+	defer hangUp()
+	if err != nil {
+		return inheritance{}, err
+	}
+
+	deadline := time.Now().Add(lead)
+	for id := 0; id < b.size; id += 1000 {
+		if err := b.post(victim, "/codes?id=%d&n=%d&every=%d&deadline=%d", id, min(1000, b.size-id), every, deadline.UnixMilli()); err != nil {
+			return inheritance{}, err
+		}
+	}
+
+	// The copy stands still for its last moment, so that it fires no timer itself.
+	const margin = 300 * time.Millisecond
+	if time.Until(deadline) < margin {
+		return inheritance{}, errSlowFill
+	}
+	time.Sleep(time.Until(deadline) - margin)
+	dying := b.running[victim]
+	processes := descendants(dying.cmd.Process.Pid)
+	dying.signalAll(syscall.SIGSTOP)
+	time.Sleep(time.Until(deadline))
+
+	b.running[victim] = nil
+	cpuBefore := b.cpuTime()
+	dying.cmd.Process.Kill()
+	for _, pid := range processes[1:] {
+		syscall.Kill(pid, syscall.SIGCONT) // one of them reports the death to the hub
+	}
+	h, err := b.awaitHeir((victim+1)%copies, (b.size+every-1)/every)
+	h.cpu = b.cpuTime() - cpuBefore
+	return h, err
+}
+
+// connectListeners returns when the copy has registered the clients. Beyond 10 000, clients share sockets.
+func (b *bench) connectListeners(i, clients int) (hangUp func(), err error) {
+	var conns []net.Conn
+	hangUp = func() {
+		for _, conn := range conns {
+			conn.Close()
+		}
+	}
+
+	each := (clients + 9999) / 10_000
+	for id := 0; id < clients; id += each {
+		conn, err := net.DialTimeout("tcp", b.address(i), b.patience)
+		if err != nil {
+			return hangUp, err
+		}
+		conns = append(conns, conn)
+		fmt.Fprintf(conn, "GET /listen?id=%d&n=%d HTTP/1.1\r\nHost: debtor\r\n\r\n", id, min(each, clients-id))
+	}
+	return hangUp, eventually(b.startPatience(), func() error {
+		c, err := b.readCounts(i)
+		if err == nil && c.clients != clients {
+			return fmt.Errorf("%d of %d clients are registered", c.clients, clients)
+		}
+		return err
+	})
+}
+
+type counts struct{ clients, codes, expired int }
+
+func (b *bench) readCounts(i int) (c counts, err error) {
+	a, err := b.trial.sendTo(b.address(i), "GET /counts", "")
+	if err == nil {
+		_, err = fmt.Sscan(a.body, &c.clients, &c.codes, &c.expired)
+	}
+	return c, err
+}
+
+// awaitHeir writes and reads at a survivor, until the dead copy's clients are gone and its due timers have fired.
+func (b *bench) awaitHeir(survivor, due int) (h inheritance, err error) {
+	began := time.Now()
+	var last counts
+	for progressed := began; time.Since(progressed) < b.patience; time.Sleep(20 * time.Millisecond) {
+		asked := time.Now()
+		err := b.post(survivor, "/visit?id=-1")
+		if errors.Is(err, errBroken) && h.first == 0 {
+			continue // a standby has forwarded it to the dead copy
+		}
+		if err != nil {
+			return h, err
+		}
+		if h.first == 0 {
+			h.first = time.Since(began)
+		}
+		h.longest = max(h.longest, time.Since(asked))
+
+		c, err := b.readCounts(survivor)
+		switch {
+		case err != nil:
+			return h, err
+		case c.expired > due || c.codes+c.expired != b.size+1: // one code is that of the visits
+			return h, fmt.Errorf("of %d codes %d were due; %d have expired, and %d are left", b.size+1, due, c.expired, c.codes)
+		case c.clients == 0 && c.expired == due:
+			h.all = time.Since(began)
+			return h, nil
+		case c != last:
+			last, progressed = c, time.Now()
+		}
+	}
+	return h, fmt.Errorf("%d clients stay, and %d of %d timers have fired", last.clients, last.expired, due)
+}
