@@ -33,6 +33,12 @@ func kinds() map[string]kind {
 	scribble.env = []string{"LOBBY_CLEANUP_INTERVAL=24h"} // it would remove the lobbies without players
 
 	return map[string]kind{
+		"ergo":    ergoKind(),
+		"gotify":  gotifyKind(),
+		"niltalk": niltalkKind(),
+		"screego": screegoKind(),
+		"sibyl":   sibylKind(),
+
 		"echo":        web(1323, newUsers),
 		"scs":         web(4000, newSessions),
 		"tollbooth":   web(12345, newRateLimit),

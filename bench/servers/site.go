@@ -50,9 +50,12 @@ type site struct {
 // A launch says how to start a server, and how to see that it serves.
 type launch struct {
 	port      int
-	args, env []string
+	args, env []string               // {copy} in them stands for the number of the copy
 	prepare   func(dir string) error // writes files into the working directory; may be nil
 	greeting  string                 // bytes after which the server sends some
+
+	// startsInTurn is for a server whose first start makes the tables of a database that all copies use.
+	startsInTurn bool
 }
 
 func openSite(o options, l launch) (_ *site, err error) {
@@ -139,8 +142,8 @@ func (s *site) start(build int, which ...int) error {
 		which = which[:1]
 	}
 	for _, i := range which {
-		cmd := s.command(s.builds[min(build, len(s.builds)-1)], s.args...)
-		cmd.Env = slices.Concat(cmd.Env, s.env, []string{fmt.Sprint("COPY=", i)})
+		cmd := s.command(s.builds[min(build, len(s.builds)-1)], numbered(s.args, i)...)
+		cmd.Env = slices.Concat(cmd.Env, numbered(s.env, i), []string{fmt.Sprint("COPY=", i)})
 		if !s.plain {
 			cmd.Env = append(cmd.Env, "DISTGEAR_HUB=nats://"+s.hubs[i], "DISTGEAR_STATE="+s.state(),
 				"DISTGEAR_LEASE="+s.lease.String(), "DISTGEAR_TTL="+s.lease.String(), "DISTGEAR_PROBE=:"+probePort)
@@ -149,11 +152,22 @@ func (s *site) start(build int, which ...int) error {
 			s.running[i], err = startProcess(cmd, s.logOf(i))
 			return err
 		})
+		if err == nil && s.startsInTurn {
+			err = s.awaitServing()
+		}
 		if err != nil {
 			return err
 		}
 	}
 	return s.awaitServing()
+}
+
+// numbered returns the words with the number of a copy in place of {copy}.
+func numbered(words []string, i int) (result []string) {
+	for _, word := range words {
+		result = append(result, strings.ReplaceAll(word, "{copy}", strconv.Itoa(i)))
+	}
+	return result
 }
 
 // awaitServing waits until each running copy is ready and answers a client.
