@@ -53,6 +53,12 @@ func kinds() map[string]kind {
 		"scribble":    scribble,
 		"mcp":         web(8000, newToolSessions, "-host", "0.0.0.0", "server"),
 
+		"baskets":  web(55555, newBaskets, "-l", "0.0.0.0", "-token", masterToken, "-basket", "standing", "-size", "2000"),
+		"inbucket": mailboxesKind(),
+		"nsqd":     jobsKind(),
+		"shiori":   bookmarksKind(),
+		"webdav":   fileLocksKind(),
+
 		"redcon": {launch{port: 6380, greeting: "PING\r\n"}, []string{"redis-cli"}, newRedis},
 		"mochi":  {launch{port: 1883, greeting: mqttGreeting}, []string{"mosquitto_pub", "mosquitto_sub", "stdbuf"}, newBroker},
 		"sshchat": {
