@@ -21,6 +21,9 @@ type Row struct {
 	// Field says what the type means as a field of a server's root.
 	Field Field
 
+	// Service says what the type is, if each copy of a server needs its own, so that a copy warns when it stores one.
+	Service string
+
 	// NoSettings is set if a value holds no settings, so that copies of a server do not compare it.
 	NoSettings bool
 
@@ -55,6 +58,7 @@ const (
 
 const (
 	pool        = "a pool of connections"
+	logger      = "a logger"
 	mapIterator = "an iterator over a map"
 	ofRuntime   = "a part of Go's runtime"
 )
@@ -81,14 +85,20 @@ var table = []struct {
 	{"crypto/tls.Conn", Row{Finding: Socket}},
 	{"net/http.ResponseWriter", Row{Finding: Socket, Field: Handler}},
 	{"net/http/httptest.Server", Row{Finding: Socket}},
-	{"net/http.Transport", Row{Anchor: "an http.Transport, which keeps sockets", Finding: pool, NoSettings: true}},
-	{"database/sql.DB", Row{Anchor: "an sql.DB, which keeps connections", Finding: pool, Field: Handler, NoSettings: true}},
+	{"net/http.Transport", Row{Anchor: "an http.Transport, which keeps sockets", Finding: pool, Service: "an http.Transport", NoSettings: true}},
+	{"database/sql.DB", Row{Anchor: "an sql.DB, which keeps connections", Finding: pool, Service: "an sql.DB", Field: Handler, NoSettings: true}},
 
 	// Files and processes. An os.File is no anchor, because members can use a regular file.
 	{"os.File", Row{Field: Handler}},
 	{"os.root", Row{Anchor: "an os.Root", Immovable: true}},
 	{"os.Root", Row{Finding: "an os.Root"}},
 	{"os.Process", Row{Anchor: "a child process", Immovable: true, Finding: "a child process"}},
+
+	// The parts of loggers that have their locks.
+	{"log.Logger", Row{Service: logger}},
+	{"log/slog.commonHandler", Row{Service: logger}},
+	{"go.uber.org/zap/zapcore.lockedWriteSyncer", Row{Service: logger}},
+	{"github.com/sirupsen/logrus.Logger", Row{Service: logger}},
 
 	// Structures of Go's runtime.
 	{"time.Timer", Row{Finding: Timer, NoSettings: true}},

@@ -102,6 +102,8 @@ type dgGoroutine struct {
 	sharedMap   bool // it is changing a shared map, and holds the lock
 	forks       bool // a child shares it until exec; Go's own sign, the stack guard, can be overwritten by preemption
 
+	origin dgOrigin
+
 	knowsAddresses bool  // it has seen an address on the heap, which a move would change
 	libraryLocks   int32 // see dgCountLibraryLock
 

@@ -127,6 +127,7 @@ func DGGo(f func(), pc uintptr) {
 	gp := getg()
 	systemstack(func() {
 		started := newproc1(*(**funcval)(unsafe.Pointer(&f)), gp, pc, false, waitReasonZero)
+		started.dg.origin = gp.dgOriginOfChild()
 		if DGOwnsShutdown {
 			dgNoteStart(gp, started, pc)
 		}

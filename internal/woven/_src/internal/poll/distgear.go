@@ -32,7 +32,7 @@ func (fd *FD) dgOwner() uint32 {
 	owner := member.OwnerIfElsewhere(unsafe.Pointer(fd))
 	if owner != 0 && runtime.DGIsCopy {
 		fd.fdmu.increfAndClose()
-		copies.WarnOfOtherCopys("file or socket, which acts as if it were closed")
+		copies.NoteUseOfDescriptor(unsafe.Pointer(fd))
 		return 0
 	}
 	if owner == 0 {

@@ -5,6 +5,7 @@ package http
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"net"
 	"runtime"
@@ -13,6 +14,7 @@ import (
 )
 
 func init() {
+	context.DGRequestKey = ServerContextKey
 	runtime.DGAddClosedForms(
 		runtime.DGClosedForm{Name: "net/http.Server", Lasting: []string{"Addr"}},
 		runtime.DGClosedForm{Name: "net/http.conn", Close: func(p unsafe.Pointer) { (*conn)(p).dgClose() }},

@@ -1,6 +1,7 @@
 package copies
 
-// This file keeps the machinery of connections out of the state of a server with one active copy.
+// This file keeps the machinery of connections out of the state of a server that has one active copy or inherits
+// work.
 //
 // Data may hold a connection, a response or a context. All that those lead to would be slow to store, and would bind the
 // state to one release of Go. So the standard library has a closed form for each struct at the border: see
@@ -13,26 +14,43 @@ import (
 	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/typeinfo"
+	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
 
-// closedFormOf returns nil for a type that is stored whole. Where all copies serve, a context must pass its
-// cancellation on to the others, so a type is cut there only if the state has it so.
+// closedFormOf returns nil for a type that is stored whole. Where all copies serve, the first build that stores a type
+// decides, since copies of both kinds may run at once. One that inherits work cuts all but contexts, which must pass
+// their cancellation on to the others: see request_contexts.go.
 func closedFormOf(t *abi.Type) *runtime.DGClosedForm {
 	form := runtime.DGClosedFormOf(typeinfo.QualifiedName(t))
 	if form == nil || runtime.DGHasOneActive {
 		return form
 	}
 
-	if stored := names.Type(form.Name); stored != nil {
-		for i, f := range t.StructType().Fields {
-			if !isLasting(form, t, i) && lite.Contains(stored.Fields, catalogue.Field{Name: f.Name.Name()}) {
-				return form
-			}
+	// Package member remembers the verdict, so it must not change when another build stores the type.
+	l := layoutOf(t)
+	if !l.knowsCut {
+		l.knowsCut, l.isCut = true, isCutWhileAllServe(form, t)
+	}
+	if !l.isCut {
+		return nil
+	}
+	return form
+}
+
+func isCutWhileAllServe(form *runtime.DGClosedForm, t *abi.Type) bool {
+	stored := names.Type(form.Name)
+	if stored == nil {
+		return runtime.DGInherits && !stringslite.HasPrefix(form.Name, "context.")
+	}
+
+	for i, f := range t.StructType().Fields {
+		if !isLasting(form, t, i) && lite.Contains(stored.Fields, catalogue.Field{Name: f.Name.Name()}) {
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 func isLasting(form *runtime.DGClosedForm, t *abi.Type, field int) bool {

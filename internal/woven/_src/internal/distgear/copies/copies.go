@@ -22,11 +22,13 @@
 //   - standby.go: with one active copy, how it stands by and takes over
 //   - answers.go, sections.go: holding back answers; which operations split a critical section
 //   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
+//   - abandoned_channels.go: explaining a wait at the channel of a dead copy
 //   - replaced_settings.go, digests.go: naming the settings that the state replaces; comparing them
 //   - cgo.go: what belongs to each copy's own C
 //   - settings.go, hidden.go: the fields that follow the deployment; keeping their values from the state
 //   - own_values.go, watched_values.go: naming what each copy has made for itself; noticing that such a value changes
 //   - late_fields.go, closed_forms.go: own fields in values that are made after the join; stored connections and contexts
+//   - request_contexts.go: what an heir finds in place of the context of a request
 //   - startup_values.go: values that differ at each start, and are no settings
 //
 // Agreeing with other builds:

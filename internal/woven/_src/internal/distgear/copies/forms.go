@@ -40,6 +40,8 @@ type part struct {
 	hasLock  bool // within it, so that programs never move it
 	isWider  bool // it is a number with more bytes than the stored one
 	isHandle bool // it is the pointer in a unique.Handle
+
+	mayBeForHeir bool // see request_contexts.go
 }
 
 // elementOf looks through arrays.
@@ -87,7 +89,7 @@ func (f *form) addPart(node *catalogue.Node, t *abi.Type, parent *part, offset u
 	if dependsOnProcessor(t) {
 		relyOnType(catalogue.Pinned, t)
 	}
-	p.kind = node.Type.Kind
+	p.kind, p.mayBeForHeir = node.Type.Kind, p.mayHoldContextForHeir()
 	switch p.kind {
 	case catalogue.Pointer, catalogue.Slice:
 		p.findTarget()

@@ -7,6 +7,7 @@ import (
 	"internal/distgear/catalogue"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
+	"internal/distgear/resources"
 	"internal/distgear/typeinfo"
 	"runtime"
 	"unsafe"
@@ -27,6 +28,10 @@ type layout struct {
 
 	isUndecided bool // see wide_objects.go
 	isWhole     bool // see late_fields.go
+	isService   bool // see warnOfUnnamedService
+
+	knowsCut, isCut       bool // see closedFormOf
+	isJudged, isMachinery bool // see mayStoreValueOfContext
 
 	// These are filled when they are needed.
 	stored   *catalogue.Type
@@ -65,6 +70,7 @@ func newLayout(t *abi.Type) *layout {
 	return &layout{
 		typ: t, kind: findStoredKind(t), size: t.Size(), plain: isPlain(elementOf(t)),
 		isClosure: typeinfo.IsClosure(t), isType: typeinfo.IsDescription(t), isShape: isNameOfShape(text),
+		isService: resources.OfType(typeinfo.QualifiedName(t)).Service != "",
 	}
 }
 

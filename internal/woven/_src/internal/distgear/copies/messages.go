@@ -7,7 +7,9 @@ import (
 	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
+	"internal/distgear/typeinfo"
 	"runtime"
+	"unsafe"
 )
 
 // fail ends the copy as after a panic.
@@ -33,6 +35,19 @@ func warnOnce(line string) {
 	if !warned[line] {
 		warned[line] = true
 		runtime.DGWriteMessage([]byte("distgear: " + line + "\n"))
+	}
+}
+
+// NoteUseOfDescriptor reports the use of another copy's poll.FD. It is the purpose of inherited work to find the sockets
+// of a dead copy closed, but what it writes to a file is lost. The caller does not hold the lock.
+func NoteUseOfDescriptor(descriptor unsafe.Pointer) {
+	member.Lock()
+	o := objectAt(descriptor)
+	isExpected := runtime.DGInherits && o != nil && member.HasEnded(protocol.Maker(o.ID())) && typeinfo.QualifiedName(o.Type()) == "net.netFD"
+	member.Unlock()
+
+	if !isExpected {
+		WarnOfOtherCopys("file or socket, which acts as if it were closed")
 	}
 }
 

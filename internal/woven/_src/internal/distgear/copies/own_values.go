@@ -9,6 +9,8 @@ package copies
 //   - a package-level variable that is no root, and its parts; where all copies serve, only if it is constant
 //   - with one active copy, what an own field of the spine or a package-level variable holds if that works in one process
 //     only, as a logger does. So do its parts, which a logger that is derived from it points to
+//   - where all copies serve and inherit work, the structs among those. A channel or function in data may be meant to
+//     reach the copy that has stored it
 
 import (
 	"internal/abi"
@@ -17,6 +19,7 @@ import (
 	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
+	"internal/distgear/resources"
 	"internal/distgear/spine"
 	"internal/distgear/typeinfo"
 	"internal/stringslite"
@@ -91,7 +94,7 @@ func (x *ownValueTable) fill() {
 			}
 		}
 		for _, f := range s.ownFields {
-			if f.isSetting || runtime.DGHasOneActive && (f.isListed || worksInOneProcess(f.place())) {
+			if f.isSetting || runtime.DGHasOneActive && (f.isListed || worksInOneProcess(f.place())) || isServiceForHeirs(f.place()) {
 				x.add(f.place(), f.isSetting, deepestName)
 			}
 		}
@@ -102,7 +105,7 @@ func (x *ownValueTable) fill() {
 		case v.Type == nil || !v.HasName() || ownSpine.byStart[v.Address] != nil:
 		case isListedVariable(v):
 			x.add(placeOfVariable(v), true, deepestName)
-		case runtime.DGHasOneActive && worksInOneProcess(place{"", v.Type, v.Address}):
+		case runtime.DGHasOneActive && worksInOneProcess(place{"", v.Type, v.Address}), isServiceForHeirs(placeOfVariable(v)):
 			x.add(placeOfVariable(v), false, deepestName)
 		}
 	}
@@ -115,6 +118,41 @@ func isListedVariable(v *image.Variable) bool {
 func worksInOneProcess(p place) bool {
 	t, _ := unwrap(p.typ, p.address)
 	return t.Pointers() && spineType(t).IsOwnByType()
+}
+
+// isServiceForHeirs reports whether a place has a logger, a client or the like, for which an heir is to find its own.
+func isServiceForHeirs(p place) bool {
+	if !inheritsWhileAllServe() {
+		return false
+	}
+
+	t, _ := unwrap(p.typ, p.address)
+	if t.Kind() == abi.Pointer {
+		t = t.Elem()
+	}
+	pkg := spineType(t).Package
+	return t.Kind() == abi.Struct && pkg != "sync" && pkg != "context" && worksInOneProcess(p)
+}
+
+// warnOfUnnamedService precedes the content of new shared memory. A logger or a pool that comes here has no name, as
+// when only a local variable of main has it.
+func (m memory) warnOfUnnamedService() {
+	if !m.layout.isService || !runtime.DGInherits {
+		return
+	}
+
+	// A handler that is derived from another has that one's lock.
+	t := m.layout.typ
+	for i, f := range t.StructType().Fields {
+		if f.Name.Name() == "mu" && f.Typ.Kind() == abi.Pointer {
+			if _, isDerived := ownValues.byTarget[valueAt(place{"", t, m.Address()}.field(i)).target]; isDerived {
+				return
+			}
+		}
+	}
+	warnOnce("this copy stores " + resources.OfType(typeinfo.QualifiedName(t)).Service + ", because inherited work or data leads to it. " +
+		"Its locks become shared, and an heir finds its files and connections closed; keep it in a package-level variable " +
+		"or in a field of a root from the start, so that each copy uses its own")
 }
 
 // add names the references within a value, and behind its pointers. A logger or a client may point back to the program's
@@ -182,7 +220,7 @@ func (x *ownValueTable) store(w *protocol.Writer, p unsafe.Pointer, target *abi.
 func (x *ownValueTable) storeWithinOwnField(w *protocol.Writer, o *member.Object, p unsafe.Pointer, target *abi.Type) bool {
 	if s := ownSpine.byStart[o.Address()]; s != nil {
 		for _, f := range s.ownFields {
-			if offset := uintptr(p) - uintptr(f.address); offset > 0 && offset < f.typ.Size() {
+			if offset := uintptr(p) - uintptr(f.address); offset > 0 && offset < f.typ.Size() && (runtime.DGHasOneActive || isServiceForHeirs(f.place())) {
 				x.storeAddress(w, f.place(), p, target)
 				return true
 			}

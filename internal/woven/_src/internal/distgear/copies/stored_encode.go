@@ -33,6 +33,8 @@ type storer struct {
 
 	writesZeroes bool // content is to replace a stored value: see settings.go
 
+	replacement unsafe.Pointer // keeps what replaceContext has made alive
+
 	apart int // counts the numbers that storeApart has written as facts
 }
 
@@ -158,6 +160,9 @@ func (s *storer) leaf(p *part, offset, place uintptr) {
 	}
 	if now == before && !s.writesZeroes {
 		return
+	}
+	if p.mayBeForHeir {
+		s.replaceContext(p, &now)
 	}
 
 	switch w := s.w; p.kind {

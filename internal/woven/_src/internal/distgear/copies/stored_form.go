@@ -100,6 +100,7 @@ func (*storedForm) EncodeContent(w *protocol.Writer, o *member.Object, block uns
 	m := asMemory(o)
 	if low == 0 && !isVariable(o) {
 		m.keepOwnFields()
+		m.warnOfUnnamedService()
 	}
 
 	if m.layout.isStoredAsIs() && hiddenPartsOf(o) == nil {

@@ -181,7 +181,7 @@ func storePointerTo(w *protocol.Writer, p unsafe.Pointer, to pointee) {
 			return
 		}
 	}
-	if o == nil && ownValues.store(w, p, target) || o != nil && runtime.DGHasOneActive && p != o.Address() && ownValues.storeWithinOwnField(w, o, p, target) {
+	if o == nil && ownValues.store(w, p, target) || o != nil && (runtime.DGHasOneActive || runtime.DGInherits) && p != o.Address() && ownValues.storeWithinOwnField(w, o, p, target) {
 		return
 	}
 	if o == nil {

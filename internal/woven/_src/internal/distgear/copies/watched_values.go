@@ -78,7 +78,7 @@ func (w *valueWatch) watchSetting(name string, t *abi.Type, p unsafe.Pointer) {
 // mayName reports whether a pointer into a variable may mean each copy's own. With one active copy that is right until a
 // take-over, so a change is only reported.
 func (w *valueWatch) mayName(v *image.Variable) bool {
-	if !runtime.DGHasOneActive && !w.isWatched[v] && (isMadeToChange(v.Type) || w.hasChanged(v)) {
+	if !runtime.DGHasOneActive && !w.isWatched[v] && !isServiceForHeirs(placeOfVariable(v)) && (isMadeToChange(v.Type) || w.hasChanged(v)) {
 		return false
 	}
 	w.watchVariable(v)

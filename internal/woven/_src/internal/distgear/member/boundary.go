@@ -61,6 +61,10 @@ type Guard interface {
 	// WarnOfLongTurn precedes the split of a turn that has held up the commits for too long.
 	WarnOfLongTurn(place string)
 
+	// WarnOfHang is called by the goroutine that hangs. IsOfStartUp reports whether each copy has made an object at its start.
+	WarnOfHang(Hang)
+	IsOfStartUp(*Object) bool
+
 	// PausesAt reports whether a copy that drains is to take nothing from a channel for now.
 	PausesAt(channel *Object) bool
 

@@ -63,6 +63,7 @@ type channel struct {
 	servedSends, servedReceives int32 // of this member, that wait at home
 
 	rendezvous
+	channelUsers
 }
 
 // A channelBacklog has the channels that the process has yet to look at. A channel is in changed exactly if its inChanged
@@ -155,6 +156,9 @@ func (c *channel) push() unsafe.Pointer {
 
 // put appends a value. The caller is the token's writer, and has seen that there is room.
 func (c *channel) put(value unsafe.Pointer) {
+	if !c.hasSenderHere {
+		c.noteFirstPut()
+	}
 	c.copyValue(c.push(), value)
 	c.noteBufferChange()
 }
@@ -268,6 +272,9 @@ func (b *channelBacklog) encodeChanged() {
 		}
 		if c.capacity == 0 {
 			c.encodeRendezvous()
+		}
+		if c.mustTellOfReceiver() {
+			c.encodeWaiters()
 		}
 
 		c.committed = c.buffer.length

@@ -288,12 +288,15 @@ func (c *channel) noteSender(process uint32) {
 }
 
 // encodeWaiters writes the announcement. Others may get only the latest, so it says whether there ever
-// were senders.
+// were senders, and in a copy receivers.
 func (c *channel) encodeWaiters() {
-	w := make(protocol.Writer, 0, 3)
+	w := make(protocol.Writer, 0, 4)
 	w.Bool(c.toldReceivers)
 	w.Bool(c.toldSenders)
 	w.Bool(lite.Contains(c.knownSenders, self))
+	if c.toldOfReceiver = c.toldOfReceiver || c.mustTellOfReceiver(); c.toldOfReceiver {
+		w.Bool(true)
+	}
 	draft.channels.Fact(c.id, uint64(self), w)
 }
 
@@ -301,6 +304,9 @@ func (c *channel) applyWaiters(process uint32, r *protocol.Reader) {
 	c.setWaiters(process, r.Bool(), r.Bool())
 	if r.Bool() {
 		c.noteSender(process)
+	}
+	if len(r.Rest) > 0 && r.Bool() && !lite.Contains(c.knownReceivers, process) {
+		c.knownReceivers = append(c.knownReceivers, process)
 	}
 }
 

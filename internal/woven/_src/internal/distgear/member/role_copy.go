@@ -43,10 +43,14 @@ func (r *copyRole) handle(m protocol.Message) {
 		link.endWaitForHub()
 	case m.Kind == protocol.Left:
 		forgetWaitersOf(m.Process)
+		hangs.endedAt[m.Process] = runtime.DGNow()
 		r.server.NoteDeparture()
 	case m.Kind == protocol.End:
 		r.exitAsTold(&m)
 	default:
+		if m.Kind == protocol.Enter {
+			hangs.noteTurn(m.Finished)
+		}
 		r.message = m
 		r.server.Handle(&r.message)
 		r.message.Body = nil // it lies in the inbox
@@ -71,6 +75,10 @@ func (r *copyRole) serve(m moment, onLink bool) {
 		schedule.commitAt, schedule.commitWhenIdle = 0, false
 		locks.endAttempts(m.now)
 		return
+	}
+
+	if onLink {
+		hangs.review(m.now)
 	}
 
 	hasShed := r.server.Shed(collection.stage != notCollecting)

@@ -43,6 +43,8 @@ type selection struct {
 	triedCheckpoint bool
 	isPrepared      bool // its step has ended, and what it may send is shared
 
+	hasReportedHang bool
+
 	waited  bool
 	refused bool // it was first in a queue, and its offer came too late, so it goes back to the front
 	chosen  int
@@ -170,8 +172,11 @@ func (s *selection) run() {
 		if receive.Channel == nil {
 			continue
 		}
-		if c := channelAt(receive.Channel); c != nil && !c.isTaker {
-			c.becomeTaker()
+		if c := channelAt(receive.Channel); c != nil {
+			c.hasReceiverHere = true
+			if !c.isTaker {
+				c.becomeTaker()
+			}
 		}
 	}
 
@@ -297,6 +302,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		if receiver == nil {
 			return false
 		}
+		c.hasSenderHere = true
 		c.copyValue(receiver.value, value)
 		receiver.complete(transferred)
 		c.noteMeeting()
@@ -421,14 +427,22 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 		}
 	}
 
-	began := beginWait()
+	if runtime.DGIsCopy && !visiting && !s.hasReportedHang {
+		hangs.begin(w, s)
+	}
+	began, claimed, chosen := beginWait(), true, false
 	if allShared := len(w.cases) == len(indices); allShared {
 		park(&w.semaphore)
 	} else {
-		claimed, chosen := s.waitWithPrivate(w)
-		if !claimed {
-			return chosen
-		}
+		claimed, chosen = s.waitWithPrivate(w)
+	}
+	hangs.end(w)
+	if !claimed {
+		return chosen
+	}
+	if w.hang != 0 {
+		s.hasReportedHang = true
+		guard.WarnOfHang(w.hang)
 	}
 
 	// Another goroutine has claimed and completed a shared case.

@@ -46,6 +46,7 @@ type objectTable struct {
 	wordTokens map[uintptr]untraced[token]
 	sums       map[uintptr][]untraced[token] // of the summed words, by cardOf, in the order of their addresses
 	unbuffered []untraced[channel]
+	fed        []untraced[channel]            // in a copy: those of others into whose buffers it has put pointers
 	lastWrites map[uintptr]*[wordSize]*access // in the race mode, at home: to each byte, by words
 
 	checkedTokens []untraced[token] // in the verify mode: all, of words and of channels
@@ -136,6 +137,7 @@ func (t *objectTable) free(ids []uint64) {
 	}
 
 	t.unbuffered = lite.Filter(t.unbuffered, func(c untraced[channel]) bool { return !c.get().isFreed() })
+	t.fed = lite.Filter(t.fed, func(c untraced[channel]) bool { return !c.get().isFreed() })
 	t.checkedTokens = lite.Filter(t.checkedTokens, func(checked untraced[token]) bool { return !checked.get().object.isFreed() })
 	for word, each := range t.wordTokens {
 		if freed := each.get(); freed.object.isFreed() {

@@ -57,6 +57,8 @@ type waiter struct {
 
 	proxy  chan struct{} // nil if all cases are shared
 	parked uint32        // the runtime sets it to 1, without the lock, once the native select waits
+
+	watchedWait
 }
 
 // A waitingCase is a send or a receive of a waiter.
