@@ -15,6 +15,15 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("runtime", "dgEndStep()", "coroswitch", "coroexit")
 	atStart("sync", "runtime.DGEndStepOutsideSection()", "Pool.Put")
 
+	// A goroutine that an heir starts again goes on with its wait. A hold on the commits passes with a value.
+	atStart("runtime", "$1 = dgKeepSleep($1)", "timeSleep")
+	atStart("runtime", "$1 = dgKeepDeadline($1, $2, efaceOf(&$4)._type.Kind() == abi.Chan)", "newTimer")
+	atStart("runtime", "$2 = dgKeepDeadline($2, $3, $1.c != nil)", "resetTimer")
+	atStart("runtime", "dgHandOver($1, getg(), $2.g)", "send")
+	atStart("runtime", "dgHandOver($1, $2.g, getg())", "recv")
+	atStart("time", "if lasting := $0.dgLasting(); lasting != nil { lasting.stop(); return }", "Ticker.Stop")
+	atStart("time", "if lasting := $0.dgLasting(); lasting != nil && $1 > 0 { lasting.reset($1, $1); return }", "Ticker.Reset")
+
 	// A goroutine blocks here without a channel, a wait group or a condition.
 	atStart("runtime", "dgEndTurn()", "timeSleep", "poll_runtime_pollWait", "block")
 	atStart("runtime", "dgNoteSleep()", "timeSleep")

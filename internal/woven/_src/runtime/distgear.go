@@ -47,6 +47,7 @@ type DGUpperHalf interface {
 	FinishStep()
 	ExposeTurn()
 	BeforeBlocking()
+	EndHold()
 
 	// AcquireWord returns with the lock held and the word's token in this process.
 	AcquireWord(word unsafe.Pointer, access DGAccess)
@@ -115,6 +116,7 @@ type dgGoroutine struct {
 	copying dgWrite // announced by dgBeforeRange
 	step    dgStep
 	work    dgWork
+	hold    dgCommitHold
 }
 
 var (

@@ -108,8 +108,13 @@ func dgBeforeChannel(c *hchan, send, block bool) {
 
 	// A look at an empty channel, such as that of a context, publishes nothing.
 	mustWait := !c.dgIsShared() && (send && full(c) || !send && (c.dgOfTimer || empty(c)))
+
+	// A receive counts even if it need not wait, or the turn of a busy owner would never end.
 	if block && (!send || mustWait || c.dgIsShared() && c.dataqsiz == 0) {
-		dgEndTurn() // a receive counts even if it need not wait, or the turn of a busy owner would never end
+		if !getg().dgIsInTurn() {
+			dgFinishStep(true) // first, because that may begin a hold
+		}
+		dgEndTurn()
 	}
 	dgFinishStep(block || send || !mustWait)
 	if block && mustWait && DGAwaitsJoin.Load() && dgCanBlock() {

@@ -131,6 +131,9 @@ func DGGo(f func(), pc uintptr) {
 		if DGOwnsShutdown {
 			dgNoteStart(gp, started, pc)
 		}
+		if DGInherits {
+			dgPassHold(gp, started, pc)
+		}
 		runqput(getg().m.p.ptr(), started, true)
 		wakep()
 	})
@@ -150,6 +153,7 @@ func (t *DGTask) HasBegun() bool { return t.g != nil }
 func DGCurrentTask() *DGTask { return getg().dg.task }
 
 func dgGoexit() {
+	dgEndStretches()
 	dgEndTurn()
 	dgEndStep()
 	if task := getg().dg.task; task != nil {

@@ -171,6 +171,9 @@ func (c *DGCounter) Add(delta int32) (count int32) {
 	// The goroutine is pinned, so a commit that shares the counter now waits for the addition.
 	mp := acquirem()
 	shared := DGIsShared(p)
+	if !shared && DGSkipsAddition(c, delta) {
+		delta = 0
+	}
 	if !shared {
 		count = atomic.Xaddint32((*int32)(c), delta)
 	}

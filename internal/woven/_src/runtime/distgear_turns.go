@@ -19,7 +19,6 @@ type dgTurn struct {
 	// neverBlocks makes each release end the step, from a split by DGTurn.Split until the goroutine next blocks.
 	neverBlocks bool
 
-	hasTaken  bool // see DGTaker
 	mustYield bool // it has held commits back since it last blocked
 
 	sleepsAt *dgCopyMutex // the mutex for which the goroutine waits, or nil
@@ -56,7 +55,7 @@ func (gp *g) dgExposeTurn() {
 
 // dgEndTurn precedes an operation at which the goroutine may block.
 func dgEndTurn() {
-	if gp := getg(); DGHasOneActive && !gp.dg.inside {
+	if gp := getg(); (DGHasOneActive || gp.dg.step.turn.mustYield) && !gp.dg.inside {
 		turn := &gp.dg.step.turn
 		wasInTurn := turn.beganAt != 0
 		turn.beganAt, turn.neverBlocks = 0, false
@@ -69,27 +68,6 @@ func dgEndTurn() {
 		}
 	}
 }
-
-// A DGTaker is a goroutine that receives from a shared queue. Its methods need the upper half's lock.
-type DGTaker struct{ g *g }
-
-// DGCurrentTaker returns the calling goroutine.
-func DGCurrentTaker() DGTaker { return DGTaker{getg()} }
-
-// SetHasTaken says whether commits wait for the goroutine. It is the caller, or waits in the upper half.
-func (t DGTaker) SetHasTaken(has bool) {
-	turn := &t.g.dg.step.turn
-	turn.hasTaken, turn.mustYield = has, turn.mustYield || has
-}
-
-// NeedsOnlyAProcessor reports whether the goroutine waits for neither the kernel nor the program.
-func (t DGTaker) NeedsOnlyAProcessor() bool {
-	status := readgstatus(t.g)
-	return status != _Gsyscall && (status != _Gwaiting || t.g.dg.inside)
-}
-
-// DGHasTaken reports what was last set so for the caller.
-func DGHasTaken() bool { return getg().dg.step.turn.hasTaken }
 
 // A DGTurn is the exposed turn of some goroutine. Its methods need the upper half's lock, without which the step
 // cannot end.

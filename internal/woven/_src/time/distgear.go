@@ -13,6 +13,7 @@ func init() {
 	copies.SetZoneType(Local)
 	copies.SetLocalZoneReader(dgLocalOffsets)
 	runtime.DGClockStart = &startNano
+	copies.Tick = dgTick
 
 	for i := range dgUnnamedZones {
 		dgUnnamedZones[i] = *fixedZone("", (i-dgHoursBeforeUTC)*secondsPerHour)
@@ -48,7 +49,12 @@ func dgCall(owner uint32, f func()) {
 	member.Call(owner, "use of a timer", f)
 }
 
-func (t *Ticker) dgOwner() uint32 { return member.OwnerIfElsewhere(unsafe.Pointer(t)) }
+func (t *Ticker) dgOwner() uint32 {
+	if t.dgLasting() != nil {
+		return 0
+	}
+	return member.OwnerIfElsewhere(unsafe.Pointer(t))
+}
 
 // AfterFunc lets a function that has yet to run count like a goroutine of the caller's family.
 func AfterFunc(d Duration, f func()) *Timer {
@@ -75,6 +81,9 @@ func AfterFunc(d Duration, f func()) *Timer {
 }
 
 func (t *Timer) Stop() bool {
+	if lasting := t.dgLasting(); lasting != nil {
+		return lasting.stop()
+	}
 	if owner := member.OwnerIfElsewhere(unsafe.Pointer(t)); owner != 0 {
 		pending := runtime.DGHasOneActive // its copy is gone, and a caller that got false would wait for its value
 		if runtime.DGIsCopy || !member.HasLeft(owner) {
@@ -91,6 +100,9 @@ func (t *Timer) Stop() bool {
 }
 
 func (t *Timer) Reset(d Duration) bool {
+	if lasting := t.dgLasting(); lasting != nil {
+		return lasting.reset(d, 0)
+	}
 	if owner := member.OwnerIfElsewhere(unsafe.Pointer(t)); owner != 0 {
 		var pending bool
 		dgCall(owner, func() { pending = t.Reset(d) })

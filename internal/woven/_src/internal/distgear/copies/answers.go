@@ -18,7 +18,7 @@ import (
 // An answerGate holds back the answers of a copy. Whenever the lock is free, confirmed <= sent <= finished, and
 // mustWait is set if confirmed is behind. At most one commit is under way for the answers that wait.
 //
-// It implements member.Guard, with methods of guards.go and shutdown.go.
+// It implements member.Guard, with methods of guards.go, shutdown.go and duties.go.
 type answerGate struct {
 	// These count changes. The hub returns sent as the Count of a Sync.
 	finished, sent, confirmed uint64
@@ -91,7 +91,7 @@ func BeforeAnswer() {
 
 // awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
 func (g *answerGate) awaitConfirmation() {
-	member.EndTaking()
+	member.EndHold()
 	if g.confirmed == g.finished && g.holdsLease() {
 		return
 	}

@@ -31,6 +31,13 @@
 //   - request_contexts.go: what an heir finds in place of the context of a request
 //   - startup_values.go: values that differ at each start, and are no settings
 //
+// What a copy still owes when it ends:
+//
+//   - duties.go, duty_tables.go: recording closures, and carrying them out once; their stored form
+//   - duty_timers.go, duty_goroutines.go, duty_seeds.go: timers; goroutines and their deadlines; those of the start-up
+//   - later_turns.go, heir.go, heir_jobs.go: choosing an heir; reading what it inherits; running that
+//   - heir_parking.go: the duties that no heir can run
+//
 // Agreeing with other builds:
 //
 //   - catalogue.go, upgrades.go, name_clashes.go: adding types and facts; admitting a build; names that are used twice

@@ -9,6 +9,7 @@ package copies
 //     already made to lead to the copy's own.
 //  3. With the spine's locks held and the world stopped, the fresh objects are grafted onto the copy's own.
 //  4. The copy shares the roots and fields that the state lacks, in one commit with their paths.
+//  5. It claims the duties of the copies that have ended: see heir.go.
 
 import (
 	"internal/abi"
@@ -83,8 +84,11 @@ func (j *joinState) join() {
 	recordDrops()
 
 	// The first answer must wait for this commit. The hub gives the next copy its turn behind it.
+	duties.makeTables(j.stored)
 	answers.Changed()
 	member.CommitJoin()
+	duties.recordSeeds()
+	heir.claim(j.stored)
 	if !runtime.DGHasOneActive {
 		member.Send(&protocol.Message{Kind: protocol.Enter, Write: true})
 		member.Flush()
@@ -134,8 +138,10 @@ func freeLocks(locks []spineLock) {
 // beginTurn handles the hub's Enter.
 func (j *joinState) beginTurn(m *protocol.Message) {
 	roots := readRoots(m.Body)
-	if settings.copies = append([]uint64(nil), m.Finished...); settings.wantsTurn {
-		settings.takeLaterTurn(roots)
+	settings.copies = append([]uint64(nil), m.Finished...)
+	laterTurn.noteCopies(settings.copies)
+	if laterTurn.isAsked {
+		go laterTurn.take(roots)
 		return
 	}
 	j.stored = roots

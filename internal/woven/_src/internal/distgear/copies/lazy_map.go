@@ -38,6 +38,8 @@ type lazyMap struct {
 
 	digests *keyDigests // nil until many queries were in vain
 	inVain  uint64
+
+	isWarmed bool // see lazy_map_warming.go
 }
 
 // lazyPager receives the calls of package runtime.
@@ -69,8 +71,8 @@ func (m *storedMap) makeLazy() {
 	m.lazy = &lazyMap{shared: m, typ: m.typ(), seed: runtime.DGSeed()}
 	m.lazy.cache.rebuild(map[string]*cachedEntry{})
 	m.lazy.header().DGPage(&m.lazy.DGPaged, new(maps.Map))
-	if runtime.DGHasOneActive {
-		warming.maps = append(warming.maps, m.lazy)
+	if runtime.DGHasOneActive && m.Type() != dutyMapType {
+		warming.add(m.lazy)
 	}
 }
 

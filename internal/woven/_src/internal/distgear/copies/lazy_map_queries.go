@@ -23,6 +23,7 @@ type query struct {
 	of      *lazyMap
 	digests *keyDigests // which it fills; no goroutine waits for such a query
 	warms   bool        // nor for this one: see lazy_map_warming.go
+	table   *dutyTable  // in place of the map, for a scan by an heir
 
 	done   uint32 // a semaphore
 	found  []*cachedEntry
@@ -49,7 +50,11 @@ func (q *query) post(kind protocol.Query, keys []byte) {
 
 	// The query travels alone. Behind a drop, its answer could declare what the same update takes away.
 	var w protocol.Writer
-	w.Record(protocol.RecordQuery, q.of.shared.ID())
+	if q.table != nil {
+		w.Record(protocol.RecordQuery, q.table.stored.ID())
+	} else {
+		w.Record(protocol.RecordQuery, q.of.shared.ID())
+	}
 	w.Byte(kind)
 	w.Uint(q.cursor)
 	w.Bytes(keys)
@@ -61,6 +66,10 @@ func (m *lazyMap) fetch(identities []string) bool {
 	var keys protocol.Writer
 	for _, identity := range identities {
 		keys.Text(identity)
+	}
+
+	if heir.mayUseMuchOf(m) {
+		warming.add(m)
 	}
 
 	q := &query{of: m}
@@ -88,7 +97,11 @@ func (l *queryQueue) applyAnswer(cursor uint64, found []byte) {
 		return
 	}
 	for r := (protocol.Reader{Rest: found}); len(r.Rest) > 0; {
-		q.found = append(q.found, q.of.adopt(r.Entry()))
+		if q.table != nil {
+			heir.adopt(q.table.read(r.Entry()))
+		} else {
+			q.found = append(q.found, q.of.adopt(r.Entry()))
+		}
 	}
 	runtime.DGUnpark(&q.done)
 }

@@ -1,7 +1,8 @@
 package copies
 
 // This file fills the lazy maps of the one active copy ahead of their use, as far as memory allows. That copy gets all
-// requests, and a round trip under the program's lock for each key would keep it slow for minutes after a take-over.
+// requests, and a round trip under the program's lock for each key would keep it slow for minutes after a take-over. So it
+// would keep an heir that has to remove a good part of the entries.
 
 import (
 	"internal/distgear/member"
@@ -19,6 +20,15 @@ type warmer struct {
 }
 
 var warming warmer
+
+// add has a map filled, unless it has been.
+func (w *warmer) add(m *lazyMap) {
+	if !m.isWarmed {
+		m.isWarmed = true
+		w.maps = append(w.maps, m)
+		member.WakeAt(runtime.DGNow())
+	}
+}
 
 // advance runs on the link's goroutine, in each of its turns.
 func (w *warmer) advance() {

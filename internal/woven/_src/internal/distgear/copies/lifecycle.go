@@ -26,7 +26,7 @@ type (
 func init() {
 	if runtime.DGIsCopy {
 		startUp.beganAt = runtime.DGWallTime()
-		runtime.DGCopies = copyHalf{}
+		runtime.DGCopies, runtime.DGDuties = copyHalf{}, &duties
 		member.BecomeCopy(&server{}, &storedForm{}, &answers) // with values, each call would pass a wrapper
 	}
 }
@@ -109,6 +109,8 @@ func (*server) Watch(now int64) {
 	standby.watch(now)
 	warming.advance()
 	shutdown.watch(now)
+	timers.fireDue(now)
+	heir.watch(now)
 }
 
 func handleNames(m *protocol.Message) {
@@ -136,6 +138,14 @@ func (c *copyState) leave() {
 	defer member.Unlock()
 
 	watched.compare()
+
+	// A duty that fails half way is left to the next heir as a whole.
+	if !c.succeeds && runtime.DGDebtsOfCaller().Job != nil {
+		blame()
+		if runtime.DGCurrentHolder().Holds() {
+			return
+		}
+	}
 	if !runtime.DGHoldsSharedLock() && (c.succeeds || !runtime.DGIsInTurn()) {
 		member.FinishStep()
 	}
@@ -256,6 +266,8 @@ func (c *copyState) joinOnce() {
 			runtime.DGNoteClient()
 		}
 		standby.serve()
+		laterTurn.askIfWanted()
+		heir.awaitUrgentWork()
 		for _, done := range c.waiting {
 			runtime.DGUnpark(done)
 		}

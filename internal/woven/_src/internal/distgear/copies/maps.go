@@ -58,29 +58,30 @@ var entryWriter entryEncoder
 func (e *entryEncoder) write(m *storedMap, deleted, assigned *maps.Map) {
 	t := m.typ()
 	keys, elements := layoutOf(t.Key), m.layoutOfElements()
-	add := func(key, element unsafe.Pointer) {
-		if hasZone(t.Key, key) {
-			m.encodeZonedKey(&e.key, &e.identity, key, element != nil)
-		} else {
-			encodeKey(&e.key, &e.identity, keys, key)
-		}
-		if element != nil {
-			storeValue(&e.element, elements, element)
-			member.NoteGrowth(keys.size+elements.size, 1)
-		}
-
-		e.entries.Entry(protocol.Entry{Key: e.key, Element: e.element, Identity: e.identity})
-		e.key, e.element, e.identity = lite.Emptied(e.key), lite.Emptied(e.element), lite.Emptied(e.identity)
-		if len(e.entries) >= diff.LongRecord {
-			e.endRecord(m)
-		}
-	}
-
 	if deleted != nil {
-		lite.EachEntry(t, deleted, func(key, _ unsafe.Pointer) { add(key, nil) })
+		lite.EachEntry(t, deleted, func(key, _ unsafe.Pointer) { e.add(m, keys, elements, key, nil) })
 	}
-	lite.EachEntry(t, assigned, add)
+	lite.EachEntry(t, assigned, func(key, element unsafe.Pointer) { e.add(m, keys, elements, key, element) })
 	e.endRecord(m)
+}
+
+// add writes an assignment, or without an element a deletion. endRecord must follow the last.
+func (e *entryEncoder) add(m *storedMap, keys, elements *layout, key, element unsafe.Pointer) {
+	if hasZone(m.typ().Key, key) {
+		m.encodeZonedKey(&e.key, &e.identity, key, element != nil)
+	} else {
+		encodeKey(&e.key, &e.identity, keys, key)
+	}
+	if element != nil {
+		storeValue(&e.element, elements, element)
+		member.NoteGrowth(keys.size+elements.size, 1)
+	}
+
+	e.entries.Entry(protocol.Entry{Key: e.key, Element: e.element, Identity: e.identity})
+	e.key, e.element, e.identity = lite.Emptied(e.key), lite.Emptied(e.element), lite.Emptied(e.identity)
+	if len(e.entries) >= diff.LongRecord {
+		e.endRecord(m)
+	}
 }
 
 // endRecord moves the entries so far into the draft.

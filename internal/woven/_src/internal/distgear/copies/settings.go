@@ -42,7 +42,6 @@ type settingsState struct {
 	copies []uint64 // their numbers, and its own; empty if the hub does not tell
 
 	hasLeftovers bool // it has left stored values for older copies
-	wantsTurn    bool // it has asked for another turn
 }
 
 var settings settingsState
@@ -380,21 +379,8 @@ func (r *revision) report() {
 	}
 }
 
-func (*server) NoteDeparture() {
-	// A turn that is still to come will know of this departure.
-	if settings.hasLeftovers && !settings.wantsTurn && !answers.hasRetired {
-		settings.wantsTurn = true
-		member.Send(&protocol.Message{Kind: protocol.Enter})
-		member.Flush()
-	}
-}
-
-// takeLaterTurn handles the hub's Enter in a copy that has joined.
-func (st *settingsState) takeLaterTurn(stored map[string]protocol.Root) {
-	if answers.hasRetired {
-		return // the hub has passed the turn on
-	}
-
+// eraseLeftovers is a part of a later turn. It erases the stored values whose last copy has ended.
+func (*settingsState) eraseLeftovers(stored map[string]protocol.Root) {
 	var r revision
 	for _, s := range ownSpine.objects {
 		root := stored[s.path]
@@ -416,8 +402,5 @@ func (st *settingsState) takeLaterTurn(stored map[string]protocol.Root) {
 	}
 
 	member.SendRecords(r.records)
-	member.Send(&protocol.Message{Kind: protocol.Enter, Write: true})
-	member.Flush()
 	r.report()
-	st.wantsTurn = false
 }

@@ -80,6 +80,7 @@ func (s *shutdownState) drain() {
 	}
 
 	// A program without a handler dies of the signal.
+	timers.leaveToHeir()
 	answers.awaitConfirmation()
 	s.graceEndsAt = max(s.graceEndsAt, runtime.DGNow()+quietPatience)
 	s.signal = runtime.DGDeliverSignal(last.Requests+last.Workers+last.Stragglers == 0)

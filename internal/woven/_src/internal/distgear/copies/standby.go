@@ -167,6 +167,11 @@ func (s *standbyState) compareAgain() {
 	}
 }
 
+// isFrozen reports whether the program's goroutines stand still.
+func (s *standbyState) isFrozen() bool {
+	return s.phase == protocol.StandsBy || s.phase == protocol.TakesOver
+}
+
 // takeOver handles the hub's Enter.
 func (s *standbyState) takeOver() {
 	if s.phase == protocol.StandsBy {

@@ -25,7 +25,7 @@ type Server interface {
 	Handle(m *protocol.Message)
 
 	// NoteDeparture follows the loss of another copy.
-	NoteDeparture()
+	NoteDeparture(process uint32)
 
 	// FollowClock takes the latest time that any copy has had.
 	FollowClock(latest int64)
@@ -46,6 +46,14 @@ type Guard interface {
 	// Changed follows a change that the next commit carries, and Committed follows each commit.
 	Changed()
 	Committed()
+
+	// Committing precedes each commit, and may add to it.
+	Committing()
+
+	// ChangedByCaller follows a Changed whose cause is the calling goroutine, if runtime.DGKeepsWhole. Blocking precedes
+	// the first wait of a goroutine that has held commits back, or has called runtime.DGNoticeNextBlock.
+	ChangedByCaller()
+	Blocking()
 
 	// ChangingWord is called with true before an atomic change, which goroutines can see before its step has ended,
 	// and with false after that end.
@@ -187,13 +195,26 @@ func Wake(process uint32) {
 }
 
 // MayCommit reports whether a commit would have all changes that other goroutines may have seen.
-func MayCommit() bool { return len(turns.exposed)+len(turns.takers) == 0 }
+func MayCommit() bool { return len(turns.exposed) == 0 && !runtime.DGAnyHolds() }
 
 // CompleteRetirement gives the copy all tokens, since no change of another copy arrives any more.
 func CompleteRetirement() { retirement.complete() }
 
 // CommitNow asks for a commit when the lock is released.
 func CommitNow() { commitNow() }
+
+// CommitSoon asks for a commit that no goroutine waits for.
+func CommitSoon() { commitWithin(eventually) }
+
+// WakeAt has the server's Watch called at a time of runtime.DGNow, or earlier.
+func WakeAt(at int64) { wakeAt(at) }
+
+// RetireIfShuttingDown precedes a change of the state that is no part of a step.
+func RetireIfShuttingDown() {
+	if runtime.DGShutsDown() {
+		retirement.retire()
+	}
+}
 
 // CommitMaps queues a commit if the draft has entries of maps.
 func CommitMaps() {

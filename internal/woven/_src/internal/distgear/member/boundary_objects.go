@@ -105,3 +105,22 @@ func NewStandIn(reason error) unsafe.Pointer {
 
 // IsStandIn reports whether every access to p faults, because the object is elsewhere.
 func IsStandIn(p unsafe.Pointer) bool { return immovables.isStandIn(uintptr(p)) }
+
+// AwaitWord returns when no other copy may use a word, which holds until the lock is next released. It may release the
+// lock. Unlike an atomic operation of the program, it does not end the caller's step.
+func AwaitWord(word unsafe.Pointer) {
+	if objectAt(word) != nil {
+		t := tokenOfWord(word)
+		t.noteAttempt()
+		t.acquire(mayWrite, protocol.Always)
+		t.noteUse()
+	}
+}
+
+// SetWord follows AwaitWord. The next commit has the change.
+func SetWord(word *uint64, value uint64) {
+	if o := objectAt(unsafe.Pointer(word)); o != nil && *word != value {
+		o.change(func() { *word = value })
+	}
+	*word = value
+}

@@ -86,6 +86,9 @@ func commit() {
 
 	before := table.bytes
 	surveyor.encodeDrop()
+	if guard != nil {
+		guard.Committing()
+	}
 	encodeDepartures()
 	encodeRecords()
 	activity.encodeShares(beginNote())

@@ -34,6 +34,9 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	lock()
 	if p := unsafe.Pointer(counter); runtime.DGIsCopy && objectAt(p).kindOfWord(p).own {
 		defer unlock()
+		if runtime.DGSkipsAddition(counter, delta) {
+			delta = 0
+		}
 		return atomic.Xaddint32((*int32)(counter), delta)
 	}
 

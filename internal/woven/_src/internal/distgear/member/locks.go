@@ -63,7 +63,7 @@ func (upperHalf) AdmitToLock(word unsafe.Pointer, use runtime.DGLockUse) runtime
 	}
 
 	t.noteAttempt()
-	isOthersTurn := t.recall != 0 && (t.recallWrite || needed == mayWrite) && runtime.DGNow() >= t.arrivedAt+lockTurn
+	isOthersTurn := t.recall != 0 && (t.recallWrite || needed == mayWrite) && runtime.DGNow() >= t.arrivedAt+lockTurn && MayCommit()
 	if t.held < needed || isOthersTurn {
 		hasCome := t.awaitLock(needed, use&runtime.DGTrying != 0)
 		if !hasCome {

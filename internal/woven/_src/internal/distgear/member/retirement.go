@@ -30,7 +30,8 @@ func (r *retirementState) retire() {
 	if MayCommit() {
 		commit()
 	}
-	turns.exposed, turns.takers = nil, nil
+	turns.exposed = nil
+	runtime.DGEachHolder(runtime.DGHolder.Release)
 	turns.releaseCommit()
 	send(&protocol.Message{Kind: protocol.Retire})
 	guard.Retired()

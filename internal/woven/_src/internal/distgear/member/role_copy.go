@@ -44,7 +44,7 @@ func (r *copyRole) handle(m protocol.Message) {
 	case m.Kind == protocol.Left:
 		forgetWaitersOf(m.Process)
 		hangs.endedAt[m.Process] = runtime.DGNow()
-		r.server.NoteDeparture()
+		r.server.NoteDeparture(m.Process)
 	case m.Kind == protocol.End:
 		r.exitAsTold(&m)
 	default:
@@ -89,12 +89,21 @@ func (r *copyRole) serve(m moment, onLink bool) {
 
 	// Offers and tokens leave in the commit, so they are chosen before it.
 	locks.endAttempts(m.now)
-	channels.makeOffers(m)
-	tokens.releaseDue(m)
-	if commitIsDue(m) && !turns.holdsCommit(m) {
-		commit()
+	if !MayCommit() && len(tokens.recalled)+len(channels.offering) > 0 {
+		schedule.commitAt = atOnce // so that a hold which lasts is ended
 	}
-	tokens.request()
+	if MayCommit() || commitIsDue(m) && !turns.holdsCommit(m) {
+		channels.makeOffers(m)
+		tokens.releaseDue(m)
+		if commitIsDue(m) {
+			commit()
+		}
+	}
+
+	// The hub would ignore a Want that overtook the release of its token.
+	if len(draft.message.Releases) == 0 {
+		tokens.request()
+	}
 }
 
 func (r *copyRole) check() { r.server.Check() }

@@ -303,6 +303,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 			return false
 		}
 		c.hasSenderHere = true
+		runtime.DGHandOver(runtime.DGCurrentHolder(), receiver.waiter.holder)
 		c.copyValue(receiver.value, value)
 		receiver.complete(transferred)
 		c.noteMeeting()
@@ -312,6 +313,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		if sender == nil {
 			return false
 		}
+		runtime.DGHandOver(sender.waiter.holder, runtime.DGCurrentHolder())
 		c.copyValue(value, sender.value)
 		sender.complete(transferred)
 		c.noteMeeting()
@@ -326,7 +328,7 @@ func (s *selection) tryHere(i int, c *channel) bool {
 		if send {
 			c.put(value)
 		} else {
-			turns.noteTaker(c, runtime.DGCurrentTaker())
+			holdForTaker(c, runtime.DGCurrentHolder())
 			c.take(value)
 		}
 
@@ -413,7 +415,7 @@ func (s *selection) wait(indices []int, visiting bool) bool {
 	s.prepareLate()
 	w := &waiter{
 		task:            currentTask(),
-		taker:           runtime.DGCurrentTaker(),
+		holder:          runtime.DGCurrentHolder(),
 		cases:           make([]waitingCase, 0, len(indices)),
 		visiting:        visiting,
 		lacksCheckpoint: !s.triedCheckpoint,

@@ -103,17 +103,21 @@ func finishStep() {
 	fillNewObjects()
 
 	noteSharingByStep()
-	if len(steps.changed) > before || sweeps {
+	hasChanged := len(steps.changed) > before || sweeps
+	if hasChanged {
 		steps.unpaced += len(steps.changed) - before
 		noteEffect("")
 		noteChangeForGuard()
-		EndTaking()
 		if runtime.DGCheckpoints {
 			credit.ChargeEarlySharing(costOfTable() - cost)
 			commitWithin(mostWorkAtRisk)
 		} else {
 			commitWithin(soon)
 		}
+	}
+
+	if guard != nil {
+		endHoldIfDone(hasChanged)
 	}
 
 	// A checkpoint must get into the commit that has its step.
@@ -129,8 +133,14 @@ func finishStep() {
 
 // noteChangeForGuard follows a change that the next commit carries, and that a goroutine may act upon before.
 func noteChangeForGuard() {
-	if guard != nil {
-		guard.Changed()
+	if guard == nil {
+		return
+	}
+
+	guard.Changed()
+	if runtime.DGKeepsWhole() {
+		Hold(false)
+		guard.ChangedByCaller()
 	}
 }
 

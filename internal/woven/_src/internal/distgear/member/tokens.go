@@ -417,7 +417,7 @@ func (b *tokenBacklog) noteEndOfUse() {
 // yieldToRivals releases a channel before the waiters of this process take what those of another
 // have been waiting for, which they might otherwise do for ever.
 func (t *token) yieldToRivals() {
-	if t.recall == 0 || t.promised {
+	if t.recall == 0 || t.promised || !MayCommit() {
 		return
 	}
 

@@ -6,9 +6,7 @@ package member
 // turn's changes, build on them, and answer a client. So the turn is *exposed* from then on, and while any turn is, service
 // makes no commit and no answer counts as covered. The next commit then has all of them, with all that followed from them.
 //
-// A goroutine that has taken a value from a shared queue holds commits back likewise, until it has changed the state or
-// blocks. A death then leaves the value in the queue, or else its effect. The sender may have told a client that the value
-// is accepted. A slow worker must not hold up every answer, so this wait is short.
+// Single goroutines hold commits back for other reasons too: see holds.go.
 //
 // To end the step at each release would need none of this. But an owner that logs between a debit and a credit, and dies,
 // would leave the debit. A list of harmless locks would not do either, since every library has its own.
@@ -25,9 +23,6 @@ const (
 	turnPatience  = 500 * millisecond
 	mutexPatience = 20 * millisecond
 
-	// takingPatience is how long a commit waits for all goroutines that have taken a value.
-	takingPatience = 20 * millisecond
-
 	// turnReview is the time between two looks at the turns that hold up a commit. A longer gap counts as mostGap, because
 	// the whole process has stood still then.
 	turnReview = millisecond
@@ -43,10 +38,9 @@ type exposedTurn struct {
 type yielder struct{ goroutine, semaphore uint32 }
 
 // A turnBook has the exposed turns. A turn is in exposed exactly if the runtime has marked it so. heldSince is not 0 only
-// if there is one or a taker, and then a commit is due.
+// if there is one or a hold, and then a commit is due.
 type turnBook struct {
 	exposed               []*exposedTurn
-	takers                []runtime.DGTaker
 	yielders              []*yielder // empty unless heldSince is set
 	heldSince, reviewedAt int64
 	heldFor               int64 // the sum of the gaps since then
@@ -72,7 +66,7 @@ func releaseStep() {
 		finishStep() // it has written only fields that are the copy's own, and answers need not wait
 	default:
 		turns.exposed = append(turns.exposed, &exposedTurn{DGTurn: runtime.DGExposeTurn()})
-		guard.Changed()
+		noteChangeForGuard()
 	}
 }
 
@@ -88,21 +82,19 @@ func (b *turnBook) keep(stays func(*exposedTurn) bool) {
 	b.releaseCommit()
 }
 
-// noteTaker precedes the removal of a value from the buffer of a channel.
-func (b *turnBook) noteTaker(c *channel, taker runtime.DGTaker) {
-	if runtime.DGHasOneActive && c.layout.size > 0 && !retirement.hasBegun && !lite.Contains(b.takers, taker) {
-		taker.SetHasTaken(true)
-		b.takers = append(b.takers, taker)
-	}
-}
-
-// BeforeBlocking follows a goroutine's turn, or its work on a value. If others still hold a commit back, it waits for
+// BeforeBlocking follows a goroutine's turn, or its hold. If others still hold a commit back, it waits for
 // that. Otherwise the turns of several busy goroutines could overlap for ever.
 func (upperHalf) BeforeBlocking() {
 	lock()
 	defer unlock()
 
-	EndTaking()
+	guard.Blocking()
+	EndHold()
+	YieldToCommit()
+}
+
+// YieldToCommit releases the lock until a commit that is being held back has been made.
+func YieldToCommit() {
 	if turns.heldSince != 0 && !runtime.DGTurnIsExposed() {
 		y := &yielder{goroutine: runtime.DGGoroutineNumber()}
 		turns.yielders = append(turns.yielders, y)
@@ -121,15 +113,6 @@ func (b *turnBook) wakeYielders(goroutine uint32) (hasWoken bool) {
 		return false
 	})
 	return hasWoken
-}
-
-// EndTaking lets commits go on that wait for the calling goroutine to act on a value.
-func EndTaking() {
-	if taker := runtime.DGCurrentTaker(); runtime.DGHasTaken() {
-		taker.SetHasTaken(false)
-		turns.takers = lite.Without(turns.takers, taker)
-		turns.releaseCommit()
-	}
 }
 
 func (b *turnBook) releaseCommit() {
@@ -159,7 +142,7 @@ func (b *turnBook) holdsCommit(m moment) bool {
 
 	gap := min(m.now-b.reviewedAt, mostGap)
 	b.reviewedAt, b.heldFor = m.now, b.heldFor+gap
-	b.dropSlowTakers()
+	b.endSlowHolds(gap)
 	b.keep(func(t *exposedTurn) bool { return !t.splitIfStuck(gap, m.allIdle) })
 	if MayCommit() {
 		return false
@@ -167,16 +150,6 @@ func (b *turnBook) holdsCommit(m moment) bool {
 
 	schedule.commitAt, schedule.commitWhenIdle = m.now+turnReview, false
 	return true
-}
-
-// dropSlowTakers does not blame them for the time that a busy machine keeps the processors from this process.
-func (b *turnBook) dropSlowTakers() {
-	if len(b.takers) == 0 || b.heldFor <= takingPatience {
-		return
-	}
-
-	hasComputed := runtime.DGProcessorTime()-b.computedBefore > takingPatience || b.heldFor > turnPatience/2
-	b.takers = lite.Filter(b.takers, func(t runtime.DGTaker) bool { return !hasComputed && t.NeedsOnlyAProcessor() })
 }
 
 // splitIfStuck moves the changes of a turn so far into the draft if it cannot be expected to end, and reports that.

@@ -39,7 +39,7 @@ const (
 //   - Each queue is a doubly linked list of cases that point to it and to its channel, and visitors
 //     is the number of those that are visiting.
 type waiter struct {
-	taker runtime.DGTaker // its goroutine, unless the operation is served
+	holder runtime.DGHolder // its goroutine, unless the operation is served
 
 	task      *task         // nil for a goroutine that is not tracked
 	cases     []waitingCase // the queues point into it, so it never grows beyond its capacity

@@ -1,0 +1,249 @@
+package copies
+
+// This file runs duties on goroutines of their own: those that a copy has inherited, and its own timers and goroutines.
+//
+// An heir first stores that a duty is on trial, so that the next one knows what it has died of: see heir_parking.go. That
+// costs a round trip, so it starts many jobs at once, and only suspects one by one.
+
+import (
+	"internal/distgear/lite"
+	"internal/distgear/member"
+	"runtime"
+	"unsafe"
+)
+
+const (
+	jobsAtOnce = 512
+
+	// Jobs whose times are closer than sameMoment run side by side, as they might have in their own copy.
+	sameMoment = 10 * millisecond
+
+	// An heir waits for jobs until they have ended or blocked, but no longer than jobPatience. For a suspect it waits until
+	// that has ended, or for suspectPatience.
+	jobPatience     = 200 * millisecond
+	suspectPatience = 1000 * millisecond
+)
+
+// A job is what one goroutine carries out: a chain of hang-ups, or a single duty of another kind.
+type job struct {
+	duties   []*duty // the first is under way
+	isOfHeir bool    // heirState.start has started it
+	isAlone  bool    // it has a suspect
+
+	here func() // what the go statement runs in its own copy, or nil
+
+	staysHere  bool // its duty is not recorded
+	hasBlocked bool
+
+	running   *int // counts it until it has blocked or ended
+	isPending bool // heirState.unfinished counts it
+}
+
+// start runs the jobs that were read from tables. It releases the lock.
+func (h *heirState) start(jobs []*job) {
+	lite.SortBy(jobs, func(a, b *job) bool { return a.rank() < b.rank() })
+
+	var culprits, suspects []*job
+	jobs = lite.Filter(jobs, func(j *job) bool {
+		lite.SortBy(j.duties, func(a, b *duty) bool { return a.Depth > b.Depth })
+		var strikes uint8
+		for _, d := range j.duties {
+			strikes = max(strikes, d.Strikes)
+		}
+
+		if j.isAlone = strikes > 0; strikes >= strikesOfCrash {
+			culprits = append(culprits, j)
+		} else if j.isAlone {
+			suspects = append(suspects, j)
+		}
+		return !j.isAlone
+	})
+
+	// Culprits come first, or each of a thousand faulty duties would kill an heir before any is parked. Mere suspects are
+	// many, and must not delay the others.
+	h.startOneByOne(culprits)
+	for h.backlog = len(jobs); len(jobs) > 0; h.backlog = len(jobs) {
+		n := min(len(jobs), jobsAtOnce)
+		h.startTogether(jobs[:n])
+		clear(jobs[:n])
+		jobs = jobs[n:]
+	}
+	h.startOneByOne(suspects)
+}
+
+// rank puts timers into the order of their times, and a goroutine that serves behind the deferred calls that it had pending.
+func (j *job) rank() int64 {
+	switch d := j.duties[0]; d.kind() {
+	case runtime.DGLooper:
+		return 1
+	case runtime.DGTimed, runtime.DGSleeper:
+		return d.Due
+	}
+	return 0
+}
+
+func (h *heirState) startOneByOne(jobs []*job) {
+	for _, j := range jobs {
+		h.startTogether([]*job{j})
+		h.await(suspectPatience, func() bool { return !j.isPending })
+	}
+}
+
+// startTogether releases the lock.
+func (h *heirState) startTogether(jobs []*job) {
+	for _, j := range jobs {
+		j.duties[0].beginTrial()
+	}
+	awaitTrials()
+
+	running, latest := new(int), int64(0)
+	isQuiet := func() bool { return *running == 0 }
+	for _, j := range jobs {
+		d := j.duties[0]
+		isDue := d.kind() != runtime.DGLooper && d.Due <= readClock()
+		if isDue && d.Due > latest+sameMoment {
+			h.await(jobPatience, isQuiet)
+			latest = d.Due
+		}
+		if h.mustStop() {
+			return
+		}
+
+		j.isOfHeir, j.running = true, running
+		*running++
+		if j.isPending = isDue; isDue {
+			h.unfinished++
+		}
+		go j.run()
+	}
+	h.await(jobPatience, isQuiet)
+}
+
+// run is the function of a job's goroutine, which does not hold the lock.
+func (j *job) run() {
+	runtime.DGDebtsOfCaller().Job = unsafe.Pointer(j)
+	member.Lock()
+	defer member.Unlock()
+	defer j.finish()
+
+	// Overlapping holds could otherwise keep a commit waiting for as long as timers fire.
+	if !runtime.DGCurrentHolder().Holds() {
+		member.YieldToCommit()
+	}
+
+	for ; ; j.duties = j.duties[1:] {
+		j.carryOut(j.duties[0])
+		if len(j.duties) == 1 {
+			return
+		}
+		j.beginTrialOfNext()
+	}
+}
+
+// beginTrialOfNext may release the lock. An innocent job need not wait, since a crash names its duty anyway.
+func (j *job) beginTrialOfNext() {
+	j.duties[1].beginTrial()
+	if j.isAlone {
+		awaitTrials()
+	}
+}
+
+// carryOut releases the lock while the closure runs.
+func (j *job) carryOut(d *duty) {
+	j.staysHere = d.table == nil
+	if j.isOfHeir || d.kind() == runtime.DGSleeper {
+		runtime.DGNoticeNextBlock()
+	}
+
+	runtime.DGDebtsOfCaller().IsInherited = d.isInherited
+
+	f := d.Run
+	if j.here != nil {
+		f = j.here
+	}
+	switch d.kind() {
+	case runtime.DGTimed:
+		d.fire()
+		return
+	case runtime.DGDeferred:
+		d.enterChain()
+		d.begin()
+	case runtime.DGResumed:
+		d.enterChain() // its own code says when it begins
+	default:
+		d.beginGoroutine()
+	}
+	d.call(f)
+}
+
+// call releases the lock while it calls the closure of a duty, and then ends the duty. One that panics stays, and ends
+// the copy as in Go.
+func (d *duty) call(f func()) {
+	member.Unlock()
+	hasReturned := false
+	defer func() {
+		member.Lock()
+		if panics, _ := runtime.DGPanicking(); panics && !hasReturned {
+			blame()
+			return
+		}
+		d.end()
+
+		// The rest of a chain follows a Goexit, as deferred calls do.
+		if j := (*job)(runtime.DGDebtsOfCaller().Job); !hasReturned && len(j.duties) > 1 {
+			rest := &job{duties: j.duties[1:]}
+			go rest.run()
+		}
+	}()
+
+	f()
+	hasReturned = true
+}
+
+// Blocking implements member.Guard.
+func (*answerGate) Blocking() {
+	debts := runtime.DGDebtsOfCaller()
+	j := (*job)(debts.Job)
+	if j == nil || j.hasBlocked {
+		return
+	}
+
+	d := j.duties[0]
+	if d.kind() == runtime.DGSleeper && debts.Waiter != nil {
+		d.beginSleep()
+	}
+
+	// A sleep whose time has come is no wait.
+	if d.kind() == runtime.DGSleeper && d.Due != 0 && d.Due <= readClock() {
+		return
+	}
+	j.hasBlocked = true
+	j.stopRunning()
+
+	// These may wait for days, and a death meanwhile says nothing about them.
+	if d.IsOnTrial && d.kind() != runtime.DGDeferred && d.kind() != runtime.DGTimed {
+		d.IsOnTrial = false
+		d.save()
+		j.finish()
+	}
+}
+
+func (j *job) stopRunning() {
+	if j.running != nil {
+		if *j.running--; *j.running == 0 {
+			heir.wake()
+		}
+		j.running = nil
+	}
+}
+
+// finish tells the heir that it need not wait for the job any longer.
+func (j *job) finish() {
+	j.stopRunning()
+	if j.isPending {
+		j.isPending = false
+		if heir.unfinished--; j.isAlone {
+			heir.wake()
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package copies
+
+// This file parks the duties that no heir can run: one that kills its heirs, and one whose code this build lacks. A parked
+// duty stays in the table of its heir. Another build, which may have mended it, tries again when it inherits it.
+//
+// A copy that panics or exits in an inherited duty names it as the culprit. One that is killed, or runs out of memory or
+// stack, cannot. Then all duties that were on trial are suspects.
+
+import (
+	"internal/distgear/lite"
+	"internal/distgear/member"
+	"internal/distgear/protocol"
+	"runtime"
+	"unsafe"
+)
+
+// Three crashes park a duty, or five deaths without a known cause. Those may be an operator's, and hit it by chance.
+const (
+	strikesOfCrash = 5
+	strikesOfDeath = 3
+	mostStrikes    = 15
+)
+
+// mostParkedOneByOne is the number of duties of one statement that each get their own heirs to kill. With so many, the
+// fault is the statement's, and a backlog of thousands would keep the service down.
+const mostParkedOneByOne = 3
+
+// A parkingLot counts the parked duties by their sites.
+type parkingLot struct {
+	killers, unknown map[string]int
+	hasNews          bool
+}
+
+var parking = parkingLot{killers: map[string]int{}, unknown: map[string]int{}}
+
+// beginTrial precedes the start of an inherited duty, and awaitTrials must follow.
+func (d *duty) beginTrial() {
+	d.IsOnTrial = true
+	d.save()
+}
+
+// awaitTrials releases the lock until the hub has the trials that have begun.
+func awaitTrials() {
+	answers.Changed()
+	answers.awaitConfirmation()
+}
+
+// blame tells the next heir that this copy crashes in the duty of the calling goroutine's job. That needs no commit, which
+// would also store what the duty has done by half.
+func blame() {
+	d := (*job)(runtime.DGDebtsOfCaller().Job).duties[0]
+	if !d.isInherited || answers.hasRetired {
+		return
+	}
+
+	var records protocol.Writer
+	for _, t := range duties.tables {
+		t.Culprit = d.id
+		t.writeRoot(&records)
+	}
+	member.SendRecords(records)
+	member.Flush()
+}
+
+// keeps judges a duty that has just been read. It reports whether it has parked or discarded the duty.
+func (p *parkingLot) keeps(d *duty) bool {
+	d.countStrikes()
+	isUnknown := d.kind() > runtime.DGLooper || d.captures(isUnknownFunction)
+	switch {
+	case !isUnknown && d.Strikes < mostStrikes && d.ParkedBy != symbols.buildName():
+		d.ParkedBy = ""
+		return false
+	case upgradeRules.Drops(d.Site):
+		d.moveTo(nil)
+	case isUnknown:
+		p.park(d, p.unknown)
+	default:
+		p.park(d, p.killers)
+	}
+	return true
+}
+
+func (d *duty) countStrikes() {
+	culprit := d.table.blamed
+	switch {
+	case d.ParkedBy != "" && d.ParkedBy != symbols.buildName():
+		d.Strikes = min(d.Strikes, mostStrikes-1)
+	case d.ParkedBy != "":
+	case d.id == culprit:
+		d.Strikes += strikesOfCrash
+	case d.IsOnTrial && culprit == 0:
+		d.Strikes += strikesOfDeath
+	case d.kind() == runtime.DGLooper && !d.IsOnTrial && culprit == 0:
+		d.Strikes = 0 // only crashes in a row count against a goroutine that serves for months
+	}
+	d.IsOnTrial = false
+}
+
+func isUnknownFunction(closure unsafe.Pointer) bool {
+	return runtime.DGFind(closure).Size >= wordSize && *(*unsafe.Pointer)(closure) == codeOfUnknownFunction()
+}
+
+func (p *parkingLot) park(d *duty, bySite map[string]int) {
+	d.ParkedBy = symbols.buildName()
+	d.moveTo(duties.tableFor(d))
+	bySite[d.Site]++
+	p.hasNews = true
+
+	t := d.table
+	t.Parked, t.ParkedSite, t.hasChangedRoot = t.Parked+1, d.Site, true
+}
+
+// parkSiblings parks the duties of a job whose statements have killed too many heirs. It reports whether any is left.
+func (p *parkingLot) parkSiblings(j *job) bool {
+	j.duties = lite.Filter(j.duties, func(d *duty) bool {
+		if p.killers[d.Site] < mostParkedOneByOne {
+			return true
+		}
+		timers.forgetState(d)
+		p.park(d, p.killers)
+		return false
+	})
+	return len(j.duties) > 0
+}
+
+// report follows the reading of tables.
+func (p *parkingLot) report() {
+	if !p.hasNews {
+		return
+	}
+	p.hasNews = false
+
+	for site, count := range p.killers {
+		warnOnce("inherited work of " + site + " has killed its heirs, and is parked (" + lite.Decimal(count) + " in all). " +
+			"The next build that inherits it tries again; to discard it, list " + site + " in dropped: in distgear.yaml")
+	}
+	for site, count := range p.unknown {
+		warnOnce("this build lacks the code for inherited work of " + site + ", which is parked (" + lite.Decimal(count) + " in all). " +
+			"It runs when a build with that code inherits it; to discard it, list " + site + " in dropped: in distgear.yaml")
+	}
+}

@@ -1,0 +1,118 @@
+package member
+
+// This file lets a copy's commits wait for a single goroutine, which then has a *hold*. A death stores all that the
+// goroutine has done during the hold, or none of it. These have one:
+//
+//   - A goroutine that has taken a value from a shared queue of the one active copy, until it has changed the state. The
+//     sender may have told a client that the value is accepted.
+//   - A goroutine that has changed the state where it may yet record a duty for that change, until it has.
+//   - A goroutine that carries out a duty, from its first change until the duty is removed.
+//
+// Every answer of the copy waits meanwhile, and no token leaves. So a hold ends when its goroutine blocks, or takes long.
+
+import "runtime"
+
+const (
+	// holdPatience is how long a commit waits for a goroutine, and dutyPatience for one that carries out a duty which no
+	// heir would take up again.
+	holdPatience = 20 * millisecond
+	dutyPatience = 200 * millisecond
+)
+
+// Hold begins a hold of the calling goroutine. It lasts at least until the end of its critical section, and with
+// awaitsChange until it has next changed the state.
+func Hold(awaitsChange bool) {
+	if !retirement.hasBegun {
+		runtime.DGCurrentHolder().Hold(awaitsChange)
+	}
+}
+
+// HoldForStep lets the next commit have what the calling goroutine has just done together with the step that it is taking.
+func HoldForStep() {
+	if runtime.DGHoldsSharedLock() {
+		runtime.DGMapsOfStep() // opens the step, so that the Unlock ends it
+	}
+	if runtime.DGStepIsOpen() && !runtime.DGCurrentHolder().Holds() {
+		Hold(false)
+	}
+	endHoldIfDone(false)
+}
+
+// holdForTaker precedes the removal of a value from the buffer of a channel.
+func holdForTaker(c *channel, taker runtime.DGHolder) {
+	if runtime.DGHasOneActive && c.layout.size > 0 && !retirement.hasBegun {
+		taker.Hold(true)
+	}
+}
+
+func endHoldIfDone(hasChanged bool) {
+	if runtime.DGHoldIsDone(hasChanged) {
+		runtime.DGCurrentHolder().Release()
+		turns.releaseCommit()
+	}
+}
+
+// EndHold follows the end of a stretch.
+func (upperHalf) EndHold() {
+	lock()
+	endHoldIfDone(false)
+	unlock()
+}
+
+// EndHold precedes a wait of the calling goroutine.
+func EndHold() {
+	runtime.DGNoteBlocking()
+	if holder := runtime.DGCurrentHolder(); holder.Holds() {
+		holder.Release()
+		turns.releaseCommit()
+	}
+}
+
+// endSlowHolds is a part of each look at what holds up a commit. gap is the time since the last.
+func (b *turnBook) endSlowHolds(gap int64) {
+	runtime.DGEachHolder(func(h runtime.DGHolder) {
+		if b.isSlow(h, h.Age(gap)) {
+			h.Release()
+		}
+	})
+}
+
+// isSlow reports whether a hold must be given up.
+func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
+	patience := int64(holdPatience)
+	if h.PaysOnce() {
+		patience = dutyPatience
+	}
+
+	wait, lockHolder := h.Wait()
+	awaitsLock := wait == runtime.DGAwaitsMutex || wait == runtime.DGAwaitsReaders
+	switch {
+	case awaitsLock && b.wakeYielders(lockHolder):
+		return false
+	case wait == runtime.DGAwaitsMutex && lockHolder != 0 && guard.HoldsAnswerOf(lockHolder):
+		return true
+	case wait == runtime.DGIsBlocked:
+		return age > 2*turnReview // a hold may reach a goroutine just before that is woken
+
+	// The copy that has the token may have a hold too, and wait for one of ours. The two give up at different times.
+	case (awaitsLock || h.AwaitsHub()) && tokens.areRecalled():
+		return age > patience/4+int64(self%4)*patience/8
+
+	case age <= patience && b.heldFor < turnPatience:
+		return false
+	}
+
+	// A goroutine is not blamed for the time that a busy machine keeps the processors from this process.
+	hasComputed := runtime.DGProcessorTime()-b.computedBefore > patience || b.heldFor > turnPatience/2
+	return hasComputed || !h.NeedsOnlyAProcessor()
+}
+
+// areRecalled reports whether another process waits for a token of this one.
+func (b *tokenBacklog) areRecalled() bool {
+	for _, t := range b.recalled {
+		if t.recall != 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,198 @@
+package runtime
+
+// This file lists the goroutines for which a copy's commits wait, so that what they do next is stored together with what
+// they have done. member/holds.go has the reasons, and decides when one has taken too long.
+//
+// The list has a lock of its own, because a hold passes to the receiver of a private channel, whose lock is held then.
+
+import "internal/runtime/atomic"
+
+// dgCommitHold is a part of g. Another goroutine writes it only while this one waits, or under dgHolders.lock.
+type dgCommitHold struct {
+	DGDebts
+
+	stretches int32 // the open ones, without those for a callee
+	forCallee uint8 // see dgForCallee
+
+	isListed     bool
+	awaitsChange bool // the hold lasts until the goroutine has changed the state
+	hasGap       bool // it has blocked in a stretch since its last change, and recorded no duty
+	passesOn     bool // the next goroutine that it starts holds commits until it blocks
+
+	age        int64 // for how long it has held up a commit
+	next, prev guintptr
+}
+
+// The values of dgCommitHold.forCallee: a stretch lasts until the goroutine records a duty, or else until …
+const (
+	dgForCallee   = iota + 1 // … the function that has begun it returns
+	dgForFirstRun            // … the goroutine first blocks. Its parent was in such a stretch
+)
+
+var dgHolders struct {
+	lock  mutex
+	first guintptr
+	count atomic.Int32
+}
+
+// A DGHolder is a goroutine that may hold commits back. Its methods need the upper half's lock.
+type DGHolder struct{ g *g }
+
+// DGCurrentHolder returns the calling goroutine.
+func DGCurrentHolder() DGHolder { return DGHolder{getg()} }
+
+// DGAnyHolds reports whether commits have to wait. It may become true at any time, and false only under the upper
+// half's lock.
+func DGAnyHolds() bool { return dgHolders.count.Load() != 0 }
+
+// keepsWhole reports whether each change by the goroutine begins a hold.
+func (h *dgCommitHold) keepsWhole() bool {
+	return h.stretches > 0 || h.forCallee != 0 || h.Paying != nil
+}
+
+// DGKeepsWhole is keepsWhole for the calling goroutine.
+func DGKeepsWhole() bool { return getg().dg.hold.keepsWhole() }
+
+// Hold lets commits wait for the goroutine, which is the caller or waits. With awaitsChange they wait at least until it
+// has changed the state, or blocks.
+func (h DGHolder) Hold(awaitsChange bool) {
+	gp, hold := h.g, &h.g.dg.hold
+	lock(&dgHolders.lock)
+	if !hold.isListed {
+		hold.isListed, hold.age, hold.next, hold.prev = true, 0, dgHolders.first, 0
+		if next := hold.next.ptr(); next != nil {
+			next.dg.hold.prev.set(gp)
+		}
+		dgHolders.first.set(gp)
+		dgHolders.count.Add(1)
+	}
+	hold.awaitsChange, hold.hasGap = awaitsChange, false
+	gp.dg.step.turn.mustYield = true
+	unlock(&dgHolders.lock)
+}
+
+// Holds reports whether commits wait for the goroutine.
+func (h DGHolder) Holds() bool { return h.g.dg.hold.isListed }
+
+// Release ends the goroutine's hold, if it has one.
+func (h DGHolder) Release() {
+	hold := &h.g.dg.hold
+	lock(&dgHolders.lock)
+	if hold.isListed {
+		if prev := hold.prev.ptr(); prev != nil {
+			prev.dg.hold.next = hold.next
+		} else {
+			dgHolders.first = hold.next
+		}
+		if next := hold.next.ptr(); next != nil {
+			next.dg.hold.prev = hold.prev
+		}
+		hold.isListed, hold.awaitsChange = false, false
+		dgHolders.count.Add(-1)
+	}
+	unlock(&dgHolders.lock)
+}
+
+// DGEachHolder visits the goroutines that hold commits back. visit may release the one that it gets.
+func DGEachHolder(visit func(DGHolder)) {
+	// Without the upper half's lock, goroutines are only added in front.
+	lock(&dgHolders.lock)
+	gp := dgHolders.first.ptr()
+	unlock(&dgHolders.lock)
+
+	for gp != nil {
+		next := gp.dg.hold.next.ptr()
+		visit(DGHolder{gp})
+		gp = next
+	}
+}
+
+// DGHoldIsDone follows the end of a step or of a duty. It reports whether the calling goroutine has a hold for which no
+// reason is left.
+func DGHoldIsDone(hasChanged bool) bool {
+	gp := getg()
+	hold := &gp.dg.hold
+	if hasChanged {
+		hold.awaitsChange = false
+	}
+	return hold.isListed && !hold.awaitsChange && !hold.keepsWhole() && !gp.dg.step.open
+}
+
+// DGNoteBlocking precedes the release of the calling goroutine's hold because it blocks.
+func DGNoteBlocking() {
+	hold := &getg().dg.hold
+	hold.hasGap = hold.hasGap || hold.isListed && (hold.stretches > 0 || hold.forCallee != 0)
+	if hold.forCallee == dgForFirstRun {
+		hold.forCallee = 0
+	}
+}
+
+// DGNoteRecord follows the recording of a duty. It reports whether the goroutine has blocked since its last change.
+func DGNoteRecord() (hadGap bool) {
+	hold := &getg().dg.hold
+	hadGap, hold.hasGap, hold.forCallee = hold.hasGap, false, 0
+	return hadGap
+}
+
+// DGPassHoldToChild precedes a go statement whose goroutine is to hold commits until it blocks.
+func DGPassHoldToChild() { getg().dg.hold.passesOn = true }
+
+// DGNoticeNextBlock has the upper half's BeforeBlocking called when the goroutine next blocks.
+func DGNoticeNextBlock() { getg().dg.step.turn.mustYield = true }
+
+// Age adds to the time for which the goroutine has held up a commit, and returns the sum.
+func (h DGHolder) Age(more int64) int64 {
+	h.g.dg.hold.age += more
+	return h.g.dg.hold.age
+}
+
+// PaysOnce reports whether the goroutine carries out a duty that is not to be repeated.
+func (h DGHolder) PaysOnce() bool { return h.g.dg.hold.PaysOnce }
+
+// Wait is that of DGTurn.
+func (h DGHolder) Wait() (wait DGWait, holder uint32) { return DGTurn{g: h.g}.Wait() }
+
+// AwaitsHub reports whether the goroutine waits in the upper half, as for a token.
+func (h DGHolder) AwaitsHub() bool { return readgstatus(h.g) == _Gwaiting && h.g.dg.inside }
+
+// NeedsOnlyAProcessor reports whether the goroutine waits for neither the kernel nor the program.
+func (h DGHolder) NeedsOnlyAProcessor() bool {
+	status := readgstatus(h.g)
+	return status != _Gsyscall && (status != _Gwaiting || h.g.dg.inside)
+}
+
+// DGHandOver precedes the passing of a value on a channel without a buffer. If the sender registers or removes something
+// by that, the receiver makes the change, and commits must wait for both.
+func DGHandOver(sender, receiver DGHolder) {
+	if DGInherits && DGIsCopy && sender.g.dg.hold.keepsWhole() && !DGAwaitsJoin.Load() {
+		sender.Hold(false)
+		receiver.Hold(true)
+	}
+}
+
+// dgHandOver is DGHandOver for a private channel. Mere signals, and the standard library's values, lead to no change.
+func dgHandOver(c *hchan, sender, receiver *g) {
+	if DGInherits && c.dataqsiz == 0 && c.elemsize > 0 && c.dgKind == 0 {
+		DGHandOver(DGHolder{sender}, DGHolder{receiver})
+	}
+}
+
+// dgPassHold follows the go statement at pc, before the new goroutine can run.
+func dgPassHold(parent, started *g, pc uintptr) {
+	hold := &parent.dg.hold
+	switch {
+	case parent.dg.inside:
+	case hold.passesOn:
+		hold.passesOn = false
+		DGHolder{started}.Hold(true)
+	case hold.forCallee != 0 && hold.isListed && !dgIsOfExchange(pc):
+		started.dg.hold.forCallee = dgForFirstRun
+		DGHolder{started}.Hold(false)
+	}
+}
+
+// dgEndStretches precedes the end of a goroutine, which must not be listed afterwards.
+func dgEndStretches() {
+	hold := &getg().dg.hold
+	hold.stretches, hold.forCallee, hold.Paying = 0, 0, nil
+}

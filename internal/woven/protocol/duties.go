@@ -1,0 +1,36 @@
+package protocol
+
+// This file has the roots under which copies keep their duties: the closures that another copy runs if theirs ends first.
+// The hub treats them like any root. Each is a map, and package copies describes its entries.
+
+// DutyRoot begins the paths of those roots. A number follows.
+const DutyRoot = "distgear.duties."
+
+// IsDutyRoot reports whether a path is that of a table of duties.
+func IsDutyRoot(path string) bool {
+	return len(path) > len(DutyRoot) && path[:len(DutyRoot)] == DutyRoot
+}
+
+// A DutyTable is what the Fields of such a root say. A later release may add to its end.
+type DutyTable struct {
+	Owner    uint32 // the copy that writes the table; 0: the table is gone, and its path is free
+	IsUrgent bool   // it has what an heir does first: hang-ups, and goroutines that serve
+	Culprit  uint64 // the duty in which the owner has crashed, or 0
+
+	Parked     uint64 // the number of its duties that no copy runs for now
+	ParkedSite string // the stored name of one of them
+}
+
+// DutyTable appends the Fields of a table's root.
+func (w *Writer) DutyTable(t DutyTable) {
+	w.Uint(uint64(t.Owner))
+	w.Bool(t.IsUrgent)
+	w.Uint(t.Culprit)
+	w.Uint(t.Parked)
+	w.Text(t.ParkedSite)
+}
+
+// DutyTable reads them.
+func (r *Reader) DutyTable() DutyTable {
+	return DutyTable{Owner: uint32(r.Uint()), IsUrgent: r.Bool(), Culprit: r.Uint(), Parked: r.Uint(), ParkedSite: r.Text()}
+}
