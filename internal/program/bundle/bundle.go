@@ -70,6 +70,7 @@ type Sharing struct {
 	Active   string   `json:",omitempty"`
 	Shutdown string   `json:",omitempty"`
 	Settings []string `json:",omitempty"`
+	Inherit  []string `json:"-"`
 	Accept   []string `json:"-"`
 
 	Dropped, Added, Renamed []string

@@ -76,7 +76,7 @@ func Find(e Entry, file *ast.File, function *ast.FuncDecl) ([]Site, error) {
 func (s Site) Earlier() (statements []ast.Stmt) {
 	for _, node := range slices.Backward(s.Path[innermostFunction(s.Path):]) {
 		for _, statement := range slices.Backward(statementsOf(node)) {
-			if statement.End() <= s.Node.Pos() && !isClause(statement) {
+			if statement.End() <= s.Node.Pos() && !isClause(statement) && !isMarkOfRoot(statement) {
 				statements = append(statements, statement)
 			}
 		}
@@ -151,6 +151,10 @@ func findCandidates(kind Kind, file *ast.File, function *ast.FuncDecl) (candidat
 
 // extentOf returns the source whose words select a node, or nil if the node is not of the kind.
 func extentOf(k Kind, file *ast.File, node ast.Node, path []ast.Node) ast.Node {
+	if isMarkOfRoot(node) {
+		return nil
+	}
+
 	var isOfKind bool
 	switch node := node.(type) {
 	case *ast.CallExpr:
@@ -170,6 +174,16 @@ func extentOf(k Kind, file *ast.File, node ast.Node, path []ast.Node) ast.Node {
 		return nil
 	}
 	return node
+}
+
+// isMarkOfRoot reports whether a node is a statement that package roots has added.
+func isMarkOfRoot(node ast.Node) bool {
+	switch node.(type) {
+	case *ast.DeferStmt, *ast.ExprStmt:
+		words := Words(node)
+		return len(words) > 0 && strings.HasPrefix(words[0], runtimeName+".")
+	}
+	return false
 }
 
 func extentOfTimer(call *ast.CallExpr, parent ast.Node) ast.Node {

@@ -16,8 +16,8 @@ type Sharing struct {
 	Roots, Own, Shared []string
 	Join, Unlocked     string
 
-	Active, Shutdown string // as in distgear.yaml
-	Settings, Accept []string
+	Active, Shutdown          string // as in distgear.yaml
+	Settings, Inherit, Accept []string
 
 	Dropped, Added, Renamed []string
 }

@@ -19,6 +19,7 @@ type index struct {
 	files                           map[string]source
 	roots, fields, moments, returns []*declaration
 	assignments                     []assignment
+	functions                       map[*declaration]function // of returns
 }
 
 // An assignment gives the result of a call to a variable, or to a part of one.
@@ -50,19 +51,20 @@ func (p *Package) declare(name string, mark marker) *declaration {
 func (p *Package) mayBeMeant(names Names) bool {
 	file, _, _ := strings.Cut(names.Join, ":")
 	return p.Name == "main" || slices.Contains(p.GoFiles, filepath.Base(file)) ||
-		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, names.Settings, []string{names.Join, names.joinsAfter()}), func(name string) bool {
+		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, names.Settings, names.inheritedFunctions(), []string{names.Join, names.joinsAfter()}), func(name string) bool {
 			return strings.HasPrefix(name, p.Name+".") || strings.Contains(name, filepath.Base(p.ImportPath)+".")
 		})
 }
 
 func readIndex(packages []Package, names Names) (*index, error) {
-	x := &index{positions: token.NewFileSet(), files: map[string]source{}}
+	x := &index{positions: token.NewFileSet(), files: map[string]source{}, functions: map[*declaration]function{}}
 	for _, p := range packages {
 		if !p.mayBeMeant(names) {
 			continue
 		}
+		variables := map[string]bool{}
 		for _, name := range p.GoFiles {
-			if err := x.addFile(&p, filepath.Join(p.Dir, name)); err != nil {
+			if err := x.addFile(&p, filepath.Join(p.Dir, name), variables); err != nil {
 				return nil, err
 			}
 		}
@@ -70,7 +72,8 @@ func readIndex(packages []Package, names Names) (*index, error) {
 	return x, nil
 }
 
-func (x *index) addFile(p *Package, path string) error {
+// addFile also adds the file's variables to those of its package.
+func (x *index) addFile(p *Package, path string, variables map[string]bool) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -81,11 +84,16 @@ func (x *index) addFile(p *Package, path string) error {
 	}
 	x.files[path] = source{text, syntax}
 
+	functions := 0
 	for _, decl := range syntax.Decls {
-		if function, ok := decl.(*ast.FuncDecl); ok && function.Body != nil {
-			x.addFunction(p, function)
+		if f, ok := decl.(*ast.FuncDecl); ok {
+			if f.Body != nil {
+				x.addFunction(p, f, function{path: path, number: functions, variables: variables})
+			}
+			functions++
 		}
 		for _, variable := range variablesOf(decl) {
+			variables[variable] = true
 			x.addVariable(p, variable, func(name string) []insertion {
 				return []insertion{{syntax.FileEnd, "\nfunc init() { " + noteRoot(name, variable, false) + " }\n"}}
 			})
@@ -125,7 +133,7 @@ func baseName(t ast.Expr) string {
 	return name[strings.LastIndexAny(name, "*.")+1:]
 }
 
-func (x *index) addFunction(p *Package, f *ast.FuncDecl) {
+func (x *index) addFunction(p *Package, f *ast.FuncDecl, place function) {
 	name := f.Name.Name
 	if f.Recv.NumFields() > 0 {
 		name = baseName(f.Recv.List[0].Type) + "." + name
@@ -135,6 +143,13 @@ func (x *index) addFunction(p *Package, f *ast.FuncDecl) {
 	x.returns = append(x.returns, p.declare(name, func(string) []insertion {
 		return []insertion{{f.Body.Lbrace + 1, "defer dgruntime.DGJoinAfter()(); "}}
 	}))
+
+	// The compiler calls a program's package main, whatever its path.
+	if place.storedName = p.ImportPath + "." + name; p.Name == "main" {
+		place.storedName = "main." + name
+	}
+	x.functions[x.returns[len(x.returns)-1]] = place
+
 	if f.Type.Results.NumFields() > 0 {
 		x.roots = append(x.roots, p.declare(name, func(root string) []insertion { return markResult(root, f) }))
 	}

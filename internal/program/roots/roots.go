@@ -31,6 +31,7 @@ type Names struct {
 	Fields   []string // those that are listed as own or shared
 	Settings []string // fields and variables
 	Join     string   // a function, "after" and a function, or a file and a line; empty means none
+	Inherit  []string // entries, as package duties reads them
 }
 
 // joinsAfter returns the function at whose return the copy joins, or "".
@@ -92,10 +93,11 @@ func Mark(packages []Package, names Names) (map[string][]byte, error) {
 	markFields("own or shared", names.Fields)
 	markFields("settings", names.Settings)
 
-	if len(faults) > 0 {
+	files := x.insert(insertions)
+	if faults = append(faults, x.markInherited(files, names.Inherit)...); len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
-	return x.insert(insertions), nil
+	return files, nil
 }
 
 // find returns the first declaration with a name. Later ones in the same package lie in inner scopes.
@@ -143,7 +145,7 @@ func (x *index) insert(insertions []insertion) map[string][]byte {
 	files := map[string][]byte{}
 	for _, in := range insertions {
 		if path := x.positions.File(in.at).Name(); files[path] == nil {
-			files[path] = x.files[path].text
+			files[path] = slices.Clone(x.files[path].text)
 			insertions = append(insertions, insertion{x.files[path].syntax.Name.End(), `; import dgruntime "runtime"`})
 		}
 	}

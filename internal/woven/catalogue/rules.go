@@ -154,6 +154,9 @@ func (t *Type) missingFields(d *Definition, rules *Rules) (reasons []string) {
 // fact's subject, and value is what the build would state of it.
 func (f Fact) Conflict(value string, exists bool) string {
 	if !exists {
+		if reason := f.missingDuty(); reason != "" || f.EndsWithClient() {
+			return reason
+		}
 		if noun := map[Subject]string{Root: "root", Variable: "variable", Function: "function", Needed: "type"}[f.Subject]; noun != "" {
 			return f.missing(noun) + AdviceForLock(f.Value)
 		}

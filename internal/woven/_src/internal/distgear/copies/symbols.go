@@ -198,13 +198,18 @@ func (s *symbolTable) indexCode() {
 	eachNamedReference(runtime.DGReferenceFunction, func(name string, r runtime.DGReference) {
 		stored := lastingName(name)
 		claims.claim("functions", name, stored)
-		s.functions[stored], s.functionOf[r.Address] = r.Address, stored
+
+		// A method value has one code and may have two names. If the program may store it, later builds must have it.
+		plain := catalogue.PlainMethodValue(stored)
+		if s.functions[plain] = r.Address; s.functionOf[r.Address] != plain {
+			s.functionOf[r.Address] = stored
+		}
 	})
 	eachNamedReference(runtime.DGReferenceDictionary, func(name string, r runtime.DGReference) { s.noteVariable(name, unsafe.Pointer(&r.Address)) })
 }
 
 func (s *symbolTable) functionByName(name string) unsafe.Pointer {
-	if code := s.functions[name]; code != nil {
+	if code := s.functions[catalogue.PlainMethodValue(name)]; code != nil {
 		return code
 	}
 	return boundAddress(name)
@@ -252,8 +257,9 @@ func (s *symbolTable) resolve() {
 			}
 		}
 
+		// The fact that only duties rely on must not stand for a method value that this build's program may store.
 		s.targets[number] = target
-		if s.numbers[target] == 0 {
+		if s.numbers[target] == 0 && (!f.EndsWithClient() || s.functionOf[target] == f.Name) {
 			s.numbers[target] = number
 		}
 	}

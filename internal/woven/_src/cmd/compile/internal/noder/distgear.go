@@ -22,14 +22,21 @@ func (pw *pkgWriter) collectDecls(noders []*noder) {
 
 	// Several declarations may be called init or _.
 	literals, locals := map[string][]*syntax.FuncLit{}, map[string][]*types2.TypeName{}
+	originals := map[syntax.Decl]syntax.Decl{}
 	for _, file := range noders {
-		for _, declaration := range file.file.DeclList {
-			owner := pw.dgNameOf(declaration)
+		for i, declaration := range file.file.DeclList {
+			if dgIsOriginal(declaration) {
+				continue
+			}
+
+			owner, unmarked := pw.dgNameOf(declaration), declaration
+			if later := file.file.DeclList[i+1:]; len(later) > 0 && dgIsOriginal(later[0]) {
+				unmarked, originals[declaration] = later[0], later[0]
+			}
+			literals[owner] = append(literals[owner], dgLiteralsOf(unmarked)...)
+
 			syntax.Inspect(declaration, func(n syntax.Node) bool {
-				switch n := n.(type) {
-				case *syntax.FuncLit:
-					literals[owner] = append(literals[owner], n)
-				case *syntax.TypeDecl:
+				if n, ok := n.(*syntax.TypeDecl); ok {
 					if local, ok := pw.info.Defs[n.Name].(*types2.TypeName); ok && pw.typDecls[local].gen != 0 {
 						locals[owner+"."+local.Name()] = append(locals[owner+"."+local.Name()], local)
 					}
@@ -41,6 +48,9 @@ func (pw *pkgWriter) collectDecls(noders []*noder) {
 
 	for owner, all := range literals {
 		dgNameLiterals(types.LocalPkg.Path+"."+owner, all)
+	}
+	for marked, original := range originals {
+		dgNameMarkedLiterals(marked, original)
 	}
 	for name, all := range locals {
 		if len(all) == 1 {

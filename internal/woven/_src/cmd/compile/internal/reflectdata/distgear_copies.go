@@ -72,7 +72,7 @@ func DGNoteClosure(closure *ir.ClosureExpr) {
 	name, t := nameOfValue(closure.Func.Nname), typecheck.ClosureType(closure)
 	for i, v := range closure.Func.ClosureVars {
 		if name != "" && v.Sym().Name != typecheck.LocalDictName {
-			name += "; " + v.Sym().Name + " " + t.Field(i+1).Type.LinkString()
+			name += "; " + cmp.Or(calledMethods[v.Canonical()], v.Sym().Name) + " " + t.Field(i+1).Type.LinkString()
 		}
 	}
 	noteCodeAndType(closure.Func.Nname, t, name)
@@ -80,7 +80,11 @@ func DGNoteClosure(closure *ir.ClosureExpr) {
 
 // DGNoteMethodValue lists a method with its receiver.
 func DGNoteMethodValue(method *ir.SelectorExpr, wrapper *ir.Name) {
-	noteCodeAndType(wrapper, typecheck.MethodValueType(method), wrapper.Linksym().Name+" "+method.Type().LinkString())
+	name := wrapper.Linksym().Name
+	if deferredMethods[method] {
+		name += "-deferred"
+	}
+	noteCodeAndType(wrapper, typecheck.MethodValueType(method), name+" "+method.Type().LinkString())
 }
 
 func noteCodeAndType(code *ir.Name, t *types.Type, name string) {

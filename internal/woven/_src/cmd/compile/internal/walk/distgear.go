@@ -42,6 +42,7 @@ func dgBeforeWalk(fn *ir.Func) {
 	reflectdata.DGNoteExposures(fn)
 	reflectdata.DGNoteOpaqueConversions(fn)
 	reflectdata.DGNoteRoots(fn)
+	reflectdata.DGNoteCallees(fn)
 	dgJudgeLinknames(fn)
 	dgNoteThreadUser(fn)
 }
