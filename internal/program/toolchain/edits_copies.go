@@ -66,8 +66,6 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("net/http", "$0.dgBeforeFlush()", "response.FlushError")
 	atStart("net/http", "if dgIsDraining() { return false }", "Server.doKeepAlives")
 	atStart("context", "$0.dgBeforeCancel()", "cancelCtx.cancel")
-	atStart("context", "if $0.dgHasLostClient() { return closedchan }", "cancelCtx.Done")
-	atStart("context", "if $0.dgHasLostClient() { return Canceled }", "cancelCtx.Err")
 	atStart("os/signal", "dgBeginSignal($1)", "process")
 	return edits
 }

@@ -42,8 +42,7 @@ func dgIsOfRequest(ctx Context) bool {
 
 // dgHasLostClient reports whether a stored context is that of a request whose copy has ended without cancelling it.
 func (c *cancelCtx) dgHasLostClient() bool {
-	return runtime.DGInherits && runtime.DGIsShared(unsafe.Pointer(c)) && dgIsOfRequest(c) &&
-		copies.IsOfEndedCopy(unsafe.Pointer(c)) && c.err.Load() == nil
+	return dgIsOfRequest(c) && copies.IsOfEndedCopy(unsafe.Pointer(c)) && c.err.Load() == nil
 }
 
 // A dgEndedCtx is what the state has in place of the context of a request. Its name and its fields are stored.

@@ -13,6 +13,9 @@ type DGClosedForm struct {
 	// Close, unless nil, fills the other fields of a zero value, so that its methods fail as if the client had hung up.
 	// No goroutine can see the value yet. Close must not wait, and must not read the lasting fields.
 	Close func(unsafe.Pointer)
+
+	// WithHeirs, unless nil, takes the place of this form in a program with DGInherits.
+	WithHeirs *DGClosedForm
 }
 
 var dgClosedForms []DGClosedForm

@@ -3,6 +3,7 @@ package signal
 // The signals of a woven program arrive at home.
 
 import (
+	"context"
 	"internal/distgear/member"
 	"os"
 	"runtime"
@@ -15,6 +16,12 @@ func Notify(c chan<- os.Signal, sig ...os.Signal) {
 		runtime.DGEndOnQuit()
 	}
 	member.AtHome(func() { NotifyNative(c, sig...) })
+}
+
+func NotifyContext(parent context.Context, signals ...os.Signal) (ctx context.Context, stop context.CancelFunc) {
+	return context.DGWithSignals(parent, func(parent context.Context) (context.Context, context.CancelFunc) {
+		return NotifyContextNative(parent, signals...)
+	})
 }
 
 func Stop(c chan<- os.Signal) { member.AtHome(func() { StopNative(c) }) }

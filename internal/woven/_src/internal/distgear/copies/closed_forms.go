@@ -24,6 +24,9 @@ import (
 // their cancellation on to the others: see request_contexts.go.
 func closedFormOf(t *abi.Type) *runtime.DGClosedForm {
 	form := runtime.DGClosedFormOf(typeinfo.QualifiedName(t))
+	if form != nil && form.WithHeirs != nil && runtime.DGInherits {
+		form = form.WithHeirs
+	}
 	if form == nil || runtime.DGHasOneActive {
 		return form
 	}
