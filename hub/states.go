@@ -76,6 +76,7 @@ func describeState(s *fsm.State, name string, durable bool) *status.State {
 	}
 	copies, _ := m.Count()
 	state := &status.State{Name: name, Copies: copies, Durable: durable, Objects: m.HeapUsage().Objects, InMemory: inMemory, OnDisk: onDisk}
+	state.Parked = stateview.Parked(m.ListRoots())
 
 	roles := m.Roles()
 	if state.Standbys = roles.Standbys; roles.Active != 0 {

@@ -179,6 +179,9 @@ func (a *app) printList(what string, raw json.RawMessage, table func(*listRespon
 	if err := a.PrintTable(table(&f)); err != nil {
 		return err
 	}
+	for _, s := range f.States {
+		a.noteParkedWork(s.Name, s.Parked)
+	}
 	for _, c := range f.Cycles {
 		if err := a.PrintResult("\nWAIT-FOR CYCLE" + describeCycle(c)); err != nil {
 			return err

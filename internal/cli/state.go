@@ -39,6 +39,13 @@ func stateRows(f *listResponse) [][]string {
 			rows[i+1] = append(rows[i+1], describeActive(s.Active), fmt.Sprint(s.Standbys))
 		}
 	}
+
+	if slices.ContainsFunc(f.States, func(s status.State) bool { return s.Parked != nil }) {
+		rows[0] = append(rows[0], "PARKED")
+		for i, s := range f.States {
+			rows[i+1] = append(rows[i+1], fmt.Sprint(cmp.Or(s.Parked, new(status.ParkedWork)).Count))
+		}
+	}
 	return rows
 }
 
@@ -114,7 +121,14 @@ func (a *app) printStateValue(name string, raw json.RawMessage) error {
 		}
 		a.PrintNote("left out: %s; see %s", o.What, next)
 	}
+	a.noteParkedWork(name, v.Parked)
 	return nil
+}
+
+func (a *app) noteParkedWork(state string, parked *status.ParkedWork) {
+	if parked != nil {
+		a.PrintNote("%s; %s", show.OneLine(parked.Describe(state)), show.OneLine(parked.Advice()))
+	}
 }
 
 func (a *app) stateLocksCmd() *cobra.Command {

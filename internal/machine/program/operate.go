@@ -2,7 +2,10 @@ package program
 
 // This file has what operators do with the state of copies.
 
-import "github.com/distgear/distgear/internal/machine/program/coordinator"
+import (
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
 
 // Inspect returns the content of a machine that IsState, or nil while a commit is half applied.
 func (m *Machine) Inspect() *coordinator.Inspection { return m.run.Inspect() }
@@ -14,6 +17,9 @@ func (m *Machine) Drop() (copies int) {
 	}
 	return copies
 }
+
+// ListRoots returns the roots of a machine that IsState. The list is valid until the next operation.
+func (m *Machine) ListRoots() []protocol.Root { return m.run.ListRoots() }
 
 // Roles returns who serves a machine that IsState.
 func (m *Machine) Roles() coordinator.Roles { return m.run.Roles() }

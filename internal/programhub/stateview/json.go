@@ -30,21 +30,28 @@ const (
 func Show(in *coordinator.Inspection, q status.StateRequest) (result *status.StateValue, err *status.StateError) {
 	err = read(in, func(r *reader) {
 		e := &encoder{reader: r, limit: q.Limit, levels: min(cmp.Or(q.Depth, mostLevels), mostLevels), after: q.After, shown: map[identity]*location{}}
-		p, path := r.find(q.Path)
-		top := &location{step: path}
-
-		v := &status.StateValue{Path: path}
-		if p.value.exists() {
-			v.Type, v.Value = p.value.typ.Name, []byte(e.encode(p.value, top))
-		} else {
-			v.Value = []byte(e.encodeMembers(nil, p.members, top))
-		}
+		v := e.encodePath(q.Path)
+		v.Parked = Parked(r.heap.Roots())
 		if e.after != "" {
-			giveUp(status.BadRequest, "the value at %q has no pages; give the cursor with the path that it came with", path)
+			giveUp(status.BadRequest, "the value at %q has no pages; give the cursor with the path that it came with", v.Path)
 		}
 		v.Omitted, result = e.listOmissions(), v
 	})
 	return result, err
+}
+
+// encodePath returns a result without its omissions.
+func (e *encoder) encodePath(path string) *status.StateValue {
+	if path == status.InheritedWork {
+		return &status.StateValue{Path: path, Value: []byte(e.encodeDuties(&location{step: path}))}
+	}
+
+	p, path := e.find(path)
+	top := &location{step: path}
+	if p.value.exists() {
+		return &status.StateValue{Path: path, Type: p.value.typ.Name, Value: []byte(e.encode(p.value, top))}
+	}
+	return &status.StateValue{Path: path, Value: []byte(e.encodeMembers(nil, p.members, top))}
 }
 
 // An encoder writes one result. Its methods return JSON.

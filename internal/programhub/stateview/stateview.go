@@ -15,6 +15,7 @@
 //   - library.go: types of the standard library whose fields would say little
 //   - path.go: finding a part
 //   - json.go, json_collections.go: the result of Show
+//   - duties.go: the work that copies inherit
 //   - locks.go: the result of Locks
 package stateview
 

@@ -113,7 +113,7 @@ func (r *reader) valueOf(t *catalogue.Type, changes []byte) value {
 // roots returns the variables of the state, by name.
 func (r *reader) roots() (roots []member) {
 	for _, root := range r.heap.Roots() {
-		if root.IsVariable {
+		if root.IsVariable && !protocol.IsDutyRoot(root.Path) {
 			t := r.catalogue.Type(r.fact(catalogue.Root, root.Path))
 			roots = append(roots, member{root.Path, r.follow(pointer{to: protocol.ToObject, target: root.Object}, t)})
 		}

@@ -16,6 +16,9 @@ const (
 	HandOver   = "handover"
 )
 
+// InheritedWork is the StateRequest.Path of the work that copies would inherit, or have inherited.
+const InheritedWork = "distgear.inherit"
+
 // StateRequest asks the deciding hub about states.
 type StateRequest struct {
 	Verb  string `json:"verb"`
@@ -79,6 +82,25 @@ type State struct {
 	// These are for copies with one active copy.
 	Active   *ActiveCopy `json:"active,omitempty"`
 	Standbys int         `json:"standbys,omitempty"` // that could take over now
+
+	Parked *ParkedWork `json:"parked,omitempty"`
+}
+
+// ParkedWork is the inherited work of a state that no copy runs: it has killed its heirs, or their build lacks its code.
+type ParkedWork struct {
+	Count uint64 `json:"count"`
+	Site  string `json:"site"` // the stored name of one of its statements
+}
+
+// Describe says what is wrong with a state.
+func (p *ParkedWork) Describe(state string) string {
+	return fmt.Sprintf("state %q has inherited work that is parked (%d in all), such as that of %s", state, p.Count, p.Site)
+}
+
+// Advice says what to do about it.
+func (p *ParkedWork) Advice() string {
+	return "read the cause in the output of the copies, and deploy a build that mends it; to discard the work, list " + p.Site +
+		" in dropped: in distgear.yaml. `distgear state show NAME " + InheritedWork + "` lists all inherited work"
 }
 
 // ActiveCopy describes the one copy that serves a state.
@@ -101,6 +123,8 @@ type StateValue struct {
 	Type    string          `json:"type,omitempty"`
 	Value   json.RawMessage `json:"value"`
 	Omitted []Omission      `json:"omitted"` // the first few; empty exactly if Value is whole
+
+	Parked *ParkedWork `json:"parked,omitempty"` // of the whole state
 }
 
 // Omission names a value that a StateValue lacks, wholly or in part.

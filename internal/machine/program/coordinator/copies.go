@@ -41,6 +41,9 @@ func (m *Machine) OfCopies() bool { return m.ofCopies }
 // HasRoots reports whether a copy has ever joined a run of copies.
 func (m *Machine) HasRoots() bool { return m.heap.HasRoots() }
 
+// ListRoots returns the roots of a run of copies. The list is valid until the next input.
+func (m *Machine) ListRoots() []protocol.Root { return m.heap.ListRoots() }
+
 // IsVacant reports whether a run of copies has neither a copy nor a root.
 func (m *Machine) IsVacant() bool { return len(m.processes) == 0 && !m.heap.HasRoots() }
 

@@ -28,6 +28,9 @@ func (h *Machine) Roots() []byte {
 	return w
 }
 
+// ListRoots returns the roots, also within a commit. The list is valid until the next call of the heap.
+func (h *Machine) ListRoots() []protocol.Root { return h.roots }
+
 // applyRoot needs no barrier for the collector, because the sender has held the object at the check.
 func (h *Machine) applyRoot(root protocol.Root) {
 	if !h.ofCopies {
