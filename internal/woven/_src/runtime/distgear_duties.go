@@ -161,7 +161,9 @@ func (s *DGStretch) End() {
 	}
 	*s = DGStretch{}
 
-	hold.hasGap = hold.hasGap && (hold.stretches > 0 || hold.forCallee != 0)
+	if !hold.isInStretch() {
+		hold.isUncovered, hold.hasGap = false, false
+	}
 	if DGHoldIsDone(false) && dgCanBlock() {
 		DGUpper.EndHold()
 	}

@@ -16,7 +16,8 @@ type dgCommitHold struct {
 
 	isListed     bool
 	awaitsChange bool // the hold lasts until the goroutine has changed the state
-	hasGap       bool // it has blocked in a stretch since its last change, and recorded no duty
+	isUncovered  bool // it has made a change in a stretch since it last recorded a duty
+	hasGap       bool // and it has blocked since the latest such change
 	passesOn     bool // the next goroutine that it starts holds commits until it blocks
 
 	age        int64 // for how long it has held up a commit
@@ -46,9 +47,9 @@ func DGCurrentHolder() DGHolder { return DGHolder{getg()} }
 func DGAnyHolds() bool { return dgHolders.count.Load() != 0 }
 
 // keepsWhole reports whether each change by the goroutine begins a hold.
-func (h *dgCommitHold) keepsWhole() bool {
-	return h.stretches > 0 || h.forCallee != 0 || h.Paying != nil
-}
+func (h *dgCommitHold) keepsWhole() bool { return h.isInStretch() || h.Paying != nil }
+
+func (h *dgCommitHold) isInStretch() bool { return h.stretches > 0 || h.forCallee != 0 }
 
 // DGKeepsWhole is keepsWhole for the calling goroutine.
 func DGKeepsWhole() bool { return getg().dg.hold.keepsWhole() }
@@ -66,9 +67,15 @@ func (h DGHolder) Hold(awaitsChange bool) {
 		dgHolders.first.set(gp)
 		dgHolders.count.Add(1)
 	}
-	hold.awaitsChange, hold.hasGap = awaitsChange, false
+	hold.awaitsChange = awaitsChange
 	gp.dg.step.turn.mustYield = true
 	unlock(&dgHolders.lock)
+}
+
+// HoldForChange is Hold for a goroutine that keeps its changes whole, and has made one.
+func (h DGHolder) HoldForChange() {
+	h.Hold(false)
+	h.g.dg.hold.isUncovered, h.g.dg.hold.hasGap = h.g.dg.hold.isInStretch(), false
 }
 
 // Holds reports whether commits wait for the goroutine.
@@ -121,7 +128,7 @@ func DGHoldIsDone(hasChanged bool) bool {
 // DGNoteBlocking precedes the release of the calling goroutine's hold because it blocks.
 func DGNoteBlocking() {
 	hold := &getg().dg.hold
-	hold.hasGap = hold.hasGap || hold.isListed && (hold.stretches > 0 || hold.forCallee != 0)
+	hold.hasGap = hold.isUncovered
 	if hold.forCallee == dgForFirstRun {
 		hold.forCallee = 0
 	}
@@ -130,7 +137,8 @@ func DGNoteBlocking() {
 // DGNoteRecord follows the recording of a duty. It reports whether the goroutine has blocked since its last change.
 func DGNoteRecord() (hadGap bool) {
 	hold := &getg().dg.hold
-	hadGap, hold.hasGap, hold.forCallee = hold.hasGap, false, 0
+	hadGap = hold.hasGap
+	hold.isUncovered, hold.hasGap, hold.forCallee = false, false, 0
 	return hadGap
 }
 
@@ -165,7 +173,7 @@ func (h DGHolder) NeedsOnlyAProcessor() bool {
 // by that, the receiver makes the change, and commits must wait for both.
 func DGHandOver(sender, receiver DGHolder) {
 	if DGInherits && DGIsCopy && sender.g.dg.hold.keepsWhole() && !DGAwaitsJoin.Load() {
-		sender.Hold(false)
+		sender.HoldForChange()
 		receiver.Hold(true)
 	}
 }

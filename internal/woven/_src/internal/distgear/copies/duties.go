@@ -72,12 +72,22 @@ func (b *dutyBook) record(d *duty) {
 		return
 	}
 
-	if runtime.DGNoteRecord() {
+	if runtime.DGNoteRecord() && !hasProvisionalDuty(d.Site) {
 		warnOnce(image.DescribeCaller() + " is reached after its goroutine has changed the state and then waited. If that change needs this statement, " +
 			"a death in between leaves it behind; `distgear check` names the entry of inherit: with since that prevents that")
 	}
 	d.moveTo(b.tableFor(d))
 	noteChangeOfDuty()
+}
+
+// hasProvisionalDuty reports whether an entry with since has covered the calling goroutine up to a statement.
+func hasProvisionalDuty(site string) bool {
+	for d := (*duty)(runtime.DGDebtsOfCaller().Newest); d != nil; d = d.older {
+		if d.Site == site+".since" {
+			return true
+		}
+	}
+	return false
 }
 
 // noteChangeOfDuty follows what the program has done to a duty, and an heir must not miss or repeat.

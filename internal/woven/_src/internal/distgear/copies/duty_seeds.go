@@ -34,7 +34,13 @@ func (b *dutyBook) recordSeeds() {
 		return runtime.DGIsShared(p) && ownSpine.byStart[startOfObject(p)] == nil
 	}
 	for _, d := range b.seeds {
-		if !d.hasEnded && !d.HasBegun && b.urgent != nil && d.captures(isData) {
+		// The state has replaced the setting of a top-level timer, unless this is the first copy.
+		isOfState := d.captures(isData)
+		if d.Timer != nil && runtime.DGIsShared(unsafe.Pointer(d.Timer)) {
+			isOfState = d.Timer.Setting == d.id
+		}
+
+		if isOfState && !d.hasEnded && !d.HasBegun && b.urgent != nil {
 			d.moveTo(b.tableFor(d))
 			answers.Changed()
 		}
@@ -49,13 +55,13 @@ func continuesStartUp(site string) bool {
 	return j != nil && j.staysHere && j.duties[0].Site == site
 }
 
-// captures reports whether the duty's timer, its closure, or a pointer in their variables is wanted.
+// captures reports whether the duty's closure, or a pointer in its variables, is wanted.
 func (d *duty) captures(isWanted func(unsafe.Pointer) bool) bool {
 	f := d.Run
 	if d.Timer != nil {
 		f = d.Timer.Run
 	}
-	return d.Timer != nil && isWanted(unsafe.Pointer(d.Timer)) || leadsTo(abi.TypeOf(f), unsafe.Pointer(&f), isWanted, deepestCapture)
+	return leadsTo(abi.TypeOf(f), unsafe.Pointer(&f), isWanted, deepestCapture)
 }
 
 // leadsTo follows only closures, and the private variables that they capture by reference.

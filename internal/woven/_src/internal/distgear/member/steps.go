@@ -138,8 +138,8 @@ func noteChangeForGuard() {
 	}
 
 	guard.Changed()
-	if runtime.DGKeepsWhole() {
-		Hold(false)
+	if runtime.DGKeepsWhole() && !retirement.hasBegun {
+		runtime.DGCurrentHolder().HoldForChange()
 		guard.ChangedByCaller()
 	}
 }
