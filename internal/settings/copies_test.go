@@ -43,6 +43,22 @@ func TestFill_StoredNames(t *testing.T) {
 	}
 }
 
+func TestFill_Inherit(t *testing.T) {
+	want := []string{"defer leave since join in main.chat.listen", "timer in a.com/b.f"}
+	for _, text := range []string{
+		"defer leave since join in main.chat.listen, timer in a.com/b.f",
+		"[Defer  leave() SINCE join In main.(*chat).listen, TIMER in a.com/b.f, timer in a.com/b.f]",
+		"\r\n  - defer\tleave since join in main.chat.listen \r\n  - 'timer in a.com/b.f'\r\n",
+		"|\n  defer leave since join in main.chat.listen\n\n  timer in a.com/b.f;\n",
+		"\n  defer leave since join in main.chat.listen\n  timer in a.com/b.f",
+	} {
+		var s Settings
+		if err := s.Fill(write(t, "inherit: "+text)); err != nil || !slices.Equal(s.Copies.Inherit, want) {
+			t.Errorf("%q: %q, %v", text, s.Copies.Inherit, err)
+		}
+	}
+}
+
 func TestFill_FaultsOfCopies(t *testing.T) {
 	for text, want := range map[string]string{
 		"dropped: coupon":                         `line 1: dropped: "coupon" is no full name`,
@@ -57,6 +73,13 @@ func TestFill_FaultsOfCopies(t *testing.T) {
 		"renamed: main.A=main.A":                  "to itself",
 		"renamed: main.A=main.B, main.A=main.C":   "two new names",
 		"dropped: main.A\nrenamed: main.A=main.B": "line 2: main.A is both renamed and dropped",
+		"inherit: leave":                          "line 1: inherit: \"leave\": want KIND",
+		"inherit: defer a b in main.f":            "want KIND",
+		"inherit: run leave in main.f":            "the first word must be",
+		"inherit: defer leave(x) in main.f":       "a word must be",
+		"inherit: after in main.f":                "want a name from the statement",
+		"inherit: with a since b in main.f":       "takes no since",
+		"inherit: go run in serve":                "with its package",
 		"lease: 1ms":                              "want 200ms to",
 		"lease: 48h":                              "want 200ms to",
 		"lease: soon":                             "lease in",

@@ -44,7 +44,13 @@ func (m *marker) rewriteFunction(function ast.Node) string { return m.rewriteNam
 func (m *marker) rewriteNamed(function ast.Node, first string) string {
 	body, f := bodyOf(function), m.newFrame(function)
 	f.addMarks(body.List, nil)
-	return m.placed(function.Pos(), body.Lbrace+1) + first + f.prologue + f.rewriteSpan(body, body.Lbrace+1, body.End())
+
+	// A declaration never moves, and a directive before it would part it from its comment, where cgo looks for //export.
+	head := m.placed(function.Pos(), body.Lbrace+1)
+	if _, isDeclaration := function.(*ast.FuncDecl); isDeclaration {
+		head = m.source(function.Pos(), body.Lbrace+1)
+	}
+	return head + first + f.prologue + f.rewriteSpan(body, body.Lbrace+1, body.End())
 }
 
 // rewrite returns the text of a node, with the edits of it and within it.

@@ -70,6 +70,20 @@ func TestMark_ListsAllFaults(t *testing.T) {
 	}
 }
 
+func TestMark_InheritedBesideRoots(t *testing.T) {
+	text, err := mark(t, Names{Roots: []string{"main.main.srv"}, Join: "main.go:13", Inherit: []string{"from serve in shop.main"}})
+	if err != nil || strings.Count(text, "import dgruntime") != 1 || !strings.Contains(text, `DGOwe("main.main.from-serve"`) {
+		t.Errorf("%v, in\n%s", err, text)
+	}
+
+	_, err = mark(t, Names{Inherit: []string{"defer leave in main.server.rn", "after serv in main.main"}})
+	for _, want := range []string{`"main.server.rn" matches nothing in the program; the nearest names are main.server.run`, "the nearest words are serve"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q in %v", want, err)
+		}
+	}
+}
+
 func TestMark_RefusesAJoinBeforeTheAssignmentOfARoot(t *testing.T) {
 	_, err := mark(t, Names{Roots: []string{"main.main.srv"}, Settings: []string{"main.server.adr"}, Join: "after main.two"})
 	for _, want := range []string{"main.go:12 assigns to the root main.main.srv", `settings: "main.server.adr" matches nothing`} {

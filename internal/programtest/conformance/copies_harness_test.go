@@ -33,8 +33,13 @@ type copiedServer struct {
 
 // buildCopies builds a server as `distgear build` does, once in this process.
 func buildCopies(t *testing.T, dir string, flags ...string) copiedServer {
+	return buildCopiesWith(t, dir, "distgear.yaml", flags...)
+}
+
+// buildCopiesWith is buildCopies with another file of settings. Each file needs flags of its own.
+func buildCopiesWith(t *testing.T, dir, file string, flags ...string) copiedServer {
 	var s settings.Settings
-	must(t, s.Fill(filepath.Join(dir, "distgear.yaml")))
+	must(t, s.Fill(filepath.Join(dir, file)))
 	own := ownFolder(t, append([]string{"copies", dir}, flags...)...)
 	defer lockFolder(t, own).Close()
 

@@ -11,6 +11,7 @@ package inherit
 import (
 	"fmt"
 	"go/token"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -50,8 +51,12 @@ func (e Entry) String() string {
 	return text + " in " + e.Function
 }
 
+var endOfEntry = regexp.MustCompile(`(?i)(\sin\s+[^\s,;]+\.[^\s,;]+)\s`)
+
 // ParseList reads entries between commas, semicolons or ends of lines. It leaves out repetitions.
 func ParseList(text string) (entries []Entry, err error) {
+	// YAML joins lines without dashes by spaces, so an entry also ends with its function.
+	text = endOfEntry.ReplaceAllString(text, "$1,")
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(",;\r\n", r) }) {
 		if strings.TrimSpace(line) == "" {
 			continue
@@ -76,7 +81,7 @@ func Parse(text string) (Entry, error) {
 	refuse := func(reason string) (Entry, error) {
 		return Entry{}, fmt.Errorf("%.200q: %s", strings.TrimSpace(text), reason)
 	}
-	const form = "want KIND [WORD] [since WORD] in FUNCTION, such as `defer leave in main.chat.listen`, and a comma or a dash for each entry"
+	const form = "want KIND [WORD] [since WORD] in FUNCTION, such as `defer leave in main.chat.listen`"
 
 	if len(words) < 3 || !strings.EqualFold(words[len(words)-2], "in") {
 		return refuse(form)

@@ -1,0 +1,7 @@
+roots: main.main.srv
+inherit:
+  - defer ignore in main.server.hook
+  - after wait in main.server.hook
+  - defer leave in main.server.start
+  - defer unwatch in main.server.start
+  - timer leave in main.server.start

@@ -1,0 +1,2 @@
+roots: main.main.srv
+inherit: timer leave in main.server.begin
