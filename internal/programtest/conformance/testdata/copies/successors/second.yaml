@@ -1,4 +1,5 @@
 roots: main.main.srv
+shared: main.server.hooks
 inherit:
   - defer ignore in main.server.hook
   - after wait in main.server.hook

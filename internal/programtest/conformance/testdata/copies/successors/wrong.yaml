@@ -1,2 +1,3 @@
 roots: main.main.srv
+shared: main.server.hooks
 inherit: timer leave in main.server.begin
