@@ -78,8 +78,7 @@ func (b *besideCheck) report(ctx context.Context) error {
 		return nil //nolint:nilerr // a fault of the check must not stop a build
 	}
 
-	// Settings that earlier releases could read never refuse a build, so only the new keys make this finding a refusal.
-	if i := slices.IndexFunc(b.findings, func(f check.Finding) bool { return f.Code == "late-start" && f.Kind == check.Refused }); i >= 0 {
+	if i := slices.IndexFunc(b.findings, check.Finding.RefusesBuild); i >= 0 {
 		return command.Errorf(command.NeverRan, "%s; if it is harmless, set accept: %s", describeFinding(b.findings[i]), entryFor(b.findings[i]))
 	}
 

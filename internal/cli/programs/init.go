@@ -123,6 +123,9 @@ func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error
 	if !onlyPrint {
 		a.PrintNote("wrote %s: %s", file, mode)
 	}
+	if slices.ContainsFunc(left, check.Finding.RefusesBuild) {
+		return a.faultsFound("`distgear build` refuses these settings until you change the source, or take out the entries that are not safe")
+	}
 	if slices.ContainsFunc(left, check.Finding.IsFault) {
 		a.PrintNote("no setting mends the findings above: `distgear check` fails and `distgear build` warns until you change the source, or accept them")
 	}
@@ -134,7 +137,7 @@ func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error
 }
 
 // chosenKey matches a line that begins one of the keys that init chooses.
-var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|join|active|shutdown|unlocked)["']?\s*:`)
+var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|inherit|join|active|shutdown|unlocked)["']?\s*:`)
 
 // formatPlan returns the file for a plan. earlier is the file that it replaces, or nil.
 func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
@@ -168,6 +171,7 @@ func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
 	writeList(&text, "shared", "Fields that each copy would otherwise have for itself.", plan.Shared)
 	writeList(&text, "own", "What each copy has for itself. It begins anew in a successor.", plan.Own)
 	writeList(&text, "settings", "Fields that follow the deployment, and are not stored.", plan.Settings)
+	writeInherited(&text, plan.Inherit)
 
 	if kept := otherKeys(string(earlier)); kept != "" {
 		text.WriteString("\n" + kept)
@@ -226,6 +230,16 @@ func writeList(text *strings.Builder, key, meaning string, choices []check.Choic
 			fmt.Fprintf(text, "  - %s  # %s\n", line, show.OneLine(choice.Why))
 			line = ""
 		}
+	}
+}
+
+// writeInherited gives each entry a line, since an entry has several words.
+func writeInherited(text *strings.Builder, choices []check.Choice) {
+	if len(choices) > 0 {
+		text.WriteString("\n# What another copy does for one that ends first.\ninherit:\n")
+	}
+	for _, choice := range choices {
+		fmt.Fprintf(text, "  - %s  # %s\n", choice.Name, show.OneLine(choice.Why))
 	}
 }
 

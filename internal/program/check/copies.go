@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	marking "github.com/distgear/distgear/internal/program/roots"
 )
@@ -17,10 +18,10 @@ import (
 // Copies has the settings of a server that runs as copies. Without roots and OneActive, Run suggests the roots that
 // Choose would take.
 type Copies struct {
-	Roots, Own, Shared, Settings, Accept []string // as in distgear.yaml
-	Join                                 string
-	Unlocked                             bool // the roots may be changed without a shared lock
-	OneActive, OwnShutdown               bool // the first implies the second
+	Roots, Own, Shared, Settings, Inherit, Accept []string // as in distgear.yaml
+	Join                                          string
+	Unlocked                                      bool // the roots may be changed without a shared lock
+	OneActive, OwnShutdown                        bool // the first implies the second
 }
 
 func (c Copies) hasOwnShutdown() bool { return c.OwnShutdown || c.OneActive }
@@ -34,7 +35,11 @@ type copyChecker struct {
 	settings Copies
 	roots    []root
 
+	listings   []listing          // what the entries of inherit mean
+	debtFinder func() *debtFinder // makes it at the first call
+
 	accesses     []*access
+	situations   map[ast.Node]situation
 	storedWrites map[ast.Node][]*access // the changes of the state
 	changers     map[ast.Node]bool      // the statements and calls that may change the state while the program serves
 	rootsFor     map[*types.Var]string  // the results of rootFor
@@ -107,7 +112,7 @@ func (p *program) checkNames(settings Copies) error {
 	for _, pkg := range p.packages {
 		packages = append(packages, marking.Package{ImportPath: pkg.ImportPath, Name: pkg.types.Name(), Dir: pkg.Dir, GoFiles: slices.Concat(pkg.GoFiles, pkg.CgoFiles)})
 	}
-	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Settings: settings.Settings, Join: settings.Join})
+	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Settings: settings.Settings, Join: settings.Join, Inherit: settings.Inherit})
 	return err
 }
 
@@ -136,7 +141,11 @@ func newCopyChecker(s *survey, roots []root, settings Copies) *copyChecker {
 		locator:      newLocator(o, newState(newDescriber(o, o.modulesOf(roots)), roots, spineRules(settings))),
 		storedWrites: map[ast.Node][]*access{}, rootsFor: map[*types.Var]string{},
 	}
-	c.accesses = trace(c.locator).accesses
+	c.listings = o.findListings(settings.Inherit)
+	c.debtFinder = sync.OnceValue(func() *debtFinder { return newDebtFinder(c) })
+
+	traced := trace(c.locator)
+	c.accesses, c.situations = traced.accesses, traced.situations
 	for _, a := range c.accesses {
 		if a.isWrite() && c.isStored(a) {
 			c.storedWrites[a.node] = append(c.storedWrites[a.node], a)

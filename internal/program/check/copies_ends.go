@@ -1,6 +1,6 @@
 package check
 
-// This file has the rules for the end of a copy: what its shutdown code does to the state, and what it still owes when it dies.
+// This file has the rules for the end of a copy: what its shutdown code does to the state, and the clients that it leaves there.
 
 import (
 	"go/ast"
@@ -65,113 +65,30 @@ func (c *copyChecker) checkEarlyRetirement() {
 	}
 }
 
-// checkDebts reports what a copy has promised to do to the state, and no other copy does if it ends first.
-func (c *copyChecker) checkDebts() {
-	var writes, removals []ast.Node
-	for _, a := range c.accesses {
-		if a.isWrite() && c.isStored(a) && a.serving.phase != 0 && c.state.isSubject(a.variable) {
-			writes = append(writes, a.node)
-			if c.isRemoval(a.node) && (!is[*types.Basic](a.variable.Type().Underlying()) || c.isOwnCode(a.node)) {
-				removals = append(removals, a.node)
-			}
-		}
-	}
-	toWrite, toRemoval := c.trailTo(writes, false), c.trailTo(removals, false)
-
-	isReported := map[*types.Var]bool{}
-	for _, node := range c.running {
-		if !is[*ast.DeferStmt](node) && !is[*ast.CallExpr](node) || c.stageOf(node) != whileServing || !c.state.isSubject(c.declaration(node)) {
-			continue
-		}
-
-		if call, ok := node.(*ast.CallExpr); ok && c.startsGoroutine(call) {
-			c.checkGoroutineOfRequest(call, toWrite)
-		} else if deferred, ok := node.(*ast.DeferStmt); ok && toRemoval[deferred.Call] != nil && !c.isWithinSection(deferred) {
-			removal := toRemoval[deferred.Call]
-			v := c.storedWrites[removal][0].variable
-			isReported[v] = true
-			c.reportNamed(node, c.nameOf(v), rule{Lost, "deferred-removal", c.adviceForGhosts(v)},
-				"if its copy is killed, this deferred call does not run, and %s keeps what it would remove (%s)", c.nameOf(v), c.where(removal))
-		}
-	}
-	c.checkGhosts(isReported)
-	c.checkSessions()
-}
-
-// isWithinSection reports whether a deferred call runs before a deferred Unlock, and so is stored with what it undoes.
-func (c *copyChecker) isWithinSection(deferred *ast.DeferStmt) bool {
-	return slices.ContainsFunc(direct(c.enclosingBody(deferred)), func(n ast.Node) bool {
-		earlier, ok := n.(*ast.DeferStmt)
-		return ok && earlier.Pos() < deferred.Pos() && c.isCall(earlier.Call, "sync.(*Mutex).Unlock", "sync.(*RWMutex).Unlock")
-	})
-}
-
-// checkGoroutineOfRequest reports a timer or a goroutine that a request starts, and that the state needs after the request.
-func (c *copyChecker) checkGoroutineOfRequest(start *ast.CallExpr, toWrite trail) {
-	const storeDeadline = "store the deadline, and test it when the value is used"
-
-	for _, f := range c.runBy(start) {
-		write, name := toWrite.endFrom(f.body), c.functionName(f.body)
-		if c.isCall(start, "time.AfterFunc") && write != nil {
-			c.reportNamed(start, name, rule{Lost, "lost-timer", storeDeadline}, "this timer changes the state (%s), and never fires if its copy ends first", c.where(write))
-			continue
-		}
-
-		// The goroutine's own function and those that it calls directly show what it is for.
-		nodes := direct(f.body)
-		for _, node := range nodes {
-			if call, ok := node.(*ast.CallExpr); ok && len(c.callees[call]) == 1 && !c.startsGoroutine(call) {
-				nodes = append(slices.Clip(nodes), direct(c.callees[call][0].body)...)
-			}
-		}
-		for _, node := range nodes {
-			isPause := c.isCall(node, "time.Sleep") || c.receivesTime(node)
-			isLoop := c.enclosingLoop(node) != nil || is[*ast.RangeStmt](node)
-			switch from := c.channelOf(node); {
-			case isLoop && from != nil && !isPause && c.servesStoredChannel(from):
-				c.reportNamed(start, name, rule{Lost, "lost-goroutine", "keep what this goroutine serves out of the state, with active: one and own; or do its work under a lock"},
-					"this goroutine serves %s (%s), and ends with its copy: the channel stays in the state, and its senders wait for ever",
-					c.nameOf(c.variable(from)), c.where(node))
-			case isPause && isLoop && toWrite.endFrom(c.turnOf(node)) != nil:
-				c.reportNamed(start, name, rule{Lost, "lost-goroutine", storeDeadline},
-					"this goroutine changes the state by the clock (%s), and no other copy goes on with that when its copy ends", c.where(node))
-			case isPause && !isLoop && c.writeAfter(node, toWrite) != nil:
-				c.reportNamed(start, name, rule{Lost, "lost-timer", storeDeadline},
-					"this goroutine waits and then changes the state (%s), which never happens if its copy ends first", c.where(c.writeAfter(node, toWrite)))
-			}
-		}
-	}
-}
-
-// servesStoredChannel reports whether e is a channel of messages in the data.
-func (c *copyChecker) servesStoredChannel(e ast.Expr) bool {
-	v := c.variable(e)
-	return v != nil && c.state.data[v] != nil && c.carriesMessages(v)
-}
-
-func (c *copyChecker) writeAfter(pause ast.Node, toWrite trail) ast.Node {
-	for _, statement := range c.following(pause) {
-		if write := toWrite.endFrom(statement); write != nil {
-			return write
-		}
-	}
-	return nil
-}
-
 // checkGhosts reports the shared collections whose entries are removed when their clients hang up. While all copies
 // serve, those with sockets or callbacks have a graver finding.
-func (c *copyChecker) checkGhosts(isReported map[*types.Var]bool) {
+func (c *copyChecker) checkGhosts() {
 	const what = "if a copy is killed, %s keeps the %s of its clients (%s), and the code that would remove them never runs"
+
+	// The debt of a hang-up has a finding of its own, unless it is covered. A goroutine's finding is not about the table.
+	f := c.debtFinder()
+	isLookedAfter := func(v *types.Var) bool {
+		return slices.ContainsFunc(f.debts, func(d *debt) bool {
+			return f.looksAfter(d, v) && (!is[*ast.CallExpr](d.at) || f.covers(marksOf(c.listings), d))
+		})
+	}
+
+	isHangUp := func(d *debt) bool { return !is[*ast.CallExpr](d.at) && len(d.variables) > 0 }
 
 	before := len(c.findings)
 	for _, v := range c.storedVariables() {
-		if b := c.bindingOf(v); b != nil && !b.isNested && !isReported[v] && c.state.isSubject(v) && (c.settings.OneActive || b.tie == toChannel) {
+		if b := c.bindingOf(v); b != nil && !b.isNested && !isLookedAfter(v) && c.state.isSubject(v) && (c.settings.OneActive || b.tie == toChannel) {
 			c.reportVariable(v, c.nameOf(v), rule{Lost, "ghost-entries", c.adviceForGhosts(v)}, what, c.nameOf(v), b.tie, c.where(b.at))
 		}
 	}
 
 	for _, v := range c.storedVariables() {
-		if c.settings.OneActive && len(c.findings) == before && c.state.isSubject(v) && c.isSocket(v.Type()) && c.isReplaced(v) {
+		if c.settings.OneActive && len(c.findings) == before && c.state.isSubject(v) && c.isSocket(v.Type()) && c.isReplaced(v) && !isLookedAfter(v) && !slices.ContainsFunc(f.debts, isHangUp) {
 			c.reportVariable(v, c.nameOf(v), rule{Lost, "ghost-entries", removeBySweep}, what, c.nameOf(v), toSocket, c.where(c.writes[v][0]))
 		}
 	}

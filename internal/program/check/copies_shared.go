@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/program/duties"
 	"github.com/distgear/distgear/internal/woven/resources"
 )
 
@@ -179,6 +180,9 @@ func (c *copyChecker) checkStoredResources() {
 					"%s holds a closure (%s): all that it captures becomes shared", name, c.where(closure))
 			}
 		case aTimer, aTicker:
+			if c.keepsInheritedTimers(v) {
+				continue
+			}
 			c.reportVariable(v, name, rule{Differs, "stored-timer", "store the deadline, and test it when the value is used"},
 				"%s holds %s: other copies cannot stop it, and it never fires if its copy dies", name, what)
 		case resources.Socket:
@@ -188,6 +192,28 @@ func (c *copyChecker) checkStoredResources() {
 				"%s holds %s, which other copies cannot use", name, what)
 		}
 	}
+}
+
+// keepsInheritedTimers reports whether inherit lists each timer that v may hold. Any copy can stop those.
+func (c *copyChecker) keepsInheritedTimers(v *types.Var) bool {
+	values := slices.Clone(c.sources[v])
+	for _, write := range c.writes[v] {
+		if assignment, ok := write.(*ast.AssignStmt); ok && is[*ast.IndexExpr](assignment.Lhs[0]) {
+			values = append(values, assignment.Rhs[0])
+		}
+	}
+
+	listed := 0
+	for _, value := range values {
+		for _, maker := range c.makersOf(value) {
+			if slices.Contains(marksOf(c.listings), mark{duties.Timer, maker}) {
+				listed++
+			} else if hasPrefix(c.calleeName(maker), "time.") {
+				return false
+			}
+		}
+	}
+	return listed > 0
 }
 
 // resourceIn names the resource that t is or is a collection of, or returns "".

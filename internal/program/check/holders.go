@@ -43,7 +43,8 @@ type holder struct {
 type survey struct {
 	*mutationFinder
 	holders     []holder
-	callsByName bool // the program may call methods by reflection
+	sharedSets  []*types.Var // the sets of connections that count as state
+	callsByName bool         // the program may call methods by reflection
 
 	plain       *tracer                            // the accesses of the program without roots
 	generated   map[*types.Var]ast.Node            // what start-up computes from random values, and the call that draws them
@@ -68,8 +69,24 @@ func newSurvey(o *origins) *survey {
 		return hasPrefix(s.calleeName(n), "reflect.Value.Method", "reflect.Type.Method", "text/template.(*Template).Execute", "html/template.(*Template).Execute")
 	})
 
+	s.findHolders()
+	return s
+}
+
+// sharing returns a survey in which some sets of connections count as state.
+func (s *survey) sharing(sets []*types.Var) *survey {
+	if len(sets) == 0 {
+		return s
+	}
+	other := *s
+	other.sharedSets, other.holders, other.ingredients = sets, nil, map[*types.Var]map[*types.Var]bool{}
+	other.findHolders()
+	return &other
+}
+
+func (s *survey) findHolders() {
 	var guards []*types.Var
-	for _, v := range o.rootVariables() {
+	for _, v := range s.rootVariables() {
 		if !s.mayHold(v) {
 			continue
 		}
@@ -84,7 +101,6 @@ func newSurvey(o *origins) *survey {
 		s.holders[i].assets = slices.DeleteFunc(h.assets, func(a asset) bool { return a.role == guardsState && !slices.Contains(guards, a.variable) })
 	}
 	s.holders = slices.DeleteFunc(s.holders, func(h holder) bool { return len(h.assets) == 0 })
-	return s
 }
 
 // mayHold reports whether v lasts, and is the user's or the way in which the user's code reaches a library's state.
@@ -374,6 +390,8 @@ func (s *assetSearch) visit(path []*types.Var) {
 		if send := s.workSentOn(v); send != nil {
 			s.add(path, holdsWork, send)
 		}
+	case slices.Contains(s.sharedSets, v):
+		s.add(path, holdsState, s.connectionsIn(v).at)
 	case s.connectionsIn(v) != nil:
 		s.add(path, holdsConnections, s.connectionsIn(v).at)
 	case s.madeOnceBy(v) != nil && s.changeOf(path) == nil:

@@ -27,6 +27,7 @@ type program struct {
 	packages []*sourcePackage          // those packages, imports first
 	byPath   map[string]*sourcePackage // with the standard library
 
+	replaced  map[string]string       // the files of an overlay, by the paths that they stand for
 	fullNames map[types.Object]string // the results of calleeName
 }
 
@@ -65,7 +66,7 @@ func load(ctx context.Context, o Options, listed []*sourcePackage) (*program, er
 		return nil, fmt.Errorf("-overlay: %w", err)
 	}
 
-	p := &program{fset: token.NewFileSet(), byPath: map[string]*sourcePackage{}, fullNames: map[types.Object]string{}, info: &types.Info{
+	p := &program{fset: token.NewFileSet(), replaced: replaced, byPath: map[string]*sourcePackage{}, fullNames: map[types.Object]string{}, info: &types.Info{
 		Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
 		Implicits: map[ast.Node]types.Object{}, Instances: map[*ast.Ident]types.Instance{},
 	}}

@@ -17,9 +17,9 @@ import (
 type Plan struct {
 	Package, Module string // the import paths of the main package and of its module
 
-	Roots, Own, Shared, Settings []Choice
-	Join                         Choice   // its name is empty if the first Accept is the right moment
-	WhyOneActive                 []string // empty if all copies may serve
+	Roots, Own, Shared, Settings, Inherit []Choice
+	Join                                  Choice   // its name is empty if the first Accept is the right moment
+	WhyOneActive                          []string // empty if all copies may serve
 
 	Accepts bool // an Accept of package net was found
 
@@ -38,7 +38,7 @@ func (p *Plan) Copies() Copies {
 		return names
 	}
 	return Copies{
-		Roots: names(p.Roots), Own: names(p.Own), Shared: names(p.Shared), Settings: names(p.Settings),
+		Roots: names(p.Roots), Own: names(p.Own), Shared: names(p.Shared), Settings: names(p.Settings), Inherit: names(p.Inherit),
 		Join: p.Join.Name, OneActive: len(p.WhyOneActive) > 0, OwnShutdown: true,
 	}
 }
@@ -65,41 +65,52 @@ func Choose(ctx context.Context, o Options) (*Plan, error) {
 
 // A planner makes a plan step by step. Each step sees the program as the rules do, with the settings so far.
 type planner struct {
-	*survey
+	*survey // in which the sets among the needs count as state
 	*Plan
+	rules  *survey // the one that the rules use
+	needs  needs
 	roots  []root
 	assets []asset // those of the roots
 	last   *copyChecker
 }
 
-func (s *survey) plan(command *sourcePackage) *Plan {
-	p := &planner{survey: s, Plan: &Plan{Package: command.ImportPath, Module: command.modulePath(), Accepts: len(s.toAccept) > 0}}
-	chosen, _ := s.chooseRoots(nil, func(asset) bool { return false })
+func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
+	p := &planner{survey: s.sharing(n.sets), rules: s, needs: n, Plan: &Plan{Package: command.ImportPath, Module: command.modulePath(), Accepts: len(s.toAccept) > 0}}
+	chosen, _ := p.chooseRoots(nil, func(asset) bool { return false })
 	for _, h := range chosen {
 		p.addRoot(h.variable, s.reasonForRoot(h))
+	}
+	for _, needed := range n.roots {
+		if needed.variable.IsField() {
+			p.Shared = append(p.Shared, Choice{p.nameOf(needed.variable), needed.why})
+		} else if p.stateSoFar().parts[needed.variable] == nil {
+			p.addRoot(needed.variable, needed.why)
+		}
 	}
 	p.addRootsOfFindings()
 
 	p.listShared()
 	p.listOwn()
 	p.listSettings()
+	p.listInherited()
 	p.chooseJoin()
 	p.chooseActive()
 
 	p.Findings = p.checker().check()
-	return p.Plan
+	return p
 }
 
 // checker returns a new checker for the settings so far. To trace the program takes long, so a checker inherits the
-// trace if only the join and the mode have changed.
+// trace if only the join, the mode and the entries of inherit have changed.
 func (p *planner) checker() *copyChecker {
 	settings := p.Copies()
 	if last := p.last; last == nil || len(last.roots) != len(p.roots) || !reflect.DeepEqual(spineRules(last.settings), spineRules(settings)) {
-		p.last = newCopyChecker(p.survey, p.roots, settings)
+		p.last = newCopyChecker(p.rules, p.roots, settings)
 	}
 
 	c := *p.last
 	c.settings, c.reporter = settings, &reporter{files: p.fset}
+	c.listings = p.findListings(settings.Inherit)
 	return &c
 }
 
@@ -243,6 +254,8 @@ func (p *planner) chooseActive() {
 	}
 
 	c := p.checker()
+	whys = append(whys, c.whyHeirsNeedOne()...)
+
 	isGiven := map[string]bool{}
 	if owners := c.owners(); len(owners) > 0 {
 		isGiven["owner-goroutine"] = true

@@ -64,6 +64,7 @@ func parseCopies(text string) Copies {
 	}
 	return Copies{
 		Roots: lists["roots"], Own: lists["own"], Shared: lists["shared"], Settings: lists["settings"], Join: strings.Join(lists["join"], " "),
+		Inherit:   slices.DeleteFunc(strings.Split(strings.Join(lists["inherit"], " "), ", "), func(entry string) bool { return entry == "" }),
 		OneActive: lists["active"] != nil, OwnShutdown: lists["shutdown"] != nil,
 	}
 }
@@ -73,9 +74,9 @@ func describePlan(p *Plan) string {
 	if c.OneActive {
 		keys[0] = "active: one"
 	}
-	for i, entries := range [][]string{c.Roots, c.Shared, c.Own, c.Settings, strings.Fields(c.Join)} {
+	for i, entries := range [][]string{c.Roots, c.Shared, c.Own, c.Settings, strings.Fields(c.Join), strings.Fields(strings.Join(c.Inherit, ", "))} {
 		if len(entries) > 0 {
-			keys = append(keys, []string{"roots", "shared", "own", "settings", "join"}[i]+": "+strings.Join(entries, " "))
+			keys = append(keys, []string{"roots", "shared", "own", "settings", "join", "inherit"}[i]+": "+strings.Join(entries, " "))
 		}
 	}
 	return strings.Join(keys, "; ") + " => " + describeRemarks(p.Findings)

@@ -40,12 +40,14 @@ func withoutPackage(object types.Object) string {
 }
 
 // nameOf returns the shortest name that the settings have for v.
-func (o *origins) nameOf(v *types.Var) string {
-	pkg := v.Pkg().Name()
-	if slices.ContainsFunc(o.packages, func(p *sourcePackage) bool { return p.types != v.Pkg() && p.types.Name() == pkg }) {
-		pkg = packageName(v.Pkg())
+func (o *origins) nameOf(v *types.Var) string { return o.packageNameOf(v.Pkg()) + "." + o.localName(v) }
+
+// packageNameOf returns the name of a package, or its path if the program has a namesake.
+func (p *program) packageNameOf(pkg *types.Package) string {
+	if slices.ContainsFunc(p.packages, func(other *sourcePackage) bool { return other.types != pkg && other.types.Name() == pkg.Name() }) {
+		return packageName(pkg)
 	}
-	return pkg + "." + o.localName(v)
+	return pkg.Name()
 }
 
 // namesMatch reports whether an entry of the settings names something in a package, which it may

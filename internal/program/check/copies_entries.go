@@ -1,0 +1,173 @@
+package check
+
+// This file turns marks into entries of the key inherit, and entries into marks.
+
+import (
+	"cmp"
+	"errors"
+	"go/ast"
+	"go/types"
+	"iter"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/program/duties"
+)
+
+// A listing is a mark that the settings have.
+type listing struct {
+	mark
+	entry duties.Entry
+	since ast.Stmt // nil if the entry has none
+}
+
+// findListings returns the marks that some entries mean. checkNames has refused the entries that the build would.
+func (p *program) findListings(entries []string) (listings []listing) {
+	for _, text := range entries {
+		entry, err := duties.Parse(text)
+		if err != nil {
+			continue
+		}
+		for file, declaration := range p.functionsNamed(entry.Function) {
+			sites, _ := duties.Find(entry, file, declaration) // a namesake of the function may have no such statement
+			for _, site := range sites {
+				listings = append(listings, listing{mark{entry.Kind, site.Node}, entry, site.Since})
+			}
+		}
+	}
+	return listings
+}
+
+// checkEntry returns the reason why the build cannot mark what an entry means in a function, or nil.
+func (p *program) checkEntry(entry duties.Entry, file *ast.File, function *ast.FuncDecl) error {
+	path := p.fset.File(file.FileStart).Name()
+	text, err := os.ReadFile(cmp.Or(p.replaced[path], path))
+	if err != nil {
+		return err
+	}
+	return duties.Check(entry, path, text, file, function)
+}
+
+// functionsNamed yields the declarations that the settings mean by a name, with their files.
+func (p *program) functionsNamed(name string) iter.Seq2[*ast.File, *ast.FuncDecl] {
+	return func(yield func(*ast.File, *ast.FuncDecl) bool) {
+		for _, pkg := range p.packages {
+			for _, file := range pkg.files {
+				for _, decl := range file.Decls {
+					function, ok := decl.(*ast.FuncDecl)
+					if !ok || !strings.HasSuffix(name, "."+function.Name.Name) {
+						continue
+					}
+					if namesMatch(name, pkg.types, withoutPackage(p.info.Defs[function.Name])) && !yield(file, function) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// entryFor returns the entry that means a mark and nothing else. hint is the node whose name should be the word. If there
+// are sinces, the entry names the first of them that can be named.
+func (f *debtFinder) entryFor(m mark, hint ast.Node, sinces []ast.Stmt, toSince trail) (duties.Entry, error) {
+	var file *ast.File
+	var declaration *ast.FuncDecl
+	for n := m.node; n != nil; n = f.parents[n] {
+		if function, ok := n.(*ast.FuncDecl); ok {
+			declaration, file = function, f.parents[n].(*ast.File)
+		}
+	}
+	if declaration == nil {
+		return duties.Entry{}, errors.New("it lies in no declared function")
+	}
+
+	object := f.object(declaration.Name)
+	entry := duties.Entry{Kind: m.kind, Function: f.packageNameOf(object.Pkg()) + "." + withoutPackage(object)}
+	meant := func(e duties.Entry) []duties.Site {
+		sites, _ := duties.Find(e, file, declaration) // an entry that means nothing is passed over
+		if !slices.ContainsFunc(sites, func(s duties.Site) bool { return s.Node == m.node }) {
+			return nil
+		}
+		return sites
+	}
+
+	// Statements that no word tells apart are alike, and share their entry.
+	fewest := 0
+	for _, word := range f.wordsFor(m.node, hint) {
+		if n := len(meant(duties.Entry{Kind: m.kind, Word: word})); n > 0 && (fewest == 0 || n < fewest) {
+			entry.Word, fewest = word, n
+		}
+	}
+	if fewest == 0 {
+		return entry, errors.New("it has no word of its own")
+	}
+
+	for _, since := range sinces {
+		via, _ := toSince.first(since)
+		for _, word := range f.wordsFor(since, via) {
+			bridged := entry
+			bridged.Since = word
+			isRight := func(s duties.Site) bool { return s.Node == m.node && s.Since == since }
+			if slices.ContainsFunc(meant(bridged), isRight) && f.checkEntry(bridged, file, declaration) == nil {
+				return bridged, nil
+			}
+		}
+	}
+	return entry, f.checkEntry(entry, file, declaration)
+}
+
+// wordsFor returns the words of a statement, the most telling first: that of the hint, those of its calls and fields, and the rest.
+func (f *debtFinder) wordsFor(statement, hint ast.Node) (words []string) {
+	if call, ok := statement.(*ast.CallExpr); ok && !is[*ast.ExprStmt](f.parents[call]) {
+		statement = f.parents[call]
+	}
+	if hint != nil && contains(statement, hint) {
+		words = f.namesIn(hint)
+	}
+	for _, node := range slices.Collect(ast.Preorder(statement)) {
+		if call, ok := node.(*ast.CallExpr); ok && !f.isCall(call, locks...) && !f.isCall(call, unlocks...) && !f.prints(call) {
+			words = append(words, f.namesIn(call)...)
+		}
+	}
+	return append(words, duties.Words(statement)...)
+}
+
+// namesIn returns the name of what a node calls, changes or receives from: alone, and then with what comes before it.
+func (f *debtFinder) namesIn(node ast.Node) []string {
+	var subject ast.Expr
+	switch node := node.(type) {
+	case *ast.KeyValueExpr:
+		subject = node.Key
+	case *ast.AssignStmt:
+		subject = node.Lhs[0]
+	case *ast.CallExpr:
+		subject = node.Fun
+		if is[*types.Builtin](f.object(node.Fun)) && len(node.Args) > 0 {
+			subject = node.Args[0]
+		}
+	}
+	if a := f.changes[node]; a != nil {
+		subject = a.target
+	} else if from := f.channelOf(node); from != nil {
+		subject = from
+	} else if send, ok := node.(*ast.SendStmt); ok {
+		subject = send.Chan
+	}
+	if call, ok := subject.(*ast.CallExpr); ok {
+		subject = call.Fun
+	}
+
+	for ; subject != nil; subject = operand(subject) {
+		switch subject := subject.(type) {
+		case *ast.Ident:
+			return []string{subject.Name}
+		case *ast.SelectorExpr:
+			if holder := f.object(subject.X); holder != nil {
+				return []string{subject.Sel.Name, holder.Name() + "." + subject.Sel.Name}
+			}
+			return []string{subject.Sel.Name}
+		}
+	}
+	return nil
+}

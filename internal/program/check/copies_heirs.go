@@ -1,0 +1,360 @@
+package check
+
+// This file judges whether an heir can do what a mark asks of it.
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+
+	"github.com/distgear/distgear/internal/program/duties"
+)
+
+// A verdict says what a mark means for an heir.
+type verdict struct {
+	code   []ast.Node // what the heir runs
+	toWait chain      // from the code that runs again to its wait; nil if none does
+
+	objection *objection // nil if the mark is safe
+	needsOne  string     // why it needs one active copy, or ""
+	timers    []mark     // the timers that the code waits for and does not make, and the deferred calls that stop them
+}
+
+// An objection is a reason not to let an heir run some code.
+type objection struct {
+	at         ast.Node
+	code       string
+	reason, do string
+}
+
+func (f *debtFinder) judge(m mark) *verdict {
+	if f.verdicts[m] != nil {
+		return f.verdicts[m]
+	}
+	v := &verdict{}
+	f.verdicts[m] = v
+
+	switch node := m.node.(type) {
+	case *ast.DeferStmt:
+		v.code = []ast.Node{node.Call}
+	case *ast.CallExpr:
+		if !f.isCall(node, "time.AfterFunc") {
+			v.needsOne = "the state keeps a timer with a channel"
+		}
+		for _, callback := range f.runBy(node) {
+			v.code = append(v.code, callback.body)
+		}
+	case *ast.GoStmt:
+		if m.kind == duties.Go {
+			v.needsOne = "a successor starts a goroutine again"
+		}
+		for _, function := range f.runBy(node.Call) {
+			v.code = append(v.code, function.body)
+			f.judgeGoroutine(v, m.kind, function)
+		}
+	default:
+		if v.code = f.restOf(node); m.kind == duties.From {
+			v.code, v.toWait = append([]ast.Node{node}, v.code...), f.chainToWait(node)
+			f.judgeRestart(v, node)
+		}
+	}
+
+	if m.kind == duties.With {
+		*v = verdict{}
+	} else if v.objection == nil {
+		v.objection = f.perCopyRelease(m, v.code)
+	}
+	return v
+}
+
+func (f *debtFinder) judgeGoroutine(v *verdict, kind duties.Kind, function *function) {
+	v.toWait = f.descend(function.body, maxChain, f.servesLastingWork)
+	if kind == duties.Timer && v.toWait == nil {
+		v.toWait = f.chainToPause(function)
+	}
+	if v.toWait == nil {
+		v.toWait = f.chainToWait(function.body)
+	}
+
+	if kind == duties.Timer && loopBody(v.toWait.end()) != nil {
+		v.objection = cannotRestart(v.toWait.end(), "it waits in a loop, and so is no timer", "list it as go")
+	}
+	f.judgeRestart(v, function.body)
+}
+
+func cannotRestart(at ast.Node, reason, do string) *objection {
+	return &objection{at, "unsafe-restart", "it cannot be started again, because " + reason, do}
+}
+
+// judgeRestart judges code that the heir runs again from its beginning.
+func (f *debtFinder) judgeRestart(v *verdict, code ast.Node) {
+	wait := v.toWait.end()
+	r := restart{debtFinder: f, verdict: v, scope: []ast.Node{code}, waits: f.waitsOf(wait)}
+	for _, node := range v.toWait[1:] {
+		r.scope = append(r.scope, f.enclosingBody(node))
+	}
+	if loopBody(wait) == nil {
+		r.waits = []ast.Node{wait}
+		for _, alternative := range f.alternativesTo(wait) {
+			if comm := alternative.(*ast.CommClause).Comm; comm != nil && !contains(comm, wait) {
+				r.waits = append(r.waits, slices.DeleteFunc(direct(comm), func(n ast.Node) bool { return !isReceive(n) })...)
+			}
+		}
+	}
+
+	if slices.ContainsFunc(r.waits, func(n ast.Node) bool { return f.contextOf(n) != nil }) {
+		v.needsOne = cmp.Or(v.needsOne, "an heir waits for a context")
+	}
+	v.objection = cmp.Or(r.lostClock(), v.objection, r.repeatedChange(), r.secondPause())
+
+	// The goroutine of a client finds its connection closed, and ends before it needs anything else.
+	isRoom := loopBody(wait) != nil && !f.servesClient(wait) && f.servesLastingWork(wait)
+	if isRoom {
+		v.needsOne = cmp.Or(v.needsOne, "a successor goes on with a goroutine")
+	}
+	if isRoom || f.waitsForClock(wait) {
+		v.objection = cmp.Or(v.objection, r.carriedVariable(), r.unfedChannel())
+	}
+}
+
+// A restart is code that an heir runs again.
+type restart struct {
+	*debtFinder
+	*verdict
+	scope []ast.Node // the code, and the functions on its way to the wait
+	waits []ast.Node // the sleeps and receives at which it waits
+}
+
+// makesAnew reports whether the heir executes or declares again what stands at a position.
+func (r restart) makesAnew(at token.Pos) bool {
+	return slices.ContainsFunc(r.scope, func(code ast.Node) bool {
+		if isFunction(r.parents[code]) {
+			code = r.parents[code]
+		}
+		return code.Pos() <= at && at < code.End()
+	})
+}
+
+// repeatedChange finds what the code does before its wait that must not happen twice.
+func (r restart) repeatedChange() *objection {
+	const do = "do that before the goroutine starts"
+
+	prelude := slices.DeleteFunc(r.preludeOf(r.toWait), func(s ast.Node) bool { return !r.makesAnew(s.Pos()) })
+	for _, node := range r.nodesRunBy(prelude...) {
+		a := r.changes[node]
+		switch call, _ := node.(*ast.CallExpr); {
+		case a != nil && (r.isStored(a) || !a.isWrite() || r.isCall(node, groupAdd)) && r.resourceIn(a.variable.Type()) == "":
+			return cannotRestart(node, "it changes "+r.nameOf(a.variable)+" before it waits", do)
+		case is[*ast.SendStmt](node) && r.toChange[node] != nil:
+			return cannotRestart(node, "it has the state changed before it waits", do)
+		case call != nil && r.startsGoroutine(call) && slices.ContainsFunc(r.debts, func(d *debt) bool { return d.at == node }):
+			return cannotRestart(node, "it starts inherited work before it waits", do)
+		case r.actsOutside(node) && r.isOwnCode(node) && !r.servesClient(r.toWait.end()):
+			return cannotRestart(node, "it acts outside the program before it waits", do)
+		}
+	}
+	return nil
+}
+
+// secondPause finds a sleeper that changes the state behind another sleep. Only its first sleep keeps its deadline.
+func (r restart) secondPause() *objection {
+	if !r.waitsForClock(r.toWait.end()) || loopBody(r.toWait.end()) != nil {
+		return nil
+	}
+	for _, statement := range r.sequelOf(r.toWait) {
+		toPause := r.descend(statement, 1, func(n ast.Node) bool { return r.waitsForClock(n) && r.alternativesTo(n) == nil })
+		if toPause != nil && !is[*ast.DeferStmt](statement) && r.toChange.endFrom(r.sequelOf(toPause)...) != nil {
+			return cannotRestart(toPause.end(), "it sleeps a second time, and would repeat what it has done in between", "give each sleep a timer of its own")
+		}
+	}
+	return nil
+}
+
+// lostClock lists the timers that the code waits for and does not make. It finds those that no entry can mean.
+func (r restart) lostClock() *objection {
+	for _, wait := range r.waits {
+		if !r.receivesTime(wait) {
+			continue
+		}
+		for _, maker := range r.makersOf(r.channelOf(wait)) {
+			switch {
+			case r.makesAnew(maker.Pos()) || r.stageOf(maker) != whileServing:
+			case r.isCall(maker, "time.NewTimer", "time.NewTicker"):
+				r.timers = append(append(r.timers, mark{duties.Timer, maker}), r.stopsOf(maker)...)
+				r.needsOne = cmp.Or(r.needsOne, "an heir waits for a stored timer")
+			case r.isCall(maker, "time.After", "time.Tick"):
+				return cannotRestart(maker, "it waits for a channel of package time that would never fire again", "make that channel in the goroutine, or use a Timer or Ticker")
+			}
+		}
+	}
+	return nil
+}
+
+// stopsOf returns the deferred calls that stop a timer in the function whose loop goes on. Without them it would tick for ever.
+func (r restart) stopsOf(maker ast.Expr) (stops []mark) {
+	for _, s := range r.earlier(r.scope[0]) {
+		deferred, ok := s.(*ast.DeferStmt)
+		if ok && !isFunction(r.parents[r.scope[0]]) && r.isCall(deferred.Call, "time.(*Ticker).Stop") && slices.Contains(r.makersOf(operand(deferred.Call.Fun)), maker) {
+			stops = append(stops, mark{duties.Defer, deferred})
+		}
+	}
+	return stops
+}
+
+// carriedVariable finds a variable in which a loop keeps something from one round to the next, and that the heir would make anew.
+func (r restart) carriedVariable() *objection {
+	const do = "keep that in a field of the state"
+
+	loop := r.toWait.end()
+	if loopBody(loop) == nil {
+		return nil
+	} else if !r.isEndless(loop) {
+		return cannotRestart(loop, "its loop would count from the beginning", "keep the position of the loop in a field of the state")
+	}
+
+	changed := map[*types.Var]bool{}
+	for _, node := range r.nodesRunBy(loop) {
+		for _, target := range r.targets(node) {
+			changed[r.changedVariable(target)] = true
+		}
+	}
+	for node := range ast.Preorder(loop) {
+		v := r.variable(node)
+		if is[*ast.Ident](node) && isLocal(v) && r.makesAnew(v.Pos()) && !declaredIn(v, loopBody(loop)) && r.isCarried(v, loop, changed) {
+			return cannotRestart(node, "it carries "+v.Name()+" around its loop", do)
+		}
+	}
+	return nil
+}
+
+// isCarried reports whether a variable from before a loop has a value that the heir would not compute again. changed has
+// the variables and fields that the loop assigns to.
+func (r restart) isCarried(v *types.Var, loop ast.Node, changed map[*types.Var]bool) bool {
+	isTimer := func(t types.Type) bool {
+		channel, ok := t.Underlying().(*types.Chan)
+		return resourceOfType(typeName(t)) == aTimer || resourceOfType(typeName(t)) == aTicker || ok && typeName(channel.Elem()) == "time.Time"
+	}
+	if each, ok := loop.(*ast.RangeStmt); ok && declaredIn(v, each) || isTimer(v.Type()) || isPlainInterface(v.Type()) || r.connectionsIn(v) != nil {
+		return false
+	}
+
+	var mentions []ast.Expr
+	isAssigned := false
+	for _, e := range r.mentions[v] {
+		if contains(loop, e) || r.enclosingBody(e) != r.enclosingBody(loop) {
+			mentions, isAssigned = append(mentions, e), isAssigned || slices.Contains(r.targets(r.parents[e]), e) && !is[*ast.CallExpr](r.parents[e])
+		}
+	}
+	if isAssigned {
+		return !r.isSetInEachRound(mentions)
+	}
+	if v.Kind() != types.LocalVar && isReference(v.Type()) {
+		return false // the arguments are stored
+	}
+	if slices.ContainsFunc(r.values[v], func(e ast.Expr) bool {
+		return slices.ContainsFunc(direct(e), func(n ast.Node) bool { return r.isCall(n, "time.Now") })
+	}) {
+		return true
+	}
+
+	isMadeHere := func(e ast.Expr) bool {
+		return is[*ast.CompositeLit](e) || r.isCall(e, "make") || r.areNew([]ast.Expr{e}, maxDistance)
+	}
+	if isReference(v.Type()) && len(r.values[v]) > 0 && !slices.ContainsFunc(r.values[v], isMadeHere) {
+		return false
+	}
+	fields, isStruct := pointee(v.Type()).Underlying().(*types.Struct)
+	return changed[v] || isStruct && slices.ContainsFunc(slices.Collect(fields.Fields()), func(field *types.Var) bool { return changed[field.Origin()] }) ||
+		slices.ContainsFunc(r.mutationsOf(v), func(m mutation) bool { return m.isSure && (contains(loop, m.node) || !r.makesAnew(m.node.Pos())) })
+}
+
+// isSetInEachRound reports whether the first mention of a variable gives it a new value, and all others lie in the block behind that.
+func (x *index) isSetInEachRound(mentions []ast.Expr) bool {
+	assignment, ok := x.parents[mentions[0]].(*ast.AssignStmt)
+	if !ok || assignment.Tok != token.ASSIGN || !slices.Contains(assignment.Lhs, mentions[0]) {
+		return false
+	}
+	return !slices.ContainsFunc(mentions[1:], func(e ast.Expr) bool { return contains(assignment, e) || !contains(x.parents[assignment], e) })
+}
+
+// unfedChannel finds a loop that waits for a channel on which only its own copy would send.
+func (r restart) unfedChannel() *objection {
+	for _, wait := range r.waits {
+		from := r.channelOf(wait)
+		v := r.variable(from)
+		if v == nil || r.receivesTime(wait) || r.storedAs(from) != nil || loopBody(r.toWait.end()) == nil || r.isOnExit(wait, r.turnOf(wait)) {
+			continue
+		}
+
+		isMadeForIt := func(maker ast.Expr) bool { return !r.makesAnew(maker.Pos()) && r.stageOf(maker) == whileServing }
+		if r.state.isNamedOwn(v) && !r.lasts(v) || isLocal(v) && slices.ContainsFunc(r.makersOf(from), isMadeForIt) {
+			return cannotRestart(wait, "it receives from "+v.Name()+", on which no successor would send", "keep that channel in the state")
+		}
+	}
+	return nil
+}
+
+// perCopyRelease finds a release of something that the dead copy has taken for itself. The heir would release its own.
+// A wait group is no such thing: an heir's Done on its own is dropped.
+func (f *debtFinder) perCopyRelease(m mark, code []ast.Node) *objection {
+	var nodes []ast.Node
+	for _, root := range code {
+		nodes = append(nodes, f.nodesNear(root, 1)...)
+		for _, node := range direct(root) {
+			if deferred, ok := node.(*ast.DeferStmt); ok {
+				nodes = append(nodes, f.nodesNear(deferred.Call, 1)...)
+			}
+		}
+	}
+
+	isTaken := map[*types.Var]bool{nil: true}
+	for _, node := range f.nodesRunBy(code...) {
+		if send, ok := node.(*ast.SendStmt); ok {
+			isTaken[f.variable(send.Chan)] = true
+		} else if f.isCall(node, "sync.(*Mutex).TryLock", "sync.(*RWMutex).TryLock") || f.isCall(node, locks...) {
+			isTaken[f.receiverOf(node.(*ast.CallExpr))] = true
+		}
+	}
+
+	for _, node := range nodes {
+		var v *types.Var
+		switch {
+		case f.isCall(node, unlocks...):
+			v = f.receiverOf(node.(*ast.CallExpr))
+		case isReceive(node) && f.variable(f.channelOf(node)) != nil && f.isSemaphore(f.variable(f.channelOf(node))):
+			v = f.variable(f.channelOf(node))
+		}
+		if isTaken[v] || !f.isCall(node, unlocks...) && (f.state.shares(v) || !f.lasts(v) || isLocal(v)) {
+			continue
+		}
+
+		do := "release it in a deferred call of its own, which is not listed"
+		if m.kind == duties.Go || m.kind == duties.Timer {
+			do = "let the goroutine do without it"
+		}
+		return &objection{node, "unsafe-heir", fmt.Sprintf("an heir would release %s, which it has not taken", f.nameOf(v)), do}
+	}
+	return nil
+}
+
+// includes reports whether the heir that carries out one mark comes to the statement of another, and so does that too.
+func (f *debtFinder) includes(outer, inner mark) bool {
+	v := f.judge(outer)
+	switch {
+	case outer == inner || outer.node == inner.node || inner.kind == duties.With || inner.kind == duties.Go:
+		return false
+	case inner.kind == duties.Timer:
+		isInPrelude := func(s ast.Node) bool { return contains(s, inner.node) }
+		return is[*ast.GoStmt](outer.node) && v.toWait != nil && !f.isCall(inner.node, "time.AfterFunc") && is[*ast.CallExpr](inner.node) &&
+			slices.ContainsFunc(f.preludeOf(v.toWait), isInPrelude)
+	}
+
+	body := f.enclosingBody(inner.node)
+	if !is[*ast.GoStmt](outer.node) && outer.kind.IsPosition() && body == f.enclosingBody(outer.node) {
+		return outer.kind != duties.With && inner.node.Pos() >= outer.node.Pos()
+	}
+	return slices.ContainsFunc(v.toWait, func(n ast.Node) bool { return f.enclosingBody(n) == body })
+}

@@ -1,0 +1,150 @@
+package check
+
+// This file finds the registration that a debt takes back. The two must be stored together, or a death between them leaves a ghost.
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+
+	"github.com/distgear/distgear/internal/program/duties"
+)
+
+// A bridge says what lies between a registration and the mark of its debt.
+type bridge struct {
+	registration ast.Node // nil if the request makes none before the mark
+	isSure       bool     // the registration adds to a collection or a count, in the function of the mark
+
+	gap    ast.Stmt   // the first statement behind the registration that may block, or nil
+	sinces []ast.Stmt // a provisional duty behind one of these closes the gap; the best comes first
+	withs  []mark     // the registrations in callers
+}
+
+// earlier returns the statements before node in the blocks around it, in the order of the source.
+func (x *index) earlier(node ast.Node) (before []ast.Stmt) {
+	for n := range x.enclosing(node) {
+		var list []ast.Stmt
+		switch n := n.(type) {
+		case *ast.BlockStmt:
+			list = n.List
+		case *ast.CaseClause:
+			list = n.Body
+		case *ast.CommClause:
+			list = n.Body
+		}
+		before = append(slices.DeleteFunc(slices.Clone(list), func(s ast.Stmt) bool {
+			return s.End() > node.Pos() || is[*ast.CaseClause](s) || is[*ast.CommClause](s)
+		}), before...)
+	}
+	return before
+}
+
+// onTheWay returns the first node on a trail that a statement may execute if the code behind it runs, or nil.
+func (t trail) onTheWay(statement ast.Node) (via ast.Node) {
+	ast.Inspect(statement, func(node ast.Node) bool {
+		var list []ast.Stmt
+		switch node := node.(type) {
+		case *ast.FuncLit, *ast.DeferStmt:
+			return false
+		case *ast.BlockStmt:
+			list = node.List
+		case *ast.CaseClause:
+			list = node.Body
+		}
+		if via == nil && t[node] != nil {
+			via = node
+		}
+		return via == nil && (len(list) == 0 || !is[*ast.ReturnStmt](list[len(list)-1]))
+	})
+	return via
+}
+
+// bridgeTo returns the bridge to one of a debt's marks. Entries and counts come before flags, since a client's own fields
+// are often set long before the state has the client.
+func (f *debtFinder) bridgeTo(d *debt, m mark) bridge {
+	isEntry := func(a *access) bool {
+		return f.addsEntry(a) || f.adds(a.node) || a.operation == sends && f.isSemaphore(a.variable)
+	}
+	isFlag := func(a *access) bool { return a.isWrite() && !f.isRemoval(a.node) }
+
+	for i, registers := range []func(*access) bool{isEntry, isFlag} {
+		toRegistration := f.trailToChanges(func(a *access) bool { return slices.Contains(d.variables, a.variable) && registers(a) })
+		if b := f.bridgeOn(toRegistration, m.node, maxChain-1); b.registration != nil {
+			b.isSure = i == 0 && len(b.withs) == 0
+			return b
+		}
+	}
+	return bridge{}
+}
+
+// bridgeOn looks for a registration before node, and then before the calls of its function, up to some depth.
+func (f *debtFinder) bridgeOn(toRegistration trail, node ast.Node, depth int) (b bridge) {
+	// What comes before a loop is not made for one round of it.
+	before, loop := f.earlier(node), f.enclosingLoop(node)
+	if loop != nil {
+		before = slices.DeleteFunc(before, func(s ast.Stmt) bool { return !contains(loop, s) })
+	}
+
+	first := slices.IndexFunc(before, func(s ast.Stmt) bool { return toRegistration.onTheWay(s) != nil })
+	if first >= 0 {
+		b.registration = toRegistration.onTheWay(before[first])
+	} else if loop == nil && depth > 0 {
+		b = f.bridgeFromCallers(toRegistration, f.functionAround(node), depth-1)
+	}
+	if b.registration == nil || b.gap != nil {
+		return b
+	}
+
+	for i := first + 1; i < len(before) && b.gap == nil; i++ {
+		if f.toBlock.onTheWay(before[i]) != nil && toRegistration.onTheWay(before[i]) == nil {
+			b.gap, b.sinces = before[i], f.sincesAmong(before[max(first, 0):i], toRegistration)
+		}
+	}
+	return b
+}
+
+// sincesAmong returns those of some statements behind which all have registered, and have tested whether that has worked.
+func (f *debtFinder) sincesAmong(statements []ast.Stmt, toRegistration trail) []ast.Stmt {
+	for i, s := range slices.Backward(statements) {
+		if toRegistration.onTheWay(s) != nil || slices.ContainsFunc(direct(s), func(n ast.Node) bool { return is[*ast.ReturnStmt](n) }) {
+			return statements[i:]
+		}
+	}
+	return statements
+}
+
+func (f *debtFinder) bridgeFromCallers(toRegistration trail, callee *function, depth int) (b bridge) {
+	for _, call := range f.runners[callee] {
+		if !f.isOfRequest(call) || f.isCall(call, "time.AfterFunc") {
+			continue
+		}
+		outer := f.bridgeOn(toRegistration, call, depth)
+		if outer.registration == nil {
+			continue
+		}
+
+		if len(outer.withs) == 0 {
+			outer.withs = []mark{{duties.With, f.topLevelStatement(outer.registration)}}
+		}
+		b.registration, b.withs = outer.registration, append(b.withs, outer.withs...)
+		if outer.gap != nil {
+			b.gap = outer.gap
+		}
+	}
+	return b
+}
+
+// preludeOf returns what a goroutine runs before the end of a chain, without its deferred calls.
+func (f *debtFinder) preludeOf(c chain) (prelude []ast.Node) {
+	for _, node := range c {
+		for _, s := range f.earlier(node) {
+			if !is[*ast.DeferStmt](s) {
+				prelude = append(prelude, s)
+			}
+		}
+	}
+	return prelude
+}
+
+// isLocal reports whether v is a parameter or a variable of a function.
+func isLocal(v *types.Var) bool { return v != nil && !v.IsField() && v.Kind() != types.PackageVar }
