@@ -94,7 +94,14 @@ func (f *frame) hoist(k *mark, least origin) hoisting {
 		name = "dgDeferred"
 	}
 	call := k.call()
-	callee := move(call.Fun, name)
+
+	// A method value is one more stored object, and in generic code it has no name that other builds know.
+	var callee string
+	if method, ok := ast.Unparen(call.Fun).(*ast.SelectorExpr); ok && f.needsOnlyPointer(method) {
+		callee = move(method.X, "dgReceiver") + "." + method.Sel.Name
+	} else {
+		callee = move(call.Fun, name)
+	}
 
 	var arguments []string
 	for i, argument := range call.Args {
@@ -127,6 +134,27 @@ func (f *frame) hoist(k *mark, least origin) hoisting {
 	return h
 }
 
+// needsOnlyPointer reports whether a selector is surely a method whose receiver is the pointer in a variable.
+func (f *frame) needsOnlyPointer(method *ast.SelectorExpr) bool {
+	variable, isPlain := method.X.(*ast.Ident)
+	if !isPlain {
+		return false
+	}
+
+	var pointee *ast.Ident
+	switch declaration := resolve(variable).declaration.(type) {
+	case *ast.Field:
+		pointee = pointeeOf(declaration.Type)
+	case *ast.AssignStmt:
+		if address, ok := declaration.Rhs[0].(*ast.UnaryExpr); ok && address.Op == token.AND && len(declaration.Lhs) == 1 {
+			if literal, ok := address.X.(*ast.CompositeLit); ok {
+				pointee = nameOfType(literal.Type)
+			}
+		}
+	}
+	return pointee != nil && !f.isLocal(resolve(pointee)) && f.Package.pointerMethods[[2]string{pointee.Name, method.Sel.Name}]
+}
+
 func (f *frame) originOf(operand ast.Expr) (o origin) {
 	if _, isLiteral := ast.Unparen(operand).(*ast.FuncLit); isLiteral {
 		return ofSource
@@ -153,7 +181,7 @@ func (f *frame) originOf(operand ast.Expr) (o origin) {
 			switch b := resolve(node); {
 			case b.isVariable && f.isLocal(b):
 				o = ofRequest
-			case b.isVariable || b.declaration == nil && f.Variables[node.Name]:
+			case b.isVariable || b.declaration == nil && f.Package.variables[node.Name]:
 				o = max(o, ofProcess)
 			}
 		}

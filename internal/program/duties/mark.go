@@ -21,8 +21,37 @@ type File struct {
 	Path string
 	Text []byte
 
-	// Variables has the package-level variables of the file's package.
-	Variables map[string]bool
+	Package Package
+}
+
+// A Package has what the files of a package declare. The zero value stands for a package of which nothing is known.
+type Package struct {
+	variables      map[string]bool
+	pointerMethods map[[2]string]bool // by the names of the type and the method
+}
+
+// Add notes the declarations of one of the package's files.
+func (p *Package) Add(file *ast.File) {
+	if p.variables == nil {
+		p.variables, p.pointerMethods = map[string]bool{}, map[[2]string]bool{}
+	}
+
+	for _, function := range Functions(file) {
+		if function.Recv.NumFields() > 0 {
+			if name := pointeeOf(function.Recv.List[0].Type); name != nil {
+				p.pointerMethods[[2]string{name.Name, function.Name.Name}] = true
+			}
+		}
+	}
+	for _, declaration := range file.Decls {
+		if group, ok := declaration.(*ast.GenDecl); ok && group.Tok == token.VAR {
+			for _, spec := range group.Specs {
+				for _, name := range spec.(*ast.ValueSpec).Names {
+					p.variables[name.Name] = true
+				}
+			}
+		}
+	}
 }
 
 // A Request is an entry whose function has been found in a file.

@@ -78,9 +78,15 @@ func TestMark_KeepsTheProgramAndGivesHeirsItsWork(t *testing.T) {
 			}
 		}
 	}
-	marked, err := Mark(File{Path: "main.go", Text: text, Variables: map[string]bool{"lobby": true, "turn": true}}, requests)
+	file := File{Path: "main.go", Text: text}
+	file.Package.Add(syntax)
+	marked, err := Mark(file, requests)
 	if err != nil {
 		t.Fatal(err)
+	}
+
+	if count := strings.Count(string(marked), "dgReceiver.rename"); count != 2 {
+		t.Errorf("%d calls of a pointer's method need no method value, want the deferred one and the heir's", count)
 	}
 
 	program := buildProgram(t, marked)

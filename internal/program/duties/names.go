@@ -36,6 +36,26 @@ func isDeclaredIn(node ast.Node, name *ast.Ident) bool {
 	return node.Pos() <= at && at < node.End()
 }
 
+// pointeeOf returns T for the types *T and *T[K], and otherwise nil.
+func pointeeOf(t ast.Expr) *ast.Ident {
+	if pointer, ok := t.(*ast.StarExpr); ok {
+		return nameOfType(pointer.X)
+	}
+	return nil
+}
+
+// nameOfType returns nil for a type without a name, and for one of another package.
+func nameOfType(t ast.Expr) *ast.Ident {
+	switch instance := t.(type) {
+	case *ast.IndexExpr:
+		t = instance.X
+	case *ast.IndexListExpr:
+		t = instance.X
+	}
+	name, _ := t.(*ast.Ident)
+	return name
+}
+
 func namesIn(root ast.Node) (names []*ast.Ident) {
 	for node := range ast.Preorder(root) {
 		if name, ok := node.(*ast.Ident); ok {

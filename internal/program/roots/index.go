@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/distgear/distgear/internal/program/duties"
 )
 
 type index struct {
@@ -62,9 +64,9 @@ func readIndex(packages []Package, names Names) (*index, error) {
 		if !p.mayBeMeant(names) {
 			continue
 		}
-		variables := map[string]bool{}
+		declared := &duties.Package{}
 		for _, name := range p.GoFiles {
-			if err := x.addFile(&p, filepath.Join(p.Dir, name), variables); err != nil {
+			if err := x.addFile(&p, filepath.Join(p.Dir, name), declared); err != nil {
 				return nil, err
 			}
 		}
@@ -72,8 +74,8 @@ func readIndex(packages []Package, names Names) (*index, error) {
 	return x, nil
 }
 
-// addFile also adds the file's variables to those of its package.
-func (x *index) addFile(p *Package, path string, variables map[string]bool) error {
+// addFile also adds the file's declarations to those of its package.
+func (x *index) addFile(p *Package, path string, declared *duties.Package) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -83,17 +85,17 @@ func (x *index) addFile(p *Package, path string, variables map[string]bool) erro
 		return err
 	}
 	x.files[path] = source{text, syntax}
+	declared.Add(syntax)
 
 	functions := 0
 	for _, decl := range syntax.Decls {
 		if f, ok := decl.(*ast.FuncDecl); ok {
 			if f.Body != nil {
-				x.addFunction(p, f, function{path: path, number: functions, variables: variables})
+				x.addFunction(p, f, function{path: path, number: functions, declared: declared})
 			}
 			functions++
 		}
 		for _, variable := range variablesOf(decl) {
-			variables[variable] = true
 			x.addVariable(p, variable, func(name string) []insertion {
 				return []insertion{{syntax.FileEnd, "\nfunc init() { " + noteRoot(name, variable, false) + " }\n"}}
 			})

@@ -15,7 +15,7 @@ type function struct {
 	path       string
 	number     int
 	storedName string
-	variables  map[string]bool // of its package
+	declared   *duties.Package
 }
 
 // inheritedFunctions returns the functions that the entries name. Mark reports the entries that are malformed.
@@ -31,7 +31,7 @@ func (n Names) inheritedFunctions() (names []string) {
 // markInherited adds the marks of some entries to the files, which have those of the roots already. The stored name of
 // a literal may depend on the latter, and must not depend on the former.
 func (x *index) markInherited(files map[string][]byte, entries []string) (faults []error) {
-	requests, variables := map[string][]duties.Request{}, map[string]map[string]bool{}
+	requests, packages := map[string][]duties.Request{}, map[string]*duties.Package{}
 	for _, text := range entries {
 		entry, err := duties.Parse(text)
 		if err != nil {
@@ -46,11 +46,11 @@ func (x *index) markInherited(files map[string][]byte, entries []string) (faults
 
 		f := x.functions[d]
 		requests[f.path] = append(requests[f.path], duties.Request{Entry: entry, Declaration: f.number, StoredName: f.storedName})
-		variables[f.path] = f.variables
+		packages[f.path] = f.declared
 	}
 
 	for _, path := range slices.Sorted(maps.Keys(requests)) {
-		file := duties.File{Path: path, Text: files[path], Variables: variables[path]}
+		file := duties.File{Path: path, Text: files[path], Package: *packages[path]}
 		if file.Text == nil {
 			file.Text = x.files[path].text
 		}

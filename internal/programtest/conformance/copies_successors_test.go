@@ -69,7 +69,7 @@ func buildsWithoutATimerAreRefused(t *testing.T) {
 	first := copiedServer{}.successor(t, "first").withNewState(t)
 	older := first.start(t)
 	older.expect(t, "issue code", "code")
-	older.expect(t, "visit ann", "waiting")
+	older.expect(t, "watch ann", "waiting")
 	older.expect(t, "", "code")
 
 	wrong := first.successor(t, "wrong")

@@ -14,7 +14,8 @@ func (s *server) begin(command, name string, conn net.Conn) {
 		defer s.leave(name)
 		wait(conn)
 	case "watch":
-		defer s.unwatch(name)
+		watched := s // its type is not plain to see, so the method value is stored
+		defer watched.unwatch(name)
 		wait(conn)
 	case "issue":
 		s.keep(name, time.AfterFunc(time.Hour, func() { s.leave(name) }))
