@@ -182,7 +182,8 @@ func (f *frame) addBegin(k *mark, name string) {
 // addProvisional makes the edits that keep a provisional duty in a variable, and returns the statement that ends it.
 func (f *frame) addProvisional(k *mark, variable string) (end string) {
 	name, end := k.name+".since", variable+".End(); "
-	kind, closure := "DGDeferred", ""
+	kind := "DGDeferred"
+	var closure string
 	switch k.entry.Kind {
 	case After, From:
 		kind, closure = k.dutyKind(), f.copyOfRest(k, name)

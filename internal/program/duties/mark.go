@@ -181,7 +181,7 @@ func digestOfTokens(text string) uint32 {
 	digest := fnv.New32a()
 	for _, kind, literal := s.Scan(); kind != token.EOF; _, kind, literal = s.Scan() {
 		if kind != token.SEMICOLON && kind != token.COMMA {
-			fmt.Fprintf(digest, "%s %s;", kind, literal)
+			digest.Write([]byte(kind.String() + " " + literal + ";"))
 		}
 	}
 	return digest.Sum32()

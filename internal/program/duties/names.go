@@ -18,7 +18,7 @@ type binding struct {
 // resolve relies on the parser, which knows all scopes within a file. It may take a key of a struct's literal for a
 // variable; that only hoists an operand, or refuses a statement, without need. Package go/types would need all imports.
 func resolve(name *ast.Ident) binding {
-	object := name.Obj //nolint:staticcheck // see above
+	object := name.Obj
 	if object == nil {
 		return binding{}
 	}
