@@ -216,7 +216,7 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 	"state list": {short: "List states"},
 	"state show": {
 		short: "Show a state as JSON",
-		long: `Shows the state, or the part at PATH, as it is at one moment. PATH is a root, followed by fields, indexes and keys as in Go.
+		long: `Shows the state, or the part at PATH, as it is at one moment. PATH is a root, followed by fields, indexes and keys as in Go. The PATH distgear.inherit lists the work that copies inherit from each other.
 
 An answer has at most about 256 KiB. The value is marked with "$omitted" where something is left out, and standard error has the commands that show the rest. With --json, the result is an object with the fields "value" and "omitted".`,
 	},

@@ -70,7 +70,7 @@ type Sharing struct {
 	Active   string   `json:",omitempty"`
 	Shutdown string   `json:",omitempty"`
 	Settings []string `json:",omitempty"`
-	Inherit  []string `json:"-"`
+	Inherit  []string `json:",omitempty"`
 	Accept   []string `json:"-"`
 
 	Dropped, Added, Renamed []string

@@ -31,12 +31,15 @@ func (s Sharing) OwnsShutdown() bool {
 }
 
 // SettingWithRoles returns the setting for which the hub has to know protocol.Role or protocol.Retire, or "".
+// An earlier hub also does not tell which copies run, so an heir would take the work of live ones.
 func (s Sharing) SettingWithRoles() string {
 	switch {
 	case s.HasOneActive():
 		return "active: one"
 	case s.OwnsShutdown():
 		return "shutdown: own"
+	case len(s.Inherit) > 0:
+		return "inherit"
 	}
 	return ""
 }

@@ -67,7 +67,7 @@ type hangWatch struct {
 
 var hangs = hangWatch{endedAt: map[uint32]int64{}}
 
-// noteTurn follows the hub's Enter, which lists the copies.
+// noteTurn follows the hub's Enter, which lists the copies. That of version 0.3.0 lists none.
 func (h *hangWatch) noteTurn(copies []uint64) {
 	if h.joinedAt == 0 {
 		h.atJoin, h.joinedAt = append([]uint64(nil), copies...), runtime.DGNow()
@@ -81,7 +81,7 @@ func (h *hangWatch) endOf(process uint32) int64 {
 		return 0
 	case at != 0:
 		return max(at, h.joinedAt)
-	case runtime.DGHasOneActive, process < self && !lite.Contains(h.atJoin, uint64(process)):
+	case runtime.DGHasOneActive, process < self && len(h.atJoin) > 0 && !lite.Contains(h.atJoin, uint64(process)):
 		return h.joinedAt
 	}
 	return 0
