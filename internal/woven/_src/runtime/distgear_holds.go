@@ -157,6 +157,13 @@ func (h DGHolder) Age(more int64) int64 {
 // PaysOnce reports whether the goroutine carries out a duty that is not to be repeated.
 func (h DGHolder) PaysOnce() bool { return h.g.dg.hold.PaysOnce }
 
+// HasHalfDone reports whether a commit without the waiting goroutine's next changes could leave a ghost or lose work.
+// Otherwise it has a hold only because its stretch goes on.
+func (h DGHolder) HasHalfDone() bool {
+	hold := &h.g.dg.hold
+	return hold.isUncovered || hold.awaitsChange || hold.Paying != nil || h.g.dg.step.open
+}
+
 // Wait is that of DGTurn.
 func (h DGHolder) Wait() (wait DGWait, holder uint32) { return DGTurn{g: h.g}.Wait() }
 

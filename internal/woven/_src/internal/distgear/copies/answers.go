@@ -63,6 +63,13 @@ func (*answerGate) WarnOfLongTurn(place string) {
 		"Its changes are stored in parts until it blocks; to avoid both, make the change under such a lock")
 }
 
+// WarnOfLongHold implements member.Guard.
+func (*answerGate) WarnOfLongHold() {
+	warnOnce("a goroutine has waited over a second for a lock or the hub between two changes that inherit: keeps together. " +
+		"This copy now stores such changes apart, so its death can leave a registration behind. " +
+		"That happens if copies take two locks one after the other in opposite orders; use one order, one lock, or active: one")
+}
+
 // ChangingWord holds answers back before the step has ended, because other goroutines load the word without the lock.
 func (g *answerGate) ChangingWord(isUnderWay bool) {
 	g.mustWait.Store(isUnderWay || g.confirmed < g.finished)

@@ -17,6 +17,12 @@ const (
 	// heir would take up again.
 	holdPatience = 20 * millisecond
 	dutyPatience = 200 * millisecond
+
+	// lockPatience replaces both while the goroutine waits for a lock or the hub. That is no fault of its own, and on a busy
+	// machine it often takes long. But two copies may wait for each other, and would do so again and again. So a copy that
+	// has once waited in vain is impatient for a while.
+	lockPatience   = 1000 * millisecond
+	impatientAfter = 300_000 * millisecond
 )
 
 // Hold begins a hold of the calling goroutine. It lasts at least until the end of its critical section, and with
@@ -95,8 +101,10 @@ func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
 		return age > 2*turnReview // a hold may reach a goroutine just before that is woken
 
 	// The copy that has the token may have a hold too, and wait for one of ours. The two give up at different times.
+	case (awaitsLock || h.AwaitsHub()) && h.HasHalfDone() && b.reviewedAt >= b.impatientUntil:
+		return b.hasWaitedInVain(age)
 	case (awaitsLock || h.AwaitsHub()) && tokens.areRecalled():
-		return age > patience/4+int64(self%4)*patience/8
+		return !h.HasHalfDone() || age > patience/4+int64(self%4)*patience/8
 
 	case age <= patience && b.heldFor < turnPatience:
 		return false
@@ -105,6 +113,18 @@ func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
 	// A goroutine is not blamed for the time that a busy machine keeps the processors from this process.
 	hasComputed := runtime.DGProcessorTime()-b.computedBefore > patience || b.heldFor > turnPatience/2
 	return hasComputed || !h.NeedsOnlyAProcessor()
+}
+
+// hasWaitedInVain is isSlow for a goroutine that waits for a lock or the hub, and that a commit would catch half way.
+func (b *turnBook) hasWaitedInVain(age int64) bool {
+	tokens.admitDeferred()
+	if age <= lockPatience+int64(self%4)*lockPatience/4 {
+		return false
+	}
+
+	b.impatientUntil = b.reviewedAt + impatientAfter
+	guard.WarnOfLongHold()
+	return true
 }
 
 // areRecalled reports whether another process waits for a token of this one.

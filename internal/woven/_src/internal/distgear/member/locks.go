@@ -106,6 +106,20 @@ func (t *token) awaitLock(needed right, trying bool) bool {
 	return !a.failed
 }
 
+// admitDeferred wakes the goroutines that wait only because it is another copy's turn. Their tokens cannot leave while a
+// commit is held back, and the goroutine that holds it back may need their locks.
+func (b *tokenBacklog) admitDeferred() {
+	for _, t := range b.recalled {
+		if t.lock == typeinfo.NoLock || t.held == noRight {
+			continue
+		}
+		if t.wantsRead = false; t.held == mayWrite {
+			t.needs = 0
+		}
+		t.wakeWaiters()
+	}
+}
+
 // endAttempts is a part of service. The hub still grants what a failed attempt has asked for.
 func (b *lockBook) endAttempts(now int64) {
 	b.attempts = lite.Filter(b.attempts, func(a *attempt) bool {

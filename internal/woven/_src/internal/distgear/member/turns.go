@@ -45,6 +45,7 @@ type turnBook struct {
 	heldSince, reviewedAt int64
 	heldFor               int64 // the sum of the gaps since then
 	computedBefore        int64 // the process's CPU time then
+	impatientUntil        int64 // see lockPatience
 }
 
 var turns turnBook
