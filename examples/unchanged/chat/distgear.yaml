@@ -1,4 +1,4 @@
 roots: main.newChat
 
-# A killed copy leaves its clients' inboxes behind. A room drops each of them when it is full.
-accept: deferred-removal:main.room.inboxes
+# If a copy is killed, another one takes its clients out of their rooms.
+inherit: defer leave in main.chat.listen

@@ -50,12 +50,15 @@ type debtFinder struct {
 	toChange, toUndo, toSubject trail // to those changes, to those that undo something, and to those of the subject's variables
 	toRead, toWrite, toBlock    trail // to the uses of connections, and to all that may block
 
+	stays    map[ast.Node]bool // the results of servesClient
 	verdicts map[mark]*verdict
 }
 
 func newDebtFinder(c *copyChecker) *debtFinder {
-	f := &debtFinder{copyChecker: c, changes: map[ast.Node]*access{}, sends: map[*types.Var][]ast.Node{}, verdicts: map[mark]*verdict{}}
-	f.isData, f.pointedTo = map[*types.Var]bool{}, map[*types.Named]bool{}
+	f := &debtFinder{
+		copyChecker: c, changes: map[ast.Node]*access{}, sends: map[*types.Var][]ast.Node{}, isData: map[*types.Var]bool{},
+		pointedTo: map[*types.Named]bool{}, stays: map[ast.Node]bool{}, verdicts: map[mark]*verdict{},
+	}
 	visited := map[types.Type]bool{}
 	for _, r := range c.roots {
 		f.addDataOf(r.variable, visited)
@@ -64,6 +67,7 @@ func newDebtFinder(c *copyChecker) *debtFinder {
 	f.findStartUp()
 	f.toChange = f.trailToChanges(func(*access) bool { return true })
 	f.toUndo = f.trailToChanges(f.undoes)
+	f.extendThroughStarts(f.toUndo)
 	f.toSubject = f.trailToChanges(func(a *access) bool { return c.state.isSubject(a.variable) })
 	f.toRead, f.toWrite = c.trailTo(c.runningNodes(c.readsStream), false), c.trailTo(c.runningNodes(c.writesSocket), false)
 	f.toBlock = c.trailTo(c.runningNodes(c.blocks), false)
@@ -93,6 +97,7 @@ func newDebtFinder(c *copyChecker) *debtFinder {
 	for _, start := range starts {
 		f.addStart(start)
 	}
+	f.debts = slices.DeleteFunc(slices.Clone(f.debts), f.isPauseOfSleeper)
 
 	slices.SortStableFunc(f.debts, func(a, b *debt) int { return int(a.at.Pos() - b.at.Pos()) })
 	return f
@@ -334,6 +339,35 @@ func (f *debtFinder) trailToChanges(wanted func(*access) bool) trail {
 	return t
 }
 
+// extendThroughStarts adds to a trail the timers and the short goroutines that lead to its ends, as a hang-up may leave
+// its removal to one.
+func (f *debtFinder) extendThroughStarts(t trail) {
+	var starts []ast.Node
+	causes := map[ast.Node]ast.Node{}
+	for _, node := range f.running {
+		if end := t.endFrom(f.errandsOf(node)...); end != nil {
+			starts, causes[node] = append(starts, node), end
+		}
+	}
+	for node, start := range f.trailTo(starts, false) {
+		if t[node] == nil {
+			t[node] = causes[start]
+		}
+	}
+}
+
+// errandsOf returns the bodies of the timers, and of the goroutines without an endless loop, that node starts.
+func (s *server) errandsOf(node ast.Node) (bodies []ast.Node) {
+	if start, ok := node.(*ast.CallExpr); ok && s.startsGoroutine(start) {
+		for _, function := range s.runBy(start) {
+			if s.descend(function.body, maxChain-1, s.isEndless) == nil {
+				bodies = append(bodies, function.body)
+			}
+		}
+	}
+	return bodies
+}
+
 // isOnExit reports whether node lies in a branch within some code that ends by leaving a loop or the function.
 func (x *index) isOnExit(node, within ast.Node) bool {
 	after := x.following(node)
@@ -410,9 +444,16 @@ func (f *debtFinder) variablesChangedBy(wanted func(*access) bool, code ...ast.N
 	return variables
 }
 
-// nodesCausedBy returns the nodes that some code runs, and those of the turns in which goroutines handle what it sends.
+// nodesCausedBy returns the nodes that some code runs, those of its errands, and those of the turns in which goroutines
+// handle what it sends.
 func (f *debtFinder) nodesCausedBy(code ...ast.Node) []ast.Node {
 	nodes := f.nodesRunBy(code...)
+	var errands []ast.Node
+	for _, node := range nodes {
+		errands = append(errands, f.errandsOf(node)...)
+	}
+	nodes = append(nodes, f.nodesRunBy(errands...)...)
+
 	isSentOn := map[*types.Var]bool{}
 	for _, node := range nodes {
 		if send, ok := node.(*ast.SendStmt); ok {
@@ -447,6 +488,9 @@ func (f *debtFinder) addStart(start *ast.CallExpr) {
 			continue
 		}
 
+		if d.code != "deferred-removal" && len(f.marksOfStart(duties.Go, start)) == 0 && !f.isCall(start, "time.AfterFunc") {
+			d.otherwise = "start it with a go statement, and list that in inherit; or " + d.otherwise
+		}
 		d.at, d.names = start, []string{f.functionName(function.body)}
 		if f.isChainOfStartUp(start, function) {
 			continue
@@ -544,6 +588,15 @@ func (f *debtFinder) debtOfSleeper(start *ast.CallExpr, function *function) *deb
 	}
 }
 
+// isPauseOfSleeper reports whether a debt is that of a statement at which a sleeper waits. An heir must not skip that wait.
+func (f *debtFinder) isPauseOfSleeper(d *debt) bool {
+	return d.code == "ghost-entries" && slices.ContainsFunc(f.debts, func(sleeper *debt) bool {
+		return sleeper.code == "lost-timer" && slices.ContainsFunc(sleeper.marks, func(m mark) bool {
+			return f.includes(m, mark{duties.After, d.at})
+		})
+	})
+}
+
 // servesLastingWork reports whether node is a loop that serves a stored channel or a client, or changes the state by the clock.
 func (f *debtFinder) servesLastingWork(node ast.Node) bool {
 	return loopBody(node) != nil && (f.readsInLoop(node) && f.servesClient(node) || f.channelServedBy(node) != nil || f.clockOf(node) != nil)
@@ -600,6 +653,12 @@ func (f *debtFinder) debtOfLoop(start *ast.CallExpr, function *function) *debt {
 		clock := f.where(f.clockOf(loop))
 		d.otherwise, d.why = storeDeadline, fmt.Sprintf("a goroutine changes the state by the clock (%s)", clock)
 		d.what = fmt.Sprintf("this goroutine changes the state by the clock (%s), and no other copy goes on with that when its copy ends", clock)
+	}
+
+	if function.object == nil {
+		if d.hint = receive; receive == nil {
+			d.hint, _ = f.toChange.first(function.body)
+		}
 	}
 
 	// To go on from the loop keeps the local variables, and does not repeat what comes before it.

@@ -99,8 +99,7 @@ func (c *copyChecker) checkGhosts() {
 func (c *copyChecker) checkSessions() {
 	for _, a := range c.allAssets(holdsConnections) {
 		v := a.variable
-		table, isMap := v.Type().Underlying().(*types.Map)
-		if !c.settings.OneActive || !isMap || c.state.shares(v) || c.connectionsIn(v).tie != toChannel || c.connectionsIn(v).isNested {
+		if !c.settings.OneActive || !c.isTableOfStructs(a) || c.state.shares(v) || c.connectionsIn(v).tie != toChannel || c.connectionsIn(v).isNested {
 			continue
 		}
 
@@ -110,12 +109,23 @@ func (c *copyChecker) checkSessions() {
 				isDeferred = isDeferred || is[*ast.DeferStmt](c.parents[call]) && c.enclosingBody(call) == c.enclosingBody(a.at)
 			}
 		}
-		if is[*types.Basic](table.Key().Underlying()) && c.isStructOfProgram(table.Elem()) && !isDeferred {
+		if !isDeferred {
 			remedy := "do the entries' work under a lock, and share them; if clients begin anew when their entry is unknown, set accept: lost-sessions:" + c.nameOf(v)
 			c.reportVariable(v, c.nameOf(v), rule{Lost, "lost-sessions", remedy},
 				"each entry of %s needs a goroutine of its copy (%s), so a take-over ends all of them, also in a rolling upgrade", c.nameOf(v), c.where(a.at))
 		}
 	}
+}
+
+// isTableOfStructs reports whether a set of connections has structs by names or numbers.
+func (c *copyChecker) isTableOfStructs(set asset) bool {
+	var key, entry types.Type
+	if table, ok := set.variable.Type().Underlying().(*types.Map); ok {
+		key, entry = table.Key(), table.Elem()
+	} else if call, ok := set.at.(*ast.CallExpr); ok && hasPrefix(c.calleeName(call), "sync.(*Map).") && len(call.Args) == 2 {
+		key, entry = c.typeOf(call.Args[0]), c.typeOf(call.Args[1])
+	}
+	return key != nil && is[*types.Basic](key.Underlying()) && c.isStructOfProgram(entry)
 }
 
 const removeBySweep = "give each entry a deadline, and remove those that have passed it"

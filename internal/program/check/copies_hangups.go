@@ -193,7 +193,7 @@ func (f *debtFinder) addWait(statement ast.Stmt, toWait chain, isStay bool) bool
 	if !mayBeStay && !f.isWork(statement, toWait.end(), via) {
 		return false
 	}
-	if !isStay && (!f.isBetweenPair(statement, cleanUp, mayBeStay) || f.waitsForClock(toWait.end()) && f.beginsGoroutine(statement)) {
+	if !isStay && !f.isBetweenPair(statement, cleanUp, mayBeStay) {
 		return false
 	}
 
@@ -247,11 +247,39 @@ func (f *debtFinder) undosWithin(statement, wait ast.Node) (undos []ast.Node) {
 			continue
 		}
 		isBehind := node.Pos() >= wait.End() && f.enclosingLoop(node) == f.enclosingLoop(wait)
-		if isBehind || f.isOnExit(node, statement) && is[*ast.ExprStmt](f.parents[node]) || f.isOnExit(node, statement) && f.changes[node] != nil {
+		isStatement := is[*ast.ExprStmt](f.parents[node]) || f.changes[node] != nil
+		isOnFailure := isStatement && f.isOnExit(node, statement) && f.followsFailure(node, wait)
+		if (isBehind && !contains(wait, node) || isOnFailure) && f.descend(node, maxChain, f.servesClient) == nil {
 			undos = append(undos, node)
 		}
 	}
 	return undos
+}
+
+// followsFailure reports whether a branch around node, within a wait, is the case of a select or depends on an error or
+// a denial. A hang-up does not lead into the branch for a command.
+func (x *index) followsFailure(node, wait ast.Node) bool {
+	isFailure := func(n ast.Node) bool {
+		e, isExpression := n.(ast.Expr)
+		denial, isUnary := n.(*ast.UnaryExpr)
+		return isExpression && typeName(x.typeOf(e)) == "error" || isUnary && denial.Op == token.NOT
+	}
+
+	for n := range x.enclosing(node) {
+		var tests []ast.Expr
+		switch n := n.(type) {
+		case *ast.CommClause:
+			return true
+		case *ast.IfStmt:
+			tests = []ast.Expr{n.Cond}
+		case *ast.CaseClause:
+			tests = n.List
+		}
+		if n == wait || slices.ContainsFunc(tests, func(e ast.Expr) bool { return slices.ContainsFunc(direct(e), isFailure) }) {
+			return n != wait
+		}
+	}
+	return false
 }
 
 // hintOfWait returns the read or the receive at which a wait blocks.

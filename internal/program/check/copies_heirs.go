@@ -20,7 +20,8 @@ type verdict struct {
 
 	objection *objection // nil if the mark is safe
 	needsOne  string     // why it needs one active copy, or ""
-	timers    []mark     // the timers that the code waits for and does not make, and the deferred calls that stop them
+	timers    []mark     // the timers that the code waits for and does not make
+	stops     []mark     // the deferred calls that end the work or its timers, which would otherwise go on for ever
 }
 
 // An objection is a reason not to let an heir run some code.
@@ -67,7 +68,45 @@ func (f *debtFinder) judge(m mark) *verdict {
 	} else if v.objection == nil {
 		v.objection = f.perCopyRelease(m, v.code)
 	}
+	if m.kind == duties.Go || m.kind == duties.Timer || m.kind == duties.From {
+		v.stops = f.stopsOf(m)
+	}
 	return v
+}
+
+// stopsOf returns the deferred calls in the function of a mark that close a channel, cancel a context or stop a timer
+// which the mark's closure has, or that stop the mark's own timer.
+func (f *debtFinder) stopsOf(m mark) (stops []mark) {
+	var controls []*types.Var
+	if call, ok := m.node.(*ast.CallExpr); ok && isLocal(f.keeperOf(call)) {
+		controls = append(controls, f.keeperOf(call))
+	}
+	for _, mention := range f.capturedBy(m) {
+		controls = append(controls, f.variable(mention))
+		if declaration, ok := f.parents[f.names[f.variable(mention)]].(*ast.AssignStmt); ok && hasPrefix(f.calleeName(declaration.Rhs[0]), "context.With") {
+			controls = append(controls, f.variable(declaration.Lhs[len(declaration.Lhs)-1]))
+		}
+	}
+
+	isStop := func(n ast.Node) bool {
+		call, ok := n.(*ast.CallExpr)
+		switch {
+		case !ok:
+			return false
+		case f.isCall(call, "close"):
+			return slices.Contains(controls, f.variable(call.Args[0]))
+		case f.isCall(call, "time.(*Timer).Stop", "time.(*Ticker).Stop"):
+			return slices.Contains(controls, f.receiverOf(call))
+		}
+		return hasPrefix(typeName(f.typeOf(call.Fun)), "context.Cancel") && slices.Contains(controls, f.variable(call.Fun))
+	}
+	for _, node := range direct(f.enclosingBody(m.node)) {
+		isRunAnyway := m.kind == duties.From && node.Pos() > m.node.Pos()
+		if is[*ast.DeferStmt](node) && !isRunAnyway && slices.ContainsFunc(slices.Collect(ast.Preorder(node)), isStop) {
+			stops = append(stops, mark{duties.Defer, node})
+		}
+	}
+	return stops
 }
 
 func (f *debtFinder) judgeGoroutine(v *verdict, kind duties.Kind, function *function) {
@@ -111,7 +150,7 @@ func (f *debtFinder) judgeRestart(v *verdict, code ast.Node) {
 	v.objection = cmp.Or(r.lostClock(), v.objection, r.repeatedChange(), r.secondPause())
 
 	// The goroutine of a client finds its connection closed, and ends before it needs anything else.
-	isRoom := loopBody(wait) != nil && !f.servesClient(wait) && f.servesLastingWork(wait)
+	isRoom := loopBody(wait) != nil && !f.servesClient(wait) && (isFunction(f.parents[code]) || f.servesLastingWork(wait))
 	if isRoom {
 		v.needsOne = cmp.Or(v.needsOne, "a successor goes on with a goroutine")
 	}
@@ -183,7 +222,7 @@ func (r restart) lostClock() *objection {
 			switch {
 			case r.makesAnew(maker.Pos()) || r.stageOf(maker) != whileServing:
 			case r.isCall(maker, "time.NewTimer", "time.NewTicker"):
-				r.timers = append(append(r.timers, mark{duties.Timer, maker}), r.stopsOf(maker)...)
+				r.timers = append(r.timers, mark{duties.Timer, maker})
 				r.needsOne = cmp.Or(r.needsOne, "an heir waits for a stored timer")
 			case r.isCall(maker, "time.After", "time.Tick"):
 				return cannotRestart(maker, "it waits for a channel of package time that would never fire again", "make that channel in the goroutine, or use a Timer or Ticker")
@@ -191,17 +230,6 @@ func (r restart) lostClock() *objection {
 		}
 	}
 	return nil
-}
-
-// stopsOf returns the deferred calls that stop a timer in the function whose loop goes on. Without them it would tick for ever.
-func (r restart) stopsOf(maker ast.Expr) (stops []mark) {
-	for _, s := range r.earlier(r.scope[0]) {
-		deferred, ok := s.(*ast.DeferStmt)
-		if ok && !isFunction(r.parents[r.scope[0]]) && r.isCall(deferred.Call, "time.(*Ticker).Stop") && slices.Contains(r.makersOf(operand(deferred.Call.Fun)), maker) {
-			stops = append(stops, mark{duties.Defer, deferred})
-		}
-	}
-	return stops
 }
 
 // carriedVariable finds a variable in which a loop keeps something from one round to the next, and that the heir would make anew.

@@ -20,8 +20,14 @@ func (f Finding) RefusesBuild() bool {
 // A bequest is the way in which a debt passes to an heir.
 type bequest struct {
 	mark
-	entries   []Choice   // that of the mark, and those that it needs
+	entries   []entry    // that of the mark, and then those that it needs; none if one cannot be written
 	objection *objection // nil if they are safe
+}
+
+// An entry is one that the plan may list.
+type entry struct {
+	Choice
+	mark
 }
 
 // bequestOf returns the bequest for the first safe mark of a debt, or else for the first one. It returns nil if there is no mark.
@@ -29,38 +35,66 @@ func (f *debtFinder) bequestOf(d *debt) (first *bequest) {
 	for _, m := range d.marks {
 		b := f.bequestBy(d, m)
 		if b.objection == nil {
-			return b
+			return cmp.Or(f.bequestAcrossGap(d, b), b)
 		}
 		first = cmp.Or(first, b)
 	}
 	return first
 }
 
+// bequestAcrossGap returns nil unless a deferred call needs a since that cannot be written, and the heir can instead go
+// on from the statement that blocks: that finds the connection closed, and nothing before the client's stay changes the state.
+func (f *debtFinder) bequestAcrossGap(d *debt, b *bequest) *bequest {
+	gap := f.bridgeTo(d, b.mark).gap
+	if b.kind != duties.Defer || gap == nil || b.hasSince() || f.parents[gap] != f.enclosingBody(b.node) || f.toWrite.endFrom(gap) == nil {
+		return nil
+	}
+
+	for _, statement := range append([]ast.Node{gap}, f.restOf(gap)...) {
+		if toStay := f.descend(statement, maxChain, f.servesClient); toStay != nil {
+			across := f.bequestBy(d, mark{duties.From, gap})
+			if across.objection != nil || !f.readsInLoop(toStay.end()) || f.toChange.endFrom(f.preludeOf(toStay[1:])...) != nil {
+				return nil
+			}
+			return across
+		}
+		starts := slices.ContainsFunc(direct(statement), func(n ast.Node) bool { return is[*ast.GoStmt](n) || f.isCall(n, "time.AfterFunc") })
+		if starts || !is[*ast.DeferStmt](statement) && f.toChange.endFrom(statement) != nil {
+			return nil
+		}
+	}
+	return nil
+}
+
+func (b *bequest) hasSince() bool {
+	return len(b.entries) > 0 && strings.Contains(b.entries[0].Name, " since ")
+}
+
 func (f *debtFinder) bequestBy(d *debt, m mark) *bequest {
-	b, bridge := &bequest{mark: m, objection: f.judge(m).objection}, f.bridgeTo(d, m)
+	v, bridge := f.judge(m), f.bridgeTo(d, m)
+	b := &bequest{mark: m, objection: v.objection}
 	add := func(m mark, hint ast.Node, sinces []ast.Stmt, why string) {
-		entry, err := f.entryFor(m, hint, sinces, f.toChange)
+		written, err := f.entryFor(m, hint, sinces, f.toChange)
 		if err != nil {
 			b.entries, b.objection = nil, cmp.Or(b.objection, &objection{m.node, "unsafe-heir", err.Error(), "change the statement"})
 		} else if m == b.mark || len(b.entries) > 0 {
-			b.entries = append(b.entries, Choice{entry.String(), why})
+			b.entries = append(b.entries, entry{Choice{written.String(), why}, m})
 		}
 	}
 
 	hint := d.hint
-	if m.kind == duties.From && is[*ast.CallExpr](d.at) {
+	if m.kind == duties.From && m.node != d.at {
 		hint = f.hintOfWait(m.node)
 	}
 	add(m, hint, bridge.sinces, d.why)
 	for _, with := range bridge.withs {
-		via, _ := f.toChange.first(with.node)
-		if contains(with.node, bridge.registration) {
-			via = bridge.registration
-		}
-		add(with, via, nil, "this registration is stored together with the work of "+f.functionName(m.node))
+		add(with, bridge.registration, nil, "this is stored together with the inherited work of "+f.functionName(m.node))
 	}
-	for _, timer := range f.judge(m).timers {
-		add(timer, f.parents[timer.node], nil, "an inherited goroutine waits for this timer")
+	for _, timer := range v.timers {
+		add(timer, f.parents[timer.node], nil, "inherited work waits for this timer")
+	}
+	for _, stop := range v.stops {
+		add(stop, nil, nil, "this call ends inherited work")
 	}
 	return b
 }
@@ -100,7 +134,7 @@ func (c *copyChecker) checkDebts() {
 			what = fmt.Sprintf("%s; no entry of inherit is safe, since %s (%s)", what, b.objection.reason, c.where(b.objection.at))
 			remedy = b.objection.do + ", and list it in inherit; or " + remedy
 		} else if b != nil {
-			remedy = c.howToInherit(b) + "; or " + remedy
+			remedy = c.howToInherit(b.entries) + "; or " + remedy
 		}
 		for _, name := range d.names {
 			c.reportNamed(d.at, name, rule{Lost, d.code, remedy}, "%s", what)
@@ -112,24 +146,36 @@ func (c *copyChecker) checkDebts() {
 	c.checkCaptures()
 }
 
-func (c *copyChecker) howToInherit(b *bequest) string {
+// howToInherit names those of some entries that the settings lack.
+func (c *copyChecker) howToInherit(entries []entry) string {
 	var quoted []string
-	for _, entry := range b.entries {
-		quoted = append(quoted, `"`+entry.Name+`"`)
+	needsOne := false
+	for _, e := range entries {
+		if !slices.Contains(marksOf(c.listings), e.mark) {
+			quoted, needsOne = append(quoted, `"`+e.Name+`"`), needsOne || c.debtFinder().judge(e.mark).needsOne != ""
+		}
 	}
 
 	remedy := "add " + strings.Join(quoted, " and ") + " to inherit"
-	if c.debtFinder().judge(b.mark).needsOne != "" && !c.settings.OneActive {
+	if needsOne && !c.settings.OneActive {
 		return remedy + ", and " + setOneActive
 	}
 	return remedy
+}
+
+// nameOfMark returns the name under which accept knows the findings about a mark: that of the function which the heir runs.
+func (f *debtFinder) nameOfMark(m mark) string {
+	if code := f.judge(m).code; is[*ast.GoStmt](m.node) && len(code) > 0 {
+		return f.functionName(code[0])
+	}
+	return f.functionName(m.node)
 }
 
 // checkListing refuses an entry that an heir cannot carry out safely.
 func (c *copyChecker) checkListing(l listing) {
 	f := c.debtFinder()
 	refuse := func(at ast.Node, code, do, reason string) {
-		c.reportNamed(at, c.functionName(l.node), rule{Refused, code, do}, `the entry "%s" of inherit (%s) is not safe: %s`, l.entry, c.where(l.node), reason)
+		c.reportNamed(at, f.nameOfMark(l.mark), rule{Refused, code, do}, `the entry "%s" of inherit (%s) is not safe: %s`, l.entry, c.where(l.node), reason)
 	}
 	const orRemove = "; or take the entry out, and accept what is then lost"
 
@@ -148,19 +194,24 @@ func (c *copyChecker) checkListing(l listing) {
 func (c *copyChecker) checkCompanions(d *debt) {
 	f := c.debtFinder()
 	i := slices.IndexFunc(c.listings, func(l listing) bool { return slices.Contains(d.marks, l.mark) })
-	if i < 0 {
+	marks := marksOf(c.listings)
+	if i < 0 || slices.ContainsFunc(marks, func(outer mark) bool { return f.includes(outer, c.listings[i].mark) }) {
 		return
 	}
-	l, marks := c.listings[i], marksOf(c.listings)
-	bridge, b, name := f.bridgeTo(d, l.mark), f.bequestBy(d, l.mark), c.functionName(l.node)
+	l := c.listings[i]
+	bridge, b, name := f.bridgeTo(d, l.mark), f.bequestBy(d, l.mark), f.nameOfMark(l.mark)
 
-	isMissing := func(m mark) bool { return !slices.Contains(marks, m) }
+	isMissing := func(m mark) bool { return !f.covers(marks, &debt{marks: []mark{m}}) }
 	if b.objection == nil && slices.ContainsFunc(f.judge(l.mark).timers, isMissing) {
-		c.reportNamed(l.node, name, rule{Refused, "unsafe-restart", c.howToInherit(&bequest{mark: l.mark, entries: b.entries[1:]})},
+		c.reportNamed(l.node, name, rule{Refused, "unsafe-restart", c.howToInherit(b.entries)},
 			`the entry "%s" of inherit is not safe: its goroutine would wait for a timer that is not inherited`, l.entry)
 	}
+	if j := slices.IndexFunc(f.judge(l.mark).stops, isMissing); b.objection == nil && j >= 0 {
+		c.reportNamed(f.judge(l.mark).stops[j].node, name, rule{Lost, "deferred-removal", c.howToInherit(b.entries)},
+			`if its copy is killed, this deferred call does not run, and the work of "%s" goes on without it`, l.entry)
+	}
 	if b.objection == nil && slices.ContainsFunc(bridge.withs, isMissing) {
-		c.reportNamed(l.node, name, rule{Lost, "registration-gap", c.howToInherit(&bequest{mark: l.mark, entries: b.entries[1:]})},
+		c.reportNamed(l.node, name, rule{Lost, "registration-gap", c.howToInherit(b.entries)},
 			"a copy that is killed between the registration (%s) and this statement leaves a ghost", c.where(bridge.registration))
 	}
 
@@ -171,7 +222,7 @@ func (c *copyChecker) checkCompanions(d *debt) {
 	if bridge.isSure {
 		r.kind = Refused
 	}
-	if len(b.entries) > 0 && strings.Contains(b.entries[0].Name, " since ") {
+	if b.hasSince() {
 		r.do = fmt.Sprintf(`replace "%s" with "%s" in inherit; or %s`, l.entry, b.entries[0].Name, r.do)
 	}
 	c.reportNamed(l.node, name, r, "the request may block (%s) between its registration (%s) and this statement: a copy that is killed then leaves a ghost",

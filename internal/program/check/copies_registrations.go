@@ -74,6 +74,11 @@ func (f *debtFinder) bridgeTo(d *debt, m mark) bridge {
 			return b
 		}
 	}
+
+	// The start of a goroutine is its own registration, if the heir only goes on from its loop.
+	if m.kind == duties.From && is[*ast.CallExpr](d.at) {
+		return bridge{registration: d.at, withs: []mark{{duties.With, f.topLevelStatement(d.at)}}}
+	}
 	return bridge{}
 }
 

@@ -263,6 +263,16 @@ func (x *index) isReadingName(call *ast.CallExpr) bool {
 
 // servesClient reports whether node lasts as long as a client stays. A loop that only reads is that of a parser.
 func (f *debtFinder) servesClient(node ast.Node) bool {
+	if loopBody(node) == nil && !isReceive(node) {
+		return false
+	}
+	if _, ok := f.stays[node]; !ok {
+		f.stays[node] = f.isStay(node)
+	}
+	return f.stays[node]
+}
+
+func (f *debtFinder) isStay(node ast.Node) bool {
 	isSubject := func() bool { return f.state.isSubject(f.declaration(node)) }
 	switch {
 	case f.contextOf(node) != nil:

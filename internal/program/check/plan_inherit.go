@@ -111,15 +111,26 @@ func (p *planner) listInherited() {
 		}
 	}
 
+	// A statement may be both a debt and the companion of another. Its own entry has the better word, and perhaps a since.
+	var own, companions []entry
 	for _, b := range chosen {
-		if slices.ContainsFunc(chosen, func(outer *bequest) bool { return f.includes(outer.mark, b.mark) }) {
-			continue
+		if !slices.ContainsFunc(chosen, func(outer *bequest) bool { return f.includes(outer.mark, b.mark) }) {
+			own, companions = append(own, b.entries[0]), append(companions, b.entries[1:]...)
 		}
-		for _, entry := range b.entries {
-			if !slices.ContainsFunc(p.Inherit, func(other Choice) bool { return other.Name == entry.Name }) {
-				p.Inherit = append(p.Inherit, entry)
-			}
+	}
+
+	var listed []entry
+	for _, e := range slices.Concat(own, companions) {
+		isCovered := func(other entry) bool {
+			return other.mark == e.mark || other.Name == e.Name || f.includes(other.mark, e.mark)
 		}
+		if !slices.ContainsFunc(listed, isCovered) {
+			listed = append(listed, e)
+		}
+	}
+	slices.SortStableFunc(listed, func(a, b entry) int { return int(a.node.Pos() - b.node.Pos()) })
+	for _, e := range listed {
+		p.Inherit = append(p.Inherit, e.Choice)
 	}
 }
 

@@ -13,8 +13,12 @@ import (
 
 // TestChoose plans each server of an archive, and checks it with other settings. The archive's comment has the format.
 // All servers are loaded at once, since most of the time goes to the standard library.
-func TestChoose(t *testing.T) {
-	archive, err := txtar.ParseFile(filepath.Join("testdata", "plans.txtar"))
+func TestChoose(t *testing.T) { comparePlans(t, "plans.txtar") }
+
+func TestChoose_InheritedWork(t *testing.T) { comparePlans(t, "debts.txtar") }
+
+func comparePlans(t *testing.T, file string) {
+	archive, err := txtar.ParseFile(filepath.Join("testdata", file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +41,11 @@ func TestChoose(t *testing.T) {
 				line = strings.TrimSpace(line)
 				if want, ok := strings.CutPrefix(line, "// init "); ok {
 					plans++
-					if got := describePlan(s.plan(command)); got != want {
+					plan := s.plan(command)
+					if err := loaded.importedBy(command).checkNames(plan.Copies()); err != nil {
+						t.Errorf("the build would refuse the plan: %v", err)
+					}
+					if got := describePlan(plan); got != want {
 						t.Errorf("\n got %s\nwant %s", got, want)
 					}
 				} else if rest, ok := strings.CutPrefix(line, "// with "); ok {

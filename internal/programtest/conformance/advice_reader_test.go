@@ -37,6 +37,9 @@ func parseKeys(text string) configKeys {
 	for line := range strings.SplitSeq(text, "; ") {
 		key, entries, _ := strings.Cut(line, ": ")
 		keys.add(key, strings.Fields(entries)...)
+		if key == "inherit" { // an entry has several words
+			keys[key] = strings.Split(entries, ", ")
+		}
 	}
 	return keys
 }
@@ -78,6 +81,13 @@ func (k configKeys) follow(clause string) {
 	}
 	for _, m := range regexp.MustCompile(`take (`+name+`) out of (\w+)`).FindAllStringSubmatch(clause, -1) {
 		k.remove(m[2], m[1])
+	}
+	if m := regexp.MustCompile(`add "(.*)" to inherit`).FindStringSubmatch(clause); m != nil {
+		k.add("inherit", strings.Split(m[1], `" and "`)...)
+	}
+	if m := regexp.MustCompile(`replace "(.*)" with "(.*)" in inherit`).FindStringSubmatch(clause); m != nil {
+		k.remove("inherit", m[1])
+		k.add("inherit", m[2])
 	}
 	for _, m := range regexp.MustCompile(`set (active|shutdown|accept): ([\w.:-]*\w)`).FindAllStringSubmatch(clause, -1) {
 		k.add(m[1], m[2])

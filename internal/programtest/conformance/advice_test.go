@@ -286,7 +286,7 @@ func checkScenes(t *testing.T, dir string) []check.Finding {
 	options := check.Options{Go: goCommand, Dir: dir, Home: s.Home, Repeat: s.Repeat}
 	if c := s.Copies; len(c.Roots) > 0 {
 		options.Copies = &check.Copies{
-			Roots: c.Roots, Own: c.Own, Shared: c.Shared, Settings: c.Settings, Accept: c.Accept, Join: c.Join,
+			Roots: c.Roots, Own: c.Own, Shared: c.Shared, Settings: c.Settings, Inherit: c.Inherit, Accept: c.Accept, Join: c.Join,
 			Unlocked: c.Unlocked != "", OneActive: c.Active == "one", OwnShutdown: c.Shutdown == "own",
 		}
 	}

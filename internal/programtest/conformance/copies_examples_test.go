@@ -115,12 +115,8 @@ func chatReachesAllClients(t *testing.T, s site) {
 		return
 	}
 
-	// The room drops a dead copy's client when its inbox is full.
 	s.killFirstCopy(t)
-	clients = clients[1:]
-	for i := range 70 {
-		broadcast(1+i%2, i)
-	}
+	testkit.Eventually(t, "the dead copy's client leaves", func() bool { return v.ask(1, "GET /rooms/go/clients") == "2" })
 	v.expect(1, "POST /rooms/go?text=last", "sent to 2")
 }
 
