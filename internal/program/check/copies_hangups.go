@@ -246,7 +246,7 @@ func (f *debtFinder) undosWithin(statement, wait ast.Node) (undos []ast.Node) {
 		if f.toUndo[node] == nil || node.Pos() < wait.Pos() || contains(node, wait) || is[*ast.DeferStmt](f.parents[node]) {
 			continue
 		}
-		isBehind := node.Pos() >= wait.End() && f.enclosingLoop(node) == f.enclosingLoop(wait)
+		isBehind := slices.ContainsFunc(f.following(wait), func(s ast.Stmt) bool { return contains(s, node) }) && f.enclosingLoop(node) == f.enclosingLoop(wait)
 		isStatement := is[*ast.ExprStmt](f.parents[node]) || f.changes[node] != nil
 		isOnFailure := isStatement && f.isOnExit(node, statement) && f.followsFailure(node, wait)
 		if (isBehind && !contains(wait, node) || isOnFailure) && f.descend(node, maxChain, f.servesClient) == nil {
