@@ -4,7 +4,7 @@ package copies
 //
 //  1. In a turn, it claims each table whose owner is gone, by writing itself into the table's root.
 //  2. It reads the urgent tables, and runs their hang-ups where they are. The goroutines that serve move to its own table.
-//  3. It reads the others, and moves their duties too. Those that are overdue run in the order of their times.
+//  3. It reads the others, and moves their duties too, unless they are many. Those that are overdue run in the order of their times.
 //  4. The commit that empties an inherited table frees its root.
 //
 // Each duty is in exactly one table at every commit. So if the heir dies, the next one claims what is left.
@@ -19,6 +19,9 @@ import (
 // inheritancePatience is how long a copy that joins lets its first clients wait. One that comes back must not meet its
 // own ghost, nor a token that has expired while no copy ran.
 const inheritancePatience = 400 * millisecond
+
+// fewestLeftInPlace is the size from which an inherited table keeps its timers until they have fired.
+const fewestLeftInPlace = protocol.LazyEntries
 
 // An heirState is the work on inherited tables. One goroutine does it, and exists while isAtWork is set.
 type heirState struct {
@@ -162,7 +165,12 @@ func (h *heirState) adopt(d *duty) {
 		return
 	}
 
-	d.moveTo(duties.tableFor(d))
+	// To move a duty costs the hub two changes. Only those of small tables move, so that tables do not pile up.
+	if d.table.IsUrgent || d.table.stored.header().Used() < fewestLeftInPlace {
+		d.moveTo(duties.tableFor(d))
+	} else if d.Strikes > 0 {
+		d.save()
+	}
 	if d.Timer != nil && !d.HasFired && timers.ofState[d.Timer] == nil {
 		timers.ofState[d.Timer] = d
 	}
