@@ -63,10 +63,17 @@ func (o *options) buildDebtors() error {
 	return nil
 }
 
-// startAnew starts three copies of a build with a new state, and returns one that serves.
+// startAnew starts three copies of a build with a new hub, and returns one that serves. The old hub would collect
+// the old state meanwhile.
 func (b *bench) startAnew(build int) (serving int, err error) {
 	b.trial.client.CloseIdleConnections()
 	if err := b.reset(); err != nil {
+		return 0, err
+	}
+	b.hub.signalAll(syscall.SIGKILL)
+	<-b.hub.exited
+
+	if err := errors.Join(os.RemoveAll(b.hubFolder()), b.startHub()); err != nil {
 		return 0, err
 	}
 	if err := b.start(build, allCopies...); err != nil {
@@ -161,7 +168,7 @@ func measureInheriting(b *bench) error {
 		for _, every := range []int{100, 1} {
 			var h inheritance
 			err := errSlowFill
-			for lead := 2*time.Second + time.Duration(b.size)*40*time.Microsecond; errors.Is(err, errSlowFill); lead *= 2 {
+			for lead := 2*time.Second + time.Duration(b.size)*150*time.Microsecond; errors.Is(err, errSlowFill); lead *= 2 {
 				h, err = b.bequeath(2*m, every, lead)
 			}
 			if err != nil {
@@ -197,7 +204,7 @@ func (b *bench) bequeath(build, every int, lead time.Duration) (inheritance, err
 	}
 
 	deadline := time.Now().Add(lead)
-	for id := 0; id < b.size; id += 1000 {
+	for id := 0; id < b.size && time.Now().Before(deadline); id += 1000 {
 		if err := b.post(victim, "/codes?id=%d&n=%d&every=%d&deadline=%d", id, min(1000, b.size-id), every, deadline.UnixMilli()); err != nil {
 			return inheritance{}, err
 		}

@@ -78,15 +78,21 @@ func openSite(o options, l launch) (_ *site, err error) {
 		return s, nil
 	}
 
-	hub := s.command(o.distgear, "hub", "--listen", hubAddress, "--dir", filepath.Join(o.dir, "hub"))
-	if s.hub, err = startProcess(hub, filepath.Join(o.dir, "hub.log")); err != nil {
-		return nil, err
-	}
-	if err := s.operate("ready", "--wait", s.startPatience().String()); err != nil {
+	if err := s.startHub(); err != nil {
 		s.close()
 		return nil, err
 	}
 	return s, nil
+}
+
+func (s *site) hubFolder() string { return filepath.Join(s.dir, "hub") }
+
+func (s *site) startHub() (err error) {
+	hub := s.command(s.distgear, "hub", "--listen", hubAddress, "--dir", s.hubFolder())
+	if s.hub, err = startProcess(hub, filepath.Join(s.dir, "hub.log")); err != nil {
+		return err
+	}
+	return s.operate("ready", "--wait", s.startPatience().String())
 }
 
 func (s *site) close() {

@@ -1,9 +1,16 @@
-# What `distgear init` chooses. ../debts.go changes the first key, and cuts off the last.
-active: all
-shutdown: own
-roots: main.main.s
+# The settings for copies of github.com/distgear/distgear/bench/servers/debtor, as `distgear init` chose them. Keep this
+# file with the source: a hub stores the state under the names of its roots.
+
+active: all  # nothing was found that needs a single process
+shutdown: own  # a copy finishes its requests before it ends, and its shutdown code leaves the state alone
+
+# What the copies share, with all that it leads to.
+roots:
+  - main.main.s  # serving changes main.server.clients (main.go:101)
+
+# What another copy does for one that ends first.
 inherit:
-  - defer leave in main.server.listen
-  - defer leave in main.server.visit
-  - timer expire in main.server.issue
-  - timer expire in main.server.issueRevocable
+  - defer leave in main.server.visit  # a deferred call changes main.server.clients (main.go:107)
+  - defer leave in main.server.listen  # a deferred call changes main.server.clients (main.go:107)
+  - timer expire in main.server.issue  # a timer changes main.server.codes (main.go:126)
+  - timer expire in main.server.issueRevocable  # a timer changes main.server.codes (main.go:126)
