@@ -52,6 +52,7 @@ soak:
 		&& go test -count=1 -run TestHugeCommit ./internal/programtest/conformance -commit 2300 -hang 5m \
 		&& go test -count=1 -run '^TestCopies$$/kills' ./internal/programtest/conformance -runs 1000 \
 		&& go test -count=1 -timeout 30m -run TestCopies_Chaos ./internal/programtest/conformance -kills 1000 \
+		&& go test -count=1 -timeout 30m -run TestInheriting_Deaths ./internal/programtest/conformance -deaths 500 \
 		&& go build -o .bin/distgear ./cmd/distgear && (cd bench/servers/specimen && ../../../.bin/distgear build -o ../../../.bin/specimen .) \
 		&& go run -C bench ./servers -distgear ../.bin/distgear -n 1000 faults ../.bin/specimen \
 		&& DISTGEAR_TESTS=whole go test -count=1 -timeout 30m -run TestCopies_Outages ./internal/programtest/conformance -outage 3m -hang 5m \

@@ -1,0 +1,8 @@
+//go:build second
+
+package main
+
+type release struct {
+	note  string
+	flags int
+}
