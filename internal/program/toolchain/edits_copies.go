@@ -12,7 +12,8 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 
 	// These order goroutines without a lock, a word or a channel of the program.
 	atStart("runtime", "DGEndStepOutsideSection()", "newTimer", "resetTimer", "SetFinalizer")
-	atStart("runtime", "dgEndStep()", "coroswitch", "coroexit")
+	atStart("runtime", "dgEndStep()", "coroswitch")
+	atStart("runtime", "dgEndWorkOfGoroutine()", "coroexit")
 	atStart("sync", "runtime.DGEndStepOutsideSection()", "Pool.Put")
 
 	// A goroutine that an heir starts again goes on with its wait. A hold on the commits passes with a value.

@@ -30,10 +30,20 @@ func TestInheritance(t *testing.T) {
 		"siblings":  manyKillersAreParkedTogether,
 		"unblamed":  aSilentKillerIsParked,
 		"cut":       anInterruptedRemovalIsReported,
+		"captured":  aCapturedVariableNeedsNoLock,
+		"webhook":   aWaitBeforeTheChangeIsRepeated,
+		"defers":    aSleeperDefersOnce,
+		"announced": aChangeBeforeTheSleepLosesNothing,
+		"timeout":   aLaterTimerIsNotTheSleep,
+		"handover":  aValueIsHandedOverOnce,
+		"queue":     aValueIsQueuedOnce,
 	}
 	for active, tests := range map[string]map[string]test{
 		"all": {"survivor": aSurvivorInherits},
-		"one": {"rooms": roomsGoOn, "seeds": aRoomOfTheStartUpGoesOn, "deployment": aDeploymentLeavesItsWork},
+		"one": {
+			"rooms": roomsGoOn, "seeds": aRoomOfTheStartUpGoesOn, "deployment": aDeploymentLeavesItsWork,
+			"coroutine": aCoroutineEndsItsHold, "group": anInheritedParentLeavesItsGroup,
+		},
 	} {
 		server := server
 		server.sharing.Active = active
@@ -228,6 +238,12 @@ func manyKillersAreParkedTogether(t *testing.T, s copiedServer) {
 	c = s.withEnv("FAULT=exit").start(t)
 	c.stderr.await(t, "is parked (20 in all)")
 	c.expect(t, "seats", "0")
+
+	// Later work of that statement has its own chance.
+	c.dial(t).expect(t, "poisoned good", "ok")
+	c.kill(t)
+	c = s.withEnv("FAULT=exit").start(t)
+	testkit.Eventually(t, "the removal", func() bool { return !strings.Contains(c.ask("names"), "good") })
 }
 
 func aSilentKillerIsParked(t *testing.T, s copiedServer) {
@@ -295,4 +311,86 @@ func aDeploymentLeavesItsWork(t *testing.T, s copiedServer) {
 	c.stderr.await(t, "removals 0, timers 2, goroutines 1")
 	c.expect(t, "visit a", "2")
 	c.expect(t, "notes", "[c2 c1 c0]")
+}
+
+func aCapturedVariableNeedsNoLock(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "count", "ok")
+	c.expect(t, "", "ok")
+	c.kill(t)
+	s.start(t).awaitAnswer(t, "notes", "[1]")
+}
+
+// replace kills a copy once a goroutine has come to its wait, and returns the heir.
+func (s copiedServer) replace(t *testing.T, c *runningCopy) *runningCopy {
+	t.Helper()
+	c.awaitAnswer(t, "waiting", "1")
+	c.kill(t)
+	return s.withEnv("FAULT=none").start(t)
+}
+
+func aWaitBeforeTheChangeIsRepeated(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "webhook a", "ok")
+	s.replace(t, c).awaitAnswer(t, "notes", "[a]")
+}
+
+func aSleeperDefersOnce(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "deferring a 1h", "ok")
+	c = s.replace(t, c)
+	c.stderr.await(t, "removals 0, timers 1")
+	c.awaitAnswer(t, "waiting", "1")
+	c.expect(t, "names", "[a]")
+}
+
+func aChangeBeforeTheSleepLosesNothing(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "announced a 1h", "ok")
+	c.awaitAnswer(t, "names", "[a]")
+	s.replace(t, c).awaitAnswer(t, "waiting", "1")
+}
+
+func aLaterTimerIsNotTheSleep(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "atonce a", "ok")
+	s.replace(t, c).awaitAnswer(t, "notes", "[a]")
+}
+
+func aValueIsHandedOverOnce(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "handover a", "ok")
+	c.awaitAnswer(t, "notes", "[a]")
+	c = s.replace(t, c)
+	c.stderr.await(t, "a copy has ended in the middle of main.handOver.timer-leavers")
+	c.expect(t, "notes", "[a]")
+}
+
+func aValueIsQueuedOnce(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "put first", "ok")
+	c.expect(t, "enqueue a", "ok")
+	c.awaitAnswer(t, "waiting", "1")
+	c.expect(t, "get", "first")
+	c.expect(t, "get", "a")
+	c.kill(t)
+
+	c = s.start(t)
+	c.stderr.await(t, "a copy has ended in the middle of main.enqueue.timer-queue")
+	c.expect(t, "queued", "0")
+}
+
+func aCoroutineEndsItsHold(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "put a", "ok")
+	c.expect(t, "pull", "a")
+}
+
+func anInheritedParentLeavesItsGroup(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "parent a", "ok")
+	c = s.replace(t, c)
+	c.awaitAnswer(t, "notes", "[a]")
+	c.expect(t, "timer b 1ms", "ok")
+	c.awaitAnswer(t, "notes", "[a b]")
 }

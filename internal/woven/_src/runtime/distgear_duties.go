@@ -6,7 +6,10 @@ package runtime
 // In all of these, site is the stored name of the statement. In a process that is no copy they record nothing, and the
 // program does what its source says.
 
-import "unsafe"
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
 
 // DGInherits is set by an init function that the build adds to a program with such statements.
 var DGInherits bool
@@ -29,6 +32,7 @@ type DGDebts struct {
 	Job    unsafe.Pointer // what an heir or a timer has started it for
 
 	PaysOnce    bool    // Paying is no goroutine that serves in a loop
+	HasChanged  bool    // it has changed the state in a stretch or a duty, at any time
 	IsInherited bool    // another copy has recorded the duties of Job
 	addedTo     uintptr // the wait group to which such a goroutine has last added
 }
@@ -98,14 +102,25 @@ func DGOweGoroutineAs(site string, kind DGDutyKind, f, here func()) func() {
 	return DGDuties.OweGoroutine(site, kind, f, here)
 }
 
+// dgMayOvercount is set once an inherited goroutine has made a Done whose Add may have ended with its copy.
+var dgMayOvercount atomic.Bool
+
 // DGSkipsAddition precedes an addition to a wait group that is not shared. It reports whether that is the Done of an
 // inherited goroutine, whose Add has ended with its copy.
 func DGSkipsAddition(counter *DGCounter, delta int32) bool {
-	debts := &getg().dg.hold.DGDebts
-	if debts.IsInherited && delta > 0 {
-		debts.addedTo = uintptr(unsafe.Pointer(counter))
+	switch debts, address := &getg().dg.hold.DGDebts, uintptr(unsafe.Pointer(counter)); {
+	case !debts.IsInherited:
+	case delta > 0:
+		debts.addedTo = address
+	case debts.addedTo != address:
+		return true
+	default:
+		dgMayOvercount.Store(true)
 	}
-	return debts.IsInherited && delta < 0 && debts.addedTo != uintptr(unsafe.Pointer(counter))
+
+	// A goroutine that adds its children to its own group cannot be told from one that has added itself. The Done that
+	// is one too many may then be any goroutine's.
+	return delta < 0 && dgMayOvercount.Load() && atomic.Loadint32((*int32)(counter))+delta < 0
 }
 
 // dgKeepDeadline precedes a sleep or the setting of a timer, and returns its end. That is another one than when if the
@@ -117,13 +132,14 @@ func dgKeepDeadline(when, period int64, hasChannel bool) int64 {
 	return DGDuties.KeepDeadline(when, period, hasChannel)
 }
 
-// dgKeepSleep is dgKeepDeadline for a duration.
+// dgKeepSleep is dgKeepDeadline for a duration. A sleep until a time that has passed counts too, or the goroutine's next
+// timeout would get the stored end.
 func dgKeepSleep(ns int64) int64 {
-	if getg().dg.hold.Waiter == nil || ns <= 0 {
+	if getg().dg.hold.Waiter == nil {
 		return ns
 	}
 	now := nanotime()
-	return dgKeepDeadline(now+min(ns, maxWhen-now), 0, true) - now
+	return dgKeepDeadline(now+min(max(ns, 0), maxWhen-now), 0, true) - now
 }
 
 // A DGStretch is the part of a function in which it may register something that a later duty removes. What the goroutine

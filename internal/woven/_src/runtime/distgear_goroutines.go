@@ -152,10 +152,16 @@ func (t *DGTask) HasBegun() bool { return t.g != nil }
 // DGCurrentTask returns the task of the goroutine, or nil.
 func DGCurrentTask() *DGTask { return getg().dg.task }
 
-func dgGoexit() {
+// dgEndWorkOfGoroutine precedes the end of a goroutine or a coroutine. The runtime then clears its g, so no list of turns
+// or holds may have that any more.
+func dgEndWorkOfGoroutine() {
 	dgEndStretches()
 	dgEndTurn()
 	dgEndStep()
+}
+
+func dgGoexit() {
+	dgEndWorkOfGoroutine()
 	if task := getg().dg.task; task != nil {
 		task.endMeasuring()
 		DGUpper.Finished(task)

@@ -5,7 +5,10 @@ package runtime
 //
 // The list has a lock of its own, because a hold passes to the receiver of a private channel, whose lock is held then.
 
-import "internal/runtime/atomic"
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
 
 // dgCommitHold is a part of g. Another goroutine writes it only while this one waits, or under dgHolders.lock.
 type dgCommitHold struct {
@@ -19,6 +22,9 @@ type dgCommitHold struct {
 	isUncovered  bool // it has made a change in a stretch since it last recorded a duty
 	hasGap       bool // and it has blocked since the latest such change
 	passesOn     bool // the next goroutine that it starts holds commits until it blocks
+
+	// actsFor is the duty that has handed the goroutine a value, until the goroutine has changed the state or blocks.
+	actsFor unsafe.Pointer
 
 	age        int64 // for how long it has held up a commit
 	next, prev guintptr
@@ -51,8 +57,17 @@ func (h *dgCommitHold) keepsWhole() bool { return h.isInStretch() || h.Paying !=
 
 func (h *dgCommitHold) isInStretch() bool { return h.stretches > 0 || h.forCallee != 0 }
 
-// DGKeepsWhole is keepsWhole for the calling goroutine.
-func DGKeepsWhole() bool { return getg().dg.hold.keepsWhole() }
+// KeepsWhole reports whether the goroutine is in a stretch, or carries out a duty.
+func (h DGHolder) KeepsWhole() bool { return h.g.dg.hold.keepsWhole() }
+
+// Paying returns the innermost duty that the goroutine is carrying out, or nil.
+func (h DGHolder) Paying() unsafe.Pointer { return h.g.dg.hold.Paying }
+
+// TakeSender returns, once, the duty that has handed the goroutine a value since it last blocked, or nil.
+func (h DGHolder) TakeSender() (duty unsafe.Pointer) {
+	duty, h.g.dg.hold.actsFor = h.g.dg.hold.actsFor, nil
+	return duty
+}
 
 // Hold lets commits wait for the goroutine, which is the caller or waits. With awaitsChange they wait at least until it
 // has changed the state, or blocks.
@@ -75,7 +90,8 @@ func (h DGHolder) Hold(awaitsChange bool) {
 // HoldForChange is Hold for a goroutine that keeps its changes whole, and has made one.
 func (h DGHolder) HoldForChange() {
 	h.Hold(false)
-	h.g.dg.hold.isUncovered, h.g.dg.hold.hasGap = h.g.dg.hold.isInStretch(), false
+	hold := &h.g.dg.hold
+	hold.isUncovered, hold.hasGap, hold.HasChanged = hold.isInStretch(), false, true
 }
 
 // Holds reports whether commits wait for the goroutine.
@@ -128,7 +144,7 @@ func DGHoldIsDone(hasChanged bool) bool {
 // DGNoteBlocking precedes the release of the calling goroutine's hold because it blocks.
 func DGNoteBlocking() {
 	hold := &getg().dg.hold
-	hold.hasGap = hold.isUncovered
+	hold.hasGap, hold.actsFor = hold.isUncovered, nil
 	if hold.forCallee == dgForFirstRun {
 		hold.forCallee = 0
 	}
@@ -182,6 +198,7 @@ func DGHandOver(sender, receiver DGHolder) {
 	if DGInherits && DGIsCopy && sender.g.dg.hold.keepsWhole() && !DGAwaitsJoin.Load() {
 		sender.HoldForChange()
 		receiver.Hold(true)
+		receiver.g.dg.hold.actsFor = sender.Paying()
 	}
 }
 
@@ -206,8 +223,8 @@ func dgPassHold(parent, started *g, pc uintptr) {
 	}
 }
 
-// dgEndStretches precedes the end of a goroutine, which must not be listed afterwards.
+// dgEndStretches precedes the last step of a goroutine, which must not begin a hold.
 func dgEndStretches() {
 	hold := &getg().dg.hold
-	hold.stretches, hold.forCallee, hold.Paying = 0, 0, nil
+	hold.stretches, hold.forCallee, hold.Paying, hold.Job = 0, 0, nil, nil
 }

@@ -1,4 +1,5 @@
 roots: main.state
+shared: main.store.queue
 inherit:
   - defer note in main.stay
   - defer leaveTwice in main.stayInTwo
@@ -17,3 +18,12 @@ inherit:
   - timer NewTicker in main.openRoom
   - with take in main.registerForCallee
   - defer free in main.stayRegistered
+  - defer note in main.countBytes
+  - timer expire in main.issueWithWebhook
+  - timer Sleep in main.issueDeferring
+  - defer expire in main.issueDeferring
+  - timer take in main.issueAnnounced
+  - timer Sleep in main.issueAtOnce
+  - timer leavers in main.handOver
+  - timer queue in main.enqueue
+  - go Wait in main.startParent

@@ -16,6 +16,7 @@ import (
 	"internal/distgear/image"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
+	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
@@ -34,6 +35,8 @@ type duty struct {
 
 	older *duty // the next of its goroutine's chain
 	outer *duty // what the goroutine was carrying out when it began this one
+
+	ofOpening []*duty // of a sleeper that has not begun: see isInOpening
 }
 
 func (d *duty) kind() runtime.DGDutyKind { return runtime.DGDutyKind(d.Kind) }
@@ -43,6 +46,7 @@ type dutyBook struct {
 	urgent, timed *dutyTable   // the copy's own
 	tables        []*dutyTable // those, and the inherited ones
 	made          uint64
+	hasStoredAny  bool
 
 	seeds []*duty // see duty_seeds.go
 }
@@ -72,7 +76,10 @@ func (b *dutyBook) record(d *duty) {
 		return
 	}
 
-	if runtime.DGNoteRecord() && !hasProvisionalDuty(d.Site) {
+	hadGap := runtime.DGNoteRecord()
+	if hasProvisionalDuty(d.Site) {
+		member.Hold(false) // the caller ends that one next, and no commit may have both
+	} else if hadGap {
 		warnOnce(image.DescribeCaller() + " is reached after its goroutine has changed the state and then waited. If that change needs this statement, " +
 			"a death in between leaves it behind; `distgear check` names the entry of inherit: with since that prevents that")
 	}
@@ -83,7 +90,7 @@ func (b *dutyBook) record(d *duty) {
 // hasProvisionalDuty reports whether an entry with since has covered the calling goroutine up to a statement.
 func hasProvisionalDuty(site string) bool {
 	for d := (*duty)(runtime.DGDebtsOfCaller().Newest); d != nil; d = d.older {
-		if d.Site == site+".since" {
+		if statement, isProvisional := stringslite.CutSuffix(d.Site, ".since"); isProvisional && statement == site {
 			return true
 		}
 	}
@@ -93,9 +100,9 @@ func hasProvisionalDuty(site string) bool {
 // noteChangeOfDuty follows what the program has done to a duty, and an heir must not miss or repeat.
 func noteChangeOfDuty() {
 	answers.Changed()
-	if runtime.DGDebtsOfCaller().Paying != nil {
+	if paying := runtime.DGDebtsOfCaller().Paying; paying != nil {
 		member.Hold(false)
-		answers.ChangedByCaller()
+		answers.ChangedFor(paying)
 	}
 	member.HoldForStep()
 }
@@ -111,7 +118,12 @@ func (b *dutyBook) Owe(site string, kind runtime.DGDutyKind, f func()) unsafe.Po
 		d.Chain, d.Depth = older.Chain, older.Depth+1
 	}
 	d.enterChain()
-	b.record(d)
+
+	if j := (*job)(runtime.DGDebtsOfCaller().Job); j == nil || !j.isInOpening() {
+		b.record(d)
+	} else if own := j.duties[0]; own.kind() == runtime.DGSleeper {
+		own.ofOpening = append(own.ofOpening, d)
+	}
 	return unsafe.Pointer(d)
 }
 
@@ -152,13 +164,22 @@ func setPaying(d *duty) {
 	debts.Paying, debts.PaysOnce = unsafe.Pointer(d), d != nil && d.kind() != runtime.DGLooper
 }
 
-// ChangedByCaller implements member.Guard.
-func (*answerGate) ChangedByCaller() {
-	for d := (*duty)(runtime.DGDebtsOfCaller().Paying); d != nil; d = d.outer {
-		if !d.HasBegun && d.kind() != runtime.DGLooper {
-			d.HasBegun, d.Run = true, nil
-			d.save()
+// ChangedFor implements member.Guard.
+func (*answerGate) ChangedFor(record unsafe.Pointer) {
+	for d := (*duty)(record); d != nil; d = d.outer {
+		if d.HasBegun || d.kind() == runtime.DGLooper {
+			continue
 		}
+		d.HasBegun, d.Run = true, nil
+		d.save()
+
+		// No heir starts this goroutine again, so its deferred calls need entries of their own.
+		for _, deferred := range d.ofOpening {
+			if !deferred.hasEnded && d.table != nil {
+				deferred.moveTo(duties.urgent)
+			}
+		}
+		d.ofOpening = nil
 	}
 }
 
@@ -184,6 +205,9 @@ func (d *duty) end() {
 	// The shutdown ends goroutines that a successor still needs, and that have changed nothing.
 	hasChanged := d.HasBegun || runtime.DGCurrentHolder().Holds() || runtime.DGStepIsOpen()
 	if d.hasEnded = true; shutdown.signal == 0 || hasChanged && !runtime.DGShutsDown() {
+		if d.HasBegun && d.table != nil {
+			answers.Changed() // an exit must wait for the removal, or the heir would report a loss
+		}
 		d.moveTo(nil)
 	}
 	member.HoldForStep()

@@ -35,6 +35,7 @@ func (b *dutyBook) OweGoroutine(site string, kind runtime.DGDutyKind, f, here fu
 // beginGoroutine precedes the function of a go statement.
 func (d *duty) beginGoroutine() {
 	runtime.DGDebtsOfCaller().Waiter = unsafe.Pointer(d)
+	runtime.DGNoticeNextBlock()
 	if d.kind() == runtime.DGLooper {
 		d.begin()
 	}
@@ -43,8 +44,21 @@ func (d *duty) beginGoroutine() {
 	}
 }
 
-// beginSleep follows the first sleep, timer or wait of a goroutine that then acts once.
+// isInOpening reports whether the caller is a goroutine that an heir would start again, and has neither changed the state
+// nor waited so far. What it defers then undoes nothing of its own, and the heir's goroutine defers that anew. If it were
+// stored too, the heir would run it early, and twice.
+func (j *job) isInOpening() bool {
+	d := j.duties[0]
+	isRestarted := d.table != nil && (d.kind() == runtime.DGLooper || d.kind() == runtime.DGSleeper && !j.hasSlept)
+	return isRestarted && !j.hasBlocked && !runtime.DGDebtsOfCaller().HasChanged && !runtime.DGStepIsOpen()
+}
+
+// beginSleep precedes the first wait of a goroutine that then acts once.
 func (d *duty) beginSleep() {
+	// What the goroutine has written so far, such as the field that keeps its timer, is no part of its act.
+	if !runtime.DGHoldsSharedLock() {
+		member.FinishStep()
+	}
 	d.begin()
 
 	// A copy that drains leaves the rest to its heir.
@@ -65,7 +79,6 @@ func (*dutyBook) KeepDeadline(when, period int64, hasChannel bool) int64 {
 	defer member.Unlock()
 
 	if d.kind() == runtime.DGSleeper {
-		d.beginSleep()
 		debts.Waiter = nil
 		if d.Due == 0 {
 			d.Due = dueAt(when)

@@ -28,7 +28,21 @@ func (b *dutyBook) noteSeed(d *duty) {
 	}
 }
 
-// recordSeeds follows the commit of the join, and records the duties that work on data of the state.
+// commitJoin makes the commit of the join, with the duties of the data that it stores. A room that was stored without its
+// goroutine would never get one.
+func (b *dutyBook) commitJoin() {
+	if len(b.seeds) > 0 {
+		member.ShareReachable()
+		b.recordSeeds()
+	}
+	member.CommitJoin()
+
+	// Only the commit itself shares what a new field of a stored struct leads to.
+	b.recordSeeds()
+	b.seeds = nil
+}
+
+// recordSeeds records the duties that work on data of the state.
 func (b *dutyBook) recordSeeds() {
 	isData := func(p unsafe.Pointer) bool {
 		return runtime.DGIsShared(p) && ownSpine.byStart[startOfObject(p)] == nil
@@ -40,19 +54,19 @@ func (b *dutyBook) recordSeeds() {
 			isOfState = d.Timer.Setting == d.id
 		}
 
-		if isOfState && !d.hasEnded && !d.HasBegun && b.urgent != nil {
+		if isOfState && d.table == nil && !d.hasEnded && !d.HasBegun && b.urgent != nil {
 			d.moveTo(b.tableFor(d))
 			answers.Changed()
+			member.CommitNow()
 		}
 	}
-	b.seeds = nil
 }
 
 // continuesStartUp reports whether the caller is the function of a timer that has stayed in this copy, and sets the next
 // one with the same statement. Each restart would otherwise add another such chain to the state.
 func continuesStartUp(site string) bool {
 	j := (*job)(runtime.DGDebtsOfCaller().Job)
-	return j != nil && j.staysHere && j.duties[0].Site == site
+	return j != nil && j.duties[0].table == nil && j.duties[0].Site == site
 }
 
 // captures reports whether the duty's closure, or a pointer in its variables, is wanted.

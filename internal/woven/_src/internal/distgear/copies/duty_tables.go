@@ -34,7 +34,8 @@ type storedDuty struct {
 	HasBegun bool // a change that it has made is stored, so it must not run again
 
 	// See heir_parking.go.
-	IsOnTrial bool
+	IsOnTrial bool // an heir has started it, and it has neither ended nor passed
+	HasPassed bool // it has come to its wait in the copy that has this table
 	Strikes   uint8
 	ParkedBy  string
 }
@@ -154,7 +155,7 @@ func (t *dutyTable) writeEntries() {
 	}
 	for _, d := range t.changed {
 		if d.table == t && d.isChanged {
-			d.isChanged, d.isStored, hasEntries = false, true, true
+			d.isChanged, d.isStored, hasEntries, duties.hasStoredAny = false, true, true, true
 			entryWriter.add(t.stored, keys, elements, unsafe.Pointer(&d.id), unsafe.Pointer(&d.storedDuty))
 		}
 	}

@@ -91,6 +91,7 @@ func (t *TimerState) Reset(when, period int64) (wasPending bool) {
 
 	switch {
 	case d.table != nil:
+		d.passTrial()
 		d.save()
 		noteChangeOfDuty()
 	case isShared || !t.IsOfStartUp || runtime.DGAwaitsJoin.Load():
@@ -201,7 +202,7 @@ func (d *duty) tick() {
 	if isClaimed && d.HasFired {
 		d.end()
 	} else if isSent || d.IsOnTrial {
-		d.IsOnTrial = false
+		d.passTrial()
 		d.save()
 	}
 	member.Unlock()

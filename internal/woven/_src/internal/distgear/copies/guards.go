@@ -26,7 +26,10 @@ func (*answerGate) CheckUnlocked(o *member.Object, offset, pc uintptr, hasSynchr
 
 	s := ownSpine.byStart[o.Address()]
 	mayBeHandedOver := hasSynchronised && (s == nil || !s.needsLock)
-	if mayBeHandedOver || runtime.DGSetting(protocol.EnvUnlocked) == "allow" {
+
+	// A goroutine needs no lock for its own variables, which the closure of a duty has made shared.
+	mayBeCaptured := duties.hasStoredAny && s == nil
+	if mayBeHandedOver || mayBeCaptured || runtime.DGSetting(protocol.EnvUnlocked) == "allow" {
 		return
 	}
 

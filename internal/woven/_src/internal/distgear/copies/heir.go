@@ -33,6 +33,9 @@ type heirState struct {
 	jobs   []*job
 	found  [runtime.DGLooper + 1]int
 
+	running  *int  // counts the jobs that were started since the last awaitQuiet, until they block or end
+	patience int64 // of the next awaitQuiet
+
 	unfinished int // the jobs that were started, and that end soon
 	backlog    int // the duties that are due, and have not been started
 

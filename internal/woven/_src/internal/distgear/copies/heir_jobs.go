@@ -18,8 +18,8 @@ const (
 	// Jobs whose times are closer than sameMoment run side by side, as they might have in their own copy.
 	sameMoment = 10 * millisecond
 
-	// An heir waits for jobs until they have ended or blocked, but no longer than jobPatience. For a suspect it waits until
-	// that has ended, or for suspectPatience.
+	// An heir waits for jobs until they have ended or blocked, but no longer than jobPatience. For suspects that have
+	// blocked it waits until they have ended, but for all of them together no longer than suspectPatience.
 	jobPatience     = 200 * millisecond
 	suspectPatience = 1000 * millisecond
 )
@@ -32,7 +32,7 @@ type job struct {
 
 	here func() // what the go statement runs in its own copy, or nil
 
-	staysHere  bool // its duty is not recorded
+	hasSlept   bool // its sleeper has come to its first wait, even if the time of that is over
 	hasBlocked bool
 
 	running   *int // counts it until it has blocked or ended
@@ -42,6 +42,7 @@ type job struct {
 // start runs the jobs that were read from tables. It releases the lock.
 func (h *heirState) start(jobs []*job) {
 	lite.SortBy(jobs, func(a, b *job) bool { return a.rank() < b.rank() })
+	h.running, h.patience = new(int), jobPatience
 
 	var culprits, suspects []*job
 	jobs = lite.Filter(jobs, func(j *job) bool {
@@ -82,41 +83,58 @@ func (j *job) rank() int64 {
 	return 0
 }
 
+// startOneByOne releases the lock. Hundreds of suspects may each wait for a room whose goroutine is behind them in the list.
 func (h *heirState) startOneByOne(jobs []*job) {
+	patience := int64(suspectPatience)
 	for _, j := range jobs {
 		h.startTogether([]*job{j})
-		h.await(suspectPatience, func() bool { return !j.isPending })
+
+		began := runtime.DGNow()
+		h.await(patience, func() bool { return !j.isPending })
+		patience -= runtime.DGNow() - began
 	}
 }
 
 // startTogether releases the lock.
 func (h *heirState) startTogether(jobs []*job) {
+	// The next heir would take a job for a suspect that was never started.
+	if h.mustStop() {
+		return
+	}
 	for _, j := range jobs {
 		j.duties[0].beginTrial()
 	}
 	awaitTrials()
 
-	running, latest := new(int), int64(0)
-	isQuiet := func() bool { return *running == 0 }
+	var latest int64
 	for _, j := range jobs {
 		d := j.duties[0]
 		isDue := d.kind() != runtime.DGLooper && d.Due <= readClock()
 		if isDue && d.Due > latest+sameMoment {
-			h.await(jobPatience, isQuiet)
+			h.awaitQuiet()
 			latest = d.Due
 		}
 		if h.mustStop() {
 			return
 		}
 
-		j.isOfHeir, j.running = true, running
-		*running++
+		j.isOfHeir, j.running = true, h.running
+		*h.running++
 		if j.isPending = isDue; isDue {
 			h.unfinished++
 		}
 		go j.run()
 	}
-	h.await(jobPatience, isQuiet)
+	h.awaitQuiet()
+}
+
+// awaitQuiet releases the lock until the jobs that were started have ended or blocked. A job that takes too long is waited
+// for only once, and each such job halves the patience with the next.
+func (h *heirState) awaitQuiet() {
+	h.await(h.patience, func() bool { return *h.running == 0 })
+	if *h.running > 0 {
+		h.running, h.patience = new(int), max(h.patience/2, sameMoment)
+	}
 }
 
 // run is the function of a job's goroutine, which does not hold the lock.
@@ -150,11 +168,9 @@ func (j *job) beginTrialOfNext() {
 
 // carryOut releases the lock while the closure runs.
 func (j *job) carryOut(d *duty) {
-	j.staysHere = d.table == nil
-	if j.isOfHeir || d.kind() == runtime.DGSleeper {
+	if j.isOfHeir {
 		runtime.DGNoticeNextBlock()
 	}
-
 	runtime.DGDebtsOfCaller().IsInherited = d.isInherited
 
 	f := d.Run
@@ -202,14 +218,14 @@ func (d *duty) call(f func()) {
 
 // Blocking implements member.Guard.
 func (*answerGate) Blocking() {
-	debts := runtime.DGDebtsOfCaller()
-	j := (*job)(debts.Job)
+	j := (*job)(runtime.DGDebtsOfCaller().Job)
 	if j == nil || j.hasBlocked {
 		return
 	}
 
 	d := j.duties[0]
-	if d.kind() == runtime.DGSleeper && debts.Waiter != nil {
+	if d.kind() == runtime.DGSleeper && !j.hasSlept {
+		j.hasSlept = true
 		d.beginSleep()
 	}
 
@@ -222,8 +238,7 @@ func (*answerGate) Blocking() {
 
 	// These may wait for days, and a death meanwhile says nothing about them.
 	if d.IsOnTrial && d.kind() != runtime.DGDeferred && d.kind() != runtime.DGTimed {
-		d.IsOnTrial = false
-		d.save()
+		d.passTrial()
 		j.finish()
 	}
 }

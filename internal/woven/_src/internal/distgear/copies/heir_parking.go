@@ -28,15 +28,24 @@ const mostParkedOneByOne = 3
 // A parkingLot counts the parked duties by their sites.
 type parkingLot struct {
 	killers, unknown map[string]int
+	justKilled       map[string]bool // the sites that the tables which are being read blame for a death
 	hasNews          bool
 }
 
-var parking = parkingLot{killers: map[string]int{}, unknown: map[string]int{}}
+var parking = parkingLot{killers: map[string]int{}, unknown: map[string]int{}, justKilled: map[string]bool{}}
 
 // beginTrial precedes the start of an inherited duty, and awaitTrials must follow.
 func (d *duty) beginTrial() {
 	d.IsOnTrial = true
 	d.save()
+}
+
+// passTrial follows the arrival of a duty at a wait that may last for days.
+func (d *duty) passTrial() {
+	if d.IsOnTrial {
+		d.IsOnTrial, d.HasPassed = false, true
+		d.save()
+	}
 }
 
 // awaitTrials releases the lock until the hub has the trials that have begun.
@@ -64,7 +73,12 @@ func blame() {
 
 // keeps judges a duty that has just been read. It reports whether it has parked or discarded the duty.
 func (p *parkingLot) keeps(d *duty) bool {
+	before := d.Strikes
 	d.countStrikes()
+	if d.id == d.table.blamed || before < mostStrikes && d.Strikes >= mostStrikes {
+		p.justKilled[d.Site] = true
+	}
+
 	isUnknown := d.kind() > runtime.DGLooper || d.captures(isUnknownFunction)
 	switch {
 	case !isUnknown && d.Strikes < mostStrikes && d.ParkedBy != symbols.buildName():
@@ -90,10 +104,10 @@ func (d *duty) countStrikes() {
 		d.Strikes += strikesOfCrash
 	case d.IsOnTrial && culprit == 0:
 		d.Strikes += strikesOfDeath
-	case d.kind() == runtime.DGLooper && !d.IsOnTrial && culprit == 0:
-		d.Strikes = 0 // only crashes in a row count against a goroutine that serves for months
+	case d.HasPassed && culprit == 0:
+		d.Strikes = 0 // only deaths in a row count against a duty that lasts for months
 	}
-	d.IsOnTrial = false
+	d.IsOnTrial, d.HasPassed = false, false
 }
 
 func isUnknownFunction(closure unsafe.Pointer) bool {
@@ -110,14 +124,19 @@ func (p *parkingLot) park(d *duty, bySite map[string]int) {
 	t.Parked, t.ParkedSite, t.hasChangedRoot = t.Parked+1, d.Site, true
 }
 
-// parkSiblings parks the duties of a job whose statements have killed too many heirs. It reports whether any is left.
+// parkSiblings parks the duties of a job whose statements have killed too many heirs, and now another. It reports whether
+// any is left. Three that were parked long ago must not keep all later clients of their statement from being removed.
 func (p *parkingLot) parkSiblings(j *job) bool {
 	j.duties = lite.Filter(j.duties, func(d *duty) bool {
-		if p.killers[d.Site] < mostParkedOneByOne {
+		if p.killers[d.Site] < mostParkedOneByOne || !p.justKilled[d.Site] {
 			return true
 		}
-		timers.forgetState(d)
-		p.park(d, p.killers)
+
+		// The program may have stopped or reset a timer since it was read.
+		if !d.hasEnded && d.place == 0 {
+			timers.forgetState(d)
+			p.park(d, p.killers)
+		}
 		return false
 	})
 	return len(j.duties) > 0
@@ -125,6 +144,7 @@ func (p *parkingLot) parkSiblings(j *job) bool {
 
 // report follows the reading of tables.
 func (p *parkingLot) report() {
+	clear(p.justKilled)
 	if !p.hasNews {
 		return
 	}

@@ -1,7 +1,7 @@
 package copies
 
-// This file is the part of the verify mode that checks the invariants of lazyMap, entryCache, queryQueue and
-// answerGate.
+// This file is the part of the verify mode that checks the invariants of lazyMap, entryCache, queryQueue, answerGate,
+// dutyTable and timerQueue.
 
 import (
 	"internal/distgear/member"
@@ -25,6 +25,7 @@ func (*server) Check() {
 	if checkDebt > 0 || arriving.isUnderWay {
 		return
 	}
+	checkDebt += duties.check() + timers.check()
 	member.EachObject(func(o *member.Object) {
 		checkDebt++
 		if m, isMap := o.Stored.(*storedMap); isMap && m.lazy != nil {
@@ -37,6 +38,31 @@ func (*server) Check() {
 func (g *answerGate) check() {
 	member.Require(g.confirmed <= g.sent && g.sent <= g.finished, "the hub has confirmed a change that was not sent")
 	member.Require(g.mustWait.Load() || g.confirmed == g.finished, "answers may leave ahead of a change")
+}
+
+// check returns the number of its steps.
+func (b *dutyBook) check() (steps int) {
+	for _, t := range b.tables {
+		member.Require(t.Owner == thisCopy.number, "a copy writes a table of duties that is not its own")
+		member.Require(t.remaining >= 0, "more duties have left a table than it had")
+		for _, d := range t.changed {
+			member.Require(d.table != t || !d.hasEnded || shutdown.signal != 0, "a duty that has ended is about to be stored")
+		}
+		steps += len(t.changed)
+	}
+	return steps
+}
+
+// check returns the number of its steps.
+func (q *timerQueue) check() (steps int) {
+	for i, d := range q.queue {
+		member.Require(d.place == i+1 && (i == 0 || q.queue[(i-1)/2].Due <= d.Due), "the queue of timers is out of order")
+		member.Require(!d.hasEnded && !d.HasFired, "a timer is queued that has fired or was stopped")
+	}
+	for t, d := range q.ofState {
+		member.Require(d.Timer == t && !d.hasEnded && !d.HasFired, "a Reset would use a duty that is over")
+	}
+	return len(q.queue) + len(q.ofState)
 }
 
 func (m *lazyMap) require(holds bool, fault string) {

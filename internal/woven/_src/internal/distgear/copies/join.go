@@ -86,8 +86,7 @@ func (j *joinState) join() {
 	// The first answer must wait for this commit. The hub gives the next copy its turn behind it.
 	duties.makeTables(j.stored)
 	answers.Changed()
-	member.CommitJoin()
-	duties.recordSeeds()
+	duties.commitJoin()
 	heir.claim(j.stored)
 	if !runtime.DGHasOneActive {
 		member.Send(&protocol.Message{Kind: protocol.Enter, Write: true})

@@ -50,9 +50,10 @@ type Guard interface {
 	// Committing precedes each commit, and may add to it.
 	Committing()
 
-	// ChangedByCaller follows a Changed whose cause is the calling goroutine, if runtime.DGKeepsWhole. Blocking precedes
-	// the first wait of a goroutine that has held commits back, or has called runtime.DGNoticeNextBlock.
-	ChangedByCaller()
+	// ChangedFor accompanies a change that a duty has caused. The duty may be nil.
+	ChangedFor(duty unsafe.Pointer)
+
+	// Blocking precedes the first wait of a goroutine that has held commits back, or has called runtime.DGNoticeNextBlock.
 	Blocking()
 
 	// ChangingWord is called with true before an atomic change, which goroutines can see before its step has ended,
@@ -234,6 +235,9 @@ func CommitNewObjects() {
 		write()
 	}
 }
+
+// ShareReachable shares all that the objects of Share lead to. A commit must follow before the lock is released.
+func ShareReachable() { fillNewObjects() }
 
 // CommitJoin queues the commit with which a copy joins the others. From then on collections free what it does not
 // reach.

@@ -179,10 +179,12 @@ func (c *channel) serveWaiters() {
 	// Each receive may make room for a sender, and each send brings a value for a receiver.
 	for c.token.held == mayWrite {
 		if w := c.receivers.claimIf(c.buffer.length > 0); w != nil {
+			noteChangeBy(w.waiter.holder)
 			holdForTaker(c, w.waiter.holder)
 			c.take(w.value)
 			w.complete(transferred)
 		} else if w := c.senders.claimIf(c.buffer.length < c.capacity && !c.closed); w != nil {
+			noteChangeBy(w.waiter.holder)
 			c.put(w.value)
 			w.complete(transferred)
 		} else {

@@ -44,6 +44,23 @@ func HoldForStep() {
 	endHoldIfDone(false)
 }
 
+// noteChangeBy accompanies a change of the state by the calling goroutine, or by an operation for which another one waits.
+func noteChangeBy(h runtime.DGHolder) {
+	if guard == nil || retirement.hasBegun {
+		return
+	}
+
+	if h.KeepsWhole() {
+		h.HoldForChange()
+		guard.ChangedFor(h.Paying())
+	}
+
+	// An heir that sent the value again would repeat this change.
+	if sender := h.TakeSender(); sender != nil {
+		guard.ChangedFor(sender)
+	}
+}
+
 // holdForTaker precedes the removal of a value from the buffer of a channel.
 func holdForTaker(c *channel, taker runtime.DGHolder) {
 	if runtime.DGHasOneActive && c.layout.size > 0 && !retirement.hasBegun {

@@ -138,10 +138,7 @@ func noteChangeForGuard() {
 	}
 
 	guard.Changed()
-	if runtime.DGKeepsWhole() && !retirement.hasBegun {
-		runtime.DGCurrentHolder().HoldForChange()
-		guard.ChangedByCaller()
-	}
+	noteChangeBy(runtime.DGCurrentHolder())
 }
 
 // noteSharingByStep follows what may have shared objects outside a commit.
