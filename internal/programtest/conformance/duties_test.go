@@ -36,6 +36,7 @@ func TestInheritance(t *testing.T) {
 		"announced": aChangeBeforeTheSleepLosesNothing,
 		"timeout":   aLaterTimerIsNotTheSleep,
 		"handover":  aValueIsHandedOverOnce,
+		"reader":    aReaderThatAnswersIsNoDeadlock,
 		"queue":     aValueIsQueuedOnce,
 	}
 	for active, tests := range map[string]map[string]test{
@@ -393,4 +394,16 @@ func anInheritedParentLeavesItsGroup(t *testing.T, s copiedServer) {
 	c.awaitAnswer(t, "notes", "[a]")
 	c.expect(t, "timer b 1ms", "ok")
 	c.awaitAnswer(t, "notes", "[a b]")
+}
+
+func aReaderThatAnswersIsNoDeadlock(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "behind a", "read")
+
+	// The warning of this request shows that all earlier ones have arrived.
+	c.dial(t).expect(t, "gap b", "ok")
+	c.stderr.await(t, "is reached after its goroutine has changed the state and then waited")
+	if text := c.stderr.String(); strings.Contains(text, "has waited over a second") {
+		t.Errorf("the copy has said %q", text)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -40,6 +41,8 @@ func handleCorner(conn net.Conn, command, name string, life time.Duration) any {
 		return len(state.queue)
 	case "pull":
 		return pullOne()
+	case "behind":
+		registerBehindReader(conn, name)
 	case "parent":
 		startParent(name)
 	}
@@ -148,4 +151,19 @@ func startParent(name string) {
 		workers.Go(func() {})
 		workers.Wait()
 	}()
+}
+
+// registerBehindReader waits for a lock whose reader writes to a socket, and so waits for the registration's commit.
+func registerBehindReader(conn net.Conn, name string) {
+	var mu sync.RWMutex
+	take(name)
+	mu.RLock()
+	go func() {
+		defer mu.RUnlock()
+		fmt.Fprintln(conn, "read")
+	}()
+
+	mu.Lock()
+	defer mu.Unlock()
+	defer free(name)
 }

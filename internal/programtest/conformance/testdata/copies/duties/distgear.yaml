@@ -27,3 +27,4 @@ inherit:
   - timer leavers in main.handOver
   - timer queue in main.enqueue
   - go Wait in main.startParent
+  - defer free in main.registerBehindReader

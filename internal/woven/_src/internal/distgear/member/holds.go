@@ -117,6 +117,10 @@ func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
 	case wait == runtime.DGIsBlocked:
 		return age > 2*turnReview // a hold may reach a goroutine just before that is woken
 
+	// The lock's holder may wait for this very commit, as a reader does that writes to a socket.
+	case awaitsLock && b.idleFor > patience:
+		return true
+
 	// The copy that has the token may have a hold too, and wait for one of ours. The two give up at different times.
 	case (awaitsLock || h.AwaitsHub()) && h.HasHalfDone() && b.reviewedAt >= b.impatientUntil:
 		return b.hasWaitedInVain(age)

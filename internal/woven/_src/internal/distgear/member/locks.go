@@ -38,6 +38,7 @@ type attempt struct {
 // A lockBook is what a copy keeps for its locks beside their tokens.
 type lockBook struct {
 	attempts []*attempt              // each until service finds it granted or overdue
+	waiting  int                     // the goroutines in awaitLock
 	kinds    map[wordInType]wordKind // a cache for kindOfWord
 }
 
@@ -99,7 +100,9 @@ func (t *token) awaitLock(needed right, trying bool) bool {
 		a.until = runtime.DGNow() + tryLockPatience
 		locks.attempts = append(locks.attempts, a)
 	}
+	locks.waiting++
 	park(&a.waiter.semaphore)
+	locks.waiting--
 	if !a.failed {
 		t.woken--
 	}

@@ -44,6 +44,7 @@ type turnBook struct {
 	yielders              []*yielder // empty unless heldSince is set
 	heldSince, reviewedAt int64
 	heldFor               int64 // the sum of the gaps since then
+	idleFor               int64 // the part of it in which no goroutine ran, or waited for another copy's lock
 	computedBefore        int64 // the process's CPU time then
 	impatientUntil        int64 // see lockPatience
 }
@@ -137,12 +138,15 @@ func (b *turnBook) holdsCommit(m moment) bool {
 		return false
 	}
 	if b.heldSince == 0 {
-		b.heldSince, b.reviewedAt, b.heldFor = m.now, m.now, 0
+		b.heldSince, b.reviewedAt, b.heldFor, b.idleFor = m.now, m.now, 0, 0
 		b.computedBefore = runtime.DGProcessorTime()
 	}
 
 	gap := min(m.now-b.reviewedAt, mostGap)
 	b.reviewedAt, b.heldFor = m.now, b.heldFor+gap
+	if m.allIdle && locks.waiting == 0 {
+		b.idleFor += gap
+	}
 	b.endSlowHolds(gap)
 	b.keep(func(t *exposedTurn) bool { return !t.splitIfStuck(gap, m.allIdle) })
 	if MayCommit() {
