@@ -351,6 +351,9 @@ func (g *callGraph) scanCall(call *ast.CallExpr) {
 		for i := range call.Args {
 			g.assign(g.cellOf(call), g.typeOf(call), call.Args, i)
 		}
+	case name == "sync.OnceFunc" && (is[*ast.ReturnStmt](g.parents[call]) || isLocal(g.keeperOf(call))):
+		// Such a function releases something. One in a field or a package-level variable is a late part of start-up.
+		g.assign(g.cellOf(call), g.typeOf(call), call.Args, 0)
 	case name == "copy" && len(call.Args) == 2:
 		g.assign(g.cellOf(call.Args[0]), g.typeOf(call.Args[0]), call.Args, 1)
 	case hasPrefix(name, "sync.(*Map).", "sync/atomic.(*Value).", "container/list.(*List).") && operand(call.Fun) != nil:

@@ -3,6 +3,7 @@ package check
 // This file finds what a copy owes to the state: the work that is lost with the copy, unless an heir does it.
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/token"
@@ -482,7 +483,7 @@ func (f *debtFinder) addStart(start *ast.CallExpr) {
 		case f.descend(function.body, maxChain, f.servesLastingWork) != nil:
 			d = f.debtOfLoop(start, function)
 		default:
-			d = f.debtOfSleeper(start, function)
+			d = cmp.Or(f.debtOfSleeper(start, function), f.debtOfJob(start, function))
 		}
 		if d == nil {
 			continue
@@ -522,6 +523,9 @@ func (f *debtFinder) debtOfCallback(start *ast.CallExpr, function *function) *de
 		variables: f.variablesChangedBy(func(*access) bool { return true }, function.body),
 		what:      fmt.Sprintf("this timer changes the state (%s), and never fires if its copy ends first", f.where(change)),
 		why:       "a timer changes " + f.describeChange(change),
+	}
+	if f.variable(start.Fun) != nil {
+		d.marks, d.otherwise = nil, "call time.AfterFunc by its name, and list it in inherit; or "+storeDeadline
 	}
 	if f.isCall(start, "context.AfterFunc") {
 		d.code, d.marks, d.otherwise = "deferred-removal", nil, "wait for the context in a goroutine, and list that statement in inherit"
@@ -595,6 +599,28 @@ func (f *debtFinder) isPauseOfSleeper(d *debt) bool {
 			return f.includes(m, mark{duties.After, d.at})
 		})
 	})
+}
+
+// debtOfJob returns the debt of a goroutine that works for a while, and then replaces a status that its request has set.
+// No mark passes it on, since an heir knows neither the outcome nor whether the work may be done twice.
+func (f *debtFinder) debtOfJob(start *ast.CallExpr, function *function) *debt {
+	toWait := f.descend(function.body, maxChain, f.blocks)
+	if toWait == nil || !f.isOwnCode(start) || f.descend(function.body, maxChain, f.isEndless) != nil {
+		return nil
+	}
+
+	for _, status := range f.variablesChangedBy(func(a *access) bool { return a.operation == writes && !f.isTally(a) }, f.sequelOf(toWait)...) {
+		isSetByRequest := slices.ContainsFunc(f.values[status], func(e ast.Expr) bool {
+			return f.info.Types[e].Value != nil && f.enclosingBody(e) == f.enclosingBody(start) && e.Pos() < start.Pos()
+		})
+		if isSetByRequest && !slices.ContainsFunc(f.debts, func(d *debt) bool { return slices.Contains(d.variables, status) }) {
+			return &debt{
+				code: "lost-goroutine", otherwise: "set it to a failure in a deferred call unless the work has ended, and list that call in inherit",
+				what: fmt.Sprintf("this goroutine works (%s) and then changes %s, which keeps its first value for ever if the copy ends first", f.where(toWait.end()), f.nameOf(status)),
+			}
+		}
+	}
+	return nil
 }
 
 // servesLastingWork reports whether node is a loop that serves a stored channel or a client, or changes the state by the clock.

@@ -16,7 +16,7 @@ import (
 // addDeferred adds the debt of a deferred call that undoes something. At the end of a client's stay, any change but a tally counts.
 func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
 	change := f.toUndo[deferred.Call]
-	if change == nil && f.toChange[deferred.Call] != nil && !f.isTally(f.changes[f.toChange[deferred.Call]]) && f.isFollowedByStay(deferred) {
+	if change == nil && f.toChange[deferred.Call] != nil && (f.setsBack(deferred) || !f.isTally(f.changes[f.toChange[deferred.Call]]) && f.isFollowedByStay(deferred)) {
 		change = f.toChange[deferred.Call]
 	}
 	if change == nil || !f.isOfRequest(deferred) || !f.concernsSubject(deferred, change) || f.isWithinSection(deferred, change) {
@@ -38,6 +38,9 @@ func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
 		what: fmt.Sprintf("if its copy is killed, this deferred call does not run, and %s keeps what it would remove (%s)", f.nameOf(v), f.where(change)),
 		why:  "a deferred call changes " + f.describeChange(change),
 	}
+	if len(d.variables) == 0 && f.setsBack(deferred) {
+		d.variables = []*types.Var{v}
+	}
 	if literal, ok := ast.Unparen(deferred.Call.Fun).(*ast.FuncLit); ok {
 		if d.hint, _ = f.toUndo.first(literal.Body); d.hint == nil {
 			d.hint, _ = f.toChange.first(literal.Body)
@@ -58,6 +61,30 @@ func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
 
 func (f *debtFinder) isFollowedByStay(node ast.Node) bool {
 	return slices.ContainsFunc(f.following(node), func(s ast.Stmt) bool { return f.descend(s, maxChain, f.servesClient) != nil })
+}
+
+// setsBack reports whether a deferred call passes a constant to a setter, such as setBusy(false) or add(-1), whose
+// variable its function changes elsewhere too.
+func (f *debtFinder) setsBack(deferred *ast.DeferStmt) bool {
+	change := f.changes[f.toChange[deferred.Call]]
+	if change == nil {
+		return false
+	}
+
+	// Only a negative amount takes back what was added to a number.
+	isConstant := func(e ast.Expr) bool {
+		negation, ok := e.(*ast.UnaryExpr)
+		return ok && negation.Op == token.SUB || f.info.Types[e].Value != nil && !f.isTally(change)
+	}
+	passesConstant := func(node ast.Node) bool {
+		call, ok := node.(*ast.CallExpr)
+		return ok && f.toChange[call] == change.node && slices.ContainsFunc(call.Args, isConstant)
+	}
+	isOtherChange := func(node ast.Node) bool {
+		other := f.changes[f.toChange[node]]
+		return other != nil && other.variable == change.variable && !is[*ast.DeferStmt](f.parents[node])
+	}
+	return slices.ContainsFunc(slices.Collect(ast.Preorder(deferred)), passesConstant) && slices.ContainsFunc(direct(f.enclosingBody(deferred)), isOtherChange)
 }
 
 // concernsSubject leaves out what another module does to its own data, such as the bookkeeping of an iterator.
@@ -337,7 +364,9 @@ func (f *debtFinder) marksOfWait(statement ast.Stmt, toWait chain, undoesWithin,
 
 	after, from := mark{duties.After, statement}, mark{duties.From, statement}
 	mayRepeat := f.endsAtHangUp(toWait.end())
-	maySkip := !undoesWithin && !f.needsOutcome(statement) && (mayBeStay || f.onlyReleases(f.restOf(statement)))
+
+	// If the work stores its result, the release behind it would tell the waiters that this result is there.
+	maySkip := !undoesWithin && !f.needsOutcome(statement) && (mayBeStay || f.onlyReleases(f.restOf(statement)) && !f.storesResult(statement))
 	returns := slices.ContainsFunc(direct(statement), func(n ast.Node) bool { return is[*ast.ReturnStmt](n) })
 
 	switch {
@@ -365,6 +394,12 @@ func (f *debtFinder) waitsForHelpers(statement ast.Node) bool {
 		}
 	}
 	return false
+}
+
+// storesResult reports whether a statement assigns to a field of a stored type.
+func (f *debtFinder) storesResult(statement ast.Stmt) bool {
+	assignment, ok := statement.(*ast.AssignStmt)
+	return ok && slices.ContainsFunc(assignment.Lhs, func(target ast.Expr) bool { return f.isData[f.changedVariable(target)] })
 }
 
 // onlyReleases reports whether all changes of some code take something back, so that none of them reports a success.

@@ -66,7 +66,7 @@ func (f *debtFinder) judge(m mark) *verdict {
 	if m.kind == duties.With {
 		*v = verdict{}
 	} else if v.objection == nil {
-		v.objection = f.perCopyRelease(m, v.code)
+		v.objection = cmp.Or(f.perCopyRelease(m, v.code), f.replacedOperand(m))
 	}
 	if m.kind == duties.Go || m.kind == duties.Timer || m.kind == duties.From {
 		v.stops = f.stopsOf(m)
@@ -220,6 +220,8 @@ func (r restart) lostClock() *objection {
 		}
 		for _, maker := range r.makersOf(r.channelOf(wait)) {
 			switch {
+			case r.isArmedByLoop(maker):
+				return cannotRestart(maker, "only some rounds of its loop set this deadline, which would be lost", "use a Timer, and call its Reset and Stop")
 			case r.makesAnew(maker.Pos()) || r.stageOf(maker) != whileServing:
 			case r.isCall(maker, "time.NewTimer", "time.NewTicker"):
 				r.timers = append(r.timers, mark{duties.Timer, maker})
@@ -230,6 +232,18 @@ func (r restart) lostClock() *objection {
 		}
 	}
 	return nil
+}
+
+// isArmedByLoop reports whether a loop keeps the result of time.After for later rounds, in a variable that may also be nil.
+func (r restart) isArmedByLoop(maker ast.Expr) bool {
+	loop, keeper := r.toWait.end(), r.keeperOf(maker)
+	if !r.isCall(maker, "time.After") || loopBody(loop) == nil || keeper == nil || declaredIn(keeper, loop) || !contains(loop, maker) {
+		return false
+	}
+
+	isBeforeWait := func(e ast.Expr) bool { return e.Pos() < r.waits[0].Pos() }
+	isNil := func(e ast.Expr) bool { return r.info.Types[e].IsNil() }
+	return !isBeforeWait(maker) && (!slices.ContainsFunc(r.values[keeper], isBeforeWait) || slices.ContainsFunc(r.values[keeper], isNil))
 }
 
 // carriedVariable finds a variable in which a loop keeps something from one round to the next, and that the heir would make anew.
@@ -255,7 +269,50 @@ func (r restart) carriedVariable() *objection {
 			return cannotRestart(node, "it carries "+v.Name()+" around its loop", do)
 		}
 	}
+	if write, v := r.carriedByClosure(loop); write != nil {
+		return cannotRestart(write, "a closure carries "+v.Name()+" around its loop", do)
+	}
 	return nil
+}
+
+// carriedByClosure returns a write by which a closure from before a loop changes a variable that the heir would make anew.
+func (r restart) carriedByClosure(loop ast.Node) (ast.Node, *types.Var) {
+	prelude := slices.DeleteFunc(r.preludeOf(r.toWait), func(s ast.Node) bool { return !r.makesAnew(s.Pos()) })
+	makers, inLoop := r.functionsRunBy(prelude, false), r.functionsRunBy([]ast.Node{loop}, false)
+	isMadeAnew := func(v *types.Var) bool {
+		return r.makesAnew(v.Pos()) && !declaredIn(v, loop) || slices.ContainsFunc(makers, func(maker *function) bool {
+			return declaredIn(v, r.parents[maker.body]) && !slices.Contains(inLoop, maker)
+		})
+	}
+
+	for _, closure := range inLoop {
+		for _, write := range direct(closure.body) {
+			for _, target := range r.targets(write) {
+				v := r.changedVariable(target)
+				if closure.object == nil && isLocal(v) && !declaredIn(v, r.parents[closure.body]) && isMadeAnew(v) && r.isCarried(v, loop, map[*types.Var]bool{v: true}) {
+					return write, v
+				}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// staysStopped reports whether a mention of a timer stops it until a later round of a loop, or for good.
+func (r restart) staysStopped(mention ast.Expr) bool {
+	stop := r.parents[r.parents[mention]]
+	if !r.isCall(stop, "time.(*Timer).Stop", "time.(*Ticker).Stop") || is[*ast.DeferStmt](r.parents[stop]) {
+		return false
+	}
+
+	loop := r.toWait.end()
+	if r.enclosingBody(stop) != r.enclosingBody(loop) || stop.Pos() > loop.End() || r.isOnExit(stop, loop) {
+		return false
+	}
+	return !slices.ContainsFunc(r.following(stop), func(s ast.Stmt) bool {
+		step, isPlain := s.(*ast.ExprStmt)
+		return isPlain && r.isCall(step.X, "time.(*Timer).Reset", "time.(*Ticker).Reset") && contains(loop, s)
+	})
 }
 
 // isCarried reports whether a variable from before a loop has a value that the heir would not compute again. changed has
@@ -265,7 +322,11 @@ func (r restart) isCarried(v *types.Var, loop ast.Node, changed map[*types.Var]b
 		channel, ok := t.Underlying().(*types.Chan)
 		return resourceOfType(typeName(t)) == aTimer || resourceOfType(typeName(t)) == aTicker || ok && typeName(channel.Elem()) == "time.Time"
 	}
-	if each, ok := loop.(*ast.RangeStmt); ok && declaredIn(v, each) || isTimer(v.Type()) || isPlainInterface(v.Type()) || r.connectionsIn(v) != nil {
+	if isTimer(v.Type()) {
+		// A new timer would run although the old one was stopped, or the reverse. One that always runs is only late.
+		return v.Kind() == types.LocalVar && slices.ContainsFunc(r.mentions[v], r.staysStopped)
+	}
+	if each, ok := loop.(*ast.RangeStmt); ok && declaredIn(v, each) || isPlainInterface(v.Type()) || r.connectionsIn(v) != nil {
 		return false
 	}
 
@@ -320,6 +381,43 @@ func (r restart) unfedChannel() *objection {
 		isMadeForIt := func(maker ast.Expr) bool { return !r.makesAnew(maker.Pos()) && r.stageOf(maker) == whileServing }
 		if r.state.isNamedOwn(v) && !r.lasts(v) || isLocal(v) && slices.ContainsFunc(r.makersOf(from), isMadeForIt) {
 			return cannotRestart(wait, "it receives from "+v.Name()+", on which no successor would send", "keep that channel in the state")
+		}
+	}
+	return nil
+}
+
+// replacedOperand finds an operand of a defer or go statement that only names package-level variables, and that other
+// functions replace while serving. It is not stored, so the heir would read a later value.
+func (f *debtFinder) replacedOperand(m mark) *objection {
+	var call *ast.CallExpr
+	switch node := m.node.(type) {
+	case *ast.DeferStmt:
+		call = node.Call
+	case *ast.GoStmt:
+		call = node.Call
+	default:
+		return nil
+	}
+
+	var site duties.Site
+	for node := f.parents[m.node]; node != nil; node = f.parents[node] {
+		site.Path = slices.Insert(site.Path, 0, node)
+	}
+	isOfRequest := func(n ast.Node) bool { return is[*ast.CallExpr](n) || is[*ast.FuncLit](n) || isLocal(f.variable(n)) }
+
+	for _, e := range append([]ast.Expr{call.Fun}, call.Args...) {
+		if slices.ContainsFunc(direct(e), isOfRequest) || is[*ast.UnaryExpr](e) || site.Replaces(e) {
+			continue
+		}
+		for _, node := range direct(e) {
+			v := f.variable(node)
+			replaces := func(write ast.Node) bool {
+				return f.stageOf(write) == whileServing && slices.ContainsFunc(f.targets(write), func(t ast.Expr) bool { return f.variable(t) == v })
+			}
+			isReceiverInPlace := v != nil && e == call.Fun && !isReference(v.Type())
+			if v != nil && !isReceiverInPlace && slices.ContainsFunc(f.writes[v], func(write ast.Node) bool { return !is[*ast.CallExpr](write) && replaces(write) }) {
+				return &objection{e, "unsafe-heir", fmt.Sprintf("an heir would read %s when it has changed", f.nameOf(v)), "copy it into a local variable first"}
+			}
 		}
 	}
 	return nil

@@ -54,6 +54,13 @@ func newIndex(p *program, covers func(*sourcePackage) bool) *index {
 		}
 	}
 
+	// A variable that lets tests replace the clock is the function of package time.
+	for v, values := range x.values {
+		if name := fullName(x.object(values[0])); len(values) == 1 && slices.Contains([]string{"time.AfterFunc", "time.After", "time.Sleep"}, name) {
+			x.fullNames[v] = name
+		}
+	}
+
 	for i, s := range x.starts {
 		if body := x.bodyOf(s.function); x.parents[body] != nil {
 			x.starts[i].body = body

@@ -81,7 +81,7 @@ type hoisting struct {
 func (f *frame) hoist(k *mark, least origin) hoisting {
 	var variables, values []string
 	move := func(operand ast.Expr, names ...string) string {
-		if f.originOf(operand) < least {
+		if f.originOf(operand) < least && !k.Replaces(operand) {
 			return f.rewrite(operand)
 		}
 		variables, values = append(variables, names...), append(values, f.rewrite(operand))

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"fmt"
 	"go/ast"
+	"go/token"
+	"go/types"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +34,47 @@ func (s Site) Function() ast.Node { return s.Path[innermostFunction(s.Path)] }
 func (s Site) Rest() []ast.Stmt {
 	list := bodyOf(s.Function()).List
 	return list[slices.IndexFunc(list, func(statement ast.Stmt) bool { return contains(statement, s.Node) })+1:]
+}
+
+// Replaces reports whether the site's function assigns to a variable or field that an operand reads, in the same round of
+// a loop if there is one. The operand then belongs to the request, like a counter of IDs, and so its value is stored.
+func (s Site) Replaces(operand ast.Expr) bool {
+	var round ast.Node = bodyOf(s.Function())
+	for _, node := range s.Path[innermostFunction(s.Path):] {
+		switch node.(type) {
+		case *ast.ForStmt, *ast.RangeStmt:
+			round = node
+		}
+	}
+
+	isTarget := map[string]bool{}
+	ast.Inspect(round, func(node ast.Node) bool {
+		switch node := node.(type) {
+		case *ast.IncDecStmt:
+			isTarget[types.ExprString(node.X)] = true
+		case *ast.AssignStmt:
+			for _, target := range node.Lhs {
+				isTarget[types.ExprString(target)] = isTarget[types.ExprString(target)] || node.Tok != token.DEFINE
+			}
+		}
+		return bodyOf(node) == nil
+	})
+
+	var reads func(ast.Expr) bool
+	reads = func(e ast.Expr) bool {
+		switch e := ast.Unparen(e).(type) {
+		case *ast.BinaryExpr:
+			return reads(e.X) || reads(e.Y)
+		case *ast.SelectorExpr:
+			return isTarget[types.ExprString(e)] || reads(e.X)
+		case *ast.IndexExpr:
+			return isTarget[types.ExprString(e)] || reads(e.X) || reads(e.Index)
+		case *ast.Ident:
+			return isTarget[e.Name]
+		}
+		return false
+	}
+	return reads(operand)
 }
 
 // Find returns the sites that the entry means in a function of a file, in the order of the source. It ignores e.Function.

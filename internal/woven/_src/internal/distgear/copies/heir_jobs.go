@@ -186,6 +186,7 @@ func (j *job) carryOut(d *duty) {
 		d.begin()
 	case runtime.DGResumed:
 		d.enterChain() // its own code says when it begins
+		runtime.DGNoteRestart()
 	default:
 		d.beginGoroutine()
 	}
