@@ -147,7 +147,9 @@ func (h *heirState) read(t *dutyTable) {
 		member.CommitNow()
 	}
 
-	t.isRead = true
+	// The copy's own tables count the parked duties now, and this one may last as long as its timers.
+	t.isRead, t.hasChangedRoot = true, t.hasChangedRoot || t.Parked > 0
+	t.Parked, t.ParkedSite = 0, ""
 	member.CommitSoon()
 }
 
