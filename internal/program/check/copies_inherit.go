@@ -76,7 +76,12 @@ func (f *debtFinder) bequestBy(d *debt, m mark) *bequest {
 	add := func(m mark, hint ast.Node, sinces []ast.Stmt, why string) {
 		written, err := f.entryFor(m, hint, sinces, f.toChange)
 		if err != nil {
-			b.entries, b.objection = nil, cmp.Or(b.objection, &objection{m.node, "unsafe-heir", err.Error(), "change the statement"})
+			// The build's refusal names an entry and its remedy, and the user has written none.
+			reason, _, _ := strings.Cut(err.Error(), "; ")
+			if _, rest, ok := strings.Cut(reason, f.where(m.node)+": "); ok {
+				reason = rest
+			}
+			b.entries, b.objection = nil, cmp.Or(b.objection, &objection{m.node, "unsafe-heir", reason, "change the statement"})
 		} else if m == b.mark || len(b.entries) > 0 {
 			b.entries = append(b.entries, entry{Choice{written.String(), why}, m})
 		}
@@ -219,6 +224,9 @@ func (c *copyChecker) checkCompanions(d *debt) {
 		return
 	}
 	r := rule{Lost, "registration-gap", "move this statement right behind the registration"}
+	if l.kind.IsPosition() {
+		r.do = "take the registration back in a deferred call right behind it, and list that call in inherit"
+	}
 	if bridge.isSure {
 		r.kind = Refused
 	}

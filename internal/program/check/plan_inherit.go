@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"go/ast"
 	"go/types"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/program/duties"
 )
@@ -49,10 +51,25 @@ func (s *survey) plan(command *sourcePackage) *Plan {
 	isNewFault := func(f Finding) bool {
 		return f.IsFault() && !slices.ContainsFunc(best.Findings, func(old Finding) bool { return old.Code == f.Code && old.Name == f.Name })
 	}
-	if slices.ContainsFunc(shared.Findings, isNewFault) || !slices.ContainsFunc(n.sets[len(best.needs.sets):], shared.last.state.shares) {
+	if i := slices.IndexFunc(shared.Findings, isNewFault); i >= 0 {
+		explainSessions(best.Findings, shared.Findings[i])
+		return best.Plan
+	}
+	if !slices.ContainsFunc(n.sets[len(best.needs.sets):], shared.last.state.shares) {
 		return best.Plan
 	}
 	return shared.Plan
+}
+
+// explainSessions adds to the findings about lost sessions the fault that keeps a plan from sharing them.
+func explainSessions(findings []Finding, obstacle Finding) {
+	remedy, _, _ := strings.Cut(obstacle.Do, "; or ")
+	for i, f := range findings {
+		if f.Code == "lost-sessions" {
+			findings[i].What += fmt.Sprintf(". To share it would leave a fault at %s:%d: %s", filepath.Base(obstacle.File), obstacle.Line, obstacle.What)
+			findings[i].Do = remedy + ", and run init again; or " + f.Do
+		}
+	}
 }
 
 // planWithNeeds plans again as long as the inherited work needs more to be shared.
@@ -81,7 +98,7 @@ func (p *planner) furtherNeeds() needs {
 				call, ok := n.(*ast.CallExpr)
 				return ok && p.receiverOf(call) == a.variable && p.isRemoval(call)
 			}
-			if slices.Contains(n.sets, a.variable) || c.state.shares(a.variable) || l.kind == duties.Timer {
+			if slices.Contains(n.sets, a.variable) || c.state.shares(a.variable) || l.kind == duties.Timer || p.onlyDeletesFrom(a.variable, caused) {
 				continue
 			}
 			if slices.ContainsFunc(p.mutationsOf(a.variable), isRemoval) || slices.ContainsFunc(caused, isRemovingCall) {
@@ -97,6 +114,20 @@ func (p *planner) furtherNeeds() needs {
 		}
 	}
 	return n
+}
+
+// onlyDeletesFrom reports whether some nodes name a set, and only to delete from it. A successor's empty set is then right.
+func (x *index) onlyDeletesFrom(set *types.Var, nodes []ast.Node) bool {
+	isNamed := false
+	for _, node := range nodes {
+		if selector, ok := x.parents[node].(*ast.SelectorExpr); x.variable(node) != set || ok && selector.Sel == node {
+			continue
+		}
+		if isNamed = true; !x.isCall(x.parents[node], "delete") {
+			return false
+		}
+	}
+	return isNamed
 }
 
 // listInherited lists the debts that an heir can pay. It also lists a goroutine of the user's that is not safe, so that
