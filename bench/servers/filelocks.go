@@ -62,21 +62,26 @@ func (l *fileLocks) write(path, token string) (bool, error) {
 // readLock returns "free" or "locked". Neither write succeeds while a request that has lost its client still runs.
 func (l *fileLocks) readLock(path, token string) (state string, err error) {
 	stuck := eventually(l.patience, func() error {
-		var ok bool
-		if ok, err = l.write(path, ""); ok || err != nil {
-			state = "free"
-			return nil
+		if state, err = l.tryWrites(path, token); state == "" && err == nil {
+			return fmt.Errorf("nobody can write %s, although no upload is running", path)
 		}
-		if token != "" {
-			ok, err = l.write(path, token)
-		}
-		if ok || err != nil {
-			state = "locked"
-			return nil
-		}
-		return fmt.Errorf("nobody can write %s, although no upload is running", path)
+		return nil
 	})
 	return state, cmp.Or(stuck, err)
+}
+
+// tryWrites returns "" if the file can be written neither without the token nor with it.
+func (l *fileLocks) tryWrites(path, token string) (state string, err error) {
+	if ok, err := l.write(path, ""); ok || err != nil {
+		return "free", err
+	}
+	if token == "" {
+		return "", nil
+	}
+	if ok, err := l.write(path, token); ok || err != nil {
+		return "locked", err
+	}
+	return "", nil
 }
 
 // compete has several clients ask for one lock at once. Half of the winners release it again.

@@ -228,7 +228,7 @@ func (j *jobs) broadcast() (func() error, error) {
 
 		m := &member{name: name, leave: func() { c.Close() }}
 		m.send = func(text string) error { return j.publish(address, topic, text) }
-		var ids uniqueSet
+		isKnown := map[string]bool{}
 		j.listen(m, func() (string, error) {
 			kind, data, err := c.readFrame()
 			if kind != messageFrame {
@@ -238,9 +238,10 @@ func (j *jobs) broadcast() (func() error, error) {
 			// A message comes again if its FIN is late.
 			id := data[10:26]
 			fmt.Fprintf(c, "FIN %s\n", id)
-			if ids.add("", id) != nil {
+			if isKnown[id] {
 				return "", nil
 			}
+			isKnown[id] = true
 			return data[26:], nil
 		})
 		return m, nil
