@@ -46,7 +46,13 @@ func (p *program) checkEntry(entry duties.Entry, file *ast.File, function *ast.F
 	if err != nil {
 		return err
 	}
-	return duties.Check(entry, path, text, file, function)
+	if err := duties.Check(entry, path, text, file, function); err != nil {
+		// The user has not written this entry, and the planner has judged the other kinds already.
+		reason, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "inherit: "+entry.String()+": "), "; ")
+		_, reason, _ = strings.Cut(reason, ": ")
+		return errors.New(cmp.Or(reason, err.Error()))
+	}
+	return nil
 }
 
 // functionsNamed yields the declarations that the settings mean by a name, with their files.

@@ -73,7 +73,8 @@ func (s *survey) readsStream(node ast.Node) bool {
 	}
 	isLocal := func(n ast.Node) bool { return hasPrefix(s.calleeName(n), "os.Open", "strings.NewReader", "bytes.New") }
 	isParameter := func(e ast.Expr) bool { return s.rootVariable(e) != nil && s.rootVariable(e).Kind() != types.LocalVar }
-	return slices.ContainsFunc(readers, isParameter) || s.findInSources(readers, isLocal) == nil
+	isConnection := func(n ast.Node) bool { return is[*ast.Ident](n) && s.isSocket(s.typeOf(n.(ast.Expr))) }
+	return slices.ContainsFunc(readers, isParameter) || s.findInSources(readers, isConnection) != nil || s.findInSources(readers, isLocal) == nil
 }
 
 // writesSocket reports whether node is a call of the standard library that may write to a connection at once.

@@ -33,39 +33,57 @@ func (n *needs) addRoot(v *types.Var, why string) {
 // maxPlans bounds how often a plan is made again because it has shown further needs.
 const maxPlans = 3
 
-// plan returns the settings for a server. It shares the tables of sessions only if that leaves no new fault.
+// maxSessionTables bounds the tables that are tried one by one, since each needs plans of its own.
+const maxSessionTables = 4
+
+// plan returns the settings for a server. It shares the tables of sessions as far as that leaves no new fault.
 func (s *survey) plan(command *sourcePackage) *Plan {
 	best := s.planWithNeeds(command, needs{})
 
-	n := best.needs
+	var tables []*types.Var
 	for _, f := range best.Findings {
 		if f.Code == "lost-sessions" {
-			n.sets = append(slices.Clip(n.sets), f.variable)
+			tables = append(tables, f.variable)
 		}
 	}
-	if len(n.sets) == len(best.needs.sets) {
+	if len(tables) == 0 {
 		return best.Plan
 	}
 
-	shared := s.planWithNeeds(command, n)
-	isNewFault := func(f Finding) bool {
-		return f.IsFault() && !slices.ContainsFunc(best.Findings, func(old Finding) bool { return old.Code == f.Code && old.Name == f.Name })
+	if shared := best.withTables(command, tables...); shared != best || len(tables) == 1 || len(tables) > maxSessionTables {
+		return shared.Plan
 	}
-	if i := slices.IndexFunc(shared.Findings, isNewFault); i >= 0 {
-		explainSessions(best.Findings, shared.Findings[i])
-		return best.Plan
+	for _, table := range tables {
+		best = best.withTables(command, table)
 	}
-	if !slices.ContainsFunc(n.sets[len(best.needs.sets):], shared.last.state.shares) {
-		return best.Plan
+	return best.Plan
+}
+
+// withTables returns a planner that also shares some tables of sessions, or p itself if that would be worse. A ghost
+// after a death at one moment is better than to lose all sessions in each upgrade.
+func (p *planner) withTables(command *sourcePackage, tables ...*types.Var) *planner {
+	shared := p.rules.planWithNeeds(command, needs{slices.Concat(p.needs.sets, tables), p.needs.roots})
+	isWorse := func(f Finding) bool {
+		isOld := slices.ContainsFunc(p.Findings, func(old Finding) bool { return old.Code == f.Code && old.Name == f.Name })
+		return f.IsFault() && !isOld && (f.Code != "registration-gap" || f.Kind != Lost)
 	}
-	return shared.Plan
+	if i := slices.IndexFunc(shared.Findings, isWorse); i >= 0 {
+		if len(tables) == 1 || len(tables) > maxSessionTables {
+			explainSessions(p.Findings, tables, shared.Findings[i])
+		}
+		return p
+	}
+	if !slices.ContainsFunc(tables, shared.last.state.shares) {
+		return p
+	}
+	return shared
 }
 
 // explainSessions adds to the findings about lost sessions the fault that keeps a plan from sharing them.
-func explainSessions(findings []Finding, obstacle Finding) {
+func explainSessions(findings []Finding, tables []*types.Var, obstacle Finding) {
 	remedy, _, _ := strings.Cut(obstacle.Do, "; or ")
 	for i, f := range findings {
-		if f.Code == "lost-sessions" {
+		if f.Code == "lost-sessions" && slices.Contains(tables, f.variable) {
 			findings[i].What += fmt.Sprintf(". To share it would leave a fault at %s:%d: %s", filepath.Base(obstacle.File), obstacle.Line, obstacle.What)
 			findings[i].Do = remedy + ", and run init again; or " + f.Do
 		}
@@ -93,15 +111,8 @@ func (p *planner) furtherNeeds() needs {
 	for _, l := range c.listings {
 		caused := f.nodesCausedBy(f.judge(l.mark).code...)
 		for _, a := range p.allAssets(holdsConnections) {
-			isRemoval := func(m mutation) bool { return m.isSure && p.isRemoval(m.node) && slices.Contains(caused, m.node) }
-			isRemovingCall := func(n ast.Node) bool {
-				call, ok := n.(*ast.CallExpr)
-				return ok && p.receiverOf(call) == a.variable && p.isRemoval(call)
-			}
-			if slices.Contains(n.sets, a.variable) || c.state.shares(a.variable) || l.kind == duties.Timer || p.onlyDeletesFrom(a.variable, caused) {
-				continue
-			}
-			if slices.ContainsFunc(p.mutationsOf(a.variable), isRemoval) || slices.ContainsFunc(caused, isRemovingCall) {
+			isNew := !slices.Contains(n.sets, a.variable) && !c.state.shares(a.variable)
+			if isNew && l.kind != duties.Timer && p.dependsOnEntry(caused, a.variable) {
 				n.sets = append(n.sets, a.variable)
 			}
 		}
@@ -116,18 +127,26 @@ func (p *planner) furtherNeeds() needs {
 	return n
 }
 
-// onlyDeletesFrom reports whether some nodes name a set, and only to delete from it. A successor's empty set is then right.
-func (x *index) onlyDeletesFrom(set *types.Var, nodes []ast.Node) bool {
-	isNamed := false
+// dependsOnEntry reports whether some nodes remove an entry from a set, and also ask whether it is there, or how many are.
+func (s *survey) dependsOnEntry(nodes []ast.Node, set *types.Var) bool {
+	removes := slices.ContainsFunc(s.mutationsOf(set), func(m mutation) bool { return m.isSure && s.isRemoval(m.node) && slices.Contains(nodes, m.node) })
+	asks := false
 	for _, node := range nodes {
-		if selector, ok := x.parents[node].(*ast.SelectorExpr); x.variable(node) != set || ok && selector.Sel == node {
-			continue
-		}
-		if isNamed = true; !x.isCall(x.parents[node], "delete") {
-			return false
+		switch node := node.(type) {
+		case *ast.IndexExpr:
+			asks = asks || s.variable(node.X) == set && !slices.Contains(s.targets(s.parents[node]), ast.Expr(node))
+		case *ast.RangeStmt:
+			asks = asks || s.variable(node.X) == set && slices.ContainsFunc(direct(node), s.isRemoval)
+		case *ast.CallExpr:
+			isUsed := !is[*ast.ExprStmt](s.parents[node])
+			if s.receiverOf(node) == set {
+				removes, asks = removes || s.isRemoval(node), asks || isUsed
+			} else if len(node.Args) > 0 && s.variable(node.Args[0]) == set {
+				asks = asks || s.isCall(node, "len") || hasPrefix(s.calleeName(node), "slices.Index", "slices.Contains")
+			}
 		}
 	}
-	return isNamed
+	return removes && asks
 }
 
 // listInherited lists the debts that an heir can pay. It also lists a goroutine of the user's that is not safe, so that

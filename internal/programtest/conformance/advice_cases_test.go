@@ -162,6 +162,7 @@ func casesOfFindings() []adviceCase {
 
 func casesOfModes() []adviceCase {
 	const takesOver = "a count -> 1; a count -> 2; a kill; b count -> "
+	const inherits = "has inherited work"
 	const leavesWithA = "b has ann ~> true; a kill; b has ann ~> false"
 
 	cases := []adviceCase{
@@ -194,20 +195,20 @@ func casesOfModes() []adviceCase {
 			scene: "dialogues", settings: "roots: main.dialoguesMu; active: one", code: "lost-sessions", follow: "accept:",
 			after: "a begin x -> 1; a ask x -> 2; a kill; b ask x -> unknown; b begin x -> 1",
 		},
-		{scene: "guests", settings: "roots: main.guests", code: "deferred-removal", follow: "to inherit", after: "a stay ann; " + leavesWithA},
+		{scene: "lodgers", settings: "roots: main.lodgers", code: "deferred-removal", follow: "to inherit", after: "a stay ann; " + leavesWithA, tells: inherits},
 		{
 			scene: "porch", settings: "roots: main.waiting; inherit: defer Delete in main.waitAtPorch", code: "registration-gap", follow: "replace",
-			after: "a stay ann; " + leavesWithA,
+			after: "a stay ann; " + leavesWithA, tells: inherits,
 		},
 		{
 			scene: "loans", settings: "roots: main.loans; inherit: timer takeBack in main.librarian.lend", code: "private-capture", follow: "to roots",
-			after: "a lend ann -> ok; a kill; b has ann ~> false",
+			after: "a lend ann -> ok; a kill; b has ann ~> false", tells: inherits,
 		},
-		{scene: "bouts", settings: "roots: main.bouts", code: "lost-goroutine", follow: "to inherit", after: takesOver + "3"},
-		{scene: "duels", settings: "roots: main.duels; inherit: go run in main.findDuel", code: "unsafe-heir", follow: "active: one", after: takesOver + "3"},
+		{scene: "bouts", settings: "roots: main.bouts", code: "lost-goroutine", follow: "to inherit", after: takesOver + "3", tells: inherits},
+		{scene: "duels", settings: "roots: main.duels; inherit: go run in main.findDuel", code: "unsafe-heir", follow: "active: one", after: takesOver + "3", tells: inherits},
 		{
 			scene: "rallies", settings: "roots: main.rallies; active: one; inherit: go run in main.findRally", code: "unsafe-restart", follow: "in a field",
-			after: takesOver + "3",
+			after: takesOver + "3", tells: inherits,
 		},
 		{scene: "shelves", settings: "roots: main.shelved", code: "late-start", follow: "finish start-up", after: "a sell -> 9; b sell -> 8"},
 	}

@@ -1,0 +1,280 @@
+package check
+
+// This file finds the debts of the timers and goroutines that requests start.
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/types"
+	"slices"
+
+	"github.com/distgear/distgear/internal/program/duties"
+)
+
+const storeDeadline = "store the deadline, and test it when the value is used"
+
+// addStart adds the debt of a timer or a goroutine that a request starts.
+func (f *debtFinder) addStart(start *ast.CallExpr) {
+	for _, function := range f.runBy(start) {
+		var d *debt
+		switch {
+		case f.isCall(start, "time.AfterFunc", "context.AfterFunc"):
+			d = f.debtOfCallback(start, function)
+		case f.descend(function.body, maxChain, f.servesLastingWork) != nil:
+			d = f.debtOfLoop(start, function)
+		default:
+			d = cmp.Or(f.debtOfSleeper(start, function), f.debtOfJob(start, function))
+		}
+		if d == nil {
+			continue
+		}
+
+		if d.code != "deferred-removal" && len(f.marksOfStart(duties.Go, start)) == 0 && !f.isCall(start, "time.AfterFunc") {
+			d.otherwise = "start it with a go statement, and list that in inherit; or " + d.otherwise
+		}
+		d.at, d.names = start, []string{f.functionName(function.body)}
+		if f.isChainOfStartUp(start, function) {
+			continue
+		}
+		f.debts = append(f.debts, d)
+		return
+	}
+}
+
+// isChainOfStartUp reports whether a timer sets itself again, and only start-up sets the first one. Each copy has that chain.
+func (f *debtFinder) isChainOfStartUp(start *ast.CallExpr, callback *function) bool {
+	setter, links := f.functionAround(start), append(f.functionsRunBy([]ast.Node{callback.body}, true), callback)
+	if !f.ofStartUp[setter] || !slices.Contains(links, setter) {
+		return false
+	}
+	return !slices.ContainsFunc(f.runners[setter], func(call *ast.CallExpr) bool {
+		return f.stageOf(call) == whileServing && !slices.Contains(links, f.functionAround(call))
+	})
+}
+
+func (f *debtFinder) debtOfCallback(start *ast.CallExpr, function *function) *debt {
+	via, change := f.toChange.first(function.body)
+	if change == nil {
+		return nil
+	}
+
+	d := &debt{
+		code: "lost-timer", otherwise: storeDeadline, hint: via, marks: []mark{{duties.Timer, start}},
+		variables: f.variablesChangedBy(func(*access) bool { return true }, function.body),
+		what:      fmt.Sprintf("this timer changes the state (%s), and never fires if its copy ends first", f.where(change)),
+		why:       "a timer changes " + f.describeChange(change),
+	}
+	if f.variable(start.Fun) != nil {
+		d.marks, d.otherwise = nil, "call time.AfterFunc by its name, and list it in inherit; or "+storeDeadline
+	}
+	if f.isCall(start, "context.AfterFunc") {
+		d.code, d.marks, d.otherwise = "deferred-removal", nil, "wait for the context in a goroutine, and list that statement in inherit"
+		d.what = fmt.Sprintf("if its copy is killed, this function does not run, and its change of the state is never made (%s)", f.where(change))
+	}
+	return d
+}
+
+func (f *debtFinder) describeChange(change ast.Node) string {
+	return fmt.Sprintf("%s (%s)", f.nameOf(f.changes[change].variable), f.where(change))
+}
+
+// marksOfStart returns no mark for a call such as WaitGroup.Go, which is no go statement.
+func (f *debtFinder) marksOfStart(kind duties.Kind, start *ast.CallExpr) []mark {
+	if statement, ok := f.parents[start].(*ast.GoStmt); ok {
+		return []mark{{kind, statement}}
+	}
+	return nil
+}
+
+// chainToPause returns the chain to the first wait for the clock, unless that is in a loop.
+func (f *debtFinder) chainToPause(function *function) chain {
+	// The time limit of a send is no pause.
+	isSend := func(s ast.Stmt) bool { return is[*ast.SendStmt](s.(*ast.CommClause).Comm) }
+	toPause := f.descend(function.body, maxChain-1, func(n ast.Node) bool { return f.waitsForClock(n) && !slices.ContainsFunc(f.alternativesTo(n), isSend) })
+	if slices.ContainsFunc(toPause, func(n ast.Node) bool { return f.enclosingLoop(n) != nil || is[*ast.RangeStmt](n) }) {
+		return nil
+	}
+	return toPause
+}
+
+// sequelOf returns the statements that a goroutine may run behind the end of a chain, the deferred ones too.
+func (f *debtFinder) sequelOf(c chain) (sequel []ast.Node) {
+	for _, node := range slices.Backward(c) {
+		for _, statement := range f.following(node) {
+			sequel = append(sequel, statement)
+		}
+		for _, statement := range f.earlier(node) {
+			if is[*ast.DeferStmt](statement) {
+				sequel = append(sequel, statement)
+			}
+		}
+	}
+	return sequel
+}
+
+func (f *debtFinder) debtOfSleeper(start *ast.CallExpr, function *function) *debt {
+	// A goroutine that reads a connection is the request itself, and its pauses are those of its client.
+	toPause := f.chainToPause(function)
+	if toPause == nil || f.toRead.endFrom(f.preludeOf(toPause)...) != nil && f.descend(function.body, maxChain, f.servesClient) != nil {
+		return nil
+	}
+	sequel := f.sequelOf(toPause)
+	via, change := f.toChange.first(sequel...)
+	if change == nil || slices.ContainsFunc(direct(f.enclosingBody(start)), f.accepts) {
+		return nil
+	}
+
+	return &debt{
+		code: "lost-timer", otherwise: storeDeadline, hint: via, marks: f.marksOfStart(duties.Timer, start),
+		variables: f.variablesChangedBy(func(*access) bool { return true }, sequel...),
+		what:      fmt.Sprintf("this goroutine waits and then changes the state (%s), which never happens if its copy ends first", f.where(change)),
+		why:       "a goroutine waits and then changes " + f.describeChange(change),
+	}
+}
+
+// isPauseOfSleeper reports whether a debt is that of a statement at which a sleeper waits. An heir must not skip that wait.
+func (f *debtFinder) isPauseOfSleeper(d *debt) bool {
+	return d.code == "ghost-entries" && slices.ContainsFunc(f.debts, func(sleeper *debt) bool {
+		return sleeper.code == "lost-timer" && slices.ContainsFunc(sleeper.marks, func(m mark) bool {
+			return f.includes(m, mark{duties.After, d.at})
+		})
+	})
+}
+
+// debtOfJob returns the debt of a goroutine that works for a while, and then replaces a status that its request has set.
+// No mark passes it on, since an heir knows neither the outcome nor whether the work may be done twice.
+func (f *debtFinder) debtOfJob(start *ast.CallExpr, function *function) *debt {
+	toWait := f.descend(function.body, maxChain, f.blocks)
+	if toWait == nil || !f.isOwnCode(start) || f.descend(function.body, maxChain, f.isEndless) != nil {
+		return nil
+	}
+
+	for _, status := range f.variablesChangedBy(func(a *access) bool { return a.operation == writes && !f.isTally(a) }, f.sequelOf(toWait)...) {
+		isSetByRequest := slices.ContainsFunc(f.values[status], func(e ast.Expr) bool {
+			return f.info.Types[e].Value != nil && f.enclosingBody(e) == f.enclosingBody(start) && e.Pos() < start.Pos()
+		})
+		if isSetByRequest && !slices.ContainsFunc(f.debts, func(d *debt) bool { return slices.Contains(d.variables, status) }) {
+			return &debt{
+				code: "lost-goroutine", otherwise: "set it to a failure in a deferred call unless the work has ended, and list that call in inherit",
+				what: fmt.Sprintf("this goroutine works (%s) and then changes %s, which keeps its first value for ever if the copy ends first", f.where(toWait.end()), f.nameOf(status)),
+			}
+		}
+	}
+	return nil
+}
+
+// servesLastingWork reports whether node is a loop that serves a stored channel or a client, or changes the state by the clock.
+func (f *debtFinder) servesLastingWork(node ast.Node) bool {
+	return loopBody(node) != nil && (f.readsInLoop(node) && f.servesClient(node) || f.channelServedBy(node) != nil || f.clockOf(node) != nil)
+}
+
+// channelServedBy returns the receive by which a loop takes messages from a channel of the state, or nil.
+func (f *debtFinder) channelServedBy(loop ast.Node) ast.Node {
+	for _, wait := range f.waitsOf(loop) {
+		if from := f.channelOf(wait); from != nil && !f.receivesTime(wait) && f.isEndless(loop) {
+			v := f.storedAs(from)
+			if f.isData[v] && (!is[*types.Chan](v.Type().Underlying()) || f.isServed(v, wait)) {
+				return wait
+			}
+		}
+	}
+	return nil
+}
+
+// isServed reports whether others need the receiver of a stored channel. All copies share a channel of the spine, and its receivers.
+func (f *debtFinder) isServed(channel *types.Var, receive ast.Node) bool {
+	isSignalled := len(f.sends[channel]) > 0 && !f.isOnExit(receive, f.turnOf(receive)) && f.toChange.endFrom(f.turnOf(receive)) != nil
+	return f.state.data[channel] != nil && !f.isSemaphore(channel) && (f.carriesMessages(channel) || isSignalled || f.variable(f.channelOf(receive)) != channel)
+}
+
+// clockOf returns the wait for the clock after which a loop changes the state, or nil.
+func (f *debtFinder) clockOf(loop ast.Node) ast.Node {
+	for _, wait := range f.waitsOf(loop) {
+		turn := loop
+		if f.clauseOf(wait) != nil {
+			turn = f.clauseOf(wait)
+		}
+		if f.waitsForClock(wait) && f.toChange.endFrom(turn) != nil || f.waitsForClock(wait) && !f.servesClient(loop) && f.toChange.endFrom(f.sequelOf(chain{loop})...) != nil {
+			return wait
+		}
+	}
+	return nil
+}
+
+func (f *debtFinder) debtOfLoop(start *ast.CallExpr, function *function) *debt {
+	toLoop := f.descend(function.body, maxChain, f.servesLastingWork)
+	loop := toLoop.end()
+	receive := f.channelServedBy(loop)
+	if f.servesClient(loop) && (receive == nil || f.readsInLoop(loop) || !f.isAwaited(receive) || f.hasHangUp(toLoop)) {
+		return nil // the goroutine would end with its client
+	}
+
+	d := &debt{code: "lost-goroutine", hint: start, marks: f.marksOfStart(duties.Go, start)}
+	if receive != nil {
+		channel := f.storedAs(f.channelOf(receive))
+		d.variables, d.otherwise = f.tablesOf(channel), "do its work under a lock"
+		d.why = fmt.Sprintf("a goroutine serves %s (%s)", f.nameOf(channel), f.where(receive))
+		d.what = fmt.Sprintf("this goroutine serves %s (%s), and ends with its copy: the channel stays in the state, and its senders wait for ever", f.nameOf(channel), f.where(receive))
+	} else {
+		clock := f.where(f.clockOf(loop))
+		d.otherwise, d.why = storeDeadline, fmt.Sprintf("a goroutine changes the state by the clock (%s)", clock)
+		d.what = fmt.Sprintf("this goroutine changes the state by the clock (%s), and no other copy goes on with that when its copy ends", clock)
+	}
+
+	if function.object == nil {
+		if d.hint = receive; receive == nil {
+			d.hint, _ = f.toChange.first(function.body)
+		}
+	}
+
+	// To go on from the loop keeps the local variables, and does not repeat what comes before it.
+	if f.topLevelStatement(loop) == loop && f.isEndless(loop) && f.toChange.endFrom(f.sequelOf(toLoop[:len(toLoop)-1])...) == nil {
+		d.marks = append(d.marks, mark{duties.From, loop})
+	}
+	return d
+}
+
+// isAwaited reports whether a sender may wait for ever for a receive.
+func (f *debtFinder) isAwaited(receive ast.Node) bool {
+	sends := f.sends[f.storedAs(f.channelOf(receive))]
+	return len(sends) == 0 || slices.ContainsFunc(sends, func(send ast.Node) bool { return f.clauseOf(send) == nil })
+}
+
+// hasHangUp reports whether the functions of a chain have a debt for the end of their client.
+func (f *debtFinder) hasHangUp(c chain) bool {
+	return slices.ContainsFunc(f.debts, func(d *debt) bool {
+		return !is[*ast.CallExpr](d.at) && slices.ContainsFunc(c, func(n ast.Node) bool { return f.enclosingBody(n) == f.enclosingBody(d.at) })
+	})
+}
+
+// tablesOf returns the stored collections whose entries are structs with a field, or are that variable's own entries.
+func (f *debtFinder) tablesOf(field *types.Var) []*types.Var {
+	return slices.DeleteFunc(f.storedVariables(), func(table *types.Var) bool { return table != field && !f.hasInEntries(table, field) })
+}
+
+// hasInEntries reports whether the entries of a collection have a field, perhaps within a struct that they have by value.
+func (f *debtFinder) hasInEntries(table, field *types.Var) bool {
+	var has func(t types.Type) bool
+	has = func(t types.Type) bool {
+		fields, ok := t.Underlying().(*types.Struct)
+		return ok && slices.ContainsFunc(slices.Collect(fields.Fields()), func(v *types.Var) bool { return v.Origin() == field || has(v.Type()) })
+	}
+
+	keys, isMap := table.Type().Underlying().(*types.Map)
+	return isCollection(table.Type()) && (has(pointee(elementType(table.Type()))) || isMap && has(pointee(keys.Key())))
+}
+
+// addStoredTimer adds the debt of a timer or ticker with a channel that a field of the state keeps.
+func (f *debtFinder) addStoredTimer(call *ast.CallExpr) {
+	keeper := f.lastingKeeperOf(call)
+	if !f.isData[keeper] {
+		return
+	}
+
+	f.debts = append(f.debts, &debt{
+		at: call, code: "lost-timer", names: []string{f.nameOf(keeper)}, otherwise: storeDeadline, hint: f.parents[call], marks: []mark{{duties.Timer, call}},
+		what: fmt.Sprintf("%s keeps this timer, which never fires again once its copy has ended", f.nameOf(keeper)),
+		why:  f.nameOf(keeper) + " keeps a timer",
+	})
+}
