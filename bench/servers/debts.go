@@ -21,7 +21,7 @@ var (
 	//go:embed debtor/main.go
 	debtorSource string
 	//go:embed debtor/distgear.yaml
-	debtorSettings string
+	debtorSettings string // as `distgear init` writes them, with inherit last
 )
 
 // modes has the values of active. Mode i has the builds 2i, with inherit, and 2i+1, without it.
@@ -164,18 +164,19 @@ func (b *bench) measureVisits(build int, timer string, clients, requests int) (c
 // measureInheriting kills a copy that has -size timers and a tenth as many clients. At its death every hundredth timer
 // is due, or each.
 func measureInheriting(b *bench) error {
+	var pace time.Duration
 	for m, mode := range modes {
-		for _, every := range []int{100, 1} {
+		for _, percent := range []int{1, 100} {
 			var h inheritance
 			err := errSlowFill
-			for lead := 2*time.Second + time.Duration(b.size)*150*time.Microsecond; errors.Is(err, errSlowFill); lead *= 2 {
-				h, err = b.bequeath(2*m, every, lead)
+			for slack := time.Second; errors.Is(err, errSlowFill); slack *= 4 {
+				h, err = b.bequeath(2*m, b.size*percent/100, slack, &pace)
 			}
 			if err != nil {
 				return err
 			}
 			fmt.Printf("active: %s, %d timers, %d %% due: first answer %.3f s; longest wait %.3f s; all inherited %.2f s; CPU %.2f s\n",
-				mode, b.size, 100/every, h.first.Seconds(), h.longest.Seconds(), h.all.Seconds(), h.cpu.Seconds())
+				mode, b.size, percent, h.first.Seconds(), h.longest.Seconds(), h.all.Seconds(), h.cpu.Seconds())
 		}
 	}
 	return nil
@@ -191,8 +192,9 @@ type inheritance struct {
 	cpu        time.Duration // of the hub and the other copies
 }
 
-// bequeath gives a copy its clients and timers, and kills it after the lead, when timers are due.
-func (b *bench) bequeath(build, every int, lead time.Duration) (inheritance, error) {
+// bequeath gives a copy its clients and timers, and kills it when some of those are due. It must choose that moment before
+// it sets them. So it keeps in pace how long a timer has lately taken to set.
+func (b *bench) bequeath(build, due int, slack time.Duration, pace *time.Duration) (inheritance, error) {
 	victim, err := b.startAnew(build)
 	if err != nil {
 		return inheritance{}, err
@@ -203,11 +205,25 @@ func (b *bench) bequeath(build, every int, lead time.Duration) (inheritance, err
 		return inheritance{}, err
 	}
 
-	deadline := time.Now().Add(lead)
-	for id := 0; id < b.size && time.Now().Before(deadline); id += 1000 {
-		if err := b.post(victim, "/codes?id=%d&n=%d&every=%d&deadline=%d", id, min(1000, b.size-id), every, deadline.UnixMilli()); err != nil {
-			return inheritance{}, err
+	setTimers := func(from, to int, deadline time.Time) error {
+		began := time.Now()
+		for id := from; id < to && time.Now().Before(deadline); id += 1000 {
+			n := min(1000, to-id)
+			if err := b.post(victim, "/codes?id=%d&n=%d&deadline=%d", id, n, deadline.UnixMilli()); err != nil {
+				return err
+			}
+			if id-from > b.size/10 {
+				*pace = time.Since(began) / time.Duration(id+n-from)
+			}
 		}
+		return nil
+	}
+	if err := setTimers(due, b.size, time.Now().Add(24*time.Hour)); err != nil {
+		return inheritance{}, err
+	}
+	deadline := time.Now().Add(slack + 2**pace*time.Duration(due))
+	if err := setTimers(0, due, deadline); err != nil {
+		return inheritance{}, err
 	}
 
 	// The copy stands still for its last moment, so that it fires no timer itself.
@@ -227,7 +243,7 @@ func (b *bench) bequeath(build, every int, lead time.Duration) (inheritance, err
 	for _, pid := range processes[1:] {
 		syscall.Kill(pid, syscall.SIGCONT) // one of them reports the death to the hub
 	}
-	h, err := b.awaitHeir((victim+1)%copies, (b.size+every-1)/every)
+	h, err := b.awaitHeir((victim+1)%copies, due)
 	h.cpu = b.cpuTime() - cpuBefore
 	return h, err
 }
@@ -273,7 +289,7 @@ func (b *bench) readCounts(i int) (c counts, err error) {
 func (b *bench) awaitHeir(survivor, due int) (h inheritance, err error) {
 	began := time.Now()
 	var last counts
-	for progressed := began; time.Since(progressed) < b.patience; time.Sleep(20 * time.Millisecond) {
+	for progressed := began; time.Since(progressed) < b.startPatience()+time.Duration(b.size)*200*time.Microsecond; time.Sleep(20 * time.Millisecond) {
 		asked := time.Now()
 		err := b.post(survivor, "/visit?id=-1")
 		if errors.Is(err, errBroken) && h.first == 0 {
