@@ -222,7 +222,7 @@ func (b *bench) bequeath(build, due int, slack time.Duration, pace *time.Duratio
 		return inheritance{}, err
 	}
 	deadline := time.Now().Add(slack + 2**pace*time.Duration(due))
-	if err := setTimers(0, due, deadline); err != nil {
+	if err := setTimers(0, due, deadline); err != nil && time.Now().Before(deadline) { // afterwards it queues behind the timers
 		return inheritance{}, err
 	}
 
