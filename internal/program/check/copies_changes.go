@@ -286,10 +286,10 @@ func (x *index) isOnExit(node, within ast.Node) bool {
 
 // undoes reports whether a change removes something, releases it, or marks it with a constant.
 func (f *debtFinder) undoes(a *access) bool {
-	isConstant := func(e ast.Expr) bool { return f.info.Types[e].Value != nil }
+	isConstant := func(e ast.Expr) bool { return f.info.Types[e].Value != nil || f.info.Types[e].IsNil() }
 	switch node := a.node.(type) {
 	case *ast.AssignStmt:
-		return f.isRemoval(node) || node.Tok == token.ASSIGN && isConstant(node.Rhs[0]) && !f.addsEntry(a)
+		return f.isRemoval(node) || node.Tok == token.AND_NOT_ASSIGN || node.Tok == token.ASSIGN && isConstant(node.Rhs[0]) && !f.addsEntry(a)
 	case *ast.CallExpr:
 		name := f.calleeName(node)
 		isMark := hasPrefix(name, "sync/atomic.") && hasWord(f.object(node.Fun).Name(), "store", "swap") && isConstant(node.Args[len(node.Args)-1])

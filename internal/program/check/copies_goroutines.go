@@ -151,8 +151,17 @@ func (f *debtFinder) debtOfJob(start *ast.CallExpr, function *function) *debt {
 	}
 
 	for _, status := range f.variablesChangedBy(func(a *access) bool { return a.operation == writes && !f.isTally(a) }, f.sequelOf(toWait)...) {
-		isSetByRequest := slices.ContainsFunc(f.values[status], func(e ast.Expr) bool {
-			return f.info.Types[e].Value != nil && f.enclosingBody(e) == f.enclosingBody(start) && e.Pos() < start.Pos()
+		// The request has the first status as a constant: for the field itself, or for a function that sets it.
+		isConstant := func(e ast.Expr) bool { return f.info.Types[e].Value != nil }
+		isSetByRequest := slices.ContainsFunc(direct(f.enclosingBody(start)), func(node ast.Node) bool {
+			e, ok := node.(ast.Expr)
+			if !ok || e.Pos() >= start.Pos() {
+				return false
+			}
+			if call, isCall := e.(*ast.CallExpr); isCall && f.toChange[call] != nil {
+				return f.changes[f.toChange[call]].variable == status && slices.ContainsFunc(call.Args, isConstant)
+			}
+			return isConstant(e) && f.keeperOf(e) == status
 		})
 		if isSetByRequest && !slices.ContainsFunc(f.debts, func(d *debt) bool { return slices.Contains(d.variables, status) }) {
 			return &debt{

@@ -19,6 +19,9 @@ func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
 	if change == nil && f.toChange[deferred.Call] != nil && (f.setsBack(deferred) || !f.isTally(f.changes[f.toChange[deferred.Call]]) && f.isFollowedByStay(deferred)) {
 		change = f.toChange[deferred.Call]
 	}
+	if change == nil {
+		change = f.restorationBy(deferred)
+	}
 	if change == nil || !f.isOfRequest(deferred) || !f.concernsSubject(deferred, change) || f.isWithinSection(deferred, change) {
 		return
 	}
@@ -38,7 +41,7 @@ func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
 		what: fmt.Sprintf("if its copy is killed, this deferred call does not run, and %s keeps what it would remove (%s)", f.nameOf(v), f.where(change)),
 		why:  "a deferred call changes " + f.describeChange(change),
 	}
-	if len(d.variables) == 0 && f.setsBack(deferred) {
+	if len(d.variables) == 0 && (f.setsBack(deferred) || f.restorationBy(deferred) != nil) {
 		d.variables = []*types.Var{v}
 	}
 	if literal, ok := ast.Unparen(deferred.Call.Fun).(*ast.FuncLit); ok {
@@ -85,6 +88,28 @@ func (f *debtFinder) setsBack(deferred *ast.DeferStmt) bool {
 		return other != nil && other.variable == change.variable && !is[*ast.DeferStmt](f.parents[node])
 	}
 	return slices.ContainsFunc(slices.Collect(ast.Preorder(deferred)), passesConstant) && slices.ContainsFunc(direct(f.enclosingBody(deferred)), isOtherChange)
+}
+
+// restorationBy returns the change by which a deferred call gives back what its function has taken before some work, or nil.
+// That is a slot of a count, an element of a pool, or the value that a constant has replaced.
+func (f *debtFinder) restorationBy(deferred *ast.DeferStmt) ast.Node {
+	if f.toChange[deferred.Call] == nil || !slices.ContainsFunc(f.following(deferred), func(s ast.Stmt) bool { return f.toBlock.endFrom(s) != nil }) {
+		return nil
+	}
+
+	isTaken := map[*types.Var]bool{}
+	for _, statement := range f.preludeOf(chain{deferred}) {
+		for _, node := range f.nodesNear(statement, maxChain-1) {
+			if a := f.changes[node]; a != nil && f.undoes(a) {
+				isTaken[a.variable] = true
+			}
+		}
+	}
+	toChange := f.descend(deferred.Call, maxChain-1, func(n ast.Node) bool { return f.changes[n] != nil && isTaken[f.changes[n].variable] })
+	if toChange == nil {
+		return nil
+	}
+	return toChange.end()
 }
 
 // concernsSubject leaves out what another module does to its own data, such as the bookkeeping of an iterator.
@@ -221,6 +246,12 @@ func (f *debtFinder) addWait(statement ast.Stmt, toWait chain, isStay bool) bool
 		return false
 	}
 	if !isStay && !f.isBetweenPair(statement, cleanUp, mayBeStay) {
+		return false
+	}
+
+	// No entry can mean the sleeper of a wait group, and to skip its sleep would let something expire early.
+	isOfGroup := func(call *ast.CallExpr) bool { return f.isCall(call, groupStarters...) }
+	if !mayBeStay && f.waitsForClock(toWait.end()) && slices.ContainsFunc(f.runners[f.functionAround(statement)], isOfGroup) {
 		return false
 	}
 
