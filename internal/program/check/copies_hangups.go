@@ -22,7 +22,10 @@ func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
 	if change == nil {
 		change = f.restorationBy(deferred)
 	}
-	if change == nil || !f.isOfRequest(deferred) || !f.concernsSubject(deferred, change) || f.isWithinSection(deferred, change) {
+	if change == nil || !f.isOfRequest(deferred) || f.isWithinSection(deferred, change) {
+		return
+	}
+	if !f.concernsSubject(deferred, change) && !f.endsWorkOfLibrary(deferred) {
 		return
 	}
 
@@ -110,6 +113,13 @@ func (f *debtFinder) restorationBy(deferred *ast.DeferStmt) ast.Node {
 		return nil
 	}
 	return toChange.end()
+}
+
+// endsWorkOfLibrary reports whether another module's deferred call ends a request that the module handles itself, or
+// work that may block. What it takes back is then a mark of that work, such as the lock of a file during an upload.
+func (f *debtFinder) endsWorkOfLibrary(deferred *ast.DeferStmt) bool {
+	mayBlock := func(s ast.Stmt) bool { return f.toBlock.endFrom(s) != nil }
+	return f.servers[f.packageOf(f.declaration(deferred)).modulePath()] || slices.ContainsFunc(f.following(deferred), mayBlock)
 }
 
 // concernsSubject leaves out what another module does to its own data, such as the bookkeeping of an iterator.

@@ -51,6 +51,7 @@ type survey struct {
 	toRandom    trail                              // to the calls that read crypto/rand; drawsRandom makes it
 	arguments   map[*types.TypeParam][]types.Type  // those with which the user instantiates generic types and functions
 	clients     map[string]bool                    // the other modules that are clients of a service, or embedded databases
+	servers     map[string]bool                    // the other modules that accept connections or handle requests
 	connecting  map[*types.Var]*binding            // the results of bindingOf
 	ingredients map[*types.Var]map[*types.Var]bool // the results of ingredientsOf
 	turns       []ast.Node                         // the result of clockTurns
@@ -155,6 +156,9 @@ func (s *survey) isForeign(object types.Object) bool {
 
 func isScratch(name string) bool { return hasWord(name, "pool", "pools", "buf", "scratch", "memo") }
 
+// systemModule keeps track of what the operating system has given to one process, such as its mapped files.
+const systemModule = "golang.org/x/sys"
+
 // findClients finds the modules that dial and never accept, and those of embedded databases. Their pools and buffers
 // change with each request, and mean nothing to another process.
 func (s *survey) findClients() {
@@ -175,7 +179,7 @@ func (s *survey) findClients() {
 		}
 	}
 
-	s.clients = map[string]bool{}
+	s.clients, s.servers = map[string]bool{systemModule: true}, serves
 	for _, pkg := range s.packages {
 		if module := pkg.modulePath(); !pkg.isOwn() && (dials[module] && !serves[module] || isDatabase(pkg.ImportPath)) {
 			s.clients[module] = true
