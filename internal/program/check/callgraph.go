@@ -35,14 +35,15 @@ type callGraph struct {
 	functions []*function // in the order in which they were reached
 	byBody    map[*ast.BlockStmt]*function
 	callees   map[*ast.CallExpr][]*function
-	cells     map[any]*cell // by variable or expression
+	cells     map[any]*cell     // by variable or expression
+	idle      map[ast.Node]bool // code that is known not to run
 
 	entries  []ast.Node // the declarations of package variables, and the bodies of init and main
 	deferred []func()   // work that would otherwise recurse as deeply as the program is large
 }
 
-func newCallGraph(x *index) *callGraph {
-	g := &callGraph{index: x, byBody: map[*ast.BlockStmt]*function{}, callees: map[*ast.CallExpr][]*function{}, cells: map[any]*cell{}}
+func newCallGraph(x *index, idle map[ast.Node]bool) *callGraph {
+	g := &callGraph{index: x, idle: idle, byBody: map[*ast.BlockStmt]*function{}, callees: map[*ast.CallExpr][]*function{}, cells: map[any]*cell{}}
 	for _, pkg := range x.packages {
 		for _, file := range pkg.files {
 			for _, decl := range file.Decls {
@@ -252,6 +253,9 @@ func fits(t *types.Named, holder types.Type) bool {
 // scan adds the flows within the body of a function, or within a declaration of package variables.
 func (g *callGraph) scan(root ast.Node, signature *types.Signature) {
 	for _, node := range direct(root) {
+		if g.idle[node] {
+			continue
+		}
 		switch node := node.(type) {
 		case *ast.Ident:
 			if f := g.declared(g.object(node)); f != nil {

@@ -78,7 +78,7 @@ func (p *program) commands() []*sourcePackage {
 }
 
 func surveyCommand(p *program, command *sourcePackage) *survey {
-	return newSurvey(newOrigins(newServer(newCallGraph(newIndex(p.importedBy(command), func(*sourcePackage) bool { return true })))))
+	return newSurvey(newOrigins(newServingCommand(newIndex(p.importedBy(command), func(*sourcePackage) bool { return true }))))
 }
 
 // sortForCopies puts the verdicts first, in the order of the spine, so that what needs attention is at the end.

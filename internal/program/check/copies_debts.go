@@ -93,7 +93,7 @@ func newDebtFinder(c *copyChecker) *debtFinder {
 	}
 	f.debts = slices.DeleteFunc(slices.Clone(f.debts), f.isSecondHangUp)
 	for _, start := range starts {
-		f.addStart(start)
+		f.addStartsAt(start)
 	}
 	f.debts = slices.DeleteFunc(slices.Clone(f.debts), f.isPauseOfSleeper)
 

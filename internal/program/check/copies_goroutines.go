@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"go/ast"
+	"go/token"
 	"go/types"
 	"slices"
 
@@ -14,9 +15,45 @@ import (
 
 const storeDeadline = "store the deadline, and test it when the value is used"
 
-// addStart adds the debt of a timer or a goroutine that a request starts.
-func (f *debtFinder) addStart(start *ast.CallExpr) {
-	for _, function := range f.runBy(start) {
+// addStartsAt adds the debts of a start. The go statement of a helper such as Wrap(func()) starts another goroutine for
+// each of its callers, so each call of the helper then counts as a start.
+func (f *debtFinder) addStartsAt(start *ast.CallExpr) {
+	helper := f.functionAround(start)
+	i := f.parameterRunBy(start)
+	if i < 0 || len(membersOf[*function](f.cell(helper.signature.Params().At(i)))) < 2 {
+		f.addStart(start, f.runBy(start))
+		return
+	}
+
+	for _, call := range f.runners[helper] {
+		if i < len(call.Args) && f.isOfRequest(call) {
+			f.addStart(call, membersOf[*function](f.cellOf(call.Args[i])))
+		}
+	}
+}
+
+// parameterRunBy returns the index of the parameter that the literal of a go statement calls, or -1.
+func (s *server) parameterRunBy(start *ast.CallExpr) int {
+	literal, ok := ast.Unparen(start.Fun).(*ast.FuncLit)
+	if !ok || !is[*ast.GoStmt](s.parents[start]) || s.functionAround(start) == nil {
+		return -1
+	}
+
+	// A goroutine that waits before the call does work of its own.
+	waits := func(statement ast.Stmt) bool {
+		return slices.ContainsFunc(direct(statement), func(n ast.Node) bool { return isReceive(n) || s.isCall(n, "time.Sleep") })
+	}
+	return slices.IndexFunc(slices.Collect(s.functionAround(start).signature.Params().Variables()), func(parameter *types.Var) bool {
+		return slices.ContainsFunc(direct(literal.Body), func(n ast.Node) bool {
+			call, ok := n.(*ast.CallExpr)
+			return ok && s.variable(call.Fun) == parameter && s.enclosingLoop(call) == nil && !is[*ast.DeferStmt](s.parents[call]) && !slices.ContainsFunc(s.earlier(call), waits)
+		})
+	})
+}
+
+// addStart adds the debt of a timer or a goroutine that a request starts, and that runs one of some functions.
+func (f *debtFinder) addStart(start *ast.CallExpr, functions []*function) {
+	for _, function := range functions {
 		var d *debt
 		switch {
 		case f.isCall(start, "time.AfterFunc", "context.AfterFunc"):
@@ -175,7 +212,17 @@ func (f *debtFinder) debtOfJob(start *ast.CallExpr, function *function) *debt {
 
 // servesLastingWork reports whether node is a loop that serves a stored channel or a client, or changes the state by the clock.
 func (f *debtFinder) servesLastingWork(node ast.Node) bool {
-	return loopBody(node) != nil && (f.readsInLoop(node) && f.servesClient(node) || f.channelServedBy(node) != nil || f.clockOf(node) != nil)
+	return loopBody(node) != nil && !isGate(node) && (f.readsInLoop(node) && f.servesClient(node) || f.channelServedBy(node) != nil || f.clockOf(node) != nil)
+}
+
+// isGate reports whether a loop ends with a break, and so only waits for a signal to go on.
+func isGate(loop ast.Node) bool {
+	list := loopBody(loop).List
+	if len(list) == 0 {
+		return false
+	}
+	jump, ok := list[len(list)-1].(*ast.BranchStmt)
+	return ok && jump.Tok == token.BREAK
 }
 
 // channelServedBy returns the receive by which a loop takes messages from a channel of the state, or nil.

@@ -77,7 +77,12 @@ func (f *debtFinder) bridgeTo(d *debt, m mark) bridge {
 
 	// The start of a goroutine is its own registration, if the heir only goes on from its loop.
 	if m.kind == duties.From && is[*ast.CallExpr](d.at) {
-		return bridge{registration: d.at, withs: []mark{{duties.With, f.topLevelStatement(d.at)}}}
+		b := bridge{registration: d.at, withs: []mark{{duties.With, f.topLevelStatement(d.at)}}}
+		before := f.earlier(m.node)
+		if i := slices.IndexFunc(before, func(s ast.Stmt) bool { return f.toBlock.onTheWay(s) != nil }); i >= 0 {
+			b.gap = before[i]
+		}
+		return b
 	}
 	return bridge{}
 }

@@ -113,7 +113,7 @@ func (s *survey) mayHold(v *types.Var) bool {
 		return false
 	}
 	if v.Kind() == types.PackageVar {
-		return s.packageOf(v).isOwn() || !isScratch(v.Name()) && !hasWord(v.Name(), "cache", "cached", "caches")
+		return s.packageOf(v).isOwn() || !isScratch(v.Name()) && !hasWord(v.Name(), "cache", "cached", "caches") && !s.isSentinel(v)
 	}
 
 	f := s.functionOf(v)
@@ -132,6 +132,34 @@ func (s *survey) mayHold(v *types.Var) bool {
 	isMade := func(source ast.Expr) bool { return s.variable(source) == nil || !s.variable(source).IsField() }
 	isSecondName := len(s.sources[v]) > 0 && !slices.ContainsFunc(s.sources[v], isMade)
 	return s.isUsedWhileServing(v) || s.isAlwaysMade(v) && !isSecondName
+}
+
+// isSentinel reports whether v only marks something: it is a struct of constants without a lock, and the program never
+// looks inside. The changes of its fields are those of other values of its type.
+func (s *survey) isSentinel(v *types.Var) bool {
+	isSelected := func(e ast.Expr) bool {
+		selector, ok := s.parents[e].(*ast.SelectorExpr)
+		return ok && selector.X == e
+	}
+	isLock := func(t types.Type) bool { return hasPrefix(typeName(t), "sync.") }
+	if len(s.sources[v]) != 1 || !s.isStructOfProgram(v.Type()) || hasFieldOfType(pointee(v.Type()), isLock) || slices.ContainsFunc(s.mentions[v], isSelected) {
+		return false
+	}
+
+	value := s.sources[v][0]
+	if address, ok := value.(*ast.UnaryExpr); ok {
+		value = address.X
+	}
+	literal, ok := value.(*ast.CompositeLit)
+	if !ok {
+		return false
+	}
+	for _, e := range s.fieldValues(literal) {
+		if s.info.Types[e].Value == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // mayOutlastStart reports whether a mention of a variable lies in code that runs after start-up, or may hand its value on.
@@ -403,6 +431,8 @@ func (s *assetSearch) visit(path []*types.Var) {
 	case s.madeOnceBy(v) == nil && s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)):
 	case s.flagChange(v) != nil:
 		s.add(path, tracksProcess, s.flagChange(v))
+	case s.resizeOfPool(v) != nil:
+		s.add(path, tracksProcess, s.resizeOfPool(v))
 	case s.changeOf(path) != nil:
 		s.add(path, holdsState, s.changeOf(path))
 	case s.isKey(v):
@@ -563,6 +593,26 @@ func (s *survey) flagChange(v *types.Var) (write ast.Node) {
 		}
 	}
 	return write
+}
+
+// resizeOfPool returns a write of v if v counts the goroutines of a pool, and otherwise nil. One function then counts up
+// beside each start, and also counts down. A successor that got the number would start no workers.
+func (s *survey) resizeOfPool(v *types.Var) ast.Node {
+	mutations := s.mutationsOf(v)
+	isElsewhere := func(m mutation) bool {
+		return !is[*ast.IncDecStmt](m.node) || s.enclosingBody(m.node) != s.enclosingBody(mutations[0].node)
+	}
+	if !is[*types.Basic](v.Type().Underlying()) || slices.ContainsFunc(mutations, isElsewhere) || s.removalFrom(v) == nil {
+		return nil
+	}
+
+	isStart := func(n ast.Node) bool { return is[*ast.GoStmt](n) || s.isCall(n, groupStarters...) }
+	for _, m := range mutations {
+		if s.adds(m.node) && is[*ast.BlockStmt](s.parents[m.node]) && s.parents[m.node] != s.enclosingBody(m.node) && s.descend(s.parents[m.node], 1, isStart) != nil {
+			return m.node
+		}
+	}
+	return nil
 }
 
 // isKey reports whether start-up draws v at random for serving code to read. What names the process is no key.

@@ -25,6 +25,8 @@ type server struct {
 	phases   map[*function]phase // the latest phase in which a function runs
 	handlers []*function         // what the standard library calls while the program serves
 
+	sideCommands []*function // the subcommands that can serve, but are not the server
+
 	running []ast.Node                    // the nodes of the code that runs
 	runners map[*function][]*ast.CallExpr // the calls among them that run a function; the inverse of runBy
 

@@ -94,7 +94,7 @@ func (c *checker) addSurvival(placements map[ast.Node]int, o Options) {
 
 func (c *checker) newSurvivalChecker(placements map[ast.Node]int) *survivalChecker {
 	j := &survivalChecker{
-		callGraph: newCallGraph(newIndex(c.program, func(*sourcePackage) bool { return true })),
+		callGraph: newCallGraph(newIndex(c.program, func(*sourcePackage) bool { return true }), nil),
 		ownFiles:  map[string]bool{}, homebound: map[ast.Node]bool{}, conducts: map[ast.Node]*conduct{}, loops: map[*ast.RangeStmt]bool{},
 	}
 
