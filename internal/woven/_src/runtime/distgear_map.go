@@ -142,6 +142,14 @@ func dg_mapassign_fast32(t *DGMapType, m *maps.Map, key uint32) unsafe.Pointer {
 	return mapassign_fast32(t, m, key)
 }
 
+// dg_mapassign_fast32ptr is for 32-bit processors, but libraries link to it on all.
+func dg_mapassign_fast32ptr(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	if dgBeginMapChange(t, m) {
+		return dgAssignShared(t, m, unsafe.Pointer(&key))
+	}
+	return mapassign_fast32ptr(t, m, key)
+}
+
 func dg_mapassign_fast64(t *DGMapType, m *maps.Map, key uint64) unsafe.Pointer {
 	if dgBeginMapChange(t, m) {
 		return dgAssignShared(t, m, unsafe.Pointer(&key))

@@ -53,7 +53,8 @@ var dgVerdicts = map[DGVerdict][]string{
 		runtime.nanotime runtime.nanotime1
 		runtime.mapdelete runtime.mapdelete_fast32 runtime.mapdelete_fast64 runtime.mapdelete_faststr`),
 	DGAssigns: strings.Fields(`
-		runtime.mapassign runtime.mapassign_fast32 runtime.mapassign_fast64 runtime.mapassign_fast64ptr runtime.mapassign_faststr`),
+		runtime.mapassign runtime.mapassign_fast32 runtime.mapassign_fast32ptr
+		runtime.mapassign_fast64 runtime.mapassign_fast64ptr runtime.mapassign_faststr`),
 }
 
 // DGJudge returns the symbol that a function or variable stands for, and the verdict on it. A name
