@@ -52,9 +52,10 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 	}
 
 	var programs []string
+	var mainModule *module
 	for _, p := range packages {
 		if p.Name == "main" {
-			programs = append(programs, p.ImportPath)
+			programs, mainModule = append(programs, p.ImportPath), modules[p.Dir]
 		}
 	}
 	if len(programs) > 1 {
@@ -63,6 +64,9 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 
 	files, err := roots.Mark(packages, names)
 	if err != nil {
+		return nil, err
+	}
+	if err := replacePlugins(files, packages, mainModule); err != nil {
 		return nil, err
 	}
 	if files, err = b.leaveModuleCache(ctx, files, modules); err != nil {
@@ -81,7 +85,7 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 // listPackages also returns the module of each package, by the package's folder.
 func (b *Builder) listPackages(ctx context.Context, targets []string) (packages []roots.Package, modules map[string]*module, err error) {
 	var output bytes.Buffer
-	list := b.command(ctx, Plain, slices.Concat([]string{"list", "-deps", "-json=ImportPath,Name,Dir,GoFiles,CgoFiles,Standard,Module"}, b.config.Flags, targets)...)
+	list := b.command(ctx, Plain, slices.Concat([]string{"list", "-deps", "-json=ImportPath,Name,Dir,GoFiles,CgoFiles,Imports,Standard,Module"}, b.config.Flags, targets)...)
 	list.Stdout, list.Stderr = &output, b.config.Stderr
 	if err := runGo(list); err != nil {
 		return nil, nil, err

@@ -22,7 +22,7 @@ import (
 // A Package is a package of the program, outside the standard library, as `go list` describes it.
 type Package struct {
 	ImportPath, Name, Dir string
-	GoFiles               []string
+	GoFiles, Imports      []string
 }
 
 // Names are the user's. Each begins with the name of a package, or with the end of its import path.
