@@ -290,10 +290,37 @@ func (g *callGraph) scan(root ast.Node, signature *types.Signature) {
 					g.connect(g.cellOf(node.X), g.cellOf(target))
 				}
 			}
+		case *ast.TypeSwitchStmt:
+			g.scanTypeSwitch(node)
 		case *ast.CompositeLit:
 			g.scanLiteral(node)
 		case *ast.CallExpr:
 			g.scanCall(node)
+		}
+	}
+}
+
+// scanTypeSwitch lets the value of a type switch flow into the variable that each clause has for it.
+func (g *callGraph) scanTypeSwitch(choice *ast.TypeSwitchStmt) {
+	declaration, ok := choice.Assign.(*ast.AssignStmt)
+	if !ok {
+		return
+	}
+
+	from := g.cellOf(declaration.Rhs[0])
+	for _, clause := range choice.Body.List {
+		v, ok := g.info.Implicits[clause].(*types.Var)
+		if !ok {
+			continue
+		}
+
+		// Only functions flow. With the types too, each encoder would call the methods of all that it is ever given.
+		if wanted, ok := v.Type().Underlying().(*types.Signature); ok {
+			from.watch(func(member any) {
+				if f, ok := member.(*function); ok && types.Identical(f.signature, wanted) {
+					g.add(g.cell(v), f)
+				}
+			})
 		}
 	}
 }

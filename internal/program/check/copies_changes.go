@@ -310,7 +310,7 @@ func (f *debtFinder) isTally(a *access) bool {
 
 // variablesChangedBy returns the variables of the wanted changes that some code makes, also through an owner's goroutine.
 func (f *debtFinder) variablesChangedBy(wanted func(*access) bool, code ...ast.Node) (variables []*types.Var) {
-	for _, node := range f.nodesCausedBy(code...) {
+	for _, node := range f.effectsIn(f.codeCausedBy(code...)) {
 		if a := f.changes[node]; a != nil && wanted(a) && !slices.Contains(variables, a.variable) {
 			variables = append(variables, a.variable)
 		}
@@ -318,18 +318,41 @@ func (f *debtFinder) variablesChangedBy(wanted func(*access) bool, code ...ast.N
 	return variables
 }
 
-// nodesCausedBy returns the nodes that some code runs, those of its errands, and those of the turns in which goroutines
-// handle what it sends.
-func (f *debtFinder) nodesCausedBy(code ...ast.Node) []ast.Node {
-	nodes := f.nodesRunBy(code...)
+// effectsIn returns the changes, sends and starts of goroutines within some code. It keeps them, since in a large
+// server most debts lead to most functions.
+func (f *debtFinder) effectsIn(code []ast.Node) (effects []ast.Node) {
+	for _, root := range code {
+		if _, ok := f.effects[root]; !ok {
+			f.effects[root] = slices.Clone(slices.DeleteFunc(direct(root), func(n ast.Node) bool {
+				call, isCall := n.(*ast.CallExpr)
+				return f.changes[n] == nil && !is[*ast.SendStmt](n) && (!isCall || !f.startsGoroutine(call))
+			}))
+		}
+		effects = append(effects, f.effects[root]...)
+	}
+	return effects
+}
+
+// withCallees returns some code, and the bodies of the functions that it calls in the same goroutine.
+func (s *server) withCallees(code []ast.Node) []ast.Node {
+	all := slices.Clip(code)
+	for _, f := range s.functionsRunBy(code, false) {
+		all = append(all, f.body)
+	}
+	return all
+}
+
+// codeCausedBy returns some code, its errands, and the turns in which goroutines handle what it sends, with their callees.
+func (f *debtFinder) codeCausedBy(code ...ast.Node) []ast.Node {
+	caused := f.withCallees(code)
 	var errands []ast.Node
-	for _, node := range nodes {
+	for _, node := range f.effectsIn(caused) {
 		errands = append(errands, f.errandsOf(node)...)
 	}
-	nodes = append(nodes, f.nodesRunBy(errands...)...)
+	caused = append(caused, f.withCallees(errands)...)
 
 	isSentOn := map[*types.Var]bool{}
-	for _, node := range nodes {
+	for _, node := range f.effectsIn(caused) {
 		if send, ok := node.(*ast.SendStmt); ok {
 			isSentOn[f.variable(send.Chan)] = true
 		}
@@ -341,5 +364,5 @@ func (f *debtFinder) nodesCausedBy(code ...ast.Node) []ast.Node {
 			turns = append(turns, f.turnOf(receive))
 		}
 	}
-	return append(nodes, f.nodesRunBy(turns...)...)
+	return append(caused, f.withCallees(turns)...)
 }

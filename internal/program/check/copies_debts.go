@@ -50,12 +50,14 @@ type debtFinder struct {
 
 	stays    map[ast.Node]bool // the results of servesClient
 	verdicts map[mark]*verdict
+	effects  map[ast.Node][]ast.Node // those within a piece of code; see effectsIn
 }
 
 func newDebtFinder(c *copyChecker) *debtFinder {
 	f := &debtFinder{
 		copyChecker: c, changes: map[ast.Node]*access{}, sends: map[*types.Var][]ast.Node{}, isData: map[*types.Var]bool{},
 		pointedTo: map[*types.Named]bool{}, stays: map[ast.Node]bool{}, verdicts: map[mark]*verdict{},
+		effects: map[ast.Node][]ast.Node{},
 	}
 	visited := map[types.Type]bool{}
 	for _, r := range c.roots {

@@ -109,7 +109,10 @@ func (p *planner) furtherNeeds() needs {
 	n, c := needs{slices.Clone(p.needs.sets), slices.Clone(p.needs.roots)}, p.checker()
 	f := c.debtFinder()
 	for _, l := range c.listings {
-		caused := f.nodesCausedBy(f.judge(l.mark).code...)
+		var caused []ast.Node
+		for _, code := range f.codeCausedBy(f.judge(l.mark).code...) {
+			caused = append(caused, direct(code)...)
+		}
 		for _, a := range p.allAssets(holdsConnections) {
 			isNew := !slices.Contains(n.sets, a.variable) && !c.state.shares(a.variable)
 			if isNew && l.kind != duties.Timer && p.dependsOnEntry(caused, a.variable) {

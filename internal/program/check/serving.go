@@ -30,12 +30,14 @@ type server struct {
 	running []ast.Node                    // the nodes of the code that runs
 	runners map[*function][]*ast.CallExpr // the calls among them that run a function; the inverse of runBy
 
+	calleesByScope map[calleeScope][]*function // the results of calleesIn
+
 	// leadsBeyondInstruments has the functions of the program proper, and those of loggers and metrics that call one.
 	leadsBeyondInstruments map[*function]bool
 }
 
 func newServer(g *callGraph) *server {
-	s := &server{callGraph: g, phases: map[*function]phase{}}
+	s := &server{callGraph: g, phases: map[*function]phase{}, calleesByScope: map[calleeScope][]*function{}}
 	for _, entry := range g.entries {
 		if body, ok := entry.(*ast.BlockStmt); ok {
 			s.phases[g.byBody[body]] = starting

@@ -19,7 +19,7 @@ type lateChange struct {
 type startWalk struct {
 	*copyChecker
 	writes  map[ast.Node]bool   // the changes of the state
-	unmade  map[*types.Var]bool // the local roots that do not exist yet
+	unmade  map[*types.Var]bool // the local roots, and the results of functions, that do not exist yet
 	visited map[startVisit]ast.Node
 	toJoin  trail
 	late    []lateChange
@@ -48,7 +48,7 @@ func (c *copyChecker) lateChanges() []lateChange {
 		}
 	}
 	for _, r := range c.roots {
-		if r.variable.Kind() == types.LocalVar {
+		if r.variable.Kind() == types.LocalVar || c.resultOf[r.variable] != nil && c.phases[c.functionOf(r.variable)] == starting {
 			w.unmade[r.variable] = true
 		}
 	}
@@ -203,12 +203,36 @@ func (w *startWalk) call(call *ast.CallExpr) (first ast.Node) {
 	}
 	for _, f := range w.runBy(call) {
 		w.isOver = false // the callees are alternatives
+		accepting, joined := w.accepting, w.joined
 		if write := w.enter(f, isOutermost); first == nil {
 			first = write
+		}
+
+		delete(w.unmade, firstResult(f.signature))
+
+		// A library for command lines calls commands at several places, and only one of these runs.
+		if w.isServingCommand(call, f) {
+			w.accepting, w.joined = accepting, joined
 		}
 	}
 	w.unawaited, w.isOver = outer, w.isOver && !w.startsGoroutine(call)
 	return first
+}
+
+// isServingCommand reports whether a library calls a function of the user's that begins to serve, and then waits.
+func (w *startWalk) isServingCommand(call *ast.CallExpr, f *function) bool {
+	if w.isOwnCode(call) || !w.isOwnCode(f.body) || w.startsGoroutine(call) {
+		return false
+	}
+
+	for _, statement := range slices.Backward(f.body.List) {
+		if slices.ContainsFunc(w.nodesRunBy(statement), isReceive) {
+			return w.toAccept.endFrom(f.body) != nil
+		} else if w.toAccept.endFrom(statement) != nil {
+			break
+		}
+	}
+	return false
 }
 
 // isAwaited reports whether the function that starts a goroutine waits for something before it accepts clients.

@@ -66,20 +66,39 @@ func (s *server) runningNodes(matches func(ast.Node) bool) (nodes []ast.Node) {
 func (s *server) functionsRunBy(code []ast.Node, throughGoroutines bool) (run []*function) {
 	visited := map[*function]bool{}
 	for pending := slices.Clone(code); len(pending) > 0; pending = pending[1:] {
-		for _, node := range direct(pending[0]) {
-			call, ok := node.(*ast.CallExpr)
-			if !ok || !throughGoroutines && s.startsGoroutine(call) {
-				continue
-			}
-			for _, f := range s.runBy(call) {
-				if !visited[f] && !s.isInstrument(s.declaration(f.body)) {
-					visited[f] = true
-					run, pending = append(run, f), append(pending, f.body)
-				}
+		for _, f := range s.calleesIn(calleeScope{pending[0], throughGoroutines}) {
+			if !visited[f] {
+				visited[f] = true
+				run, pending = append(run, f), append(pending, f.body)
 			}
 		}
 	}
 	return run
+}
+
+type calleeScope struct {
+	code              ast.Node
+	throughGoroutines bool
+}
+
+// calleesIn is one step of functionsRunBy. It keeps its results, since in a large server most code leads to most functions.
+func (s *server) calleesIn(scope calleeScope) []*function {
+	callees, ok := s.calleesByScope[scope]
+	if ok {
+		return callees
+	}
+
+	for _, node := range direct(scope.code) {
+		if call, ok := node.(*ast.CallExpr); ok && (scope.throughGoroutines || !s.startsGoroutine(call)) {
+			for _, f := range s.runBy(call) {
+				if !s.isInstrument(s.declaration(f.body)) {
+					callees = append(callees, f)
+				}
+			}
+		}
+	}
+	s.calleesByScope[scope] = callees
+	return callees
 }
 
 // nodesRunBy returns the nodes of some code, and those of the functions that it calls in the same goroutine.
