@@ -29,7 +29,7 @@ func mark(t *testing.T, names Names) (string, error) {
 	if err := os.WriteFile(path, []byte(program), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	files, err := Mark([]Package{{"example.com/cmd/shop", "main", filepath.Dir(path), []string{"main.go"}}}, names)
+	files, err := Mark([]Package{{ImportPath: "example.com/cmd/shop", Name: "main", Dir: filepath.Dir(path), GoFiles: []string{"main.go"}}}, names)
 	return string(files[path]), err
 }
 
