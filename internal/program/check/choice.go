@@ -167,19 +167,19 @@ func (l *lifecycle) isAlwaysMade(v *types.Var) bool {
 	}
 
 	f := l.functionOf(v)
-	if l.resultOf[v] == nil && !l.runsAlways(l.names[v]) {
+	if l.resultOf[v] == nil && !l.runsAlways(l.names[v]) || l.takesOptional(v) {
 		return false
 	}
 	for range l.functions { // bounds a recursion
 		callers := slices.DeleteFunc(slices.Clone(l.runners[f]), func(call *ast.CallExpr) bool { return l.phaseOf(call) == 0 })
 		switch {
-		case slices.Contains(l.sideCommands, f):
+		case slices.Contains(l.sideCommands, f) || l.isOptional(f):
 			return false
 		case f == nil || isEntry(f.object) || len(callers) == 0:
 			return true
 		case l.toAccept.endFrom(f.body) != nil:
 			return true // without this function, the program does not serve
-		case !l.runsAlways(callers[0]) || l.isOptional(callers[0]) || l.isCall(callers[0], onceDo):
+		case !l.runsAlways(callers[0]) || l.isCall(callers[0], onceDo):
 			return false
 		}
 		f = l.functionAround(callers[0])
@@ -187,22 +187,26 @@ func (l *lifecycle) isAlwaysMade(v *types.Var) bool {
 	return false
 }
 
-// isOptional reports whether the function around a call may return nil without an error before it. That is how a
-// constructor says that its feature is turned off.
-func (l *lifecycle) isOptional(call *ast.CallExpr) bool {
-	isSomething := func(e ast.Expr) bool { return !l.info.Types[e].IsNil() }
-	returnsNothing := func(n ast.Node) bool {
-		exit, ok := n.(*ast.ReturnStmt)
-		return ok && len(exit.Results) > 0 && !slices.ContainsFunc(exit.Results, isSomething)
-	}
-
-	f := l.functionAround(call)
-	if f == nil || f.signature.Results().Len() == 0 || isPlainInterface(firstResult(f.signature).Type()) || l.toAccept.endFrom(f.body) != nil {
+// isOptional reports whether a constructor may return nil without an error, and so says that its feature is turned off.
+func (l *lifecycle) isOptional(f *function) bool {
+	if f == nil || f.signature.Results().Len() < 2 || l.toAccept.endFrom(f.body) != nil {
 		return false
 	}
 
-	// A constructor may also report a failure by nil alone, but then has no error among its results.
-	return f.signature.Results().Len() > 1 && slices.ContainsFunc(l.earlier(call), func(s ast.Stmt) bool { return slices.ContainsFunc(direct(s), returnsNothing) })
+	isSomething := func(e ast.Expr) bool { return !l.info.Types[e].IsNil() }
+	return slices.ContainsFunc(direct(f.body), func(n ast.Node) bool {
+		exit, ok := n.(*ast.ReturnStmt)
+		return ok && len(exit.Results) > 0 && !slices.ContainsFunc(exit.Results, isSomething)
+	})
+}
+
+// takesOptional reports whether a local variable has nothing but the result of such a constructor.
+func (l *lifecycle) takesOptional(v *types.Var) bool {
+	if l.resultOf[v] != nil || len(l.sources[v]) != 1 {
+		return false
+	}
+	call, ok := l.sources[v][0].(*ast.CallExpr)
+	return ok && slices.ContainsFunc(l.callees[call], l.isOptional)
 }
 
 // runsAlways reports whether each branch around a node is one in which the server accepts clients.

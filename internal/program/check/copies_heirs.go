@@ -69,7 +69,7 @@ func (f *debtFinder) judge(m mark) *verdict {
 		v.objection = cmp.Or(f.perCopyRelease(m, v.code), f.replacedOperand(m))
 	}
 	if m.kind == duties.Go || m.kind == duties.Timer || m.kind == duties.From {
-		v.stops = f.stopsOf(m)
+		v.stops = append(f.stopsOf(m), f.endsInHelper(m)...)
 	}
 	return v
 }
@@ -107,6 +107,29 @@ func (f *debtFinder) stopsOf(m mark) (stops []mark) {
 		}
 	}
 	return stops
+}
+
+// endsInHelper returns the marks by which an heir tells a wait group that a goroutine has ended, if a helper such as
+// Wrap(func()) has started the function of a from. Without them the shutdown code would wait for ever.
+func (f *debtFinder) endsInHelper(m mark) (ends []mark) {
+	for _, call := range f.runners[f.functionAround(m.node)] {
+		body := f.enclosingBody(call)
+		start, ok := f.parents[f.parents[body]].(*ast.CallExpr)
+		if m.kind != duties.From || !ok || !isLocal(f.variable(call.Fun)) || f.parameterRunBy(start) < 0 {
+			continue
+		}
+
+		for _, node := range direct(body) {
+			switch {
+			case !f.isCall(node, groupDone):
+			case is[*ast.DeferStmt](f.parents[node]):
+				ends = append(ends, mark{duties.Defer, f.parents[node]})
+			case node.Pos() > call.Pos():
+				ends = append(ends, mark{duties.After, f.topLevelStatement(call)})
+			}
+		}
+	}
+	return ends
 }
 
 func (f *debtFinder) judgeGoroutine(v *verdict, kind duties.Kind, function *function) {
