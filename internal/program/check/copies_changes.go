@@ -87,11 +87,25 @@ func (f *debtFinder) findChanges() {
 			add(&access{place: place{inData, v}, node: node, target: node.(*ast.CallExpr).Fun, operation: closes})
 		}
 		if send, ok := node.(*ast.SendStmt); ok && f.variable(send.Chan) != nil {
-			f.sends[f.variable(send.Chan)] = append(f.sends[f.variable(send.Chan)], send)
+			for _, v := range f.namesOfChannel(send.Chan) {
+				f.sends[v] = append(f.sends[v], send)
+			}
 		} else if from := f.channelOf(node); from != nil && f.variable(from) != nil && (f.enclosingLoop(node) != nil || is[*ast.RangeStmt](node)) {
 			f.receives = append(f.receives, node)
 		}
 	}
+}
+
+// namesOfChannel returns the variable that e names, and those of start-up from which it has its channel: a client often
+// keeps the channel of its hub in a field of its own.
+func (f *debtFinder) namesOfChannel(e ast.Expr) []*types.Var {
+	v := f.variable(e)
+	if v == nil || !v.IsField() {
+		return []*types.Var{v}
+	}
+	return append([]*types.Var{v}, slices.DeleteFunc(f.holdersOf(e), func(holder *types.Var) bool {
+		return holder == v || !f.lasts(holder) || !is[*types.Chan](holder.Type().Underlying())
+	})...)
 }
 
 // synchronisation returns what node does to a channel or a wait group, and to which.
@@ -354,7 +368,9 @@ func (f *debtFinder) codeCausedBy(code ...ast.Node) []ast.Node {
 	isSentOn := map[*types.Var]bool{}
 	for _, node := range f.effectsIn(caused) {
 		if send, ok := node.(*ast.SendStmt); ok {
-			isSentOn[f.variable(send.Chan)] = true
+			for _, v := range f.namesOfChannel(send.Chan) {
+				isSentOn[v] = true
+			}
 		}
 	}
 
