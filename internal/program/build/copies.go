@@ -79,6 +79,12 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 
 	marking := *b
 	marking.config.Flags = append(slices.Clone(b.config.Flags), "-overlay="+overlay)
+
+	// Gin imports this codec, whose usual form writes to maps past the runtime, so a copy would refuse to join.
+	if slices.ContainsFunc(packages, func(p roots.Package) bool { return p.ImportPath == "github.com/ugorji/go/codec" }) {
+		tags := append(strings.Fields(strings.ReplaceAll(b.flag("tags"), ",", " ")), "codec.safe")
+		marking.config.Flags = append(marking.config.Flags, "-tags="+strings.Join(tags, ","))
+	}
 	return &marking, nil
 }
 

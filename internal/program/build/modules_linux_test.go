@@ -87,3 +87,25 @@ func TestWithRoots_InAnotherModule(t *testing.T) {
 		})
 	}
 }
+
+func TestWithRoots_AddsTheSafeTagOfGinsCodec(t *testing.T) {
+	const codec = "github.com/ugorji/go/codec"
+	dir := writeFiles(t, map[string]string{
+		"go.mod":       "module m\ngo 1.24\nrequire " + codec + " v1.0.0\nreplace " + codec + " => ./codec\n",
+		"main.go":      "package main\nimport _ \"" + codec + "\"\nfunc main() {}",
+		"codec/go.mod": "module " + codec, "codec/codec.go": "package codec",
+	})
+	b, err := New(t.Context(), Config{Dir: dir, Flags: []string{"-tags=a,b"}, Stdout: t.Output(), Stderr: t.Output()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+
+	marking, err := b.withRoots(t.Context(), []string{"."}, roots.Names{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := marking.flag("tags"); got != "a,b,codec.safe" {
+		t.Errorf("the tags are %q", got)
+	}
+}
