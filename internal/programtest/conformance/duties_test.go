@@ -26,6 +26,7 @@ func TestInheritance(t *testing.T) {
 		"rest":      theRestOfAFunctionRuns,
 		"deadlines": timersKeepTheirDeadlines,
 		"stop":      anHeirStopsAndResetsTimers,
+		"large":     aLargeTableOutlivesItsHeir,
 		"poison":    aKillerIsParked,
 		"siblings":  manyKillersAreParkedTogether,
 		"unblamed":  aSilentKillerIsParked,
@@ -160,6 +161,27 @@ func timersKeepTheirDeadlines(t *testing.T, s copiedServer) {
 	if notes := c.ask("notes"); strings.Count(notes, "a") != 1 || strings.Count(notes, "b") != 1 {
 		t.Errorf("the expiries are %s", notes)
 	}
+}
+
+// A table of 512 timers or more stays where it is, so the next heir gets it from the first.
+func aLargeTableOutlivesItsHeir(t *testing.T, s copiedServer) {
+	s.options.Modes = nil // the checks take time in proportion to the timers
+	c := s.start(t)
+	c.expect(t, "many 1500 1h", "ok")
+	c.kill(t)
+
+	c = s.start(t)
+	c.stderr.await(t, "removals 0, timers 1500, goroutines 0")
+	c.expect(t, "hurry 1000 50ms", "ok")
+	c.kill(t)
+
+	c = s.start(t)
+	c.awaitAnswer(t, "counts", "500 1000")
+	c.kill(t)
+
+	c = s.start(t)
+	c.stderr.await(t, "removals 0, timers 500, goroutines 0")
+	c.expect(t, "counts", "500 1000")
 }
 
 func anHeirStopsAndResetsTimers(t *testing.T, s copiedServer) {

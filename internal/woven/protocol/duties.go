@@ -34,3 +34,26 @@ func (w *Writer) DutyTable(t DutyTable) {
 func (r *Reader) DutyTable() DutyTable {
 	return DutyTable{Owner: uint32(r.Uint()), IsUrgent: r.Bool(), Culprit: r.Uint(), Parked: r.Uint(), ParkedSite: r.Text()}
 }
+
+// The identities of duties begin with a byte that no other identity of a copy does. The hub does not hash their last byte, so
+// the duties of one cluster lie in one bucket. Duties that were made together are stored, read and removed together, and
+// their closures are neighbours too. In a bucket of its own, each would cost the hub a page for each of those steps.
+const (
+	markOfDuty       = 0xff
+	dutiesPerCluster = 32
+)
+
+// DutyIdentity appends the Identity of a duty's entry.
+func (w *Writer) DutyIdentity(id uint64) {
+	w.Byte(markOfDuty)
+	w.Uint(id / dutiesPerCluster)
+	w.Byte(byte(id % dutiesPerCluster))
+}
+
+// HashedPart returns the bytes of a copy's identity that choose its bucket.
+func HashedPart(identity []byte) []byte {
+	if len(identity) > 0 && identity[0] == markOfDuty {
+		return identity[:len(identity)-1]
+	}
+	return identity
+}

@@ -31,6 +31,10 @@ func shortenIdentity(e protocol.Entry) (protocol.Entry, []byte) {
 // hash must be the same in all replicas, which that of package maphash is not. The seed keeps a program's
 // input from choosing its bucket.
 func (h *Machine) hash(key []byte) uint64 {
+	if h.ofCopies {
+		key = protocol.HashedPart(key)
+	}
+
 	sum := h.seed
 	for _, b := range key {
 		high, low := bits.Mul64(sum^uint64(b)^0x2d358dccaa6c78a5, 0x9e3779b97f4a7c15)

@@ -149,14 +149,19 @@ func (t *dutyTable) writeEntries() {
 	}
 
 	keys, elements := layoutOf(dutyMapType.Key()), layoutOf(dutyMapType.Elem())
+	add := func(id *uint64, element *storedDuty) {
+		entryWriter.identity.DutyIdentity(*id) // a number is its own identity, so nothing else is added to that
+		entryWriter.add(t.stored, keys, elements, unsafe.Pointer(id), unsafe.Pointer(element))
+	}
+
 	hasEntries := len(t.removed) > 0
 	for i := range t.removed {
-		entryWriter.add(t.stored, keys, elements, unsafe.Pointer(&t.removed[i]), nil)
+		add(&t.removed[i], nil)
 	}
 	for _, d := range t.changed {
 		if d.table == t && d.isChanged {
 			d.isChanged, d.isStored, hasEntries, duties.hasStoredAny = false, true, true, true
-			entryWriter.add(t.stored, keys, elements, unsafe.Pointer(&d.id), unsafe.Pointer(&d.storedDuty))
+			add(&d.id, &d.storedDuty)
 		}
 	}
 	if hasEntries {

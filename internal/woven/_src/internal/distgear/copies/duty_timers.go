@@ -24,16 +24,20 @@ type TimerState struct {
 // Tick is set by package time. It sends on the channel of a timer if claim reports true, and reports whether it has.
 var Tick func(t *TimerState, claim func() bool) bool
 
-// mostFiredAtOnce bounds the time for which the link's goroutine only starts goroutines.
-const mostFiredAtOnce = 1024
+// mostFiredAtOnce is the number of timers whose functions may have neither ended nor blocked.
+const mostFiredAtOnce = 256
 
 // A timerQueue is a binary heap of duties, with the earliest first.
 type timerQueue struct {
 	queue   []*duty
 	ofState map[*TimerState]*duty // a duty that has not fired, for Reset to use again
+
+	running    *int  // counts those functions
+	isFull     bool  // a timer is due, and waits for them
+	waitsUntil int64 // the end of that wait; 0 once no timer is due
 }
 
-var timers = timerQueue{ofState: map[*TimerState]*duty{}}
+var timers = timerQueue{ofState: map[*TimerState]*duty{}, running: new(int)}
 
 // MayOweTimer reports whether the calling goroutine's timer becomes a duty.
 func MayOweTimer() bool { return runtime.DGMayOwe() && !runtime.DGHasLearntOfSignal() }
@@ -250,6 +254,14 @@ func (q *timerQueue) remove(d *duty) {
 	d.place = 0
 }
 
+// firesBefore orders the timers of one millisecond as they were made. Their objects then follow each other at the hub.
+func (d *duty) firesBefore(other *duty) bool {
+	if d.Due/millisecond != other.Due/millisecond {
+		return d.Due < other.Due
+	}
+	return d.id < other.id
+}
+
 // sift restores the order of the heap after one duty has changed.
 func (q *timerQueue) sift(d *duty) {
 	swapWith := func(other *duty) {
@@ -257,15 +269,15 @@ func (q *timerQueue) sift(d *duty) {
 		q.queue[d.place-1], q.queue[other.place-1] = d, other
 	}
 
-	for d.place > 1 && q.queue[d.place/2-1].Due > d.Due {
+	for d.place > 1 && d.firesBefore(q.queue[d.place/2-1]) {
 		swapWith(q.queue[d.place/2-1])
 	}
 	for 2*d.place <= len(q.queue) {
 		child := q.queue[2*d.place-1]
-		if 2*d.place < len(q.queue) && q.queue[2*d.place].Due < child.Due {
+		if 2*d.place < len(q.queue) && q.queue[2*d.place].firesBefore(child) {
 			child = q.queue[2*d.place]
 		}
-		if child.Due >= d.Due {
+		if !child.firesBefore(d) {
 			return
 		}
 		swapWith(child)
@@ -274,17 +286,41 @@ func (q *timerQueue) sift(d *duty) {
 
 // fireDue runs on the link's goroutine, in each of its turns. A standby stands still.
 func (q *timerQueue) fireDue(now int64) {
-	for fired := 0; len(q.queue) > 0 && !standby.isFrozen(); fired++ {
+	for len(q.queue) > 0 && !standby.isFrozen() {
 		d := q.queue[0]
-		if when := whenIs(d.Due); when > now || fired == mostFiredAtOnce {
+		if when := whenIs(d.Due); when > now {
+			q.waitsUntil = 0
 			member.WakeAt(when)
+			return
+		}
+		if !q.hasRoom(now) {
+			member.WakeAt(q.waitsUntil)
 			return
 		}
 
 		q.remove(d)
-		j := &job{duties: []*duty{d}}
+		*q.running++
+		j := &job{duties: []*duty{d}, running: q.running}
 		go j.run()
 	}
+}
+
+// hasRoom reports whether another timer may fire. Requests would otherwise queue for their locks behind all timers of a
+// backlog.
+func (q *timerQueue) hasRoom(now int64) bool {
+	switch {
+	case *q.running < mostFiredAtOnce:
+	case !q.isFull:
+		q.isFull, q.waitsUntil = true, now+jobPatience
+		return false
+	case now < q.waitsUntil:
+		return false
+	default:
+		q.running = new(int) // the others are waited for only once
+	}
+
+	q.isFull = false
+	return true
 }
 
 // leaveToHeir precedes the program's shutdown code. A function that ran behind that could not store its changes.

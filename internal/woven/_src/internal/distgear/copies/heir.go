@@ -219,9 +219,13 @@ func (h *heirState) awaitUrgentWork() {
 // mayUseMuchOf reports whether the calling goroutine is one of so many inherited ones that they had better have all
 // entries of a map fetched at once.
 func (h *heirState) mayUseMuchOf(m *lazyMap) bool {
-	const entriesPerRoundTrip = 32
-	j := (*job)(runtime.DGDebtsOfCaller().Job)
-	return j != nil && j.isOfHeir && uint64(h.backlog+h.unfinished)*entriesPerRoundTrip > m.header().Used()
+	const entriesPerRoundTrip = 16
+
+	backlog := h.backlog + h.unfinished
+	if timers.waitsUntil != 0 {
+		backlog += len(timers.queue)
+	}
+	return runtime.DGDebtsOfCaller().IsInherited && uint64(backlog)*entriesPerRoundTrip >= m.header().Used()
 }
 
 // await releases the lock until a condition holds, but no longer than patience.

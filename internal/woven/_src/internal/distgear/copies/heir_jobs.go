@@ -13,7 +13,9 @@ import (
 )
 
 const (
-	jobsAtOnce = 512
+	// Requests queue for their locks behind the jobs of a batch. So batches grow only while each takes less than quickBatch.
+	fewestJobsAtOnce, mostJobsAtOnce = 32, 1024
+	quickBatch                       = 100 * millisecond
 
 	// Jobs whose times are closer than sameMoment run side by side, as they might have in their own copy.
 	sameMoment = 10 * millisecond
@@ -63,9 +65,14 @@ func (h *heirState) start(jobs []*job) {
 	// Culprits come first, or each of a thousand faulty duties would kill an heir before any is parked. Mere suspects are
 	// many, and must not delay the others.
 	h.startOneByOne(culprits)
+	atOnce := 2 * fewestJobsAtOnce
 	for h.backlog = len(jobs); len(jobs) > 0; h.backlog = len(jobs) {
-		n := min(len(jobs), jobsAtOnce)
-		h.startTogether(jobs[:n])
+		n := min(len(jobs), atOnce)
+		if took := h.startTogether(jobs[:n]); took < quickBatch {
+			atOnce = min(2*atOnce, mostJobsAtOnce)
+		} else {
+			atOnce = max(atOnce/2, fewestJobsAtOnce)
+		}
 		clear(jobs[:n])
 		jobs = jobs[n:]
 	}
@@ -78,7 +85,7 @@ func (j *job) rank() int64 {
 	case runtime.DGLooper:
 		return 1
 	case runtime.DGTimed, runtime.DGSleeper:
-		return d.Due
+		return d.Due / millisecond // see firesBefore
 	}
 	return 0
 }
@@ -95,11 +102,11 @@ func (h *heirState) startOneByOne(jobs []*job) {
 	}
 }
 
-// startTogether releases the lock.
-func (h *heirState) startTogether(jobs []*job) {
+// startTogether releases the lock, and returns for how long the jobs have run.
+func (h *heirState) startTogether(jobs []*job) (took int64) {
 	// The next heir would take a job for a suspect that was never started.
 	if h.mustStop() {
-		return
+		return 0
 	}
 	for _, j := range jobs {
 		j.duties[0].beginTrial()
@@ -107,6 +114,7 @@ func (h *heirState) startTogether(jobs []*job) {
 	awaitTrials()
 
 	var latest int64
+	began := runtime.DGNow()
 	for _, j := range jobs {
 		d := j.duties[0]
 		isDue := d.kind() != runtime.DGLooper && d.Due <= readClock()
@@ -115,7 +123,7 @@ func (h *heirState) startTogether(jobs []*job) {
 			latest = d.Due
 		}
 		if h.mustStop() {
-			return
+			return 0
 		}
 
 		j.isOfHeir, j.running = true, h.running
@@ -126,14 +134,17 @@ func (h *heirState) startTogether(jobs []*job) {
 		go j.run()
 	}
 	h.awaitQuiet()
+	return runtime.DGNow() - began
 }
 
-// awaitQuiet releases the lock until the jobs that were started have ended or blocked. A job that takes too long is waited
-// for only once, and each such job halves the patience with the next.
+// awaitQuiet releases the lock until the jobs that were started have ended or blocked, or until none does for a while.
+// Those are waited for only once, and halve the patience with the next.
 func (h *heirState) awaitQuiet() {
-	h.await(h.patience, func() bool { return *h.running == 0 })
-	if *h.running > 0 {
-		h.running, h.patience = new(int), max(h.patience/2, sameMoment)
+	for before := *h.running; before > 0; before = *h.running {
+		h.await(h.patience, func() bool { return *h.running == 0 })
+		if *h.running == before {
+			h.running, h.patience = new(int), max(h.patience/2, sameMoment)
+		}
 	}
 }
 
@@ -168,7 +179,7 @@ func (j *job) beginTrialOfNext() {
 
 // carryOut releases the lock while the closure runs.
 func (j *job) carryOut(d *duty) {
-	if j.isOfHeir {
+	if j.running != nil {
 		runtime.DGNoticeNextBlock()
 	}
 	runtime.DGDebtsOfCaller().IsInherited = d.isInherited
@@ -245,12 +256,18 @@ func (*answerGate) Blocking() {
 }
 
 func (j *job) stopRunning() {
-	if j.running != nil {
-		if *j.running--; *j.running == 0 {
-			heir.wake()
-		}
-		j.running = nil
+	if j.running == nil {
+		return
 	}
+
+	*j.running--
+	switch isQuiet := *j.running == 0; {
+	case isQuiet && j.isOfHeir:
+		heir.wake()
+	case isQuiet && timers.isFull:
+		member.WakeAt(runtime.DGNow())
+	}
+	j.running = nil
 }
 
 // finish tells the heir that it need not wait for the job any longer.

@@ -56,7 +56,7 @@ func (b *dutyBook) check() (steps int) {
 // check returns the number of its steps.
 func (q *timerQueue) check() (steps int) {
 	for i, d := range q.queue {
-		member.Require(d.place == i+1 && (i == 0 || q.queue[(i-1)/2].Due <= d.Due), "the queue of timers is out of order")
+		member.Require(d.place == i+1 && (i == 0 || !d.firesBefore(q.queue[(i-1)/2])), "the queue of timers is out of order")
 		member.Require(!d.hasEnded && !d.HasFired, "a timer is queued that has fired or was stopped")
 	}
 	for t, d := range q.ofState {
