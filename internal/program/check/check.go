@@ -115,6 +115,8 @@ type Finding struct {
 	Survival *Survival `json:"survival,omitempty"` // of the kind Travels
 
 	variable *types.Var // of copies: what the finding is about, or what its remedy would share
+
+	isInOwnCode bool // of a refused entry of inherit: the user can change that line
 }
 
 // IsFault reports whether the finding makes `distgear check` fail.

@@ -95,6 +95,12 @@ func (f *debtFinder) entryFor(m mark, hint ast.Node, sinces []ast.Stmt, toSince 
 		if !slices.ContainsFunc(sites, func(s duties.Site) bool { return s.Node == m.node }) {
 			return nil
 		}
+
+		// The rest of one statement would include the other.
+		isNeighbour := func(s duties.Site) bool { return s.Node != m.node && f.parents[s.Node] == f.parents[m.node] }
+		if (m.kind == duties.After || m.kind == duties.From) && slices.ContainsFunc(sites, isNeighbour) {
+			return nil
+		}
 		return sites
 	}
 

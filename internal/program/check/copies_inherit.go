@@ -181,6 +181,7 @@ func (c *copyChecker) checkListing(l listing) {
 	f := c.debtFinder()
 	refuse := func(at ast.Node, code, do, reason string) {
 		c.reportNamed(at, f.nameOfMark(l.mark), rule{Refused, code, do}, `the entry "%s" of inherit (%s) is not safe: %s`, l.entry, c.where(l.node), reason)
+		c.findings[len(c.findings)-1].isInOwnCode = c.isOwnCode(at)
 	}
 	const orRemove = "; or take the entry out, and accept what is then lost"
 

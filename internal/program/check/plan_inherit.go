@@ -60,12 +60,14 @@ func (s *survey) plan(command *sourcePackage) *Plan {
 }
 
 // withTables returns a planner that also shares some tables of sessions, or p itself if that would be worse. A ghost
-// after a death at one moment is better than to lose all sessions in each upgrade.
+// after a death at one moment is better than to lose all sessions in each upgrade. So is the refusal of a goroutine that
+// the user can make safe.
 func (p *planner) withTables(command *sourcePackage, tables ...*types.Var) *planner {
 	shared := p.rules.planWithNeeds(command, needs{slices.Concat(p.needs.sets, tables), p.needs.roots})
 	isWorse := func(f Finding) bool {
 		isOld := slices.ContainsFunc(p.Findings, func(old Finding) bool { return old.Code == f.Code && old.Name == f.Name })
-		return f.IsFault() && !isOld && (f.Code != "registration-gap" || f.Kind != Lost)
+		isForUserToMend := f.Code == "unsafe-restart" && f.isInOwnCode
+		return f.IsFault() && !isOld && !isForUserToMend && (f.Code != "registration-gap" || f.Kind != Lost)
 	}
 	if i := slices.IndexFunc(shared.Findings, isWorse); i >= 0 {
 		if len(tables) == 1 || len(tables) > maxSessionTables {
