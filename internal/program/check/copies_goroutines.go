@@ -317,8 +317,13 @@ func (f *debtFinder) hasInEntries(table, field *types.Var) bool {
 		return ok && slices.ContainsFunc(slices.Collect(fields.Fields()), func(v *types.Var) bool { return v.Origin() == field || has(v.Type()) })
 	}
 
+	// A container of any values, such as a sync.Map, is judged by what is put into it.
+	if !isCollection(table.Type()) {
+		return f.insertionInto(table, func(value ast.Expr) bool { return has(pointee(f.typeOf(value))) }) != nil
+	}
+
 	keys, isMap := table.Type().Underlying().(*types.Map)
-	return isCollection(table.Type()) && (has(pointee(elementType(table.Type()))) || isMap && has(pointee(keys.Key())))
+	return has(pointee(elementType(table.Type()))) || isMap && has(pointee(keys.Key()))
 }
 
 // addStoredTimer adds the debt of a timer or ticker with a channel that a field of the state keeps.
