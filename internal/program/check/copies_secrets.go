@@ -56,7 +56,10 @@ func (f *settingFinder) checkChangingSecret(p *part) {
 
 	changes := slices.DeleteFunc(slices.Clone(f.mutationsOf(v)), func(m mutation) bool { return !m.isSure || m.stage != whileServing })
 	given := f.valuesAtStart(v)
-	if len(changes) == 0 || len(given) == 0 {
+	if len(given) == 0 {
+		return
+	} else if len(changes) == 0 {
+		f.checkSecretBesideState(p, given[0])
 		return
 	}
 
@@ -70,10 +73,53 @@ func (f *settingFinder) checkChangingSecret(p *part) {
 		return
 	}
 
-	const remedy = "keep what start-up gives in a field that nothing else changes, and make that a setting; if the first copy's value is meant, list "
-	f.reportVariable(v, p.name, rule{Wrong, "stored-setting", remedy + p.name + " in shared"},
+	f.reportVariable(v, p.name, ruleOfSecretInState(p),
 		"%s is state, since it changes while the program serves (%s): a deployment cannot change or revoke what start-up gives it (%s)",
 		p.name, f.where(changes[0].node), f.where(given[0]))
+}
+
+// checkSecretBesideState reports a collection that only start-up fills, and whose elements have both a secret and state,
+// as configured users with their sessions do. Without the state it is a plain setting, and has that finding.
+func (f *settingFinder) checkSecretBesideState(p *part, given ast.Expr) {
+	v := p.variable
+	if !isCollection(v.Type()) || !f.leadsToChange(v, v.Type(), map[types.Type]bool{}) {
+		return
+	}
+
+	if secret := f.givenSecretIn(v, map[types.Type]bool{}); secret != nil {
+		f.reportVariable(v, p.name, ruleOfSecretInState(p),
+			"%s is state, since its elements lead to data that changes: a deployment cannot change or revoke the %s that start-up gives it (%s)",
+			p.name, f.nameOf(secret), f.where(given))
+	}
+}
+
+// givenSecretIn returns a text behind v that is named like a secret, and that nothing sets after start-up, or nil.
+func (f *settingFinder) givenSecretIn(v *types.Var, visited map[types.Type]bool) *types.Var {
+	for _, fields := range f.structsIn(v, elementType(v.Type())) {
+		if visited[fields] {
+			continue
+		}
+		visited[fields] = true
+
+		for field := range fields.Fields() {
+			inner := field.Origin()
+			if f.state.parts[inner] != nil || !f.packageOf(inner).isOwn() || f.generated[inner] != nil || f.changes[inner] != nil || f.hasSourceWhileServing(inner) {
+				continue
+			}
+			if elementType(inner.Type()).Underlying() == types.Typ[types.String] && isNameOfSecret(inner.Name()) && f.isGiven(inner) {
+				return inner
+			}
+			if secret := f.givenSecretIn(inner, visited); secret != nil {
+				return secret
+			}
+		}
+	}
+	return nil
+}
+
+func ruleOfSecretInState(p *part) rule {
+	const remedy = "keep what start-up gives in a field that nothing else changes, and make that a setting; if the first copy's value is meant, list "
+	return rule{Wrong, "stored-setting", remedy + p.name + " in shared"}
 }
 
 func isNameOfSecret(name string) bool {
