@@ -44,7 +44,7 @@ func compilerEdits() map[string][]patch.Edit {
 		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1); DGFunctionValues.Store($1, nil)")},
 		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign", "walkRange", "walkSend", "walkClosure", "walkMethodValue"), patch.AtStart("Walk", "dgBeforeWalk($1)"), patch.AtStart("walkMakeMap", "dgBeforeMakeMap($1)")},
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},
-		"cmd/compile/internal/noder":       {patch.Wrap("pkgWriter.collectDecls", "writer.funcLit", "reader.funcLit")},
+		"cmd/compile/internal/noder":       {patch.Wrap("pkgWriter.collectDecls", "writer.funcLit", "reader.funcLit", "reader.curry", "pkgReader.dictNameOf")},
 		"cmd/compile/internal/pkginit":     {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},
 		"cmd/compile/internal/gc":          {patch.Wrap("dumpdata")},
 	}

@@ -12,6 +12,7 @@ func TestCopies_UpgradesOfInheritedWork(t *testing.T) {
 	for name, test := range sampleOfMap(t, 1, map[string]func(*testing.T){
 		"literals": marksKeepTheNamesOfLiterals,
 		"duties":   newBuildsInheritOldDuties,
+		"generic":  newBuildsInheritValuesOfGenericCode,
 		"refusal":  buildsWithoutATimerAreRefused,
 	}) {
 		t.Run(name, func(t *testing.T) {
@@ -63,6 +64,18 @@ func newBuildsInheritOldDuties(t *testing.T) {
 	newer.stderr.await(t, "lacks the code for inherited work of main.server.begin.defer-unwatch")
 	newer.expect(t, "hurry code", "ok")
 	newer.awaitAnswer(t, "list", "bob expired-code")
+}
+
+func newBuildsInheritValuesOfGenericCode(t *testing.T) {
+	first := copiedServer{}.successor(t, "first").withNewState(t)
+	older := first.start(t)
+	older.dial(t).expect(t, "sit ann", "waiting")
+	older.expect(t, "list", "ann-function ann-int ann-parameter ann-value")
+
+	newer := first.successor(t, "second").start(t)
+	newer.expect(t, "list", "ann-function ann-int ann-parameter ann-value")
+	older.kill(t)
+	newer.awaitAnswer(t, "list", "")
 }
 
 func buildsWithoutATimerAreRefused(t *testing.T) {

@@ -6,3 +6,7 @@ inherit:
   - defer leave in main.server.begin
   - defer unwatch in main.server.begin
   - timer leave in main.server.begin
+  - defer vacate in main.sit
+  - defer depart in main.sit
+  - defer release in main.sit
+  - defer done in main.attend

@@ -32,3 +32,6 @@ func (s *server) start(command, name string, conn net.Conn) {
 }
 
 func (s *server) forget(name string, _ bool) { s.leave(name) }
+
+// kind makes the dictionary of a seat longer than in the first build.
+func (s *seat[T]) kind() any { return map[string][]T{} }

@@ -6,3 +6,7 @@ inherit:
   - defer leave in main.server.start
   - defer unwatch in main.server.start
   - timer leave in main.server.start
+  - defer vacate in main.sit
+  - defer depart in main.sit
+  - defer release in main.sit
+  - defer done in main.attend

@@ -6,7 +6,7 @@ package ir
 // the call: it folds a captured constant, and inlines a captured function. But copies of a server know a stored
 // closure only by the literal's name, and run any of that code with its variables.
 
-// DGInlinedLiterals is the set of the literals that have come with an inlined call.
+// DGInlinedLiterals is the set of the literals that have come with an inlined call, and of the method values of generic code.
 var DGInlinedLiterals = map[*Func]bool{}
 
 // DGOrigin replaces Canonical where the compiler looks for a variable's value. It does not look out of an inlined

@@ -71,8 +71,9 @@ func reasonAgainstRoot(t *types.Type) string {
 func DGNoteClosure(closure *ir.ClosureExpr) {
 	name, t := nameOfValue(closure.Func.Nname), typecheck.ClosureType(closure)
 	for i, v := range closure.Func.ClosureVars {
-		if name != "" && v.Sym().Name != typecheck.LocalDictName {
-			name += "; " + cmp.Or(calledMethods[v.Canonical()], v.Sym().Name) + " " + t.Field(i+1).Type.LinkString()
+		variable := cmp.Or(staticdata.DGVariableRoles[v], calledMethods[v.Canonical()], v.Sym().Name)
+		if name != "" && variable != typecheck.LocalDictName {
+			name += "; " + variable + " " + t.Field(i+1).Type.LinkString()
 		}
 	}
 	noteCodeAndType(closure.Func.Nname, t, name)

@@ -12,6 +12,9 @@ var (
 	// DGLiteralNames has the lasting name of each function literal.
 	DGLiteralNames = map[*ir.Func]string{}
 
+	// DGVariableRoles has lasting names for the variables of closures that the compiler has made up, which it numbers.
+	DGVariableRoles = map[*ir.Name]string{}
+
 	// DGLocalTypes has the lasting names of the types that functions declare, by the names of their symbols.
 	DGLocalTypes = map[string]string{}
 
