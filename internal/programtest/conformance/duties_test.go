@@ -27,6 +27,7 @@ func TestInheritance(t *testing.T) {
 		"deadlines": timersKeepTheirDeadlines,
 		"stop":      anHeirStopsAndResetsTimers,
 		"large":     aLargeTableOutlivesItsHeir,
+		"slow":      aSlowRegistrationIsReported,
 		"poison":    aKillerIsParked,
 		"siblings":  manyKillersAreParkedTogether,
 		"unblamed":  aSilentKillerIsParked,
@@ -126,6 +127,15 @@ func aRegistrationLeavesNoGhost(t *testing.T, s copiedServer) {
 	c.awaitAnswer(t, "names", "[]")
 	c.expect(t, "gap d", "ok")
 	c.stderr.await(t, "is reached after its goroutine has changed the state and then waited")
+}
+
+// No answer can show the registration before its hold has been given up.
+func aSlowRegistrationIsReported(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.dial(t).send("register a compute")
+	c.awaitAnswer(t, "names", "[a]")
+	c.expect(t, "computed", "ok")
+	c.stderr.await(t, "has changed the state and then waited or worked for long")
 }
 
 func theRestOfAFunctionRuns(t *testing.T, s copiedServer) {

@@ -20,7 +20,7 @@ type dgCommitHold struct {
 	isListed     bool
 	awaitsChange bool // the hold lasts until the goroutine has changed the state
 	isUncovered  bool // it has made a change in a stretch since it last recorded a duty
-	hasGap       bool // and it has blocked since the latest such change
+	hasGap       bool // and its hold has ended since the latest such change
 	passesOn     bool // the next goroutine that it starts holds commits until it blocks
 
 	// actsFor is the duty that has handed the goroutine a value, until the goroutine has changed the state or blocks.
@@ -114,6 +114,12 @@ func (h DGHolder) Release() {
 		dgHolders.count.Add(-1)
 	}
 	unlock(&dgHolders.lock)
+}
+
+// GiveUp is Release for a goroutine that has taken too long.
+func (h DGHolder) GiveUp() {
+	h.g.dg.hold.hasGap = h.g.dg.hold.isUncovered
+	h.Release()
 }
 
 // DGEachHolder visits the goroutines that hold commits back. visit may release the one that it gets.

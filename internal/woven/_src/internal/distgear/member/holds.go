@@ -95,7 +95,7 @@ func EndHold() {
 func (b *turnBook) endSlowHolds(gap int64) {
 	runtime.DGEachHolder(func(h runtime.DGHolder) {
 		if b.isSlow(h, h.Age(gap)) {
-			h.Release()
+			h.GiveUp()
 		}
 	})
 }
