@@ -25,7 +25,6 @@ const (
 	threeFleetFile = "fleet-three.txt"
 	owingFile      = "owing.txt"
 	heirsFile      = "inheriting.txt"
-	largeHeirsFile = "inheriting-large.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -66,7 +65,6 @@ func (m measurement) steps() []step {
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
-		{largeHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},
 	}
 }
 
