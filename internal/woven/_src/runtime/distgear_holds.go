@@ -176,8 +176,9 @@ func (h DGHolder) Age(more int64) int64 {
 	return h.g.dg.hold.age
 }
 
-// PaysOnce reports whether the goroutine carries out a duty that is not to be repeated.
-func (h DGHolder) PaysOnce() bool { return h.g.dg.hold.PaysOnce }
+// RisksDuty reports whether the goroutine has yet to record the duty for a change, or carries out one that is not to be
+// repeated.
+func (h DGHolder) RisksDuty() bool { return h.g.dg.hold.isUncovered || h.g.dg.hold.PaysOnce }
 
 // HasHalfDone reports whether a commit without the waiting goroutine's next changes could leave a ghost or lose work.
 // Otherwise it has a hold only because its stretch goes on.
@@ -205,8 +206,14 @@ func DGHandOver(sender, receiver DGHolder) {
 		sender.HoldForChange()
 		receiver.Hold(true)
 		receiver.g.dg.hold.actsFor = sender.Paying()
+		sender.NoteTransfer()
+		receiver.NoteTransfer()
 	}
 }
+
+// NoteTransfer follows the success of the goroutine's operation on channels. It may still have to wait for the upper
+// half's lock, and must not pass for blocked then.
+func (h DGHolder) NoteTransfer() { h.g.dg.work.awaitsChannel = false }
 
 // dgHandOver is DGHandOver for a private channel. Mere signals, and the standard library's values, lead to no change.
 func dgHandOver(c *hchan, sender, receiver *g) {

@@ -13,8 +13,8 @@ package member
 import "runtime"
 
 const (
-	// holdPatience is how long a commit waits for a goroutine, and dutyPatience for one that carries out a duty which no
-	// heir would take up again.
+	// holdPatience is how long a commit waits for a goroutine, and dutyPatience if a death would then leave a ghost
+	// or half a duty. On a busy machine, a goroutine that has nothing left to do can wait longer than the former.
 	holdPatience = 20 * millisecond
 	dutyPatience = 200 * millisecond
 
@@ -54,6 +54,9 @@ func noteChangeBy(h runtime.DGHolder) {
 		h.HoldForChange()
 		guard.ChangedFor(h.Paying())
 	}
+	if h != runtime.DGCurrentHolder() {
+		h.NoteTransfer()
+	}
 
 	// An heir that sent the value again would repeat this change.
 	if sender := h.TakeSender(); sender != nil {
@@ -65,6 +68,7 @@ func noteChangeBy(h runtime.DGHolder) {
 func holdForTaker(c *channel, taker runtime.DGHolder) {
 	if runtime.DGHasOneActive && c.layout.size > 0 && !retirement.hasBegun {
 		taker.Hold(true)
+		taker.NoteTransfer()
 	}
 }
 
@@ -102,9 +106,10 @@ func (b *turnBook) endSlowHolds(gap int64) {
 
 // isSlow reports whether a hold must be given up.
 func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
-	patience := int64(holdPatience)
-	if h.PaysOnce() {
-		patience = dutyPatience
+	// Holds may overlap, so there is also a bound for all together. It must outlast one that waits for a lock.
+	patience, patienceForAll := int64(holdPatience), int64(turnPatience)
+	if h.RisksDuty() {
+		patience, patienceForAll = dutyPatience, 2*lockPatience
 	}
 
 	wait, lockHolder := h.Wait()
@@ -127,7 +132,7 @@ func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
 	case (awaitsLock || h.AwaitsHub()) && tokens.areRecalled():
 		return !h.HasHalfDone() || age > patience/4+int64(self%4)*patience/8
 
-	case age <= patience && b.heldFor < turnPatience:
+	case age <= patience && b.heldFor < patienceForAll:
 		return false
 	}
 
