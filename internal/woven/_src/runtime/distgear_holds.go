@@ -26,8 +26,8 @@ type dgCommitHold struct {
 	// actsFor is the duty that has handed the goroutine a value, until the goroutine has changed the state or blocks.
 	actsFor unsafe.Pointer
 
-	age        int64 // for how long it has held up a commit
-	next, prev guintptr
+	age, excused int64 // for how long it has held up a commit; see DGHolder.Excuse
+	next, prev   guintptr
 }
 
 // The values of dgCommitHold.forCallee: a stretch lasts until the goroutine records a duty, or else until …
@@ -75,7 +75,8 @@ func (h DGHolder) Hold(awaitsChange bool) {
 	gp, hold := h.g, &h.g.dg.hold
 	lock(&dgHolders.lock)
 	if !hold.isListed {
-		hold.isListed, hold.age, hold.next, hold.prev = true, 0, dgHolders.first, 0
+		hold.isListed, hold.next, hold.prev = true, dgHolders.first, 0
+		hold.age, hold.excused = 0, 0
 		if next := hold.next.ptr(); next != nil {
 			next.dg.hold.prev.set(gp)
 		}
@@ -170,11 +171,14 @@ func DGPassHoldToChild() { getg().dg.hold.passesOn = true }
 // DGNoticeNextBlock has the upper half's BeforeBlocking called when the goroutine next blocks.
 func DGNoticeNextBlock() { getg().dg.step.turn.mustYield = true }
 
-// Age adds to the time for which the goroutine has held up a commit, and returns the sum.
-func (h DGHolder) Age(more int64) int64 {
+// Age adds to the time for which the goroutine has held up a commit, and returns the sum with its excused part.
+func (h DGHolder) Age(more int64) (age, excused int64) {
 	h.g.dg.hold.age += more
-	return h.g.dg.hold.age
+	return h.g.dg.hold.age, h.g.dg.hold.excused
 }
+
+// Excuse notes that the goroutine has spent some of that time waiting for a lock or the hub.
+func (h DGHolder) Excuse(time int64) { h.g.dg.hold.excused += time }
 
 // RisksDuty reports whether the goroutine has yet to record the duty for a change, or carries out one that is not to be
 // repeated.

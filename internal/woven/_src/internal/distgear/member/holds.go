@@ -98,14 +98,16 @@ func EndHold() {
 // endSlowHolds is a part of each look at what holds up a commit. gap is the time since the last.
 func (b *turnBook) endSlowHolds(gap int64) {
 	runtime.DGEachHolder(func(h runtime.DGHolder) {
-		if b.isSlow(h, h.Age(gap)) {
+		if b.isSlow(h, gap) {
 			h.GiveUp()
 		}
 	})
 }
 
 // isSlow reports whether a hold must be given up.
-func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
+func (b *turnBook) isSlow(h runtime.DGHolder, gap int64) bool {
+	age, excused := h.Age(gap)
+
 	// Holds may overlap, so there is also a bound for all together. It must outlast one that waits for a lock.
 	patience, patienceForAll := int64(holdPatience), int64(turnPatience)
 	if h.RisksDuty() {
@@ -128,11 +130,12 @@ func (b *turnBook) isSlow(h runtime.DGHolder, age int64) bool {
 
 	// The copy that has the token may have a hold too, and wait for one of ours. The two give up at different times.
 	case (awaitsLock || h.AwaitsHub()) && h.HasHalfDone() && b.reviewedAt >= b.impatientUntil:
+		h.Excuse(gap)
 		return b.hasWaitedInVain(age)
 	case (awaitsLock || h.AwaitsHub()) && tokens.areRecalled():
 		return !h.HasHalfDone() || age > patience/4+int64(self%4)*patience/8
 
-	case age <= patience && b.heldFor < patienceForAll:
+	case age-excused <= patience && b.heldFor < patienceForAll:
 		return false
 	}
 
