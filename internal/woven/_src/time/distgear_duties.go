@@ -98,7 +98,7 @@ func (t *dgLastingTimer) reset(d, period Duration) bool {
 	return t.change(func() bool { return t.state.Reset(when(d), int64(period)) })
 }
 
-// change counts a value that nobody has received as pending, and takes it back, as Go does since 1.23.
+// change treats a tick that is still in the channel as pending, and removes it, as Go does since 1.23.
 func (t *dgLastingTimer) change(set func() (wasPending bool)) bool {
 	if t.timer.C == nil {
 		return set()

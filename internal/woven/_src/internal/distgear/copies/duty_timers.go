@@ -201,7 +201,7 @@ func (d *duty) tick() {
 		return isClaimed
 	})
 
-	// A ticker that nobody reads costs no commit.
+	// A tick that finds the channel full is not stored, so an unread ticker costs no commit.
 	member.Lock()
 	if isClaimed && d.HasFired {
 		d.end()

@@ -2,7 +2,7 @@ package member
 
 // This file finds the goroutines of a copy that wait for one which has ended with its copy.
 //
-// Nothing says which goroutine a channel is meant for, so the rules go by who has made it and who has used it. A channel
+// Nothing says which goroutine a channel is meant for, so the rules go by the copies that have made and used it. A channel
 // is abandoned if its maker has ended, and no live copy has used its other end. The rules would rather miss a hang than
 // report a healthy wait.
 //
@@ -200,7 +200,7 @@ func (h *hangWatch) lacksSender(c *channel, now int64) bool {
 		h.areLongGone(now, protocol.Maker(c.id)) && h.areLongGone(now, c.knownSenders...)
 }
 
-// findStrandedReplies returns the IDs of this copy's channels to which values lead that nobody is left to receive.
+// findStrandedReplies returns the IDs of this copy's reply channels whose requests lie in a buffer without a live receiver.
 func (h *hangWatch) findStrandedReplies(now int64) map[uint64]bool {
 	replies := map[uint64]bool{}
 	for _, each := range table.fed {
