@@ -107,10 +107,17 @@ func DGHotCards() []uint32 {
 	return cards
 }
 
+// dgCoolsDown is set while cards that are armed again may have changes which no comparison has found yet.
+var dgCoolsDown bool
+
+// DGEndCoolDown follows the comparison of the cards that DGCoolDown has returned.
+func DGEndCoolDown() { dgCoolsDown = false }
+
 // DGCoolDown arms the hot cards as far as it can, and returns them, to be compared one last time.
 // It is a DGFence.
 func DGCoolDown() []uint32 {
 	world := stopTheWorld(stwUnknown)
+	dgCoolsDown = true
 	cards := dgCooledCards[:copy(dgCooledCards[:], dgHotCards[:dgHotCount])]
 	if dgMayCoolDown() {
 		for _, card := range cards {

@@ -360,7 +360,8 @@ func DGCardDiffers(address uintptr) bool {
 // dgHasChanged reports whether the next commit may find changes in a range. The world is stopped.
 func dgHasChanged(address, end uintptr) bool {
 	for ; address < end; address += dgOnCard(address, end) {
-		if (dgIsWritable(address) || dgMarksOn(address) != nil) && !DGIsAbsent(address) && !memequal(add(nil, address), dgInTwin(*dgTwinNumber(address), address), dgOnCard(address, end)) {
+		mayDiffer := dgIsWritable(address) || dgMarksOn(address) != nil || dgCoolsDown && *dgTwinNumber(address) != 0
+		if mayDiffer && !DGIsAbsent(address) && !memequal(add(nil, address), dgInTwin(*dgTwinNumber(address), address), dgOnCard(address, end)) {
 			return true
 		}
 	}

@@ -269,6 +269,7 @@ func (b *channelBacklog) encodeChanged() {
 	serving.encode()
 	for i := 0; i < len(b.changed); i++ { // the values may be channels, which join the list
 		c := b.changed[i]
+		draft.keep(c.object)
 		if c.bufferChanged {
 			c.encodeBuffer()
 		}

@@ -17,6 +17,7 @@ type draftCommit struct {
 
 	message  protocol.Message    // without its Body
 	unfilled []*object           // declared, and without content so far
+	changed  []*object           // see keep
 	notices  []*protocol.Message // these follow the commit
 
 	// again is set when an object becomes shared that may have released goroutines while it was
@@ -31,6 +32,26 @@ type draftCommit struct {
 }
 
 var draft draftCommit
+
+// keep lets a survey find an object reached while the draft has changes of it. Otherwise the drop, which takes effect
+// first, would let go of the object.
+//
+// It must precede the change of the twin. From then on the object passes for unchanged, and the survey may end at any
+// moment. The caller's own pointer does not count: it comes from the table, perhaps after its stack was scanned.
+func (d *draftCommit) keep(o *object) {
+	if n := len(d.changed); n == 0 || d.changed[n-1] != o {
+		d.changed = append(d.changed, o)
+	}
+}
+
+// endKeeping follows a commit.
+func (d *draftCommit) endKeeping() {
+	clear(d.changed)
+	d.changed = d.changed[:0]
+	if cap(d.changed) > lite.KeptBuffer/wordSize {
+		d.changed = nil
+	}
+}
 
 // share makes a private object shared, as of the next commit, which must follow at once.
 func share(private object) *object {
@@ -143,8 +164,8 @@ func commit() {
 	if guard != nil {
 		guard.Committed()
 	}
-	clear(steps.changed)
-	steps.changed = steps.changed[:0]
+	draft.endKeeping()
+	steps.changes = 0
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
 	schedule.commitAt, schedule.commitWhenIdle = 0, false
 

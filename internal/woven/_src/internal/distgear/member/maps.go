@@ -142,6 +142,7 @@ func (b *mapBook) encode() {
 
 // encodeLog empties the map's log into the draft.
 func (m *sharedMap) encodeLog() {
+	draft.keep(m.object)
 	if m.cleared {
 		draft.maps.Record(protocol.RecordClear, m.id)
 	}

@@ -24,10 +24,9 @@ import (
 // A stepLog is the state of the steps since the last commit. Whenever the lock is free, wordUnderWay is nil and
 // sweeping is not set, and a commit is due if a finished step has changed anything.
 type stepLog struct {
-	// changed has the objects with changes in the draft, so that a survey finds them reached.
-	changed []*object
-	begunAt int // its length before the step that is being finished
-	unpaced int // the changes since a goroutine has last waited for the hub
+	changes int    // how often a finished step has changed an object
+	latest  uint64 // the ID of the object that was counted last for the step that is being finished, or 0
+	unpaced int    // the changes since a goroutine has last waited for the hub
 
 	wordUnderWay unsafe.Pointer // unless nil, the holder of the lock is changing this word, which ends its step
 	sweeping     bool           // the hot cards are being compared for a step that has not marked all its writes
@@ -80,8 +79,8 @@ func finishStep() {
 		defer endMoving(beginMoving())
 	}
 
-	before := len(steps.changed)
-	steps.begunAt = before
+	before := steps.changes
+	steps.latest = 0
 	encoded := len(draft.memory) + len(draft.maps)
 	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
 	latestChange.object = 0
@@ -103,9 +102,9 @@ func finishStep() {
 	fillNewObjects()
 
 	noteSharingByStep()
-	hasChanged := len(steps.changed) > before || sweeps
+	hasChanged := steps.changes > before || sweeps
 	if hasChanged {
-		steps.unpaced += len(steps.changed) - before
+		steps.unpaced += steps.changes - before
 		noteEffect("")
 		noteChangeForGuard()
 		if runtime.DGCheckpoints {
@@ -298,8 +297,8 @@ func (o *object) encodeWritten(low, high, origin uintptr) {
 	if runtime.DGCheckpoints {
 		o.exposeIfNamedByAssembly(before)
 	}
-	if n := len(steps.changed); runtime.DGIsCopy || n == steps.begunAt || steps.changed[n-1] != o {
-		steps.changed = append(steps.changed, o)
+	if runtime.DGIsCopy || steps.latest != o.id {
+		steps.changes, steps.latest = steps.changes+1, o.id
 	}
 	if origin > runtime.DGVague { // only a copy's barrier records where a write without a lock was made
 		guard.CheckUnlocked(o, low, origin, steps.hasSynchronised)
@@ -386,7 +385,7 @@ func (m *sharedMap) leaveStep() {
 	if m.step != nil {
 		m.step = nil
 		m.encodeLog()
-		steps.changed = append(steps.changed, m.object)
+		steps.changes++
 	}
 }
 

@@ -12,7 +12,7 @@ const familiesPerRelease = 2
 func checkSteps() {
 	require(steps.wordUnderWay == nil, "the change of a word has not ended its step")
 	require(!steps.sweeping && !snapshot.isTaken, "the comparison of a step is unfinished")
-	require(len(steps.changed) == 0 || schedule.commitAt != 0, "a step is finished, and no commit is due")
+	require(steps.changes == 0 || schedule.commitAt != 0, "a step is finished, and no commit is due")
 	require(len(draft.unfilled) == 0 || schedule.commitAt != 0, "a shared object lacks its content, and no commit is due")
 	require(!runtime.DGCheckpoints || runtime.DGSteps && survival.enabled, "checkpoints are taken without steps, or against the settings")
 }

@@ -180,7 +180,7 @@ func (t *exposedTurn) splitIfStuck(gap int64, isIdle bool) bool {
 		guard.WarnOfLongTurn(image.Describe(t.Place))
 	}
 
-	steps.begunAt, latestChange.object = len(steps.changed), 0
+	steps.latest, latestChange.object = 0, 0
 	if changed := (*mapsOfStep)(t.Split(!isBlocked, encodeMarked)); changed != nil {
 		changed.encode()
 	}

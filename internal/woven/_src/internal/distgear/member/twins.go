@@ -67,6 +67,7 @@ func (p *twinPace) compareHotCards() {
 	cools := worthCooling || settings.verify || isFrugal()
 	if cools {
 		cards = runtime.DGCoolDown()
+		defer runtime.DGEndCoolDown()
 	}
 
 	// Objects that become shared meanwhile are not compared: fillNewObjects sends them whole.
@@ -176,6 +177,8 @@ func (o *object) compareValues(low, high uintptr) {
 	if diff.Equal(now, twin, high-low) {
 		return
 	}
+
+	draft.keep(o)
 
 	// The changes of many cards of an object make one record, within a chunk: each has its own holders.
 	w, chunk := &draft.memory, low/protocol.ChunkSize
