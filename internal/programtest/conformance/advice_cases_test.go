@@ -210,6 +210,11 @@ func casesOfModes() []adviceCase {
 			scene: "rallies", settings: "roots: main.rallies; active: one; inherit: go run in main.findRally", code: "unsafe-restart", follow: "in a field",
 			after: takesOver + "3", tells: inherits,
 		},
+		{
+			scene: "cloakroom", settings: "roots: main.coatsMu main.coats main.hooksMu main.hooks; inherit: defer handBack in main.hangUpCoat",
+			before: "b inspect ann -> begun; a visit ann -> ok", says: "has waited over a second", follow: "one order",
+			after: "b inspect bob -> begun; a stay bob; b hooks ~> 1; a kill; b hooks ~> 0; b has bob -> false", tells: inherits,
+		},
 		{scene: "shelves", settings: "roots: main.shelved", code: "late-start", follow: "finish start-up", after: "a sell -> 9; b sell -> 8"},
 	}
 	for i := range cases {

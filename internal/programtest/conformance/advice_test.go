@@ -105,11 +105,18 @@ func collectAdvice(t *testing.T, trials []*trial) {
 		}
 	}
 
-	unmended := buildCopies(t, writeScenes(t, played, false))
+	// The key inherit changes how a whole program stores pointers, and some scenes would lose their message by it.
+	inherits := func(tr *trial) bool { return len(tr.keys["inherit"]) > 0 }
+	together := buildCopies(t, writeScenes(t, slices.DeleteFunc(slices.Clone(played), inherits), false))
 	t.Run("before", func(t *testing.T) {
 		for _, tr := range played {
 			t.Run(tr.scene, func(t *testing.T) {
 				t.Parallel()
+				unmended := together
+				if inherits(tr) {
+					unmended = buildCopies(t, writeScenes(t, []*trial{tr}, false))
+				}
+
 				_, last := tr.playScript(t, unmended, tr.before)
 				last.stderr.await(t, tr.says)
 				if tr.code == "" {

@@ -45,6 +45,8 @@ func handleCorner(conn net.Conn, command, name string, life time.Duration) any {
 		registerBehindReader(conn, name)
 	case "parent":
 		startParent(name)
+	default:
+		return handleGate(conn, command, name, life)
 	}
 	return "ok"
 }

@@ -28,3 +28,7 @@ inherit:
   - timer queue in main.enqueue
   - go Wait in main.startParent
   - defer free in main.registerBehindReader
+  - defer expireBehindGate in main.stayGated
+  - timer expireBehindGate in main.issueGated
+  - timer expireBehindGate in main.issueGatedAsleep
+  - defer free in main.staySeated
