@@ -50,6 +50,7 @@ type debtFinder struct {
 
 	stays    map[ast.Node]bool // the results of servesClient
 	verdicts map[mark]*verdict
+	bequests map[passing]*bequest
 	effects  map[ast.Node][]ast.Node // those within a piece of code; see effectsIn
 }
 
@@ -57,7 +58,7 @@ func newDebtFinder(c *copyChecker) *debtFinder {
 	f := &debtFinder{
 		copyChecker: c, changes: map[ast.Node]*access{}, sends: map[*types.Var][]ast.Node{}, isData: map[*types.Var]bool{},
 		pointedTo: map[*types.Named]bool{}, stays: map[ast.Node]bool{}, verdicts: map[mark]*verdict{},
-		effects: map[ast.Node][]ast.Node{},
+		bequests: map[passing]*bequest{}, effects: map[ast.Node][]ast.Node{},
 	}
 	visited := map[types.Type]bool{}
 	for _, r := range c.roots {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"go/ast"
 	"go/types"
-	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -22,6 +21,11 @@ type listing struct {
 	since ast.Stmt // nil if the entry has none
 }
 
+// contradicts reports whether two listings ask for different duties at one statement, which the build refuses.
+func (l listing) contradicts(other listing) bool {
+	return l.node == other.node && l.kind != duties.With && other.kind != duties.With && (l.kind != other.kind || l.since != other.since)
+}
+
 // findListings returns the marks that some entries mean. checkNames has refused the entries that the build would.
 func (p *program) findListings(entries []string) (listings []listing) {
 	for _, text := range entries {
@@ -29,11 +33,13 @@ func (p *program) findListings(entries []string) (listings []listing) {
 		if err != nil {
 			continue
 		}
-		for file, declaration := range p.functionsNamed(entry.Function) {
-			sites, _ := duties.Find(entry, file, declaration) // a namesake of the function may have no such statement
-			for _, site := range sites {
-				listings = append(listings, listing{mark{entry.Kind, site.Node}, entry, site.Since})
-			}
+		file, declaration := p.functionNamed(entry.Function)
+		if declaration == nil {
+			continue
+		}
+		sites, _ := duties.Find(entry, file, declaration)
+		for _, site := range sites {
+			listings = append(listings, listing{mark{entry.Kind, site.Node}, entry, site.Since})
 		}
 	}
 	return listings
@@ -47,7 +53,7 @@ func (p *program) checkEntry(entry duties.Entry, file *ast.File, function *ast.F
 		return err
 	}
 	if err := duties.Check(entry, path, text, file, function); err != nil {
-		// The user has not written this entry, and the planner has judged the other kinds already.
+		// The user has not written this entry, so the reason goes without the entry, its place and its remedy.
 		reason, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "inherit: "+entry.String()+": "), "; ")
 		_, reason, _ = strings.Cut(reason, ": ")
 		return errors.New(cmp.Or(reason, err.Error()))
@@ -55,28 +61,25 @@ func (p *program) checkEntry(entry duties.Entry, file *ast.File, function *ast.F
 	return nil
 }
 
-// functionsNamed yields the declarations that the settings mean by a name, with their files.
-func (p *program) functionsNamed(name string) iter.Seq2[*ast.File, *ast.FuncDecl] {
-	return func(yield func(*ast.File, *ast.FuncDecl) bool) {
-		for _, pkg := range p.packages {
-			for _, file := range pkg.files {
-				for _, decl := range file.Decls {
-					function, ok := decl.(*ast.FuncDecl)
-					if !ok || !strings.HasSuffix(name, "."+function.Name.Name) {
-						continue
-					}
-					if namesMatch(name, pkg.types, withoutPackage(p.info.Defs[function.Name])) && !yield(file, function) {
-						return
-					}
+// functionNamed returns the declaration that the settings mean by a name, with its file, or nil. Of a package's several
+// functions init that is the first, as in the build.
+func (p *program) functionNamed(name string) (*ast.File, *ast.FuncDecl) {
+	for _, pkg := range p.packages {
+		for _, file := range pkg.files {
+			for _, decl := range file.Decls {
+				function, ok := decl.(*ast.FuncDecl)
+				if ok && strings.HasSuffix(name, function.Name.Name) && namesMatch(name, pkg.types, withoutPackage(p.info.Defs[function.Name])) {
+					return file, function
 				}
 			}
 		}
 	}
+	return nil, nil
 }
 
 // entryFor returns the entry that means a mark and nothing else. hint is the node whose name should be the word. If there
 // are sinces, the entry names the first of them that can be named.
-func (f *debtFinder) entryFor(m mark, hint ast.Node, sinces []ast.Stmt, toSince trail) (duties.Entry, error) {
+func (f *debtFinder) entryFor(m mark, hint ast.Node, sinces []ast.Stmt) (duties.Entry, error) {
 	var file *ast.File
 	var declaration *ast.FuncDecl
 	for n := m.node; n != nil; n = f.parents[n] {
@@ -90,43 +93,45 @@ func (f *debtFinder) entryFor(m mark, hint ast.Node, sinces []ast.Stmt, toSince 
 
 	object := f.object(declaration.Name)
 	entry := duties.Entry{Kind: m.kind, Function: f.packageNameOf(object.Pkg()) + "." + withoutPackage(object)}
-	meant := func(e duties.Entry) []duties.Site {
-		sites, _ := duties.Find(e, file, declaration) // an entry that means nothing is passed over
-		if !slices.ContainsFunc(sites, func(s duties.Site) bool { return s.Node == m.node }) {
-			return nil
-		}
-
-		// The rest of one statement would include the other.
-		isNeighbour := func(s duties.Site) bool { return s.Node != m.node && f.parents[s.Node] == f.parents[m.node] }
-		if (m.kind == duties.After || m.kind == duties.From) && slices.ContainsFunc(sites, isNeighbour) {
-			return nil
-		}
-		return sites
+	if _, named := f.functionNamed(entry.Function); named != declaration {
+		return entry, errors.New("an earlier function is called " + entry.Function + " too")
 	}
-
-	// Statements that no word tells apart are alike, and share their entry.
-	fewest := 0
-	for _, word := range f.wordsFor(m.node, hint) {
-		if n := len(meant(duties.Entry{Kind: m.kind, Word: word})); n > 0 && (fewest == 0 || n < fewest) {
-			entry.Word, fewest = word, n
-		}
-	}
-	if fewest == 0 {
+	if entry.Word = f.wordOf(m, hint, duties.SitesByWord(m.kind, file, declaration)); entry.Word == "" {
 		return entry, errors.New("it has no word of its own")
 	}
 
 	for _, since := range sinces {
-		via, _ := toSince.first(since)
+		via, _ := f.toChange.first(since)
 		for _, word := range f.wordsFor(since, via) {
 			bridged := entry
 			bridged.Since = word
+			sites, _ := duties.Find(bridged, file, declaration) // an entry that means nothing is passed over
 			isRight := func(s duties.Site) bool { return s.Node == m.node && s.Since == since }
-			if slices.ContainsFunc(meant(bridged), isRight) && f.checkEntry(bridged, file, declaration) == nil {
+			if slices.ContainsFunc(sites, isRight) && f.checkEntry(bridged, file, declaration) == nil {
 				return bridged, nil
 			}
 		}
 	}
 	return entry, f.checkEntry(entry, file, declaration)
+}
+
+// wordOf returns the word that means a mark and the fewest other statements, or "". Statements that no word tells apart
+// are alike, and share their entry.
+func (f *debtFinder) wordOf(m mark, hint ast.Node, sitesByWord map[string][]duties.Site) (best string) {
+	isMark := func(s duties.Site) bool { return s.Node == m.node }
+
+	// The rest of one statement would include the other.
+	overlaps := func(s duties.Site) bool {
+		return (m.kind == duties.After || m.kind == duties.From) && s.Node != m.node && f.parents[s.Node] == f.parents[m.node]
+	}
+
+	for _, word := range f.wordsFor(m.node, hint) {
+		sites := sitesByWord[word]
+		if slices.ContainsFunc(sites, isMark) && !slices.ContainsFunc(sites, overlaps) && (best == "" || len(sites) < len(sitesByWord[best])) {
+			best = word
+		}
+	}
+	return best
 }
 
 // wordsFor returns the words of a statement, the most telling first: that of the hint, those of its calls and fields, and the rest.

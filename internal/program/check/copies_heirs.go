@@ -493,7 +493,9 @@ func (f *debtFinder) perCopyRelease(m mark, code []ast.Node) *objection {
 func (f *debtFinder) includes(outer, inner mark) bool {
 	v := f.judge(outer)
 	switch {
-	case outer == inner || outer.node == inner.node || inner.kind == duties.With || inner.kind == duties.Go:
+	case outer.node == inner.node:
+		return outer.kind == duties.From && inner.kind == duties.After
+	case inner.kind == duties.With || inner.kind == duties.Go:
 		return false
 	case inner.kind == duties.Timer:
 		isInPrelude := func(s ast.Node) bool { return contains(s, inner.node) }

@@ -20,6 +20,7 @@ func (f Finding) RefusesBuild() bool {
 // A bequest is the way in which a debt passes to an heir.
 type bequest struct {
 	mark
+	bridge    bridge
 	entries   []entry    // that of the mark, and then those that it needs; none if one cannot be written
 	objection *objection // nil if they are safe
 }
@@ -28,6 +29,7 @@ type bequest struct {
 type entry struct {
 	Choice
 	mark
+	hasSince bool
 }
 
 // bequestOf returns the bequest for the first safe mark of a debt, or else for the first one. It returns nil if there is no mark.
@@ -45,7 +47,7 @@ func (f *debtFinder) bequestOf(d *debt) (first *bequest) {
 // bequestAcrossGap returns nil unless a deferred call needs a since that cannot be written, and the heir can instead go
 // on from the statement that blocks: that finds the connection closed, and nothing before the client's stay changes the state.
 func (f *debtFinder) bequestAcrossGap(d *debt, b *bequest) *bequest {
-	gap := f.bridgeTo(d, b.mark).gap
+	gap := b.bridge.gap
 	if b.kind != duties.Defer || gap == nil || b.hasSince() || f.parents[gap] != f.enclosingBody(b.node) || f.toWrite.endFrom(gap) == nil {
 		return nil
 	}
@@ -66,24 +68,29 @@ func (f *debtFinder) bequestAcrossGap(d *debt, b *bequest) *bequest {
 	return nil
 }
 
-func (b *bequest) hasSince() bool {
-	return len(b.entries) > 0 && strings.Contains(b.entries[0].Name, " since ")
+func (b *bequest) hasSince() bool { return len(b.entries) > 0 && b.entries[0].hasSince }
+
+// A passing is one of the ways to pass a debt on.
+type passing struct {
+	*debt
+	mark
 }
 
+// bequestBy returns the bequest for one mark of a debt. It keeps its results, since each step of a plan asks for them.
 func (f *debtFinder) bequestBy(d *debt, m mark) *bequest {
+	if known := f.bequests[passing{d, m}]; known != nil {
+		return known
+	}
 	v, bridge := f.judge(m), f.bridgeTo(d, m)
-	b := &bequest{mark: m, objection: v.objection}
+	b := &bequest{mark: m, bridge: bridge, objection: v.objection}
+	f.bequests[passing{d, m}] = b
+
 	add := func(m mark, hint ast.Node, sinces []ast.Stmt, why string) {
-		written, err := f.entryFor(m, hint, sinces, f.toChange)
+		written, err := f.entryFor(m, hint, sinces)
 		if err != nil {
-			// The build's refusal names an entry and its remedy, and the user has written none.
-			reason, _, _ := strings.Cut(err.Error(), "; ")
-			if _, rest, ok := strings.Cut(reason, f.where(m.node)+": "); ok {
-				reason = rest
-			}
-			b.entries, b.objection = nil, cmp.Or(b.objection, &objection{m.node, "unsafe-heir", reason, "change the statement"})
+			b.entries, b.objection = nil, cmp.Or(b.objection, &objection{m.node, "unsafe-heir", err.Error(), "change the statement"})
 		} else if m == b.mark || len(b.entries) > 0 {
-			b.entries = append(b.entries, entry{Choice{written.String(), why}, m})
+			b.entries = append(b.entries, entry{Choice{written.String(), why}, m, written.Since != ""})
 		}
 	}
 
@@ -205,7 +212,8 @@ func (c *copyChecker) checkCompanions(d *debt) {
 		return
 	}
 	l := c.listings[i]
-	bridge, b, name := f.bridgeTo(d, l.mark), f.bequestBy(d, l.mark), f.nameOfMark(l.mark)
+	b, name := f.bequestBy(d, l.mark), f.nameOfMark(l.mark)
+	bridge := b.bridge
 
 	isMissing := func(m mark) bool { return !f.covers(marks, &debt{marks: []mark{m}}) }
 	if b.objection == nil && slices.ContainsFunc(f.judge(l.mark).timers, isMissing) {

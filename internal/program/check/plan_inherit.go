@@ -174,13 +174,18 @@ func (p *planner) listInherited() {
 		}
 	}
 
+	// Statements that are alike may ask for one entry with since and one without. The former serves them all, so it comes first.
+	bridged := slices.DeleteFunc(slices.Clone(own), func(e entry) bool { return !e.hasSince })
 	var listed []entry
-	for _, e := range slices.Concat(own, companions) {
+	var listings []listing
+	for _, e := range slices.Concat(bridged, own, companions) {
 		isCovered := func(other entry) bool {
 			return other.mark == e.mark || other.Name == e.Name || f.includes(other.mark, e.mark)
 		}
-		if !slices.ContainsFunc(listed, isCovered) {
-			listed = append(listed, e)
+		meant := p.findListings([]string{e.Name})
+		isRefused := slices.ContainsFunc(meant, func(l listing) bool { return slices.ContainsFunc(listings, l.contradicts) })
+		if !isRefused && !slices.ContainsFunc(listed, isCovered) {
+			listed, listings = append(listed, e), append(listings, meant...)
 		}
 	}
 	slices.SortStableFunc(listed, func(a, b entry) int { return int(a.node.Pos() - b.node.Pos()) })

@@ -69,7 +69,7 @@ func newState(d *describer, roots []root, rules spine.Rules) *state {
 	var leads []*types.Var
 	for _, v := range spine.Survey(described, rules).Verdicts {
 		field := d.structs[v.Owner].Field(v.Index)
-		s.addPart(&part{field.Origin(), v.Name, !v.Own, v.Listed, v.Setting != spine.NoSetting, v.Reason, v.Owner.Fields[v.Index].Dynamic})
+		s.addPart(&part{field.Origin(), d.nameOfField(v), !v.Own, v.Listed, v.Setting != spine.NoSetting, v.Reason, v.Owner.Fields[v.Index].Dynamic})
 		if !v.Own {
 			leads = append(leads, field)
 		}
@@ -85,6 +85,29 @@ func newState(d *describer, roots []root, rules spine.Rules) *state {
 		}
 	}
 	return s
+}
+
+// nameOfField returns the name that the settings have for a field of the spine. That begins with the path of its package
+// if the short name would also mean a field of another package.
+func (d *describer) nameOfField(v spine.Verdict) string {
+	if v.Owner.Name == "" {
+		return v.Name
+	}
+
+	field := d.structs[v.Owner].Field(v.Index)
+	local := v.Owner.Name + "." + field.Name()
+	isNamesake := func(pkg *sourcePackage) bool {
+		other := pkg.types.Scope().Lookup(v.Owner.Name)
+		if other == nil || packageName(pkg.types) == v.Owner.Package || !namesMatch(v.Name, pkg.types, local) {
+			return false
+		}
+		found, _, _ := types.LookupFieldOrMethod(other.Type(), true, pkg.types, field.Name())
+		return is[*types.Var](found)
+	}
+	if slices.ContainsFunc(d.packages, isNamesake) {
+		return v.Owner.Package + "." + local
+	}
+	return v.Name
 }
 
 func (s *state) addPart(p *part) {

@@ -114,6 +114,18 @@ func Find(e Entry, file *ast.File, function *ast.FuncDecl) ([]Site, error) {
 	return sites, nil
 }
 
+// SitesByWord returns what Find would for each word of a kind, without since. It reads the function only once.
+func SitesByWord(kind Kind, file *ast.File, function *ast.FuncDecl) map[string][]Site {
+	sites := map[string][]Site{}
+	for _, c := range findCandidates(kind, file, function) {
+		slices.Sort(c.words)
+		for _, word := range slices.Compact(c.words) {
+			sites[word] = append(sites[word], c.Site)
+		}
+	}
+	return sites
+}
+
 // Earlier returns the statements that since can name, the nearest first: those before the site in the blocks around it,
 // within its innermost function.
 func (s Site) Earlier() (statements []ast.Stmt) {
