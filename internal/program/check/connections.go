@@ -292,7 +292,8 @@ func (s *survey) lookupIn(v *types.Var) ast.Node {
 				return e
 			}
 		case *ast.SelectorExpr:
-			if !hasWord(parent.Sel.Name, "add", "set", "store", "put", "push", "insert", "delete", "remove") {
+			// A method such as LoadOrStore both looks and changes.
+			if hasWord(parent.Sel.Name, "load", "get") || !hasWord(parent.Sel.Name, "add", "set", "store", "put", "push", "insert", "delete", "remove") {
 				return e
 			}
 		case *ast.CallExpr:

@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"maps"
 	"slices"
 )
 
@@ -66,8 +67,9 @@ func (f *debtFinder) mayBeInState(a *access) bool {
 
 // findChanges is more generous than isStored: an owner's goroutine changes what it has received without any lock.
 func (f *debtFinder) findChanges() {
+	// Of the targets of one assignment, one that undoes something says most.
 	add := func(a *access) {
-		if f.changes[a.node] == nil && f.isData[a.variable] {
+		if other := f.changes[a.node]; f.isData[a.variable] && (other == nil || f.undoes(a) && !f.undoes(other)) {
 			f.changes[a.node], f.inOrder = a, append(f.inOrder, a)
 		}
 	}
@@ -86,26 +88,36 @@ func (f *debtFinder) findChanges() {
 		if v := f.contextCancelledBy(node); v != nil {
 			add(&access{place: place{inData, v}, node: node, target: node.(*ast.CallExpr).Fun, operation: closes})
 		}
-		if send, ok := node.(*ast.SendStmt); ok && f.variable(send.Chan) != nil {
+		if send, ok := node.(*ast.SendStmt); ok {
 			for _, v := range f.namesOfChannel(send.Chan) {
 				f.sends[v] = append(f.sends[v], send)
 			}
-		} else if from := f.channelOf(node); from != nil && f.variable(from) != nil && (f.enclosingLoop(node) != nil || is[*ast.RangeStmt](node)) {
-			f.receives = append(f.receives, node)
+		} else if f.channelOf(node) != nil && (f.enclosingLoop(node) != nil || is[*ast.RangeStmt](node)) {
+			f.inboxes = append(f.inboxes, inbox{receive: node, turn: f.turnOf(node)})
 		}
 	}
+
+	for i, in := range f.inboxes {
+		for _, v := range f.namesOfChannel(f.channelOf(in.receive)) {
+			f.inboxes[i].sends = append(f.inboxes[i].sends, f.sends[v]...)
+		}
+	}
+	f.inboxes = slices.DeleteFunc(f.inboxes, func(in inbox) bool { return len(in.sends) == 0 })
 }
 
-// namesOfChannel returns the variable that e names, and those of start-up from which it has its channel: a client often
-// keeps the channel of its hub in a field of its own.
+// An inbox is a receive in a loop, by which a goroutine works for those that send to it.
+type inbox struct {
+	receive ast.Node
+	turn    ast.Node // what the goroutine does with a message
+	sends   []ast.Node
+}
+
+// namesOfChannel returns the variable that e names, and those from which it has its channel. A client often has the channel
+// of its hub in a field or a parameter of its own, or from a method.
 func (f *debtFinder) namesOfChannel(e ast.Expr) []*types.Var {
-	v := f.variable(e)
-	if v == nil || !v.IsField() {
-		return []*types.Var{v}
-	}
-	return append([]*types.Var{v}, slices.DeleteFunc(f.holdersOf(e), func(holder *types.Var) bool {
-		return holder == v || !f.lasts(holder) || !is[*types.Chan](holder.Type().Underlying())
-	})...)
+	return slices.DeleteFunc(f.holdersOf(e), func(holder *types.Var) bool {
+		return holder != f.variable(e) && !is[*types.Chan](holder.Type().Underlying())
+	})
 }
 
 // synchronisation returns what node does to a channel or a wait group, and to which.
@@ -239,53 +251,68 @@ func (f *debtFinder) trailToChanges(wanted func(*access) bool) trail {
 	}
 	t := f.trailTo(ends, false)
 
-	var sends []ast.Node
-	causes := map[ast.Node]ast.Node{}
-	for _, receive := range f.receives {
-		turn := f.turnOf(receive)
-		via, end := t.first(turn)
-		if end == nil || via == receive || f.isOnExit(via, turn) && !is[*ast.CommClause](turn) {
-			continue
+	for range maxRelays {
+		causes := map[ast.Node]ast.Node{}
+		var sends []ast.Node
+		for _, in := range f.inboxes {
+			via, end := t.first(in.turn)
+			if end == nil || via == in.receive || f.isOnExit(via, in.turn) && !is[*ast.CommClause](in.turn) {
+				continue
+			}
+			for _, send := range in.sends {
+				if t[send] == nil || t[send] == send {
+					sends, causes[send] = append(sends, send), end
+				}
+			}
 		}
-		for _, send := range f.sends[f.variable(f.channelOf(receive))] {
-			sends, causes[send] = append(sends, send), end
-		}
-	}
-	for node, send := range f.trailTo(sends, false) {
-		if t[node] == nil || is[*ast.SendStmt](t[node]) {
-			t[node] = causes[send]
+
+		// What the receiver does says more than the send, which may be a change itself.
+		for node, send := range f.trailTo(sends, false) {
+			if t[node] == nil || is[*ast.SendStmt](t[node]) {
+				t[node] = causes[send]
+			}
 		}
 	}
 	return t
 }
 
-// extendThroughStarts adds to a trail the timers and the short goroutines that lead to its ends, as a hang-up may leave
-// its removal to one.
-func (f *debtFinder) extendThroughStarts(t trail) {
+// maxRelays bounds the goroutines that pass a message on, as the hub of a chat does to a room. In a large server, longer
+// ways lead from most code to most changes.
+const maxRelays = 2
+
+// throughStarts returns a trail that also has the starts of the timers and goroutines that lead to the ends of t.
+// startedBy returns the bodies that count among those that a node starts.
+func (f *debtFinder) throughStarts(t trail, startedBy func(ast.Node) []ast.Node) trail {
 	var starts []ast.Node
 	causes := map[ast.Node]ast.Node{}
 	for _, node := range f.running {
-		if end := t.endFrom(f.errandsOf(node)...); end != nil {
+		if end := t.endFrom(startedBy(node)...); end != nil {
 			starts, causes[node] = append(starts, node), end
 		}
 	}
+
+	longer := maps.Clone(t)
 	for node, start := range f.trailTo(starts, false) {
 		if t[node] == nil {
-			t[node] = causes[start]
+			longer[node] = causes[start]
 		}
 	}
+	return longer
 }
 
-// errandsOf returns the bodies of the timers, and of the goroutines without an endless loop, that node starts.
-func (s *server) errandsOf(node ast.Node) (bodies []ast.Node) {
+// bodiesStartedBy returns the bodies of the timers and goroutines that node starts.
+func (s *server) bodiesStartedBy(node ast.Node) (bodies []ast.Node) {
 	if start, ok := node.(*ast.CallExpr); ok && s.startsGoroutine(start) {
 		for _, function := range s.runBy(start) {
-			if s.descend(function.body, maxChain-1, s.isEndless) == nil {
-				bodies = append(bodies, function.body)
-			}
+			bodies = append(bodies, function.body)
 		}
 	}
 	return bodies
+}
+
+// errandsOf returns those of the bodies that node starts which have no endless loop. A hang-up may leave its removal to one.
+func (s *server) errandsOf(node ast.Node) []ast.Node {
+	return slices.DeleteFunc(s.bodiesStartedBy(node), func(body ast.Node) bool { return s.descend(body, maxChain-1, s.isEndless) != nil })
 }
 
 // isOnExit reports whether node lies in a branch within some code that ends by leaving a loop or the function.
@@ -300,16 +327,48 @@ func (x *index) isOnExit(node, within ast.Node) bool {
 
 // undoes reports whether a change removes something, releases it, or marks it with a constant.
 func (f *debtFinder) undoes(a *access) bool {
-	isConstant := func(e ast.Expr) bool { return f.info.Types[e].Value != nil || f.info.Types[e].IsNil() }
+	assignment, isAssigned := a.node.(*ast.AssignStmt)
+	switch {
+	case f.releases(a) || a.operation == closes || f.isCall(a.node, groupDone):
+		return true
+	case isAssigned && assignment.Tok == token.AND_NOT_ASSIGN:
+		return true
+	}
+	return f.constantOf(f.valueOf(a)) != "" && !f.addsEntry(a)
+}
+
+// releases reports whether a change removes an entry, counts down, clears a flag, or frees a slot of a semaphore.
+func (f *debtFinder) releases(a *access) bool {
+	clears := a.operation == writesAtomically && !f.addsEntry(a) && slices.Contains([]string{"false", "nil"}, f.constantOf(f.valueOf(a)))
+	return f.isRemoval(a.node) || a.operation == receives || clears
+}
+
+// valueOf returns the value that a change stores, or nil if it does anything else, such as to add or to remove.
+func (f *debtFinder) valueOf(a *access) ast.Expr {
 	switch node := a.node.(type) {
 	case *ast.AssignStmt:
-		return f.isRemoval(node) || node.Tok == token.AND_NOT_ASSIGN || node.Tok == token.ASSIGN && isConstant(node.Rhs[0]) && !f.addsEntry(a)
+		if node.Tok == token.ASSIGN {
+			return node.Rhs[min(max(slices.Index(node.Lhs, a.target), 0), len(node.Rhs)-1)]
+		}
 	case *ast.CallExpr:
-		name := f.calleeName(node)
-		isMark := hasPrefix(name, "sync/atomic.") && hasWord(f.object(node.Fun).Name(), "store", "swap") && isConstant(node.Args[len(node.Args)-1])
-		return f.isRemoval(node) || isMark || a.operation == closes || name == groupDone
+		if changesAtomically(f.calleeName(node)) && hasWord(f.object(node.Fun).Name(), "store", "swap") {
+			return node.Args[len(node.Args)-1]
+		}
 	}
-	return f.isRemoval(a.node) || a.operation == receives
+	return nil
+}
+
+// constantOf returns the text of a constant, of nil or of an empty struct's literal, and otherwise "".
+func (x *index) constantOf(e ast.Expr) string {
+	switch literal, isLiteral := e.(*ast.CompositeLit); {
+	case x.info.Types[e].Value != nil:
+		return x.info.Types[e].Value.ExactString()
+	case x.info.Types[e].IsNil():
+		return "nil"
+	case isLiteral && len(literal.Elts) == 0 && is[*types.Struct](x.typeOf(e).Underlying()):
+		return "{}"
+	}
+	return ""
 }
 
 // addsEntry reports whether a write puts something into a collection.
@@ -319,7 +378,8 @@ func (f *debtFinder) addsEntry(a *access) bool {
 
 // isTally reports whether a write adds to a number.
 func (f *debtFinder) isTally(a *access) bool {
-	return f.adds(a.node) && (is[*types.Basic](f.typeOf(a.target).Underlying()) || a.operation == writesAtomically)
+	basic, isBasic := f.typeOf(a.target).Underlying().(*types.Basic)
+	return f.adds(a.node) && (isBasic && basic.Info()&types.IsNumeric != 0 || a.operation == writesAtomically)
 }
 
 // variablesChangedBy returns the variables of the wanted changes that some code makes, also through an owner's goroutine.
@@ -365,20 +425,19 @@ func (f *debtFinder) codeCausedBy(code ...ast.Node) []ast.Node {
 	}
 	caused = append(caused, f.withCallees(errands)...)
 
-	isSentOn := map[*types.Var]bool{}
-	for _, node := range f.effectsIn(caused) {
-		if send, ok := node.(*ast.SendStmt); ok {
-			for _, v := range f.namesOfChannel(send.Chan) {
-				isSentOn[v] = true
+	for range maxRelays {
+		isSent := map[ast.Node]bool{}
+		for _, node := range f.effectsIn(caused) {
+			isSent[node] = true
+		}
+
+		var turns []ast.Node
+		for _, in := range f.inboxes {
+			if slices.ContainsFunc(in.sends, func(send ast.Node) bool { return isSent[send] }) && !slices.Contains(caused, in.turn) {
+				turns = append(turns, in.turn)
 			}
 		}
+		caused = append(caused, f.withCallees(turns)...)
 	}
-
-	var turns []ast.Node
-	for _, receive := range f.receives {
-		if isSentOn[f.variable(f.channelOf(receive))] {
-			turns = append(turns, f.turnOf(receive))
-		}
-	}
-	return append(caused, f.withCallees(turns)...)
+	return caused
 }

@@ -40,25 +40,31 @@ type debtFinder struct {
 	changes   map[ast.Node]*access // the writes, closes and releases that may concern the state
 	inOrder   []*access            // the same, in the order of the source
 	sends     map[*types.Var][]ast.Node
-	receives  []ast.Node
+	inboxes   []inbox
 	ofStartUp map[*function]bool    // start-up runs these, or begins the goroutines and timers that do
 	isData    map[*types.Var]bool   // the stored variables, but for the insides of connections
 	pointedTo map[*types.Named]bool // the structs to which the state has pointers
 
-	toChange, toUndo, toSubject trail // to those changes, to those that undo something, and to those of the subject's variables
-	toRead, toWrite, toBlock    trail // to the uses of connections, and to all that may block
+	toChange        trail // to the changes
+	toLaterChange   trail // the same, also through the starts of timers and goroutines
+	toUndo          trail // to the changes that undo something, also through errands
+	toSubject       trail // to the changes of the subject's variables
+	toRead, toWrite trail // to the uses of connections
+	toBlock         trail // to all that may block
+	toWork          trail // the same, but for writes to connections, which seldom take long
 
 	stays    map[ast.Node]bool // the results of servesClient
 	verdicts map[mark]*verdict
 	bequests map[passing]*bequest
 	effects  map[ast.Node][]ast.Node // those within a piece of code; see effectsIn
+	steps    map[ast.Node][]step     // likewise; see stepsIn
 }
 
 func newDebtFinder(c *copyChecker) *debtFinder {
 	f := &debtFinder{
 		copyChecker: c, changes: map[ast.Node]*access{}, sends: map[*types.Var][]ast.Node{}, isData: map[*types.Var]bool{},
 		pointedTo: map[*types.Named]bool{}, stays: map[ast.Node]bool{}, verdicts: map[mark]*verdict{},
-		bequests: map[passing]*bequest{}, effects: map[ast.Node][]ast.Node{},
+		bequests: map[passing]*bequest{}, effects: map[ast.Node][]ast.Node{}, steps: map[ast.Node][]step{},
 	}
 	visited := map[types.Type]bool{}
 	for _, r := range c.roots {
@@ -67,41 +73,56 @@ func newDebtFinder(c *copyChecker) *debtFinder {
 	f.findChanges()
 	f.findStartUp()
 	f.toChange = f.trailToChanges(func(*access) bool { return true })
-	f.toUndo = f.trailToChanges(f.undoes)
-	f.extendThroughStarts(f.toUndo)
+	f.toLaterChange = f.throughStarts(f.toChange, f.bodiesStartedBy)
+	f.toUndo = f.throughStarts(f.trailToChanges(f.undoes), f.errandsOf)
 	f.toSubject = f.trailToChanges(func(a *access) bool { return c.state.isSubject(a.variable) })
 	f.toRead, f.toWrite = c.trailTo(c.runningNodes(c.readsStream), false), c.trailTo(c.runningNodes(c.writesSocket), false)
-	f.toBlock = c.trailTo(c.runningNodes(c.blocks), false)
-	if len(c.roots) == 0 {
-		return f
-	}
+	blocking := c.runningNodes(c.blocks)
+	f.toBlock = c.trailTo(blocking, false)
+	f.toWork = c.trailTo(slices.DeleteFunc(blocking, c.writesSocket), false)
 
-	// Whether the goroutine of a connection is needed depends on its hang-up, so goroutines come last.
+	if len(c.roots) > 0 {
+		f.findDebts()
+	}
+	return f
+}
+
+// findDebts applies the rules in the order in which they depend on each other.
+func (f *debtFinder) findDebts() {
 	var starts []*ast.CallExpr
-	for _, node := range c.running {
+	for _, node := range f.running {
 		switch node := node.(type) {
 		case *ast.DeferStmt:
 			f.addDeferred(node)
 		case *ast.BlockStmt:
-			if c.byBody[node] != nil && f.isOfRequest(node) {
+			if f.byBody[node] != nil && f.isOfRequest(node) {
 				f.addHangUp(node)
 			}
 		case *ast.CallExpr:
-			if c.startsGoroutine(node) && f.isOfRequest(node) {
+			switch {
+			case f.startsGoroutine(node) && f.isOfRequest(node):
 				starts = append(starts, node)
-			} else if c.isCall(node, "time.NewTimer", "time.NewTicker") && f.isOfRequest(node) {
+			case f.isCall(node, "time.NewTimer", "time.NewTicker") && f.isOfRequest(node):
 				f.addStoredTimer(node)
+			case f.isCall(node, "time.(*Timer).Reset") && f.isOfRequest(node):
+				f.addResetOfOwnTimer(node)
 			}
 		}
 	}
+
+	// Whether the goroutine of a connection is needed depends on its hang-up.
+	hangUps := f.debts
 	f.debts = slices.DeleteFunc(slices.Clone(f.debts), f.isSecondHangUp)
 	for _, start := range starts {
 		f.addStartsAt(start)
 	}
-	f.debts = slices.DeleteFunc(slices.Clone(f.debts), f.isPauseOfSleeper)
 
+	// No entry can mean these, so they are only for what the rules above have left.
+	f.addInterruptedWork(slices.Concat(hangUps, f.debts))
+	f.addHooks()
+
+	f.debts = slices.DeleteFunc(slices.Clone(f.debts), f.isPauseOfSleeper)
 	slices.SortStableFunc(f.debts, func(a, b *debt) int { return int(a.at.Pos() - b.at.Pos()) })
-	return f
 }
 
 // findStartUp follows start-up into its goroutines and timers, but not into the loops in which these wait for work.

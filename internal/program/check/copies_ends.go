@@ -70,11 +70,13 @@ func (c *copyChecker) checkEarlyRetirement() {
 func (c *copyChecker) checkGhosts() {
 	const what = "if a copy is killed, %s keeps the %s of its clients (%s), and the code that would remove them never runs"
 
-	// The debt of a hang-up has a finding of its own, unless it is covered. A goroutine's finding is not about the table.
+	// The debt of a hang-up has a finding of its own, unless it is covered, and so has that of the goroutine of a room. A
+	// timer's finding is not about the table.
 	f := c.debtFinder()
 	isLookedAfter := func(v *types.Var) bool {
 		return slices.ContainsFunc(f.debts, func(d *debt) bool {
-			return f.looksAfter(d, v) && (!is[*ast.CallExpr](d.at) || f.covers(marksOf(c.listings), d))
+			isRoom := d.code == "lost-goroutine" && c.bindingOf(v) != nil && c.bindingOf(v).tie == toChannel
+			return f.looksAfter(d, v) && (!is[*ast.CallExpr](d.at) || isRoom || f.covers(marksOf(c.listings), d))
 		})
 	}
 

@@ -91,7 +91,7 @@ func (f *debtFinder) isChainOfStartUp(start *ast.CallExpr, callback *function) b
 }
 
 func (f *debtFinder) debtOfCallback(start *ast.CallExpr, function *function) *debt {
-	via, change := f.toChange.first(function.body)
+	via, change := f.firstChangeBy(function.body)
 	if change == nil {
 		return nil
 	}
@@ -110,6 +110,14 @@ func (f *debtFinder) debtOfCallback(start *ast.CallExpr, function *function) *de
 		d.what = fmt.Sprintf("if its copy is killed, this function does not run, and its change of the state is never made (%s)", f.where(change))
 	}
 	return d
+}
+
+// firstChangeBy returns the first change that some code makes, or else the first of a goroutine or timer that it starts.
+func (f *debtFinder) firstChangeBy(code ...ast.Node) (via, change ast.Node) {
+	if via, change = f.toChange.first(code...); change == nil {
+		return f.toLaterChange.first(code...)
+	}
+	return via, change
 }
 
 func (f *debtFinder) describeChange(change ast.Node) string {
@@ -157,7 +165,7 @@ func (f *debtFinder) debtOfSleeper(start *ast.CallExpr, function *function) *deb
 		return nil
 	}
 	sequel := f.sequelOf(toPause)
-	via, change := f.toChange.first(sequel...)
+	via, change := f.firstChangeBy(sequel...)
 	if change == nil || slices.ContainsFunc(direct(f.enclosingBody(start)), f.accepts) {
 		return nil
 	}
@@ -179,32 +187,64 @@ func (f *debtFinder) isPauseOfSleeper(d *debt) bool {
 	})
 }
 
-// debtOfJob returns the debt of a goroutine that works for a while, and then replaces a status that its request has set.
-// No mark passes it on, since an heir knows neither the outcome nor whether the work may be done twice.
+// debtOfJob returns the debt of a goroutine that works for a while, and then records in a status that it has ended. No
+// mark passes it on, since an heir knows neither the outcome nor whether the work may be done twice.
 func (f *debtFinder) debtOfJob(start *ast.CallExpr, function *function) *debt {
 	toWait := f.descend(function.body, maxChain, f.blocks)
-	if toWait == nil || !f.isOwnCode(start) || f.descend(function.body, maxChain, f.isEndless) != nil {
+	isLasting := func(n ast.Node) bool {
+		return f.isEndless(n) && (f.servesClient(n) || f.readsInLoop(n) || len(f.waitsOf(n)) > 0)
+	}
+	if toWait == nil || !f.isOwnCode(start) || f.descend(function.body, maxChain, isLasting) != nil {
 		return nil
 	}
 
-	for _, status := range f.variablesChangedBy(func(a *access) bool { return a.operation == writes && !f.isTally(a) }, f.sequelOf(toWait)...) {
-		// The request has the first status as a constant: for the field itself, or for a function that sets it.
-		isConstant := func(e ast.Expr) bool { return f.info.Types[e].Value != nil }
-		isSetByRequest := slices.ContainsFunc(direct(f.enclosingBody(start)), func(node ast.Node) bool {
-			e, ok := node.(ast.Expr)
-			if !ok || e.Pos() >= start.Pos() {
-				return false
-			}
-			if call, isCall := e.(*ast.CallExpr); isCall && f.toChange[call] != nil {
-				return f.changes[f.toChange[call]].variable == status && slices.ContainsFunc(call.Args, isConstant)
-			}
-			return isConstant(e) && f.keeperOf(e) == status
-		})
-		if isSetByRequest && !slices.ContainsFunc(f.debts, func(d *debt) bool { return slices.Contains(d.variables, status) }) {
-			return &debt{
-				code: "lost-goroutine", otherwise: "set it to a failure in a deferred call unless the work has ended, and list that call in inherit",
-				what: fmt.Sprintf("this goroutine works (%s) and then changes %s, which keeps its first value for ever if the copy ends first", f.where(toWait.end()), f.nameOf(status)),
-			}
+	// A goroutine that works through a queue ends within its loop.
+	sequel := f.sequelOf(toWait)
+	for _, node := range toWait {
+		if loop := f.enclosingLoop(node); f.isEndless(loop) {
+			sequel = append(sequel, loop)
+		}
+	}
+
+	status := f.statusSetBy(start, sequel)
+	if status == nil {
+		return nil
+	}
+	return &debt{
+		code: "lost-goroutine", otherwise: "set it to a failure in a deferred call unless the work has ended, and list that call in inherit",
+		variables: []*types.Var{status},
+		what:      fmt.Sprintf("this goroutine works (%s) and then changes %s, which keeps its first value for ever if the copy ends first", f.where(toWait.end()), f.nameOf(status)),
+	}
+}
+
+// statusSetBy returns a variable that the sequel of a job sets, and that no other debt looks after, or nil. Either the
+// job stores a constant, or its request has.
+func (f *debtFinder) statusSetBy(start *ast.CallExpr, sequel []ast.Node) *types.Var {
+	isStatus := map[*types.Var]bool{}
+	for _, s := range f.stepsIn(sequel...) {
+		isStatus[s.variable] = isStatus[s.variable] || !s.isRelayed() && f.undoes(s.access) && f.valueOf(s.access) != nil
+	}
+
+	// The request has the first status for the field itself, or for a function that sets it.
+	isConstant := func(e ast.Expr) bool { return f.info.Types[e].Value != nil }
+	for _, node := range direct(f.enclosingBody(start)) {
+		e, ok := node.(ast.Expr)
+		if !ok || e.Pos() >= start.Pos() {
+			continue
+		}
+		if call, isCall := e.(*ast.CallExpr); isCall && f.toChange[call] != nil && slices.ContainsFunc(call.Args, isConstant) {
+			isStatus[f.changes[f.toChange[call]].variable] = true
+		} else if isConstant(e) {
+			isStatus[f.keeperOf(e)] = true
+		}
+	}
+
+	for _, v := range f.variablesChangedBy(func(a *access) bool { return f.valueOf(a) != nil && !f.isTally(a) }, sequel...) {
+		isLookedAfter := func(d *debt) bool {
+			return slices.Contains(d.variables, v) && (len(d.marks) > 0 || !is[*ast.CallExpr](d.at))
+		}
+		if isStatus[v] && !slices.ContainsFunc(f.debts, isLookedAfter) {
+			return v
 		}
 	}
 	return nil
@@ -338,4 +378,26 @@ func (f *debtFinder) addStoredTimer(call *ast.CallExpr) {
 		what: fmt.Sprintf("%s keeps this timer, which never fires again once its copy has ended", f.nameOf(keeper)),
 		why:  f.nameOf(keeper) + " keeps a timer",
 	})
+}
+
+// addResetOfOwnTimer adds the debt of a request that sets a timer of start-up again. Each copy has that timer for itself.
+func (f *debtFinder) addResetOfOwnTimer(reset *ast.CallExpr) {
+	for _, maker := range f.makersOf(operand(reset.Fun)) {
+		if !f.isCall(maker, "time.AfterFunc") || f.isOfRequest(maker) {
+			continue
+		}
+
+		// A timer that sets itself again goes on in each copy.
+		callbacks := f.bodiesStartedBy(maker)
+		_, change := f.firstChangeBy(callbacks...)
+		if change == nil || slices.Contains(f.withCallees(callbacks), f.enclosingBody(reset)) {
+			continue
+		}
+		f.debts = append(f.debts, &debt{
+			at: reset, code: "lost-timer", names: []string{f.functionName(callbacks[0])},
+			otherwise: "let the request make a new timer, and list that in inherit; or " + storeDeadline,
+			what:      fmt.Sprintf("this sets a timer that start-up has made (%s), so no heir has it: its change of the state (%s) is lost if the copy ends first", f.where(maker), f.where(change)),
+		})
+		return
+	}
 }

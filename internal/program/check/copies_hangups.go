@@ -1,7 +1,7 @@
 package check
 
-// This file finds the debts that fall due when a client hangs up, or when a piece of work ends: deferred calls, and
-// removals behind a wait or within it.
+// This file finds the debts that fall due when a client hangs up, or when a piece of work ends, and that are not
+// deferred: the removals behind a wait or within it.
 
 import (
 	"fmt"
@@ -12,166 +12,6 @@ import (
 
 	"github.com/distgear/distgear/internal/program/duties"
 )
-
-// addDeferred adds the debt of a deferred call that undoes something. At the end of a client's stay, any change but a tally counts.
-func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
-	change := f.toUndo[deferred.Call]
-	if change == nil && f.toChange[deferred.Call] != nil && (f.setsBack(deferred) || !f.isTally(f.changes[f.toChange[deferred.Call]]) && f.isFollowedByStay(deferred)) {
-		change = f.toChange[deferred.Call]
-	}
-	if change == nil {
-		change = f.restorationBy(deferred)
-	}
-	if change == nil || !f.isOfRequest(deferred) || f.isWithinSection(deferred, change) {
-		return
-	}
-	if !f.concernsSubject(deferred, change) && !f.endsWorkOfLibrary(deferred) {
-		return
-	}
-
-	// A removal says most, and is what earlier releases named the finding after.
-	isRemoval := func(n ast.Node) bool {
-		return f.changes[n] != nil && f.isRemoval(n) && f.state.isSubject(f.changes[n].variable)
-	}
-	if nearest := f.descend(deferred.Call, 2*maxChain, isRemoval); nearest != nil {
-		change = nearest.end()
-	}
-
-	v := f.changes[change].variable
-	d := &debt{
-		at: deferred, code: "deferred-removal", names: []string{f.nameOf(v)}, variable: v, hint: deferred.Call,
-		marks: []mark{{duties.Defer, deferred}}, variables: f.variablesChangedBy(f.undoes, deferred.Call),
-		what: fmt.Sprintf("if its copy is killed, this deferred call does not run, and %s keeps what it would remove (%s)", f.nameOf(v), f.where(change)),
-		why:  "a deferred call changes " + f.describeChange(change),
-	}
-	if len(d.variables) == 0 && (f.setsBack(deferred) || f.restorationBy(deferred) != nil) {
-		d.variables = []*types.Var{v}
-	}
-	if literal, ok := ast.Unparen(deferred.Call.Fun).(*ast.FuncLit); ok {
-		if d.hint, _ = f.toUndo.first(literal.Body); d.hint == nil {
-			d.hint, _ = f.toChange.first(literal.Body)
-		} else if i := slices.IndexFunc(direct(literal.Body), isRemoval); i >= 0 {
-			d.hint = direct(literal.Body)[i]
-		}
-
-		switch f.conditionOf(d.hint) {
-		case onPanic:
-			return
-		case onError:
-			d.marks, d.otherwise = nil, "let it depend on a flag that success sets, and list it in inherit"
-			d.what += "; an heir would not see the error that it asks for"
-		}
-	}
-	f.debts = append(f.debts, d)
-}
-
-func (f *debtFinder) isFollowedByStay(node ast.Node) bool {
-	return slices.ContainsFunc(f.following(node), func(s ast.Stmt) bool { return f.descend(s, maxChain, f.servesClient) != nil })
-}
-
-// setsBack reports whether a deferred call passes a constant to a setter, such as setBusy(false) or add(-1), whose
-// variable its function changes elsewhere too.
-func (f *debtFinder) setsBack(deferred *ast.DeferStmt) bool {
-	change := f.changes[f.toChange[deferred.Call]]
-	if change == nil {
-		return false
-	}
-
-	// Only a negative amount takes back what was added to a number.
-	isConstant := func(e ast.Expr) bool {
-		negation, ok := e.(*ast.UnaryExpr)
-		return ok && negation.Op == token.SUB || f.info.Types[e].Value != nil && !f.isTally(change)
-	}
-	passesConstant := func(node ast.Node) bool {
-		call, ok := node.(*ast.CallExpr)
-		return ok && f.toChange[call] == change.node && slices.ContainsFunc(call.Args, isConstant)
-	}
-	isOtherChange := func(node ast.Node) bool {
-		other := f.changes[f.toChange[node]]
-		return other != nil && other.variable == change.variable && !is[*ast.DeferStmt](f.parents[node])
-	}
-	return slices.ContainsFunc(slices.Collect(ast.Preorder(deferred)), passesConstant) && slices.ContainsFunc(direct(f.enclosingBody(deferred)), isOtherChange)
-}
-
-// restorationBy returns the change by which a deferred call gives back what its function has taken before some work, or nil.
-// That is a slot of a count, an element of a pool, or the value that a constant has replaced.
-func (f *debtFinder) restorationBy(deferred *ast.DeferStmt) ast.Node {
-	if f.toChange[deferred.Call] == nil || !slices.ContainsFunc(f.following(deferred), func(s ast.Stmt) bool { return f.toBlock.endFrom(s) != nil }) {
-		return nil
-	}
-
-	isTaken := map[*types.Var]bool{}
-	for _, statement := range f.preludeOf(chain{deferred}) {
-		for _, node := range f.nodesNear(statement, maxChain-1) {
-			if a := f.changes[node]; a != nil && f.undoes(a) {
-				isTaken[a.variable] = true
-			}
-		}
-	}
-	toChange := f.descend(deferred.Call, maxChain-1, func(n ast.Node) bool { return f.changes[n] != nil && isTaken[f.changes[n].variable] })
-	if toChange == nil {
-		return nil
-	}
-	return toChange.end()
-}
-
-// endsWorkOfLibrary reports whether another module's deferred call ends a request that the module handles itself, or
-// work that may block. What it takes back is then a mark of that work, such as the lock of a file during an upload.
-func (f *debtFinder) endsWorkOfLibrary(deferred *ast.DeferStmt) bool {
-	mayBlock := func(s ast.Stmt) bool { return f.toBlock.endFrom(s) != nil }
-	return f.servers[f.packageOf(f.declaration(deferred)).modulePath()] || slices.ContainsFunc(f.following(deferred), mayBlock)
-}
-
-// concernsSubject leaves out what another module does to its own data, such as the bookkeeping of an iterator.
-func (f *debtFinder) concernsSubject(statement, change ast.Node) bool {
-	return f.state.isSubject(f.declaration(statement)) || f.state.isSubject(f.changes[change].variable)
-}
-
-// isWithinSection reports whether a deferred call relies on a lock that its goroutine holds, and so is stored with what it undoes.
-func (f *debtFinder) isWithinSection(deferred *ast.DeferStmt, change ast.Node) bool {
-	isUnlock := func(s ast.Stmt) bool { return is[*ast.DeferStmt](s) && f.isCall(s.(*ast.DeferStmt).Call, unlocks...) }
-	holdsLock := f.situations[deferred.Call].writing > 0 || slices.ContainsFunc(f.earlier(deferred), isUnlock)
-	if f.changes[change].operation != writes {
-		return holdsLock && !slices.ContainsFunc(f.following(deferred), func(s ast.Stmt) bool { return f.toBlock.endFrom(s) != nil })
-	}
-	return holdsLock && !slices.ContainsFunc(f.nodesNear(deferred.Call, maxChain), func(n ast.Node) bool { return f.isCall(n, locks...) })
-}
-
-var (
-	locks   = []string{"sync.(*Mutex).Lock", "sync.(*RWMutex).Lock", "sync.Locker.Lock"}
-	unlocks = []string{"sync.(*Mutex).Unlock", "sync.(*RWMutex).Unlock", "sync.Locker.Unlock"}
-)
-
-// A condition says when a deferred literal makes its change.
-type condition int8
-
-const (
-	always condition = iota
-	onPanic
-	onError // of the function that has deferred it
-)
-
-func (f *debtFinder) conditionOf(change ast.Node) condition {
-	for n := range f.enclosing(change) {
-		branch, ok := n.(*ast.IfStmt)
-		if !ok || !contains(branch.Body, change) || branch.Else != nil {
-			continue
-		}
-		test, ok := branch.Cond.(*ast.BinaryExpr)
-		if !ok || test.Op != token.NEQ || !f.info.Types[test.Y].IsNil() {
-			continue
-		}
-
-		v := f.variable(test.X)
-		if f.isCall(test.X, "recover") || slices.ContainsFunc(f.values[v], func(e ast.Expr) bool { return f.isCall(e, "recover") }) {
-			return onPanic
-		}
-		if v != nil && !v.IsField() && typeName(v.Type()) == "error" && !declaredIn(v, f.enclosingBody(change)) {
-			return onError
-		}
-	}
-	return always
-}
 
 // addHangUp adds the debt of a function that undoes something behind its last wait, or when that wait ends.
 func (f *debtFinder) addHangUp(body *ast.BlockStmt) {
@@ -235,28 +75,41 @@ func (x *index) topLevelStatement(node ast.Node) ast.Node {
 // takes a while, and counts only between a registration and its removal.
 func (f *debtFinder) addWait(statement ast.Stmt, toWait chain, isStay bool) bool {
 	rest := slices.DeleteFunc(f.restOf(statement), func(s ast.Node) bool { return is[*ast.DeferStmt](s) })
+	inner := f.undosWithin(statement, toWait[0])
+	cleanUp := slices.Concat(rest, inner)
+	if f.toLaterChange.endFrom(cleanUp...) == nil {
+		return false
+	}
+
+	mayBeStay := isStay || f.endsAtHangUp(toWait.end()) || f.waitsForHelpers(statement)
+	reversal := f.reversalBehind(statement, cleanUp, isStay, mayBeStay)
+
+	// The finding names the change that says most.
 	via, change := f.toUndo.first(rest...)
 	if change == nil && isStay {
 		if via, change = f.toChange.first(rest...); change != nil && f.isTally(f.changes[change]) {
 			change = nil
 		}
 	}
-	inner := f.undosWithin(statement, toWait[0])
 	if change == nil && len(inner) > 0 {
 		via, change = inner[0], f.toUndo[inner[0]]
 	}
-	if change == nil || !f.concernsSubject(statement, change) || f.situations[toWait[0]].writing > 0 && !isStay {
+	if change == nil && reversal != nil {
+		via, change = reversal.via, reversal.node
+	}
+
+	switch {
+	case change == nil || !f.concernsSubject(statement, change):
+		return false
+	case !isStay && (reversal == nil || f.situations[toWait[0]].writing > 0):
+		return false
+	case !mayBeStay && !f.isWork(statement, toWait.end(), via):
 		return false
 	}
 
-	cleanUp := slices.Concat(rest, inner)
 	d := &debt{at: statement, code: "ghost-entries", hint: f.hintOfWait(toWait[0]), variables: f.variablesChangedBy(f.undoes, cleanUp...)}
-	mayBeStay := isStay || f.endsAtHangUp(toWait.end()) || f.waitsForHelpers(statement)
-	if !mayBeStay && !f.isWork(statement, toWait.end(), via) {
-		return false
-	}
-	if !isStay && !f.isBetweenPair(statement, cleanUp, mayBeStay) {
-		return false
+	if reversal != nil && !slices.Contains(d.variables, reversal.variable) {
+		d.variables = append(d.variables, reversal.variable)
 	}
 
 	// No entry can mean the sleeper of a wait group, and to skip its sleep would let something expire early.
@@ -281,13 +134,34 @@ func (f *debtFinder) addWait(statement ast.Stmt, toWait chain, isStay bool) bool
 	return true
 }
 
-// isWork reports whether a statement waits for more than a write, and the removal behind it is made however it ends. If an
-// error skips the removal, the program lives with what a death leaves.
-func (f *debtFinder) isWork(statement, wait, removal ast.Node) bool {
-	skipsRemoval := func(n ast.Node) bool {
-		return is[*ast.ReturnStmt](n) && statement.Pos() < n.Pos() && n.End() <= removal.Pos()
+// reversalBehind returns the step by which the clean-up behind a wait takes back a change from before it, or nil.
+func (f *debtFinder) reversalBehind(wait ast.Node, cleanUp []ast.Node, isStay, mayBeStay bool) *step {
+	before, behind := slices.DeleteFunc(f.stepsIn(f.leadUpTo(wait)...), f.isEviction), f.stepsIn(cleanUp...)
+
+	// Unless a client surely stays, only a release counts. Any other change may store an outcome, or fill a buffer.
+	if !isStay {
+		behind = slices.DeleteFunc(behind, func(s step) bool { return !f.lessens(s) })
 	}
-	return (f.blocks(wait) || loopBody(wait) != nil) && !f.writesSocket(wait) && !slices.ContainsFunc(direct(f.enclosingBody(statement)), skipsRemoval)
+
+	// Around mere work, a send does not count for what its receiver does.
+	if !mayBeStay {
+		before, behind = slices.DeleteFunc(before, step.isRelayed), slices.DeleteFunc(behind, step.isRelayed)
+	}
+	return f.reversalAmong(before, behind)
+}
+
+// isWork reports whether a statement waits for more than a write, and the removal behind it is made however it ends.
+func (f *debtFinder) isWork(statement, wait, removal ast.Node) bool {
+	return (f.blocks(wait) || loopBody(wait) != nil) && !f.writesSocket(wait) && !f.returnsWithout(statement, removal)
+}
+
+// returnsWithout reports whether a function may return between a wait and a removal, and undo nothing on that path.
+// If an error skips the removal, the program lives with what a death leaves.
+func (f *debtFinder) returnsWithout(wait, removal ast.Node) bool {
+	cleansUp := func(s ast.Stmt) bool { return s.Pos() >= wait.Pos() && f.toUndo.onTheWay(s) != nil }
+	return slices.ContainsFunc(direct(f.enclosingBody(wait)), func(n ast.Node) bool {
+		return is[*ast.ReturnStmt](n) && wait.Pos() < n.Pos() && n.End() <= removal.Pos() && !slices.ContainsFunc(f.earlier(n), cleansUp)
+	})
 }
 
 // isSecondHangUp reports whether a debt is that of a goroutine which closes its client when a write fails, and another
@@ -360,41 +234,6 @@ func (f *debtFinder) hintOfWait(wait ast.Node) ast.Node {
 	return wait
 }
 
-// isBetweenPair reports whether the clean-up behind a statement plainly takes back what the code before it has plainly added.
-// throughOwners says whether a send counts for what its receiver does.
-func (f *debtFinder) isBetweenPair(statement ast.Node, cleanUp []ast.Node, throughOwners bool) bool {
-	changesNear := func(code ast.Node) (changes []*access) {
-		for _, node := range f.nodesNear(code, maxChain-1) {
-			if a := f.changes[node]; a != nil {
-				changes = append(changes, a)
-			}
-			if end := f.changes[f.toChange[node]]; throughOwners && is[*ast.SendStmt](node) && end != nil {
-				changes = append(changes, end)
-			}
-		}
-		return changes
-	}
-
-	before := f.earlier(statement)
-	for _, call := range f.runners[f.functionAround(statement)] {
-		if f.startsGoroutine(call) {
-			before = append(before, f.earlier(call)...)
-		}
-	}
-	var added []*access
-	for _, s := range before {
-		added = append(added, changesNear(s)...)
-	}
-
-	return slices.ContainsFunc(cleanUp, func(code ast.Node) bool {
-		return slices.ContainsFunc(changesNear(code), func(removal *access) bool {
-			return (f.isRemoval(removal.node) || removal.operation == receives) && slices.ContainsFunc(added, func(a *access) bool {
-				return a.variable == removal.variable && a.node != removal.node && !f.isRemoval(a.node)
-			})
-		})
-	})
-}
-
 // marksOfWait returns the marks with which an heir does what the end of a wait would do.
 func (f *debtFinder) marksOfWait(statement ast.Stmt, toWait chain, undoesWithin, mayBeStay bool) (marks []mark) {
 	// A library's function is changed least if the user's goroutine begins it anew.
@@ -408,7 +247,7 @@ func (f *debtFinder) marksOfWait(statement ast.Stmt, toWait chain, undoesWithin,
 
 	// If the work stores its result, the release behind it would tell the waiters that this result is there.
 	maySkip := !undoesWithin && !f.needsOutcome(statement) && (mayBeStay || f.onlyReleases(f.restOf(statement)) && !f.storesResult(statement))
-	returns := slices.ContainsFunc(direct(statement), func(n ast.Node) bool { return is[*ast.ReturnStmt](n) })
+	returns := hasReturn(statement)
 
 	switch {
 	case maySkip && mayRepeat && returns:
@@ -445,7 +284,7 @@ func (f *debtFinder) storesResult(statement ast.Stmt) bool {
 
 // onlyReleases reports whether all changes of some code take something back, so that none of them reports a success.
 func (f *debtFinder) onlyReleases(code []ast.Node) bool {
-	return len(f.variablesChangedBy(func(a *access) bool { return !f.isRemoval(a.node) && a.operation != receives && a.operation != closes }, code...)) == 0
+	return len(f.variablesChangedBy(func(a *access) bool { return !f.releases(a) && a.operation != closes }, code...)) == 0
 }
 
 // needsOutcome reports whether what a statement leaves in variables decides about the changes behind it, as its error does.
@@ -476,7 +315,7 @@ func (f *debtFinder) needsOutcome(statement ast.Node) bool {
 			continue
 		}
 
-		returns := slices.ContainsFunc(direct(s), func(n ast.Node) bool { return is[*ast.ReturnStmt](n) })
+		returns := hasReturn(s)
 		if f.toChange.endFrom(s) != nil || returns && f.toChange.endFrom(rest[i:]...) != nil {
 			return true
 		}
@@ -490,4 +329,9 @@ func (f *debtFinder) looksAfter(d *debt, table *types.Var) bool {
 	return slices.ContainsFunc(d.variables, func(v *types.Var) bool {
 		return v == table || hasField(table, v) || f.hasInEntries(table, v) && !is[*types.Chan](v.Type().Underlying()) && f.bindingOf(table) != nil && f.bindingOf(table).lingers
 	})
+}
+
+// hasReturn reports whether some code may leave its function.
+func hasReturn(code ast.Node) bool {
+	return slices.ContainsFunc(direct(code), func(n ast.Node) bool { return is[*ast.ReturnStmt](n) })
 }

@@ -20,8 +20,16 @@ type bridge struct {
 	withs  []mark     // the registrations in callers
 }
 
-// earlier returns the statements before node in the blocks around it, in the order of the source.
+// earlier returns the statements before node in the blocks around it, in the order of the source. The heads of the branches
+// around node count too, since a request often registers there, and tests whether that has worked.
 func (x *index) earlier(node ast.Node) (before []ast.Stmt) {
+	head := func(init ast.Stmt, test ast.Expr) []ast.Stmt {
+		if test == nil {
+			return []ast.Stmt{init}
+		}
+		return []ast.Stmt{init, &ast.ExprStmt{X: test}}
+	}
+
 	for n := range x.enclosing(node) {
 		var list []ast.Stmt
 		switch n := n.(type) {
@@ -30,10 +38,14 @@ func (x *index) earlier(node ast.Node) (before []ast.Stmt) {
 		case *ast.CaseClause:
 			list = n.Body
 		case *ast.CommClause:
-			list = n.Body
+			list = append([]ast.Stmt{n.Comm}, n.Body...)
+		case *ast.IfStmt:
+			list = head(n.Init, n.Cond)
+		case *ast.SwitchStmt:
+			list = head(n.Init, n.Tag)
 		}
 		before = append(slices.DeleteFunc(slices.Clone(list), func(s ast.Stmt) bool {
-			return s.End() > node.Pos() || is[*ast.CaseClause](s) || is[*ast.CommClause](s)
+			return s == nil || s.End() > node.Pos() || is[*ast.CaseClause](s) || is[*ast.CommClause](s)
 		}), before...)
 	}
 	return before
@@ -116,7 +128,7 @@ func (f *debtFinder) bridgeOn(toRegistration trail, node ast.Node, depth int) (b
 // sincesAmong returns those of some statements behind which all have registered, and have tested whether that has worked.
 func (f *debtFinder) sincesAmong(statements []ast.Stmt, toRegistration trail) []ast.Stmt {
 	for i, s := range slices.Backward(statements) {
-		if toRegistration.onTheWay(s) != nil || slices.ContainsFunc(direct(s), func(n ast.Node) bool { return is[*ast.ReturnStmt](n) }) {
+		if toRegistration.onTheWay(s) != nil || hasReturn(s) {
 			return statements[i:]
 		}
 	}
@@ -154,6 +166,17 @@ func (f *debtFinder) preludeOf(c chain) (prelude []ast.Node) {
 		}
 	}
 	return prelude
+}
+
+// leadUpTo returns what has run before node: in its own function, and in those that start that function as a goroutine.
+func (f *debtFinder) leadUpTo(node ast.Node) []ast.Node {
+	starts := chain{}
+	for _, call := range f.runners[f.functionAround(node)] {
+		if f.startsGoroutine(call) {
+			starts = append(starts, call)
+		}
+	}
+	return f.preludeOf(append(starts, node))
 }
 
 // isLocal reports whether v is a parameter or a variable of a function.

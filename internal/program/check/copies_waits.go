@@ -27,22 +27,42 @@ func (s *server) descend(code ast.Node, depth int, wanted func(ast.Node) bool) c
 	visited := map[*function]bool{}
 	for pending := []step{{code, nil}}; len(pending) > 0; pending = pending[1:] {
 		at := pending[0]
-		for _, node := range direct(at.code) {
-			if wanted(node) {
-				return append(slices.Clip(at.calls), node)
+		for _, line := range s.outlineOf(at.code) {
+			if wanted(line.node) {
+				return append(slices.Clip(at.calls), line.node)
 			}
-			call, isCall := node.(*ast.CallExpr)
-			if !isCall || len(at.calls) == depth || s.startsGoroutine(call) || node != code && is[*ast.DeferStmt](s.parents[call]) {
-				continue
-			}
-			for _, f := range s.runBy(call) {
-				if !visited[f] && !s.isInstrument(s.declaration(f.body)) {
-					visited[f], pending = true, append(pending, step{f.body, append(slices.Clip(at.calls), call)})
+			for _, f := range line.callees {
+				if len(at.calls) < depth && !visited[f] {
+					visited[f], pending = true, append(pending, step{f.body, append(slices.Clip(at.calls), line.node)})
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// An outlined node has the functions that its goroutine runs there and then, apart from loggers and metrics.
+type outlined struct {
+	node    ast.Node
+	callees []*function
+}
+
+// outlineOf returns the nodes of some code. It keeps its results, since most chains lead through the same functions.
+func (s *server) outlineOf(code ast.Node) []outlined {
+	outline, ok := s.outlines[code]
+	if ok {
+		return outline
+	}
+
+	for _, node := range direct(code) {
+		line := outlined{node: node}
+		if call, ok := node.(*ast.CallExpr); ok && !s.startsGoroutine(call) && (node == code || !is[*ast.DeferStmt](s.parents[call])) {
+			line.callees = slices.DeleteFunc(slices.Clone(s.runBy(call)), func(f *function) bool { return s.isInstrument(s.declaration(f.body)) })
+		}
+		outline = append(outline, line)
+	}
+	s.outlines[code] = outline
+	return outline
 }
 
 // nodesNear returns the nodes of some code, and those of the functions that it reaches by at most depth calls.
@@ -238,7 +258,14 @@ func (f *debtFinder) readsInLoop(node ast.Node) bool {
 
 	// Behind its read, such a loop may sleep for a limit of the rate, or wait for a reply.
 	read := toRead[0]
-	return !slices.ContainsFunc(direct(node), func(n ast.Node) bool { return n.Pos() < read.Pos() && f.channelOf(n) != nil && f.waitsAtChannel(n) })
+	if slices.ContainsFunc(direct(node), func(n ast.Node) bool { return n.Pos() < read.Pos() && f.channelOf(n) != nil && f.waitsAtChannel(n) }) {
+		return false
+	}
+
+	// A loop that reads in some rounds and selects in all serves its channels, as that of a queue in a file does.
+	isBranch := func(n ast.Node) bool { return n != loopBody(node) && contains(loopBody(node), n) && f.isBranch(n) }
+	selects := func(s ast.Stmt) bool { return is[*ast.SelectStmt](s) && f.toBlock.endFrom(s) != nil }
+	return !slices.ContainsFunc(slices.Collect(f.enclosing(read)), isBranch) || !slices.ContainsFunc(loopBody(node).List, selects)
 }
 
 func isOrdering(e ast.Expr) bool {

@@ -31,13 +31,14 @@ type server struct {
 	runners map[*function][]*ast.CallExpr // the calls among them that run a function; the inverse of runBy
 
 	calleesByScope map[calleeScope][]*function // the results of calleesIn
+	outlines       map[ast.Node][]outlined     // the results of outlineOf
 
 	// leadsBeyondInstruments has the functions of the program proper, and those of loggers and metrics that call one.
 	leadsBeyondInstruments map[*function]bool
 }
 
 func newServer(g *callGraph) *server {
-	s := &server{callGraph: g, phases: map[*function]phase{}, calleesByScope: map[calleeScope][]*function{}}
+	s := &server{callGraph: g, phases: map[*function]phase{}, calleesByScope: map[calleeScope][]*function{}, outlines: map[ast.Node][]outlined{}}
 	for _, entry := range g.entries {
 		if body, ok := entry.(*ast.BlockStmt); ok {
 			s.phases[g.byBody[body]] = starting
@@ -149,8 +150,11 @@ func (s *server) phaseOfGoroutine(call *ast.CallExpr, p phase) phase {
 }
 
 // runBy returns the functions that a call runs: its callees, or those that it hands to a function
-// such as sort.Slice. The body of an errgroup's Go would mix the functions of all its callers.
+// such as sort.Slice, and the iterator that it gives to a range statement. The body of an errgroup's Go would mix the functions of all its callers.
 func (s *server) runBy(call *ast.CallExpr) (run []*function) {
+	if loop, ok := s.parents[call].(*ast.RangeStmt); ok && is[*types.Signature](s.typeOf(loop.X).Underlying()) && len(s.callees[call]) > 0 {
+		return slices.Concat(s.callees[call], membersOf[*function](s.cellOf(call)))
+	}
 	if !s.isCall(call, groupStarters...) && !hasPrefix(s.calleeName(call),
 		"sort.", "slices.", "maps.", onceDo, "sync.(*Map).Range", "time.AfterFunc", "context.AfterFunc") {
 		return s.callees[call]

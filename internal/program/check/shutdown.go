@@ -246,10 +246,13 @@ func (x *index) isRemoval(write ast.Node) bool {
 		name := x.object(write.Fun)
 		if name != nil && strings.HasPrefix(name.Name(), "Add") && len(write.Args) > 0 {
 			amount, ok := write.Args[len(write.Args)-1].(*ast.UnaryExpr)
-			return ok && amount.Op == token.SUB
+			return ok && (amount.Op == token.SUB || amount.Op == token.XOR) // an unsigned number takes the complement
 		}
 		return name != nil && hasWord(name.Name(), "delete", "clear", "remove", "pop")
 	case *ast.AssignStmt:
+		if difference, ok := write.Rhs[0].(*ast.BinaryExpr); ok && difference.Op == token.SUB {
+			return write.Tok == token.SUB_ASSIGN || types.ExprString(difference.X) == types.ExprString(write.Lhs[0])
+		}
 		return write.Tok == token.SUB_ASSIGN || slices.ContainsFunc(write.Rhs, x.isRemainder)
 	}
 	return false
