@@ -126,6 +126,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }
 	cfg.FirstEntries, cfg.NeedsSnapshot = srv.firstEntries, srv.state.NeedsSnapshot
 	cfg.ReplayIsTooLong, cfg.ArchivedBytes = srv.replayIsTooLong, srv.state.ArchivedBytes
+	cfg.PrepareSnapshot = srv.state.PrepareSnapshot
 	srv.lead, srv.storeFailed = lead, failed
 	srv.wg.Go(srv.roleLoop)
 

@@ -17,8 +17,11 @@ import (
 // each ledger round has one slice, and the operations of other sessions pass between them.
 
 const (
-	// maxUnsaved is the number of bytes that a snapshot may have to save while the whole ledger waits.
+	// maxUnsaved is the number of bytes of a heap that a snapshot may have to save while the whole ledger waits.
 	maxUnsaved = 4 << 20
+
+	// savedPerStep is the number of bytes that one call of PrepareSnapshot saves.
+	savedPerStep = 256 << 10
 
 	// heapTickEvery is in ledger ms. Ticks fall on its multiples, so snapshots need not store their time.
 	heapTickEvery = 40
@@ -39,11 +42,31 @@ type heapsState struct {
 func (x *wovenProgram) bind(s *State, o *object) {
 	x.state, x.object = s, o
 
-	config := heap.Config{Store: func() heap.Store { return s.tableOf(o) }, Memory: x.memoryShare}
-	if !s.cfg.Volatile {
-		config.Unsaved = maxUnsaved
+	x.Configure(heap.Config{Store: func() heap.Store { return s.tableOf(o) }, Memory: x.memoryShare})
+}
+
+// PrepareSnapshot implements replica.Config.PrepareSnapshot. It saves some changed pages, and reports whether so few are
+// left that a snapshot may begin. Until then no heap's unsaved pages grow.
+//
+// To keep them that few at all times would need no preparation. But changes are scattered, so that nearly each would cost
+// the writing of a page, and the reading of the one that it replaces.
+func (s *State) PrepareSnapshot() (ready bool) {
+	ready = true
+	for x := range s.heaps {
+		limit := x.HeapUsage().Unsaved
+		if ready && limit > maxUnsaved {
+			ready, limit = false, limit-savedPerStep
+		}
+		x.LimitUnsaved(max(limit, maxUnsaved))
 	}
-	x.Configure(config)
+	return ready
+}
+
+// endPreparation lets the heaps keep as many changed pages as their memory holds.
+func (s *State) endPreparation() {
+	for x := range s.heaps {
+		x.LimitUnsaved(0)
+	}
 }
 
 // Restore implements stateMachine.

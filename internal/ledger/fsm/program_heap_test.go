@@ -146,6 +146,47 @@ func TestProgramHeap_ReplicasAgreeAcrossSnapshots(t *testing.T) {
 	}
 }
 
+// Changed pages stay in memory until a snapshot is due. They are then saved in small steps, whatever is changed meanwhile.
+func TestProgramHeap_IsSavedInStepsBeforeASnapshot(t *testing.T) {
+	p := newHeapPair(t)
+	o, run := p.writer.program("p")
+	add := func(number byte, size int) {
+		for frames := range slices.Chunk(heaptest.NewArray(number, size).Frames(), program.MaxChunk) {
+			p.write(pairHome, frames)
+		}
+		for run.Busy() {
+			p.apply(pairMember, proto.Op{Verb: proto.VerbProgramConsumed})
+		}
+	}
+
+	add(1, 2*maxUnsaved)
+	if p.writer.tables[o] != nil {
+		t.Fatalf("%d bytes are saved, and no snapshot is due", p.writer.tables[o].Bytes())
+	}
+
+	before := run.HeapUsage().Unsaved
+	for step := byte(0); !p.writer.PrepareSnapshot(); step++ {
+		after := run.HeapUsage().Unsaved
+		if after >= before || after < before-2*savedPerStep {
+			t.Fatalf("a step leaves %d of %d unsaved bytes", after, before)
+		}
+		add(2+step, 2*savedPerStep)
+		if before = run.HeapUsage().Unsaved; before > max(after+savedPerStep, maxUnsaved) {
+			t.Fatalf("the unsaved bytes grow from %d to %d between two steps", after, before)
+		}
+	}
+	if before > maxUnsaved {
+		t.Errorf("the snapshot has to save %d bytes", before)
+	}
+
+	for advance := p.beginSnapshot(); !advance(); {
+	}
+	add(255, 2*maxUnsaved)
+	if unsaved := run.HeapUsage().Unsaved; unsaved < 2*maxUnsaved {
+		t.Errorf("after the snapshot, only %d bytes stay unsaved", unsaved)
+	}
+}
+
 func applyUpdates(t *testing.T, copies *heaptest.Copies, stream *bytes.Buffer) {
 	for stream.Len() >= protocol.HeaderSize && protocol.FrameSize(stream.Bytes()) <= int64(stream.Len()) {
 		var m protocol.Message

@@ -95,6 +95,9 @@ func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop f
 		s.activeSnapshot.stop()
 	}
 
+	// No heap changes again before it is saved: see saveForSnapshot.
+	s.endPreparation()
+
 	s.gen++
 	x := &snapshot{State: s, out: []byte{snapshotVersion}, bulk: s.bulkBytes(), savesLevel: s.level != 0}
 	x.nextObject, x.stopObjects = iter.Pull(maps.Values(s.names)) // a map may change while it is walked

@@ -778,6 +778,7 @@ func (s *State) Greet() {
 // Follow makes this a standby's state. It drops what was queued for Cut, and keeps the outboxes.
 func (s *State) Follow() {
 	s.epoch = 0
+	s.endPreparation()
 	s.beginUndoRound()
 	s.dropAllHeld()
 	for _, ses := range s.unconfirmed {

@@ -153,6 +153,10 @@ type Config struct {
 	// bytes the State has shrunk since its last snapshot. Nil means none.
 	Shrinkage func() int64
 
+	// PrepareSnapshot is called like Shrinkage, at the pace of a snapshot's pieces, from when a snapshot is due
+	// until it reports that State.Snapshot will be quick. Nil means that it always is.
+	PrepareSnapshot func() (ready bool)
+
 	// BusyUntil is called like Shrinkage. Until the ledger time that it returns, a snapshot yields as if
 	// rounds were waiting. Nil means 0.
 	BusyUntil func() int64

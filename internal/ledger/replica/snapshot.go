@@ -12,7 +12,7 @@ import (
 // rounds go on. A reader restores the snapshot and then applies every round after that record,
 // including those between the pieces.
 
-// snapshotWriter is a snapshot that is being written.
+// snapshotWriter is a snapshot that is being prepared or written.
 type snapshotWriter struct {
 	head  pieceHead // of the next piece
 	next  func(size int) (part []byte, last bool)
@@ -26,6 +26,9 @@ type snapshotWriter struct {
 	began    time.Time     // when the latest piece was requested
 	took     time.Duration // from then until it was stored
 }
+
+// isPreparing reports whether the snapshot has yet to begin. Only began and took are set then, for the latest step.
+func (t *snapshotWriter) isPreparing() bool { return t.next == nil }
 
 // A piece is sent when no round is waiting, or when rounds have had the log for piecePause times as
 // long as the last piece took, but after pieceEvery at the latest: a snapshot must finish under any
@@ -76,6 +79,18 @@ func (l *Ledger) snapshotDue() bool {
 	return l.bytes-l.snapBytes >= max(uint64(l.cfg.SnapshotBytes), l.snapSize)
 }
 
+// prepareSnapshot takes a step towards a snapshot that is due, and begins the snapshot once the State is ready.
+func (l *Ledger) prepareSnapshot() {
+	began := time.Now()
+	if l.cfg.PrepareSnapshot != nil && !l.cfg.PrepareSnapshot() {
+		l.snapshot = &snapshotWriter{began: began, took: time.Since(began)}
+		return
+	}
+
+	l.snapshot = nil
+	l.startSnapshot()
+}
+
 // startSnapshot begins a snapshot of the state after the last record that was sent.
 func (l *Ledger) startSnapshot() {
 	next, stop := l.cfg.State.Snapshot()
@@ -95,10 +110,10 @@ func (l *Ledger) startSnapshot() {
 
 // dropSnapshot ends the snapshot that is being written, if there is one.
 func (l *Ledger) dropSnapshot() {
-	if l.snapshot != nil {
+	if l.snapshot != nil && !l.snapshot.isPreparing() {
 		l.snapshot.stop()
-		l.snapshot = nil
 	}
+	l.snapshot = nil
 }
 
 // pieceDue reports whether the next piece should be sent before the next round. Only one piece is

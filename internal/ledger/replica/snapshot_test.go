@@ -485,3 +485,25 @@ func TestSnapshot_WhenTheReplayIsTooLong(t *testing.T) {
 	a.put(t, "first")
 	testkit.Eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
 }
+
+// A snapshot waits for its preparation, which needs no further entries and keeps none waiting.
+func TestSnapshot_IsPrepared(t *testing.T) {
+	t.Parallel()
+	var steps atomic.Int64
+	var mayEnd atomic.Bool
+	prepare := func() bool { return steps.Add(1) > 100 && mayEnd.Load() }
+
+	conn := broker.ConnConfig{Server: server(t, broker.ServerConfig{Tier: broker.Memory})}
+	a := start(t, conn, Config{Memory: true, Eager: true, SnapshotBytes: 1, PrepareSnapshot: prepare})
+	a.put(t, "first")
+	testkit.Eventually(t, "the preparation goes on by itself", func() bool { return steps.Load() > 100 })
+
+	a.put(t, "second")
+	if first := a.bounds(t).First; first > 1 {
+		t.Fatalf("the log begins at %d before the state is ready for a snapshot", first)
+	}
+
+	mayEnd.Store(true)
+	testkit.Eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
+	equal(t, a, start(t, conn, Config{Memory: true, Hub: "b"}))
+}

@@ -335,6 +335,12 @@ func (l *Ledger) commitFirst() {
 func (l *Ledger) sendNext() bool {
 	if l.pieceDue() {
 		l.roundSincePiece = false
+		if l.snapshot.isPreparing() {
+			// Rounds that were stored meanwhile must not wait for the next step too.
+			l.prepareSnapshot()
+			l.wake()
+			return false
+		}
 		l.sendPiece(l.snapshot)
 		return true
 	}
@@ -375,7 +381,7 @@ func (l *Ledger) sendNext() bool {
 	l.sendRecord(&sentRecord{buf: c.buf, kind: kindRound, now: now, n: c.n, release: l.cfg.State.Cut()})
 
 	if l.snapshotDue() {
-		l.startSnapshot()
+		l.prepareSnapshot()
 	}
 	return true
 }

@@ -68,6 +68,13 @@ func (m *Machine) Pause(reason string) {
 	}
 }
 
+// LimitUnsaved bounds the bytes that Save has to write for the present run. Zero ends the bound.
+func (m *Machine) LimitUnsaved(bytes int64) {
+	if m.run != nil {
+		m.run.LimitUnsaved(bytes)
+	}
+}
+
 // Save writes the heap's changes to its store. The store and AppendBinary are then the whole state.
 func (m *Machine) Save() {
 	if m.run != nil {

@@ -200,6 +200,13 @@ func (m *Machine) Fetch(from uint32, request, answer []byte) []byte {
 	return answer
 }
 
+// LimitUnsaved is heap.Machine.LimitUnsaved.
+func (m *Machine) LimitUnsaved(bytes int64) {
+	if m.heap != nil {
+		m.heap.LimitUnsaved(bytes)
+	}
+}
+
 // Save completes the heap's Store, which together with AppendBinary is then the whole state.
 func (m *Machine) Save() {
 	if m.heap != nil {

@@ -74,6 +74,7 @@ type cache struct {
 	saved, changed ring
 	unweighed      []*page // changed since the last trim
 	limit          int64
+	mostUnsaved    int64 // 0: only limit bounds the changed pages
 	hasStored      bool // the store may have pages
 }
 
@@ -204,11 +205,10 @@ func (c *cache) trim() {
 	clear(c.unweighed)
 	c.unweighed = c.unweighed[:0]
 
-	config := &c.heap.config
-	if config.Store == nil {
+	if c.heap.config.Store == nil {
 		return
 	}
-	for config.Unsaved != 0 && c.changed.weight > config.Unsaved {
+	for c.mostUnsaved != 0 && c.changed.weight > c.mostUnsaved {
 		c.save(c.changed.oldest())
 	}
 	for c.bytes() > max(c.limit, 0) {
@@ -232,6 +232,12 @@ func (c *cache) save(p *page) {
 
 	p.leaveRing()
 	c.saved.add(p)
+}
+
+// LimitUnsaved bounds Usage.Unsaved, and so the time of Save, from now on. Zero ends the bound.
+func (h *Machine) LimitUnsaved(bytes int64) {
+	h.cache.mostUnsaved = bytes
+	h.cache.trim()
 }
 
 // Save writes all changed pages to the Store, which then has all of the heap that AppendBinary leaves out.

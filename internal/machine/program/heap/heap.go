@@ -45,9 +45,6 @@ type Config struct {
 	// Memory returns the bytes that may stay in memory. Replicas need not agree on it.
 	Memory func() int64
 
-	// Unsaved, unless 0, bounds the bytes of changed pages that the Store lacks, and so the time of Save.
-	Unsaved int64
-
 	// Congested reports whether the output for a process should pause. Replicas must agree on it.
 	Congested func(process uint32) bool
 
@@ -60,6 +57,7 @@ type Usage struct {
 	Objects  int64
 	Bytes    int64 // without the content of maps and channels, and short strings
 	InMemory int64 // roughly, with all bookkeeping
+	Unsaved  int64 // the part of InMemory with changes that the Store lacks
 }
 
 // An Owner is the rest of the hub. Its methods may call Post, Supply and Holds.
@@ -205,7 +203,7 @@ func (h *Machine) fail(format string, args ...any) {
 
 // Usage returns the heap's size.
 func (h *Machine) Usage() Usage {
-	return Usage{Objects: h.objects, Bytes: h.bytes, InMemory: h.cache.bytes()}
+	return Usage{Objects: h.objects, Bytes: h.bytes, InMemory: h.cache.bytes(), Unsaved: h.cache.changed.weight}
 }
 
 // Join adds a process, which gets no notes from home until it is Greeted. Numbers must ascend.
