@@ -37,6 +37,7 @@ func TestInheritance(t *testing.T) {
 		"defers":    aSleeperDefersOnce,
 		"announced": aChangeBeforeTheSleepLosesNothing,
 		"timeout":   aLaterTimerIsNotTheSleep,
+		"timers":    aSleepAmongOtherTimersKeepsItsEnd,
 		"handover":  aValueIsHandedOverOnce,
 		"reader":    aReaderThatAnswersIsNoDeadlock,
 		"queue":     aValueIsQueuedOnce,
@@ -388,6 +389,16 @@ func aLaterTimerIsNotTheSleep(t *testing.T, s copiedServer) {
 	c := s.start(t)
 	c.expect(t, "atonce a", "ok")
 	s.replace(t, c).awaitAnswer(t, "notes", "[a]")
+}
+
+// The heir notes nothing if it takes another timer for the sleep, or repeats a request with a timeout that has run out.
+func aSleepAmongOtherTimersKeepsItsEnd(t *testing.T, s copiedServer) {
+	for _, how := range []string{"context", "select", "request"} {
+		s := s.withNewState(t)
+		c := s.start(t)
+		c.expect(t, "amid "+how, "ok")
+		s.replace(t, c).awaitAnswer(t, "notes", "["+how+"]")
+	}
 }
 
 func aValueIsHandedOverOnce(t *testing.T, s copiedServer) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"net"
@@ -29,6 +30,8 @@ func handleCorner(conn net.Conn, command, name string, life time.Duration) any {
 		issueAnnounced(name, life)
 	case "atonce":
 		issueAtOnce(name)
+	case "amid":
+		issueAmidTimers(name)
 	case "handover":
 		handOver(name)
 	case "enqueue":
@@ -108,6 +111,37 @@ func issueAtOnce(name string) {
 			note("timeout")
 		case <-time.After(50 * time.Millisecond):
 			note(name)
+		}
+	}()
+}
+
+// issueAmidTimers sleeps briefly, and has another timer too. In an heir, only the stored end keeps the sleep short.
+func issueAmidTimers(how string) {
+	go func() {
+		life, timeout := 200*time.Millisecond, 2*time.Hour
+		if how == "request" {
+			timeout = time.Millisecond
+		}
+		if fault != "" {
+			life, timeout = time.Hour, 2*time.Hour
+		}
+
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		if how == "select" {
+			select {
+			case <-time.After(24 * time.Hour):
+			case <-time.After(life):
+			}
+		} else {
+			time.Sleep(life)
+		}
+
+		if fault == "" {
+			awaitDeath()
+		}
+		if ctx.Err() == nil {
+			note(how)
 		}
 	}()
 }

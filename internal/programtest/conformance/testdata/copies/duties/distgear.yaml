@@ -24,6 +24,7 @@ inherit:
   - defer expire in main.issueDeferring
   - timer take in main.issueAnnounced
   - timer Sleep in main.issueAtOnce
+  - timer Sleep in main.issueAmidTimers
   - timer leavers in main.handOver
   - timer queue in main.enqueue
   - go Wait in main.startParent

@@ -34,7 +34,8 @@
 // What a copy still owes when it ends:
 //
 //   - duties.go, duty_tables.go: recording closures, and carrying them out once; their stored form
-//   - duty_timers.go, duty_goroutines.go, duty_seeds.go: timers; goroutines and their deadlines; those of the start-up
+//   - duty_timers.go, duty_seeds.go: timers; the duties of the start-up
+//   - duty_goroutines.go, duty_sleeps.go: goroutines; the deadline of one that sleeps and then acts
 //   - later_turns.go, heir.go, heir_jobs.go: choosing an heir; reading what it inherits; running that
 //   - heir_parking.go: the duties that no heir can run
 //

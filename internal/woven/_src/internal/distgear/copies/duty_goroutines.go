@@ -53,20 +53,6 @@ func (j *job) isInOpening() bool {
 	return isRestarted && !j.hasBlocked && !runtime.DGDebtsOfCaller().HasChanged && !runtime.DGStepIsOpen()
 }
 
-// beginSleep precedes the first wait of a goroutine that then acts once.
-func (d *duty) beginSleep() {
-	// What the goroutine has written so far, such as the field that keeps its timer, is no part of its act.
-	if !runtime.DGHoldsSharedLock() {
-		member.FinishStep()
-	}
-	d.begin()
-
-	// A copy that drains leaves the rest to its heir.
-	if d.table != nil {
-		runtime.DGEndWork()
-	}
-}
-
 // KeepDeadline precedes a sleep or the setting of a timer by such a goroutine. Its times are those of runtime.DGNow.
 func (*dutyBook) KeepDeadline(when, period int64, hasChannel bool) int64 {
 	debts, now := runtime.DGDebtsOfCaller(), runtime.DGNow()
@@ -79,13 +65,7 @@ func (*dutyBook) KeepDeadline(when, period int64, hasChannel bool) int64 {
 	defer member.Unlock()
 
 	if d.kind() == runtime.DGSleeper {
-		debts.Waiter = nil
-		if d.Due == 0 {
-			d.Due = dueAt(when)
-			d.save()
-			return when
-		}
-		return whenIs(d.Due)
+		return whenIs(j.keepEndOfSleep(storedWait{Due: dueAt(when), Length: when - now, HasChannel: hasChannel}))
 	}
 
 	// A goroutine may have several timers. Before it first blocks, the one with the stored length is taken for the stored one.

@@ -36,6 +36,7 @@ type job struct {
 
 	hasSlept   bool // its sleeper has come to its first wait, even if the time of that is over
 	hasBlocked bool
+	hasSet     [mostWaits]bool // which of its sleeper's stored waits this goroutine has begun
 
 	running   *int // counts it until it has blocked or ended
 	isPending bool // heirState.unfinished counts it
