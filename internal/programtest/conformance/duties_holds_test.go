@@ -4,9 +4,17 @@ package conformance
 
 // This file has registrations and removals that wait for their second lock until the copy stores the first half alone.
 
-import "testing"
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
 
-const warningOfLongHold = "has waited over a second for a lock or the hub"
+	"github.com/distgear/distgear/internal/program/relay"
+	"github.com/distgear/distgear/internal/testkit"
+)
+
+const warningOfLongHold = "has waited over a second for a lock"
 
 // Each case waits for up to two seconds, since that is how long a copy keeps the halves together.
 func TestInheriting_LongWaitsForALock(t *testing.T) {
@@ -57,4 +65,31 @@ func aSplitRemovalIsReportedAndNotRepeated(t *testing.T, s copiedServer) {
 	must(t, blocker.conn.Close())
 	other.expect(t, "seats", "1")
 	other.expect(t, "notes", "[left]")
+}
+
+// While the hub is away nothing can be stored, so a registration that waits for it has no reason to give up.
+func TestInheriting_ARegistrationOutlastsTheHub(t *testing.T) {
+	t.Parallel()
+	hubs := startHubProcesses(t, filepath.Join(build(t, plain, "../../../cmd", "distgear"), "distgear"), 1)
+	config := relay.Config{Hub: hubs.addresses[0], Name: "duties", Build: "one", Durable: true, TTL: testkit.TTL, Patience: time.Hour}
+	s := buildCopies(t, "testdata/copies/duties").withStateAt(config)
+
+	// The copy has the first lock of the registration, and must ask for the second.
+	c, other := s.start(t), s.start(t)
+	other.expect(t, "seats", "0")
+	c.expect(t, "names", "[]")
+
+	hubs.killAll()
+	client := c.dial(t)
+	client.send("seated a")
+	c.send("pause a 3s")
+	c.stdout.await(t, "paused")
+	hubs.startAll()
+
+	if got := client.answer(); got != "ok" {
+		t.Fatalf("the registration has answered %q", got)
+	}
+	if text := c.stderr.String(); strings.Contains(text, warningOfLongHold) {
+		t.Errorf("the copy has given up: %s", text)
+	}
 }

@@ -27,6 +27,9 @@ func handleGate(conn net.Conn, command, name string, life time.Duration) any {
 			gate <- struct{}{}
 		}
 		fmt.Println("admitted", name) // the answer would wait for the hub
+	case "pause":
+		time.Sleep(life)
+		fmt.Println("paused")
 	case "distinct":
 		return locked(func() any { return len(slices.Compact(slices.Sorted(slices.Values(state.notes)))) })
 	case "blockseats":

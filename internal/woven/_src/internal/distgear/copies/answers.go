@@ -65,9 +65,10 @@ func (*answerGate) WarnOfLongTurn(place string) {
 
 // WarnOfLongHold implements member.Guard.
 func (*answerGate) WarnOfLongHold() {
-	warnOnce("a goroutine has waited over a second for a lock or the hub between two changes that inherit: keeps together. " +
-		"This copy now stores such changes apart, so its death can leave a registration behind. " +
-		"That happens if copies take two locks one after the other in opposite orders; use one order, one lock, or active: one")
+	warnOnce("a goroutine has waited over a second for a lock between two changes that inherit: keeps together. " +
+		"This copy stores them apart, so its death just then can leave a registration behind. " +
+		"That happens if the lock's holder is slow or lost, or if copies take two locks one after the other in opposite orders; " +
+		"then use one order or one lock, or set active: one")
 }
 
 // ChangingWord holds answers back before the step has ended, because other goroutines load the word without the lock.

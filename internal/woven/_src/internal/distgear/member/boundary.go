@@ -70,7 +70,7 @@ type Guard interface {
 	// WarnOfLongTurn precedes the split of a turn that has held up the commits for too long.
 	WarnOfLongTurn(place string)
 
-	// WarnOfLongHold precedes the end of a hold whose goroutine has waited too long for a lock or the hub.
+	// WarnOfLongHold precedes the end of a hold whose goroutine has waited too long for a lock.
 	WarnOfLongHold()
 
 	// WarnOfHang is called by the goroutine that hangs. IsOfStartUp reports whether each copy has made an object at its start.

@@ -20,7 +20,7 @@ const (
 
 	// lockPatience replaces both while the goroutine waits for a lock or the hub. That is no fault of its own, and on a busy
 	// machine it often takes long. But two copies may wait for each other, and would do so again and again. So a copy that
-	// has once waited in vain is impatient for a while.
+	// has once waited in vain, while another waited for it, is impatient for a while.
 	lockPatience   = 1000 * millisecond
 	impatientAfter = 300_000 * millisecond
 )
@@ -147,13 +147,44 @@ func (b *turnBook) isSlow(h runtime.DGHolder, gap int64) bool {
 // hasWaitedInVain is isSlow for a goroutine that waits for a lock or the hub, and that a commit would catch half way.
 func (b *turnBook) hasWaitedInVain(age int64) bool {
 	tokens.admitDeferred()
-	if age <= lockPatience+int64(self%4)*lockPatience/4 {
+	if age <= lockPatience+int64(self%4)*lockPatience/4 || !b.hub.isThere(b.reviewedAt) {
 		return false
 	}
 
-	b.impatientUntil = b.reviewedAt + impatientAfter
+	if tokens.areRecalled() {
+		b.impatientUntil = b.reviewedAt + impatientAfter
+	}
 	guard.WarnOfLongHold()
 	return true
+}
+
+// A hubProbe finds out whether a long wait is for the hub itself. To give a hold up would then gain nothing, since no commit
+// can be stored and no answer can leave.
+type hubProbe struct {
+	answer  *uint32 // a semaphore; nil: no question is open
+	askedAt int64
+
+	// The hub has answered in time until thereUntil. After a late answer, the copies have until quietUntil to catch up.
+	thereUntil, quietUntil int64
+}
+
+// isThere reports whether the hub has just answered in time. It must be called again and again until it does.
+func (p *hubProbe) isThere(now int64) bool {
+	const inTime = lockPatience / 2
+
+	if p.answer != nil && *p.answer != 0 {
+		p.answer = nil
+		if now-p.askedAt <= inTime {
+			p.thereUntil = now + inTime
+		} else {
+			p.quietUntil = now + lockPatience
+		}
+	}
+
+	if p.answer == nil && now >= max(p.thereUntil, p.quietUntil) {
+		p.answer, p.askedAt = askHub(), now
+	}
+	return now < p.thereUntil
 }
 
 // areRecalled reports whether another process waits for a token of this one.

@@ -201,12 +201,15 @@ func write() {
 }
 
 // awaitHub releases the lock, and waits until the hub has all that was sent.
-func awaitHub() {
+func awaitHub() { park(askHub()) }
+
+// askHub returns a semaphore that is released once the hub has all that was sent.
+func askHub() *uint32 {
 	done := new(uint32)
 	link.syncing = append(link.syncing, done)
 	send(&protocol.Message{Kind: protocol.Sync})
 	write()
-	park(done)
+	return done
 }
 
 // endWaitForHub handles the hub's answer to awaitHub.

@@ -47,6 +47,7 @@ type turnBook struct {
 	idleFor               int64 // the part of it in which no goroutine ran, or waited for another copy's lock
 	computedBefore        int64 // the process's CPU time then
 	impatientUntil        int64 // see lockPatience
+	hub                   hubProbe
 }
 
 var turns turnBook
