@@ -44,7 +44,7 @@ type job struct {
 
 // start runs the jobs that were read from tables. It releases the lock.
 func (h *heirState) start(jobs []*job) {
-	lite.SortBy(jobs, func(a, b *job) bool { return a.rank() < b.rank() })
+	sortJobs(jobs)
 	h.running, h.patience = new(int), jobPatience
 
 	var culprits, suspects []*job
@@ -80,6 +80,25 @@ func (h *heirState) start(jobs []*job) {
 	h.startOneByOne(suspects)
 }
 
+// sortJobs releases the lock, since a million jobs take a second.
+func sortJobs(jobs []*job) {
+	type rankedJob struct {
+		rank int64
+		job  *job
+	}
+	ranked := make([]rankedJob, len(jobs))
+	for i, j := range jobs {
+		ranked[i] = rankedJob{j.rank(), j}
+	}
+
+	member.Unlock()
+	defer member.Lock()
+	lite.SortBy(ranked, func(a, b rankedJob) bool { return a.rank < b.rank })
+	for i := range ranked {
+		jobs[i] = ranked[i].job
+	}
+}
+
 // rank puts timers into the order of their times, and a goroutine that serves behind the deferred calls that it had pending.
 func (j *job) rank() int64 {
 	switch d := j.duties[0]; d.kind() {
@@ -110,7 +129,13 @@ func (h *heirState) startTogether(jobs []*job) (took int64) {
 		return 0
 	}
 	for _, j := range jobs {
-		j.duties[0].beginTrial()
+		d := j.duties[0]
+		d.beginTrial()
+
+		// The tokens come during the round trip for the trials. Each job would otherwise send a request of its own, and wait.
+		if d.Timer != nil && !d.HasFired {
+			member.AskForWord(unsafe.Pointer(&d.Timer.Setting))
+		}
 	}
 	awaitTrials()
 
@@ -151,6 +176,7 @@ func (h *heirState) awaitQuiet() {
 
 // run is the function of a job's goroutine, which does not hold the lock.
 func (j *job) run() {
+	growStack(0)
 	runtime.DGDebtsOfCaller().Job = unsafe.Pointer(j)
 	member.Lock()
 	defer member.Unlock()
@@ -168,6 +194,14 @@ func (j *job) run() {
 		}
 		j.beginTrialOfNext()
 	}
+}
+
+// growStack gives a new goroutine the stack that a change of the state needs. That is cheap while it has few frames.
+//
+//go:noinline
+func growStack(index int) byte {
+	var frame [5 << 10]byte
+	return frame[index]
 }
 
 // beginTrialOfNext may release the lock. An innocent job need not wait, since a crash names its duty anyway.

@@ -117,6 +117,20 @@ func AwaitWord(word unsafe.Pointer) {
 	}
 }
 
+// AskForWord has the token of a word come ahead of an AwaitWord, unless it has ever been here: a request must not
+// overtake a release that lies in the draft.
+func AskForWord(word unsafe.Pointer) {
+	o := objectAt(word)
+	if o == nil || o.isOriginal() || retirement.hasBegun {
+		return
+	}
+
+	if t := tokenOfWord(word); t.held == noRight && t.arrivedAt == 0 && t.askedNeeds == 0 {
+		t.askedNeeds = protocol.Always
+		send(&protocol.Message{Kind: protocol.Want, Key: t.key(), Write: true, Needs: t.askedNeeds})
+	}
+}
+
 // SetWord follows AwaitWord. The next commit has the change.
 func SetWord(word *uint64, value uint64) {
 	if o := objectAt(unsafe.Pointer(word)); o != nil && *word != value {
