@@ -25,6 +25,7 @@ const (
 	threeFleetFile = "fleet-three.txt"
 	owingFile      = "owing.txt"
 	heirsFile      = "inheriting.txt"
+	manyHeirsFile  = "inheriting-million.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -65,6 +66,7 @@ func (m measurement) steps() []step {
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
+		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},
 	}
 }
 

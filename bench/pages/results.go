@@ -71,9 +71,12 @@ var lineFormats = map[string][]string{
 		`^active: (\w+), (\w+) timers, clients: (\d+): ledger rounds (?P<rounds>\S+), without inherit (?P<plainRounds>\S+); ` +
 			`CPU (?P<cpu>\S+) µs, without (?P<plainCPU>\S+) µs: (?P<ratio>\S+) times$`,
 	},
-	heirsFile: {
-		`^active: (\w+), \d+ timers, (\d+) % due: first answer (?P<first>\S+) s; longest wait (?P<longest>\S+) s; all inherited (?P<all>\S+) s; CPU (?P<cpu>\S+) s$`,
-	},
+	heirsFile:     heirsFormats,
+	manyHeirsFile: heirsFormats,
+}
+
+var heirsFormats = []string{
+	`^active: (\w+), \d+ timers, (\d+) % due: first answer (?P<first>\S+) s; longest wait (?P<longest>\S+) s; all inherited (?P<all>\S+) s; CPU (?P<cpu>\S+) s$`,
 }
 
 var fleetFormats = []string{

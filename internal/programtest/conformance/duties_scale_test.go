@@ -33,3 +33,23 @@ func TestInheriting_CostsNoMessage(t *testing.T) {
 		})
 	}
 }
+
+// An heir reads, tries and removes its duties in batches. One by one, each would take several messages.
+func TestInheriting_ABacklogGoesInBatches(t *testing.T) {
+	t.Parallel()
+	const timers = 4000
+	s := buildCopies(t, "testdata/copies/duties").withNewState(t)
+	s.sharing.Active = "one"
+
+	c := s.start(t)
+	c.expect(t, fmt.Sprint("webhooks ", timers), "ok")
+	c.kill(t)
+
+	before := s.hub.Traffic().In.Frames
+	s.withEnv("FAULT=none").start(t).awaitAnswer(t, "counts", fmt.Sprint(0, timers))
+	frames := s.hub.Traffic().In.Frames - before
+	t.Logf("%d messages", frames)
+	if frames > timers/2 {
+		t.Errorf("the heir has sent %d messages for %d timers", frames, timers)
+	}
+}

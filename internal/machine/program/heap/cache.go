@@ -75,7 +75,7 @@ type cache struct {
 	unweighed      []*page // changed since the last trim
 	limit          int64
 	mostUnsaved    int64 // 0: only limit bounds the changed pages
-	hasStored      bool // the store may have pages
+	hasStored      bool  // the store may have pages
 }
 
 // mostEvicted bounds the bytes by which a slice shrinks the cache when its limit has fallen.

@@ -1,6 +1,7 @@
 package heap
 
 import (
+	"maps"
 	"strconv"
 	"testing"
 
@@ -97,6 +98,35 @@ func TestACollectionReadsAStateOnDiskInOrder(t *testing.T) {
 	r.run(r.heap.Hurry)
 	if r.heap.objects != length || store.groups > length/4 {
 		t.Errorf("%d objects are left of %d, after %d reads of groups; want one fewer, and a few reads of each", r.heap.objects, length+1, store.groups)
+	}
+}
+
+// Duties that a copy has made one after the other are also removed together, and that must not cost a page for each.
+func TestNeighbouringDutiesShareTheirPages(t *testing.T) {
+	const duties, removed = 3200, 320
+	r := newLazyRig(t, 0)
+	change := func(count uint64, element []byte) {
+		for n := range count {
+			var identity protocol.Writer
+			identity.DutyIdentity(protocol.ID(2, n))
+			r.commit(2, records{}.Entry(r.id, protocol.Entry{Key: keyOf(n), Identity: identity, Element: element}))
+		}
+	}
+
+	change(duties, keyOf(0))
+	r.heap.Save()
+	before := maps.Clone(r.store)
+	change(removed, nil)
+	r.heap.Save()
+
+	changed := 0
+	for key, page := range r.store {
+		if before[key] != page {
+			changed++
+		}
+	}
+	if changed == 0 || changed > removed/16 {
+		t.Errorf("the removal of %d duties has changed %d pages", removed, changed)
 	}
 }
 

@@ -24,6 +24,10 @@ func handleCorner(conn net.Conn, command, name string, life time.Duration) any {
 		countBytes(conn)
 	case "webhook":
 		issueWithWebhook(name)
+	case "webhooks":
+		for i := range number(name) {
+			issueWithWebhook(fmt.Sprint(i))
+		}
 	case "deferring":
 		issueDeferring(name, life)
 	case "announced":
