@@ -33,7 +33,7 @@ type durableLoad struct {
 	own, all  int64 // bytes of this run's heap, and of all
 	processes int64 // of all runs
 	file      int64 // bytes of the state's file, which the next snapshot copies into the log
-	unsaved   int64 // bytes that the next snapshot first adds to that file
+	growth    int64 // bytes that the next snapshot first adds to that file
 }
 
 // measureLoad runs on the ledger's goroutine.
@@ -47,7 +47,7 @@ func (srv *ledgerServer) measureLoad(program string) (load durableLoad) {
 		if load.all += size; name == program {
 			load.own = size
 		}
-		load.unsaved += usage.Unsaved
+		load.growth += usage.New
 		processes, _ := run.Count()
 		load.processes += int64(processes)
 	}
@@ -72,9 +72,9 @@ func (srv *programServer) lackOfRoom(load durableLoad) string {
 		return ""
 	}
 
-	needed := diskReserve + reservePerProcess*load.processes + load.unsaved + srv.extraReserve.Load()
+	needed := diskReserve + reservePerProcess*load.processes + load.growth + srv.extraReserve.Load()
 	if h.server != nil {
-		needed += load.file + load.unsaved
+		needed += load.file + load.growth
 	}
 	if free, known := broker.FreeBytes(h.cfg.Dir); known && free < needed {
 		return fmt.Sprintf("its disk has %d MiB free, and it keeps %d MiB for its next snapshot and its other users", free>>20, needed>>20)

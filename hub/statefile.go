@@ -23,7 +23,7 @@ const mapMemoryShare = 16
 const programMemoryShare = 4
 
 // durableCacheShare is the part of Config.ProgramMemory that durable runs take in addition. Their heaps
-// are on disk in any case.
+// are in the log in any case, and go to the state's file before each snapshot.
 const durableCacheShare = 4
 
 func (cfg *Config) programMemory() int64 {

@@ -165,6 +165,9 @@ func TestProgramHeap_IsSavedInStepsBeforeASnapshot(t *testing.T) {
 	}
 
 	before := run.HeapUsage().Unsaved
+	if added := run.HeapUsage().New; added != before {
+		t.Errorf("%d of %d unsaved bytes count as new", added, before)
+	}
 	for step := byte(0); !p.writer.PrepareSnapshot(); step++ {
 		after := run.HeapUsage().Unsaved
 		if after >= before || after < before-2*savedPerStep {
@@ -180,6 +183,9 @@ func TestProgramHeap_IsSavedInStepsBeforeASnapshot(t *testing.T) {
 	}
 
 	for advance := p.beginSnapshot(); !advance(); {
+	}
+	if usage := run.HeapUsage(); usage.Unsaved != 0 || usage.New != 0 {
+		t.Errorf("the snapshot has left %+v", usage)
 	}
 	add(255, 2*maxUnsaved)
 	if unsaved := run.HeapUsage().Unsaved; unsaved < 2*maxUnsaved {

@@ -335,14 +335,14 @@ func (l *Ledger) commitFirst() {
 func (l *Ledger) sendNext() bool {
 	if l.pieceDue() {
 		l.roundSincePiece = false
-		if l.snapshot.isPreparing() {
-			// Rounds that were stored meanwhile must not wait for the next step too.
-			l.prepareSnapshot()
-			l.wake()
-			return false
+		if !l.snapshot.isPreparing() {
+			l.sendPiece(l.snapshot)
+			return true
 		}
-		l.sendPiece(l.snapshot)
-		return true
+
+		// A step sends nothing. The next one follows a round if there is one, and the acks that have come meanwhile.
+		l.prepareSnapshot()
+		l.wake()
 	}
 
 	now := max(l.lastNow, l.beganNow+time.Since(l.began).Milliseconds())

@@ -221,7 +221,7 @@ func (r restart) repeatedChange() *objection {
 	return nil
 }
 
-// secondPause finds a sleeper that changes the state behind another sleep. Only its first sleep keeps its deadline.
+// secondPause finds a sleeper that changes the state behind another sleep.
 func (r restart) secondPause() *objection {
 	if !r.waitsForClock(r.toWait.end()) || loopBody(r.toWait.end()) != nil {
 		return nil

@@ -89,7 +89,7 @@ func TestInheriting_ARegistrationOutlastsTheHub(t *testing.T) {
 	if got := client.answer(); got != "ok" {
 		t.Fatalf("the registration has answered %q", got)
 	}
-	if text := c.stderr.String(); strings.Contains(text, warningOfLongHold) {
+	if text := c.stderr.String(); strings.Contains(text, warningOfLongHold) || strings.Contains(text, "and then waited") {
 		t.Errorf("the copy has given up: %s", text)
 	}
 }

@@ -393,7 +393,7 @@ func aLaterTimerIsNotTheSleep(t *testing.T, s copiedServer) {
 
 // The heir notes nothing if it takes another timer for the sleep, or repeats a request with a timeout that has run out.
 func aSleepAmongOtherTimersKeepsItsEnd(t *testing.T, s copiedServer) {
-	for _, how := range []string{"context", "select", "request"} {
+	for _, how := range []string{"context", "select", "request", "library"} {
 		s := s.withNewState(t)
 		c := s.start(t)
 		c.expect(t, "amid "+how, "ok")

@@ -41,6 +41,7 @@ type page struct {
 	newer, older *page
 	weight       int64 // as its ring has counted it
 	unweighed    bool
+	isNew        bool // it has never been saved
 }
 
 // pageWeight is what a page takes beside its content, with its place in the cache's map.
@@ -73,6 +74,7 @@ type cache struct {
 	recent         [16]*page // quicker than the map
 	saved, changed ring
 	unweighed      []*page // changed since the last trim
+	newWeight      int64   // of the pages with isNew
 	limit          int64
 	mostUnsaved    int64 // 0: only limit bounds the changed pages
 	hasStored      bool  // the store may have pages
@@ -155,7 +157,7 @@ func (c *cache) appendPage(b []byte, key pageKey) []byte {
 func (c *cache) change(key pageKey) *page {
 	p := c.find(key)
 	if p == nil {
-		p = &page{key: key}
+		p = &page{key: key, isNew: true}
 		c.pages[key] = p
 		c.changed.add(p)
 	} else if p.ring != &c.changed {
@@ -179,7 +181,16 @@ func (c *cache) remove(key pageKey) {
 	}
 }
 
+// noteOld takes a page out of newWeight.
+func (c *cache) noteOld(p *page) {
+	if p.isNew {
+		p.isNew = false
+		c.newWeight -= p.weight
+	}
+}
+
 func (c *cache) evict(p *page) {
+	c.noteOld(p)
 	p.leaveRing()
 	p.data, p.group = nil, nil
 	delete(c.pages, p.key)
@@ -199,6 +210,9 @@ func (c *cache) trim() {
 		if p.ring != nil {
 			weight := p.weigh()
 			p.ring.weight += weight - p.weight
+			if p.isNew {
+				c.newWeight += weight - p.weight
+			}
 			p.weight = weight
 		}
 	}
@@ -230,6 +244,7 @@ func (c *cache) save(p *page) {
 	c.heap.config.Store().Put(p.key.String(), string(data))
 	c.hasStored = true
 
+	c.noteOld(p)
 	p.leaveRing()
 	c.saved.add(p)
 }

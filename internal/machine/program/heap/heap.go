@@ -58,6 +58,7 @@ type Usage struct {
 	Bytes    int64 // without the content of maps and channels, and short strings
 	InMemory int64 // roughly, with all bookkeeping
 	Unsaved  int64 // the part of InMemory with changes that the Store lacks
+	New      int64 // the part of Unsaved of which the Store has no earlier form
 }
 
 // An Owner is the rest of the hub. Its methods may call Post, Supply and Holds.
@@ -203,7 +204,7 @@ func (h *Machine) fail(format string, args ...any) {
 
 // Usage returns the heap's size.
 func (h *Machine) Usage() Usage {
-	return Usage{Objects: h.objects, Bytes: h.bytes, InMemory: h.cache.bytes(), Unsaved: h.cache.changed.weight}
+	return Usage{Objects: h.objects, Bytes: h.bytes, InMemory: h.cache.bytes(), Unsaved: h.cache.changed.weight, New: h.cache.newWeight}
 }
 
 // Join adds a process, which gets no notes from home until it is Greeted. Numbers must ascend.

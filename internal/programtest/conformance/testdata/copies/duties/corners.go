@@ -130,6 +130,10 @@ func issueAmidTimers(how string) {
 			life, timeout = time.Hour, 2*time.Hour
 		}
 
+		if how == "library" && fault != "" {
+			pauseInLibrary()
+		}
+
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		if how == "select" {
@@ -149,6 +153,9 @@ func issueAmidTimers(how string) {
 		}
 	}()
 }
+
+// pauseInLibrary stands for a timer that only the heir's goroutine sets, as for a new connection.
+func pauseInLibrary() { time.NewTimer(10 * time.Second).Stop() }
 
 func noteLeavers() {
 	for name := range leavers {

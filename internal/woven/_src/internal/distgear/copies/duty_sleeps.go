@@ -7,85 +7,133 @@ package copies
 
 import (
 	"internal/distgear/member"
+	"internal/stringslite"
 	"runtime"
 )
 
 // A storedWait is a sleep or a timer of a sleeper. The state knows it by its name and those of its fields.
 type storedWait struct {
 	Due, Length int64
-	HasChannel  bool // or is a sleep; any other is likely to be the timeout of a context
+	Caller      uint64 // see callerOfTimer
+
+	// HasChannel is also set for a sleep. A timer without a channel is likely to be the timeout of a context.
+	HasChannel bool
 }
 
-// mostWaits is the number of waits that a duty stores. It keeps the longest.
-const mostWaits = 8
+const (
+	// mostWaits is the number of waits that a duty stores. It keeps the longest.
+	mostWaits = 8
+
+	// longestTimeout is the longest timer that counts as a timeout of the act when an earlier wait has ended.
+	longestTimeout = 300_000 * millisecond
+)
 
 // keepEndOfSleep returns the time of readClock at which a wait of the job's sleeper is to end.
 func (j *job) keepEndOfSleep(w storedWait) int64 {
 	d := j.duties[0]
+	if d.HasBegun {
+		runtime.DGDebtsOfCaller().Waiter = nil
+		return w.Due
+	}
+
+	w.Caller = callerOfTimer()
 	i := j.findStored(w)
 	if i < 0 {
-		j.storeWait(w)
+		if !j.isTimeoutOfAct(w) {
+			j.storeWait(w)
+		}
 		return w.Due
 	}
 	j.hasSet[i] = true
 
-	// The timeout of a request that precedes the sleep has run out long ago, and the request is being repeated.
+	// A context that has run out beside another wait was probably that of a request, which is being repeated. Each heir
+	// gives it a new timeout.
 	stored := d.Waits[i]
-	if longest := d.Waits[extremeWait(d.Waits, +1)]; !stored.HasChannel && stored.Due <= readClock() && stored.Length < longest.Length {
-		return w.Due
-	}
-	d.Due = stored.Due
-	return d.Due
-}
-
-// findStored returns the index of the stored wait that an inherited goroutine repeats, or -1. Its length tells best, and
-// for a wait until some time its end. Only its order is left if the length is random, or another build has changed it.
-func (j *job) findStored(w storedWait) int {
-	isNear := func(a, b int64) bool { return max(a-b, b-a) <= sameWait }
-
-	found := -1
-	for i, stored := range j.duties[0].Waits {
-		switch {
-		case j.hasSet[i]:
-		case isNear(stored.Length, w.Length), isNear(stored.Due, w.Due):
-			return i
-		case found < 0 && stored.HasChannel == w.HasChannel:
-			found = i
+	for _, other := range d.Waits {
+		if !stored.HasChannel && stored.Due <= readClock() && (other.HasChannel || other.Length > stored.Length) {
+			return w.Due
 		}
 	}
-	return found
+	return stored.Due
 }
 
-// storeWait adds a new wait to the job's duty, unless it belongs to the act: an heir must give that a new timeout.
+// isTimeoutOfAct reports whether the goroutine seems to have slept already. An heir must not find such a timeout run out.
+// The wait that has ended may also have been a library's, so a long one behind it is still taken for the sleep.
+func (j *job) isTimeoutOfAct(w storedWait) bool {
+	for i, earlier := range j.duties[0].Waits {
+		longest := earlier.Length
+		if earlier.HasChannel {
+			longest = max(longest, longestTimeout)
+		}
+		if j.hasSet[i] && earlier.Due <= readClock() && w.Length <= longest {
+			return true
+		}
+	}
+	return false
+}
+
+// callerOfTimer returns a hash of the declaration that sets a timer. Lines and the numbers of literals differ between builds.
+func callerOfTimer() uint64 {
+	var pcs [16]uintptr
+	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
+	for {
+		frame, more := frames.Next()
+		pkg, _, _ := stringslite.Cut(frame.Function, ".")
+		if !more || pkg != "runtime" && pkg != "time" && pkg != "context" && !stringslite.HasPrefix(pkg, "internal/") {
+			declaration, _, _ := stringslite.Cut(frame.Function, ".func")
+			return hashOfDigest(digestOf(declaration))
+		}
+	}
+}
+
+// findStored returns the index of the stored wait that an inherited goroutine repeats, or -1. The length tells best, and
+// for a wait until some time the end. Only the caller is left if the length is random, or another build has changed it.
+func (j *job) findStored(w storedWait) int {
+	distance := func(a, b int64) int64 { return max(a-b, b-a) }
+
+	waits, nearest := j.duties[0].Waits, -1
+	for i, stored := range waits {
+		switch {
+		case j.hasSet[i] || stored.HasChannel != w.HasChannel:
+		case min(distance(stored.Length, w.Length), distance(stored.Due, w.Due)) <= sameWait:
+			return i
+		case stored.Caller == w.Caller && (nearest < 0 || distance(stored.Length, w.Length) < distance(waits[nearest].Length, w.Length)):
+			nearest = i
+		}
+	}
+	return nearest
+}
+
+// storeWait adds a new wait to the job's duty.
 func (j *job) storeWait(w storedWait) {
-	d := j.duties[0]
-	isOfAct := d.HasBegun
-	for i, stored := range d.Waits {
-		isOfAct = isOfAct || j.hasSet[i] && stored.Due <= readClock() && stored.Length >= w.Length
-	}
-	if isOfAct {
-		runtime.DGDebtsOfCaller().Waiter = nil
-		return
-	}
-
 	// The stored list is shared, and a write to it would count as a change of the state.
-	waits, i := append([]storedWait(nil), d.Waits...), len(d.Waits)
-	if i < mostWaits {
+	d := j.duties[0]
+	waits, place := append([]storedWait(nil), d.Waits...), len(d.Waits)
+	if place < mostWaits {
 		waits = append(waits, w)
-	} else if i = extremeWait(waits, -1); waits[i].Length < w.Length {
-		waits[i] = w
 	} else {
-		return
+		place = shortestWait(waits)
+		if waits[place].Length >= w.Length {
+			return
+		}
+		waits[place] = w
 	}
+	d.Waits, j.hasSet[place] = waits, true
 
-	d.Waits, d.Due, j.hasSet[i] = waits, w.Due, true
+	// An heir orders the sleepers by the first end that is likely to wake each.
+	wakes := w
+	for _, other := range waits {
+		if other.HasChannel && other.Due > readClock() && (!wakes.HasChannel || other.Due < wakes.Due) {
+			wakes = other
+		}
+	}
+	d.Due = wakes.Due
 	d.save()
 }
 
-// extremeWait returns the index of the longest wait for the sign +1, and of the shortest for -1.
-func extremeWait(waits []storedWait, sign int64) (index int) {
+func shortestWait(waits []storedWait) (index int) {
 	for i, w := range waits {
-		if sign*w.Length > sign*waits[index].Length {
+		if w.Length < waits[index].Length {
 			index = i
 		}
 	}

@@ -26,7 +26,7 @@ type storedDuty struct {
 	// The duties of one goroutine have one Chain, and an heir begins with the greatest Depth.
 	Chain, Depth uint64
 
-	// Due is the time of readClock at which a timer fires or a goroutine's latest wait ends, or 0. Period is that of a ticker,
+	// Due is the time of readClock at which a timer fires or a goroutine's wait ends, or 0. Period is that of a ticker,
 	// or the length of the wait of a goroutine that serves.
 	Due, Period int64
 	Waits       []storedWait // of a sleeper: see duty_sleeps.go

@@ -176,7 +176,9 @@ func (h *heirState) awaitQuiet() {
 
 // run is the function of a job's goroutine, which does not hold the lock.
 func (j *job) run() {
-	growStack(0)
+	if j.isOfHeir {
+		growStack(0)
+	}
 	runtime.DGDebtsOfCaller().Job = unsafe.Pointer(j)
 	member.Lock()
 	defer member.Unlock()
@@ -196,7 +198,8 @@ func (j *job) run() {
 	}
 }
 
-// growStack gives a new goroutine the stack that a change of the state needs. That is cheap while it has few frames.
+// growStack gives a new goroutine the 8 KiB of stack that a change of the state needs. To grow is cheap only while the
+// stack has few frames.
 //
 //go:noinline
 func growStack(index int) byte {

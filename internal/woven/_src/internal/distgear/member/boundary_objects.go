@@ -117,8 +117,8 @@ func AwaitWord(word unsafe.Pointer) {
 	}
 }
 
-// AskForWord has the token of a word come ahead of an AwaitWord, unless it has ever been here: a request must not
-// overtake a release that lies in the draft.
+// AskForWord requests a word's token ahead of an AwaitWord. It skips a token that this process has held before, because
+// the request could overtake a release that lies in the draft.
 func AskForWord(word unsafe.Pointer) {
 	o := objectAt(word)
 	if o == nil || o.isOriginal() || retirement.hasBegun {

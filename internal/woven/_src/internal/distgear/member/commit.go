@@ -38,16 +38,23 @@ var draft draftCommit
 //
 // It must precede the change of the twin. From then on the object passes for unchanged, and the survey may end at any
 // moment. The caller's own pointer does not count: it comes from the table, perhaps after its stack was scanned.
-func (d *draftCommit) keep(o *object) {
-	if n := len(d.changed); n == 0 || d.changed[n-1] != o {
+func (d *draftCommit) keep(o *object) (keptBefore int) {
+	n := len(d.changed)
+	if n == 0 || d.changed[n-1] != o {
 		d.changed = append(d.changed, o)
 	}
+	return n
+}
+
+// undoKeep follows a keep for which there was nothing to encode after all. No commit may be due that would end it.
+func (d *draftCommit) undoKeep(keptBefore int) {
+	clear(d.changed[keptBefore:])
+	d.changed = d.changed[:keptBefore]
 }
 
 // endKeeping follows a commit.
 func (d *draftCommit) endKeeping() {
-	clear(d.changed)
-	d.changed = d.changed[:0]
+	d.undoKeep(0)
 	if cap(d.changed) > lite.KeptBuffer/wordSize {
 		d.changed = nil
 	}

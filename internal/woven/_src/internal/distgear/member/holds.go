@@ -147,7 +147,13 @@ func (b *turnBook) isSlow(h runtime.DGHolder, gap int64) bool {
 // hasWaitedInVain is isSlow for a goroutine that waits for a lock or the hub, and that a commit would catch half way.
 func (b *turnBook) hasWaitedInVain(age int64) bool {
 	tokens.admitDeferred()
-	if age <= lockPatience+int64(self%4)*lockPatience/4 || !b.hub.isThere(b.reviewedAt) {
+	if age <= lockPatience+int64(self%4)*lockPatience/4 {
+		return false
+	}
+
+	// This time must not use up the patience for all holds, or they would be given up just as the hub returns.
+	if !b.hub.isThere(b.reviewedAt) {
+		b.heldFor = min(b.heldFor, lockPatience)
 		return false
 	}
 
@@ -163,6 +169,7 @@ func (b *turnBook) hasWaitedInVain(age int64) bool {
 type hubProbe struct {
 	answer  *uint32 // a semaphore; nil: no question is open
 	askedAt int64
+	wasLate bool // the latest answer; a hub that is always slow is there all the same
 
 	// The hub has answered in time until thereUntil. After a late answer, the copies have until quietUntil to catch up.
 	thereUntil, quietUntil int64
@@ -174,10 +181,10 @@ func (p *hubProbe) isThere(now int64) bool {
 
 	if p.answer != nil && *p.answer != 0 {
 		p.answer = nil
-		if now-p.askedAt <= inTime {
-			p.thereUntil = now + inTime
+		if now-p.askedAt <= inTime || p.wasLate {
+			p.thereUntil, p.wasLate = now+inTime, false
 		} else {
-			p.quietUntil = now + lockPatience
+			p.quietUntil, p.wasLate = now+lockPatience, true
 		}
 	}
 

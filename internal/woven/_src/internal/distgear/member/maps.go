@@ -153,6 +153,7 @@ func (m *sharedMap) encodeLog() {
 // encodeAll encodes the whole of a map that has become shared.
 func (m *sharedMap) encodeAll() {
 	if header := (*maps.Map)(m.address); m.typ != nil || header.DGIsPaged() {
+		draft.keep(m.object)
 		form.EncodeMap(m.object, false, nil, header)
 	}
 }

@@ -197,7 +197,7 @@ func (o *object) compareSums(low, high uintptr) (rest uintptr) {
 // Goroutines go on adding meanwhile.
 func (t *token) encodeDifference() {
 	code, difference := protocol.ChangeAdd64, uint64(0)
-	draft.keep(t.object)
+	keptBefore := draft.keep(t.object)
 	if twin := runtime.DGTwin(t.word); t.sum.Width() == 4 {
 		narrow := atomic.Load((*uint32)(t.word)) - *(*uint32)(twin)
 		*(*uint32)(twin) += narrow
@@ -214,6 +214,8 @@ func (t *token) encodeDifference() {
 		w.Uint(difference)
 		w.Byte(protocol.ChangeEnd)
 		latestChange.count++ // the card is worth staying hot
+	} else {
+		draft.undoKeep(keptBefore)
 	}
 }
 

@@ -140,7 +140,7 @@ func (b *turnBook) holdsCommit(m moment) bool {
 	}
 	if b.heldSince == 0 {
 		b.heldSince, b.reviewedAt, b.heldFor, b.idleFor = m.now, m.now, 0, 0
-		b.computedBefore = runtime.DGProcessorTime()
+		b.computedBefore, b.hub = runtime.DGProcessorTime(), hubProbe{}
 	}
 
 	gap := min(m.now-b.reviewedAt, mostGap)

@@ -178,7 +178,7 @@ func (o *object) compareValues(low, high uintptr) {
 		return
 	}
 
-	draft.keep(o)
+	keptBefore := draft.keep(o)
 
 	// The changes of many cards of an object make one record, within a chunk: each has its own holders.
 	w, chunk := &draft.memory, low/protocol.ChunkSize
@@ -197,6 +197,7 @@ func (o *object) compareValues(low, high uintptr) {
 	w.Byte(protocol.ChangeEnd)
 	if !changed {
 		*w = (*w)[:before]
+		draft.undoKeep(keptBefore)
 		return
 	}
 	latestChange.object, latestChange.chunk, latestChange.start, latestChange.end = o.id, chunk, start, len(*w)
