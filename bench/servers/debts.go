@@ -98,9 +98,10 @@ type cost struct {
 }
 
 // measureOwing compares a request that registers, defers and sets a timer with the same of a build without inherit.
-// The builds take turns, and the figures are medians. No timer fires meanwhile.
+// The builds take turns, and the figures are medians. The speed of a shared machine drifts, so the ratio is the median of
+// those of neighbouring turns. No timer fires meanwhile.
 func measureOwing(b *bench) error {
-	const turns = 3
+	const turns = 9
 	for m, mode := range modes {
 		for _, load := range []struct {
 			timer             string
@@ -117,13 +118,18 @@ func measureOwing(b *bench) error {
 				rounds[side], cpu[side] = append(rounds[side], c.rounds), append(cpu[side], c.cpu)
 			}
 
+			ratios := make([]float64, turns)
+			for turn := range turns {
+				ratios[turn] = cpu[0][turn].Seconds() / cpu[1][turn].Seconds()
+			}
+			slices.Sort(ratios)
 			for side := range 2 {
 				slices.Sort(rounds[side])
 				slices.Sort(cpu[side])
 			}
 			with, without := cpu[0][turns/2].Seconds()*1e6, cpu[1][turns/2].Seconds()*1e6
 			fmt.Printf("active: %s, %s timers, clients: %d: ledger rounds %.3f, without inherit %.3f; CPU %.0f µs, without %.0f µs: %.2f times\n",
-				mode, load.timer, load.clients, rounds[0][turns/2], rounds[1][turns/2], with, without, with/without)
+				mode, load.timer, load.clients, rounds[0][turns/2], rounds[1][turns/2], with, without, ratios[turns/2])
 		}
 	}
 	return nil

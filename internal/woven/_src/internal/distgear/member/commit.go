@@ -71,6 +71,9 @@ func share(private object) *object {
 		o.detail = &sharedMap{object: o, typ: settledMapType(o.address)}
 	}
 	o.id = protocol.ID(self, table.made)
+	if o.neverChanges() {
+		skipFence()
+	}
 	table.made++
 	register(o)
 	o.declare()

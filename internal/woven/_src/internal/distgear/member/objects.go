@@ -85,6 +85,12 @@ func (o *object) sharedSinceFence() bool {
 	return o.madeHere() && o.id >= protocol.ID(self, table.fenced)
 }
 
+// neverChanges reports whether no goroutine can be writing to an object that becomes shared. Go fills a closure before
+// anything points to it, and captures by reference whatever is assigned later.
+func (o *object) neverChanges() bool {
+	return runtime.DGIsCopy && o.kind == memoryObject && o.layout.isClosure
+}
+
 func (o *object) isFreed() bool { return o.id == 0 }
 
 // objectAt returns the shared object that p points into, or nil.
@@ -126,7 +132,7 @@ func register(o *object) {
 		v.Index = index
 		runtime.DGWatch(o.address, o.size, o.madeHere() || v.NamedByAssembly)
 	case memoryObject:
-		runtime.DGWatch(o.address, o.size, o.isOriginal())
+		runtime.DGWatch(o.address, o.size, o.isOriginal() && !o.neverChanges())
 	}
 }
 

@@ -389,6 +389,17 @@ func (m *sharedMap) leaveStep() {
 	}
 }
 
+// skipFence precedes the sharing of an object for which no write can be under way. A commit shares the closures of its
+// duties, and would otherwise stop the world each time.
+func skipFence() {
+	if table.fenced == table.made {
+		table.fenced++
+	}
+	if steps.objectsNoted == table.made {
+		steps.objectsNoted++
+	}
+}
+
 // settleYoungObjects precedes a commit's look at the hot cards. It waits for the writes whose barriers took a
 // new object for private. They are in no step, so nothing would call for another commit.
 func settleYoungObjects() {
