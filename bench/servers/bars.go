@@ -36,7 +36,7 @@ func measurements() map[string]measurement {
 		"broadcast": {measureBroadcast, 500, 1000, longLease, false},
 
 		"inheriting": {measureInheriting, 1, 100_000, longLease, true},
-		"owing":      {measureOwing, 5000, 0, longLease, true},
+		"owing":      {measureOwing, 16_000, 0, longLease, true},
 	}
 }
 
@@ -296,7 +296,7 @@ var roundsMetric = regexp.MustCompile(`(?m)^distgear_ledger_rounds_total\S* (\S+
 
 // countRounds returns the hub's ledger rounds so far.
 func (b *bench) countRounds() (float64, error) {
-	_, text, err := b.get(gatewayURL + "/metrics")
+	_, text, err := b.get(b.gatewayURL() + "/metrics")
 	match := roundsMetric.FindStringSubmatch(text)
 	if match == nil {
 		return 0, errors.Join(err, errors.New("the gateway has no metric of ledger rounds"))

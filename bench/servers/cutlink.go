@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -26,7 +27,7 @@ func openHubLink() (*hubLink, error) {
 			if err != nil {
 				return
 			}
-			far, err := net.Dial("tcp", hubAddress)
+			far, err := net.Dial("tcp", fmt.Sprint(bridgeHost, ":", hubPort))
 			if err != nil {
 				near.Close()
 				continue

@@ -3,6 +3,7 @@ package main
 // This file measures inherited work: what it costs a request to owe it, and how long a copy takes to inherit much.
 
 import (
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -97,74 +98,93 @@ type cost struct {
 	cpu    time.Duration // of the hub and all copies
 }
 
+// An owingLoad is the requests of one row.
+type owingLoad struct {
+	timer             string
+	clients, requests int
+}
+
 // measureOwing compares a request that registers, defers and sets a timer with the same of a build without inherit.
-// The builds take turns, and the figures are medians. The speed of a shared machine drifts, so the ratio is the median of
-// those of neighbouring turns. No timer fires meanwhile.
+// The figures are those of the turn with the median ratio. No timer fires meanwhile.
 func measureOwing(b *bench) error {
-	const turns = 9
+	neighbour, err := b.openNeighbour()
+	if err != nil {
+		return err
+	}
+	defer neighbour.close()
+	sides := [2]*bench{b, {neighbour, newTrial(neighbour, b.patience, neighbour.dir)}}
+
 	for m, mode := range modes {
-		for _, load := range []struct {
-			timer             string
-			clients, requests int
-		}{{"kept", 1, b.count / 5}, {"kept", 16, b.count}, {"discarded", 16, b.count}} {
-			var rounds [2][]float64
-			var cpu [2][]time.Duration
-			for turn := range 2 * turns {
-				side := turn % 2
-				c, err := b.measureVisits(2*m+side, load.timer, load.clients, load.requests)
-				if err != nil {
+		for _, load := range []owingLoad{{"kept", 1, b.count / 5}, {"kept", 16, b.count}, {"discarded", 16, b.count}} {
+			turns := make([][2]cost, 3)
+			for i := range turns {
+				if turns[i], err = compareVisits(sides, 2*m, load); err != nil {
 					return err
 				}
-				rounds[side], cpu[side] = append(rounds[side], c.rounds), append(cpu[side], c.cpu)
 			}
 
-			ratios := make([]float64, turns)
-			for turn := range turns {
-				ratios[turn] = cpu[0][turn].Seconds() / cpu[1][turn].Seconds()
-			}
-			slices.Sort(ratios)
-			for side := range 2 {
-				slices.Sort(rounds[side])
-				slices.Sort(cpu[side])
-			}
-			with, without := cpu[0][turns/2].Seconds()*1e6, cpu[1][turns/2].Seconds()*1e6
+			ratio := func(c [2]cost) float64 { return c[0].cpu.Seconds() / c[1].cpu.Seconds() }
+			slices.SortFunc(turns, func(x, y [2]cost) int { return cmp.Compare(ratio(x), ratio(y)) })
+			c := turns[len(turns)/2]
 			fmt.Printf("active: %s, %s timers, clients: %d: ledger rounds %.3f, without inherit %.3f; CPU %.0f µs, without %.0f µs: %.2f times\n",
-				mode, load.timer, load.clients, rounds[0][turns/2], rounds[1][turns/2], with, without, ratios[turns/2])
+				mode, load.timer, load.clients, c[0].rounds, c[1].rounds, c[0].cpu.Seconds()*1e6, c[1].cpu.Seconds()*1e6, ratio(c))
 		}
 	}
 	return nil
 }
 
-func (b *bench) measureVisits(build int, timer string, clients, requests int) (cost, error) {
-	serving, err := b.startAnew(build)
-	if err != nil {
-		return cost{}, err
-	}
-	visit := func(clients, each int) error {
-		return worst(atOnce(clients, func(int) (err error) {
-			for n := 0; n < each && err == nil; n++ {
-				err = b.post(serving, "/visit?id=%d&timer=%s", b.trial.serial.Add(1), timer)
-			}
-			return err
-		}))
+// compareVisits runs a build on the first side, and the next build on the second. The speed of a shared machine drifts by
+// more than their difference within seconds, so the two get their requests in short bursts, in turn.
+func compareVisits(sides [2]*bench, build int, load owingLoad) (costs [2]cost, err error) {
+	var serving [2]int
+	for i, b := range sides {
+		if serving[i], err = b.startAnew(build + i); err != nil {
+			return costs, err
+		}
+
+		// The hub keeps a map in another way once it is large.
+		if err := b.visit(serving[i], load.timer, 16, 50); err != nil {
+			return costs, err
+		}
 	}
 
-	// The hub keeps a map in another way once it is large.
-	if err := visit(16, 50); err != nil {
-		return cost{}, err
-	}
-	roundsBefore, err := b.countRounds()
-	if err != nil {
-		return cost{}, err
+	var before [2]cost
+	for i, b := range sides {
+		if before[i].rounds, err = b.countRounds(); err != nil {
+			return costs, err
+		}
+		before[i].cpu = b.cpuTime()
 	}
 
-	each, cpuBefore := max(1, requests/clients), b.cpuTime()
-	if err := visit(clients, each); err != nil {
-		return cost{}, err
+	const bursts = 20
+	each := max(1, load.requests/load.clients/bursts)
+	for burst := range 2 * bursts {
+		i := (burst + 1) / 2 % 2 // neither side is always the first
+		if err := sides[i].visit(serving[i], load.timer, load.clients, each); err != nil {
+			return costs, err
+		}
 	}
-	cpu := b.cpuTime() - cpuBefore
-	rounds, err := b.countRounds()
-	return cost{(rounds - roundsBefore) / float64(each*clients), cpu / time.Duration(each*clients)}, err
+
+	requests := bursts * each * load.clients
+	for i, b := range sides {
+		cpu := b.cpuTime() - before[i].cpu
+		rounds, err := b.countRounds()
+		if err != nil {
+			return costs, err
+		}
+		costs[i] = cost{(rounds - before[i].rounds) / float64(requests), cpu / time.Duration(requests)}
+	}
+	return costs, nil
+}
+
+// visit has each client send some requests to one copy.
+func (b *bench) visit(serving int, timer string, clients, each int) error {
+	return worst(atOnce(clients, func(int) (err error) {
+		for n := 0; n < each && err == nil; n++ {
+			err = b.post(serving, "/visit?id=%d&timer=%s", b.trial.serial.Add(1), timer)
+		}
+		return err
+	}))
 }
 
 // measureInheriting kills a copy that has -size timers and a tenth as many clients. At its death every hundredth timer

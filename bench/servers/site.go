@@ -24,9 +24,7 @@ import (
 const (
 	copies = 3
 
-	hubAddress = bridgeHost + ":4222"
-	gatewayURL = "http://127.0.0.1:8422"
-	probePort  = "9081"
+	hubPort, gatewayPort, probePort = 4222, 8422, 9081
 
 	longLease = 30 * time.Second // a busy machine does not end it
 )
@@ -39,6 +37,7 @@ type site struct {
 	options
 	launch
 
+	shift    int // of all its ports: see openNeighbour
 	token    string
 	hub      *process
 	machines [copies]*machine
@@ -67,7 +66,7 @@ func openSite(o options, l launch) (_ *site, err error) {
 		if s.machines[i], err = newMachine(i); err != nil {
 			return nil, err
 		}
-		s.hubs[i] = hubAddress
+		s.hubs[i] = s.hubAddress()
 	}
 	if l.prepare != nil {
 		if err := l.prepare(o.dir); err != nil {
@@ -85,10 +84,33 @@ func openSite(o options, l launch) (_ *site, err error) {
 	return s, nil
 }
 
+// openNeighbour opens a second site on the same machines. Its server must listen on the port in PORT.
+func (s *site) openNeighbour() (*site, error) {
+	n := &site{options: s.options, launch: s.launch, shift: 1, token: s.token, machines: s.machines}
+	n.dir, n.port = filepath.Join(s.dir, "neighbour"), s.port+n.shift
+	n.env = append(slices.Clip(s.env), fmt.Sprint("PORT=", n.port))
+	for i := range copies {
+		n.hubs[i] = n.hubAddress()
+	}
+
+	if err := os.MkdirAll(n.dir, 0o755); err != nil {
+		return nil, err
+	}
+	if err := n.startHub(); err != nil {
+		n.close()
+		return nil, err
+	}
+	return n, nil
+}
+
+func (s *site) hubAddress() string     { return fmt.Sprint(bridgeHost, ":", hubPort+s.shift) }
+func (s *site) gatewayAddress() string { return fmt.Sprint("127.0.0.1:", gatewayPort+s.shift) }
+func (s *site) gatewayURL() string     { return "http://" + s.gatewayAddress() }
+
 func (s *site) hubFolder() string { return filepath.Join(s.dir, "hub") }
 
 func (s *site) startHub() (err error) {
-	hub := s.command(s.distgear, "hub", "--listen", hubAddress, "--dir", s.hubFolder())
+	hub := s.command(s.distgear, "hub", "--listen", s.hubAddress(), "--http", s.gatewayAddress(), "--dir", s.hubFolder())
 	if s.hub, err = startProcess(hub, filepath.Join(s.dir, "hub.log")); err != nil {
 		return err
 	}
@@ -115,7 +137,9 @@ func (s *site) command(path string, args ...string) *exec.Cmd {
 
 // operate runs a command of distgear at the site's gateway.
 func (s *site) operate(args ...string) error {
-	out, err := s.command(s.distgear, args...).CombinedOutput()
+	cmd := s.command(s.distgear, args...)
+	cmd.Env = append(cmd.Env, "DISTGEAR_GATEWAY="+s.gatewayURL())
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("distgear %s: %w: %s", strings.Join(args, " "), err, out)
 	}
@@ -152,7 +176,7 @@ func (s *site) start(build int, which ...int) error {
 		cmd.Env = slices.Concat(cmd.Env, numbered(s.env, i), []string{fmt.Sprint("COPY=", i)})
 		if !s.plain {
 			cmd.Env = append(cmd.Env, "DISTGEAR_HUB=nats://"+s.hubs[i], "DISTGEAR_STATE="+s.state(),
-				"DISTGEAR_LEASE="+s.lease.String(), "DISTGEAR_TTL="+s.lease.String(), "DISTGEAR_PROBE=:"+probePort)
+				"DISTGEAR_LEASE="+s.lease.String(), "DISTGEAR_TTL="+s.lease.String(), fmt.Sprint("DISTGEAR_PROBE=:", probePort+s.shift))
 		}
 		err := s.machines[i].run(func() (err error) {
 			s.running[i], err = startProcess(cmd, s.logOf(i))
@@ -217,7 +241,7 @@ func (s *site) checkServing(i int) error {
 }
 
 func (s *site) probe(i int, path string) (status int, text string, err error) {
-	return s.get("http://" + net.JoinHostPort(s.machines[i].host, probePort) + path)
+	return s.get("http://" + net.JoinHostPort(s.machines[i].host, strconv.Itoa(probePort+s.shift)) + path)
 }
 
 func (s *site) get(url string) (status int, text string, err error) {

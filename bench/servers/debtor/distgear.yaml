@@ -6,11 +6,11 @@ shutdown: own  # a copy finishes its requests before it ends, and its shutdown c
 
 # What the copies share, with all that it leads to.
 roots:
-  - main.main.s  # serving changes main.server.clients (main.go:101)
+  - main.main.s  # serving changes main.server.clients (main.go:102)
 
 # What another copy does for one that ends first.
 inherit:
-  - defer leave in main.server.visit  # a deferred call changes main.server.clients (main.go:107)
-  - defer leave in main.server.listen  # a deferred call changes main.server.clients (main.go:107)
-  - timer expire in main.server.issue  # a timer changes main.server.codes (main.go:126)
-  - timer expire in main.server.issueRevocable  # a timer changes main.server.codes (main.go:126)
+  - defer leave in main.server.visit  # a deferred call changes main.server.clients (main.go:108)
+  - defer leave in main.server.listen  # a deferred call changes main.server.clients (main.go:108)
+  - timer expire in main.server.issue  # a timer changes main.server.codes (main.go:127)
+  - timer expire in main.server.issueRevocable  # a timer changes main.server.codes (main.go:127)
