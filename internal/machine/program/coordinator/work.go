@@ -201,9 +201,9 @@ func (m *Machine) Fetch(from uint32, request, answer []byte) []byte {
 }
 
 // LimitUnsaved is heap.Machine.LimitUnsaved.
-func (m *Machine) LimitUnsaved(bytes int64) {
+func (m *Machine) LimitUnsaved(most int64) {
 	if m.heap != nil {
-		m.heap.LimitUnsaved(bytes)
+		m.heap.LimitUnsaved(most)
 	}
 }
 
