@@ -68,7 +68,7 @@ func (*answerGate) WarnOfLongHold() {
 	warnOnce("a goroutine has waited over a second for a lock between two changes that inherit: keeps together. " +
 		"This copy stores them apart, so its death just then can leave a registration behind. " +
 		"That happens if the lock's holder is slow or lost, or if copies take two locks one after the other in opposite orders; " +
-		"then use one order or one lock, or set active: one")
+		"use one order or one lock; or set active: one")
 }
 
 // ChangingWord holds answers back before the step has ended, because other goroutines load the word without the lock.
