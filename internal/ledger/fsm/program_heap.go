@@ -46,7 +46,7 @@ func (x *wovenProgram) bind(s *State, o *object) {
 }
 
 // PrepareSnapshot implements replica.Config.PrepareSnapshot. It saves some changed pages, and reports whether so few are
-// left that a snapshot may begin. No heap's unsaved pages grow until one does, or this replica stops being the writer.
+// left that a snapshot may begin. The limits that it sets last until a snapshot begins, or this replica stops being the writer.
 //
 // To keep them that few at all times would need no preparation. But changes are scattered, so that nearly each would cost
 // the writing of a page, and the reading of the one that it replaces.

@@ -340,7 +340,7 @@ func (l *Ledger) sendNext() bool {
 			return true
 		}
 
-		// A step sends nothing. The next one follows a round if there is one, and the acks that have come meanwhile.
+		// A step sends nothing, so no ack would wake the loop for the next one. A round that waits is sent in between.
 		l.prepareSnapshot()
 		l.wake()
 	}

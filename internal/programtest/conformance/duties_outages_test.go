@@ -67,7 +67,7 @@ func TestInheriting_TheHubIsKilled(t *testing.T) {
 	}
 }
 
-// The frozen heir is told to run more closures as soon as it is continued. By then its successor has them.
+// The test continues a frozen heir, and lets it run closures that its successor has inherited. None may count twice.
 func TestInheriting_AFrozenHeirIsReplaced(t *testing.T) {
 	t.Parallel()
 
