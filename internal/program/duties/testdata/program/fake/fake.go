@@ -1,7 +1,10 @@
 // Package fake stands for the woven packages runtime and time. It has one goroutine's duties at a time.
 package fake
 
-import "strings"
+import (
+	"strings"
+	"sync/atomic"
+)
 
 var DGInherits bool
 
@@ -22,8 +25,8 @@ type DGDuty struct{ *record }
 
 var records []*record
 
-// Stretches counts the open stretches, those for a callee as ten.
-var Stretches int
+// Stretches counts the open stretches, those for a callee as ten. A callee's goroutine may outlast its case.
+var Stretches atomic.Int32
 
 func DGOwe(site string, _ int, f func()) DGDuty {
 	records = append(records, &record{site: site, run: f})
@@ -55,11 +58,11 @@ func DGOweGoroutineAs(site string, kind int, f, here func()) func() {
 	return here
 }
 
-type DGStretch struct{ weight int }
+type DGStretch struct{ weight int32 }
 
-func (s *DGStretch) Begin()          { s.weight, Stretches = 1, Stretches+1 }
-func (s *DGStretch) BeginForCallee() { s.weight, Stretches = 10, Stretches+10 }
-func (s *DGStretch) End()            { s.weight, Stretches = 0, Stretches-s.weight }
+func (s *DGStretch) Begin()          { s.weight = 1; Stretches.Add(1) }
+func (s *DGStretch) BeginForCallee() { s.weight = 10; Stretches.Add(10) }
+func (s *DGStretch) End()            { Stretches.Add(-s.weight); s.weight = 0 }
 
 type Timer struct{}
 
@@ -93,4 +96,4 @@ func Inherit() {
 	}
 }
 
-func Reset() { records, Stretches = nil, 0 }
+func Reset() { records = nil; Stretches.Store(0) }
