@@ -37,7 +37,7 @@ func (s *survey) leadsToState(v *types.Var) bool {
 // only if its value is, contains or lies within that of a root.
 func (s *survey) chooseRoots(given []root, isExcluded func(asset) bool) (chosen []holder, left []asset) {
 	var candidates, roots []holder
-	for _, h := range s.holders {
+	for _, h := range s.holdersWith(given) {
 		h.assets = slices.DeleteFunc(slices.Clone(h.assets), func(a asset) bool { return !a.role.isWanted() || isExcluded(a) })
 		switch {
 		case len(h.assets) == 0:
@@ -77,6 +77,18 @@ func (s *survey) chooseRoots(given []root, isExcluded func(asset) bool) (chosen 
 	chosen = roots[fixed:]
 	slices.SortFunc(chosen, func(a, b holder) int { return int(a.variable.Pos() - b.variable.Pos()) })
 	return chosen, left
+}
+
+// holdersWith returns the holders, and the constructors among the given roots that are none because start-up may skip
+// them. A copy says so if it does skip a root, so their values count as shared.
+func (s *survey) holdersWith(given []root) []holder {
+	holders := slices.Clone(s.holders)
+	for _, r := range given {
+		if v := r.variable; s.resultOf[v] != nil && s.maySuggest(v) && !s.isAlwaysMade(v) {
+			holders = append(holders, holder{v, s.assetsOf(v)})
+		}
+	}
+	return holders
 }
 
 // isOfMain reports whether v is a package variable of the user, or a variable of the function main.

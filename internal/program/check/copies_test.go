@@ -130,3 +130,33 @@ func TestCopies_NeedAMainPackage(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// Choose would not take a constructor that start-up may skip, but a user can name one. Its value is shared under each
+// name that it gets, unless the program makes several.
+func TestCopies_ARootThatStartUpMaySkip(t *testing.T) {
+	const source = `-- main.go --
+package main
+import ("net/http"; "os"; "sync/atomic")
+var laps, pits *atomic.Int64
+func newLaps() *atomic.Int64 { return new(atomic.Int64) }
+func main() {
+	if len(os.Args) > 1 {
+		laps, pits = newLaps(), SECOND
+	}
+	http.ListenAndServe("", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { laps.Add(1); pits.Add(1) }))
+}
+`
+	for second, want := range map[string]string{"new(atomic.Int64)": "main.pits", "newLaps()": "main.laps main.pits"} {
+		archive := txtar.Parse([]byte(strings.Replace(source, "SECOND", second, 1)))
+		findings, err := checkArchive(t, archive, Options{Copies: &Copies{Roots: []string{"main.newLaps"}}})
+		var private []string
+		for _, f := range findings {
+			if f.Code == "private-state" {
+				private = append(private, f.Name)
+			}
+		}
+		if err != nil || strings.Join(private, " ") != want {
+			t.Errorf("with %s: %v are private, %v; want %s", second, private, err, want)
+		}
+	}
+}
