@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"fmt"
 	"maps"
 	"path/filepath"
 	"regexp"
@@ -23,23 +24,35 @@ import (
 
 // TestAdvice_Copies follows each advice as it is printed, and runs the result.
 //
-// A check or a build for each case would take minutes. So all scenes are one program, which is checked and built
-// with the settings of all, once before the advice and once after. A copy runs with the settings of its scene alone,
-// and ignores the other roots.
+// A check or a build for each case would take minutes. So the scenes of a group are one program, which is checked and
+// built with the settings of all, once before the advice and once after. A copy runs with the settings of its scene
+// alone, and ignores the other roots.
 func TestAdvice_Copies(t *testing.T) {
 	t.Parallel()
 
-	// Scenes of one program may interact. So a sample is one of a few fixed groups, each of which is known to pass.
-	groups := []int{0, 1, 2, 3, 4}
-	chosen := sample(t, 1, groups)
-	var trials []*trial
+	// Scenes of one program may interact. So the whole length has the same groups as a sample, and finds what fails in one.
+	const groupCount = 5
+	groups := map[string][]adviceCase{}
 	for i, c := range slices.Concat(casesOfFindings(), casesOfMessages()) {
-		if slices.Contains(chosen, i%len(groups)) {
-			trials = append(trials, &trial{adviceCase: c, keys: parseKeys(c.settings), hub: copiedServer{}.withNewState(t)})
-		}
+		name := fmt.Sprint("group", i%groupCount)
+		groups[name] = append(groups[name], c)
 	}
 
-	for _, c := range sample(t, 1, casesOfModes()) {
+	modes := map[string][]adviceCase{}
+	for i, c := range casesOfModes() {
+		name := fmt.Sprint("group", i%groupCount)
+		modes[name] = append(modes[name], c)
+	}
+
+	for name, cases := range sampleOfMap(t, 1, groups) {
+		t.Run(name, func(t *testing.T) { tryAdvice(t, slices.Concat(cases, sample(t, 1, modes[name]))) })
+	}
+}
+
+// tryAdvice follows the advice for the scenes of one program.
+func tryAdvice(t *testing.T, cases []adviceCase) {
+	var trials []*trial
+	for _, c := range cases {
 		trials = append(trials, &trial{adviceCase: c, keys: parseKeys(c.settings), hub: copiedServer{}.withNewState(t)})
 	}
 
