@@ -79,16 +79,30 @@ func (s *survey) chooseRoots(given []root, isExcluded func(asset) bool) (chosen 
 	return chosen, left
 }
 
-// holdersWith returns the holders, and the constructors among the given roots that are none because start-up may skip
-// them. A copy says so if it does skip a root, so their values count as shared.
+// holdersWith returns the survey's holders, and one more for each given root that is a constructor which start-up may
+// skip. The survey leaves such constructors out, since they must not be suggested. If a user names one, its value is shared.
 func (s *survey) holdersWith(given []root) []holder {
 	holders := slices.Clone(s.holders)
 	for _, r := range given {
-		if v := r.variable; s.resultOf[v] != nil && s.maySuggest(v) && !s.isAlwaysMade(v) {
+		if v := r.variable; s.resultOf[v] != nil && s.maySuggest(v) && !s.isAlwaysMade(v) && !s.mayHaveSubstitute(v) {
 			holders = append(holders, holder{v, s.assetsOf(v)})
 		}
 	}
 	return holders
+}
+
+// mayHaveSubstitute reports whether a holder of a constructor's result may get another value in its place, which each
+// copy would have for itself.
+func (s *survey) mayHaveSubstitute(result *types.Var) bool {
+	return slices.ContainsFunc(s.holders, func(h holder) bool {
+		ingredients := s.ingredientsOf(h)
+		for v := range ingredients {
+			if ingredients[result] && len(s.sources[v]) > 1 {
+				return true
+			}
+		}
+		return false
+	})
 }
 
 // isOfMain reports whether v is a package variable of the user, or a variable of the function main.

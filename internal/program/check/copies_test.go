@@ -132,7 +132,7 @@ func TestCopies_NeedAMainPackage(t *testing.T) {
 }
 
 // Choose would not take a constructor that start-up may skip, but a user can name one. Its value is shared under each
-// name that it gets, unless the program makes several.
+// name that it gets, unless the program makes several, or has another value in its place.
 func TestCopies_ARootThatStartUpMaySkip(t *testing.T) {
 	const source = `-- main.go --
 package main
@@ -141,13 +141,18 @@ var laps, pits *atomic.Int64
 func newLaps() *atomic.Int64 { return new(atomic.Int64) }
 func main() {
 	if len(os.Args) > 1 {
-		laps, pits = newLaps(), SECOND
+		START
 	}
 	http.ListenAndServe("", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { laps.Add(1); pits.Add(1) }))
 }
 `
-	for second, want := range map[string]string{"new(atomic.Int64)": "main.pits", "newLaps()": "main.laps main.pits"} {
-		archive := txtar.Parse([]byte(strings.Replace(source, "SECOND", second, 1)))
+	for start, want := range map[string]string{
+		"laps, pits = newLaps(), new(atomic.Int64)":                  "main.pits",
+		"laps, pits = newLaps(), newLaps()":                          "main.laps main.pits",
+		"laps = newLaps() } else { laps = new(atomic.Int64)":         "main.laps main.pits",
+		"l := newLaps(); laps = l } else { laps = new(atomic.Int64)": "main.laps main.pits",
+	} {
+		archive := txtar.Parse([]byte(strings.Replace(source, "START", start, 1)))
 		findings, err := checkArchive(t, archive, Options{Copies: &Copies{Roots: []string{"main.newLaps"}}})
 		var private []string
 		for _, f := range findings {
@@ -156,7 +161,7 @@ func main() {
 			}
 		}
 		if err != nil || strings.Join(private, " ") != want {
-			t.Errorf("with %s: %v are private, %v; want %s", second, private, err, want)
+			t.Errorf("with %s: %v are private, %v; want %s", start, private, err, want)
 		}
 	}
 }

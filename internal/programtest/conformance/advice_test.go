@@ -30,7 +30,7 @@ import (
 func TestAdvice_Copies(t *testing.T) {
 	t.Parallel()
 
-	// Scenes of one program may interact. So the whole length has the same groups as a sample, and finds what fails in one.
+	// Scenes of one program may interact. So the whole check tries each of the groups from which a plain run draws one.
 	const groupCount = 5
 	groups := map[string][]adviceCase{}
 	for i, c := range slices.Concat(casesOfFindings(), casesOfMessages()) {
