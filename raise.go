@@ -20,46 +20,6 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// A RaiseOption is an option of [Event.Raise] and [Node.ForkRun]: [Delay] or [ID].
-type RaiseOption interface{ apply(*raiseOptions) }
-
-type raiseOptions struct {
-	delay time.Duration
-	id    string
-	trace string // the trace context for the handler
-}
-
-type (
-	delayOption time.Duration
-	idOption    string
-)
-
-func (d delayOption) apply(r *raiseOptions) { r.delay = time.Duration(d) }
-func (d idOption) apply(r *raiseOptions)    { r.id = string(d) }
-
-// Delay postpones the event by d. Until then the hub holds a durable event. Any other event is held
-// by the raising node, and is lost with that node. Only that node knows its [ID] in the meantime:
-// another node can still take the ID for a different input.
-//
-// [Node.Leave] does not wait for a delay. If an event that is not durable is due while the node
-// leaves, it goes to another node. Without one, it runs on the leaving node only if running work has
-// raised it and waits for its future.
-func Delay(d time.Duration) RaiseOption { return delayOption(d) }
-
-// ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
-//
-// Raising the event again with the same ID and an input of equal value returns the same run,
-// whichever node raises it. A different input fails with [ErrConflict]. For a durable event this
-// holds until [Event.Retain] has passed after the run's end: a day by default, however many runs
-// there are.
-//
-// For any other event it holds while the node that ran it is a member and remembers the run: a node
-// remembers its latest 1 000 ended runs. Before a node begins such a run, it asks all others that
-// handle the event, which costs one round trip. It waits for a node that is silent until that node
-// is lost, and for the hub if its own session has lapsed, unless no other node handles the event.
-// After the hub's TTL and 5s more, the run is not begun, and the future fails with [ErrNoNode].
-func ID(id string) RaiseOption { return idOption(id) }
-
 // Raise raises the event and returns a future of its result. The run is on n if n handles the
 // event, and otherwise on a node that does: the least loaded or, with an [ID], one determined by
 // the ID. A run that has the ID already stays where it is. Raise returns once the event is sent; an
@@ -80,11 +40,8 @@ func ID(id string) RaiseOption { return idOption(id) }
 // caller, and keeps it for the next node; n runs it only while running work, other than the handler
 // of a durable event, waits for the future.
 func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
-	var o raiseOptions
-	for _, opt := range opts {
-		opt.apply(&o)
-	}
-	if err := errors.Join(durable.ValidateOptions(o.id, o.delay), context.Cause(ctx)); err != nil {
+	o, err := parseRaiseOptions(opts)
+	if err := errors.Join(err, context.Cause(ctx)); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)
 	}
 
@@ -121,6 +78,9 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		if err := n.checkDurableRaise(e.Name); err != nil {
 			return nil, err
 		}
+		if err := o.checkLevel(ctx, n); err != nil {
+			return nil, err
+		}
 
 		if n.endpoint == nil && n.refusesCaller(ctx) { // the run could only be here
 			return nil, ErrLeft
@@ -128,7 +88,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 
 		n.warnIfHubInMemory()
 		r.reportWaitersOf(ctx)
-		err := n.durableRuns.Raise(ctx, &durable.RunSpec{ID: string(r.id), Kind: e.Name, Input: b, Delay: o.delay, Trace: o.trace, Version: e.Version, Generated: o.id == ""}, r)
+		err := n.durableRuns.Raise(ctx, o.runSpec(e.Name, e.Version, r.id, b), r)
 		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
 			return e.Find(ctx, n, r.id)
 		}
@@ -136,6 +96,10 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 			return nil, err
 		}
 		return &r.Future, nil
+	}
+
+	if o.workflow != "" {
+		return nil, fmt.Errorf("%w: %s is for durable events, and %s is not known to be one: set Durable", ErrInvalid, o.workflow, e.Name)
 	}
 
 	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: durations.RunLimit(e.Timeout), Trace: o.trace}

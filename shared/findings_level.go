@@ -42,8 +42,8 @@ func (h *Health) checkLevels() {
 
 	lacking := lackingAt(l.Level)
 	switch {
-	case !agree || l.Level >= int(proto.LevelDeploys):
-	case highest < int(proto.LevelDeploys):
+	case !agree || l.Level >= int(proto.MaxLevel):
+	case highest < int(proto.MaxLevel):
 		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
 			"upgrade them, or start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:
@@ -51,9 +51,14 @@ func (h *Health) checkLevels() {
 	}
 }
 
-// lackingAt says what a cluster cannot do at a feature level below proto.LevelDeploys.
+// lackingAt says what a cluster cannot do at a feature level below proto.MaxLevel.
 func lackingAt(level int) string {
-	const deploys = "durable tasks that wait for tasks may time out in a backlog, and the sizes of queues and semaphores cannot change"
+	const workflows = "labels, limits, statuses and the other newer features of durable events are refused"
+	if level >= int(proto.LevelDeploys) {
+		return workflows
+	}
+
+	const deploys = "durable tasks that wait for tasks may time out in a backlog, and the sizes of queues and semaphores cannot change; " + workflows
 	if level >= int(proto.LevelRetention) {
 		return deploys
 	}

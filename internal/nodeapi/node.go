@@ -14,6 +14,7 @@
 //	leave.go      the stages of Leave
 //	holders.go    how Leave stops the holders of locks
 //	askhub.go     requests to the hub
+//	level.go      features that need a level of the cluster
 package nodeapi
 
 import (
@@ -70,6 +71,8 @@ type Node struct {
 
 	// Transactions is set by package objects, for which Value would cost a lock in each transaction.
 	Transactions atomic.Value
+
+	askedLevel atomic.Uint32 // the cluster's level, if RequireLevel has learned it before a beat did
 
 	mu     sync.Mutex
 	values map[any]*value

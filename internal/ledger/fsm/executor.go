@@ -33,6 +33,7 @@ type Executor struct {
 	output    proto.Output // scratch
 	rate      rate
 	runs      map[uint64]*runlog.Run // by task number; see ensureRun
+	raising   runlog.Raising         // of the submission being applied
 	endState  string                 // how the run ended, according to the entry being applied
 
 	// These are used once the queue keeps all ended tasks: see deriveState.
@@ -78,16 +79,17 @@ type Ledger interface {
 
 // Call is an input of an Executor: an operation, a tick, or a change of a session.
 type Call struct {
-	Op       proto.Op        // zero: no operation
-	By       machine.Session // the session that sent the operation or has changed; 0: none
-	Now      int64           // executor time in ms; see State.wallTime
-	Ledger   Ledger
-	Observed bool // lifecycle events have subscribers; see Ledger.Publish
-	Sweeps   bool // ticks are calls of Sweep
-	KeepsAll bool // proto.LevelRetention applies
-	Deploys  bool // proto.LevelDeploys applies
-	NoRoom   bool // the ledger cannot keep further tasks after their end
-	OfRuns   bool // the executor is proto.RunsExecutor
+	Op        proto.Op        // zero: no operation
+	By        machine.Session // the session that sent the operation or has changed; 0: none
+	Now       int64           // executor time in ms; see State.wallTime
+	Ledger    Ledger
+	Observed  bool // lifecycle events have subscribers; see Ledger.Publish
+	Sweeps    bool // ticks are calls of Sweep
+	KeepsAll  bool // proto.LevelRetention applies
+	Deploys   bool // proto.LevelDeploys applies
+	Workflows bool // proto.LevelWorkflows applies
+	NoRoom    bool // the ledger cannot keep further tasks after their end
+	OfRuns    bool // the executor is proto.RunsExecutor
 }
 
 func (c *Call) who() machine.Who { return machine.Who{Session: c.By, Req: c.Op.Req} }
@@ -245,7 +247,8 @@ func (x *Executor) submit(c *Call) {
 	now, bad := c.Now, false
 	generated := x.keepsAll() && c.Op.A&proto.SubmitGenerated != 0
 	fresh := generated && c.Op.A&proto.SubmitFresh != 0
-	err := taskqueue.ParseSpecs(c.Op.Val, func(s *taskqueue.Spec, val []byte) {
+	specs, wellFormed := x.cutRaising(c)
+	err := taskqueue.ParseSpecs(specs, func(s *taskqueue.Spec, val []byte) {
 		x.items = append(x.items, taskqueue.Item[string]{Task: &taskqueue.Task[string]{}, Spec: *s, Val: string(val), Generated: generated, Unarchived: fresh})
 		spec := &x.items[len(x.items)-1].Spec
 		for _, at := range []*int64{&spec.NotBefore, &spec.Deadline} {
@@ -257,10 +260,10 @@ func (x *Executor) submit(c *Call) {
 	})
 	defer func() {
 		clear(x.items)
-		x.items = x.items[:0]
+		x.items, x.raising = x.items[:0], runlog.Raising{}
 	}()
 
-	if err != nil || bad {
+	if err != nil || bad || !wellFormed || c.Op.A&proto.SubmitRaising != 0 && len(x.items) != 1 {
 		x.invalid(c)
 		return
 	}

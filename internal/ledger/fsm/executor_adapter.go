@@ -28,7 +28,7 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 // executorCall converts c to the Call that an Executor takes.
 func (c *call) executorCall() Call {
 	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
-	x.Deploys = c.level >= proto.LevelDeploys
+	x.Deploys, x.Workflows = c.level >= proto.LevelDeploys, c.hasWorkflows()
 	if c.ses != nil {
 		x.By = c.ses.id
 	}

@@ -32,6 +32,10 @@ func numberFloorAt(termBegan int64) uint64 { return uint64(max(termBegan-numberE
 // Level returns the cluster's feature level, or 0 if the log has none.
 func (s *State) Level() proto.Level { return s.level }
 
+// hasWorkflows reports whether proto.LevelWorkflows applies. A process that is alone has no older replicas to
+// agree with.
+func (s *State) hasWorkflows() bool { return s.level >= proto.LevelWorkflows || s.cfg.Deliver != nil }
+
 // TermBegan returns the latest beginning of a term that the log has, in ms since 1970, or 0.
 func (s *State) TermBegan() int64 { return s.termBegan }
 

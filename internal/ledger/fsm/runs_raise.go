@@ -5,10 +5,21 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
 // This file has what VerbTaskSubmit does in addition for the runs of durable events.
+
+// cutRaising sets x.raising from the submission in c, and returns the specs that follow.
+func (x *Executor) cutRaising(c *Call) (specs []byte, ok bool) {
+	if c.Op.A&proto.SubmitRaising == 0 {
+		return c.Op.Val, true
+	}
+
+	x.raising, specs, ok = runlog.CutRaising(c.Op.Val)
+	return specs, ok && x.ofRuns && c.Op.A&proto.SubmitRuns != 0 && c.Workflows
+}
 
 // checkRuns returns an error if one of the submitted runs must not be raised. It is ErrConflict if a known
 // run has the same ID and another kind or input, and ErrEnded for a new child of a terminated run.

@@ -112,6 +112,7 @@ const (
 	SubmitFresh                 // with SubmitGenerated: none of the IDs was sent before, so no archive has them
 	SubmitAwaited               // see taskqueue.SubmitOptions.Awaited
 	SubmitSharesKey             // and SharesKey
+	SubmitRaising               // with SubmitRuns, from LevelWorkflows on: a single run, and Val begins with its runlog.Raising
 )
 
 // NewsApplied is Num of the answer to VerbWorkerOffer.

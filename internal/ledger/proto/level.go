@@ -28,9 +28,12 @@ const (
 	// limits that last while their node is attached, sizes that change, and exact numbers in patterns.
 	// From it on, all nodes that have a destroyed object open are notified, and durable woven programs may send notices.
 	LevelDeploys
+	// LevelWorkflows adds the labels, statuses, replies and continuations of runs, the limits of events and actions,
+	// debounced raises, work that transactions enqueue, and the retry policies and progress of long attempts.
+	LevelWorkflows
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelDeploys
+	MaxLevel = LevelWorkflows
 )
 
 // Level returns the level from which hubs know a kind.

@@ -22,6 +22,7 @@
 // # Files
 //
 //	runlog.go  the state of a run, its lease and its snapshot
+//	raising.go what a raise says about its run
 //	fields.go  the fields of a run that are kept in an extension
 //	waits.go   what a suspended run waits for, apart from signals
 //	retention.go  how long ended runs are kept

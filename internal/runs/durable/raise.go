@@ -9,12 +9,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ids"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -30,6 +32,24 @@ type RunSpec struct {
 	Version int // of the raiser's event: no handler of a lower version begins the run
 
 	Generated bool // the ID was not chosen by the caller
+
+	runlog.Raising
+}
+
+// Submission returns the operation that raises the run. Its input must be small, or a reference.
+func (r *RunSpec) Submission() proto.Op {
+	op := proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns, B: uint64(max(r.Version, 0))}
+	if r.Generated {
+		op.A |= proto.SubmitGenerated
+	}
+	if extension := r.Extension(); extension != nil {
+		op.A, op.Val = op.A|proto.SubmitRaising, binenc.AppendBytes(nil, extension)
+	}
+
+	s := taskqueue.Spec{ID: r.ID, Kind: r.Kind, Idempotent: true, NotBefore: durations.Millis(r.Delay)}
+	s.SetTrace(r.Trace)
+	op.Val = taskqueue.AppendSpec(op.Val, &s, nil, r.Input)
+	return op
 }
 
 // ValidateOptions checks the ID and the delay that a user gives a run.
@@ -133,12 +153,8 @@ func (c *Client) startWatch(ctx context.Context, w *runWatch) error {
 func (w *runWatch) send() {
 	op := proto.Op{Verb: proto.VerbTaskWatch, A: proto.StartWatch, Key: []byte(w.id)}
 	if w.spec != nil {
-		s := taskqueue.Spec{ID: w.id, Kind: w.spec.Kind, Idempotent: true, NotBefore: durations.Millis(w.spec.Delay)}
-		s.SetTrace(w.spec.Trace)
-		op = proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitWatches | proto.SubmitRuns, B: uint64(max(w.spec.Version, 0)), Val: taskqueue.AppendSpec(nil, &s, nil, w.spec.Input)}
-		if w.spec.Generated {
-			op.A |= proto.SubmitGenerated
-		}
+		op = w.spec.Submission()
+		op.A |= proto.SubmitWatches
 		if w.spec.Generated && !w.wasSent {
 			op.A |= proto.SubmitFresh
 		}

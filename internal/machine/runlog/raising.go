@@ -1,0 +1,32 @@
+package runlog
+
+import "github.com/distgear/distgear/internal/binenc"
+
+// Raising is what a raise says about its run beyond a taskqueue.Spec. The zero value says nothing. Any other
+// needs proto.LevelWorkflows.
+type Raising struct {
+	Labels string // "name=value", sorted by name and joined by newlines
+}
+
+// The tags of an encoded Raising. They are in the log.
+const (
+	tagRaisingLabels = 1 + iota
+)
+
+// Extension returns the encoded fields, or nil for the zero value.
+func (r *Raising) Extension() (b []byte) {
+	if r.Labels != "" {
+		b = binenc.AppendField(b, tagRaisingLabels, r.Labels)
+	}
+	return b
+}
+
+// CutRaising parses the length and the Extension with which a submission begins, and returns the rest.
+func CutRaising(submission []byte) (r Raising, rest []byte, ok bool) {
+	x := binenc.NewReader(submission)
+	extension := x.Bytes()
+
+	labels, _ := binenc.Field(extension, tagRaisingLabels)
+	r.Labels = string(labels)
+	return r, x.Rest(), !x.Bad()
+}
