@@ -165,6 +165,11 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 	out, err := e.callHandler(ctx, r, in)
 	if err == nil {
 		b, err = encodeResult(e.Name, out)
+	} else if durableCtx != nil {
+		var next *runs.Continuation
+		if next, err = e.continuation(r, err); next != nil {
+			return r.node.runs.Continue(next)
+		}
 	}
 
 	if durableCtx != nil && err == nil && len(b) > r.node.durableRuns.MaxResult() {

@@ -126,6 +126,9 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 	}
 
 	err := durable.ValidateOptions(o.id, o.delay)
+	if o.raising.Signal != "" {
+		err = errors.Join(err, errors.New("a fork takes no Signal"))
+	}
 	f := &durable.ForkSpec{ID: o.id, Of: string(id), From: from, Delay: o.delay}
 	if in != nil && err == nil {
 		f.Input, err = codec.AppendAny(nil, in)

@@ -239,7 +239,7 @@ func (p *Plan) validate(n *Node, run *runs.Run) error {
 	}
 	p.ran = true
 
-	faults := append(p.faults, runs.NameSteps(string(run.ID()), p.Name, p.inner.Steps)...)
+	faults := append(p.faults, runs.NameSteps(run.KeyPrefix(), p.Name, p.inner.Steps)...)
 	var absent absentKinds
 	for _, s := range p.inner.Steps {
 		if err := s.Target.Check(); err != nil {

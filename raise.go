@@ -89,7 +89,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		n.warnIfHubInMemory()
 		r.reportWaitersOf(ctx)
 		err := n.durableRuns.Raise(ctx, o.runSpec(e.Name, e.Version, r.id, b), r)
-		if errors.Is(err, ErrConflict) && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
+		if errors.Is(err, ErrConflict) && o.raising.Signal == "" && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
 			return e.Find(ctx, n, r.id)
 		}
 		if err != nil {

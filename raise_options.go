@@ -36,7 +36,7 @@ func parseRaiseOptions(opts []RaiseOption) (o raiseOptions, err error) {
 		}
 		opt.apply(&o)
 	}
-	return o, errors.Join(durable.ValidateOptions(o.id, o.delay), errors.Join(o.faults...))
+	return o, errors.Join(durable.ValidateOptions(o.id, o.delay), o.checkSignal(), errors.Join(o.faults...))
 }
 
 // runSpec returns the durable run that the options describe. id is o.id, or else a generated one.

@@ -40,8 +40,15 @@ type Run struct {
 	Stack   string           `json:"stack,omitempty"` // of the panic that ended the run, if any
 	Plans   []Plan           `json:"plans,omitempty"`
 
+	// Status is the latest value that the handler has passed to Run.SetStatus. FindRun and WatchRun set it.
+	Status json.RawMessage `json:"status,omitempty"`
+
 	// Durable reports whether the run is durable. Only durable runs have the fields below.
 	Durable bool `json:"durable,omitempty"`
+
+	// Round is how often the run has begun anew under its ID. Input, Plans and Journal are those of the present
+	// round, and Started is the beginning of the first. FindRun and WatchRun set it.
+	Round int `json:"round,omitempty"`
 
 	// Waits lists the signals that the run waits for. An approval appears as "approve NAME".
 	Waits []string `json:"waits,omitempty"`
@@ -103,6 +110,7 @@ const (
 	Unwound    Happening = "unwound"          // a plan that had ended is to be undone
 	Valued     Happening = "value"            // the handler obtained a value, such as Run.Now
 	Signalled  Happening = "signal"           // the handler received a signal
+	Replied    Happening = "replied"          // the handler replied to the signal Name
 	Slept      Happening = "slept"            // the handler began to sleep
 	RunCancel  Happening = "cancelled"        // the run was cancelled
 	Adopted    Happening = "adopted"          // a plan continues with changed steps

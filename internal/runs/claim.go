@@ -69,7 +69,7 @@ func (ds *durableState) numberPlan(p *Plan) {
 	}
 	if name := strconv.Itoa(n); name != p.Name {
 		p.Name = name
-		p.SetKeys(string(ds.run.id))
+		p.SetKeys(ds.run.KeyPrefix())
 	}
 }
 
@@ -245,7 +245,7 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 		s.Name = x.Shape.Steps[i].Name
 	}
 	p.Name = x.Shape.Name
-	p.SetKeys(string(ds.run.id))
+	p.SetKeys(ds.run.KeyPrefix())
 	return nil
 }
 
@@ -261,7 +261,7 @@ func alignWithJournal(r *Run, p *Plan, x *journal.PlanHistory, order []int) {
 
 	p.Name = x.Shape.Name
 	p.Reorder(x.Shape, order)
-	p.SetKeys(string(r.id))
+	p.SetKeys(r.KeyPrefix())
 }
 
 // currentPlan prepares p for comparison with the journal's plans.

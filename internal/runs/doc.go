@@ -53,7 +53,10 @@
 //	durable.go       durableState: the lease, and appending to the journal
 //	durable_plan.go  journaling and replaying one plan
 //	claim.go         matching the handler's plans with the journal's
-//	wait.go          Sleep, signals, deadlines
+//	wait.go          Sleep, blocked calls, deadlines
+//	messages.go      taking signals, and replying to them
+//	status.go        the status that a handler publishes
+//	rounds.go        continuing with a new journal
 //	suspend.go       releasing a run that only waits
 //	worker.go        steps whose worker is away, or goes away
 //	approval.go      approvals, which are signals

@@ -41,6 +41,7 @@ type durableState struct {
 	unit         journal.Unit
 	unitSpace    *[768]byte // initial storage of unit
 	takenSignals []uint64
+	talk         *journal.Talk
 	stuckStep    string // a step that has become stuck
 	pending      []pendingOp
 
@@ -61,8 +62,9 @@ type durableState struct {
 	lastActive       time.Time // when a plan last added a record, began or ended
 	journalBytes     int       // about what the next owner has to replay
 	forgetsAtRelease bool      // the run is suspended, and its workers need not keep its outcomes
+	continued        bool      // the release ends the round
 
-	deadlines map[int64]time.Time // the journaled deadline for each deadline of a context
+	deadlines map[int64]knownDeadline // the journaled deadline for each deadline of a context
 }
 
 // unitSpaces holds the unit buffers of ended runs for reuse.
@@ -189,7 +191,7 @@ func (ds *durableState) aboutToCompute() bool {
 // this lease.
 func (ds *durableState) appendEntry(release *journal.Release) {
 	b := &batch{ops: ds.pending}
-	e := journal.Entry{TakenSignals: ds.takenSignals, Release: release, StuckStep: ds.stuckStep}
+	e := journal.Entry{TakenSignals: ds.takenSignals, Release: release, StuckStep: ds.stuckStep, Talk: ds.takeTalk()}
 	if !ds.unit.Empty() {
 		e.Unit = ds.unit.Bytes(ds.run.host.Clock().UnixNano()) // nodes' clocks differ
 		ds.journalBytes += len(e.Unit)
@@ -210,10 +212,14 @@ func (ds *durableState) handleAck(b *batch, err error) {
 	}
 
 	if err != nil || ds.stopErr != nil {
-		if err == nil && ds.forgetsAtRelease && ds.unacked == 0 {
-			ds.run.forgetOutcomes(false)
+		forgets, continued := err == nil && ds.forgetsAtRelease && ds.unacked == 0, ds.continued
+		if forgets {
+			ds.run.forgetOutcomes(continued)
 		}
 		ds.run.mu.Unlock()
+		if forgets && continued {
+			ds.run.ReleaseNested()
+		}
 		if err != nil {
 			ds.stop(fmt.Errorf("%w: this node's entry was refused: %w", fault.ErrSuspended, err))
 		}
@@ -296,6 +302,7 @@ func (ds *durableState) stopLocked(why error) {
 	if ds.suspendTimer != nil {
 		ds.suspendTimer.Stop()
 	}
+	ds.run.status.stopTimer()
 	for _, w := range ds.waiters {
 		close(w.ready)
 	}
@@ -541,7 +548,7 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 
 		x.Claimed = true
 		p := PlanFromJournal(x)
-		p.SetKeys(string(r.id))
+		p.SetKeys(r.KeyPrefix())
 		d := newDrive(r, r.host, p)
 		r.plans = append(r.plans, runPlan{plan: p, drive: d})
 		d.durable = &durablePlan{ctxErr: func() error { return context.Canceled }}
@@ -605,7 +612,7 @@ func (r *Run) ParkForInput(cause error) {
 	}
 
 	// A run of version 0 that has only waited for a signal has no journal.
-	if begun := ds.resumed || ds.Epoch > 1 && ds.RaisedVersion == 0; !begun {
+	if begun := ds.resumed || ds.Round > 0 || ds.Epoch > 1 && ds.RaisedVersion == 0; !begun {
 		return
 	}
 
@@ -641,6 +648,10 @@ func (ds *durableState) appendEnd(e *runEnd) {
 		rep, *e = *ds.past.Closed, *was
 	} else {
 		ds.unit.Add(&journal.Record{Kind: journal.Closed, Report: rep})
+	}
+
+	if e.err == nil {
+		ds.catchUpStatus()
 	}
 
 	r.end = e // for the summary only: nobody sees it before it is acknowledged

@@ -102,6 +102,7 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 		err = json.Unmarshal(v.Summary, &rec)
 		rec.Durable, rec.Journal = true, insertNotes(timelineOfEnded(&rec, &v, at), durable.NotesInOrder(&v), at)
 		addUntaken(&rec, v.Untaken)
+		addStatus(&rec, &v)
 		return rec, err
 	}
 
@@ -145,7 +146,14 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	}
 	rec.Journal = insertNotes(rec.Journal, durable.NotesInOrder(&v), at)
 	addUntaken(&rec, v.Untaken)
+	addStatus(&rec, &v)
 	return rec, nil
+}
+
+// addStatus adds the status and the round of a durable run to its record, and counts them in its version.
+func addStatus(rec *record.Run, v *runlog.View) {
+	rec.Status, rec.Round = codec.Show(v.Status, MaxStatus), int(v.Round)
+	rec.Version += v.Round<<24 + v.StatusNumber<<3
 }
 
 // DurableInput returns the whole input of a durable run of the event, as JSON. It returns false if

@@ -50,6 +50,9 @@ func (r *Run) recordLocked(whole bool) record.Run {
 
 	rec.Input, rec.Result = codec.Show(r.input, maxDisplayedValueBytes), codec.Show(end.out, maxDisplayedValueBytes)
 	rec.Stack = fault.StackOf(end.err)
+	if r.status != nil && r.durable == nil { // only the ledger knows whether a replay has reached the latest
+		rec.Status = codec.Show(r.status.value, MaxStatus)
+	}
 	stacks := 0
 	for _, x := range r.plansInOrder() {
 		p := record.Plan{Name: x.plan.Name, Rollback: x.plan.Rollback, Steps: make([]record.Step, len(x.plan.Steps))}

@@ -45,6 +45,7 @@ type Run struct {
 	started        int64      // ns since 1970
 	input          []byte
 	end            *runEnd       // nil until the run ends; a pointer keeps waiting runs small
+	status         *runStatus    // nil until the handler sets one
 	changed        chan struct{} // closed at the next change; nil if nobody waits
 	version        uint32        // of the run's record; counts the changes
 	inputBorrowed  bool          // input points into a received message

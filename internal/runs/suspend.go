@@ -108,6 +108,7 @@ func (ds *durableState) suspendIfIdle(contextEnded bool) {
 		ds.dropUnusedDecisions()
 	}
 
+	ds.catchUpStatus()
 	ds.forgetsAtRelease = ds.CanWaitInPlans && ds.hasAllOutcomes()
 	_ = ds.releaseLease(release)
 }
@@ -116,7 +117,7 @@ func (ds *durableState) suspendIfIdle(contextEnded bool) {
 func (ds *durableState) collectWaits(release *journal.Release) (idle bool) {
 	for _, w := range ds.waiters {
 		if w.until.IsZero() {
-			release.Signals = append(release.Signals, w.name)
+			release.Signals = append(release.Signals, w.names...)
 		}
 		release.WakeAt(w.end())
 	}

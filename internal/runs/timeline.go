@@ -131,6 +131,9 @@ func (t *timelineBuilder) addUnit(at time.Time, recs []journal.Record) {
 			t.plans = append(t.plans, &timelinePlan{shape: r.Shape, sent: map[uint32]record.Entry{}, tries: map[[2]string]int{}})
 			e.What, e.Plan = record.Planned, r.Shape.Name
 		case journal.Value:
+			if r.Name == journal.MessageValue {
+				continue // the next record has the signal
+			}
 			if r.Name == journal.ParkedValue {
 				continue // the reason is shown only while the run is parked
 			}
@@ -161,6 +164,9 @@ func describeValue(e *record.Entry, r *journal.Record) {
 	e.What, e.Name = record.Valued, r.Name
 	if name, ok := strings.CutPrefix(r.Name, journal.SignalValue); ok {
 		e.What, e.Name, e.Text = record.Signalled, name, describeApproval(name, r.Input)
+	}
+	if name, ok := strings.CutPrefix(r.Name, journal.ReplyValue); ok {
+		e.What, e.Name = record.Replied, name
 	}
 	if strings.HasPrefix(r.Name, journal.DeadlineValue) {
 		if ns, n := binary.Varint(r.Input); n > 0 {

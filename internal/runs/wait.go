@@ -19,10 +19,12 @@ import (
 // waiter is a blocked call of Sleep or AwaitSignal.
 type waiter struct {
 	until    time.Time     // when Sleep ends; zero for AwaitSignal
-	name     string        // of the signal
+	names    []string      // of the signals
+	replies  bool          // see SignalQuery
+	givesUp  time.Time     // see giveUpTime
 	deadline time.Time     // of the call; zero if it has none but the run's
-	ready    chan struct{} // closed when value is set, or this node has stopped
-	value    []byte
+	ready    chan struct{} // closed when message is set, or this node has stopped
+	message  Message
 }
 
 // Sleep waits for d, counted from when the run first reached this call. It returns
@@ -116,6 +118,9 @@ func (ds *durableState) claimSleep(d time.Duration) (*journal.SleepCall, error) 
 
 // end returns when the wait ends if no signal arrives. Zero means never.
 func (w *waiter) end() time.Time {
+	if !w.givesUp.IsZero() && (w.deadline.IsZero() || !w.deadline.Before(w.givesUp)) {
+		return w.givesUp
+	}
 	if w.until.IsZero() || !w.deadline.IsZero() && w.deadline.Before(w.until) {
 		return w.deadline
 	}
@@ -139,21 +144,40 @@ func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time
 
 	name := journal.DeadlineValue + call
 	if ds.deadlines == nil {
-		ds.deadlines = map[int64]time.Time{}
+		ds.deadlines = map[int64]knownDeadline{}
 	}
 	if v, ok := ds.past.Value(name); ok {
 		ns, _ := binary.Varint(v)
-		ds.deadlines[at.UnixNano()] = time.Unix(0, ns)
+		ds.deadlines[at.UnixNano()] = knownDeadline{time.Unix(0, ns), ctx.Done(), time.Now()}
 		return time.Unix(0, ns)
 	}
 
-	until, ok := ds.deadlines[at.UnixNano()]
-	if !ok {
-		until = ds.run.host.Clock().Add(time.Until(at))
-		ds.deadlines[at.UnixNano()] = until
+	known, ok := ds.deadlines[at.UnixNano()]
+	if !ok || known.isOfEarlierContext(ctx) {
+		known = knownDeadline{ds.run.host.Clock().Add(time.Until(at)), ctx.Done(), time.Now()}
+		ds.deadlines[at.UnixNano()] = known
 	}
+	until := known.until
 	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, durations.UnixNanos(until))})
 	return until
+}
+
+// knownDeadline is the journaled deadline of a context.
+type knownDeadline struct {
+	until time.Time
+	done  <-chan struct{} // of the context
+	seen  time.Time       // when the context was passed
+}
+
+// isOfEarlierContext reports whether ctx only happens to have the same deadline. In a test's fake time a replay
+// takes no time, so all contexts that a loop makes with one timeout have.
+func (k *knownDeadline) isOfEarlierContext(ctx context.Context) bool {
+	select {
+	case <-k.done:
+		return k.done != ctx.Done() && k.seen.Equal(time.Now())
+	default:
+		return false
+	}
 }
 
 // deadlineLead returns how long before the deadline of ctx the hub's clock reaches limit. It
@@ -176,7 +200,7 @@ const nodeClockSkew = 100 * time.Millisecond
 // the error is journaled under name. It is called without Run.mu.
 func (ds *durableState) await(ctx context.Context, w *waiter, name string) error {
 	until := w.until
-	if ds.deadlineLead(ctx, w.deadline) > 0 {
+	if ds.deadlineLead(ctx, w.deadline) > 0 || !w.givesUp.IsZero() {
 		until = w.end()
 	}
 	var due <-chan time.Time
@@ -189,7 +213,9 @@ func (ds *durableState) await(ctx context.Context, w *waiter, name string) error
 	var err error
 	select {
 	case <-due:
-		if !until.Equal(w.until) {
+		if until.Equal(w.givesUp) {
+			err = ErrNoMessage
+		} else if !until.Equal(w.until) {
 			err = context.DeadlineExceeded
 		}
 	case <-w.ready:
@@ -207,7 +233,7 @@ func (ds *durableState) await(ctx context.Context, w *waiter, name string) error
 	if i := slices.Index(ds.waiters, w); i >= 0 {
 		ds.waiters = slices.Delete(ds.waiters, i, i+1)
 	} else if w.until.IsZero() {
-		return nil // DeliverSignal has set w.value
+		return nil // DeliverSignal has set w.message
 	}
 	if err != nil {
 		err = ds.journalWaitError(name, err)
@@ -266,54 +292,6 @@ func parseWaitError(b []byte) error {
 	return context.Canceled
 }
 
-// AwaitSignal waits for a signal of that name and returns its value. Each signal is taken once.
-// AwaitSignal returns errors as Sleep does.
-func (r *Run) AwaitSignal(ctx context.Context, name string) ([]byte, error) {
-	ds := r.durable
-	if ds == nil {
-		return nil, fmt.Errorf("%w: run %s is not durable: only those have signals and approvals", fault.ErrInvalid, r.id)
-	}
-
-	r.mu.Lock()
-	if ds.stopErr != nil {
-		r.mu.Unlock()
-		return nil, ds.cancelIfStopped()
-	}
-
-	ds.notifyProgress()
-	limit := ds.callDeadline(ctx, journal.SignalValue+name)
-	ds.flush(time.Now())
-
-	// The journal may have the result of this call.
-	if was := ds.past.Signal(name, func(encodedErr []byte) bool { return ds.couldHaveFailed(ctx, limit, encodedErr) }); was != nil {
-		r.mu.Unlock()
-		if was.Err != nil {
-			return nil, parseWaitError(was.Err)
-		}
-		return was.Value, nil
-	}
-
-	// The signal may have arrived before the call.
-	if i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return s.Name == name }); i >= 0 {
-		s := ds.Signals[i]
-		ds.Signals = slices.Delete(ds.Signals, i, i+1)
-		ds.takeSignal(&s)
-		r.mu.Unlock()
-		return s.Value, nil
-	}
-
-	if !limit.IsZero() && !limit.After(r.host.Clock()) {
-		defer r.mu.Unlock()
-		return nil, ds.journalWaitError(journal.NoSignal+name, context.DeadlineExceeded)
-	}
-
-	w := &waiter{ready: make(chan struct{}), name: name, deadline: limit}
-	ds.addWaiter(w)
-	r.mu.Unlock()
-	err := ds.await(ctx, w, journal.NoSignal+name)
-	return w.value, err
-}
-
 // couldHaveFailed reports whether a call with ctx can be the one that ended with a journaled error.
 // Several goroutines may wait for the same signal with different deadlines.
 func (ds *durableState) couldHaveFailed(ctx context.Context, limit time.Time, encodedErr []byte) bool {
@@ -342,7 +320,7 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 	}
 	ds.lastSignal = s.Number
 
-	i := slices.IndexFunc(ds.waiters, func(w *waiter) bool { return w.name == s.Name && w.until.IsZero() })
+	i := slices.IndexFunc(ds.waiters, func(w *waiter) bool { return slices.Contains(w.names, s.Name) })
 	if i < 0 {
 		ds.Signals = append(ds.Signals, s)
 		ds.flush(time.Now())
@@ -351,16 +329,9 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 
 	w := ds.waiters[i]
 	ds.waiters = slices.Delete(ds.waiters, i, i+1)
-	w.value = s.Value
-	ds.takeSignal(&s)
-	close(w.ready)
-}
-
-// takeSignal journals that a signal was taken. The hub drops the signal when it stores the entry.
-func (ds *durableState) takeSignal(s *journal.Signal) {
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.SignalValue + s.Name, Input: s.Value})
-	ds.takenSignals = append(ds.takenSignals, s.Number)
+	w.message = ds.takeSignal(&s, w.replies)
 	ds.flush(time.Now())
+	close(w.ready)
 }
 
 // addWaiter registers a blocked call.

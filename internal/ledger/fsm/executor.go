@@ -44,6 +44,7 @@ type Executor struct {
 	reusedIDs  []string                       // scratch: see checkRuns
 	archiveState
 	waitState
+	talkState
 }
 
 // Ledger is what an Executor needs from the state that contains it.
@@ -271,6 +272,9 @@ func (x *Executor) submit(c *Call) {
 		x.invalid(c)
 		return
 	}
+	if x.raising.Signal != "" && x.raiseOrSignal(c) {
+		return
+	}
 	if c.Op.A&proto.SubmitRuns != 0 {
 		if err := x.checkRuns(c); err != nil {
 			x.answer(c, err)
@@ -393,8 +397,11 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 	case proto.ReadRun:
 		x.buf = x.appendRunView(c, t, x.buf[:0])
 		x.output.Val = x.buf
-		if r := x.runOf(t); r != nil && t.State == taskqueue.Ended && x.ofRuns {
-			x.output.Key = r.AppendUntaken(nil)
+		if r := x.runOf(t); r != nil && x.ofRuns {
+			if t.State == taskqueue.Ended {
+				x.output.Key = r.AppendUntaken(nil)
+			}
+			x.output.Key = runlog.AppendViewExtension(x.output.Key, r.AppendTalkView(nil))
 		}
 	default:
 		x.invalid(c)
@@ -482,6 +489,10 @@ func (x *Executor) flushEffects(c *Call) {
 
 	x.out.Reset()
 	x.endState, x.untaken = "", nil
+	if x.settleEnded(c) {
+		x.flushEffects(c)
+		return
+	}
 	if x.keepsAll() {
 		x.archiveOverflow(c)
 	}
@@ -552,6 +563,9 @@ func (x *Executor) Due() int64 {
 	}
 
 	due := x.queue.Due()
+	if x.signalsDue != 0 && (due == 0 || x.signalsDue < due) {
+		due = x.signalsDue
+	}
 	if x.archive != nil && x.archive.Due() != 0 && (due == 0 || x.archive.Due() < due) {
 		return x.archive.Due()
 	}
@@ -565,6 +579,7 @@ func (x *Executor) Tick(c *Call) {
 		x.queue.Tick(&x.out, c.Now)
 		x.archiveLeaving(c)
 		x.expireArchived(sweptPerTick)
+		x.expireSignals(sweptPerTick)
 		x.flushEffects(c)
 		if d := x.Due(); d == 0 || d > c.Now {
 			return
@@ -579,6 +594,7 @@ func (x *Executor) Sweep(c *Call, most int) {
 	x.wakeServed(most)
 	x.archiveLeaving(c)
 	x.expireArchived(most)
+	x.expireSignals(most)
 	x.flushEffects(c)
 }
 

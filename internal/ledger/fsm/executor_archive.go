@@ -32,7 +32,7 @@ type archiveState struct {
 	forked  map[string][]byte     // the data of those that have forks, for which their children are kept
 }
 
-// The first bytes of the keys in an executor's table, apart from the archive's.
+// The first bytes of the keys in an executor's table, apart from the archive's and those of runs_talk.go.
 const (
 	keyRetention = "K" // see runs_retention.go
 	keyDeposit   = "O" // see runs_outcomes.go
@@ -78,6 +78,7 @@ func (x *Executor) deriveState(ofRuns bool) {
 func (x *Executor) attachTable(tbl *table.Map, codec *archive.Codec) {
 	x.table, x.archive = tbl, archive.Open(tbl, codec)
 	x.loadRetentions()
+	_, x.signalsDue = x.firstExpiry()
 }
 
 // ensureTable returns the executor's table, and creates it if there is none.

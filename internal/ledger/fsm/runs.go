@@ -83,7 +83,8 @@ func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) [
 // appendJournal handles VerbRunAppend: a journal entry from the run's owner. Op.A is the reserve
 // that the entry may use, in bytes.
 func (x *Executor) appendJournal(c *Call) {
-	e, err := runlog.ParseEntry(c.Op.Val)
+	extension, entry := x.cutEntryExtension(c)
+	e, err := runlog.ParseEntry(entry)
 	suspension, wellFormed := runlog.Suspension{}, true
 	if x.ofRuns {
 		suspension, wellFormed = runlog.ParseSuspension(c.Op.Key)
@@ -107,11 +108,19 @@ func (x *Executor) appendJournal(c *Call) {
 	if len(e.Unit) > 0 {
 		t.ResetLosses()
 	}
+	if x.applyTalk(c, t, r, &e, extension) {
+		x.answer(c, nil)
+		return
+	}
 
 	switch e.Reason {
 	case runlog.Suspended:
 		x.suspend(c, t, r, &e, &suspension)
 	case runlog.Parked:
+		if isRefusedRound(c, t, r, &e) {
+			x.queue.Suspend(&x.out, t, c.Now+PanicWait)
+			break
+		}
 		r.Park()
 		x.queue.ParkLeased(&x.out, t, taskqueue.Clean, e.Text)
 	case runlog.Panicked:
@@ -220,11 +229,15 @@ func (x *Executor) suspend(c *Call, t *taskqueue.Task[string], r *runlog.Run, e 
 	x.queue.Suspend(&x.out, t, until)
 }
 
-// signal handles VerbRunSignal. It stores the signal, and forwards it to the run's owner or wakes
-// the run.
+// signal handles VerbRunSignal.
 func (x *Executor) signal(c *Call) {
+	if c.Workflows && c.Op.A != 0 {
+		x.handleMessage(c)
+		return
+	}
+
 	t := x.find(string(c.Op.Key))
-	who, val := c.splitOperator()
+	_, val := c.splitOperator()
 	s, err := runlog.ParseSignal(val)
 	switch {
 	case err != nil:
@@ -238,23 +251,31 @@ func (x *Executor) signal(c *Call) {
 		return
 	}
 
-	r := x.ensureRun(t)
-	if x.ofRuns && runlog.IsUserSignal(s.Name) && !r.HasRoomForSignal(&s) {
-		x.answer(c, taskqueue.ErrTooManySignals)
-		return
-	}
-
-	waits := r.Waits()
-	s, wake, err := r.Signal(s.Name, slices.Clone(s.Value))
+	number, err := x.storeSignal(c, t, x.ensureRun(t), &s, 0)
 	if err != nil {
 		x.answer(c, err)
 		return
+	}
+	x.reply(c, machine.OK, number, 0)
+}
+
+// storeSignal stores a signal, and forwards it to the run's owner or wakes the run. input is the size of the
+// input that is kept with the signal, in bytes.
+func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Signal, input int) (number uint64, err error) {
+	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignal(sent, input) {
+		return 0, taskqueue.ErrTooManySignals
+	}
+
+	waits := r.Waits()
+	s, wake, err := r.Signal(sent.Name, slices.Clone(sent.Value))
+	if err != nil {
+		return 0, err
 	}
 	if wake {
 		x.removeWaits(waits)
 	}
 
-	if len(who) > 0 {
+	if who, _ := c.splitOperator(); c.Op.Verb == proto.VerbRunSignal && len(who) > 0 {
 		verb, of := "signal", s.Name
 		if name, ok := strings.CutPrefix(s.Name, "approve "); ok {
 			verb, of = "approve", name
@@ -269,7 +290,7 @@ func (x *Executor) signal(c *Call) {
 	} else if wake {
 		x.queue.Wake(&x.out, t)
 	}
-	x.reply(c, machine.OK, s.Number, 0)
+	return s.Number, nil
 }
 
 // operateRun handles the forms of VerbTaskOperate that apply to runs.
@@ -334,7 +355,7 @@ func (x *Executor) cancelRun(c *Call, t *taskqueue.Task[string], r *runlog.Run) 
 		x.buf = taskqueue.AppendLease(x.buf[:0], taskqueue.Lease{Number: t.Number, Epoch: t.Epoch})
 		x.output = proto.Output{Code: machine.Message, Aux: uint64(taskqueue.StopTask), Num: t.Number, Val: x.buf}
 		c.Ledger.Emit(machine.Who{Session: t.Worker()}, &x.output)
-	case r == nil || len(r.Units()) == 0:
+	case r == nil || len(r.Units()) == 0 && r.Round() == 0: // no handler has done anything
 		x.answer(c, x.queue.Cancel(&x.out, t))
 		return
 	case t.State == taskqueue.Parked:

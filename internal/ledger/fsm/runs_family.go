@@ -76,12 +76,19 @@ func (x *Executor) servesUnfinishedRun(t *task) bool {
 	})
 }
 
-// anyHolder reports whether counts is true of the parent of a run, or of one of its forks.
+// anyHolder reports whether counts is true of the parent of a run, or of one of its forks. A parent holds only
+// the children of its present round. It leaves the others to its forks.
 func (x *Executor) anyHolder(t *task, counts func(holder *task) bool) bool {
-	if parent := x.nearestAncestor(t.ID); parent != nil && parent.Number < t.Number && counts(parent) {
-		return true
+	if parent := x.nearestAncestor(t.ID); parent != nil && parent.Number < t.Number {
+		if x.isOfThisRound(t, parent) && counts(parent) || !x.isOfThisRound(t, parent) && x.anyFork(parent, counts) {
+			return true
+		}
 	}
+	return x.anyFork(t, counts)
+}
 
+// anyFork reports whether counts is true of a fork of a run.
+func (x *Executor) anyFork(t *task, counts func(holder *task) bool) bool {
 	r := x.runOf(t)
 	return r != nil && slices.ContainsFunc(r.Forks(), func(id string) bool {
 		fork := x.queue.Find(id)

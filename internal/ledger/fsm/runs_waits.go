@@ -168,8 +168,12 @@ func (x *Executor) finishRun(t *task) {
 	x.dropDeposits(t, r)
 	x.toWake = r.TakeWaiters(x.toWake)
 
+	untaken := r.Untaken()
+	if r.HasTalk() {
+		untaken = x.noteEnd(t, r)
+	}
 	if !r.Unwound() { // otherwise they were reported at its first end
-		for _, s := range r.Untaken() {
+		for _, s := range untaken {
 			x.untaken = append(x.untaken, s.Name)
 		}
 	}

@@ -68,13 +68,25 @@ const (
 	// VerbRunAppend appends the runlog.Entry in Val to the journal of the run whose lease it names. A is by how many
 	// bytes the journal may exceed runlog.MaxJournal. Key: a runlog.Suspension. Answer: OK, Stale, Refused.
 	// The OK of this and any other operation that ends runs has in Num how many signals they have not taken, and in Val
-	// some of the names.
+	// some of the names. From LevelWorkflows on, Val begins with an extension of B bytes: see runlog.EntryTalk.
 	VerbRunAppend
 
 	// VerbRunSignal sends the runlog.Signal in Val, which has no number yet, to the run whose ID is Key.
-	// Answer: OK, where Num is the signal's number; or Refused.
+	// Answer: OK, where Num is the signal's number; or Refused. A: 0, or one of the Signal… constants.
 	VerbRunSignal
 )
+
+// A of VerbRunSignal, from LevelWorkflows on. Val is then a runlog.Message.
+const (
+	// SignalMessage sends a signal unless the run has had its ID. Aux of the OK is the number of the run.
+	SignalMessage = 1 + iota
+	// SignalStopWaiting ends the wait that has the message's ticket.
+	SignalStopWaiting
+)
+
+// AuxRunReply is Aux of the output that ends the wait for the reply to a signal. Num is the ticket of the
+// runlog.Message, and Val the reply, or empty if there will be none.
+const AuxRunReply = 70
 
 // RunsExecutor is the name of the executor whose tasks are the durable runs.
 const RunsExecutor = "distgear:events"

@@ -22,6 +22,8 @@ const (
 type LeaseFields struct {
 	RaisedVersion int    // see SetRaisedVersion
 	EpochBase     uint64 // see SetEpochBase
+	Round         uint64 // see Run.Round
+	StatusNumber  uint64 // see Run.SetStatus
 }
 
 // SetRaisedVersion records the version of the event that has raised the run.
@@ -78,7 +80,7 @@ func (r *Run) LeaseExtension() (b []byte) {
 	if r.extra != nil && r.extra.epochBase != 0 {
 		b = binenc.AppendUintField(b, tagEpochBase, r.extra.epochBase)
 	}
-	return b
+	return r.appendRoundFields(b)
 }
 
 // ParseLeaseFields is the inverse of LeaseExtension.
@@ -86,6 +88,8 @@ func ParseLeaseFields(extension []byte) LeaseFields {
 	return LeaseFields{
 		RaisedVersion: int(min(binenc.UintField(extension, tagRaisedVersion), math.MaxInt32)),
 		EpochBase:     binenc.UintField(extension, tagEpochBase),
+		Round:         binenc.UintField(extension, tagRound),
+		StatusNumber:  binenc.UintField(extension, tagStatusNumber),
 	}
 }
 
@@ -114,10 +118,11 @@ func (r *Run) extension() (b []byte) {
 	if forks != nil {
 		b = binenc.AppendField(b, tagForks, forks)
 	}
-	return b
+	return r.appendTalk(b)
 }
 
 func (r *Run) restoreExtension(extension []byte) {
+	r.restoreTalk(extension)
 	fields := ParseLeaseFields(extension)
 	r.version = uint32(fields.RaisedVersion)
 	if fields.EpochBase != 0 {

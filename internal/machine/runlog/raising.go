@@ -6,6 +6,7 @@ import "github.com/distgear/distgear/internal/binenc"
 // needs proto.LevelWorkflows.
 type Raising struct {
 	Labels string // "name=value", sorted by name and joined by newlines
+	Signal string // an encoded Message: the raise signals the run if that is open
 }
 
 // The tags of an encoded Raising. They are in the log.
@@ -13,10 +14,15 @@ const (
 	tagRaisingLabels = 1 + iota
 )
 
+const tagRaisingSignal = 20
+
 // Extension returns the encoded fields, or nil for the zero value.
 func (r *Raising) Extension() (b []byte) {
 	if r.Labels != "" {
 		b = binenc.AppendField(b, tagRaisingLabels, r.Labels)
+	}
+	if r.Signal != "" {
+		b = binenc.AppendField(b, tagRaisingSignal, r.Signal)
 	}
 	return b
 }
@@ -28,5 +34,7 @@ func CutRaising(submission []byte) (r Raising, rest []byte, ok bool) {
 
 	labels, _ := binenc.Field(extension, tagRaisingLabels)
 	r.Labels = string(labels)
+	signal, _ := binenc.Field(extension, tagRaisingSignal)
+	r.Signal = string(signal)
 	return r, x.Rest(), !x.Bad()
 }

@@ -27,6 +27,9 @@
 //	waits.go   what a suspended run waits for, apart from signals
 //	retention.go  how long ended runs are kept
 //	outcomes.go   outcomes that nodes deposit in the ledger
+//	talk.go    status, replies and the callers that wait for them
+//	talk_wire.go  the same in operations
+//	rounds.go  going on with a new journal
 //	entry.go   entries that an owner appends
 //	notes.go   notes of interventions
 //	view.go    the description of a run for inspection
@@ -110,6 +113,7 @@ type runExtra struct {
 	forks      []string // see AddFork
 
 	alsoAwaitedBy []uint64 // see AddWaiter
+	talk          *talk    // nil for most runs
 }
 
 // Signal is a signal to a run.
@@ -174,9 +178,10 @@ func (r *Run) Fold(offset uint64, units []byte) bool {
 	return true
 }
 
-// HasRoomForSignal reports whether the pending signals stay within their limits with one more.
-func (r *Run) HasRoomForSignal(s *Signal) bool {
-	size := len(s.Name) + len(s.Value)
+// HasRoomForSignal reports whether the pending signals stay within their limits with one more. input is the
+// size of the input in that signal's Raise, in bytes.
+func (r *Run) HasRoomForSignal(s *Signal, input int) bool {
+	size := len(s.Name) + len(s.Value) + input + r.raiseBytes()
 	for _, pending := range r.Signals() {
 		size += len(pending.Name) + len(pending.Value)
 	}
@@ -364,7 +369,7 @@ func (r *Run) Summary() []byte {
 
 // Refers reports whether the journal, summary or input contains ref, a reference to a stored payload.
 func (r *Run) Refers(ref []byte) bool {
-	if bytes.Contains(r.journal, ref) {
+	if bytes.Contains(r.journal, ref) || r.raisesRefer(ref) {
 		return true
 	}
 	return r.extra != nil && (bytes.Contains(r.extra.summary, ref) || bytes.Contains(r.extra.input, ref))
@@ -374,7 +379,7 @@ func (r *Run) Refers(ref []byte) bool {
 func (r *Run) Size() int {
 	n := len(r.journal)
 	if r.extra != nil {
-		n += len(r.extra.summary) + len(r.extra.input)
+		n += len(r.extra.summary) + len(r.extra.input) + len(r.readTalk().status)
 		for _, s := range r.extra.signals {
 			n += len(s.Name) + len(s.Value)
 		}
@@ -398,8 +403,13 @@ func (r *Run) AppendLease(b []byte) []byte {
 		f |= adopt
 	}
 
+	journal := r.journal
+	if r.Round() > 0 {
+		journal = append(binenc.AppendBytes(nil, laterRoundUnit), journal...)
+	}
+
 	b = append(b, f)
-	b = binenc.AppendBytes(b, r.journal)
+	b = binenc.AppendBytes(b, journal)
 	return appendSignals(b, r.Signals())
 }
 
@@ -413,6 +423,9 @@ func ParseLease(b []byte) (l Lease, err error) {
 		if l.Units = append(l.Units, u.Bytes()); u.Bad() {
 			r.Fail()
 		}
+	}
+	if len(l.Units) > 0 && string(l.Units[0]) == laterRoundUnit {
+		l.Units = l.Units[1:]
 	}
 	l.Signals = readSignals(&r)
 

@@ -28,6 +28,10 @@ type View struct {
 	Notes   []Note
 
 	Untaken []Signal // of an ended run; they travel beside the encoded view: see Run.AppendUntaken
+
+	// These travel in the same way: see ReadTalk.
+	Round, StatusNumber uint64
+	Status              []byte
 }
 
 // Owner describes a former owner of a run.

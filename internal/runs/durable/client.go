@@ -35,6 +35,7 @@
 //   - callbacks.go: the queue on which the ledger's answers are passed on
 //   - nested.go: runs that are steps of a plan
 //   - operate.go, resume.go, fork.go: what operators do with runs
+//   - messages.go: signals that have IDs, and their replies
 //   - schedules.go: runs that are raised by the clock
 //   - values.go: values that are too large for the ledger
 //   - versions.go: passing runs between versions of a handler
@@ -139,6 +140,7 @@ type Client struct {
 
 	callbacks  callbackQueue
 	cache      valueCache
+	askers     askerTable
 	knownKinds sync.Map // see Knows
 
 	schedulesEnded atomic.Bool   // see endSchedules
@@ -242,6 +244,7 @@ func (c *Client) handleLost() (unlocked func()) {
 		}
 	}
 
+	c.askers.notifyLost()
 	lost := c.dropAllLeases()
 	c.keepsAll = false
 	return func() {
@@ -271,6 +274,8 @@ func (c *Client) handleMessage(o *proto.Output) error {
 		c.mu.Unlock()
 	case taskqueue.TaskRefused:
 		return c.handleRefusal(o)
+	case proto.AuxRunReply:
+		c.askers.deliver(o.Num, o.Val)
 	case proto.AuxRunSignal:
 		return c.handleSignal(o)
 	case taskqueue.AskNextTime:

@@ -52,7 +52,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 
 	units, err := runlog.Units(v.Journal)
 	if err == nil {
-		units, err = journal.Fork(units, f.Of, f.From)
+		units, err = journal.Fork(units, runlog.KeyPrefix(f.Of, v.Round), f.From)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)

@@ -56,11 +56,16 @@ func (c *Client) doAudited(ctx context.Context, id string, op proto.Op) error {
 		c.warnOfUntaken(id, answer.Num, answer.Val)
 	}
 
+	c.noteOperated()
+	return err
+}
+
+// noteOperated wakes Drain.
+func (c *Client) noteOperated() {
 	select {
 	case c.operated <- struct{}{}:
 	default:
 	}
-	return err
 }
 
 // warnOfUntaken logs that a run has ended without so many of its signals, if there are any.
@@ -95,6 +100,7 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 	v, err := runlog.ParseView(answer.Val)
 	if err == nil {
 		v.Untaken = runlog.ParseUntaken([]byte(answer.Key))
+		v.ReadTalk(runlog.ViewExtension([]byte(answer.Key)))
 		err = c.fetchView(ctx, &v)
 	}
 	if node, _, ok := parseReport(v.Report); ok {
@@ -159,13 +165,17 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (le
 	case errors.Is(why, taskqueue.ErrEnded):
 		return ledger.Answer{}, fmt.Errorf("%w: run %s has ended", fault.ErrInvalid, id)
 	case errors.Is(why, taskqueue.ErrTooManySignals):
-		return ledger.Answer{}, fmt.Errorf("%w: run %s has as many signals that it has not taken as it may: %d, or %d MiB", fault.ErrOverloaded, id, runlog.MaxSignals, runlog.MaxSignalBytes>>20)
+		return ledger.Answer{}, tooManySignalsError(id)
 	case errors.Is(why, taskqueue.ErrFull):
 		return ledger.Answer{}, noRoomError(id, a.Val)
 	case errors.Is(why, taskqueue.ErrNotRetried):
 		return ledger.Answer{}, fmt.Errorf("%w: run %s is not in the state for that: only a parked run can be adopted", fault.ErrInvalid, id)
 	}
 	return ledger.Answer{}, fmt.Errorf("%w: run %s: %w", fault.ErrInvalid, id, why)
+}
+
+func tooManySignalsError(id string) error {
+	return fmt.Errorf("%w: run %s has as many signals that it has not taken as it may: %d, or %d MiB", fault.ErrOverloaded, id, runlog.MaxSignals, runlog.MaxSignalBytes>>20)
 }
 
 // noRoomError returns the error for a run that the hub has refused with a reason.

@@ -156,7 +156,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	}
 	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Input: grant.Input, Number: grant.Number, Trace: grant.Trace, Lease: journal.Lease{
 		Journal: r, Epoch: uint64(grant.Epoch), Units: l.Units, Cancelled: l.Cancelled, Adopt: l.Adopt, Unwind: l.Unwind, Started: c.localTime(journal.StartTime(l.Units)),
-		OnBegun: r.inbox.open,
+		OnBegun: r.inbox.open, RunNumber: grant.Number,
 	}}
 	for _, s := range l.Signals {
 		r.granted.Signals = append(r.granted.Signals, journal.Signal(s))
@@ -168,6 +168,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	r.session = c.exec.Session()
 	if c.nextLease.number == grant.Number {
 		r.granted.RaisedVersion, r.granted.EpochBase = c.nextLease.RaisedVersion, c.nextLease.EpochBase
+		r.granted.Round, r.granted.StatusNumber = c.nextLease.Round, c.nextLease.StatusNumber
 	}
 	c.nextLease = leaseFields{}
 	old := c.leases[grant.Number]
@@ -399,7 +400,8 @@ func (r *ownedRun) send(e *pendingEntry) {
 
 	err := ledger.ErrLost
 	if !superseded {
-		op := proto.Op{Verb: proto.VerbRunAppend, Val: runlog.AppendEntry(nil, &x)}
+		extension := r.talkExtension(&e.Entry)
+		op := proto.Op{Verb: proto.VerbRunAppend, B: uint64(len(extension)), Val: runlog.AppendEntry(extension, &x)}
 		if e.mayOverflow {
 			op.A = c.journalReserve(e.undoes)
 		}

@@ -203,6 +203,8 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 	switch {
 	case errors.Is(why, taskqueue.ErrConflict):
 		w.fail(fault.Conflict(w.id))
+	case errors.Is(why, taskqueue.ErrTooManySignals):
+		w.fail(tooManySignalsError(w.id))
 	case errors.Is(why, taskqueue.ErrFull):
 		w.fail(noRoomError(w.id, o.Val))
 	case errors.Is(why, taskqueue.ErrNoTask) && w.state == watchAccepted:

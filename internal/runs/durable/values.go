@@ -219,7 +219,7 @@ func (e *pendingEntry) unitLimit() int {
 
 func (e *pendingEntry) isLarge() bool {
 	g := e.Release
-	return len(e.Unit) > e.unitLimit() || g != nil && (len(g.Report.Payload) > maxInline || len(e.summary) > maxInline)
+	return len(e.Unit) > e.unitLimit() || g != nil && (len(g.Report.Payload) > maxInline || len(e.summary) > maxInline || g.Next != nil && len(g.Next.Input) > maxInline)
 }
 
 // storeLargeValues stores the large values of the entry and replaces them by references.
@@ -240,6 +240,13 @@ func (e *pendingEntry) storeLargeValues(c *Client, id string) error {
 	var err error
 	if g.Report.Payload, err = c.storeIfLarge(c.exec.Context(), id, g.Report.Payload); err != nil {
 		return err
+	}
+	if g.Next != nil {
+		next := *g.Next
+		g.Next = &next
+		if next.Input, err = c.storeIfLarge(c.exec.Context(), id, next.Input); err != nil {
+			return err
+		}
 	}
 	e.summary, err = c.storeIfLarge(c.exec.Context(), id, e.summary)
 	return err

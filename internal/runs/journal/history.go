@@ -20,6 +20,10 @@ type History struct {
 	values  map[string][][]byte
 	sleeps  []*SleepCall
 	signals map[string][]*SignalWait
+
+	signalWaits int        // how many were recorded
+	nextRef     MessageRef // of the signal in the next record
+	replied     map[MessageRef]bool
 }
 
 // PlanHistory holds the records of one plan.

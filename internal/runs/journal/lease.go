@@ -17,6 +17,7 @@ type Entry struct {
 	TakenSignals []uint64 // numbers of the signals that the entry consumes
 	Release      *Release // if set, this is the owner's last entry
 	StuckStep    string   // a step that needs an operator from now on; empty: none
+	Talk         *Talk    // nil for most entries
 }
 
 // Reason is why an owner releases a run.
@@ -41,9 +42,10 @@ type Release struct {
 	Report       Report
 
 	// Of Suspended.
-	Children     []uint64 // the numbers of the runs whose end wakes the run, ascending
-	KnowsCancel  bool     // the owner has acted on the run's cancellation, which thus is no reason to wake it
-	PastDeadline bool     // the same for the run's timeout
+	Children     []uint64   // the numbers of the runs whose end wakes the run, ascending
+	KnowsCancel  bool       // the owner has acted on the run's cancellation, which thus is no reason to wake it
+	PastDeadline bool       // the same for the run's timeout
+	Next         *NextRound // if set, the round ends and the run waits for nothing
 
 	// Summary returns a finished run as a record.Run in JSON, for use if the journal is not kept.
 	// It may be called only within Append.
@@ -80,6 +82,10 @@ type Lease struct {
 	// RaisedVersion is the version of the event that has raised the run. It is 0 if that is not known,
 	// and once the run has a journal.
 	RaisedVersion int
+
+	RunNumber    uint64 // of the run in the ledger
+	Round        uint64 // how many rounds the run has had before this one
+	StatusNumber uint64 // see Talk
 
 	// OnBegun, if not nil, is called once the run can be cancelled and can take signals.
 	OnBegun func()

@@ -62,14 +62,27 @@ func (n *SleepCall) EndAfter(d time.Duration) int64 {
 
 // SignalWait is the recorded result of a wait for a signal.
 type SignalWait struct {
+	Name  string
+	Ref   MessageRef // zero if the handler cannot reply
 	Value []byte
 	Err   []byte // the error that ended the wait without a signal, if any
+	order int    // among all waits of the journal
 }
 
 // addValue files a Value record under the signals, the sleeps or the plain values.
 func (h *History) addValue(name string, v []byte) {
+	if name == MessageValue {
+		h.nextRef = parseMessageRef(v)
+		return
+	}
+	if strings.HasPrefix(name, ReplyValue) {
+		h.AddReply(parseMessageRef(v))
+		return
+	}
+
 	if signal, ok := strings.CutPrefix(name, SignalValue); ok {
-		h.addSignalWait(signal, &SignalWait{Value: v})
+		h.addSignalWait(signal, &SignalWait{Value: v, Ref: h.nextRef})
+		h.nextRef = MessageRef{}
 		return
 	}
 	if signal, ok := strings.CutPrefix(name, NoSignal); ok {
@@ -95,20 +108,9 @@ func (h *History) addSignalWait(signal string, w *SignalWait) {
 	if h.signals == nil {
 		h.signals = map[string][]*SignalWait{}
 	}
+	w.Name, w.order = signal, h.signalWaits
+	h.signalWaits++
 	h.signals[signal] = append(h.signals[signal], w)
-}
-
-// Signal consumes the next recorded wait for the named signal, or returns nil if none is left. It
-// skips failed waits whose error accept rejects.
-func (h *History) Signal(name string, accept func(err []byte) bool) *SignalWait {
-	ws := h.signals[name]
-	i := slices.IndexFunc(ws, func(w *SignalWait) bool { return w.Err == nil || accept(w.Err) })
-	if i < 0 {
-		return nil
-	}
-
-	h.signals[name] = slices.Concat(ws[:i], ws[i+1:])
-	return ws[i]
 }
 
 // Sleeps are matched approximately, because the journal has only their end and the time of writing.

@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// A run keeps its task from round to round (docs/adr/talking-to-runs.md). So its number, its watchers and the
+// parent that waits for it stay, and the epochs of its leases go on rising.
+
+// continueRun ends the round of a leased run, and queues the next one.
+func (x *Executor) continueRun(t *task, r *runlog.Run, talk *runlog.EntryTalk) {
+	x.dropDeposits(t, r)
+	x.renewTask(t, r, string(talk.NextInput))
+	r.Continue(talk.NextVersion)
+}
+
+// restartRun begins a new run under the ID of one that has ended.
+func (x *Executor) restartRun(t *task, r *runlog.Run, input string, version uint64) {
+	x.renewTask(t, r, input) // first, because the queue weighs an ended run once more
+	r.Restart(inputSum(input, nil), version)
+	t.Generated = false
+}
+
+// renewTask queues the task of a run for its next round.
+func (x *Executor) renewTask(t *task, r *runlog.Run, input string) {
+	// Workers take epochs that differ above EpochBits for those of different runs. That must not happen within
+	// a round, so a run that has used half of its epochs gets new ones.
+	if t.Epoch >= 1<<(runlog.EpochBits-1) {
+		t.Epoch = 1
+		r.SetEpochBase(x.queue.Now())
+	}
+	x.queue.Renew(&x.out, t, input)
+}
+
+// noteEnd is the part of finishRun for a run that has talk. It returns the signals that are lost with the run.
+func (x *Executor) noteEnd(t *task, r *runlog.Run) (lost []runlog.Signal) {
+	if isTerminated(t) {
+		r.DropRaises()
+	}
+	x.endedTalkers = append(x.endedTalkers, t)
+	return slices.DeleteFunc(r.Untaken(), func(s runlog.Signal) bool { return r.MayRaise(s.Number) })
+}
+
+// settleEnded begins the runs that pending signals raise, and answers the callers that wait in vain. It is
+// called when the watchers of the ended runs have their results, and reports whether it has done anything.
+func (x *Executor) settleEnded(c *Call) bool {
+	ended := x.endedTalkers
+	x.endedTalkers = nil
+	for _, t := range ended {
+		r := x.runs[t.Number]
+		if r == nil || t.State != taskqueue.Ended {
+			continue
+		}
+
+		if next, ok := r.NextRaise(); ok {
+			x.restartRun(t, r, string(next.Input), next.Version)
+			r.SpendRaise()
+		} else {
+			r.CloseReplies()
+		}
+		x.answerAskers(c, t, r)
+	}
+	return len(ended) > 0
+}
+
+// raiseOrSignal applies a submission with a signal if the ID is known, and then reports true. Otherwise the run
+// is raised as any other, and beginRuns gives it the signal.
+func (x *Executor) raiseOrSignal(c *Call) (done bool) {
+	m, ok := runlog.ParseMessage([]byte(x.raising.Signal))
+	it := &x.items[0]
+	if _, isChild := rootOf(it.Spec.ID); !ok || isChild || m.ID == "" || c.Op.A&proto.SubmitForks != 0 {
+		x.invalid(c)
+		return true
+	}
+
+	t := x.find(it.Spec.ID)
+	if t == nil {
+		return false
+	}
+	if err := x.signalKnownRun(c, t, it, &m); err != nil {
+		x.refuseSignal(c, err)
+		return true
+	}
+
+	if c.Op.A&proto.SubmitWatches != 0 {
+		x.queue.Watch(&x.out, c.By, t)
+	}
+	x.reply(c, machine.OK, 1, x.raisedNumber(c))
+	return true
+}
+
+// signalKnownRun gives the signal of a raise to the run t, or to a new run in its place if t has ended.
+func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], m *runlog.Message) error {
+	if t.Kind() != it.Spec.Kind {
+		return taskqueue.ErrConflict
+	}
+	if number, err := x.findSignal(c, t, m); number != 0 || err != nil {
+		return err
+	}
+
+	if t.State == taskqueue.Ended {
+		x.revive(t)
+		r := x.ensureRun(t)
+		x.restartRun(t, r, it.Val, c.Op.B)
+		x.addFirstSignal(c, t, r)
+		return nil
+	}
+
+	r := x.ensureRun(t)
+	number, err := x.storeSignal(c, t, r, &runlog.Signal{Name: m.Name, Value: m.Value}, len(it.Val))
+	if err == nil {
+		x.rememberSignal(c, t, r, m, number)
+		r.AddRaise(runlog.Raise{Signal: number, Input: []byte(it.Val), Version: c.Op.B})
+	}
+	return err
+}
+
+// addFirstSignal gives the signal of the submission, if it has one, to the run that it has begun. The run's first
+// lease has not been sent yet, and carries the signal.
+func (x *Executor) addFirstSignal(c *Call, t *task, r *runlog.Run) {
+	if x.raising.Signal == "" {
+		return
+	}
+
+	m, _ := runlog.ParseMessage([]byte(x.raising.Signal)) // raiseOrSignal has checked it
+	s, _, _ := r.Signal(m.Name, m.Value)                  // a new run has room
+	x.rememberSignal(c, t, r, &m, s.Number)
+}
+
+// isOfThisRound reports whether a descendant was raised in the present round of an ancestor.
+func (x *Executor) isOfThisRound(t, ancestor *task) bool {
+	r := x.runOf(ancestor)
+	return r == nil || r.Round() == 0 || runlog.RoundOf(t.ID, ancestor.ID) == r.Round()
+}
+
+// isRefusedRound reports whether an entry that parks a run is from a node that knows no rounds. Such a node
+// cannot read the lease, so the run only has to wait for another.
+func isRefusedRound(c *Call, t *task, r *runlog.Run, e *runlog.Entry) bool {
+	return r.Round() > 0 && len(e.Unit) == 0 && strings.Contains(e.Text, "written by a newer version") && c.Ledger.HasOlderHandler(t.Kind())
+}

@@ -1,0 +1,104 @@
+package runlog
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A run lives in rounds. Each has an input and a journal of its own. A round ends when the handler continues
+// the run, and a further one also begins when a signal raises a run that has ended.
+
+// roundMark follows a run's ID in the keys of its steps, from round 1 on.
+const roundMark = "/@"
+
+// KeyPrefix returns what the keys of a run's steps begin with in a round.
+func KeyPrefix(id string, round uint64) string {
+	if round == 0 {
+		return id
+	}
+	return id + roundMark + strconv.FormatUint(round, 10)
+}
+
+// RoundOf returns the round of the run ancestor in which its descendant id was raised.
+func RoundOf(id, ancestor string) uint64 {
+	rest, ok := strings.CutPrefix(id[len(ancestor):], roundMark)
+	if !ok {
+		return 0
+	}
+
+	digits, _, _ := strings.Cut(rest, "/")
+	round, _ := strconv.ParseUint(digits, 10, 64) // a plan of round 0 may have any name
+	return round
+}
+
+// laterRoundUnit precedes the journal in the lease of any round but the first. A node that knows no rounds would
+// give its steps the keys of round 0. It takes this unit for one of a newer version, and releases the run.
+const laterRoundUnit = "\x7f"
+
+// Round returns how many rounds the run has had before this one.
+func (r *Run) Round() uint64 { return r.readTalk().round }
+
+// Continue begins the next round of a run that is open. Pending signals, the status and a request to cancel
+// stay. No handler below version begins the round.
+func (r *Run) Continue(version uint64) {
+	t := r.ensureTalk()
+	t.round, t.statusNumber = t.round+1, 0
+	t.open = slices.DeleteFunc(t.open, func(number uint64) bool { return !r.IsPending(number) })
+
+	r.journal, r.panics = nil, 0
+	r.flags &= cancelled | deposits
+	r.SetRaisedVersion(version)
+}
+
+// Restart makes a new run of one that has ended. Only the signals that may still raise a run stay. sum is
+// as for Begin.
+func (r *Run) Restart(sum, version uint64) {
+	t, m := r.ensureTalk(), r.extra
+	m.signals = slices.DeleteFunc(m.signals, func(s Signal) bool { return !r.MayRaise(s.Number) })
+	m.summary, m.input, m.notes, t.status = nil, nil, nil, nil
+	r.flags, r.sum = 0, sum
+	r.Continue(version)
+}
+
+// A Raise is the run that a pending signal begins if the present run ends without taking that signal.
+type Raise struct {
+	Signal  uint64 // its number
+	Input   []byte
+	Version uint64
+}
+
+// AddRaise records a Raise for the latest signal.
+func (r *Run) AddRaise(next Raise) {
+	t := r.ensureTalk()
+	t.raises = append(t.raises, next)
+}
+
+// MayRaise reports whether a signal has a Raise.
+func (r *Run) MayRaise(signal uint64) bool {
+	_, found := slices.BinarySearchFunc(r.readTalk().raises, signal, func(x Raise, n uint64) int { return cmp.Compare(x.Signal, n) })
+	return found
+}
+
+// NextRaise returns the Raise of the oldest signal that has one.
+func (r *Run) NextRaise() (next Raise, ok bool) {
+	if raises := r.readTalk().raises; len(raises) > 0 {
+		return raises[0], true
+	}
+	return next, false
+}
+
+// SpendRaise drops what NextRaise has returned. So each signal begins one run at most, even if no handler
+// ever takes it.
+func (r *Run) SpendRaise() {
+	t := r.ensureTalk()
+	t.raises = slices.Delete(t.raises, 0, 1)
+}
+
+// DropRaises keeps all pending signals from beginning a run.
+func (r *Run) DropRaises() {
+	if r.HasTalk() {
+		r.extra.talk.raises = nil
+	}
+}

@@ -1,0 +1,226 @@
+package runlog
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/machine"
+)
+
+// talk is the state of a run that has a status, rounds or signals with IDs. The IDs themselves and the
+// replies are in the executor's table.
+type talk struct {
+	round        uint64
+	status       []byte
+	statusNumber uint64 // which call of SetStatus in this round has set status; 0: none
+
+	open   []uint64 // the signals with IDs that may still get a reply, ascending
+	raises []Raise  // of pending signals, ascending
+	askers []Asker  // each waits for one of open, except within an operation
+}
+
+// An Asker is a caller that waits for the reply to a signal.
+type Asker struct {
+	Session machine.Session
+	Ticket  uint64 // names the caller within its session
+	Signal  uint64
+}
+
+// HasTalk reports whether the run has ever had a status, a further round or a signal with an ID.
+func (r *Run) HasTalk() bool { return r.extra != nil && r.extra.talk != nil }
+
+func (r *Run) readTalk() talk {
+	if !r.HasTalk() {
+		return talk{}
+	}
+	return *r.extra.talk
+}
+
+func (r *Run) ensureTalk() *talk {
+	if m := r.ensureExtra(); m.talk == nil {
+		m.talk = &talk{}
+	}
+	return r.extra.talk
+}
+
+// SetStatus stores the value of the call of SetStatus that has a number in this round.
+func (r *Run) SetStatus(status []byte, number uint64) {
+	t := r.ensureTalk()
+	t.status, t.statusNumber = nilIfEmpty(status), number
+}
+
+// IsPending reports whether the run has a signal that it has not taken.
+func (r *Run) IsPending(signal uint64) bool {
+	_, found := slices.BinarySearchFunc(r.Signals(), signal, func(s Signal, n uint64) int { return cmp.Compare(s.Number, n) })
+	return found
+}
+
+// OpenReply records that the latest signal may get a reply.
+func (r *Run) OpenReply(signal uint64) {
+	t := r.ensureTalk()
+	t.open = append(t.open, signal)
+}
+
+// MayReply reports whether a signal may still get a reply.
+func (r *Run) MayReply(signal uint64) bool {
+	_, found := slices.BinarySearch(r.readTalk().open, signal)
+	return found
+}
+
+// CloseReply records that a signal gets no further reply, and reports whether it could have got one.
+func (r *Run) CloseReply(signal uint64) bool {
+	i, found := slices.BinarySearch(r.readTalk().open, signal)
+	if found {
+		r.extra.talk.open = slices.Delete(r.extra.talk.open, i, i+1)
+	}
+	return found
+}
+
+// CloseReplies is CloseReply for all signals.
+func (r *Run) CloseReplies() { r.ensureTalk().open = nil }
+
+// NoteTaken records that an entry has taken signals. Only those in received can get a reply later.
+func (r *Run) NoteTaken(taken, received []uint64) {
+	t := r.ensureTalk()
+	for _, number := range taken {
+		if !slices.Contains(received, number) {
+			r.CloseReply(number)
+		}
+	}
+	if len(taken) > 0 {
+		t.raises = slices.DeleteFunc(t.raises, func(x Raise) bool { return slices.Contains(taken, x.Signal) })
+	}
+}
+
+// MaxAskers is how many callers may wait for the replies of one run.
+const MaxAskers = 2 * MaxSignals
+
+// Askers returns the callers that wait for replies.
+func (r *Run) Askers() []Asker { return r.readTalk().askers }
+
+// AddAsker adds a caller, unless it waits already.
+func (r *Run) AddAsker(a Asker) {
+	if t := r.ensureTalk(); !slices.Contains(t.askers, a) {
+		t.askers = append(t.askers, a)
+	}
+}
+
+// RemoveAskers removes the callers for which remove returns true. It calls remove once for each, in order.
+func (r *Run) RemoveAskers(remove func(Asker) bool) {
+	if !r.HasTalk() {
+		return
+	}
+
+	t := r.extra.talk
+	kept := t.askers[:0]
+	for _, a := range t.askers {
+		if !remove(a) {
+			kept = append(kept, a)
+		}
+	}
+	t.askers = kept
+}
+
+// raiseBytes returns the size of the inputs that pending signals hold.
+func (r *Run) raiseBytes() (size int) {
+	for _, x := range r.readTalk().raises {
+		size += len(x.Input)
+	}
+	return size
+}
+
+// raisesRefer is Refers for the inputs that pending signals hold.
+func (r *Run) raisesRefer(ref []byte) bool {
+	return slices.ContainsFunc(r.readTalk().raises, func(x Raise) bool { return bytes.Contains(x.Input, ref) })
+}
+
+// The tags of this file in the extensions of a run, its lease and its view.
+const (
+	tagRound = 20 + iota
+	tagStatusNumber
+	tagStatus
+	tagOpenReplies
+	tagRaises
+	tagAskers
+)
+
+// appendRoundFields appends what an owner needs to know of talk.
+func (r *Run) appendRoundFields(b []byte) []byte {
+	if !r.HasTalk() {
+		return b
+	}
+	t := r.extra.talk
+	return binenc.AppendUintField(binenc.AppendUintField(b, tagRound, t.round), tagStatusNumber, t.statusNumber)
+}
+
+// AppendTalkView appends the fields that View.ReadTalk reads to an extension.
+func (r *Run) AppendTalkView(b []byte) []byte {
+	if !r.HasTalk() {
+		return b
+	}
+	return binenc.AppendField(r.appendRoundFields(b), tagStatus, r.extra.talk.status)
+}
+
+// ReadTalk sets the round and the status of a view from an extension.
+func (v *View) ReadTalk(extension []byte) {
+	v.Round, v.StatusNumber = binenc.UintField(extension, tagRound), binenc.UintField(extension, tagStatusNumber)
+	v.Status, _ = binenc.Field(extension, tagStatus)
+}
+
+// appendTalk appends talk to the extension of the run's snapshot.
+func (r *Run) appendTalk(b []byte) []byte {
+	if !r.HasTalk() {
+		return b
+	}
+
+	t := r.extra.talk
+	var raises, askers []byte
+	for _, x := range t.raises {
+		raises = binenc.AppendBytes(appendNumbers(raises, x.Signal, x.Version), x.Input)
+	}
+	for _, a := range t.askers {
+		askers = appendNumbers(askers, uint64(a.Session), a.Ticket, a.Signal)
+	}
+
+	b = binenc.AppendField(r.AppendTalkView(b), tagOpenReplies, appendNumbers(nil, t.open...))
+	return binenc.AppendField(binenc.AppendField(b, tagRaises, raises), tagAskers, askers)
+}
+
+// restoreTalk is the inverse of appendTalk.
+func (r *Run) restoreTalk(extension []byte) {
+	if _, ok := binenc.Field(extension, tagRound); !ok {
+		return
+	}
+
+	var v View
+	v.ReadTalk(extension)
+	t := r.ensureTalk()
+	t.round, t.status, t.statusNumber = v.Round, nilIfEmpty(v.Status), v.StatusNumber
+
+	for x := fieldReader(extension, tagOpenReplies); hasMore(&x); {
+		t.open = append(t.open, x.Uvarint())
+	}
+	for x := fieldReader(extension, tagRaises); hasMore(&x); {
+		t.raises = append(t.raises, Raise{Signal: x.Uvarint(), Version: x.Uvarint(), Input: x.Bytes()})
+	}
+	for x := fieldReader(extension, tagAskers); hasMore(&x); {
+		t.askers = append(t.askers, Asker{Session: machine.Session(x.Uvarint()), Ticket: x.Uvarint(), Signal: x.Uvarint()})
+	}
+}
+
+func appendNumbers(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+func fieldReader(extension []byte, tag uint64) binenc.Reader {
+	field, _ := binenc.Field(extension, tag)
+	return binenc.NewReader(field)
+}
+
+func hasMore(r *binenc.Reader) bool { return !r.Bad() && len(r.Rest()) > 0 }

@@ -1,0 +1,91 @@
+package journal
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// Names of the Value records of messages, which are signals that the handler can reply to.
+const (
+	// MessageValue directly precedes the SignalValue of a message. It holds a MessageRef.
+	MessageValue = "number of message"
+	// ReplyValue is the prefix for the reply to a message. It holds the same MessageRef; the ledger has the reply.
+	ReplyValue = "reply to "
+)
+
+// NoMessage is the error in the record of a wait whose own time has passed without a message.
+const NoMessage = "none came in time"
+
+// MessageRef names a signal in the ledger. A fork has the records of its original, but not its signals.
+type MessageRef struct{ Run, Signal uint64 }
+
+// Bytes returns the reference as a record holds it.
+func (m MessageRef) Bytes() []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(nil, m.Run), m.Signal)
+}
+
+func parseMessageRef(b []byte) (m MessageRef) {
+	var n int
+	if m.Run, n = binary.Uvarint(b); n > 0 {
+		m.Signal, _ = binary.Uvarint(b[n:])
+	}
+	return m
+}
+
+// Talk is what an entry says to those who talk to the run.
+type Talk struct {
+	Status       []byte
+	StatusNumber uint64   // which call of SetStatus in this round has set Status; 0: the status stays
+	Received     []uint64 // those of Entry.TakenSignals to which the handler can reply
+	Replies      []Reply
+}
+
+// Reply is a handler's answer to a signal.
+type Reply struct {
+	Signal uint64
+	Report Report
+}
+
+// NextRound is how a run goes on with a new journal.
+type NextRound struct {
+	Input   []byte
+	Version int // no handler of a lower version begins the round
+}
+
+// HasReply reports whether the journal has the reply to a message.
+func (h *History) HasReply(m MessageRef) bool { return h.replied[m] }
+
+// AddReply records that a message has its reply.
+func (h *History) AddReply(m MessageRef) {
+	if h.replied == nil {
+		h.replied = map[MessageRef]bool{}
+	}
+	h.replied[m] = true
+}
+
+// IsEmpty reports whether the wait has ended because its own time had passed.
+func (w *SignalWait) IsEmpty() bool { return bytes.Equal(w.Err, []byte(NoMessage)) }
+
+// FirstSignal consumes the earliest recorded wait for one of the named signals, or returns nil if none is
+// left. It skips the failed waits that accept rejects.
+//
+// The records are filed by single names, so a later version of the handler may wait for further ones.
+func (h *History) FirstSignal(names []string, accept func(*SignalWait) bool) (first *SignalWait) {
+	at := 0
+	for _, name := range names {
+		ws := h.signals[name]
+		i := slices.IndexFunc(ws, func(w *SignalWait) bool { return w.Err == nil || accept(w) })
+		if i >= 0 && (first == nil || ws[i].order < first.order) {
+			first, at = ws[i], i
+		}
+	}
+	if first == nil {
+		return nil
+	}
+
+	ws := h.signals[first.Name]
+	copy(ws[1:], ws[:at])
+	h.signals[first.Name] = ws[1:]
+	return first
+}

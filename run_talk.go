@@ -1,0 +1,187 @@
+package distgear
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/runs"
+	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/runs/journal"
+)
+
+// SetStatus publishes v as the run's status: [Node.FindRun] and [Node.WatchRun] return it as JSON, also while no
+// node owns the run, and after its end. It returns [ErrInvalid] if v cannot be encoded in 16 KiB.
+//
+// SetStatus does not wait, and adds nothing to the journal. The latest status of a durable run travels with
+// the run's next entry, or by itself after 100ms. When the handler is called again, the calls that it has made
+// before change nothing. They are recognized by their count, so the handler should make the same calls each time.
+func (r *Run) SetStatus(v any) error {
+	b, err := encodeWithin("status", v, runs.MaxStatus)
+	if err == nil && r.inner.Durable() {
+		err = r.requireTalk("Run.SetStatus")
+	}
+	if err == nil {
+		r.inner.SetStatus(b)
+	}
+	return err
+}
+
+// A Message is a signal that a handler has received. It is safe for concurrent use.
+type Message struct {
+	Name string // of the signal
+
+	run   *Run
+	inner runs.Message
+}
+
+// Receive waits for a signal that has one of the names, and returns the one that arrived first. Each signal is
+// received once. When the handler is called again, it receives the same messages in the same order, provided
+// that no two of its goroutines wait for the same name.
+//
+// The run must be durable, and may be suspended as in [Run.Sleep].
+func (r *Run) Receive(ctx context.Context, names ...string) (*Message, error) {
+	return r.receive(ctx, runs.SignalQuery{Names: names, Replies: true})
+}
+
+// ReceiveWithin is [Run.Receive] for at most d, counted from when the run first reached this call. ok is false
+// if no signal has arrived by then. With a d of zero it does not wait, and so can drain the pending signals.
+func (r *Run) ReceiveWithin(ctx context.Context, d time.Duration, names ...string) (m *Message, ok bool, err error) {
+	m, err = r.receive(ctx, runs.SignalQuery{Names: names, Replies: true, Limited: true, Within: d})
+	if errors.Is(err, runs.ErrNoMessage) {
+		return nil, false, nil
+	}
+	return m, err == nil, err
+}
+
+func (r *Run) receive(ctx context.Context, q runs.SignalQuery) (*Message, error) {
+	if len(q.Names) == 0 {
+		return nil, fmt.Errorf("%w: Receive needs the name of a signal", ErrInvalid)
+	}
+	for _, name := range q.Names {
+		if err := checkSignalName("each of names", name); err != nil {
+			return nil, fmt.Errorf("%w: Receive: %w", ErrInvalid, err)
+		}
+	}
+	if err := r.requireTalk("Run.Receive"); err != nil {
+		return nil, err
+	}
+
+	m, err := r.inner.AwaitMessage(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return &Message{Name: m.Name, run: r, inner: m}, nil
+}
+
+// Decode decodes the signal's value into v, or returns [ErrInvalid]. [Node.CheckSignal] checks later values
+// against the type of v.
+func (m *Message) Decode(v any) error {
+	m.run.node.signals.remember(m.run.inner.Event(), m.inner.Name, v)
+	if err := codec.DecodeAny(m.inner.Value, v); err != nil {
+		return fmt.Errorf("%w: signal %s: %w", ErrInvalid, m.inner.Name, err)
+	}
+	return nil
+}
+
+// Reply answers the caller of [Node.AskRun] with v, which may be nil. The handler may reply at any time before
+// it returns, and need not know whether a caller waits. Only the first reply to a message counts.
+//
+// Reply does not wait: the hub stores the reply together with all that the run has done before. It returns
+// [ErrInvalid] if v cannot be encoded in 256 KiB, and the caller then gets that error too. On any other error the
+// handler must return, as after [Run.Sleep].
+func (m *Message) Reply(v any) error {
+	b, err := encodeWithin("reply to "+m.inner.Name, v, durable.MaxSignal)
+	if stopped := m.run.inner.Reply(&m.inner, b, err); stopped != nil {
+		return stopped
+	}
+	return err
+}
+
+// Fail is [Message.Reply] with an error, which the caller gets as a [*RemoteError]. The run goes on.
+func (m *Message) Fail(err error) error {
+	if err == nil {
+		return fmt.Errorf("%w: Fail needs an error: use Reply", ErrInvalid)
+	}
+	return m.run.inner.Reply(&m.inner, nil, err)
+}
+
+// Continue returns an error for the handler of a durable run to return. The run then begins its next round:
+// the handler is called with the input in and an empty journal. So a run can go on for ever.
+//
+//	return State{}, r.Continue(next)
+//
+// The run keeps its ID, its status and its pending signals, and futures and a parent go on waiting for its end.
+// [Event.Timeout] and [Run.Version] start anew, and the keys of steps differ from those of earlier rounds.
+//
+// A round that has continued is final. No cancellation, parent or fork undoes or repeats its plans, and messages
+// that it has not replied to get [ErrNoReply]. A run that is cancelled ends instead of continuing.
+//
+// If in is not a valid input of the event, the run fails with [ErrInvalid].
+func (r *Run) Continue(in any) error {
+	b, err := encodeWithin("input of the next round", in, MaxPayload)
+	if err == nil {
+		err = r.requireTalk("Run.Continue")
+	}
+	if err != nil {
+		return err
+	}
+	return &runs.Continuation{Run: &r.inner, NextRound: journal.NextRound{Input: b}}
+}
+
+// Round returns how many rounds the run has had before this one: see [Run.Continue]. A run that a [Signal] has
+// raised under the ID of an ended one goes on counting.
+func (r *Run) Round() int { return int(r.inner.Round()) }
+
+// continuation returns the Continuation of r in the error of its handler, if there is one, or else the error.
+func (e *Event[In, Out]) continuation(r *Run, err error) (*runs.Continuation, error) {
+	next, ok := errors.AsType[*runs.Continuation](err)
+	if !ok || next.Run != &r.inner {
+		return nil, err
+	}
+	if _, err := (codec.Of[In]{}).New(next.Input); err != nil {
+		return nil, fault.UndecodableInput[In]("event", e.Name, next.Input, err)
+	}
+
+	next.Version = e.Version
+	return next, nil
+}
+
+// encodeWithin encodes a value that a handler sends to the hub, in at most limit bytes.
+func encodeWithin(what string, v any, limit int) ([]byte, error) {
+	b, err := codec.AppendAny(nil, v)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, what, err)
+	case len(b) > limit:
+		return nil, fmt.Errorf("%w: %s has %d bytes encoded, %d are allowed: pass large data by reference", ErrInvalid, what, len(b), limit)
+	}
+	return b, nil
+}
+
+// requireTalk returns ErrInvalid unless the run is durable and the hubs understand what. A hub that does not
+// answer must not fail the run, so requireTalk asks until this node has stopped working on it.
+func (r *Run) requireTalk(what string) error {
+	if !r.inner.Durable() {
+		return fmt.Errorf("%w: %s is for durable events, and %s is not one", ErrInvalid, what, r.inner.Event())
+	}
+
+	for !r.node.api.HasLevel(proto.LevelWorkflows) {
+		ctx, cancel := context.WithTimeout(context.Background(), hubTimeout)
+		err := r.node.api.RequireLevel(ctx, proto.LevelWorkflows, what)
+		cancel()
+		if err == nil || errors.Is(err, ErrInvalid) {
+			return err
+		}
+
+		if err := r.inner.Stopped(); err != nil {
+			return err
+		}
+		time.Sleep(runs.PlacementRetry)
+	}
+	return nil
+}

@@ -1,0 +1,162 @@
+package distgear
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ids"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/record"
+)
+
+// ErrNoReply means that a run has had the signal of [Node.AskRun], and will not reply to it. The run may have
+// acted on the signal.
+var ErrNoReply = durable.ErrNoReply
+
+// A Signal is a message to a durable run. [Node.TellRun] and [Node.AskRun] send it, and the handler takes it
+// with [Run.Receive] or [Run.Signal].
+//
+// Together with [ID], a Signal is also an option of [Event.Raise], which then raises the run or signals it:
+//
+//   - If the run is open, it gets the signal, and the input is ignored.
+//   - If there is no such run, or it has ended, a new run begins under the ID, with the signal pending.
+//   - If the open run ends without taking the signal, the hub begins the next run with it and with the input,
+//     unless the run was terminated. A signal begins one run at most.
+//
+// The future is that of the run which is open when Raise returns. To learn what became of the signal, give
+// it an ID and pass it to AskRun afterwards. A new run replaces the record of the ended one.
+type Signal struct {
+	// Name is what the handler waits for: 1 to 200 bytes.
+	Name string
+
+	// Value may be nil, and have 256 KiB when it is encoded.
+	Value any
+
+	// ID, if it is not empty, makes the signal count once however often it is sent to the run: at most 200
+	// bytes, without spaces. A repeat succeeds even if the run has continued or ended, and its Value is ignored.
+	// The same ID with another Name fails with [ErrConflict].
+	//
+	// The hub remembers an ID for [Event.Retain] after its first use, and as long as the signal is pending.
+	ID string
+}
+
+// maxSignalText is the length of the longest name or ID of a Signal, in bytes.
+const maxSignalText = 200
+
+// checkSignalName returns an error unless a signal can have the name. field is the user's word for it.
+func checkSignalName(field, name string) error {
+	if name == "" || len(name) > maxSignalText || !runlog.IsUserSignal(name) {
+		return fmt.Errorf("%s must have 1 to %d bytes, and not begin with NUL", field, maxSignalText)
+	}
+	return nil
+}
+
+// message encodes the signal, or returns all its faults.
+func (s *Signal) message() (runlog.Message, error) {
+	faults := []error{checkSignalName("Signal.Name", s.Name)}
+	if s.ID != "" {
+		faults = append(faults, ids.Check("Signal.ID", s.ID, maxSignalText, ""))
+	}
+
+	value, err := codec.AppendAny(nil, s.Value)
+	switch {
+	case err != nil:
+		faults = append(faults, fmt.Errorf("Signal.Value: %w", err))
+	case len(value) > durable.MaxSignal:
+		faults = append(faults, fmt.Errorf("%w: Signal.Value has %d bytes encoded, %d are allowed: pass large data by reference", fault.ErrSignalTooLarge, len(value), durable.MaxSignal))
+	}
+	return runlog.Message{Name: s.Name, Value: value, ID: s.ID}, errors.Join(faults...)
+}
+
+func (s Signal) apply(o *raiseOptions) {
+	m, err := s.message()
+	if err != nil {
+		o.faults = append(o.faults, err)
+	}
+	if o.raising.Signal != "" {
+		o.faults = append(o.faults, errors.New("a raise takes one Signal"))
+	}
+
+	if m.ID == "" {
+		m.ID = durable.NewSignalID()
+	}
+	o.workflow, o.raising.Signal = "a Signal", string(runlog.AppendMessage(nil, &m))
+}
+
+// checkSignal returns an error if the other options of a raise do not go with its Signal.
+func (o *raiseOptions) checkSignal() error {
+	if o.raising.Signal != "" && (o.id == "" || o.delay != 0) {
+		return errors.New("a raise with a Signal needs an ID, and cannot have a Delay")
+	}
+	return nil
+}
+
+// TellRun sends a signal to a durable run, as [Node.SignalRun] does. After [ErrUnknown], a signal with an ID
+// can safely be sent again.
+func (n *Node) TellRun(ctx context.Context, id record.RunID, s Signal) error {
+	m, err := s.message()
+	if err != nil {
+		return fmt.Errorf("%w: signal to run %s: %w", ErrInvalid, id, err)
+	}
+	if m.ID == "" {
+		return n.durableRuns.Signal(ctx, string(id), journal.Signal{Name: m.Name, Value: m.Value})
+	}
+
+	if err := n.api.RequireLevel(ctx, proto.LevelWorkflows, "Signal.ID"); err != nil {
+		return err
+	}
+	return n.durableRuns.Tell(ctx, string(id), &m)
+}
+
+// AskRun sends a signal to a durable run, waits for [Message.Reply], and decodes the value into reply. If reply
+// is nil, the value is discarded. The wait outlasts the loss of the run's node and of the hub.
+//
+// If the signal has an ID that the run has had, AskRun sends nothing, and returns the reply to the first one.
+// The hub keeps a reply for [Event.Retain].
+//
+// The error is a [*RemoteError] if the handler has called [Message.Fail]. It is [ErrNoReply] if the run has ended
+// or continued without a reply, or has taken the signal with [Run.Signal]. If ctx ends first, the error is
+// [ErrUnknown], and the run keeps the signal. Other errors are those of [Node.SignalRun].
+func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any) error {
+	m, err := s.message()
+	if reply != nil { // before the signal has an effect
+		err = errors.Join(err, checkPointer("reply", reply))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: signal to run %s: %w", ErrInvalid, id, err)
+	}
+	if err := n.api.RequireLevel(ctx, proto.LevelWorkflows, "AskRun"); err != nil {
+		return err
+	}
+
+	if m.ID == "" {
+		m.ID = durable.NewSignalID()
+	}
+	node, report, err := n.durableRuns.Ask(ctx, string(id), m)
+	if err == nil {
+		err = reportError(report, cluster.NodeName(node), s.Name)
+	}
+	if err != nil || reply == nil {
+		return err
+	}
+
+	if err := codec.DecodeAny(report.Payload, reply); err != nil {
+		return fmt.Errorf("%w: run %s has replied to %s, but the reply cannot be decoded: %w", ErrInvalid, id, s.Name, err)
+	}
+	return nil
+}
+
+func checkPointer(field string, v any) error {
+	if p := reflect.ValueOf(v); p.Kind() != reflect.Pointer || p.IsNil() {
+		return fmt.Errorf("%s must be nil, or a pointer to a variable", field)
+	}
+	return nil
+}
