@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
 	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/txwork"
 )
 
 // durableKindPrefix, followed by an event's name, is the kind by which a node announces that it
@@ -31,6 +32,7 @@ func (n *Node) isDurable(kind string) bool {
 
 // initDurableRuns creates the node's client for durable runs. n.api.Ledger must be set.
 func (n *Node) initDurableRuns() {
+	txwork.SetHost(&n.api, txwork.Host{Node: n, Cluster: n.cfg.Cluster})
 	n.durableRuns = durable.New(durable.Config{
 		Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock, CheckRaise: n.checkDurableRaise,
 		Life: func() uint64 { return uint64(n.id) },

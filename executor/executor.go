@@ -258,6 +258,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 			faults = append(faults, fmt.Errorf("action %q is there twice", a.Kind()))
 		}
 		handlers[a.Kind()] = a
+		e.rememberAction(a.Kind(), a)
 	}
 	if len(faults) > 0 {
 		return fmt.Errorf("%w: work for executor %q: %w", distgear.ErrInvalid, e.name, errors.Join(faults...))

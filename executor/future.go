@@ -86,6 +86,10 @@ func futureOf[Out any](j *tasks.Job) *Future[Out] {
 
 // copyResult copies the result from another handle on the same task.
 func (f *Future[Out]) copyResult(from tasks.Body) error {
+	if result, encoded := tasks.EncodedResult(from); encoded {
+		return f.decodeResult(result)
+	}
+
 	o, ok := from.(interface{ future() *Future[Out] })
 	if !ok {
 		return fmt.Errorf("%w: the result of task %s has another type", distgear.ErrConflict, f.job.ID())

@@ -167,6 +167,8 @@ var policy = []importRule{
 	{path: "internal/program/guard", may: "internal/program/relay"},
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "record internal/programhub/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	// A raise or a task that is noted in a transaction, as the ledger's operation.
+	{path: "internal/txwork", may: "internal/binenc internal/fault internal/ledger/proto internal/machine/taskqueue internal/nodeapi internal/transport/wire"},
 
 	// ── Runs of events, and tasks of executors.
 
@@ -179,12 +181,12 @@ var policy = []importRule{
 	// Drives plans by commands, and turns journals into records.
 	{path: "internal/runs", may: "internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/membership/members internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
-	{path: "internal/tasks", may: "internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/tasks", may: "internal/txwork internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
-	{path: ".", may: "internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
+	{path: ".", may: "internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
 	{path: "internal/scrape", may: "internal/programhub/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
@@ -195,15 +197,19 @@ var policy = []importRule{
 	// The only package that knows OpenTelemetry.
 	{path: "tracing", may: ". internal/observe go.opentelemetry.io/otel"},
 	// Turns calls into operations of the ledger.
-	{path: "internal/objects", may: "internal/binenc internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache internal/userjson"},
+	{path: "internal/objects", may: "internal/txwork internal/binenc internal/codec internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/tuples internal/nodeapi internal/objects/lockcache internal/userjson"},
 	// Reads the patterns for tuple spaces that people type.
 	{path: "internal/match", may: "internal/machine/tuples internal/userjson"},
 	// The typed surface of objects. Doctor also looks at tasks.
-	{path: "shared", may: ". cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/durations internal/tasks internal/machine/tuples internal/match internal/userjson"},
+	{path: "shared", may: "internal/txwork . cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/durations internal/tasks internal/machine/tuples internal/match internal/userjson"},
 	// The typed surface of tuple spaces. They take part in the transactions of shared.
 	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/durations internal/userjson internal/match"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
-	{path: "executor", may: ". internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	{path: "executor", may: "internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	// Knows no SQL driver, so that programs choose theirs.
+	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
+	// A module of its own, so that only these tests depend on drivers.
+	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox record shared github.com/jackc/pgx/v5 modernc.org/sqlite"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.

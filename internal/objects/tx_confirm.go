@@ -227,6 +227,8 @@ func (tx *Tx) verdictError(s *steps) error {
 		return &Conflict{Object: c.base.Name, Key: showKey(step.key)}
 	case proto.NoRoom:
 		return &noRoom{step.part}
+	case proto.Conflicting:
+		return step.part.(*submitPart).work.ConflictError()
 	case proto.NotHeld:
 		return claimLostError(c.base)
 	case proto.Destroyed:

@@ -159,7 +159,7 @@ func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
 	}
 
 	// A task of this process needs no encoding, unless a middleware or another handler takes it.
-	if h == a.job.handler && !w.node.Wrapped {
+	if h == a.job.handler && !w.node.Wrapped && !a.job.isNoted() {
 		a.resultInJob = true
 		if err := a.callDirectly(); err != nil {
 			return w.node.FailureReport(a.Context, err)

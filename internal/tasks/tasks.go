@@ -46,11 +46,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/txwork"
 )
 
 // The errors of submitting, cancelling and finding.
 var (
-	ErrFull     = errors.New("executor: full: wait, submit less at a time, or raise Capacity")
+	ErrFull     = txwork.ErrFull
 	ErrShutdown = errors.New("executor: it was shut down and takes no more tasks")
 	ErrNoTask   = errors.New("executor: no such task, or its result is not kept any more (see Retain)")
 	ErrParked   = errors.New("executor: the task is parked: it waits for a person, who may retry or cancel it")

@@ -85,7 +85,8 @@ func (c *call) parseSteps() (steps []step, verdict proto.Verdict) {
 
 // A draft is what the steps that were checked will do to the objects.
 type draft struct {
-	growth  map[*object]int // of queues and spaces
+	growth  map[*object]int // of queues, spaces and executors
+	tasks   map[draftedTask]taskIdentity
 	touched map[touchedEntry]bool
 }
 
@@ -148,6 +149,9 @@ func (c *call) checkStep(d *draft, st *step, numSteps int) proto.Verdict {
 
 	if x, ok := st.obj.stateMachine.(*tupleSpace); ok {
 		return c.checkSpaceStep(d, st, x)
+	}
+	if x, ok := st.obj.stateMachine.(*executor); ok {
+		return c.checkExecutorStep(d, st, x)
 	}
 	return proto.Malformed
 }
@@ -251,6 +255,10 @@ func (c *call) applySteps(steps []step) {
 			c.op.Req = request.Req
 		}
 		c.beforeOperation()
+		if c.op.Verb == proto.VerbTaskWatch {
+			c.answerUnfinished()
+			continue
+		}
 		c.obj.apply(c)
 		c.flushEffects()
 	}

@@ -1,0 +1,186 @@
+// Package outbox raises events and submits tasks in the transactions of an SQL database: PostgreSQL or SQLite. If the
+// transaction commits, the work is submitted once. If it does not, the work never happens.
+//
+//	box, err := outbox.Open(ctx, n, db) // creates its tables, and forwards until the node leaves
+//
+//	tx, err := db.BeginTx(ctx, nil)
+//	_, err = tx.ExecContext(ctx, "INSERT INTO orders …")
+//	id, err := Order.RaiseIn(ctx, box.Tx(tx), order) // with pgx: outbox.Pgx(box, tx)
+//	err = tx.Commit()
+//
+// The work is a row in a table of the same database. A forwarder hands committed rows to the ledger, and deletes
+// them. Every Outbox has a forwarder, and any number may serve one table. The package imports no driver.
+//
+// # Guarantees
+//
+// The ledger accepts each committed row once, whichever process dies or stands still, and for however long. That
+// does not depend on Retain. Rows for one event or action are accepted in the order in which they were written,
+// if each had committed before the next was written.
+//
+// A ledger that is only in memory, that of a process that is alone or of a hub without a directory, can lose what
+// it has accepted. There a row stays until its work has ended, and the next ledger begins that work anew.
+//
+// # Failures
+//
+// Writing a row needs no hub. Rows wait while the hub or the database is away, or the executor is full. A row that
+// the ledger refuses for good stays in the table, is logged, and holds up no other: see [Outbox.Refused].
+//
+// # Files
+//
+//	outbox.go   Config, Open, and the life of an Outbox
+//	tx.go       the transactions of database/sql and pgx
+//	status.go   what operators see and repair
+//	table.go    all SQL
+//	marks.go    all operations of the ledger
+//	forward.go  the forwarder, and why it forwards each row once
+//	batch.go    one batch of rows, and those that the ledger does not take
+//	owner.go    which ledger a table belongs to, and ledgers in memory
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/txwork"
+)
+
+// Config configures an outbox. The zero value is ready to use.
+type Config struct {
+	// Table is the name of the table: lower-case letters, digits and '_', at most 50. In PostgreSQL a schema and a
+	// dot may precede it. A second table has the name with "_owner". Empty means "distgear_outbox".
+	Table string
+
+	// Poll is the longest pause between two looks at the table. After a row was written through this Outbox or
+	// was forwarded, the forwarder looks much more often. Zero means 500 ms.
+	Poll time.Duration
+
+	// NoForward makes this Outbox only write rows, which an Outbox in another process must forward.
+	NoForward bool
+}
+
+const (
+	defaultTable = "distgear_outbox"
+	defaultPoll  = 500 * time.Millisecond
+)
+
+// Names cannot be parameters of a statement, so only those that need no quotes are allowed.
+var tableName = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,49}$`)
+
+// A Dialect is a kind of database.
+type Dialect string
+
+// The dialects.
+const (
+	PostgreSQL Dialect = "PostgreSQL"
+	SQLite     Dialect = "SQLite"
+)
+
+// An Outbox is the table of one database, as one node uses it. It is safe for concurrent use.
+type Outbox struct {
+	node      *nodeapi.Node
+	table     *table
+	forwarder *forwarder // nil with Config.NoForward
+
+	closing  sync.Once
+	closeErr error
+}
+
+// Open is [Config.Open] with the zero Config.
+func Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
+	return Config{}.Open(ctx, n, db)
+}
+
+// Open returns the outbox of a database, and creates its tables if they are missing. It needs the database, but no
+// hub. ctx bounds only Open: the outbox forwards until the node leaves or [Outbox.Close] is called, and db must stay
+// open until then. The forwarder uses one connection at a time. For a pool of pgx, pass stdlib.OpenDBFromPool(pool).
+//
+// Open returns [distgear.ErrInvalid] if the table belongs to another cluster, and for an SQLite database with
+// several connections and no busy_timeout, whose transactions the forwarder would make fail.
+func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
+	faults := c.faults()
+	if n == nil {
+		faults = append(faults, errors.New("the node is nil"))
+	}
+	if db == nil {
+		faults = append(faults, errors.New("the database is nil"))
+	}
+	if len(faults) > 0 {
+		return nil, fmt.Errorf("%w: outbox: %w", distgear.ErrInvalid, errors.Join(faults...))
+	}
+
+	node, name := n.Room(), cmp.Or(c.Table, defaultTable)
+	t, err := openTable(ctx, db, name, txwork.HostOf(node).Cluster)
+	if err != nil {
+		return nil, fmt.Errorf("opening outbox %s: %w", name, err)
+	}
+
+	o := &Outbox{node: node, table: t}
+	if c.NoForward {
+		return o, nil
+	}
+
+	o.forwarder = startForwarder(node, t, cmp.Or(c.Poll, defaultPoll))
+	node.OnLeave(nodeapi.StopTasks, func(ctx context.Context) (unfinished int) {
+		if closed, err := o.close(ctx); closed && err != nil {
+			node.Logger.Warn("an outbox has rows left for its next forwarder", "table", name, "err", err)
+		}
+		return 0
+	})
+	if node.IsLeaving() { // that stage may have begun already
+		o.closing.Do(o.forwarder.abort)
+		return nil, distgear.ErrLeft
+	}
+	return o, nil
+}
+
+func (c Config) faults() (faults []error) {
+	if c.Table != "" && !tableName.MatchString(c.Table) {
+		faults = append(faults, fmt.Errorf("its Table is %.120q: want at most 50 lower-case letters, digits and '_', after a schema and a dot if any", c.Table))
+	}
+	if c.Poll < 0 {
+		faults = append(faults, fmt.Errorf("its Poll is negative: %v", c.Poll))
+	}
+	return faults
+}
+
+// Schema returns the statements that create the tables, for a program whose migrations create all tables.
+func (c Config) Schema(d Dialect) (string, error) {
+	faults := c.faults()
+	if d != PostgreSQL && d != SQLite {
+		faults = append(faults, fmt.Errorf("the dialect is %.50q: want PostgreSQL or SQLite", d))
+	}
+	if len(faults) > 0 {
+		return "", fmt.Errorf("%w: outbox: %w", distgear.ErrInvalid, errors.Join(faults...))
+	}
+
+	statements := newTable(nil, d, cmp.Or(c.Table, defaultTable), "").schema()
+	return statements[0] + ";\n\n" + statements[1] + ";\n", nil
+}
+
+// Close forwards the rows that wait, until ctx ends, and stops the forwarder. After an error, rows are left for
+// the next forwarder; none is lost. Rows can still be written afterwards.
+//
+// [distgear.Node.Leave] closes the outbox, after the node's running work has ended. A process that is alone should
+// leave that to it: work that ends after Close keeps its row, and runs again in the next process.
+func (o *Outbox) Close(ctx context.Context) error {
+	_, err := o.close(ctx)
+	return err
+}
+
+// close also reports whether this call was the first.
+func (o *Outbox) close(ctx context.Context) (first bool, err error) {
+	o.closing.Do(func() {
+		if first = true; o.forwarder != nil {
+			o.closeErr = o.forwarder.finish(ctx)
+		}
+	})
+	return first, o.closeErr
+}

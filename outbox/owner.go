@@ -1,0 +1,165 @@
+package outbox
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/distgear/distgear"
+)
+
+// Marks protect a table only while all its forwarders use one ledger. So a table belongs to the ledger that has
+// marks under its owner's key:
+//
+//   - A ledger on disk keeps the table until an operator hands it over. Another ledger cannot tell whether it is gone.
+//   - A ledger in memory keeps the table while its forwarders renew a lease. Its rows stay until their work has ended.
+
+const (
+	leaseTime  = 5 * time.Second
+	renewEvery = time.Second
+
+	// reapEvery is the pause between two questions to a ledger in memory whether accepted work has ended.
+	reapEvery = 100 * time.Millisecond
+)
+
+// ownership is the part of a forwarder that concerns the table's owner.
+type ownership struct {
+	inMemory bool   // the owner's ledger is
+	proposed string // a key that this forwarder may have stored in the ledger, and has not seen in the owner
+
+	reapedUpTo int64 // the number of the last accepted row that was asked about
+	reapAt     time.Time
+}
+
+func (o *owner) needsRenewal() bool {
+	return o.lease != 0 && o.lease-o.now <= (leaseTime-renewEvery).Milliseconds()
+}
+
+// renewLease renews the lease if that is due. The caller has just found the owner's key in the ledger.
+func (f *forwarder) renewLease(ctx context.Context, o *owner) error {
+	if !o.needsRenewal() {
+		return nil
+	}
+	return f.table.setLease(ctx, o.key, leaseTime)
+}
+
+// adopt makes this node's ledger the owner of a table whose key it does not have, if the table is free.
+func (f *forwarder) adopt(ctx context.Context, o *owner) error {
+	switch {
+	case o.key != "" && o.lease == 0:
+		return fmt.Errorf("%w: the table belongs to a ledger on disk, which is not this node's: if that ledger is gone for good, %s",
+			distgear.ErrInvalid, f.table.handOverAdvice())
+	case o.key != "" && o.lease > o.now:
+		return fmt.Errorf("%w: the table belongs to a ledger in the memory of another process, until %v after that has ended", distgear.ErrNoNode, leaseTime)
+	}
+
+	return f.propose(ctx, o, func(key string) error {
+		inMemory, err := f.store.isInMemory(ctx)
+		if err != nil {
+			return err
+		}
+		return f.table.giveTo(ctx, o, key, inMemory)
+	})
+}
+
+// repairIfDiverged is called when the marks do not follow from the owner o. Usually other forwarders have moved on
+// since o was read. Otherwise the database is a copy of another one, or one side was restored from a backup, and
+// the table gets marks of its own. So a copy never drops the marks that protect its original.
+func (f *forwarder) repairIfDiverged(ctx context.Context, o *owner) error {
+	current, err := f.table.probe(ctx)
+	if err != nil || current.key != o.key || current.batch != o.batch {
+		return err
+	}
+
+	if f.marks.Batch < o.batch {
+		f.log.Error("the ledger is behind its outbox, as after a restore: the work that was forwarded since the backup is lost", "batches", o.batch-f.marks.Batch)
+	} else {
+		f.log.Warn("an outbox is behind its ledger, as after a restore or in a copy of the database: work that was waiting then may be submitted again")
+	}
+	return f.propose(ctx, o, func(key string) error { return f.table.rekey(ctx, o, key, f.marks.rowIDs()) })
+}
+
+// propose stores empty marks under a new key, and calls assign to put the key into the owner o. The marks come
+// first, so that other forwarders of this ledger find them.
+func (f *forwarder) propose(ctx context.Context, o *owner, assign func(key string) error) error {
+	// A key is proposed again after a failure, or each attempt would leave an entry in the ledger.
+	if f.proposed == "" || f.proposed == o.key {
+		f.proposed = rand.Text()
+	}
+	if _, err := f.store.replace(ctx, &marks{key: f.proposed}, nil); err != nil {
+		return err
+	}
+	if err := assign(f.proposed); err != nil {
+		return err
+	}
+
+	current, err := f.table.probe(ctx)
+	if err == nil && current.key != f.proposed { // another forwarder was faster
+		err = f.store.remove(ctx, f.proposed)
+	}
+	if err == nil {
+		f.proposed = ""
+	}
+	return err
+}
+
+// tendAccepted deletes some rows whose work has ended in a ledger in memory, if it is time for that.
+func (f *forwarder) tendAccepted(ctx context.Context, o *owner) error {
+	if !f.inMemory || time.Now().Before(f.reapAt) {
+		return nil
+	}
+
+	deleted, err := f.reap(ctx, o.key)
+	if deleted < maxBatchRows/2 { // otherwise work ends faster than one page in a pause
+		f.reapAt = time.Now().Add(reapEvery)
+	}
+	return err
+}
+
+// reap asks about the next page of accepted rows, and deletes those whose work has ended. After the last page,
+// reapedUpTo is 0.
+func (f *forwarder) reap(ctx context.Context, key string) (deleted int, err error) {
+	rows, err := f.table.accepted(ctx, key, f.reapedUpTo)
+	if f.reapedUpTo = 0; err != nil || len(rows) == 0 {
+		return 0, err
+	}
+	if len(rows) == maxBatchRows {
+		f.reapedUpTo = rows[len(rows)-1].Number
+	}
+
+	ended, err := f.store.ended(ctx, key, rows)
+	if err != nil || len(ended) == 0 {
+		return 0, err
+	}
+	return len(ended), f.table.deleteEnded(ctx, ended)
+}
+
+// release deletes all rows whose work has ended in a ledger in memory, so that the next ledger does not repeat it. If
+// the ledger ends with this node, release also ends its lease.
+func (f *forwarder) release(ctx context.Context) error {
+	o, err := f.table.probe(ctx)
+	if err != nil || o.lease == 0 {
+		return err
+	}
+	if f.marks, err = f.store.load(ctx, o.key); err != nil || f.marks.revision == 0 {
+		return err
+	}
+	if f.marks.Batch == o.batch+1 { // the last round was interrupted
+		if _, err := f.table.settle(ctx, &o, f.marks.rowIDs()); err != nil {
+			return err
+		}
+	}
+
+	f.reapedUpTo = 0
+	for more := true; more; more = f.reapedUpTo != 0 {
+		if _, err := f.reap(ctx, o.key); err != nil {
+			return err
+		}
+	}
+
+	if f.node.Ledger.Alone() && f.node.IsLeaving() {
+		return f.table.setLease(ctx, o.key, 0)
+	}
+	return nil
+}

@@ -1,0 +1,6 @@
+package shared
+
+import "github.com/distgear/distgear/internal/txwork"
+
+// Sink makes tx a distgear.Tx, which Event.RaiseIn and executor.SubmitIn take. Programs do not call it.
+func (tx *Tx) Sink() txwork.Sink { return tx.impl() }
