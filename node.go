@@ -171,7 +171,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 
 	n.api.Name, n.api.Logger, n.api.Execution = string(n.name), cfg.Logger, n.newExecution()
 	n.api.Tracer, n.api.TaskScope, n.api.RunStates = cfg.Tracer, n.newScope(observe.Task), n.runs.CountStates
-	n.api.ListRuns, n.api.CountStuck = n.listRuns, func(ctx context.Context) int { return n.finder().CountStuck(ctx) }
+	n.api.CountStuck = func(ctx context.Context) int { return n.finder().CountStuck(ctx) }
 	if cfg.Serve == "" && cfg.Hub == "" {
 		n.api.Ledger = ledger.NewAlone()
 		n.initDurableRuns()

@@ -20,21 +20,7 @@ import (
 // If the hub or a live node does not answer within 5s, the iterator yields the runs of the others,
 // and then [ErrNoNode]. If n has left, it yields the runs that n itself remembers, and then [ErrLeft].
 func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
-	return n.listRuns(ctx, nil, nil)
-}
-
-// listRuns implements nodeapi.Node.ListRuns.
-func (n *Node) listRuns(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] {
-	return func(yield func(record.Run, error) bool) {
-		for rec, err := range n.finder().List(ctx, runs.Filter{Events: events, States: states}) {
-			if !yield(rec, n.notFoundOrLeft(err)) || err != nil {
-				return
-			}
-		}
-		if n.left.Load() {
-			yield(record.Run{}, ErrLeft)
-		}
-	}
+	return n.SearchRuns(ctx, record.Query{})
 }
 
 // FindRun returns the record of a run, or [ErrNoRun] if it is not remembered. Each live node
@@ -125,11 +111,11 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 		opt.apply(&o)
 	}
 
-	err := durable.ValidateOptions(o.id, o.delay)
+	err := errors.Join(durable.ValidateOptions(o.id, o.delay), errors.Join(o.faults...))
 	if o.raising.Signal != "" {
 		err = errors.Join(err, errors.New("a fork takes no Signal"))
 	}
-	f := &durable.ForkSpec{ID: o.id, Of: string(id), From: from, Delay: o.delay}
+	f := &durable.ForkSpec{ID: o.id, Of: string(id), From: from, Delay: o.delay, Raising: o.raising}
 	if in != nil && err == nil {
 		f.Input, err = codec.AppendAny(nil, in)
 	}
@@ -137,6 +123,9 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 		return "", fmt.Errorf("%w: fork of %s: %w", ErrInvalid, id, err)
 	}
 
+	if err := o.checkLevel(ctx, n); err != nil {
+		return "", err
+	}
 	return record.RunID(f.ID), n.durableRuns.Fork(ctx, f)
 }
 

@@ -83,7 +83,7 @@ func markUserInput(in json.RawMessage) json.RawMessage {
 }
 
 func (b nodeBackend) runs(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] {
-	return b.node.Room().ListRuns(ctx, events, states)
+	return b.node.SearchRuns(ctx, record.Query{Events: events, States: states})
 }
 
 func (b nodeBackend) find(ctx context.Context, id record.RunID) (record.Run, error) {

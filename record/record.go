@@ -50,6 +50,9 @@ type Run struct {
 	// round, and Started is the beginning of the first. FindRun and WatchRun set it.
 	Round int `json:"round,omitempty"`
 
+	// Labels are the run's labels by their names; see distgear.Label.
+	Labels map[string]string `json:"labels,omitempty"`
+
 	// Waits lists the signals that the run waits for. An approval appears as "approve NAME".
 	Waits []string `json:"waits,omitempty"`
 

@@ -224,7 +224,7 @@ func TestDoctor_StuckWithoutHandler(t *testing.T) {
 		<-time.After(20 * time.Second)
 
 		listed := 0
-		for _, err := range hub.Room().ListRuns(ctx, nil, []record.RunState{record.Stuck}) {
+		for _, err := range hub.SearchRuns(ctx, record.Query{States: []record.RunState{record.Stuck}}) {
 			must(t, err)
 			listed++
 		}

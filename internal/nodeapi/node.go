@@ -19,7 +19,6 @@ package nodeapi
 
 import (
 	"context"
-	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -27,7 +26,6 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/programhub/pool"
-	"github.com/distgear/distgear/record"
 )
 
 // Node is the internal interface of one distgear.Node, and lives as long as that does. When the
@@ -57,10 +55,6 @@ type Node struct {
 	Tracer    observe.Tracer        // nil if the node does not trace
 	TaskScope *observe.Scope        // of the attempts of tasks
 	RunStates func() map[string]int // counts the node's runs by their record.RunState
-
-	// ListRuns is distgear.Node.Runs for the runs that have one of the events and one of the states. An
-	// empty list matches all. The hub does the selecting, so a list of rare runs need not read all others.
-	ListRuns func(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error]
 
 	// CountStuck asks the live nodes how many of their runs are stuck. The hub counts those without an owner.
 	CountStuck func(ctx context.Context) int

@@ -64,7 +64,8 @@ type durableState struct {
 	forgetsAtRelease bool      // the run is suspended, and its workers need not keep its outcomes
 	continued        bool      // the release ends the round
 
-	deadlines map[int64]knownDeadline // the journaled deadline for each deadline of a context
+	deadlines  map[int64]knownDeadline // the journaled deadline for each deadline of a context
+	labelCalls map[string]string       // the value in the handler's latest call of Label, by name
 }
 
 // unitSpaces holds the unit buffers of ended runs for reuse.

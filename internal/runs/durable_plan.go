@@ -78,6 +78,7 @@ func (d *drive) startOrResume(past *journal.PlanHistory) error {
 	ds := d.run.durable
 	d.now = time.Now()
 	d.durable.began, d.computesSoon = d.now, true
+	ds.useRetryKeys(d.plan)
 	if past == nil {
 		d.durable.number = ds.planCount
 		ds.planCount++

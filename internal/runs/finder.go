@@ -95,6 +95,12 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	if err != nil {
 		return rec, err
 	}
+	return recordFromView(id, v)
+}
+
+// recordFromView returns the record of a durable run as the ledger has it.
+func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) {
+	defer func() { rec.Labels = runlog.ParseLabels(v.Labels) }() // a summary or a replay replaces the record
 
 	at := ledgerClock(time.Duration(time.Now().UnixMilli()-v.Now) * time.Millisecond)
 	rec = record.Run{ID: id, Event: v.Kind, Node: cluster.NodeName(v.Node), Started: at.time(v.Started)}
@@ -359,10 +365,16 @@ func (f Finder) checkWritable(ctx context.Context, id record.RunID) error {
 func (f Finder) noteResolution(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
+	_ = f.Durable.AddNote(ctx, string(id), resolutionVerb, resolutionText(step, how, reason)) // the decision itself is in the journal
+}
 
+// resolutionVerb and resolutionText make the note of a decision about a stuck step.
+const resolutionVerb = "undo"
+
+func resolutionText(step string, how record.Resolution, reason string) string {
 	text := fmt.Sprintf("%s: %s", step, how)
 	if reason != "" {
 		text += ", " + reason
 	}
-	_ = f.Durable.AddNote(ctx, string(id), "undo", text) // the decision itself is in the journal
+	return text
 }

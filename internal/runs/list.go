@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -25,11 +26,16 @@ import (
 // Runs that began within it may be listed out of order.
 const listClockSkew = time.Second
 
-// List yields the runs that match a filter, newest first, without their plans. If the ledger or a live node
+// List yields the runs that match a query, newest first, without their plans. If the ledger or a live node
 // does not answer, List yields the runs of the others, and then a fault.ErrNoNode that says what is missing.
-func (f Finder) List(ctx context.Context, filter Filter) iter.Seq2[record.Run, error] {
+func (f Finder) List(ctx context.Context, q record.Query) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
-		l := listing{Finder: f, filter: filter, pending: map[record.RunID]listedRun{}, yielded: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}}
+		if err := checkQuery(&q); err != nil {
+			yield(record.Run{}, fmt.Errorf("%w: query: %w", fault.ErrInvalid, err))
+			return
+		}
+
+		l := listing{Finder: f, filter: filter(q), pending: map[record.RunID]listedRun{}, yielded: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}}
 		l.readFirstPages(ctx)
 
 		for {
@@ -61,7 +67,7 @@ func (f Finder) List(ctx context.Context, filter Filter) iter.Seq2[record.Run, e
 type listing struct {
 	Finder
 
-	filter  Filter
+	filter  filter
 	byState bool // the ledger lists only the runs whose state may match
 
 	pending map[record.RunID]listedRun
@@ -106,8 +112,10 @@ type nodeCursor struct {
 
 // readFirstPages asks the ledger and the nodes at the same time, so that their timeouts do not add up.
 func (l *listing) readFirstPages(ctx context.Context) {
-	for _, at := range l.Registry.host.LiveNodes() {
-		l.nodes = append(l.nodes, nodeCursor{at: at})
+	if l.filter.needsNodes() {
+		for _, at := range l.Registry.host.LiveNodes() {
+			l.nodes = append(l.nodes, nodeCursor{at: at})
+		}
 	}
 
 	var wg sync.WaitGroup
@@ -119,7 +127,7 @@ func (l *listing) readFirstPages(ctx context.Context) {
 	// A node remembers the state that a durable run had there. Unless it says that the run is durable, only
 	// the ledger's record shows that this state is out of date.
 	if l.olderNode && l.byState && l.ledgerErr == nil {
-		pages = l.readFirstOfLedger(ctx, Filter{Events: l.filter.Events})
+		pages = l.readFirstOfLedger(ctx, filter{Events: l.filter.Events})
 	}
 	for _, page := range pages {
 		l.addFromLedger(page)
@@ -133,7 +141,7 @@ type ledgerPage struct {
 }
 
 // readFirstOfLedger begins the queries for a filter. It sets only byState, queries and ledgerErr.
-func (l *listing) readFirstOfLedger(ctx context.Context, f Filter) (pages []ledgerPage) {
+func (l *listing) readFirstOfLedger(ctx context.Context, f filter) (pages []ledgerPage) {
 	states := f.ledgerStates()
 	if i := slices.Index(states, taskqueue.NotOK); i >= 0 {
 		bounded, cancel := context.WithTimeout(ctx, ledgerPatience)
@@ -188,15 +196,19 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) ledgerPage {
 	ctx, cancel := context.WithTimeout(ctx, ledgerPatience)
 	defer cancel()
 
-	tasks, next, err := l.Durable.List(ctx, q.event, q.state, q.after)
+	page, err := l.Durable.List(ctx, q.event, q.state, l.filter.ledgerQuery(), q.after)
+	if err == nil && !page.Searched && l.filter.Labels[runlog.ScheduleLabel] != "" {
+		// Such a hub has no labels, so its runs rightly match no other search by label.
+		err = fmt.Errorf("%w: the hub is of a release that does not tell the runs of a schedule: upgrade it", fault.ErrInvalid)
+	}
 	if err != nil {
 		l.queries, l.ledgerErr = nil, err
 		return ledgerPage{query: q}
 	}
-	if q.after = next; next == "" {
+	if q.after = page.Next; q.after == "" || !page.Searched && len(l.filter.Labels) > 0 {
 		l.queries = slices.DeleteFunc(l.queries, func(other *ledgerCursor) bool { return other == q })
 	}
-	return ledgerPage{q, tasks}
+	return ledgerPage{q, page.Tasks}
 }
 
 func (l *listing) addFromLedger(page ledgerPage) {
@@ -275,9 +287,18 @@ func (l *listing) takeReady() []record.Run {
 			continue
 		}
 
+		// A node knows neither the labels of a durable run nor when it was raised, and may remember an old state.
+		leftToLedger := run.durable && !rec.Durable && (l.byState || l.filter.hasTime() || len(l.filter.Labels) > 0) && l.ledgerErr == nil
+		if leftToLedger && ledgerMayList {
+			continue
+		}
 		delete(l.pending, id)
-		if run.durable && !rec.Durable && l.byState && l.ledgerErr == nil {
-			continue // the ledger has it in another state than the node remembers
+		if leftToLedger {
+			continue
+		}
+
+		if rec.Durable && l.filter.hasTime() {
+			rec.Started = run.inLedger.Started
 		}
 		if l.filter.matches(&rec) {
 			ready = append(ready, rec)
@@ -312,12 +333,12 @@ func (r *listedRun) merged() record.Run {
 		return r.onNode
 	case r.onNode.ID == "", state.Final() != r.onNode.State.Final(), state == record.Waiting, state == record.Parked, state == record.Stuck:
 		return r.inLedger
-	case r.onNode.State == record.OK && state != record.OK: // another node has undone the run since
-		return r.inLedger
+	case state.Final() && (r.onNode.State != state || r.inLedger.Ended.Sub(r.onNode.Ended) > listClockSkew):
+		return r.inLedger // another node has undone or retried the run since
 	}
 
 	rec := r.onNode
-	rec.Durable = true
+	rec.Durable, rec.Labels = true, r.inLedger.Labels
 	return rec
 }
 
@@ -326,7 +347,7 @@ func (l *listing) missing() error {
 	switch err := l.ledgerErr; {
 	case errors.Is(err, fault.ErrLeft):
 		return fault.ErrLeft
-	case errors.Is(err, fault.ErrNoNode):
+	case errors.Is(err, fault.ErrNoNode), errors.Is(err, fault.ErrInvalid):
 		return fmt.Errorf("the list lacks durable runs: %w", err)
 	case err != nil: // such as ledgerPatience, which the caller must not take for its own deadline
 		return fmt.Errorf("the list lacks durable runs: %w: no hub answers: %s", fault.ErrNoNode, err.Error())
@@ -384,6 +405,7 @@ func recordFromTask(t *proto.TaskState) record.Run {
 		Node:    cluster.NodeName(t.Node),
 		Started: time.UnixMilli(t.Submitted),
 		Error:   t.Reason,
+		Labels:  runlog.ParseLabels(t.RunLabels),
 	}
 	states := map[string]taskqueue.State{
 		"delayed": taskqueue.Delayed,

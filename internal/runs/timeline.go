@@ -137,6 +137,9 @@ func (t *timelineBuilder) addUnit(at time.Time, recs []journal.Record) {
 			if r.Name == journal.ParkedValue {
 				continue // the reason is shown only while the run is parked
 			}
+			if journal.IsRetryState(r.Name) {
+				continue
+			}
 			describeValue(&e, r)
 		case journal.Slept:
 			e.What, e.Until = record.Slept, time.Unix(0, r.Until)
@@ -173,7 +176,7 @@ func describeValue(e *record.Entry, r *journal.Record) {
 			e.Until = time.Unix(0, ns)
 		}
 	}
-	if strings.HasPrefix(r.Name, journal.NoSignal) || r.Name == journal.VersionValue {
+	if strings.HasPrefix(r.Name, journal.NoSignal) || r.Name == journal.VersionValue || r.Name == journal.FailureValue || strings.HasPrefix(r.Name, journal.LabelValue) {
 		text, _, _ := strings.Cut(string(r.Input), "\x00")
 		e.Text = fault.Clip(text)
 	}

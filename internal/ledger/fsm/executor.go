@@ -180,6 +180,7 @@ func (x *Executor) advance(c *Call) {
 	x.queue.Advance(c.Now)
 	x.queue.ObserveMoves(c.Observed)
 	x.queue.SetSweeping(c.Sweeps)
+	x.datesRuns = c.Workflows
 	if c.KeepsAll && !x.keepsAll() && !c.Op.ReadOnly() { // a read may bypass the log
 		x.beginKeeping(c)
 	}
@@ -397,12 +398,17 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 	case proto.ReadRun:
 		x.buf = x.appendRunView(c, t, x.buf[:0])
 		x.output.Val = x.buf
+		var extension []byte
+		if c.Workflows && x.ofRuns {
+			extension = runlog.AppendLabelsField(nil, x.labelsOf(t))
+		}
 		if r := x.runOf(t); r != nil && x.ofRuns {
 			if t.State == taskqueue.Ended {
 				x.output.Key = r.AppendUntaken(nil)
 			}
-			x.output.Key = runlog.AppendViewExtension(x.output.Key, r.AppendTalkView(nil))
+			extension = r.AppendTalkView(extension)
 		}
+		x.output.Key = runlog.AppendViewExtension(x.output.Key, extension)
 	default:
 		x.invalid(c)
 		return

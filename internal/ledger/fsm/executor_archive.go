@@ -30,6 +30,8 @@ type archiveState struct {
 	leaving []archive.Record      // the tasks that this call has taken out of the queue
 	encoded []byte                // scratch: their data
 	forked  map[string][]byte     // the data of those that have forks, for which their children are kept
+
+	datesRuns bool // proto.LevelWorkflows has applied to a call: see fileForSearch
 }
 
 // The first bytes of the keys in an executor's table, apart from the archive's and those of runs_talk.go.
@@ -197,6 +199,7 @@ const recheckAfter = 6 * 3_600_000
 // classify sets the fields by which the archive files a task.
 func (x *Executor) classify(r *archive.Record, t *task) {
 	r.Until, r.Marks, r.Dispensable = x.keptUntil(t), stateMark(t.StateName())|kindMarks(t.Kind()), t.Generated
+	x.fileForSearch(r, t)
 	if t.Outcome == taskqueue.OK && t.IsNotOK() {
 		r.Marks |= undoneMark
 	}
@@ -348,13 +351,7 @@ func (k *keeper) Expiring(t *task) {
 // appendArchived adds archived tasks that match q to a page, and returns the After of the next page. Like
 // a page of the queue, it looks at a hundred tasks for each that it may have.
 func (x *Executor) appendArchived(page []proto.TaskState, q proto.Query, node func(machine.Session) string) (_ []proto.TaskState, next string) {
-	var after archive.Position
-	if cursor, ok := strings.CutPrefix(q.After, proto.ArchiveCursor); ok {
-		block, place, _ := strings.Cut(cursor, ".")
-		after.Block, _ = strconv.ParseUint(block, 10, 64)
-		after.Place, _ = strconv.Atoi(place)
-	}
-
+	after, _ := parseArchiveCursor(q.After)
 	filter, room, looks := q.Filter(), proto.MaxPageBytes, 100*q.Limit
 	for i := range page {
 		room -= page[i].Size()
@@ -388,4 +385,15 @@ func (x *Executor) appendArchived(page []proto.TaskState, q proto.Query, node fu
 
 func formatPosition(at archive.Position) string {
 	return strconv.FormatUint(at.Block, 10) + "." + strconv.Itoa(at.Place)
+}
+
+// parseArchiveCursor returns the position in a Query.After, and reports whether it has one.
+func parseArchiveCursor(after string) (at archive.Position, ok bool) {
+	cursor, ok := strings.CutPrefix(after, proto.ArchiveCursor)
+	if ok {
+		block, place, _ := strings.Cut(cursor, ".")
+		at.Block, _ = strconv.ParseUint(block, 10, 64)
+		at.Place, _ = strconv.Atoi(place)
+	}
+	return at, ok
 }

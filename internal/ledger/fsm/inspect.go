@@ -73,6 +73,10 @@ func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok
 		s.pageValues(&p, q)
 		return p, true
 	}
+	if q.What == proto.QueryTasks && q.Runs != nil {
+		ok = s.searchRuns(&p, q, pause)
+		return p, ok
+	}
 	if q.What == proto.QueryTasks {
 		s.pageTasks(&p, q)
 		return p, true

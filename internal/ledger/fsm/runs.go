@@ -172,6 +172,8 @@ func (x *Executor) handleRunsRequest(c *Call) {
 		x.answer(c, nil)
 	case proto.RunsDeposit:
 		x.deposit(c)
+	case proto.RunsLabel:
+		x.changeLabels(c)
 	case proto.RunsClaim:
 		x.claimOutcome(c)
 	default:
@@ -335,6 +337,8 @@ func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 			x.addNote(c, t, "terminate", why)
 		}
 		x.answer(c, x.queue.Terminate(&x.out, t, string(why)))
+	case proto.RunRetry:
+		x.retryRun(c, t)
 	case proto.RunNote:
 		x.revive(t)
 		x.handleNote(c, t)

@@ -78,6 +78,7 @@ func (x *Executor) beginRuns(c *Call) {
 		}
 
 		x.addChild(t)
+		x.labelNewRun(c, t, r)
 		x.addFirstSignal(c, t, r)
 
 		// An older owner would ignore the base, and workers would then refuse its commands.

@@ -108,6 +108,7 @@ func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], 
 		x.revive(t)
 		r := x.ensureRun(t)
 		x.restartRun(t, r, it.Val, c.Op.B)
+		r.SetLabels(runlog.ChangeLabels(r.Labels(), x.raising.Labels))
 		x.addFirstSignal(c, t, r)
 		return nil
 	}

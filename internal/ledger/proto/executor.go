@@ -108,6 +108,14 @@ const (
 	RunsClaim
 )
 
+// A of VerbTaskOperate, for labels and retries. Below LevelWorkflows they are answered Refused or Invalid.
+const (
+	// RunRetry makes a failed run go on. It is like RunCancel, with a runlog.Retrial for the reason. Answer: OK, Refused.
+	RunRetry = 30
+	// RunsLabel changes the labels of a run by those in Val. Key: the run's lease. Answer: OK, Stale.
+	RunsLabel = 60
+)
+
 // Num of the answer to RunsKnowKind.
 const (
 	KindKnown      = 1 + iota

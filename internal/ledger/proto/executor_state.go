@@ -78,8 +78,9 @@ type TaskState struct {
 	Done       int64             `json:"done,omitempty"` // progress: so much of Goal
 	Goal       int64             `json:"goal,omitempty"`
 	History    []AttemptState    `json:"history,omitempty"`
-	Stuck      bool              `json:"stuck,omitempty"`    // a run without an owner that has a stuck step
-	Archived   string            `json:"archived,omitempty"` // in a list: its place in the archive, which follows ArchiveCursor
+	Stuck      bool              `json:"stuck,omitempty"`      // a run without an owner that has a stuck step
+	Archived   string            `json:"archived,omitempty"`   // in a list: its place in the archive, which follows ArchiveCursor
+	RunLabels  string            `json:"run_labels,omitempty"` // in a search: the labels of the run
 
 	// These are there if the query has an ID.
 	Val     []byte `json:"val,omitempty"`     // the result if State is "ok", else the input
@@ -147,7 +148,7 @@ func NewTaskState[V any](t *taskqueue.Task[V], nodeOf func(machine.Session) stri
 
 // Size returns about how many bytes the description takes in a page.
 func (t *TaskState) Size() int {
-	return 512 + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message)
+	return 512 + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message) + 2*len(t.RunLabels)
 }
 
 // Filter returns the filter of a query for tasks.

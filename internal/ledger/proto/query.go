@@ -39,6 +39,17 @@ type Query struct {
 	State    string `json:"state,omitempty"`    // only tasks in this state: one of taskqueue.StateNames
 	Kind     string `json:"kind,omitempty"`     // only tasks of this action
 	Key      string `json:"key,omitempty"`      // only tasks with this key
+
+	Runs *RunQuery `json:"runs,omitempty"` // the tasks are runs, and are searched; older hubs ignore it
+}
+
+// RunQuery is what a search for runs asks beyond a list of tasks.
+type RunQuery struct {
+	Labels string `json:"labels,omitempty"` // that a run has, as package runlog encodes them
+
+	// The bounds of TaskState.Submitted, in ms since 1970; 0: none.
+	From   int64 `json:"from,omitempty"`
+	Before int64 `json:"before,omitempty"`
 }
 
 // MaxPageBytes is the approximate size, as JSON, at which a page ends. One more item may be in it.
@@ -57,6 +68,9 @@ type Page struct {
 	Executors []ExecutorState `json:"executors,omitempty"` // also the executor of the tasks that were asked for, if it exists
 	Tasks     []TaskState     `json:"tasks,omitempty"`
 	Schedules []ScheduleState `json:"schedules,omitempty"`
+
+	// Searched says that the hub has heeded Query.Runs. The times of Tasks are then in ms since 1970.
+	Searched bool `json:"searched,omitempty"`
 
 	Counts map[string]int `json:"counts,omitempty"` // of the objects, by kind
 

@@ -24,7 +24,8 @@
 //
 //	archive.go  adding, finding, listing and expiring records
 //	block.go    blocks and their descriptions as bytes
-//	index.go    from the hash of an ID to blocks
+//	index.go    from the hash of an ID, or of a term, to blocks
+//	select.go   the blocks that a search has to read
 package archive
 
 import (
@@ -47,6 +48,11 @@ const (
 	keyBucket      = "i" // + highest hash: sorted entries of the index
 	keyUnindexed   = "p" // + number of a block: hashes that may not be in their buckets yet
 	keyBound       = "u" // + highest hash of a bucket: empty, so that a start need not read the buckets
+
+	// The same three for the index of terms.
+	keyTermBucket    = "j"
+	keyTermUnindexed = "q"
+	keyTermBound     = "v"
 )
 
 // A Record is what an archive keeps under an ID.
@@ -59,13 +65,18 @@ type Record struct {
 	Marks       uint64 // any bits, by which Newest skips blocks
 	Dispensable bool   // Shed may drop the record early
 	Dependent   bool   // the record may be needed after Until, so it is dropped only after asking
+
+	// Select finds blocks by these. Earlier releases cannot read a block whose records have them.
+	At    int64    // any time, in ms; 0: none
+	Terms []string // any words
 }
 
 // Archive is the records of one table. It is not safe for concurrent use.
 type Archive struct {
 	table *table.Map
 	codec *Codec
-	index index
+	index index // of IDs
+	terms index // apart from the IDs, because a common term is in every block
 
 	live        blockSet
 	lastBlock   uint64
@@ -87,8 +98,9 @@ func Open(tbl *table.Map, codec *Codec) *Archive {
 		a.count(number, d, +1)
 	}
 
-	a.index = openIndex(tbl, a.live)
-	a.lastBlock = max(a.lastBlock, a.index.lastUnindexed())
+	a.index = openIndex(tbl, a.live, indexKeys{keyBucket, keyUnindexed, keyBound})
+	a.terms = openIndex(tbl, a.live, indexKeys{keyTermBucket, keyTermUnindexed, keyTermBound})
+	a.lastBlock = max(a.lastBlock, a.index.lastUnindexed(), a.terms.lastUnindexed())
 	a.updateDue()
 	return a
 }
@@ -132,7 +144,8 @@ func (a *Archive) Add(now int64, records []Record) {
 
 func (a *Archive) addBlock(records []Record) {
 	a.lastBlock++
-	number, d := a.lastBlock, describe(records)
+	number, d, terms := a.lastBlock, describe(records), termsOf(records)
+	d.terms = len(terms) / fieldBytes
 
 	a.table.Put(keyBlock+table.NumberKey(number), a.codec.pack(records))
 	a.table.Put(descriptionKey(number), d.encode())
@@ -142,7 +155,10 @@ func (a *Archive) addBlock(records []Record) {
 	}
 
 	a.count(number, d, +1)
-	a.index.add(number, records)
+	a.index.add(number, idsOf(records))
+	if len(terms) > 0 {
+		a.terms.add(number, terms)
+	}
 	if a.due == 0 || d.until < a.due {
 		a.due = d.until
 	}
@@ -229,23 +245,10 @@ func (a *Archive) Newest(after Position, marks uint64) iter.Seq2[Position, Recor
 
 // NewestWith is Newest, and also leaves out the blocks that lack one of the required marks.
 func (a *Archive) NewestWith(after Position, marks, required uint64) iter.Seq2[Position, Record] {
-	from := ""
-	if after.Block != 0 {
-		from = table.NumberKey(^after.Block)
-	}
-
 	return func(yield func(Position, Record) bool) {
-		for key, value := range withPrefix(a.table, keyDescription, from) {
-			if has := parseDescription(value).marks; has&marks == 0 || has&required != required {
-				continue
-			}
-
-			number := ^numberOf(key)
-			for i, r := range slices.Backward(a.read(number)) {
-				passed := number == after.Block && i >= after.Place
-				if !passed && r.ID != "" && !yield(Position{number, i}, r) {
-					return
-				}
+		for at, r := range a.Select(after, &Selection{Marks: marks, Required: required}) {
+			if r.ID != "" && !yield(at, r) {
+				return
 			}
 		}
 	}
@@ -295,6 +298,7 @@ func (a *Archive) drop(now int64, number uint64, reprieve Reprieve) (records int
 
 	a.Add(now, needed)
 	a.index.dropped(d.records)
+	a.terms.dropped(d.terms)
 	return d.records
 }
 

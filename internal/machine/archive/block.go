@@ -16,13 +16,21 @@ type description struct {
 	marks       uint64 // of all its records
 	dispensable bool   // all its records are
 	dependent   bool   // one of its records is
+
+	// These are stored only if one is set.
+	earliest, latest int64 // At of its records; 0: one of them has none
+	terms            int   // its entries in the index of terms
 }
 
 func describe(records []Record) description {
-	d := description{records: len(records), until: 1, dispensable: records[0].Dispensable}
+	d := description{records: len(records), until: 1, dispensable: records[0].Dispensable, earliest: records[0].At}
 	for i := range records {
 		r := &records[i]
 		d.until, d.marks, d.dependent = max(d.until, r.Until), d.marks|r.Marks, d.dependent || r.Dependent
+		d.earliest, d.latest = min(d.earliest, r.At), max(d.latest, r.At)
+	}
+	if d.earliest == 0 {
+		d.latest = 0
 	}
 	return d
 }
@@ -31,12 +39,21 @@ func (d description) encode() string {
 	b := binary.AppendUvarint(nil, uint64(d.records))
 	b = binary.AppendUvarint(b, uint64(d.until))
 	b = binary.AppendUvarint(b, d.marks)
-	return string(binenc.AppendBool(binenc.AppendBool(b, d.dispensable), d.dependent))
+	b = binenc.AppendBool(binenc.AppendBool(b, d.dispensable), d.dependent)
+	if d.earliest != 0 || d.terms != 0 {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(d.earliest)), uint64(d.latest-d.earliest))
+		b = binary.AppendUvarint(b, uint64(d.terms))
+	}
+	return string(b)
 }
 
 func parseDescription(value string) description {
 	r := binenc.NewReader([]byte(value))
 	d := description{records: int(r.Uint32()), until: r.Int(), marks: r.Uvarint(), dispensable: r.Bool(), dependent: r.Bool()}
+	if len(r.Rest()) > 0 {
+		d.earliest = r.Int()
+		d.latest, d.terms = d.earliest+r.Int(), int(r.Uint32())
+	}
 	if !r.End() {
 		panic(damaged("the description of a block is malformed"))
 	}

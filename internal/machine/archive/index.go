@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/table"
 )
 
-// index leads from the hash of an ID to the blocks that may have it. It is divided into buckets by
+// index leads from the hash of an ID, or of a term, to the blocks that may have it. It is divided into buckets by
 // ranges of hashes, and each bucket is one value of the table, so a lookup is one read.
 //
 // A bucket is not written for each new entry. New entries wait in memory, and a cursor that goes round
@@ -20,6 +20,7 @@ import (
 // of their own, so a snapshot lacks nothing.
 type index struct {
 	table   *table.Map
+	keys    indexKeys
 	live    blockSet
 	buckets []bucket // by highest; the last one ends at maxHash
 
@@ -29,6 +30,9 @@ type index struct {
 	covered   int      // so many of them were there when the cursor began this round
 	obsolete  int      // so many of them are in their buckets, and their lists can go
 }
+
+// indexKeys are the first bytes of an index's keys in the table.
+type indexKeys struct{ bucket, unindexed, bound string }
 
 // bucket has the entries whose hashes are above those of the bucket before it, up to highest.
 type bucket struct {
@@ -69,14 +73,14 @@ func entryAt[B []byte | string](entries B, i int) entry {
 	return entry{readField(entries[i*entryBytes:]), readField(entries[i*entryBytes+fieldBytes:])}
 }
 
-func openIndex(tbl *table.Map, live blockSet) index {
-	x := index{table: tbl, live: live}
-	for key := range withPrefix(tbl, keyBound, "") {
+func openIndex(tbl *table.Map, live blockSet, keys indexKeys) index {
+	x := index{table: tbl, keys: keys, live: live}
+	for key := range withPrefix(tbl, x.keys.bound, "") {
 		x.buckets = append(x.buckets, bucket{highest: numberOf(key)})
 	}
 	x.buckets = append(x.buckets, bucket{highest: maxHash})
 
-	for key, hashes := range withPrefix(tbl, keyUnindexed, "") {
+	for key, hashes := range withPrefix(tbl, x.keys.unindexed, "") {
 		addWaiting(&x, numberOf(key), hashes)
 	}
 	x.covered = len(x.unindexed)
@@ -95,18 +99,22 @@ func (x *index) bucketOf(hash uint64) *bucket {
 	return &x.buckets[sort.Search(len(x.buckets), func(i int) bool { return x.buckets[i].highest >= hash })]
 }
 
-func (b *bucket) key() string { return keyBucket + table.NumberKey(b.highest) }
+func (x *index) keyOf(b *bucket) string { return x.keys.bucket + table.NumberKey(b.highest) }
 
-// add adds the records of a new block.
-func (x *index) add(block uint64, records []Record) {
+// idsOf returns the hashes of the IDs of records.
+func idsOf(records []Record) []byte {
 	hashes := make([]byte, 0, fieldBytes*len(records))
 	for i := range records {
 		hashes = appendField(hashes, hashOf(records[i].ID))
 	}
+	return hashes
+}
 
-	x.table.Put(keyUnindexed+table.NumberKey(block), string(hashes))
+// add adds the hashes of a new block.
+func (x *index) add(block uint64, hashes []byte) {
+	x.table.Put(x.keys.unindexed+table.NumberKey(block), string(hashes))
 	addWaiting(x, block, hashes)
-	x.advance(len(records))
+	x.advance(len(hashes) / fieldBytes)
 }
 
 func addWaiting[B []byte | string](x *index, block uint64, hashes B) {
@@ -125,10 +133,10 @@ func (x *index) dropped(records int) {
 		return
 	}
 
-	for _, prefix := range []string{keyBucket, keyBound, keyUnindexed} {
+	for _, prefix := range []string{x.keys.bucket, x.keys.bound, x.keys.unindexed} {
 		x.table.DeletePrefix(prefix, math.MaxInt)
 	}
-	*x = openIndex(x.table, x.live)
+	*x = openIndex(x.table, x.live, x.keys)
 }
 
 // blocksOf returns the blocks that may have an ID, the newest first.
@@ -145,7 +153,7 @@ func (x *index) blocksOf(id string) (blocks []uint64) {
 		consider(entryAt(b.waiting, i))
 	}
 
-	stored, _ := x.table.Get(b.key())
+	stored, _ := x.table.Get(x.keyOf(b))
 	n := len(stored) / entryBytes
 	for i := sort.Search(n, func(i int) bool { return entryAt(stored, i).hash >= hash }); i < n && entryAt(stored, i).hash == hash; i++ {
 		consider(entryAt(stored, i))
@@ -159,57 +167,60 @@ func (x *index) blocksOf(id string) (blocks []uint64) {
 // advance moves the cursor for so many entries that were added or dropped, but round at most once.
 func (x *index) advance(entries int) {
 	x.credit += entries
-	writes := min(x.credit/entriesPerWrite, len(x.buckets))
-	x.credit %= entriesPerWrite
-
-	for range writes {
-		x.writeBucket()
+	for writes := len(x.buckets); writes > 0 && x.credit >= entriesPerWrite; writes-- {
+		// The bucket of a term that all blocks have cannot be split, so it is written less often.
+		x.credit -= entriesPerWrite * max(1, x.writeBucket()/maxBucketEntries)
 		if x.cursor == len(x.buckets) {
 			x.cursor, x.obsolete, x.covered = 0, x.covered, len(x.unindexed)
 		}
 	}
 
+	if x.credit > 0 {
+		x.credit %= entriesPerWrite
+	}
+
 	// Two lists go for each one that may have come.
 	n := min(x.obsolete, 2)
 	for _, block := range x.unindexed[:n] {
-		x.table.Delete(keyUnindexed + table.NumberKey(block))
+		x.table.Delete(x.keys.unindexed + table.NumberKey(block))
 	}
 	x.unindexed, x.obsolete, x.covered = x.unindexed[n:], x.obsolete-n, x.covered-n
 }
 
 // writeBucket brings the bucket at the cursor up to date, and moves the cursor past it. It splits a bucket
-// that is too large, and removes one that is empty.
-func (x *index) writeBucket() {
+// that is too large, and removes one that is empty. It returns how many entries the bucket had.
+func (x *index) writeBucket() (entries int) {
 	b := &x.buckets[x.cursor]
-	stored, _ := x.table.Get(b.key())
+	stored, _ := x.table.Get(x.keyOf(b))
 	merged := x.merge(stored, b.waiting)
-	b.waiting = nil
+	b.waiting, entries = nil, len(stored)/entryBytes
 
 	if len(merged) == 0 && b.highest != maxHash {
-		x.table.Delete(b.key())
-		x.table.Delete(keyBound + table.NumberKey(b.highest))
+		x.table.Delete(x.keyOf(b))
+		x.table.Delete(x.keys.bound + table.NumberKey(b.highest))
 		x.buckets = slices.Delete(x.buckets, x.cursor, x.cursor+1)
-		return
+		return entries
 	}
 
 	for n := len(merged) / entryBytes; n > maxBucketEntries; n = len(merged) / entryBytes {
 		lower := bucket{highest: entryAt(merged, maxBucketEntries/2).hash}
 		size := sort.Search(n, func(i int) bool { return entryAt(merged, i).hash > lower.highest })
 		if size == n {
-			break // the rest is one ID that was used again and again
+			break // the rest is one term, or one ID that was used again and again
 		}
 
-		x.table.Put(lower.key(), string(merged[:size*entryBytes]))
-		x.table.Put(keyBound+table.NumberKey(lower.highest), "")
+		x.table.Put(x.keyOf(&lower), string(merged[:size*entryBytes]))
+		x.table.Put(x.keys.bound+table.NumberKey(lower.highest), "")
 		x.buckets = slices.Insert(x.buckets, x.cursor, lower)
 		x.cursor++
 		merged = merged[size*entryBytes:]
 	}
 
 	if string(merged) != stored {
-		x.table.Put(x.buckets[x.cursor].key(), string(merged))
+		x.table.Put(x.keyOf(&x.buckets[x.cursor]), string(merged))
 	}
 	x.cursor++
+	return entries
 }
 
 // merge returns the entries of both lists that belong to live blocks, sorted and each once. stored is

@@ -16,12 +16,14 @@ const (
 	tagEpochBase
 	tagAwaitedBy
 	tagForks
+	tagLabels // also precedes leases, and follows views
 )
 
 // LeaseFields are the fields of a run that its lease has no place for.
 type LeaseFields struct {
 	RaisedVersion int    // see SetRaisedVersion
 	EpochBase     uint64 // see SetEpochBase
+	Labels        string
 	Round         uint64 // see Run.Round
 	StatusNumber  uint64 // see Run.SetStatus
 }
@@ -80,12 +82,13 @@ func (r *Run) LeaseExtension() (b []byte) {
 	if r.extra != nil && r.extra.epochBase != 0 {
 		b = binenc.AppendUintField(b, tagEpochBase, r.extra.epochBase)
 	}
-	return r.appendRoundFields(b)
+	return r.appendRoundFields(AppendLabelsField(b, r.Labels()))
 }
 
 // ParseLeaseFields is the inverse of LeaseExtension.
 func ParseLeaseFields(extension []byte) LeaseFields {
 	return LeaseFields{
+		Labels:        LabelsField(extension),
 		RaisedVersion: int(min(binenc.UintField(extension, tagRaisedVersion), math.MaxInt32)),
 		EpochBase:     binenc.UintField(extension, tagEpochBase),
 		Round:         binenc.UintField(extension, tagRound),
@@ -118,13 +121,14 @@ func (r *Run) extension() (b []byte) {
 	if forks != nil {
 		b = binenc.AppendField(b, tagForks, forks)
 	}
-	return r.appendTalk(b)
+	return r.appendTalk(AppendLabelsField(b, r.Labels()))
 }
 
 func (r *Run) restoreExtension(extension []byte) {
 	r.restoreTalk(extension)
 	fields := ParseLeaseFields(extension)
 	r.version = uint32(fields.RaisedVersion)
+	r.SetLabels(fields.Labels)
 	if fields.EpochBase != 0 {
 		r.ensureExtra().epochBase = fields.EpochBase
 	}

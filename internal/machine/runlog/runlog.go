@@ -33,6 +33,8 @@
 //	entry.go   entries that an owner appends
 //	notes.go   notes of interventions
 //	view.go    the description of a run for inspection
+//	labels.go  the labels of a run
+//	retry.go   a failed run that goes on under its ID
 package runlog
 
 import (
@@ -111,6 +113,7 @@ type runExtra struct {
 	notes      []Note
 	epochBase  uint64   // see SetEpochBase
 	forks      []string // see AddFork
+	labels     string   // see labels.go
 
 	alsoAwaitedBy []uint64 // see AddWaiter
 	talk          *talk    // nil for most runs

@@ -27,6 +27,8 @@ type View struct {
 	Owners  []Owner // the latest former owners that were lost or could not continue
 	Notes   []Note
 
+	Labels string // they travel in the ViewExtension
+
 	Untaken []Signal // of an ended run; they travel beside the encoded view: see Run.AppendUntaken
 
 	// These travel in the same way: see ReadTalk.

@@ -34,7 +34,8 @@
 //   - kinds.go: which actions the cluster has known
 //   - callbacks.go: the queue on which the ledger's answers are passed on
 //   - nested.go: runs that are steps of a plan
-//   - operate.go, resume.go, fork.go: what operators do with runs
+//   - operate.go, resume.go, fork.go, retry.go: what operators do with runs
+//   - labels.go: the labels that an owner sets
 //   - messages.go: signals that have IDs, and their replies
 //   - schedules.go: runs that are raised by the clock
 //   - values.go: values that are too large for the ledger

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/binenc"
-	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -24,6 +23,8 @@ type ForkSpec struct {
 	From  string // the first step that runs anew, as STEP or PLAN/STEP
 	Input []byte // nil: the input of the original run
 	Delay time.Duration
+
+	runlog.Raising // its labels change those of the original
 }
 
 // maxForkBytes limits the initial journal and the input of a fork, which travel as one operation.
@@ -48,6 +49,12 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		return fmt.Errorf("%w: run %s goes on: cancel or terminate it, or wait for its end, before it is forked", fault.ErrInvalid, f.Of)
 	case len(v.Journal) == 0:
 		return fmt.Errorf("%w: the journal of run %s is not kept: it never began, or was large and has ended below feature level 7", fault.ErrInvalid, f.Of)
+	}
+
+	raising := f.Raising
+	raising.Labels = runlog.ChangeLabels(v.Labels, f.Labels)
+	if n := runlog.CountLabels(raising.Labels); n > runlog.MaxLabels && n > runlog.CountLabels(v.Labels) {
+		return fmt.Errorf("%w: option Label: the fork of %s would have %d labels, and %d are allowed", fault.ErrInvalid, f.Of, n, runlog.MaxLabels)
 	}
 
 	units, err := runlog.Units(v.Journal)
@@ -91,8 +98,9 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
 	}
 
-	s := taskqueue.Spec{ID: f.ID, Kind: v.Kind, Idempotent: true, NotBefore: durations.Millis(f.Delay)}
-	_, err = c.do(ctx, f.ID, proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns | proto.SubmitForks, Key: b, Val: taskqueue.AppendSpec(nil, &s, nil, in)}, false)
+	op := (&RunSpec{ID: f.ID, Kind: v.Kind, Input: in, Delay: f.Delay, Raising: raising}).Submission()
+	op.A, op.Key = op.A|proto.SubmitForks, b
+	_, err = c.do(ctx, f.ID, op, false)
 	if err == nil { // the fork exists even if the notes fail
 		_ = c.AddNote(ctx, f.ID, "fork", fmt.Sprintf("%s%s, from %s", originPrefix, f.Of, f.From))
 		_ = c.AddNote(ctx, f.Of, "fork", fmt.Sprintf("as %s, from %s", f.ID, f.From))
@@ -102,6 +110,11 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 
 // originPrefix begins the text of the note in which a fork names its original.
 const originPrefix = "of "
+
+// IsNoteOfOriginal reports whether a note says that its run was forked.
+func IsNoteOfOriginal(n runlog.Note) bool {
+	return n.Verb == "fork" && !strings.HasPrefix(n.Text, originPrefix)
+}
 
 // NotesInOrder returns the notes of a run in the order of what they record.
 //

@@ -100,7 +100,9 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 	v, err := runlog.ParseView(answer.Val)
 	if err == nil {
 		v.Untaken = runlog.ParseUntaken([]byte(answer.Key))
-		v.ReadTalk(runlog.ViewExtension([]byte(answer.Key)))
+		extension := runlog.ViewExtension([]byte(answer.Key))
+		v.ReadTalk(extension)
+		v.Labels = runlog.LabelsField(extension)
 		err = c.fetchView(ctx, &v)
 	}
 	if node, _, ok := parseReport(v.Report); ok {
@@ -109,11 +111,14 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 	return v, err
 }
 
-// List returns a page of runs, newest first. event and state are as in ledger.Query; empty means any. next
-// is the argument after for the following page, or empty if there is none.
-func (c *Client) List(ctx context.Context, event, state, after string) (page []proto.TaskState, next string, err error) {
-	p, err := c.queryPage(ctx, ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, Kind: event, State: state, After: after, Limit: pageSize})
-	return p.Tasks, p.Next, err
+// List returns a page of runs, newest first. event and state are as in ledger.Query; empty means any. after is
+// Next of the page before. An older hub ignores q, and leaves Searched unset.
+func (c *Client) List(ctx context.Context, event, state string, q proto.RunQuery, after string) (proto.Page, error) {
+	limit := pageSize
+	if after == "" && q.Labels != "" { // each run may cost a block of the archive, and people want only the first
+		limit = firstPageSize
+	}
+	return c.queryPage(ctx, ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, Kind: event, State: state, Runs: &q, After: after, Limit: limit})
 }
 
 // ListsNotOK reports whether List is known to understand the state taskqueue.NotOK.
@@ -134,14 +139,17 @@ func (c *Client) queryPage(ctx context.Context, q ledger.Query) (proto.Page, err
 	}
 
 	in, err := c.node.Inspect(ctx, q)
+	if in.Page.Searched {
+		return in.Page, err
+	}
 	for i := range in.Page.Tasks {
 		in.Page.Tasks[i].ShiftTimes(in.Zero)
 	}
 	return in.Page, err
 }
 
-// pageSize is how many runs or schedules a page has at most.
-const pageSize = 1000
+// How many runs or schedules a page has at most, and the first page of a search by label.
+const pageSize, firstPageSize = 1000, 128
 
 // do sends an operation on a run and returns its answer. Its errors are those that
 // users see. For retry see ledger.Object.Do.
@@ -169,7 +177,7 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (le
 	case errors.Is(why, taskqueue.ErrFull):
 		return ledger.Answer{}, noRoomError(id, a.Val)
 	case errors.Is(why, taskqueue.ErrNotRetried):
-		return ledger.Answer{}, fmt.Errorf("%w: run %s is not in the state for that: only a parked run can be adopted", fault.ErrInvalid, id)
+		return ledger.Answer{}, fmt.Errorf("%w: run %s %w: only a parked run can be adopted", fault.ErrInvalid, id, errWrongState)
 	}
 	return ledger.Answer{}, fmt.Errorf("%w: run %s: %w", fault.ErrInvalid, id, why)
 }

@@ -168,6 +168,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	r.session = c.exec.Session()
 	if c.nextLease.number == grant.Number {
 		r.granted.RaisedVersion, r.granted.EpochBase = c.nextLease.RaisedVersion, c.nextLease.EpochBase
+		r.granted.Labels = c.nextLease.Labels
 		r.granted.Round, r.granted.StatusNumber = c.nextLease.Round, c.nextLease.StatusNumber
 	}
 	c.nextLease = leaseFields{}

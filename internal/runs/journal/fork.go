@@ -45,7 +45,7 @@ func Fork(units [][]byte, runID, from string) ([][]byte, error) {
 	}
 
 	for i := range f.records {
-		if r := &f.records[i]; (r.Kind == Value || r.Kind == Slept) && (f.cut < 0 || i < f.cut) {
+		if r := &f.records[i]; (r.Kind == Value || r.Kind == Slept) && (f.cut < 0 || i < f.cut) && !IsRetryState(r.Name) {
 			f.emit(i, r.Record)
 		}
 	}
@@ -57,6 +57,7 @@ func Fork(units [][]byte, runID, from string) ([][]byte, error) {
 // fork is the state of one call of Fork. Records are identified by their index in records.
 type fork struct {
 	runID     string
+	history   *History
 	records   []TimedRecord // of the original journal
 	plans     []*sourcePlan
 	fromPlan  int // with fromStep, the step to fork from
@@ -88,6 +89,7 @@ func (f *fork) readJournal(units [][]byte) error {
 	if err != nil {
 		return err
 	}
+	f.history = history
 
 	for _, u := range units {
 		at, recs, _ := Parse(u) // Read has parsed it without error
@@ -278,6 +280,12 @@ func (f *fork) commandKey(plan, step int) string {
 	if k := p.inheritedKeys[step]; k != "" {
 		return k
 	}
+	return cmp.Or(f.history.RetryKey(p.shape.Name, p.shape.Steps[step].Name), f.usualKey(plan, step))
+}
+
+// usualKey returns the key that a step has in this run before any retry.
+func (f *fork) usualKey(plan, step int) string {
+	p := f.plans[plan]
 	return f.runID + "/" + p.shape.Name + "/" + p.shape.Steps[step].Name + wire.DoSuffix
 }
 

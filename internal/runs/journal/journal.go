@@ -41,6 +41,8 @@
 //	diff.go      differences between plans, as text
 //	describe.go  records as text
 //	fork.go      the journal of a forked run
+//	retry.go     the journal of a failed run that goes on
+//	labels.go    replay of the labels that a handler sets
 package journal
 
 import (

@@ -87,6 +87,9 @@ type Lease struct {
 	Round        uint64 // how many rounds the run has had before this one
 	StatusNumber uint64 // see Talk
 
+	// Labels are those of the run, as package runlog encodes them.
+	Labels string
+
 	// OnBegun, if not nil, is called once the run can be cancelled and can take signals.
 	OnBegun func()
 

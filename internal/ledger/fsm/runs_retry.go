@@ -1,0 +1,37 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// retryRun handles proto.RunRetry. The ledger cannot read a journal, so the operator's node has made the new
+// one. The epoch shows that the run has had no owner since, so two requests retry it once.
+func (x *Executor) retryRun(c *Call, t *task) {
+	_, val := c.splitOperator()
+	retrial, ok := runlog.ParseRetrial(val)
+	switch {
+	case !ok || !c.Workflows || !x.ofRuns:
+		x.invalid(c)
+		return
+	case t.State != taskqueue.Ended || t.Outcome == taskqueue.OK || t.Epoch != retrial.Epoch:
+		x.answer(c, taskqueue.ErrNotRetried)
+		return
+	}
+
+	x.revive(t)
+	r, input := x.ensureRun(t), t.Val
+	if r.Input() != nil {
+		input = string(r.Input())
+	}
+
+	// The run changes after its task, because the weight of an ended run must stay the same. A lease that
+	// renewTask makes is encoded only at the end of the call.
+	x.renewTask(t, r, input)
+	r.Retry(slices.Clone(retrial.Journal))
+	x.addNote(c, t, runlog.RetryVerb, []byte(retrial.Reason))
+	x.addChild(t)
+	x.answer(c, nil)
+}

@@ -1,0 +1,195 @@
+package fsm
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/archive"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// A search looks at the runs in the queue one by one, and then at the blocks of the archive that may have
+// matches. An index of the queue would cost each open run memory, also in clusters where nobody searches.
+//
+// The work is divided into slices of a few milliseconds, between which the ledger goes on. A page ends after
+// some slices, however few runs it has.
+const (
+	workPerSlice  = 1 << 14 // looks at a run in the queue, or at the description of a block
+	slicesPerPage = 16
+
+	workOfRecord   = 2 // unpacking an archived run
+	workOfDecoding = 8 // and reading its fields
+)
+
+// runSearch is the state of one page of a search.
+type runSearch struct {
+	proto.RunQuery
+	filter    taskqueue.Filter
+	stuck     bool // only the runs that wait for a decision match
+	selection archive.Selection
+	node      func(machine.Session) string
+
+	// Where the search is: below a number in the queue, or after a position in the archive.
+	inArchive bool
+	below     uint64
+	after     archive.Position
+	done      bool
+
+	found []proto.TaskState
+	limit int
+	room  int // bytes
+}
+
+// searchRuns fills p with the runs that match a query with Runs. It returns false if pause does.
+func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool {
+	search := newRunSearch(&q, s.nodeName)
+	for slice := 1; ; slice++ {
+		x := s.executor(q.Executor) // it may go during a pause
+		switch {
+		case x == nil:
+			search.done = true
+		case search.inArchive:
+			x.searchArchive(search)
+		default:
+			x.searchQueue(search)
+		}
+
+		if search.done || search.isFull(0) || slice == slicesPerPage {
+			break
+		}
+		if !pause() {
+			return false
+		}
+	}
+
+	p.Now, p.Tasks, p.Next, p.Searched = s.now, search.found, search.cursor(), true
+	return true
+}
+
+func newRunSearch(q *proto.Query, node func(machine.Session) string) *runSearch {
+	s := &runSearch{RunQuery: *q.Runs, filter: q.Filter(), node: node, limit: q.Limit, room: proto.MaxPageBytes}
+	if q.State == proto.StuckRuns { // such a run is delayed, or ready for its next attempt
+		s.filter.State, s.stuck = "", true
+	}
+
+	s.selection = archive.Selection{Marks: stateMark(q.State), Required: kindMarks(q.Kind), From: s.From, Before: s.Before}
+	selectLabels(&s.selection, s.Labels, q.State)
+
+	if s.after, s.inArchive = parseArchiveCursor(q.After); !s.inArchive {
+		s.below, _ = strconv.ParseUint(q.After, 10, 64) // 0: from the newest
+	}
+	return s
+}
+
+// cursor returns Page.Next.
+func (s *runSearch) cursor() string {
+	switch {
+	case s.done:
+		return ""
+	case s.inArchive:
+		return proto.ArchiveCursor + formatPosition(s.after)
+	}
+	return strconv.FormatUint(s.below, 10)
+}
+
+// isFull reports whether the page is full with so many more runs.
+func (s *runSearch) isFull(more int) bool { return len(s.found)+more >= s.limit || s.room <= 0 }
+
+// searchQueue does one slice of a search among the runs in memory.
+func (x *Executor) searchQueue(s *runSearch) {
+	work := 0
+	for t := range x.queue.Below(s.below) {
+		if work++; work > workPerSlice || s.isFull(0) {
+			return
+		}
+
+		s.below = t.Number
+		if x.matches(s, t) {
+			st := x.describeFound(s, t)
+			s.found, s.room = append(s.found, st), s.room-st.Size()
+		}
+	}
+	s.inArchive, s.done = true, x.archive == nil || s.selection.Marks == 0
+}
+
+// searchArchive does one slice of a search among the archived runs.
+func (x *Executor) searchArchive(s *runSearch) {
+	defer x.dropCopies()
+	if s.done = true; x.archive == nil {
+		return
+	}
+
+	// isKept may read other blocks, so the matches are collected first.
+	var matches []*task
+	var states []proto.TaskState
+	work, needles := 0, storedLabels(s.Labels)
+	for at, r := range x.archive.Select(s.after, &s.selection) {
+		if work >= workPerSlice || s.isFull(len(matches)) {
+			s.done = false
+			break
+		}
+
+		s.after = at
+		if r.ID == "" {
+			work++
+			continue
+		}
+		if work += workOfRecord; !containsAll(r.Data, needles) {
+			continue
+		}
+
+		work += workOfDecoding
+		t := x.decodeArchived(r.ID, r.Data)
+		if !x.matches(s, t) {
+			delete(x.copies, t)
+			continue
+		}
+		st := x.describeFound(s, t)
+		st.Archived = formatPosition(at)
+		matches, states, s.room = append(matches, t), append(states, st), s.room-st.Size()
+	}
+
+	for i, t := range matches {
+		if x.isKept(t) {
+			s.found = append(s.found, states[i])
+		}
+	}
+}
+
+// storedLabels returns the bytes that an archived run with these labels certainly has.
+func storedLabels(labels string) (lines [][]byte) {
+	for line := range runlog.EachLabel(labels) {
+		if !strings.HasPrefix(line, runlog.ScheduleLabel+"=") {
+			lines = append(lines, []byte(line))
+		}
+	}
+	return lines
+}
+
+func containsAll(data []byte, needles [][]byte) bool {
+	for _, needle := range needles {
+		if !bytes.Contains(data, needle) {
+			return false
+		}
+	}
+	return true
+}
+
+// matches reports whether a search wants a run.
+func (x *Executor) matches(s *runSearch, t *task) bool {
+	return t.Submitted >= s.From && (s.Before == 0 || t.Submitted < s.Before) &&
+		taskqueue.Matches(&s.filter, t) &&
+		(!s.stuck || x.waitsFor(t.Number, runlog.WaitDecision)) &&
+		(s.Labels == "" || runlog.HasLabels(x.labelsOf(t), s.Labels))
+}
+
+func (x *Executor) describeFound(s *runSearch, t *task) proto.TaskState {
+	st := proto.NewTaskState(t, s.node)
+	st.History, st.RunLabels = nil, x.labelsOf(t)
+	x.describeRun(&st, t)
+	return st
+}

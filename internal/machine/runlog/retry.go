@@ -1,0 +1,50 @@
+package runlog
+
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/binenc"
+)
+
+// RetryVerb is the Verb of the note that an operator has made an ended run go on.
+const RetryVerb = "retry"
+
+// Retrial is an operator's request that a failed run goes on under its ID.
+type Retrial struct {
+	Epoch   uint32 // of the run's last owner when Journal was made; the request is void after another
+	Reason  string
+	Journal []byte // replaces the run's: see Run.Units
+}
+
+// AppendRetrial appends a retrial.
+func AppendRetrial(b []byte, t *Retrial) []byte {
+	b = binenc.AppendBytes(binary.AppendUvarint(b, uint64(t.Epoch)), t.Reason)
+	return append(b, t.Journal...)
+}
+
+// ParseRetrial is the inverse of AppendRetrial. The journal points into b.
+func ParseRetrial(b []byte) (t Retrial, ok bool) {
+	r := binenc.NewReader(b)
+	t = Retrial{Epoch: r.Uint32(), Reason: r.Text(), Journal: r.Rest()}
+	return t, !r.Bad() && ValidJournal(t.Journal)
+}
+
+// Retry makes an ended run one that goes on from a journal. It keeps its labels, its notes, and the signals
+// that it has not taken. Its task must hold the input again.
+func (r *Run) Retry(journal []byte) {
+	r.journal, r.panics = nilIfEmpty(journal), 0
+	r.flags &^= cancelled | unwind | unwound | ended
+	if r.extra != nil {
+		r.extra.summary, r.extra.input = nil, nil
+	}
+
+	// The handler's calls of SetStatus after the failure do not come again.
+	if r.HasTalk() {
+		r.extra.talk.statusNumber = 0
+	}
+
+	// The usual reason for a retry is a mended handler, whose plans may differ.
+	if len(journal) > 0 {
+		r.Adopt()
+	}
+}

@@ -1,0 +1,48 @@
+package runs
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/runs/journal"
+)
+
+// Label sets a valid label of a durable run, or removes it if value is empty.
+//
+// The journal has each change, so that a handler that is called again does not set an earlier value. The
+// change reaches the ledger before its record. If the node dies in between, the next owner makes it again.
+func (r *Run) Label(name, value string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ds := r.durable
+	if ds.stopErr != nil {
+		return ds.stopErr
+	}
+	if last, called := ds.labelCalls[name]; called && last == value {
+		return nil
+	}
+
+	ds.notifyProgress()
+	if !ds.past.ReplayLabel(name, value) {
+		change := name + "=" + value
+		labels := runlog.ChangeLabels(ds.Labels, change)
+		if n := runlog.CountLabels(labels); n > runlog.MaxLabels && n > runlog.CountLabels(ds.Labels) {
+			return fmt.Errorf("%w: Label: %q is one more than the %d that run %s may have", fault.ErrInvalid, name, runlog.MaxLabels, r.id)
+		}
+
+		if ledger, ok := ds.Journal.(journal.Labeler); ok && labels != ds.Labels {
+			ledger.ChangeLabels(change)
+		}
+		ds.Labels = labels
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.LabelValue + name, Input: []byte(value)})
+		ds.flush(time.Now())
+	}
+
+	if ds.labelCalls == nil {
+		ds.labelCalls = map[string]string{}
+	}
+	ds.labelCalls[name] = value
+	return nil
+}

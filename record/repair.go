@@ -1,0 +1,65 @@
+package record
+
+// A Repair is one decision of an operator about many runs. See
+// [github.com/distgear/distgear.Node.RepairRuns].
+type Repair struct {
+	Action RepairAction
+
+	// The runs are those that match Query, or those with the IDs, or with All every run. Exactly one of
+	// the three is set.
+	Query Query
+	IDs   []RunID
+	All   bool
+
+	// Reason goes into the journal of each run. A run is not repaired twice for the same reason, so a
+	// repair that was interrupted can be repeated. Only a dry run, and a retry or cancellation by IDs, need none.
+	Reason string
+
+	// How is the decision of RepairResolve. Step limits it to the stuck steps of that name; empty means all.
+	How  Resolution
+	Step string
+
+	// Force lets RepairRetry go on where that may repeat or contradict what was done: with a run that was
+	// cancelled, terminated or forked, or whose handler has run further plans after the failure.
+	Force bool
+
+	// DryRun changes nothing, and reports what would be done.
+	DryRun bool
+}
+
+// A RepairAction is what a [Repair] does to each run.
+type RepairAction string
+
+// The actions.
+const (
+	RepairRetry     RepairAction = "retry"     // a parked, stuck or failed run goes on
+	RepairCancel    RepairAction = "cancel"    // as CancelRun
+	RepairTerminate RepairAction = "terminate" // as TerminateRun
+	RepairResolve   RepairAction = "resolve"   // as ResolveUndo, for each stuck step
+)
+
+// Repaired says what a [Repair] has done with one run.
+type Repaired struct {
+	ID     RunID        `json:"id"`
+	State  RunState     `json:"state,omitempty"` // before the repair; empty if the run could not be read
+	Result RepairResult `json:"result"`
+	Why    string       `json:"why,omitempty"` // it was skipped, or has failed
+}
+
+// A RepairResult is the kind of a [Repaired].
+type RepairResult string
+
+// The results. In a dry run they say what would happen.
+const (
+	RepairDone    RepairResult = "done"    // the run has got the decision; it may still fail again
+	RepairSkipped RepairResult = "skipped" // the action does not apply to the run
+	RepairFailed  RepairResult = "failed"  // the run may not have got the decision: repeat the repair
+)
+
+// A RepairSummary counts the runs of a [Repair]. Once that is complete, the other counts add up to Matched.
+type RepairSummary struct {
+	Matched int `json:"matched"`
+	Done    int `json:"done"`
+	Skipped int `json:"skipped"`
+	Failed  int `json:"failed"`
+}

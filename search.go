@@ -1,0 +1,53 @@
+package distgear
+
+import (
+	"context"
+	"iter"
+
+	"github.com/distgear/distgear/record"
+)
+
+// SearchRuns is [Node.Runs] for the runs that match a query:
+//
+//	q := record.Query{Labels: map[string]string{"customer": "ann"}, States: []record.RunState{record.Failed}}
+//	for rec, err := range n.SearchRuns(ctx, q) {
+//
+// The hub selects the runs, page by page as the loop goes on. A search that ends without an error has yielded
+// each run that matched all the while, once. For an invalid query it yields [ErrInvalid].
+func (n *Node) SearchRuns(ctx context.Context, q record.Query) iter.Seq2[record.Run, error] {
+	return func(yield func(record.Run, error) bool) {
+		for rec, err := range n.finder().List(ctx, q) {
+			if !yield(rec, n.notFoundOrLeft(err)) || err != nil {
+				return
+			}
+		}
+		if n.left.Load() {
+			yield(record.Run{}, ErrLeft)
+		}
+	}
+}
+
+// RepairRuns retries, cancels, terminates or resolves many runs. It first finds all that match, at most a
+// million, so it never meets the runs that follow from its work. Then it calls progress, which may be nil, after
+// each run, from one goroutine at a time. It does not wait for the runs to end.
+//
+// A nil error means that each run was repaired or skipped. After any other, repeat the call with the same
+// reason: it skips the runs that it has repaired. Each run's journal has the reason, and the operator that
+// package audit has put into ctx.
+func (n *Node) RepairRuns(ctx context.Context, r record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error) {
+	sum, err := n.finder().Repair(ctx, r, progress)
+	return sum, n.notFoundOrLeft(err)
+}
+
+// RetryRun makes a run go on under its ID. A parked run is adopted, and a stuck step is tried again. A durable
+// run that has failed runs again from its failed plan: it keeps the steps that are still done, and repeats
+// those that failed or were undone. [Event.Find] and a repeated raise then get the new result.
+//
+// A step keeps its idempotency key if it may have had an effect that was not undone. It gets a new key
+// if it was undone, or has failed without effects.
+//
+// RetryRun returns [ErrInvalid], with the reason, if the run cannot be retried. See [record.Repair] for the
+// runs that need Force.
+func (n *Node) RetryRun(ctx context.Context, id record.RunID) error {
+	return n.notFoundOrLeft(n.finder().Retry(ctx, id))
+}
