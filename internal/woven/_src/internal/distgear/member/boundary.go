@@ -153,7 +153,7 @@ func LookAhead(suffices func(m *protocol.Message) bool) {
 		}
 
 		if link.broken {
-			die("the connection to the hub is lost")
+			dieWithoutLink()
 		}
 		shown = index
 		runtime.DGPoll(link.fd, runtime.DGReadable)

@@ -182,3 +182,12 @@ func die(reason string) {
 	runtime.DGWriteMessage([]byte("distgear: " + reason + "\n"))
 	runtime.DGExit(protocol.ExitFatal)
 }
+
+// dieWithoutLink ends a process whose link has broken. If the launcher was killed, the hub is not at fault, and the
+// system is about to kill this process too.
+func dieWithoutLink() {
+	if runtime.DGParentIsExiting() {
+		runtime.DGExit(protocol.ExitFatal)
+	}
+	die("the connection to the hub is lost")
+}

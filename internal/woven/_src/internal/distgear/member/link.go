@@ -125,7 +125,7 @@ func (l *hubLink) receive() (readAll bool) {
 	}
 
 	if l.broken {
-		die("the connection to the hub is lost")
+		dieWithoutLink()
 	}
 	return readAll
 }
