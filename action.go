@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/heartbeat"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -47,8 +49,15 @@ type Action[In, Out any] struct {
 	Idempotent bool
 
 	// Timeout limits each attempt, from its start. On another node it is rounded up to whole
-	// milliseconds. Zero means 30s; the maximum is 49 days.
+	// milliseconds. Zero means 30s or, with a Heartbeat, no limit; the maximum is 49 days.
 	Timeout time.Duration
+
+	// Heartbeat is how long an attempt of Do or Undo may go without calling [Progress], or executor.Progress. After
+	// that it is taken for hung: its context ends, and it fails with [ErrTimeout]. Zero means no limit.
+	//
+	// If the function does not return within 5s, or another Heartbeat if that is shorter, it is abandoned. It may
+	// then still run beside the next attempt or the undo. The node that runs the action applies its own Heartbeat.
+	Heartbeat time.Duration
 
 	// Queue limits how long an attempt may wait to start; after that it never will. Zero means 10s.
 	//
@@ -56,10 +65,36 @@ type Action[In, Out any] struct {
 	// Queue limits that wait too, and there zero means no limit.
 	Queue time.Duration
 
-	// Retries is the number of further attempts after a failure. Zero means none.
+	// Retries is the number of further attempts after a failure. Zero means none or, with a
+	// Backoff.Total, any number.
 	Retries int
 
+	// Backoff sets the pauses between attempts, and for how long they go on.
+	Backoff Backoff
+
 	codecs codec.Pair[In, Out]
+}
+
+// A Backoff says when a failed step, call or task is tried again. Which failures are tried again at all depends on
+// [Action.Idempotent] and [Permanent], and [RetryAfter] replaces one pause.
+//
+// Each pause is shortened by a random part of up to half its length, and is at least 1ms. An undo, and a step after
+// the pivot, take their pauses from the Backoff too, but never give up. A step of a durable run and a durable task
+// keep the Backoff with which they were planned or submitted.
+type Backoff struct {
+	// First is the pause after the first attempt. Zero means 50ms.
+	First time.Duration
+
+	// Growth is the factor from each pause to the next, at least 1. Zero means 2.
+	Growth float64
+
+	// Longest limits the pauses. Zero means 100 times First.
+	Longest time.Duration
+
+	// Total is for how long attempts go on, from the start of the first. The last pause is shortened to end with it,
+	// and an attempt that fails later is the last; none is interrupted. If Retries is set too, the first of the two
+	// that is reached ends the attempts. Zero means that only Retries counts.
+	Total time.Duration
 }
 
 // Did describes to [Action.Undo] the step that it is to reverse.
@@ -77,6 +112,17 @@ func (a *Action[In, Out]) Kind() string { return a.Name }
 
 func (a *Action[In, Out]) idempotent() bool { return a.Idempotent }
 
+// attemptTimeout returns the limit of each attempt; zero means none.
+func (a *Action[In, Out]) attemptTimeout() time.Duration {
+	if a.Heartbeat != 0 {
+		return a.Timeout
+	}
+	return orDefault(a.Timeout, defaultTimeout)
+}
+
+// mayRetry reports whether a failure can be followed by another attempt.
+func (a *Action[In, Out]) mayRetry() bool { return backoff.Policy(a.Backoff).Allows(a.Retries, 1) }
+
 // validate checks the fields of an action that a node is to handle.
 func (a *Action[In, Out]) validate() error {
 	if a.Do == nil {
@@ -91,9 +137,9 @@ func (a *Action[In, Out]) checkTypes() error {
 	return fault.BadTypes(codecs.In.DecodeFault(), codecs.Out.EncodeFault())
 }
 
-// checkLimits returns an error if Timeout, Queue or Retries is out of range.
+// checkLimits returns an error if Timeout, Heartbeat, Queue, Retries or Backoff is out of range.
 func (a *Action[In, Out]) checkLimits() error {
-	if uint64(a.Timeout) <= uint64(durations.Max32) && a.Queue >= 0 && a.Retries >= 0 { // fast path
+	if uint64(a.Timeout) <= uint64(durations.Max32) && a.Queue >= 0 && a.Retries >= 0 && a.Heartbeat >= 0 && a.Backoff == (Backoff{}) { // fast path
 		return nil
 	}
 
@@ -104,7 +150,9 @@ func (a *Action[In, Out]) checkLimits() error {
 	return errors.Join(
 		durations.Check("its Timeout", a.Timeout, durations.Max32),
 		durations.Check("its Queue", a.Queue, math.MaxInt64),
+		durations.Check("its Heartbeat", a.Heartbeat, math.MaxInt64),
 		retries,
+		backoff.Policy(a.Backoff).Check(),
 	)
 }
 
@@ -124,7 +172,7 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 		return nil, fault.UndecodableInput[In]("action", a.Name, c.Input, err)
 	}
 
-	out, err := a.Do(ctx, in)
+	out, err := heartbeat.Supervise(ctx, a.Heartbeat, a.Do, in)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +218,9 @@ func (a *Action[In, Out]) serveUndo(ctx context.Context, c *Command) error {
 		d.Err = errors.New(u.Message)
 	}
 
-	return a.Undo(ctx, d)
+	undo := func(ctx context.Context, d Did[In, Out]) (struct{}, error) { return struct{}{}, a.Undo(ctx, d) }
+	_, err = heartbeat.Supervise(ctx, a.Heartbeat, undo, d)
+	return err
 }
 
 // orDefault returns d, or fallback if d is zero.

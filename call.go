@@ -8,8 +8,10 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/heartbeat"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
@@ -20,7 +22,7 @@ import (
 // Call runs the action on the target and waits for its result.
 //
 // A failure that a node reported is a [*RemoteError]; [OutcomeOf] classifies any error. Failed
-// attempts are retried as Retries and Idempotent allow. If the target is a member that is gone,
+// attempts are retried as Retries, Backoff and Idempotent allow. If the target is a member that is gone,
 // Call waits for it as a plan does, for 5s or until ctx ends; after that the call never ran. If ctx
 // ends during an attempt, the command is cancelled and the error wraps [ErrUnknown] and the cause
 // of ctx.
@@ -43,6 +45,9 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 	// The functions below share their state through call. That keeps their stack frames small,
 	// which matters because a waiting handler retains them.
 	call := callState{target: on.to}
+	if a.Backoff.Total != 0 {
+		call.began = time.Since(n.since)
+	}
 	if err := call.chooseNode(ctx, n, a.Name); err != nil {
 		return a.retryCall(ctx, n, &call, in, err)
 	}
@@ -50,8 +55,8 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 	// Fast path: this node handles this very Action, and its values need no encoding.
 	if call.at.Life == n.id && a.codecs.Get().Copies && !n.cfg.EncodeAll {
 		if o := n.offers.Load().byKind[a.Name]; o != nil && o.plain == Handler(a) && !n.draining.Load() {
-			out, err := a.callDirect(ctx, n, o, in)
-			if err != nil && a.Retries > 0 {
+			out, err := a.callDirect(ctx, n, o, &call, in)
+			if err != nil && a.mayRetry() {
 				call.report.Over = true
 				return a.retryCall(ctx, n, &call, in, err)
 			}
@@ -70,6 +75,17 @@ type callState struct {
 	target membership.Target
 	at     membership.Place // the node of the current attempt
 	report wire.Report      // the report of the current attempt
+
+	began    time.Duration // with Backoff.Total: the node's age at the first attempt
+	progress string        // the last value that an attempt has reported
+}
+
+// failure returns the error of a report that is not OK, and keeps the progress in it for the next attempt.
+func (s *callState) failure(rep *wire.Report, kind string) error {
+	if value := wire.TakeProgress(rep).Value; value != "" {
+		s.progress = value
+	}
+	return reportError(*rep, s.at.Node, kind)
 }
 
 // chooseNode sets s.at to the node of the next attempt.
@@ -99,12 +115,16 @@ func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callSt
 	}
 
 	s.cmd.Trace, _ = traceOfCall(ctx)
-	lostAfter := durations.Sum(orDefault(a.Queue, defaultQueue), orDefault(a.Timeout, defaultTimeout), wire.LostMargin)
+	s.cmd.Resumed = call.progress
+	lostAfter := a.attemptTimeout()
+	if lostAfter != 0 {
+		lostAfter = durations.Sum(orDefault(a.Queue, defaultQueue), lostAfter, wire.LostMargin)
+	}
 	if err := n.roundTrip(ctx, &call.at, s, lostAfter, &call.report); err != nil {
 		return err
 	}
 	if call.report.Outcome != wire.OK {
-		return reportError(call.report, call.at.Node, a.Name)
+		return call.failure(&call.report, a.Name)
 	}
 	return nil
 }
@@ -126,7 +146,7 @@ func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *send
 		Kind:    a.Name,
 		Attempt: attempt,
 		Input:   s.buf,
-		Run:     durations.Millis32(orDefault(a.Timeout, defaultTimeout)),
+		Run:     durations.Millis32(a.attemptTimeout()),
 		Start:   durations.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue))),
 	}
 	return s, nil
@@ -143,7 +163,7 @@ func (a *Action[In, Out]) decodeResult(b []byte, at membership.Place) (Out, erro
 // retryCall makes further attempts after one that failed with err, as far as the retry policy
 // allows.
 func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callState, in In, err error) (out Out, _ error) {
-	policy := plan.Policy{Retries: a.Retries, Idempotent: a.Idempotent}
+	policy := plan.Policy{Retries: a.Retries, Idempotent: a.Idempotent, Backoff: backoff.Policy(a.Backoff)}
 	var graceEnd time.Time
 	losses := 0
 
@@ -155,16 +175,21 @@ func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callStat
 			attempt-- // a lost node does not count against Retries
 			graceEnd = time.Time{}
 		} else {
-			if ctx.Err() != nil || a.Retries == 0 || n.left.Load() {
+			if ctx.Err() != nil || !a.mayRetry() || n.left.Load() {
 				return out, err
 			}
-			next, wait := policy.Next(call.lastAttempt(err, attempt), rand.Float64())
+			last := call.lastAttempt(err, attempt)
+			last.Elapsed = time.Since(n.since) - call.began
+			last.Expired = policy.Backoff.Expired(last.Elapsed, last.After)
+			next, wait := policy.Next(last, rand.Uint64())
 			if next != plan.Again {
 				return out, err
 			}
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():
+				return out, err
+			case <-n.done:
 				return out, err
 			}
 		}
@@ -266,7 +291,7 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
 		return fault.BadInput(a.Name, len(s.buf), err)
 	}
-	s.cmd = wire.Command{Kind: a.Name, Run: durations.Millis32(orDefault(a.Timeout, defaultTimeout)), Input: s.buf}
+	s.cmd = wire.Command{Kind: a.Name, Run: durations.Millis32(a.attemptTimeout()), Input: s.buf}
 	if n.cfg.Tracer != nil {
 		s.cmd.Trace = n.cfg.Tracer.Current(ctx)
 	}
@@ -304,14 +329,16 @@ type directCall[In, Out any] struct {
 }
 
 // callDirect runs Do on the node's pool and waits until it returns or ctx ends.
-func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, in In) (Out, error) {
+func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, call *callState, in In) (Out, error) {
 	done, _ := n.doneChans.Get().(chan struct{})
 	if done == nil {
 		done = make(chan struct{}, 1)
 	}
 
 	c := &directCall[In, Out]{action: a, node: n, offer: o, began: time.Now(), in: in, done: done}
-	c.SetDeadline(c.began.Add(orDefault(a.Timeout, defaultTimeout)))
+	if timeout := a.attemptTimeout(); timeout != 0 {
+		c.SetDeadline(c.began.Add(timeout))
+	}
 	c.Scope = o.scope
 	if trace, ok := traceOfCall(ctx); ok {
 		n.startHandlerSpan(&c.Context, &wire.Command{Kind: a.Name, Trace: trace}, n.name)
@@ -335,7 +362,7 @@ func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, in 
 
 	n.doneChans.Put(done)
 	if c.report.Outcome != wire.OK {
-		return c.out, reportError(c.report, n.name, a.Name)
+		return c.out, call.failure(&c.report, a.Name)
 	}
 	return c.out, nil
 }
@@ -344,7 +371,7 @@ func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, in 
 func (c *directCall[In, Out]) Run() {
 	defer c.finish()
 
-	out, err := c.action.Do(c, c.in)
+	out, err := heartbeat.Supervise(c, c.action.Heartbeat, c.action.Do, c.in)
 	if err != nil {
 		c.report = fault.FailureReport(c.Cancelled(), err)
 		return
@@ -360,6 +387,7 @@ func (c *directCall[In, Out]) finish() {
 
 	c.node.countCommand(c.offer, c.report.Outcome, c.began)
 	endHandlerSpan(&c.Context, &c.report)
+	c.report = withLastProgress(&c.Context, c.report)
 
 	c.offer.inFlight.Add(-1)
 	c.node.active.Done()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/observe"
@@ -55,7 +56,7 @@ func (c *childCommand) Run() {
 	case errors.Is(err, errHubBusy): // the step waits, as for a node that is busy
 		c.receiver.Report(fault.NeverRan(err, fault.Refused))
 	default:
-		c.receiver.Report(fault.ResultReport(c.Cancelled(), out, err, MaxPayload))
+		c.receiver.Report(fault.ResultReport(c.Cancelled(), out, err, broker.MaxObject))
 	}
 }
 

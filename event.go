@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
@@ -172,9 +173,9 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 		}
 	}
 
-	if durableCtx != nil && err == nil && len(b) > r.node.durableRuns.MaxResult() {
+	if durableCtx != nil && err == nil && len(b) > broker.MaxObject {
 		// The journal could not store the result, so the run would never end.
-		b, err = nil, fault.ResultTooLarge(len(b), r.node.durableRuns.MaxResult())
+		b, err = nil, fault.ResultTooLarge(len(b), broker.MaxObject)
 	}
 	if durableCtx != nil && err != nil {
 		_, err = fault.WrapStopped(durableCtx.Cancelled(), err)

@@ -80,6 +80,7 @@ func (n *Node) Leave(ctx context.Context) error {
 
 	// The membership ends before commands are cancelled. Their callers then learn that the node is gone,
 	// and try another one, rather than that the command has failed.
+	n.flushProgress()
 	hubAnswers := n.endMembership(ctx, timeout)
 	if hubAnswers && workErr == nil {
 		if why := n.awaitWork(ctx); why != nil { // an undo may have come meanwhile (S13)

@@ -15,7 +15,6 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/membership"
@@ -33,7 +32,8 @@ const (
 	// Version is the version of this library.
 	Version = "0.4.0"
 
-	// MaxPayload is the maximum size of an encoded input or result, in bytes.
+	// MaxPayload is the maximum size of an encoded input or result of a call, or of an event that is not durable,
+	// in bytes. Those of steps, tasks and durable events may have 64 MiB.
 	MaxPayload = 1_000_000
 
 	// ConfigFile is the file in the working directory whose settings fill the zero fields of
@@ -374,12 +374,9 @@ func (n *Node) newRunHost() *runs.Host {
 		Hold:          n.active.Hold,
 		Free:          n.active.Done,
 		Clock:         func() time.Time { return n.hubTime(time.Now()) },
-		SendCommand: func(at membership.Place, c *wire.Command, begin time.Time, lost time.Duration, r transport.Receiver) (runs.SentCommand, error) {
-			if !begin.IsZero() {
-				c.Start = durations.UnixMillis(n.hubTime(begin))
-			}
-			return n.startCommand(at, c, lost, r)
-		},
+		SendCommand:   n.sendStep,
+		FetchResult:   n.fetchStepResult,
+		DiscardResult: n.discardStepValue,
 	}
 }
 

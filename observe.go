@@ -54,10 +54,10 @@ func (n *Node) startHandlerSpan(ctx *runner.Context, w *wire.Command, from clust
 
 // finishCommand counts a command whose handler has returned, ends its span, and returns its report.
 func (n *Node) finishCommand(ctx *runner.Context, o *offer, began time.Time, out []byte, err error) wire.Report {
-	rep := fault.ResultReport(ctx.Cancelled(), out, err, MaxPayload)
+	rep := fault.ResultReport(ctx.Cancelled(), out, err, resultLimit(ctx.CommandKey))
 	n.countCommand(o, rep.Outcome, began)
 	endHandlerSpan(ctx, &rep)
-	return rep
+	return withLastProgress(ctx, rep)
 }
 
 // endHandlerSpan ends the span in the context of a handler, if there is one.

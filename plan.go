@@ -6,6 +6,8 @@ import (
 	"math"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/backoff"
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs"
@@ -137,8 +139,8 @@ func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 
 	s.inner.Kind, s.inner.Undo = a.Name, a.Undo != nil
 	s.inner.Idempotent, s.inner.Retries = a.Idempotent, int32(min(a.Retries, math.MaxInt32))
-	s.inner.Timeout, s.inner.Queue = orDefault(a.Timeout, defaultTimeout), orDefault(a.Queue, defaultQueue)
-	s.inner.MaxWait = a.Queue
+	s.inner.Timeout, s.inner.Queue = a.attemptTimeout(), orDefault(a.Queue, defaultQueue)
+	s.inner.MaxWait, s.inner.Backoff = a.Queue, backoff.Policy(a.Backoff)
 	p.addStep(&s.inner, on, after)
 	return s
 }
@@ -225,8 +227,8 @@ func inputEncoder[In any](kind string, in func() (In, error)) func([]byte) ([]by
 		}
 
 		begin := len(b)
-		if b, err = codec.Append(b, v); err == nil && len(b)-begin > MaxPayload {
-			err = fault.InputTooLarge(kind, len(b)-begin)
+		if b, err = codec.Append(b, v); err == nil && len(b)-begin > broker.MaxObject {
+			err = fault.InputAbove(broker.MaxObject, kind, len(b)-begin)
 		}
 		return b, err
 	}
@@ -245,8 +247,8 @@ func (p *Plan) validate(n *Node, run *runs.Run) error {
 		if err := s.Target.Check(); err != nil {
 			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, err))
 		}
-		if len(s.Input) > MaxPayload {
-			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, fault.InputTooLarge(s.Kind, len(s.Input))))
+		if len(s.Input) > broker.MaxObject {
+			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, fault.InputAbove(broker.MaxObject, s.Kind, len(s.Input))))
 		}
 		if (s.Target.Name == "" || s.Target.Name == n.name) && !n.placement.Known(s.Kind) && !absent.mayReturn(n, run, s) {
 			faults = append(faults, fmt.Errorf("step %s: %w: nobody handles %q", s.Name, ErrNoNode, s.Kind))

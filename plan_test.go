@@ -29,7 +29,7 @@ func TestPlan_S01_Validation(t *testing.T) {
 			w.op.Step(p, w.on(0), "a").Named("twin")
 			w.op.Step(p, w.on(1), "b").Named("twin")
 			unknown.Step(p, distgear.Any(), "c")
-			w.op.Step(p, w.on(0), strings.Repeat("x", distgear.MaxPayload+1)).Named("giant")
+			w.op.Step(p, w.on(0), strings.Repeat("x", 64<<20)).Named("giant")
 			w.op.Step(p, w.on(0), "d", foreign)
 			w.op.Step(p, w.on(0), "e", nil)
 			w.op.Step(p, distgear.Any("no-equals-sign"), "f")

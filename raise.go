@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
@@ -49,8 +50,11 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 	if err != nil {
 		return nil, fmt.Errorf("%w: input of %s: %w", ErrInvalid, e.Name, err)
 	}
-	if len(b) > MaxPayload {
+	if len(b) > MaxPayload && !e.Durable && !n.isDurable(e.Name) {
 		return nil, fault.InputTooLarge(e.Name, len(b))
+	}
+	if len(b) > broker.MaxObject {
+		return nil, fault.InputAbove(broker.MaxObject, e.Name, len(b))
 	}
 
 	r := &pendingRaise[Out]{node: n, kind: e.Name, fromRunningWork: n.isRunningWork(ctx)}

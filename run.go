@@ -54,7 +54,7 @@ func (r *Run) Version() int { return r.inner.Version() }
 //
 // A durable run whose plan only waits, for a child, a worker or the next attempt, is suspended as in
 // [Run.Sleep]. Do then returns an error, on which the handler must return at once. A plan of a durable
-// run may have 250,000 steps and 64 MiB of inputs; a larger one is invalid.
+// run may have 250,000 steps and 64 MiB of inputs, and 1 GiB more in inputs above 1 MB; a larger one is invalid.
 func (r *Run) Do(ctx context.Context, p *Plan) error {
 	n := r.node
 	if p.Via != nil {

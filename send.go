@@ -31,6 +31,7 @@ func (n *Node) startCommand(at membership.Place, c *wire.Command, lostAfter time
 // for as long as Leave waits for such work.
 func (n *Node) startLocal(c *wire.Command, r transport.Receiver, fromRunningWork bool) runs.SentCommand {
 	l := &localCommand{Command: *c, node: n, receiver: r}
+	l.Progress.Source = l
 
 	// The command is counted before its sender can return, and before draining is read. So Leave
 	// waits for every command that is admitted here.

@@ -47,6 +47,7 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 	}
 
 	n.active.Begin()
+	in.Progress.Source = in
 	returned := false
 	defer func() {
 		if !returned { // the handler ended this goroutine
@@ -64,12 +65,13 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 func unreturnedReport(ctx *runner.Context, v any) wire.Report {
 	rep := fault.FailureReport(ctx.Cancelled(), fault.Recovered(v, debug.Stack()))
 	endHandlerSpan(ctx, &rep)
-	return rep
+	return withLastProgress(ctx, rep)
 }
 
 // reply sends the report and releases the command. It is separate from serveInbound, whose stack
 // frame is retained while the handler waits.
 func (n *Node) reply(in *transport.Inbound, rep wire.Report, lent *sendBuffer) {
+	rep = n.withStoredResult(rep, "", cluster.NodeName(in.FromName()))
 	in.Reply(rep)
 	if lent != nil {
 		if len(rep.Payload) > transport.MaxCopiedResult {
@@ -107,10 +109,7 @@ const (
 func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName, now time.Time, how serveFlags) (wire.Report, *sendBuffer) {
 	// A command of a durable run may have been served before, or come from a former owner.
 	if w.Owner.Epoch != 0 {
-		return n.runs.Outcomes.ServeOnce(ctx, w, n.hubTime(now), func() wire.Report {
-			rep, _ := n.serve(ctx, w, from, now, 0)
-			return rep
-		}), nil
+		return n.serveOnce(ctx, w, from, now), nil
 	}
 
 	o := n.offers.Load().byKind[w.Kind]
@@ -123,6 +122,12 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 
 	o.inFlight.Add(1)
 	defer o.inFlight.Add(-1) // the handler may end this goroutine
+	if hasStoredInput(w) {
+		if flags, err := n.fetchInput(ctx, w); err != nil {
+			return n.refuseCommand(o, err, flags), nil
+		}
+		now = time.Now()
+	}
 	if w.Run > 0 {
 		ctx.SetDeadline(now.Add(durations.FromMillis(int64(w.Run))))
 	}
@@ -137,6 +142,16 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	}
 	out, lent, err := serveRecovering(ctx, o.handler, c)
 	return n.finishCommand(ctx, o, now, out, err), lent
+}
+
+// serveOnce is serve for a command of a durable run. A large result is stored even if the owner is this node: the
+// next owner may ask for the outcome from another, or claim it from the ledger.
+func (n *Node) serveOnce(ctx *runner.Context, w *wire.Command, from cluster.NodeName, now time.Time) wire.Report {
+	run := w.Key[:w.Owner.Run]
+	return n.runs.Outcomes.ServeOnce(ctx, w, n.hubTime(now), func() wire.Report {
+		rep, _ := n.serve(ctx, w, from, now, 0)
+		return n.withStoredResult(rep, run, from)
+	})
 }
 
 // serveReserved is serve for an event whose ID the raiser has chosen. If another node has the run,
@@ -187,12 +202,18 @@ func (n *Node) checkAdmission(ctx *runner.Context, o *offer, w *wire.Command, fr
 // isStep reports whether a command is a step of a plan. A leaving node admits its own steps, to
 // finish the runs that it drives. The keys of steps contain slashes, which the ID of a raised run
 // cannot.
-func isStep(w *wire.Command) bool { return strings.Contains(w.Key, "/") }
+func isStep(w *wire.Command) bool { return isStepKey(w.Key) }
+
+func isStepKey(key string) bool { return strings.Contains(key, "/") }
 
 var commandPool = sync.Pool{New: func() any { return new(Command) }}
 
 // newCommand returns a pooled Command for w.
 func (n *Node) newCommand(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName) *Command {
+	if o.event {
+		ctx.Progress.Finish() // only actions have progress
+	}
+
 	c := commandPool.Get().(*Command)
 	*c = Command{
 		Kind:    w.Kind,

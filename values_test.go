@@ -24,13 +24,14 @@ func TestUndeliverableValues(t *testing.T) {
 			return result(), nil
 		}}
 	}
-	large := retried("large", func() any { return strings.Repeat("x", distgear.MaxPayload+1) })
+	giant := strings.Repeat("x", 64<<20+1)
+	large := retried("large", func() any { return giant })
 	number := retried("number", func() any { return math.NaN() })
 	channel := retried("channel", func() any { return make(chan int) })
-	wanted := map[*distgear.Action[string, any]]string{large: "the result has 1000002 bytes encoded, 1000000 are allowed", number: "JSON has no such number", channel: "chan int cannot travel"}
+	wanted := map[*distgear.Action[string, any]]string{large: "the result has 67108866 bytes encoded", number: "JSON has no such number", channel: "chan int cannot travel"}
 	nested := &distgear.Event[string, string]{Name: "nested", On: func(context.Context, *distgear.Run, string) (string, error) {
 		ran.Add(1)
-		return strings.Repeat("x", distgear.MaxPayload+1), nil
+		return giant, nil
 	}}
 	planned := &distgear.Event[string, string]{Name: "planned", On: func(ctx context.Context, r *distgear.Run, name string) (string, error) {
 		p := distgear.Plan{Name: "p"}
@@ -38,7 +39,7 @@ func TestUndeliverableValues(t *testing.T) {
 		case "input":
 			large.StepFunc(&p, distgear.Any(), func() (string, error) {
 				ran.Add(1)
-				return strings.Repeat("x", distgear.MaxPayload+1), nil
+				return giant, nil
 			})
 		case "nested":
 			nested.Step(&p, distgear.Any(), "")
@@ -54,7 +55,7 @@ func TestUndeliverableValues(t *testing.T) {
 	durable := &distgear.Event[string, any]{Name: "durable", Durable: true, On: func(_ context.Context, _ *distgear.Run, size string) (any, error) {
 		ran.Add(1)
 		if size == "large" {
-			return strings.Repeat("x", 4<<20), nil
+			return giant, nil
 		}
 		return math.NaN(), nil
 	}}
@@ -75,7 +76,7 @@ func TestUndeliverableValues(t *testing.T) {
 			check(t, "a call of "+a.Name, want, err)
 		}
 		for name, want := range map[string]string{
-			"large": wanted[large], "number": wanted[number], "channel": wanted[channel], "nested": "the result has 1000002 bytes", "input": "input of large has 1000002 bytes",
+			"large": wanted[large], "number": wanted[number], "channel": wanted[channel], "nested": "the result has 67108866 bytes", "input": "input of large has 67108866 bytes",
 		} {
 			f, err := planned.Raise(t.Context(), c.Here(), name)
 			if err == nil {
@@ -87,7 +88,7 @@ func TestUndeliverableValues(t *testing.T) {
 	t.Run("alone", func(t *testing.T) {
 		c := geartest.Alone(t, geartest.Nodes{Handlers: handlers})
 		body(t, c)
-		for size, want := range map[string]string{"large": "the result has 4194305 bytes encoded", "": "JSON has no such number"} { // nodes keep 64 MiB
+		for size, want := range map[string]string{"large": "the result has 67108866 bytes encoded", "": "JSON has no such number"} {
 			f, err := durable.Raise(t.Context(), c.Here(), size)
 			if err == nil {
 				_, err = f.Wait(t.Context())

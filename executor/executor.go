@@ -15,7 +15,7 @@
 // worker offers its action. The queue leases tasks to workers that have free slots, which balances
 // the load. Workers may come and go at any time.
 //
-// A worker runs an action as [distgear.Action.Call] does: Timeout, Retries, Idempotent, Permanent,
+// A worker runs an action as [distgear.Action.Call] does: Timeout, Heartbeat, Retries, Backoff, Idempotent, Permanent,
 // Clean, RetryAfter and panics mean the same. [distgear.KeyOf] returns the task's ID in every
 // attempt. Action.Queue does not apply; use [Deadline] instead.
 //
@@ -63,6 +63,7 @@ import (
 	"github.com/distgear/distgear/internal/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -402,10 +403,12 @@ func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, erro
 }
 
 // Progress reports to the submitter that the task running with ctx has completed done of total
-// units of work; see [Future.Progress]. Outside a task it does nothing. It may be called often: at
-// most five reports a second are sent, and the last one always is.
+// units of work; see [Future.Progress]. It may be called often: at most five reports a second are sent, and
+// the last one always is. In any action it is a sign of life for [distgear.Action.Heartbeat].
 func Progress(ctx context.Context, done, total int64) {
 	if a := tasks.AttemptOf(ctx); a != nil {
-		a.ReportProgress(done, total)
+		a.Progress.SetCount(done, total)
+	} else if c := runner.CommandOf(ctx); c != nil {
+		c.Progress.SetCount(done, total)
 	}
 }

@@ -87,12 +87,13 @@ type TaskInfo struct {
 	Since time.Time `json:"since"`
 
 	Deadline time.Time        `json:"deadline,omitzero"`
-	Node     cluster.NodeName `json:"node,omitempty"`   // the node that holds the lease
-	Done     int64            `json:"done,omitempty"`   // see Progress
-	Goal     int64            `json:"total,omitempty"`  // the total passed to Progress
-	Reason   string           `json:"reason,omitempty"` // why it is parked
-	Error    string           `json:"error,omitempty"`  // message of the last failure
-	Stack    string           `json:"stack,omitempty"`  // if that was a panic in a durable task; set by Ops.Task
+	Node     cluster.NodeName `json:"node,omitempty"`     // the node that holds the lease
+	Done     int64            `json:"done,omitempty"`     // see Progress
+	Goal     int64            `json:"total,omitempty"`    // the total passed to Progress
+	Progress json.RawMessage  `json:"progress,omitempty"` // the last value passed to distgear.Progress, unless the task is OK
+	Reason   string           `json:"reason,omitempty"`   // why it is parked
+	Error    string           `json:"error,omitempty"`    // message of the last failure
+	Stack    string           `json:"stack,omitempty"`    // if that was a panic in a durable task; set by Ops.Task
 	History  []AttemptInfo    `json:"history,omitempty"`
 	Input    json.RawMessage  `json:"input,omitempty"`
 	Result   json.RawMessage  `json:"result,omitempty"`
@@ -324,7 +325,7 @@ func taskInfo(t *tasks.TaskState, executor string, node cluster.NodeName, zero i
 		Action: t.Kind, State: t.State, Key: t.Key, Batch: t.Batch, Priority: int(t.Priority),
 		Idempotent: t.Idempotent, Attempts: t.Attempts, Retries: t.Retries,
 		Submitted: timeAt(zero, t.Submitted), Since: timeAt(zero, t.Since), Deadline: timeAt(zero, t.Deadline),
-		Node: cluster.NodeName(t.Node), Done: t.Done, Goal: t.Goal,
+		Node: cluster.NodeName(t.Node), Done: t.Done, Goal: t.Goal, Progress: valueToJSON(t.Checkpoint),
 		Reason: t.Reason, Error: t.Message, Stack: tasks.FailureStack(t), archived: t.Archived,
 	}
 	if t.Labels != "" {

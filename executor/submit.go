@@ -11,12 +11,14 @@ import (
 	"unsafe"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/heartbeat"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
-// defaultTimeout limits an attempt of an action that has no Timeout.
+// defaultTimeout limits an attempt of an action that has neither Timeout nor Heartbeat.
 const defaultTimeout = 30 * time.Second
 
 // preparedAction holds what an executor computes once per action: validation, spec and codecs.
@@ -75,12 +77,12 @@ func newPreparedAction[In, Out any](e *core, a *distgear.Action[In, Out]) *prepa
 	}
 
 	timeout := a.Timeout
-	if timeout == 0 {
+	if timeout == 0 && a.Heartbeat == 0 {
 		timeout = defaultTimeout
 	}
 	p.spec = tasks.Spec{
 		Kind: a.Name, Idempotent: a.Idempotent, Retries: uint16(min(a.Retries, math.MaxUint16)),
-		Timeout: durations.Millis32(timeout), Size: uint32(unsafe.Sizeof(none)) + 16,
+		Timeout: durations.Millis32(timeout), Size: uint32(unsafe.Sizeof(none)) + 16, Backoff: backoff.Policy(a.Backoff),
 	}
 	return p
 }
@@ -165,7 +167,7 @@ func (t *task[In, Out]) Do(ctx context.Context) error {
 		}
 	}
 
-	out, err := t.prepared.action.Do(ctx, in)
+	out, err := heartbeat.Supervise(ctx, t.prepared.action.Heartbeat, t.prepared.action.Do, in)
 	if t.prepared.returned.Load() < reliableReturns {
 		t.prepared.returned.Add(1)
 	}

@@ -147,7 +147,8 @@ type Step struct {
 	Ended       time.Time        `json:"ended,omitzero"`
 	Error       string           `json:"error,omitempty"`
 	Stack       string           `json:"stack,omitempty"`    // of the last failure, if it was a panic
-	Attempts    []Attempt        `json:"attempts,omitempty"` // all attempts in order; durable runs only
+	Attempts    []Attempt        `json:"attempts,omitempty"` // in order, of very many the first and the last; durable runs only
+	Progress    json.RawMessage  `json:"progress,omitempty"` // the last value passed to distgear.Progress, unless the step is OK
 }
 
 // An Attempt is one try of a step, or of its undo, in a durable run. Its Outcome is "ok",

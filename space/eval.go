@@ -24,14 +24,14 @@ const evalMemory = time.Hour
 //	_, err := executor.Submit(ctx, ex, live, 12) // need not wait for the future
 //
 // The worker writes the entry, so the task of a durable executor does not need its submitter any more. A
-// task that fails writes nothing. The new action has the name of a, and its Idempotent, Timeout, Queue and
-// Retries; it has no Undo.
+// task that fails writes nothing. The new action has the name of a, and its Idempotent, Timeout, Heartbeat, Queue,
+// Retries and Backoff; it has no Undo.
 //
 // A task writes one entry even if it runs again because its worker was lost. For that, the map
 // "NAME/evaluated" remembers the task's ID and input for an hour, where NAME is that of the space. Another
 // task with the same ID and input writes nothing during that time.
 func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption) *distgear.Action[In, struct{}] {
-	live := &distgear.Action[In, struct{}]{Name: a.Name, Idempotent: a.Idempotent, Timeout: a.Timeout, Queue: a.Queue, Retries: a.Retries}
+	live := &distgear.Action[In, struct{}]{Name: a.Name, Idempotent: a.Idempotent, Timeout: a.Timeout, Queue: a.Queue, Retries: a.Retries, Backoff: a.Backoff, Heartbeat: a.Heartbeat}
 	if a.Do == nil {
 		return live // which is refused as a is
 	}

@@ -29,6 +29,7 @@ var policy = []importRule{
 	{path: "internal/durations", pure: true},
 	{path: "internal/bytesize", pure: true},
 	{path: "internal/binenc", pure: true},
+	{path: "internal/backoff", pure: true, may: "internal/binenc internal/durations"}, // steps, calls and tasks share it
 	{path: "internal/bounds", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/spelling", pure: true},
@@ -61,7 +62,7 @@ var policy = []importRule{
 	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/table"},
 	{path: "internal/testkit/transcript"}, // for tests
 	// A machine like the others, in a package of its own for its size.
-	{path: "internal/machine/taskqueue", pure: true, may: "internal/bounds internal/binenc internal/machine"},
+	{path: "internal/machine/taskqueue", pure: true, may: "internal/backoff internal/bounds internal/binenc internal/machine"},
 	// The same for tuple spaces.
 	{path: "internal/machine/tuples", pure: true, may: "internal/binenc internal/machine"},
 	// A durable run is a task with a journal.
@@ -126,11 +127,13 @@ var policy = []importRule{
 	{path: "internal/transport/wire", pure: true, may: "internal/binenc"},
 	{path: "internal/broker", may: "internal/address internal/certs internal/transport/wire " + nats}, // the only one that knows NATS
 	// The context of a command carries its logger and its span.
-	{path: "internal/runner", may: "internal/observe"},
+	{path: "internal/runner", may: "internal/transport/wire internal/observe"},
 	// Sends frames over NATS or directly, and runs their commands.
 	{path: "internal/transport", may: "internal/transport/direct internal/transport/wire internal/broker internal/runner internal/codec"},
 	// Errors name nodes and travel in reports.
 	{path: "internal/fault", may: "cluster internal/durations internal/codec internal/transport/wire"},
+	// Watches the progress of a command's context.
+	{path: "internal/heartbeat", may: "internal/fault internal/runner"},
 	// Talks to the hub by commands, and reports the machine's load.
 	{path: "internal/membership", may: "cluster internal/binenc internal/fault internal/broker internal/transport internal/transport/wire internal/runner internal/codec internal/membership/members github.com/shirou/gopsutil/v4"},
 
@@ -148,7 +151,7 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/bounds internal/machine/archive internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/transport/wire internal/bounds internal/machine/archive internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
@@ -172,21 +175,21 @@ var policy = []importRule{
 
 	// ── Runs of events, and tasks of executors.
 
-	{path: "internal/runs/plan", pure: true},
+	{path: "internal/runs/plan", pure: true, may: "internal/backoff"},
 	// Records hold the outcomes of commands.
-	{path: "internal/runs/journal", pure: true, may: "internal/binenc internal/durations internal/transport/wire"},
+	{path: "internal/runs/journal", pure: true, may: "internal/backoff internal/binenc internal/durations internal/transport/wire"},
 	// Leases runs from the ledger and appends their journals.
 	{path: "internal/runs/durable", may: "internal/bounds internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/membership/members internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/backoff internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/membership/members internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
 	{path: "internal/tasks", may: "internal/txwork internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
-	{path: ".", may: "internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
+	{path: ".", may: "internal/backoff internal/heartbeat internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
 	{path: "internal/scrape", may: "internal/programhub/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
@@ -205,7 +208,7 @@ var policy = []importRule{
 	// The typed surface of tuple spaces. They take part in the transactions of shared.
 	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/durations internal/userjson internal/match"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
-	{path: "executor", may: "internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	{path: "executor", may: "internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
 	// A module of its own, so that only these tests depend on drivers.

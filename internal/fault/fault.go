@@ -58,6 +58,7 @@ const (
 	Moved     uint8 = wire.Moved
 	Left      uint8 = wire.Left
 	Deposited uint8 = wire.Deposited
+	Expired   uint8 = wire.Expired
 )
 
 // WithFlags returns the report of a failure with further flags. It does not change the error of r.

@@ -26,8 +26,11 @@ func BadTypes(in, out error) error {
 }
 
 // InputTooLarge returns the ErrInvalid for an input of n bytes.
-func InputTooLarge(kind string, n int) error {
-	return fmt.Errorf("%w: input of %s has %d bytes encoded, %d are allowed: pass large data by reference", ErrInvalid, kind, n, wire.MaxPayload)
+func InputTooLarge(kind string, n int) error { return InputAbove(wire.MaxPayload, kind, n) }
+
+// InputAbove is InputTooLarge for another limit than that of a command.
+func InputAbove(limit int, kind string, n int) error {
+	return fmt.Errorf("%w: input of %s has %d bytes encoded, %d are allowed: pass large data by reference", ErrInvalid, kind, n, limit)
 }
 
 // BadInput returns the ErrInvalid for an input that cannot be encoded or, if err is nil, is too

@@ -24,6 +24,7 @@ import (
 type Context struct {
 	CommandKey string         // the command's idempotency key; see Key
 	Scope      *observe.Scope // for logs and traces; set before the handler is called
+	Progress   Progress       // what the action reports of itself
 	deadline   atomic.Int64   // in ns since 1970; zero means none
 	waiters    atomic.Pointer[waiters]
 	hook       atomic.Pointer[Hook]

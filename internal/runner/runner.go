@@ -8,6 +8,7 @@
 //
 //	runner.go   Pool, the goroutines and their queue
 //	context.go  Context, a context that allocates only when it is waited for
+//	progress.go Progress, what an attempt reports of itself
 //	running.go  the commands that a Pool runs now
 //	gauge.go    Gauge, a count of work in flight
 package runner

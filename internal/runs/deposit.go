@@ -85,6 +85,7 @@ func (e *outcomeEntry) outcome() durable.CommandOutcome {
 	o := durable.CommandOutcome{Run: e.run.id, Key: e.key, Number: e.number, Report: e.rep}
 	if e.running() {
 		o.Report = fault.WithFlags(wire.Report{Over: true}, fault.Left)
+		o.Report = wire.WithProgress(o.Report, wire.Progress{Value: e.ctx.Progress.Latest().Value})
 	}
 	return o
 }

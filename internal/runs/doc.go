@@ -40,6 +40,9 @@
 //	plan.go          Plan and Step, and their commands
 //	naming.go        names and keys of steps
 //	drive.go         drive: attempts, reports, retries
+//	backoff.go       whether and when a step is tried again
+//	progress.go      the progress of steps
+//	results.go       results that come through the object store
 //	inputs.go        inputs that the program computes
 //	children.go      steps that are durable events
 //	nested.go        keeping other nested runs for their undo

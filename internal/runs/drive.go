@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -120,11 +119,12 @@ func (a *attempt) Report(r wire.Report) {
 		return
 	}
 
-	if d.claimOutcome(a, r) {
+	if d.claimOutcome(a, r) || d.fetchResult(a, &r) {
 		d.exit()
 		return
 	}
 
+	d.takeProgress(a, &r)
 	d.observeReport(a, &r)
 	switch {
 	case d.durable != nil:
@@ -139,31 +139,35 @@ func (a *attempt) Report(r wire.Report) {
 
 // stepState is the drive's state of one step.
 type stepState struct {
-	latest          *attempt         // nil before the first attempt
-	at              membership.Place // where the step was sent last
-	result          []byte
-	message         string // why the last attempt failed; "" after an OK
-	undoError       string // why the last attempt to undo the step failed
-	stack           string // of the last failed attempt or undo, if it panicked
-	graceEnd        int64  // when to stop looking for a node, in ns since 1970
-	wantedAt        int64  // durable: since when the next attempt is due, likewise by the cluster's clock
-	due             int64  // durable: when the wait ends, likewise; 0: at once
-	timer           *time.Timer
-	tries           int32 // attempts, without those that were refused
-	losses          int32 // tries that their nodes did not finish; not counted for Retries
-	leaves          int32 // losses whose nodes stopped in order; not counted for MaxLosses
-	forwardFailures int32 // failures after the pivot
-	undoFailures    int32
-	lateResults     int32 // results that came after another attempt's
-	outcome         wire.Outcome
-	earlier         plan.Outcome // combined outcome of the attempts before the latest
-	hasEarlier      bool         // earlier is set
-	reported        bool         // the machine has the step's outcome
-	waiting         bool         // for another attempt, or for its input
-	lacksWorker     bool         // with waiting: no node handles the step
-	probing         bool         // an attempt is in flight although the step, or its undo, is stuck
-	permanent       bool         // the last failure was permanent
-	stuck           bool         // after the pivot: an operator has to decide
+	latest            *attempt         // nil before the first attempt
+	at                membership.Place // where the step was sent last
+	result            []byte
+	message           string // why the last attempt failed; "" after an OK
+	undoError         string // why the last attempt to undo the step failed
+	stack             string // of the last failed attempt or undo, if it panicked
+	graceEnd          int64  // when to stop looking for a node, in ns since 1970
+	wantedAt          int64  // durable: since when the next attempt is due, likewise by the cluster's clock
+	due               int64  // durable: when the wait ends, likewise; 0: at once
+	firstSent         int64  // with Backoff.Total: when the first attempt was sent, likewise
+	timer             *time.Timer
+	progress          *stepProgress // nil unless an attempt has reported any
+	tries             int32         // attempts, without those that were refused
+	losses            int32         // tries that their nodes did not finish; not counted for Retries
+	leaves            int32         // losses whose nodes stopped in order; not counted for MaxLosses
+	forwardFailures   int32         // failures after the pivot
+	undoFailures      int32
+	lateResults       int32 // results that came after another attempt's
+	outcome           wire.Outcome
+	earlier           plan.Outcome // combined outcome of the attempts before the latest
+	hasEarlier        bool         // earlier is set
+	reported          bool         // the machine has the step's outcome
+	waiting           bool         // for another attempt, or for its input
+	lacksWorker       bool         // with waiting: no node handles the step
+	probing           bool         // an attempt is in flight although the step, or its undo, is stuck
+	permanent         bool         // the last failure was permanent
+	retriedAfterPivot bool         // the machine has refused to let the step fail
+	inputJournaled    bool         // durable: a Sent record has the input
+	stuck             bool         // after the pivot: an operator has to decide
 }
 
 // stopWaiting cancels the step's wait for its input or its next attempt.
@@ -405,6 +409,7 @@ func (d *drive) dispatch(i int) {
 	}
 
 	s.Command(&d.cmd, int(t.tries)+1)
+	d.cmd.Resumed = t.progressValue()
 	a := &d.firstAttempts[i]
 	if t.latest != nil {
 		a = new(attempt)
@@ -418,7 +423,7 @@ func (d *drive) dispatch(i int) {
 		return
 	}
 	a.sent, t.at, t.probing = f, at, t.stuck
-	t.tries++
+	d.countTry(i)
 }
 
 // cancellable reports whether a cancellation would change the plan.
@@ -522,6 +527,7 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 
 	if d.durable == nil {
 		d.flagInterrupted(a, r)
+		d.flagExpired(a, r)
 	}
 	t.outcome, t.permanent = r.Outcome, hasFlag(r, fault.Permanent)
 	if r.Outcome == wire.OK {
@@ -569,24 +575,6 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 }
 
 func hasFlag(r *wire.Report, flag uint8) bool { return r.Error != nil && r.Error.Flags&flag != 0 }
-
-// shouldRetry reports whether a failed attempt is followed by another, and after what wait (S4).
-func (d *drive) shouldRetry(s *Step, t *stepState, r *wire.Report) (wait time.Duration, yes bool) {
-	if d.machine.Phase() != plan.Forward || hasFlag(r, fault.Cancelled) {
-		return 0, false
-	}
-
-	last := plan.LastAttempt{
-		Outcome: plan.Outcome(r.Outcome), Movable: s.Target.Name == "", Attempt: int(t.tries - t.losses),
-		Permanent: hasFlag(r, fault.Permanent),
-		SameNode:  r.Outcome != wire.Unknown, // a node that reported is alive
-	}
-	if r.Error != nil {
-		last.After = fault.RetryAfter(r.Error)
-	}
-	next, wait := plan.Policy{Retries: int(s.Retries), Idempotent: s.Idempotent}.Next(last, rand.Float64())
-	return wait, next == plan.Again
-}
 
 // finishStep gives the outcome of a step to the machine. Any call after the first counts as a late
 // result.

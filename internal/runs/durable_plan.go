@@ -35,6 +35,7 @@ type durablePlan struct {
 
 	attempts   []durableAttempt    // in the order of their records; the journal may lack some numbers
 	nextNumber uint32              // of an attempt
+	trimAt     int                 // how many attempts there may be before trimAttempts looks again
 	byNumber   map[uint32]*attempt // only during a replay
 
 	ignoresRun    bool // the plan's context does not end with the run's
@@ -68,6 +69,7 @@ func (d *drive) setBlocksHandler(blocks bool) {
 func (d *drive) beginReplay(x *journal.PlanHistory) {
 	d.durable.replaying, d.durable.nextNumber, d.durable.byNumber = true, x.NextAttempt, map[uint32]*attempt{}
 	d.now = time.Unix(0, x.Began)
+	d.restoreProgress()
 	d.start()
 }
 
@@ -130,7 +132,7 @@ func (d *drive) replayRecord(x *journal.Record) error {
 		at := membership.Place{Node: cluster.NodeName(x.Node), Life: transport.ID(x.Life)}
 		t.stopWaiting()
 		if x.HasInput {
-			d.plan.Steps[i].Input = x.Input
+			d.plan.Steps[i].Input, t.inputJournaled = x.Input, true
 		}
 		d.durable.byNumber[x.Number] = d.addAttempt(i, x.Number, at, x.Undo)
 	case journal.Reported:
@@ -166,20 +168,20 @@ func (d *drive) replayRecord(x *journal.Record) error {
 
 // addTally counts failed attempts whose records were dropped.
 func (t *stepState) addTally(undo bool, tally journal.Tally) {
-	tries := int32(min(tally.Tries, 1<<30))
+	tries := int32(min(tally.Tries, maxTries-1))
 	if undo {
 		t.undoFailures += tries
 		return
 	}
 
-	t.tries, t.losses, t.leaves = t.tries+tries, t.losses+int32(tally.Losses), t.leaves+int32(tally.Leaves)
+	t.tries, t.losses, t.leaves = min(t.tries+tries, maxTries), t.losses+int32(tally.Losses), t.leaves+int32(tally.Leaves)
 	if tries > 0 {
 		t.earlier, t.hasEarlier = t.combinedOutcome(plan.Outcome(tally.Outcome)), true
 	}
 
 	// The record does not say how many came after the pivot. With too many, the step is stuck a little early.
 	// With too few, an operator's decision in the journal would find it not stuck.
-	t.forwardFailures += tries
+	t.forwardFailures = min(t.forwardFailures+tries, maxTries)
 }
 
 // continueAfterReplay does what the previous owner would have done next: it makes the attempts that
@@ -253,7 +255,7 @@ func (d *drive) addAttempt(i int, number uint32, at membership.Place, undo bool)
 	try := int(t.undoFailures) + 1
 	if !undo {
 		t.at = at
-		t.tries++
+		d.countTry(i)
 		try = int(t.tries)
 	}
 
@@ -265,8 +267,9 @@ func (d *drive) addAttempt(i int, number uint32, at membership.Place, undo bool)
 
 // journalAttempt records a new attempt, which is sent when the record is stored.
 func (d *drive) journalAttempt(i int, at membership.Place, undo bool) {
+	d.trimAttempts()
 	a := d.addAttempt(i, d.durable.nextNumber, at, undo)
-	s := d.plan.Steps[i]
+	s, t := d.plan.Steps[i], &d.steps[i]
 	x := journal.Record{
 		Kind:   journal.Sent,
 		Step:   uint32(i),
@@ -275,8 +278,9 @@ func (d *drive) journalAttempt(i int, at membership.Place, undo bool) {
 		Node:   string(at.Node),
 		Life:   uint64(at.Life),
 	}
-	if !undo && (s.AppendInput != nil || s.InputChanged) {
-		x.Input, x.HasInput = s.Input, true
+	hasInput := t.inputJournaled && journal.RecordsInputOnce(!s.Backoff.IsZero(), s.Input)
+	if !undo && !hasInput && (s.AppendInput != nil || s.InputChanged) {
+		x.Input, x.HasInput, t.inputJournaled = s.Input, true, true
 	}
 	d.addRecord(x)
 	d.deferOp(opSend, a)
@@ -312,7 +316,7 @@ func (d *drive) send(a *attempt) {
 		s.UndoCommand(&d.cmd, int(t.undoFailures)+1, &u)
 	} else {
 		s.Command(&d.cmd, int(t.tries))
-		begin = d.now.Add(s.Queue)
+		d.cmd.Resumed, begin = t.progressValue(), d.now.Add(s.Queue)
 	}
 
 	d.setCommandOwner(a)
@@ -394,6 +398,7 @@ func (d *drive) handleDurableReport(a *attempt, r *wire.Report) {
 	if !d.durable.replaying {
 		d.flagUnstarted(a, r)
 		d.flagInterrupted(a, r)
+		d.flagExpired(a, r)
 		d.addRecord(journal.Record{Kind: journal.Reported, Step: uint32(a.step), Undo: a.undo, Number: a.number, Report: *r})
 	}
 

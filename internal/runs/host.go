@@ -40,6 +40,11 @@ type Host struct {
 	// CancelCommand asks a command to stop. Its outcome is still reported.
 	CancelCommand func(at membership.Place, f SentCommand)
 
+	// FetchResult fetches a result to which a report refers, and calls then on another goroutine. DiscardResult
+	// deletes it from the object store. Both may be nil.
+	FetchResult   func(ref []byte, then func(result []byte, err error))
+	DiscardResult func(ref []byte)
+
 	// ReportError returns the error that a report stands for, or nil if it is OK.
 	ReportError func(r wire.Report, node cluster.NodeName, kind string) error
 

@@ -105,6 +105,7 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 		defer func() {
 			if !returned { // the handler ended this goroutine
 				gone := fault.Report(fault.Recovered(recover(), debug.Stack()))
+				gone = wire.WithProgress(gone, wire.Progress{Value: ctx.Progress.Finish().Value})
 				t.storeOutcome(e, &gone, now)
 			}
 		}()
@@ -114,7 +115,8 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 		return rep
 	}
 
-	// Another goroutine runs the attempt.
+	// Another goroutine runs the attempt. Its progress is for the new owner from now on.
+	attemptCtx.Progress.Redirect(ctx.Progress.Source)
 	select {
 	case <-e.done:
 	case <-ctx.Done(): // pass the cancellation on, and still wait for the outcome
@@ -231,6 +233,9 @@ func (t *OutcomeTable) storeOutcome(e *outcomeEntry, rep *wire.Report, now time.
 	e.size = outcomeOverhead + len(e.key) + len(rep.Payload)
 	if rep.Error != nil {
 		e.size += len(rep.Error.Message) + len(rep.Error.Stack)
+		for _, s := range rep.Error.Chain {
+			e.size += len(s)
+		}
 	}
 	t.bytes += e.size
 	t.done = append(t.done, e)

@@ -1,9 +1,10 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
-	"time"
 
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs/plan"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -17,10 +18,11 @@ const maxForwardFailures = 8
 // failing is stuck, and is tried slowly.
 func (d *drive) retryAfterPivot(i int) {
 	t := &d.steps[i]
-	t.reported, t.graceEnd, t.wantedAt = false, 0, 0
+	t.reported, t.graceEnd, t.wantedAt, t.retriedAfterPivot = false, 0, 0, true
 	t.forwardFailures++
+	least := d.plan.Steps[i].leastPause(max(t.tries-t.losses, t.forwardFailures))
 	if !t.permanent && !t.stuck && t.forwardFailures < maxForwardFailures {
-		d.retryAfter(i, min(5*time.Second, 50*time.Millisecond<<(t.forwardFailures-1)), d.redispatch)
+		d.retryAfter(i, cmp.Or(least, backoff.Policy{}.Ceiling(int(t.forwardFailures))), d.redispatch)
 		return
 	}
 
@@ -29,7 +31,7 @@ func (d *drive) retryAfterPivot(i int) {
 		d.reportStuck(i, "step after the pivot is stuck: retry it, or mark it done", t.message)
 	}
 	if !t.permanent {
-		d.retryAfter(i, stuckPause(t.forwardFailures-maxForwardFailures), d.redispatch)
+		d.retryAfter(i, max(least, stuckPause(t.forwardFailures-maxForwardFailures)), d.redispatch)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
@@ -35,6 +36,7 @@ type Step struct {
 	Timeout     time.Duration // zero: no limit
 	Queue       time.Duration // how long an attempt may wait before it starts
 	MaxWait     time.Duration // how long a step of a durable run waits for a worker; zero: no limit
+	Backoff     backoff.Policy
 	Retries     int32
 	Event       bool // the step is a nested run
 	Undo        bool // the step has an undo
@@ -72,25 +74,34 @@ func (p *Plan) Size() (n int) {
 	return n
 }
 
-// The limits of a plan in a durable run. Its shape is one record, which must fit into the object store
-// together with the records of the steps that start at once.
+// The limits of a plan in a durable run. Its shape is one record, which each owner has in its memory.
 const (
-	maxDurableSteps = 250_000
-	maxShapeBytes   = 64 << 20
+	maxDurableSteps    = 250_000
+	maxShapeBytes      = 64 << 20 // without the inputs above wire.MaxPayload
+	maxLargeInputBytes = 1 << 30  // of those inputs
 )
 
 // checkDurableSize returns an error if a journal could not take the plan.
 func (p *Plan) checkDurableSize() error {
 	const bytesPerStep = 64 // numbers, flags, and a usual name of a node
 
-	size := 0
+	size, large := 0, 0
 	for _, s := range p.Steps {
-		size += bytesPerStep + len(s.Name) + len(s.Kind) + len(s.Target.Name) + len(s.Input) + 3*len(s.After)
+		size += bytesPerStep + len(s.Name) + len(s.Kind) + len(s.Target.Name) + 3*len(s.After)
+		if len(s.Input) > wire.MaxPayload {
+			large += len(s.Input)
+		} else {
+			size += len(s.Input)
+		}
 		for _, label := range s.Target.Labels {
 			size += 1 + len(label)
 		}
 	}
 
+	if large > maxLargeInputBytes {
+		return fmt.Errorf("%w: the large inputs of the plan have %d bytes, and those of a durable run's may have %d: divide it among children",
+			fault.ErrInvalid, large, maxLargeInputBytes)
+	}
 	if len(p.Steps) <= maxDurableSteps && size <= maxShapeBytes {
 		return nil
 	}
@@ -204,6 +215,7 @@ func (s *Step) Restore(x *journal.Step, sent bool) {
 	}
 	if x.Policy {
 		s.Retries, s.Idempotent, s.Durable = int32(min(x.Retries, 1<<30)), x.Idempotent, x.Durable
+		s.Backoff = x.Backoff
 	}
 }
 
@@ -234,7 +246,7 @@ func (p *Plan) Shape(here cluster.NodeName) *journal.Plan {
 	for i, s := range p.Steps {
 		x.Steps[i] = journal.Step{
 			Name: s.Name, Kind: s.Kind, Node: string(s.Target.Name), Labels: s.Target.Labels, Event: s.Event, Undo: s.Undo, Pivot: s.Pivot, Computed: s.AppendInput != nil,
-			Policy: true, Retries: uint32(max(s.Retries, 0)), Idempotent: s.Idempotent, Durable: s.Durable,
+			Policy: true, Retries: uint32(max(s.Retries, 0)), Idempotent: s.Idempotent, Durable: s.Durable, Backoff: s.Backoff,
 			Elsewhere: s.Target.Name != here && s.Target.Name != "", Unnamed: s.Unnamed,
 		}
 		for _, a := range s.After {

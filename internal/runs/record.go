@@ -23,6 +23,9 @@ const maxDisplayedValueBytes = 16 << 10
 // thousands of steps panic.
 const maxStackBytes = 32 << 10
 
+// maxProgressBytes limits the progress of all steps together, likewise.
+const maxProgressBytes = 128 << 10
+
 // Record returns a snapshot of the run. The input, the result and the plans are included only if
 // whole is set.
 func (r *Run) Record(whole bool) record.Run {
@@ -53,7 +56,7 @@ func (r *Run) recordLocked(whole bool) record.Run {
 	if r.status != nil && r.durable == nil { // only the ledger knows whether a replay has reached the latest
 		rec.Status = codec.Show(r.status.value, MaxStatus)
 	}
-	stacks := 0
+	stacks, progress := 0, 0
 	for _, x := range r.plansInOrder() {
 		p := record.Plan{Name: x.plan.Name, Rollback: x.plan.Rollback, Steps: make([]record.Step, len(x.plan.Steps))}
 		if x.drive != nil && x.drive.durable != nil {
@@ -83,6 +86,9 @@ func (r *Run) recordLocked(whole bool) record.Run {
 			}
 			if stacks += len(rec.Stack); stacks > maxStackBytes {
 				rec.Stack = ""
+			}
+			if progress += len(rec.Progress); progress > maxProgressBytes {
+				rec.Progress = nil
 			}
 		}
 		rec.Plans = append(rec.Plans, p)
@@ -150,6 +156,10 @@ func (d *drive) fillStepRecord(i int, rec *record.Step) {
 	t := &d.steps[i]
 	rec.State, rec.Node, rec.Error = record.StepState(d.machine.State(i).String()), t.at.Node, t.message
 	rec.Attempt, rec.UndoAttempt, rec.Late = int(t.tries), int(t.undoFailures), int(t.lateResults)
+
+	if value := t.progressValue(); value != "" && d.machine.Outcome(i) != plan.OK {
+		rec.Progress = codec.Show([]byte(value), maxDisplayedValueBytes)
+	}
 
 	undos := 0
 	for _, a := range rec.Attempts {

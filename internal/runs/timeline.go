@@ -134,8 +134,8 @@ func (t *timelineBuilder) addUnit(at time.Time, recs []journal.Record) {
 			if r.Name == journal.MessageValue {
 				continue // the next record has the signal
 			}
-			if r.Name == journal.ParkedValue {
-				continue // the reason is shown only while the run is parked
+			if r.Name == journal.ParkedValue || r.IsProgress() {
+				continue // the reason is shown only while the run is parked, and progress with its step
 			}
 			if journal.IsRetryState(r.Name) {
 				continue

@@ -1,10 +1,12 @@
 package runs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/observe"
@@ -168,9 +170,10 @@ func (d *drive) handleUndoFailure(i int, err error, r *wire.Report) {
 		d.effects = d.machine.UndoReport(i, false, d.effects)
 	}
 
-	wait := min(2*time.Second, 50*time.Millisecond<<min(t.undoFailures-1, 8))
+	least := d.plan.Steps[i].leastPause(t.undoFailures)
+	wait := cmp.Or(least, backoff.Policy{Longest: 2 * time.Second}.Ceiling(int(t.undoFailures)))
 	if d.machine.State(i) == plan.Stuck {
-		t.latest, wait = nil, stuckPause(t.undoFailures-maxUndoAttempts)
+		t.latest, wait = nil, max(least, stuckPause(t.undoFailures-maxUndoAttempts))
 	}
 	if r != nil && r.Error != nil {
 		wait = max(wait, fault.RetryAfter(r.Error))

@@ -45,11 +45,23 @@ func (d *drive) beginQueue(i int) {
 }
 
 // queueEnd returns when a step stops waiting for a worker, by the cluster's clock. Zero means never.
-func (t *stepState) queueEnd(s *Step) time.Time {
-	if s.MaxWait == 0 {
+func (t *stepState) queueEnd(s *Step) (end time.Time) {
+	if s.MaxWait != 0 {
+		end = time.Unix(0, t.wantedAt).Add(s.MaxWait)
+	}
+	if total := t.totalEnd(s); end.IsZero() || !total.IsZero() && total.Before(end) {
+		return total
+	}
+	return end
+}
+
+// totalEnd returns when the Backoff.Total of a step that has failed is over, or zero. After the pivot a step
+// cannot give up, and Total limits no wait.
+func (t *stepState) totalEnd(s *Step) time.Time {
+	if s.Backoff.Total == 0 || !t.hasEarlier || t.retriedAfterPivot {
 		return time.Time{}
 	}
-	return time.Unix(0, t.wantedAt).Add(s.MaxWait)
+	return time.Unix(0, t.firstSent).Add(s.Backoff.Total)
 }
 
 // queueError returns the error of a step that has waited for a worker as long as it may, or else nil.
@@ -57,6 +69,9 @@ func (d *drive) queueError(i int, err error) error {
 	s := d.plan.Steps[i]
 	if end := d.steps[i].queueEnd(s); end.IsZero() || d.clusterNow().Before(end) {
 		return nil
+	}
+	if t := &d.steps[i]; t.queueEnd(s).Equal(t.totalEnd(s)) {
+		return fmt.Errorf("%w: no worker took it again within its Backoff.Total of %s: %w", fault.ErrQueueTimeout, s.Backoff.Total, err)
 	}
 	return fmt.Errorf("%w: no worker took it within its Queue of %s: %w", fault.ErrQueueTimeout, s.MaxWait, err)
 }

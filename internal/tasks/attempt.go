@@ -49,8 +49,8 @@ type Reporter interface {
 	// HandleReport is called once when the attempt has ended or was given back (see isGivenBack),
 	// but not if it was withdrawn. rep is valid only during the call.
 	HandleReport(a *Attempt, rep *wire.Report)
-	// HandleProgress is called when the action reports its progress.
-	HandleProgress(a *Attempt, done, total int64)
+	// progressRoute is called when the action first uses its progress.
+	progressRoute(a *Attempt) runner.ProgressRoute
 	// HandleCondition is called when the attempt's condition may have changed.
 	HandleCondition(a *Attempt)
 
@@ -113,8 +113,8 @@ func (a *Attempt) Value(key any) any {
 	return a.Context.Value(key)
 }
 
-// ReportProgress sends the action's progress to the submitter.
-func (a *Attempt) ReportProgress(done, total int64) { a.Reporter.HandleProgress(a, done, total) }
+// ProgressRoute implements runner.ProgressSource.
+func (a *Attempt) ProgressRoute() runner.ProgressRoute { return a.Reporter.progressRoute(a) }
 
 var errGivenBack = fmt.Errorf("%w: the worker gave the task back", fault.ErrLeft)
 

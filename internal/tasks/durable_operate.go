@@ -85,6 +85,10 @@ func (d *DurableQueue) Schedule(ctx context.Context, s *Schedule) error {
 		return fmt.Errorf("%w: the input of schedule %q has %d bytes encoded, %d are allowed", fault.ErrInvalid, s.Name, len(s.Val), maxInline)
 	}
 
+	if err := d.q.checkLevel(ctx, &s.Spec); err != nil {
+		return err
+	}
+
 	spec := s.Spec
 	spec.ID = "" // each task gets its own
 	val := taskqueue.AppendSchedule(nil, &taskqueue.Schedule[[]byte]{

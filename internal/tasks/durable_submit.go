@@ -224,6 +224,10 @@ func (s *Stream) Stop() { s.d.q.abandon(&s.sub, context.Canceled) }
 
 // newEntry encodes a job's input, stores it if it is large, and returns the job's entry.
 func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*durableEntry, error) {
+	if err := d.q.checkLevel(ctx, j.spec); err != nil {
+		return nil, err
+	}
+
 	generated := j.ID() == ""
 	if generated {
 		j.SetID(d.q.newTaskID())
@@ -245,6 +249,14 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*dura
 		e.waiterKey = j.spec.Key
 	}
 	return e, nil
+}
+
+// checkLevel returns an error if the hubs would not understand a task.
+func (q *ledgerQueue) checkLevel(ctx context.Context, s *Spec) error {
+	if s.Backoff.IsZero() {
+		return nil
+	}
+	return q.node.RequireLevel(ctx, proto.LevelWorkflows, "the Backoff of a durable task")
 }
 
 // enqueue queues entries to be sent. A job whose ID has an entry already joins that entry.

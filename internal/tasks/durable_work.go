@@ -3,7 +3,6 @@ package tasks
 import (
 	"context"
 	"encoding/binary"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,8 +21,6 @@ const (
 	// trip to the ledger for each report would cost as much as a short task. It is well below
 	// prefetchTime.
 	reportLinger = 20 * time.Millisecond
-	// ledgerProgressInterval is the least time between two operations with progress.
-	ledgerProgressInterval = 200 * time.Millisecond
 )
 
 // durableWorker is a worker of this node as a ledgerQueue sees it.
@@ -45,6 +42,7 @@ type durableAttempt struct {
 	holder   *durableWorker
 	lease    taskqueue.Lease
 	key      string // of the task
+	resumed  string // the task's checkpoint when it was leased
 	fetching bool   // its large input has not arrived, so the worker does not have it yet
 
 	stopAsked atomic.Bool // by the ledger
@@ -54,13 +52,7 @@ type durableAttempt struct {
 type reportList struct {
 	n        int
 	val      []byte
-	progress []byte // unsent progress of these attempts; sent first, since ended tasks take none
-}
-
-// leaseProgress is the progress of an attempt.
-type leaseProgress struct {
-	lease       taskqueue.Lease
-	done, total int64
+	progress progressList // unsent progress of these attempts; sent first, since ended tasks take none
 }
 
 // AddWorker implements Queue.
@@ -183,7 +175,7 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 		return nil
 	}
 
-	a := &durableAttempt{holder: dw, lease: g.Lease, key: g.Key}
+	a := &durableAttempt{holder: dw, lease: g.Lease, key: g.Key, resumed: taskqueue.PlacedCheckpoint(placement)}
 	a.Context, a.Kind, a.Number, a.Timeout, a.Reporter = &runner.Context{CommandKey: g.ID}, g.Kind, g.Attempt, g.Timeout, a
 	a.depth = depth
 	a.setTrace(g.Trace)
@@ -362,6 +354,9 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	a.holder.leased--
 
 	if r == nil {
+		if advanced { // the next attempt goes on from there
+			q.exec.Send(progressList{}.with(unsent).op())
+		}
 		q.returnLease(a.lease)
 		q.flush()
 		return
@@ -372,7 +367,7 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	}
 
 	n := len(q.reports)
-	if n == 0 || q.reports[n-1].n == maxOpTasks || len(q.reports[n-1].val) >= maxOpBytes {
+	if n == 0 || q.reports[n-1].n == maxOpTasks || len(q.reports[n-1].val)+q.reports[n-1].progress.size() >= maxOpBytes {
 		q.reports = append(q.reports, reportList{})
 		n++
 	}
@@ -380,7 +375,7 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	last.val = taskqueue.AppendReport(last.val, r)
 	last.n++
 	if advanced {
-		last.progress = taskqueue.AppendProgress(last.progress, unsent.lease, unsent.done, unsent.total)
+		last.progress = last.progress.with(unsent)
 	}
 
 	// While attempts wait for a slot, more reports will follow soon.
@@ -423,12 +418,12 @@ func (q *ledgerQueue) flushReports() {
 	}
 
 	for q.reportsInFlight < maxReportsInFlight && len(q.reports) > 0 && !q.lingering {
-		if next := &q.reports[0]; len(next.progress) > 0 {
-			if _, err := q.exec.Start(nil, proto.Op{Verb: proto.VerbTaskProgress, Val: next.progress}); err != nil {
+		if next := &q.reports[0]; next.progress.size() > 0 {
+			if _, err := q.exec.Start(nil, next.progress.op()); err != nil {
 				q.retryIfOverloaded(err)
 				return
 			}
-			next.progress = nil
+			next.progress = progressList{}
 		}
 
 		op := proto.Op{Verb: proto.VerbTaskReport, Val: q.reports[0].val}
@@ -456,46 +451,6 @@ func (q *ledgerQueue) releaseNode() {
 		q.holdsNode = false
 		q.node.Release()
 	}
-}
-
-// HandleProgress implements Reporter.
-func (a *durableAttempt) HandleProgress(_ *Attempt, done, total int64) {
-	q := a.holder.q
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.leases[a.lease.Number] != a {
-		return
-	}
-
-	q.progress[a.lease.Number] = leaseProgress{a.lease, done, total}
-	if q.progressArmed {
-		return
-	}
-	q.progressArmed = true
-	if q.progressTimer == nil {
-		q.progressTimer = time.AfterFunc(0, q.sendProgress)
-	} else {
-		q.progressTimer.Reset(0)
-	}
-}
-
-// sendProgress sends the unsent progress, if there is any, and then sets its timer again.
-func (q *ledgerQueue) sendProgress() {
-	q.mu.Lock()
-	defer q.unlock()
-	if len(q.progress) == 0 || q.exec.Session() == 0 || q.exec.Context().Err() != nil {
-		q.progressArmed = false
-		return
-	}
-
-	var b []byte
-	for _, n := range slices.Sorted(maps.Keys(q.progress)) {
-		x := q.progress[n]
-		b = taskqueue.AppendProgress(b, x.lease, x.done, x.total)
-	}
-	clear(q.progress)
-	q.exec.Send(proto.Op{Verb: proto.VerbTaskProgress, Val: b})
-	q.progressTimer.Reset(ledgerProgressInterval)
 }
 
 // maxFailure is how many bytes of a failure are kept in the ledger.

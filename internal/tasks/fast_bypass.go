@@ -15,7 +15,7 @@ import (
 // canBypass reports whether the job is plain: only its turn decides when it may start.
 func (j *Job) canBypass() bool {
 	s := j.spec
-	return j.id == "" && s.Key == "" && s.Labels == "" && s.Batch == "" && s.Priority == 0 && s.NotBefore == 0 && s.Deadline == 0 && s.Kind != "" && len(s.Kind) <= 512
+	return j.id == "" && s.Key == "" && s.Labels == "" && s.Batch == "" && s.Priority == 0 && s.NotBefore == 0 && s.Deadline == 0 && s.Backoff.Total == 0 && s.Kind != "" && len(s.Kind) <= 512
 }
 
 // tryOpenBypass opens the bypass unless something needs the machine.

@@ -157,8 +157,10 @@ func (w *fastWorker) HandleReport(a *Attempt, rep *wire.Report) {
 	f.unlock()
 }
 
-// HandleProgress implements Reporter for a local worker.
-func (w *fastWorker) HandleProgress(a *Attempt, done, total int64) { a.job.SetProgress(done, total) }
+// progressRoute implements Reporter for a local worker.
+func (w *fastWorker) progressRoute(a *Attempt) runner.ProgressRoute {
+	return runner.ProgressRoute{Resumed: a.job.lastValue(), Sink: a.job}
+}
 
 // HandleCondition implements Reporter for a local worker. The worker's watchers are notified next, and lease.
 func (w *fastWorker) HandleCondition(a *Attempt) {
@@ -218,6 +220,9 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 		return // reported again for a second handle
 	}
 	j.finished = true
+	if t.Outcome == taskqueue.OK {
+		j.checkpoint.Store(nil)
+	}
 
 	switch {
 	case t.State == taskqueue.Parked:

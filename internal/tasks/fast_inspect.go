@@ -145,6 +145,7 @@ func (f *FastQueue) completeLocked(st *proto.TaskState) {
 	if t := stateOf(f).FindNumber(st.Number); t != nil {
 		st.ID = t.Val.ID()
 		st.Done, st.Goal = t.Val.Progress()
+		st.Checkpoint = []byte(t.Val.lastValue())
 	}
 	st.ShiftTimes(f.timeZero())
 }

@@ -220,7 +220,7 @@ func (a *remoteAttempt) start(input []byte) {
 		w.kinds[j.spec.Kind] = kind
 	}
 
-	c := wire.Command{Kind: kind, Key: j.id, Attempt: uint32(j.task.Attempts) + 1, Run: j.spec.Timeout, Input: input, Trace: j.traceContext()}
+	c := wire.Command{Kind: kind, Key: j.id, Attempt: uint32(j.task.Attempts) + 1, Run: j.spec.Timeout, Input: input, Trace: j.traceContext(), Resumed: j.lastValue()}
 	var err error
 	if a.ref, err = f.node.Links.Start(w.remote.id, &c, 0, a); err == nil {
 		a.sent, j.remote = true, a
@@ -266,8 +266,8 @@ func (a *remoteAttempt) Report(rep wire.Report) {
 		return
 	}
 
-	if done, total, ok := takeProgress(&rep); ok && j.task.Epoch == a.lease.Epoch && j.task.State == taskqueue.Leased {
-		j.SetProgress(done, total)
+	if p := wire.TakeProgress(&rep); j.task.Epoch == a.lease.Epoch && j.task.State == taskqueue.Leased {
+		j.SendProgress(p)
 	}
 
 	stateOf(f).Advance(f.now())
@@ -376,7 +376,7 @@ func sendOneWay(node *nodeapi.Node, to transport.ID, kind string, input []byte) 
 // handleProgress records the progress of a remote attempt.
 func (f *FastQueue) handleProgress(in *transport.Inbound) {
 	l, rest, err := ParseLease(in.Input)
-	done, total, err2 := ParseProgress(rest)
+	p, err2 := ParseProgress(rest)
 	if err != nil || err2 != nil {
 		return
 	}
@@ -384,7 +384,7 @@ func (f *FastQueue) handleProgress(in *transport.Inbound) {
 	f.mu.Lock()
 	t := stateOf(f).FindNumber(l.Number)
 	if t != nil && t.Epoch == l.Epoch && t.State == taskqueue.Leased { // else the report had the final progress
-		t.Val.SetProgress(done, total)
+		t.Val.SendProgress(p)
 	}
 	f.mu.Unlock()
 }

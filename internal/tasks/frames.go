@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // This file has the messages between a FastQueue and the workers of other nodes. The parsers accept
@@ -127,14 +128,17 @@ func parsePollAnswer(b []byte) (p pollAnswer, err error) {
 	return p, nil
 }
 
-// ParseProgress parses the two numbers that follow the lease in a KindProgress command.
-func ParseProgress(b []byte) (done, total int64, err error) {
+// ParseProgress parses what follows the lease in a KindProgress command: two numbers, and the value if there is
+// one. Older nodes drop a command with a value.
+func ParseProgress(b []byte) (wire.Progress, error) {
 	r := binenc.NewReader(b)
-	done, total = int64(r.Uint(math.MaxInt64)), int64(r.Uint(math.MaxInt64))
-	if !r.End() {
-		return 0, 0, machine.ErrMalformed
+	p := wire.Progress{Done: int64(r.Uint(math.MaxInt64)), Total: int64(r.Uint(math.MaxInt64)), Value: string(r.Rest())}
+	if r.Bad() {
+		return wire.Progress{}, machine.ErrMalformed
 	}
-	return done, total, nil
+
+	p.Counted = p.Value == "" || p.Done != 0 || p.Total != 0
+	return p, nil
 }
 
 // AppendOffers encodes the offers of a node's workers:

@@ -38,7 +38,7 @@ func FuzzLease(f *testing.F) {
 	f.Add(append(tasks.AppendLease(nil, taskqueue.Lease{Number: 1 << 40, Epoch: 3}), "input"...))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _, _ = tasks.ParseProgress(b)
+		_, _ = tasks.ParseProgress(b)
 		l, rest, err := tasks.ParseLease(b)
 		if err != nil {
 			return

@@ -60,12 +60,13 @@ type Job struct {
 	refused atomic.Bool // its queue has not accepted it
 
 	// Used only by a FastQueue.
-	first        Attempt        // the first local attempt
-	ctx          runner.Context // of first
-	queuedAt     int64          // the queue's time when it began to wait in the bypass; 0: unknown
-	inlineWorker *Worker        // whose runInline Wait may try; nil: none
-	isFollowUp   bool           // running work has submitted it during Leave, which waits for it
-	*entry                      // under FastQueue.mu; nil while the machine does not know the job
+	checkpoint   atomic.Pointer[string] // the last value that an attempt has reported; nil: none
+	first        Attempt                // the first local attempt
+	ctx          runner.Context         // of first
+	queuedAt     int64                  // the queue's time when it began to wait in the bypass; 0: unknown
+	inlineWorker *Worker                // whose runInline Wait may try; nil: none
+	isFollowUp   bool                   // running work has submitted it during Leave, which waits for it
+	*entry                              // under FastQueue.mu; nil while the machine does not know the job
 }
 
 // entry is the state of a Job that the machine of a FastQueue knows.
@@ -308,6 +309,25 @@ func (j *Job) Notify(l Listener) {
 func (j *Job) SetProgress(done, total int64) {
 	j.total.Store(total)
 	j.done.Store(done)
+}
+
+// SendProgress implements runner.ProgressSink for the job of a FastQueue.
+func (j *Job) SendProgress(p wire.Progress) {
+	if p.Counted {
+		j.SetProgress(p.Done, p.Total)
+	}
+	if p.Value != "" {
+		value := p.Value // a copy, so that only a value allocates
+		j.checkpoint.Store(&value)
+	}
+}
+
+// lastValue returns the value from which the next attempt goes on, or "".
+func (j *Job) lastValue() string {
+	if value := j.checkpoint.Load(); value != nil {
+		return *value
+	}
+	return ""
 }
 
 // Progress returns the latest recorded progress.

@@ -160,9 +160,8 @@ func (s *workerServer) enqueue(w *Worker, x *inboundAttempt) {
 type inboundAttempt struct {
 	Attempt
 
-	in       *transport.Inbound
-	server   *workerServer
-	progress progressState
+	in     *transport.Inbound
+	server *workerServer
 }
 
 // HandleReport implements Reporter.
@@ -172,7 +171,7 @@ func (x *inboundAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
 		return
 	}
 
-	x.in.Reply(x.endProgress(*rep))
+	x.in.Reply(wire.WithProgress(*rep, x.Progress.Finish()))
 	x.in.Free()
 }
 

@@ -28,11 +28,12 @@
 //   - fast_leave.go, durable_leave.go: what the queues do while their node leaves
 //   - fast_bypass.go: the short path for plain tasks of a process that is alone
 //   - fast_remote.go, server*.go: the queue's and the worker's side of leases between nodes
-//   - frames.go, progress.go: what these two sides send each other
+//   - frames.go: what these two sides send each other
 //   - durable.go: DurableQueue and its session with the ledger
 //   - durable_submit.go, durable_watch.go: submitting tasks and waiting for their ends
 //   - durable_lanes.go: the tasks on their way to the ledger
-//   - durable_work.go: leases, reports and progress of this node's workers
+//   - durable_work.go: leases and reports of this node's workers
+//   - durable_progress.go: the progress of their attempts
 //   - durable_offers.go: what the ledger is told of those workers, and of awaited tasks
 //   - durable_operate.go: limits, schedules and operators' requests
 //   - values.go, *_values.go: inputs and results that are too large for a message

@@ -286,7 +286,7 @@ func (w *Worker) runOne(s *slot, a *Attempt, began time.Time) {
 		return
 	}
 
-	a.Scope = w.node.TaskScope
+	a.Scope, a.Progress.Source = w.node.TaskScope, a
 	if w.node.Tracer != nil {
 		a.startSpan(w.node)
 	}
@@ -298,6 +298,7 @@ func (w *Worker) runOne(s *slot, a *Attempt, began time.Time) {
 // attempt that has succeeded it returns the job instead of reporting; the caller passes the job to
 // endBypassed after it has released mu.
 func (w *Worker) finishAndLock(s *slot, a *Attempt) (ended *Job) {
+	a.Progress.Finish()
 	w.mu.Lock()
 	a.over.Store(true)
 	if a.family.Load() != nil {

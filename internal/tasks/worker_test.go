@@ -45,7 +45,7 @@ func (r *reports) HandleReport(_ *Attempt, rep *wire.Report) {
 	r.told <- struct{}{}
 }
 
-func (r *reports) HandleProgress(*Attempt, int64, int64) {}
+func (r *reports) progressRoute(*Attempt) runner.ProgressRoute { return runner.ProgressRoute{} }
 
 func (r *reports) HandleCondition(*Attempt) {}
 

@@ -76,7 +76,10 @@ func (rs *receiveState) queueCommand(in *Inbound, b *inbox, f *wire.Frame) {
 
 	in.Kind, in.Flags, in.Attempt = rs.intern(f.Kind), f.Flags, f.Attempt
 	in.Start, in.Command.Run, in.Input, in.Key = f.Start, f.Run, f.Input, ""
-	in.Owner, in.Trace = f.Owner, ""
+	in.Owner, in.Trace, in.Resumed = f.Owner, "", ""
+	if len(f.Resumed) > 0 {
+		in.Resumed = string(f.Resumed)
+	}
 	if len(f.Trace) > 0 {
 		in.Trace = string(f.Trace)
 	}
@@ -154,6 +157,9 @@ func (e *Endpoint) handleFrames(data []byte, number uint64) {
 				l.updateDoubt(f.Report.Outcome, e.now())
 				rs.deliveries = append(rs.deliveries, delivery{to, f.Report})
 			}
+			continue
+		case wire.TProgress:
+			l.handleProgress(&f)
 			continue
 		case wire.TCredit:
 			l.handleCredit(f.Gen)

@@ -16,6 +16,8 @@ type Waiter struct {
 	done  chan struct{} // buffer of 1: the waiting goroutine may be gone
 	hook  runner.Hook   // the waiter itself
 
+	progress atomic.Pointer[string] // the last value that the command has reported; nil: none
+
 	hooked bool // a Cancel may still hold the hook, so the waiter must not be reused
 }
 
@@ -37,7 +39,7 @@ func NewWaiter() *Waiter {
 // Report implements Receiver.
 func (w *Waiter) Report(r wire.Report) {
 	if w.state.CompareAndSwap(waiterOpen, waiterClaimed) {
-		w.rep = r
+		w.rep = w.withProgress(r)
 		w.state.Store(waiterReported)
 		w.done <- struct{}{}
 	}
@@ -90,5 +92,8 @@ func (w *Waiter) waitOrDone(ctx context.Context) bool {
 // reset prepares w for reuse. Nothing else may reference it.
 func (w *Waiter) reset() {
 	w.rep = wire.Report{}
+	if w.progress.Load() != nil {
+		w.progress.Store(nil)
+	}
 	w.state.Store(waiterOpen)
 }

@@ -136,6 +136,9 @@ func (x *Executor) Apply(c *Call) {
 		if err == nil {
 			_ = taskqueue.ParseProgress(o.Val, func(l taskqueue.Lease, done, total int64) { x.queue.SetProgress(&x.out, who.Session, l, done, total) })
 		}
+		if err == nil && c.Workflows {
+			err = taskqueue.ParseCheckpoints(o.Key, func(l taskqueue.Lease, value string) { x.queue.SetCheckpoint(who.Session, l, value) })
+		}
 		x.answer(c, err)
 	case proto.VerbTaskOperate, proto.VerbTaskWatch:
 		x.applyToTask(c)
@@ -150,7 +153,7 @@ func (x *Executor) Apply(c *Call) {
 		x.answer(c, nil)
 	case proto.VerbScheduleSet:
 		s, err := taskqueue.ParseSchedule(string(o.Key), o.Val)
-		if err != nil {
+		if err != nil || !c.Workflows && !s.Spec.Backoff.IsZero() {
 			x.invalid(c)
 			return
 		}
@@ -258,7 +261,7 @@ func (x *Executor) submit(c *Call) {
 				*at = min(*at, MaxDelay) + now
 			}
 		}
-		bad = bad || s.ID == ""
+		bad = bad || s.ID == "" || !c.Workflows && !s.Backoff.IsZero()
 	})
 	defer func() {
 		clear(x.items)
@@ -464,8 +467,8 @@ func (x *Executor) flushEffects(c *Call) {
 				if in := r.Input(); in != nil {
 					g.Input = in
 				}
-			} else if t.Part() != 0 {
-				x.placement = taskqueue.AppendPlacement(x.placement[:0], t.Part(), t.Depth())
+			} else if t.Part() != 0 || t.Checkpoint() != "" {
+				x.placement = append(taskqueue.AppendPlacement(x.placement[:0], t.Part(), t.Depth()), t.Checkpoint()...)
 				x.output.Key = x.placement
 			}
 			b = taskqueue.AppendGrant(b, &g)

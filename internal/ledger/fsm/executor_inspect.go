@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // State returns a summary of the executor, in executor time.
@@ -109,6 +110,9 @@ func (x *Executor) Refers(id, val string) (known, refers bool) {
 	t := x.find(id)
 	if t == nil {
 		return false, false
+	}
+	if _, ofStep := wire.ParseStepRef([]byte(val)); ofStep { // a later owner may still claim the outcome that has it
+		return true, t.State != taskqueue.Ended
 	}
 	if r := x.runOf(t); r != nil {
 		return true, strings.Contains(t.Val, val) || r.Refers([]byte(val))

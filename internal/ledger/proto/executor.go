@@ -34,7 +34,7 @@ const (
 	// VerbLeaseReturn gives the leases in Val back; A: 1 if they were recalled, but have started and are kept. Answer: OK.
 	VerbLeaseReturn
 
-	// VerbTaskProgress reports the progress in Val. Answer: OK.
+	// VerbTaskProgress reports the progress in Val and, from LevelWorkflows on, the checkpoints in Key. Answer: OK.
 	VerbTaskProgress
 
 	// VerbTaskOperate does what an operator wants with a task. Key: its ID, or empty and B: its number; A: one of the Task…

@@ -77,6 +77,7 @@ type TaskState struct {
 	Session    machine.Session   `json:"session,omitempty"`
 	Done       int64             `json:"done,omitempty"` // progress: so much of Goal
 	Goal       int64             `json:"goal,omitempty"`
+	Checkpoint []byte            `json:"checkpoint,omitempty"` // the last value of distgear.Progress
 	History    []AttemptState    `json:"history,omitempty"`
 	Stuck      bool              `json:"stuck,omitempty"`      // a run without an owner that has a stuck step
 	Archived   string            `json:"archived,omitempty"`   // in a list: its place in the archive, which follows ArchiveCursor
@@ -134,6 +135,9 @@ func NewTaskState[V any](t *taskqueue.Task[V], nodeOf func(machine.Session) stri
 		st.Node = nodeOf(st.Session)
 	}
 	st.Done, st.Goal = t.Progress()
+	if value := t.Checkpoint(); value != "" {
+		st.Checkpoint = []byte(value)
+	}
 
 	for _, a := range t.History() {
 		x := AttemptState{nodeOf(a.Worker), a.Worker, a.Began, a.Ended, a.Outcome, a.Lost, a.Message}
@@ -148,7 +152,7 @@ func NewTaskState[V any](t *taskqueue.Task[V], nodeOf func(machine.Session) stri
 
 // Size returns about how many bytes the description takes in a page.
 func (t *TaskState) Size() int {
-	return 512 + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message) + 2*len(t.RunLabels)
+	return 512 + 2*len(t.Checkpoint) + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message) + 2*len(t.RunLabels)
 }
 
 // Filter returns the filter of a query for tasks.

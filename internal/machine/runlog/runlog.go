@@ -61,6 +61,9 @@ const (
 const (
 	Reserve    = 512 << 10 // with a hub: the lease still fits in one message
 	MaxReserve = 256 << 20 // in a process that is alone, whose journals hold large values too
+
+	// MaxLargeValues is what a process that is alone adds to its reserve for values that a hub would store elsewhere.
+	MaxLargeValues = 1 << 30
 )
 
 // maxKept is the size, in bytes, up to which End keeps the journal and input of a run, so that it can
@@ -157,7 +160,7 @@ func (r *Run) Units() []byte { return r.journal }
 func (r *Run) Append(unit []byte, taken []uint64, reserve uint64) error {
 	// An owner can release a run that has used its reserve, even an older owner that asks for none.
 	exempt := len(unit) == 0 && len(r.journal) > RecordedSize(MaxJournal)
-	if !exempt && len(r.journal)+len(unit) > MaxJournal+int(min(reserve, MaxReserve)) {
+	if !exempt && len(r.journal)+len(unit) > MaxJournal+int(min(reserve, MaxReserve+MaxLargeValues)) {
 		return taskqueue.ErrJournalFull
 	}
 

@@ -318,7 +318,7 @@ func (x *model) report(s machine.Session, l Lease, o Outcome, permanent bool) er
 		case permanent, t.attempts > int(t.Retries), o == Dirty && !t.Idempotent:
 			x.end(t)
 		default:
-			t.state, t.since = Delayed, x.now+backoff(t.number, uint16(t.attempts), 0)
+			t.state, t.since = Delayed, x.now+defaultPause(t.number, uint16(t.attempts))
 		}
 		if o != OK {
 			t.ran = o != NeverRan
@@ -552,4 +552,10 @@ func (x *model) dueTimes() (times []int64) {
 	}
 	slices.Sort(times)
 	return slices.Compact(times)
+}
+
+// defaultPause is the pause of a task without a Backoff, in ms. Replicas of all releases must agree on it.
+func defaultPause(number uint64, attempt uint16) int64 {
+	d := min(5000, int64(50)<<min(attempt-1, 7))
+	return d/2 + int64(scatter(number<<16|uint64(attempt))%uint64(d-d/2+1))
 }

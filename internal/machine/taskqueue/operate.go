@@ -71,6 +71,9 @@ func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 	}
 
 	t.Attempts, t.losses, t.Cause = 0, 0, CauseReported
+	if l := t.long(); l != nil {
+		l.begun, l.began = false, 0 // the checkpoint stays
+	}
 	m.dispatch.setSuspect(t, false)
 	m.forgetFailed(t)
 	if r := t.rare; r != nil {

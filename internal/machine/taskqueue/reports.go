@@ -48,6 +48,9 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 
 	if r.Outcome == OK {
 		t.Val = r.Val
+		if l := t.long(); l != nil {
+			l.checkpoint = ""
+		}
 		m.end(out, t, OK, CauseReported)
 		return
 	}
@@ -56,6 +59,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 	rare := t.needRare()
 	rare.failure, rare.failed = r.Val, true
 	idempotent := t.Idempotent()
+	nextAt, allowed := m.nextAttemptAt(t, r.RetryAfter)
 
 	switch {
 	case request&cancelRequested != 0:
@@ -64,34 +68,11 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 		m.park(out, t, CauseRequested)
 	case r.Outcome == Unknown && !idempotent:
 		m.park(out, t, CauseWorkerLost)
-	case r.Permanent, t.Attempts > t.Retries, r.Outcome == Dirty && !idempotent:
+	case r.Permanent, !allowed, r.Outcome == Dirty && !idempotent:
 		m.end(out, t, r.Outcome, CauseReported)
 	default:
-		m.delay(t, addTime(m.now, backoff(t.Number, t.Attempts, r.RetryAfter)))
+		m.delay(t, nextAt)
 	}
-}
-
-// The backoff after the first failure, and the longest one, in ms. Plans have the same:
-// internal/runs/plan.
-const (
-	firstBackoff = 50
-	maxBackoff   = 5000
-)
-
-// backoff returns how long a task waits after its attempt number attempt, in ms. It is retryAfter,
-// if the report has one. Otherwise it doubles with each attempt, and half of it is random. The
-// machine is pure, so the random part is a function of the task and the attempt.
-func backoff(number uint64, attempt uint16, retryAfter int64) int64 {
-	if retryAfter > 0 {
-		return retryAfter
-	}
-
-	d := int64(maxBackoff)
-	if attempt <= 7 { // beyond that, the shift exceeds maxBackoff
-		d = min(d, firstBackoff<<(max(attempt, 1)-1))
-	}
-	random := scatter(number<<16 | uint64(attempt))
-	return d/2 + int64(random%uint64(d-d/2+1))
 }
 
 // scatter maps similar numbers to very different ones. It is the finalizer of splitmix64.

@@ -29,6 +29,7 @@ const (
 	taskRan                   // it was leased, or has ended: what that left follows
 	taskGenerated             // Task.Generated
 	taskNested                // its condition and its next claim follow
+	taskLong                  // its longFields follow
 )
 
 // The flags of a machine.
@@ -145,7 +146,7 @@ func (w *writer[V]) batches(m *Machine[V]) {
 
 // task writes a task without its number, which tasks that wait for room do not have.
 func (w *writer[V]) task(t *Task[V]) {
-	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextClaim != 0)
+	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextClaim != 0, t.long() != nil)
 	w.byte(flags, byte(t.State))
 	w.uint(w.lanes[t.lane], uint64(t.Epoch), uint64(t.Size))
 	w.byte(byte(t.recall))
@@ -169,6 +170,9 @@ func (w *writer[V]) task(t *Task[V]) {
 	}
 	if flags&taskNested != 0 {
 		w.uint(uint64(t.condition), uint64(t.nextClaim))
+	}
+	if flags&taskLong != 0 {
+		w.longFields(t.long())
 	}
 }
 
@@ -388,7 +392,7 @@ func (r *restorer[V]) batches() {
 }
 
 func (r *restorer[V]) task() *Task[V] {
-	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated | taskNested)
+	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated | taskNested | taskLong)
 	t := &Task[V]{State: State(r.Byte()), Generated: flags&taskGenerated != 0}
 	r.require(t.State <= Ended)
 
@@ -420,6 +424,10 @@ func (r *restorer[V]) task() *Task[V] {
 	if flags&taskNested != 0 {
 		t.condition, t.nextClaim = Condition(r.Uint(uint64(Hung))), claim(r.Uint(maxClaim))
 		r.require(t.State == Leased)
+	}
+	if flags&taskLong != 0 {
+		r.require(t.rare != nil)
+		t.needRare().long = r.longFields()
 	}
 	return t
 }

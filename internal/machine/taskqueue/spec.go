@@ -1,5 +1,7 @@
 package taskqueue
 
+import "github.com/distgear/distgear/internal/backoff"
+
 // MaxTime bounds all times, in ms. It is beyond the year 30000.
 const MaxTime = 1 << 50
 
@@ -24,6 +26,8 @@ type Spec struct {
 	Deadline   int64  // a task that has no worker by then is never run; 0: none
 	Retain     int64  // how long the result is kept, ms; 0: as long as Limits say
 	Size       uint32 // bytes that the task takes at a worker: see Offer.Bytes
+
+	Backoff backoff.Policy // the pauses between attempts, and their time in all
 }
 
 // How long the texts of a Spec may be, in bytes.

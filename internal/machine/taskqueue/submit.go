@@ -123,6 +123,9 @@ func (m *Machine[V]) prepare(it *Item[V], c claim) {
 			t.rare.batch.pending++
 		}
 	}
+	if !s.Backoff.IsZero() {
+		t.needRare().long = &longFields{backoff: s.Backoff}
+	}
 	if s.NotBefore > m.now {
 		t.State, t.Since = Delayed, s.NotBefore
 	}

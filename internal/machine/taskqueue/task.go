@@ -105,6 +105,7 @@ type rareFields[V any] struct {
 
 	done, total int64 // progress
 	reason      string
+	long        *longFields // nil: they are all zero
 }
 
 // needRare returns the rare fields of a task, which it allocates if there are none yet.
@@ -218,6 +219,10 @@ func (t *Task[V]) History() []Attempt {
 // recordAttempt adds the attempt of the task's present lease to its history.
 func (m *Machine[V]) recordAttempt(t *Task[V], o Outcome, lost bool, message string) {
 	r := t.needRare()
+	if l := r.long; l != nil && !l.begun {
+		l.begun, l.began = true, t.Since
+	}
+
 	if len(r.history) == maxHistory {
 		r.history = slices.Delete(r.history, 0, 1)
 	}

@@ -58,6 +58,7 @@
 //	task.go, spec.go        a task, and its description by the submitter
 //	effects.go, errors.go   results of operations
 //	submit.go               accepting tasks, and waiting for capacity
+//	long.go                 a task's backoff and its checkpoint
 //	reports.go              workers' reports, and retries
 //	sessions.go             workers that go quiet or are lost
 //	operate.go, inspect.go  operators' commands and queries

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -23,6 +24,7 @@ const (
 	specSame       = 1 << iota // all but ID, size and input are those of the spec before it; there is no other flag then
 	specIdempotent             // Spec.Idempotent
 	specRare                   // the fields of hasRareFields follow
+	specBackoff                // Spec.Backoff follows
 )
 
 // hasRareFields reports whether any of the fields is set that most specs leave at zero.
@@ -50,6 +52,9 @@ func AppendSpec(b []byte, s, previous *Spec, input []byte) []byte {
 	if s.hasRareFields() {
 		flags |= specRare
 	}
+	if !s.Backoff.IsZero() {
+		flags |= specBackoff
+	}
 
 	b = append(b, flags)
 	b = appendText(b, s.ID)
@@ -67,6 +72,9 @@ func AppendSpec(b []byte, s, previous *Spec, input []byte) []byte {
 		b = binary.AppendVarint(b, s.Deadline)
 		b = binary.AppendVarint(b, s.Retain)
 	}
+	if flags&specBackoff != 0 {
+		b = s.Backoff.Append(b)
+	}
 	return b
 }
 
@@ -82,12 +90,16 @@ func ParseSpecs(b []byte, f func(s *Spec, input []byte)) error {
 		if flags&specSame != 0 {
 			r.require(flags == specSame && !first)
 		} else {
-			r.require(flags&^(specIdempotent|specRare) == 0)
+			r.require(flags&^(specIdempotent|specRare|specBackoff) == 0)
 			s = Spec{Idempotent: flags&specIdempotent != 0}
 			s.Kind, s.Retries, s.Timeout = r.Text(), r.uint16(), r.Uint32()
 			if flags&specRare != 0 {
 				s.Key, s.Labels, s.Batch, s.Priority = r.Text(), r.Text(), r.Text(), int8(r.Byte())
 				s.NotBefore, s.Deadline, s.Retain = r.Varint(), r.Varint(), r.Varint()
+			}
+			if flags&specBackoff != 0 {
+				s.Backoff = backoff.Read(&r.Reader)
+				r.require(!s.Backoff.IsZero())
 			}
 		}
 		if r.Bad() {

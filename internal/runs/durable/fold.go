@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // The ledger keeps a journal in memory, and sends it in one message. So the owner folds a journal that grows:
@@ -23,17 +24,23 @@ const (
 	storeFrom = 256 << 10
 	// leastStored is the size in bytes below which a reference would save nothing.
 	leastStored = 512
+	// maxInlineProgress is how many bytes of its steps' progress a fold keeps out of the object store.
+	maxInlineProgress = 256 << 10
 )
 
 // ledgerJournal is a run's journal as the ledger has it, once it has applied the entries that were sent.
 type ledgerJournal struct {
 	units [][]byte
 	size  int // bytes, with the lengths of the units
+	large int // of those bytes: in units above wire.MaxPayload, which only a process that is alone keeps here
 }
 
 func (j *ledgerJournal) add(unit []byte) {
 	if len(unit) > 0 {
 		j.units, j.size = append(j.units, unit), j.size+encodedSize(unit)
+	}
+	if len(unit) > wire.MaxPayload {
+		j.large += len(unit)
 	}
 }
 
@@ -58,17 +65,23 @@ func (r *ownedRun) fold() {
 	old := r.journal
 	r.mu.Unlock()
 
+	// The latest progress stays in the ledger, where the next fold can replace it. What is stored stays for good.
+	units, progress := journal.CutProgress(old.units)
+	if len(progress) > maxInlineProgress {
+		units, progress = old.units, nil
+	}
+
 	// The references stay where they are, because the hub must see them: it deletes values without one.
 	isReference := func(unit []byte) bool { return journal.ReferredTo(unit) != nil }
 	inline := 0
-	for _, u := range old.units {
+	for _, u := range units {
 		if !isReference(u) {
 			inline += len(u)
 		}
 	}
 
 	var folded ledgerJournal
-	for rest := old.units; len(rest) > 0; {
+	for rest := units; len(rest) > 0; {
 		n := slices.IndexFunc(rest, isReference)
 		if n < 0 {
 			n = len(rest)
@@ -83,6 +96,8 @@ func (r *ownedRun) fold() {
 		}
 		rest = rest[n:]
 	}
+
+	folded.add(progress)
 
 	if folded.size < old.size && r.sendFold(&old, &folded) == nil {
 		r.mu.Lock()
@@ -124,7 +139,7 @@ func (r *ownedRun) foldUnits(units [][]byte, store bool) [][]byte {
 // and then refuses the next entry too.
 func (r *ownedRun) sendFold(old, folded *ledgerJournal) error {
 	same, offset := 0, 0
-	for ; same < len(folded.units) && slices.Equal(old.units[same], folded.units[same]); same++ {
+	for ; same < min(len(old.units), len(folded.units)) && slices.Equal(old.units[same], folded.units[same]); same++ {
 		offset += encodedSize(old.units[same])
 	}
 

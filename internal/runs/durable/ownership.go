@@ -389,6 +389,7 @@ func (r *ownedRun) send(e *pendingEntry) {
 	r.mu.Lock()
 	superseded, refusal := r.superseded, r.refusal
 	r.journal.add(e.Unit) // if it is refused, the journal is not folded any more
+	large := min(r.journal.large, runlog.MaxLargeValues)
 	if e.Release != nil {
 		r.encodeRelease(&x, e.Release)
 	}
@@ -404,7 +405,7 @@ func (r *ownedRun) send(e *pendingEntry) {
 		extension := r.talkExtension(&e.Entry)
 		op := proto.Op{Verb: proto.VerbRunAppend, B: uint64(len(extension)), Val: runlog.AppendEntry(extension, &x)}
 		if e.mayOverflow {
-			op.A = c.journalReserve(e.undoes)
+			op.A = c.journalReserve(e.undoes) + uint64(large)
 		}
 		releases := e.Release != nil
 		if releases {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,14 +31,8 @@ const (
 	maxCachedBytes = 16 << 20
 )
 
-// MaxResult returns how large the result of a run may be, in bytes. In a process that is alone the
-// result must fit into the journal, with some bytes around it.
-func (c *Client) MaxResult() int {
-	if c.node.Ledger.ValueStore() == nil {
-		return runlog.MaxJournal - 1<<10
-	}
-	return broker.MaxObject
-}
+// Context returns a context that ends when the node has left.
+func (c *Client) Context() context.Context { return c.exec.Context() }
 
 // journalReserve returns by how many bytes a journal may exceed runlog.MaxJournal. A run that is being undone
 // gets more than one that goes forward. In a process that is alone no lease has to fit into a message, and there
@@ -66,6 +61,9 @@ func (c *Client) storeIfAbove(ctx context.Context, id string, val []byte, limit 
 	if len(val) <= limit || s == nil {
 		return val, nil
 	}
+	if len(val) > broker.MaxObject {
+		return c.storeInParts(ctx, id, val)
+	}
 
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -75,6 +73,40 @@ func (c *Client) storeIfAbove(ctx context.Context, id string, val []byte, limit 
 		return nil, fmt.Errorf("storing %d bytes of run %s: %w", len(val), id, err)
 	}
 	return wire.AppendRef(nil, ref), nil
+}
+
+// tagParts begins a list of references to the parts of a value. A unit of a journal may hold several values that are
+// each as large as an object. Older nodes take the tag for the version of a unit, and leave the run alone.
+const tagParts = 'M'
+
+// storeInParts stores a value that is larger than an object, and returns the list of its parts.
+func (c *Client) storeInParts(ctx context.Context, id string, val []byte) ([]byte, error) {
+	list := []byte{tagParts}
+	for part := range slices.Chunk(val, broker.MaxObject) {
+		ref, err := c.storeIfAbove(ctx, id, part, 0)
+		if err != nil {
+			return nil, err
+		}
+		list = binenc.AppendBytes(list, ref)
+	}
+	return list, nil
+}
+
+// fetchParts is the inverse of storeInParts.
+func (c *Client) fetchParts(ctx context.Context, list []byte) (val []byte, err error) {
+	for r := binenc.NewReader(list[1:]); len(r.Rest()) > 0; {
+		ref := r.Bytes()
+		if !wire.IsRef(ref) {
+			return nil, fmt.Errorf("%w: the list of the parts of a run's value is malformed", fault.ErrInvalid)
+		}
+
+		part, err := c.fetchValue(ctx, ref)
+		if err != nil {
+			return nil, err
+		}
+		val = append(val, part...)
+	}
+	return val, nil
 }
 
 // valueCache holds recently fetched values by name. It is emptied when it is full.
@@ -89,6 +121,9 @@ func (c *Client) fetchValue(ctx context.Context, val []byte) ([]byte, error) {
 	s := c.node.Ledger.ValueStore()
 	if len(val) > maxInline || s == nil {
 		return val, nil
+	}
+	if len(val) > 0 && val[0] == tagParts {
+		return c.fetchParts(ctx, val)
 	}
 	ref, ok := wire.ParseRef(string(val))
 	if !ok {
@@ -111,6 +146,10 @@ func (c *Client) fetchValue(ctx context.Context, val []byte) ([]byte, error) {
 		return nil, fmt.Errorf("fetching %d bytes of a run: %w", ref.Size, err)
 	case uint64(len(b)) != ref.Size:
 		return nil, fmt.Errorf("%w: %d bytes of a run were stored, %d are there", fault.ErrInvalid, ref.Size, len(b))
+	}
+
+	if len(b) > maxCachedBytes {
+		return b, nil
 	}
 
 	f.mu.Lock()

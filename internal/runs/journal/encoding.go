@@ -5,16 +5,20 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // Unit collects records that are appended together: one input of a run and its consequences. The
 // zero value is empty.
-type Unit struct{ w writer }
+type Unit struct {
+	w        writer
+	extended bool // a record needs extendedMark
+}
 
 // NewUnit returns an empty unit that uses buf as its initial buffer.
-func NewUnit(buf []byte) Unit { return Unit{writer{buf[:0]}} }
+func NewUnit(buf []byte) Unit { return Unit{w: writer{buf[:0]}} }
 
 // Empty reports whether the unit has no records.
 func (u *Unit) Empty() bool { return len(u.w.b) == 0 }
@@ -24,12 +28,17 @@ func (u *Unit) Bytes(at int64) []byte {
 	b := make([]byte, 0, 1+binary.MaxVarintLen64+len(u.w.b))
 	b = binary.AppendVarint(append(b, Version), at)
 	b = append(b, u.w.b...)
-	u.w.b = u.w.b[:0]
+	if u.extended {
+		b[0] = extendedMark
+	}
+
+	u.w.b, u.extended = u.w.b[:0], false
 	return b
 }
 
 // Add appends a record.
 func (u *Unit) Add(r *Record) {
+	u.extended = u.extended || r.isExtended()
 	w := &u.w
 	w.b = append(w.b, byte(r.Kind), 0)
 	at := len(w.b)
@@ -52,7 +61,7 @@ func Parse(unit []byte) (at int64, recs []Record, err error) {
 	if len(unit) == 0 {
 		return 0, nil, fmt.Errorf("%w: an empty unit", ErrMalformed)
 	}
-	if unit[0] > Version {
+	if unit[0] > Version && unit[0] != extendedMark {
 		return 0, nil, fmt.Errorf("%w: version %d; this program reads up to %d: run it with one that is at least as new", ErrNewer, unit[0], Version)
 	}
 	in := binenc.NewLenientReader(unit[1:])
@@ -228,6 +237,14 @@ func (w *writer) plan(p *Plan) {
 			w.uvarint(uint64(s.Retries))
 		}
 	}
+
+	// The flags of a step are all taken, so the few steps that have a Backoff follow in a list.
+	for i := range p.Steps {
+		if policy := p.Steps[i].Backoff; !policy.IsZero() {
+			w.uvarint(uint64(i))
+			w.b = policy.Append(w.b)
+		}
+	}
 }
 
 // reader decodes the bodies of records.
@@ -332,6 +349,15 @@ func (r *reader) plan() *Plan {
 			s.Retries = r.Uint32()
 		}
 		p.Steps = append(p.Steps, s)
+	}
+
+	for len(r.Rest()) > 0 {
+		i, policy := r.Uvarint(), backoff.Read(&r.Reader)
+		if i >= uint64(len(p.Steps)) || policy.IsZero() {
+			r.Fail()
+			return p
+		}
+		p.Steps[i].Backoff = policy
 	}
 
 	if !r.Bad() && hash != p.Hash() {

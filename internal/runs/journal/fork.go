@@ -45,7 +45,7 @@ func Fork(units [][]byte, runID, from string) ([][]byte, error) {
 	}
 
 	for i := range f.records {
-		if r := &f.records[i]; (r.Kind == Value || r.Kind == Slept) && (f.cut < 0 || i < f.cut) && !IsRetryState(r.Name) {
+		if r := &f.records[i]; (r.Kind == Value && !r.IsProgress() || r.Kind == Slept) && (f.cut < 0 || i < f.cut) && !IsRetryState(r.Name) {
 			f.emit(i, r.Record)
 		}
 	}
@@ -206,13 +206,15 @@ func (f *fork) keepOKSteps(number int, target bool) error {
 	sent, ok := make([]int, n), make([]int, n) // indexes of records; 0: none (record 0 is never a step's)
 	undone := make([]bool, n)
 	tried := map[uint32]int{}
+	lastSent := make([]*Record, n)
 	next := uint32(0)
 	f.eachRecord(number, func(at int, r *Record) {
 		switch i := r.Step; {
 		case r.Kind == Sent && r.Undo:
 			undone[i] = true
 		case r.Kind == Sent:
-			tried[r.Number] = at
+			*r = *r.withInputOf(lastSent[i]) // only this attempt may be kept
+			tried[r.Number], lastSent[i] = at, r
 			next = max(next, r.Number+1)
 		case r.Kind == Decided:
 			undone[i] = true // the operator may have undone it

@@ -17,9 +17,10 @@ type History struct {
 	Closed  *Report        // the run's outcome; nil: it has not ended
 	Ended   int64          // when the run ended, in ns since 1970
 
-	values  map[string][][]byte
-	sleeps  []*SleepCall
-	signals map[string][]*SignalWait
+	values   map[string][][]byte
+	progress latestProgress
+	sleeps   []*SleepCall
+	signals  map[string][]*SignalWait
 
 	signalWaits int        // how many were recorded
 	nextRef     MessageRef // of the signal in the next record
@@ -72,7 +73,11 @@ func (h *History) addRecord(at int64, r *Record) error {
 		h.Plans = append(h.Plans, &PlanHistory{Shape: r.Shape, Began: at})
 		return nil
 	case Value:
-		h.addValue(r.Name, r.Input)
+		if r.IsProgress() {
+			h.progress.add(r)
+		} else {
+			h.addValue(r.Name, r.Input)
+		}
 		return nil
 	case Slept:
 		h.sleeps = append(h.sleeps, &SleepCall{Until: r.Until, Began: at, Number: len(h.sleeps) + 1})
@@ -203,7 +208,7 @@ func (p *PlanHistory) Adopt(plan uint32, current *CurrentPlan) ([]Record, error)
 			case r.Kind == Forked:
 				forked = r
 			case r.Kind == Sent:
-				sent, rep = r, nil
+				sent, rep = r.withInputOf(sent), nil
 			case r.Kind == Reported || r.Kind == Ended:
 				rep = r
 			}

@@ -32,6 +32,8 @@
 //	stored.go    references to large units that are stored elsewhere
 //	bundle.go    several units as one
 //	compact.go   dropping the records of repeated failures
+//	progress.go  the progress of steps
+//	extended.go  units that earlier releases must not replay
 //	lease.go     the interface between a run's owner and the ledger
 //	decision.go  operators' decisions, carried as signals
 //	history.go   a journal indexed for replay; adopting a new shape
@@ -50,6 +52,7 @@ import (
 	"hash/fnv"
 	"strconv"
 
+	"github.com/distgear/distgear/internal/backoff"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -145,6 +148,8 @@ type Step struct {
 	Retries    uint32 // maximum number of retries
 	Idempotent bool
 	Durable    bool // the step's event is durable
+
+	Backoff backoff.Policy // recorded unless it is zero
 
 	Elsewhere bool // Node is not the node that handled the run; false in older journals
 	Unnamed   bool // the handler gave it no name; not recorded

@@ -184,6 +184,8 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 		return !afterFailure
 	case IsRetryState(name), name == ParkedValue:
 		return false
+	case r.IsProgress(): // the work that it stands for may have been undone
+		return false
 	case strings.HasPrefix(name, DeadlineValue): // it has passed, so each limit of time begins anew
 		return false
 	case strings.HasPrefix(name, SignalValue), name == MessageValue, strings.HasPrefix(name, ReplyValue): // nobody would send it again
@@ -208,7 +210,7 @@ type stepPast struct {
 func (t *retry) readSteps(number int) (steps []stepPast, next uint32) {
 	steps, next = make([]stepPast, len(t.states[number])), t.history.Plans[number].NextAttempt
 	harmless := func(o wire.Outcome) bool { return o == wire.Clean || o == wire.NeverRan }
-	sent := map[uint32]int{}
+	sent, lastSent := map[uint32]int{}, make([]*Record, len(steps))
 
 	t.eachRecord(number, func(at int, r *Record) {
 		if r.Kind == Sent {
@@ -222,6 +224,7 @@ func (t *retry) readSteps(number int) (steps []stepPast, next uint32) {
 		case r.Kind == Forked:
 			steps[r.Step].forked = at
 		case r.Kind == Sent:
+			*r, lastSent[r.Step] = *r.withInputOf(lastSent[r.Step]), r // only this attempt may be kept
 			steps[r.Step].tried = true
 			steps[r.Step].effects++
 		case r.Kind == Repeated && r.Tally.Tries > 0 && !harmless(r.Tally.Outcome):

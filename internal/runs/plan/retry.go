@@ -1,14 +1,17 @@
 package plan
 
-import "time"
+import (
+	"time"
+
+	"github.com/distgear/distgear/internal/backoff"
+)
 
 // Policy says when an attempt of a step is repeated (S4, S14). It is pure: the driver keeps count
 // and time.
 type Policy struct {
-	Retries    int           // attempts after the first; zero means none
-	Idempotent bool          // running it twice is as good as once
-	Base       time.Duration // backoff after the first attempt, then doubled; zero means 50ms
-	Max        time.Duration // longest backoff; zero means 5s
+	Retries    int  // attempts after the first; zero means none
+	Idempotent bool // running it twice is as good as once
+	Backoff    backoff.Policy
 }
 
 // LastAttempt describes the attempt that has just ended, or that the driver stopped waiting for.
@@ -19,6 +22,8 @@ type LastAttempt struct {
 	SameNode  bool          // the node that ran it is alive and in the same life
 	Movable   bool          // the target is Any: another node will do
 	Attempt   int           // from 1
+	Elapsed   time.Duration // since the first attempt began
+	Expired   bool          // Backoff.Expired was true when the attempt ended
 }
 
 // Decision is what to do after an attempt.
@@ -38,7 +43,7 @@ func (d Decision) String() string { return enumName(int(d), "give up", "again", 
 //
 //   - Unknown, and the node is alive: AskSame. Asking is safe for any action and does not count
 //     against Retries.
-//   - OK, Permanent, or no Retries left: GiveUp.
+//   - OK, Permanent, Expired, or no Retries left: GiveUp.
 //   - Clean or never ran: Again.
 //   - Dirty, or unknown with the node gone or restarted: Again only if Idempotent, because the
 //     attempt may have had effects.
@@ -46,14 +51,15 @@ func (d Decision) String() string { return enumName(int(d), "give up", "again", 
 // The target does not affect the decision: Any moves to another node, and the driver waits for a
 // named one. Nor does RetryAfter, which says when to retry and never whether.
 //
-// The wait is RetryAfter if that is set, even above Max. Otherwise it is zero if the node is gone
-// and another will do, since there is no node to spare. Otherwise it is Base·2^(attempt-1), at most
-// Max, with the second half scaled by jitter, which is clamped to [0, 1].
-func (p Policy) Next(last LastAttempt, jitter float64) (Decision, time.Duration) {
+// The wait is RetryAfter if that is set, even above Backoff.Longest. Otherwise it is zero if the node is gone
+// and another will do, since there is no node to spare; with a Backoff, that takes an unknown outcome.
+// Otherwise it is the pause of Backoff, with the jitter that random chooses.
+func (p Policy) Next(last LastAttempt, random uint64) (Decision, time.Duration) {
+	pause := p.Backoff.Clamp(backoff.Spread(p.Backoff.Ceiling(last.Attempt), random), last.Elapsed)
 	if last.Outcome == Unknown && last.SameNode {
-		return AskSame, p.backoff(last.Attempt, jitter)
+		return AskSame, pause
 	}
-	if last.Outcome == OK || last.Permanent || max(last.Attempt, 1) > p.Retries {
+	if last.Outcome == OK || last.Permanent || last.Expired || !p.Backoff.Allows(p.Retries, max(last.Attempt, 1)) {
 		return GiveUp, 0
 	}
 	if last.Outcome != Clean && last.Outcome != NeverRan && !p.Idempotent {
@@ -63,33 +69,8 @@ func (p Policy) Next(last LastAttempt, jitter float64) (Decision, time.Duration)
 	switch {
 	case last.After > 0:
 		return Again, last.After
-	case last.Movable && !last.SameNode:
+	case last.Movable && !last.SameNode && (p.Backoff.IsZero() || last.Outcome == Unknown):
 		return Again, 0
 	}
-	return Again, p.backoff(last.Attempt, jitter)
-}
-
-// defaultMaxBackoff is the default of Policy.Max.
-const defaultMaxBackoff = 5 * time.Second
-
-func (p Policy) backoff(attempt int, jitter float64) time.Duration {
-	d, limit := p.Base, p.Max
-	if d <= 0 {
-		d = 50 * time.Millisecond
-	}
-	if limit <= 0 {
-		limit = defaultMaxBackoff
-	}
-
-	for ; attempt > 1 && d < limit; attempt-- {
-		if d *= 2; d <= 0 { // overflow
-			d = limit
-		}
-	}
-	d = min(d, limit)
-
-	if !(jitter > 0) { // also NaN
-		jitter = 0
-	}
-	return d/2 + time.Duration(float64(d-d/2)*min(jitter, 1))
+	return Again, pause
 }

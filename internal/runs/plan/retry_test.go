@@ -4,17 +4,21 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/backoff"
 )
 
 func TestPolicy_S4_S14(t *testing.T) {
 	ms := time.Millisecond
 	free, idem := Policy{Retries: 2}, Policy{Retries: 2, Idempotent: true}
+	timed := Policy{Backoff: backoff.Policy{First: 100 * ms, Total: time.Hour}}
+	const highestJitter = 26*51*2501 - 1 // for pauses of 50 ms, 100 ms and 5 s
 	tests := []struct {
 		name string
 		p    Policy
 		l    LastAttempt
 		next Decision
-		wait time.Duration // with jitter 1
+		wait time.Duration // with the highest jitter
 	}{
 		{"S4 ok", free, LastAttempt{Outcome: OK, Attempt: 1}, GiveUp, 0},
 		{"S4 clean is free", free, LastAttempt{Outcome: Clean, SameNode: true, Attempt: 1}, Again, 50 * ms},
@@ -34,37 +38,14 @@ func TestPolicy_S4_S14(t *testing.T) {
 		{"S14 any moves on", idem, LastAttempt{Movable: true, Attempt: 1}, Again, 0},
 		{"S14 any moves on, never ran", free, LastAttempt{Outcome: NeverRan, Movable: true, Attempt: 1}, Again, 0},
 		{"S14 any moves on, with a wish", free, LastAttempt{Outcome: Clean, Movable: true, After: ms, Attempt: 1}, Again, ms},
+		{"a backoff holds for any node", timed, LastAttempt{Outcome: Clean, Movable: true, Attempt: 1}, Again, 100 * ms},
+		{"only the time ends them", timed, LastAttempt{Outcome: Clean, Attempt: math.MaxInt32, Elapsed: time.Hour - ms}, Again, ms},
+		{"the time is over", timed, LastAttempt{Outcome: Clean, Attempt: 1, Expired: true}, GiveUp, 0},
 		{"S14 named waits", free, LastAttempt{Outcome: NeverRan, Attempt: 1}, Again, 50 * ms},
 	}
 	for _, tt := range tests {
-		if next, wait := tt.p.Next(tt.l, 1); next != tt.next || wait != tt.wait {
+		if next, wait := tt.p.Next(tt.l, highestJitter); next != tt.next || wait != tt.wait {
 			t.Errorf("%s: %v in %v, want %v in %v", tt.name, next, wait, tt.next, tt.wait)
-		}
-	}
-}
-
-func TestPolicy_Backoff(t *testing.T) {
-	tests := []struct {
-		base, limit time.Duration
-		attempt     int
-		jitter      float64
-		want        time.Duration
-	}{
-		{0, 0, 1, 0, 25 * time.Millisecond},
-		{0, 0, 1, 0.5, 37500 * time.Microsecond},
-		{0, 0, 1, 7, 50 * time.Millisecond},
-		{0, 0, 1, -7, 25 * time.Millisecond},
-		{0, 0, 1, math.NaN(), 25 * time.Millisecond},
-		{0, 0, 7, 1, 3200 * time.Millisecond},
-		{0, 0, 8, 1, 5 * time.Second},
-		{0, 0, math.MaxInt, 1, 5 * time.Second},
-		{time.Minute, time.Second, 1, 1, time.Second},
-		{1<<62 + 1, math.MaxInt64, 2, 0, math.MaxInt64 / 2},
-	}
-	for _, tt := range tests {
-		p := Policy{Retries: math.MaxInt, Base: tt.base, Max: tt.limit}
-		if _, got := p.Next(LastAttempt{Outcome: Clean, SameNode: true, Attempt: tt.attempt}, tt.jitter); got != tt.want {
-			t.Errorf("%+v: %v", tt, got)
 		}
 	}
 }

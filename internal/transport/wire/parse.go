@@ -17,6 +17,8 @@ type Reader struct {
 	Life uint64 // of the source
 	Name []byte // of the source
 	in   binenc.Reader
+
+	resuming bool // nextResumed is reading the frames that follow
 }
 
 // Read parses the header of a message.
@@ -67,7 +69,12 @@ func (r *Reader) Next(f *Frame) bool {
 		if f.Slot == traceSlot && !r.in.Bad() {
 			return r.nextTraced(f)
 		}
-		if f.Slot == directSlot {
+		switch {
+		case f.Slot == resumeSlot && !r.in.Bad():
+			return r.nextResumed(f)
+		case f.Slot == progressSlot:
+			convertProgress(f)
+		case f.Slot == directSlot:
 			convertDirect(f)
 		}
 	case TCancel, TAsk:

@@ -72,3 +72,24 @@ func cutQuoted(s string) (text, rest string, ok bool) {
 	rest, ok = strings.CutPrefix(s[len(q):], "/")
 	return text, rest, ok
 }
+
+// stepPart begins the last part of the name of a value that is on its way to or from a step.
+const stepPart = "step-"
+
+// StepObject is TaskObject for such a value.
+func StepObject(executor, id, unique string) string { return TaskObject(executor, id, stepPart+unique) }
+
+// IsStepObject reports whether StepObject has made a name.
+func IsStepObject(name string) bool {
+	_, _, ok := ParseTaskObject(name)
+	return ok && strings.HasPrefix(name[strings.LastIndexByte(name, '/')+1:], stepPart)
+}
+
+// ParseStepRef decodes a Ref to a StepObject. It returns false for any other payload.
+func ParseStepRef(payload []byte) (Ref, bool) {
+	if !IsRef(payload) {
+		return Ref{}, false
+	}
+	ref, ok := ParseRef(string(payload))
+	return ref, ok && IsStepObject(ref.Name)
+}

@@ -21,6 +21,7 @@
 //	parse.go   decoding
 //	undo.go    the input of an undo command
 //	trace.go   the trace context of a command
+//	progress.go  the progress of a command, and the value that it goes on from
 //	direct.go  frames that begin and end a direct connection
 //	ref.go     references to large payloads
 //	keys.go    keys of a step's commands
@@ -94,6 +95,9 @@ type Command struct {
 	Input   []byte
 	Owner   Owner  // of a step of a durable run
 	Trace   string // trace context, as package observe defines it; empty: none
+
+	// Resumed is the last value that an earlier attempt has reported as its progress; empty: none. A send has none.
+	Resumed string
 }
 
 // StartReserved is the Start of a raised event whose ID the raiser has chosen. The destination reserves the ID
@@ -107,12 +111,14 @@ func (c *Command) NeedsReservation() bool {
 
 // The flags of an Error.
 const (
-	Permanent = 1 << iota // retrying is useless
-	Refused               // the command never ran; a retry may succeed soon
-	Cancelled             // the command was cancelled
-	Moved                 // set by the sender: the node did not finish, so it runs again
-	Left                  // the node has stopped the command of a durable run, because it leaves in order
-	Deposited             // with Unknown: if the command has run at all, the ledger has its outcome
+	Permanent   = 1 << iota // retrying is useless
+	Refused                 // the command never ran; a retry may succeed soon
+	Cancelled               // the command was cancelled
+	Moved                   // set by the sender: the node did not finish, so it runs again
+	Left                    // the node has stopped the command of a durable run, because it leaves in order
+	Deposited               // with Unknown: if the command has run at all, the ledger has its outcome
+	Expired                 // set by the sender: the step's Backoff.Total allows no further attempt
+	HasProgress             // the last element of Chain is the attempt's last progress: see WithProgress
 )
 
 // Owner identifies the owner of the durable run that sent a command. It is zero if the run is not
@@ -164,6 +170,7 @@ type Frame struct {
 	Input   []byte
 	Owner   Owner
 	Trace   []byte
+	Resumed []byte
 	Report  Report
 }
 
@@ -184,6 +191,9 @@ func AppendHeader(b []byte, life uint64, name string) []byte {
 //	TCommand slot gen flags kind [key] [attempt] [start: 8 bytes] [run]
 //	[epoch, bytes of the run's id, number*2 + attach] input
 func AppendCommand(b []byte, slot uint32, gen uint64, c *Command) []byte {
+	if c.Resumed != "" {
+		b = appendResumed(b, c.Resumed)
+	}
 	if c.Trace != "" {
 		b = appendTrace(b, c.Trace)
 	}
@@ -309,6 +319,9 @@ func CommandSize(c *Command) int {
 	size := 80 + len(c.Kind) + len(c.Key) + len(c.Input)
 	if c.Trace != "" {
 		size += 16 + len(c.Trace)
+	}
+	if c.Resumed != "" {
+		size += 16 + len(c.Resumed)
 	}
 	return size
 }

@@ -1,0 +1,224 @@
+package long_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
+)
+
+// lastProgress returns the number from which an attempt goes on.
+func lastProgress(ctx context.Context) (from int) {
+	if _, err := distgear.LastProgress(ctx, &from); err != nil {
+		return -1
+	}
+	return from
+}
+
+func TestProgress_NextAttemptHasTheLastReport(t *testing.T) {
+	everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+		var starts notes[int]
+		out, err := run(&action{Name: "count", Idempotent: true, Retries: 4, Do: func(ctx context.Context, in int) (int, error) {
+			from := lastProgress(ctx)
+			attempt := starts.add(from)
+			for i := from + 1; i <= from+100 && attempt != 2; i++ { // the second attempt reports nothing
+				_ = distgear.Progress(ctx, i)
+			}
+
+			switch attempt {
+			case 3:
+				panic("in the middle")
+			case 4:
+				return in, nil
+			}
+			return 0, errDown
+		}})
+		if out != 7 || err != nil || !slices.Equal(starts.get(), []int{0, 100, 100, 200}) {
+			t.Errorf("the attempts began at %v: %d, %v", starts.get(), out, err)
+		}
+	})
+}
+
+func TestHeartbeat_HungAttemptIsReplaced(t *testing.T) {
+	everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+		var starts notes[int]
+		never := make(chan struct{})
+		defer close(never)
+
+		_, err := run(&action{Name: "hang", Idempotent: true, Retries: 1, Heartbeat: 2 * time.Second, Do: func(ctx context.Context, _ int) (int, error) {
+			if starts.add(lastProgress(ctx)) == 1 {
+				_ = distgear.Progress(ctx, 5)
+				<-never
+			}
+			<-ctx.Done()
+			return 0, ctx.Err()
+		}})
+		if !errors.Is(err, distgear.ErrTimeout) || !strings.Contains(err.Error(), "Heartbeat of 2s") || !slices.Equal(starts.get(), []int{0, 5}) {
+			t.Errorf("the attempts began at %v: %v", starts.get(), err)
+		}
+	})
+}
+
+func TestHeartbeat_ReportsKeepAnAttemptAlive(t *testing.T) {
+	everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+		out, err := run(&action{Name: "slow", Heartbeat: 10 * time.Second, Do: func(ctx context.Context, in int) (int, error) {
+			for i := range 6 { // beyond the default of Timeout
+				time.Sleep(9 * time.Second)
+				if i < 3 {
+					_ = distgear.Progress(ctx, "the same")
+				} else {
+					executor.Progress(ctx, int64(i), 6)
+				}
+			}
+			return in, ctx.Err()
+		}})
+		if out != 7 || err != nil {
+			t.Errorf("%d, %v", out, err)
+		}
+	})
+}
+
+// counting returns an action whose first attempt reports the numbers up to 100 within 10 s, and then waits for the
+// end of its context. Later attempts return where they began.
+func counting() *action {
+	var attempts notes[bool]
+	return &action{Name: "count", Idempotent: true, Heartbeat: time.Hour, Do: func(ctx context.Context, _ int) (int, error) {
+		if attempts.add(true) > 1 {
+			return lastProgress(ctx), nil
+		}
+
+		for i := 1; i <= 100; i++ {
+			time.Sleep(100 * time.Millisecond)
+			_ = distgear.Progress(ctx, i)
+		}
+		_ = distgear.Progress(ctx, 101) // within the pause between two messages
+		<-ctx.Done()
+		return 0, ctx.Err()
+	}}
+}
+
+func TestProgress_WorkerLeavesOrIsLost(t *testing.T) {
+	for _, how := range ways {
+		t.Run(how.name+", leaves", func(t *testing.T) {
+			inCluster(t, func(t *testing.T, w *world) {
+				a, worker := counting(), w.join("worker")
+				how.offer(t, worker, a)
+				wait := how.start(t, w.hub, a)
+				time.Sleep(time.Second)
+				how.offer(t, w.join("next"), a)
+
+				time.Sleep(9*time.Second + time.Millisecond)
+				now, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+				defer cancel()
+				_ = worker.Leave(now) // it has to cancel the action
+				if from, err := wait(); from != 101 || err != nil {
+					t.Errorf("the next attempt began at %d: %v", from, err)
+				}
+			})
+		})
+
+		t.Run(how.name+", is lost", func(t *testing.T) {
+			inCluster(t, func(t *testing.T, w *world) {
+				a := counting()
+				how.offer(t, w.join("worker"), a)
+				wait := how.start(t, w.hub, a)
+				time.Sleep(time.Second)
+				how.offer(t, w.join("next"), a)
+
+				time.Sleep(5 * time.Second)
+				w.network.Cut("worker")
+				defer w.network.Heal("worker")
+				if from, err := wait(); from < 49 || from > 60 || err != nil {
+					t.Errorf("the next attempt began at %d: %v", from, err)
+				}
+			})
+		})
+	}
+}
+
+func TestProgress_OwnerIsLost(t *testing.T) {
+	// The worker is lost together with the owner, or after the next owner has taken over.
+	for _, workerLasts := range []time.Duration{0, 6 * time.Second} {
+		inCluster(t, func(t *testing.T, w *world) {
+			a := counting()
+			w.join("worker", a)
+			w.join("owner", stepOf(a, true))
+			f, err := stepOf(a, true).Raise(t.Context(), w.hub, 7, distgear.ID("it"))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			time.Sleep(3 * time.Second)
+			w.join("next", a, stepOf(a, true))
+			if s := firstStep(t, w.hub); len(s.Progress) != 2 {
+				t.Errorf("the record has the progress %s", s.Progress)
+			}
+
+			w.network.Cut("owner")
+			defer w.network.Heal("owner")
+			time.Sleep(workerLasts)
+			w.network.Cut("worker")
+			defer w.network.Heal("worker")
+
+			reached := 30 + int(workerLasts/(100*time.Millisecond))
+			if from, err := f.Wait(t.Context()); from < reached-11 || from > reached || err != nil {
+				t.Errorf("the next attempt began at %d of %d: %v", from, reached, err)
+			}
+		})
+	}
+}
+
+// Together the reports are larger than a journal may be, also with its reserve.
+func TestProgress_JournalStaysSmall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		type position struct {
+			Row  int
+			Tail string
+		}
+		const rows = 9000
+		a := &action{Name: "import", Heartbeat: time.Minute, Do: func(ctx context.Context, _ int) (int, error) {
+			at := position{Tail: strings.Repeat("x", 16_000)}
+			for at.Row < rows {
+				at.Row++
+				_ = distgear.Progress(ctx, at)
+				time.Sleep(time.Second)
+			}
+			return 0, errDown
+		}}
+
+		n := testcluster.Join(t, distgear.Config{Handlers: []distgear.Handler{a}, Logger: slog.New(slog.DiscardHandler)})
+		if _, err := ways[2].start(t, n, a)(); err == nil || !strings.Contains(err.Error(), "the partner is down") {
+			t.Error(err)
+		}
+		if s := firstStep(t, n); !strings.HasPrefix(string(s.Progress), `{"Row":9000,`) {
+			t.Errorf("the journal has the progress %.20s", s.Progress)
+		}
+	})
+}
+
+func TestProgress_BadValues(t *testing.T) {
+	a := &action{Name: "bad", Do: func(ctx context.Context, _ int) (int, error) {
+		_ = distgear.Progress(ctx, map[string]int{"row": 1})
+		number := 3
+		found, mismatch := distgear.LastProgress(ctx, &number)
+		for _, err := range []error{distgear.Progress(ctx, make([]byte, 16<<10)), distgear.Progress(ctx, make(chan int)), mismatch} {
+			if !errors.Is(err, distgear.ErrInvalid) || found {
+				t.Errorf("%v, %v", found, err)
+			}
+		}
+		return number, nil
+	}}
+
+	n := testcluster.Join(t, distgear.Config{Handlers: []distgear.Handler{a}})
+	if out, err := a.Call(t.Context(), n, distgear.Any(), 0); out != 3 || err != nil {
+		t.Errorf("%d, %v", out, err)
+	}
+}
