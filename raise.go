@@ -1,6 +1,7 @@
 package distgear
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,7 +100,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		if err != nil {
 			return nil, err
 		}
-		return &r.Future, nil
+		return &cmp.Or(r.sharedWith, r).Future, nil
 	}
 
 	if o.workflow != "" {
@@ -254,6 +255,8 @@ type pendingRaise[Out any] struct {
 
 	fromRunningWork bool // see Node.isRunningWork
 
+	sharedWith *pendingRaise[Out] // see Share; nil for most
+
 	sent     *wire.Command // kept for resending; nil if no other node can get the run
 	detours  uint8         // how often a node has named another one that has the run
 	graceEnd time.Time     // when resending stops; zero until a node refuses the command
@@ -282,6 +285,14 @@ func (w *durableWaiters) addChannelWaiter() { w.client.AddWaitingCommand(w.id, w
 func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
 	r.at.Node = cluster.NodeName(node)
 	r.Report(rep)
+}
+
+// Share implements durable.FutureSharer. A future that reports its waiters to Leave is shared only with its like.
+func (r *pendingRaise[Out]) Share(earlier durable.OutcomeReceiver) bool {
+	if other, ok := earlier.(*pendingRaise[Out]); ok && (r.waiters == nil) == (other.waiters == nil) {
+		r.sharedWith = other
+	}
+	return r.sharedWith != nil
 }
 
 // NodeLeft implements durable.OutcomeReceiver.

@@ -53,6 +53,7 @@ type backend interface {
 	findSchedule(ctx context.Context, name schedules.Name) (schedules.Info, error)
 	changeSchedule(ctx context.Context, verb schedules.Verb, name schedules.Name) (id string, err error)
 
+	signalBackend
 	boardBackend
 	programBackend
 	stateBackend

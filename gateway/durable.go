@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -77,9 +78,17 @@ func (h *handler) watchJournal(w http.ResponseWriter, r *http.Request, id record
 	s := stream{h: h, w: w, r: r, run: id}
 	var state record.RunState
 	var t journalTail
+	var last statusEvent
 	pump(&s, watch, func(rec record.Run) {
 		state = rec.State
 		s.open()
+		if rec.Round != last.Round {
+			t = journalTail{}
+		}
+		if rec.Round != last.Round || !bytes.Equal(rec.Status, last.Status) {
+			last = statusEvent{rec.Round, rec.Status}
+			s.sendEvent("status", "", last)
+		}
 		for _, e := range t.newEntries(rec.Journal) {
 			s.sendEvent("entry", "", e)
 		}
@@ -102,30 +111,6 @@ func (h *handler) writeDurableOpResult(w http.ResponseWriter, r *http.Request, i
 		}
 	}
 	h.writeRunOpResult(w, r, id, err)
-}
-
-// signalRun serves POST /v1/runs/{id}/signal.
-func (h *handler) signalRun(w http.ResponseWriter, r *http.Request) {
-	var name string
-	var value json.RawMessage
-	var strict strictness
-	q, p := parseQuery(r, "strict")
-	if p == nil {
-		strict, p = strictParam(q)
-	}
-	if p == nil {
-		p = h.readObject(w, r, `{"name": NAME, "value": ANY}`, map[string]any{"name": &name, "value": &value})
-	}
-	if p == nil && name == "" {
-		p = badRequest(`"name" is not the name of a signal`)
-	}
-	if p != nil {
-		h.writeProblem(w, r, p)
-		return
-	}
-
-	id := record.RunID(r.PathValue("id"))
-	h.writeDurableOpResult(w, r, id, h.backend.signal(r.Context(), id, name, value, strict))
 }
 
 // approveRun serves POST /v1/runs/{id}/approve.

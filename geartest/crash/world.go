@@ -67,8 +67,9 @@ type world struct {
 	epoch       uint64
 	describer   journal.Describer
 	lastRelease *journal.Release
-	summaryJSON []byte // the record of the ended run
-	owner       *owner // nil while the run has none
+	nextRound   *journal.NextRound // nil in the first round
+	summaryJSON []byte             // the record of the ended run
+	owner       *owner             // nil while the run has none
 	sleepsUntil time.Time
 
 	owners  []*owner
@@ -209,6 +210,9 @@ func (w *world) grantLease() {
 	lease := &durable.Lease{ID: runID, Kind: w.spec.event.Kind(), Input: w.spec.input, Lease: journal.Lease{
 		Journal: o, Epoch: w.epoch, Units: l.Units, Started: journal.StartTime(l.Units),
 	}}
+	if w.nextRound != nil {
+		lease.Input, lease.Round = w.nextRound.Input, w.hub.Round()
+	}
 	for _, s := range l.Signals {
 		lease.Signals = append(lease.Signals, journal.Signal(s))
 	}
@@ -279,7 +283,9 @@ func (w *world) describeEntry(t *journal.Describer, e *journal.Entry) string {
 		w.rejectNestedEvents(e.Unit)
 	}
 
-	if g := e.Release; g != nil {
+	if g := e.Release; g != nil && g.Next != nil {
+		lines = append(lines, "the run continues")
+	} else if g != nil {
 		lines = append(lines, [...]string{"", "the run ends", "the run waits", "the run is parked", "the handler panicked"}[g.Reason])
 	}
 	return strings.Join(lines, ", ")
@@ -307,6 +313,10 @@ func (w *world) handleRelease(o *owner, release *journal.Release) {
 	case journal.Finished:
 		w.ended, w.summaryJSON = true, o.summary
 	case journal.Suspended:
+		if release.Next != nil {
+			w.nextRound, w.describer = release.Next, journal.Describer{}
+			w.hub.Continue(0)
+		}
 		w.handleSuspend(o, release)
 	case journal.Panicked:
 		if w.hub.Panicked() {

@@ -55,6 +55,7 @@ type Journal struct {
 	Input []byte       `json:"input"` // encoded
 	Tells []string     `json:"tells"` // Units as readable text; Check ignores it
 	Units [][]byte     `json:"units"`
+	Round uint64       `json:"round,omitempty"` // see distgear.Run.Round
 }
 
 // A Difference explains why a handler cannot resume a run: the run would be parked, or end at once.
@@ -78,7 +79,7 @@ func Record(ctx context.Context, n *distgear.Node, id record.RunID) (*Journal, e
 		return nil, fmt.Errorf("%w: run %s has no journal: it never began, or was large and has ended below feature level 7", distgear.ErrInvalid, id)
 	}
 
-	j := &Journal{Event: v.Kind, Run: id, Input: v.Input}
+	j := &Journal{Event: v.Kind, Run: id, Input: v.Input, Round: v.Round}
 	if j.Units, err = runlog.Units(v.Journal); err != nil {
 		return nil, err
 	}
@@ -147,7 +148,7 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 		ID:    string(j.Run),
 		Kind:  j.Event,
 		Input: j.Input,
-		Lease: journal.Lease{Journal: f, Epoch: 1, Units: units, Started: time.Now().Add(-ran)},
+		Lease: journal.Lease{Journal: f, Epoch: 1, Round: j.Round, Units: units, Started: time.Now().Add(-ran)},
 	}
 	run := &runner.Context{CommandKey: string(j.Run)}
 	stop := context.AfterFunc(ctx, func() { run.Cancel(context.Canceled) })
@@ -313,6 +314,9 @@ func (f *frontier) judge(ctx context.Context, a *appendRequest) (decided bool, e
 		return true, f.unreachedError("it waits", a.unreached)
 	}
 
+	if len(a.Unit) == 0 { // it has only a status
+		return false, nil
+	}
 	_, recs, err := journal.Parse(a.Unit)
 	if err != nil {
 		return true, err

@@ -16,7 +16,7 @@
 //   - client.go, watch.go: requests to the gateway; watches that reconnect
 //   - age.go, escape.go: ages in tables; escaping of users' text
 //   - inspect.go: the commands locks, objects and queues, and the list code that others share
-//   - durable.go: the subcommands of runs that apply only to durable runs
+//   - durable.go, signal.go: the subcommands of runs that apply only to durable runs
 //   - programruns.go: the command programs
 //
 // Every other file has the command that it is named for.

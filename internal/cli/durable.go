@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"os/user"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,31 +11,6 @@ import (
 	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 )
-
-func (a *app) runsSignalCmd() *cobra.Command {
-	var lenient bool
-	c := &cobra.Command{
-		Use: "signal ID NAME [JSON|-]", Args: cobra.RangeArgs(2, 3),
-		RunE: func(c *cobra.Command, args []string) error {
-			value, err := a.readInput(c.Context(), args[2:], "sent")
-			if err != nil {
-				return err
-			}
-
-			body := map[string]any{"name": args[1]}
-			path := runPath(args[0]) + "/signal"
-			if value != nil {
-				body["value"] = json.RawMessage(value)
-				path += "?strict=" + strconv.FormatBool(!lenient) // as for raise
-			}
-			err = a.sendRunOperation(c.Context(), path, body, args[0])
-			return adviseLenient(err, "nothing was sent; with --lenient it is: unknown fields are ignored then")
-		},
-	}
-
-	c.Flags().BoolVar(&lenient, "lenient", false, "ignore fields that the handler does not read")
-	return c
-}
 
 func (a *app) runsApproveCmd() *cobra.Command {
 	var yes, no bool

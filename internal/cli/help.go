@@ -345,8 +345,11 @@ skip and done need a --reason.`,
 		short: "Send a signal to a durable run",
 		long: `Sends a signal, with the given JSON or, for "-", with standard input. The run keeps the signal until its handler receives it.
 
+With --id, a signal that is sent again counts once. With --wait, the run's reply is written to standard output. With --raise, a new run begins unless the run is open.
+
 JSON with a field that the handler does not read is refused if a handler has waited for this signal before. Use --lenient to send it anyway.`,
-		example: `  distgear runs signal order-17 paid '{"amount": 12.50}'`,
+		example: `  distgear runs signal order-17 paid '{"amount": 12.50}' --id payment-9
+  distgear runs signal cart-ann add '"tea"' --raise cart --wait 10s`,
 	},
 	"runs approve": {
 		short: "Approve or refuse what a durable run asks for",

@@ -199,6 +199,12 @@ type runWithJournal struct {
 func (r *runWithJournal) describe(ink show.Ink) string {
 	text := show.Tree(r.Run, time.Now(), ink)
 	text += describeFailedSteps(r.Run) + describeWaits(r.Run) + describeUntaken(r.Run)
+	if r.Round > 0 {
+		text += fmt.Sprintf("\nround   %d", r.Round)
+	}
+	if r.Status != nil {
+		text += "\nstatus  " + show.OneLine(string(r.Status))
+	}
 	if r.Input != nil {
 		text += "\ninput   " + string(r.Input)
 	}
@@ -320,12 +326,17 @@ func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (rec
 
 	var since time.Time
 	width := 0
-	for e, err := range streamValues[journalEvent](ctx, cl, runPath(id)+"/journal", "entry", "end") {
+	for e, err := range streamValues[journalEvent](ctx, cl, runPath(id)+"/journal", "entry", "status", "end") {
 		switch {
 		case err != nil:
 			return "", err
 		case e.State != "":
 			return e.State, nil
+		case e.What == "":
+			if err := emit(e.statusEvent, e.statusEvent.String); err != nil {
+				return "", err
+			}
+			continue
 		case since.IsZero():
 			since = e.At
 		}
@@ -341,11 +352,29 @@ func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (rec
 	return "", command.Errorf(command.Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(id))
 }
 
-// journalEvent is an event of a journal stream: an entry, or the run's final state.
+// journalEvent is an event of a journal stream: an entry, a status, or the run's final state.
 type journalEvent struct {
 	record.Entry
+	statusEvent
 
 	State record.RunState `json:"state"`
+}
+
+// statusEvent reports that the status or the round of a run has changed.
+type statusEvent struct {
+	Round  int             `json:"round"`
+	Status json.RawMessage `json:"status,omitempty"`
+}
+
+func (e statusEvent) String() string {
+	var parts []string
+	if e.Round > 0 {
+		parts = append(parts, fmt.Sprint("round ", e.Round))
+	}
+	if e.Status != nil {
+		parts = append(parts, "status "+show.OneLine(string(e.Status)))
+	}
+	return strings.Join(parts, ", ")
 }
 
 func (a *app) runsCancelCmd() *cobra.Command {

@@ -35,7 +35,9 @@ func TestStored(t *testing.T) {
 			fillSpace(t, w.node, "space in the snapshot")
 			fillRetention(t, w.node)
 			fillDeploys(t, w.node, "in-the-snapshot")
+			fillTalk(t, w.node, "tally-in-the-snapshot")
 			fill(t, w)
+			fillTalk(t, w.node, "tally-in-the-log")
 			fillDeploys(t, w.node, "in-the-log")
 			fillSpace(t, w.node, "space in the log")
 		}) {
@@ -85,6 +87,10 @@ func TestStored(t *testing.T) {
 			if format >= 10 {
 				checkDeploys(t, w.node, "in-the-snapshot")
 				checkDeploys(t, w.node, "in-the-log")
+			}
+			if format >= 11 {
+				checkTalk(t, w.node, "tally-in-the-snapshot")
+				checkTalk(t, w.node, "tally-in-the-log")
 			}
 			check(t, w)
 		})

@@ -1,6 +1,7 @@
 package show
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ type Change struct {
 	Took    time.Duration    `json:"-"`
 	Millis  int64            `json:"ms,omitempty"`
 	Error   string           `json:"error,omitempty"`
+	Status  json.RawMessage  `json:"status,omitempty"` // set if that has changed
 }
 
 // String formats the change as one line.
@@ -42,6 +44,9 @@ func (c Change) String() string {
 		}
 	}
 
+	if c.Status != nil {
+		b.WriteString("  status " + OneLine(string(c.Status)))
+	}
 	if c.Error != "" {
 		fmt.Fprintf(&b, "  (%s)", OneLine(c.Error))
 	}
@@ -59,8 +64,13 @@ func Changes(before, rec record.Run) []Change {
 		run.Millis = run.Took.Milliseconds()
 	}
 
+	if string(rec.Status) != string(before.Status) {
+		run.Status = rec.Status
+	}
+	changed := before.State != rec.State || run.Status != nil
+
 	ends := rec.State.Final() || before.State == record.RollingBack
-	if before.State != rec.State && !ends {
+	if changed && !ends {
 		changes = append(changes, run)
 	}
 
@@ -118,7 +128,7 @@ func Changes(before, rec record.Run) []Change {
 		changes = append(changes, s.Change)
 	}
 
-	if before.State != rec.State && ends {
+	if changed && ends {
 		changes = append(changes, run)
 	}
 	return changes

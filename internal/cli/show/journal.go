@@ -85,6 +85,8 @@ func describeRunEntry(e *record.Entry, ink Ink) string {
 		return "took " + e.Name
 	case record.Signalled:
 		return withText("took the signal " + e.Name)
+	case record.Replied:
+		return "replied to the signal " + OneLine(e.Name)
 	case record.Untaken:
 		return ink(withText("did not take the signal "+OneLine(e.Name)), "retrying")
 	case record.Slept:

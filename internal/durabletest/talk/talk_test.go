@@ -13,8 +13,10 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/geartest/crash"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
+	"github.com/distgear/distgear/shared"
 )
 
 type (
@@ -479,5 +481,47 @@ func TestBadValuesAreRefused(t *testing.T) {
 		wantError(t, err, distgear.ErrInvalid)
 		_, err = n.ForkRun(ctx, "r", "step", nil, add(1, ""))
 		wantError(t, err, distgear.ErrInvalid)
+	})
+}
+
+// A node that signals an everlasting run a million times must not keep a million futures.
+func TestRaisesThatSignalOneRunShareAFuture(t *testing.T) {
+	e := counter()
+	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+		first := raise(t, n, e, 0, add(1, ""))
+		equal(t, "future", raise(t, n, e, 0, add(1, "")), first)
+	})
+}
+
+func TestATransactionRaisesOrSignals(t *testing.T) {
+	e := counter()
+	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+		send := func(signals ...distgear.Signal) error {
+			return shared.Atomically(t.Context(), n, func(tx *shared.Tx) error {
+				for i, s := range signals {
+					if _, err := e.RaiseIn(t.Context(), tx, 100+i, distgear.ID("r"), s); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		}
+
+		check(t, send(add(1, "a"), add(2, "b")))
+		check(t, send(add(2, "b"), add(4, "c"), add(4, "c")))
+		wantError(t, send(add(8, "d"), distgear.Signal{Name: "end", ID: "a"}), distgear.ErrConflict)
+		equal(t, "sum", ask(t, n, add(0, "")), 107)
+	})
+}
+
+func TestACrashTestFollowsRounds(t *testing.T) {
+	e := &event{Name: "countdown", Durable: true, On: func(_ context.Context, r *run, left int) (int, error) {
+		if left > 0 {
+			return 0, r.Continue(left - 1)
+		}
+		return r.Round(), nil
+	}}
+	crash.Everywhere(t, func(t *testing.T) crash.Case[int, int] {
+		return crash.Case[int, int]{Event: e, Input: 2, Check: func(end crash.End[int]) { equal(t, "last round", end.Out, 2) }}
 	})
 }

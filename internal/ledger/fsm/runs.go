@@ -264,7 +264,7 @@ func (x *Executor) signal(c *Call) {
 // storeSignal stores a signal, and forwards it to the run's owner or wakes the run. input is the size of the
 // input that is kept with the signal, in bytes.
 func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Signal, input int) (number uint64, err error) {
-	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignal(sent, input) {
+	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+len(sent.Value)+input) {
 		return 0, taskqueue.ErrTooManySignals
 	}
 

@@ -87,6 +87,7 @@ func (c *call) parseSteps() (steps []step, verdict proto.Verdict) {
 type draft struct {
 	growth  map[*object]int // of queues, spaces and executors
 	tasks   map[draftedTask]taskIdentity
+	signals map[draftedTask]*draftedSignals
 	touched map[touchedEntry]bool
 }
 

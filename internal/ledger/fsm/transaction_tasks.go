@@ -24,6 +24,10 @@ type draftedTask struct {
 type taskIdentity struct {
 	kind string
 	sum  uint64 // of the input of a run
+
+	// Of a raise with a signal: see checkSignalStep.
+	signal     string
+	inputBytes int
 }
 
 // checkExecutorStep is checkStep for an executor.
@@ -53,6 +57,9 @@ func (c *call) checkExecutorStep(d *draft, st *step, x *executor) proto.Verdict 
 		return proto.Malformed
 	}
 
+	if identity.signal != "" {
+		return x.checkSignalStep(&submission, d, draftedTask{st.obj, id}, identity)
+	}
 	if earlier, repeated := d.tasks[draftedTask{st.obj, id}]; repeated {
 		return unless(earlier == identity, proto.Conflicting)
 	}
@@ -87,7 +94,9 @@ func (x *Executor) checkSubmission(c *Call, earlier int) (id string, identity ta
 		if _, isChild := rootOf(id); isChild {
 			return id, identity, taskqueue.ErrInvalid
 		}
-		if err := x.checkRuns(c); err != nil {
+		if x.raising.Signal != "" {
+			identity.signal, identity.inputBytes = x.raising.Signal, len(it.Val)
+		} else if err := x.checkRuns(c); err != nil {
 			return id, identity, err
 		}
 		identity.sum = inputSum(it.Val, c.Op.Key)

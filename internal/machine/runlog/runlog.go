@@ -43,7 +43,6 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/binenc"
-	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -182,16 +181,6 @@ func (r *Run) Fold(offset uint64, units []byte) bool {
 	}
 	r.journal = slices.Concat(r.journal[:offset], units)
 	return true
-}
-
-// HasRoomForSignal reports whether the pending signals stay within their limits with one more. input is the
-// size of the input in that signal's Raise, in bytes.
-func (r *Run) HasRoomForSignal(s *Signal, input int) bool {
-	size := len(s.Name) + len(s.Value) + input + r.raiseBytes()
-	for _, pending := range r.Signals() {
-		size += len(pending.Name) + len(pending.Value)
-	}
-	return size <= bounds.Of(MaxSignalBytes, 1<<10) && len(r.Signals()) < bounds.Of(MaxSignals, 3)
 }
 
 // Untaken returns the pending signals that programs have sent.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -122,6 +123,16 @@ func (r *Run) RemoveAskers(remove func(Asker) bool) {
 		}
 	}
 	t.askers = kept
+}
+
+// HasRoomForSignals reports whether the pending signals stay within their limits with count more. size is that of
+// their names and values, and of the inputs in their raises, in bytes.
+func (r *Run) HasRoomForSignals(count, size int) bool {
+	size += r.raiseBytes()
+	for _, pending := range r.Signals() {
+		size += len(pending.Name) + len(pending.Value)
+	}
+	return size <= bounds.Of(MaxSignalBytes, 1<<10) && len(r.Signals())+count <= bounds.Of(MaxSignals, 3)
 }
 
 // raiseBytes returns the size of the inputs that pending signals hold.

@@ -70,6 +70,13 @@ type OutcomeReceiver interface {
 	NodeLeft()                           // this node has left before the run's end was reported
 }
 
+// A FutureSharer is an OutcomeReceiver that can do without a watch of its own. Otherwise a node would keep one
+// for each raise that has signalled a run, which may never end.
+type FutureSharer interface {
+	// Share reports whether the receiver has taken over the future of an earlier one. It must not block.
+	Share(earlier OutcomeReceiver) bool
+}
+
 // runWatch waits for the outcome of a run that this node raises or looks up. Client.mu guards its
 // fields, and is held when its methods other than resend are called.
 type runWatch struct {
@@ -193,6 +200,9 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 			if w.spec != nil {
 				w.number = o.Aux
 			}
+			if w.spec != nil && w.spec.Signal != "" && w.sharesFuture() {
+				w.remove()
+			}
 			close(w.answered)
 		}
 		w.spec = nil // later sessions only watch the run
@@ -215,6 +225,14 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 	default:
 		w.fail(fmt.Errorf("%w: the ledger refuses run %s: %w", fault.ErrInvalid, w.id, why))
 	}
+}
+
+// sharesFuture reports whether the watch's receiver shares the future of an earlier watch of the open run.
+func (w *runWatch) sharesFuture() bool {
+	sharer, ok := w.receiver.(FutureSharer)
+	return ok && slices.ContainsFunc(w.client.watches[w.id], func(earlier *runWatch) bool {
+		return earlier != w && earlier.state == watchAccepted && sharer.Share(earlier.receiver)
+	})
 }
 
 // fail ends the watch with an error and removes it.

@@ -18,6 +18,8 @@ export interface Run extends Failure {
   durable?: boolean;
   waits?: string[];
   needs?: string[];
+  status?: unknown;
+  round?: number;
   untaken?: { name: string; value?: unknown }[];
   until?: string;
 }

@@ -37,6 +37,8 @@ export function RunPage({ id }: { id: string }) {
                 of={{
                   Event: <a href={url`#/runs?event=${run.event}`}>{run.event}</a>,
                   Durable: run.durable ? "yes" : "no",
+                  Status: run.status === undefined ? undefined : <ShortValue of={run.status} />,
+                  Round: run.round,
                   Node: run.node,
                   Started: <Time at={run.started} exact />,
                   Duration: <Elapsed from={run.started} to={run.ended} />,
