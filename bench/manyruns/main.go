@@ -3,6 +3,7 @@
 //
 //	go run ./manyruns -run ended -ended 1000000        runs that have ended, and an ID that is raised again
 //	go run ./manyruns -run backlog -backlog 100000     orders with a child each, which wait for one node
+//	go run ./manyruns -run search -ended 1000000       searches by label among ended runs, and a repair
 //	go run ./manyruns -run ended -keep /var/tmp/filled
 //	go run ./manyruns -run ended -from /var/tmp/filled -profile /tmp/p    only the restart
 //
@@ -11,7 +12,7 @@
 //
 // # Files
 //
-//   - ended.go, backlog.go: the two trials, each with the role of its node
+//   - ended.go, backlog.go, search.go: the trials, each with the role of its node
 //   - process.go: the hub's process, and readings of memory and disk
 //   - progress.go: loops over many runs that give up when nothing moves
 package main
@@ -37,7 +38,8 @@ type options struct {
 	step        bool // each of those runs has one step
 	keep, from  string
 
-	backlog int
+	backlog  int
+	repaired int // failed runs that the trial search retries
 }
 
 func main() {
@@ -47,7 +49,7 @@ func main() {
 	}
 
 	var o options
-	trial := flag.String("run", "", "only this `trial`: ended or backlog")
+	trial := flag.String("run", "", "only this `trial`: ended or backlog; or search, which runs only if it is named")
 	flag.StringVar(&o.dir, "dir", os.TempDir(), "`folder` on a disk")
 	flag.StringVar(&o.profile, "profile", "", "`folder` for profiles of the hub in each phase, and of the backlog's node")
 	flag.DurationVar(&o.settle, "settle", 20*time.Second, "`time` of rest before settled memory is read")
@@ -58,6 +60,7 @@ func main() {
 	flag.StringVar(&o.keep, "keep", "", "keep the ended runs in this new `folder`")
 	flag.StringVar(&o.from, "from", "", "fill nothing, and measure a restart in a `folder` that -keep made less than a day ago")
 	flag.IntVar(&o.backlog, "backlog", 1_000_000, "`number` of orders in the backlog")
+	flag.IntVar(&o.repaired, "repaired", 100_000, "`number` of failed runs that the trial search retries")
 	flag.Parse()
 
 	if err := run(*trial, o, os.Stdout); err != nil {
@@ -84,10 +87,12 @@ func run(trial string, o options, out io.Writer) error {
 		return errors.Join(measureEnded(o, out), measureBacklog(o, out))
 	case "ended":
 		return measureEnded(o, out)
+	case "search":
+		return measureSearch(o, out)
 	case "backlog":
 		return measureBacklog(o, out)
 	}
-	return fmt.Errorf("-run is ended or backlog, not %q", trial)
+	return fmt.Errorf("-run is ended, backlog or search, not %q", trial)
 }
 
 func newRole(sp proc.Spec) (*proc.Role, error) {
@@ -96,6 +101,8 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 		return hubRole(sp)
 	case "shop":
 		return shopRole(sp)
+	case "searcher":
+		return searcherRole(sp)
 	case "raiser":
 		return raiserRole(sp)
 	case "worker":

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -15,10 +16,14 @@ import (
 // change reaches the ledger before its record. If the node dies in between, the next owner makes it again.
 func (r *Run) Label(name, value string) error {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	ds := r.durable
-	if ds.stopErr != nil {
-		return ds.stopErr
+	err := r.durable.setLabel(name, value)
+	r.mu.Unlock()
+	return cmp.Or(err, r.durable.cancelIfStopped())
+}
+
+func (ds *durableState) setLabel(name, value string) error {
+	if ds.stopErr != nil || ds.released {
+		return nil
 	}
 	if last, called := ds.labelCalls[name]; called && last == value {
 		return nil
@@ -29,7 +34,7 @@ func (r *Run) Label(name, value string) error {
 		change := name + "=" + value
 		labels := runlog.ChangeLabels(ds.Labels, change)
 		if n := runlog.CountLabels(labels); n > runlog.MaxLabels && n > runlog.CountLabels(ds.Labels) {
-			return fmt.Errorf("%w: Label: %q is one more than the %d that run %s may have", fault.ErrInvalid, name, runlog.MaxLabels, r.id)
+			return fmt.Errorf("%w: Label: %q is one more than the %d that run %s may have", fault.ErrInvalid, name, runlog.MaxLabels, ds.run.id)
 		}
 
 		if ledger, ok := ds.Journal.(journal.Labeler); ok && labels != ds.Labels {

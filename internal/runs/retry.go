@@ -68,7 +68,7 @@ func (r *repair) retryEnded(ctx context.Context, run *foundRun) error {
 	if err := r.checkParentWaits(ctx, run.ID); err != nil {
 		return err
 	}
-	family, err := r.prepareRetry(ctx, run)
+	family, err := r.prepareRetry(ctx, run, false)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (r *repair) retryEnded(ctx context.Context, run *foundRun) error {
 }
 
 // prepareRetry returns the new journals of an ended run's failed descendants, and then its own.
-func (r *repair) prepareRetry(ctx context.Context, run *foundRun) (family []retrial, err error) {
+func (r *repair) prepareRetry(ctx context.Context, run *foundRun, withParent bool) (family []retrial, err error) {
 	if err := r.Durable.CheckRetry(ctx, run.Event); err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (r *repair) prepareRetry(ctx context.Context, run *foundRun) (family []retr
 	if err != nil {
 		return nil, skip(err.Error())
 	}
-	if doubt := doubtAbout(run, &t); doubt != "" && !r.Force {
+	if doubt := doubtAbout(run, &t, withParent); doubt != "" && !r.Force {
 		return nil, skip(doubt + ": force the retry if that is right")
 	}
 
@@ -111,7 +111,7 @@ func (r *repair) prepareRetry(ctx context.Context, run *foundRun) (family []retr
 
 		var descendants []retrial
 		if err == nil {
-			descendants, err = r.prepareRetry(ctx, child)
+			descendants, err = r.prepareRetry(ctx, child, true)
 		}
 		if why, ok := errors.AsType[skip](err); ok {
 			return nil, skip(fmt.Sprintf("its child %s: %s", id, why))
@@ -140,9 +140,12 @@ func (r *repair) cutFailure(run *foundRun) (journal.Retrial, error) {
 }
 
 // doubtAbout returns why an operator may not want a run retried although it matches, or "".
-func doubtAbout(run *foundRun, t *journal.Retrial) string {
+func doubtAbout(run *foundRun, t *journal.Retrial, withParent bool) string {
+	// A parent cancels its child without a name or a reason, for example at the step's timeout.
+	byOperator := func(n runlog.Note) bool { return n.Verb == "cancel" && n.By+n.Text != "" }
+
 	switch {
-	case run.State == record.Cancelled:
+	case run.State == record.Cancelled && (!withParent || slices.ContainsFunc(run.view.Notes, byOperator)):
 		return "it was cancelled"
 	case run.view.Reason != "":
 		return "it was terminated"
