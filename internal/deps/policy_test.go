@@ -189,7 +189,7 @@ var policy = []importRule{
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
-	{path: ".", may: "internal/backoff internal/heartbeat internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
+	{path: ".", may: "internal/ids internal/ledger/proto internal/backoff internal/heartbeat internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
 	{path: "internal/scrape", may: "internal/programhub/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
@@ -276,7 +276,7 @@ var policy = []importRule{
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Tests statuses, replies and rounds through the public API.
-	{path: "internal/durabletest/talk", may: ". gateway record shared geartest/crash internal/cli internal/cli/command"},
+	{path: "internal/durabletest/talk", may: ". record shared geartest/crash"},
 	// Runs a shop through the public API, and again linked with shrunk bounds.
 	{path: "internal/shopweek", may: ". executor hub schedule shared space internal/bounds"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.

@@ -62,7 +62,8 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 		return m, err
 	}
 
-	w := &waiter{ready: make(chan struct{}), names: slices.Clone(q.Names), replies: q.Replies, deadline: limit, givesUp: givesUp}
+	w := &waiter{ready: make(chan struct{}), replies: q.Replies, deadline: limit, givesUp: givesUp}
+	w.names = append(w.nameSpace[:0], q.Names...)
 	ds.addWaiter(w)
 	ds.flush(time.Now())
 	r.mu.Unlock()

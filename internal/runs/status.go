@@ -11,7 +11,7 @@ import (
 
 const (
 	// MaxStatus is the size of the largest status, in encoded bytes.
-	MaxStatus = maxDisplayedValueBytes
+	MaxStatus = 16 << 10
 
 	// statusDelay is how long a status waits for an entry to travel with.
 	statusDelay = 100 * time.Millisecond

@@ -18,13 +18,14 @@ import (
 
 // waiter is a blocked call of Sleep or AwaitSignal.
 type waiter struct {
-	until    time.Time     // when Sleep ends; zero for AwaitSignal
-	names    []string      // of the signals
-	replies  bool          // see SignalQuery
-	givesUp  time.Time     // see giveUpTime
-	deadline time.Time     // of the call; zero if it has none but the run's
-	ready    chan struct{} // closed when message is set, or this node has stopped
-	message  Message
+	until     time.Time     // when Sleep ends; zero for AwaitSignal
+	names     []string      // of the signals
+	nameSpace [1]string     // initial storage of names
+	replies   bool          // see SignalQuery
+	givesUp   time.Time     // see giveUpTime
+	deadline  time.Time     // of the call; zero if it has none but the run's
+	ready     chan struct{} // closed when message is set, or this node has stopped
+	message   Message
 }
 
 // Sleep waits for d, counted from when the run first reached this call. It returns

@@ -28,8 +28,8 @@ func nodesOf(handlers ...distgear.Handler) geartest.Nodes {
 	return geartest.Nodes{Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return handlers }}
 }
 
-// everywhere runs body in fake time, on a node that is alone and in a cluster.
-func everywhere(t *testing.T, makeNodes func() geartest.Nodes, body func(t *testing.T, n *distgear.Node)) {
+// inEachBubble runs body in fake time, on a node that is alone and in a cluster.
+func inEachBubble(t *testing.T, makeNodes func() geartest.Nodes, body func(t *testing.T, n *distgear.Node)) {
 	t.Run("alone", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { body(t, geartest.Alone(t, makeNodes()).Here()) })
 	})
@@ -131,7 +131,7 @@ func add(v int, id string) distgear.Signal { return distgear.Signal{Name: "add",
 
 func TestASignalWithAnIDCountsOnceAndKeepsItsReply(t *testing.T) {
 	e := counter()
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		ctx, f := t.Context(), raise(t, n, e, 0)
 		check(t, n.TellRun(ctx, "r", add(1, "a")))
 		check(t, n.TellRun(ctx, "r", add(1, "a")))
@@ -183,7 +183,7 @@ func TestACallerIsNeverLeftWaiting(t *testing.T) {
 	e := &event{Name: "deaf", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
 		return 0, errors.Join(r.Signal(ctx, "plain", nil), r.Signal(ctx, "never", nil))
 	}}
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		raise(t, n, e, 0)
 		wantError(t, n.AskRun(t.Context(), "r", distgear.Signal{Name: "plain"}, nil), distgear.ErrNoReply)
 
@@ -219,26 +219,29 @@ func TestAReplyOutlastsLostSessions(t *testing.T) {
 }
 
 func TestAStatusIsSeenDuringAStepAndNeverGoesBack(t *testing.T) {
-	work := &distgear.Action[int, int]{Name: "work", Do: func(context.Context, int) (int, error) {
-		time.Sleep(2 * time.Second)
-		return 0, nil
-	}}
-	e := &event{Name: "busy", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
-		var p distgear.Plan
-		work.Step(&p, distgear.Any(), 0)
-		for i := range 1000 {
-			_ = r.SetStatus(i)
-		}
-		if err := r.Do(ctx, &p); err != nil {
-			return 0, err
-		}
+	var e *event
+	inEachBubble(t, func() geartest.Nodes {
+		work := &distgear.Action[int, int]{Name: "work", Do: func(context.Context, int) (int, error) {
+			time.Sleep(2 * time.Second)
+			return 0, nil
+		}}
+		e = &event{Name: "busy", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			var p distgear.Plan
+			work.Step(&p, distgear.Any(), 0)
+			for i := range 1000 {
+				_ = r.SetStatus(i)
+			}
+			if err := r.Do(ctx, &p); err != nil {
+				return 0, err
+			}
 
-		time.Sleep(time.Second) // a replay stays here with the earlier status
-		_ = r.SetStatus("worked")
-		time.Sleep(500 * time.Millisecond)
-		return 0, r.Signal(ctx, "end", nil)
-	}}
-	everywhere(t, with(e, work), func(t *testing.T, n *distgear.Node) {
+			time.Sleep(time.Second) // a replay stays here with the earlier status
+			_ = r.SetStatus("worked")
+			time.Sleep(500 * time.Millisecond)
+			return 0, r.Signal(ctx, "end", nil)
+		}}
+		return nodesOf(e, work)
+	}, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, e, 0)
 		time.Sleep(time.Second)
 		rec := find(t, n)
@@ -276,7 +279,7 @@ func TestMessagesComeInOrderAlsoInAReplay(t *testing.T) {
 		}
 		return seen, nil
 	}}
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		f, err := e.Raise(t.Context(), n, 0, distgear.ID("r"))
 		check(t, err)
 		for _, name := range []string{"b", "a", "b", "go"} {
@@ -312,7 +315,7 @@ func TestEachTimeoutOfALoopLastsInFakeTime(t *testing.T) {
 
 func TestRaiseOrSignal(t *testing.T) {
 	e := counter()
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		first := raise(t, n, e, 100, add(1, "a"))
 		raise(t, n, e, 999, add(2, "b"))
 		raise(t, n, e, 999, add(2, "b"))
@@ -339,7 +342,7 @@ func TestASignalThatComesTooLateRaisesTheNextRunOnce(t *testing.T) {
 		}
 		return in, errors.Join(err, r.Sleep(ctx, 500*time.Millisecond))
 	}}
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		first := raise(t, n, e, 1, add(0, "a"))
 		raise(t, n, e, 2, add(0, "b"))
 		raise(t, n, e, 3, distgear.Signal{Name: "unread"})
@@ -361,7 +364,7 @@ func TestNoSignalIsLostWhileRunsEnd(t *testing.T) {
 		}
 		return 0, m.Reply(r.Round())
 	}}
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		var wg sync.WaitGroup
 		var rounds atomic.Int64
 		for i := range 40 {
@@ -404,7 +407,7 @@ func TestRoundsHaveTheirOwnStepsAndChildren(t *testing.T) {
 		return seen, nil
 	}
 
-	everywhere(t, with(e, child, keyOf), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e, child, keyOf), func(t *testing.T, n *distgear.Node) {
 		large := strings.Repeat("x", 200<<10)
 		f, err := e.Raise(t.Context(), n, []string{large}, distgear.ID("r"))
 		check(t, err)
@@ -442,11 +445,14 @@ func TestChildrenOfEarlierRoundsAreForgotten(t *testing.T) {
 }
 
 func TestACancelEndsARunThatAlwaysContinues(t *testing.T) {
-	e := &event{Name: "stubborn", Durable: true, On: func(_ context.Context, r *run, in int) (int, error) {
-		time.Sleep(10 * time.Millisecond)
-		return 0, r.Continue(in + 1)
-	}}
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	var e *event
+	inEachBubble(t, func() geartest.Nodes {
+		e = &event{Name: "stubborn", Durable: true, On: func(_ context.Context, r *run, in int) (int, error) {
+			time.Sleep(10 * time.Millisecond)
+			return 0, r.Continue(in + 1)
+		}}
+		return nodesOf(e)
+	}, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, e, 0)
 		time.Sleep(200 * time.Millisecond)
 		check(t, n.CancelRun(t.Context(), "r"))
@@ -487,7 +493,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 // A node that signals an everlasting run a million times must not keep a million futures.
 func TestRaisesThatSignalOneRunShareAFuture(t *testing.T) {
 	e := counter()
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		first := raise(t, n, e, 0, add(1, ""))
 		equal(t, "future", raise(t, n, e, 0, add(1, "")), first)
 	})
@@ -495,7 +501,7 @@ func TestRaisesThatSignalOneRunShareAFuture(t *testing.T) {
 
 func TestATransactionRaisesOrSignals(t *testing.T) {
 	e := counter()
-	everywhere(t, with(e), func(t *testing.T, n *distgear.Node) {
+	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		send := func(signals ...distgear.Signal) error {
 			return shared.Atomically(t.Context(), n, func(tx *shared.Tx) error {
 				for i, s := range signals {

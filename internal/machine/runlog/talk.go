@@ -97,7 +97,7 @@ func (r *Run) NoteTaken(taken, received []uint64) {
 }
 
 // MaxAskers is how many callers may wait for the replies of one run.
-const MaxAskers = 2 * MaxSignals
+const MaxAskers = 20_000
 
 // Askers returns the callers that wait for replies.
 func (r *Run) Askers() []Asker { return r.readTalk().askers }
