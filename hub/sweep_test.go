@@ -41,6 +41,7 @@ func TestSweep(t *testing.T) {
 	ref := put("task", "in-1")
 	put("task", "in-2") // of a submission that was known already
 	put("nobody", "in-1")
+	ofStep := put("task", "step-1").Name // only an outcome refers to it, which may be claimed until the end
 	spec := taskqueue.Spec{ID: "task", Kind: "k"}
 	a, err := o.Do(ctx, proto.Op{Verb: proto.VerbTaskSubmit, Val: taskqueue.AppendSpec(nil, &spec, nil, wire.AppendRef(nil, ref))}, false)
 	if err != nil || a.Code != machine.OK {
@@ -64,9 +65,9 @@ func TestSweep(t *testing.T) {
 		after time.Duration
 		left  []string
 	}{
-		{0, []string{wire.TaskObject("ex", "nobody", "in-1"), ref.Name, wire.TaskObject("ex", "task", "in-2")}},
-		{sweepAge + time.Minute, []string{wire.TaskObject("ex", "nobody", "in-1"), ref.Name}},
-		{orphanAge + time.Minute, []string{ref.Name}},
+		{0, []string{wire.TaskObject("ex", "nobody", "in-1"), ref.Name, wire.TaskObject("ex", "task", "in-2"), ofStep}},
+		{sweepAge + time.Minute, []string{wire.TaskObject("ex", "nobody", "in-1"), ref.Name, ofStep}},
+		{orphanAge + time.Minute, []string{ref.Name, ofStep}},
 	} {
 		if err := s.sweep(ctx, now.Add(step.after)); err != nil {
 			t.Fatal(err)

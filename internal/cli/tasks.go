@@ -263,6 +263,9 @@ func describeTask(t *executor.TaskInfo) string {
 	if p := formatProgress(t); p != "-" {
 		line("progress", "%s", p)
 	}
+	if len(t.Progress) > 0 {
+		line("reported", "%s", show.OneLine(string(t.Progress)))
+	}
 
 	for i, h := range t.History {
 		name := ""

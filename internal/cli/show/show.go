@@ -174,10 +174,23 @@ func StepLine(s record.Step, width int, now time.Time, ink Ink) string {
 	if s.UndoAttempt > 1 {
 		line += "  " + ink(fmt.Sprintf("undo attempt %d", s.UndoAttempt), "retrying")
 	}
+	if len(s.Progress) > 0 {
+		line += "  " + ink("progress "+shortProgress(s.Progress), "dim")
+	}
 	if len(s.After) > 1 {
 		line += "  " + ink("← "+strings.Join(s.After, ", "), "dim")
 	}
 	return strings.TrimRight(line, " ")
+}
+
+// shortProgress returns the beginning of a step's progress, as much as fits into its line.
+func shortProgress(value []byte) string {
+	const most = 60
+	text := []rune(OneLine(string(value)))
+	if len(text) > most {
+		return string(text[:most]) + "…"
+	}
+	return string(text)
 }
 
 // formatElapsed formats the time between from and to. A zero to means now.

@@ -26,7 +26,7 @@ func failing(times *notes[time.Time], err error, retries int, b distgear.Backoff
 }
 
 func TestBackoff_PausesAndTotal(t *testing.T) {
-	everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+	everyWayInBubble(t, func(t *testing.T, run func(*action) (int, error)) {
 		var times notes[time.Time]
 		_, err := run(failing(&times, errDown, 0, distgear.Backoff{First: time.Second, Growth: 3, Longest: 5 * time.Second, Total: 20 * time.Second}))
 		at := times.get()
@@ -55,7 +55,7 @@ func TestBackoff_WhatEndsTheAttempts(t *testing.T) {
 		"RetryAfter beyond Total": {distgear.RetryAfter(errDown, 2*time.Second), 100, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+			everyWayInBubble(t, func(t *testing.T, run func(*action) (int, error)) {
 				var times notes[time.Time]
 				if _, err := run(failing(&times, c.err, c.retries, distgear.Backoff{Total: 5 * time.Second})); err == nil || len(times.get()) != c.wants {
 					t.Errorf("%d attempts, want %d: %v", len(times.get()), c.wants, err)
@@ -67,7 +67,7 @@ func TestBackoff_WhatEndsTheAttempts(t *testing.T) {
 
 // The next owner has another policy, and goes by that of the journal.
 func TestBackoff_AcrossOwners(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var times notes[time.Time]
 		old := failing(&times, errDown, 0, distgear.Backoff{First: 4 * time.Second, Growth: 1, Total: 30 * time.Second})
 		w.join("worker", old)
@@ -93,7 +93,7 @@ func TestBackoff_AcrossOwners(t *testing.T) {
 }
 
 func TestBackoff_TotalEndsTheWaitForAWorker(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var times notes[time.Time]
 		a := failing(&times, errDown, 0, distgear.Backoff{First: 4 * time.Second, Total: 20 * time.Second})
 		worker := w.join("worker", a)

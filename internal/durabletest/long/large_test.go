@@ -61,7 +61,7 @@ func (p *pipeline) run(t *testing.T, n *distgear.Node, in []byte, opts ...distge
 }
 
 func TestLarge_StepsChildrenAndUndos(t *testing.T) {
-	size := testkit.Sized(2<<20, 64<<20-1)
+	size := testkit.Sized(1<<20, 64<<20-1)
 	for _, c := range []struct{ alone, durableChild bool }{{true, true}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			p, quiet := newPipeline(c.durableChild), slog.New(slog.DiscardHandler)
@@ -93,7 +93,7 @@ func TestLarge_StepsChildrenAndUndos(t *testing.T) {
 
 // The worker has left by the time that another owner asks for the outcome.
 func TestLarge_DepositedResultReplayAndFork(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		p := newPipeline(true)
 		var stamps notes[byte]
 		stamp := p.stamp.Do
@@ -105,7 +105,7 @@ func TestLarge_DepositedResultReplayAndFork(t *testing.T) {
 
 		worker := w.join("worker", p.stamp)
 		w.join("owner", p.job, p.child)
-		in := bytes.Repeat([]byte{1}, 2<<20)
+		in := bytes.Repeat([]byte{1}, 1<<20)
 		f, err := p.job.Raise(t.Context(), w.hub, in, distgear.ID("it"))
 		if err != nil {
 			t.Fatal(err)

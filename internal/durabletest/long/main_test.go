@@ -27,8 +27,8 @@ type world struct {
 	hub     *distgear.Node // nil if the node is alone
 }
 
-// inCluster runs body in a bubble that has a hub.
-func inCluster(t *testing.T, body func(t *testing.T, w *world)) {
+// inClusterBubble runs body in a bubble that has a hub.
+func inClusterBubble(t *testing.T, body func(t *testing.T, w *world)) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		hub := network.Join(distgear.Config{Name: "first", Serve: "127.0.0.1:0", TTL: 3 * time.Second, Logger: slog.New(slog.DiscardHandler)})
 		body(t, &world{network, hub})
@@ -104,8 +104,8 @@ func (how way) start(t *testing.T, n *distgear.Node, a *action) (wait func() (in
 	return func() (int, error) { return f.Wait(ctx) }
 }
 
-// everyWay calls body for each way, alone and in a cluster. body passes its action to run.
-func everyWay(t *testing.T, body func(t *testing.T, run func(a *action) (int, error))) {
+// everyWayInBubble calls body for each way, alone and in a cluster. body passes its action to run.
+func everyWayInBubble(t *testing.T, body func(t *testing.T, run func(a *action) (int, error))) {
 	for _, how := range ways {
 		t.Run(how.name+", alone", func(t *testing.T) {
 			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
@@ -117,7 +117,7 @@ func everyWay(t *testing.T, body func(t *testing.T, run func(a *action) (int, er
 			})
 		})
 		t.Run(how.name, func(t *testing.T) {
-			inCluster(t, func(t *testing.T, w *world) {
+			inClusterBubble(t, func(t *testing.T, w *world) {
 				body(t, func(a *action) (int, error) {
 					how.offer(t, w.join("worker"), a)
 					return how.start(t, w.hub, a)()

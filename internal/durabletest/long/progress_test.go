@@ -3,6 +3,7 @@ package long_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
@@ -24,7 +26,7 @@ func lastProgress(ctx context.Context) (from int) {
 }
 
 func TestProgress_NextAttemptHasTheLastReport(t *testing.T) {
-	everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+	everyWayInBubble(t, func(t *testing.T, run func(*action) (int, error)) {
 		var starts notes[int]
 		out, err := run(&action{Name: "count", Idempotent: true, Retries: 4, Do: func(ctx context.Context, in int) (int, error) {
 			from := lastProgress(ctx)
@@ -48,7 +50,7 @@ func TestProgress_NextAttemptHasTheLastReport(t *testing.T) {
 }
 
 func TestHeartbeat_HungAttemptIsReplaced(t *testing.T) {
-	everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+	everyWayInBubble(t, func(t *testing.T, run func(*action) (int, error)) {
 		var starts notes[int]
 		never := make(chan struct{})
 		defer close(never)
@@ -68,7 +70,7 @@ func TestHeartbeat_HungAttemptIsReplaced(t *testing.T) {
 }
 
 func TestHeartbeat_ReportsKeepAnAttemptAlive(t *testing.T) {
-	everyWay(t, func(t *testing.T, run func(*action) (int, error)) {
+	everyWayInBubble(t, func(t *testing.T, run func(*action) (int, error)) {
 		out, err := run(&action{Name: "slow", Heartbeat: 10 * time.Second, Do: func(ctx context.Context, in int) (int, error) {
 			for i := range 6 { // beyond the default of Timeout
 				time.Sleep(9 * time.Second)
@@ -95,8 +97,10 @@ func counting() *action {
 			return lastProgress(ctx), nil
 		}
 
+		rows := time.NewTicker(100 * time.Millisecond)
+		defer rows.Stop()
 		for i := 1; i <= 100; i++ {
-			time.Sleep(100 * time.Millisecond)
+			<-rows.C
 			_ = distgear.Progress(ctx, i)
 		}
 		_ = distgear.Progress(ctx, 101) // within the pause between two messages
@@ -108,7 +112,7 @@ func counting() *action {
 func TestProgress_WorkerLeavesOrIsLost(t *testing.T) {
 	for _, how := range ways {
 		t.Run(how.name+", leaves", func(t *testing.T) {
-			inCluster(t, func(t *testing.T, w *world) {
+			inClusterBubble(t, func(t *testing.T, w *world) {
 				a, worker := counting(), w.join("worker")
 				how.offer(t, worker, a)
 				wait := how.start(t, w.hub, a)
@@ -126,7 +130,7 @@ func TestProgress_WorkerLeavesOrIsLost(t *testing.T) {
 		})
 
 		t.Run(how.name+", is lost", func(t *testing.T) {
-			inCluster(t, func(t *testing.T, w *world) {
+			inClusterBubble(t, func(t *testing.T, w *world) {
 				a := counting()
 				how.offer(t, w.join("worker"), a)
 				wait := how.start(t, w.hub, a)
@@ -147,7 +151,7 @@ func TestProgress_WorkerLeavesOrIsLost(t *testing.T) {
 func TestProgress_OwnerIsLost(t *testing.T) {
 	// The worker is lost together with the owner, or after the next owner has taken over.
 	for _, workerLasts := range []time.Duration{0, 6 * time.Second} {
-		inCluster(t, func(t *testing.T, w *world) {
+		inClusterBubble(t, func(t *testing.T, w *world) {
 			a := counting()
 			w.join("worker", a)
 			w.join("owner", stepOf(a, true))
@@ -176,14 +180,14 @@ func TestProgress_OwnerIsLost(t *testing.T) {
 	}
 }
 
-// Together the reports are larger than a journal may be, also with its reserve.
+// In the whole length, together the reports are larger than a journal may be, also with its reserve.
 func TestProgress_JournalStaysSmall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type position struct {
 			Row  int
 			Tail string
 		}
-		const rows = 9000
+		rows := testkit.Sized(200, 9000)
 		a := &action{Name: "import", Heartbeat: time.Minute, Do: func(ctx context.Context, _ int) (int, error) {
 			at := position{Tail: strings.Repeat("x", 16_000)}
 			for at.Row < rows {
@@ -198,7 +202,7 @@ func TestProgress_JournalStaysSmall(t *testing.T) {
 		if _, err := ways[2].start(t, n, a)(); err == nil || !strings.Contains(err.Error(), "the partner is down") {
 			t.Error(err)
 		}
-		if s := firstStep(t, n); !strings.HasPrefix(string(s.Progress), `{"Row":9000,`) {
+		if s := firstStep(t, n); !strings.HasPrefix(string(s.Progress), fmt.Sprintf(`{"Row":%d,`, rows)) {
 			t.Errorf("the journal has the progress %.20s", s.Progress)
 		}
 	})

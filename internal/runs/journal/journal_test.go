@@ -141,7 +141,7 @@ func text(b []byte) string {
 			fmt.Fprintf(&s, " error %+v", *e)
 		}
 		if shape != nil {
-			fmt.Fprintf(&s, " hash %x %s", shape.Hash(), strings.NewReplacer(" Elsewhere:false", "", " Unnamed:false", "").Replace(fmt.Sprintf("%+v", *shape))) // fields that came later
+			fmt.Fprintf(&s, " hash %x %s", shape.Hash(), strings.NewReplacer(" Elsewhere:false", "", " Unnamed:false", "", " Backoff:{First:0s Growth:0 Longest:0s Total:0s}", "").Replace(fmt.Sprintf("%+v", *shape))) // fields that came later
 		}
 		s.WriteByte('\n')
 	}
