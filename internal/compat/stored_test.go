@@ -35,10 +35,12 @@ func TestStored(t *testing.T) {
 			fillSpace(t, w.node, "space in the snapshot")
 			fillRetention(t, w.node)
 			fillDeploys(t, w.node, "in-the-snapshot")
+			fillLong(t, w.node, "in-the-snapshot")
 			fillTalk(t, w.node, "tally-in-the-snapshot")
 			fill(t, w)
 			fillTalk(t, w.node, "tally-in-the-log")
 			fillDeploys(t, w.node, "in-the-log")
+			fillLong(t, w.node, "in-the-log")
 			fillSpace(t, w.node, "space in the log")
 		}) {
 			fillProgram(t, dir, "in the log")
@@ -89,6 +91,8 @@ func TestStored(t *testing.T) {
 				checkDeploys(t, w.node, "in-the-log")
 			}
 			if format >= 11 {
+				checkLong(t, w.node, "in-the-snapshot")
+				checkLong(t, w.node, "in-the-log")
 				checkTalk(t, w.node, "tally-in-the-snapshot")
 				checkTalk(t, w.node, "tally-in-the-log")
 			}

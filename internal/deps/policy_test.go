@@ -62,7 +62,7 @@ var policy = []importRule{
 	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/table"},
 	{path: "internal/testkit/transcript"}, // for tests
 	// A machine like the others, in a package of its own for its size.
-	{path: "internal/machine/taskqueue", pure: true, may: "internal/backoff internal/bounds internal/binenc internal/machine"},
+	{path: "internal/machine/taskqueue", pure: true, may: "internal/durations internal/backoff internal/bounds internal/binenc internal/machine"},
 	// The same for tuple spaces.
 	{path: "internal/machine/tuples", pure: true, may: "internal/binenc internal/machine"},
 	// A durable run is a task with a journal.
@@ -212,6 +212,7 @@ var policy = []importRule{
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
 	// A module of its own, so that only these tests depend on drivers.
+	{path: "internal/durabletest/long"}, // only tests
 	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox record shared github.com/jackc/pgx/v5 modernc.org/sqlite"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
