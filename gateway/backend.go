@@ -20,7 +20,8 @@ import (
 type backend interface {
 	// Runs.
 	raise(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
-	runs(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] // an empty list matches all
+	runs(ctx context.Context, q record.Query) iter.Seq2[record.Run, error]
+	repair(ctx context.Context, r record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error)
 	find(ctx context.Context, id record.RunID) (record.Run, error)
 	watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]
 	cancel(ctx context.Context, id record.RunID) error
@@ -74,7 +75,8 @@ type backend interface {
 type raiseOptions struct {
 	id           string
 	delay        time.Duration
-	inputMissing bool // the request should have had an input, but its body is empty
+	labels       map[string]string // only of an event
+	inputMissing bool              // the request should have had an input, but its body is empty
 	strictness   strictness
 }
 

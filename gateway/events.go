@@ -20,7 +20,10 @@ var (
 
 // raiseEvent serves POST /v1/events/{name}.
 func (h *handler) raiseEvent(w http.ResponseWriter, r *http.Request) {
-	o, wait, p := parseRaiseQuery(r)
+	o, wait, p := parseRaiseQuery(r, "label")
+	if p == nil {
+		o.labels, p = labelsParam(r.URL.Query())
+	}
 	if p != nil {
 		h.writeProblem(w, r, p)
 		return
@@ -65,10 +68,10 @@ func (h *handler) raiseEvent(w http.ResponseWriter, r *http.Request) {
 }
 
 // parseRaiseQuery parses the query of a request that raises an event or submits a task. A
-// negative wait means no limit.
-func parseRaiseQuery(r *http.Request) (o raiseOptions, wait time.Duration, p *problem) {
+// negative wait means no limit. others are the further parameters of the route.
+func parseRaiseQuery(r *http.Request, others ...string) (o raiseOptions, wait time.Duration, p *problem) {
 	wait = -1
-	q, p := parseQuery(r, "async", "wait", "id", "delay", "strict")
+	q, p := parseQuery(r, append(others, "async", "wait", "id", "delay", "strict")...)
 	if p != nil {
 		return o, wait, p
 	}

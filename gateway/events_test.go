@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -90,7 +91,7 @@ func TestRaiseOptions(t *testing.T) {
 		"wait=1ms&id=deploy-7&delay=1us": {id: "deploy-7", delay: time.Microsecond},
 	} {
 		a := do(t, h, "POST", "/v1/events/e?"+q, "")
-		if a.status != 202 || got != want || a.json(t)["run"] != "run 1/2" || a.header.Get("Location") != "/v1/runs/run%201%2F2" || a.header.Get("Distgear-Run") != "run 1/2" {
+		if a.status != 202 || !reflect.DeepEqual(got, want) || a.json(t)["run"] != "run 1/2" || a.header.Get("Location") != "/v1/runs/run%201%2F2" || a.header.Get("Distgear-Run") != "run 1/2" {
 			t.Errorf("%s: %+v, %v", q, got, a)
 		}
 	}

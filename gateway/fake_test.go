@@ -8,7 +8,6 @@ import (
 	"iter"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -54,13 +53,13 @@ func (f *fake) raise(ctx context.Context, event string, in json.RawMessage, o ra
 	return f.onRaise(event, in, o)
 }
 
-func (f *fake) runs(_ context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] {
+func (f *fake) runs(_ context.Context, q record.Query) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		f.mu.Lock()
 		records := f.records
 		f.mu.Unlock()
 		for _, r := range records {
-			if len(events) > 0 && !slices.Contains(events, r.Event) || len(states) > 0 && !slices.Contains(states, r.State) {
+			if !q.Matches(&r) {
 				continue
 			}
 			if !yield(r, nil) {

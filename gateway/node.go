@@ -35,6 +35,9 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 	if o.delay > 0 {
 		opts = append(opts, distgear.Delay(o.delay))
 	}
+	for name, value := range o.labels {
+		opts = append(opts, distgear.Label(name, value))
+	}
 
 	if err := b.checkInput(ctx, event, in, o); err != nil {
 		return nil, err
@@ -82,8 +85,8 @@ func markUserInput(in json.RawMessage) json.RawMessage {
 	return marked
 }
 
-func (b nodeBackend) runs(ctx context.Context, events []string, states []record.RunState) iter.Seq2[record.Run, error] {
-	return b.node.SearchRuns(ctx, record.Query{Events: events, States: states})
+func (b nodeBackend) runs(ctx context.Context, q record.Query) iter.Seq2[record.Run, error] {
+	return b.node.SearchRuns(ctx, q)
 }
 
 func (b nodeBackend) find(ctx context.Context, id record.RunID) (record.Run, error) {

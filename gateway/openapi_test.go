@@ -281,7 +281,8 @@ func TestOpenAPI_Fields(t *testing.T) {
 		"ProgramStatement": status.Statement{}, "ProgramShare": status.Share{}, "ProgramLock": status.Lock{}, "ProgramEvent": status.Event{},
 		"Worker": status.Worker{}, "StateList": status.StateList{}, "State": status.State{}, "StateValue": status.StateValue{},
 		"StateOmission": status.Omission{}, "StateLocks": status.MovingLocks{}, "StateLock": status.MovingLock{},
-		"Ticket": ticket{}, "LockList": lockList{}, "ObjectList": objectList{}, "QueueList": queueList{}, "SessionList": sessionList{},
+		"Repaired": record.Repaired{},
+		"Ticket":   ticket{}, "LockList": lockList{}, "ObjectList": objectList{}, "QueueList": queueList{}, "SessionList": sessionList{},
 	} {
 		var fields, listed []string
 		for f := range reflect.TypeOf(v).Fields() {
@@ -302,9 +303,9 @@ func TestOpenAPI_Fields(t *testing.T) {
 	for _, s := range at(document(), "components", "schemas", "RunState", "enum").([]any) {
 		states = append(states, s.(string))
 	}
-	for _, s := range runStates() {
-		if !slices.Contains(states, string(s)) || len(states) != len(runStates()) {
-			t.Errorf("run states %v, listed %v", runStates(), states)
+	for _, s := range record.RunStates() {
+		if !slices.Contains(states, string(s)) || len(states) != len(record.RunStates()) {
+			t.Errorf("run states %v, listed %v", record.RunStates(), states)
 		}
 	}
 }

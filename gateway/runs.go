@@ -31,7 +31,7 @@ type runList struct {
 // listRuns serves GET /v1/runs.
 func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 	w.Header().Add("Vary", "Accept")
-	q, p := parseQuery(r, "event", "state", "search", "limit")
+	query, q, p := parseRunQuery(r, "search", "limit")
 	if p != nil {
 		h.writeProblem(w, r, p)
 		return
@@ -41,41 +41,33 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 		h.writeProblem(w, r, p)
 		return
 	}
-	var states []record.RunState
-	for _, s := range q["state"] {
-		if !slices.Contains(runStates(), record.RunState(s)) {
-			h.writeProblem(w, r, badRequest(fmt.Sprintf("state=%s is not among %q", s, runStates())))
-			return
-		}
-		states = append(states, record.RunState(s))
-	}
 
 	fetch := func(ctx context.Context) (any, error) {
-		return h.selectRuns(ctx, q["event"], states, q.Get("search"), limit)
+		return h.selectRuns(ctx, query, q.Get("search"), limit)
 	}
 
 	if wantsStream(r) {
-		h.poll(w, r, "runs", problemOfQuery, fetch)
+		h.poll(w, r, "runs", problemOfSearch, fetch)
 		return
 	}
 
 	list, err := fetch(r.Context())
 	if err != nil {
-		h.writeProblem(w, r, problemOfQuery(err))
+		h.writeProblem(w, r, problemOfSearch(err))
 		return
 	}
 	h.writeJSON(w, r, http.StatusOK, list)
 }
 
-// selectRuns returns the newest runs that have one of the events, one of the states and the words of search.
-func (h *handler) selectRuns(ctx context.Context, events []string, states []record.RunState, search string, limit int) (runList, error) {
+// selectRuns returns the newest runs that match a query and have the words of search.
+func (h *handler) selectRuns(ctx context.Context, query record.Query, search string, limit int) (runList, error) {
 	list, searched := runList{Runs: []record.Run{}}, 0
 	add := func(rec record.Run) {
 		rec.Input, rec.Result, rec.Plans, rec.Untaken = nil, nil, nil, nil // too large for a list of up to maxLimit runs
 		list.Runs = append(list.Runs, rec)
 	}
 
-	for rec, err := range h.backend.runs(ctx, events, states) {
+	for rec, err := range h.backend.runs(ctx, query) {
 		if err != nil {
 			return list, err
 		}
@@ -98,7 +90,7 @@ func (h *handler) selectRuns(ctx context.Context, events []string, states []reco
 		return list, nil
 	}
 	rec, err := h.backend.find(ctx, id)
-	if err == nil && (len(events) == 0 || slices.Contains(events, rec.Event)) && (len(states) == 0 || slices.Contains(states, rec.State)) {
+	if err == nil && query.Matches(&rec) {
 		add(rec)
 	}
 	return list, nil
@@ -118,14 +110,6 @@ func mentions(rec *record.Run, search string) bool {
 		}
 	}
 	return true
-}
-
-// runStates returns the states by which runs can be filtered.
-func runStates() []record.RunState {
-	return []record.RunState{
-		record.Running, record.Cancelling, record.RollingBack, record.Stuck, record.Waiting, record.Parked,
-		record.OK, record.Failed, record.RolledBack, record.Cancelled,
-	}
 }
 
 // findRun serves GET /v1/runs/{id}.

@@ -17,6 +17,7 @@
 //   - age.go, escape.go: ages in tables; escaping of users' text
 //   - inspect.go: the commands locks, objects and queues, and the list code that others share
 //   - durable.go, signal.go: the subcommands of runs that apply only to durable runs
+//   - runs_filter.go, repair.go: the flags that select runs, and the subcommands that change many
 //   - programruns.go: the command programs
 //
 // Every other file has the command that it is named for.

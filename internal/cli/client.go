@@ -384,8 +384,13 @@ type streamEvent struct {
 
 // stream yields the server-sent events at path until the server ends the stream.
 func (c *client) stream(ctx context.Context, path string) iter.Seq2[streamEvent, error] {
+	return c.streamOf(ctx, http.MethodGet, path, nil)
+}
+
+// streamOf is stream for any request.
+func (c *client) streamOf(ctx context.Context, method, path string, body []byte) iter.Seq2[streamEvent, error] {
 	return func(yield func(streamEvent, error) bool) {
-		res, err := c.do(ctx, http.MethodGet, path, nil, "text/event-stream")
+		res, err := c.do(ctx, method, path, body, "text/event-stream")
 		if err != nil {
 			yield(streamEvent{}, err)
 			return
@@ -424,9 +429,14 @@ func (c *client) stream(ctx context.Context, path string) iter.Seq2[streamEvent,
 // streamValues yields the decoded data of the events that have one of the given names. An
 // "error" event ends the sequence with an error.
 func streamValues[T any](ctx context.Context, c *client, path string, names ...string) iter.Seq2[T, error] {
+	return decodeEvents[T](c, c.stream(ctx, path), names...)
+}
+
+// decodeEvents is streamValues for any stream.
+func decodeEvents[T any](c *client, events iter.Seq2[streamEvent, error], names ...string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var zero T
-		for e, err := range c.stream(ctx, path) {
+		for e, err := range events {
 			var v T
 			switch {
 			case err != nil:

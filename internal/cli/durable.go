@@ -102,19 +102,3 @@ func (a *app) runsAdoptCmd() *cobra.Command {
 		},
 	}
 }
-
-func (a *app) runsTerminateCmd() *cobra.Command {
-	var reason string
-	c := &cobra.Command{
-		Use: "terminate ID --reason WHY", Args: cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			if reason == "" {
-				return command.Errorf(command.Usage, "terminate needs a --reason: what the run did stays done, and its record says why")
-			}
-			return a.sendRunOperation(c.Context(), runPath(args[0])+"/terminate", map[string]string{"reason": reason}, args[0])
-		},
-	}
-
-	c.Flags().StringVar(&reason, "reason", "", "`reason`, which the journal keeps (required)")
-	return c
-}

@@ -313,13 +313,14 @@ Input with a field that the event does not have is refused, as is missing input 
 	},
 	"runs": {
 		short: "List, show and operate runs",
-		long:  `Lists the newest runs: durable ones, and those that nodes remember. The subcommands show and operate a single run.`,
+		long:  `Lists the newest runs: durable ones, and those that nodes remember. The subcommands search runs, show one, and operate one or many.`,
 	},
 	"runs list": {
 		short: "List runs, newest first",
 		long: `Lists durable runs, and those that nodes remember. Durable runs that ended before the latest 10 000 come last, by their ends.
 
 With --watch the newest comes last, followed by a line whenever a run begins, changes its state or ends. The command looks at the newest --limit runs once a second.`,
+		example: `  distgear runs list --label customer=ann --state failed --since 3d`,
 	},
 	"runs show": {
 		short: "Show a run: plans, input, result and journal",
@@ -329,7 +330,22 @@ With --watch the newest comes last, followed by a line whenever a run begins, ch
 		long:  `Writes a line for each change of a run. The command fails unless the run ends OK.`,
 	},
 	"runs cancel": {
-		short: "Cancel a run and undo its plans with rollback",
+		short: "Cancel runs and undo their plans with rollback",
+		long:  `Cancels the runs with the IDs, or all that match the filters, as "runs retry" selects them.`,
+	},
+	"runs retry": {
+		short: "Make parked, stuck and failed runs go on",
+		long: `Retries the runs with the IDs, or all that match the filters. A parked run is adopted, and a stuck step is tried again. A failed run goes on under its ID: it keeps the steps that are still done, and repeats those that failed or were undone.
+
+The command names each run that it skips, with the reason, and does not wait for the runs to end. If it is interrupted, repeat it with the same --reason. It exits with 1 if a run could not be repaired, and with 3 if one of the IDs was skipped.`,
+		example: `  distgear runs retry order-17
+  distgear runs retry --event order --state failed --state rolled-back --since 2h --dry-run
+  distgear runs retry --event order --state failed --state rolled-back --since 2h --reason "the bank is back"`,
+	},
+	"runs resolve": {
+		short:   "Decide about the stuck steps of many runs",
+		long:    `Does what "runs undo" does, for each stuck step of the runs with the IDs, or of all that match the filters.`,
+		example: `  distgear runs resolve done --state stuck --step refund --reason "refunded by hand"`,
 	},
 	"runs undo": {
 		short: "Decide about a step whose undo keeps failing",
@@ -366,7 +382,8 @@ JSON with a field that the handler does not read is refused if a handler has wai
 The new run has the input of the earlier one unless JSON is given.`,
 	},
 	"runs terminate": {
-		short: "End a durable run at once, without undoing anything",
+		short: "End durable runs at once, without undoing anything",
+		long:  `Terminates the runs with the IDs, or all that match the filters, as "runs retry" selects them.`,
 	},
 
 	"schedules": {

@@ -27,6 +27,7 @@ import (
 func (a *app) raiseCmd() *cobra.Command {
 	var async, lenient bool
 	var id string
+	var labels []string
 	var timeout, delay time.Duration
 	c := &cobra.Command{
 		Use:  "raise EVENT [JSON|-]",
@@ -44,7 +45,7 @@ func (a *app) raiseCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r := raiseRequest{event: args[0], id: id, input: input, async: async, lenient: lenient, timeout: timeout, delay: delay}
+			r := raiseRequest{event: args[0], id: id, labels: labels, input: input, async: async, lenient: lenient, timeout: timeout, delay: delay}
 			if id == "" { // an ID is needed to watch the run, and to name it if the response is lost
 				r.id = "cli-" + strings.ToLower(rand.Text()[:16])
 			}
@@ -57,6 +58,7 @@ func (a *app) raiseCmd() *cobra.Command {
 	f.BoolVar(&async, "async", false, "write the ID of the run instead of waiting")
 	f.BoolVar(&lenient, "lenient", false, "ignore fields that the event does not have, and treat missing input as null")
 	f.StringVar(&id, "id", "", "`ID` of the run; the same ID starts it only once")
+	f.StringArrayVar(&labels, "label", nil, "give a durable run the label `NAME=VALUE`; may be repeated")
 	f.Var((*durationFlag)(&timeout), "timeout", "maximum `time` to wait for the result; the run continues")
 	f.Var((*durationFlag)(&delay), "delay", "`time` to wait before the run begins")
 	return c
@@ -65,6 +67,7 @@ func (a *app) raiseCmd() *cobra.Command {
 // raiseRequest holds the arguments and flags of "raise".
 type raiseRequest struct {
 	event, id      string
+	labels         []string
 	input          []byte
 	async, lenient bool
 	timeout, delay time.Duration
@@ -72,7 +75,7 @@ type raiseRequest struct {
 
 // raise raises an event once, prints its progress while waiting, and prints the result.
 func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
-	q := url.Values{"id": {r.id}}
+	q := url.Values{"id": {r.id}, "label": r.labels}
 	if r.async {
 		q.Set("async", "true")
 	} else if r.timeout > 0 {

@@ -24,18 +24,19 @@ func (a *app) runsCmd() *cobra.Command {
 		Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return a.listRuns(c.Context(), url.Values{}) },
 	}
 	c.AddCommand(a.runsListCmd(), a.runsShowCmd(), a.runsWatchCmd(), a.runsCancelCmd(), a.runsUndoCmd(),
-		a.runsSignalCmd(), a.runsApproveCmd(), a.runsAdoptCmd(), a.runsForkCmd(), a.runsTerminateCmd())
+		a.runsSignalCmd(), a.runsApproveCmd(), a.runsAdoptCmd(), a.runsForkCmd(), a.runsTerminateCmd(), a.runsRetryCmd(), a.runsResolveCmd())
 	return c
 }
 
 func (a *app) runsListCmd() *cobra.Command {
-	var events, states []string
+	var filter runFilter
 	var limit int
 	var watch bool
 	c := &cobra.Command{
 		Use: "list", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			q := url.Values{"event": events, "state": states, "limit": {strconv.Itoa(limit)}}
+			q := filter.query()
+			q.Set("limit", strconv.Itoa(limit))
 			if watch {
 				return a.watchRuns(c.Context(), "/v1/runs?"+q.Encode())
 			}
@@ -43,9 +44,8 @@ func (a *app) runsListCmd() *cobra.Command {
 		},
 	}
 
+	filter.addFlags(c)
 	f := c.Flags()
-	f.StringArrayVar(&events, "event", nil, "list runs of this `event`; may be repeated")
-	f.StringArrayVar(&states, "state", nil, "list runs in this `state`; may be repeated")
 	f.IntVar(&limit, "limit", 100, "maximum `number` of items to list")
 	f.BoolVarP(&watch, "watch", "w", false, "keep running, and write each change of state")
 	return c
@@ -122,10 +122,14 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 		return err
 	}
 	if list.More {
-		a.PrintNote("there are more: give a larger --limit, a --state or an --event")
+		a.PrintNote("there are more: give a larger --limit, a --state or an --event, a --label or a time")
 	}
 
 	rows := [][]string{{"ID", "EVENT", "STATE", "NODE", "STARTED", "TOOK"}}
+	labelled := slices.ContainsFunc(list.Runs, func(r record.Run) bool { return len(r.Labels) > 0 })
+	if labelled {
+		rows[0] = append(rows[0], "LABELS")
+	}
 	for _, r := range list.Runs {
 		if a.JSON {
 			if err := a.printRunJSON(r); err != nil {
@@ -137,7 +141,11 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 		if !r.Ended.IsZero() {
 			took = r.Ended.Sub(r.Started).Round(time.Millisecond).String()
 		}
-		rows = append(rows, []string{string(r.ID), r.Event, string(r.State), cmp.Or(string(r.Node), "-"), formatAge(r.Started), took})
+		row := []string{string(r.ID), r.Event, string(r.State), cmp.Or(string(r.Node), "-"), formatAge(r.Started), took}
+		if labelled {
+			row = append(row, cmp.Or(formatRunLabels(r.Labels), "-"))
+		}
+		rows = append(rows, row)
 	}
 
 	if a.JSON {
@@ -204,6 +212,9 @@ func (r *runWithJournal) describe(ink show.Ink) string {
 	}
 	if r.Status != nil {
 		text += "\nstatus  " + show.OneLine(string(r.Status))
+	}
+	if len(r.Labels) > 0 {
+		text += "\nlabels  " + formatRunLabels(r.Labels)
 	}
 	if r.Input != nil {
 		text += "\ninput   " + string(r.Input)
@@ -375,15 +386,6 @@ func (e statusEvent) String() string {
 		parts = append(parts, "status "+show.OneLine(string(e.Status)))
 	}
 	return strings.Join(parts, ", ")
-}
-
-func (a *app) runsCancelCmd() *cobra.Command {
-	return &cobra.Command{
-		Use: "cancel ID", Args: cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.sendRunOperation(c.Context(), runPath(args[0])+"/cancel", struct{}{}, args[0])
-		},
-	}
 }
 
 // sendRunOperation posts an operation on the run with the given ID, and prints a confirmation.

@@ -27,6 +27,7 @@ var policy = []importRule{
 	// ── Values and texts.
 
 	{path: "internal/durations", pure: true},
+	{path: "internal/moments", may: "internal/durations"}, // the gateway and the command line share it
 	{path: "internal/bytesize", pure: true},
 	{path: "internal/binenc", pure: true},
 	{path: "internal/backoff", pure: true, may: "internal/binenc internal/durations"}, // steps, calls and tasks share it
@@ -213,6 +214,7 @@ var policy = []importRule{
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
 	// A module of its own, so that only these tests depend on drivers.
 	{path: "internal/durabletest/long"}, // only tests
+	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox record shared github.com/jackc/pgx/v5 modernc.org/sqlite"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
@@ -228,7 +230,7 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/ids internal/tasks internal/programhub/pool internal/programhub/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "gateway", may: "internal/moments internal/ids internal/tasks internal/programhub/pool internal/programhub/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
 	// Standing workers, and the runs that ask for them.
 	{path: "internal/program/worker", may: "internal/address internal/broker internal/ledger internal/program/launch internal/programhub/pool internal/programhub/ship"},
 	// Members on other machines, through ssh.
@@ -245,7 +247,7 @@ var policy = []importRule{
 		"internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
 		"internal/program/sshhosts internal/program/toolchain internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
 	// A client of the gateway, which also starts hubs and backs them up.
-	{path: "internal/cli", may: ". blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
+	{path: "internal/cli", may: "internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
 		"internal/address internal/bytesize internal/certs internal/durations internal/program/relay internal/programhub/pool internal/programhub/status internal/rights internal/schedules internal/settings internal/userjson " + cobra + " " + screen},
 	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},

@@ -77,6 +77,10 @@
 //	finder.go        Finder: the registries and the ledger together
 //	list.go          the list of all runs, merged from their pages
 //	list_serve.go    the pages of one node
+//	list_filter.go   queries, and what the ledger is asked for them
+//	labels.go        the labels that a handler sets
+//	repair.go        one decision about many runs
+//	retry.go         what a retry does in each state
 //	record.go        a run as a record.Run
 //	timeline.go      a journal as a list of record.Entry
 package runs

@@ -300,7 +300,7 @@ func (l *listing) takeReady() []record.Run {
 		if rec.Durable && l.filter.hasTime() {
 			rec.Started = run.inLedger.Started
 		}
-		if l.filter.matches(&rec) {
+		if record.Query(l.filter).Matches(&rec) {
 			ready = append(ready, rec)
 		}
 		if ledgerMayList || len(l.nodes) > 0 {

@@ -51,24 +51,6 @@ func (f *filter) hasEvent(event string) bool {
 	return len(f.Events) == 0 || slices.Contains(f.Events, event)
 }
 
-func (f *filter) matches(rec *record.Run) bool {
-	after := f.After
-	if rec.Durable {
-		after = after.Truncate(time.Millisecond) // as the ledger has done with the run's time
-	}
-	return f.hasEvent(rec.Event) && (len(f.States) == 0 || slices.Contains(f.States, rec.State)) && hasLabels(rec, f.Labels) &&
-		!rec.Started.Before(after) && (f.Before.IsZero() || rec.Started.Before(f.Before))
-}
-
-func hasLabels(rec *record.Run, labels map[string]string) bool {
-	for name, value := range labels {
-		if rec.Labels[name] != value {
-			return false
-		}
-	}
-	return true
-}
-
 func (f *filter) hasTime() bool { return !f.After.IsZero() || !f.Before.IsZero() }
 
 // needsNodes reports whether the nodes may know more of the matching runs than the ledger. Only durable runs have

@@ -22,7 +22,7 @@ const (
 	// maxRepaired is how many runs one repair takes. It holds their IDs in memory.
 	maxRepaired = 1_000_000
 	// repairsAtOnce is how many runs a repair works on together, so that they share the ledger's rounds.
-	repairsAtOnce = 64
+	repairsAtOnce = 256
 	// repairTimeout limits the work on one run, whose journal may have to be fetched and stored.
 	repairTimeout = time.Minute
 )
@@ -241,14 +241,14 @@ func (r *repair) repairRun(ctx context.Context, id record.RunID) (record.RunStat
 
 // stillMatches reports whether a run has the labels and the state by which it was found.
 func (r *repair) stillMatches(run *foundRun) bool {
-	state, states := run.State, r.Query.States
-	if isOpen := func(s record.RunState) bool { return s == record.Waiting || s == record.Running }; !state.Final() && state != record.Parked && state != record.Stuck {
-		// A run that goes on passes between these at any moment, and a list calls it waiting while it has no owner.
-		if slices.ContainsFunc(states, isOpen) {
-			states = nil
-		}
+	q := record.Query{Labels: r.Query.Labels, States: r.Query.States}
+
+	// A run that goes on passes between its states at any moment, and a list calls it waiting while it has no owner.
+	goesOn := !run.State.Final() && run.State != record.Parked && run.State != record.Stuck
+	if goesOn && (slices.Contains(q.States, record.Waiting) || slices.Contains(q.States, record.Running)) {
+		q.States = nil
 	}
-	return (len(states) == 0 || slices.Contains(states, state)) && hasLabels(&run.Run, r.Query.Labels)
+	return q.Matches(&run.Run)
 }
 
 // hasNote reports whether an earlier repair with the same reason has left its note in a run.

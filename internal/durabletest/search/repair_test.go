@@ -13,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/audit"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -96,7 +97,7 @@ func TestRetryKeepsWhatIsDoneAndRenewsTheKeysOfWhatWasUndone(t *testing.T) {
 		w.fail(map[string]error{"ship": distgear.Clean(errDown)})
 		raise(t, n, order, "o", 7)
 		check(t, n.SignalRun(ctx, "o", "go", nil))
-		time.Sleep(20 * time.Second) // the run's timeout must begin anew
+		testkit.Elapse(20 * time.Second) // the run's timeout must begin anew
 		equal(t, "the first try", w.calls(), "o/a/book/do o/b/charge/do o/b/mail/do o/b/ship/do o/b/charge/undo")
 
 		// The mail was not undone, so it keeps its key. So does a step that fails with effects.
@@ -183,7 +184,7 @@ func TestRetryNeedsForceWhereItMayDoHarm(t *testing.T) {
 
 func TestARepairCanBeRepeatedAndDoesNothingTwice(t *testing.T) {
 	everywhere(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
-		const many = 200
+		const many = 400 // more than a repair works on at once
 		var calls atomic.Int64
 		order := &event{Name: "order", Durable: true, On: func(context.Context, *run, int) (int, error) {
 			calls.Add(1)
@@ -248,7 +249,7 @@ func TestRepairsOfOpenRuns(t *testing.T) {
 		for id, how := range map[string]int{"stuck": 0, "by-hand": 0, "parked": 1, "cancel": 2, "terminate": 2} {
 			raise(t, n, order, id, how, distgear.Label("case", id))
 		}
-		time.Sleep(10 * time.Second)
+		testkit.Elapse(10 * time.Second)
 		only := func(name string) record.Query { return record.Query{Labels: labels{"case": name}} }
 
 		repair(t, n, record.Repair{Action: record.RepairResolve, How: record.MarkDone, Query: only("by-hand"), Reason: "refunded"})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
@@ -66,7 +67,7 @@ func wantInvalid(t *testing.T, err error, texts ...string) {
 }
 
 // settle lets all runs go as far as they can. Those that wait have left their nodes then.
-func settle() { time.Sleep(3 * time.Second) }
+func settle() { testkit.Elapse(3 * time.Second) }
 
 func raise(t *testing.T, n *distgear.Node, e *event, id string, in int, opts ...distgear.RaiseOption) *distgear.Future[int] {
 	t.Helper()
@@ -191,7 +192,7 @@ func TestLabelsOfHandlersChildrenForksAndSchedules(t *testing.T) {
 		raise(t, n, child, "often@1", 1)
 		_, err = schedule.Run(ctx, n, "often")
 		check(t, err)
-		time.Sleep(time.Minute)
+		testkit.Elapse(time.Minute)
 		equal(t, "runs of the schedule, with children", len(strings.Fields(search(t, n, record.Query{Labels: labels{"schedule": "often"}}))), 4)
 	})
 }

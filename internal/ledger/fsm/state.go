@@ -36,6 +36,7 @@
 //   - runs.go, runs_raise.go, lifecycle.go: durable runs, their lifecycle events and their notes
 //   - runs_waits.go, runs_family.go, runs_retention.go, runs_outcomes.go: what runs wait for, their children,
 //     how long they are kept, and outcomes that nodes have deposited
+//   - runs_labels.go, runs_search.go, runs_retry.go: their labels, searches among them, and retries of failed ones
 //   - program.go, program_heap.go, program_store.go: woven programs, their heaps and their paged maps
 //   - disk.go: entries of maps on disk, and a key-value table for any object
 //   - roster.go: the membership, and the kinds that it has known

@@ -29,14 +29,20 @@ export function useRoute() {
 
 /** Like useState, for a parameter in the URL. Changes add nothing to the browser's history. */
 export function useParam(name: string): [string, (value: string) => void] {
-  function set(value: string) {
+  const [values, set] = useParams(name);
+  return [values[0] ?? "", (value) => set(value ? [value] : [])];
+}
+
+/** Like useParam, for a parameter that may be repeated. */
+export function useParams(name: string): [string[], (values: string[]) => void] {
+  function set(values: string[]) {
     const { path, query } = parse(location.hash);
-    if (value) query.set(name, value);
-    else query.delete(name);
+    query.delete(name);
+    values.forEach((value) => query.append(name, value));
 
     history.replaceState(null, "", `#/${path}${query.size ? `?${query}` : ""}`);
     fragment.set(location.hash);
   }
 
-  return [useRoute().query.get(name) ?? "", set];
+  return [useRoute().query.getAll(name), set];
 }

@@ -78,15 +78,21 @@ export async function post<T>(path: string, body: object): Promise<T> {
 
 /**
  * Yields the event "open", and then the gateway's server-sent events. The browser's EventSource
- * cannot be used: it sends no token, and hides why a request was refused.
+ * cannot be used: it sends no token, and hides why a request was refused. With a body, the
+ * request is a POST.
  */
-export async function* events<T>(path: string, cancel: AbortSignal): AsyncGenerator<{ name: string; data?: T }> {
+export async function* events<T>(
+  path: string,
+  cancel: AbortSignal,
+  body?: object,
+): AsyncGenerator<{ name: string; data?: T }> {
   const stop = new AbortController();
   let watchdog = setTimeout(() => stop.abort(), timeouts.silence);
 
   try {
     const response = await send(path, {
-      headers: { Accept: "text/event-stream" },
+      ...(body && { method: "POST", body: encodeBody(body) }),
+      headers: { Accept: "text/event-stream", ...(body && { "Content-Type": "application/json" }) },
       signal: AbortSignal.any([cancel, stop.signal]),
     });
     const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();

@@ -16,6 +16,7 @@ export interface Run extends Failure {
   result?: unknown;
   plans?: Plan[];
   durable?: boolean;
+  labels?: Record<string, string>;
   waits?: string[];
   needs?: string[];
   status?: unknown;

@@ -3,6 +3,7 @@ import { useStream } from "../api/live";
 import type { Run } from "../api/types";
 import { url } from "../router";
 import { Journal } from "../run/journal";
+import { Labels } from "../run/labels";
 import { Decisions, RunOperations } from "../run/operations";
 import { Plans } from "../run/plans";
 import { Timeline } from "../run/timeline";
@@ -39,6 +40,7 @@ export function RunPage({ id }: { id: string }) {
                   Durable: run.durable ? "yes" : "no",
                   Status: run.status === undefined ? undefined : <ShortValue of={run.status} />,
                   Round: run.round,
+                  Labels: run.labels && <Labels of={run.labels} />,
                   Node: run.node,
                   Started: <Time at={run.started} exact />,
                   Duration: <Elapsed from={run.started} to={run.ended} />,

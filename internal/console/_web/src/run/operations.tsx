@@ -18,6 +18,17 @@ export function RunOperations({ run }: { run: Run }) {
 
   return (
     <>
+      {run.durable && ["failed", "rolled back"].includes(run.state) && (
+        <Operate
+          verb="Retry run"
+          subject={run.id}
+          path="v1/repairs/retry"
+          body={{ ids: [run.id] }}
+          fields={[{ ...reason, required: false }]}
+          effect="The run goes on under its ID. It keeps the steps that are still done, and repeats those that failed or were undone."
+          refusal={(answer) => (answer as { runs?: { why: string }[] }).runs?.[0].why}
+        />
+      )}
       <Fork run={run} from={steps} verb="Fork" />
       {open && run.durable && <Signal run={run} />}
       {cancellable && (

@@ -19,6 +19,8 @@ export interface Operation {
   /** Further members of the body. Those left empty are not sent. */
   fields?: Field[];
   style?: "primary" | "danger";
+  /** Returns why nothing was done although the request has succeeded, if that is so. */
+  refusal?: (answer: object) => string | undefined;
   /** Returns the page to go to afterwards. */
   next?: (answer: Record<string, string>) => string;
 }
@@ -102,6 +104,9 @@ function Dialog({ operation }: { operation: Operation }) {
     try {
       const fields = readFields(event.target as HTMLFormElement, operation.fields);
       const answer = await post<Record<string, string>>(operation.path, { ...operation.body, ...fields });
+      const refusal = operation.refusal?.(answer);
+      if (refusal) throw new Problem(refusal, 409, "never ran");
+
       dialog.current?.close();
       confirmation.set(`Accepted: ${title}`);
       if (operation.next) location.hash = operation.next(answer);

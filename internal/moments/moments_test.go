@@ -1,11 +1,11 @@
-package durations
+package moments
 
 import (
 	"testing"
 	"time"
 )
 
-func TestParseMoment(t *testing.T) {
+func TestParse(t *testing.T) {
 	now := time.Date(2027, 3, 10, 16, 0, 0, 0, time.FixedZone("", 3600))
 	for want, texts := range map[string][]string{
 		"2027-03-10T16:00:00+01:00": {"now", " Now\r\n", "0s"},
@@ -19,14 +19,14 @@ func TestParseMoment(t *testing.T) {
 		"2027-03-03T16:00:00+01:00": {"7d", "1w", "1 week ago", "6 days 24 hours"},
 	} {
 		for _, text := range texts {
-			if at, err := ParseMoment(text, now); err != nil || at.In(now.Location()).Format(time.RFC3339) != want {
+			if at, err := Parse(text, now); err != nil || at.In(now.Location()).Format(time.RFC3339) != want {
 				t.Errorf("%q: %v, %v; want %s", text, at, err, want)
 			}
 		}
 	}
 
 	for _, text := range []string{"", "-", "5", "2027", "01/02/2027", "1,5h", "3 months", "2027-02-30", "25:00", "14:30 CET", "14:30+99", "tomorrow", "99999999w", "10.03.27"} {
-		if at, err := ParseMoment(text, now); err == nil {
+		if at, err := Parse(text, now); err == nil {
 			t.Errorf("%q is taken for %v", text, at)
 		}
 	}

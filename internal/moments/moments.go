@@ -1,4 +1,7 @@
-package durations
+// Package moments parses the times with which people bound a search.
+//
+//	since, err := moments.Parse("yesterday 14:30", time.Now())
+package moments
 
 import (
 	"fmt"
@@ -6,12 +9,14 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/distgear/distgear/internal/durations"
 )
 
-// ParseMoment parses a past moment as people write it: an age such as "90m", "3d" or "2 hours ago"; "today",
+// Parse parses a past moment as people write it: an age such as "90m", "3d" or "2 hours ago"; "today",
 // "yesterday" or "now"; a date, which means its first instant; a time of today; or a date with a time, and
 // perhaps a zone. Without a zone, that of now applies. It refuses what has two readings, such as 01/02/2027.
-func ParseMoment(text string, now time.Time) (time.Time, error) {
+func Parse(text string, now time.Time) (time.Time, error) {
 	s := strings.ToLower(strings.Join(strings.Fields(text), " "))
 	if s == "now" {
 		return now, nil
@@ -49,10 +54,10 @@ func parseAge(s string) (age time.Duration, ok bool) {
 			size, known = sizes[strings.TrimSuffix(part[2], "s")]
 		}
 		n, _ := strconv.ParseFloat(part[1], 64)
-		if !known || n*float64(size) >= float64(Longest) {
+		if !known || n*float64(size) >= float64(durations.Longest) {
 			return 0, false
 		}
-		age, s = Sum(age, time.Duration(n*float64(size))), s[len(part[0]):]
+		age, s = durations.Sum(age, time.Duration(n*float64(size))), s[len(part[0]):]
 	}
 	return age, ok
 }
