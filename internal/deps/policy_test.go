@@ -213,7 +213,7 @@ var policy = []importRule{
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
 	// A module of its own, so that only these tests depend on drivers.
-	{path: "internal/durabletest/long"}, // only tests
+	{path: "internal/durabletest/long", may: ". cluster executor record"}, // only tests
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox record shared github.com/jackc/pgx/v5 modernc.org/sqlite"},
 	// Schedules raise durable runs.

@@ -40,6 +40,7 @@ export interface Step extends Failure {
   node?: string;
   attempt?: number;
   undo_attempt?: number;
+  progress?: unknown;
   started?: string;
   ended?: string;
   attempts?: Attempt[];
@@ -147,6 +148,7 @@ export interface Task extends Failure {
   deadline?: string;
   node?: string;
   done?: number;
+  progress?: unknown;
   total?: number;
   reason?: string;
   history?: { node?: string; began: string; ended: string; outcome: string; lost?: boolean; error?: string }[];

@@ -8,7 +8,7 @@ import { Operate } from "../ui/operation";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 import { Elapsed, Time } from "../ui/time";
-import { ErrorText, InputAndResult } from "../ui/value";
+import { ErrorText, InputAndResult, ShortValue } from "../ui/value";
 
 /** The executor whose tasks are the durable runs. */
 export const durableRuns = "distgear:events";
@@ -134,6 +134,7 @@ function TaskDetails({ task }: { task: Task }) {
             Attempts: task.attempts,
             "Retries allowed": task.retries,
             Progress: task.total && `${task.done ?? 0} of ${task.total}`,
+            "Last report": task.progress !== undefined && <ShortValue of={task.progress} />,
             Submitted: <Time at={task.submitted} exact />,
             [task.state === "delayed" ? "Due" : "Last change"]: <Time at={task.since} />,
             Deadline: task.deadline && <Time at={task.deadline} exact />,

@@ -7,7 +7,7 @@ import { Card, Facts } from "../ui/layout";
 import { State, toneOf } from "../ui/state";
 import { Table } from "../ui/table";
 import { Elapsed, Time } from "../ui/time";
-import { ErrorText } from "../ui/value";
+import { ErrorText, ShortValue } from "../ui/value";
 import { Fork, stepPath } from "./operations";
 
 const plansAtOnce = 20;
@@ -122,6 +122,7 @@ function StepDetails({ run, plan, step }: { run: Run; plan: Plan; step: Step }) 
           Started: step.started && <Time at={step.started} exact />,
           Attempts: step.attempt,
           "Attempts to undo": step.undo_attempt,
+          Progress: step.progress !== undefined && <ShortValue of={step.progress} />,
         }}
       />
       <ErrorText of={step} />
