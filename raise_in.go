@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -42,8 +43,8 @@ func (e *Event[In, Out]) RaiseIn(ctx context.Context, tx Tx, in In, opts ...Rais
 	if err != nil {
 		return "", fmt.Errorf("%w: input of %s: %w", ErrInvalid, e.Name, err)
 	}
-	if len(b) > MaxPayload {
-		return "", fault.InputTooLarge(e.Name, len(b))
+	if len(b) > broker.MaxObject {
+		return "", fault.InputAbove(broker.MaxObject, e.Name, len(b))
 	}
 
 	sink := tx.Sink()

@@ -64,10 +64,18 @@ need_sshd() { # the tests start their own; Debian's service does not start while
 	has sshd || { [ "$(id -u)" = 0 ] && has apt-get && install -D -m 644 /dev/null /etc/ssh/sshd_not_to_be_run && apt_install openssh-server; }
 }
 
+has_postgres() { has initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; }
+
+need_postgres() { # root runs the server as another user, who cannot read the cache; so conda-forge's copy is then elsewhere
+	local prefix=$cache/postgresql
+	if [ "$(id -u)" = 0 ]; then prefix=/opt/distgear-postgresql; fi
+	has_postgres || apt_install postgresql || { conda_install "$prefix" bin/initdb postgresql && PATH=$PATH:$prefix/bin; }
+}
+
 need_rivals() { # the servers that bench/ measures beside DistGear, and starts on ports of its own
 	local want=()
 	has redis-server || want+=(redis-server)
-	has initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || want+=(postgresql)
+	has_postgres || want+=(postgresql)
 	[ ${#want[@]} = 0 ] || apt_install "${want[@]}"
 }
 

@@ -3,6 +3,7 @@
 # first failing command. $form is landing, full or release; docs/internals/ci.md lists the differences.
 
 conformance=./internal/programtest/conformance
+drivers=internal/durabletest/sql/drivers # a module of its own
 machines=(./internal/machine/... ./internal/ledger/fsm ./internal/objects/lockcache ./internal/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
 
 # These only compute, or wait for the go command. They start no goroutine, so -race would only slow them down.
@@ -69,22 +70,23 @@ step_format() {
 
 step_modules() {
 	local module
-	for module in . bench tools; do go -C $module mod verify; done
-	for module in . bench; do go -C $module mod tidy -diff; done # tools has no packages of its own
+	for module in . bench "$drivers" tools; do go -C "$module" mod verify; done
+	for module in . bench "$drivers"; do go -C "$module" mod tidy -diff; done # tools has no packages of its own
 }
 
 step_build() { # the linter and the tests start together, and would both compile what neither has finished
 	GOGC=400 go list -export -test ./... >/dev/null
+	GOGC=400 go -C "$drivers" list -export -test . >/dev/null
 }
 
 step_lint() {
 	local module
-	if need_shellcheck; then shellcheck -x .ci/run .ci/mirror .ci/*.sh; else not_checked "the scripts in .ci" "there is no shellcheck"; fi
+	if need_shellcheck; then shellcheck -x .ci/run .ci/mirror .ci/postgres .ci/*.sh; else not_checked "the scripts in .ci" "there is no shellcheck"; fi
 
 	need_linter
-	for module in . bench; do
+	for module in . bench "$drivers"; do
 		# The linter's cache has absolute paths. If they lead to another clone, it misses nolint comments.
-		(cd $module && GOLANGCI_LINT_CACHE=$cache/check/lint GOGC=300 GOMEMLIMIT=6GiB \
+		(cd "$module" && GOLANGCI_LINT_CACHE=$cache/check/lint GOGC=300 GOMEMLIMIT=6GiB \
 			"$linter" run --config "$root/.golangci.yml" --allow-parallel-runners --timeout 1h ./...)
 	done
 }
@@ -256,6 +258,19 @@ step_ship() { # go install, an archive, the files in deploy/, and an upgrade fro
 		skip+='|TestKubernetes_Valid'
 	fi
 	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -tags release -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/release
+}
+
+step_postgres() { # the outbox on a real PostgreSQL, through database/sql and pgx; then on SQLite. Both with kills
+	local flags=(-C "$drivers" -vet=off -count=1 -timeout 20m)
+	need_postgres || give_up "install PostgreSQL, or put its initdb into PATH"
+	if [ "$form" != landing ]; then
+		need_c_compiler || give_up "-race needs a C compiler: install gcc"
+		flags+=("${race[@]}")
+	fi
+
+	export DISTGEAR_TESTS=whole
+	bash .ci/postgres go test "${flags[@]}" 2>&1 | shorten
+	go test "${flags[@]}" 2>&1 | shorten
 }
 
 step_monitoring() { # promtool reads a real scrape, the alerts and the dashboard's queries

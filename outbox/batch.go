@@ -13,8 +13,13 @@ import (
 	"github.com/distgear/distgear/internal/txwork"
 )
 
-// postponeFor is the least time for which rows are left alone that the ledger has no room for.
-const postponeFor = 100 * time.Millisecond
+const (
+	// postponeFor is the least time for which rows are left alone that the ledger has no room for.
+	postponeFor = 100 * time.Millisecond
+
+	// maxFullRuns is for how many runs the signals wait while other rows of their event pass.
+	maxFullRuns = 32
+)
 
 // postponed is the part of a forwarder that keeps rows which must wait from holding up the others.
 type postponed struct {
@@ -26,11 +31,11 @@ type postponed struct {
 	forwardedRows int // counted for finish
 }
 
-func (p *postponed) postpone(r *row, why error) {
+func (p *postponed) postpone(target string, why error) {
 	if p.targets == nil {
 		p.targets = map[string]bool{}
 	}
-	p.targets[r.target()], p.postponedBy, p.postponedAt, p.othersRead = true, why, time.Now(), false
+	p.targets[target], p.postponedBy, p.postponedAt, p.othersRead = true, why, time.Now(), false
 }
 
 // resumePostponed lets the next round read all rows again, if it is time for that.
@@ -115,7 +120,7 @@ func (f *forwarder) prepare(ctx context.Context, rows []row) (batch []entry, err
 				return nil, err
 			}
 		default:
-			f.postpone(e.row, why)
+			f.postpone(e.target(), why)
 		}
 	}
 	return batch, nil
@@ -164,8 +169,14 @@ func (f *forwarder) withoutFailed(ctx context.Context, batch []entry, c *outcome
 	var why error
 	switch c.verdict {
 	case proto.NoRoom:
-		f.postpone(failed.row, fmt.Errorf("%w: the hub or the executor has no room for %s", distgear.ErrOverloaded, failed.work))
-		rest := slices.DeleteFunc(batch[at:], func(e entry) bool { return e.target() == failed.target() })
+		// A signal may lack room only because its run has too many others waiting.
+		targetOf := func(e entry) string { return e.target() }
+		if failed.work.HasSignal && len(f.targets) < maxFullRuns {
+			targetOf = func(e entry) string { return e.target() + "/" + asText(e.work.Spec.ID) }
+		}
+
+		f.postpone(targetOf(failed), fmt.Errorf("%w: the hub, the executor or the run has no room for %s", distgear.ErrOverloaded, failed.work))
+		rest := slices.DeleteFunc(batch[at:], func(e entry) bool { return targetOf(e) == targetOf(failed) })
 		return batch[:at+len(rest)], nil
 	case proto.Conflicting:
 		// The ledger can judge a second row with one ID only when it has the first.

@@ -67,18 +67,20 @@ func (r *row) target() string { return r.executor + "/" + r.name }
 func newTable(db *sql.DB, d Dialect, name, cluster string) *table {
 	words := []string{
 		"{now}", `(extract(epoch FROM clock_timestamp()) * 1000)::bigint`,
-		"{list}", `(SELECT unnest(translate(?::text, '[]', '{}')::bigint[]))`,
+		"{in list}", `= ANY ((SELECT translate(?::text, '[]', '{}')::bigint[])::bigint[])`,
 		"{number}", `BIGINT GENERATED ALWAYS AS IDENTITY`,
 		"{bytes}", `BYTEA`,
 		"{index}", `PRIMARY KEY`,
+		"{storage}", ` WITH (vacuum_truncate = off)`, // a plan that was made for an empty file would scan the whole table
 	}
 	if d == SQLite {
 		words = []string{
 			"{now}", `CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)`,
-			"{list}", `(SELECT value FROM json_each(?))`,
+			"{in list}", `IN (SELECT value FROM json_each(?))`,
 			"{number}", `INTEGER PRIMARY KEY`,
 			"{bytes}", `BLOB`,
 			"{index}", `UNIQUE`,
+			"{storage}", ``,
 		}
 	}
 
@@ -116,7 +118,7 @@ func (t *table) schema() [2]string {
 	reason   TEXT NOT NULL DEFAULT '',
 	work     {bytes} NOT NULL,
 	{index} (state, number)
-)`), t.expand(`CREATE TABLE IF NOT EXISTS {owner} (
+){storage}`), t.expand(`CREATE TABLE IF NOT EXISTS {owner} (
 	only_row   INTEGER PRIMARY KEY CHECK (only_row = 1),
 	cluster    TEXT NOT NULL DEFAULT '',
 	ledger_key TEXT NOT NULL DEFAULT '',
@@ -267,14 +269,18 @@ func (t *table) execGuarded(ctx context.Context, guard, then statement) (changed
 	return changed, tx.Commit()
 }
 
-// read returns the owner and the first waiting rows, as of one moment. It leaves out the rows of some targets.
+// read returns the owner and the first waiting rows, as of one moment. It leaves out the rows of some targets, each
+// of which may be narrowed by a slash and an ID.
 //
 // It always reads from the beginning. A cursor would skip the rows that commit after others with higher numbers.
+//
+// No state sorts after 'waiting'. With = instead of >=, PostgreSQL expects few rows, and sorts them all instead of
+// following the index; it then visits each deleted row again until the next vacuum.
 func (t *table) read(ctx context.Context, limit int, without []string) (o owner, rows []row, err error) {
 	var s statement
 	others := ""
 	for _, target := range without {
-		others, s.args = others+` AND executor || '/' || name <> ?`, append(s.args, target)
+		others, s.args = others+` AND ? NOT IN (executor || '/' || name, executor || '/' || name || '/' || id)`, append(s.args, target)
 	}
 	s.text = `SELECT coalesce(o.ledger_key, ''), coalesce(o.cluster, ''), coalesce(o.batch, 0), coalesce(o.lease, 0), {now},
 			r.number, coalesce(r.nonce, 0), coalesce(r.written, 0), coalesce(r.executor, ''), coalesce(r.name, ''), r.work
@@ -283,7 +289,7 @@ func (t *table) read(ctx context.Context, limit int, without []string) (o owner,
 		LEFT JOIN (
 			SELECT *, sum(length(work)) OVER (ORDER BY number) - length(work) AS bytes_before FROM (
 				SELECT number, nonce, written, executor, name, work FROM {rows}
-				WHERE state = 'waiting' AND level <= {level}` + others + ` ORDER BY number LIMIT ` + strconv.Itoa(limit) + `
+				WHERE state >= 'waiting' AND level <= {level}` + others + ` ORDER BY state, number LIMIT ` + strconv.Itoa(limit) + `
 			) AS oldest
 		) AS r ON r.bytes_before < ` + strconv.Itoa(maxBatchBytes) + `
 		ORDER BY r.number`
@@ -311,7 +317,7 @@ func among(ids []rowID) statement {
 		}
 		numbers, nonces = strconv.AppendInt(numbers, id.Number, 10), strconv.AppendInt(nonces, id.Nonce, 10)
 	}
-	return statement{`number IN {list} AND nonce IN {list}`, []any{string(numbers) + "]", string(nonces) + "]"}}
+	return statement{`number {in list} AND nonce {in list}`, []any{string(numbers) + "]", string(nonces) + "]"}}
 }
 
 // removal returns the statement that ends the wait of rows which the ledger has accepted. With keep they stay in

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/distgear/distgear/bench/pgserver"
 	"github.com/distgear/distgear/bench/proc"
 	"github.com/distgear/distgear/bench/sides"
 )
@@ -30,7 +31,8 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 	case "asynq caller", "asynq-memory caller":
 		return asynqCaller(sp)
 	case "river hub", "dbos hub":
-		return postgresServer(sp)
+		address, stop, err := pgserver.Start(sp.Dir)
+		return &proc.Role{Ready: proc.Reply{URL: address}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: stop}, err
 	case "river caller":
 		return riverCaller(sp)
 	case "pond caller":

@@ -24,9 +24,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/transport/wire"
@@ -37,7 +37,8 @@ const (
 	maxInline = 64 << 10
 
 	// maxOptionBytes limits an operation without its input, so that it fits into one entry with a batch of others.
-	maxOptionBytes = 256 << 10
+	// It leaves room for the largest signal.
+	maxOptionBytes = 288 << 10
 
 	// levelPatience is how long a transaction waits to learn the cluster's feature level.
 	levelPatience = time.Second
@@ -45,6 +46,8 @@ const (
 
 // ErrFull is executor.ErrFull. It is here because transactions return it too.
 var ErrFull = errors.New("executor: full: wait, submit less at a time, or raise Capacity")
+
+var errMalformed = fmt.Errorf("%w: the submission is malformed", fault.ErrInvalid)
 
 // A Sink is a transaction that takes work.
 type Sink interface {
@@ -59,6 +62,8 @@ type Work struct {
 	Spec     taskqueue.Spec // parsed from Op
 	Input    []byte         // points into Op
 
+	HasSignal bool // the work is a raise that signals its run if that exists
+
 	head []byte // what precedes the spec in Op.Val
 }
 
@@ -68,16 +73,17 @@ func New(executor string, op proto.Op) (*Work, error) {
 	w := &Work{Executor: executor, Op: op}
 	specs := op.Val
 	if op.A&proto.SubmitRaising != 0 {
-		r := binenc.NewReader(op.Val)
-		r.Bytes()
-		specs = r.Rest()
-		w.head = op.Val[:len(op.Val)-len(specs)]
+		raising, rest, ok := runlog.CutRaising(op.Val)
+		if !ok {
+			return nil, errMalformed
+		}
+		specs, w.head, w.HasSignal = rest, op.Val[:len(op.Val)-len(rest)], raising.Signal != ""
 	}
 
 	count := 0
 	err := taskqueue.ParseSpecs(specs, func(s *taskqueue.Spec, input []byte) { w.Spec, w.Input, count = *s, input, count+1 })
 	if err != nil || count != 1 || op.Verb != proto.VerbTaskSubmit {
-		return nil, fmt.Errorf("%w: the submission is malformed", fault.ErrInvalid)
+		return nil, errMalformed
 	}
 	if err := w.Spec.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", fault.ErrInvalid, w, err)
@@ -92,7 +98,7 @@ func New(executor string, op proto.Op) (*Work, error) {
 func Parse(executor string, b []byte) (*Work, error) {
 	var op proto.Op
 	if e := proto.EntryWithOps(b); !e.Next(&op) || !e.Empty() {
-		return nil, fmt.Errorf("%w: the submission is malformed", fault.ErrInvalid)
+		return nil, errMalformed
 	}
 	return New(executor, op)
 }

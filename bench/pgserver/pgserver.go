@@ -1,9 +1,13 @@
-package main
+// Package pgserver starts PostgreSQL for a trial. It needs Linux.
+//
+//	url, stop, err := pgserver.Start(dir, "max_connections=300")
+package pgserver
 
 import (
 	"bytes"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -16,46 +20,52 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// postgresServer runs PostgreSQL as a child process, with its defaults (fsync and
-// synchronous_commit on), in a new folder and on a loopback port.
-func postgresServer(sp proc.Spec) (*proc.Role, error) {
+// Start runs PostgreSQL as a child process, in an empty folder and on a loopback port. It has its defaults (fsync
+// and synchronous_commit on), except for settings, each of which is "name=value".
+func Start(dir string, settings ...string) (url string, stop func(), err error) {
 	bin, err := proc.Postgres()
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
-	u, err := freeURL()
+	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
+	port := strconv.Itoa(free.Addr().(*net.TCPAddr).Port)
+	free.Close()
 
 	attr := &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
 	if os.Getuid() == 0 { // PostgreSQL refuses to run as root
-		if attr.Credential, err = postgresUser(sp.Dir); err != nil {
-			return nil, err
+		if attr.Credential, err = postgresUser(dir); err != nil {
+			return "", nil, err
 		}
 	}
 	var log bytes.Buffer
 	command := func(name string, args ...string) *exec.Cmd {
 		cmd := exec.Command(filepath.Join(bin, name), args...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = sp.Dir, &log, &log, attr
+		cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = dir, &log, &log, attr
 		return cmd
 	}
 
-	data := filepath.Join(sp.Dir, "data")
+	data := filepath.Join(dir, "data")
 	if err := command("initdb", "--no-sync", "--auth=trust", "--username=bench", "--encoding=UTF8", "--pgdata="+data).Run(); err != nil {
-		return nil, fmt.Errorf("initdb: %w\n%s", err, log.Bytes())
+		return "", nil, fmt.Errorf("initdb: %w\n%s", err, log.Bytes())
 	}
 
-	cmd := command("postgres", "-D", data, "-p", u.Port(), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=")
-	if err := cmd.Start(); err != nil {
-		return nil, err
+	args := []string{"-D", data, "-p", port, "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="}
+	for _, setting := range settings {
+		args = append(args, "-c", setting)
 	}
-	stop := func() {
+	cmd := command("postgres", args...)
+	if err := cmd.Start(); err != nil {
+		return "", nil, err
+	}
+	stop = func() {
 		cmd.Process.Signal(syscall.SIGQUIT) // its data is discarded
 		cmd.Wait()
 	}
 
-	url := "postgres://bench@" + u.Host + "/postgres?sslmode=disable"
+	url = "postgres://bench@127.0.0.1:" + port + "/postgres?sslmode=disable"
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		c, err := pgx.Connect(context.Background(), url)
 		if err == nil {
@@ -64,10 +74,10 @@ func postgresServer(sp proc.Spec) (*proc.Role, error) {
 		}
 		if time.Now().After(end) {
 			stop()
-			return nil, fmt.Errorf("PostgreSQL: %w\n%s", err, log.Bytes())
+			return "", nil, fmt.Errorf("PostgreSQL: %w\n%s", err, log.Bytes())
 		}
 	}
-	return &proc.Role{Ready: proc.Reply{URL: url}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: stop}, nil
+	return url, stop, nil
 }
 
 // postgresUser gives dir to the user that Debian's package creates, and returns that user's IDs.

@@ -1,0 +1,9 @@
+// Package drivers has the tests of package outbox, with real drivers. It is a module of its own, so that the
+// library depends on none of them.
+//
+// The tests use SQLite. If TEST_POSTGRES has the URL of a server, they use that instead, through pgx and lib/pq:
+//
+//	go test -C internal/durabletest/sql/drivers
+//	bash .ci/postgres go test -C internal/durabletest/sql/drivers
+//	go test -C internal/durabletest/sql/drivers -v -run TestKills -kills 1000
+package drivers

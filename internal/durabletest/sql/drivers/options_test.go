@@ -1,0 +1,72 @@
+package drivers
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/outbox"
+)
+
+func TestOutbox_LabelsAndSignals(t *testing.T) {
+	everywhere(t, func(t *testing.T, d *database, cfg distgear.Config) {
+		ctx, s := t.Context(), newShop()
+		n := s.join(t, cfg)
+		cart := &distgear.Event[int, []int]{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, count int) ([]int, error) {
+			items := make([]int, count)
+			for i := range items {
+				if err := r.Signal(ctx, "add", &items[i]); err != nil {
+					return nil, err
+				}
+			}
+			return items, nil
+		}}
+		check(t, n.Handle(cart))
+
+		box, want := open(t, outbox.Config{}, n, d.db), []int{3, 1, 4, 1, 5}
+		for items := range slices.Chunk(want, 2) {
+			d.commit(t, box, func(tx *transaction) (err error) {
+				for _, item := range items {
+					add := distgear.Signal{Name: "add", Value: item}
+					err = errors.Join(err, errorOf(cart.RaiseIn(ctx, tx, len(want), distgear.ID("cart"), add, distgear.Label("customer", "ann"))))
+				}
+				return err
+			})
+		}
+		awaitEmpty(t, box)
+
+		run, err := cart.Find(ctx, n, "cart")
+		check(t, err)
+		if got, err := run.Wait(ctx); !slices.Equal(got, want) || err != nil {
+			t.Errorf("the run has received %v, %v; want %v", got, err, want)
+		}
+		if rec, err := n.FindRun(ctx, "cart"); rec.Labels["customer"] != "ann" || err != nil {
+			t.Errorf("the run has the labels %v, %v", rec.Labels, err)
+		}
+	})
+}
+
+func TestOutbox_RunWithTooManySignals(t *testing.T) {
+	eachDriver(t, func(t *testing.T, d *database) {
+		ctx := t.Context()
+		n := newShop().join(t, onDisk(t))
+		box := open(t, outbox.Config{}, n, d.db)
+
+		const size = 250 << 10
+		unhandled := &distgear.Event[int, int]{Name: "unhandled", Durable: true}
+		large := distgear.Signal{Name: "add", Value: strings.Repeat("x", size)}
+		d.commit(t, box, func(tx *transaction) (err error) {
+			for range runlog.MaxSignalBytes/size + 2 {
+				err = errors.Join(err, errorOf(unhandled.RaiseIn(ctx, tx, 0, distgear.ID("full"), large)))
+			}
+			return errors.Join(err, errorOf(unhandled.RaiseIn(ctx, tx, 0, distgear.ID("other"), large)))
+		})
+
+		awaitStatus(t, box, "only two signals wait", func(s outbox.Status) bool { return s.Waiting == 2 })
+		check(t, errorOf(unhandled.Find(ctx, n, "other")))
+	})
+}
