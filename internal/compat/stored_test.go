@@ -38,7 +38,9 @@ func TestStored(t *testing.T) {
 			fillLong(t, w.node, "in-the-snapshot")
 			fillTalk(t, w.node, "tally-in-the-snapshot")
 			fillSearch(t, w.node, "invoice-in-the-snapshot")
+			fillTransacted(t, w.node, "transacted-in-the-snapshot")
 			fill(t, w)
+			fillTransacted(t, w.node, "transacted-in-the-log")
 			fillTalk(t, w.node, "tally-in-the-log")
 			fillSearch(t, w.node, "invoice-in-the-log")
 			fillDeploys(t, w.node, "in-the-log")
@@ -97,6 +99,8 @@ func TestStored(t *testing.T) {
 				checkLong(t, w.node, "in-the-log")
 				checkTalk(t, w.node, "tally-in-the-snapshot")
 				checkTalk(t, w.node, "tally-in-the-log")
+				checkTransacted(t, w.node, "transacted-in-the-snapshot")
+				checkTransacted(t, w.node, "transacted-in-the-log")
 				checkSearch(t, w.node, "invoice-in-the-snapshot")
 				checkSearch(t, w.node, "invoice-in-the-log")
 			}

@@ -172,7 +172,7 @@ var policy = []importRule{
 	// Lends a node's sessions to subsystems, which must not import the root.
 	{path: "internal/nodeapi", may: "record internal/programhub/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// A raise or a task that is noted in a transaction, as the ledger's operation.
-	{path: "internal/txwork", may: "internal/binenc internal/fault internal/ledger/proto internal/machine/taskqueue internal/nodeapi internal/transport/wire"},
+	{path: "internal/txwork", may: "internal/machine/runlog internal/fault internal/ledger/proto internal/machine/taskqueue internal/nodeapi internal/transport/wire"},
 
 	// ── Runs of events, and tasks of executors.
 
@@ -212,6 +212,7 @@ var policy = []importRule{
 	{path: "executor", may: "internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
+	{path: "internal/durabletest/sql"}, // only tests
 	// A module of its own, so that only these tests depend on drivers.
 	{path: "internal/durabletest/long", may: ". cluster executor record"}, // only tests
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
