@@ -49,7 +49,7 @@ func run(ctx context.Context, rounds int, parent string, out io.Writer) (err err
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, h.Close(ctx)) }()
+	defer h.Close()
 
 	// Each mark is the time at which a window's first round ran its step. The channel holds all of them.
 	marks, steps := make(chan time.Time, rounds/window+1), 0
