@@ -486,6 +486,31 @@ describe("console", () => {
     }
   });
 
+  scenario("runs are found by a label, and repaired together", async () => {
+    const label = "customer=Ann & <b>Bob</b>, Ltd = 1";
+    for (const id of ["labelled-1", "labelled-2"])
+      await cluster.api(`events/refund?async&id=${id}&label=${encodeURIComponent(label)}`, {});
+    await cluster.raise("refund", "labelled-not");
+
+    await open("runs/labelled-1");
+    await find(".facts a", label).click();
+    await see("tbody tr", "labelled-2");
+    await seeNo("tbody tr", "labelled-not");
+
+    await button("Repair…").click();
+    await page.selectOption("[name=action]", "Terminate, undoing nothing");
+    await page.fill("[name=reason]", "a duplicate");
+    await button("Dry run").click();
+    await button("Apply to 2 runs").click();
+    await see("[role=status]", "2 match; 2 done");
+    await see("tbody tr", "labelled-2", "a duplicate");
+
+    await open("runs/labelled-1");
+    await button("Retry run").click();
+    await button("Retry run", "dialog").click();
+    await see("dialog", "it was terminated");
+  });
+
   scenario(
     "the keyboard is enough",
     async () => {
