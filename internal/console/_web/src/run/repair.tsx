@@ -87,14 +87,14 @@ export function Repair({ filter, onClose }: { filter: string; onClose: () => voi
         <button class={checked ? "danger" : "primary"} aria-disabled={running}>
           {checked ? `Apply to ${report.done} runs` : "Dry run"}
         </button>
+        {report && (
+          <p role="status">
+            {report.dry && "Dry run: "}
+            {report.matched} match; {report.done} {report.dry ? "would be done" : "done"}, {report.skipped} skipped,{" "}
+            {report.failed} failed{running && " so far"}.
+          </p>
+        )}
       </form>
-      {report && (
-        <p role="status">
-          {report.dry && "Dry run: "}
-          {report.matched} match; {report.done} {report.dry ? "would be done" : "done"}, {report.skipped} skipped,{" "}
-          {report.failed} failed{running && " so far"}.
-        </p>
-      )}
       {(problem || report?.error) && (
         <Notice tone="bad" title="Not complete; with the same reason, a repetition takes only the other runs">
           {problem?.message ?? report?.error}
