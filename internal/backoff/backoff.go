@@ -86,7 +86,7 @@ func (p Policy) Clamp(pause, elapsed time.Duration) time.Duration {
 // least one.
 func (p Policy) Ceiling(attempt int) time.Duration {
 	first := cmp.Or(p.First, defaultFirst)
-	longest := cmp.Or(p.Longest, min(first, maxDuration/longestPerFirst)*longestPerFirst)
+	longest := cmp.Or(p.Longest, min(first, maxDuration/longestPerFirst)*longestPerFirst) //nolint:durationcheck // longestPerFirst is a ratio
 	if p.Longest == 0 {
 		longest = max(longest, first)
 	}
