@@ -72,6 +72,13 @@ type Action[In, Out any] struct {
 	// Backoff sets the pauses between attempts, and for how long they go on.
 	Backoff Backoff
 
+	// Limits bound the attempts of Do and Undo together, over the whole cluster and however they are made: as steps,
+	// calls or tasks, and as retries. An attempt counts for Concurrency until its function returns.
+	//
+	// A step or a call waits where it is made, and a durable run that only waits so is on no node. The wait does not
+	// count for Timeout, and for Queue only if that is set. A task waits in the slot of its worker.
+	Limits Limits
+
 	codecs codec.Pair[In, Out]
 }
 
@@ -128,7 +135,7 @@ func (a *Action[In, Out]) validate() error {
 	if a.Do == nil {
 		return errors.New("an action needs Do")
 	}
-	return a.checkLimits()
+	return errors.Join(a.checkLimits(), a.Limits.check())
 }
 
 // checkTypes returns an error if inputs cannot be decoded or results cannot be encoded.
@@ -172,6 +179,11 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 		return nil, fault.UndecodableInput[In]("action", a.Name, c.Input, err)
 	}
 
+	if a.Limits != (Limits{}) {
+		if err := c.beginLimited(); err != nil {
+			return nil, err
+		}
+	}
 	out, err := heartbeat.Supervise(ctx, a.Heartbeat, a.Do, in)
 	if err != nil {
 		return nil, err
@@ -218,6 +230,11 @@ func (a *Action[In, Out]) serveUndo(ctx context.Context, c *Command) error {
 		d.Err = errors.New(u.Message)
 	}
 
+	if a.Limits != (Limits{}) {
+		if err := c.beginLimited(); err != nil {
+			return err
+		}
+	}
 	undo := func(ctx context.Context, d Did[In, Out]) (struct{}, error) { return struct{}{}, a.Undo(ctx, d) }
 	_, err = heartbeat.Supervise(ctx, a.Heartbeat, undo, d)
 	return err

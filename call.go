@@ -54,7 +54,7 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 
 	// Fast path: this node handles this very Action, and its values need no encoding.
 	if call.at.Life == n.id && a.codecs.Get().Copies && !n.cfg.EncodeAll {
-		if o := n.offers.Load().byKind[a.Name]; o != nil && o.plain == Handler(a) && !n.draining.Load() {
+		if o := n.offers.Load().byKind[a.Name]; o != nil && o.plain == Handler(a) && o.limits == nil && !n.draining.Load() {
 			out, err := a.callDirect(ctx, n, o, &call, in)
 			if err != nil && a.mayRetry() {
 				call.report.Over = true
@@ -77,6 +77,7 @@ type callState struct {
 	report wire.Report      // the report of the current attempt
 
 	began    time.Duration // with Backoff.Total: the node's age at the first attempt
+	ticket   wire.Ticket   // of the current attempt
 	progress string        // the last value that an attempt has reported
 }
 
@@ -105,11 +106,26 @@ func (s *callState) chooseNode(ctx context.Context, n *Node, kind string) (err e
 }
 
 // attemptCall makes one attempt and waits for its report. It returns nil if the outcome is OK.
-func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callState, in In, attempt uint32) error {
+func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callState, in In, attempt uint32) (err error) {
 	s, err := a.encodeCommand(n, in, attempt)
 	if err != nil {
 		return err
 	}
+
+	leave, err := n.awaitLeave(ctx, call, a.Name, a.Queue)
+	if err != nil {
+		s.release()
+		return err
+	}
+	if s.cmd.Ticket = call.ticket; leave != nil {
+		s.cmd.Start = durations.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.Queue, defaultQueue)))
+		defer func() {
+			if err != nil { // the command may not have reached a worker
+				leave.Withdraw()
+			}
+		}()
+	}
+
 	if call.at.Life == n.id {
 		s.cmd.Input = append([]byte(nil), s.buf...) // the command may outlive this call
 	}
@@ -280,6 +296,11 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 		return fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
 	}
 
+	key, err := keyOfCall(ctx, a.Name)
+	if err != nil {
+		return err
+	}
+
 	call := callState{target: on.to}
 	if err := call.chooseNode(ctx, n, a.Name); err != nil {
 		return err
@@ -287,11 +308,10 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 
 	at, s := call.at, getSendBuffer()
 	defer s.release()
-	var err error
 	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
 		return fault.BadInput(a.Name, len(s.buf), err)
 	}
-	s.cmd = wire.Command{Kind: a.Name, Run: durations.Millis32(a.attemptTimeout()), Input: s.buf}
+	s.cmd = wire.Command{Kind: a.Name, Run: durations.Millis32(a.attemptTimeout()), Input: s.buf, Ticket: wire.NewTicket("", key)}
 	if n.cfg.Tracer != nil {
 		s.cmd.Trace = n.cfg.Tracer.Current(ctx)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
@@ -42,7 +43,7 @@ func (n *Node) startChild(c *wire.Command, r runs.ChildReceiver) (sent runs.Sent
 // Run implements runner.Task.
 func (c *childCommand) Run() {
 	defer c.detach()
-	spec := &durable.RunSpec{ID: wire.KeyOf(&c.Command), Kind: c.Kind, Input: c.Input, Trace: c.Trace}
+	spec := &durable.RunSpec{ID: wire.KeyOf(&c.Command), Kind: c.Kind, Key: c.Ticket.Key(), Input: c.Input, Trace: c.Trace}
 	out, err := c.node.serveChild(&c.Context, c.parent, spec, c.Flags&wire.Undo != 0, true)
 
 	// An earlier owner of the parent may have raised the child, so the step must not count as never run.
@@ -74,6 +75,14 @@ func (n *Node) serveChild(ctx context.Context, p durable.Parent, spec *durable.R
 		return nil, n.durableRuns.UndoRun(ctx, p, kind, spec.ID, spec.Input)
 	}
 
+	if spec.Key != "" {
+		if err := n.api.RequireLevel(p.Attached, proto.LevelWorkflows, "Key"); errors.Is(err, ErrInvalid) {
+			return nil, fault.CleanPermanent(err)
+		} else if err != nil {
+			return nil, errors.Join(errHubBusy, err)
+		}
+	}
+
 	o, err := n.durableRuns.RaiseAndWait(ctx, p, spec)
 	switch {
 	case errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNoNode):
@@ -87,7 +96,7 @@ func (n *Node) serveChild(ctx context.Context, p durable.Parent, spec *durable.R
 // forwardToLedger serves a durable event that arrived as a plain command. Its sender is of an older release, or did
 // not know that the event is durable.
 func (n *Node) forwardToLedger(ctx context.Context, c *Command) ([]byte, error) {
-	spec := &durable.RunSpec{ID: c.Key, Kind: c.Kind, Input: c.Input, Trace: observe.Outgoing(ctx, n.cfg.Tracer)}
+	spec := &durable.RunSpec{ID: c.Key, Kind: c.Kind, Key: c.limitKey, Input: c.Input, Trace: observe.Outgoing(ctx, n.cfg.Tracer)}
 	undo, own := c.Undo, c.From == n.name
 	if !own {
 		spec.Input = append([]byte(nil), spec.Input...) // the message's buffer will be reused

@@ -9,6 +9,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
@@ -39,24 +40,31 @@ func (n *Node) initDurableRuns() {
 	})
 
 	n.host.StartChild, n.host.ClaimOutcome, n.host.InCluster = n.startChild, n.durableRuns.ClaimOutcome, !n.api.Ledger.Alone()
+	n.initLimits()
 	n.runs.Outcomes.SetDepositor(n.durableRuns)
 	n.runs.Audit = func(audit func(context.Context, runs.FindFunc)) {
 		n.durableRuns.Background(func(ctx context.Context) { audit(ctx, n.finder().Find) })
 	}
 }
 
-// offerDurableEvents notifies the ledger of the durable events whose runs this node can own.
-func (n *Node) offerDurableEvents() {
+// offerToLedger notifies the ledger of the durable events whose runs this node can own, and of all limits.
+func (n *Node) offerToLedger() {
+	n.declareLimits()
+
+	var limits []taskqueue.KindGate
 	var events []runlog.Retention
 	for _, k := range n.offeredKinds() {
 		if k, ok := strings.CutPrefix(k, durableKindPrefix); ok {
-			events = append(events, n.offers.Load().byKind[k].retention)
+			o := n.offers.Load().byKind[k]
+			if events = append(events, o.retention); o.limits != nil {
+				limits = append(limits, taskqueue.KindGate{Kind: k, Gate: o.limits.gate()})
+			}
 			n.warnOfDurableHubEvent(k)
 		}
 	}
 
 	if n.durableRuns != nil && len(events) > 0 {
-		n.durableRuns.OfferEvents(events)
+		n.durableRuns.OfferEvents(events, limits...)
 	}
 }
 
@@ -97,7 +105,7 @@ func (n *Node) serveDurableRun(ctx *runner.Context, l *durable.Lease) error {
 		w.Flags |= wire.Nested
 	}
 	c := n.newCommand(ctx, o, &w, n.name)
-	c.lease, ctx.Scope = &l.Lease, o.scope
+	c.lease, c.limitKey, ctx.Scope = &l.Lease, l.Key, o.scope
 	if n.cfg.Tracer != nil {
 		return n.serveLeaseTraced(ctx, l, o.handler, c)
 	}

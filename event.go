@@ -57,6 +57,12 @@ type Event[In, Out any] struct {
 	// RetainFailed is Retain for a run that has failed or was cancelled, so that an operator can still find
 	// and fork it. Zero means seven days, or Retain if that is longer.
 	RetainFailed time.Duration
+
+	// Limits bound the runs of a durable event over the whole cluster. A run that has to wait is on no node, and its
+	// Timeout has not begun. Rate counts the runs that begin. Concurrency counts a run from its beginning to its
+	// end: through all its rounds, and also while it sleeps, waits or is parked. A run that descends from one of the
+	// same event works in that run's place, and does not count for Concurrency, nor for the KeyConcurrency of their key.
+	Limits Limits
 }
 
 // Kind returns e.Name. It implements [Handler].
@@ -80,7 +86,10 @@ func (e *Event[In, Out]) validate() error {
 	if e.Version < 0 {
 		return errors.New("its Version must not be negative")
 	}
-	return nil
+	if e.Limits != (Limits{}) && !e.Durable {
+		return errors.Join(errors.New("its Limits need Durable: the hub keeps the runs that wait"), e.Limits.check())
+	}
+	return e.Limits.check()
 }
 
 // checkTypes returns an error if inputs cannot be decoded or results cannot be encoded.
@@ -143,6 +152,7 @@ func (c *Command) beginRun(event string, version int, compare runs.InputComparer
 		Event:         event,
 		Version:       version,
 		Key:           c.Key,
+		LimitKey:      c.limitKey,
 		Attempt:       c.Attempt,
 		Nested:        c.nested,
 		Input:         c.Input,
@@ -215,6 +225,9 @@ func (e *Event[In, Out]) callHandler(ctx context.Context, r *Run, in In) (out Ou
 		}
 	}()
 
+	if e.Limits.Rate != 0 || e.Limits.KeyRate != 0 {
+		r.reportStart()
+	}
 	out, err = e.On(ctx, r, in)
 	normal = true
 	return out, err

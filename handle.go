@@ -47,6 +47,8 @@ type Command struct {
 	direct bool           // the handler is a bare Event, which recycles the command itself
 	lease  *journal.Lease // of a durable run that this node owns; otherwise nil
 
+	limitKey string // see Key
+
 	lender Handler     // the handler that may return its result in a pooled buffer, if any
 	lent   *sendBuffer // that buffer; released once the report is sent
 }
@@ -89,6 +91,7 @@ type offer struct {
 	inFlight atomic.Int64 // commands being served
 
 	retention runlog.Retention // of a durable Event
+	limits    *Limits          // nil if it has none
 
 	scope *observe.Scope // of its commands
 	meter *observe.Meter // of its kind
@@ -106,6 +109,11 @@ type durableEvent interface {
 // If any handler is invalid, none is added, and the error wraps [ErrInvalid] and lists all
 // problems. Handle panics if a handler is nil.
 func (n *Node) Handle(hs ...Handler) error {
+	if n.session.Load() != nil { // otherwise Join checks
+		if err := n.checkLevelOfLimits(context.Background(), hs...); err != nil {
+			return err
+		}
+	}
 	if err := n.addOffers(hs); err != nil {
 		return err
 	}
@@ -114,7 +122,7 @@ func (n *Node) Handle(hs ...Handler) error {
 
 	// Not while the node is joining: Join does this when it is ready.
 	if n.session.Load() != nil || n.api.Ledger != nil && n.endpoint == nil {
-		n.offerDurableEvents()
+		n.offerToLedger()
 	}
 	return nil
 }
@@ -143,7 +151,7 @@ func (n *Node) addOffers(hs []Handler) error {
 			continue
 		}
 
-		o := &offer{handler: h, plain: h, scope: n.newScope(observe.Action), meter: n.api.Meters.Commands.Of(k)}
+		o := &offer{handler: h, plain: h, limits: limitsOf(h), scope: n.newScope(observe.Action), meter: n.api.Meters.Commands.Of(k)}
 		if e, ok := h.(interface{ event() Handler }); ok {
 			o.event, o.direct = true, e.event() == h && n.cfg.Wrap == nil
 			o.scope = n.newScope(observe.Event)
@@ -233,6 +241,9 @@ func (n *Node) offeredKinds() []string {
 		ks = append(ks, k)
 		if o.durable {
 			ks = append(ks, durableKindPrefix+k)
+		}
+		if o.isLimitedAction() {
+			ks = append(ks, runlog.LimitedPrefix+k)
 		}
 	}
 	ks = append(ks, n.api.OfferedKinds()...)

@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/limits"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/nodeapi"
@@ -103,6 +104,7 @@ type Node struct {
 	meter       membership.Meter
 	runs        *runs.Registry
 	durableRuns *durable.Client
+	limits      *limits.Client
 	host        *runs.Host          // this node as runs see it
 	signals     signalTypes         // for CheckSignal
 	farewell    membership.Farewell // the members that have acknowledged this node's leave
@@ -175,7 +177,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Serve == "" && cfg.Hub == "" {
 		n.api.Ledger = ledger.NewAlone()
 		n.initDurableRuns()
-		n.offerDurableEvents()
+		n.offerToLedger()
 		return n, nil
 	}
 
@@ -313,11 +315,17 @@ func (n *Node) connect(ctx context.Context) (err error) {
 	if refused, ok := errors.AsType[*membership.RefusedError](err); ok {
 		return fmt.Errorf("%w: %w", ErrRefused, refused)
 	}
-	if err == nil {
-		n.session.Store(s)
-		n.offerDurableEvents()
+	if err != nil {
+		return err
 	}
-	return err
+
+	n.session.Store(s)
+	if err := n.checkLevelOfLimits(ctx, n.cfg.Handlers...); err != nil {
+		n.endMembership(ctx, hubTimeout)
+		return err
+	}
+	n.offerToLedger()
+	return nil
 }
 
 // Room returns the node's interface for the other packages of this module. Programs have no use for

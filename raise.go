@@ -108,6 +108,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 	}
 
 	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: durations.RunLimit(e.Timeout), Trace: o.trace}
+	c.Ticket = wire.NewTicket("", o.key)
 	if o.id != "" && n.endpoint != nil {
 		c.Start = wire.StartReserved
 	}

@@ -1,6 +1,7 @@
 package distgear
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -18,6 +19,7 @@ type RaiseOption interface{ apply(*raiseOptions) }
 type raiseOptions struct {
 	delay   time.Duration
 	id      string
+	key     string
 	trace   string // the trace context for the handler
 	raising runlog.Raising
 
@@ -42,17 +44,17 @@ func parseRaiseOptions(opts []RaiseOption) (o raiseOptions, err error) {
 // runSpec returns the durable run that the options describe. id is o.id, or else a generated one.
 func (o *raiseOptions) runSpec(event string, version int, id record.RunID, input []byte) *durable.RunSpec {
 	return &durable.RunSpec{
-		ID: string(id), Kind: event, Input: input, Delay: o.delay, Trace: o.trace, Version: version, Generated: o.id == "",
+		ID: string(id), Kind: event, Key: o.key, Input: input, Delay: o.delay, Trace: o.trace, Version: version, Generated: o.id == "",
 		Raising: o.raising,
 	}
 }
 
 // checkLevel returns an error if the cluster's hubs would not understand the options.
 func (o *raiseOptions) checkLevel(ctx context.Context, n *Node) error {
-	if o.workflow == "" {
+	if o.workflow == "" && o.key == "" {
 		return nil
 	}
-	return n.api.RequireLevel(ctx, proto.LevelWorkflows, o.workflow)
+	return n.api.RequireLevel(ctx, proto.LevelWorkflows, cmp.Or(o.workflow, "Key"))
 }
 
 type (

@@ -100,6 +100,7 @@ const (
 	mayLend  serveFlags = 1 << iota // the report's payload may be in a pooled buffer, which the caller releases
 	admitted                        // the command may start although the node drains
 	reserved                        // the node has reserved the ID of the command's run
+	hasLeave                        // the limits of the command's action allow it
 )
 
 // serve runs one command on the calling goroutine. It returns the buffer that mayLend allows, if it
@@ -118,6 +119,10 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	}
 	if flags, err := n.checkAdmission(ctx, o, w, from, now, how); err != nil {
 		return n.refuseCommand(o, err, flags), nil
+	}
+
+	if o.isLimitedAction() && how&hasLeave == 0 {
+		return n.serveLimited(ctx, o, w, from, how)
 	}
 
 	o.inFlight.Add(1)
@@ -227,6 +232,8 @@ func (n *Node) newCommand(ctx *runner.Context, o *offer, w *wire.Command, from c
 		nested:  w.Flags&wire.Nested != 0,
 		raised:  w.Flags&wire.Event != 0,
 		direct:  o.direct,
+
+		limitKey: w.Ticket.Key(),
 	}
 	return c
 }

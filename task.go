@@ -27,6 +27,8 @@ func (n *Node) newExecution() nodeapi.Execution {
 		AnnounceKinds: n.announceKinds,
 		CheckHandler:  checkAction,
 		IsIdempotent:  isIdempotent,
+		HasLimits:     func(h any) bool { return limitsOf(h) != nil },
+		AcquireLeave:  n.acquireForTask,
 		Serve:         n.serveTask,
 		FailureReport: func(c *runner.Context, err error) wire.Report { return fault.FailureReport(c.Cancelled(), err) },
 		ReportError:   func(r wire.Report, node, kind string) error { return reportError(r, cluster.NodeName(node), kind) },

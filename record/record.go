@@ -40,6 +40,9 @@ type Run struct {
 	Stack   string           `json:"stack,omitempty"` // of the panic that ended the run, if any
 	Plans   []Plan           `json:"plans,omitempty"`
 
+	// Key is the key that limits go by; see distgear.Key.
+	Key string `json:"key,omitempty"`
+
 	// Status is the latest value that the handler has passed to Run.SetStatus. FindRun and WatchRun set it.
 	Status json.RawMessage `json:"status,omitempty"`
 
@@ -59,6 +62,10 @@ type Run struct {
 	// Needs lists the actions for which the run waits because no node handles them, each with the labels
 	// that its step asks for.
 	Needs []string `json:"needs,omitempty"`
+
+	// Limit is the limit for which the run waits while it is on no node: the field of distgear.Limits, and the
+	// event or action, as in "KeyRate of charge". A list of runs says "Limits of charge" for an action.
+	Limit string `json:"limit,omitempty"`
 
 	// Untaken lists the signals and approvals that were accepted for the run, and that its handler had not
 	// received when the run ended.
@@ -179,7 +186,7 @@ const (
 	Cancelling  RunState = "cancelling"
 	RollingBack RunState = "rolling back"
 	Stuck       RunState = "stuck"   // an undo, or a step after the pivot, keeps failing; see ResolveUndo
-	Waiting     RunState = "waiting" // a durable run waits for a time, a signal, a child or a node
+	Waiting     RunState = "waiting" // a durable run waits for a time, a signal, a child, a node or a limit
 	Parked      RunState = "parked"  // an operator must decide how a durable run continues
 	OK          RunState = "ok"
 	Failed      RunState = "failed"

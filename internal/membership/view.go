@@ -30,6 +30,12 @@ type View struct {
 // not modify the slice.
 func (v *View) Handling(kind string) []*members.Member { return v.handling[kind] }
 
+// HandlesPrefixed reports whether Handling(prefix+kind) has a member. It does not allocate.
+func (v *View) HandlesPrefixed(prefix, kind string) bool {
+	var space [160]byte
+	return len(v.handling[string(append(append(space[:0], prefix...), kind...))]) > 0
+}
+
 // All returns one session for each name, sorted by name. The caller owns the slice.
 func (v *View) All() []*members.Member { return slices.Clone(v.sorted) }
 

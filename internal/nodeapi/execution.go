@@ -25,6 +25,11 @@ type Execution struct {
 	// IsIdempotent reports whether h is an action that may run twice.
 	IsIdempotent func(h any) bool
 
+	// HasLimits reports whether h is an action with limits. AcquireLeave then waits until a task with a key may
+	// start. If it returns no permit, the report says why.
+	HasLimits    func(h any) bool
+	AcquireLeave func(c *runner.Context, h any, key string) (Permit, wire.Report)
+
 	// Serve runs a command with h, wrapped like the node's own handlers. The handler gets ctx,
 	// which is derived from c.
 	Serve func(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string) wire.Report
@@ -50,6 +55,12 @@ type Execution struct {
 
 	// AnnounceKinds notifies the hub that OfferedKinds has changed. It may take seconds.
 	AnnounceKinds func()
+}
+
+// A Permit is the leave of one attempt: see limits.Permit. Serve calls Begin by itself.
+type Permit interface {
+	Begin() error
+	End()
 }
 
 // HandlesDurably reports whether a live member, or this node if it is alone, handles an event as a durable

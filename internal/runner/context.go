@@ -84,6 +84,10 @@ func (c *Context) SetDeadline(t time.Time) {
 		deadline = 0
 	}
 	c.deadline.Store(deadline) // the caller of Pool.Running may read it already
+
+	if w := c.waiters.Load(); w != nil { // the node has waited under the context, before the command began
+		c.startTimer(w)
+	}
 }
 
 // Deadline implements context.Context.
@@ -120,14 +124,21 @@ func (c *Context) ensureWaiters() *waiters {
 		c.wakeWaiters(w)
 		return w
 	}
-	if c.deadline.Load() != 0 {
-		w.mu.Lock()
-		if !w.closed {
-			w.timer = time.AfterFunc(time.Until(time.Unix(0, c.deadline.Load())), func() { c.Cancel(context.DeadlineExceeded) })
-		}
-		w.mu.Unlock()
-	}
+	c.startTimer(w)
 	return w
+}
+
+// startTimer starts the timer of the deadline, if there is a deadline and no timer yet.
+func (c *Context) startTimer(w *waiters) {
+	if c.deadline.Load() == 0 {
+		return
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.closed && w.timer == nil {
+		w.timer = time.AfterFunc(time.Until(time.Unix(0, c.deadline.Load())), func() { c.Cancel(context.DeadlineExceeded) })
+	}
 }
 
 // Done implements context.Context.

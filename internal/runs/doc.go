@@ -49,6 +49,7 @@
 //	undo.go          attempts to undo a step
 //	pivot.go         retries after the pivot
 //	resolve.go       operators' decisions about stuck steps
+//	limits.go        steps that wait for the limits of their actions
 //	observe.go       counters and spans
 //
 // Durable runs:

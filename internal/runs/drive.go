@@ -64,6 +64,8 @@ type drive struct {
 	cmd           wire.Command  // the command being sent
 	now           time.Time     // when the report or timer being handled arrived
 
+	lines map[lineID]*line // nil until a step waits for limits
+
 	settleWaiters []chan struct{} // closed when the plan settles
 
 	returned      bool // Do has returned: the user may read the Steps
@@ -74,6 +76,7 @@ type drive struct {
 	awaiting      bool // a goroutine is in await
 	computing     bool // an inputTask is serving toCompute
 	computesSoon  bool // durable: toCompute is served at once, so flush may wait for it
+	leavesGivenUp bool // see giveUpLeaves
 	cancelPending bool // a context or timer may still call Cancelled
 
 	settledByReplay bool // durable: an earlier owner had finished the plan
@@ -151,6 +154,7 @@ type stepState struct {
 	firstSent         int64  // with Backoff.Total: when the first attempt was sent, likewise
 	timer             *time.Timer
 	progress          *stepProgress // nil unless an attempt has reported any
+	leave             *stepLeave    // of the next or the latest attempt; nil unless the action has limits
 	tries             int32         // attempts, without those that were refused
 	losses            int32         // tries that their nodes did not finish; not counted for Retries
 	leaves            int32         // losses whose nodes stopped in order; not counted for MaxLosses
@@ -173,6 +177,9 @@ type stepState struct {
 // stopWaiting cancels the step's wait for its input or its next attempt.
 func (t *stepState) stopWaiting() {
 	t.waiting, t.lacksWorker, t.due = false, false, 0
+	if t.awaitsLeave() {
+		t.leave.drop()
+	}
 	if t.timer != nil {
 		t.timer.Stop()
 	}
@@ -206,7 +213,7 @@ func newDrive(r *Run, h *Host, p *Plan) *drive {
 // so the drive adds nothing to the run's record, and no timer or context can still call it. The
 // attempts of a durable run are recorded in the ledger.
 func (d *drive) recyclable() bool {
-	if !d.returned || d.nodeLeft || d.holdsNode || d.cancelPending ||
+	if !d.returned || d.nodeLeft || d.holdsNode || d.cancelPending || d.lines != nil ||
 		!d.machine.Settled() || d.machine.Failed() || d.machine.Cancelled() {
 		return false
 	}
@@ -377,6 +384,9 @@ func (d *drive) applyEffects() {
 	}
 
 	d.effects = d.effects[:0]
+	if d.giveUpLeaves() {
+		d.applyEffects()
+	}
 	d.settledOnce = d.settledOnce || d.machine.Settled()
 }
 
@@ -401,6 +411,9 @@ func (d *drive) dispatch(i int) {
 	}
 	if err != nil {
 		d.retryPlacement(i, err, true)
+		return
+	}
+	if !d.takeLeave(i, false) {
 		return
 	}
 	if d.durable != nil {

@@ -310,6 +310,7 @@ func (ds *durableState) stopLocked(why error) {
 	ds.waiters, ds.pending = nil, nil
 
 	for _, x := range ds.run.plans {
+		x.drive.detachTickets()
 		for i := range x.drive.steps {
 			x.drive.steps[i].stopWaiting()
 		}

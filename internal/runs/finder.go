@@ -100,7 +100,9 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 
 // recordFromView returns the record of a durable run as the ledger has it.
 func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) {
-	defer func() { rec.Labels = runlog.ParseLabels(v.Labels) }() // a summary or a replay replaces the record
+	defer func() { // a summary or a replay replaces the record
+		rec.Labels, rec.Key, rec.Limit = runlog.ParseLabels(v.Labels), v.Key, v.Limit
+	}()
 
 	at := ledgerClock(time.Duration(time.Now().UnixMilli()-v.Now) * time.Millisecond)
 	rec = record.Run{ID: id, Event: v.Kind, Node: cluster.NodeName(v.Node), Started: at.time(v.Started)}

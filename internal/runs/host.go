@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/limits"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/membership/members"
@@ -72,6 +73,10 @@ type Host struct {
 	// StartChild serves the command of a step that is a durable event, or of its undo. After detach, the
 	// child goes on and r may get no report. If StartChild is nil, such commands are sent like all others.
 	StartChild func(c *wire.Command, r ChildReceiver) (sent SentCommand, detach func())
+
+	// IsLimited reports whether an action has limits, and AskForTicket is limits.Client.Ask. Both may be nil.
+	IsLimited    func(kind string) bool
+	AskForTicket func(t runlog.Ticket, ended func()) *limits.Wait
 
 	// ClaimOutcome is durable.Client.ClaimOutcome. It may be nil.
 	ClaimOutcome func(a runlog.Attempt, then func(deposited *wire.Report, complete bool))

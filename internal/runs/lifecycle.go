@@ -17,6 +17,7 @@ import (
 type Invocation struct {
 	Event         string
 	Key           string
+	LimitKey      string // see Run.Key
 	Attempt       int
 	Nested        bool // the run is a step of a plan: Key names the parent
 	Input         []byte
@@ -31,7 +32,7 @@ type Invocation struct {
 // be resumed from its journal, and was parked.
 func (r *Run) Begin(h *Host, id record.RunID, inv *Invocation) error {
 	r.id, r.host, r.event, r.ctx, r.nested, r.input = id, h, inv.Event, inv.Ctx, inv.Nested, inv.Input
-	r.inputBorrowed, r.handlerVersion = inv.InputBorrowed, inv.Version
+	r.inputBorrowed, r.handlerVersion, r.key = inv.InputBorrowed, inv.Version, inv.LimitKey
 	r.started, r.version = time.Now().UnixNano(), 1
 	if inv.Lease == nil {
 		return nil

@@ -36,7 +36,8 @@ func (r *Run) Record(whole bool) record.Run {
 
 func (r *Run) recordLocked(whole bool) record.Run {
 	rec := record.Run{
-		ID: r.id, Event: r.event, Node: r.host.Here.Node, State: r.state(), Version: uint64(r.version),
+		Key: r.key,
+		ID:  r.id, Event: r.event, Node: r.host.Here.Node, State: r.state(), Version: uint64(r.version),
 		Started: timeOrZero(r.started),
 	}
 	end := r.end

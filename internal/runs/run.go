@@ -33,6 +33,7 @@ type Run struct {
 	id    record.RunID
 	host  *Host
 	event string
+	key   string // see Key
 
 	durable *durableState // nil unless the run is durable
 

@@ -11,7 +11,7 @@ import (
 )
 
 // A durable run that only waits occupies no node. It waits in Sleep and AwaitSignal, and within a plan for
-// the next attempt of a step, for a worker, for a child or for an operator. The owner tells the ledger what
+// the next attempt of a step, for a worker, a limit, a child or an operator. The owner tells the ledger what
 // ends each of these waits, and releases the lease. Nothing of that is in the journal: the next owner comes to
 // the same waits by its replay.
 
@@ -180,6 +180,13 @@ func (d *drive) collectWaits(release *journal.Release) (idle bool) {
 		t := &d.steps[i]
 		switch {
 		case !t.waiting:
+		case t.awaitsLeave() && d.host != d.run.host: // its ticket would lose its place
+			return false
+		case t.awaitsLeave():
+			waitFor(runlog.WaitLimit(s.Kind))
+			if t.due != 0 {
+				release.WakeAt(time.Unix(0, t.due))
+			}
 		case !t.lacksWorker:
 			release.WakeAt(time.Unix(0, max(t.due, 1)))
 		case d.machine.State(i) == plan.Running && d.machine.Phase() != plan.Forward: // its next try gives up

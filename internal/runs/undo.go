@@ -46,6 +46,9 @@ func (d *drive) dispatchUndo(i int) {
 		d.retryUndoPlacement(i, err, true)
 		return
 	}
+	if !d.takeLeave(i, true) {
+		return
+	}
 	if d.durable != nil {
 		d.journalAttempt(i, at, true)
 		return

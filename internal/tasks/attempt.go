@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -151,6 +152,14 @@ func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
 		return fault.NeverRan(fault.CleanPermanent(fmt.Errorf("%w: it does not work on %q: name the action in its Work", fault.ErrNoNode, a.Kind)), 0)
 	}
 
+	if w.node.HasLimits != nil && w.node.HasLimits(h) {
+		return a.runLimited(w, h)
+	}
+	return a.runHandler(w, h, now, nil)
+}
+
+// runHandler is the rest of run. permit is nil unless the action has limits.
+func (a *Attempt) runHandler(w *Worker, h any, now time.Time, permit nodeapi.Permit) wire.Report {
 	if a.Timeout > 0 {
 		a.SetDeadline(now.Add(durations.FromMillis(int64(a.Timeout))))
 	}
@@ -160,6 +169,9 @@ func (a *Attempt) run(w *Worker, now time.Time) wire.Report {
 
 	// A task of this process needs no encoding, unless a middleware or another handler takes it.
 	if h == a.job.handler && !w.node.Wrapped && !a.job.isNoted() {
+		if err := begin(permit); err != nil {
+			return w.node.FailureReport(a.Context, err)
+		}
 		a.resultInJob = true
 		if err := a.callDirectly(); err != nil {
 			return w.node.FailureReport(a.Context, err)

@@ -77,6 +77,7 @@ func (rs *receiveState) queueCommand(in *Inbound, b *inbox, f *wire.Frame) {
 	in.Kind, in.Flags, in.Attempt = rs.intern(f.Kind), f.Flags, f.Attempt
 	in.Start, in.Command.Run, in.Input, in.Key = f.Start, f.Run, f.Input, ""
 	in.Owner, in.Trace, in.Resumed = f.Owner, "", ""
+	in.Ticket = wire.Ticket(f.Ticket)
 	if len(f.Resumed) > 0 {
 		in.Resumed = string(f.Resumed)
 	}

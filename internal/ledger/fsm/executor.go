@@ -44,6 +44,7 @@ type Executor struct {
 	reusedIDs  []string                       // scratch: see checkRuns
 	archiveState
 	waitState
+	limitState
 	talkState
 }
 
@@ -76,6 +77,10 @@ type Ledger interface {
 
 	// Knows returns whether a member has ever handled a kind, as the answer to proto.RunsKnowKind says it.
 	Knows(kind string) uint64
+
+	// TicketLimit reports whether the run with a number has tickets for an action, of which none has leave, and
+	// returns the limit that holds the first one back.
+	TicketLimit(run uint64, kind string) (limit taskqueue.Limit, waits bool)
 }
 
 // Call is an input of an Executor: an operation, a tick, or a change of a session.
@@ -91,6 +96,7 @@ type Call struct {
 	Workflows bool // proto.LevelWorkflows applies
 	NoRoom    bool // the ledger cannot keep further tasks after their end
 	OfRuns    bool // the executor is proto.RunsExecutor
+	OfTickets bool // it is proto.LimitsExecutor, and Workflows is set
 }
 
 func (c *Call) who() machine.Who { return machine.Who{Session: c.By, Req: c.Op.Req} }
@@ -105,6 +111,10 @@ func NewExecutor(floor uint64) *Executor {
 func (x *Executor) Apply(c *Call) {
 	o, who := &c.Op, c.who()
 	x.advance(c)
+	if x.tickets != nil && o.Verb != proto.VerbExecutorPause {
+		x.applyToTickets(c)
+		return
+	}
 
 	switch o.Verb {
 	case proto.VerbExecutorConfigure:
@@ -187,8 +197,11 @@ func (x *Executor) advance(c *Call) {
 	if c.KeepsAll && !x.keepsAll() && !c.Op.ReadOnly() { // a read may bypass the log
 		x.beginKeeping(c)
 	}
-	if c.Deploys && !c.OfRuns && !c.Op.ReadOnly() {
+	if c.Deploys && !c.OfRuns && !c.OfTickets && !c.Op.ReadOnly() {
 		x.queue.UseDeployRules()
+	}
+	if c.Workflows && !c.Op.ReadOnly() {
+		x.useGates(c)
 	}
 }
 
@@ -206,7 +219,7 @@ func (x *Executor) setOffer(c *Call) {
 	}
 
 	if x.ofRuns {
-		x.setRetentions(c, c.Op.Key)
+		x.setRetentions(c, x.declareEvents(c))
 		if !x.IsWorker(c.By) {
 			x.announceKeeping(c, c.By)
 		}
@@ -287,6 +300,7 @@ func (x *Executor) submit(c *Call) {
 	}
 
 	how := x.submitOptions(&c.Op)
+	x.nestInAncestor(&how)
 	x.queue.CatchUp(&x.out, 2*len(x.items))
 	x.archiveLeaving(c)
 	admitted := x.items[:x.countAdmitted(c)]
@@ -404,6 +418,7 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 		var extension []byte
 		if c.Workflows && x.ofRuns {
 			extension = runlog.AppendLabelsField(nil, x.labelsOf(t))
+			extension = runlog.AppendLimitsView(extension, t.Key(), x.limitOf(t, c.Ledger))
 		}
 		if r := x.runOf(t); r != nil && x.ofRuns {
 			if t.State == taskqueue.Ended {
@@ -446,6 +461,10 @@ func (x *Executor) flushEffects(c *Call) {
 		e := &x.out.Effects[i]
 		if e.Code == taskqueue.TaskMoved {
 			x.publishMove(c, e)
+			continue
+		}
+		if x.tickets != nil && e.Code == taskqueue.StartTask {
+			x.giveLeave(c, e.Task)
 			continue
 		}
 
@@ -525,6 +544,9 @@ func (x *Executor) Abandon(c *Call, who machine.Who) {
 // Expire removes the session c.By, which has ended or has closed the executor.
 func (x *Executor) Expire(c *Call) {
 	x.advance(c)
+	if x.tickets != nil {
+		x.endTicketsOf(c.By)
+	}
 	x.queue.ExpireSession(&x.out, c.By, c.Ledger.Node(c.By))
 	x.out.Effects = slices.DeleteFunc(x.out.Effects, func(e taskqueue.Effect[string]) bool { return e.Code == taskqueue.AskNextTime })
 	x.queue.AskNextTimes(&x.out)
@@ -572,6 +594,9 @@ func (x *Executor) Due() int64 {
 	}
 
 	due := x.queue.Due()
+	if lapse := x.tickets.nextLapse(); lapse != 0 && (due == 0 || lapse < due) {
+		due = lapse
+	}
 	if x.signalsDue != 0 && (due == 0 || x.signalsDue < due) {
 		due = x.signalsDue
 	}
@@ -599,6 +624,7 @@ func (x *Executor) Tick(c *Call) {
 // Sweep does what is due for at most the given number of tasks.
 func (x *Executor) Sweep(c *Call, most int) {
 	x.advance(c)
+	x.lapseTickets(most)
 	x.queue.Sweep(&x.out, c.Now, most)
 	x.wakeServed(most)
 	x.archiveLeaving(c)

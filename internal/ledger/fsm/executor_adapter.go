@@ -29,6 +29,7 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 func (c *call) executorCall() Call {
 	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
 	x.Deploys, x.Workflows = c.level >= proto.LevelDeploys, c.hasWorkflows()
+	x.OfTickets = x.Workflows && c.obj.name == proto.LimitsExecutor
 	if c.ses != nil {
 		x.By = c.ses.id
 	}
@@ -148,6 +149,7 @@ func (c *call) Node(of machine.Session) string {
 func (x *executor) apply(c *call) {
 	xc := c.executorCall()
 	x.Apply(&xc)
+	x.notifyOtherExecutor(c)
 	if c.op.Verb == proto.VerbWorkerOffer || c.op.Verb == proto.VerbWorkerWithdraw {
 		c.updateWorker(c.ses.id)
 	}
@@ -161,11 +163,16 @@ func (x *executor) abandon(c *call, who machine.Who) {
 func (x *executor) expire(c *call) {
 	xc := c.executorCall()
 	x.Expire(&xc)
+	x.notifyOtherExecutor(c)
 	c.updateWorker(c.ses.id)
 }
 
 func (x *executor) destroy(c *call) {
 	c.notifyGone()
+	if x.tickets != nil { // the runs ask again
+		x.tickets.runsToWake = slices.Sorted(maps.Keys(x.tickets.byRun))
+		x.notifyOtherExecutor(c)
+	}
 	for _, id := range x.Destroy() {
 		c.updateWorker(id)
 	}
@@ -181,6 +188,7 @@ func (x *executor) tick(c *call) {
 	} else {
 		x.Tick(&xc)
 	}
+	x.notifyOtherExecutor(c)
 }
 
 func (x *executor) opened(c *call) {
@@ -191,6 +199,7 @@ func (x *executor) opened(c *call) {
 func (x *executor) quiet(c *call, quiet bool) {
 	xc := c.executorCall()
 	x.SetQuiet(&xc, quiet)
+	x.notifyOtherExecutor(c)
 }
 
 // setQuiet notifies a session's executors that it is quiet, or has been heard again.

@@ -16,6 +16,9 @@ func (x *Executor) State(name string, now int64) proto.ExecutorState {
 	st := proto.NewExecutorState(name, x.queue)
 	st.Rate = x.rate.perSecond(now, st.Total)
 	st.Missing, st.Stuck = x.missingWorkers(), x.stuck
+	if x.tickets != nil { // its worker is the ledger itself, and a ticket without one shows in Gates
+		st.Workers, st.Slots, st.Unserved, st.Backlogs, st.Oldest = 0, 0, nil, nil, 0
+	}
 	if x.archive != nil {
 		st.Ended, st.ArchivedBytes = st.Ended+x.archive.Len(), x.table.Bytes()
 	}
@@ -65,6 +68,7 @@ func (x *Executor) listTasks(q proto.Query, node func(machine.Session) string) (
 // describeRun adds to the description of a task what only its run knows, if it has one.
 func (x *Executor) describeRun(st *proto.TaskState, t *task) {
 	r := x.runOf(t)
+	st.Limit = x.limitOf(t, nil)
 	switch {
 	case r == nil:
 	case t.State == taskqueue.Ended:

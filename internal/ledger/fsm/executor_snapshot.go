@@ -60,5 +60,8 @@ func (s *State) completeExecutor(o *object) {
 	if x.keepsAll() {
 		x.deriveState(o.name == proto.RunsExecutor)
 	}
+	if o.name == proto.LimitsExecutor && x.queue.UsesGates() {
+		x.indexTickets()
+	}
 	s.scheduleTick(o)
 }

@@ -108,6 +108,7 @@ func (x *Executor) appendJournal(c *Call) {
 	if len(e.Unit) > 0 {
 		t.ResetLosses()
 	}
+	x.noteStart(t, &e)
 	if x.applyTalk(c, t, r, &e, extension) {
 		x.answer(c, nil)
 		return
@@ -174,6 +175,8 @@ func (x *Executor) handleRunsRequest(c *Call) {
 		x.deposit(c)
 	case proto.RunsLabel:
 		x.changeLabels(c)
+	case proto.RunsStarted:
+		x.handleStarted(c)
 	case proto.RunsClaim:
 		x.claimOutcome(c)
 	default:

@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// A suspended run waits for a time, a signal, a child or a worker. The queue has the timer. A child knows
+// A suspended run waits for a time, a signal, a child, a worker or a ticket. The queue has the timer. A child knows
 // the number of the run that waits for it. The runs that wait for a worker are in an index by what they
 // wait for, which follows from the waits of the runs, and so is in no snapshot.
 
@@ -23,13 +23,15 @@ type waitState struct {
 	untaken []string         // names of the signals that runs have ended without in this call
 }
 
-// need is the runs that wait for one kind of worker.
+// need is the runs that wait for one kind of worker. A run that waits for a ticket also waits for workers without limits.
 type need struct {
 	served  bool     // there is such a worker now, so ticks wake the runs
 	waiting int      // runs
 	numbers []uint64 // of those runs, and of others that wait no more
 	sorted  bool     // numbers is ascending
 	since   int64    // when the first began to wait, or this replica was loaded, in ms; for people
+
+	unhandled bool // of a wait for tickets: no member handles the action; for people
 }
 
 // addWaits enters a run into the index.
@@ -38,7 +40,8 @@ func (x *Executor) addWaits(t *task, waits []string) {
 		if name == runlog.WaitDecision {
 			x.stuck++
 		}
-		if _, _, ok := runlog.ParseWaitWorker(name); !ok {
+		_, forLimit := runlog.ParseWaitLimit(name)
+		if _, _, forWorker := runlog.ParseWaitWorker(name); !forWorker && !forLimit {
 			continue
 		}
 
@@ -100,8 +103,12 @@ func (x *Executor) tidy(name string, n *need) {
 // and has labels.
 func (x *Executor) UpdateNeeds(serves func(kind string, labels []string) bool) {
 	for name, n := range x.needs {
-		kind, labels, _ := runlog.ParseWaitWorker(name)
-		n.served = serves(kind, labels)
+		if kind, forLimit := runlog.ParseWaitLimit(name); forLimit {
+			n.served, n.unhandled = isLifted(kind, serves), !serves(kind, nil)
+		} else {
+			kind, labels, _ := runlog.ParseWaitWorker(name)
+			n.served = serves(kind, labels)
+		}
 	}
 }
 
@@ -144,6 +151,9 @@ func (x *Executor) isOver(c *Call, t *task, waits []string, children []uint64) b
 		if kind, labels, ok := runlog.ParseWaitWorker(name); ok && c.Ledger.Serves(kind, labels) {
 			return true
 		}
+		if kind, ok := runlog.ParseWaitLimit(name); ok && isLimitOver(c, t, kind) {
+			return true
+		}
 	}
 
 	for _, number := range children {
@@ -159,6 +169,9 @@ func (x *Executor) isOver(c *Call, t *task, waits []string, children []uint64) b
 // finishRun is called in the middle of an operation of the queue when a run has ended, in whatever way.
 func (x *Executor) finishRun(t *task) {
 	x.removeChild(t)
+	if x.queue.UsesGates() {
+		x.endedRuns = append(x.endedRuns, t.Number)
+	}
 	r := x.runs[t.Number]
 	if r == nil {
 		return
@@ -197,7 +210,11 @@ const maxMissing = 16
 // missingWorkers returns what runs wait for in vain, the longest wait first.
 func (x *Executor) missingWorkers() (all []proto.MissingWorker) {
 	for name, n := range x.needs {
-		if kind, labels, _ := runlog.ParseWaitWorker(name); !n.served {
+		kind, labels, forWorker := runlog.ParseWaitWorker(name)
+		if action, forLimit := runlog.ParseWaitLimit(name); forLimit && n.unhandled {
+			kind, labels, forWorker = action, nil, true
+		}
+		if forWorker && !n.served {
 			all = append(all, proto.MissingWorker{Kind: kind, Labels: strings.Join(labels, ","), Runs: n.waiting, Since: n.since})
 		}
 	}

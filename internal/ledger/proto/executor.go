@@ -21,6 +21,7 @@ const (
 	VerbTaskSubmit
 
 	// VerbWorkerOffer makes the session a worker, which can do what the offer in Val says. Key: for RunsExecutor
+	// B bytes of taskqueue.KindGate, from LevelWorkflows on, and
 	// a list of runlog.Retention. For others it is taskqueue.WorkerNews, which from LevelDeploys on replace Val.
 	// Answer: OK, where Num is NewsApplied if they have.
 	VerbWorkerOffer

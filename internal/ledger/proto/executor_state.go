@@ -42,6 +42,8 @@ type ExecutorState struct {
 	OldestHung *taskqueue.Trouble  `json:"oldest_hung,omitempty"` // the one that was leased first
 	Failed     uint64              `json:"failed,omitempty"`      // tasks that have failed for good
 	LastFailed []taskqueue.Trouble `json:"last_failed,omitempty"` // the latest 16, unless they were retried; the latest is last
+
+	Gates []taskqueue.GateStats `json:"gates,omitempty"` // of RunsExecutor and LimitsExecutor: the events or actions that have limits
 }
 
 // MissingWorker describes the runs that wait for a node that handles an action.
@@ -80,6 +82,7 @@ type TaskState struct {
 	Checkpoint []byte            `json:"checkpoint,omitempty"` // the last value of distgear.Progress
 	History    []AttemptState    `json:"history,omitempty"`
 	Stuck      bool              `json:"stuck,omitempty"`      // a run without an owner that has a stuck step
+	Limit      string            `json:"limit,omitempty"`      // in a list: the limit for which a run waits, as "Rate of EVENT"
 	Archived   string            `json:"archived,omitempty"`   // in a list: its place in the archive, which follows ArchiveCursor
 	RunLabels  string            `json:"run_labels,omitempty"` // in a search: the labels of the run
 
@@ -120,7 +123,7 @@ func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState
 		Name: name, Line: s.Blocked, Delayed: s.Delayed, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended, Total: s.Total,
 		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.QuietWorkers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
 		Failures: m.Failures(), Backlogs: s.Backlogs,
-		Hung: s.Hung, OldestHung: s.OldestHung, Failed: s.Failed, LastFailed: s.LastFailed,
+		Hung: s.Hung, OldestHung: s.OldestHung, Failed: s.Failed, LastFailed: s.LastFailed, Gates: m.GateStats(),
 	}
 }
 
@@ -200,6 +203,9 @@ func (e *ExecutorState) ShiftTimes(ms int64) {
 	shiftTimes(ms, &e.Oldest)
 	for i := range e.Backlogs {
 		shiftTimes(ms, &e.Backlogs[i].Moved)
+	}
+	for i := range e.Gates {
+		shiftTimes(ms, &e.Gates[i].Oldest)
 	}
 	for i := range e.Missing {
 		shiftTimes(ms, &e.Missing[i].Since)

@@ -29,6 +29,8 @@ type View struct {
 
 	Labels string // they travel in the ViewExtension
 
+	Key, Limit string // likewise: see AppendLimitsView
+
 	Untaken []Signal // of an ended run; they travel beside the encoded view: see Run.AppendUntaken
 
 	// These travel in the same way: see ReadTalk.

@@ -4,14 +4,14 @@ package taskqueue
 
 func (w *writer[V]) rank(r rank) {
 	w.byte(byte(r.priority()))
-	if w.deployRules {
+	if w.deployRules || w.gated {
 		w.uint(uint64(r.claim()))
 	}
 }
 
 func (r *restorer[V]) rank() rank {
 	priority := int8(r.Byte())
-	if r.m.deployRules {
+	if r.m.deployRules || r.m.UsesGates() {
 		return rankOf(priority, claim(r.Uint(maxClaim)))
 	}
 	return rankOf(priority, 0)

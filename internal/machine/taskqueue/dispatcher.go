@@ -33,7 +33,7 @@ import (
 //
 // # Invariants
 //
-//   - A lane is in a queue exactly while it has ready tasks and no limit of its key blocks its flow.
+//   - A lane is in a queue exactly while it has ready tasks and is not blocked by a limit of its key.
 //   - A class is in activeClasses exactly while its queue has a lane.
 //   - The places of a worker in the heaps of its group, and in preferred, are right: updateWorker
 //     follows each change of a worker.
@@ -66,6 +66,8 @@ type dispatcher[V any] struct {
 	maxClasses    int       // findOrAddClass drops unused classes when there are so many
 	activeClasses []*class[V]
 	activeStrict  int // activeClasses that are strict
+
+	gates map[string]*gate // by kind; nil before UseGates
 
 	keys       map[string]*key[V]
 	noKey      *key[V]                   // the key of tasks without one; it is not in keys
@@ -124,6 +126,9 @@ func newDispatcher[V any]() *dispatcher[V] {
 func (d *dispatcher[V]) configure(l Limits) {
 	old := d.limits
 	d.limits = l
+	if l == old && d.gates != nil { // each node that joins sends them, and there may be a million keys
+		return
+	}
 	if old.Rate != l.Rate || old.RateCost != l.RateCost {
 		d.bucket = bucket{}
 	}
@@ -178,6 +183,9 @@ func (d *dispatcher[V]) tick(most int) (fired int) {
 
 // add makes a task known. It is in no list yet.
 func (d *dispatcher[V]) add(t *Task[V], id classID, key string, r rank) {
+	if d.gates != nil && key != "" {
+		key = id.Kind + keyScope + key
+	}
 	t.lane = d.findOrAddLane(d.findOrAddClass(id), d.findOrAddKey(key), r)
 	d.useLane(t.lane)
 }
@@ -199,7 +207,7 @@ func (d *dispatcher[V]) neverPrefetch(t *Task[V]) {
 // task is the only one.
 func (d *dispatcher[V]) enqueue(t *Task[V], front bool) {
 	d.pushReady(t, front)
-	if l := t.lane; l.n == 1 && !l.flow.blocked {
+	if l := t.lane; l.n == 1 && !l.isBlocked() {
 		d.queueLane(l, d.newTurn())
 	}
 }
@@ -285,7 +293,7 @@ func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 
 	// The flow has lanes of several classes. The task that came first goes first.
 	for _, l := range best.flow.lanes {
-		if l.queue == nil || l.tasks.first.Number >= best.tasks.first.Number {
+		if l.queue == nil || l.tasks.first.Number >= best.tasks.first.Number || !d.passesGate(l) {
 			continue
 		}
 		if w := d.workerFor(l); w != nil {
@@ -298,8 +306,8 @@ func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 // pickByCredit returns the lane whose turn it is among the first lanes of all queues, and its worker.
 func (d *dispatcher[V]) pickByCredit() (best *lane[V], by *worker[V]) {
 	for _, c := range d.activeClasses {
-		l := c.queue.first()
-		if best != nil && !l.before(best) {
+		l := d.nextThroughGate(c.queue.first())
+		if l == nil || best != nil && !l.before(best) {
 			continue
 		}
 		if w := d.workerFor(l); w != nil {
@@ -390,6 +398,9 @@ func (d *dispatcher[V]) lease(l *lane[V], w *worker[V]) *Task[V] {
 	}
 
 	d.passTurn(l, newWorker)
+	if l.class.gate != nil && !l.class.Admitted {
+		d.admit(t)
+	}
 	d.updateBlocked(k)
 	d.updateWorker(w)
 	return t

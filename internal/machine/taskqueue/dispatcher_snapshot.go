@@ -16,9 +16,13 @@ const (
 	classIdempotent = 1 << iota
 	classLost
 	classSuspect
+	classAdmitted
+	classStarting
 )
 
-func (id *classID) flags() byte { return flagBits(id.Idempotent, id.Lost, id.Suspect) }
+func (id *classID) flags() byte {
+	return flagBits(id.Idempotent, id.Lost, id.Suspect, id.Admitted, id.Starting)
+}
 
 func compareClasses[V any](a, b *class[V]) int {
 	return cmp.Or(strings.Compare(a.Kind, b.Kind), strings.Compare(a.Labels, b.Labels), cmp.Compare(a.flags(), b.flags()))
@@ -31,6 +35,9 @@ func (d *dispatcher[V]) sortedSessions() []machine.Session {
 // dispatcher writes the dispatcher with its keys in a given order, and numbers the lanes.
 func (w *writer[V]) dispatcher(d *dispatcher[V], keys []*key[V]) {
 	w.uint(uint64(d.now), d.turns, d.leases, uint64(d.bucket.used), uint64(d.bucket.at), uint64(d.rateDue))
+	if w.gated {
+		w.gates(d)
+	}
 	classes := w.classes(d)
 	w.keys(d, keys)
 	w.lanesOf(d, keys, classes)
@@ -76,6 +83,12 @@ func (w *writer[V]) keys(d *dispatcher[V], keys []*key[V]) {
 		w.text(k.name)
 		w.uint(uint64(k.bucket.used), uint64(k.bucket.at), uint64(k.due), uint64(k.worker))
 		w.bool(k.blocked)
+		if w.gated {
+			w.bool(k.gated != nil)
+		}
+		if k.gated != nil {
+			w.usage(&k.gated.usage)
+		}
 	}
 
 	w.uint(uint64(d.idleKeys.n))
@@ -112,7 +125,7 @@ func (w *writer[V]) lanesOf(d *dispatcher[V], keys []*key[V], classes map[*class
 		w.uint(uint64(len(k.flows)))
 		for _, f := range k.flows {
 			w.rank(f.rank)
-			if w.deployRules {
+			if w.deployRules || w.gated {
 				w.bool(f.blocked)
 			}
 			w.uint(uint64(len(f.lanes)))
@@ -134,6 +147,9 @@ func (w *writer[V]) numberLane(l *lane[V]) {
 func (r *restorer[V]) dispatcher(d *dispatcher[V]) []*lane[V] {
 	d.now, d.turns, d.leases = r.time(), r.Uvarint(), r.Uvarint()
 	d.bucket, d.rateDue = r.bucket(), r.time()
+	if d.gates != nil {
+		r.gates(d)
+	}
 	classes := r.classes(d)
 	keys := r.keys(d)
 	lanes := r.lanesOf(d, classes, keys)
@@ -151,9 +167,10 @@ func (r *reader) bucket() bucket {
 func (r *restorer[V]) classes(d *dispatcher[V]) (classes []*class[V]) {
 	for range r.Count(3) {
 		id := classID{Kind: r.Text(), Labels: r.Text()}
-		flags := r.Flags(classIdempotent | classLost | classSuspect)
+		flags := r.Flags(classIdempotent | classLost | classSuspect | classAdmitted | classStarting)
 		id.Idempotent, id.Lost, id.Suspect = flags&classIdempotent != 0, flags&classLost != 0, flags&classSuspect != 0
-		if r.Bad() || d.classes[id] != nil {
+		id.Admitted, id.Starting = flags&classAdmitted != 0, flags&classStarting != 0
+		if r.Bad() || d.classes[id] != nil || id.Admitted && d.gates == nil {
 			r.Fail()
 			return nil
 		}
@@ -170,6 +187,13 @@ func (r *restorer[V]) keys(d *dispatcher[V]) (keys []*key[V]) {
 			return nil
 		}
 
+		if d.gates != nil && r.Bool() {
+			if k.gated = d.newGatedKey(k.name); k.gated == nil {
+				r.Fail()
+				return nil
+			}
+			k.gated.usage = r.usage()
+		}
 		d.keys[k.name] = k
 		keys = append(keys, k)
 		if k.due != 0 {
@@ -209,7 +233,7 @@ func (r *restorer[V]) lanesOf(d *dispatcher[V], classes []*class[V], keys []*key
 	for _, k := range keys {
 		for range r.Count(2) {
 			of, blocked := r.rank(), k.blocked
-			if r.m.deployRules {
+			if r.m.deployRules || d.gates != nil {
 				blocked = r.Bool()
 			}
 			for range r.Count(1) {
@@ -252,7 +276,7 @@ func pick[E any](r *reader, all []*E) *E {
 func (d *dispatcher[V]) queueLanes(lanes []*lane[V]) {
 	var waiting []*lane[V]
 	for _, l := range lanes {
-		if l.n > 0 && !l.flow.blocked {
+		if l.n > 0 && !l.isBlocked() {
 			waiting = append(waiting, l)
 		}
 	}

@@ -109,7 +109,7 @@ func (m *Machine[V]) Stats() Stats {
 func (d *dispatcher[V]) backlogs() (all []Backlog) {
 	byKind := map[string]Backlog{}
 	for _, c := range d.classes {
-		if c.ready > 0 {
+		if c.ready > 0 && !c.waitsAtGate() {
 			b := byKind[c.Kind]
 			byKind[c.Kind] = Backlog{Kind: c.Kind, Ready: b.Ready + c.ready, Moved: max(b.Moved, c.moved)}
 		}
@@ -130,14 +130,18 @@ func (d *dispatcher[V]) unservedKinds() (kinds []string) {
 }
 
 // oldestReady returns the earliest submission time among the heads of all lanes, or 0 if no task
-// is ready.
+// is ready. Tasks that wait for the limits of a gate do not count.
 func (d *dispatcher[V]) oldestReady() (at int64) {
-	look := func(l *lane[V]) {
-		if t := l.tasks.first; t != nil {
+	d.eachLane(func(l *lane[V]) {
+		if t := l.tasks.first; t != nil && !l.class.waitsAtGate() {
 			at = earlier(at, t.Submitted)
 		}
-	}
+	})
+	return at
+}
 
+// eachLane calls look with each lane, in any order.
+func (d *dispatcher[V]) eachLane(look func(l *lane[V])) {
 	for _, c := range d.classes {
 		look(c.noKey)
 	}
@@ -151,7 +155,6 @@ func (d *dispatcher[V]) oldestReady() (at int64) {
 			}
 		}
 	}
-	return at
 }
 
 // IsWorker reports whether a session is a worker.

@@ -14,6 +14,8 @@ type classID struct {
 	Idempotent bool
 	Lost       bool // a worker was lost with the task
 	Suspect    bool // the task runs alone: see suspects.go
+	Admitted   bool // the task has passed its gate: see gates.go
+	Starting   bool // it is admitted, and its start is not known yet
 }
 
 // strict reports whether tasks of the class are leased to free slots only, and never prefetched.
@@ -26,6 +28,7 @@ type class[V any] struct {
 	classID
 	labels [][2]string // classID.Labels, parsed
 	serial uint32      // for group.id; no result depends on it
+	gate   *gate       // of its kind; nil before UseGates
 	queue  queue[V]    // lanes that may be served, but for those whose key prefers a worker
 	groups []*group[V] // workers that can run the class
 	noKey  *lane[V]    // the lane of tasks without key and rank
@@ -46,6 +49,7 @@ type key[V any] struct {
 	inUse   int         // lanes that have tasks, ready or not
 	running int         // leased tasks
 	lent    depthCounts // those of them that wait
+	gated   *gatedKey   // nil before UseGates; otherwise name begins with the kind
 	bucket  bucket
 	due     int64           // when the bucket has enough for a task, or is full if the key has none; 0: nothing waits for that
 	blocked bool            // by a limit, for tasks that borrow nothing
@@ -60,7 +64,7 @@ type flow[V any] struct {
 	key     *key[V]
 	rank    rank
 	lanes   []*lane[V]
-	blocked bool // by a limit of the key: the lanes are in no queue
+	blocked bool // by a limit of the key: the lanes are in no queue, unless their tasks are admitted
 }
 
 // lane is the ready tasks of one flow and class, first in, first out.
@@ -174,7 +178,7 @@ func (d *dispatcher[V]) addClass(id classID) *class[V] {
 
 	d.lastSerial++
 	c := &class[V]{classID: id, labels: parseLabels(id.Labels), serial: d.lastSerial, active: -1}
-	c.queue.class = c
+	c.queue.class, c.gate = c, d.findOrAddGate(id.Kind)
 	c.noKey = d.findOrAddLane(c, d.noKey, 0)
 	d.classes[id] = c
 
@@ -207,6 +211,9 @@ func (d *dispatcher[V]) dropUnusedClasses() {
 			delete(d.classes, id)
 		}
 	}
+	if d.gates != nil {
+		d.dropUnusedGates()
+	}
 	d.lastClass = nil
 	d.maxClasses = max(minClasses, 2*len(d.classes))
 	for _, w := range d.workers {
@@ -221,7 +228,7 @@ func (d *dispatcher[V]) findOrAddKey(name string) *key[V] {
 	}
 	k := d.keys[name]
 	if k == nil {
-		k = &key[V]{name: name}
+		k = &key[V]{name: name, gated: d.newGatedKey(name)}
 		d.keys[name] = k
 	} else if k.idle {
 		d.idleKeys.remove(k)
@@ -432,10 +439,18 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 	}
 
 	wait := k.bucket.wait(d.now, d.limits.KeyRate, d.limits.KeyRateCost, burstOf(d.limits.KeyRate, 0))
+	if k.gated != nil {
+		_, wait = k.gated.usage.allows(&k.gated.gate.keyPace, d.now)
+	}
 	if wait > 0 && k.inUse > 0 {
 		d.setKeyTimer(k, d.now+wait)
 	}
 	blocks := func(c claim) bool {
+		if k.gated != nil {
+			limit, _ := k.gated.limitFor(c, d.now)
+			return limit != ""
+		}
+
 		running := k.running
 		if c.sharesKey() {
 			running -= k.lent.lentTo(c.depth())
@@ -453,7 +468,7 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 		f.blocked = blocked
 		turn := uint64(0) // all lanes of the flow get the same one, if any needs it
 		for _, l := range f.lanes {
-			if l.n == 0 {
+			if l.n == 0 || l.class.Admitted {
 				continue
 			}
 			if blocked {
@@ -478,7 +493,12 @@ func (d *dispatcher[V]) dropIfUnused(k *key[V]) {
 	if k.inUse > 0 || k.isNoKey || k.idle {
 		return
 	}
-	if full := k.bucket.fullAt(d.now, d.limits.KeyRate); full > d.now {
+
+	full := k.bucket.fullAt(d.now, d.limits.KeyRate)
+	if k.gated != nil {
+		full = k.gated.usage.idleAt(&k.gated.gate.keyPace, d.now)
+	}
+	if full > d.now {
 		d.setKeyTimer(k, full)
 		return
 	}

@@ -138,6 +138,7 @@ func (m *Machine[V]) Reopen(out *Out[V], t *Task[V]) error {
 		return ErrNotRetried
 	}
 	m.unretain(t)
+	m.dispatch.bypassGate(t)
 	m.makeReady(t, false)
 	m.setTimer(t)
 	m.leaseReady(out)

@@ -142,6 +142,7 @@ func (m *Machine[V]) makeReadyAgain(out *Out[V], t *Task[V]) {
 func (m *Machine[V]) park(out *Out[V], t *Task[V], why Cause) {
 	t.State, t.Outcome, t.Cause, t.Since = Parked, t.lastOutcome(), why, m.now
 	m.counts[Parked]++
+	m.dispatch.markStarted(t) // or it would hold its share of a rate until an operator comes
 	m.reportMove(out, t, 0, MoveParked)
 	m.notifyWatchers(out, t, TaskFinished)
 }
@@ -150,6 +151,7 @@ func (m *Machine[V]) park(out *Out[V], t *Task[V], why Cause) {
 func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 	t.State, t.Outcome, t.Cause, t.Since = Ended, o, why, m.now
 	m.totalEnded++
+	m.dispatch.leaveGate(t)
 	m.applyRetention(t)
 	m.recordFailed(t)
 	m.reportMove(out, t, 0, MoveFinished)

@@ -18,7 +18,7 @@ func (d *dispatcher[V]) pickBySearch() (best *lane[V], by *worker[V]) {
 	// The first lane of a queue may have no claim to a lent slot although one of a lower priority has.
 	consider := func(q *queue[V]) {
 		for i := range q.levels {
-			l := q.levels[i].first
+			l := d.nextThroughGate(q.levels[i].first)
 			if l == nil || best != nil && !l.before(best) {
 				continue
 			}

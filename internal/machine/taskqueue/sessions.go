@@ -90,6 +90,7 @@ func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) 
 	m.dropSubmissionsOf(out, s)
 	m.unwatchBatchesOf(s)
 	m.endWish(s)
+	m.EndDeclarations(s)
 
 	// A worker that has taken back its offer was stopping in order, so no task has killed it.
 	m.removeWorker(out, s, !m.keepsAll || !m.dispatch.isStopping(s), node)

@@ -37,6 +37,7 @@ const (
 	machineLimitsSet = 1 << iota
 	machineKeepsAll
 	machineDeployRules // ranks have a claim, and the head has the additions of deploy_snapshot.go
+	machineGated       // ranks have a claim, and the head has the additions of gates_snapshot.go
 )
 
 // writer appends the parts of a snapshot to b.
@@ -45,6 +46,7 @@ type writer[V any] struct {
 	appendVal   func([]byte, V) []byte
 	scratch     []byte              // for values
 	deployRules bool                // of the machine
+	gated       bool                // likewise
 	omitsIDs    bool                // an archive has the ID beside the task
 	lanes       map[*lane[V]]uint64 // the numbers of the lanes
 	laneOrder   []*lane[V]
@@ -98,8 +100,8 @@ func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []
 // otherwise, and keys have any order.
 func (w *writer[V]) head(m *Machine[V], inParts bool) {
 	w.bytes(AppendLimits(nil, &m.limits))
-	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules))
-	w.deployRules = m.deployRules
+	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules, m.UsesGates()))
+	w.deployRules, w.gated = m.deployRules, m.UsesGates()
 	w.text(m.paused)
 	w.uint(m.lastNumber, m.totalEnded, uint64(m.now))
 
@@ -339,7 +341,10 @@ func (r *restorer[V]) head(inParts bool) {
 	r.require(err == nil)
 	m.limits = l.clamped()
 	m.dispatch.configure(m.limits)
-	flags := r.Flags(machineLimitsSet | machineKeepsAll | machineDeployRules)
+	flags := r.Flags(machineLimitsSet | machineKeepsAll | machineDeployRules | machineGated)
+	if flags&machineGated != 0 {
+		m.UseGates()
+	}
 	m.deployRules = flags&machineDeployRules != 0
 	m.limitsSet, m.keepsAll, m.paused = flags&machineLimitsSet != 0, flags&machineKeepsAll != 0, r.Text()
 	m.lastNumber, m.totalEnded, m.now = r.Uvarint(), r.Uvarint(), r.time()
@@ -481,6 +486,7 @@ func (r *restorer[V]) add(t *Task[V]) {
 	m.byNumber.add(t)
 	m.setTimer(t)
 	m.counts[t.State]++
+	t.lane.countStages(+1)
 	if t.State != Delayed && t.State != Parked {
 		r.unplaced++
 	}

@@ -2,6 +2,7 @@ package taskqueue
 
 import (
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/distgear/distgear/internal/machine"
@@ -126,7 +127,13 @@ func (t *Task[V]) Labels() string { return t.lane.class.Labels }
 func (t *Task[V]) Idempotent() bool { return t.lane.class.Idempotent }
 
 // Key returns the task's key; empty: it has none.
-func (t *Task[V]) Key() string { return t.lane.flow.key.name }
+func (t *Task[V]) Key() string {
+	k := t.lane.flow.key
+	if k.gated == nil {
+		return k.name
+	}
+	return strings.TrimPrefix(strings.TrimPrefix(k.name, t.Kind()), keyScope)
+}
 
 // Priority returns the task's priority.
 func (t *Task[V]) Priority() int8 { return t.lane.flow.rank.priority() }

@@ -70,6 +70,7 @@
 //	retention.go            keeping and forgetting ended tasks
 //	ended.go                ended tasks in the host's archive
 //	limits.go               the limits of an executor
+//	gates.go, pace.go       the limits of one kind, for durable events and actions
 //	configure.go            the limits in force, if sessions ask for different ones
 //	nesting.go              tasks that wait for tasks
 //	suspects.go             tasks that may end their workers

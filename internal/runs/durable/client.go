@@ -101,6 +101,7 @@ type Lease struct {
 	journal.Lease
 
 	ID, Kind string
+	Key      string // see RunSpec
 	Input    []byte
 	Number   uint64 // of the run in the ledger
 	Trace    string // the trace context in which the run was raised
@@ -133,7 +134,8 @@ type Client struct {
 	awaited      map[string]awaitedRun // by run ID; only runs that have watches
 	leases       map[uint64]*ownedRun  // by task number
 	use          slotUse
-	retentions   []byte // of kinds, as the offer has them
+	retentions   []byte // of kinds, as the offer has them, after their limits
+	limitsSize   int    // of those limits, in bytes
 	keepsAll     bool   // the ledger has said in this session that it is at proto.LevelRetention
 	nextLease    leaseFields
 	passed       passedRuns

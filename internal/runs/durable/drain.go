@@ -2,6 +2,7 @@ package durable
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -11,6 +12,9 @@ import (
 
 // startPollInterval is how soon Drain checks again on runs that are on their way to their handler.
 const startPollInterval = 5 * time.Millisecond
+
+// limitPollInterval is the same for runs that wait for a rate, or for the limits of an action.
+const limitPollInterval = 100 * time.Millisecond
 
 // Drain waits until the node serves nothing, for which it calls drained, and until no run of a
 // process that is alone sleeps. If ctx ends first, Drain returns the number of sleeping runs and
@@ -64,6 +68,9 @@ func (c *Client) countAsleep() (count int, next time.Time) {
 			for i := range p.Tasks {
 				t := &p.Tasks[i]
 				switch {
+				case state == "ready" && strings.Contains(t.Limit, string(taskqueue.LimitRunning)+" of "): // the runs that it waits for count
+				case t.Limit != "":
+					goesOn(time.Now().Add(limitPollInterval))
 				case state == "delayed" && t.Since < taskqueue.MaxTime:
 					if v, err := c.Inspect(context.Background(), t.ID); err == nil && v.Epoch > 0 && len(v.Waits) == 0 {
 						goesOn(time.UnixMilli(t.Since))

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ type ForkSpec struct {
 	Of    string // the ID of the original run
 	From  string // the first step that runs anew, as STEP or PLAN/STEP
 	Input []byte // nil: the input of the original run
+	Key   string // empty: that of the original run
 	Delay time.Duration
 
 	runlog.Raising // its labels change those of the original
@@ -98,7 +100,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
 	}
 
-	op := (&RunSpec{ID: f.ID, Kind: v.Kind, Input: in, Delay: f.Delay, Raising: raising}).Submission()
+	op := (&RunSpec{ID: f.ID, Kind: v.Kind, Key: cmp.Or(f.Key, v.Key), Input: in, Delay: f.Delay, Raising: raising}).Submission()
 	op.A, op.Key = op.A|proto.SubmitForks, b
 	_, err = c.do(ctx, f.ID, op, false)
 	if err == nil { // the fork exists even if the notes fail

@@ -102,6 +102,7 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 		v.Untaken = runlog.ParseUntaken([]byte(answer.Key))
 		extension := runlog.ViewExtension([]byte(answer.Key))
 		v.ReadTalk(extension)
+		v.ReadLimits(extension)
 		v.Labels = runlog.LabelsField(extension)
 		err = c.fetchView(ctx, &v)
 	}

@@ -23,10 +23,15 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// OfferEvents sets the events whose runs the ledger may lease to this node, and how long it keeps them.
-func (c *Client) OfferEvents(events []runlog.Retention) {
+// OfferEvents sets the events whose runs the ledger may lease to this node, how long it keeps them, and the
+// limits of those that have any.
+func (c *Client) OfferEvents(events []runlog.Retention, limits ...taskqueue.KindGate) {
 	var kinds []string
 	var retentions []byte
+	for _, l := range limits {
+		retentions = taskqueue.AppendKindGate(retentions, l)
+	}
+	limitsSize := len(retentions)
 	for _, e := range events {
 		kinds, retentions = append(kinds, e.Kind), runlog.AppendRetention(retentions, e)
 	}
@@ -37,7 +42,7 @@ func (c *Client) OfferEvents(events []runlog.Retention) {
 		return
 	}
 
-	c.kinds, c.retentions = kinds, retentions
+	c.kinds, c.retentions, c.limitsSize = kinds, retentions, limitsSize
 	if !c.isWorker && len(kinds) > 0 { // so that the hub notices a dead owner soon
 		c.isWorker = true
 		c.node.Ledger.AddWorkers(+1)
@@ -59,8 +64,13 @@ func (c *Client) sendOffer() {
 		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
 	}
 	if len(o.Kinds) > 0 {
-		c.exec.Send(proto.Op{Verb: proto.VerbWorkerOffer, Key: c.retentions, Val: taskqueue.AppendOffer(nil, &o)})
+		c.exec.Send(proto.Op{Verb: proto.VerbWorkerOffer, B: uint64(c.limitsSize), Key: c.retentions, Val: taskqueue.AppendOffer(nil, &o)})
 	}
+}
+
+// ReportStart notifies the ledger that this node has called the handler of the run with a number.
+func (c *Client) ReportStart(number uint64) {
+	_, _ = c.exec.Object().Start(0, nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunsStarted, B: number}) // or the next owner does
 }
 
 // ownedRun is a run that is leased to this node. It is the journal.Journal of the run's handler.
@@ -154,7 +164,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 		r.journalSize += runlog.RecordedSize(len(u))
 		r.journal.add(u)
 	}
-	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Input: grant.Input, Number: grant.Number, Trace: grant.Trace, Lease: journal.Lease{
+	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Key: grant.Key, Input: grant.Input, Number: grant.Number, Trace: grant.Trace, Lease: journal.Lease{
 		Journal: r, Epoch: uint64(grant.Epoch), Units: l.Units, Cancelled: l.Cancelled, Adopt: l.Adopt, Unwind: l.Unwind, Started: c.localTime(journal.StartTime(l.Units)),
 		OnBegun: r.inbox.open, RunNumber: grant.Number,
 	}}

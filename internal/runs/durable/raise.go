@@ -25,6 +25,7 @@ import (
 type RunSpec struct {
 	ID    string
 	Kind  string
+	Key   string // for limits and turns; empty: none
 	Input []byte // Raise takes ownership of it
 	Delay time.Duration
 	Trace string // the trace context for its owners
@@ -46,7 +47,7 @@ func (r *RunSpec) Submission() proto.Op {
 		op.A, op.Val = op.A|proto.SubmitRaising, binenc.AppendBytes(nil, extension)
 	}
 
-	s := taskqueue.Spec{ID: r.ID, Kind: r.Kind, Idempotent: true, NotBefore: durations.Millis(r.Delay)}
+	s := taskqueue.Spec{ID: r.ID, Kind: r.Kind, Key: r.Key, Idempotent: true, NotBefore: durations.Millis(r.Delay)}
 	s.SetTrace(r.Trace)
 	op.Val = taskqueue.AppendSpec(op.Val, &s, nil, r.Input)
 	return op

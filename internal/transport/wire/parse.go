@@ -18,7 +18,8 @@ type Reader struct {
 	Name []byte // of the source
 	in   binenc.Reader
 
-	resuming bool // nextResumed is reading the frames that follow
+	resuming  bool // nextResumed is reading the frames that follow
+	ticketing bool // nextTicketed is
 }
 
 // Read parses the header of a message.
@@ -72,6 +73,8 @@ func (r *Reader) Next(f *Frame) bool {
 		switch {
 		case f.Slot == resumeSlot && !r.in.Bad():
 			return r.nextResumed(f)
+		case f.Slot == ticketSlot && !r.in.Bad():
+			return r.nextTicketed(f)
 		case f.Slot == progressSlot:
 			convertProgress(f)
 		case f.Slot == directSlot:

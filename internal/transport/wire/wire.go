@@ -22,6 +22,7 @@
 //	undo.go    the input of an undo command
 //	trace.go   the trace context of a command
 //	progress.go  the progress of a command, and the value that it goes on from
+//	ticket.go  the key of a command, and its leave under limits
 //	direct.go  frames that begin and end a direct connection
 //	ref.go     references to large payloads
 //	keys.go    keys of a step's commands
@@ -98,6 +99,8 @@ type Command struct {
 
 	// Resumed is the last value that an earlier attempt has reported as its progress; empty: none. A send has none.
 	Resumed string
+
+	Ticket Ticket // for the limits of its kind; empty: none
 }
 
 // StartReserved is the Start of a raised event whose ID the raiser has chosen. The destination reserves the ID
@@ -171,6 +174,7 @@ type Frame struct {
 	Owner   Owner
 	Trace   []byte
 	Resumed []byte
+	Ticket  []byte
 	Report  Report
 }
 
@@ -191,6 +195,9 @@ func AppendHeader(b []byte, life uint64, name string) []byte {
 //	TCommand slot gen flags kind [key] [attempt] [start: 8 bytes] [run]
 //	[epoch, bytes of the run's id, number*2 + attach] input
 func AppendCommand(b []byte, slot uint32, gen uint64, c *Command) []byte {
+	if c.Ticket != "" {
+		b = appendTicket(b, c.Ticket)
+	}
 	if c.Resumed != "" {
 		b = appendResumed(b, c.Resumed)
 	}
@@ -207,6 +214,9 @@ func AppendCommand(b []byte, slot uint32, gen uint64, c *Command) []byte {
 // AppendSend appends a one-way command, the n-th from its source to its
 // destination: TSend n flags kind … input.
 func AppendSend(b []byte, n uint64, c *Command) []byte {
+	if c.Ticket != "" {
+		b = appendTicket(b, c.Ticket)
+	}
 	if c.Trace != "" {
 		b = appendTrace(b, c.Trace)
 	}
@@ -322,6 +332,9 @@ func CommandSize(c *Command) int {
 	}
 	if c.Resumed != "" {
 		size += 16 + len(c.Resumed)
+	}
+	if c.Ticket != "" {
+		size += 16 + len(c.Ticket)
 	}
 	return size
 }

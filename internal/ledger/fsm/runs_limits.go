@@ -1,0 +1,192 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// The limits of an event are the gate of its kind in the queue of the runs. Those of an action are in another
+// executor (tickets.go). This file also has what the two executors do to each other.
+
+// limitState is the part of an Executor that concerns limits.
+type limitState struct {
+	tickets   *ticketIndex // nil unless the executor is proto.LimitsExecutor
+	endedRuns []uint64     // by this call; their tickets are to be dropped
+}
+
+// useGates makes the executors of runs and of tickets act on proto.LevelWorkflows.
+func (x *Executor) useGates(c *Call) {
+	switch {
+	case c.OfRuns:
+		x.queue.UseGates()
+	case c.OfTickets && x.tickets == nil:
+		x.indexTickets()
+	}
+}
+
+// declareEvents records the limits that came with an offer, and returns the list of retentions that follows them.
+// An event that has only a retention has no limits at this session.
+func (x *Executor) declareEvents(c *Call) (retentions []byte) {
+	if !x.queue.UsesGates() || c.Op.B > uint64(len(c.Op.Key)) {
+		return c.Op.Key
+	}
+
+	retentions = c.Op.Key[c.Op.B:]
+	limited, err := taskqueue.ParseKindGates(c.Op.Key[:c.Op.B])
+	events, ok := runlog.ParseRetentions(retentions)
+	if err != nil || !ok {
+		return retentions
+	}
+
+	gates := map[string]taskqueue.Gate{}
+	for _, g := range limited {
+		gates[g.Kind] = g.Gate
+	}
+	for _, e := range events {
+		x.queue.DeclareGate(c.By, e.Kind, gates[e.Kind])
+	}
+	return retentions
+}
+
+// nestInAncestor lets a new child work in the place of an ancestor of the same event. Otherwise the ancestors could
+// take all places, and wait for their children for ever.
+func (x *Executor) nestInAncestor(how *taskqueue.SubmitOptions) {
+	if !x.queue.UsesGates() || len(x.items) != 1 {
+		return
+	}
+	spec := &x.items[0].Spec
+	if _, isChild := rootOf(spec.ID); !isChild || x.queue.Find(spec.ID) != nil {
+		return
+	}
+
+	for id := range ancestorIDs(spec.ID) {
+		if t := x.queue.Find(id); t != nil && t.State != taskqueue.Ended && t.Kind() == spec.Kind {
+			how.Depth, how.Awaited = 1, true
+			if how.SharesKey = t.Key() == spec.Key; how.SharesKey || spec.Key == "" {
+				return
+			}
+		}
+	}
+}
+
+// noteStart records that a run has started, unless its entry only gives the lease back.
+func (x *Executor) noteStart(t *task, e *runlog.Entry) {
+	if e.Reason != runlog.Suspended || len(e.Unit) > 0 || len(e.Signals) > 0 || e.WakeIn != 0 {
+		x.queue.MarkStarted(&x.out, t)
+	}
+}
+
+// handleStarted handles proto.RunsStarted.
+func (x *Executor) handleStarted(c *Call) {
+	if t := x.queue.FindNumber(c.Op.B); t != nil && t.Worker() == c.By {
+		x.queue.MarkStarted(&x.out, t)
+	}
+}
+
+// isLifted reports whether an action has handlers, of which none has limits.
+func isLifted(kind string, serves func(kind string, labels []string) bool) bool {
+	return serves(kind, nil) && !serves(runlog.LimitedPrefix+kind, nil)
+}
+
+// isLimitOver reports whether a run need not wait for its tickets for an action.
+func isLimitOver(c *Call, t *task, kind string) bool {
+	_, waits := c.Ledger.TicketLimit(t.Number, kind)
+	return !waits || isLifted(kind, c.Ledger.Serves)
+}
+
+// limitOf describes the limit for which a run waits, or returns "". ledger may be nil.
+func (x *Executor) limitOf(t *task, ledger Ledger) string {
+	if limit := x.queue.LimitOf(t); limit != "" {
+		return string(limit) + " of " + t.Kind()
+	}
+
+	r := x.runs[t.Number]
+	if r == nil || t.State != taskqueue.Delayed {
+		return ""
+	}
+	for _, wait := range r.Waits() {
+		if kind, ok := runlog.ParseWaitLimit(wait); ok {
+			var limit taskqueue.Limit
+			if ledger != nil {
+				limit, _ = ledger.TicketLimit(t.Number, kind)
+			}
+			return cmp.Or(string(limit), "Limits") + " of " + kind
+		}
+	}
+	return ""
+}
+
+// wakeForTickets wakes those of the runs that wait for a limit.
+func (x *Executor) wakeForTickets(c *Call, runs []uint64) {
+	isLimit := func(wait string) bool {
+		_, ok := runlog.ParseWaitLimit(wait)
+		return ok
+	}
+
+	x.advance(c)
+	for _, number := range runs {
+		if r := x.runs[number]; r != nil && slices.ContainsFunc(r.Waits(), isLimit) {
+			t := x.queue.FindNumber(number)
+			x.endWaits(r)
+			x.queue.Wake(&x.out, t)
+		}
+	}
+	x.flushEffects(c)
+}
+
+// TicketLimit implements Ledger.
+func (c *call) TicketLimit(run uint64, kind string) (limit taskqueue.Limit, waits bool) {
+	x := c.executor(proto.LimitsExecutor)
+	if x == nil || x.tickets == nil {
+		return "", false
+	}
+
+	t := x.waitingTicket(run, kind)
+	if t == nil {
+		return "", false
+	}
+	return x.queue.LimitOf(t), true
+}
+
+// notifyOtherExecutor ends a call of an executor: it wakes the runs whose tickets have leave, or drops the tickets of
+// the runs that have ended. Doing that within the call would enter an executor in the middle of its own operation.
+func (x *executor) notifyOtherExecutor(c *call) {
+	if x.tickets != nil && len(x.tickets.runsToWake) > 0 {
+		runs := x.tickets.runsToWake
+		x.tickets.runsToWake = nil
+		c.callExecutor(proto.RunsExecutor, func(other *executor, c *Call) { other.wakeForTickets(c, runs) })
+	}
+	if len(x.endedRuns) == 0 {
+		return
+	}
+
+	ended := x.endedRuns
+	x.endedRuns = nil
+	if other := c.executor(proto.LimitsExecutor); other != nil && other.tickets != nil {
+		for _, run := range ended {
+			if len(other.tickets.byRun[run]) > 0 {
+				c.callExecutor(proto.LimitsExecutor, func(other *executor, c *Call) { other.dropTicketsOfRun(c, run) })
+			}
+		}
+	}
+	x.endedRuns = ended[:0]
+}
+
+// callExecutor calls change with the executor that has a name, if there is one.
+func (s *State) callExecutor(name string, change func(x *executor, c *Call)) {
+	x, o := s.executor(name), s.names[name]
+	if x == nil {
+		return
+	}
+
+	s.beforeChange(o)
+	c := &call{State: s, obj: o}
+	xc := c.executorCall()
+	change(x, &xc)
+	x.notifyOtherExecutor(c)
+	s.scheduleTick(o)
+}

@@ -1,0 +1,26 @@
+package proto
+
+// LimitsExecutor is the name of the executor whose tasks are the tickets of actions that have limits
+// (docs/adr/limits.md). From LevelWorkflows on it takes only the operations below, and VerbExecutorPause.
+const LimitsExecutor = "distgear:limits"
+
+// A of VerbTaskOperate, for LimitsExecutor. B is the number by which the session knows its ticket. Answer: OK.
+const (
+	// LimitsDeclare declares the limits of the actions in Val, a list of taskqueue.KindGate.
+	LimitsDeclare = 80 + iota
+	// TicketAsk asks for the runlog.Ticket in Val, or takes over the one that has its name. AuxTicket follows.
+	TicketAsk
+	// TicketStarted says that the ticket's attempt has started.
+	TicketStarted
+	// TicketFinished says that the ticket's attempt has ended.
+	TicketFinished
+	// TicketWithdrawn says that the ticket's attempt has not started, and never will.
+	TicketWithdrawn
+)
+
+// RunsStarted is A of the VerbTaskOperate by which an owner says that it has called the handler of the run with the
+// number B. Only an event with a rate needs it, from LevelWorkflows on. It has no answer.
+const RunsStarted = 85
+
+// AuxTicket is Aux of the output that gives a ticket leave. Num is the session's number of the ticket.
+const AuxTicket = 80

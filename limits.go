@@ -1,0 +1,282 @@
+package distgear
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/limits"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+// Limits bound the runs of an [Event], or the attempts of an [Action], over all nodes of a cluster. Zero means no
+// limit. Work beyond a limit waits, and the keys take turns: see [Key].
+//
+// The nodes that handle the event or action decide its limits, so a caller need not know them. While these nodes
+// disagree, as during a deploy, the strictest value of each limit counts.
+type Limits struct {
+	// Concurrency is how many there may be at once.
+	Concurrency int
+
+	// Rate is how many may start in a second, evenly spread. No second has more starts, wherever it begins. A rate
+	// that is not whole holds for the time that the next whole number takes: 2.5 means 3 in any 1.2s, and
+	// 1.0/60 means one in any minute.
+	Rate float64
+
+	// KeyConcurrency and KeyRate are the same for each key. They do not apply to work that has no key.
+	KeyConcurrency int
+	KeyRate        float64
+}
+
+func (l *Limits) gate() taskqueue.Gate {
+	return taskqueue.Gate{Running: l.Concurrency, Rate: l.Rate, KeyRunning: l.KeyConcurrency, KeyRate: l.KeyRate}
+}
+
+// check returns an error that names each field that is out of range.
+func (l *Limits) check() error {
+	count := func(field string, n int) error {
+		if n >= 0 {
+			return nil
+		}
+		return fmt.Errorf("its Limits.%s %d is negative", field, n)
+	}
+	rate := func(field string, r float64) error {
+		if r == 0 || r >= taskqueue.MinGateRate && r <= taskqueue.MaxGateRate {
+			return nil
+		}
+		return fmt.Errorf("its Limits.%s %v is not from %v to %v a second", field, r, taskqueue.MinGateRate, taskqueue.MaxGateRate)
+	}
+
+	return errors.Join(count("Concurrency", l.Concurrency), rate("Rate", l.Rate), count("KeyConcurrency", l.KeyConcurrency), rate("KeyRate", l.KeyRate))
+}
+
+// limited is an Action or an Event of any type.
+type limited interface{ limits() *Limits }
+
+func (a *Action[In, Out]) limits() *Limits { return &a.Limits }
+
+func (e *Event[In, Out]) limits() *Limits { return &e.Limits }
+
+// limitsOf returns the limits of a handler, or nil if it has none.
+func limitsOf(h any) *Limits {
+	if l, ok := h.(limited); ok && *l.limits() != (Limits{}) {
+		return l.limits()
+	}
+	return nil
+}
+
+// maxKey is the length of the longest key, in bytes.
+const maxKey = 200
+
+func checkKey(key string) error {
+	switch {
+	case key == "" || len(key) > maxKey:
+		return fmt.Errorf("its Key has %d bytes, and must have 1 to %d", len(key), maxKey)
+	case !utf8.ValidString(key) || strings.ContainsFunc(key, unicode.IsControl):
+		return fmt.Errorf("its Key %q is not UTF-8, or has a control character", key)
+	}
+	return nil
+}
+
+type keyOption string
+
+func (k keyOption) apply(o *raiseOptions) {
+	if err := checkKey(string(k)); err != nil {
+		o.faults = append(o.faults, err)
+	}
+	o.key = string(k)
+}
+
+// Key gives the run a key, such as its tenant: 1 to 200 bytes without control characters. [Limits] apply to each
+// key, and the keys of durable runs take turns even without limits, so that the backlog of one delays no other. The
+// run's steps, children, forks and later rounds inherit the key.
+//
+// A key is no idempotency key: for that see [ID] and [KeyOf].
+func Key(key string) RaiseOption { return keyOption(key) }
+
+// Key gives the step another key than that of its run, and returns s. See [Key].
+func (s *Step[Out]) Key(key string) *Step[Out] {
+	if err := checkKey(key); err != nil {
+		s.plan.faults = append(s.plan.faults, fmt.Errorf("step %d (%s): %w", s.index+1, s.inner.Kind, err))
+	}
+	s.inner.LimitKey = key
+	return s
+}
+
+type callKey struct{}
+
+// WithKey returns a context under which [Action.Call] and [Action.Send] have a key. See [Key].
+func WithKey(ctx context.Context, key string) context.Context {
+	return context.WithValue(ctx, callKey{}, key)
+}
+
+// keyOfCall returns the key that WithKey has set, if any.
+func keyOfCall(ctx context.Context, kind string) (string, error) {
+	key, set := ctx.Value(callKey{}).(string)
+	if !set {
+		return "", nil
+	}
+	if err := checkKey(key); err != nil {
+		return "", fmt.Errorf("%w: %s: %w", ErrInvalid, kind, err)
+	}
+	return key, nil
+}
+
+// initLimits creates the node's client for the limits of actions. n.api.Ledger must be set.
+func (n *Node) initLimits() {
+	n.limits = limits.New(&n.api, n.isLimited)
+	n.host.IsLimited, n.host.AskForTicket = n.isLimited, n.limits.Ask
+}
+
+// isLimited reports whether a node handles an action with limits.
+func (n *Node) isLimited(kind string) bool {
+	if o := n.offers.Load().byKind[kind]; o != nil && o.isLimitedAction() {
+		return true
+	}
+	s := n.session.Load()
+	return s != nil && s.View().HandlesPrefixed(runlog.LimitedPrefix, kind)
+}
+
+func (o *offer) isLimitedAction() bool { return o.limits != nil && !o.event }
+
+// levelTimeout limits the question for the cluster's feature level where no caller has given a context.
+const levelTimeout = 10 * time.Second
+
+// checkLevelOfLimits returns an error if one of the handlers has limits that the cluster's hubs would not enforce.
+func (n *Node) checkLevelOfLimits(ctx context.Context, hs ...Handler) error {
+	for _, h := range hs {
+		if limitsOf(h) != nil && !n.api.HasLevel(proto.LevelWorkflows) {
+			bounded, cancel := context.WithTimeout(ctx, levelTimeout)
+			err := n.api.RequireLevel(bounded, proto.LevelWorkflows, "the field Limits of "+h.Kind())
+			cancel()
+			return err
+		}
+	}
+	return nil
+}
+
+// declareLimits notifies the ledger of the limits of this node's actions.
+func (n *Node) declareLimits() {
+	for kind, o := range n.offers.Load().byKind {
+		if o.isLimitedAction() {
+			n.limits.Declare(kind, o.limits.gate())
+		}
+	}
+}
+
+// awaitLeave waits until a call of an action may be sent, and then chooses its node again. It sets call.ticket, and
+// returns the wait, or nil if the action has no limits.
+func (n *Node) awaitLeave(ctx context.Context, call *callState, kind string, queue time.Duration) (*limits.Wait, error) {
+	key, err := keyOfCall(ctx, kind)
+	if call.ticket = wire.NewTicket("", key); err != nil || !n.isLimited(kind) {
+		return nil, err
+	}
+
+	var late <-chan time.Time
+	if queue > 0 {
+		t := time.NewTimer(queue)
+		defer t.Stop()
+		late = t.C
+	}
+
+	ticket, ended := n.limits.TicketOfCall(ctx, uint64(n.id), kind, key), make(chan struct{})
+	w := n.limits.Ask(ticket, func() { close(ended) })
+	select {
+	case <-ended:
+		call.at.Life, call.ticket = 0, wire.NewTicket(ticket.Name, key)
+		err = call.chooseNode(ctx, n, kind)
+	case <-ctx.Done():
+		err = fmt.Errorf("%w: %s has waited for its limits: %w", ErrQueueTimeout, kind, context.Cause(ctx))
+	case <-late:
+		err = fmt.Errorf("%w: %s has waited for its limits for its Queue of %s", ErrQueueTimeout, kind, queue)
+	}
+
+	if err != nil {
+		w.Withdraw()
+		return nil, err
+	}
+	return w, nil
+}
+
+// serveLimited is serve for an action that has limits. Its command has leave already, unless the sender did not
+// know of the limits or has been slow.
+func (n *Node) serveLimited(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName, how serveFlags) (wire.Report, *sendBuffer) {
+	// The command must have started before its sender takes it for lost.
+	var deadline time.Time
+	var flags uint8
+	switch now := time.Now(); {
+	case w.Start != 0:
+		deadline = now.Add(time.UnixMilli(w.Start).Sub(n.hubTime(now)))
+	case w.Flags&wire.Undo != 0:
+		deadline, flags = now.Add(defaultQueue), fault.Refused
+	}
+
+	claim := runlog.Ticket{Kind: w.Kind, Key: w.Ticket.Key(), Name: w.Ticket.Name()}
+	if len(claim.Key) > maxKey || len(claim.Name) > maxKey { // the ledger would not answer
+		return n.refuseCommand(o, fmt.Errorf("%w: the key of %s is too long", ErrInvalid, w.Kind), fault.Permanent), nil
+	}
+
+	permit, err := n.limits.Acquire(ctx, claim, o.limits.gate(), deadline)
+	if err != nil {
+		return n.refuseCommand(o, err, flags|flagsOfNoLeave(err)), nil
+	}
+	defer permit.End() // the handler may end this goroutine
+
+	w.Start = 0
+	return n.serve(ctx, w, from, time.Now(), how|admitted|hasLeave)
+}
+
+// flagsOfNoLeave returns the flags of the report for an error of limits.Client.Acquire.
+func flagsOfNoLeave(err error) uint8 {
+	switch {
+	case errors.Is(err, ErrCancelled):
+		return fault.Cancelled
+	case errors.Is(err, ErrLeft):
+		return fault.Refused
+	}
+	return 0
+}
+
+// beginLimited is called directly before Do or Undo of an action that has limits.
+func (c *Command) beginLimited() error {
+	if c.node == nil {
+		return nil
+	}
+	if permit := c.node.limits.PermitOf(c.ctx); permit != nil {
+		return permit.Begin()
+	}
+	return nil
+}
+
+// reportStart is called directly before the handler of an event that has a rate.
+func (r *Run) reportStart() { r.inner.ReportStart(r.node.durableRuns.ReportStart) }
+
+// acquireForTask implements nodeapi.Execution.AcquireLeave.
+func (n *Node) acquireForTask(ctx *runner.Context, h any, key string) (nodeapi.Permit, wire.Report) {
+	handler, l := h.(Handler), limitsOf(h) //nolint:forcetypeassert // only an Action has limits
+	if err := l.check(); err != nil {
+		return nil, fault.NeverRan(fmt.Errorf("%w: %s: %w", ErrInvalid, handler.Kind(), err), fault.Permanent)
+	}
+	if err := n.checkLevelOfLimits(ctx, handler); errors.Is(err, ErrInvalid) {
+		return nil, fault.NeverRan(err, fault.Permanent)
+	} else if err != nil {
+		return nil, fault.NeverRan(err, fault.Refused)
+	}
+
+	permit, err := n.limits.Acquire(ctx, runlog.Ticket{Kind: handler.Kind(), Key: key}, l.gate(), time.Time{})
+	if err != nil {
+		return nil, fault.NeverRan(err, flagsOfNoLeave(err))
+	}
+	return permit, wire.Report{}
+}
