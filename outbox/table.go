@@ -108,7 +108,7 @@ func (t *table) expand(text string) string {
 func (t *table) schema() [2]string {
 	return [2]string{t.expand(`CREATE TABLE IF NOT EXISTS {rows} (
 	number   {number},
-	state    TEXT NOT NULL DEFAULT 'waiting',
+	state    TEXT NOT NULL DEFAULT 'waiting' CHECK (state IN ('accepted', 'refused', 'waiting')),
 	level    INTEGER NOT NULL,
 	written  BIGINT NOT NULL,
 	nonce    BIGINT NOT NULL,

@@ -82,11 +82,6 @@ func TestKills(t *testing.T) {
 		if len(orders) == 0 {
 			t.Error("no order was committed")
 		}
-
-		// While there is a hub, Leave waits for the victims to hear of it.
-		for i := range *hubs {
-			cluster.Kill(i)
-		}
 	})
 }
 
