@@ -115,6 +115,9 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 	if o.raising.Signal != "" {
 		err = errors.Join(err, errors.New("a fork takes no Signal"))
 	}
+	if o.raising.Debounce.Key != "" {
+		err = errors.Join(err, errors.New("a fork takes no Debounce"))
+	}
 	f := &durable.ForkSpec{ID: o.id, Of: string(id), From: from, Key: o.key, Delay: o.delay, Raising: o.raising}
 	if in != nil && err == nil {
 		f.Input, err = codec.AppendAny(nil, in)

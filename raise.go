@@ -127,6 +127,8 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 
 // Find returns a future of the durable run with the given ID, whichever node raised it. It returns
 // [ErrNoRun] if there is no such run. A run is known for [Event.Retain] after its end.
+//
+// The ID may also be that of a raise with [Debounce]. The future then has the ID of the run that the raise has joined.
 func (e *Event[In, Out]) Find(ctx context.Context, n *Node, id record.RunID) (*Future[Out], error) {
 	r := &pendingRaise[Out]{node: n, kind: e.Name}
 	r.done, r.id = make(chan struct{}), id
@@ -294,6 +296,14 @@ func (r *pendingRaise[Out]) Share(earlier durable.OutcomeReceiver) bool {
 		r.sharedWith = other
 	}
 	return r.sharedWith != nil
+}
+
+// RunJoined implements durable.JoinReceiver.
+func (r *pendingRaise[Out]) RunJoined(id string) {
+	r.id = record.RunID(id)
+	if w, ok := r.waiters.(*durableWaiters); ok {
+		w.id = id
+	}
 }
 
 // NodeLeft implements durable.OutcomeReceiver.

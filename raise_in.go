@@ -27,6 +27,9 @@ type Tx interface{ Sink() txwork.Sink }
 // SQL transaction. The function of a *shared.Tx may run several times, and only the ID of the last time counts.
 // The options are those of [Event.Raise], and a [Delay] counts from this call.
 //
+// With [Debounce], the ID is that of the raise, because only the commit decides which run the raise joins. The future
+// of [Event.Find] has the run's ID. The quiet time counts from when the ledger gets the raise.
+//
 // After an error the event is not part of the transaction, which should then be rolled back. Only the ledger
 // knows whether an [ID] belongs to a run with another input. A *shared.Tx then fails with [ErrConflict], and an
 // outbox keeps the row as refused.

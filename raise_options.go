@@ -12,7 +12,7 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// A RaiseOption is an option of [Event.Raise] and [Node.ForkRun]: [Delay] or [ID].
+// A RaiseOption is an option of [Event.Raise] and [Node.ForkRun]: [Delay], [ID], [Label], [Signal] or [Debounce].
 type RaiseOption interface{ apply(*raiseOptions) }
 
 // raiseOptions collects the options of one raise.
@@ -38,7 +38,7 @@ func parseRaiseOptions(opts []RaiseOption) (o raiseOptions, err error) {
 		}
 		opt.apply(&o)
 	}
-	return o, errors.Join(durable.ValidateOptions(o.id, o.delay), o.checkSignal(), errors.Join(o.faults...))
+	return o, errors.Join(durable.ValidateOptions(o.id, o.delay), o.checkSignal(), o.checkDebounce(), errors.Join(o.faults...))
 }
 
 // runSpec returns the durable run that the options describe. id is o.id, or else a generated one.

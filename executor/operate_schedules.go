@@ -132,11 +132,16 @@ func (o Ops) pauseSchedule(ctx context.Context, executor string, name ScheduleID
 
 // RunSchedule submits an extra task of a schedule now, even if the schedule is paused. It returns
 // the task's ID, NAME@TIME-now, with the current time in ms since 1970. The errors are
-// [ErrNoExecutor], [ErrNoSchedule] and those of the function [Submit].
+// [ErrNoExecutor], [ErrNoSchedule], those of the function [Submit], and [distgear.ErrConflict] while
+// the schedule is blocked: see [Overlap].
 func (o Ops) RunSchedule(ctx context.Context, executor string, name ScheduleID) (TaskID, error) {
-	_, s, err := o.findSchedule(ctx, executor, name)
+	st, s, err := o.findSchedule(ctx, executor, name)
 	if err != nil {
 		return "", err
+	}
+	if !s.ScheduleExtension.IsZero() { // only the ledger can tell that no other task is open
+		id, err := o.durableQueue(executor).RunSchedule(ctx, &st)
+		return TaskID(id), err
 	}
 
 	type raw = json.RawMessage

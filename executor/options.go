@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/ids"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -66,7 +67,8 @@ type options struct {
 	bar       *Bar
 	mapOnly   bool // Ahead, Ordered or Bar was given
 	missed    Missed
-	everyOnly bool // Missed was given
+	overlap   taskqueue.Overlap
+	everyOnly bool // Missed or Overlap was given
 	faults    []error
 }
 
@@ -152,7 +154,7 @@ func parseOptions(base *tasks.Spec, opts []TaskOption, forMap bool) (*options, e
 
 	o.faultIf(o.mapOnly && !forMap, "Ahead, Ordered and Bar are for Map")
 	o.faultIf(forMap && o.id != "", "an ID is for one task")
-	o.faultIf(o.everyOnly, "Missed is for Every")
+	o.faultIf(o.everyOnly, "Missed and Overlap are for Every")
 	if len(o.faults) > 0 {
 		return nil, fmt.Errorf("%w: task of %s: %w", distgear.ErrInvalid, base.Kind, errors.Join(o.faults...))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ids"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -33,6 +34,25 @@ func (m Missed) set(o *options) {
 	o.missed, o.everyOnly = m, true
 }
 
+// Overlap is an option of [Every]. It sets the policy for a time that comes while a task of the schedule
+// has not ended, even if that task is parked or waits for its next attempt. The rules are those of
+// schedule.Overlap. OverlapSkip and OverlapReplace exclude [CatchUpAll].
+type Overlap string
+
+// The policies for overlap.
+const (
+	OverlapAllow   Overlap = ""        // the task is submitted all the same
+	OverlapSkip    Overlap = "skip"    // the time gets no task
+	OverlapWait    Overlap = "wait"    // one task for all such times follows; with CatchUpAll, one for each
+	OverlapReplace Overlap = "replace" // the earlier task is cancelled, and the next follows when it has ended
+)
+
+func (v Overlap) set(o *options) {
+	overlap, ok := taskqueue.ParseOverlap(string(v))
+	o.faultIf(!ok, "Overlap %.20q: want OverlapAllow, OverlapSkip, OverlapWait or OverlapReplace", string(v))
+	o.overlap, o.everyOnly = overlap, true
+}
+
 // Every creates a schedule by which the ledger submits a task repeatedly, and returns once the
 // schedule is stored. The executor must be durable and the node in a cluster. Each task has the ID
 // name@time, with the time in ms since 1970, so a due time has one task and no leader is needed.
@@ -45,8 +65,8 @@ func (m Missed) set(o *options) {
 // Times are in UTC unless a prefix such as "TZ=Europe/Vienna " names a zone. Package schedule
 // describes what happens when clocks change.
 //
-// The encoded input has at most 64 KiB. The options are [Missed] and those of [Submit], except
-// [ID], [Delay] and [Deadline].
+// The encoded input has at most 64 KiB. The options are [Missed], [Overlap] and those of [Submit],
+// except [ID], [Delay] and [Deadline].
 //
 // The processes that have used the executor evaluate the cron expressions, so a schedule continues
 // while at least one of them runs.
@@ -72,7 +92,7 @@ func Every[In, Out any](ctx context.Context, ex *Executor, name ScheduleID, when
 	if err != nil {
 		return fmt.Errorf("%w: input of %s: %w", distgear.ErrInvalid, p.spec.Kind, err)
 	}
-	return d.Schedule(ctx, &tasks.Schedule{Name: string(name), Text: when, Skip: o.missed == LeaveOut, All: o.missed == CatchUpAll, Spec: o.spec, Val: val})
+	return d.Schedule(ctx, &tasks.Schedule{Name: string(name), Text: when, Skip: o.missed == LeaveOut, All: o.missed == CatchUpAll, Overlap: o.overlap, Spec: o.spec, Val: val})
 }
 
 // parseScheduleOptions applies opts to a copy of base, and validates them and name for Every.
@@ -87,6 +107,7 @@ func parseScheduleOptions(base *tasks.Spec, name ScheduleID, opts []TaskOption) 
 	if err := ids.Check("its name", string(name), maxName, ""); err != nil {
 		o.faults = append(o.faults, err)
 	}
+	o.faultIf(o.overlap.DropsTimes() && o.missed == CatchUpAll, "Overlap %q would drop the times that CatchUpAll makes up for: use OverlapWait", o.overlap)
 	o.faultIf(o.mapOnly, "Ahead and Ordered are for Map")
 	o.faultIf(o.id != "" || o.spec.NotBefore != 0 || o.spec.Deadline != 0, "ID, Delay and Deadline are for one task")
 	if len(o.faults) > 0 {
@@ -141,6 +162,11 @@ type ScheduleInfo struct {
 	Next     time.Time       `json:"next,omitzero"`   // zero until a process with the executor open computes it
 	Last     time.Time       `json:"last,omitzero"`   // zero if the schedule has never been due
 	Input    json.RawMessage `json:"input,omitempty"` // the input of its tasks; omitted in lists
+
+	Overlap   Overlap   `json:"overlap,omitempty"`
+	BlockedBy TaskID    `json:"blocked_by,omitempty"` // the oldest task that has not ended; empty with OverlapAllow
+	Pending   time.Time `json:"pending,omitzero"`     // the time that waits for that task
+	Skipped   uint64    `json:"skipped,omitempty"`    // how many times got no task because the schedule was blocked
 }
 
 // Schedules asks the hub for the schedules of a durable executor, sorted by name.
@@ -182,7 +208,10 @@ func querySchedules(ctx context.Context, n *distgear.Node, executor, name string
 
 func scheduleInfo(executor string, s *tasks.ScheduleState) ScheduleInfo {
 	next, last := s.Times()
-	return ScheduleInfo{Executor: executor, Name: ScheduleID(s.Name), When: s.Text, Action: s.Kind, Missed: Missed(s.Missed()), Paused: s.Paused, Next: next, Last: last}
+	return ScheduleInfo{
+		Executor: executor, Name: ScheduleID(s.Name), When: s.Text, Action: s.Kind, Missed: Missed(s.Missed()), Paused: s.Paused, Next: next, Last: last,
+		Overlap: Overlap(s.Overlap), BlockedBy: TaskID(s.BlockedBy), Pending: s.PendingTime(), Skipped: s.Skipped,
+	}
 }
 
 // durableQueue returns the executor's queue in the ledger, or an error saying that feature needs one.

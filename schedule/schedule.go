@@ -2,12 +2,14 @@
 // leader, and the node that created a schedule need not stay.
 //
 //	err := schedule.Every(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", Backup, "all")
+//	err = schedule.EveryWith(ctx, n, "sync", "@every 1m", Sync, "all", schedule.Config{Overlap: schedule.Skip})
 //	err = schedule.Pause(ctx, n, "nightly") // until Resume
 //	all, err := schedule.List(ctx, n)
 //
 // # Guarantees
 //
-// Each due time has one run, whose ID is name@time, with the time in milliseconds since 1970.
+// Each due time has one run, whose ID is name@time, with the time in milliseconds since 1970. Runs
+// may overlap, unless the schedule has a policy for [Overlap].
 // Schedules are stored in the ledger, and survive the loss of nodes and hubs as runs do. If the
 // node is alone, they end with the process.
 //
@@ -85,6 +87,18 @@ const (
 //	0 0 13 * fri     every 13th, and every Friday
 //	0 0 */2 * mon    Mondays that are odd days of the month
 func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string, e *distgear.Event[In, Out], in In, missed ...Missed) error {
+	var cfg Config
+	for _, cfg.Missed = range missed {
+		if _, err := cfg.parse(); err != nil {
+			break // EveryWith reports it
+		}
+	}
+	return EveryWith(ctx, n, name, when, e, in, cfg)
+}
+
+// EveryWith is [Every] with a [Config]. When it replaces a schedule, the runs of the earlier one count for the
+// new policy, and the count of skipped times stays. So does a time that waits, unless the new policy is [Skip].
+func EveryWith[In, Out any](ctx context.Context, n *distgear.Node, name, when string, e *distgear.Event[In, Out], in In, cfg Config) error {
 	if !e.Durable {
 		return fmt.Errorf("%w: schedule %q: event %s is not durable", distgear.ErrInvalid, name, e.Name)
 	}
@@ -93,14 +107,8 @@ func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string
 		return fmt.Errorf("%w: input of %s: %w", distgear.ErrInvalid, e.Name, err)
 	}
 
-	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: b}
-	for _, m := range missed {
-		if m != CatchUp && m != CatchUpAll && m != LeaveOut {
-			return fmt.Errorf("%w: schedule %q: missed times %q: want CatchUp, CatchUpAll or LeaveOut", distgear.ErrInvalid, name, m)
-		}
-		s.Skip, s.All = m == LeaveOut, m == CatchUpAll
-	}
-
+	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: b, Skip: cfg.Missed == LeaveOut, All: cfg.Missed == CatchUpAll, Options: cfg.Options}
+	s.Overlap, s.Faults = cfg.parse()
 	return durable.ClientOf(n.Room()).SetSchedule(ctx, s)
 }
 
@@ -110,8 +118,8 @@ func Remove(ctx context.Context, n *distgear.Node, name string) error {
 	return durable.ClientOf(n.Room()).DeleteSchedule(ctx, name)
 }
 
-// Pause makes a schedule skip its due times until [Resume]. It returns [ErrNoSchedule] if there is
-// none of that name.
+// Pause makes a schedule skip its due times until [Resume], also one that waits for an earlier run.
+// It returns [ErrNoSchedule] if there is none of that name.
 func Pause(ctx context.Context, n *distgear.Node, name string) error {
 	return durable.ClientOf(n.Room()).PauseSchedule(ctx, name, true)
 }
@@ -124,7 +132,8 @@ func Resume(ctx context.Context, n *distgear.Node, name string) error {
 
 // Run raises an extra run of a schedule now, even if the schedule is paused, and returns once the
 // ledger has stored it. The run's ID is name@time-now, with the time in milliseconds since 1970.
-// Run returns [ErrNoSchedule] if there is no schedule of that name.
+// Run returns [ErrNoSchedule] if there is no schedule of that name, and [distgear.ErrConflict] while
+// the schedule is blocked: see [Overlap].
 func Run(ctx context.Context, n *distgear.Node, name string) (record.RunID, error) {
 	id, err := durable.ClientOf(n.Room()).RunSchedule(ctx, name)
 	return record.RunID(id), err
@@ -140,6 +149,11 @@ type Info struct {
 	Next   time.Time       `json:"next,omitzero"`   // zero while a node is being asked to compute it
 	Last   time.Time       `json:"last,omitzero"`   // zero if the schedule has not been due yet
 	Input  json.RawMessage `json:"input,omitempty"` // of its runs; set by Find, not by List
+
+	Overlap   Overlap      `json:"overlap,omitempty"`
+	BlockedBy record.RunID `json:"blocked_by,omitempty"` // the oldest run that has not ended; empty with Allow
+	Pending   time.Time    `json:"pending,omitzero"`     // the time that waits for that run
+	Skipped   uint64       `json:"skipped,omitempty"`    // how many times got no run because the schedule was blocked
 }
 
 // List asks the hub for all schedules, and returns them sorted by name.
@@ -169,5 +183,8 @@ const maxInput = 64 << 10
 
 func newInfo(s *proto.ScheduleState) Info {
 	next, last := s.Times()
-	return Info{Name: s.Name, When: s.Text, Event: s.Kind, Missed: Missed(s.Missed()), Paused: s.Paused, Next: next, Last: last}
+	return Info{
+		Name: s.Name, When: s.Text, Event: s.Kind, Missed: Missed(s.Missed()), Paused: s.Paused, Next: next, Last: last,
+		Overlap: Overlap(s.Overlap), BlockedBy: record.RunID(s.BlockedBy), Pending: s.PendingTime(), Skipped: s.Skipped,
+	}
 }

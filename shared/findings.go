@@ -107,6 +107,7 @@ const durableEvents = proto.RunsExecutor
 func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 	for i := range executors {
 		e := &executors[i]
+		h.checkBlockedSchedules(e)
 		if e.Name == durableEvents {
 			h.checkDurableRuns(e)
 			continue

@@ -218,7 +218,7 @@ var policy = []importRule{
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox record shared github.com/jackc/pgx/v5 modernc.org/sqlite"},
 	// Schedules raise durable runs.
-	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/runs/durable"},
+	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
 	{path: "lifecycle", may: ". cluster record shared internal/ledger/proto internal/runs/durable"},
 	// Is made of what users can import, and of the codec, which checks all values of users.

@@ -10,6 +10,7 @@
 // # Files
 //
 //	fault.go       sentinels, marks, traces, and the report of an error
+//	timing.go      the errors of blocked schedules and of debounced raises
 //	result.go      the reports of handlers that have returned
 //	unreturned.go  panics and runtime.Goexit in user code
 //	reported.go    a reported error as a Go error

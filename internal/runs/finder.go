@@ -83,6 +83,9 @@ func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, isDu
 	if a.err == nil {
 		return a.rec, true, nil
 	}
+	if joined, ok := errors.AsType[*fault.JoinedError](a.err); ok {
+		return f.find(ctx, record.RunID(joined.Run))
+	}
 	if b := <-nodes; b.err == nil || errors.Is(a.err, fault.ErrNoRun) || !notOnNodes(b.err) {
 		return b.rec, false, b.err
 	}
@@ -228,6 +231,7 @@ func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run
 			return
 		}
 
+		id := rec.ID // the caller may have named a debounced raise
 		pause := minWatchInterval
 		timer := time.NewTimer(pause)
 		defer timer.Stop()

@@ -48,17 +48,25 @@ type Info struct {
 	Next     time.Time       `json:"next,omitzero"`
 	Last     time.Time       `json:"last,omitzero"`
 	Input    json.RawMessage `json:"input,omitempty"` // set by Find, not by List
+
+	Overlap   schedule.Overlap `json:"overlap,omitempty"`
+	BlockedBy string           `json:"blocked_by,omitempty"` // the ID of a run, or of a task of Executor
+	Pending   time.Time        `json:"pending,omitzero"`
+	Skipped   uint64           `json:"skipped,omitempty"`
 }
 
 // FullName returns the name of the schedule together with its executor.
 func (s *Info) FullName() Name { return Name{s.Executor, s.Name} }
 
 func eventScheduleInfo(s schedule.Info) Info {
-	return Info{"", s.Name, s.When, s.Event, "", s.Missed, s.Paused, s.Next, s.Last, s.Input}
+	return Info{"", s.Name, s.When, s.Event, "", s.Missed, s.Paused, s.Next, s.Last, s.Input, s.Overlap, string(s.BlockedBy), s.Pending, s.Skipped}
 }
 
 func taskScheduleInfo(s executor.ScheduleInfo) Info {
-	return Info{s.Executor, string(s.Name), s.When, "", s.Action, schedule.Missed(s.Missed), s.Paused, s.Next, s.Last, s.Input}
+	return Info{
+		s.Executor, string(s.Name), s.When, "", s.Action, schedule.Missed(s.Missed), s.Paused, s.Next, s.Last, s.Input,
+		schedule.Overlap(s.Overlap), string(s.BlockedBy), s.Pending, s.Skipped,
+	}
 }
 
 // List yields the schedules whose names begin with prefix: first those of events, then those of

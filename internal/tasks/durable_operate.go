@@ -69,6 +69,8 @@ type Schedule struct {
 	All  bool   // see taskqueue.Schedule.CatchUpAll
 	Spec Spec
 	Val  []byte // the encoded input
+
+	Overlap taskqueue.Overlap
 }
 
 // ErrNoSchedule is exported and documented by package executor.
@@ -89,6 +91,12 @@ func (d *DurableQueue) Schedule(ctx context.Context, s *Schedule) error {
 		return err
 	}
 
+	if s.Overlap != taskqueue.OverlapAllow {
+		if err := d.q.node.RequireLevel(ctx, proto.LevelWorkflows, "Overlap"); err != nil {
+			return err
+		}
+	}
+
 	spec := s.Spec
 	spec.ID = "" // each task gets its own
 	val := taskqueue.AppendSchedule(nil, &taskqueue.Schedule[[]byte]{
@@ -98,26 +106,42 @@ func (d *DurableQueue) Schedule(ctx context.Context, s *Schedule) error {
 		Next:       t.Next(time.Now()).UnixMilli(),
 		SkipMissed: s.Skip,
 		CatchUpAll: s.All,
+
+		ScheduleExtension: taskqueue.ScheduleExtension{Overlap: s.Overlap},
 	})
 	return d.q.do(ctx, fmt.Sprintf("schedule %q", s.Name), proto.Op{Verb: proto.VerbScheduleSet, Key: []byte(s.Name), Val: val})
 }
 
+// RunSchedule submits an extra task of a schedule that has a policy for overlap, and returns the task's ID.
+func (d *DurableQueue) RunSchedule(ctx context.Context, s *ScheduleState) (id string, err error) {
+	now := time.Now().UnixMilli()
+	err = d.changeSchedule(ctx, s.Name, proto.Op{A: proto.ScheduleRun, B: uint64(now)})
+	switch {
+	case errors.Is(err, fault.ErrConflict):
+		return "", fault.Blocked(s.Name, s.BlockedBy)
+	case err != nil:
+		return "", err
+	}
+	return taskqueue.RunNowID(s.Name, now), nil
+}
+
 // Unschedule removes a schedule. The tasks that it has submitted go on.
 func (d *DurableQueue) Unschedule(ctx context.Context, name string) error {
-	return d.changeSchedule(ctx, name, 0)
+	return d.changeSchedule(ctx, name, proto.Op{})
 }
 
 // PauseSchedule pauses or resumes a schedule. Times that come due during the pause are skipped.
 func (d *DurableQueue) PauseSchedule(ctx context.Context, name string, on bool) error {
 	if on {
-		return d.changeSchedule(ctx, name, proto.SchedulePause)
+		return d.changeSchedule(ctx, name, proto.Op{A: proto.SchedulePause})
 	}
-	return d.changeSchedule(ctx, name, proto.ScheduleResume)
+	return d.changeSchedule(ctx, name, proto.Op{A: proto.ScheduleResume})
 }
 
-// changeSchedule pauses, resumes or, if how is 0, removes a schedule.
-func (d *DurableQueue) changeSchedule(ctx context.Context, name string, how uint64) error {
-	err := d.q.do(ctx, fmt.Sprintf("schedule %q", name), proto.Op{Verb: proto.VerbScheduleRemove, Key: []byte(name), A: how})
+// changeSchedule sends proto.VerbScheduleRemove with the arguments in op.
+func (d *DurableQueue) changeSchedule(ctx context.Context, name string, op proto.Op) error {
+	op.Verb, op.Key = proto.VerbScheduleRemove, []byte(name)
+	err := d.q.do(ctx, fmt.Sprintf("schedule %q", name), op)
 	if errors.Is(err, taskqueue.ErrNoSchedule) {
 		err = fmt.Errorf("%w: %w: %q of executor %q", fault.ErrInvalid, ErrNoSchedule, name, d.q.name)
 	}

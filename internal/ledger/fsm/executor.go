@@ -46,6 +46,7 @@ type Executor struct {
 	waitState
 	limitState
 	talkState
+	debounceState
 }
 
 // Ledger is what an Executor needs from the state that contains it.
@@ -162,18 +163,9 @@ func (x *Executor) Apply(c *Call) {
 		}
 		x.answer(c, nil)
 	case proto.VerbScheduleSet:
-		s, err := taskqueue.ParseSchedule(string(o.Key), o.Val)
-		if err != nil || !c.Workflows && !s.Spec.Backoff.IsZero() {
-			x.invalid(c)
-			return
-		}
-		x.answer(c, x.queue.PutSchedule(&x.out, taskqueue.Schedule[string]{Name: s.Name, Timetable: s.Timetable, Spec: s.Spec, Val: string(s.Val), Next: s.Next, Last: s.Last, SkipMissed: s.SkipMissed, CatchUpAll: s.CatchUpAll, Paused: s.Paused}))
+		x.setSchedule(c)
 	case proto.VerbScheduleRemove:
-		if o.A != 0 {
-			x.answer(c, x.queue.SetSchedulePaused(&x.out, string(o.Key), o.A == proto.SchedulePause))
-			break
-		}
-		x.answer(c, x.queue.RemoveSchedule(string(o.Key)))
+		x.operateSchedule(c)
 	case proto.VerbScheduleNext:
 		x.queue.SetNextTime(&x.out, string(o.Key), int64(o.A), int64(o.B))
 		x.answer(c, nil)
@@ -298,6 +290,9 @@ func (x *Executor) submit(c *Call) {
 			return
 		}
 	}
+	if x.raising.Debounce.Key != "" && x.joinDebounced(c) {
+		return
+	}
 
 	how := x.submitOptions(&c.Op)
 	x.nestInAncestor(&how)
@@ -373,7 +368,7 @@ func (x *Executor) applyToTask(c *Call) {
 		t = x.queue.FindNumber(o.B)
 	}
 	if t == nil {
-		x.answer(c, taskqueue.ErrNoTask)
+		x.refuseUnknownTask(c)
 		return
 	}
 
@@ -456,6 +451,7 @@ func reportedValue(t *taskqueue.Task[string]) []byte {
 
 // flushEffects encodes the machine's effects and emits them.
 func (x *Executor) flushEffects(c *Call) {
+	x.doScheduleWork(c)
 	x.wakeParents()
 	for i := range x.out.Effects {
 		e := &x.out.Effects[i]

@@ -34,7 +34,7 @@ type archiveState struct {
 	datesRuns bool // proto.LevelWorkflows has applied to a call: see fileForSearch
 }
 
-// The first bytes of the keys in an executor's table, apart from the archive's and those of runs_talk.go.
+// The first bytes of the keys in an executor's table, apart from the archive's and those of runs_talk.go and runs_debounce.go.
 const (
 	keyRetention = "K" // see runs_retention.go
 	keyDeposit   = "O" // see runs_outcomes.go
@@ -80,6 +80,7 @@ func (x *Executor) deriveState(ofRuns bool) {
 func (x *Executor) attachTable(tbl *table.Map, codec *archive.Codec) {
 	x.table, x.archive = tbl, archive.Open(tbl, codec)
 	x.loadRetentions()
+	x.loadDebounceState()
 	_, x.signalsDue = x.firstExpiry()
 }
 

@@ -94,11 +94,8 @@ func (x *Executor) Schedules(q proto.Query) (all []proto.ScheduleState, next str
 			return all, next
 		}
 
-		size += 128 + len(s.Name) + len(s.Timetable) + len(s.Spec.Kind)
-		st := proto.ScheduleState{Name: s.Name, Text: s.Timetable, Kind: s.Spec.Kind, Next: s.Next, Last: s.Last, Skip: s.SkipMissed, All: s.CatchUpAll, Paused: s.Paused}
-		if q.ID != "" {
-			st.Whole = taskqueue.AppendSchedule(nil, &taskqueue.Schedule[[]byte]{Timetable: s.Timetable, Spec: s.Spec, Val: []byte(s.Val)})
-		}
+		st := x.describeSchedule(s, q.ID != "")
+		size += 192 + len(s.Name) + len(s.Timetable) + len(s.Spec.Kind) + len(st.BlockedBy)
 		all, next = append(all, st), s.Name
 	}
 	return all, ""
@@ -112,6 +109,9 @@ func (x *Executor) Len() int { return x.queue.Unfinished() }
 func (x *Executor) Refers(id, val string) (known, refers bool) {
 	defer x.dropCopies()
 	t := x.find(id)
+	if t == nil {
+		t, _ = x.joinedRun(id) // a large input is stored under the ID of its raise
+	}
 	if t == nil {
 		return false, false
 	}

@@ -18,7 +18,7 @@ func (x *Executor) cutRaising(c *Call) (specs []byte, ok bool) {
 	}
 
 	x.raising, specs, ok = runlog.CutRaising(c.Op.Val)
-	return specs, ok && x.ofRuns && c.Op.A&proto.SubmitRuns != 0 && c.Workflows
+	return specs, ok && x.ofRuns && c.Op.A&proto.SubmitRuns != 0 && c.Workflows && x.isValidDebounce(c)
 }
 
 // checkRuns returns an error if one of the submitted runs must not be raised. It is ErrConflict if a known
@@ -47,6 +47,8 @@ func (x *Executor) checkRuns(c *Call) error {
 			if r := x.runOf(t); r == nil || t.Kind() != it.Spec.Kind || r.Sum() != inputSum(it.Val, c.Op.Key) {
 				return taskqueue.ErrConflict
 			}
+		case parent == nil && !it.Unarchived && x.conflictsWithJoined(it):
+			return taskqueue.ErrConflict
 		case parent != nil && isTerminated(parent): // its owner has not heard of that yet
 			return taskqueue.ErrEnded
 		default:
@@ -80,6 +82,7 @@ func (x *Executor) beginRuns(c *Call) {
 		x.addChild(t)
 		x.labelNewRun(c, t, r)
 		x.addFirstSignal(c, t, r)
+		x.beginDebounce(c, t)
 
 		// An older owner would ignore the base, and workers would then refuse its commands.
 		mayBeRemembered := !t.Generated && (x.retentions[t.Kind()].wasShort || slices.Contains(x.reusedIDs, t.ID))

@@ -22,9 +22,9 @@ func (x *Executor) continueRun(t *task, r *runlog.Run, talk *runlog.EntryTalk) {
 
 // restartRun begins a new run under the ID of one that has ended.
 func (x *Executor) restartRun(t *task, r *runlog.Run, input string, version uint64) {
+	t.Generated = false      // before the task is open again: it no longer belongs to a schedule
 	x.renewTask(t, r, input) // first, because the queue weighs an ended run once more
 	r.Restart(inputSum(input, nil), version)
-	t.Generated = false
 }
 
 // renewTask queues the task of a run for its next round.

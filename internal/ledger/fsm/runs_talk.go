@@ -148,7 +148,11 @@ func (x *Executor) rememberSignal(c *Call, t *task, r *runlog.Run, m *runlog.Mes
 
 // expireLater has a key of a run deleted when the Retain of its event has passed.
 func (x *Executor) expireLater(t *task, key string) {
-	due := x.queue.Now() + x.retentions[t.Kind()].For(taskqueue.OK)
+	x.expireAt(x.queue.Now()+x.retentions[t.Kind()].For(taskqueue.OK), key)
+}
+
+// expireAt has a key deleted at a time, in ms, unless it is still needed then.
+func (x *Executor) expireAt(due int64, key string) {
 	x.table.Put(keySignalExpiry+table.NumberKey(uint64(due))+key, "")
 	if x.signalsDue == 0 || due < x.signalsDue {
 		x.signalsDue = due
@@ -171,11 +175,19 @@ func (x *Executor) expireSignals(most int) {
 	for ; most > 0 && x.signalsDue != 0 && x.signalsDue <= x.queue.Now(); most-- {
 		expiry, _ := x.firstExpiry()
 		x.table.Delete(expiry)
-		if key := expiry[len(keySignalExpiry)+8:]; !strings.HasPrefix(key, keySignalID) || !x.extendSignal(key) {
+		if key := expiry[len(keySignalExpiry)+8:]; !x.extendKey(key) {
 			x.table.Delete(key)
 		}
 		_, x.signalsDue = x.firstExpiry()
 	}
+}
+
+// extendKey sets a later expiry for a key that is still needed, and reports whether it has.
+func (x *Executor) extendKey(key string) bool {
+	if strings.HasPrefix(key, keyDebounce) {
+		return x.extendDebounce(key)
+	}
+	return strings.HasPrefix(key, keySignalID) && x.extendSignal(key)
 }
 
 // extendSignal keeps the ID of a signal for another period if the signal is pending or a caller waits for its

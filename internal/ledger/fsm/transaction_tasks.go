@@ -22,8 +22,9 @@ type draftedTask struct {
 
 // A taskIdentity is what two submissions with one ID must share.
 type taskIdentity struct {
-	kind string
-	sum  uint64 // of the input of a run
+	kind      string
+	sum       uint64 // of the input of a run
+	debounced bool   // the ID may not become that of a run
 
 	// Of a raise with a signal: see checkSignalStep.
 	signal     string
@@ -99,7 +100,7 @@ func (x *Executor) checkSubmission(c *Call, earlier int) (id string, identity ta
 		} else if err := x.checkRuns(c); err != nil {
 			return id, identity, err
 		}
-		identity.sum = inputSum(it.Val, c.Op.Key)
+		identity.sum, identity.debounced = inputSum(it.Val, c.Op.Key), x.raising.Debounce.Key != ""
 	}
 
 	if err = x.queue.Admits(&it.Spec, earlier); err == nil && c.NoRoom {
@@ -112,7 +113,7 @@ func (x *Executor) checkSubmission(c *Call, earlier int) (id string, identity ta
 // no result, so one transaction can ask about hundreds of tasks.
 func (c *call) answerUnfinished() {
 	var unfinished uint64
-	if t := c.obj.stateMachine.(*executor).queue.Find(string(c.op.Key)); t != nil && t.State != taskqueue.Ended {
+	if c.obj.stateMachine.(*executor).isUnfinished(string(c.op.Key)) {
 		unfinished = 1
 	}
 	c.answer(machine.OK, unfinished, 0)

@@ -17,7 +17,8 @@ const (
 	// Otherwise B is taskqueue.SubmitOptions.Depth, from LevelDeploys on.
 	// Answer: OK, maybe later, when all are accepted. Refused when the executor is full or the wait was abandoned (Aux 0):
 	// Num tasks were accepted, and Val may have the reason for people. From LevelRetention on, Aux of the OK for a
-	// single run is its number.
+	// single run is its number. If a debounced raise has joined a run with another ID, Key of the OK is that ID.
+	// So is Key of the refusal of VerbTaskWatch or VerbTaskOperate for the ID of that raise.
 	VerbTaskSubmit
 
 	// VerbWorkerOffer makes the session a worker, which can do what the offer in Val says. Key: for RunsExecutor
@@ -58,7 +59,7 @@ const (
 	// VerbScheduleSet sets the schedule named Key to the one in Val. Answer: OK, Refused.
 	VerbScheduleSet
 
-	// VerbScheduleRemove removes the schedule named Key; A: 0, or SchedulePause or ScheduleResume, which keep it.
+	// VerbScheduleRemove removes the schedule named Key; A: 0, or one of the Schedule… constants, which keep it.
 	// Answer: OK, Refused.
 	VerbScheduleRemove
 
@@ -143,6 +144,10 @@ const NewsApplied = 1
 const (
 	SchedulePause = 1 + iota
 	ScheduleResume
+
+	// ScheduleRun submits an extra task for the time in B, unless the schedule is blocked. Hubs below LevelWorkflows
+	// would take it for ScheduleResume, so it is sent only for a schedule that has a taskqueue.ScheduleExtension.
+	ScheduleRun
 )
 
 // A of VerbTaskWatch.

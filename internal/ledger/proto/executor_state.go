@@ -43,6 +43,8 @@ type ExecutorState struct {
 	Failed     uint64              `json:"failed,omitempty"`      // tasks that have failed for good
 	LastFailed []taskqueue.Trouble `json:"last_failed,omitempty"` // the latest 16, unless they were retried; the latest is last
 
+	Blocked []taskqueue.BlockedSchedule `json:"blocked,omitempty"` // the first 16; from LevelWorkflows on
+
 	Gates []taskqueue.GateStats `json:"gates,omitempty"` // of RunsExecutor and LimitsExecutor: the events or actions that have limits
 }
 
@@ -112,6 +114,11 @@ type ScheduleState struct {
 	Skip bool   `json:"skip,omitempty"` // missed times are left out
 	All  bool   `json:"all,omitempty"`  // all missed times are made up for
 
+	Overlap   string `json:"overlap,omitempty"`    // see taskqueue.Overlap.String
+	BlockedBy string `json:"blocked_by,omitempty"` // the ID of the oldest task that has not ended, unless tasks may overlap
+	Pending   int64  `json:"pending,omitempty"`    // the time that waits for that task
+	Skipped   uint64 `json:"skipped,omitempty"`    // times that got no task because the schedule was blocked
+
 	Paused bool   `json:"paused,omitempty"`
 	Whole  []byte `json:"whole,omitempty"` // if the query has an ID: the schedule, encoded by taskqueue.AppendSchedule
 }
@@ -122,7 +129,7 @@ func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState
 	return ExecutorState{
 		Name: name, Line: s.Blocked, Delayed: s.Delayed, Ready: s.Ready, Leased: s.Leased, Parked: s.Parked, Ended: s.Ended, Total: s.Total,
 		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.QuietWorkers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
-		Failures: m.Failures(), Backlogs: s.Backlogs,
+		Failures: m.Failures(), Backlogs: s.Backlogs, Blocked: m.BlockedSchedules(),
 		Hung: s.Hung, OldestHung: s.OldestHung, Failed: s.Failed, LastFailed: s.LastFailed, Gates: m.GateStats(),
 	}
 }
@@ -246,12 +253,14 @@ func (s *ScheduleState) Missed() string {
 }
 
 // Times returns Next and Last; the zero time stands for 0.
-func (s *ScheduleState) Times() (next, last time.Time) {
-	at := func(ms int64) time.Time {
-		if ms == 0 {
-			return time.Time{}
-		}
-		return time.UnixMilli(ms).UTC()
+func (s *ScheduleState) Times() (next, last time.Time) { return timeOrZero(s.Next), timeOrZero(s.Last) }
+
+// PendingTime returns Pending; the zero time stands for 0.
+func (s *ScheduleState) PendingTime() time.Time { return timeOrZero(s.Pending) }
+
+func timeOrZero(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
 	}
-	return at(s.Next), at(s.Last)
+	return time.UnixMilli(ms).UTC()
 }

@@ -7,6 +7,8 @@ import "github.com/distgear/distgear/internal/binenc"
 type Raising struct {
 	Labels string // "name=value", sorted by name and joined by newlines
 	Signal string // an encoded Message: the raise signals the run if that is open
+
+	Debounce Debounce
 }
 
 // The tags of an encoded Raising. They are in the log.
@@ -24,7 +26,7 @@ func (r *Raising) Extension() (b []byte) {
 	if r.Signal != "" {
 		b = binenc.AppendField(b, tagRaisingSignal, r.Signal)
 	}
-	return b
+	return r.Debounce.appendFields(b)
 }
 
 // CutRaising parses the length and the Extension with which a submission begins, and returns the rest.
@@ -36,5 +38,6 @@ func CutRaising(submission []byte) (r Raising, rest []byte, ok bool) {
 	r.Labels = string(labels)
 	signal, _ := binenc.Field(extension, tagRaisingSignal)
 	r.Signal = string(signal)
+	r.Debounce = parseDebounce(extension)
 	return r, x.Rest(), !x.Bad()
 }

@@ -23,6 +23,7 @@
 //
 //	runlog.go  the state of a run, its lease and its snapshot
 //	raising.go what a raise says about its run
+//	debounce.go  the part of that by which raises join one run
 //	fields.go  the fields of a run that are kept in an extension
 //	waits.go   what a suspended run waits for, apart from signals
 //	retention.go  how long ended runs are kept

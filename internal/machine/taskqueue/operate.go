@@ -64,7 +64,7 @@ func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 	case t.State == Parked:
 		m.unqueue(t)
 	case t.State == Ended && t.Outcome != OK:
-		m.unretain(t)
+		m.reopen(t)
 		m.rejoinBatch(t)
 	default:
 		return ErrNotRetried
@@ -137,7 +137,7 @@ func (m *Machine[V]) Reopen(out *Out[V], t *Task[V]) error {
 	if t.State != Ended {
 		return ErrNotRetried
 	}
-	m.unretain(t)
+	m.reopen(t)
 	m.dispatch.bypassGate(t)
 	m.makeReady(t, false)
 	m.setTimer(t)

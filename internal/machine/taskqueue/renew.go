@@ -7,7 +7,7 @@ package taskqueue
 func (m *Machine[V]) Renew(out *Out[V], t *Task[V], val V) {
 	m.frozen.keep(t)
 	if t.State == Ended {
-		m.unretain(t)
+		m.reopen(t)
 		m.forgetFailed(t)
 		m.reportMove(out, t, 0, MoveAccepted)
 	} else {

@@ -151,6 +151,7 @@ func (m *Machine[V]) park(out *Out[V], t *Task[V], why Cause) {
 func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 	t.State, t.Outcome, t.Cause, t.Since = Ended, o, why, m.now
 	m.totalEnded++
+	m.noteEnded(t)
 	m.dispatch.leaveGate(t)
 	m.applyRetention(t)
 	m.recordFailed(t)

@@ -34,6 +34,8 @@ type Schedule[V any] struct {
 	// Held says that Next has come while no worker could run the task. The time stays due until one can,
 	// and then counts as missed. Tasks that were submitted meanwhile would all begin at once.
 	Held bool
+
+	ScheduleExtension
 }
 
 // RunNowID returns the ID of a task that runs a schedule at an extra time, in ms.
@@ -83,17 +85,26 @@ func nextAskTime(last, now int64) int64 {
 }
 
 // PutSchedule adds a schedule, or replaces the one of the same name. A program does this at each
-// start, so nothing is forgotten: a replaced schedule stays paused and keeps its Last, and also its
-// Next if the timetable is the same. If Next is 0, a session is asked for it. PutSchedule returns
+// start, so nothing is forgotten: a replaced schedule stays paused, keeps its Last and what it has
+// held back or skipped, and also its Next if the timetable is the same.
+// If Next is 0, a session is asked for it. PutSchedule returns
 // ErrInvalid if the schedule is not valid.
 func (m *Machine[V]) PutSchedule(out *Out[V], s Schedule[V]) error {
 	s.AskedAfter, s.Held = 0, false
+	s.Pending, s.Skipped, s.cancelled = 0, 0, 0
+	if s.CatchUpAll && s.Overlap.DropsTimes() {
+		return ErrInvalid
+	}
 	if s.Name == "" || len(s.Name) > maxScheduleName || len(s.Timetable) > maxTimetable || s.Spec.validate(maxText) != nil || !s.validTimes() {
 		return ErrInvalid
 	}
 
 	if old := m.schedules[s.Name]; old != nil {
 		s.Last, s.Paused = max(s.Last, old.Last), old.Paused
+		s.Pending, s.Skipped, s.cancelled = old.Pending, old.Skipped, old.cancelled
+		if s.Overlap == OverlapSkip {
+			s.skipPending()
+		}
 		if s.Timetable == old.Timetable {
 			s.Next, s.AskedAfter = old.Next, old.AskedAfter
 		}
@@ -135,6 +146,7 @@ func (m *Machine[V]) SetSchedulePaused(out *Out[V], name string, paused bool) er
 	}
 
 	s.Paused, s.Held = paused, false
+	s.skipPending()
 	if !paused && s.Next <= m.now { // leave out what was due meanwhile
 		s.Last, s.Next, s.AskedAfter = max(s.Last, m.now), 0, 0
 		m.askNextTime(out, s, 0)
@@ -204,7 +216,10 @@ func (m *Machine[V]) Schedules() []*Schedule[V] {
 func (m *Machine[V]) updateScheduleTime() {
 	m.scheduleTime = 0
 	for _, s := range m.schedules {
-		if s.Paused || s.Held {
+		if m.canAdvancePending(s) {
+			m.scheduleTime = earlier(m.scheduleTime, s.Pending)
+		}
+		if s.Paused || s.Held || s.waitsInLine() {
 			continue
 		}
 		at := s.Next
@@ -225,7 +240,8 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 	}
 
 	for _, s := range m.Schedules() {
-		if s.Paused || s.Next == 0 || s.Next > m.now {
+		m.advancePending(out, s)
+		if s.Paused || s.Next == 0 || s.Next > m.now || s.waitsInLine() {
 			continue
 		}
 		if s.Held = m.keepsAll && !m.dispatch.hasWorkerFor(&s.Spec); s.Held {
@@ -235,7 +251,7 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 		at := s.Next
 		s.Last, s.Next, s.AskedAfter = at, 0, 0
 		if !s.SkipMissed || m.now-at <= skipAfter {
-			m.submitScheduled(out, s, at)
+			m.submitOrHoldBack(out, s, at)
 		}
 		m.askNextTime(out, s, 0)
 	}
@@ -266,9 +282,9 @@ func (m *Machine[V]) askInTurn(out *Out[V]) {
 
 // submitScheduled submits the task of a schedule for a time, unless there is one. The task does not
 // wait for room, because nobody waits for it.
-func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], at int64) {
+func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], id string, at int64) {
 	spec := s.Spec
-	spec.ID = scheduledID(s.Name, at)
+	spec.ID = id
 	spec.NotBefore = 0
 	if spec.Deadline != 0 { // a schedule's deadline is relative to the time
 		spec.Deadline = addTime(at, spec.Deadline)
@@ -280,4 +296,7 @@ func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], at int64) {
 	t := &Task[V]{}
 	m.prepare(&Item[V]{Task: t, Spec: spec, Val: s.Val, Generated: m.keepsAll}, 0)
 	m.accept(out, t, machine.Who{}, SubmitOptions{})
+	if s.Raising != "" {
+		m.hostWork = append(m.hostWork, ScheduleWork[V]{Task: t, Schedule: s})
+	}
 }

@@ -255,16 +255,16 @@ func (w *writer[V]) schedules(m *Machine[V]) {
 	for _, s := range m.Schedules() {
 		w.text(s.Name)
 		w.scratch = w.appendVal(w.scratch[:0], s.Val)
-		w.bytes(AppendSchedule(nil, withVal(s, w.scratch)))
+		w.bytes(AppendSchedule(nil, WithVal(s, w.scratch)))
 		w.uint(uint64(s.Spec.Size)) // AppendSchedule leaves it out
 	}
 }
 
-// withVal returns a copy of a schedule that has another value.
-func withVal[Old, New any](s *Schedule[Old], val New) *Schedule[New] {
+// WithVal returns a copy of a schedule that has another value.
+func WithVal[Old, New any](s *Schedule[Old], val New) *Schedule[New] {
 	return &Schedule[New]{
 		Name: s.Name, Timetable: s.Timetable, Spec: s.Spec, Val: val, Next: s.Next, Last: s.Last, AskedAfter: s.AskedAfter,
-		SkipMissed: s.SkipMissed, CatchUpAll: s.CatchUpAll, Paused: s.Paused, Held: s.Held,
+		SkipMissed: s.SkipMissed, CatchUpAll: s.CatchUpAll, Paused: s.Paused, Held: s.Held, ScheduleExtension: s.ScheduleExtension,
 	}
 }
 
@@ -486,6 +486,9 @@ func (r *restorer[V]) add(t *Task[V]) {
 	m.byNumber.add(t)
 	m.setTimer(t)
 	m.counts[t.State]++
+	if t.State != Ended {
+		m.noteOpen(t)
+	}
 	t.lane.countStages(+1)
 	if t.State != Delayed && t.State != Parked {
 		r.unplaced++
@@ -574,6 +577,6 @@ func (r *restorer[V]) schedules() {
 			return
 		}
 		s.Spec.Size = size
-		r.m.schedules[name] = withVal(&s, r.parseVal(s.Val))
+		r.m.schedules[name] = WithVal(&s, r.parseVal(s.Val))
 	}
 }

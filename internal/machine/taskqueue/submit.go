@@ -142,6 +142,7 @@ func (m *Machine[V]) accept(out *Out[V], t *Task[V], who machine.Who, opts Submi
 	if t.ID != "" {
 		m.byID[t.ID] = t
 	}
+	m.noteOpen(t)
 	if opts.Watch {
 		t.watcher = who.Session
 	}

@@ -55,7 +55,11 @@ const (
 func (m *Machine[V]) PruneTimers() {
 	steps := prunedPerTask * min(m.totalEnded-m.prunedEnded, maxTickWork)
 	m.prunedEnded = m.totalEnded
+	m.pruneTimers(steps)
+}
 
+// pruneTimers looks at so many timers, and drops those that are void.
+func (m *Machine[V]) pruneTimers(steps uint64) {
 	for ; steps > 0 && len(m.timers) > m.Known()+voidTimersKept; steps-- {
 		if m.pruneAt >= len(m.timers) {
 			m.pruneAt = 0

@@ -64,6 +64,8 @@
 //	operate.go, inspect.go  operators' commands and queries
 //	watch.go, batches.go    watchers of tasks and of batches
 //	schedules.go            tasks that are submitted by the clock
+//	overlap.go              schedules whose tasks must not overlap
+//	postpone.go             changing a task that no worker has had
 //	trace.go                the trace context of a task
 //	timers.go               delays and deadlines
 //	sweep.go                the same in slices, between which other operations come
@@ -147,6 +149,7 @@ type Machine[V any] struct {
 
 	schedules    map[string]*Schedule[V]
 	scheduleTime int64 // when fireSchedules is wanted next; 0: never
+	overlapState[V]
 
 	observed bool // see ObserveMoves
 	sweeping

@@ -358,6 +358,7 @@ const (
 	schedulePaused
 	scheduleAsked // AskedAfter follows
 	scheduleHeld
+	scheduleExtended // its ScheduleExtension follows
 )
 
 // AppendSchedule appends a schedule without its name.
@@ -365,9 +366,12 @@ func AppendSchedule(b []byte, s *Schedule[[]byte]) []byte {
 	b = appendText(b, s.Timetable)
 	b = binary.AppendVarint(b, s.Next)
 	b = binary.AppendVarint(b, s.Last)
-	b = append(b, flagBits(s.SkipMissed, s.CatchUpAll, s.Paused, s.AskedAfter != 0, s.Held))
+	b = append(b, flagBits(s.SkipMissed, s.CatchUpAll, s.Paused, s.AskedAfter != 0, s.Held, !s.ScheduleExtension.IsZero()))
 	if s.AskedAfter != 0 {
 		b = binary.AppendVarint(b, s.AskedAfter)
+	}
+	if !s.ScheduleExtension.IsZero() {
+		b = appendText(b, s.encode())
 	}
 	return AppendSpec(b, &s.Spec, nil, s.Val)
 }
@@ -376,11 +380,14 @@ func AppendSchedule(b []byte, s *Schedule[[]byte]) []byte {
 func ParseSchedule(name string, b []byte) (s Schedule[[]byte], err error) {
 	r := newReader(b)
 	s.Name, s.Timetable, s.Next, s.Last = name, r.Text(), r.Varint(), r.Varint()
-	flags := r.Flags(scheduleSkipMissed | scheduleCatchUpAll | schedulePaused | scheduleAsked | scheduleHeld)
+	flags := r.Flags(scheduleSkipMissed | scheduleCatchUpAll | schedulePaused | scheduleAsked | scheduleHeld | scheduleExtended)
 	s.SkipMissed, s.CatchUpAll, s.Paused = flags&scheduleSkipMissed != 0, flags&scheduleCatchUpAll != 0, flags&schedulePaused != 0
 	s.Held = flags&scheduleHeld != 0
 	if flags&scheduleAsked != 0 {
 		s.AskedAfter = r.Varint()
+	}
+	if flags&scheduleExtended != 0 {
+		s.ScheduleExtension = r.scheduleExtension()
 	}
 	if r.Bad() || s.SkipMissed && s.CatchUpAll {
 		return s, ErrMalformed

@@ -86,6 +86,8 @@ type Config struct {
 	Now func() time.Time
 	// CheckRaise returns an error if the node must not schedule or fork runs of an event.
 	CheckRaise func(kind string) error
+	// ScheduledRun returns the run that a schedule with these []distgear.RaiseOption raises, without ID and input.
+	ScheduledRun func(kind string, options any) (*RunSpec, error)
 }
 
 // Runs is the registry of the runs that the node has begun.

@@ -193,6 +193,9 @@ func (c *Client) handleLease(o *proto.Output) error {
 		old.supersede()
 	}
 
+	if !held && c.node.Ledger.Alone() {
+		return nil // the node has stopped, and its own ledger would lease a returned run to it again without end
+	}
 	if leaving || !held {
 		r.giveBack()
 		if held {

@@ -47,16 +47,24 @@ func (r *RunSpec) Submission() proto.Op {
 		op.A, op.Val = op.A|proto.SubmitRaising, binenc.AppendBytes(nil, extension)
 	}
 
-	s := taskqueue.Spec{ID: r.ID, Kind: r.Kind, Key: r.Key, Idempotent: true, NotBefore: durations.Millis(r.Delay)}
-	s.SetTrace(r.Trace)
+	s := r.taskSpec()
 	op.Val = taskqueue.AppendSpec(op.Val, &s, nil, r.Input)
 	return op
 }
 
+// taskSpec returns the run as a task.
+func (r *RunSpec) taskSpec() taskqueue.Spec {
+	s := taskqueue.Spec{ID: r.ID, Kind: r.Kind, Key: r.Key, Idempotent: true, NotBefore: durations.Millis(r.Delay)}
+	s.SetTrace(r.Trace)
+	return s
+}
+
+// LongestDelay is the ledger's limit for the time until a run begins.
+const LongestDelay = 100 * 366 * 24 * time.Hour
+
 // ValidateOptions checks the ID and the delay that a user gives a run.
 func ValidateOptions(id string, delay time.Duration) error {
-	const longestDelay = 100 * 366 * 24 * time.Hour // the ledger's limit
-	if err := durations.Check("Delay", delay, longestDelay); err != nil {
+	if err := durations.Check("Delay", delay, LongestDelay); err != nil {
 		return err
 	}
 	if id == "" {
@@ -72,11 +80,15 @@ type OutcomeReceiver interface {
 }
 
 // A FutureSharer is an OutcomeReceiver that can do without a watch of its own. Otherwise a node would keep one
-// for each raise that has signalled a run, which may never end.
+// for each raise that has signalled or joined a run, which may never end.
 type FutureSharer interface {
 	// Share reports whether the receiver has taken over the future of an earlier one. It must not block.
 	Share(earlier OutcomeReceiver) bool
 }
+
+// A JoinReceiver is an OutcomeReceiver that wants to know the run's ID if that is not the one of its raise. RunJoined
+// is called before Raise or WatchOutcome returns, and must not block.
+type JoinReceiver interface{ RunJoined(id string) }
 
 // runWatch waits for the outcome of a run that this node raises or looks up. Client.mu guards its
 // fields, and is held when its methods other than resend are called.
@@ -195,13 +207,22 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 		return
 	}
 
+	// The ID is that of a debounced raise, and the answer names its run.
+	if len(o.Key) > 0 && w.state == watchPending {
+		w.follow(string(o.Key))
+		if o.Code != machine.OK {
+			w.send()
+			return
+		}
+	}
+
 	if o.Code == machine.OK {
 		if w.state == watchPending {
 			w.state, w.number = watchAccepted, o.Num
 			if w.spec != nil {
 				w.number = o.Aux
 			}
-			if w.spec != nil && w.spec.Signal != "" && w.sharesFuture() {
+			if w.spec != nil && (w.spec.Signal != "" || w.spec.Debounce.Key != "") && w.sharesFuture() {
 				w.remove()
 			}
 			close(w.answered)
@@ -234,6 +255,17 @@ func (w *runWatch) sharesFuture() bool {
 	return ok && slices.ContainsFunc(w.client.watches[w.id], func(earlier *runWatch) bool {
 		return earlier != w && earlier.state == watchAccepted && sharer.Share(earlier.receiver)
 	})
+}
+
+// follow makes the watch one of the run that its raise has joined.
+func (w *runWatch) follow(id string) {
+	w.remove()
+	w.id, w.state = id, watchPending
+	w.client.watches[id] = append(w.client.watches[id], w)
+
+	if r, ok := w.receiver.(JoinReceiver); ok {
+		r.RunJoined(id)
+	}
 }
 
 // fail ends the watch with an error and removes it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/cron"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
@@ -25,6 +26,10 @@ type Schedule struct {
 	Input []byte
 	Skip  bool // see taskqueue.Schedule.SkipMissed
 	All   bool // see taskqueue.Schedule.CatchUpAll
+
+	Overlap taskqueue.Overlap
+	Options any   // see Config.ScheduledRun
+	Faults  error // that the caller has found, to be reported with those of Options
 }
 
 // SetSchedule stores a schedule, replacing one of the same name. Its runs have the IDs NAME@TIME,
@@ -34,8 +39,9 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 		return err
 	}
 
+	run, optionFaults := c.cfg.ScheduledRun(s.Kind, s.Options)
 	t, err := cron.Parse(s.Text)
-	switch {
+	switch err = errors.Join(err, s.Faults, optionFaults); {
 	case err != nil:
 		return fmt.Errorf("%w: schedule %q: %w", fault.ErrInvalid, s.Name, err)
 	case len(s.Input) > maxInline:
@@ -47,11 +53,21 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 
 	x := taskqueue.Schedule[[]byte]{
 		Timetable:  s.Text,
-		Spec:       taskqueue.Spec{Kind: s.Kind, Idempotent: true},
+		Spec:       run.taskSpec(),
 		Val:        s.Input,
 		Next:       t.Next(c.cfg.Now()).UnixMilli(),
 		SkipMissed: s.Skip,
 		CatchUpAll: s.All,
+	}
+	x.Overlap = s.Overlap
+	if extension := run.Extension(); extension != nil {
+		x.Raising = string(binenc.AppendBytes(nil, extension))
+	}
+
+	if !x.ScheduleExtension.IsZero() || run.Key != "" {
+		if err := c.node.RequireLevel(ctx, proto.LevelWorkflows, "a schedule with Overlap or Options"); err != nil {
+			return err
+		}
 	}
 	return c.changeSchedule(ctx, s.Name, proto.Op{Verb: proto.VerbScheduleSet, Val: taskqueue.AppendSchedule(nil, &x)})
 }
@@ -134,13 +150,22 @@ func (c *Client) FindSchedule(ctx context.Context, name string) (st proto.Schedu
 
 // RunSchedule raises an extra run of a schedule now, and returns its ID.
 func (c *Client) RunSchedule(ctx context.Context, name string) (id string, err error) {
-	_, s, err := c.FindSchedule(ctx, name)
+	st, s, err := c.FindSchedule(ctx, name)
 	if err != nil {
 		return "", err
 	}
 
-	id = taskqueue.RunNowID(name, c.cfg.Now().UnixMilli())
-	return id, c.Raise(ctx, &RunSpec{ID: id, Kind: s.Spec.Kind, Input: s.Val}, discardOutcome{})
+	now := c.cfg.Now().UnixMilli()
+	id = taskqueue.RunNowID(name, now)
+	if s.ScheduleExtension.IsZero() { // hubs of all levels take this
+		return id, c.Raise(ctx, &RunSpec{ID: id, Kind: s.Spec.Kind, Key: s.Spec.Key, Input: s.Val}, discardOutcome{})
+	}
+
+	err = c.changeSchedule(ctx, name, proto.Op{Verb: proto.VerbScheduleRemove, A: proto.ScheduleRun, B: uint64(now)})
+	if errors.Is(err, fault.ErrConflict) {
+		return "", fault.Blocked(name, st.BlockedBy)
+	}
+	return id, err
 }
 
 // discardOutcome is an OutcomeReceiver that does nothing.

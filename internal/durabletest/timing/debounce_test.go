@@ -1,0 +1,165 @@
+package timing_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/record"
+	"github.com/distgear/distgear/shared"
+)
+
+var burst = distgear.Debounce{Key: "k", Quiet: 5 * time.Second}
+
+func (w *world) raise(t *testing.T, in string, opts ...distgear.RaiseOption) *distgear.Future[string] {
+	t.Helper()
+	f, err := w.event.Raise(t.Context(), w.n, in, opts...)
+	check(t, err)
+	return f
+}
+
+func result(t *testing.T, f *distgear.Future[string]) string {
+	t.Helper()
+	out, err := f.Wait(t.Context())
+	check(t, err)
+	return out
+}
+
+func TestRaisesJoinOneRunUntilItBegins(t *testing.T) {
+	everywhere(t, 3*time.Second, func(t *testing.T, w *world) {
+		a := w.raise(t, "a", burst, distgear.Label("by", "ann"))
+		w.at(1)
+		other := w.raise(t, "other", distgear.Debounce{Key: "other", Quiet: 5 * time.Second})
+		w.at(4)
+		b := w.raise(t, "b", burst, distgear.Label("by", "bob"))
+		equal(t, "the ID of the second raise's run", b.ID(), a.ID())
+		equal(t, "the node keeps one future for the run", b, a)
+
+		w.at(10) // the run has begun, and not ended
+		c := w.raise(t, "c", burst)
+		equal(t, "results", result(t, a)+result(t, b)+result(t, c)+result(t, other), "bbcother")
+		w.want(t, "other@6 b@9 c@15")
+
+		rec, err := w.n.FindRun(t.Context(), a.ID())
+		check(t, err)
+		equal(t, "the label", rec.Labels["by"], "bob")
+	})
+}
+
+func TestAKeyThatIsNeverQuietRunsAfterLongest(t *testing.T) {
+	alone(t, 0, func(t *testing.T, w *world) {
+		for second := 1; second < 24; second += 3 {
+			w.at(float64(second))
+			w.raise(t, fmt.Sprint(second), distgear.Debounce{Key: "k", Quiet: 5 * time.Second, Longest: 10 * time.Second})
+		}
+		w.at(40)
+		w.want(t, "10@11 22@23")
+	})
+}
+
+func TestARepeatedRaiseCountsOnce(t *testing.T) {
+	everywhere(t, 0, func(t *testing.T, w *world) {
+		ctx := t.Context()
+		repeat := func(ids ...string) {
+			for _, id := range ids {
+				equal(t, "the run of "+id, w.raise(t, id, burst, distgear.ID(id)).ID(), "a")
+			}
+		}
+		repeat("a", "b", "c")
+		w.at(3)
+		repeat("b", "a")
+		w.at(8)
+		repeat("a", "b", "c")
+		w.at(20)
+		w.want(t, "c@5")
+
+		equal(t, "the result of a late repetition", result(t, w.raise(t, "b", burst, distgear.ID("b"))), "c")
+		_, err := w.event.Raise(ctx, w.n, "x", burst, distgear.ID("b"))
+		wantError(t, err, distgear.ErrConflict)
+		_, err = w.event.Raise(ctx, w.n, "x", distgear.ID("b"))
+		wantError(t, err, distgear.ErrConflict)
+
+		for rec, err := range w.n.WatchRun(ctx, "b") {
+			check(t, err)
+			equal(t, "the run that is watched", rec.ID, "a")
+		}
+		wantError(t, w.n.TerminateRun(ctx, "b", "why not"), distgear.ErrNoRun, "joined run a")
+	})
+}
+
+func TestARaiseAfterACancellationMakesTheNextRun(t *testing.T) {
+	alone(t, 0, func(t *testing.T, w *world) {
+		a, b := w.raise(t, "a", burst), w.raise(t, "b", burst)
+		check(t, w.n.CancelRun(t.Context(), a.ID()))
+		_, err := b.Wait(t.Context())
+		wantError(t, err, distgear.ErrCancelled)
+		equal(t, "the next run", result(t, w.raise(t, "c", burst)), "c")
+	})
+}
+
+func TestARunWithoutAHandlerCanStillBeJoined(t *testing.T) {
+	clustered(t, 0, func(t *testing.T, w *world) {
+		late := &event{Name: "late", Durable: true, On: w.event.On}
+		a, err := late.Raise(t.Context(), w.n, "a", burst)
+		check(t, err)
+		w.at(10)
+		_, err = late.Raise(t.Context(), w.n, "b", burst)
+		check(t, err)
+
+		check(t, w.n.Handle(late))
+		equal(t, "the result", result(t, a), "b")
+		w.want(t, "b@15")
+	})
+}
+
+func TestDebouncedInputsMayBeLarge(t *testing.T) {
+	everywhere(t, 0, func(t *testing.T, w *world) {
+		first := w.raise(t, strings.Repeat("a", 100<<10), burst)
+		w.raise(t, strings.Repeat("b", 100<<10), burst)
+		equal(t, "the last input is the result", result(t, first) == strings.Repeat("b", 100<<10), true)
+	})
+}
+
+func TestDebounceInATransaction(t *testing.T) {
+	everywhere(t, 0, func(t *testing.T, w *world) {
+		ctx, first := t.Context(), w.raise(t, "a", burst)
+		var id record.RunID
+		check(t, shared.Atomically(ctx, w.n, func(tx *shared.Tx) (err error) {
+			if _, err = w.event.RaiseIn(ctx, tx, "b", burst); err == nil {
+				id, err = w.event.RaiseIn(ctx, tx, "c", burst)
+			}
+			return err
+		}))
+
+		wantError(t, shared.Atomically(ctx, w.n, func(tx *shared.Tx) (err error) {
+			if _, err = w.event.RaiseIn(ctx, tx, "d", burst); err == nil {
+				_, err = w.event.RaiseIn(ctx, tx, "e", burst, distgear.ID(string(id)))
+			}
+			return err
+		}), distgear.ErrConflict)
+
+		f, err := w.event.Find(ctx, w.n, id)
+		check(t, err)
+		equal(t, "the run", f.ID(), first.ID())
+		equal(t, "the result", result(t, f), "c")
+	})
+}
+
+func TestBadDebouncesAreRefused(t *testing.T) {
+	alone(t, 0, func(t *testing.T, w *world) {
+		raise := func(e *event, opts ...distgear.RaiseOption) error {
+			_, err := e.Raise(t.Context(), w.n, "", opts...)
+			return err
+		}
+		wantError(t, raise(w.event, distgear.Debounce{Longest: -1}), distgear.ErrInvalid, "Debounce.Key", "Debounce.Quiet", "Debounce.Longest")
+		wantError(t, raise(w.event, distgear.Debounce{Key: strings.Repeat("k", 513), Quiet: 2, Longest: 1}), distgear.ErrInvalid, "513", "shorter")
+		wantError(t, raise(w.event, burst, distgear.Delay(time.Second)), distgear.ErrInvalid, "Delay")
+		wantError(t, raise(w.event, burst, distgear.ID("a"), distgear.Signal{Name: "s"}), distgear.ErrInvalid, "Signal")
+		wantError(t, raise(&event{Name: "plain"}, burst), distgear.ErrInvalid, "Durable")
+
+		_, err := w.n.ForkRun(t.Context(), "a", "", nil, burst)
+		wantError(t, err, distgear.ErrInvalid, "Debounce")
+	})
+}

@@ -1,0 +1,227 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"strings"
+
+	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// The first debounced raise of a key makes a delayed run, and later ones join that run until it is leased
+// (docs/adr/overlap-and-debounce.md). Both kinds of entry are in the executor's table, and expire like the IDs of signals.
+const (
+	keyDebounce = "B"
+	keyOpenRun  = keyDebounce + "k" // + hash of the event and the key: number of the run, its latest start
+	keyJoined   = keyDebounce + "r" // + hash of a raise's ID: number of the run, sum of the input, ID of the run
+)
+
+// debounceSlack is added to the time after which an entry is checked, in ms. Most runs are over by then, so most
+// entries are checked once.
+const debounceSlack = 60_000
+
+// debounceState is the part of an Executor that concerns debounced raises.
+type debounceState struct {
+	mayHaveJoined bool // the table may have a key with keyJoined; it spares other executors the lookups
+}
+
+func openRunKey(kind, key string) string {
+	sum := sha256.Sum256(append(binenc.AppendBytes(nil, kind), key...))
+	return keyOpenRun + string(sum[:16])
+}
+
+func joinedKey(id string) string {
+	sum := sha256.Sum256([]byte(id))
+	return keyJoined + string(sum[:16])
+}
+
+// loadDebounceState is called when the executor gets its table.
+func (x *Executor) loadDebounceState() {
+	for key := range x.table.From(keyJoined) {
+		x.mayHaveJoined = strings.HasPrefix(key, keyJoined)
+		break
+	}
+}
+
+// isValidDebounce reports whether the submission in c has no Debounce, or may have the one in x.raising.
+func (x *Executor) isValidDebounce(c *Call) bool {
+	d := &x.raising.Debounce
+	return d.Key == "" || len(d.Key) <= runlog.MaxDebounceKey && d.Quiet > 0 && x.raising.Signal == "" && c.Op.A&proto.SubmitForks == 0
+}
+
+// joinedRun returns the run that the raise with an ID has joined, or nil, and the sum of that raise's input.
+func (x *Executor) joinedRun(id string) (t *task, sum uint64) {
+	if !x.mayHaveJoined {
+		return nil, 0
+	}
+	return x.readJoined(joinedKey(id))
+}
+
+func (x *Executor) readJoined(key string) (t *task, sum uint64) {
+	value, ok := x.table.Get(key)
+	if !ok {
+		return nil, 0
+	}
+
+	r := binenc.NewReader([]byte(value))
+	number, sum := r.Uvarint(), r.Fixed64()
+	if t = x.find(string(r.Rest())); t == nil || t.Number != number { // the run's ID may have been used again
+		return nil, 0
+	}
+	return t, sum
+}
+
+// conflictsWithJoined reports whether a submitted run has the ID of a raise that has joined another run, and is no
+// repetition of that raise.
+func (x *Executor) conflictsWithJoined(it *taskqueue.Item[string]) bool {
+	t, sum := x.joinedRun(it.Spec.ID)
+	return t != nil && (x.raising.Debounce.Key == "" || t.Kind() != it.Spec.Kind || sum != inputSum(it.Val, nil))
+}
+
+// readOpenRun returns the run that raises can join under a key of the table, or nil, and when it must begin at the
+// latest; 0: never.
+func (x *Executor) readOpenRun(key string) (t *task, latest int64) {
+	if x.table == nil {
+		return nil, 0
+	}
+
+	value, _ := x.table.Get(key)
+	r := binenc.NewReader([]byte(value))
+	number, latest := r.Uvarint(), r.Int()
+	if t = x.queue.FindNumber(number); t == nil || !t.AwaitsFirstLease() {
+		return nil, 0
+	}
+	return t, latest
+}
+
+// writeOpenRun is the inverse of readOpenRun. Each entry has exactly one expiry, which serves later runs too.
+func (x *Executor) writeOpenRun(c *Call, key string, t *task, latest int64) {
+	_, existed := x.ensureTable(c).Get(key)
+	x.table.Put(key, string(binary.AppendUvarint(binary.AppendUvarint(nil, t.Number), uint64(latest))))
+	if !existed {
+		x.expireAt(x.queue.Now()+min(x.raising.Debounce.Quiet, MaxDelay)+debounceSlack, key)
+	}
+}
+
+// debounceTimes returns when the run of the submission is to begin, and when at the latest. earlier is the latter
+// time before this raise.
+func (x *Executor) debounceTimes(earlier int64) (begin, latest int64) {
+	d, now := &x.raising.Debounce, x.queue.Now()
+	begin, latest = now+min(d.Quiet, MaxDelay), earlier
+	if own := now + min(d.Longest, MaxDelay); d.Longest != 0 && (latest == 0 || own < latest) {
+		latest = own
+	}
+
+	if latest != 0 {
+		begin = min(begin, latest)
+	}
+	return begin, latest
+}
+
+// joinDebounced applies a debounced submission that checkRuns has passed, and reports true, if the raise belongs to a
+// run with another ID. Otherwise the raise goes on as any other, and beginDebounce opens its run for later ones.
+func (x *Executor) joinDebounced(c *Call) (done bool) {
+	it := &x.items[0]
+	if !it.Unarchived || x.queue.Find(it.Spec.ID) != nil { // the raise that has made the run is repeated
+		return false
+	}
+
+	t, _ := x.joinedRun(it.Spec.ID)
+	if t == nil {
+		key := openRunKey(it.Spec.Kind, x.raising.Debounce.Key)
+		open, latest := x.readOpenRun(key)
+		if open == nil || c.NoRoom { // without room for its ID, the raise is refused as any other
+			it.Spec.NotBefore, _ = x.debounceTimes(0)
+			return false
+		}
+		t = open
+		x.joinRun(c, t, key, latest)
+	}
+
+	if c.Op.A&proto.SubmitWatches != 0 {
+		x.queue.Watch(&x.out, c.By, t)
+	}
+	x.replyWith(c, &proto.Output{Code: machine.OK, Num: 1, Aux: t.Number, Key: []byte(t.ID)})
+	return true
+}
+
+// joinRun gives the open run of a key what the submission says, and remembers that the raise has joined it.
+func (x *Executor) joinRun(c *Call, t *task, key string, oldLatest int64) {
+	it, r := &x.items[0], x.ensureRun(t)
+	begin, latest := x.debounceTimes(oldLatest)
+	if latest != oldLatest {
+		x.writeOpenRun(c, key, t, latest)
+	}
+
+	// The run keeps the sum of its first input, by which that raise is recognized if it comes again.
+	x.queue.Postpone(t, it.Val, begin)
+	r.SetRaisedVersion(c.Op.B)
+	x.labelNewRun(c, t, r)
+	if !it.Generated && t.Schedule() == "" {
+		t.Generated = false // a hub without room sheds only runs that nobody raises again
+	}
+
+	value := binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, t.Number), inputSum(it.Val, nil))
+	joined := joinedKey(it.Spec.ID)
+	x.table.Put(joined, string(value)+t.ID)
+	x.expireAt(max(begin, x.queue.Now())+x.retentions[t.Kind()].For(taskqueue.OK)+debounceSlack, joined)
+	x.mayHaveJoined = true
+}
+
+// beginDebounce lets later raises join a run that was just raised, if the submission is debounced.
+func (x *Executor) beginDebounce(c *Call, t *task) {
+	if d := &x.raising.Debounce; d.Key != "" {
+		_, latest := x.debounceTimes(0)
+		x.writeOpenRun(c, openRunKey(t.Kind(), d.Key), t, latest)
+	}
+}
+
+// extendDebounce keeps an entry with keyDebounce for another period if it still leads to a run, and reports whether
+// it has. The ID of a raise must last as long as its run: a large input is stored under that ID.
+func (x *Executor) extendDebounce(key string) bool {
+	var t *task
+	if strings.HasPrefix(key, keyOpenRun) {
+		t, _ = x.readOpenRun(key)
+	} else {
+		t, _ = x.readJoined(key)
+	}
+	if t == nil {
+		return false
+	}
+
+	// Nobody knows how long an open run goes on, so the checks become rarer with its age.
+	now := x.queue.Now()
+	due := now + (now-t.Submitted)/2
+	if t.State == taskqueue.Ended && x.keptUntil(t) > now {
+		due = x.keptUntil(t)
+	}
+	x.expireAt(due+debounceSlack, key)
+	return true
+}
+
+// refuseUnknownTask answers an operation on an ID that no task has. If a raise with that ID has joined a run, the
+// answer names the run. Applying the operation to that run instead would mislead older nodes, which match the end of
+// a run to their watches by its ID.
+func (x *Executor) refuseUnknownTask(c *Call) {
+	answer := proto.Output{Code: machine.Refused, Aux: taskqueue.ErrorNumber(taskqueue.ErrNoTask)}
+	if t, _ := x.joinedRun(string(c.Op.Key)); t != nil {
+		answer.Key = []byte(t.ID)
+	}
+	x.replyWith(c, &answer)
+}
+
+// isUnfinished reports whether the task with an ID has not ended, or else the run that the raise with that ID has
+// joined. It reads no archive.
+func (x *Executor) isUnfinished(id string) bool {
+	t := x.queue.Find(id)
+	if t == nil && x.mayHaveJoined {
+		value, _ := x.table.Get(joinedKey(id))
+		r := binenc.NewReader([]byte(value))
+		t = x.queue.FindNumber(r.Uvarint())
+	}
+	return t != nil && t.State != taskqueue.Ended
+}

@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/table/tabletest"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/testkit"
+)
+
+func newTimingLedger(t *testing.T) *runsLedger {
+	l := newRunsLedger(t)
+	l.apply(proto.AppendCluster(nil, proto.LevelWorkflows, 0))
+	return l
+}
+
+// debounce raises a run whose input is its ID.
+func (l *runsLedger) debounce(id, kind string, d runlog.Debounce) proto.Output {
+	val := binenc.AppendBytes(nil, (&runlog.Raising{Debounce: d}).Extension())
+	val = taskqueue.AppendSpec(val, &taskqueue.Spec{ID: id, Kind: kind, Idempotent: true}, nil, []byte(id))
+	return l.do(proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns | proto.SubmitRaising, Val: val})
+}
+
+func (l *runsLedger) setSchedule(name string, overlap taskqueue.Overlap, all bool) proto.Output {
+	s := taskqueue.Schedule[[]byte]{Timetable: "often", Spec: taskqueue.Spec{Kind: "order", Idempotent: true}, Next: l.now + 10, CatchUpAll: all}
+	s.Overlap = overlap
+	return l.do(proto.Op{Verb: proto.VerbScheduleSet, Key: []byte(name), Val: taskqueue.AppendSchedule(nil, &s)})
+}
+
+func (l *runsLedger) debounceEntries() (n int) {
+	for key := range l.executor(proto.RunsExecutor).table.From("") {
+		if strings.HasPrefix(key, keyDebounce) || strings.HasPrefix(key, keySignalExpiry) {
+			n++
+		}
+	}
+	return n
+}
+
+// The hub deletes a large input unless the ID under which it is stored refers to it.
+func TestDebounce_TheIDOfARaiseLastsAsLongAsItsRun(t *testing.T) {
+	l, d := newTimingLedger(t), runlog.Debounce{Key: "k", Quiet: 1000}
+	for _, id := range []string{"first", "second", "last"} {
+		l.debounce(id, "order", d)
+	}
+	wantKept := func(want bool) {
+		t.Helper()
+		_, replaced := l.Refers(proto.RunsExecutor, "second", "second")
+		if _, kept := l.Refers(proto.RunsExecutor, "last", "last"); kept != want || replaced {
+			t.Fatalf("on day %d the last input is kept: %v; a replaced one: %v", l.now/day, kept, replaced)
+		}
+	}
+
+	for range 30 {
+		l.pass(day)
+		wantKept(true)
+	}
+	if !l.executor(proto.RunsExecutor).isUnfinished("last") {
+		t.Error("an outbox would drop the row of the last raise while its run is open")
+	}
+	l.end("first", taskqueue.OK)
+	l.others(0)
+	l.pass(day - 1)
+	wantKept(true)
+	l.pass(2)
+	wantKept(false)
+
+	l.pass(30 * day)
+	if n := l.debounceEntries(); n != 0 {
+		t.Errorf("%d entries are left", n)
+	}
+}
+
+func TestDebounce_ARaiseCostsTwoEntriesAndAKeyTwoMore(t *testing.T) {
+	l, keys := newTimingLedger(t), testkit.Sized(300, 3000)
+	for i := range 3 * keys {
+		l.now++
+		l.debounce(strconv.Itoa(i), "order", runlog.Debounce{Key: strconv.Itoa(i % keys), Quiet: day})
+	}
+
+	if runs, entries := l.executor(proto.RunsExecutor).Len(), l.debounceEntries(); runs != keys || entries != 6*keys {
+		t.Errorf("%d runs and %d entries for %d keys with two further raises each", runs, entries, keys)
+	}
+}
+
+func TestTiming_NeedsItsLevel(t *testing.T) {
+	l := newRunsLedger(t)
+	for _, answer := range []proto.Output{l.debounce("a", "order", runlog.Debounce{Key: "k", Quiet: 1}), l.setSchedule("s", taskqueue.OverlapSkip, false)} {
+		if answer.Code != machine.Invalid {
+			t.Errorf("the answer is %+v", answer)
+		}
+	}
+}
+
+// timingStep does something at random with debounced raises and with schedules that allow no overlap.
+func (l *runsLedger) timingStep(rng *rand.Rand) {
+	name, queue := strconv.Itoa(rng.IntN(3)), l.executor(proto.RunsExecutor).queue
+	switch leased := slices.Sorted(maps.Keys(l.leases)); rng.IntN(8) {
+	case 0, 1:
+		l.debounce("r"+strconv.Itoa(rng.IntN(int(l.sent))), "brief", runlog.Debounce{Key: name, Quiet: 50, Longest: 100 * rng.Int64N(3)})
+	case 2:
+		l.pass([]int64{1, 20, 40, 70_000}[rng.IntN(4)])
+	case 3:
+		overlap := taskqueue.Overlap(1 + rng.IntN(3))
+		l.setSchedule(name, overlap, !overlap.DropsTimes() && rng.IntN(2) == 0)
+	case 4:
+		for _, s := range queue.Schedules() {
+			l.do(proto.Op{Verb: proto.VerbScheduleNext, Key: []byte(s.Name), A: uint64(s.Last), B: uint64(s.Last + 30)})
+		}
+	case 5:
+		l.do(proto.Op{Verb: proto.VerbScheduleRemove, Key: []byte(name), A: []uint64{0, 1, 2, 2, 2, 3, 3}[rng.IntN(7)], B: uint64(l.now)})
+	default:
+		if len(leased) > 0 {
+			l.end(leased[rng.IntN(len(leased))], taskqueue.OK)
+		}
+	}
+
+	open := map[string]int{}
+	queue.EachUnfinished(func(t *task) {
+		if open[t.Schedule()]++; t.Schedule() != "" && open[t.Schedule()] > 1 {
+			l.t.Fatalf("run %s overlaps with another", t.ID)
+		}
+	})
+}
+
+// A replica that starts from a snapshot, which was written while raises and times came, answers as the writer did.
+func TestTiming_ReplicasAgree(t *testing.T) {
+	l, rng := newTimingLedger(t), rand.New(rand.NewPCG(testkit.Seed(t), 0))
+	for range testkit.Sized(15, 40) {
+		l.log = nil
+		next, stop := l.State.Snapshot()
+		var parts [][]byte
+		for last := false; !last || len(l.log) < 200; l.timingStep(rng) {
+			if !last {
+				var part []byte
+				part, last = next(1000)
+				parts = append(parts, slices.Clone(part))
+			}
+		}
+		stop()
+
+		replica := newWorld()
+		replica.cfg.Engine = &tabletest.Engine{}
+		if err := replica.State.Restore(slices.Values(parts)); err != nil {
+			t.Fatal(err)
+		}
+		replica.Pool().Flush()
+		replica.Lead(1)
+		replica.cut()
+		replica.told(t, 7)
+
+		for i, e := range l.log {
+			replica.Apply(e.now, e.entry)
+			replica.cut()
+			if outputs, _ := replica.told(t, 7); !reflect.DeepEqual(outputs, e.outputs) {
+				t.Fatalf("entry %d after the snapshot:\nreplica %+v\nwriter  %+v", i, outputs, e.outputs)
+			}
+		}
+
+		got, want := replica.executor(proto.RunsExecutor), l.executor(proto.RunsExecutor)
+		if !reflect.DeepEqual(got.queue.Schedules(), want.queue.Schedules()) || got.Due() != want.Due() {
+			t.Fatalf("the replica is due at %d and the writer at %d, or their schedules differ", got.Due(), want.Due())
+		}
+	}
+}
+
+// BenchmarkDebounce raises twice for each key: -benchtime 2000000x has a million keys.
+func BenchmarkDebounce(b *testing.B) {
+	l := newTimingLedger(&testing.T{})
+	for i := range b.N {
+		l.now, l.log = l.now+1, nil
+		l.debounce(strconv.Itoa(i), "order", runlog.Debounce{Key: strconv.Itoa(i % (b.N/2 + 1)), Quiet: day})
+	}
+}

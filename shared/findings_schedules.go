@@ -1,0 +1,25 @@
+package shared
+
+import (
+	"fmt"
+
+	"github.com/distgear/distgear/internal/tasks"
+)
+
+// checkBlockedSchedules reports the schedules that hold back their times for an earlier run or task. That is a
+// finding if the run is parked, and otherwise a note: it may just take long.
+func (h *Health) checkBlockedSchedules(e *tasks.ExecutorInfo) {
+	for _, b := range e.Blocked {
+		name, noun, show := b.Name, "run", "`distgear runs show ID`"
+		if e.Name != durableEvents {
+			name, noun, show = e.Name+"/"+b.Name, "task", "`distgear tasks show "+e.Name+" ID`"
+		}
+
+		what := fmt.Sprintf("schedule %q starts nothing until %s %s has ended", name, noun, b.Task)
+		if b.Parked {
+			h.addFinding("parked", what+", which is parked", show+" tells why; let it go on, or cancel it")
+		} else {
+			h.addNote("backlog", what, "nothing, if it may take so long; else "+show+" tells what it waits for")
+		}
+	}
+}
