@@ -170,7 +170,7 @@ var policy = []importRule{
 	// Ends the sessions of a launcher that was killed.
 	{path: "internal/program/guard", may: "internal/program/relay"},
 	// Lends a node's sessions to subsystems, which must not import the root.
-	{path: "internal/nodeapi", may: "record internal/programhub/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "internal/nodeapi", may: "internal/ledger/proto record internal/programhub/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// A raise or a task that is noted in a transaction, as the ledger's operation.
 	{path: "internal/txwork", may: "internal/machine/runlog internal/fault internal/ledger/proto internal/machine/taskqueue internal/nodeapi internal/transport/wire"},
 
@@ -212,11 +212,8 @@ var policy = []importRule{
 	{path: "executor", may: "internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
-	{path: "internal/durabletest/sql"}, // only tests
-	// A module of its own, so that only these tests depend on drivers.
 	{path: "internal/durabletest/long", may: ". cluster executor record"}, // only tests
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
-	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox record shared github.com/jackc/pgx/v5 modernc.org/sqlite"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
@@ -281,6 +278,9 @@ var policy = []importRule{
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Tests statuses, replies and rounds through the public API.
 	{path: "internal/durabletest/talk", may: ". record shared geartest/crash"},
+	{path: "internal/durabletest/sql", may: ". executor record shared"},
+	// A module of its own, so that only these tests depend on SQL drivers.
+	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox shared internal/ledger/proto internal/machine/runlog github.com/jackc/pgx/v5 github.com/lib/pq modernc.org/sqlite"},
 	// Runs a shop through the public API, and again linked with shrunk bounds.
 	{path: "internal/shopweek", may: ". executor hub schedule shared space internal/bounds"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.

@@ -287,7 +287,7 @@ func TestOutbox_FullExecutor(t *testing.T) {
 		n := s.join(t, cfg)
 		small := executor.Config{Durable: true, Capacity: 200, Refuse: true}.New(n, "small")
 		check(t, small.Pause(ctx, ""))
-		work(t, small, s.ship)
+		work(small, s.ship)
 		check(t, errorOf(executor.Submit(ctx, small, s.ship, "0"))) // the ledger has the capacity now
 
 		box := open(t, outbox.Config{}, n, d.db)

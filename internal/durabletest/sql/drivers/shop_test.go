@@ -64,17 +64,13 @@ func onDisk(t *testing.T) distgear.Config {
 func (s *shop) join(t *testing.T, cfg distgear.Config) *distgear.Node {
 	cfg.Handlers = []distgear.Handler{s.ship, s.order}
 	n := testcluster.Join(t, cfg)
-	work(t, jobs(n), s.ship)
+	work(jobs(n), s.ship)
 	return n
 }
 
-func work(t *testing.T, ex *executor.Executor, actions ...distgear.Handler) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = ex.Work(t.Context(), 8, actions...) // the tasks would not end if it failed
-	}()
-	t.Cleanup(func() { <-done })
+// work runs tasks until the executor's node leaves.
+func work(ex *executor.Executor, actions ...distgear.Handler) {
+	go func() { _ = ex.Work(context.Background(), 8, actions...) }() // the tasks would not end if it failed
 }
 
 // submit commits a task for an order.
