@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/schedules"
@@ -75,8 +76,9 @@ type backend interface {
 type raiseOptions struct {
 	id           string
 	delay        time.Duration
-	labels       map[string]string // only of an event
-	inputMissing bool              // the request should have had an input, but its body is empty
+	labels       map[string]string  // only of an event
+	debounce     *distgear.Debounce // only of an event; nil: none
+	inputMissing bool               // the request should have had an input, but its body is empty
 	strictness   strictness
 }
 

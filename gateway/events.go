@@ -20,9 +20,12 @@ var (
 
 // raiseEvent serves POST /v1/events/{name}.
 func (h *handler) raiseEvent(w http.ResponseWriter, r *http.Request) {
-	o, wait, p := parseRaiseQuery(r, "label")
+	o, wait, p := parseRaiseQuery(r, "debounce", "quiet", "longest", "label")
 	if p == nil {
 		o.labels, p = labelsParam(r.URL.Query())
+	}
+	if p == nil {
+		o.debounce, p = debounceParams(r.URL.Query())
 	}
 	if p != nil {
 		h.writeProblem(w, r, p)

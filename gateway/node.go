@@ -32,6 +32,9 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 	if o.id != "" {
 		opts = append(opts, distgear.ID(o.id))
 	}
+	if o.debounce != nil {
+		opts = append(opts, *o.debounce)
+	}
 	if o.delay > 0 {
 		opts = append(opts, distgear.Delay(o.delay))
 	}

@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/schedules"
 	"github.com/distgear/distgear/record"
@@ -53,6 +55,10 @@ func (h *handler) changeSchedule(verb schedules.Verb) http.HandlerFunc {
 		name := scheduleName(r)
 		id, err := h.backend.changeSchedule(r.Context(), verb, name)
 		switch {
+		case errors.Is(err, distgear.ErrConflict):
+			p := problemOfTask(err)
+			p.Title = "The schedule is blocked"
+			h.writeProblem(w, r, p)
 		case err != nil:
 			h.writeProblem(w, r, problemOfTask(err))
 		case verb != schedules.Run:

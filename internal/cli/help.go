@@ -309,7 +309,8 @@ Later commands use the login for this gateway only, unless flags or the environm
 
 Input with a field that the event does not have is refused, as is missing input unless the event takes none. Use --lenient if the event is of another version, and null for the zero value.`,
 		example: `  distgear raise deploy '{"release": "v1"}'
-  distgear raise deploy --async --id release-42 - < input.json`,
+  distgear raise deploy --async --id release-42 - < input.json
+  distgear raise reindex '"page-7"' --async --debounce page-7 --quiet-for 5s`,
 	},
 	"runs": {
 		short: "List, show and operate runs",
@@ -388,7 +389,7 @@ The new run has the input of the earlier one unless JSON is given.`,
 
 	"schedules": {
 		short: "List and operate schedules",
-		long: `Lists the schedules whose names begin with PREFIX: event or action, due times, and the policy for missed times.
+		long: `Lists the schedules whose names begin with PREFIX: event or action, due times, the policy for missed times, and the run or task that blocks a schedule which allows no overlap.
 
 Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 	},
@@ -398,7 +399,7 @@ Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 	"schedules remove": {short: "Delete a schedule; its runs and tasks stay"},
 	"schedules run": {
 		short: "Start a run or task of a schedule now",
-		long:  `Starts a run or task, even if the schedule is paused, and writes its ID to standard output. The schedule's times do not change.`,
+		long:  `Starts a run or task, even if the schedule is paused, and writes its ID to standard output. The schedule's times do not change. A schedule that allows no overlap refuses while it is blocked.`,
 	},
 
 	"boards": {

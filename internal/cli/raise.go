@@ -29,12 +29,16 @@ func (a *app) raiseCmd() *cobra.Command {
 	var id string
 	var labels []string
 	var timeout, delay time.Duration
+	var debounce debounceFlags
 	c := &cobra.Command{
 		Use:  "raise EVENT [JSON|-]",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if delay < 0 || timeout < 0 {
 				return command.Errorf(command.Usage, "--delay and --timeout must not be negative")
+			}
+			if err := debounce.check(c); err != nil {
+				return err
 			}
 			input, err := a.readInput(c.Context(), args[1:], "raised")
 			if err != nil && !errors.Is(err, userjson.ErrEmpty) { // the event decides: it may take no input
@@ -45,7 +49,7 @@ func (a *app) raiseCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r := raiseRequest{event: args[0], id: id, labels: labels, input: input, async: async, lenient: lenient, timeout: timeout, delay: delay}
+			r := raiseRequest{event: args[0], id: id, labels: labels, input: input, async: async, lenient: lenient, timeout: timeout, delay: delay, debounce: debounce}
 			if id == "" { // an ID is needed to watch the run, and to name it if the response is lost
 				r.id = "cli-" + strings.ToLower(rand.Text()[:16])
 			}
@@ -61,6 +65,7 @@ func (a *app) raiseCmd() *cobra.Command {
 	f.StringArrayVar(&labels, "label", nil, "give a durable run the label `NAME=VALUE`; may be repeated")
 	f.Var((*durationFlag)(&timeout), "timeout", "maximum `time` to wait for the result; the run continues")
 	f.Var((*durationFlag)(&delay), "delay", "`time` to wait before the run begins")
+	debounce.add(c)
 	return c
 }
 
@@ -71,6 +76,7 @@ type raiseRequest struct {
 	input          []byte
 	async, lenient bool
 	timeout, delay time.Duration
+	debounce       debounceFlags
 }
 
 // raise raises an event once, prints its progress while waiting, and prints the result.
@@ -85,6 +91,7 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 	if r.delay > 0 {
 		q.Set("delay", r.delay.String())
 	}
+	r.debounce.setParams(q)
 
 	flushProgress := func() {}
 	if !r.async {
@@ -106,6 +113,10 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 	if err != nil && strings.Contains(err.Error(), `unknown query parameter "strict"`) { // an older gateway; nothing ran
 		q.Del("strict")
 		out, status, err = cl.raise(ctx, path+q.Encode(), r.input)
+	}
+
+	if err == nil && r.async && r.debounce.Key != "" {
+		r.id = joinedRun(ctx, cl, r.id)
 	}
 
 	advice := "`distgear runs watch " + show.ShellQuote(r.id) + "` tells more"

@@ -71,6 +71,8 @@ func formatScheduleCells(s *schedules.Info) scheduleCells {
 	}
 	if s.Paused {
 		c.next, c.state = "-", "paused"
+	} else if s.BlockedBy != "" {
+		c.state = "blocked by " + s.BlockedBy
 	}
 	return c
 }
@@ -120,11 +122,23 @@ func describeSchedule(s *schedules.Info) string {
 	var b strings.Builder
 	for _, line := range [][2]string{
 		{"schedule", s.FullName().String()}, {"starts", starts}, {"when", s.When}, {"next", cells.next}, {"last", last},
-		{"missed", cells.missed}, {"state", cells.state}, {"input", cmp.Or(string(s.Input), "-")},
+		{"missed", cells.missed}, {"overlap", describeOverlap(s)}, {"state", cells.state}, {"input", cmp.Or(string(s.Input), "-")},
 	} {
 		fmt.Fprintf(&b, "%-9s %s\n", line[0], line[1])
 	}
 	return b.String()
+}
+
+// describeOverlap formats a schedule's policy for overlap, and what it has done.
+func describeOverlap(s *schedules.Info) string {
+	text := cmp.Or(string(s.Overlap), "allow")
+	if s.Skipped > 0 {
+		text += fmt.Sprintf("; skipped times: %d", s.Skipped)
+	}
+	if !s.Pending.IsZero() {
+		text += "; the time " + s.Pending.Local().Format(time.DateTime) + " waits"
+	}
+	return text
 }
 
 func (a *app) scheduleVerbCmd(verb, method, note string) *cobra.Command {

@@ -165,6 +165,9 @@ export interface Schedule {
   paused?: boolean;
   next?: string;
   last?: string;
+  overlap?: string;
+  blocked_by?: string;
+  skipped?: number;
 }
 
 export interface LockParty {

@@ -45,6 +45,7 @@ export function SchedulesPage() {
                   ) : (
                     <a href={url`#/runs?event=${s.event!}`}>{s.event}</a>
                   ),
+                Overlap: (s) => <Overlap schedule={s} />,
                 Next: (s) => <Time at={s.paused ? undefined : s.next} />,
                 Last: (s) => <Time at={s.last} />,
                 Operations: (s) => <Operations schedule={s} />,
@@ -54,6 +55,20 @@ export function SchedulesPage() {
           </Card>
         )}
       </Loaded>
+    </>
+  );
+}
+
+function Overlap({ schedule: { executor, overlap, blocked_by: id, skipped } }: { schedule: Schedule }) {
+  return (
+    <>
+      {overlap ?? "allow"}
+      {skipped ? `, ${skipped} skipped` : ""}
+      {id && (
+        <div>
+          blocked by <a href={executor ? url`#/executors/${executor}/tasks/${id}` : url`#/runs/${id}`}>{id}</a>
+        </div>
+      )}
     </>
   );
 }
