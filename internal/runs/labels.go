@@ -18,12 +18,12 @@ func (r *Run) Label(name, value string) error {
 	r.mu.Lock()
 	err := r.durable.setLabel(name, value)
 	r.mu.Unlock()
-	return cmp.Or(err, r.durable.cancelIfStopped())
+	return cmp.Or(r.durable.cancelIfStopped(), err)
 }
 
 func (ds *durableState) setLabel(name, value string) error {
 	if ds.stopErr != nil || ds.released {
-		return nil
+		return ds.stopErr
 	}
 	if last, called := ds.labelCalls[name]; called && last == value {
 		return nil

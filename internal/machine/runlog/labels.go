@@ -55,8 +55,9 @@ func isOneLine(s string) bool {
 // EachLabel yields the lines of labels.
 func EachLabel(labels string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for line := ""; labels != ""; {
-			if line, labels, _ = strings.Cut(labels, "\n"); !yield(line) {
+		for rest := labels; rest != ""; {
+			line, after, _ := strings.Cut(rest, "\n")
+			if rest = after; !yield(line) {
 				return
 			}
 		}
