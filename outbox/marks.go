@@ -151,7 +151,8 @@ func (s markStore) ended(ctx context.Context, key string, rows []row) (ids []row
 
 	answers := c.answers[1:]
 	for i := range rows {
-		r, owed := &rows[i], false
+		r := &rows[i]
+		var owed bool
 		if txwork.IsLocal(s.node, r.executor) {
 			queue := txwork.LocalQueueOf(s.node, r.executor)
 			owed = queue == nil || queue.Owes(r.id)
