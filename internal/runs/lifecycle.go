@@ -63,7 +63,7 @@ type EndResult struct {
 // End ends the run with its handler's result. For a durable run it waits until the end is stored.
 func (r *Run) End(out []byte, err error) EndResult {
 	r.mu.Lock()
-	if err != nil && r.fullyRolledBack() {
+	if err != nil && r.leavesNoEffects() {
 		err = fault.Clean(err) // S16: the run has left no effects
 	}
 	e := &runEnd{at: time.Now().UnixNano(), out: out, err: err, outcome: wire.OK}

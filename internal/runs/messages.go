@@ -73,18 +73,27 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 
 // giveUpTime returns when SignalQuery.Within is over, by the hub's clock. That is the same instant for every
 // owner. It is zero for a wait without a limit, or one that does not wait at all.
+//
+// The latter has a record too, without a time. A handler may compute Within from the clock, so that it is positive
+// only in the first call. A replay that skipped the record would give it to the next wait.
 func (ds *durableState) giveUpTime(q *SignalQuery) time.Time {
-	if !q.Limited || q.Within <= 0 {
+	if !q.Limited {
 		return time.Time{}
 	}
 
 	name := journal.DeadlineValue + "message " + q.Names[0]
-	if v, ok := ds.past.Value(name); ok {
-		ns, _ := binary.Varint(v)
-		return time.Unix(0, ns)
+	v, recorded := ds.past.Value(name)
+	if !recorded {
+		if q.Within > 0 {
+			v = binary.AppendVarint(nil, durations.UnixNanos(ds.run.host.Clock().Add(q.Within)))
+		}
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: v})
 	}
-	ns := durations.UnixNanos(ds.run.host.Clock().Add(q.Within))
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, ns)})
+
+	if len(v) == 0 {
+		return time.Time{}
+	}
+	ns, _ := binary.Varint(v)
 	return time.Unix(0, ns)
 }
 

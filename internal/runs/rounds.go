@@ -30,6 +30,12 @@ func (r *Run) Round() uint64 {
 // KeyPrefix returns what the keys of the run's steps begin with.
 func (r *Run) KeyPrefix() string { return runlog.KeyPrefix(string(r.id), r.Round()) }
 
+// leavesNoEffects reports whether the run has undone all its work. That of an earlier round stands. It is called
+// with mu held.
+func (r *Run) leavesNoEffects() bool {
+	return r.fullyRolledBack() && (r.durable == nil || !r.durable.HasContinued())
+}
+
 // Continue is End for a handler that has returned a Continuation. Its error is fault.ErrSuspended, unless the
 // run was cancelled: that ends it.
 func (g *Registry) Continue(c *Continuation) ([]byte, error) {

@@ -309,7 +309,7 @@ func (x *Executor) submit(c *Call) {
 	case waits: // the answer comes later
 	case n == len(x.items):
 		x.beginRuns(c)
-		x.reply(c, machine.OK, uint64(n), x.raisedNumber(c))
+		x.answerSubmission(c, n)
 	case n == len(admitted):
 		x.replyWith(c, &proto.Output{Code: machine.Refused, Num: uint64(n), Aux: taskqueue.ErrorNumber(taskqueue.ErrFull), Val: []byte(noRoomReason)})
 	default:
@@ -404,6 +404,8 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 		if done, total := t.Progress(); done != 0 || total != 0 {
 			x.buf = taskqueue.AppendProgressNotice(x.buf[:0], &taskqueue.ProgressNotice{ID: t.ID, Done: done, Total: total})
 			x.output.Val = x.buf
+		} else if r := x.runOf(t); r != nil { // a run has no progress
+			x.output.Val = r.AppendFirstRound(nil)
 		}
 	case proto.StopWatch:
 		x.queue.Unwatch(c.By, t)

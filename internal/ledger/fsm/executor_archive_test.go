@@ -327,20 +327,25 @@ func (l *runsLedger) randomStep(rng *rand.Rand) {
 
 // A replica that starts from a snapshot, which was written while runs came and went, answers as the writer did.
 func TestArchive_ReplicasAgree(t *testing.T) {
+	checkReplicasAgree(t, testkit.Sized(60, 300), newRunsLedger, (*runsLedger).randomStep)
+}
+
+func checkReplicasAgree(t *testing.T, snapshots int, newLedger func(*testing.T) *runsLedger, step func(*runsLedger, *rand.Rand)) {
+	t.Helper()
 	rng := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 
 	var l *runsLedger
 	archived := 0
-	for round := range testkit.Sized(60, 300) {
+	for round := range snapshots {
 		// A larger state takes more steps for its snapshot, and so grows ever faster.
 		if round%20 == 0 {
-			l = newRunsLedger(t)
+			l = newLedger(t)
 		}
 
 		l.log = nil
 		next, stop := l.State.Snapshot()
 		var parts [][]byte
-		for last := false; !last || len(l.log) < 200; l.randomStep(rng) {
+		for last := false; !last || len(l.log) < 200; step(l, rng) {
 			if !last {
 				var part []byte
 				part, last = next(100)

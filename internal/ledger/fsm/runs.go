@@ -66,7 +66,7 @@ func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) [
 
 	r := x.runOf(t)
 	if r != nil {
-		v.Waits, v.Summary, v.Journal, v.Notes = r.Waits(), r.Summary(), r.Units(), r.Notes()
+		v.Waits, v.Summary, v.Journal, v.Notes = r.Waits(), r.Summary(), r.UnitsForNodes(), r.Notes()
 	}
 	if r != nil && r.Ended() {
 		v.Input = r.Input()
@@ -118,10 +118,6 @@ func (x *Executor) appendJournal(c *Call) {
 	case runlog.Suspended:
 		x.suspend(c, t, r, &e, &suspension)
 	case runlog.Parked:
-		if isRefusedRound(c, t, r, &e) {
-			x.queue.Suspend(&x.out, t, c.Now+PanicWait)
-			break
-		}
 		r.Park()
 		x.queue.ParkLeased(&x.out, t, taskqueue.Clean, e.Text)
 	case runlog.Panicked:
@@ -264,10 +260,10 @@ func (x *Executor) signal(c *Call) {
 	x.reply(c, machine.OK, number, 0)
 }
 
-// storeSignal stores a signal, and forwards it to the run's owner or wakes the run. input is the size of the
-// input that is kept with the signal, in bytes.
-func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Signal, input int) (number uint64, err error) {
-	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+len(sent.Value)+input) {
+// storeSignal stores a signal, and forwards it to the run's owner or wakes the run. raise is the size of the
+// runlog.Raise that is kept with the signal, in bytes.
+func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Signal, raise int) (number uint64, err error) {
+	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+len(sent.Value)+raise) {
 		return 0, taskqueue.ErrTooManySignals
 	}
 

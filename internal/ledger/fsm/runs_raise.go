@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -90,6 +91,15 @@ func (x *Executor) beginRuns(c *Call) {
 			r.SetEpochBase(x.queue.Now())
 		}
 	}
+}
+
+// answerSubmission answers that n tasks are accepted. The watcher of a run also learns which run under that ID it is.
+func (x *Executor) answerSubmission(c *Call, n int) {
+	x.output = proto.Output{Code: machine.OK, Num: uint64(n), Aux: x.raisedNumber(c)}
+	if r := x.runs[x.output.Aux]; r != nil && c.Op.A&proto.SubmitWatches != 0 {
+		x.output.Val = r.AppendFirstRound(nil)
+	}
+	x.replyWith(c, &x.output)
 }
 
 // raisedNumber returns the number of a single run that was submitted, by which its parent can wait for it.

@@ -29,7 +29,7 @@ func (x *Executor) retryRun(c *Call, t *task) {
 
 	// The run changes after its task, because the weight of an ended run must stay the same. A lease that
 	// renewTask makes is encoded only at the end of the call.
-	x.renewTask(t, r, input)
+	x.renewTask(t, r, taskqueue.Renewal[string]{Val: input, Key: t.Key(), Labels: t.Labels()})
 	r.Retry(slices.Clone(retrial.Journal))
 	x.addNote(c, t, runlog.RetryVerb, []byte(retrial.Reason))
 	x.addChild(t)

@@ -2,10 +2,8 @@ package fsm
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -16,26 +14,49 @@ import (
 // continueRun ends the round of a leased run, and queues the next one.
 func (x *Executor) continueRun(t *task, r *runlog.Run, talk *runlog.EntryTalk) {
 	x.dropDeposits(t, r)
-	x.renewTask(t, r, string(talk.NextInput))
+	x.renewTask(t, r, laterRound(t, talk.NextInput, t.Key()))
 	r.Continue(talk.NextVersion)
 }
 
 // restartRun begins a new run under the ID of one that has ended.
-func (x *Executor) restartRun(t *task, r *runlog.Run, input string, version uint64) {
-	t.Generated = false      // before the task is open again: it no longer belongs to a schedule
-	x.renewTask(t, r, input) // first, because the queue weighs an ended run once more
-	r.Restart(inputSum(input, nil), version)
+func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Raise) {
+	failure := describeFailure(t)
+
+	t.Generated = false                                    // before the task is open again: it no longer belongs to a schedule
+	x.renewTask(t, r, laterRound(t, next.Input, next.Key)) // first, because the queue weighs an ended run once more
+	r.Restart(next, inputSum(t.Val, nil))
+
+	// The record of the ended run is gone, and maybe no future has seen its failure.
+	if failure != "" {
+		r.Note(runlog.Note{At: c.Now, Verb: "raise", Text: "by a signal; the earlier run with this ID " + failure})
+	}
+}
+
+// describeFailure says how a run has ended, or returns "" if it has succeeded.
+func describeFailure(t *task) string {
+	switch history := t.History(); {
+	case t.Outcome == taskqueue.OK:
+		return ""
+	case t.Cause == taskqueue.CauseReported && len(history) > 0 && history[len(history)-1].Message != "":
+		return "has not succeeded: " + history[len(history)-1].Message
+	}
+	return "has not succeeded"
+}
+
+// laterRound returns the renewal of a task for a round that older nodes must not get.
+func laterRound(t *task, input []byte, key string) taskqueue.Renewal[string] {
+	return taskqueue.Renewal[string]{Val: string(input), Key: key, Labels: runlog.ChangeLabels(t.Labels(), runlog.RoundsLabel+"=1")}
 }
 
 // renewTask queues the task of a run for its next round.
-func (x *Executor) renewTask(t *task, r *runlog.Run, input string) {
+func (x *Executor) renewTask(t *task, r *runlog.Run, next taskqueue.Renewal[string]) {
 	// Workers take epochs that differ above EpochBits for those of different runs. That must not happen within
 	// a round, so a run that has used half of its epochs gets new ones.
 	if t.Epoch >= 1<<(runlog.EpochBits-1) {
 		t.Epoch = 1
 		r.SetEpochBase(x.queue.Now())
 	}
-	x.queue.Renew(&x.out, t, input)
+	x.queue.Renew(&x.out, t, next)
 }
 
 // noteEnd is the part of finishRun for a run that has talk. It returns the signals that are lost with the run.
@@ -59,10 +80,8 @@ func (x *Executor) settleEnded(c *Call) bool {
 		}
 
 		if next, ok := r.NextRaise(); ok {
-			x.restartRun(t, r, string(next.Input), next.Version)
+			x.restartRun(c, t, r, &next)
 			r.SpendRaise()
-		} else {
-			r.CloseReplies()
 		}
 		x.answerAskers(c, t, r)
 	}
@@ -91,7 +110,7 @@ func (x *Executor) raiseOrSignal(c *Call) (done bool) {
 	if c.Op.A&proto.SubmitWatches != 0 {
 		x.queue.Watch(&x.out, c.By, t)
 	}
-	x.reply(c, machine.OK, 1, x.raisedNumber(c))
+	x.answerSubmission(c, 1)
 	return true
 }
 
@@ -104,22 +123,28 @@ func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], 
 		return err
 	}
 
+	next := x.submittedRaise(c, it)
 	if t.State == taskqueue.Ended {
 		x.revive(t)
 		r := x.ensureRun(t)
-		x.restartRun(t, r, it.Val, c.Op.B)
-		r.SetLabels(runlog.ChangeLabels(r.Labels(), x.raising.Labels))
+		x.restartRun(c, t, r, &next)
 		x.addFirstSignal(c, t, r)
 		return nil
 	}
 
 	r := x.ensureRun(t)
-	number, err := x.storeSignal(c, t, r, &runlog.Signal{Name: m.Name, Value: m.Value}, len(it.Val))
+	number, err := x.storeSignal(c, t, r, &runlog.Signal{Name: m.Name, Value: m.Value}, next.Size())
 	if err == nil {
 		x.rememberSignal(c, t, r, m, number)
-		r.AddRaise(runlog.Raise{Signal: number, Input: []byte(it.Val), Version: c.Op.B})
+		next.Signal = number
+		r.AddRaise(next)
 	}
 	return err
+}
+
+// submittedRaise returns the run that a submission with a signal would begin.
+func (x *Executor) submittedRaise(c *Call, it *taskqueue.Item[string]) runlog.Raise {
+	return runlog.Raise{Input: []byte(it.Val), Version: c.Op.B, Key: it.Spec.Key, Labels: runlog.ChangeLabels("", x.raising.Labels)}
 }
 
 // addFirstSignal gives the signal of the submission, if it has one, to the run that it has begun. The run's first
@@ -138,10 +163,4 @@ func (x *Executor) addFirstSignal(c *Call, t *task, r *runlog.Run) {
 func (x *Executor) isOfThisRound(t, ancestor *task) bool {
 	r := x.runOf(ancestor)
 	return r == nil || r.Round() == 0 || runlog.RoundOf(t.ID, ancestor.ID) == r.Round()
-}
-
-// isRefusedRound reports whether an entry that parks a run is from a node that knows no rounds. Such a node
-// cannot read the lease, so the run only has to wait for another.
-func isRefusedRound(c *Call, t *task, r *runlog.Run, e *runlog.Entry) bool {
-	return r.Round() > 0 && len(e.Unit) == 0 && strings.Contains(e.Text, "written by a newer version") && c.Ledger.HasOlderHandler(t.Kind())
 }

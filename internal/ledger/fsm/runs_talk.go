@@ -70,7 +70,7 @@ func (x *Executor) handleMessage(c *Call) {
 	asker := runlog.Asker{Session: c.By, Ticket: m.Ticket, Signal: number}
 	switch r := x.runOf(t); {
 	case m.Ticket == 0:
-	case r != nil && r.MayReply(number):
+	case mayReply(t, r, number):
 		r.AddAsker(asker)
 	default:
 		x.sendReply(c, t, asker)
@@ -245,10 +245,15 @@ func (x *Executor) applyTalk(c *Call, t *task, r *runlog.Run, e *runlog.Entry, e
 	return talk.Continues
 }
 
+// mayReply reports whether a caller has to wait for the reply to a signal. r may be nil.
+func mayReply(t *task, r *runlog.Run, signal uint64) bool {
+	return t.State != taskqueue.Ended && r != nil && r.MayReply(signal)
+}
+
 // answerAskers ends the waits of the callers whose signals have their reply, or will get none.
 func (x *Executor) answerAskers(c *Call, t *task, r *runlog.Run) {
 	r.RemoveAskers(func(a runlog.Asker) bool {
-		if r.MayReply(a.Signal) {
+		if mayReply(t, r, a.Signal) {
 			return false
 		}
 		x.sendReply(c, t, a)

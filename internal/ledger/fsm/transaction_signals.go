@@ -11,7 +11,7 @@ import (
 // draftedSignals are the signals that earlier steps of a transaction send to one run.
 type draftedSignals struct {
 	names map[string]string // by ID
-	bytes int               // with the inputs of their raises
+	bytes int               // with their raises
 }
 
 // checkSignalStep is the end of checkExecutorStep for a raise with a signal. Several of them may name one run, with
@@ -54,6 +54,6 @@ func (x *Executor) checkSignalStep(c *Call, d *draft, run draftedTask, raise tas
 		return unless(known || name == m.Name, proto.Conflicting)
 	}
 	drafted.names[m.ID] = m.Name
-	drafted.bytes += len(m.Name) + len(m.Value) + raise.inputBytes
+	drafted.bytes += len(m.Name) + len(m.Value) + raise.raiseBytes
 	return unless(open.HasRoomForSignals(len(drafted.names), drafted.bytes), proto.NoRoom)
 }

@@ -28,7 +28,7 @@ type taskIdentity struct {
 
 	// Of a raise with a signal: see checkSignalStep.
 	signal     string
-	inputBytes int
+	raiseBytes int
 }
 
 // checkExecutorStep is checkStep for an executor.
@@ -96,7 +96,8 @@ func (x *Executor) checkSubmission(c *Call, earlier int) (id string, identity ta
 			return id, identity, taskqueue.ErrInvalid
 		}
 		if x.raising.Signal != "" {
-			identity.signal, identity.inputBytes = x.raising.Signal, len(it.Val)
+			raise := x.submittedRaise(c, &it)
+			identity.signal, identity.raiseBytes = x.raising.Signal, raise.Size()
 		} else if err := x.checkRuns(c); err != nil {
 			return id, identity, err
 		}

@@ -25,6 +25,7 @@ type LeaseFields struct {
 	EpochBase     uint64 // see SetEpochBase
 	Labels        string
 	Round         uint64 // see Run.Round
+	FirstRound    uint64 // see Run.FirstRound
 	StatusNumber  uint64 // see Run.SetStatus
 }
 
@@ -92,6 +93,7 @@ func ParseLeaseFields(extension []byte) LeaseFields {
 		RaisedVersion: int(min(binenc.UintField(extension, tagRaisedVersion), math.MaxInt32)),
 		EpochBase:     binenc.UintField(extension, tagEpochBase),
 		Round:         binenc.UintField(extension, tagRound),
+		FirstRound:    ParseFirstRound(extension),
 		StatusNumber:  binenc.UintField(extension, tagStatusNumber),
 	}
 }

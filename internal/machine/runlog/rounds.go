@@ -1,10 +1,13 @@
 package runlog
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 // A run lives in rounds. Each has an input and a journal of its own. A round ends when the handler continues
@@ -33,9 +36,38 @@ func RoundOf(id, ancestor string) uint64 {
 	return round
 }
 
-// laterRoundUnit precedes the journal in the lease of any round but the first. A node that knows no rounds would
-// give its steps the keys of round 0. It takes this unit for one of a newer version, and releases the run.
-const laterRoundUnit = "\x7f"
+// RoundsLabel is the label, with the value "1", that the worker of any round but the first must have. An older node
+// would give its steps the keys of round 0.
+const RoundsLabel = "distgear:rounds"
+
+// laterRoundUnit precedes the journal of any round but the first when a node gets it. An older node takes this unit
+// for one of a newer version, and so cannot fork the run either.
+const laterRoundUnit = "\x01\x7f" // with its length
+
+// UnitsForNodes is Units for a lease or a view.
+func (r *Run) UnitsForNodes() []byte {
+	if r.Round() == 0 {
+		return r.journal
+	}
+	return append([]byte(laterRoundUnit), r.journal...)
+}
+
+// unitsFromHub is the inverse of UnitsForNodes.
+func unitsFromHub(units []byte) []byte { return bytes.TrimPrefix(units, []byte(laterRoundUnit)) }
+
+// FirstRound returns the round with which the present run under its ID has begun: see Restart.
+func (r *Run) FirstRound() uint64 { return r.readTalk().firstRound }
+
+// AppendFirstRound appends FirstRound to the answer to a watch, or nothing if it is 0.
+func (r *Run) AppendFirstRound(b []byte) []byte {
+	if r.FirstRound() == 0 {
+		return b
+	}
+	return binenc.AppendUintField(b, tagFirstRound, r.FirstRound())
+}
+
+// ParseFirstRound is the inverse of AppendFirstRound.
+func ParseFirstRound(b []byte) uint64 { return binenc.UintField(b, tagFirstRound) }
 
 // Round returns how many rounds the run has had before this one.
 func (r *Run) Round() uint64 { return r.readTalk().round }
@@ -47,6 +79,9 @@ func (r *Run) Continue(version uint64) {
 	t.round, t.statusNumber = t.round+1, 0
 	t.open = slices.DeleteFunc(t.open, func(number uint64) bool { return !r.IsPending(number) })
 
+	// An operator's decision that has come too late must not settle the step of that name in the next round.
+	r.extra.signals = slices.DeleteFunc(r.extra.signals, func(s Signal) bool { return !IsUserSignal(s.Name) })
+
 	r.journal, r.panics = nil, 0
 	r.flags &= cancelled | deposits
 	r.SetRaisedVersion(version)
@@ -54,12 +89,15 @@ func (r *Run) Continue(version uint64) {
 
 // Restart makes a new run of one that has ended. Only the signals that may still raise a run stay. sum is
 // as for Begin.
-func (r *Run) Restart(sum, version uint64) {
+func (r *Run) Restart(next *Raise, sum uint64) {
 	t, m := r.ensureTalk(), r.extra
 	m.signals = slices.DeleteFunc(m.signals, func(s Signal) bool { return !r.MayRaise(s.Number) })
 	m.summary, m.input, m.notes, t.status = nil, nil, nil, nil
 	r.flags, r.sum = 0, sum
-	r.Continue(version)
+	r.SetLabels(next.Labels)
+
+	r.Continue(next.Version)
+	t.firstRound = t.round
 }
 
 // A Raise is the run that a pending signal begins if the present run ends without taking that signal.
@@ -67,7 +105,12 @@ type Raise struct {
 	Signal  uint64 // its number
 	Input   []byte
 	Version uint64
+	Key     string
+	Labels  string
 }
+
+// Size returns how many bytes the raise adds to those of the pending signals.
+func (x *Raise) Size() int { return len(x.Input) + len(x.Key) + len(x.Labels) }
 
 // AddRaise records a Raise for the latest signal.
 func (r *Run) AddRaise(next Raise) {

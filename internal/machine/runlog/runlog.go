@@ -399,13 +399,8 @@ func (r *Run) AppendLease(b []byte) []byte {
 		f |= adopt
 	}
 
-	journal := r.journal
-	if r.Round() > 0 {
-		journal = append(binenc.AppendBytes(nil, laterRoundUnit), journal...)
-	}
-
 	b = append(b, f)
-	b = binenc.AppendBytes(b, journal)
+	b = binenc.AppendBytes(b, r.UnitsForNodes())
 	return appendSignals(b, r.Signals())
 }
 
@@ -415,13 +410,10 @@ func ParseLease(b []byte) (l Lease, err error) {
 	f := r.Flags(cancelled | adopt | unwind)
 	l.Cancelled, l.Adopt, l.Unwind = f&cancelled != 0, f&adopt != 0, f&unwind != 0
 
-	for u := binenc.NewReader(r.Bytes()); len(u.Rest()) > 0 && !u.Bad(); {
+	for u := binenc.NewReader(unitsFromHub(r.Bytes())); len(u.Rest()) > 0 && !u.Bad(); {
 		if l.Units = append(l.Units, u.Bytes()); u.Bad() {
 			r.Fail()
 		}
-	}
-	if len(l.Units) > 0 && string(l.Units[0]) == laterRoundUnit {
-		l.Units = l.Units[1:]
 	}
 	l.Signals = readSignals(&r)
 

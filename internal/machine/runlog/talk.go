@@ -15,6 +15,7 @@ import (
 // replies are in the executor's table.
 type talk struct {
 	round        uint64
+	firstRound   uint64 // see FirstRound
 	status       []byte
 	statusNumber uint64 // which call of SetStatus in this round has set status; 0: none
 
@@ -65,7 +66,8 @@ func (r *Run) OpenReply(signal uint64) {
 	t.open = append(t.open, signal)
 }
 
-// MayReply reports whether a signal may still get a reply.
+// MayReply reports whether a signal may still get a reply while the run is open. The end of the run does not
+// change that, because an operator may retry it.
 func (r *Run) MayReply(signal uint64) bool {
 	_, found := slices.BinarySearch(r.readTalk().open, signal)
 	return found
@@ -79,9 +81,6 @@ func (r *Run) CloseReply(signal uint64) bool {
 	}
 	return found
 }
-
-// CloseReplies is CloseReply for all signals.
-func (r *Run) CloseReplies() { r.ensureTalk().open = nil }
 
 // NoteTaken records that an entry has taken signals. Only those in received can get a reply later.
 func (r *Run) NoteTaken(taken, received []uint64) {
@@ -126,7 +125,7 @@ func (r *Run) RemoveAskers(remove func(Asker) bool) {
 }
 
 // HasRoomForSignals reports whether the pending signals stay within their limits with count more. size is that of
-// their names and values, and of the inputs in their raises, in bytes.
+// their names and values, and of their raises, in bytes.
 func (r *Run) HasRoomForSignals(count, size int) bool {
 	size += r.raiseBytes()
 	for _, pending := range r.Signals() {
@@ -135,10 +134,10 @@ func (r *Run) HasRoomForSignals(count, size int) bool {
 	return size <= bounds.Of(MaxSignalBytes, 1<<10) && len(r.Signals())+count <= bounds.Of(MaxSignals, 3)
 }
 
-// raiseBytes returns the size of the inputs that pending signals hold.
+// raiseBytes returns the size of the raises that pending signals hold.
 func (r *Run) raiseBytes() (size int) {
 	for _, x := range r.readTalk().raises {
-		size += len(x.Input)
+		size += x.Size()
 	}
 	return size
 }
@@ -156,6 +155,7 @@ const (
 	tagOpenReplies
 	tagRaises
 	tagAskers
+	tagFirstRound
 )
 
 // appendRoundFields appends what an owner needs to know of talk.
@@ -164,7 +164,8 @@ func (r *Run) appendRoundFields(b []byte) []byte {
 		return b
 	}
 	t := r.extra.talk
-	return binenc.AppendUintField(binenc.AppendUintField(b, tagRound, t.round), tagStatusNumber, t.statusNumber)
+	b = binenc.AppendUintField(binenc.AppendUintField(b, tagRound, t.round), tagStatusNumber, t.statusNumber)
+	return r.AppendFirstRound(b)
 }
 
 // AppendTalkView appends the fields that View.ReadTalk reads to an extension.
@@ -191,6 +192,7 @@ func (r *Run) appendTalk(b []byte) []byte {
 	var raises, askers []byte
 	for _, x := range t.raises {
 		raises = binenc.AppendBytes(appendNumbers(raises, x.Signal, x.Version), x.Input)
+		raises = binenc.AppendBytes(binenc.AppendBytes(raises, x.Key), x.Labels)
 	}
 	for _, a := range t.askers {
 		askers = appendNumbers(askers, uint64(a.Session), a.Ticket, a.Signal)
@@ -210,12 +212,13 @@ func (r *Run) restoreTalk(extension []byte) {
 	v.ReadTalk(extension)
 	t := r.ensureTalk()
 	t.round, t.status, t.statusNumber = v.Round, nilIfEmpty(v.Status), v.StatusNumber
+	t.firstRound = ParseFirstRound(extension)
 
 	for x := fieldReader(extension, tagOpenReplies); hasMore(&x); {
 		t.open = append(t.open, x.Uvarint())
 	}
 	for x := fieldReader(extension, tagRaises); hasMore(&x); {
-		t.raises = append(t.raises, Raise{Signal: x.Uvarint(), Version: x.Uvarint(), Input: x.Bytes()})
+		t.raises = append(t.raises, Raise{Signal: x.Uvarint(), Version: x.Uvarint(), Input: x.Bytes(), Key: x.Text(), Labels: x.Text()})
 	}
 	for x := fieldReader(extension, tagAskers); hasMore(&x); {
 		t.askers = append(t.askers, Asker{Session: machine.Session(x.Uvarint()), Ticket: x.Uvarint(), Signal: x.Uvarint()})

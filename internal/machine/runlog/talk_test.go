@@ -9,9 +9,9 @@ func TestTalk_SurvivesASnapshot(t *testing.T) {
 	var r, restored Run
 	s, _, _ := r.Signal("add", []byte("1"))
 	r.OpenReply(s.Number)
-	r.AddRaise(Raise{Signal: s.Number, Input: []byte("reference"), Version: 2})
+	r.AddRaise(Raise{Signal: s.Number, Input: []byte("reference"), Version: 2, Key: "ann", Labels: "a=b"})
 	r.AddAsker(Asker{Session: 3, Ticket: 4, Signal: s.Number})
-	r.Continue(5)
+	r.Restart(&Raise{Version: 5}, 7)
 	r.SetStatus([]byte("busy"), 6)
 
 	if err := restored.Restore(r.AppendBinary(nil)); err != nil || !reflect.DeepEqual(r, restored) {
@@ -56,5 +56,16 @@ func TestRounds_OlderNodesCannotReadTheLease(t *testing.T) {
 	}
 	if l, err := ParseLease(lease); err != nil || len(l.Units) != 0 {
 		t.Errorf("this version reads %+v, %v", l, err)
+	}
+}
+
+func TestRounds_ALateDecisionDoesNotReachTheNextRound(t *testing.T) {
+	var r Run
+	_, _, _ = r.Signal(WaitDecision, []byte("skip"))
+	_, _, _ = r.Signal("add", nil)
+	r.Continue(0)
+
+	if pending := r.Signals(); len(pending) != 1 || pending[0].Name != "add" {
+		t.Errorf("the next round begins with %+v", pending)
 	}
 }

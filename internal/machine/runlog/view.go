@@ -90,7 +90,7 @@ func ParseView(b []byte) (v View, err error) {
 		v.Waits = append(v.Waits, r.Text())
 	}
 
-	v.Input, v.Summary, v.Journal = r.Bytes(), r.Bytes(), r.Bytes()
+	v.Input, v.Summary, v.Journal = r.Bytes(), r.Bytes(), unitsFromHub(r.Bytes())
 	v.Now, v.Epoch = r.Int(), r.Uint32()
 	for n := r.Count(5); n > 0; n-- {
 		v.Owners = append(v.Owners, Owner{Node: r.Text(), Began: r.Int(), Ended: r.Int(), Lost: r.Bool(), Text: r.Text()})

@@ -56,7 +56,7 @@ func (c *Client) OfferEvents(events []runlog.Retention, limits ...taskqueue.Kind
 
 // sendOffer sends the ledger the events that this node takes now. It is called with mu held.
 func (c *Client) sendOffer() {
-	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots()}
+	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Labels: map[string]string{runlog.RoundsLabel: "1"}}
 	switch {
 	case len(c.kept) > 0:
 		o.Kinds = c.kept
@@ -179,7 +179,8 @@ func (c *Client) handleLease(o *proto.Output) error {
 	if c.nextLease.number == grant.Number {
 		r.granted.RaisedVersion, r.granted.EpochBase = c.nextLease.RaisedVersion, c.nextLease.EpochBase
 		r.granted.Labels = c.nextLease.Labels
-		r.granted.Round, r.granted.StatusNumber = c.nextLease.Round, c.nextLease.StatusNumber
+		r.granted.Round, r.granted.FirstRound = c.nextLease.Round, c.nextLease.FirstRound
+		r.granted.StatusNumber = c.nextLease.StatusNumber
 	}
 	c.nextLease = leaseFields{}
 	old := c.leases[grant.Number]
@@ -242,7 +243,7 @@ func (r *ownedRun) Run() {
 		r.giveBack()
 	case err == nil:
 		r.park("its handler, or what is wrapped around it, returned without ending the run")
-	case begun || len(r.granted.Units) > 0:
+	case begun || len(r.granted.Units) > 0 || r.granted.HasContinued():
 		r.park(fmt.Sprintf("its handler was refused: %v", err))
 	default:
 		rep := fault.Report(err)

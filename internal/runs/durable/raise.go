@@ -100,6 +100,7 @@ type runWatch struct {
 	sent     bool   // in the current session
 	wasSent  bool   // in any
 	number   uint64 // of the run, once the watch is accepted; 0: the ledger has not told it
+	round    uint64 // with which the run has begun, once the watch is accepted: see runlog.Run.FirstRound
 	err      error
 	answered chan struct{} // closed when the ledger has accepted the watch, or err is set
 	receiver OutcomeReceiver
@@ -217,8 +218,16 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 	}
 
 	if o.Code == machine.OK {
+		// Between two sessions the run may have ended, and a signal have raised another. Its result is not ours.
+		round := runlog.ParseFirstRound(o.Val)
+		if w.state == watchAccepted && round != w.round {
+			w.endLocally(wire.Report{Over: true})
+			w.remove()
+			return
+		}
+
 		if w.state == watchPending {
-			w.state, w.number = watchAccepted, o.Num
+			w.state, w.number, w.round = watchAccepted, o.Num, round
 			if w.spec != nil {
 				w.number = o.Aux
 			}

@@ -79,7 +79,7 @@ func (c *Client) OperateAndWait(bounded, ctx context.Context, id string, what ui
 	}
 
 	parked := before.State == taskqueue.Parked
-	needed := parked && (what != Cancel || len(before.Journal) > 0) // cancelling a run that never began needs no handler
+	needed := parked && (what != Cancel || len(before.Journal) > 0 || before.Round > 0) // cancelling a run that never began needs no handler
 	if needed && !c.awaitHandler(ctx, before.Kind) {
 		return fault.CleanPermanent(fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, before.Kind, id))
 	}

@@ -85,6 +85,7 @@ type Lease struct {
 
 	RunNumber    uint64 // of the run in the ledger
 	Round        uint64 // how many rounds the run has had before this one
+	FirstRound   uint64 // with which the run has begun; not 0 if a signal has raised it under the ID of an ended one
 	StatusNumber uint64 // see Talk
 
 	// Labels are those of the run, as package runlog encodes them.
@@ -104,3 +105,6 @@ type Signal struct {
 	Name   string
 	Value  []byte
 }
+
+// HasContinued reports whether the run has had an earlier round, whose work the journal does not show.
+func (l *Lease) HasContinued() bool { return l.Round > l.FirstRound }
