@@ -1,30 +1,31 @@
-package timing_test
+package cli
 
 import (
 	"bytes"
+	"context"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/cli"
 	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/schedule"
 )
 
 // The command line speaks HTTP, so this tests both.
 func TestOperatorsDebounceAndSeeWhatBlocks(t *testing.T) {
-	w := newWorld(0)
-	w.n = geartest.Alone(t, w.nodes()).Here()
-	server := httptest.NewServer(gateway.New(w.n, gateway.Config{}))
+	t.Parallel()
+	job := &distgear.Event[string, string]{Name: "job", Durable: true, On: func(_ context.Context, _ *distgear.Run, in string) (string, error) { return in, nil }}
+	n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{job} }}).Here()
+	server := httptest.NewServer(gateway.New(n, gateway.Config{}))
 	defer server.Close()
 
 	run := func(want command.Exit, line string, words ...string) {
 		t.Helper()
 		var out bytes.Buffer
-		code := cli.Run(t.Context(), append(strings.Fields(line), "--gateway", server.URL), strings.NewReader(""), &out, &out)
+		code := Run(t.Context(), append(strings.Fields(line), "--gateway", server.URL), strings.NewReader(""), &out, &out)
 		for _, word := range words {
 			if code != want || !strings.Contains(out.String(), word) {
 				t.Errorf("%s: exit code %d, want %d and %q:\n%s", line, code, want, word, &out)
@@ -38,10 +39,18 @@ func TestOperatorsDebounceAndSeeWhatBlocks(t *testing.T) {
 	run(command.OK, `raise job "d" --debounce k --quiet-for 1ms`, `"d"`)
 	run(command.OK, `runs show first --json`, `"result":"d"`)
 
-	unhandled := &event{Name: "unhandled", Durable: true, Timeout: time.Hour}
-	check(t, schedule.EveryWith(t.Context(), w.n, "s", "@yearly", unhandled, "", schedule.Config{Overlap: schedule.Skip}))
+	unhandled := &distgear.Event[string, string]{Name: "unhandled", Durable: true}
+	if err := schedule.EveryWith(t.Context(), n, "s", "@yearly", unhandled, "", schedule.Config{Overlap: schedule.Skip}); err != nil {
+		t.Fatal(err)
+	}
 	run(command.OK, "schedules run s", "-now")
-	blocker := string(w.info(t).BlockedBy)
+	info, err := schedule.Find(t.Context(), n, "s")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	blocker := string(info.BlockedBy)
+	run(command.NeverRan, "schedules run s", blocker)
 	run(command.OK, "schedules", "blocked by "+blocker)
 	run(command.OK, "schedules show s", "skip", blocker)
 	run(command.OK, "schedules show s --json", `"overlap":"skip"`, `"blocked_by":"`+blocker)
