@@ -42,8 +42,9 @@ type Action[In, Out any] struct {
 	// If a node does not finish an idempotent call, step or task because it restarts, dies or loses
 	// its session, the action runs again, there or on another node. That does not count against
 	// Retries, so an action that upgrades and restarts its own node needs only this field. After
-	// the third lost node the outcome is [Unknown], since the action may be what kills them. For a
-	// step of a durable run, a node that stops by [Node.Leave] does not count as lost.
+	// the third lost node the outcome is [Unknown], since the action may be what kills them. A new
+	// value of [Progress] begins that count anew. For a step of a durable run, a node that stops by
+	// [Node.Leave] does not count as lost.
 	//
 	// An action that is not idempotent is never retried after [Unknown] or [FailedDirty].
 	Idempotent bool
@@ -73,7 +74,7 @@ type Action[In, Out any] struct {
 	Backoff Backoff
 
 	// Limits bound the attempts of Do and Undo together, over the whole cluster and however they are made: as steps,
-	// calls or tasks, and as retries. An attempt counts for Concurrency until its function returns.
+	// calls or tasks, and as retries. An attempt counts for Concurrency until its function returns, or is abandoned.
 	//
 	// A step or a call waits where it is made, and a durable run that only waits so is on no node. The wait does not
 	// count for Timeout, and for Queue only if that is set. A task waits in the slot of its worker.
@@ -99,8 +100,9 @@ type Backoff struct {
 	Longest time.Duration
 
 	// Total is for how long attempts go on, from the start of the first. The last pause is shortened to end with it,
-	// and an attempt that fails later is the last; none is interrupted. If Retries is set too, the first of the two
-	// that is reached ends the attempts. Zero means that only Retries counts.
+	// and an attempt that fails later is the last. Total interrupts neither an attempt nor its wait for a worker or for
+	// Limits. If Retries is set too, the first of the two that is reached ends the attempts. Zero means that only
+	// Retries counts.
 	Total time.Duration
 }
 

@@ -181,12 +181,16 @@ func (a *Action[In, Out]) decodeResult(b []byte, at membership.Place) (Out, erro
 func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callState, in In, err error) (out Out, _ error) {
 	policy := plan.Policy{Retries: a.Retries, Idempotent: a.Idempotent, Backoff: backoff.Policy(a.Backoff)}
 	var graceEnd time.Time
-	losses := 0
+	losses, lossesAtProgress, resumed := 0, 0, ""
 
 	for attempt := 1; ; attempt++ {
+		if call.progress != resumed {
+			lossesAtProgress, resumed = losses, call.progress
+		}
+
 		if n.waitForTarget(ctx, Target{call.target}, a.Name, err, &graceEnd) {
 			attempt-- // the attempt never started
-		} else if ctx.Err() == nil && a.Idempotent && call.interruptedByNode(err) && losses+1 < fault.MaxLosses {
+		} else if ctx.Err() == nil && a.Idempotent && call.interruptedByNode(err) && losses-lossesAtProgress+1 < fault.MaxLosses {
 			losses++
 			attempt-- // a lost node does not count against Retries
 			graceEnd = time.Time{}

@@ -13,6 +13,9 @@ import (
 // Progress reports how far the action that runs with ctx has come, in a step, a call or a task. The report is a
 // sign of life for [Action.Heartbeat], operators see it, and the next attempt gets it from [LastProgress].
 //
+// An attempt that reports a new value is taken to have advanced, so the nodes that were lost before it no longer
+// count: see [Action.Idempotent]. An action that always begins anew should report a constant.
+//
 // Progress may be called often. It encodes v and waits for nothing, and only some of the reports are sent while
 // the attempt runs. Outside an action it does nothing. In an Undo it is only a sign of life.
 //

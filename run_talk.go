@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -123,7 +124,7 @@ func (m *Message) Fail(err error) error {
 //
 // If in is not a valid input of the event, the run fails with [ErrInvalid].
 func (r *Run) Continue(in any) error {
-	b, err := encodeWithin("input of the next round", in, MaxPayload)
+	b, err := encodeWithin("input of the next round", in, broker.MaxObject)
 	if err == nil {
 		err = r.requireTalk("Run.Continue")
 	}

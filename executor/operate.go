@@ -221,8 +221,9 @@ func (o Ops) setPaused(ctx context.Context, executor, reason string) error {
 type Named struct {
 	Action     string
 	Input      json.RawMessage // nil means null
-	Idempotent bool            // as in distgear.Action, like Retries and Timeout
+	Idempotent bool            // as in distgear.Action, like Retries, Backoff and Timeout
 	Retries    int
+	Backoff    distgear.Backoff
 	Timeout    time.Duration // zero means 30 s
 	Options    []TaskOption
 }
@@ -245,7 +246,7 @@ func (o Ops) Submit(ctx context.Context, executor string, t Named, durably bool)
 		in = json.RawMessage("null")
 	}
 	a := &distgear.Action[json.RawMessage, json.RawMessage]{
-		Name: t.Action, Idempotent: t.Idempotent, Retries: t.Retries, Timeout: t.Timeout,
+		Name: t.Action, Idempotent: t.Idempotent, Retries: t.Retries, Backoff: t.Backoff, Timeout: t.Timeout,
 		// Do is called only in a process that is alone and has no worker.
 		Do: func(context.Context, json.RawMessage) (json.RawMessage, error) {
 			return nil, distgear.Permanent(distgear.Clean(fmt.Errorf("%w: nobody works on %q for executor %q: call Work with it", distgear.ErrNoNode, t.Action, executor)))

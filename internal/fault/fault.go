@@ -75,7 +75,7 @@ func WithFlags(r wire.Report, flags uint8) wire.Report {
 
 // MaxLosses is the number of nodes that may be lost while running an idempotent step or call before
 // its outcome is unknown: the command may be what kills them. A task is parked after as many
-// losses.
+// losses. New progress begins the count anew.
 const MaxLosses = 3
 
 // A Mark wraps an error with the facts that decide on retry and undo.

@@ -73,13 +73,16 @@ func (p *Progress) lock() *tracker {
 	return t
 }
 
-// SetValue reports the encoded value from which another attempt can go on.
+// SetValue reports the encoded value from which another attempt can go on. To repeat the value from which this
+// attempt has gone on is only a sign of life, so a sender can take each value that it gets for an advance.
 func (p *Progress) SetValue(value string) {
 	t := p.lock()
 	defer t.mu.Unlock()
 
 	next := p.Latest()
-	next.Value = value
+	if next.Value != "" || value != t.route.Resumed {
+		next.Value = value
+	}
 	t.report(next)
 }
 
@@ -100,7 +103,7 @@ func (t *tracker) report(next wire.Progress) {
 	}
 
 	t.aliveAt = time.Now()
-	if latest := t.latest.Load(); latest != nil && *latest == next {
+	if latest := t.latest.Load(); latest != nil && *latest == next || next == (wire.Progress{}) {
 		return
 	}
 	changed := next // a copy, so that only a change allocates

@@ -115,63 +115,74 @@ const (
 
 // Report implements transport.Receiver.
 func (a *attempt) Report(r wire.Report) {
-	a.run.mu.Lock()
-	d := a.run.plans[a.plan].drive
-	if d == nil || !d.enterLocked() {
-		a.run.mu.Unlock()
+	d := a.enterDrive()
+	if d == nil {
 		return
 	}
 
-	if d.claimOutcome(a, r) || d.fetchResult(a, &r) {
-		d.exit()
-		return
-	}
-
-	d.takeProgress(a, &r)
-	d.observeReport(a, &r)
-	switch {
-	case d.durable != nil:
-		d.handleDurableReport(a, &r)
-	case a.undo:
-		d.handleUndoReport(int(a.step), a, &r)
-	default:
-		d.handleStepReport(int(a.step), a, &r)
+	if !d.claimOutcome(a, r) && !d.fetchResult(a, &r) {
+		d.handleReport(a, &r)
 	}
 	d.exit()
 }
 
+// enterDrive enters the drive of the attempt's plan. It returns nil, and leaves the run unlocked, if the drive was
+// recycled or cannot be entered.
+func (a *attempt) enterDrive() *drive {
+	a.run.mu.Lock()
+	d := a.run.plans[a.plan].drive
+	if d == nil || !d.enterLocked() {
+		a.run.mu.Unlock()
+		return nil
+	}
+	return d
+}
+
+// handleReport handles the report of an attempt of any kind.
+func (d *drive) handleReport(a *attempt, r *wire.Report) {
+	d.takeProgress(a, r)
+	d.observeReport(a, r)
+	switch {
+	case d.durable != nil:
+		d.handleDurableReport(a, r)
+	case a.undo:
+		d.handleUndoReport(int(a.step), a, r)
+	default:
+		d.handleStepReport(int(a.step), a, r)
+	}
+}
+
 // stepState is the drive's state of one step.
 type stepState struct {
-	latest            *attempt         // nil before the first attempt
-	at                membership.Place // where the step was sent last
-	result            []byte
-	message           string // why the last attempt failed; "" after an OK
-	undoError         string // why the last attempt to undo the step failed
-	stack             string // of the last failed attempt or undo, if it panicked
-	graceEnd          int64  // when to stop looking for a node, in ns since 1970
-	wantedAt          int64  // durable: since when the next attempt is due, likewise by the cluster's clock
-	due               int64  // durable: when the wait ends, likewise; 0: at once
-	firstSent         int64  // with Backoff.Total: when the first attempt was sent, likewise
-	timer             *time.Timer
-	progress          *stepProgress // nil unless an attempt has reported any
-	leave             *stepLeave    // of the next or the latest attempt; nil unless the action has limits
-	tries             int32         // attempts, without those that were refused
-	losses            int32         // tries that their nodes did not finish; not counted for Retries
-	leaves            int32         // losses whose nodes stopped in order; not counted for MaxLosses
-	forwardFailures   int32         // failures after the pivot
-	undoFailures      int32
-	lateResults       int32 // results that came after another attempt's
-	outcome           wire.Outcome
-	earlier           plan.Outcome // combined outcome of the attempts before the latest
-	hasEarlier        bool         // earlier is set
-	reported          bool         // the machine has the step's outcome
-	waiting           bool         // for another attempt, or for its input
-	lacksWorker       bool         // with waiting: no node handles the step
-	probing           bool         // an attempt is in flight although the step, or its undo, is stuck
-	permanent         bool         // the last failure was permanent
-	retriedAfterPivot bool         // the machine has refused to let the step fail
-	inputJournaled    bool         // durable: a Sent record has the input
-	stuck             bool         // after the pivot: an operator has to decide
+	latest          *attempt         // nil before the first attempt
+	at              membership.Place // where the step was sent last
+	result          []byte
+	message         string // why the last attempt failed; "" after an OK
+	undoError       string // why the last attempt to undo the step failed
+	stack           string // of the last failed attempt or undo, if it panicked
+	graceEnd        int64  // when to stop looking for a node, in ns since 1970
+	wantedAt        int64  // durable: since when the next attempt is due, likewise by the cluster's clock
+	due             int64  // durable: when the wait ends, likewise; 0: at once
+	firstSent       int64  // with Backoff.Total: when the first attempt was sent, likewise
+	timer           *time.Timer
+	progress        *stepProgress // nil unless an attempt has reported any
+	leave           *stepLeave    // of the next or the latest attempt; nil unless the action has limits
+	tries           int32         // attempts, without those that were refused
+	losses          int32         // tries that their nodes did not finish; not counted for Retries
+	leaves          int32         // losses whose nodes stopped in order; not counted for MaxLosses
+	forwardFailures int32         // failures after the pivot
+	undoFailures    int32
+	lateResults     int32 // results that came after another attempt's
+	outcome         wire.Outcome
+	earlier         plan.Outcome // combined outcome of the attempts before the latest
+	hasEarlier      bool         // earlier is set
+	reported        bool         // the machine has the step's outcome
+	waiting         bool         // for another attempt, or for its input
+	lacksWorker     bool         // with waiting: no node handles the step
+	probing         bool         // an attempt is in flight although the step, or its undo, is stuck
+	permanent       bool         // the last failure was permanent
+	inputJournaled  bool         // durable: a Sent record has the input
+	stuck           bool         // after the pivot: an operator has to decide
 }
 
 // stopWaiting cancels the step's wait for its input or its next attempt.

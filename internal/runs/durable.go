@@ -37,6 +37,8 @@ type durableState struct {
 	resumed   bool             // that journal was not empty
 	planCount uint32           // plans in the journal, old and new
 
+	progressBytes int // of the latest records with the progress of its steps
+
 	// Collected for the next entry.
 	unit         journal.Unit
 	unitSpace    *[768]byte // initial storage of unit
@@ -84,9 +86,10 @@ type pendingOp struct {
 type opKind uint8
 
 const (
-	opSend   opKind = iota // send the attempt
-	opAttach               // ask for the outcome of an earlier owner's attempt
-	opCancel               // ask the attempt to stop
+	opSend    opKind = iota // send the attempt
+	opAttach                // ask for the outcome of an earlier owner's attempt
+	opCancel                // ask the attempt to stop
+	opDiscard               // delete a result from the object store
 )
 
 // acceptLease makes r durable. It parses the lease's journal at once; plans and values are replayed
@@ -249,6 +252,8 @@ func (ds *durableState) perform(ops []pendingOp) {
 			op.drive.send(op.attempt)
 		case opAttach:
 			op.drive.attach(op.attempt)
+		case opDiscard:
+			op.drive.discardOldestResult()
 		case opCancel:
 			if op.attempt.sent != (SentCommand{}) { // otherwise attach cancels it
 				op.drive.host.CancelCommand(op.attempt.at, op.attempt.sent)

@@ -37,6 +37,7 @@ type durablePlan struct {
 	nextNumber uint32              // of an attempt
 	trimAt     int                 // how many attempts there may be before trimAttempts looks again
 	byNumber   map[uint32]*attempt // only during a replay
+	fetched    [][]byte            // references to results, one for each opDiscard that waits
 
 	ignoresRun    bool // the plan's context does not end with the run's
 	blocksHandler bool // a call of the handler waits until the plan has settled

@@ -111,6 +111,7 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 		}()
 		rep = do()
 		returned = true
+		ctx.Progress.Finish() // also of a refused command, which a new owner may be about to redirect
 		t.storeOutcome(e, &rep, now)
 		return rep
 	}
@@ -230,7 +231,12 @@ func (t *OutcomeTable) storeOutcome(e *outcomeEntry, rep *wire.Report, now time.
 		return
 	}
 
-	e.size = outcomeOverhead + len(e.key) + len(rep.Payload)
+	// Only a process that is alone has results above MaxPayload here. Its run shares their memory, so to evict them
+	// would free nothing, and would copy them into the ledger.
+	e.size = outcomeOverhead + len(e.key)
+	if len(rep.Payload) <= wire.MaxPayload {
+		e.size += len(rep.Payload)
+	}
 	if rep.Error != nil {
 		e.size += len(rep.Error.Message) + len(rep.Error.Stack)
 		for _, s := range rep.Error.Chain {

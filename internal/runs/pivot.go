@@ -18,7 +18,7 @@ const maxForwardFailures = 8
 // failing is stuck, and is tried slowly.
 func (d *drive) retryAfterPivot(i int) {
 	t := &d.steps[i]
-	t.reported, t.graceEnd, t.wantedAt, t.retriedAfterPivot = false, 0, 0, true
+	t.reported, t.graceEnd, t.wantedAt = false, 0, 0
 	t.forwardFailures++
 	least := d.plan.Steps[i].leastPause(max(t.tries-t.losses, t.forwardFailures))
 	if !t.permanent && !t.stuck && t.forwardFailures < maxForwardFailures {

@@ -8,13 +8,14 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// unfoldedProgressInterval is the least time between two records of a step's progress in a journal that cannot be
-// folded, because the hub or another owner is of an older release.
+// unfoldedProgressInterval is the least time between two records of a step's progress in a journal that cannot drop
+// such records: the hub or another owner is of an older release, or the progress exceeds journal.MaxFoldedProgress.
 const unfoldedProgressInterval = time.Minute
 
 // stepProgress is the last value that the attempts of a step have reported.
 type stepProgress struct {
-	value string
+	value  string
+	losses uint32 // how many nodes the step had lost before that attempt
 
 	// For durable runs only.
 	journaled   journal.Progress
@@ -29,17 +30,20 @@ func (t *stepState) progressValue() string {
 	return t.progress.value
 }
 
+// lossesSinceProgress returns how many nodes the step has lost since it last advanced. It may have killed those.
+func (t *stepState) lossesSinceProgress() int32 {
+	if t.progress == nil {
+		return t.losses - t.leaves
+	}
+	return t.losses - t.leaves - int32(t.progress.losses)
+}
+
 // Progressed implements transport.ProgressReceiver.
 func (a *attempt) Progressed(value string) {
-	a.run.mu.Lock()
-	d := a.run.plans[a.plan].drive
-	if d == nil || d.returned || !d.enterLocked() {
-		a.run.mu.Unlock()
-		return
+	if d := a.enterDrive(); d != nil {
+		d.handleProgress(a, value, false)
+		d.exit()
 	}
-
-	d.handleProgress(a, value, false)
-	d.exit()
 }
 
 // takeProgress removes the last progress from the report of an attempt, and records it.
@@ -68,7 +72,7 @@ func (d *drive) handleProgress(a *attempt, value string, last bool) {
 		if t.progress == nil {
 			t.progress = &stepProgress{}
 		}
-		t.progress.value = value
+		t.progress.value, t.progress.losses = value, uint32(t.losses-t.leaves)
 	}
 	d.journalProgress(int(a.step), last)
 }
@@ -76,15 +80,19 @@ func (d *drive) handleProgress(a *attempt, value string, last bool) {
 // journalProgress adds the progress of a step to the journal, if it has changed.
 func (d *drive) journalProgress(i int, last bool) {
 	p, ds := d.steps[i].progress, d.run.durable
-	if d.durable == nil || p == nil || p.value == p.journaled.Value {
-		return
-	}
-	if folds := ds.CanWaitInPlans && !ds.HasOlderPeers; !folds && !last && d.now.Sub(p.journaledAt) < unfoldedProgressInterval {
+	if d.durable == nil || p == nil || p.value == p.journaled.Value && p.losses == p.journaled.Losses {
 		return
 	}
 
-	p.journaled, p.journaledAt = journal.Progress{Number: p.journaled.Number + 1, Value: p.value}, d.now
-	record := p.journaled.Record(d.durable.number, d.plan.Steps[i].Name, d.plan.Steps[i].Kind)
+	folds := ds.CanWaitInPlans && !ds.HasOlderPeers && (ds.progressBytes <= journal.MaxFoldedProgress || !d.run.host.InCluster)
+	if !folds && !last && d.now.Sub(p.journaledAt) < unfoldedProgressInterval {
+		return
+	}
+
+	s, next := d.plan.Steps[i], journal.Progress{Number: p.journaled.Number + 1, Losses: p.losses, Value: p.value}
+	ds.progressBytes += next.Size(s.Name, s.Kind) - p.journaled.Size(s.Name, s.Kind)
+	p.journaled, p.journaledAt = next, d.now
+	record := next.Record(d.durable.number, s.Name, s.Kind)
 	d.addRecord(record)
 	ds.journalBytes -= len(record.Name) + len(record.Input) // a fold drops it, so no owner will replay it
 }
@@ -98,7 +106,8 @@ func (d *drive) restoreProgress() {
 
 	for i, s := range d.plan.Steps {
 		if p := past.Progress(d.durable.number, s.Name, s.Kind); p.Number != 0 {
-			d.steps[i].progress = &stepProgress{value: p.Value, journaled: p}
+			d.steps[i].progress = &stepProgress{value: p.Value, losses: p.Losses, journaled: p}
+			d.run.durable.progressBytes += p.Size(s.Name, s.Kind)
 		}
 	}
 }

@@ -14,25 +14,33 @@ func (d *drive) fetchResult(a *attempt, r *wire.Report) bool {
 		return false
 	}
 
-	ref, host := append([]byte(nil), r.Payload...), d.host
-	host.FetchResult(ref, func(result []byte, err error) {
+	ref := append([]byte(nil), r.Payload...)
+	d.host.FetchResult(ref, func(result []byte, err error) {
 		if err != nil {
 			a.Report(fault.Report(fmt.Errorf("it has succeeded, but its result cannot be had: %w", err)))
-			return
-		}
-
-		a.Report(wire.Report{Outcome: wire.OK, Over: true, Payload: result})
-		if a.run.awaitJournaled() {
-			host.DiscardResult(ref)
+		} else if d := a.enterDrive(); d != nil {
+			d.handleReport(a, &wire.Report{Outcome: wire.OK, Over: true, Payload: result})
+			d.discardResult(ref)
+			d.exit()
 		}
 	})
 	return true
 }
 
-// awaitJournaled waits until a durable run has no records that are not stored. It reports false if the node has
-// stopped working on the run: the next owner may then need what the records were made of.
-func (r *Run) awaitJournaled() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.durable == nil || r.durable.awaitStored() == nil
+// discardResult deletes a result that the run has now from the object store. A durable run does so only when the
+// result is in its journal: until then, the next owner may need the stored one.
+func (d *drive) discardResult(ref []byte) {
+	if d.durable == nil {
+		d.host.DiscardResult(ref)
+		return
+	}
+
+	d.durable.fetched = append(d.durable.fetched, ref)
+	d.deferOp(opDiscard, nil)
+}
+
+// discardOldestResult performs opDiscard. Operations are performed in the order in which they were deferred.
+func (d *drive) discardOldestResult() {
+	d.host.DiscardResult(d.durable.fetched[0])
+	d.durable.fetched = d.durable.fetched[1:]
 }

@@ -45,23 +45,11 @@ func (d *drive) beginQueue(i int) {
 }
 
 // queueEnd returns when a step stops waiting for a worker, by the cluster's clock. Zero means never.
-func (t *stepState) queueEnd(s *Step) (end time.Time) {
-	if s.MaxWait != 0 {
-		end = time.Unix(0, t.wantedAt).Add(s.MaxWait)
-	}
-	if total := t.totalEnd(s); end.IsZero() || !total.IsZero() && total.Before(end) {
-		return total
-	}
-	return end
-}
-
-// totalEnd returns when the Backoff.Total of a step that has failed is over, or zero. After the pivot a step
-// cannot give up, and Total limits no wait.
-func (t *stepState) totalEnd(s *Step) time.Time {
-	if s.Backoff.Total == 0 || !t.hasEarlier || t.retriedAfterPivot {
+func (t *stepState) queueEnd(s *Step) time.Time {
+	if s.MaxWait == 0 {
 		return time.Time{}
 	}
-	return time.Unix(0, t.firstSent).Add(s.Backoff.Total)
+	return time.Unix(0, t.wantedAt).Add(s.MaxWait)
 }
 
 // queueError returns the error of a step that has waited for a worker as long as it may, or else nil.
@@ -69,9 +57,6 @@ func (d *drive) queueError(i int, err error) error {
 	s := d.plan.Steps[i]
 	if end := d.steps[i].queueEnd(s); end.IsZero() || d.clusterNow().Before(end) {
 		return nil
-	}
-	if t := &d.steps[i]; t.queueEnd(s).Equal(t.totalEnd(s)) {
-		return fmt.Errorf("%w: no worker took it again within its Backoff.Total of %s: %w", fault.ErrQueueTimeout, s.Backoff.Total, err)
 	}
 	return fmt.Errorf("%w: no worker took it within its Queue of %s: %w", fault.ErrQueueTimeout, s.MaxWait, err)
 }
@@ -102,7 +87,7 @@ func (d *drive) flagInterrupted(a *attempt, r *wire.Report) {
 
 	gone := r.Outcome == wire.Unknown && r.Over
 	stopped := r.Outcome == wire.Dirty && hasFlag(r, fault.Cancelled) // not by this run
-	repeats := s.Idempotent && (gone || stopped) && t.losses-t.leaves+1 < fault.MaxLosses
+	repeats := s.Idempotent && (gone || stopped) && t.lossesSinceProgress()+1 < fault.MaxLosses
 	if hasFlag(r, fault.Left) { // the command has not killed its node, so this can happen any number of times
 		repeats = s.Idempotent || r.Outcome == wire.Clean || r.Outcome == wire.NeverRan
 	}

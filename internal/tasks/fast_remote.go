@@ -147,6 +147,13 @@ func (f *FastQueue) loseRemote(n *remoteNode) {
 	delete(f.remotes, n.id)
 	stateOf(f).Advance(f.now())
 	for _, w := range n.workers {
+		// The machine takes a worker without slots for one that has stopped in order, and blames no task. But it is this
+		// queue that has withdrawn the slots of a suspect node.
+		o := emptyOffer()
+		o.Slots = w.offer.Slots
+		stateOf(f).SetOffer(&f.out, w.session, o)
+	}
+	for _, w := range n.workers {
 		delete(f.workers, w.session)
 		stateOf(f).ExpireSession(&f.out, w.session, n.name)
 	}
@@ -268,7 +275,7 @@ func (a *remoteAttempt) Report(rep wire.Report) {
 	}
 
 	if p := wire.TakeProgress(&rep); j.task.Epoch == a.lease.Epoch && j.task.State == taskqueue.Leased {
-		j.SendProgress(p)
+		j.takeRemoteProgress(p)
 	}
 
 	stateOf(f).Advance(f.now())
@@ -385,9 +392,17 @@ func (f *FastQueue) handleProgress(in *transport.Inbound) {
 	f.mu.Lock()
 	t := stateOf(f).FindNumber(l.Number)
 	if t != nil && t.Epoch == l.Epoch && t.State == taskqueue.Leased { // else the report had the final progress
-		t.Val.SendProgress(p)
+		t.Val.takeRemoteProgress(p)
 	}
 	f.mu.Unlock()
+}
+
+// takeRemoteProgress records the progress of the job's present attempt. It is called with FastQueue.mu held.
+func (j *Job) takeRemoteProgress(p wire.Progress) {
+	j.SendProgress(p)
+	if p.Value != "" {
+		j.task.ResetLosses()
+	}
 }
 
 var (

@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
@@ -46,15 +47,17 @@ func TestBackoff_PausesAndTotal(t *testing.T) {
 }
 
 func TestBackoff_WhatEndsTheAttempts(t *testing.T) {
-	for name, c := range map[string]struct {
+	type ending struct {
+		name           string
 		err            error
 		retries, wants int
-	}{
-		"Retries":                 {errDown, 2, 3},
-		"Permanent":               {distgear.Permanent(errDown), 0, 1},
-		"RetryAfter beyond Total": {distgear.RetryAfter(errDown, 2*time.Second), 100, 3},
-	} {
-		t.Run(name, func(t *testing.T) {
+	}
+	for _, c := range testkit.InTurn(t,
+		ending{"Retries", errDown, 2, 3},
+		ending{"Permanent", distgear.Permanent(errDown), 0, 1},
+		ending{"RetryAfter beyond Total", distgear.RetryAfter(errDown, 2*time.Second), 100, 3},
+	) {
+		t.Run(c.name, func(t *testing.T) {
 			everyWayInBubble(t, func(t *testing.T, run func(*action) (int, error)) {
 				var times notes[time.Time]
 				if _, err := run(failing(&times, c.err, c.retries, distgear.Backoff{Total: 5 * time.Second})); err == nil || len(times.get()) != c.wants {
@@ -92,19 +95,41 @@ func TestBackoff_AcrossOwners(t *testing.T) {
 	})
 }
 
-func TestBackoff_TotalEndsTheWaitForAWorker(t *testing.T) {
+// The step has run for longer than Total when its worker is replaced, with a gap.
+func TestBackoff_TotalEndsNoWaitForAWorker(t *testing.T) {
 	inClusterBubble(t, func(t *testing.T, w *world) {
-		var times notes[time.Time]
-		a := failing(&times, errDown, 0, distgear.Backoff{First: 4 * time.Second, Total: 20 * time.Second})
-		worker := w.join("worker", a)
+		a := counting()
+		a.Backoff.Total = time.Second
+		w.join("worker", a)
 		wait := ways[2].start(t, w.hub, a)
 
-		time.Sleep(time.Second)
-		_ = worker.Leave(t.Context()) // the run shows whether it has worked
-		if _, err := wait(); !errors.Is(err, distgear.ErrQueueTimeout) || !strings.Contains(err.Error(), "Backoff.Total") {
-			t.Error(err)
+		time.Sleep(5 * time.Second)
+		w.network.Cut("worker")
+		defer w.network.Heal("worker")
+		time.Sleep(20 * time.Second)
+		w.join("next", a)
+		if from, err := wait(); from < 39 || err != nil {
+			t.Errorf("the next attempt began at %d: %v", from, err)
 		}
 	})
+}
+
+// The last attempt is due when Total is over, and only then asks for its leave.
+func TestBackoff_TotalEndsNoWaitForLimits(t *testing.T) {
+	for _, how := range ways {
+		t.Run(how.name, func(t *testing.T) {
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				var times notes[time.Time]
+				a := failing(&times, errDown, 0, distgear.Backoff{First: time.Minute, Total: 5 * time.Second})
+				a.Limits.Concurrency = 1
+				n := network.Join(distgear.Config{Logger: slog.New(slog.DiscardHandler)})
+				how.offer(t, n, a)
+				if _, err := how.start(t, n, a)(); err == nil || !strings.Contains(err.Error(), "the partner is down") || len(times.get()) != 2 {
+					t.Errorf("%d attempts: %v", len(times.get()), err)
+				}
+			})
+		})
+	}
 }
 
 func TestBackoff_ManyAttemptsFillNothing(t *testing.T) {
@@ -170,6 +195,21 @@ func TestBackoff_BadValues(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestBackoff_TaskByName(t *testing.T) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
+		var times notes[time.Time]
+		ways[4].offer(t, w.join("worker"), failing(&times, errDown, 0, distgear.Backoff{}))
+		task := executor.Named{Action: "try", Input: []byte("7"), Backoff: distgear.Backoff{First: time.Minute, Total: 5 * time.Second}}
+		f, err := executor.Operate(w.hub).Submit(t.Context(), "jobs", task, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.Wait(t.Context()); len(times.get()) != 2 {
+			t.Errorf("%d attempts: %v", len(times.get()), err)
+		}
+	})
 }
 
 func TestBackoff_DurableTaskNeedsLevel(t *testing.T) {

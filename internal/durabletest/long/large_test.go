@@ -12,6 +12,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/shared"
 )
 
 // pipeline passes a large value through a step, a child and a step whose input is computed.
@@ -130,6 +132,64 @@ func TestLarge_DepositedResultReplayAndFork(t *testing.T) {
 		}
 		if out, err := f.Wait(t.Context()); err != nil || out[0] != 4 || len(out) != len(in) || !bytes.Equal(stamps.get(), []byte{1, 3, 3}) {
 			t.Errorf("the fork: %d bytes after the steps %v: %v", len(out), stamps.get(), err)
+		}
+	})
+}
+
+// storedBytes returns the size of the chosen objects in the hub's store.
+func storedBytes(t *testing.T, n *distgear.Node, chosen func(name string) bool) (size uint64) {
+	t.Helper()
+	all, err := n.Room().Ledger.ValueStore().List(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, o := range all {
+		if chosen(o.Name) {
+			size += o.Size
+		}
+	}
+	return size
+}
+
+// The hub deletes no value of a step before its run has ended, and a run that continues may never end.
+func TestLarge_RoundsLeaveNoValuesOfSteps(t *testing.T) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
+		stamp := newPipeline(true).stamp
+		job := &distgear.Event[[]byte, int]{Name: "job", Durable: true, On: func(ctx context.Context, r *distgear.Run, in []byte) (int, error) {
+			if in[0] == 4 {
+				return len(in), nil
+			}
+
+			var p distgear.Plan
+			s := stamp.Step(&p, distgear.Any(), in)
+			if err := r.Do(ctx, &p); err != nil {
+				return 0, err
+			}
+			out, err := s.Result()
+			if err != nil {
+				return 0, err
+			}
+			return 0, r.Continue(out)
+		}}
+		w.join("worker", stamp)
+		n := w.join("owner", job)
+
+		err := shared.Atomically(t.Context(), n, func(tx *shared.Tx) error {
+			_, err := job.RaiseIn(t.Context(), tx, bytes.Repeat([]byte{1}, 1<<20), distgear.ID("it"))
+			return err
+		})
+		f, findErr := job.Find(t.Context(), n, "it")
+		if err := errors.Join(err, findErr); err != nil {
+			t.Fatal(err)
+		}
+		if size, err := f.Wait(t.Context()); size != 1<<20 || err != nil {
+			t.Fatal(size, err)
+		}
+
+		time.Sleep(time.Second)
+		if left := storedBytes(t, n, wire.IsStepObject); left != 0 {
+			t.Errorf("%d bytes are left", left)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
@@ -148,6 +149,76 @@ func TestProgress_WorkerLeavesOrIsLost(t *testing.T) {
 	}
 }
 
+// Each attempt reports one row, or repeats the first, and then loses its node. The fifth would succeed.
+func TestProgress_AdvanceForgivesLostNodes(t *testing.T) {
+	loseFourNodes := func(t *testing.T, how way, advances, ownerToo bool) (attempts int, err error) {
+		inClusterBubble(t, func(t *testing.T, w *world) {
+			var starts notes[int]
+			over := make(chan struct{}) // a node that is cut off goes on with its own steps
+			defer close(over)
+			a := &action{Name: "spot", Idempotent: true, Heartbeat: time.Hour, Do: func(ctx context.Context, _ int) (int, error) {
+				row := lastProgress(ctx)
+				if starts.add(row) == 5 {
+					return row, nil
+				}
+				if advances || row == 0 {
+					row++
+				}
+				_ = distgear.Progress(ctx, row)
+				select {
+				case <-ctx.Done():
+				case <-over:
+				}
+				return 0, ctx.Err()
+			}}
+
+			var wait func() (int, error)
+			for i := range 5 {
+				name := cluster.NodeName(fmt.Sprint("spot-", i))
+				n := w.join(name)
+				how.offer(t, n, a)
+				if ownerToo {
+					if err := n.Handle(stepOf(a, true)); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				switch {
+				case i > 0:
+					w.network.Cut(cluster.NodeName(fmt.Sprint("spot-", i-1))) // the bubble heals it at its end
+					time.Sleep(12 * time.Second)
+				case ownerToo:
+					time.Sleep(time.Second)
+					f, err := stepOf(a, true).Raise(t.Context(), w.hub, 7)
+					if err != nil {
+						t.Fatal(err)
+					}
+					wait = func() (int, error) { return f.Wait(t.Context()) }
+				default:
+					wait = how.start(t, w.hub, a)
+				}
+				time.Sleep(time.Second)
+			}
+
+			_, err = wait()
+			attempts = len(starts.get())
+		})
+		return attempts, err
+	}
+
+	onOwner := way{name: "durable step on its owner", durable: true}
+	for _, how := range append(slices.Clone(testkit.InTurn(t, ways...)), onOwner) {
+		t.Run(how.name, func(t *testing.T) {
+			if attempts, err := loseFourNodes(t, how, true, how == onOwner); attempts != 5 || err != nil {
+				t.Errorf("%d attempts that advance: %v", attempts, err)
+			}
+			if attempts, err := loseFourNodes(t, how, false, how == onOwner); attempts != 3 || err == nil {
+				t.Errorf("%d attempts that do not advance: %v", attempts, err)
+			}
+		})
+	}
+}
+
 func TestProgress_OwnerIsLost(t *testing.T) {
 	// The worker is lost together with the owner, or after the next owner has taken over.
 	for _, workerLasts := range []time.Duration{0, 6 * time.Second} {
@@ -204,6 +275,35 @@ func TestProgress_JournalStaysSmall(t *testing.T) {
 		}
 		if s := firstStep(t, n); !strings.HasPrefix(string(s.Progress), fmt.Sprintf(`{"Row":%d,`, rows)) {
 			t.Errorf("the journal has the progress %.20s", s.Progress)
+		}
+	})
+}
+
+// No fold can drop so much progress, so it is journaled rarely.
+func TestProgress_BeyondWhatFoldsKeep(t *testing.T) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
+		const steps, size = 20, 16_000
+		a := &action{Name: "import", Heartbeat: time.Minute, Do: func(ctx context.Context, _ int) (int, error) {
+			for row := range 20 {
+				_ = distgear.Progress(ctx, fmt.Sprintf("%*d", size, row))
+				time.Sleep(time.Second)
+			}
+			return 0, nil
+		}}
+		job := &distgear.Event[int, int]{Name: "job", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+			var p distgear.Plan
+			for i := range steps {
+				a.Step(&p, distgear.Any(), i)
+			}
+			return 0, r.Do(ctx, &p)
+		}}
+
+		f, err := job.Raise(t.Context(), w.join("worker", a, job), 7)
+		if err == nil {
+			_, err = f.Wait(t.Context())
+		}
+		if stored := storedBytes(t, w.hub, func(string) bool { return true }); err != nil || stored > 2*steps*size {
+			t.Errorf("%d bytes are stored: %v", stored, err)
 		}
 	})
 }

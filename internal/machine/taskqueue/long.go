@@ -42,7 +42,8 @@ func (t *Task[V]) Checkpoint() string {
 	return ""
 }
 
-// SetCheckpoint records the value from which the next attempt of a task goes on. With a stale lease it does nothing.
+// SetCheckpoint records the value from which the next attempt of a task goes on. The task has advanced, so the
+// workers that it has lost no longer count. With a stale lease SetCheckpoint does nothing.
 func (m *Machine[V]) SetCheckpoint(worker machine.Session, l Lease, value string) {
 	t := m.FindLeased(worker, l)
 	if t == nil {
@@ -54,6 +55,7 @@ func (m *Machine[V]) SetCheckpoint(worker machine.Session, l Lease, value string
 		rare.long = &longFields{}
 	}
 	rare.long.checkpoint = value
+	t.ResetLosses()
 }
 
 // nextAttemptAt returns when a task is to be tried again after a failure, in ms. ok is false if its Retries or its

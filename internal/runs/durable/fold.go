@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"bytes"
 	"math/bits"
 	"slices"
 
@@ -24,8 +25,6 @@ const (
 	storeFrom = 256 << 10
 	// leastStored is the size in bytes below which a reference would save nothing.
 	leastStored = 512
-	// maxInlineProgress is how many bytes of its steps' progress a fold keeps out of the object store.
-	maxInlineProgress = 256 << 10
 )
 
 // ledgerJournal is a run's journal as the ledger has it, once it has applied the entries that were sent.
@@ -67,7 +66,7 @@ func (r *ownedRun) fold() {
 
 	// The latest progress stays in the ledger, where the next fold can replace it. What is stored stays for good.
 	units, progress := journal.CutProgress(old.units)
-	if len(progress) > maxInlineProgress {
+	if len(progress) > journal.MaxFoldedProgress && !c.node.Ledger.Alone() {
 		units, progress = old.units, nil
 	}
 
@@ -139,7 +138,7 @@ func (r *ownedRun) foldUnits(units [][]byte, store bool) [][]byte {
 // and then refuses the next entry too.
 func (r *ownedRun) sendFold(old, folded *ledgerJournal) error {
 	same, offset := 0, 0
-	for ; same < min(len(old.units), len(folded.units)) && slices.Equal(old.units[same], folded.units[same]); same++ {
+	for ; same < min(len(old.units), len(folded.units)) && bytes.Equal(old.units[same], folded.units[same]); same++ {
 		offset += encodedSize(old.units[same])
 	}
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/distgear/distgear/internal/binenc"
 )
 
 // The progress of a step is a Value record, which older releases read and ignore. Only the record with the highest
@@ -15,9 +17,13 @@ import (
 // progressPrefix begins the name of such a record. Steps are named, since an Adopted record changes their numbers.
 const progressPrefix = "progress of "
 
+// MaxFoldedProgress is how many bytes of its steps' progress a fold keeps out of the object store.
+const MaxFoldedProgress = 256 << 10
+
 // Progress is the last value that the attempts of a step have reported.
 type Progress struct {
 	Number uint64 // counts the step's records, from 1
+	Losses uint32 // how many nodes the step had lost before the attempt that has reported the value
 	Value  string // empty once the step is OK
 }
 
@@ -27,7 +33,27 @@ func progressName(plan uint32, step, kind string) string {
 
 // Record returns the record of the progress of a step.
 func (p Progress) Record(plan uint32, step, kind string) Record {
-	return Record{Kind: Value, Name: progressName(plan, step, kind), Input: append(binary.AppendUvarint(nil, p.Number), p.Value...)}
+	input := binary.AppendUvarint(binary.AppendUvarint(nil, p.Number), uint64(p.Losses))
+	return Record{Kind: Value, Name: progressName(plan, step, kind), Input: append(input, p.Value...)}
+}
+
+// parseProgress returns the progress in the Input of a record, or zero if that is malformed.
+func parseProgress(input []byte) Progress {
+	r := binenc.NewReader(input)
+	p := Progress{Number: r.Uvarint(), Losses: r.Uint32(), Value: string(r.Rest())}
+	if r.Bad() {
+		return Progress{}
+	}
+	return p
+}
+
+// Size returns how many bytes the progress of a step takes at most in a folded journal.
+func (p Progress) Size(step, kind string) int {
+	const overhead = 48 // the rest of the record's name, and all numbers
+	if p.Value == "" {
+		return 0
+	}
+	return overhead + len(step) + len(kind) + len(p.Value)
 }
 
 // IsProgress reports whether a record has the progress of a step.
@@ -54,9 +80,7 @@ func (h *History) HasProgress() bool { return h != nil && len(h.progress) > 0 }
 
 // Progress returns the progress of a step. It is zero if the step has reported none.
 func (h *History) Progress(plan uint32, step, kind string) Progress {
-	input := h.progress[progressName(plan, step, kind)]
-	number, n := binary.Uvarint(input)
-	return Progress{Number: number, Value: string(input[max(n, 0):])}
+	return parseProgress(h.progress[progressName(plan, step, kind)])
 }
 
 // CutProgress returns a journal without its records of progress, and a unit with those that still count, or nil.
@@ -89,7 +113,7 @@ func CutProgress(units [][]byte) (rest [][]byte, latest []byte) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if _, n := binary.Uvarint(all[name]); n < len(all[name]) { // otherwise the step is OK
+		if parseProgress(all[name]).Value != "" { // otherwise the step is OK
 			u.Add(&Record{Kind: Value, Name: name, Input: all[name]})
 		}
 	}

@@ -25,7 +25,7 @@ func TestCutProgress(t *testing.T) {
 			records = append(records, Progress{Number: number + 1, Value: "old"}.Record(0, step, "k"))
 		}
 	}
-	records = append(records, Progress{Number: 1001, Value: "last"}.Record(0, "a", "k"), Progress{Number: 1001}.Record(0, "b", "k"))
+	records = append(records, Progress{Number: 1001, Losses: 2, Value: "last"}.Record(0, "a", "k"), Progress{Number: 1001, Losses: 1}.Record(0, "b", "k"))
 
 	// The latest record of c is where a fold cannot reach it.
 	units := append(unitsOfRecords(records...), Bundle(unitsOfRecords(Progress{Number: 1001, Value: "bundled"}.Record(0, "c", "k"))))
@@ -38,6 +38,9 @@ func TestCutProgress(t *testing.T) {
 	h, err := Read(plain)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if p := h.Progress(0, "a", "k"); p.Losses != 2 || h.Progress(0, "b", "k").Number != 0 {
+		t.Errorf("step a has %+v, or step b has kept a record", p)
 	}
 	for step, want := range map[string]string{"a": "last", "b": "", "c": "bundled"} {
 		if got := h.Progress(0, step, "k").Value; got != want {

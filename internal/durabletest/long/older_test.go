@@ -1,0 +1,80 @@
+package long_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/transport"
+	"github.com/distgear/distgear/internal/transport/wire"
+)
+
+// joinOlder adds a member that says it is of release 0.3.0 and handles an action. It must not get that action.
+func (w *world) joinOlder(t *testing.T, action string) *transport.Endpoint {
+	ctx, quiet, prefix := w.network.Context(), slog.New(slog.DiscardHandler), hub.Prefix("default")
+	conn, err := broker.Dial(ctx, broker.ConnConfig{URLs: w.hub.HubURL(), Logger: quiet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(conn.Close)
+
+	pool := runner.New()
+	t.Cleanup(pool.Close)
+	endpoint, err := transport.Open(transport.Config{ID: 3, Name: "older", Prefix: prefix, Conn: conn, Runner: pool, Logger: quiet, Serve: func(in *transport.Inbound) {
+		if in.Kind == action {
+			t.Error("the older node has got the step")
+		}
+		in.Reply(wire.Report{Outcome: wire.Dirty, Over: true})
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(endpoint.Close)
+
+	session, err := membership.Open(ctx, membership.Config{
+		Name: "older", Version: "0.3.0", Endpoint: endpoint, Conn: conn, Prefix: prefix, Logger: quiet, Kinds: func() []string { return []string{action} },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(session.Close)
+
+	synctest.Wait()
+	return endpoint
+}
+
+// An older node would take a reference for the value itself.
+func TestLarge_OlderNodeGetsNoReference(t *testing.T) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
+		const advice = "node older is of a release that allows 1000000: upgrade that node"
+		p := newPipeline(true)
+		worker := w.join("worker", p.job, p.child, &distgear.Action[int, []byte]{Name: "fill", Do: func(_ context.Context, size int) ([]byte, error) {
+			return make([]byte, size), nil
+		}})
+		older := w.joinOlder(t, p.stamp.Name)
+
+		if _, err := p.run(t, worker, make([]byte, 1<<20)); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), advice) {
+			t.Errorf("a large input: %v", err)
+		}
+
+		size, _ := codec.Append(nil, 1<<20) // a number can be encoded
+		to := worker.Room().Links.ID()
+		waiter, ref, err := older.Ask(to, &wire.Command{Kind: "fill", Key: "run/plan/fill/do", Input: size}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var report wire.Report
+		if older.Await(t.Context(), to, waiter, ref, &report); report.Outcome != wire.Dirty || !strings.Contains(report.Message(), advice) {
+			t.Errorf("a large result: outcome %d, %d bytes, %q", report.Outcome, len(report.Payload), report.Message())
+		}
+	})
+}
