@@ -579,7 +579,7 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 
 	if first < len(r.plans) {
 		e.out, e.err = nil, fault.ErrCancelled
-		if r.fullyRolledBack() {
+		if r.leavesNoEffects() {
 			e.err = fault.Clean(e.err)
 		}
 		e.outcome = fault.Report(e.err).Outcome
