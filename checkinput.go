@@ -39,6 +39,10 @@ func (n *Node) CheckInput(ctx context.Context, event string, in json.RawMessage,
 		return n.checkInput(event, in, strict)
 	}
 
+	if err := n.api.CheckPlain(event); err != nil {
+		return err
+	}
+
 	how := byte('-')
 	if strict {
 		how = 's'

@@ -43,6 +43,10 @@ func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v 
 		return nil // SignalRun will report it
 	}
 
+	if err := n.durableRuns.CheckPlainSignal(ctx, string(id)); errors.Is(err, ErrSealed) {
+		return err
+	}
+
 	q := checkSignalRequest{Event: rec.Event, Signal: name, Value: v, Strict: strict}
 	s := n.session.Load()
 	if known, err := n.signals.check(&q); known || s == nil {

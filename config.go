@@ -22,6 +22,7 @@ import (
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
 //	DISTGEAR_MAP_MEMORY=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
 //	DISTGEAR_NO_DIRECT=true  DISTGEAR_PROGRAM_MEMORY=4GiB  DISTGEAR_RETAIN_BYTES=20GiB
+//	DISTGEAR_ENCRYPTION_KEYS
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
 // Serve are taken together, from the first of these sources that sets either. Join logs a warning
@@ -127,6 +128,13 @@ type Config struct {
 	// MaxLevel keeps the feature level of a hosted hub's cluster from rising above it, so that the hubs
 	// of an earlier release can return after an upgrade. It is at least 2. Zero means no limit.
 	MaxLevel int
+
+	// EncryptionKeys seal the values of events, actions and tasks before they leave this process, so that hubs,
+	// their disks and backups cannot read them. It lists keys as `distgear keys new` makes them, separated by commas,
+	// or is the path of a file with such a list, whose changes apply within two seconds. The first key seals, and
+	// all open. With "none" in the first place the node seals only once another node does. Shared objects are not
+	// sealed; docs/operating/encryption.md says what else stays readable. Empty means no encryption.
+	EncryptionKeys string
 }
 
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.
@@ -150,6 +158,8 @@ func (c *Config) fill() error {
 		TLSOptional:   c.TLSOptional,
 		Rights:        c.Rights,
 		NoDirect:      c.NoDirect,
+
+		EncryptionKeys: c.EncryptionKeys,
 	}
 	if err := s.Fill(ConfigFile); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -158,7 +168,7 @@ func (c *Config) fill() error {
 	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
 	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
 	c.Token, c.Credentials, c.MapMemory, c.NoDirect = s.Token, s.Credentials, s.MapMemory, s.NoDirect
-	c.ProgramMemory, c.RetainBytes = s.ProgramMemory, s.RetainBytes
+	c.ProgramMemory, c.RetainBytes, c.EncryptionKeys = s.ProgramMemory, s.RetainBytes, s.EncryptionKeys
 	c.TLS, c.TLSOptional, c.Rights = strings.TrimSpace(s.TLS), s.TLSOptional, strings.TrimSpace(s.Rights)
 
 	if c.Cluster == "" {

@@ -224,19 +224,21 @@ func (n *Node) checkHandlerTypes(h Handler) error {
 }
 
 // offeredKinds returns the sorted kinds to announce to the hub. A draining node offers none, but
-// must still be asked about the IDs of its runs.
+// must still be asked about the IDs of its runs, and still has its keys.
 func (n *Node) offeredKinds() []string {
-	m := n.offers.Load().byKind
+	m, keys := n.offers.Load().byKind, n.api.Keys.Kinds()
 	if n.draining.Load() {
 		for _, o := range m {
 			if o.event && !o.durable {
-				return []string{membership.KindLeaving}
+				keys = append(keys, membership.KindLeaving)
+				break
 			}
 		}
-		return nil
+		slices.Sort(keys)
+		return keys
 	}
 
-	ks := make([]string, 0, len(m))
+	ks := append(make([]string, 0, len(m)), keys...)
 	for k, o := range m {
 		ks = append(ks, k)
 		if o.durable {

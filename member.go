@@ -183,7 +183,7 @@ func (t Target) String() string { return t.to.String() }
 
 // newPlacement returns the map by which this node chooses the nodes for its commands.
 func (n *Node) newPlacement() *membership.Placer {
-	return &membership.Placer{
+	p := &membership.Placer{
 		Here:     membership.Place{Node: n.name, Life: n.id},
 		Labels:   n.cfg.Labels,
 		Self:     n.selfMember,
@@ -204,4 +204,8 @@ func (n *Node) newPlacement() *membership.Placer {
 		},
 		Anyone: n.cfg.Serve == "" && n.cfg.Hub == "",
 	}
+	if n.api.Keys != nil {
+		p.HasKey = n.api.MaySendTo
+	}
+	return p
 }

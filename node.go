@@ -156,6 +156,10 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 
+	if err := n.loadKeys(); err != nil {
+		return nil, err
+	}
+
 	n.placement = n.newPlacement()
 	n.host = n.newRunHost()
 	n.runs = runs.NewRegistry(n.host)
@@ -178,6 +182,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		n.api.Ledger = ledger.NewAlone()
 		n.initDurableRuns()
 		n.offerToLedger()
+		n.followKeyFile()
 		return n, nil
 	}
 
@@ -186,6 +191,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		n.stopGoroutines(true)
 		return nil, err
 	}
+	n.followKeyFile()
 	return n, nil
 }
 
@@ -283,6 +289,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		Gone:   fault.NeverRan(fmt.Errorf("%w: its process is gone, or has no connection", ErrNoNode), fault.Refused).Error,
 
 		MayConnect: n.mayConnect,
+		Sealing:    n.newSealing(),
 	})
 	n.api.Links = n.endpoint
 	close(ready)
@@ -372,6 +379,7 @@ func (n *Node) newRunHost() *runs.Host {
 		Pool:          n.pool,
 		Meters:        &n.api.Meters,
 		Tracer:        n.cfg.Tracer,
+		Keys:          n.api.Keys,
 		PlaceCommand:  n.placement.FindStep,
 		CancelCommand: n.cancelCommand,
 		ReportError:   reportError,

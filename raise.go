@@ -107,6 +107,10 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		return nil, fmt.Errorf("%w: %s is for durable events, and %s is not known to be one: set Durable", ErrInvalid, o.workflow, e.Name)
 	}
 
+	if err := n.api.CheckPlain(e.Name); err != nil && len(b) > 0 {
+		return nil, err
+	}
+
 	c := wire.Command{Kind: e.Name, Key: string(r.id), Flags: wire.Event, Input: b, Run: durations.RunLimit(e.Timeout), Trace: o.trace}
 	c.Ticket = wire.NewTicket("", o.key)
 	if o.id != "" && n.endpoint != nil {

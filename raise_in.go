@@ -77,7 +77,12 @@ func (n *Node) raiseInto(ctx context.Context, sink txwork.Sink, event string, ve
 		defer func() { endCallerSpan(raising, err) }()
 	}
 
-	w, err := txwork.New(proto.RunsExecutor, o.runSpec(event, version, id, input).Submission())
+	spec := o.runSpec(event, version, id, input)
+	if err := n.durableRuns.Seal(spec); err != nil {
+		return "", err
+	}
+
+	w, err := txwork.New(proto.RunsExecutor, spec.Submission())
 	if err != nil {
 		return "", err
 	}

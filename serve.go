@@ -89,7 +89,7 @@ func (n *Node) serveInboundBuiltin(in *transport.Inbound) {
 	if f := n.api.RawHandler(in.Kind); f != nil {
 		f(in)
 	} else {
-		in.Reply(n.serveBuiltin(in.Context, &in.Command, cluster.NodeName(in.FromName())))
+		in.Reply(withholdValues(in, n.serveBuiltin(in.Context, &in.Command, cluster.NodeName(in.FromName()))))
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -49,9 +50,9 @@ func (n *Node) checkTakesLarge(node cluster.NodeName, what string, size int) err
 	return fmt.Errorf("%w: %s has %d bytes encoded, and node %s is of a release that allows %d: upgrade that node", ErrInvalid, what, size, node, MaxPayload)
 }
 
-// storeStepValue stores a value of a command and returns the encoded reference. run is the ID of the
+// storeStepValue stores a value of a command for a node, and returns the encoded reference. run is the ID of the
 // command's durable run, or empty.
-func (n *Node) storeStepValue(run string, value []byte) ([]byte, error) {
+func (n *Node) storeStepValue(run string, value []byte, to cluster.NodeName) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(n.durableRuns.Context(), transferTimeout)
 	defer cancel()
 
@@ -60,7 +61,9 @@ func (n *Node) storeStepValue(run string, value []byte) ([]byte, error) {
 	if run == "" {
 		executor = "fast:" // no executor has such a name
 	}
-	ref := wire.Ref{Name: wire.StepObject(executor, run, strconv.FormatUint(rand.Uint64(), 36)), Size: uint64(len(value))}
+	name := wire.StepObject(executor, run, strconv.FormatUint(rand.Uint64(), 36))
+	value = n.keyFor(to).Seal(value, seal.Transfer(name))
+	ref := wire.Ref{Name: name, Size: uint64(len(value))}
 
 	if err := n.api.Ledger.ValueStore().Put(ctx, ref.Name, value); err != nil {
 		return nil, fmt.Errorf("storing %d bytes of a step: %w", len(value), err)
@@ -84,7 +87,7 @@ func (n *Node) fetchStepValue(ctx context.Context, payload []byte) ([]byte, erro
 	case uint64(len(value)) != ref.Size:
 		return nil, fmt.Errorf("%w: %d bytes of a step were stored, %d are there", ErrInvalid, ref.Size, len(value))
 	}
-	return value, nil
+	return n.api.Keys.Open(value, seal.Transfer(ref.Name))
 }
 
 // discardStepValue deletes in the background the value that a payload refers to, if any.
@@ -115,7 +118,7 @@ func (n *Node) withStoredResult(rep wire.Report, run string, to cluster.NodeName
 		return fault.Report(Permanent(err))
 	}
 
-	ref, err := n.storeStepValue(run, rep.Payload)
+	ref, err := n.storeStepValue(run, rep.Payload, to)
 	if err != nil {
 		return fault.Report(err) // the action has run, but its result is lost
 	}
@@ -226,7 +229,7 @@ func (l *largeCommand) storeIfLarge(value []byte) ([]byte, error) {
 		return value, nil
 	}
 
-	ref, err := l.node.storeStepValue(l.cmd.Key[:l.cmd.Owner.Run], value)
+	ref, err := l.node.storeStepValue(l.cmd.Key[:l.cmd.Owner.Run], value, l.at.Node)
 	l.stored = append(l.stored, ref)
 	return ref, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -52,7 +53,7 @@ func (o Ops) Schedule(ctx context.Context, executor string, name ScheduleID) (Sc
 		return ScheduleInfo{}, err
 	}
 	in := scheduleInfo(executor, &st)
-	in.Input = valueToJSON(s.Val)
+	in.Input = valueToJSON(o.node.Room().Keys.Peek(s.Val, seal.Input(s.Spec.Kind)))
 	return in, nil
 }
 

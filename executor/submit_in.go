@@ -59,7 +59,7 @@ func (e *core) submitInto(ctx context.Context, tx distgear.Tx, j *tasks.Job) err
 		return err
 	}
 
-	w, err := tasks.Note(e.queue, e.name, j)
+	w, err := tasks.Note(e.api, e.queue, e.name, j)
 	if err != nil {
 		return err
 	}

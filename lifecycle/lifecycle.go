@@ -36,6 +36,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
@@ -69,6 +70,7 @@ type Event struct {
 type Subscription struct {
 	topic *shared.Subscription[json.RawMessage]
 	alone cluster.NodeName // the node's name if it is alone; otherwise empty
+	keys  *seal.Ring
 }
 
 // Subscribe starts a subscription, which receives all events that happen after Subscribe has
@@ -82,7 +84,7 @@ func Subscribe(ctx context.Context, n *distgear.Node, buffer int) (*Subscription
 		return nil, err
 	}
 
-	sub := &Subscription{topic: s}
+	sub := &Subscription{topic: s, keys: n.Room().Keys}
 	if n.Room().Ledger.Alone() {
 		sub.alone = n.Name()
 	}
@@ -108,7 +110,7 @@ func (s *Subscription) Next(ctx context.Context) (e Event, err error) {
 		return e, fmt.Errorf("%w: what the hub tells of runs: does it have another version? %w", shared.ErrMismatch, err)
 	}
 
-	e.At = time.UnixMilli(message.At)
+	e.At, e.Text = time.UnixMilli(message.At), s.keys.OpenText(e.Text)
 	switch e.What { //nolint:exhaustive // the other events have no node
 	case Owned, Suspended, OwnerGone, Stuck:
 		e.Node = cmp.Or(e.Node, s.alone)

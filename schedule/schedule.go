@@ -47,6 +47,7 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/record"
 )
 
@@ -174,7 +175,7 @@ func Find(ctx context.Context, n *distgear.Node, name string) (Info, error) {
 	}
 
 	in := newInfo(&st)
-	in.Input = codec.Show(s.Val, maxInput)
+	in.Input = codec.Show(n.Room().Keys.Peek(s.Val, seal.Input(s.Spec.Kind)), maxInput)
 	return in, nil
 }
 

@@ -52,10 +52,7 @@ func (h *Health) checkStuck(executors []tasks.ExecutorInfo, onNodes int) {
 // checkMissingWorkers adds a finding for each action that runs wait for in vain, or a note if the wait is young.
 func (h *Health) checkMissingWorkers(e *tasks.ExecutorInfo) {
 	for _, m := range e.Missing {
-		worker := fmt.Sprintf("%q", m.Kind)
-		if m.Labels != "" {
-			worker += " with the labels " + m.Labels
-		}
+		worker := describeWorker(m.Kind, m.Labels)
 
 		waited := time.Duration(max(e.Now-m.Since, 0)) * time.Millisecond
 		since := time.UnixMilli(e.Zero + m.Since).UTC().Format(time.RFC3339)

@@ -12,12 +12,14 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // ErrNoObject means that nothing is stored under a name.
 var ErrNoObject = errors.New("no such object is stored")
 
-// MaxObject is how large a stored object may be, in bytes.
+// MaxObject is how large a stored object may be, in bytes, before it is sealed.
 const MaxObject = 64 << 20
 
 // Objects stores data that is too large for messages. It belongs to a log, and has the same kind of
@@ -47,7 +49,7 @@ type ObjectInfo struct {
 // Put stores data under a name, replacing any older object. Nil means that the object is as safe as
 // a record of the log. While the servers do not answer, Put retries until ctx ends.
 func (o *Objects) Put(ctx context.Context, name string, data []byte) error {
-	if len(data) > MaxObject {
+	if sealed.PlainSize(data) > MaxObject {
 		return fmt.Errorf("an object of %d bytes: at most %d are stored", len(data), MaxObject)
 	}
 	if o.conn.Confined() {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // A confined connection cannot use the object store itself: that needs the JetStream API, with which
@@ -182,7 +184,7 @@ func (c *Conn) requestTransfer(ctx context.Context, q transferRequest, data []by
 // queueTransfer starts a goroutine that serves a request when it is its turn.
 func (a *admission) queueTransfer(c *client, request []byte) error {
 	var q transferRequest
-	if len(request) > maxTransferRequest || json.Unmarshal(request, &q) != nil || q.Size < 0 || q.Size > MaxObject {
+	if len(request) > maxTransferRequest || json.Unmarshal(request, &q) != nil || q.Size < 0 || q.Size > MaxObject+sealed.Overhead {
 		return errors.New("a malformed request for a large value")
 	}
 	if c.account.waitingTransfers.Load() >= maxWaitingTransfers {

@@ -41,6 +41,7 @@ var (
 	ErrConflict     = errors.New("distgear: this ID is another run's")
 	ErrNoRun        = errors.New("distgear: no such run")
 	ErrRefused      = errors.New("distgear: the cluster refused this node")
+	ErrSealed       = errors.New("distgear: sealed")
 	ErrSuspended    = errors.New("distgear: the run goes on later, or elsewhere")
 )
 

@@ -32,6 +32,8 @@ func (p *Place) Error(err error) error {
 		return fmt.Errorf("%w: larger than a message may be: pass large data by reference", fault.ErrInvalid)
 	case errors.Is(err, transport.ErrOver):
 		return fmt.Errorf("%w: %s is gone", fault.ErrNoNode, p.Node)
+	case errors.Is(err, transport.ErrNoKey):
+		return fmt.Errorf("%w: %w: node %s has none of this node's encryption keys", fault.ErrNoNode, fault.ErrSealed, p.Node)
 	case errors.Is(err, transport.ErrClosed):
 		return fault.ErrLeft
 	}

@@ -30,6 +30,9 @@ type Placer struct {
 	Sent     func(transport.ID) int // commands in flight from this node to another
 	Choosing func()                 // called when a choice depends on the loads of others; may be nil
 
+	// HasKey reports whether a member can open what this node seals. Nil means that all can.
+	HasKey func(*members.Member) bool
+
 	// Anyone lets a node that is alone match every target, whatever its name and labels, so that a
 	// program written for a cluster runs in one process.
 	Anyone bool
@@ -74,7 +77,7 @@ func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid tra
 		best = p.Here
 	}
 	if v != nil {
-		handling := v.Handling(kind)
+		handling := p.handling(v, kind)
 		if len(handling) > 1 && p.Choosing != nil {
 			p.Choosing()
 		}
@@ -86,9 +89,31 @@ func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid tra
 		if len(t.Labels) > 0 {
 			with = fmt.Sprintf(" with labels %v", t.Labels)
 		}
-		return best, fmt.Errorf("%w: no live node handles %q%s", fault.ErrNoNode, kind, with)
+		return best, p.noHandlerError(v, kind, with)
 	}
 	return best, nil
+}
+
+// handling returns the members that handle a kind, and can open this node's commands.
+func (p *Placer) handling(v PlaceView, kind string) []*members.Member {
+	all := v.Handling(kind)
+	if p.HasKey == nil {
+		return all
+	}
+
+	lacksKey := func(m *members.Member) bool { return !p.HasKey(m) }
+	if !slices.ContainsFunc(all, lacksKey) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), lacksKey)
+}
+
+// noHandlerError returns the error of a command for which there is no node. with names its labels. v may be nil.
+func (p *Placer) noHandlerError(v PlaceView, kind, with string) error {
+	if v != nil && len(p.handling(v, kind)) < len(v.Handling(kind)) {
+		return fmt.Errorf("%w: %w: no live node handles %q%s, and has the key that this node seals with", fault.ErrNoNode, fault.ErrSealed, kind, with)
+	}
+	return fmt.Errorf("%w: no live node handles %q%s", fault.ErrNoNode, kind, with)
 }
 
 // FindStep is Find for a step of a run that this node drives, or another command of its running work.
@@ -147,14 +172,14 @@ func (p *Placer) findEventElsewhere(kind, id string) (Place, error) {
 		return p.Find(Target{}, kind, "", 0)
 	}
 
-	handling := v.Handling(kind)
+	handling := p.handling(v, kind)
 	if p.Draining() { // the view may still show this node's kinds
 		handling = slices.DeleteFunc(slices.Clone(handling), func(m *members.Member) bool { return m.Life == uint64(p.Here.Life) })
 	}
 
 	best := Rendezvous(id, handling)
 	if best.Life == 0 {
-		return best, fmt.Errorf("%w: no live node handles %q", fault.ErrNoNode, kind)
+		return best, p.noHandlerError(v, kind, "")
 	}
 	return best, nil
 }

@@ -42,5 +42,7 @@ func (n *Node) Inspect(ctx context.Context, q ledger.Query) (in ledger.Inspectio
 	if in.Error != "" {
 		return in, fmt.Errorf("%w: the hub cannot answer: %s", fault.ErrNoNode, in.Error)
 	}
+
+	n.OpenTexts(&in.Page)
 	return in, nil
 }

@@ -14,6 +14,7 @@
 //	leave.go      the stages of Leave
 //	holders.go    how Leave stops the holders of locks
 //	askhub.go     requests to the hub
+//	keys.go       which values a node seals, and which it must not send
 //	level.go      features that need a level of the cluster
 package nodeapi
 
@@ -26,6 +27,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/seal"
 )
 
 // Node is the internal interface of one distgear.Node, and lives as long as that does. When the
@@ -37,6 +39,7 @@ type Node struct {
 	Name   string
 	Ledger *ledger.Client // opens its session when it is first used
 	Logger *slog.Logger
+	Keys   *seal.Ring // nil without encryption
 
 	// Ask sends a request to the hub and waits for the answer. kind is one of the kinds of package
 	// ledger. Ask is nil if the node is alone.

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/distgear/distgear/audit"
@@ -18,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/seal/sealed"
 	"github.com/distgear/distgear/record"
 )
 
@@ -98,7 +97,12 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 	if err != nil {
 		return rec, err
 	}
-	return recordFromView(id, v)
+
+	rec, err = recordFromView(id, v)
+	if keys := f.Durable.LackedKeys(&v); keys != nil {
+		rec.Needs = append(rec.Needs, v.Kind+" with "+sealed.Describe(keys))
+	}
+	return rec, err
 }
 
 // recordFromView returns the record of a durable run as the ledger has it.
@@ -109,6 +113,10 @@ func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) 
 
 	at := ledgerClock(time.Duration(time.Now().UnixMilli()-v.Now) * time.Millisecond)
 	rec = record.Run{ID: id, Event: v.Kind, Node: cluster.NodeName(v.Node), Started: at.time(v.Started)}
+	if v.MissingKey != "" {
+		v.Summary, v.Journal = nil, nil
+		addSealed(&rec, &v)
+	}
 	if v.State == taskqueue.Ended && len(v.Summary) > 0 {
 		err = json.Unmarshal(v.Summary, &rec)
 		rec.Durable, rec.Journal = true, insertNotes(timelineOfEnded(&rec, &v, at), durable.NotesInOrder(&v), at)
@@ -129,7 +137,7 @@ func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) 
 		if runlog.IsUserSignal(wait) {
 			rec.Waits = append(rec.Waits, wait)
 		} else if kind, labels, ok := runlog.ParseWaitWorker(wait); ok {
-			rec.Needs = append(rec.Needs, strings.Join(append([]string{kind}, labels...), " "))
+			rec.Needs = append(rec.Needs, describeNeed(kind, labels))
 		}
 	}
 	if err != nil { // for example, a newer version wrote the journal; the owner can read it
@@ -171,7 +179,7 @@ func addStatus(rec *record.Run, v *runlog.View) {
 // the run cannot be read, is of another event, or has ended and was too large to keep its input.
 func (f Finder) DurableInput(ctx context.Context, event string, id record.RunID) (json.RawMessage, bool) {
 	v, err := f.Durable.Inspect(ctx, string(id))
-	if err != nil || v.Kind != event {
+	if err != nil || v.Kind != event || v.MissingKey != "" {
 		return nil, false
 	}
 	if len(v.Input) > 0 || len(v.Summary) == 0 {
@@ -332,17 +340,15 @@ func (f Finder) Resolve(ctx context.Context, id record.RunID, step string, how r
 	if e != nil || !isDurable {
 		return err
 	}
-	for _, p := range rec.Plans {
-		if slices.ContainsFunc(p.Steps, func(s record.Step) bool { return s.Name == step && s.State == "stuck" }) {
-			s, err := ResolutionSignal(step, how, reason)
-			if err != nil {
-				return err
-			}
-			if err = f.Durable.Signal(audit.By(ctx, ""), string(id), s); err == nil {
-				f.noteResolution(ctx, id, step, how, reason)
-			}
+	if isStuckAt(&rec, step) {
+		s, err := ResolutionSignal(step, how, reason)
+		if err != nil {
 			return err
 		}
+		if err = f.Durable.Signal(audit.By(ctx, ""), string(id), s); err == nil {
+			f.noteResolution(ctx, id, step, how, reason)
+		}
+		return err
 	}
 
 	if notStuck {

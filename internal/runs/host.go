@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
@@ -28,6 +29,7 @@ type Host struct {
 
 	Meters *observe.Meters // may be nil
 	Tracer observe.Tracer  // nil if the node does not trace
+	Keys   *seal.Ring      // nil without encryption
 
 	// PlaceCommand chooses the node for a command. joining is a node that may be addressed before
 	// it is a member; avoid is the life of a node that was just tried.

@@ -91,6 +91,9 @@ func (r *repair) prepareRetry(ctx context.Context, run *foundRun, withParent boo
 	if err := r.Durable.CheckRetry(ctx, run.Event); err != nil {
 		return nil, err
 	}
+	if err := durable.RequireOpen(string(run.ID), &run.view); err != nil {
+		return nil, err
+	}
 	if len(run.view.Summary) > 0 {
 		return nil, skip("it was undone after its end, or its journal is not kept")
 	}

@@ -192,7 +192,7 @@ func (d *drive) collectWaits(release *journal.Release) (idle bool) {
 		case d.machine.State(i) == plan.Running && d.machine.Phase() != plan.Forward: // its next try gives up
 			return false
 		default:
-			waitFor(runlog.WaitWorker(s.Kind, s.Target.Labels))
+			waitFor(runlog.WaitWorker(s.Kind, d.run.host.workerLabels(s)))
 			if d.machine.State(i) == plan.Running {
 				release.WakeAt(t.queueEnd(s))
 			}

@@ -19,7 +19,7 @@ const maxPlacementRetry = 2 * time.Second
 
 // waitsForWorker reports whether a step that could not be sent waits beyond PlacementGrace.
 func (d *drive) waitsForWorker(s *Step, err error) bool {
-	return d.durable != nil && d.host.InCluster && s.Target.Name == "" && !errors.Is(err, fault.ErrInvalid)
+	return d.durable != nil && d.host.InCluster && (s.Target.Name == "" || errors.Is(err, fault.ErrSealed)) && !errors.Is(err, fault.ErrInvalid)
 }
 
 // awaitWorker calls try(i) again soon. lacking says that no node handles the step at all, so that the ledger

@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/distgear/distgear/internal/seal"
 )
 
 // readConfigFile reads the settings in a YAML file. A file that is missing, is empty or has only
@@ -39,7 +41,7 @@ func readConfigFile(name string) (*rawSettings, error) {
 		if hint := findMalformedLine(lines); hint != nil {
 			return nil, fmt.Errorf("%s: %w", name, hint)
 		}
-		fault := strings.TrimPrefix(err.Error(), "yaml: ")
+		fault := seal.HideKeys(strings.TrimPrefix(err.Error(), "yaml: "))
 		if strings.Contains(fault, "cannot start any token") {
 			fault += ": put the value in quotes"
 		}
@@ -96,12 +98,12 @@ func normalizeLines(lines []string) error {
 		if !utf8.ValidString(line) {
 			before, _, _ := strings.Cut(line, " #")
 			if !utf8.ValidString(before) {
-				return fmt.Errorf("line %d: %q is not in UTF-8: save the file in that encoding", i+1, strings.TrimSpace(before))
+				return fmt.Errorf("line %d: %q is not in UTF-8: save the file in that encoding", i+1, seal.HideKeys(strings.TrimSpace(before)))
 			}
 			line = before
 		}
 		if strings.Contains(line[:len(line)-len(strings.TrimLeft(line, " \t"))], "\t") {
-			return fmt.Errorf("line %d: there is a tab before %q: replace it by spaces", i+1, strings.TrimSpace(line))
+			return fmt.Errorf("line %d: there is a tab before %q: replace it by spaces", i+1, seal.HideKeys(strings.TrimSpace(line)))
 		}
 		lines[i] = tabAfterKey.ReplaceAllString(line, "$1 ")
 	}
@@ -119,7 +121,7 @@ var settingStart = regexp.MustCompile(`^["']?[\pL\d_-]+["']?\s*:(\s|$)`)
 func findMalformedLine(lines []string) error {
 	for i, line := range lines {
 		if hasContent(line) && !strings.ContainsAny(line[:1], " {}[],-%") && !settingStart.MatchString(line) {
-			return fmt.Errorf("line %d: %q: want a setting, a colon and a blank, such as `hub: nats://host:4222`", i+1, line)
+			return fmt.Errorf("line %d: %q: want a setting, a colon and a blank, such as `hub: nats://host:4222`", i+1, seal.HideKeys(line))
 		}
 	}
 	return nil
@@ -183,10 +185,10 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 			if hint != "" {
 				hint = "; is " + hint + " meant?"
 			}
-			fault("field %s is none of %s%s", key.Value, strings.Join(fileKeys, ", "), hint)
+			fault("field %s is none of %s%s", seal.HideKeys(key.Value), strings.Join(fileKeys, ", "), hint)
 			continue
 		default:
-			*to, err = readValue(value, name == "hub" || name == "peers")
+			*to, err = readValue(value, name == "hub" || name == "peers" || name == "encryption_keys")
 		}
 		if err != nil {
 			fault("%s: %w", name, err)

@@ -25,7 +25,7 @@ import (
 // Settings holds the fields of distgear.Config that can also be set in the environment or in a file.
 type Settings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
-	TLS, Rights                                                      string
+	TLS, Rights, EncryptionKeys                                      string
 	TLSOptional, NoDirect                                            bool
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
@@ -68,7 +68,7 @@ type Settings struct {
 // rawSettings holds the settings of one source: the environment or a file.
 type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
-	TLS, TLSOptional, Rights, NoDirect                               string
+	TLS, TLSOptional, Rights, NoDirect, EncryptionKeys               string
 	Labels                                                           map[string]string
 	TTL, State, Lease, Grace, Patience, Probe                        string
 	Forward, Announce, Watchdog                                      string
@@ -80,7 +80,7 @@ type rawSettings struct {
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "retain_bytes", "tls", "tls_optional", "rights", "no_direct"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "retain_bytes", "tls", "tls_optional", "rights", "no_direct", "encryption_keys"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, keysOfCopies)
@@ -120,6 +120,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.NoDirect
 	case "rights":
 		return &f.Rights
+	case "encryption_keys":
+		return &f.EncryptionKeys
 	case "memory":
 		return &f.Memory
 	case "map_memory":
@@ -264,6 +266,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		{&s.TLS, strings.TrimSpace(f.TLS)}, {&s.Rights, strings.TrimSpace(f.Rights)}, {&s.State, strings.TrimSpace(f.State)},
 		{&s.Probe, strings.TrimSpace(f.Probe)}, {&s.Forward, strings.TrimSpace(f.Forward)},
 		{&s.Announce, strings.TrimSpace(f.Announce)}, {&s.Watchdog, strings.TrimSpace(f.Watchdog)},
+		{&s.EncryptionKeys, f.EncryptionKeys},
 	} {
 		if *x.to == "" {
 			*x.to = x.v

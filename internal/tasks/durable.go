@@ -102,6 +102,7 @@ type ledgerQueue struct {
 	leases        map[uint64]*durableAttempt   // the valid leases, by task number
 	offerSent     bool                         // the current offer was sent, or there is none
 	offerInFlight bool                         // an offer is unanswered
+	keyLabels     []string                     // of the last offer
 	withdrawing   bool                         // the last worker is gone; see flushWithdrawal
 	lastPart      uint32                       // of a worker
 	changed       map[*durableAttempt]struct{} // attempts whose condition is unsent

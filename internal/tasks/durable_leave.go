@@ -12,8 +12,20 @@ import (
 // durableListener is the ledgerQueue as a nodeapi.Listener.
 type durableListener ledgerQueue
 
-// Changed implements nodeapi.Listener.
-func (l *durableListener) Changed() {}
+// Changed implements nodeapi.Listener. It offers the workers again if the node's keys have changed.
+func (l *durableListener) Changed() {
+	q := (*ledgerQueue)(l)
+	if !q.node.Keys.HasFile() {
+		return
+	}
+
+	q.mu.Lock()
+	defer q.unlock()
+	if len(q.workers) > 0 && !slices.Equal(q.keyLabels, q.node.Keys.Labels()) {
+		q.offerSent = false
+		q.flush()
+	}
+}
 
 // Leaving implements nodeapi.Listener. It closes the workers. Submissions go on, since running work may need them.
 func (l *durableListener) Leaving() {

@@ -42,6 +42,7 @@ func (q *ledgerQueue) flushOffer() {
 		return
 	}
 
+	keyLabels := q.node.Keys.Labels() // first, so that a change meanwhile leads to another offer
 	sum, parts := q.offers()
 	changed := slices.SortedFunc(maps.Keys(q.changed), func(a, b *durableAttempt) int { return cmp.Compare(a.lease.Number, b.lease.Number) })
 	news := taskqueue.WorkerNews{Parts: parts}
@@ -54,7 +55,7 @@ func (q *ledgerQueue) flushOffer() {
 		q.retryIfOverloaded(err)
 		return
 	}
-	q.offerSent, q.offerInFlight = true, true
+	q.offerSent, q.offerInFlight, q.keyLabels = true, true, keyLabels
 	clear(q.changed)
 }
 
@@ -62,6 +63,7 @@ func (q *ledgerQueue) flushOffer() {
 func (q *ledgerQueue) offers() (sum taskqueue.Offer, parts []taskqueue.Part) {
 	for _, dw := range q.workers {
 		o := dw.w.offerToOthers()
+		o.Labels = q.node.WithKeyLabels(o.Labels)
 		if dw.refusesNested {
 			o.NestedSlots = 0
 		}

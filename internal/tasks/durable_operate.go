@@ -99,10 +99,16 @@ func (d *DurableQueue) Schedule(ctx context.Context, s *Schedule) error {
 
 	spec := s.Spec
 	spec.ID = "" // each task gets its own
+	in, key, err := sealInput(ctx, d.q.node, d.q.name, spec.Kind, s.Val)
+	if err != nil {
+		return err
+	}
+	requireKey(&spec, key)
+
 	val := taskqueue.AppendSchedule(nil, &taskqueue.Schedule[[]byte]{
 		Timetable:  s.Text,
 		Spec:       spec,
-		Val:        s.Val,
+		Val:        in,
 		Next:       t.Next(time.Now()).UnixMilli(),
 		SkipMissed: s.Skip,
 		CatchUpAll: s.All,

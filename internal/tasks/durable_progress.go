@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -48,6 +49,10 @@ func (a *durableAttempt) progressRoute(*Attempt) runner.ProgressRoute {
 
 // SendProgress implements runner.ProgressSink.
 func (a *durableAttempt) SendProgress(p wire.Progress) {
+	if a.sealer != nil && p.Value != "" {
+		p.Value = string(a.sealer.Seal([]byte(p.Value), seal.Status(a.CommandKey)))
+	}
+
 	q := a.holder.q
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // An operation takes no further tasks or reports once it has reached one of these limits.
@@ -38,8 +39,9 @@ const (
 type durableEntry struct {
 	id        string
 	job       *Job
-	otherJobs []*Job // other handles of the same task
-	input     []byte // nil once the task is accepted
+	otherJobs []*Job       // other handles of the same task
+	input     []byte       // nil once the task is accepted
+	sealedBy  sealed.KeyID // the key of input, if any
 	state     uint8
 	submitted bool          // by this node
 	generated bool          // the ID was not chosen by the caller
@@ -237,11 +239,15 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*dura
 	if err != nil {
 		return nil, err
 	}
+	in, key, err := sealInput(ctx, d.q.node, d.q.name, j.Kind(), in)
+	if err != nil {
+		return nil, err
+	}
 	if in, err = storeIfLarge(ctx, d.q.node, d.q.name, j.ID(), "in", in); err != nil {
 		return nil, err
 	}
 
-	e := &durableEntry{id: j.ID(), job: j, input: in, submitted: true, generated: generated, refuse: d.refuseWhenFull, how: how}
+	e := &durableEntry{id: j.ID(), job: j, input: in, sealedBy: key, submitted: true, generated: generated, refuse: d.refuseWhenFull, how: how}
 	if how.awaited {
 		e.depth = how.depth
 	}
@@ -480,6 +486,7 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 			s := &specs[n%2]
 			*s = e.job.Spec()
 			s.ID = e.id
+			requireKey(s, e.sealedBy)
 			s.SetTrace(e.job.traceContext())
 			if s.NotBefore != 0 {
 				s.NotBefore++ // the ledger's time is rounded down

@@ -13,12 +13,12 @@ import (
 // deletes values that no task refers to.
 const maxInline = 64 << 10
 
-// storeIfLarge is storeValue for a large value. It returns a small value as it is.
+// storeIfLarge is storeValue for a large value. It returns a small value as it is. The caller has sealed it.
 func storeIfLarge(ctx context.Context, node *nodeapi.Node, executor, id, what string, val []byte) ([]byte, error) {
 	if len(val) <= maxInline {
 		return val, nil
 	}
-	return storeValue(ctx, node, executor, id, what, val)
+	return storeValue(ctx, node, nil, executor, id, what, val)
 }
 
 // durableFetch fetches a large value on a goroutine of the node.

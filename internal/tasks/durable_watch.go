@@ -47,19 +47,19 @@ func (q *ledgerQueue) endJob(j *Job, e taskqueue.EndNotice) {
 			q.fetchResult(j, e.ID, ref)
 			return
 		}
-		j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: e.Val}, "")
+		q.reportResult(j, e.ID, e.Val)
 
 	case e.Cause == taskqueue.CauseCancelled:
 		var rep *wire.Report
 		node := ""
 		if len(e.Val) > 0 {
 			rep = &wire.Report{Outcome: wire.Outcome(e.Outcome), Over: true}
-			node, rep.Error = parseFailure(e.Val)
+			node, rep.Error = openFailure(q.node.Keys, e.ID, e.Val)
 		}
 		j.End(j.CancelledError(q.node, e.Outcome, int(e.Attempts), rep, node))
 
 	default:
-		node, w := parseFailure(e.Val)
+		node, w := openFailure(q.node.Keys, e.ID, e.Val)
 		j.Report(q.node, &wire.Report{Outcome: wire.Outcome(e.Outcome), Over: true, Error: w}, node)
 	}
 }
@@ -79,7 +79,7 @@ func (q *ledgerQueue) fetchResult(j *Job, id string, ref wire.Ref) {
 		if err != nil {
 			j.End(fmt.Errorf("%w: the result of task %s: %w", ErrNoTask, id, err))
 		} else {
-			j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: payload}, "")
+			q.reportResult(j, id, payload)
 		}
 
 		close(fetched)

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -44,6 +45,8 @@ type durableAttempt struct {
 	key      string // of the task
 	resumed  string // the task's checkpoint when it was leased
 	fetching bool   // its large input has not arrived, so the worker does not have it yet
+
+	sealer *seal.Key // of what it reports; nil: that is plain. It is set with the input
 
 	stopAsked atomic.Bool // by the ledger
 }
@@ -187,7 +190,10 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 		q.startTransfer(&durableFetch{q: q, ref: ref, done: func(in []byte, err error) { a.inputFetched(in, err) }})
 		return nil
 	}
-	a.Input = append([]byte(nil), g.Input...)
+	if err := a.open(append([]byte(nil), g.Input...)); err != nil {
+		q.afterUnlock(nil, func(*Job) { a.inputFetched(nil, err) })
+		return nil
+	}
 	q.enqueueAttempt(a)
 	return nil
 }
@@ -204,6 +210,9 @@ func (q *ledgerQueue) enqueueAttempt(a *durableAttempt) {
 
 // inputFetched enqueues an attempt whose large input has arrived, or fails it.
 func (a *durableAttempt) inputFetched(in []byte, err error) {
+	if err == nil {
+		err = a.open(in)
+	}
 	if err != nil {
 		rep := fault.NeverRan(err, 0)
 		a.HandleReport(nil, &rep)
@@ -213,7 +222,7 @@ func (a *durableAttempt) inputFetched(in []byte, err error) {
 	q := a.holder.q
 	q.mu.Lock()
 	if q.leases[a.lease.Number] == a {
-		a.Input, a.fetching = in, false
+		a.fetching = false
 		q.enqueueAttempt(a)
 	}
 	q.unlock()
@@ -262,13 +271,13 @@ func (q *ledgerQueue) returnLease(l taskqueue.Lease) {
 
 // HandleReport implements Reporter.
 func (a *durableAttempt) HandleReport(_ *Attempt, rep *wire.Report) {
-	q, l := a.holder.q, a.lease
+	q := a.holder.q
 	if rep.Outcome == wire.OK && len(rep.Payload) > maxInline {
 		a.storeResult(slices.Clone(rep.Payload))
 		return
 	}
 
-	r := q.ledgerReport(l, rep)
+	r := a.ledgerReport(rep)
 	switch {
 	case isGivenBack(rep):
 		a.queueReport(nil)
@@ -305,6 +314,7 @@ func (a *durableAttempt) wasCutByStop(rep *wire.Report) bool {
 // node must neither withdraw nor leave: the ledger would count the attempt as lost.
 func (a *durableAttempt) storeResult(payload []byte) {
 	q, l := a.holder.q, a.lease
+	payload = a.sealer.Seal(payload, seal.Result(a.CommandKey))
 	held := q.node.Hold()
 	q.mu.Lock()
 	q.uploads++
@@ -314,7 +324,7 @@ func (a *durableAttempt) storeResult(payload []byte) {
 		r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val}
 		if err != nil {
 			failed := fault.Report(err) // the action has run, but its result is lost
-			r = q.ledgerReport(l, &failed)
+			r = a.ledgerReport(&failed)
 		}
 		a.queueReport(&r)
 
@@ -329,11 +339,15 @@ func (a *durableAttempt) storeResult(payload []byte) {
 }
 
 // ledgerReport converts a report to the ledger's form. It does not need mu.
-func (q *ledgerQueue) ledgerReport(l taskqueue.Lease, rep *wire.Report) taskqueue.Report[[]byte] {
-	r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.Outcome(rep.Outcome), Val: rep.Payload}
+func (a *durableAttempt) ledgerReport(rep *wire.Report) taskqueue.Report[[]byte] {
+	at := seal.Result(a.CommandKey)
+	r := taskqueue.Report[[]byte]{Lease: a.lease, Outcome: taskqueue.Outcome(rep.Outcome)}
+	if len(rep.Payload) > 0 {
+		r.Val = a.sealer.Seal(rep.Payload, at)
+	}
 	if e := rep.Error; e != nil {
-		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), e.Message
-		r.Val = appendFailure(q.node.Name, e)
+		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), a.sealer.SealText(e.Message)
+		r.Val = appendFailure(a.holder.q.node.Name, a.sealer.SealError(clipStack(e), at))
 	}
 	return r
 }
@@ -456,13 +470,18 @@ func (q *ledgerQueue) releaseNode() {
 // maxFailure is how many bytes of a failure are kept in the ledger.
 const maxFailure = 64 << 10
 
+// clipStack returns an error whose stack fits into the ledger.
+func clipStack(e *wire.Error) *wire.Error {
+	if len(e.Stack) <= maxFailure {
+		return e
+	}
+	clipped := *e
+	clipped.Stack = fault.Clip(e.Stack)
+	return &clipped
+}
+
 // appendFailure encodes a failure as a task's value: the node's name, then the error.
 func appendFailure(node string, e *wire.Error) []byte {
-	if len(e.Stack) > maxFailure {
-		x := *e
-		x.Stack = fault.Clip(e.Stack)
-		e = &x
-	}
 
 	b := binary.AppendUvarint(nil, uint64(len(node)))
 	return wire.AppendError(append(b, node...), e)

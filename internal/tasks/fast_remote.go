@@ -39,7 +39,7 @@ func (f *FastQueue) discoverRemotes() {
 	f.mu.Lock()
 	for _, m := range f.node.MembersHandling(MemberKind(f.name)) {
 		id := transport.ID(m.Life)
-		if id == f.node.Links.ID() {
+		if id == f.node.Links.ID() || !f.node.MaySendTo(m) {
 			continue
 		}
 		n := f.remotes[id]

@@ -30,7 +30,7 @@ func (s *fastInputStore) Run() {
 	var ref []byte
 	val, err := j.body.AppendInput(nil)
 	if err == nil {
-		ref, err = storeValue(f.ctx, f.node, fastNamespace(f.name), taskName{f.origin, a.lease.Number}.String(), "in-"+strconv.FormatUint(uint64(a.lease.Epoch), 10), val)
+		ref, err = storeValue(f.ctx, f.node, f.node.Links.KeyFor(a.worker.remote.id), fastNamespace(f.name), taskName{f.origin, a.lease.Number}.String(), "in-"+strconv.FormatUint(uint64(a.lease.Epoch), 10), val)
 	}
 
 	f.mu.Lock()
@@ -128,7 +128,7 @@ type fastResultFetch struct {
 // Run implements runner.Task.
 func (x *fastResultFetch) Run() {
 	f, j := x.f, x.j
-	b, err := fetchValue(f.ctx, f.node, x.ref)
+	b, err := fetchTransferred(f.ctx, f.node, x.ref)
 	deleteValue(f.ctx, f.node, x.ref)
 
 	if err != nil {

@@ -68,7 +68,12 @@ func serveRequests(node *nodeapi.Node, f func(*NodeRequest) Inspection) {
 			return
 		}
 
-		b, err := json.Marshal(f(&o))
+		answer := f(&o)
+		if id := in.WithheldKey(); id != "" {
+			withholdValues(&answer.Page, id)
+		}
+
+		b, err := json.Marshal(answer)
 		if err != nil {
 			in.Reply(fault.Report(err))
 			return
@@ -185,6 +190,9 @@ func InspectLedger(ctx context.Context, node *nodeapi.Node, q Query) iter.Seq2[I
 			}
 
 			in.Page.Tasks = dropListed(in.Page.Tasks, listed)
+			if q.Executor != proto.RunsExecutor { // the records of runs have their values
+				openTasks(node.Keys, in.Page.Tasks)
+			}
 			if !yield(in, nil) || in.Page.Next == "" {
 				return
 			}

@@ -13,11 +13,14 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/seal"
+	"github.com/distgear/distgear/internal/seal/sealed"
 	"github.com/distgear/distgear/internal/txwork"
 )
 
 // Note returns a job as the work that a transaction keeps for it. It gives the job an ID if it has none.
-func Note(q Queue, executor string, j *Job) (*txwork.Work, error) {
+func Note(node *nodeapi.Node, q Queue, executor string, j *Job) (*txwork.Work, error) {
 	if isShutDown(q) {
 		return nil, ErrShutdown
 	}
@@ -36,7 +39,15 @@ func Note(q Queue, executor string, j *Job) (*txwork.Work, error) {
 		return nil, err
 	}
 
+	// The caller has checked the feature level, as far as the hub answers.
+	key := node.SealingKey()
+	if err := node.CheckPlain(MemberKind(executor)); err != nil {
+		return nil, err
+	}
+	in = key.Seal(in, seal.Input(j.Kind()))
+
 	s := j.Spec()
+	requireKey(&s, key.ID())
 	s.SetTrace(j.traceContext())
 	if s.NotBefore != 0 {
 		s.NotBefore++ // the ledger's time is rounded down
@@ -81,6 +92,9 @@ func (q *NotedQueue) Admits(ctx context.Context, w *txwork.Work, earlier int) er
 	if _, known := q.actions.Load(w.Spec.Kind); !known {
 		return fmt.Errorf("%w: this process has not called Work of executor %q with %s", fault.ErrNoNode, f.name, w.Spec.Kind)
 	}
+	if _, err := f.node.Keys.Open(w.Input, seal.Input(w.Spec.Kind)); err != nil {
+		return fmt.Errorf("%w: %s: %w", fault.ErrNoNode, w, err)
+	}
 
 	f.mu.Lock()
 	defer f.unlock()
@@ -104,13 +118,19 @@ func (q *NotedQueue) Start(ctx context.Context, w *txwork.Work, age time.Duratio
 	const refusalPause = 10 * time.Millisecond
 
 	spec := w.SpecAfter(age)
+	spec.Labels = sealed.WithKeys(spec.Labels)
 	action, _ := q.actions.Load(spec.Kind)
+	input, err := q.fast.node.Keys.Open(w.Input, seal.Input(spec.Kind))
+	if err != nil {
+		return err
+	}
+
 	q.mu.Lock()
 	q.owed[spec.ID]++
 	q.mu.Unlock()
 
 	for {
-		t := &notedTask{input: bytes.Clone(w.Input)}
+		t := &notedTask{input: bytes.Clone(input)}
 		t.job.Init(&spec, spec.ID, action, t)
 		err := q.fast.Submit(ctx, &t.job)
 		if err == nil {

@@ -26,7 +26,7 @@ type inboundFetch struct {
 // Run implements runner.Task.
 func (f *inboundFetch) Run() {
 	x, s := f.x, f.x.server
-	in, err := fetchValue(x, s.node, f.ref)
+	in, err := fetchTransferred(x, s.node, f.ref)
 	s.mu.Lock()
 	delete(s.fetching, x)
 	s.mu.Unlock()
@@ -59,7 +59,7 @@ func (t *inboundStore) Run() {
 		defer x.server.node.Release()
 	}
 
-	ref, err := storeValue(context.WithoutCancel(x), x.server.node, fastNamespace(x.server.name), x.Name(), "out", t.payload)
+	ref, err := storeValue(context.WithoutCancel(x), x.server.node, x.server.node.Links.KeyFor(x.in.From()), fastNamespace(x.server.name), x.Name(), "out", t.payload)
 	rep := wire.Report{Outcome: wire.OK, Over: true, Payload: ref}
 	if err != nil {
 		rep = fault.Report(err) // the action has run, but its result is lost

@@ -37,6 +37,7 @@
 //   - durable_offers.go: what the ledger is told of those workers, and of awaited tasks
 //   - durable_operate.go: limits, schedules and operators' requests
 //   - values.go, *_values.go: inputs and results that are too large for a message
+//   - sealing.go: encrypted values
 //   - inspect.go, fast_inspect.go: queries about executors
 //   - observe.go: counters and spans of attempts
 package tasks

@@ -10,6 +10,8 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/seal"
+	"github.com/distgear/distgear/internal/seal/sealed"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -45,14 +47,17 @@ func CheckValueSize(what, kind string, n int) error {
 func fastNamespace(executor string) string { return "fast:" + executor }
 
 // storeValue stores a value and returns an encoded reference. what distinguishes a task's values.
-func storeValue(ctx context.Context, node *nodeapi.Node, executor, task, what string, val []byte) ([]byte, error) {
-	if err := CheckValueSize("a value", "task "+task, len(val)); err != nil {
+// key seals the value for fetchTransferred, and may be nil.
+func storeValue(ctx context.Context, node *nodeapi.Node, key *seal.Key, executor, task, what string, val []byte) ([]byte, error) {
+	if err := CheckValueSize("a value", "task "+task, sealed.PlainSize(val)); err != nil {
 		return nil, err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	ref := wire.Ref{Name: wire.TaskObject(executor, task, what+"-"+strconv.FormatUint(rand.Uint64(), 36)), Size: uint64(len(val))}
+	name := wire.TaskObject(executor, task, what+"-"+strconv.FormatUint(rand.Uint64(), 36))
+	val = key.Seal(val, seal.Transfer(name))
+	ref := wire.Ref{Name: name, Size: uint64(len(val))}
 	if err := node.Ledger.ValueStore().Put(ctx, ref.Name, val); err != nil {
 		return nil, fmt.Errorf("storing %d bytes of task %s: %w", len(val), task, err)
 	}
@@ -77,6 +82,15 @@ func fetchValue(ctx context.Context, node *nodeapi.Node, ref wire.Ref) ([]byte, 
 		err = fmt.Errorf("%w: %d bytes were stored, %d are there", fault.ErrInvalid, ref.Size, len(b))
 	}
 	return b, err
+}
+
+// fetchTransferred is fetchValue for the value of a FastQueue's task, which storeValue may have sealed.
+func fetchTransferred(ctx context.Context, node *nodeapi.Node, ref wire.Ref) ([]byte, error) {
+	b, err := fetchValue(ctx, node, ref)
+	if err != nil {
+		return nil, err
+	}
+	return node.Keys.Open(b, seal.Transfer(ref.Name))
 }
 
 // deleteValue deletes a value in the background. If ctx ends or the servers do not answer, the

@@ -132,6 +132,7 @@ func (p *directPath) handBack() {
 	defer l.sendMu.Unlock()
 
 	for number, data := range p.stream.Resend() {
+		data, _, _ = l.endpoint.openMessage(data, l.to) // this endpoint has sealed it, if anybody
 		l.publishFrames(wire.AppendResent(nil, number), data[len(l.endpoint.header):])
 	}
 	l.direct.sent = p.stream.Sent()
@@ -197,8 +198,9 @@ func (p *directPath) flushStream() {
 }
 
 func (p *directPath) appendMessage(data []byte) {
-	p.link.endpoint.Counters.countSent(data)
-	p.stream.Append(data)
+	message := p.link.sealMessage(data)
+	p.link.endpoint.Counters.countSent(message)
+	p.stream.Append(message)
 	p.link.recycleBuffer(data)
 }
 

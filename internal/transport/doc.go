@@ -46,6 +46,7 @@
 //	offer.go        when and how a direct connection begins
 //	direct.go       messages on a direct connection, and its end
 //	progress.go     the progress of a command that runs
+//	seal.go         encrypted messages
 //	stats.go        counters for metrics
 //	waiter.go       a Receiver that a goroutine can wait for
 package transport

@@ -56,6 +56,8 @@ type Config struct {
 	// and must not call the endpoint. Nil means that all messages pass the server.
 	MayConnect func(ID) bool
 
+	Sealing Sealing // the zero value: all messages are plain
+
 	roundInterval time.Duration // for tests: replaces the constant
 }
 
@@ -96,6 +98,7 @@ type Endpoint struct {
 	quit          chan struct{}
 	wg            sync.WaitGroup
 	malformedOnce sync.Once
+	unopenedOnce  sync.Once
 	closed        atomic.Bool
 	coarseNow     atomic.Int64  // see now; 0 while sweepLoop dozes
 	active        atomic.Bool   // keepSweeping was called since the last sweep
@@ -217,6 +220,10 @@ func (e *Endpoint) Start(to ID, c *wire.Command, timeout time.Duration, r Receiv
 	}
 
 	l := e.linkTo(to)
+	if l.wouldExpose(c) {
+		return Ref{}, ErrNoKey
+	}
+
 	now, reserve := e.now(), Slots/64
 	deadline := int64(0)
 	if timeout > 0 {
@@ -328,6 +335,10 @@ func (e *Endpoint) Send(ctx context.Context, to ID, c *wire.Command) error {
 	}
 
 	l := e.linkTo(to)
+	if l.wouldExpose(c) {
+		return ErrNoKey
+	}
+
 	for {
 		if e.closed.Load() {
 			return ErrClosed

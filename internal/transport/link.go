@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -96,6 +97,8 @@ type link struct {
 	credit        chan struct{} // buffer of 1: wakes one blocked Send, which wakes the next
 
 	direct directState
+
+	key atomic.Pointer[seal.Key] // of the last sealed message in either direction; see sealingKey
 
 	load atomic.Int64 // used slots, for balancing
 

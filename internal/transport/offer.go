@@ -192,7 +192,7 @@ func (p *directPath) sendOffer(offer *direct.Offer) {
 // publishFrames publishes a message of its own, past the link's buffer.
 func (l *link) publishFrames(frames ...[]byte) {
 	data := bytes.Join(append([][]byte{l.endpoint.header}, frames...), nil)
-	_ = l.endpoint.cfg.Conn.Publish(l.subject, data) // lost like any message while the connection is down
+	_ = l.endpoint.cfg.Conn.Publish(l.subject, l.sealMessage(data)) // lost like any message while the connection is down
 }
 
 // finish records the end of a path, and when the next may begin.

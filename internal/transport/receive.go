@@ -109,7 +109,13 @@ func (e *Endpoint) handleFrames(data []byte, number uint64) {
 	e.Counters.MessagesReceived.Add(1)
 	e.Counters.BytesReceived.Add(uint64(len(data)))
 
-	r, err := wire.Read(data)
+	opened, key, err := e.openMessage(data, e.cfg.ID)
+	if err != nil {
+		e.warnUnopened(data, err)
+		return
+	}
+
+	r, err := wire.Read(opened)
 	if err != nil {
 		e.warnMalformed(data)
 		return
@@ -120,6 +126,9 @@ func (e *Endpoint) handleFrames(data []byte, number uint64) {
 	rs := &e.recv
 	src := ID(r.Life)
 	l := e.linkTo(src)
+	if key != nil { // the replies must be sealed, although this node may not know of the source yet
+		l.key.Store(key)
+	}
 	if number != 0 && !l.acceptNumber(number) {
 		return
 	}

@@ -41,14 +41,15 @@ func (l *link) trackLocked() uint32 {
 
 // publish sends a message. An error loses its frames; a source that misses an outcome asks for it.
 func (l *link) publish(m message) {
-	l.endpoint.Counters.countSent(m.data)
+	data := l.sealMessage(m.data)
+	l.endpoint.Counters.countSent(data)
 
 	if m.number == 0 {
-		_ = l.endpoint.cfg.Conn.Publish(l.subject, m.data)
+		_ = l.endpoint.cfg.Conn.Publish(l.subject, data)
 	} else {
 		var space [96]byte
 		reply := strconv.AppendUint(append(space[:0], l.replyPrefix...), uint64(m.number), 16)
-		_ = l.endpoint.cfg.Conn.PublishTracked(l.subject, string(reply), m.data)
+		_ = l.endpoint.cfg.Conn.PublishTracked(l.subject, string(reply), data)
 	}
 	l.recycleBuffer(m.data)
 }

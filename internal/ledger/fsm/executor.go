@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // Executor is an executor in the ledger: the machine of its tasks (internal/machine/taskqueue) and
@@ -148,7 +149,7 @@ func (x *Executor) Apply(c *Call) {
 			_ = taskqueue.ParseProgress(o.Val, func(l taskqueue.Lease, done, total int64) { x.queue.SetProgress(&x.out, who.Session, l, done, total) })
 		}
 		if err == nil && c.Workflows {
-			err = taskqueue.ParseCheckpoints(o.Key, func(l taskqueue.Lease, value string) { x.queue.SetCheckpoint(who.Session, l, value) })
+			err = taskqueue.ParseCheckpoints(o.Key, func(l taskqueue.Lease, value string) { x.setCheckpoint(c, l, value) })
 		}
 		x.answer(c, err)
 	case proto.VerbTaskOperate, proto.VerbTaskWatch:
@@ -416,10 +417,13 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 		if c.Workflows && x.ofRuns {
 			extension = runlog.AppendLabelsField(nil, x.labelsOf(t))
 			extension = runlog.AppendLimitsView(extension, t.Key(), x.limitOf(t, c.Ledger))
+			extension = appendViewKeys(extension, t, x.runOf(t))
 		}
 		if r := x.runOf(t); r != nil && x.ofRuns {
 			if t.State == taskqueue.Ended {
 				x.output.Key = r.AppendUntaken(nil)
+			} else if c.Workflows && len(c.Op.Val) > 0 {
+				x.output.Key = r.AppendSignalsToReseal(nil, sealed.KeyID(c.Op.Val))
 			}
 			extension = r.AppendTalkView(extension)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // A task whose worker keeps a journal is the run of a durable event (docs/adr/0007). The rest of a
@@ -173,6 +174,10 @@ func (x *Executor) handleRunsRequest(c *Call) {
 		x.changeLabels(c)
 	case proto.RunsStarted:
 		x.handleStarted(c)
+	case proto.RunsNeedKey:
+		x.handleNeedKey(c)
+	case proto.RunsReseal:
+		x.reseal(c)
 	case proto.RunsClaim:
 		x.claimOutcome(c)
 	default:
@@ -263,7 +268,10 @@ func (x *Executor) signal(c *Call) {
 // storeSignal stores a signal, and forwards it to the run's owner or wakes the run. raise is the size of the
 // runlog.Raise that is kept with the signal, in bytes.
 func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Signal, raise int) (number uint64, err error) {
-	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+len(sent.Value)+raise) {
+	if isPlainForSealed(c, t, sent) {
+		return 0, taskqueue.ErrPlain
+	}
+	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+sealed.PlainSize(sent.Value)+raise) {
 		return 0, taskqueue.ErrTooManySignals
 	}
 
@@ -284,7 +292,10 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 		x.addNote(c, t, verb, []byte(of))
 	}
 
-	if t.State == taskqueue.Leased {
+	// A lease that follows from the key carries the signal.
+	epoch := t.Epoch
+	x.needKey(c, t, sealed.KeyOf(s.Value))
+	if t.State == taskqueue.Leased && t.Epoch == epoch {
 		x.buf = runlog.AppendSignal(x.buf[:0], &s)
 		x.output = proto.Output{Code: machine.Message, Aux: proto.AuxRunSignal, Num: t.Number, Val: x.buf}
 		c.Ledger.Emit(machine.Who{Session: t.Worker()}, &x.output)

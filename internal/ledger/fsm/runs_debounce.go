@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // The first debounced raise of a key makes a delayed run, and later ones join that run until it is leased
@@ -79,7 +80,7 @@ func (x *Executor) readJoined(key string) (t *task, sum uint64) {
 // repetition of that raise.
 func (x *Executor) conflictsWithJoined(it *taskqueue.Item[string]) bool {
 	t, sum := x.joinedRun(it.Spec.ID)
-	return t != nil && (x.raising.Debounce.Key == "" || t.Kind() != it.Spec.Kind || sum != inputSum(it.Val, nil))
+	return t != nil && (x.raising.Debounce.Key == "" || t.Kind() != it.Spec.Kind || !x.raising.Repeats(sum, it.Val, nil))
 }
 
 // readOpenRun returns the run that raises can join under a key of the table, or nil, and when it must begin at the
@@ -159,13 +160,14 @@ func (x *Executor) joinRun(c *Call, t *task, key string, oldLatest int64) {
 
 	// The run keeps the sum of its first input, by which that raise is recognized if it comes again.
 	x.queue.Postpone(t, it.Val, begin)
+	x.setKeys(t, r, sealed.KeysIn(it.Spec.Labels)...)
 	r.SetRaisedVersion(c.Op.B)
 	x.labelNewRun(c, t, r)
 	if !it.Generated && t.Schedule() == "" {
 		t.Generated = false // a hub without room sheds only runs that nobody raises again
 	}
 
-	value := binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, t.Number), inputSum(it.Val, nil))
+	value := binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, t.Number), x.raising.Sum(it.Val, nil))
 	joined := joinedKey(it.Spec.ID)
 	x.table.Put(joined, string(value)+t.ID)
 	x.expireAt(max(begin, x.queue.Now())+x.retentions[t.Kind()].For(taskqueue.OK)+debounceSlack, joined)

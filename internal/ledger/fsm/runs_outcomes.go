@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // A node remembers the outcomes of the commands that it has run for durable runs, since an owner may have
@@ -45,6 +46,9 @@ func (x *Executor) deposit(c *Call) {
 		if t := x.queue.Find(d.Run); t != nil && t.State != taskqueue.Ended {
 			x.ensureRun(t).SetHasDeposits(true)
 			x.ensureTable(c).Put(depositKey(t, &d.Attempt)+string([]byte{d.Part}), string(d.Report))
+			if d.Part == 0 {
+				x.needKey(c, t, sealed.KeyOf(d.Report))
+			}
 		}
 	}
 

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"hash/fnv"
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -45,7 +44,7 @@ func (x *Executor) checkRuns(c *Call) error {
 
 		switch {
 		case t != nil:
-			if r := x.runOf(t); r == nil || t.Kind() != it.Spec.Kind || r.Sum() != inputSum(it.Val, c.Op.Key) {
+			if r := x.runOf(t); r == nil || t.Kind() != it.Spec.Kind || !x.raising.Repeats(r.Sum(), it.Val, c.Op.Key) {
 				return taskqueue.ErrConflict
 			}
 		case parent == nil && !it.Unarchived && x.conflictsWithJoined(it):
@@ -72,7 +71,7 @@ func (x *Executor) beginRuns(c *Call) {
 		}
 
 		r := x.ensureRun(t)
-		r.Begin(inputSum(x.items[i].Val, c.Op.Key))
+		r.Begin(x.raising.Sum(x.items[i].Val, c.Op.Key))
 		if c.Op.A&proto.SubmitForks != 0 {
 			r.Fork(slices.Clone(c.Op.Key))
 		}
@@ -115,9 +114,4 @@ func (x *Executor) raisedNumber(c *Call) uint64 {
 }
 
 // inputSum returns a checksum of a run's input and, for a fork, its journal.
-func inputSum(in string, journal []byte) uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write([]byte(in)) // never fails
-	_, _ = h.Write(journal)
-	return h.Sum64()
-}
+func inputSum(in string, journal []byte) uint64 { return runlog.InputSum(in, journal) }

@@ -6,6 +6,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // A run keeps its task from round to round (docs/adr/talking-to-runs.md). So its number, its watchers and the
@@ -24,7 +25,7 @@ func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Rais
 
 	t.Generated = false                                    // before the task is open again: it no longer belongs to a schedule
 	x.renewTask(t, r, laterRound(t, next.Input, next.Key)) // first, because the queue weighs an ended run once more
-	r.Restart(next, inputSum(t.Val, nil))
+	r.Restart(next, x.raising.Sum(t.Val, nil))
 
 	// The record of the ended run is gone, and maybe no future has seen its failure.
 	if failure != "" {
@@ -37,7 +38,7 @@ func describeFailure(t *task) string {
 	switch history := t.History(); {
 	case t.Outcome == taskqueue.OK:
 		return ""
-	case t.Cause == taskqueue.CauseReported && len(history) > 0 && history[len(history)-1].Message != "":
+	case t.Cause == taskqueue.CauseReported && len(history) > 0 && history[len(history)-1].Message != "" && !sealed.IsText(history[len(history)-1].Message):
 		return "has not succeeded: " + history[len(history)-1].Message
 	}
 	return "has not succeeded"
@@ -45,7 +46,8 @@ func describeFailure(t *task) string {
 
 // laterRound returns the renewal of a task for a round that older nodes must not get.
 func laterRound(t *task, input []byte, key string) taskqueue.Renewal[string] {
-	return taskqueue.Renewal[string]{Val: string(input), Key: key, Labels: runlog.ChangeLabels(t.Labels(), runlog.RoundsLabel+"=1")}
+	labels := runlog.ChangeLabels(t.Labels(), runlog.RoundsLabel+"=1") // drops those of keys, which have no value
+	return taskqueue.Renewal[string]{Val: string(input), Key: key, Labels: sealed.WithKeys(labels, sealed.KeysIn(t.Labels())...)}
 }
 
 // renewTask queues the task of a run for its next round.
@@ -82,6 +84,7 @@ func (x *Executor) settleEnded(c *Call) bool {
 		if next, ok := r.NextRaise(); ok {
 			x.restartRun(c, t, r, &next)
 			r.SpendRaise()
+			x.setKeysOfRaise(t, r, next.Signal)
 		}
 		x.answerAskers(c, t, r)
 	}
@@ -128,6 +131,7 @@ func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], 
 		x.revive(t)
 		r := x.ensureRun(t)
 		x.restartRun(c, t, r, &next)
+		x.setKeys(t, r, sealed.KeysIn(it.Spec.Labels)...)
 		x.addFirstSignal(c, t, r)
 		return nil
 	}

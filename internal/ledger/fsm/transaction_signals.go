@@ -6,6 +6,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // draftedSignals are the signals that earlier steps of a transaction send to one run.
@@ -54,6 +55,6 @@ func (x *Executor) checkSignalStep(c *Call, d *draft, run draftedTask, raise tas
 		return unless(known || name == m.Name, proto.Conflicting)
 	}
 	drafted.names[m.ID] = m.Name
-	drafted.bytes += len(m.Name) + len(m.Value) + raise.raiseBytes
+	drafted.bytes += len(m.Name) + sealed.PlainSize(m.Value) + raise.raiseBytes
 	return unless(open.HasRoomForSignals(len(drafted.names), drafted.bytes), proto.NoRoom)
 }

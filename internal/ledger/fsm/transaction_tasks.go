@@ -101,7 +101,7 @@ func (x *Executor) checkSubmission(c *Call, earlier int) (id string, identity ta
 		} else if err := x.checkRuns(c); err != nil {
 			return id, identity, err
 		}
-		identity.sum, identity.debounced = inputSum(it.Val, c.Op.Key), x.raising.Debounce.Key != ""
+		identity.sum, identity.debounced = x.raising.Sum(it.Val, c.Op.Key), x.raising.Debounce.Key != ""
 	}
 
 	if err = x.queue.Admits(&it.Spec, earlier); err == nil && c.NoRoom {

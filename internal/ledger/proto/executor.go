@@ -118,6 +118,15 @@ const (
 	RunsLabel = 60
 )
 
+// A of VerbTaskOperate, for sealed runs. Key is the run's ID. Below LevelWorkflows they are answered Refused or Invalid.
+const (
+	// RunsNeedKey leases the run and its ancestors only to nodes with the key whose ID is Val. Answer: OK.
+	RunsNeedKey = 64 + iota
+
+	// RunsReseal applies the runlog.Resealing in Val. Answer: OK, Refused.
+	RunsReseal
+)
+
 // Num of the answer to RunsKnowKind.
 const (
 	KindKnown      = 1 + iota
@@ -155,7 +164,7 @@ const (
 	ReadTask   = iota // read the task once
 	StartWatch        // notify the session of the task's end, at once if it has ended
 	StopWatch
-	ReadRun // read the run of a durable event once: Val is encoded by runlog.AppendView, and Key by Run.AppendUntaken
+	ReadRun // read the run of a durable event once: Val is encoded by runlog.AppendView, and Key by Run.AppendUntaken; with the ID of a key in Val, by Run.AppendSignalsToReseal
 )
 
 // A of VerbTaskOperate, for any task.

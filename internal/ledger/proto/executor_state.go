@@ -46,6 +46,8 @@ type ExecutorState struct {
 	Blocked []taskqueue.BlockedSchedule `json:"blocked,omitempty"` // the first 16; from LevelWorkflows on
 
 	Gates []taskqueue.GateStats `json:"gates,omitempty"` // of RunsExecutor and LimitsExecutor: the events or actions that have limits
+
+	Sealed []taskqueue.SealedBacklog `json:"sealed,omitempty"` // from LevelWorkflows on
 }
 
 // MissingWorker describes the runs that wait for a node that handles an action.
@@ -131,6 +133,7 @@ func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState
 		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.QuietWorkers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
 		Failures: m.Failures(), Backlogs: s.Backlogs, Blocked: m.BlockedSchedules(),
 		Hung: s.Hung, OldestHung: s.OldestHung, Failed: s.Failed, LastFailed: s.LastFailed, Gates: m.GateStats(),
+		Sealed: m.SealedBacklogs(),
 	}
 }
 
@@ -158,6 +161,11 @@ func NewTaskState[V any](t *taskqueue.Task[V], nodeOf func(machine.Session) stri
 		st.Message = x.Message
 	}
 	return st
+}
+
+// HasEnded reports whether the task has ended, with whatever outcome.
+func (t *TaskState) HasEnded() bool {
+	return t.State == "ok" || t.State == "failed" || t.State == "cancelled" || t.State == "late"
 }
 
 // Size returns about how many bytes the description takes in a page.

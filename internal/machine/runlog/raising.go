@@ -9,6 +9,10 @@ type Raising struct {
 	Signal string // an encoded Message: the raise signals the run if that is open
 
 	Debounce Debounce
+
+	// Sums stand for the checksum of a sealed input, which differs at each raise. Each has eight bytes. A new run
+	// gets the first, and the raise repeats a run that has any of them.
+	Sums string
 }
 
 // The tags of an encoded Raising. They are in the log.
@@ -26,6 +30,9 @@ func (r *Raising) Extension() (b []byte) {
 	if r.Signal != "" {
 		b = binenc.AppendField(b, tagRaisingSignal, r.Signal)
 	}
+	if r.Sums != "" {
+		b = binenc.AppendField(b, tagRaisingSums, r.Sums)
+	}
 	return r.Debounce.appendFields(b)
 }
 
@@ -39,5 +46,7 @@ func CutRaising(submission []byte) (r Raising, rest []byte, ok bool) {
 	signal, _ := binenc.Field(extension, tagRaisingSignal)
 	r.Signal = string(signal)
 	r.Debounce = parseDebounce(extension)
+	sums, _ := binenc.Field(extension, tagRaisingSums)
+	r.Sums = string(sums)
 	return r, x.Rest(), !x.Bad()
 }

@@ -35,6 +35,7 @@
 //	notes.go   notes of interventions
 //	view.go    the description of a run for inspection
 //	labels.go  the labels of a run
+//	keys.go    the keys that a run needs, and sealing it anew
 //	retry.go   a failed run that goes on under its ID
 package runlog
 

@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/bounds"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // talk is the state of a run that has a status, rounds or signals with IDs. The IDs themselves and the
@@ -129,7 +130,7 @@ func (r *Run) RemoveAskers(remove func(Asker) bool) {
 func (r *Run) HasRoomForSignals(count, size int) bool {
 	size += r.raiseBytes()
 	for _, pending := range r.Signals() {
-		size += len(pending.Name) + len(pending.Value)
+		size += len(pending.Name) + sealed.PlainSize(pending.Value)
 	}
 	return size <= bounds.Of(MaxSignalBytes, 1<<10) && len(r.Signals())+count <= bounds.Of(MaxSignals, 3)
 }

@@ -36,6 +36,7 @@ type View struct {
 	// These travel in the same way: see ReadTalk.
 	Round, StatusNumber uint64
 	Status              []byte
+	ViewKeys
 }
 
 // Owner describes a former owner of a run.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // State is where a task stands; the package comment has the transitions. A task that waits for room
@@ -295,7 +296,7 @@ const MinShortened = maxMessage - 3
 
 // ShortenMessage returns the beginning of a text, at most 200 bytes and no part of a character.
 func ShortenMessage(s string) string {
-	if len(s) <= maxMessage {
+	if len(s) <= maxMessage || len(s) <= 2*maxMessage && sealed.IsText(s) { // it was shortened before it was sealed
 		return s
 	}
 	n := maxMessage

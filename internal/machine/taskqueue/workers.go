@@ -142,6 +142,11 @@ func (w *worker[V]) canRun(c *class[V]) bool {
 	if w.kinds != nil && !w.kinds[c.Kind] {
 		return false
 	}
+	return w.hasLabels(c)
+}
+
+// hasLabels reports whether the worker has the labels of a class.
+func (w *worker[V]) hasLabels(c *class[V]) bool {
 	for _, label := range c.labels {
 		if v, ok := w.offer.Labels[label[0]]; !ok || v != label[1] {
 			return false

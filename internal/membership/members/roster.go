@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // Decisions is a batch of a Machine's effects, as the ledger stores it and a Roster applies it.
@@ -122,6 +124,9 @@ func (r *Roster) Member(life uint64) (Member, bool) {
 func (r *Roster) Serves(kind string, labels []string) bool {
 	for _, c := range r.lives {
 		lacks := func(label string) bool {
+			if _, isKey := sealed.ParseLabel(label); isKey { // keys may change, so members announce them as kinds
+				return !c.Member.Handles(label)
+			}
 			key, want, _ := strings.Cut(label, "=")
 			value, ok := c.Member.Labels[key]
 			return !ok || value != want

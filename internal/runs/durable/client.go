@@ -39,6 +39,7 @@
 //   - messages.go: signals that have IDs, and their replies
 //   - schedules.go: runs that are raised by the clock
 //   - values.go: values that are too large for the ledger
+//   - sealing.go, reseal.go: encrypted values, and moving a run to another key
 //   - versions.go: passing runs between versions of a handler
 //   - awaited.go: the runs that a leaving node keeps for its running work
 //   - drain.go: waiting for runs when a process that is alone leaves
@@ -47,6 +48,7 @@ package durable
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,6 +61,7 @@ import (
 	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/record"
 )
 
@@ -142,12 +145,14 @@ type Client struct {
 	nextLease    leaseFields
 	passed       passedRuns
 	retriedKinds []string // kinds at the last retryParked
+	keyLabels    []string // of the last offer
 
 	callbacks  callbackQueue
 	cache      valueCache
 	askers     askerTable
 	knownKinds sync.Map // see Knows
 
+	plainWarning   sync.Once     // see openLease
 	schedulesEnded atomic.Bool   // see endSchedules
 	operated       chan struct{} // wakes awaitChange; 1: keeps a change while nobody waits
 	leasesTaken    atomic.Uint64 // how many leases this node has received
@@ -298,8 +303,14 @@ func (c *Client) handleSignal(o *proto.Output) error {
 	r := c.leases[o.Num]
 	c.mu.Unlock()
 
-	if err == nil && r != nil {
-		r.signal(journal.Signal{Number: s.Number, Name: s.Name, Value: append([]byte(nil), s.Value...)})
+	if err != nil || r == nil {
+		return err
+	}
+
+	// The ledger takes the run from an owner that lacks the key. The next owner parks one with a damaged signal.
+	value, err := c.node.Keys.Open(append([]byte(nil), s.Value...), seal.Signal(r.granted.ID))
+	if err == nil {
+		r.signal(journal.Signal{Number: s.Number, Name: s.Name, Value: value})
 	}
 	return err
 }
@@ -327,6 +338,9 @@ func (l *nodeListener) Changed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.updateKept()
+	if c.leftErr == nil && !slices.Equal(c.keyLabels, c.node.Keys.Labels()) {
+		c.sendOffer()
+	}
 }
 
 // Leaving implements nodeapi.Listener. It hands the owned runs over to other nodes. A node that is

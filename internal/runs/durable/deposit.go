@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -28,7 +29,7 @@ var errOldLedger = errors.New("the cluster's feature level is too low for this")
 // Deposit hands outcomes to the ledger, which keeps them until their runs end. With complete it also records
 // that this node has no other outcome, and runs no further command.
 func (c *Client) Deposit(ctx context.Context, outcomes []CommandOutcome, complete bool) error {
-	life := c.cfg.Life()
+	life, key := c.cfg.Life(), c.node.SealingKey()
 	var list []byte
 	send := func(leftLife uint64) error {
 		_, err := c.request(ctx, proto.Op{A: proto.RunsDeposit, B: leftLife, Val: list})
@@ -39,7 +40,8 @@ func (c *Client) Deposit(ctx context.Context, outcomes []CommandOutcome, complet
 	for i := range outcomes {
 		o := &outcomes[i]
 		d := runlog.Deposit{Attempt: runlog.Attempt{Run: o.Run, Key: o.Key[len(o.Run):], Number: o.Number, Life: life}}
-		for d.Report = range slices.Chunk(appendReport([]byte{byte(o.Report.Outcome)}, "", &o.Report), maxDepositBytes) {
+		report := key.Seal(appendReport([]byte{byte(o.Report.Outcome)}, "", &o.Report), seal.Outcome(o.Key))
+		for d.Report = range slices.Chunk(report, maxDepositBytes) {
 			if list, d.Part = runlog.AppendDeposit(list, &d), d.Part+1; len(list) < maxDepositBytes {
 				continue
 			}
@@ -68,8 +70,18 @@ func (c *Client) ClaimOutcome(a runlog.Attempt, then func(deposited *wire.Report
 			return
 		}
 
-		_, report, ok := parseReport(answer.Val[1:])
-		if report.Outcome = wire.Outcome(answer.Val[0]); !ok || report.Outcome > wire.NeverRan {
+		// If this node lacks the key, the ledger has taken the run from it, and refuses what it makes of that.
+		deposited, err := c.node.Keys.Open(answer.Val, seal.Outcome(a.Run+a.Key))
+		if id := seal.MissingKey(err); id != "" {
+			c.needKey(a.Run, id)
+		}
+		if err != nil || len(deposited) == 0 {
+			then(nil, false)
+			return
+		}
+
+		_, report, ok := parseReport(deposited[1:])
+		if report.Outcome = wire.Outcome(deposited[0]); !ok || report.Outcome > wire.NeverRan {
 			then(nil, false)
 			return
 		}

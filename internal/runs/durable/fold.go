@@ -10,6 +10,8 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/seal"
+	"github.com/distgear/distgear/internal/seal/sealed"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -64,10 +66,15 @@ func (r *ownedRun) fold() {
 	old := r.journal
 	r.mu.Unlock()
 
+	opened, err := r.openUnits(old.units)
+	if err != nil { // this owner has opened or sealed them all
+		return
+	}
+
 	// The latest progress stays in the ledger, where the next fold can replace it. What is stored stays for good.
-	units, progress := journal.CutProgress(old.units)
+	units, progress := journal.CutProgress(opened)
 	if len(progress) > journal.MaxFoldedProgress && !c.node.Ledger.Alone() {
-		units, progress = old.units, nil
+		units, progress = opened, nil
 	}
 
 	// The references stay where they are, because the hub must see them: it deletes values without one.
@@ -97,6 +104,7 @@ func (r *ownedRun) fold() {
 	}
 
 	folded.add(progress)
+	folded = r.sealUnits(folded.units, &old, opened)
 
 	if folded.size < old.size && r.sendFold(&old, &folded) == nil {
 		r.mu.Lock()
@@ -120,10 +128,13 @@ func (r *ownedRun) foldUnits(units [][]byte, store bool) [][]byte {
 	for _, u := range units {
 		size += encodedSize(u)
 	}
+	if r.key != nil { // a bundle is sealed once
+		size += len(units) * sealed.Overhead
+	}
 
 	// If the store fails, the journal grows, and the next fold tries again.
 	if store {
-		ref, err := r.client.storeIfAbove(r.client.exec.Context(), string(r.id), bundle, leastStored)
+		ref, err := r.client.storeIfAbove(r.client.exec.Context(), string(r.id), r.key.Seal(bundle, seal.Journal(string(r.id))), leastStored)
 		if err == nil && len(ref) < len(bundle) && len(ref) < size/2 {
 			return [][]byte{journal.ReferTo(bundle, ref)}
 		}

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -41,7 +42,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		v, err = c.awaitRetry(ctx, f.Of, v)
 	}
 	if err == nil {
-		err = c.cfg.CheckRaise(v.Kind)
+		err = errors.Join(c.cfg.CheckRaise(v.Kind), RequireOpen(f.Of, &v))
 	}
 	if err != nil {
 		return err
@@ -70,22 +71,26 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	if err := c.CheckWritable(ctx, f.Of); err != nil { // the object store would block on a full disk
 		return err
 	}
-	in := f.Input
-	if in == nil {
-		in = v.Input
+	spec := &RunSpec{ID: f.ID, Kind: v.Kind, Key: cmp.Or(f.Key, v.Key), Input: f.Input, Delay: f.Delay, Raising: raising}
+	if spec.Input == nil {
+		spec.Input = v.Input
 	}
-	if in, err = c.storeIfLarge(ctx, f.ID, in); err != nil {
-		return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
+
+	// The fork of a sealed run is sealed too, even by a node that raises plain ones.
+	key := cmp.Or(c.node.SealingKey(), c.node.Keys.Find(v.SealedBy))
+	if key != nil {
+		c.sealWith(key, spec, bytes.Join(units, nil))
 	}
+	if err := c.prepare(ctx, spec); err != nil {
+		return err
+	}
+	in := spec.Input
 
 	var b []byte
 	for _, u := range units {
-		kept, err := c.storeIfLarge(ctx, f.ID, u)
+		kept, err := c.storeUnit(ctx, key, f.ID, u)
 		if err != nil {
 			return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
-		}
-		if len(kept) < len(u) {
-			kept = journal.ReferTo(u, kept)
 		}
 		b = binenc.AppendBytes(b, kept)
 	}
@@ -100,7 +105,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
 	}
 
-	op := (&RunSpec{ID: f.ID, Kind: v.Kind, Key: cmp.Or(f.Key, v.Key), Input: in, Delay: f.Delay, Raising: raising}).Submission()
+	op := spec.Submission()
 	op.A, op.Key = op.A|proto.SubmitForks, b
 	_, err = c.do(ctx, f.ID, op, false)
 	if err == nil { // the fork exists even if the notes fail

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -30,10 +31,15 @@ func (c *Client) Tell(ctx context.Context, id string, m *runlog.Message) error {
 }
 
 // sendMessage sends a message, again if the session is lost, and returns the ledger's answer.
-func (c *Client) sendMessage(ctx context.Context, id string, m *runlog.Message) (ledger.Answer, error) {
+func (c *Client) sendMessage(ctx context.Context, id string, m *runlog.Message) (answer ledger.Answer, err error) {
 	who := audit.Who(ctx)
-	op := proto.Op{Verb: proto.VerbRunSignal, A: proto.SignalMessage, B: uint64(len(who)), Key: []byte(id), Val: runlog.AppendMessage([]byte(who), m)}
-	answer, err := c.do(ctx, id, op, true)
+	err = c.sendSignalValue(ctx, id, m.Name, m.Value, func(value []byte) (err error) {
+		sent := *m
+		sent.Value = value
+		op := proto.Op{Verb: proto.VerbRunSignal, A: proto.SignalMessage, B: uint64(len(who)), Key: []byte(id), Val: runlog.AppendMessage([]byte(who), &sent)}
+		answer, err = c.do(ctx, id, op, true)
+		return err
+	})
 	c.noteOperated()
 
 	if errors.Is(err, fault.ErrConflict) {
@@ -72,7 +78,10 @@ func (c *Client) Ask(ctx context.Context, id string, m runlog.Message) (node str
 			if !ok {
 				return "", reply, fmt.Errorf("%w: run %s has ended, has continued, or has taken the signal %s with Run.Signal", ErrNoReply, id, name)
 			}
-			return node, reply, nil
+			if reply, err = c.node.Keys.OpenReport(reply, seal.Reply(id)); err != nil {
+				err = fmt.Errorf("run %s has replied to %s, but the reply cannot be had: %w", id, name, err)
+			}
+			return node, reply, err
 		case <-a.sessionLost:
 		case <-ctx.Done():
 			c.stopAsking(id, a)
@@ -157,9 +166,13 @@ func (r *ownedRun) talkExtension(e *journal.Entry) []byte {
 	var x runlog.EntryTalk
 	if t := e.Talk; t != nil {
 		x.Status, x.StatusNumber, x.Received = t.Status, t.StatusNumber, t.Received
+		if t.StatusNumber != 0 {
+			x.Status = r.key.Seal(t.Status, seal.Status(r.granted.ID))
+		}
 		for i := range t.Replies {
 			reply := &t.Replies[i]
-			report := appendReport([]byte{byte(reply.Report.Outcome)}, r.client.node.Name, &reply.Report)
+			sent := r.key.SealReport(reply.Report, seal.Reply(r.granted.ID))
+			report := appendReport([]byte{byte(sent.Outcome)}, r.client.node.Name, &sent)
 			x.Replies = append(x.Replies, runlog.Reply{Signal: reply.Signal, Report: report})
 		}
 	}

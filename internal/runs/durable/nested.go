@@ -40,15 +40,15 @@ type Parent struct {
 // watchChild raises a run, or without a spec watches it, and returns once the ledger has answered.
 func (c *Client) watchChild(p Parent, id string, spec *RunSpec) (w *runWatch, o *Outcome, err error) {
 	if spec != nil {
-		if spec.Input, err = c.storeIfLarge(p.Attached, id, spec.Input); err != nil {
-			return nil, nil, fmt.Errorf("%w: run %s was not raised: %w", fault.ErrNoNode, id, err)
+		if err := c.prepare(p.Attached, spec); err != nil {
+			return nil, nil, err
 		}
 	}
 
 	o = &Outcome{done: make(chan struct{})}
 	w = &runWatch{client: c, spec: spec, id: id, receiver: o, answered: make(chan struct{})}
-	if err := c.startWatch(p.Attached, w); err != nil {
-		return nil, nil, err
+	if w, err = c.startRaise(p.Attached, w); err != nil {
+		return nil, nil, c.yieldAncestors(p, id, err)
 	}
 
 	if p.Awaits != nil && w.number != 0 {
@@ -151,6 +151,9 @@ func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input 
 	v, err := c.Inspect(ctx, id)
 	if err != nil {
 		return err
+	}
+	if err := RequireOpen(id, &v); err != nil {
+		return c.yieldAncestors(p, id, err)
 	}
 	if len(v.Summary) == 0 && len(v.Journal) > 0 && v.Reason != "" {
 		return fmt.Errorf("run %s was terminated before it was undone: %s", id, v.Reason)

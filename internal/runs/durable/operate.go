@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // The operations of Operate.
@@ -87,12 +88,23 @@ func (c *Client) Signal(ctx context.Context, id string, s journal.Signal) error 
 		return fmt.Errorf("%w: a signal is not named %q", fault.ErrInvalid, s.Name)
 	}
 
-	return c.doAudited(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Val: runlog.AppendSignal(nil, &runlog.Signal{Name: s.Name, Value: s.Value})})
+	return c.sendSignalValue(ctx, id, s.Name, s.Value, func(value []byte) error {
+		return c.doAudited(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Val: runlog.AppendSignal(nil, &runlog.Signal{Name: s.Name, Value: value})})
+	})
 }
 
-// Inspect returns what the ledger has of a run, with large values fetched.
+// Inspect returns what the ledger has of a run, with large values fetched and sealed ones opened.
 func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
-	answer, err := c.do(ctx, id, proto.Op{Verb: proto.VerbTaskWatch, A: proto.ReadRun, Key: []byte(id)}, true)
+	v, err := c.readView(ctx, id, "")
+	if err == nil {
+		err = c.openView(ctx, id, &v)
+	}
+	return v, err
+}
+
+// readView returns a run as the ledger has it. With the key of a resealing, Untaken has the pending signals for that.
+func (c *Client) readView(ctx context.Context, id string, resealWith sealed.KeyID) (runlog.View, error) {
+	answer, err := c.do(ctx, id, proto.Op{Verb: proto.VerbTaskWatch, A: proto.ReadRun, Key: []byte(id), Val: []byte(resealWith)}, true)
 	if err != nil {
 		return runlog.View{}, err
 	}
@@ -104,7 +116,7 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 		v.ReadTalk(extension)
 		v.ReadLimits(extension)
 		v.Labels = runlog.LabelsField(extension)
-		err = c.fetchView(ctx, &v)
+		v.ReadKeys(extension)
 	}
 	if node, _, ok := parseReport(v.Report); ok {
 		v.Node = node // the node that ended the run
@@ -136,7 +148,9 @@ func (c *Client) ListsNotOK(ctx context.Context) (bool, error) {
 // queryPage returns one page of the answer to a query about the ledger.
 func (c *Client) queryPage(ctx context.Context, q ledger.Query) (proto.Page, error) {
 	if c.node.Ledger.Alone() {
-		return c.node.Ledger.Page(q), nil
+		p := c.node.Ledger.Page(q)
+		c.node.OpenTexts(&p)
+		return p, nil
 	}
 
 	in, err := c.node.Inspect(ctx, q)
@@ -177,6 +191,8 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (le
 		return ledger.Answer{}, fmt.Errorf("%w: run %s has ended", fault.ErrInvalid, id)
 	case errors.Is(why, taskqueue.ErrTooManySignals):
 		return ledger.Answer{}, tooManySignalsError(id)
+	case errors.Is(why, taskqueue.ErrPlain):
+		return ledger.Answer{}, c.sealedRunError(id)
 	case errors.Is(why, taskqueue.ErrFull):
 		return ledger.Answer{}, noRoomError(id, a.Val)
 	case errors.Is(why, taskqueue.ErrNotRetried):

@@ -20,6 +20,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/record"
 )
 
@@ -63,6 +64,7 @@ func (c *Client) sendOffer() {
 	case c.leaving: // matches no event; the node keeps its leases until it releases them
 		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
 	}
+	c.keyLabels, o.Labels = c.node.Keys.Labels(), c.node.WithKeyLabels(o.Labels)
 	if len(o.Kinds) > 0 {
 		c.exec.Send(proto.Op{Verb: proto.VerbWorkerOffer, B: uint64(c.limitsSize), Key: c.retentions, Val: taskqueue.AppendOffer(nil, &o)})
 	}
@@ -95,7 +97,8 @@ type ownedRun struct {
 	session machine.Session // in which the run was leased
 	lease   taskqueue.Lease
 	id      record.RunID
-	granted Lease // what the handler gets
+	granted Lease     // what the handler gets
+	key     *seal.Key // of its entries; nil: they are plain. It is set before the handler is called
 
 	mu          sync.Mutex
 	begun       bool  // the handler has appended an entry
@@ -220,10 +223,13 @@ func (c *Client) localTime(at time.Time) time.Time {
 func (r *ownedRun) Run() {
 	defer r.client.node.Release()
 	r.CommandKey = r.granted.ID
-	if err := r.granted.fetchValues(r.client); errors.Is(err, broker.ErrNoObject) || errors.Is(err, fault.ErrInvalid) {
+	if err := r.openLease(); errors.Is(err, broker.ErrNoObject) || errors.Is(err, fault.ErrInvalid) {
 		r.park(err.Error())
 		return
 	} else if err != nil {
+		if id := seal.MissingKey(err); id != "" {
+			r.client.needKey(r.granted.ID, id)
+		}
 		r.giveBack()
 		return
 	}
@@ -346,13 +352,14 @@ func (r *ownedRun) append(e journal.Entry, then func(error)) {
 	}
 
 	x := pendingEntry{Entry: e, then: then}
+	x.seal(r.key, &r.granted)
 	r.mu.Lock()
 	r.journalSize += runlog.RecordedSize(len(e.Unit))
 	x.undoes = r.cancelled || r.granted.Cancelled || r.granted.Unwind || len(e.Unit) == 0
 	if release := e.Release; release != nil {
 		r.released = true
 		if release.Summary != nil && r.needsSummary() {
-			x.summary = release.Summary()
+			x.summary = r.key.Seal(release.Summary(), seal.Summary(r.granted.ID))
 		}
 	}
 

@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -35,6 +36,11 @@ type RunSpec struct {
 	Generated bool // the ID was not chosen by the caller
 
 	runlog.Raising
+
+	// These are set by Client.Seal.
+	isFinal  bool // the input is not sealed again
+	sealedBy sealed.KeyID
+	plainSum uint64
 }
 
 // Submission returns the operation that raises the run. Its input must be small, or a reference.
@@ -56,6 +62,9 @@ func (r *RunSpec) Submission() proto.Op {
 func (r *RunSpec) taskSpec() taskqueue.Spec {
 	s := taskqueue.Spec{ID: r.ID, Kind: r.Kind, Key: r.Key, Idempotent: true, NotBefore: durations.Millis(r.Delay)}
 	s.SetTrace(r.Trace)
+	if r.sealedBy != "" {
+		s.Labels = r.sealedBy.Label()
+	}
 	return s
 }
 
@@ -125,11 +134,11 @@ func (c *Client) Raise(ctx context.Context, r *RunSpec, to OutcomeReceiver) erro
 		}
 	}
 
-	var err error
-	if r.Input, err = c.storeIfLarge(ctx, r.ID, r.Input); err != nil {
-		return fmt.Errorf("%w: run %s was not raised: %w", fault.ErrNoNode, r.ID, err)
+	if err := c.prepare(ctx, r); err != nil {
+		return err
 	}
-	return c.startWatch(ctx, &runWatch{client: c, spec: r, id: r.ID, receiver: to, answered: make(chan struct{})})
+	_, err := c.startRaise(ctx, &runWatch{client: c, spec: r, id: r.ID, receiver: to, answered: make(chan struct{})})
+	return err
 }
 
 // WatchOutcome passes the outcome of an existing run to a receiver. The run may have ended.
@@ -331,7 +340,7 @@ func (w *runWatch) end(node string, rep wire.Report) {
 			w.client.node.Pool.Go(&fetchResultTask{w.client, w.id, w.receiver, node, rep})
 			break
 		}
-		w.client.callbacks.push(func() { w.receiver.RunEnded(node, rep) })
+		w.client.callbacks.push(func() { w.receiver.RunEnded(node, w.client.openResult(w.id, rep)) })
 	}
 	w.state = watchEnded
 }

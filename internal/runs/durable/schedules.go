@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -51,10 +52,16 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 		return fmt.Errorf("%w: schedule %q: its name must have 1 to %d bytes, and no / or blank", fault.ErrInvalid, s.Name, maxScheduleName)
 	}
 
+	key, err := c.node.KeyForWork(ctx, s.Kind)
+	if err != nil {
+		return err
+	}
+	run.sealedBy = key.ID()
+
 	x := taskqueue.Schedule[[]byte]{
 		Timetable:  s.Text,
 		Spec:       run.taskSpec(),
-		Val:        s.Input,
+		Val:        key.Seal(s.Input, seal.Input(s.Kind)),
 		Next:       t.Next(c.cfg.Now()).UnixMilli(),
 		SkipMissed: s.Skip,
 		CatchUpAll: s.All,

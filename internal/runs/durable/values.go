@@ -14,6 +14,8 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/seal"
+	"github.com/distgear/distgear/internal/seal/sealed"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -61,18 +63,23 @@ func (c *Client) storeIfAbove(ctx context.Context, id string, val []byte, limit 
 	if len(val) <= limit || s == nil {
 		return val, nil
 	}
-	if len(val) > broker.MaxObject {
+	if sealed.PlainSize(val) > broker.MaxObject {
 		return c.storeInParts(ctx, id, val)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	sum := sha256.Sum256(val)
-	ref := wire.Ref{Name: wire.TaskObject(ExecutorName, id, hex.EncodeToString(sum[:16])), Size: uint64(len(val))}
+	ref := refTo(id, val)
 	if err := s.Put(ctx, ref.Name, val); err != nil {
 		return nil, fmt.Errorf("storing %d bytes of run %s: %w", len(val), id, err)
 	}
 	return wire.AppendRef(nil, ref), nil
+}
+
+// refTo returns the reference to a large value of a run.
+func refTo(id string, val []byte) wire.Ref {
+	sum := sha256.Sum256(val)
+	return wire.Ref{Name: wire.TaskObject(ExecutorName, id, hex.EncodeToString(sum[:16])), Size: uint64(len(val))}
 }
 
 // tagParts begins a list of references to the parts of a value. A unit of a journal may hold several values that are
@@ -161,33 +168,33 @@ func (c *Client) fetchValue(ctx context.Context, val []byte) ([]byte, error) {
 	return b, nil
 }
 
-// fetchUnits replaces references among a journal's units by their values, and bundles by their units.
-func (c *Client) fetchUnits(ctx context.Context, units [][]byte) ([][]byte, error) {
+// fetchUnits replaces references among the units of a run's journal by their values, opens them, and replaces
+// bundles by their units.
+func (c *Client) fetchUnits(ctx context.Context, id string, units [][]byte) (_ [][]byte, err error) {
 	for i, u := range units {
-		ref := journal.ReferredTo(u)
-		if ref == nil {
-			continue
+		if ref := journal.ReferredTo(u); ref != nil {
+			if u, err = c.fetchValue(ctx, ref); err != nil {
+				return nil, err
+			}
 		}
-		b, err := c.fetchValue(ctx, ref)
-		if err != nil {
-			return nil, err
+		if units[i], err = c.node.Keys.Open(u, seal.Journal(id)); err != nil {
+			return nil, asInvalid(err)
 		}
-		units[i] = b
 	}
 
-	units, err := journal.Unbundle(units)
+	units, err = journal.Unbundle(units)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 	return units, nil
 }
 
-// fetchView replaces the references in a view by their values.
-func (c *Client) fetchView(ctx context.Context, v *runlog.View) (err error) {
-	if v.Input, err = c.fetchValue(ctx, v.Input); err != nil {
+// fetchView replaces the input, the summary and the journal of a view by their plain values.
+func (c *Client) fetchView(ctx context.Context, id string, v *runlog.View) (err error) {
+	if v.Input, v.SealedBy, err = c.open(ctx, v.Input, seal.Input(v.Kind)); err != nil {
 		return err
 	}
-	if v.Summary, err = c.fetchValue(ctx, v.Summary); err != nil {
+	if v.Summary, _, err = c.open(ctx, v.Summary, seal.Summary(id)); err != nil {
 		return err
 	}
 
@@ -195,7 +202,7 @@ func (c *Client) fetchView(ctx context.Context, v *runlog.View) (err error) {
 	if bad != nil {
 		return nil //nolint:nilerr // the reader of the journal reports it
 	}
-	if units, err = c.fetchUnits(ctx, units); err != nil {
+	if units, err = c.fetchUnits(ctx, id, units); err != nil {
 		return err
 	}
 
@@ -204,15 +211,6 @@ func (c *Client) fetchView(ctx context.Context, v *runlog.View) (err error) {
 		v.Journal = binenc.AppendBytes(v.Journal, u)
 	}
 	return nil
-}
-
-// fetchValues replaces the references in the lease by their values.
-func (l *Lease) fetchValues(c *Client) (err error) {
-	if l.Input, err = c.fetchValue(c.exec.Context(), l.Input); err != nil {
-		return err
-	}
-	l.Units, err = c.fetchUnits(c.exec.Context(), l.Units)
-	return err
 }
 
 // fetchResultTask fetches the large result of a run and passes the outcome to its receiver.
@@ -228,9 +226,9 @@ type fetchResultTask struct {
 func (t *fetchResultTask) Run() {
 	b, err := t.client.fetchValue(t.client.exec.Context(), t.rep.Payload)
 	if t.rep.Payload = b; err != nil {
-		t.rep = fault.Report(fmt.Errorf("run %s is ok, but its result cannot be had: %w", t.id, err))
+		t.rep = unreadResult(t.id, err)
 	}
-	t.receiver.RunEnded(t.node, t.rep)
+	t.receiver.RunEnded(t.node, t.client.openResult(t.id, t.rep))
 }
 
 // pendingEntry is a journal entry that has not been sent yet.
@@ -238,6 +236,8 @@ type pendingEntry struct {
 	journal.Entry
 	then    func(error)
 	summary []byte
+
+	plainUnit []byte // Unit before it was sealed
 
 	undoes      bool // the run is being undone or released, for which the journal has a reserve
 	mayOverflow bool // the journal may exceed runlog.MaxJournal with this entry; set when its turn has come
@@ -268,7 +268,7 @@ func (e *pendingEntry) storeLargeValues(c *Client, id string) error {
 		if err != nil {
 			return err
 		}
-		e.Unit = journal.ReferTo(e.Unit, ref)
+		e.Unit = journal.ReferTo(e.plainUnit, ref)
 	}
 	if e.Release == nil {
 		return nil

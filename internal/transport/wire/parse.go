@@ -39,6 +39,14 @@ func Read(data []byte) (Reader, error) {
 	}, nil
 }
 
+// SplitHeader returns the header of a message and its frames. A message without a whole header has no frames.
+func SplitHeader(data []byte) (header, frames []byte) {
+	if len(data) < 10 || len(data) < 10+int(data[9]) {
+		return data, nil
+	}
+	return data[:10+int(data[9])], data[10+int(data[9]):]
+}
+
 // Err returns the error that stopped Next, or nil at the end of the message.
 func (r *Reader) Err() error {
 	if r.in.Bad() {

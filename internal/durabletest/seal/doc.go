@@ -1,0 +1,2 @@
+// Package seal has only tests: those of encrypted values, through the public API.
+package seal

@@ -1,0 +1,402 @@
+package seal_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/record"
+)
+
+// newWaiter returns an event that publishes its input as its status, waits for the signals "go" and "more", and
+// returns its input with their values. It counts the calls of its handler.
+func newWaiter(calls *atomic.Int32) *event {
+	return &event{Name: "waiter", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
+		calls.Add(1)
+		r.Now()
+		_ = r.SetStatus(in[:min(len(in), 100)])
+
+		var first, second string
+		if err := r.Signal(ctx, "go", &first); err != nil {
+			return "", err
+		}
+		err := r.Signal(ctx, "more", &second)
+		return in + first + second, err
+	}}
+}
+
+func finish(t *testing.T, n *distgear.Node, e *event, id record.RunID) string {
+	t.Helper()
+	check(t, n.SignalRun(t.Context(), id, "more", "?"))
+	_ = n.SignalRun(t.Context(), id, "go", "!") // a run that has had this signal may end first
+
+	f, err := e.Find(t.Context(), n, id)
+	check(t, err)
+	return result(t, f)
+}
+
+func TestSeal_RotationWhileRunsWait(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		var calls atomic.Int32
+		waiter, large := newWaiter(&calls), strings.Repeat("x", tooLargeForLedger)
+		parent := &event{Name: "parent", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
+			return child(ctx, r, waiter, in)
+		}}
+		forever := &event{Name: "forever", Durable: true, On: func(ctx context.Context, r *run, _ string) (string, error) {
+			if r.Round() == 0 {
+				return "", r.Continue("later")
+			}
+			return "", r.Signal(ctx, "never", new(string))
+		}}
+		path, replace := keyFile(t, oldKey)
+		n := b.join("n", path, waiter, parent, forever)
+
+		raiseAll := func(n *distgear.Node) {
+			raise(t, n, waiter, "small", "a")
+			raise(t, n, waiter, "large", large)
+			raise(t, n, waiter, "delayed", "d", distgear.Delay(2*time.Minute))
+			raise(t, n, parent, "parent", "p")
+			raise(t, n, forever, "forever", "first")
+			check(t, raiseIn(t.Context(), n, waiter, "large", large))
+			check(t, raiseIn(t.Context(), n, forever, "forever", "first"))
+			_, err := waiter.Raise(t.Context(), n, "b", distgear.ID("small"))
+			wantError(t, err, distgear.ErrConflict)
+		}
+		raiseAll(n)
+		check(t, n.SignalRun(t.Context(), "small", "more", "pending"))
+
+		replace(oldKey, newKey)
+		replace(newKey, oldKey)
+		raiseAll(n)
+		equal(t, "use of the old key", useOf(t, b.hub, idOf(oldKey)), "6 runs, 0 tasks, 0 schedules, 0 ended")
+
+		before := calls.Load()
+		done, err := n.ResealRuns(t.Context())
+		check(t, err)
+		equal(t, "resealed", done, record.Resealed{Key: idOf(newKey), Runs: 6})
+		equal(t, "use of the old key", useOf(t, b.hub, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 0 ended")
+		equal(t, "calls of the handler", calls.Load(), before)
+
+		// This node has never had the old key.
+		b.leave(n)
+		n = b.join("next", newKey, waiter, parent, forever)
+		raiseAll(n)
+		rec := find(t, n, "small")
+		equal(t, "status", string(rec.Status), `"a"`)
+		equal(t, "small", finish(t, n, waiter, "small"), "a!pending")
+		equal(t, "large", finish(t, n, waiter, "large"), large+"!?")
+		equal(t, "delayed", finish(t, n, waiter, "delayed"), "d!?")
+		finish(t, n, waiter, childOf(t, n, "parent"))
+		equal(t, "parent", result(t, raise(t, n, parent, "parent", "p")), "p!?")
+	})
+}
+
+func childOf(t *testing.T, n *distgear.Node, id record.RunID) record.RunID {
+	p := find(t, n, id).Plans[0]
+	return record.RunID(fmt.Sprintf("%s/%s/%s/do", id, p.Name, p.Steps[0].Name))
+}
+
+func TestSeal_SwitchOnWithPlainRuns(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		waiter := newWaiter(new(atomic.Int32))
+		parent := &event{Name: "parent", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
+			out, err := child(ctx, r, waiter, in)
+			return out + "canary-parent", err
+		}}
+		old := b.join("old", "", waiter, parent)
+		raise(t, old, waiter, "plain", "a")
+		raise(t, old, parent, "parent", "p")
+
+		// The first deploy changes nothing for nodes without a key.
+		path, replace := keyFile(t, "none", oldKey)
+		n := b.join("n", path, waiter, parent)
+		raise(t, n, waiter, "still-plain", "s")
+		equal(t, "read without a key", finish(t, old, waiter, "still-plain"), "s!?")
+
+		// The node without a key is still there, and gets nothing that is sealed.
+		replace(oldKey)
+		raise(t, n, waiter, "plain", "a")
+		check(t, n.SignalRun(t.Context(), "plain", "go", "canary-signal"))
+		settle()
+		equal(t, "use of the key", useOf(t, n, idOf(oldKey)), "1 runs, 0 tasks, 0 schedules, 0 ended")
+		wantError(t, old.SignalRun(t.Context(), "plain", "more", "canary-refused"), distgear.ErrSealed)
+		wantIn(t, "doctor", diagnosis(t, b.hub), "without a key: old")
+
+		equal(t, "result", finish(t, n, waiter, "plain"), "acanary-signal?")
+		finish(t, n, waiter, childOf(t, n, "parent"))
+		equal(t, "parent", result(t, raise(t, n, parent, "parent", "p")), "p!?canary-parent")
+		b.wantSecret("canary-")
+	})
+}
+
+func TestSeal_SignalTakesTheRunFromAnOwnerWithoutTheKey(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		waiter := newWaiter(new(atomic.Int32))
+		old, client := b.join("old", "", waiter), b.join("client", oldKey)
+		raise(t, old, waiter, "r", "a")
+		synctest.Wait()
+		equal(t, "owner", find(t, old, "r").Node, "old")
+
+		check(t, client.SignalRun(t.Context(), "r", "go", "canary-signal"))
+		settle()
+		equal(t, "state", find(t, client, "r").State, record.Waiting)
+
+		b.join("new", oldKey, waiter)
+		equal(t, "result", finish(t, client, waiter, "r"), "acanary-signal?")
+		b.wantSecret("canary-")
+	})
+}
+
+func TestSeal_WorkWaitsForTheKey(t *testing.T) {
+	for name, keys := range map[string]string{"no key": "", "another key": newKey} {
+		t.Run(name, func(t *testing.T) {
+			inBed(t, false, func(t *testing.T, b *bed) { testWorkWaitsForTheKey(t, b, keys) })
+		})
+	}
+}
+
+func testWorkWaitsForTheKey(t *testing.T, b *bed, wrongKeys string) {
+	var calls, actions atomic.Int32
+	echo := &action{Name: "echo", Do: func(_ context.Context, in string) (string, error) { actions.Add(1); return in, nil }}
+	e := &event{Name: "e", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
+		calls.Add(1)
+		return step(ctx, r, echo, in)
+	}}
+	tasksAt := func(n *distgear.Node) *executor.Executor { return executor.Config{Durable: true}.New(n, "x") }
+	wrong, client := b.join("wrong", wrongKeys, e, echo), b.join("client", oldKey)
+	work(t, tasksAt(wrong), echo)
+
+	f := raise(t, client, e, "r", "canary-run")
+	task, err := executor.Submit(t.Context(), tasksAt(client), echo, "canary-task")
+	check(t, err)
+	for _, target := range []distgear.Target{distgear.Any(), distgear.On("wrong")} {
+		_, err = echo.Call(t.Context(), client, target, "canary-call")
+		wantError(t, err, distgear.ErrSealed)
+		equal(t, "outcome", distgear.OutcomeOf(err), distgear.NeverRan)
+	}
+	testkit.Elapse(time.Minute)
+
+	key := "the key " + idOf(oldKey)
+	equal(t, "calls", calls.Load()+actions.Load(), 0)
+	wantIn(t, "needs", find(t, b.hub, "r").Needs, "e with "+key)
+	wantIn(t, "doctor", diagnosis(t, b.hub), `durable runs of "e" need `+key)
+	wantIn(t, "doctor", diagnosis(t, b.hub), `tasks of "echo" in executor "x" need `+key)
+	equal(t, "use of the key", useOf(t, b.hub, idOf(oldKey)), "1 runs, 1 tasks, 0 schedules, 0 ended")
+
+	// Now the step waits, without an owner.
+	owner := b.join("owner", oldKey, e)
+	testkit.Elapse(time.Minute)
+	equal(t, "calls", calls.Load()+actions.Load(), 1)
+	wantIn(t, "needs", find(t, b.hub, "r").Needs, "echo with "+key)
+	wantIn(t, "doctor", diagnosis(t, b.hub), `worker of "echo" with `+key)
+
+	check(t, owner.Handle(echo))
+	work(t, tasksAt(owner), echo)
+	equal(t, "result", result(t, f)+result(t, task), "canary-runcanary-task")
+	equal(t, "attempts", find(t, client, "r").Plans[0].Steps[0].Attempt, 1)
+	b.wantSecret("canary-")
+}
+
+func TestSeal_ParentGoesToANodeWithTheKeyOfItsChild(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		waiter := newWaiter(new(atomic.Int32))
+		parent := &event{Name: "parent", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
+			return child(ctx, r, waiter, in)
+		}}
+		first := b.join("first", oldKey, waiter, parent)
+		raise(t, first, parent, "parent", "p")
+		settle()
+		kid := childOf(t, first, "parent")
+		b.leave(first)
+
+		// The child ends under the old key, and its parent is sealed anew before it has the result.
+		kids := b.join("kids", oldKey, waiter)
+		finish(t, kids, waiter, kid)
+		_, err := b.join("operator", newKey+","+oldKey).ResealRuns(t.Context())
+		check(t, err)
+
+		hasty := b.join("hasty", newKey, parent)
+		testkit.Elapse(time.Minute)
+		wantIn(t, "needs", find(t, hasty, "parent").Needs, idOf(oldKey))
+
+		b.join("both", newKey+","+oldKey, parent)
+		equal(t, "result", result(t, raise(t, hasty, parent, "parent", "p")), "p!?")
+	})
+}
+
+func TestSeal_NodeWithoutKeysOperates(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		ctx, waiter := t.Context(), newWaiter(new(atomic.Int32))
+		book := &action{
+			Name: "book",
+			Do:   func(context.Context, string) (string, error) { return "", nil },
+			Undo: func(context.Context, distgear.Did[string, string]) error { return errors.New("canary-undo") },
+		}
+		stuck := &event{Name: "stuck", Durable: true, On: func(ctx context.Context, r *run, _ string) (string, error) {
+			p := distgear.Plan{Rollback: true}
+			book.StepFunc(&p, distgear.Any(), func() (string, error) { return "", errors.New("no") }, book.Step(&p, distgear.Any(), "").Named("one"))
+			return "", r.Do(ctx, &p)
+		}}
+		n := b.join("n", oldKey, waiter, book, stuck)
+		work(t, executor.Config{Durable: true}.New(n, "x"), book)
+		for _, id := range []string{"ends", "cancelled"} {
+			raise(t, n, waiter, id, "canary-input", distgear.Label("customer", "ann"))
+		}
+		raise(t, n, stuck, "stuck", "")
+		testkit.Elapse(2 * time.Minute)
+
+		placeholder := `"(sealed with the key ` + idOf(oldKey) + `)"`
+		rec := find(t, b.hub, "ends")
+		equal(t, "record", fmt.Sprintln(rec.State, rec.Waits, rec.Labels, string(rec.Input), string(rec.Status), rec.Error),
+			fmt.Sprintln("waiting [go] map[customer:ann]", placeholder, placeholder, ""))
+
+		const secret = "canary-refused"
+		_, raised := waiter.Raise(ctx, b.hub, secret)
+		_, submitted := executor.Submit(ctx, executor.Config{Durable: true}.New(b.hub, "x"), book, secret)
+		_, resealed := b.hub.ResealRuns(ctx)
+		for _, err := range []error{
+			raised, submitted, resealed, raiseIn(ctx, b.hub, waiter, "tx", secret),
+			b.hub.SignalRun(ctx, "ends", "go", secret), b.hub.TellRun(ctx, "ends", distgear.Signal{Name: "go", Value: secret, ID: "1"}),
+			b.hub.CheckInput(ctx, "waiter", json.RawMessage(`"`+secret+`"`), false), b.hub.CheckSignal(ctx, "ends", "go", json.RawMessage(`"`+secret+`"`), false),
+		} {
+			wantError(t, err, distgear.ErrSealed)
+			wantError(t, err, distgear.ErrInvalid)
+		}
+
+		check(t, b.hub.CancelRun(ctx, "cancelled"))
+		check(t, b.hub.SignalRun(ctx, "ends", "go", nil))
+		check(t, b.hub.SignalRun(ctx, "ends", "more", nil))
+		equal(t, "state", find(t, b.hub, "stuck").State, record.Stuck)
+		check(t, b.hub.ResolveUndo(ctx, "stuck", "one", record.Skip, "by hand"))
+		settle()
+		for _, id := range []record.RunID{"ends", "cancelled", "stuck"} {
+			equal(t, "state", find(t, b.hub, id).State, find(t, n, id).State)
+			equal(t, "ended", find(t, b.hub, id).State.Final(), true)
+		}
+
+		f, err := waiter.Find(ctx, b.hub, "ends")
+		check(t, err)
+		_, err = f.Wait(ctx)
+		wantError(t, err, distgear.ErrSealed)
+		wantError(t, b.hub.RetryRun(ctx, "stuck"), distgear.ErrSealed)
+		b.wantSecret("canary-")
+
+		// While no node seals, only the ledger can tell that a run is sealed.
+		raise(t, n, waiter, "orphan", "")
+		b.leave(n)
+		settle()
+		wantError(t, b.hub.SignalRun(ctx, "orphan", "go", "plain"), distgear.ErrSealed)
+	})
+}
+
+func TestSeal_SwitchOffKeepsSealedRunsSealed(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		waiter := newWaiter(new(atomic.Int32))
+		path, replace := keyFile(t, oldKey)
+		n := b.join("n", path, waiter)
+		raise(t, n, waiter, "sealed", "canary-input")
+
+		replace("none", oldKey)
+		check(t, n.SignalRun(t.Context(), "sealed", "go", "canary-signal"))
+		equal(t, "result", finish(t, n, waiter, "sealed"), "canary-inputcanary-signal?")
+		b.wantSecret("canary-")
+
+		raise(t, n, waiter, "plain", "a")
+		equal(t, "input without a key", string(find(t, b.hub, "plain").Input), `"a"`)
+	})
+}
+
+func TestSeal_SignalRaisesAnEndedRunUnderAnotherKey(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		waiter := newWaiter(new(atomic.Int32))
+		n := b.join("old", oldKey, waiter)
+		raise(t, n, waiter, "r", "a")
+		finish(t, n, waiter, "r")
+		check(t, n.CancelRun(t.Context(), "r"))
+		b.leave(n)
+
+		n = b.join("new", newKey, waiter)
+		f := raise(t, n, waiter, "r", "b", distgear.Signal{Name: "go", Value: "1"})
+		check(t, n.SignalRun(t.Context(), "r", "more", "2"))
+		equal(t, "result", result(t, f), "b12")
+	})
+}
+
+func TestSeal_DebouncedRaiseBringsItsKey(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		e := &event{Name: "e", Durable: true, On: func(_ context.Context, _ *run, in string) (string, error) { return in, nil }}
+		debounce := distgear.Debounce{Key: "k", Quiet: time.Minute}
+		raise(t, b.join("old", oldKey), e, "first", "canary-first", debounce)
+
+		n := b.join("new", newKey, e)
+		raise(t, n, e, "second", "canary-second", debounce)
+		equal(t, "result", result(t, raise(t, n, e, "second", "canary-second", debounce)), "canary-second")
+		b.wantSecret("canary-")
+	})
+}
+
+func TestSeal_LimitsStay(t *testing.T) {
+	inBed(t, false, func(t *testing.T, b *bed) {
+		// A string takes one byte more when it is encoded.
+		of := func(size int) string { return strings.Repeat("x", size-1) }
+		largest := of(testkit.Sized(distgear.MaxPayload, 64<<20))
+		echo := &action{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
+		e := &event{Name: "e", Durable: true, On: func(ctx context.Context, r *run, _ string) (string, error) {
+			if err := errors.Join(r.SetStatus(of(16<<10)), r.Signal(ctx, "go", new(string))); err != nil {
+				return "", err
+			}
+			return step(ctx, r, echo, largest)
+		}}
+		worker, n := b.join("worker", oldKey, echo), b.join("n", oldKey, e)
+		work(t, executor.Config{Durable: true}.New(worker, "x"), echo)
+
+		out, err := echo.Call(t.Context(), n, distgear.Any(), of(distgear.MaxPayload))
+		check(t, err)
+		equal(t, "call", len(out), distgear.MaxPayload-1)
+
+		f := raise(t, n, e, "r", of(distgear.MaxPayload), distgear.Delay(time.Minute))
+		for range 12 { // 3 MiB with their names
+			check(t, n.SignalRun(t.Context(), "r", "go", of(256<<10-2)))
+		}
+		equal(t, "run", len(result(t, f)), len(largest))
+
+		task, err := executor.Submit(t.Context(), executor.Config{Durable: true}.New(n, "x"), echo, largest)
+		check(t, err)
+		equal(t, "task", len(result(t, task)), len(largest))
+	})
+}
+
+func TestSeal_Alone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		waiter := newWaiter(new(atomic.Int32))
+		path, replace := keyFile(t, oldKey)
+		n := testcluster.Join(t, distgear.Config{EncryptionKeys: path, Handlers: []distgear.Handler{waiter}})
+		raise(t, n, waiter, "r", "a")
+
+		replace(newKey, oldKey)
+		_, err := n.ResealRuns(t.Context())
+		check(t, err)
+		equal(t, "use of the new key", useOf(t, n, idOf(newKey)), "1 runs, 0 tasks, 0 schedules, 0 ended")
+
+		// A file that is being written leaves the keys as they are.
+		replace("Z3JlZW4g")
+		equal(t, "result", finish(t, n, waiter, "r"), "a!?")
+	})
+}
+
+func TestSeal_BadKeysAreRefused(t *testing.T) {
+	_, err := distgear.Join(t.Context(), distgear.Config{EncryptionKeys: oldKey[:40]})
+	wantError(t, err, distgear.ErrInvalid)
+	wantIn(t, "error", err, "EncryptionKeys")
+	equal(t, "the error has the key", strings.Contains(err.Error(), oldKey[:20]), false)
+}

@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
+)
+
+// The ledger has no keys, but it leases a run only to nodes that can open all its values (docs/adr/encryption.md).
+// A raise names the key of the input, with which the owners seal the journal too. Signals, deposited outcomes and
+// children may bring further keys. Only a resealing or a new run under the ID takes keys away.
+
+// needKey records that the workers of a task must have a key. The empty ID changes nothing.
+func (x *Executor) needKey(c *Call, t *task, id sealed.KeyID) {
+	if id != "" && c.Workflows {
+		x.queue.Relabel(&x.out, t, sealed.WithFurtherKey(t.Labels(), id))
+	}
+}
+
+// setCheckpoint records the progress of a task. A worker with keys seals that of a plain task too.
+func (x *Executor) setCheckpoint(c *Call, l taskqueue.Lease, value string) {
+	x.queue.SetCheckpoint(c.By, l, value)
+	if t := x.queue.FindLeased(c.By, l); t != nil {
+		x.needKey(c, t, sealed.KeyOf(value))
+	}
+}
+
+// needKeyAbove is needKey for the ancestors of a run, whose owners read its result.
+func (x *Executor) needKeyAbove(c *Call, child string, id sealed.KeyID) {
+	for ancestor := range ancestorIDs(child) {
+		if t := x.queue.Find(ancestor); t != nil {
+			x.needKey(c, t, id)
+		}
+	}
+}
+
+// setKeys makes a run need the key of its input, those of its pending signals, and no others.
+func (x *Executor) setKeys(t *task, r *runlog.Run, own ...sealed.KeyID) {
+	ids := r.SignalKeys()
+	if len(own) == 0 {
+		own = []sealed.KeyID{sealed.None}
+	}
+	if ids = append(ids, own...); !slices.ContainsFunc(ids, func(id sealed.KeyID) bool { return id != sealed.None }) {
+		ids = nil
+	}
+	x.queue.Relabel(&x.out, t, sealed.WithKeys(t.Labels(), ids...))
+}
+
+// setKeysOfRaise is setKeys for a run that the Raise of a pending signal has begun. Its input has the signal's key.
+func (x *Executor) setKeysOfRaise(t *task, r *runlog.Run, signal uint64) {
+	var own []sealed.KeyID
+	for _, s := range r.Signals() {
+		if s.Number == signal && sealed.Is(s.Value) {
+			own = append(own, sealed.KeyOf(s.Value))
+		}
+	}
+	x.setKeys(t, r, own...)
+}
+
+// isPlainForSealed reports whether an operation would put the plain value of a signal into a sealed run.
+func isPlainForSealed(c *Call, t *task, s *runlog.Signal) bool {
+	if t.Labels() == "" || !c.Workflows || c.Op.Verb != proto.VerbRunSignal {
+		return false
+	}
+	ids := sealed.KeysIn(t.Labels())
+	return len(ids) > 0 && !slices.Contains(ids, sealed.None) && len(s.Value) > 0 && !sealed.Is(s.Value) && runlog.IsUserSignal(s.Name)
+}
+
+// handleNeedKey handles proto.RunsNeedKey.
+func (x *Executor) handleNeedKey(c *Call) {
+	id := sealed.KeyID(c.Op.Val)
+	if !c.Workflows || !runlog.IsKeyID(id) {
+		x.invalid(c)
+		return
+	}
+
+	if t := x.queue.Find(string(c.Op.Key)); t != nil {
+		x.needKey(c, t, id)
+	}
+	x.needKeyAbove(c, string(c.Op.Key), id)
+	x.answer(c, nil)
+}
+
+// reseal handles proto.RunsReseal.
+func (x *Executor) reseal(c *Call) {
+	s, ok := runlog.ParseResealing(c.Op.Val)
+	if !ok || !c.Workflows {
+		x.invalid(c)
+		return
+	}
+
+	t := x.queue.Find(string(c.Op.Key))
+	if t == nil || t.State == taskqueue.Ended {
+		x.answer(c, taskqueue.ErrEnded)
+		return
+	}
+
+	r := x.ensureRun(t)
+	input := r.Input()
+	if !r.Ended() {
+		input = []byte(t.Val)
+	}
+	mayChange := s.Epoch == 0 && t.State != taskqueue.Leased || s.Epoch == t.Epoch && t.Worker() == c.By
+	if !mayChange || s.Before != runlog.Fingerprint(input, r.Units(), r.Status(), r.Sum()) {
+		x.answer(c, taskqueue.ErrNotRetried)
+		return
+	}
+
+	if r.Reseal(&s); !r.Ended() {
+		x.queue.ReplaceInput(t, string(s.Input))
+	}
+
+	// An owner may still claim a deposited outcome, unless the run has come to a wait since.
+	keys := []sealed.KeyID{s.Key}
+	if r.HasDeposits() && t.State != taskqueue.Delayed {
+		keys = append(keys, sealed.KeysIn(t.Labels())...)
+	}
+	x.setKeys(t, r, keys...)
+	x.needKeyAbove(c, t.ID, s.Key)
+	x.answer(c, nil)
+}
+
+// appendViewKeys appends the runlog.ViewKeys of a run to an extension. r may be nil.
+func appendViewKeys(extension []byte, t *task, r *runlog.Run) []byte {
+	var sum uint64
+	if r != nil {
+		sum = r.Sum()
+	}
+
+	state := ""
+	if h := t.History(); len(h) > 0 && t.State == taskqueue.Ended && t.Cause == taskqueue.CauseReported {
+		if last := h[len(h)-1]; last.Outcome == t.Outcome && !last.Lost {
+			state = last.Message
+		}
+	}
+	return runlog.AppendViewKeys(extension, t.Labels(), sum, state)
+}

@@ -1,0 +1,27 @@
+package record
+
+import "github.com/distgear/distgear/cluster"
+
+// A Key says who has an encryption key, and what in the ledger needs it. See
+// [github.com/distgear/distgear.Node.EncryptionKeys].
+type Key struct {
+	// ID is eight hexadecimal digits that tell nothing of the key. It is "none" for what is not sealed.
+	ID    string             `json:"id"`
+	Nodes []cluster.NodeName `json:"nodes,omitempty"` // the live nodes that have the key; for "none", that have no key
+
+	Runs      int `json:"runs"`      // durable runs that have not ended
+	Tasks     int `json:"tasks"`     // durable tasks that have not ended
+	Schedules int `json:"schedules"` // of events and of tasks
+
+	// Ended counts the runs and tasks that the hub still retains. Without the key nobody can read their values,
+	// retry them or undo them.
+	Ended int `json:"ended"`
+}
+
+// Resealed is the result of [github.com/distgear/distgear.Node.ResealRuns].
+type Resealed struct {
+	Key        string `json:"key"`        // the ID of the key with which the runs were sealed
+	Runs       int    `json:"runs"`       // that were sealed anew
+	Busy       int    `json:"busy"`       // that were left out because a node was working on them
+	Unreadable int    `json:"unreadable"` // that were left out because the node lacks their key, or their values are damaged
+}
