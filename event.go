@@ -225,7 +225,7 @@ func (e *Event[In, Out]) callHandler(ctx context.Context, r *Run, in In) (out Ou
 		}
 	}()
 
-	if e.Limits.Rate != 0 || e.Limits.KeyRate != 0 {
+	if e.Limits.Rate != 0 || r.inner.Key() != "" {
 		r.reportStart()
 	}
 	out, err = e.On(ctx, r, in)

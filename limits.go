@@ -259,7 +259,7 @@ func (c *Command) beginLimited() error {
 	return nil
 }
 
-// reportStart is called directly before the handler of an event that has a rate.
+// reportStart is called directly before the handler of a run that has a key, or whose event has a Rate.
 func (r *Run) reportStart() { r.inner.ReportStart(r.node.durableRuns.ReportStart) }
 
 // acquireForTask implements nodeapi.Execution.AcquireLeave.

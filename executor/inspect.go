@@ -59,6 +59,9 @@ type Info struct {
 	Unserved  []string         `json:"unserved,omitempty"`
 	Schedules int              `json:"schedules,omitempty"`
 
+	// Limits are those of events in the executor "distgear:events", and those of actions in "distgear:limits".
+	Limits []LimitInfo `json:"limits,omitempty"`
+
 	// Failures counts the failed attempts that workers have reported. Only its growth is meaningful:
 	// the count may change when another hub answers, and begins again when a hub restarts.
 	Failures uint64 `json:"failures,omitempty"`
@@ -174,7 +177,7 @@ func executorInfo(e *tasks.ExecutorInfo) Info {
 		Leased: e.Leased, Parked: e.Parked, Ended: e.Ended,
 		Total: e.Total, Failures: e.Failures, Rate: e.Rate, Oldest: timeAt(e.Zero, e.Oldest),
 		Workers: e.Workers, Slots: e.Slots,
-		Paused: e.Paused, Unserved: e.Unserved, Schedules: e.Schedules,
+		Paused: e.Paused, Unserved: e.Unserved, Schedules: e.Schedules, Limits: limitInfos(e),
 	}
 }
 

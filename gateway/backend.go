@@ -77,6 +77,7 @@ type raiseOptions struct {
 	id           string
 	delay        time.Duration
 	labels       map[string]string  // only of an event
+	key          string             // only of an event
 	debounce     *distgear.Debounce // only of an event; nil: none
 	inputMissing bool               // the request should have had an input, but its body is empty
 	strictness   strictness

@@ -20,7 +20,7 @@ var (
 
 // raiseEvent serves POST /v1/events/{name}.
 func (h *handler) raiseEvent(w http.ResponseWriter, r *http.Request) {
-	o, wait, p := parseRaiseQuery(r, "debounce", "quiet", "longest", "label")
+	o, wait, p := parseRaiseQuery(r, "key", "debounce", "quiet", "longest", "label")
 	if p == nil {
 		o.labels, p = labelsParam(r.URL.Query())
 	}
@@ -29,6 +29,10 @@ func (h *handler) raiseEvent(w http.ResponseWriter, r *http.Request) {
 	}
 	if p != nil {
 		h.writeProblem(w, r, p)
+		return
+	}
+	if o.key = r.URL.Query().Get("key"); o.key == "" && r.URL.Query().Has("key") {
+		h.writeProblem(w, r, badRequest("key is empty"))
 		return
 	}
 

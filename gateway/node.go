@@ -38,6 +38,9 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 	if o.delay > 0 {
 		opts = append(opts, distgear.Delay(o.delay))
 	}
+	if o.key != "" {
+		opts = append(opts, distgear.Key(o.key))
+	}
 	for name, value := range o.labels {
 		opts = append(opts, distgear.Label(name, value))
 	}

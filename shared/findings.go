@@ -112,6 +112,9 @@ func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 			h.checkDurableRuns(e)
 			continue
 		}
+		if e.Name == proto.LimitsExecutor { // to wait for a limit is no fault, and a missing worker shows among the runs
+			continue
+		}
 
 		name := fmt.Sprintf("executor %q", e.Name)
 		if e.Node != "" && !h.Alone {

@@ -37,6 +37,33 @@ func executorRow(e *executor.Info) []string {
 	}
 }
 
+// limitRows returns the table of the events and actions that have limits, or nil if there are none.
+func limitRows(executors []executor.Info) (rows [][]string) {
+	limit := func(v float64, unit string) string {
+		if v == 0 {
+			return "-"
+		}
+		return strconv.FormatFloat(v, 'g', 7, 64) + unit
+	}
+
+	for i := range executors {
+		of := "action "
+		if executors[i].Name == durableEvents {
+			of = "event "
+		}
+		for _, l := range executors[i].Limits {
+			rows = append(rows, []string{
+				of + l.Name, limit(float64(l.Concurrency), ""), limit(l.Rate, "/s"), limit(float64(l.KeyConcurrency), ""), limit(l.KeyRate, "/s"),
+				strconv.Itoa(l.Running), strconv.Itoa(l.Waiting), formatAge(l.Oldest),
+			})
+		}
+	}
+	if rows == nil {
+		return nil
+	}
+	return append([][]string{{"LIMITS OF", "CONCURRENCY", "RATE", "KEY-CONCURRENCY", "KEY-RATE", "RUNNING", "WAITING", "OLDEST"}}, rows...)
+}
+
 func formatRate(rate float64) string {
 	switch {
 	case rate == 0:

@@ -424,7 +424,9 @@ Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 		short: "List, pause and resume executors",
 		long: `Lists the executors whose names begin with PREFIX: their tasks by state, how long the oldest ready task has waited, tasks that end per second, and workers.
 
-A durable executor is in the ledger. A fast one is in the memory of the node that is shown after the @.`,
+A durable executor is in the ledger. A fast one is in the memory of the node that is shown after the @.
+
+A second table has the events and actions with limits: the limits in force, how many runs or attempts have passed them, how many wait, and for how long the first has waited.`,
 	},
 	"executors pause":  {short: "Pause an executor; running tasks continue"},
 	"executors resume": {short: "Resume a paused executor"},

@@ -179,6 +179,11 @@ func (a *app) printList(what string, raw json.RawMessage, table func(*listRespon
 	if err := a.PrintTable(table(&f)); err != nil {
 		return err
 	}
+	if rows := limitRows(f.Executors); rows != nil {
+		if err := errors.Join(a.PrintResult(""), a.PrintTable(rows)); err != nil {
+			return err
+		}
+	}
 	for _, s := range f.States {
 		a.noteParkedWork(s.Name, s.Parked)
 	}

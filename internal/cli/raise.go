@@ -26,7 +26,7 @@ import (
 
 func (a *app) raiseCmd() *cobra.Command {
 	var async, lenient bool
-	var id string
+	var id, key string
 	var labels []string
 	var timeout, delay time.Duration
 	var debounce debounceFlags
@@ -40,6 +40,9 @@ func (a *app) raiseCmd() *cobra.Command {
 			if err := debounce.check(c); err != nil {
 				return err
 			}
+			if key == "" && c.Flags().Changed("key") {
+				return command.Errorf(command.Usage, "--key is empty")
+			}
 			input, err := a.readInput(c.Context(), args[1:], "raised")
 			if err != nil && !errors.Is(err, userjson.ErrEmpty) { // the event decides: it may take no input
 				return err
@@ -49,7 +52,7 @@ func (a *app) raiseCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r := raiseRequest{event: args[0], id: id, labels: labels, input: input, async: async, lenient: lenient, timeout: timeout, delay: delay, debounce: debounce}
+			r := raiseRequest{event: args[0], id: id, key: key, labels: labels, input: input, async: async, lenient: lenient, timeout: timeout, delay: delay, debounce: debounce}
 			if id == "" { // an ID is needed to watch the run, and to name it if the response is lost
 				r.id = "cli-" + strings.ToLower(rand.Text()[:16])
 			}
@@ -62,6 +65,7 @@ func (a *app) raiseCmd() *cobra.Command {
 	f.BoolVar(&async, "async", false, "write the ID of the run instead of waiting")
 	f.BoolVar(&lenient, "lenient", false, "ignore fields that the event does not have, and treat missing input as null")
 	f.StringVar(&id, "id", "", "`ID` of the run; the same ID starts it only once")
+	f.StringVar(&key, "key", "", "`key` of the run, such as its tenant; keys take turns, and limits may apply to each")
 	f.StringArrayVar(&labels, "label", nil, "give a durable run the label `NAME=VALUE`; may be repeated")
 	f.Var((*durationFlag)(&timeout), "timeout", "maximum `time` to wait for the result; the run continues")
 	f.Var((*durationFlag)(&delay), "delay", "`time` to wait before the run begins")
@@ -71,7 +75,7 @@ func (a *app) raiseCmd() *cobra.Command {
 
 // raiseRequest holds the arguments and flags of "raise".
 type raiseRequest struct {
-	event, id      string
+	event, id, key string
 	labels         []string
 	input          []byte
 	async, lenient bool
@@ -82,6 +86,9 @@ type raiseRequest struct {
 // raise raises an event once, prints its progress while waiting, and prints the result.
 func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 	q := url.Values{"id": {r.id}, "label": r.labels}
+	if r.key != "" {
+		q.Set("key", r.key)
+	}
 	if r.async {
 		q.Set("async", "true")
 	} else if r.timeout > 0 {

@@ -228,10 +228,16 @@ func (r *runWithJournal) describe(ink show.Ink) string {
 	return text
 }
 
-// describeWaits describes what a durable run waits for, and the commands that let it continue.
+// describeWaits describes a run's key, what a durable run waits for, and the commands that let it continue.
 func describeWaits(rec record.Run) string {
 	var b strings.Builder
 	id := show.ShellQuote(string(rec.ID))
+	if rec.Key != "" {
+		fmt.Fprintf(&b, "\nkey     %s", show.OneLine(rec.Key))
+	}
+	if rec.Limit != "" {
+		fmt.Fprintf(&b, "\nwaits   for the %s: `distgear executors` shows what else does", show.OneLine(rec.Limit))
+	}
 	for _, name := range rec.Waits {
 		if of, ok := strings.CutPrefix(name, "approve "); ok {
 			fmt.Fprintf(&b, "\nwaits   for a decision: `distgear runs approve %s %s --yes`, or `--no`", id, show.ShellQuote(of))

@@ -36,6 +36,7 @@ func TestStored(t *testing.T) {
 			fillRetention(t, w.node)
 			fillDeploys(t, w.node, "in-the-snapshot")
 			fillLong(t, w.node, "in-the-snapshot")
+			fillLimits(t, w.node, "mailing-in-the-snapshot")
 			fillTalk(t, w.node, "tally-in-the-snapshot")
 			fillSearch(t, w.node, "invoice-in-the-snapshot")
 			fillTransacted(t, w.node, "transacted-in-the-snapshot")
@@ -45,6 +46,7 @@ func TestStored(t *testing.T) {
 			fillSearch(t, w.node, "invoice-in-the-log")
 			fillDeploys(t, w.node, "in-the-log")
 			fillLong(t, w.node, "in-the-log")
+			fillLimits(t, w.node, "mailing-in-the-log")
 			fillSpace(t, w.node, "space in the log")
 		}) {
 			fillProgram(t, dir, "in the log")
@@ -97,6 +99,8 @@ func TestStored(t *testing.T) {
 			if format >= 11 {
 				checkLong(t, w.node, "in-the-snapshot")
 				checkLong(t, w.node, "in-the-log")
+				checkLimits(t, w.node, "mailing-in-the-snapshot")
+				checkLimits(t, w.node, "mailing-in-the-log")
 				checkTalk(t, w.node, "tally-in-the-snapshot")
 				checkTalk(t, w.node, "tally-in-the-log")
 				checkTransacted(t, w.node, "transacted-in-the-snapshot")

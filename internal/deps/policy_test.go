@@ -176,6 +176,7 @@ var policy = []importRule{
 
 	// ── Runs of events, and tasks of executors.
 
+	{path: "internal/limits", may: "internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/runlog internal/machine/taskqueue internal/nodeapi internal/runner"},
 	{path: "internal/runs/plan", pure: true, may: "internal/backoff"},
 	// Records hold the outcomes of commands.
 	{path: "internal/runs/journal", pure: true, may: "internal/backoff internal/binenc internal/durations internal/transport/wire"},
@@ -183,14 +184,14 @@ var policy = []importRule{
 	{path: "internal/runs/durable", may: "internal/bounds internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "internal/backoff internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/membership/members internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/limits internal/backoff internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/membership/members internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
 	{path: "internal/tasks", may: "internal/txwork internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
-	{path: ".", may: "internal/ids internal/ledger/proto internal/backoff internal/heartbeat internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
+	{path: ".", may: "internal/limits internal/machine/taskqueue internal/ids internal/ledger/proto internal/backoff internal/heartbeat internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
 	{path: "internal/scrape", may: "internal/programhub/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
@@ -212,7 +213,8 @@ var policy = []importRule{
 	{path: "executor", may: "internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
-	{path: "internal/durabletest/long", may: ". cluster executor record"}, // only tests
+	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"}, // only tests
+	{path: "internal/durabletest/long", may: ". cluster executor record"},                                   // only tests
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},

@@ -28,6 +28,7 @@ package limits
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"maps"
 	"slices"
@@ -184,6 +185,8 @@ func (c *Client) handleMessage(o *proto.Output) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if w := c.waits[o.Num]; o.Aux == proto.AuxTicket && w != nil {
+		delay, _ := binary.Uvarint(o.Val)
+		w.delay = time.Duration(delay) * time.Millisecond
 		w.end()
 	}
 	return nil
@@ -196,6 +199,7 @@ type Wait struct {
 	request uint64
 	session machine.Session // in which it was sent last; 0: none
 	ended   func()
+	delay   time.Duration // from its leave until the attempt may start
 }
 
 // Ask asks for a ticket, and calls ended when the sender may go on. That is when the ticket has leave, when no

@@ -58,8 +58,11 @@ func (p *Permit) awaitLeave(deadline time.Time) error {
 	var err error
 	select {
 	case <-ended:
+		time.Sleep(w.delay) // a fraction of a second
 		if p.client.node.HasLeft() {
 			err = fault.ErrLeft
+		} else if p.ctx.Cancelled() != nil {
+			err = fault.ErrCancelled
 		}
 	case <-p.ctx.Done():
 		err = fault.ErrCancelled

@@ -250,8 +250,8 @@ func (d *drive) detachTickets() {
 	}
 }
 
-// ReportStart is called directly before the handler of an event that has a rate. The ledger learns of the start
-// from the first entry of the journal, and needs a message only if the handler takes its time with that.
+// ReportStart is called directly before the handler of a run that has a key or a rate. The ledger learns of the start
+// from the next entry of the journal, and needs a message only if the handler takes its time with that.
 func (r *Run) ReportStart(report func(number uint64)) {
 	ds := r.durable
 	if ds == nil {

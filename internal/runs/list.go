@@ -405,6 +405,8 @@ func recordFromTask(t *proto.TaskState) record.Run {
 		Node:    cluster.NodeName(t.Node),
 		Started: time.UnixMilli(t.Submitted),
 		Error:   t.Reason,
+		Key:     t.Key,
+		Limit:   t.Limit,
 		Labels:  runlog.ParseLabels(t.RunLabels),
 	}
 	states := map[string]taskqueue.State{

@@ -104,10 +104,14 @@ func (s *Scrape) addObjects(p *proto.Page, handled func(event string) bool) {
 	}
 
 	for _, x := range p.Executors {
-		if x.Name == durable.ExecutorName {
+		switch x.Name {
+		case durable.ExecutorName:
 			x.Unserved = slices.DeleteFunc(x.Unserved, handled)
 			s.addDurableRuns(&x, p.Now)
-		} else {
+			s.addLimits(&x, "event", p.Now)
+		case proto.LimitsExecutor:
+			s.addLimits(&x, "action", p.Now)
+		default:
 			s.addExecutor(&x, p.Now, true)
 		}
 	}
@@ -129,7 +133,7 @@ func (s *Scrape) addObjects(p *proto.Page, handled func(event string) bool) {
 
 // oldestReady returns the age of the oldest ready task, in seconds. now is in ms.
 func oldestReady(x *proto.ExecutorState, now int64) float64 {
-	if x.Ready == 0 {
+	if x.Ready == 0 || x.Oldest == 0 && len(x.Gates) > 0 { // all of them wait for limits
 		return 0
 	}
 	return float64(max(now-x.Oldest, 0)) / 1e3
@@ -154,6 +158,20 @@ func (s *Scrape) addDurableRuns(x *proto.ExecutorState, now int64) {
 	s.add("distgear_durable_runs_unhandled_events", "Events that no node handles, although runs or schedules wait.", float64(len(x.Unserved)))
 	s.add("distgear_durable_runs_archive_bytes", "Size of the ended runs in the hub's archive.", float64(x.ArchivedBytes))
 	s.addMissingWorkers(x.Missing, now)
+}
+
+func (s *Scrape) addLimits(x *proto.ExecutorState, of string, now int64) {
+	for _, g := range x.Gates {
+		waited := 0.0
+		if g.Oldest != 0 {
+			waited = float64(max(now-g.Oldest, 0)) / 1e3
+		}
+
+		labels := []string{"of", of, "name", g.Kind}
+		s.add("distgear_limit_running", "Runs or attempts that have passed their limits and have not ended.", float64(g.Running), labels...)
+		s.add("distgear_limit_waiting", "Runs or attempts that wait for their limits.", float64(g.Waiting), labels...)
+		s.add("distgear_limit_oldest_waiting_seconds", "Time for which the first of those has waited.", waited, labels...)
+	}
 }
 
 func (s *Scrape) addMissingWorkers(missing []proto.MissingWorker, now int64) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/record"
 )
@@ -126,20 +127,29 @@ func TestActionLimits_RateIsKeptAndUsedWithSlowAndLostNodes(t *testing.T) {
 		charge, job := &action{Name: "charge", Limits: distgear.Limits{Rate: 50}, Do: m.work(0)}, stepOf("charge", true)
 		w.handle(charge, job)
 		w.join("c", charge, job)
-		all := w.raiseMany("job", "r", 500)
+		all := w.raiseMany("job", "r", 550)
+
+		// Each message takes 5 ms, and the runs are suspended after a second.
+		for _, name := range []cluster.NodeName{"a", "b", "c"} {
+			w.network.Delay(name, 5*time.Millisecond)
+		}
+		time.Sleep(2 * time.Second)
+		before := len(m.begun())
+		if time.Sleep(5 * time.Second); len(m.begun())-before < 5*50*95/100 {
+			t.Errorf("%d starts in 5s", len(m.begun())-before)
+		}
 
 		// What is held up on the way to b arrives all at once.
-		time.Sleep(2 * time.Second)
 		w.network.Cut("b")
 		time.Sleep(900 * time.Millisecond)
 		w.network.Heal("b")
-		time.Sleep(2 * time.Second)
+		time.Sleep(1500 * time.Millisecond)
 		w.network.Cut("c")
 		defer w.network.Heal("c")
 
 		w.await(all...)
-		if most, span := m.busiest(time.Second); most > 50 || span.Seconds()*50*0.95 > 500 {
-			t.Errorf("%d starts in a second, and 500 in %s", most, span)
+		if most, _ := m.busiest(time.Second); most > 50 {
+			t.Errorf("%d starts in a second", most)
 		}
 	})
 }

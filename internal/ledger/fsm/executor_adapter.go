@@ -257,6 +257,9 @@ func (s *State) executorState(name string, x *executor) proto.ExecutorState {
 	st := x.State(name, s.wallTime())
 	st.ShiftTimes(-s.drift)
 	st.NoRoom = s.full
+	if x.tickets != nil { // a node without limits does not declare that
+		st.Gates = slices.DeleteFunc(st.Gates, func(g taskqueue.GateStats) bool { return g.Running == 0 && isLifted(g.Kind, s.roster.Serves) })
+	}
 	return st
 }
 

@@ -29,26 +29,31 @@ const ticketHolder = machine.Session(math.MaxUint64)
 
 // claimTimeout is how long a ticket keeps its leave without a claim, in ms. That is ample to wake a run and to send
 // its command, also if the first node that gets the run has just died.
-const claimTimeout = 3000
+const claimTimeout = 2000
+
+// ticketLead is how long before its share of a rate is free a ticket may get leave, in ms. Its worker waits for what
+// is left of that. Otherwise the share would lie idle while the run wakes and sends its command.
+const ticketLead = 150
 
 // ticket is the value of a ticket's task.
 type ticket struct {
-	name    string // empty once it is claimed
-	run     uint64 // likewise 0
-	session machine.Session
-	request uint64 // the session's number of the ticket
-	claimed bool
+	name     string // empty once it is claimed
+	run      uint64 // likewise 0
+	session  machine.Session
+	request  uint64 // the session's number of the ticket
+	claimed  bool
+	earliest int64 // with leave: when the attempt may start, in ms
 }
 
 func (k *ticket) encode() string {
 	b := binenc.AppendBytes(make([]byte, 0, 64), k.name)
 	b = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(b, k.run), uint64(k.session)), k.request)
-	return string(binenc.AppendBool(b, k.claimed))
+	return string(binary.AppendUvarint(binenc.AppendBool(b, k.claimed), uint64(k.earliest)))
 }
 
 func ticketOf(t *task) ticket {
 	r := binenc.NewReader([]byte(t.Val))
-	return ticket{name: r.Text(), run: r.Uvarint(), session: machine.Session(r.Uvarint()), request: r.Uvarint(), claimed: r.Bool()}
+	return ticket{name: r.Text(), run: r.Uvarint(), session: machine.Session(r.Uvarint()), request: r.Uvarint(), claimed: r.Bool(), earliest: r.Int()}
 }
 
 // ticketIndex finds tickets. It follows from the tasks, and so is in no snapshot.
@@ -118,6 +123,7 @@ func (n *ticketIndex) remove(t *task) {
 // indexTickets makes the executor that of the tickets.
 func (x *Executor) indexTickets() {
 	x.queue.UseGates()
+	x.queue.SetLead(ticketLead)
 	x.tickets = &ticketIndex{byName: map[string]*task{}, bySession: map[machine.Session]map[uint64]*task{}, byRun: map[uint64][]*task{}}
 	x.queue.EachUnfinished(x.tickets.add)
 }
@@ -186,6 +192,7 @@ func (x *Executor) askForTicket(c *Call) error {
 	t := x.tickets.byName[asked.Name]
 	same := t != nil && t.Kind() == asked.Kind && t.Key() == asked.Key
 	if same && (t.State == taskqueue.Leased || !k.claimed) {
+		k.earliest = ticketOf(t).earliest
 		x.tickets.remove(t)
 		x.queue.FindNumber(t.Number).Val = k.encode() // a snapshot in parts keeps the task as it was
 		x.tickets.add(t)
@@ -211,6 +218,9 @@ func (x *Executor) askForTicket(c *Call) error {
 // giveLeave acts on the lease of a ticket.
 func (x *Executor) giveLeave(c *Call, t *task) {
 	k := ticketOf(t)
+	k.earliest = x.queue.EarliestStart(t)
+	t.Val = k.encode()
+
 	if !k.claimed {
 		x.tickets.unclaimed = insertSorted(x.tickets.unclaimed, t, byLapse)
 	}
@@ -221,7 +231,8 @@ func (x *Executor) giveLeave(c *Call, t *task) {
 }
 
 func (x *Executor) notifyOfLeave(c *Call, k *ticket) {
-	c.Ledger.Emit(machine.Who{Session: k.session}, &proto.Output{Code: machine.Message, Aux: proto.AuxTicket, Num: k.request})
+	delay := binary.AppendUvarint(nil, uint64(max(k.earliest-x.queue.Now(), 0)))
+	c.Ledger.Emit(machine.Who{Session: k.session}, &proto.Output{Code: machine.Message, Aux: proto.AuxTicket, Num: k.request, Val: delay})
 }
 
 // endTicket ends a ticket, and leases nothing. mayHaveStarted counts only for one that is claimed and has leave.

@@ -19,8 +19,9 @@ const (
 )
 
 // RunsStarted is A of the VerbTaskOperate by which an owner says that it has called the handler of the run with the
-// number B. Only an event with a rate needs it, from LevelWorkflows on. It has no answer.
+// number B. Only a run with a key or a rate needs it, from LevelWorkflows on. It has no answer.
 const RunsStarted = 85
 
-// AuxTicket is Aux of the output that gives a ticket leave. Num is the session's number of the ticket.
+// AuxTicket is Aux of the output that gives a ticket leave. Num is the session's number of the ticket. Val is a
+// uvarint: how many ms its attempt must still wait.
 const AuxTicket = 80

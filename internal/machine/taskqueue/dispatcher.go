@@ -67,7 +67,9 @@ type dispatcher[V any] struct {
 	activeClasses []*class[V]
 	activeStrict  int // activeClasses that are strict
 
-	gates map[string]*gate // by kind; nil before UseGates
+	gates   map[string]*gate // by kind; nil before UseGates
+	lead    int64            // see SetLead
+	unheard int              // leases: see small_keys.go
 
 	keys       map[string]*key[V]
 	noKey      *key[V]                   // the key of tasks without one; it is not in keys
@@ -107,6 +109,7 @@ const (
 	recalled    recallFlags = 1 << iota // once is enough
 	recallOpen                          // the worker has not answered
 	notRecalled                         // the worker was asked to stop the task, so the lease ends soon anyway
+	unheard                             // see small_keys.go
 )
 
 func newDispatcher[V any]() *dispatcher[V] {
@@ -384,6 +387,7 @@ func (d *dispatcher[V]) lease(l *lane[V], w *worker[V]) *Task[V] {
 	d.dequeue(t)
 	l.class.moved = d.now
 	t.Epoch++
+	t.expectStart(w)
 	d.assign(t, w)
 	d.leases++
 	w.lastLease = d.leases
@@ -415,6 +419,7 @@ func (d *dispatcher[V]) assign(t *Task[V], w *worker[V]) {
 	w.bytes += int(t.Size)
 	t.lane.flow.key.running++
 	d.countCondition(t, +1) // a restored task may have one
+	d.countUnheard(t, +1)
 	if t.lane.class.Suspect {
 		d.suspects++
 		w.main.suspects = append(w.main.suspects, t)
@@ -430,6 +435,7 @@ func (d *dispatcher[V]) release(t *Task[V]) {
 	w.bytes -= int(t.Size)
 	d.endRecall(t)
 	d.countCondition(t, -1)
+	d.countUnheard(t, -1)
 	if t.lane.class.Suspect {
 		d.suspects--
 		w.main.suspects = slices.DeleteFunc(w.main.suspects, func(o *Task[V]) bool { return o == t })

@@ -68,8 +68,9 @@ func (g *gate) setLimits(l Gate) { g.limits, g.pace, g.keyPace = l, paceOf(l.Rat
 
 // gatedKey is the additional state of a key after UseGates.
 type gatedKey struct {
-	gate  *gate
-	usage usage
+	gate    *gate
+	usage   usage
+	unheard int // leases: see small_keys.go
 }
 
 // keyScope separates the kind from the key in the name of a gated key. No kind that a worker offers has it.
@@ -87,6 +88,21 @@ func (m *Machine[V]) UseGates() {
 	for _, c := range d.classes {
 		c.gate = d.findOrAddGate(c.Kind)
 	}
+}
+
+// SetLead lets a task be admitted so many ms before its share of a rate is free, which hides the time that its
+// lease takes to reach the worker. The host must then hold the task back until EarliestStart. The lead is not part of
+// the state: the host sets it again after a restore.
+func (m *Machine[V]) SetLead(ms int64) { m.dispatch.lead = ms }
+
+// EarliestStart returns when a task may start that the last operation has admitted, in ms.
+func (m *Machine[V]) EarliestStart(t *Task[V]) int64 {
+	g := t.lane.class.gate
+	at := g.usage.sharesFreeAt(&g.pace, 0)
+	if k := t.lane.flow.key.gated; k != nil {
+		at = max(at, k.usage.sharesFreeAt(&g.keyPace, 0))
+	}
+	return at
 }
 
 // UsesGates reports whether UseGates was called, on this machine or before its snapshot.
@@ -204,22 +220,22 @@ func (d *dispatcher[V]) applyWishes(g *gate) {
 
 // limitFor returns the limit of all keys that keeps a task with a claim from being admitted now, if any. wait is
 // how long that lasts, in ms; 0: until a task starts or ends.
-func (g *gate) limitFor(c claim, now int64) (l Limit, wait int64) {
+func (g *gate) limitFor(c claim, now, lead int64) (l Limit, wait int64) {
 	if g.limits.Running > 0 && c.depth() == 0 && g.usage.admitted >= g.limits.Running {
 		return LimitRunning, 0
 	}
-	if open, wait := g.usage.allows(&g.pace, now); !open {
+	if open, wait := g.usage.allows(&g.pace, now, lead); !open {
 		return LimitRate, wait
 	}
 	return "", 0
 }
 
 // limitFor is gate.limitFor for the limits of one key.
-func (k *gatedKey) limitFor(c claim, now int64) (l Limit, wait int64) {
+func (k *gatedKey) limitFor(c claim, now, lead int64) (l Limit, wait int64) {
 	if most := k.gate.limits.KeyRunning; most > 0 && !c.sharesKey() && k.usage.admitted >= most {
 		return LimitKeyRunning, 0
 	}
-	if open, wait := k.usage.allows(&k.gate.keyPace, now); !open {
+	if open, wait := k.usage.allows(&k.gate.keyPace, now, lead); !open {
 		return LimitKeyRate, wait
 	}
 	return "", 0
@@ -235,7 +251,7 @@ func (d *dispatcher[V]) passesGate(l *lane[V]) bool {
 		return true
 	}
 
-	limit, wait := l.class.gate.limitFor(l.flow.rank.claim(), d.now)
+	limit, wait := l.class.gate.limitFor(l.flow.rank.claim(), d.now, d.lead)
 	if wait > 0 && len(l.class.groups) > 0 {
 		d.rateDue = earlier(d.rateDue, d.now+wait)
 	}
@@ -252,33 +268,6 @@ func (d *dispatcher[V]) nextThroughGate(first *lane[V]) *lane[V] {
 		return nil
 	}
 	return d.skipLargeKeys(first)
-}
-
-// Turns alone do not help a small key while the tasks of a large one hold all slots. So the last tenth of each
-// worker's slots is not for a key that has a twentieth of that number leased.
-const (
-	reservedShare = 10
-	largeKeyShare = 20
-	maxLargeKeys  = 128 // with more in a row, no key is small beside them
-)
-
-// skipLargeKeys returns the lane, from first on, that may have one of the slots that are free, or nil.
-func (d *dispatcher[V]) skipLargeKeys(first *lane[V]) *lane[V] {
-	if first.flow.key.isNoKey {
-		return first
-	}
-	w := d.bestByCredit(first)
-	if w == nil || w.offer.Slots < largeKeyShare || w.freeSlots() > w.offer.Slots/reservedShare {
-		return first
-	}
-
-	l := first
-	for skipped := 0; l != nil && !l.flow.key.isNoKey && l.flow.key.running >= w.offer.Slots/largeKeyShare; l = l.next {
-		if skipped++; skipped > maxLargeKeys {
-			return first
-		}
-	}
-	return l
 }
 
 // admit admits a task that has just been leased.
@@ -320,13 +309,15 @@ func (l *lane[V]) countStages(n int) {
 
 // MarkStarted records that a leased task has started by now. Its share of the rates is free one window later.
 func (m *Machine[V]) MarkStarted(out *Out[V], t *Task[V]) {
-	if t.State != Leased || !t.lane.class.Starting {
+	if t.State != Leased || !t.lane.class.Starting && t.recall&unheard == 0 {
 		return
 	}
 
 	m.frozen.keep(t)
+	m.dispatch.countUnheard(t, -1)
+	t.recall &^= unheard
 	m.dispatch.markStarted(t)
-	m.leaseReady(out) // which finds out when to tick
+	m.leaseReady(out) // which also finds out when to tick
 }
 
 // markStarted ends the starting of a task that is not in the list of a lane, if it is starting.
@@ -402,11 +393,11 @@ func (m *Machine[V]) LimitOf(t *Task[V]) Limit {
 	}
 
 	if k := t.lane.flow.key.gated; k != nil {
-		if l, _ := k.limitFor(claim, m.now); l != "" {
+		if l, _ := k.limitFor(claim, m.now, m.dispatch.lead); l != "" {
 			return l
 		}
 	}
-	l, _ := c.gate.limitFor(claim, m.now)
+	l, _ := c.gate.limitFor(claim, m.now, m.dispatch.lead)
 	return l
 }
 

@@ -331,6 +331,8 @@ func (d *dispatcher[V]) unuseLane(l *lane[V]) {
 		d.dropIfUnused(k)
 	case l.flow.rank != 0:
 		delete(d.noKeyLanes, noKeyLane[V]{l.class, l.flow.rank})
+	default:
+		l.turn = 0 // as after a snapshot, which leaves the lane out
 	}
 }
 
@@ -440,14 +442,14 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 
 	wait := k.bucket.wait(d.now, d.limits.KeyRate, d.limits.KeyRateCost, burstOf(d.limits.KeyRate, 0))
 	if k.gated != nil {
-		_, wait = k.gated.usage.allows(&k.gated.gate.keyPace, d.now)
+		_, wait = k.gated.usage.allows(&k.gated.gate.keyPace, d.now, d.lead)
 	}
 	if wait > 0 && k.inUse > 0 {
 		d.setKeyTimer(k, d.now+wait)
 	}
 	blocks := func(c claim) bool {
 		if k.gated != nil {
-			limit, _ := k.gated.limitFor(c, d.now)
+			limit, _ := k.gated.limitFor(c, d.now, d.lead)
 			return limit != ""
 		}
 

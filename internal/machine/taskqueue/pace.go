@@ -61,7 +61,7 @@ func (u *usage) count(n int, forConcurrency, starting bool) {
 
 // allows reports whether another task may be admitted. If not, wait is how long that lasts, in ms; 0: until a
 // start is known. allows changes nothing, so replicas agree however often they ask.
-func (u *usage) allows(p *pace, now int64) (open bool, wait int64) {
+func (u *usage) allows(p *pace, now, lead int64) (open bool, wait int64) {
 	if p.starts == 0 {
 		return true, 0
 	}
@@ -71,10 +71,16 @@ func (u *usage) allows(p *pace, now int64) (open bool, wait int64) {
 
 	bucket := u.bucket
 	wait = bucket.wait(now, p.rate, p.cost, burstOf(p.rate, 0))
-	for i, excess := 0, u.starting+u.started+1-p.starts; excess > 0; i++ {
-		wait, excess = max(wait, u.recent[i].freeAt(p)-now), excess-u.recent[i].n
-	}
+	wait = max(wait, u.sharesFreeAt(p, 1)-lead-now)
 	return wait == 0, wait
+}
+
+// sharesFreeAt returns from when there are shares for the tasks that are starting and for so many more; 0: always.
+func (u *usage) sharesFreeAt(p *pace, more int) (at int64) {
+	for i, excess := 0, u.starting+u.started+more-p.starts; excess > 0 && i < len(u.recent); i++ {
+		at, excess = u.recent[i].freeAt(p), excess-u.recent[i].n
+	}
+	return at
 }
 
 // takePace takes what an admission costs of the bucket.

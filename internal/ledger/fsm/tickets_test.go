@@ -1,0 +1,160 @@
+package fsm
+
+import (
+	"bytes"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/table/tabletest"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/testkit"
+)
+
+// newLimitsLedger returns a ledger at proto.LevelWorkflows whose session also has the tickets open.
+func newLimitsLedger(t *testing.T) *runsLedger {
+	l := newRunsLedger(t)
+	l.apply(proto.AppendCluster(nil, proto.LevelWorkflows, 0))
+	l.toTickets(proto.Op{Verb: proto.VerbOpen, A: uint64(proto.KindExecutor), Key: []byte(proto.LimitsExecutor)})
+	return l
+}
+
+// toTickets applies an operation to the executor of the tickets, and returns the requests that get leave.
+func (l *runsLedger) toTickets(op proto.Op) (leaves []uint64) {
+	l.sent++
+	op.Handle, op.Req = 2, uint64(l.sent)
+	for _, o := range l.apply(entry(7, op.Req, uint64(l.acked), op)) {
+		if o.Req == 0 && o.Aux == proto.AuxTicket {
+			leaves = append(leaves, o.Num)
+		}
+	}
+	return leaves
+}
+
+func (l *runsLedger) declare(g taskqueue.Gate) []uint64 {
+	return l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.LimitsDeclare, Val: taskqueue.AppendKindGate(nil, taskqueue.KindGate{Kind: "pay", Gate: g})})
+}
+
+func (l *runsLedger) askForTicket(request uint64, t runlog.Ticket) []uint64 {
+	t.Kind = "pay"
+	return l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketAsk, B: request, Val: runlog.AppendTicket(nil, &t)})
+}
+
+func TestTickets_LeaveNeedsADeclaration_AndLapsesWithoutAClaim(t *testing.T) {
+	l := newLimitsLedger(t)
+	run := l.raise("r", "order", 0).Aux
+	if leaves := append(l.askForTicket(1, runlog.Ticket{Name: "a"}), l.askForTicket(2, runlog.Ticket{Name: "b", Run: run})...); leaves != nil {
+		t.Errorf("before any limits are known, %v have leave", leaves)
+	}
+	if leaves := l.declare(taskqueue.Gate{Running: 1}); !slices.Equal(leaves, []uint64{1}) {
+		t.Errorf("%v have leave", leaves)
+	}
+
+	l.suspend("r", runlog.WaitLimit("pay"))
+	l.pass(claimTimeout - 1)
+	l.wantLeased(false, "r")
+	l.pass(1)
+	l.wantLeased(true, "r")
+
+	// Neither a leave that overtakes the suspension nor a ticket that has lapsed lets the run wait for ever.
+	l.suspend("r", runlog.WaitLimit("pay"))
+	l.wantLeased(true, "r")
+	l.pass(claimTimeout)
+	l.suspend("r", runlog.WaitLimit("pay"))
+	l.wantLeased(true, "r")
+}
+
+// randomLimitStep does something with runs, tickets, their limits or the time.
+func (l *runsLedger) randomLimitStep(rng *rand.Rand) {
+	key := []string{"", "a", "b", "c/d"}[rng.IntN(4)]
+	gate := taskqueue.Gate{Running: rng.IntN(3) * 8, Rate: float64(rng.IntN(3)) * 12.5, KeyRunning: rng.IntN(3) * 2, KeyRate: float64(rng.IntN(3)) * 1.5}
+	leased := ""
+	if ids := slices.Sorted(maps.Keys(l.leases)); len(ids) > 0 {
+		leased = ids[rng.IntN(len(ids))]
+	}
+	raise := func(id string) {
+		l.do(proto.Op{Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns, Val: taskqueue.AppendSpec(nil, &taskqueue.Spec{ID: id, Kind: "order", Key: key, Idempotent: true}, nil, []byte("in"))})
+	}
+	name, request := strconv.Itoa(rng.IntN(20)), rng.Uint64N(30)
+
+	switch n := rng.IntN(40); {
+	case n == 0:
+		l.declare(gate)
+	case n == 1:
+		limits := taskqueue.AppendKindGate(nil, taskqueue.KindGate{Kind: "order", Gate: gate})
+		l.do(proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1000), B: uint64(len(limits)), Key: runlog.AppendRetention(limits, runlog.Retention{Kind: "order"})})
+	case n < 7:
+		raise("r" + strconv.FormatInt(l.sent, 10))
+	case n < 12:
+		l.pass(rng.Int64N(500))
+	case n < 16:
+		l.askForTicket(request, runlog.Ticket{Name: name, Key: key, Claimed: true, Nested: n == 12})
+	case n < 24:
+		l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketStarted + rng.Uint64N(3), B: request})
+	case n == 24:
+		l.do(proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunUnwind + rng.Uint64N(2), Key: []byte("r" + strconv.FormatInt(l.sent-rng.Int64N(40), 10))})
+	case leased == "":
+		l.pass(1)
+	case n < 27:
+		raise(leased + "/1/" + name + "/do")
+	case n < 33:
+		l.askForTicket(request, runlog.Ticket{Name: leased, Key: key, Run: l.leases[leased].Number})
+		l.suspend(leased, runlog.WaitLimit("pay"))
+	default:
+		l.end(leased, taskqueue.OK)
+	}
+}
+
+// A replica that starts from a snapshot, which was written while limits were at work, answers as the writer did.
+func TestLimits_ReplicasAgree(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testkit.Seed(t), 0))
+
+	var l *runsLedger
+	for round := range testkit.Sized(40, 600) {
+		if round%5 == 0 {
+			l = newLimitsLedger(t)
+		}
+
+		l.log = nil
+		next, stop := l.State.Snapshot()
+		var parts [][]byte
+		for last := false; !last || len(l.log) < 200; l.randomLimitStep(rng) {
+			if !last {
+				var part []byte
+				part, last = next(100)
+				parts = append(parts, slices.Clone(part))
+			}
+		}
+		stop()
+
+		replica := newWorld()
+		replica.cfg.Engine = &tabletest.Engine{}
+		if err := replica.State.Restore(slices.Values(parts)); err != nil {
+			t.Fatal(err)
+		}
+		replica.Pool().Flush()
+		replica.Lead(1)
+		replica.cut()
+		replica.told(t, 7)
+
+		for i, e := range l.log {
+			replica.Apply(e.now, e.entry)
+			replica.cut()
+			if outputs, _ := replica.told(t, 7); !reflect.DeepEqual(outputs, e.outputs) {
+				t.Fatalf("entry %d after the snapshot:\nreplica %+v\nwriter  %+v", i, outputs, e.outputs)
+			}
+		}
+
+		for _, name := range []string{proto.RunsExecutor, proto.LimitsExecutor} {
+			got, want := replica.executor(name), l.executor(name)
+			if !bytes.Equal(got.AppendBinary(nil), want.AppendBinary(nil)) || got.Due() != want.Due() || !slices.Equal(got.queue.GateStats(), want.queue.GateStats()) {
+				t.Fatalf("%s differs in round %d:\nreplica %+v\nwriter  %+v", name, round, got.queue.GateStats(), want.queue.GateStats())
+			}
+		}
+	}
+}
