@@ -120,8 +120,8 @@ func TestTable_Forgets(t *testing.T) {
 		t.Errorf("after an hour: %+v", got)
 	}
 	var large OutcomeTable
-	payload := []byte(strings.Repeat("x", 1<<20))
-	for i := range MaxOutcomeBytes>>20 + 1 {
+	payload := []byte(strings.Repeat("x", wire.MaxPayload))
+	for i := range MaxOutcomeBytes/wire.MaxPayload + 1 {
 		serve(&large, "r/"+string(rune('a'+i)), wire.Owner{Epoch: 1}, start(), func() wire.Report {
 			return wire.Report{Outcome: wire.OK, Over: true, Payload: payload}
 		})
@@ -134,6 +134,17 @@ func TestTable_Forgets(t *testing.T) {
 	}
 	if got := sent(&large, start().Add(time.Hour), start()); got != notSeen {
 		t.Errorf("sent after what was forgotten: %+v", got)
+	}
+}
+
+// Such a result is only in a process that is alone, whose run holds it anyway.
+func TestTable_KeepsLargeResult(t *testing.T) {
+	var x OutcomeTable
+	serve(&x, "r/a", wire.Owner{Epoch: 1}, start(), func() wire.Report {
+		return wire.Report{Outcome: wire.OK, Over: true, Payload: make([]byte, MaxOutcomeBytes)}
+	})
+	if got, _ := serve(&x, "r/a", wire.Owner{Epoch: 2, Attach: true}, start(), nil); got.outcome != wire.OK {
+		t.Errorf("%+v", got)
 	}
 }
 
