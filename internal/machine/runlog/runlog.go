@@ -26,6 +26,7 @@
 //	debounce.go  the part of that by which raises join one run
 //	fields.go  the fields of a run that are kept in an extension
 //	waits.go   what a suspended run waits for, apart from signals
+//	tickets.go what attempts of actions with limits ask for
 //	retention.go  how long ended runs are kept
 //	outcomes.go   outcomes that nodes deposit in the ledger
 //	talk.go    status, replies and the callers that wait for them
