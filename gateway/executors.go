@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/tasks"
@@ -215,8 +216,9 @@ func decodeTask(body []byte) (t executor.Named, durably bool, p *problem) {
 	var priority int
 	var timeout, retain textDuration
 	var deadline time.Time
+	var backoff textBackoff
 	p = decodeObject(body, `{"action": NAME, "input": ANY, …}`, map[string]any{
-		"action": &t.Action, "input": &t.Input, "idempotent": &t.Idempotent, "retries": &t.Retries, "timeout": &timeout,
+		"action": &t.Action, "input": &t.Input, "idempotent": &t.Idempotent, "retries": &t.Retries, "backoff": &backoff, "timeout": &timeout,
 		"key": &key, "batch": &batch, "labels": &labels, "priority": &priority, "deadline": &deadline, "retain": &retain, "durable": &durably,
 	})
 	switch {
@@ -232,7 +234,7 @@ func decodeTask(body []byte) (t executor.Named, durably bool, p *problem) {
 		return t, false, p
 	}
 
-	t.Timeout = time.Duration(timeout)
+	t.Timeout, t.Backoff = time.Duration(timeout), backoff.value()
 	option := func(given bool, o executor.TaskOption) {
 		if given {
 			t.Options = append(t.Options, o)
@@ -245,6 +247,18 @@ func decodeTask(body []byte) (t executor.Named, durably bool, p *problem) {
 	option(!deadline.IsZero(), executor.Deadline(deadline))
 	option(retain > 0, executor.Retain(retain))
 	return t, durably, nil
+}
+
+// textBackoff is a distgear.Backoff with durations such as "5s".
+type textBackoff struct {
+	First   textDuration `json:"first"`
+	Growth  float64      `json:"growth"`
+	Longest textDuration `json:"longest"`
+	Total   textDuration `json:"total"`
+}
+
+func (b *textBackoff) value() distgear.Backoff {
+	return distgear.Backoff{First: time.Duration(b.First), Growth: b.Growth, Longest: time.Duration(b.Longest), Total: time.Duration(b.Total)}
 }
 
 // textDuration is a duration such as "5s".

@@ -80,6 +80,7 @@ func TestTasks_Requests(t *testing.T) {
 		{"POST /v1/executors/x/pause", "{", "no JSON"}, {"POST /v1/executors/x/resume?x", "", "unknown query"},
 		{"POST /v1/executors/x/tasks", "", "no JSON"}, {"POST /v1/executors/x/tasks", "null", "no object"}, {"POST /v1/executors/x/tasks", `{"input":1}`, "action"},
 		{"POST /v1/executors/x/tasks", `{"action":"a","Retries":1}`, `"Retries"`}, {"POST /v1/executors/x/tasks", `{"action":"a","retries":-1}`, "retries"},
+		{"POST /v1/executors/x/tasks", `{"action":"a","backoff":{"frist":"1s"}}`, "frist"}, {"POST /v1/executors/x/tasks", `{"action":"a","backoff":{"total":"soon"}}`, "duration"},
 		{"POST /v1/executors/x/tasks", `{"action":"a","timeout":"soon"}`, "duration"}, {"POST /v1/executors/x/tasks", `{"action":"a","timeout":5}`, "duration"},
 		{"POST /v1/executors/x/tasks", `{"action":"a","priority":200}`, "priority"}, {"POST /v1/executors/x/tasks", `{"action":"a","deadline":"noon"}`, "deadline"},
 		{"POST /v1/executors/x/tasks?async&wait=5s", `{"action":"a"}`, "async"},
@@ -349,5 +350,12 @@ func TestTasks_WrongInput(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestDecodeTask_Backoff(t *testing.T) {
+	task, _, p := decodeTask([]byte(`{"action":"a","backoff":{"first":"1s","growth":1.5,"longest":"10m","total":"24h"}}`))
+	if got := fmt.Sprint(task.Backoff); p != nil || got != "{1s 1.5 10m0s 24h0m0s}" {
+		t.Errorf("%s: %v", got, p)
 	}
 }

@@ -213,8 +213,8 @@ var policy = []importRule{
 	{path: "executor", may: "internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
-	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"}, // only tests
-	{path: "internal/durabletest/long", may: ". cluster executor record"},                                   // only tests
+	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"},                                                                        // only tests
+	{path: "internal/durabletest/long", may: ". cluster executor record hub shared internal/codec internal/membership internal/runner internal/transport internal/transport/wire"}, // only tests
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},
