@@ -85,7 +85,8 @@ type Config struct {
 	// deliver. See also geartest.Nodes.EncodeAll.
 	EncodeAll bool
 
-	// Wrap is applied to every handler, to add recovery or limits. Nil means no wrapping.
+	// Wrap is applied to every handler, to add recovery or report errors. The wrapper sees each attempt, and a panic
+	// passes through it. [ErrSuspended] from a durable event is no failure. Nil means no wrapping.
 	Wrap func(Handler) Handler
 
 	// Tracer records a span for each event, plan, step, attempt, undo, call and task; see package

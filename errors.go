@@ -52,6 +52,10 @@ var (
 
 	// ErrRefused means that the hub, or a handler of [NodeJoin], refused to let the node join.
 	ErrRefused = fault.ErrRefused
+
+	// ErrSuspended means that a durable run goes on later, or on another node. It is no failure. The
+	// methods of [Run] return it, and the handler must then return at once, without cleaning up.
+	ErrSuspended = fault.ErrSuspended
 )
 
 // An Outcome is what is known about how a command ended. The zero value is Unknown.

@@ -63,6 +63,12 @@ type Event[In, Out any] struct {
 	// end: through all its rounds, and also while it sleeps, waits or is parked. A run that descends from one of the
 	// same event works in that run's place, and does not count for Concurrency, nor for the KeyConcurrency of their key.
 	Limits Limits
+
+	// Rollback makes a durable run undo itself when On returns an error, as after a cancellation or its Timeout.
+	// Its finished plans with [Plan.Rollback], and so the steps of [Action.Run], are then undone, the last one first,
+	// back to the last [Step.Pivot] that is OK. The run ends after that. False means that a finished plan stays done,
+	// unless a parent undoes the run.
+	Rollback bool
 }
 
 // Kind returns e.Name. It implements [Handler].
@@ -85,6 +91,9 @@ func (e *Event[In, Out]) validate() error {
 	}
 	if e.Version < 0 {
 		return errors.New("its Version must not be negative")
+	}
+	if e.Rollback && !e.Durable {
+		return errors.New("its Rollback needs Durable: otherwise put the steps into one plan with Rollback")
 	}
 	if e.Limits != (Limits{}) && !e.Durable {
 		return errors.Join(errors.New("its Limits need Durable: the hub keeps the runs that wait"), e.Limits.check())
@@ -173,6 +182,9 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 		return r.node.runs.End(&r.inner, nil, err)
 	}
 
+	if e.Rollback {
+		r.inner.RollBackOnFailure()
+	}
 	out, err := e.callHandler(ctx, r, in)
 	if err == nil {
 		b, err = encodeResult(e.Name, out)

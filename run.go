@@ -2,6 +2,7 @@ package distgear
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -53,7 +54,7 @@ func (r *Run) Version() int { return r.inner.Version() }
 // decides; see [Node.ResolveUndo].
 //
 // A durable run whose plan only waits, for a child, a worker or the next attempt, is suspended as in
-// [Run.Sleep]. Do then returns an error, on which the handler must return at once. A plan of a durable
+// [Run.Sleep]. Do then returns [ErrSuspended], which is no PlanError. A plan of a durable
 // run may have 250,000 steps and 64 MiB of inputs, and 1 GiB more in inputs above 1 MB; a larger one is invalid.
 func (r *Run) Do(ctx context.Context, p *Plan) error {
 	n := r.node
@@ -70,10 +71,14 @@ func (r *Run) Do(ctx context.Context, p *Plan) error {
 	}
 
 	p.inner.Name, p.inner.Rollback, p.inner.InputBuffer = p.Name, p.Rollback, p.inputs
-	if f := r.inner.Do(ctx, n.host, &p.inner); f != nil {
+	switch f := r.inner.Do(ctx, n.host, &p.inner); {
+	case f == nil:
+		return nil
+	case f.Step == "" && errors.Is(f.Err, ErrSuspended): // the plan has not failed, and a handler must not think so
+		return f.Err
+	default:
 		return (*PlanError)(f)
 	}
-	return nil
 }
 
 // Now returns the cluster's time. When the handler of a durable run is called again, each call of
@@ -105,7 +110,7 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 // the year 2262 at the longest.
 //
 // A durable run that does nothing but wait for more than a second is suspended, and occupies no
-// node. Sleep then returns an error, on which the handler must return at once. The handler is
+// node. Sleep then returns [ErrSuspended], on which the handler must return at once. The handler is
 // called again when the time has come. [Run.Signal] and [Run.Approve] suspend a run in the same
 // way.
 //

@@ -27,8 +27,7 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// The sentinels. The root package exports and documents all but ErrSuspended, which makes the
-// handler of a durable run return so that the run can continue later or elsewhere.
+// The sentinels. The root package exports and documents them.
 var (
 	ErrNoNode       = errors.New("distgear: no node for this target and kind")
 	ErrLeft         = errors.New("distgear: node has left")

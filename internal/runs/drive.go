@@ -275,7 +275,10 @@ func (d *drive) enterLocked() bool {
 	if ds := d.run.durable; ds != nil && (ds.stopErr != nil || ds.released) {
 		return false
 	}
-	if d.returned && !d.holdsNode { // no handler waits for this work, so Leave must
+
+	// If no handler waits for this work, Leave must. A run that unwinds a plan does wait. A hold would outlast its
+	// suspension, since the plan then never settles on this node.
+	if d.returned && !d.holdsNode && (d.durable == nil || !d.durable.blocksHandler) {
 		d.holdsNode = d.host.Hold()
 		return d.holdsNode
 	}

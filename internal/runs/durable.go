@@ -35,6 +35,7 @@ type durableState struct {
 	run       *Run
 	past      *journal.History // the journal as it came with the lease
 	resumed   bool             // that journal was not empty
+	rollsBack bool             // see RollBackOnFailure
 	planCount uint32           // plans in the journal, old and new
 
 	progressBytes int // of the latest records with the progress of its steps
@@ -522,6 +523,8 @@ func (r *Run) endDurable(e *runEnd) error {
 	}
 	if ds.Unwind {
 		r.unwindAll()
+	} else if ds.rollsBack {
+		r.rollBackIfFailed(e)
 	}
 
 	r.mu.Lock()

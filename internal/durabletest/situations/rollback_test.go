@@ -1,0 +1,180 @@
+package situations
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/record"
+)
+
+// This file has the rules of what the situations rely on: Event.Rollback, Event.Run and ErrSuspended.
+
+var errGivenUp = errors.New("given up")
+
+// saga returns an event that runs the actions with a sleep after each, and then returns the error of end.
+func saga(end func() error, actions ...*distgear.Action[string, string]) *distgear.Event[string, string] {
+	return &distgear.Event[string, string]{Name: "saga", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		for _, a := range actions {
+			if _, err := a.Run(ctx, r, distgear.Any(), in); err != nil {
+				return "", err
+			}
+			if err := r.Sleep(ctx, time.Hour); err != nil {
+				return "", err
+			}
+		}
+		return in, end()
+	}}
+}
+
+func giveUp() error { return errGivenUp }
+
+func wantState(t *testing.T, n *distgear.Node, id distgear.RunID, want record.RunState) {
+	t.Helper()
+	if rec, err := n.FindRun(t.Context(), id); err != nil || rec.State != want {
+		t.Fatalf("the run is %s (%s, %v), want %s", rec.State, rec.Error, err, want)
+	}
+}
+
+func TestRollback_SurvivesDeaths(t *testing.T) {
+	crash.Everywhere(t, func(t *testing.T) crash.Case[string, string] {
+		var w world
+		a, b := w.action("a"), w.action("b")
+		return crash.Case[string, string]{Event: saga(giveUp, a, b), Input: "x", Steps: []distgear.Handler{a, b}, Check: func(end crash.End[string]) {
+			if !errors.Is(end.Err, errGivenUp) || end.Run.State != record.RolledBack {
+				t.Errorf("the run is %s: %v", end.Run.State, end.Err)
+			}
+			w.want(t, "a x", "b x", "undo b x", "undo a x")
+		}}
+	})
+}
+
+func TestRollback_AfterTimeoutAndOnlyIfAsked(t *testing.T) {
+	for rollback, effects := range map[bool][]string{true: {"a x", "undo a x"}, false: {"a x"}} {
+		var w world
+		a := w.action("a")
+		e := saga(giveUp, a)
+		e.Timeout, e.Rollback = time.Minute, rollback
+
+		alone(t, func(t *testing.T, n *distgear.Node) {
+			if _, err := raise(t, n, e, "x").Wait(t.Context()); !errors.Is(err, distgear.ErrTimeout) {
+				t.Errorf("the run ended with %v", err)
+			}
+			w.want(t, effects...)
+		}, a, e)
+	}
+}
+
+func TestRollback_UndoesChildrenAndStopsAtAPivot(t *testing.T) {
+	var w world
+	a, b, c := w.action("a"), w.action("b"), w.action("c")
+	child := saga(func() error { return nil }, c)
+	parent := &distgear.Event[string, string]{Name: "parent", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		if _, err := a.Run(ctx, r, distgear.Any(), in); err != nil {
+			return "", err
+		}
+		p := distgear.Plan{Rollback: true}
+		b.Step(&p, distgear.Any(), in).Pivot()
+		if err := r.Do(ctx, &p); err != nil {
+			return "", err
+		}
+		if _, err := child.Run(ctx, r, distgear.Any(), in); err != nil {
+			return "", err
+		}
+		return "", errGivenUp
+	}}
+
+	alone(t, func(t *testing.T, n *distgear.Node) {
+		f := raise(t, n, parent, "x")
+		<-f.Done()
+		wantState(t, n, f.ID(), record.Failed)
+		w.want(t, "a x", "b x", "c x", "undo c x")
+	}, a, b, c, child, parent)
+}
+
+// A retry does again what was undone, also around a step that has no undo.
+func TestRollback_Retry(t *testing.T) {
+	var w world
+	a, b, c := w.action("a"), w.action("b"), w.action("c")
+	b.Undo = nil
+	end := errGivenUp
+	e := saga(func() error { return end }, a, b, c)
+
+	alone(t, func(t *testing.T, n *distgear.Node) {
+		f := raise(t, n, e, "x")
+		<-f.Done()
+
+		end = nil
+		check(t, n.RetryRun(t.Context(), f.ID()))
+		f, err := e.Find(t.Context(), n, f.ID())
+		check(t, err)
+		wantResult(t, f, "x")
+		w.want(t, "a x", "b x", "c x", "undo c x", "undo a x", "a x", "c x")
+	}, a, b, c, e)
+}
+
+// While an undo is stuck, the handler changes so that it succeeds. Its steps are half undone, so the run must not.
+func TestRollback_GoesOnOnceBegun(t *testing.T) {
+	var w world
+	a, b := w.action("a"), w.action("b")
+	b.Undo = func(context.Context, distgear.Did[string, string]) error {
+		return distgear.Permanent(errors.New("refused"))
+	}
+	handled := 0
+	e := saga(func() error {
+		if handled++; handled == 1 {
+			return errGivenUp
+		}
+		return nil
+	}, a, b)
+
+	alone(t, func(t *testing.T, n *distgear.Node) {
+		f := raise(t, n, e, "x")
+		time.Sleep(24 * time.Hour)
+		wantState(t, n, f.ID(), record.Stuck)
+		w.want(t, "a x", "b x")
+
+		check(t, n.ResolveUndo(t.Context(), f.ID(), "b", record.Skip, "it can stay"))
+		if _, err := f.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "rollback of the run had begun") {
+			t.Errorf("the run ended with %v", err)
+		}
+		w.want(t, "a x", "b x", "undo a x")
+	}, a, b, e)
+}
+
+func TestRollback_NeedsDurable(t *testing.T) {
+	e := saga(giveUp)
+	e.Durable = false
+	if err := geartest.Alone(t, geartest.Nodes{}).Here().Handle(e); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "Rollback") {
+		t.Errorf("Handle returned %v", err)
+	}
+}
+
+func TestSuspensionIsNoPlanError(t *testing.T) {
+	a := new(world).action("a")
+	child := saga(giveUp, a)
+	var errs []error
+	parent := &distgear.Event[string, string]{Name: "parent", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		out, err := child.Run(ctx, r, distgear.Any(), in)
+		errs = append(errs, err)
+		return out, err
+	}}
+
+	alone(t, func(t *testing.T, n *distgear.Node) {
+		<-raise(t, n, parent, "x").Done()
+		if len(errs) < 2 {
+			t.Fatalf("the parent was not suspended: %v", errs)
+		}
+		for i, err := range errs {
+			last := i == len(errs)-1
+			if errors.As(err, new(*distgear.PlanError)) != last || errors.Is(err, distgear.ErrSuspended) == last {
+				t.Errorf("call %d got %T: %v", i, err, err)
+			}
+		}
+	}, a, child, parent)
+}
