@@ -40,7 +40,9 @@ func TestStored(t *testing.T) {
 			fillTalk(t, w.node, "tally-in-the-snapshot")
 			fillSearch(t, w.node, "invoice-in-the-snapshot")
 			fillTransacted(t, w.node, "transacted-in-the-snapshot")
+			fillTiming(t, w.node, "timing-in-the-snapshot")
 			fill(t, w)
+			fillTiming(t, w.node, "timing-in-the-log")
 			fillTransacted(t, w.node, "transacted-in-the-log")
 			fillTalk(t, w.node, "tally-in-the-log")
 			fillSearch(t, w.node, "invoice-in-the-log")
@@ -97,6 +99,8 @@ func TestStored(t *testing.T) {
 				checkDeploys(t, w.node, "in-the-log")
 			}
 			if format >= 11 {
+				checkTiming(t, w.node, "timing-in-the-snapshot")
+				checkTiming(t, w.node, "timing-in-the-log")
 				checkLong(t, w.node, "in-the-snapshot")
 				checkLong(t, w.node, "in-the-log")
 				checkLimits(t, w.node, "mailing-in-the-snapshot")

@@ -279,6 +279,7 @@ var policy = []importRule{
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Tests statuses, replies and rounds through the public API.
+	{path: "internal/durabletest/timing", may: ". executor record schedule shared"},
 	{path: "internal/durabletest/talk", may: ". hub record shared geartest/crash geartest/replay"},
 	{path: "internal/durabletest/sql", may: ". executor record shared"},
 	// A module of its own, so that only these tests depend on SQL drivers.
