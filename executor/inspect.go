@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 	"github.com/distgear/distgear/internal/tasks"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
@@ -384,6 +385,9 @@ func valueToJSON(b []byte) json.RawMessage {
 	}
 	if len(b) == 0 {
 		return nil
+	}
+	if id := sealed.KeyOf(b); id != "" {
+		return jsonString(sealed.Placeholder(id))
 	}
 
 	v, err := codec.ToJSON(b) // binary data becomes base64

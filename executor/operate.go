@@ -233,6 +233,10 @@ type Named struct {
 // goes to the ledger even if the executor does not exist yet. Submit returns [ErrNoExecutor] and
 // the errors of the function [Submit].
 func (o Ops) Submit(ctx context.Context, executor string, t Named, durably bool) (*Future[json.RawMessage], error) {
+	if err := o.node.Room().CheckPlain(tasks.MemberKind(executor)); err != nil {
+		return nil, err
+	}
+
 	if err := (Config{}).validate(executor); err != nil {
 		return nil, fmt.Errorf("%w: executor %q: %w", distgear.ErrInvalid, executor, err)
 	}

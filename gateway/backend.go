@@ -59,6 +59,7 @@ type backend interface {
 	boardBackend
 	programBackend
 	stateBackend
+	keyBackend
 
 	// The audit.
 	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record

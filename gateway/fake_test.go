@@ -27,6 +27,7 @@ import (
 type fake struct {
 	programBackend // nil unless the test is about program runs
 	stateBackend   // likewise, about states
+	keyBackend     // likewise, about encryption keys
 
 	onRaise   func(event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
 	onWatch   func(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]

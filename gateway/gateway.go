@@ -218,6 +218,8 @@ func (h *handler) routes() []route {
 		{"GET", "/v1/states/{name}/locks", h.listStateLocks},
 		{"POST", "/v1/states/{name}/drop", h.dropState},
 		{"POST", "/v1/states/{name}/handover", h.handOverState},
+		{"GET", "/v1/keys", h.listKeys},
+		{"POST", "/v1/keys/reseal", h.resealRuns},
 		{"GET", "/v1/whoami", h.whoAmI},
 		{"GET", "/v1/audit", h.listAudit},
 		{"POST", "/v1/tickets", h.createTicket},

@@ -115,6 +115,9 @@ func (b nodeBackend) signal(ctx context.Context, id record.RunID, name string, v
 	if len(value) == 0 {
 		return b.node.SignalRun(ctx, id, name, nil)
 	}
+	if err := b.checkPlainSignal(ctx, id); err != nil {
+		return err
+	}
 
 	if strict != refuseNone {
 		if err := b.node.CheckSignal(ctx, id, name, value, strict == refuseUnknown); err != nil {
@@ -125,6 +128,9 @@ func (b nodeBackend) signal(ctx context.Context, id record.RunID, name string, v
 }
 
 func (b nodeBackend) approve(ctx context.Context, id record.RunID, name string, a record.Approval) error {
+	if err := b.checkPlainSignal(ctx, id); err != nil {
+		return err
+	}
 	return b.node.ApproveRun(ctx, id, name, a)
 }
 

@@ -127,6 +127,11 @@ func (h *handler) writeReply(w http.ResponseWriter, r *http.Request, id record.R
 }
 
 func (b nodeBackend) tell(ctx context.Context, id record.RunID, s *signalRequest) error {
+	if len(s.value) > 0 {
+		if err := b.checkPlainSignal(ctx, id); err != nil {
+			return err
+		}
+	}
 	if len(s.value) > 0 && s.strict != refuseNone {
 		if err := b.node.CheckSignal(ctx, id, s.name, s.value, s.strict == refuseUnknown); err != nil {
 			return &inputError{err, b.node.Name()}

@@ -296,6 +296,19 @@ Later commands use the login for this gateway only, unless flags or the environm
 	},
 	"logout": {short: "Forget the login for a gateway"},
 	"whoami": {short: "Show your name and rights at a gateway"},
+	"keys": {
+		short: "List the encryption keys by their IDs, and what needs each",
+		long:  `Lists which nodes have each key, and how many unfinished runs and tasks, schedules, and ended runs and tasks need it. "none" is what is not sealed. The command reads all that the hub retains, and needs no key.`,
+	},
+	"keys new": {
+		short:   "Make a key for the encryption of values",
+		long:    `Writes a random key to standard output. Give it, or the path of its file, to the nodes in DISTGEAR_ENCRYPTION_KEYS. The hub needs none.`,
+		example: `  distgear keys new > keys`,
+	},
+	"keys reseal": {
+		short: "Seal the runs that wait with the gateway's first key",
+		long:  `Moves unfinished durable runs from other keys, or from none, to the first key of the gateway's node, which must have both. No run is woken. The command can be interrupted and repeated.`,
+	},
 	"token": {
 		short:   "Make an access token and its entry for the rights file",
 		long:    `Writes the entry, which has only a hash, to standard output, and the token to standard error.`,
@@ -484,7 +497,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},
 	{"Shared objects", "objects locks queues spaces"},
-	{"Security", "certs token login logout whoami audit"},
+	{"Security", "certs keys token login logout whoami audit"},
 	{"Other", "demo version completion help"},
 }
 

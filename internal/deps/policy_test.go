@@ -34,6 +34,7 @@ var policy = []importRule{
 	{path: "internal/bounds", pure: true},
 	{path: "internal/ids", pure: true},
 	{path: "internal/spelling", pure: true},
+	{path: "internal/seal/sealed", pure: true}, // what hubs can tell of encrypted values
 	{path: "internal/address"},
 	{path: "internal/memlimit"}, // hubs and woven programs size their memory by it
 	{path: "internal/gcpace"},   // both kinds of hubs keep the heaps of programs
@@ -41,7 +42,7 @@ var policy = []importRule{
 	{path: "internal/userjson", may: "internal/spelling"},
 	{path: "internal/observe"},
 	// Decodes JSON that people typed by userjson, and plain types by a faster library.
-	{path: "internal/codec", may: "internal/userjson github.com/segmentio/encoding"},
+	{path: "internal/codec", may: "internal/seal/sealed internal/userjson github.com/segmentio/encoding"},
 	// The only package that parses cron texts.
 	{path: "internal/cron", may: "github.com/netresearch/go-cron"},
 	// The only package that knows the storage engine.
@@ -63,14 +64,14 @@ var policy = []importRule{
 	{path: "internal/machine", pure: true, may: "internal/binenc internal/machine/table"},
 	{path: "internal/testkit/transcript"}, // for tests
 	// A machine like the others, in a package of its own for its size.
-	{path: "internal/machine/taskqueue", pure: true, may: "internal/durations internal/backoff internal/bounds internal/binenc internal/machine"},
+	{path: "internal/machine/taskqueue", pure: true, may: "internal/seal/sealed internal/durations internal/backoff internal/bounds internal/binenc internal/machine"},
 	// The same for tuple spaces.
 	{path: "internal/machine/tuples", pure: true, may: "internal/binenc internal/machine"},
 	// A durable run is a task with a journal.
-	{path: "internal/machine/runlog", pure: true, may: "internal/bounds internal/binenc internal/machine internal/machine/taskqueue"},
+	{path: "internal/machine/runlog", pure: true, may: "internal/seal/sealed internal/bounds internal/binenc internal/machine internal/machine/taskqueue"},
 	// The node's side of the lock machine.
 	{path: "internal/objects/lockcache", pure: true, may: "internal/machine"},
-	{path: "internal/membership/members", pure: true},
+	{path: "internal/membership/members", pure: true, may: "internal/seal/sealed"},
 
 	// ── The protocol of woven programs.
 
@@ -126,13 +127,15 @@ var policy = []importRule{
 
 	// Frames are binary.
 	{path: "internal/transport/wire", pure: true, may: "internal/binenc"},
-	{path: "internal/broker", may: "internal/address internal/certs internal/transport/wire " + nats}, // the only one that knows NATS
+	{path: "internal/broker", may: "internal/seal/sealed internal/address internal/certs internal/transport/wire " + nats}, // the only one that knows NATS
 	// The context of a command carries its logger and its span.
 	{path: "internal/runner", may: "internal/transport/wire internal/observe"},
-	// Sends frames over NATS or directly, and runs their commands.
-	{path: "internal/transport", may: "internal/transport/direct internal/transport/wire internal/broker internal/runner internal/codec"},
 	// Errors name nodes and travel in reports.
 	{path: "internal/fault", may: "cluster internal/durations internal/codec internal/transport/wire"},
+	// Encrypts values, reports and as much of a text as the ledger keeps.
+	{path: "internal/seal", may: "internal/seal/sealed internal/fault internal/machine/taskqueue internal/transport/wire"},
+	// Sends frames over NATS or directly, and runs their commands.
+	{path: "internal/transport", may: "internal/seal internal/seal/sealed internal/transport/direct internal/transport/wire internal/broker internal/runner internal/codec"},
 	// Watches the progress of a command's context.
 	{path: "internal/heartbeat", may: "internal/fault internal/runner"},
 	// Talks to the hub by commands, and reports the machine's load.
@@ -152,13 +155,13 @@ var policy = []importRule{
 	// Operations carry the arguments of the machines.
 	{path: "internal/ledger/proto", pure: true, may: "internal/binenc internal/machine internal/machine/taskqueue"},
 	// Dispatches operations to all machines.
-	{path: "internal/ledger/fsm", pure: true, may: "internal/transport/wire internal/bounds internal/machine/archive internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
+	{path: "internal/ledger/fsm", pure: true, may: "internal/seal/sealed internal/transport/wire internal/bounds internal/machine/archive internal/machine/program/heap internal/binenc internal/machine/program/pages internal/woven/protocol internal/ledger/proto internal/machine internal/machine/program internal/machine/table internal/machine/taskqueue internal/machine/runlog internal/machine/tuples internal/membership/members"},
 	// Keeps a log without knowing the state that it feeds.
 	{path: "internal/ledger/replica", may: "internal/observe internal/broker"},
 	// Talks to the hub or, alone, runs the state itself; computes the times of schedules.
 	{path: "internal/ledger", may: "internal/programhub/status internal/observe internal/broker internal/cron internal/fault internal/ledger/fsm internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/runner"},
 	// The only package that reads YAML; checks addresses, labels and times.
-	{path: "internal/settings", may: "internal/program/duties/inherit internal/spelling internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
+	{path: "internal/settings", may: "internal/seal internal/program/duties/inherit internal/spelling internal/address internal/bytesize internal/membership internal/durations go.yaml.in/yaml/v4"},
 	// Reads its file as leniently as distgear.yaml is read.
 	{path: "internal/rights", may: "internal/bytesize internal/settings go.yaml.in/yaml/v4"},
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
@@ -170,7 +173,7 @@ var policy = []importRule{
 	// Ends the sessions of a launcher that was killed.
 	{path: "internal/program/guard", may: "internal/program/relay"},
 	// Lends a node's sessions to subsystems, which must not import the root.
-	{path: "internal/nodeapi", may: "internal/ledger/proto record internal/programhub/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
+	{path: "internal/nodeapi", may: "internal/seal internal/seal/sealed internal/ledger/proto record internal/programhub/pool internal/observe internal/fault internal/ledger internal/membership/members internal/runner internal/transport internal/transport/wire"},
 	// A raise or a task that is noted in a transaction, as the ledger's operation.
 	{path: "internal/txwork", may: "internal/machine/runlog internal/fault internal/ledger/proto internal/machine/taskqueue internal/nodeapi internal/transport/wire"},
 
@@ -181,17 +184,17 @@ var policy = []importRule{
 	// Records hold the outcomes of commands.
 	{path: "internal/runs/journal", pure: true, may: "internal/backoff internal/binenc internal/durations internal/transport/wire"},
 	// Leases runs from the ledger and appends their journals.
-	{path: "internal/runs/durable", may: "internal/bounds internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
+	{path: "internal/runs/durable", may: "internal/seal internal/seal/sealed internal/bounds internal/binenc audit record internal/broker internal/cron internal/fault internal/ids internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership/members internal/nodeapi internal/runner " +
 		"internal/runs/journal internal/durations internal/transport/wire"},
 	// Drives plans by commands, and turns journals into records.
-	{path: "internal/runs", may: "internal/limits internal/backoff internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/membership/members internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/runs", may: "internal/seal internal/seal/sealed internal/limits internal/backoff internal/bounds internal/observe audit cluster record internal/codec internal/fault internal/ledger/proto internal/machine internal/machine/taskqueue internal/machine/runlog internal/membership internal/membership/members internal/runner internal/runs/plan internal/runs/journal internal/runs/durable internal/durations internal/transport internal/transport/wire"},
 	// Runs a task queue in this process, or uses one in the ledger.
-	{path: "internal/tasks", may: "internal/txwork internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
+	{path: "internal/tasks", may: "internal/seal internal/seal/sealed internal/txwork internal/binenc internal/observe internal/broker internal/cron internal/fault internal/ledger internal/ledger/proto internal/machine internal/machine/taskqueue internal/membership/members internal/nodeapi internal/runner internal/durations internal/transport internal/transport/wire"},
 
 	// ── The root, and what users import beside it.
 
 	// Puts a node together, and may host the hub.
-	{path: ".", may: "internal/limits internal/machine/taskqueue internal/ids internal/ledger/proto internal/backoff internal/heartbeat internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
+	{path: ".", may: "internal/seal internal/seal/sealed internal/limits internal/machine/taskqueue internal/ids internal/ledger/proto internal/backoff internal/heartbeat internal/txwork internal/machine/runlog internal/observe cluster hub record internal/address internal/broker internal/codec internal/fault internal/ledger internal/membership internal/membership/members internal/nodeapi internal/runner internal/runs internal/runs/plan internal/runs/journal internal/runs/durable " +
 		"internal/durations internal/transport internal/transport/wire internal/userjson internal/settings"},
 	// Names what the parts of a node have counted, and what the hub reports.
 	{path: "internal/scrape", may: "internal/programhub/status . record internal/ledger internal/ledger/proto internal/nodeapi internal/observe internal/runs/durable internal/tasks internal/transport github.com/shirou/gopsutil/v4"},
@@ -206,20 +209,20 @@ var policy = []importRule{
 	// Reads the patterns for tuple spaces that people type.
 	{path: "internal/match", may: "internal/machine/tuples internal/userjson"},
 	// The typed surface of objects. Doctor also looks at tasks.
-	{path: "shared", may: "internal/txwork . cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/durations internal/tasks internal/machine/tuples internal/match internal/userjson"},
+	{path: "shared", may: "internal/fault internal/nodeapi internal/seal/sealed internal/txwork . cluster internal/codec internal/ledger internal/ledger/proto internal/machine internal/objects internal/objects/lockcache internal/durations internal/tasks internal/machine/tuples internal/match internal/userjson"},
 	// The typed surface of tuple spaces. They take part in the transactions of shared.
 	{path: "space", may: ". shared internal/codec internal/ledger/proto internal/machine/tuples internal/objects internal/durations internal/userjson internal/match"},
 	// The typed surface of tasks. Bar needs the size of the terminal.
-	{path: "executor", may: "internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
+	{path: "executor", may: "internal/seal internal/seal/sealed internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
 	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"},                                                                        // only tests
 	{path: "internal/durabletest/long", may: ". cluster executor record hub shared internal/codec internal/membership internal/runner internal/transport internal/transport/wire"}, // only tests
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	// Schedules raise durable runs.
-	{path: "schedule", may: ". record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},
+	{path: "schedule", may: "internal/seal . record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
-	{path: "lifecycle", may: ". cluster record shared internal/ledger/proto internal/runs/durable"},
+	{path: "lifecycle", may: "internal/seal . cluster record shared internal/ledger/proto internal/runs/durable"},
 	// Is made of what users can import, and of the codec, which checks all values of users.
 	{path: "blackboard", may: ". shared space internal/codec"},
 
@@ -230,7 +233,8 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/moments internal/ids internal/tasks internal/programhub/pool internal/programhub/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "gateway", may: "internal/runs/durable internal/moments internal/ids internal/tasks internal/programhub/pool internal/programhub/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "internal/durabletest/seal", may: ". cluster executor gateway hub lifecycle record schedule shared internal/broker internal/nodeapi internal/seal internal/txwork github.com/klauspost/compress/zstd"}, // only tests
 	// Standing workers, and the runs that ask for them.
 	{path: "internal/program/worker", may: "internal/address internal/broker internal/ledger internal/program/launch internal/programhub/pool internal/programhub/ship"},
 	// Members on other machines, through ssh.
@@ -247,7 +251,7 @@ var policy = []importRule{
 		"internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
 		"internal/program/sshhosts internal/program/toolchain internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
 	// A client of the gateway, which also starts hubs and backs them up.
-	{path: "internal/cli", may: "internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
+	{path: "internal/cli", may: "internal/fault internal/seal internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
 		"internal/address internal/bytesize internal/certs internal/durations internal/program/relay internal/programhub/pool internal/programhub/status internal/rights internal/schedules internal/settings internal/userjson " + cobra + " " + screen},
 	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},
@@ -299,7 +303,7 @@ var policy = []importRule{
 const instruments = "cluster record internal/machine/program/heap/heaptest internal/machine/table/tabletest internal/testkit/transcript internal/program/launch internal/program/toolchain internal/woven/protocol internal/woven/protocol/protocoltest internal/testkit internal/testkit/... geartest geartest/... go.uber.org/goleak github.com/rogpeppe/go-internal github.com/anishathalye/porcupine internal/broker " + nats
 
 // pureStd is the part of the standard library that pure packages are written with. time is for Duration and Time; what reads the clock is refused below.
-var pureStd = strings.Fields("bytes cmp crypto/sha256 embed encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
+var pureStd = strings.Fields("bytes cmp crypto/sha256 embed encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
 	"reflect slices sort strconv strings time unicode unicode/utf8")
 
 // impure are functions of pureStd that look at the world.

@@ -13,9 +13,12 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/internal/txwork"
 	"github.com/distgear/distgear/record"
+	"github.com/distgear/distgear/shared"
 )
 
 // newWaiter returns an event that publishes its input as its status, waits for the signals "go" and "more", and
@@ -392,6 +395,67 @@ func TestSeal_Alone(t *testing.T) {
 		replace("Z3JlZW4g")
 		equal(t, "result", finish(t, n, waiter, "r"), "a!?")
 	})
+}
+
+// rowSink is a transaction that keeps its work as an outbox stores it.
+type rowSink struct {
+	node *nodeapi.Node
+	rows []byte
+}
+
+func (s *rowSink) Sink() txwork.Sink   { return s }
+func (s *rowSink) Node() *nodeapi.Node { return s.node }
+
+func (s *rowSink) Add(_ context.Context, w *txwork.Work) error {
+	s.rows = append(s.rows, w.Encode()...)
+	return nil
+}
+
+func TestSeal_WorkInTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, waiter := t.Context(), newWaiter(new(atomic.Int32))
+		echo := &action{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
+		n := testcluster.Join(t, distgear.Config{EncryptionKeys: oldKey})
+		ex := executor.Config{Durable: true}.New(n, "x")
+		work(t, ex, echo)
+
+		table := &rowSink{node: n.Room()}
+		_, raised := waiter.RaiseIn(ctx, table, "canary-input", distgear.ID("r"), distgear.Signal{Name: "go", Value: "canary-signal"})
+		_, submitted := executor.SubmitIn(ctx, table, ex, echo, "canary-task")
+		check(t, errors.Join(raised, submitted))
+		equal(t, "the rows have a canary", contains(table.rows, "canary-"), false)
+
+		// A process that is alone runs such a task outside the ledger.
+		check(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+			_, err := executor.SubmitIn(ctx, tx, ex, echo, "noted", executor.ID("t"))
+			return err
+		}))
+		settle()
+		f, err := executor.Find[string](ctx, ex, "t")
+		check(t, err)
+		equal(t, "result", result(t, f), "noted")
+	})
+}
+
+// The offer of a direct connection is sealed too, and so are the messages on it.
+func TestSeal_DirectConnection(t *testing.T) {
+	echo := &action{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
+	h := testcluster.Join(t, distgear.Config{Serve: "127.0.0.1:0"})
+	worker := testcluster.Join(t, distgear.Config{Hub: h.HubURL(), EncryptionKeys: oldKey, Handlers: []distgear.Handler{echo}})
+	n := testcluster.Join(t, distgear.Config{Hub: h.HubURL(), EncryptionKeys: oldKey})
+
+	callMany := func() {
+		for i := range 200 {
+			out, err := echo.Call(t.Context(), n, distgear.On(worker.Name()), fmt.Sprint(i))
+			check(t, err)
+			equal(t, "result", out, fmt.Sprint(i))
+		}
+	}
+	testkit.Eventually(t, "the nodes are connected directly", func() bool {
+		callMany()
+		return n.Room().Links.Counters.Direct.Load() > 0
+	})
+	callMany()
 }
 
 func TestSeal_BadKeysAreRefused(t *testing.T) {

@@ -34,6 +34,7 @@
 //   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
 //   - executor_archive.go, room.go: their ended tasks on disk, and the room for those
 //   - runs.go, runs_raise.go, lifecycle.go: durable runs, their lifecycle events and their notes
+//   - runs_keys.go: the encryption keys that runs need
 //   - runs_waits.go, runs_family.go, runs_retention.go, runs_outcomes.go: what runs wait for, their children,
 //     how long they are kept, and outcomes that nodes have deposited
 //   - runs_labels.go, runs_search.go, runs_retry.go: their labels, searches among them, and retries of failed ones

@@ -66,6 +66,7 @@
 //	schedules.go            tasks that are submitted by the clock
 //	overlap.go              schedules whose tasks must not overlap
 //	postpone.go             changing a task that no worker has had
+//	keys.go                 tasks that need encryption keys
 //	trace.go                the trace context of a task
 //	timers.go               delays and deadlines
 //	sweep.go                the same in slices, between which other operations come
