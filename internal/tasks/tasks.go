@@ -22,6 +22,7 @@
 // # Files
 //
 //   - job.go, attempt.go, worker.go: the types above
+//   - limits.go: attempts of actions that have limits of their own
 //   - worker_conditions.go, worker_stop.go: attempts that wait or hang, and how a worker stops
 //   - nesting.go: tasks that wait for tasks
 //   - fast.go, fast_effects.go: FastQueue, and how it carries out its machine's decisions

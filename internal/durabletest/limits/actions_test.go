@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -56,7 +57,7 @@ func everyWay(w *world, a *action) []way {
 			return err
 		})
 	}
-	time.Sleep(time.Second)
+	synctest.Wait()
 	return ways
 }
 
@@ -71,7 +72,7 @@ func TestActionLimits_HoldHoweverItIsInvoked(t *testing.T) {
 		"KeyRate":        {distgear.Limits{KeyRate: 0.5}, 2, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			aloneAndInCluster(t, func(t *testing.T, w *world) {
+			everyBubble(t, func(t *testing.T, w *world) {
 				var m meter
 				var calls sync.WaitGroup
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -98,7 +99,7 @@ func TestActionLimits_HoldHoweverItIsInvoked(t *testing.T) {
 }
 
 func TestActionLimits_AWaitingRunIsOnNoNodeAndKeepsItsPlace(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		w.handle(&action{Name: "charge", Limits: distgear.Limits{Rate: 0.2}, Do: m.work(0)}, stepOf("charge", true))
 		var all []*distgear.Future[string]
@@ -122,7 +123,7 @@ func TestActionLimits_AWaitingRunIsOnNoNodeAndKeepsItsPlace(t *testing.T) {
 }
 
 func TestActionLimits_RateIsKeptAndUsedWithSlowAndLostNodes(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		charge, job := &action{Name: "charge", Limits: distgear.Limits{Rate: 50}, Do: m.work(0)}, stepOf("charge", true)
 		w.handle(charge, job)
@@ -155,7 +156,7 @@ func TestActionLimits_RateIsKeptAndUsedWithSlowAndLostNodes(t *testing.T) {
 }
 
 func TestActionLimits_ALostNodeStopsBeforeItsPlaceIsGivenAway(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		charge := &action{Name: "charge", Limits: distgear.Limits{Concurrency: 1}, Timeout: time.Hour, Do: m.work(30 * time.Second)}
 		a := w.join("a", charge)
@@ -176,7 +177,7 @@ func TestActionLimits_ALostNodeStopsBeforeItsPlaceIsGivenAway(t *testing.T) {
 }
 
 func TestActionLimits_QueueAndContextEndTheWait(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		impatient := &action{Name: "charge", Queue: 5 * time.Second}
 		w.handle(&action{Name: "charge", Limits: distgear.Limits{Rate: 0.01}, Do: m.work(0)},
@@ -206,7 +207,7 @@ func TestActionLimits_QueueAndContextEndTheWait(t *testing.T) {
 }
 
 func TestActionLimits_RetriesAndUndosCount_AndARollbackStartsNoWaitingStep(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		var attempts atomic.Int64
 		book := &action{
@@ -240,7 +241,7 @@ func TestActionLimits_RetriesAndUndosCount_AndARollbackStartsNoWaitingStep(t *te
 }
 
 func TestActionLimits_AWidePlanWithKeysOfItsSteps(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		mail := &action{Name: "mail", Limits: distgear.Limits{KeyConcurrency: 1}, Do: m.work(10 * time.Millisecond)}
 		w.handle(mail, &event{Name: "job", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
@@ -259,7 +260,7 @@ func TestActionLimits_AWidePlanWithKeysOfItsSteps(t *testing.T) {
 }
 
 func TestActionLimits_ACallOfItselfWorksInItsPlace_AndTimeoutStillEnds(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		walk := &action{Name: "walk", Timeout: time.Second, Limits: distgear.Limits{Concurrency: 1}}
 		walk.Do = func(ctx context.Context, in string) (string, error) {
 			if len(in) < 2 {
@@ -281,7 +282,7 @@ func TestActionLimits_ACallOfItselfWorksInItsPlace_AndTimeoutStillEnds(t *testin
 }
 
 func TestActionLimits_SendWaitsAtTheWorker(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		charge := &action{Name: "charge", Limits: distgear.Limits{KeyRate: 0.1}, Do: m.work(0)}
 		w.handle(charge)
@@ -297,7 +298,7 @@ func TestActionLimits_SendWaitsAtTheWorker(t *testing.T) {
 }
 
 func TestActionLimits_ABacklogOutlastsItsWorkersAndItsLimits(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		version := func(rate float64) *action {
 			return &action{Name: "charge", Limits: distgear.Limits{Rate: rate}, Do: m.work(0)}

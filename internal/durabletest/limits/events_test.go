@@ -22,7 +22,7 @@ func (w *world) raiseMany(name, prefix string, n int, opts ...distgear.RaiseOpti
 }
 
 func TestEventLimits_ConcurrencyCountsSleepingRuns(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		backlog := w.raiseMany("job", "r", 7, distgear.Key("ann")) // before any handler is there
 		w.handle(&event{Name: "job", Durable: true, Limits: distgear.Limits{Concurrency: 3}, Timeout: 4 * time.Second, On: m.sleep(3 * time.Second)})
@@ -45,7 +45,7 @@ func TestEventLimits_RateCountsBeginnings(t *testing.T) {
 		window time.Duration
 	}{{50, 150, time.Second}, {2.5, 11, 1200 * time.Millisecond}, {0.25, 3, 4 * time.Second}} {
 		t.Run(fmt.Sprint(c.rate), func(t *testing.T) {
-			aloneAndInCluster(t, func(t *testing.T, w *world) {
+			everyBubble(t, func(t *testing.T, w *world) {
 				var m meter
 				w.handle(&event{Name: "job", Durable: true, Limits: distgear.Limits{Rate: c.rate}, On: m.sleep(1500 * time.Millisecond)})
 				w.await(w.raiseMany("job", "r", c.runs)...)
@@ -60,7 +60,7 @@ func TestEventLimits_RateCountsBeginnings(t *testing.T) {
 }
 
 func TestEventLimits_AHandlerThatTakesItsTimeCostsNoRate(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		on := func(ctx context.Context, _ *distgear.Run, id string) (string, error) {
 			return m.work(5*time.Second)(ctx, id)
@@ -74,7 +74,7 @@ func TestEventLimits_AHandlerThatTakesItsTimeCostsNoRate(t *testing.T) {
 }
 
 func TestEventLimits_ForEachKey(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		meters := map[string]*meter{"a": {}, "b": {}, "n": {}}
 		on := func(ctx context.Context, r *distgear.Run, id string) (string, error) {
 			return meters[id[:1]].sleep(2*time.Second)(ctx, r, id)
@@ -95,7 +95,7 @@ func TestEventLimits_ForEachKey(t *testing.T) {
 }
 
 func TestEventLimits_KeysTakeTurns(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		w.handle(&event{Name: "job", Durable: true, Limits: distgear.Limits{Concurrency: 1}, On: m.sleep(100 * time.Millisecond)})
 		backlog := w.raiseMany("job", "large", 20, distgear.Key("large"))
@@ -107,7 +107,7 @@ func TestEventLimits_KeysTakeTurns(t *testing.T) {
 }
 
 func TestEventLimits_AChildWorksInThePlaceOfItsAncestor(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		tree := &event{Name: "tree", Durable: true, Limits: distgear.Limits{Concurrency: 1, KeyConcurrency: 1}}
 		between := &event{Name: "between", Durable: true}
 		descend := func(child *event) func(context.Context, *distgear.Run, string) (string, error) {
@@ -130,7 +130,7 @@ func TestEventLimits_AChildWorksInThePlaceOfItsAncestor(t *testing.T) {
 }
 
 func TestEventLimits_RoundsKeepTheirPlaceAndForksTheirKey(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		noop := &action{Name: "noop", Do: func(context.Context, string) (string, error) { return "", nil }}
 		w.handle(noop, &event{Name: "job", Durable: true, Limits: distgear.Limits{Concurrency: 1}, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
@@ -156,7 +156,7 @@ func TestEventLimits_RoundsKeepTheirPlaceAndForksTheirKey(t *testing.T) {
 }
 
 func TestEventLimits_ChangeWithADeploy(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		version := func(concurrency int) *event {
 			return &event{Name: "job", Durable: true, Limits: distgear.Limits{Concurrency: concurrency}, On: m.sleep(time.Hour)}
@@ -186,7 +186,7 @@ func TestEventLimits_ChangeWithADeploy(t *testing.T) {
 }
 
 func TestLimits_BadValues(t *testing.T) {
-	aloneAndInCluster(t, func(t *testing.T, w *world) {
+	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		expect := func(err error, words ...string) {
 			t.Helper()
@@ -214,7 +214,7 @@ func TestLimits_BadValues(t *testing.T) {
 }
 
 func TestLimits_NeedTheirFeatureLevel(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		n := w.network.Join(distgear.Config{Name: "old", Cluster: "old", Serve: "127.0.0.1:0", MaxLevel: 8, Logger: quiet})
 		_, raiseErr := (&event{Name: "e", Durable: true}).Raise(t.Context(), n, "", distgear.Key("ann"))

@@ -30,20 +30,21 @@ type world struct {
 	alone   bool
 }
 
-func inCluster(t *testing.T, body func(t *testing.T, w *world)) {
+func inClusterBubble(t *testing.T, body func(t *testing.T, w *world)) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		front := network.Join(distgear.Config{Name: "front", Serve: "127.0.0.1:0", TTL: 3 * time.Second, Logger: quiet})
 		body(t, &world{t: t, network: network, front: front})
 	})
 }
 
-func aloneAndInCluster(t *testing.T, body func(t *testing.T, w *world)) {
+// everyBubble runs body alone and in a cluster.
+func everyBubble(t *testing.T, body func(t *testing.T, w *world)) {
 	t.Run("alone", func(t *testing.T) {
 		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 			body(t, &world{t: t, network: network, front: network.Join(distgear.Config{Logger: quiet}), alone: true})
 		})
 	})
-	t.Run("cluster", func(t *testing.T) { inCluster(t, body) })
+	t.Run("cluster", func(t *testing.T) { inClusterBubble(t, body) })
 }
 
 func (w *world) join(name cluster.NodeName, handlers ...distgear.Handler) *distgear.Node {

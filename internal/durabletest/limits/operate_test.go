@@ -28,7 +28,7 @@ func serve(h http.Handler, method, target string) string {
 }
 
 func TestLimits_OperatorsSeeWhatWaits_AndDoctorFindsNoFault(t *testing.T) {
-	inCluster(t, func(t *testing.T, w *world) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
 		var m meter
 		job := stepOf("charge", true)
 		job.Limits.Concurrency = 3
