@@ -21,7 +21,7 @@ func Parse(text string, now time.Time) (time.Time, error) {
 	if s == "now" {
 		return now, nil
 	}
-	if age, ok := parseAge(s); ok {
+	if age, ok := parseAge(s); ok && !monthsOrMinutes.MatchString(text) {
 		return now.Add(-age), nil
 	}
 	if at, ok := parseInstant(s, now); ok {
@@ -29,6 +29,9 @@ func Parse(text string, now time.Time) (time.Time, error) {
 	}
 	return time.Time{}, fmt.Errorf("%.60q is no time: want an age such as 90m or 3d, a time such as 14:30, or 2027-01-31, 2027-01-31 14:30 or 2027-01-31T14:30:00Z", text)
 }
+
+// monthsOrMinutes finds the unit of "3M", which means months in many other programs.
+var monthsOrMinutes = regexp.MustCompile(`\d\PL?M(?:\PL|$)`)
 
 // agePart is a number with its unit at the beginning of an age.
 var agePart = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?([a-z]+),? ?`)
