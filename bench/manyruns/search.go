@@ -40,6 +40,7 @@ func searchCases() []searchCase {
 		{"a label that only the oldest run has", record.Query{Labels: label("order", newOrder(0).id())}, func(int) int { return 1 }},
 		{"a label that no run has", record.Query{Labels: label("customer", "nobody")}, func(int) int { return 0 }},
 		{"a label of one run in 100 000", record.Query{Labels: label("customer", newOrder(0).Customer)}, every(customers)},
+		{"a label of 100 runs that are spread evenly", record.Query{Labels: label("sample", "yes")}, func(ended int) int { return ended }},
 		{"a label that every run has", record.Query{Labels: label("shop", "tea")}, every(1)},
 		{"that label, and a state of one run in 100 000", record.Query{Labels: label("shop", "tea"), States: failed}, every(failedEvery)},
 		{"a time before all runs", record.Query{Before: time.Now().AddDate(0, 0, -30)}, func(int) int { return 0 }},
@@ -117,7 +118,12 @@ func searcherRole(sp proc.Spec) (_ *proc.Role, err error) {
 func (s *searcher) placeAll(first, end int, shop string) error {
 	return forEach("runs have ended", first, end, s.spec.Window, func(ctx context.Context, i int) error {
 		o := newOrder(i)
-		f, err := s.placed.Raise(ctx, s.node, o, distgear.Label("order", o.id()), distgear.Label("customer", o.Customer), distgear.Label("shop", shop))
+		labels := []distgear.RaiseOption{distgear.Label("order", o.id()), distgear.Label("customer", o.Customer), distgear.Label("shop", shop)}
+		if first == 0 && i%max(end/pageOfRuns, 1) == 0 { // the worst case at any size: each run of a page is in another block
+			labels = append(labels, distgear.Label("sample", "yes"))
+		}
+
+		f, err := s.placed.Raise(ctx, s.node, o, labels...)
 		if err == nil {
 			_, _ = f.Wait(ctx) // some fail
 			err = ctx.Err()
