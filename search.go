@@ -13,8 +13,8 @@ import (
 //	for rec, err := range n.SearchRuns(ctx, q) {
 //
 // The hub selects the runs, page by page as the loop goes on. A search that ends without an error has yielded
-// each matching run once, but may miss a run that has changed meanwhile. For an invalid query it yields
-// [ErrInvalid].
+// each matching run once, but may miss a run that has changed meanwhile, or that is past its time and kept only for
+// its parent or a fork. For an invalid query it yields [ErrInvalid].
 func (n *Node) SearchRuns(ctx context.Context, q record.Query) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		for rec, err := range n.finder().List(ctx, q) {

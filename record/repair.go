@@ -20,7 +20,8 @@ type Repair struct {
 	Step string
 
 	// Force lets RepairRetry go on where that may repeat or contradict what was done: with a run that was
-	// cancelled, terminated or forked, or whose handler has run further plans after the failure.
+	// cancelled, terminated or forked, whose handler has run further plans after the failure, or in which a
+	// step that may be done would run a second time.
 	Force bool
 
 	// DryRun changes nothing, and reports what would be done.

@@ -82,6 +82,7 @@
 //	labels.go        the labels that a handler sets
 //	repair.go        one decision about many runs
 //	retry.go         what a retry does in each state
+//	retry_child.go   whether a retry may replace a child
 //	record.go        a run as a record.Run
 //	timeline.go      a journal as a list of record.Entry
 package runs

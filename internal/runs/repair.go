@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,8 +40,7 @@ const (
 
 // repair is one call of Finder.Repair.
 //
-// It keeps no state anywhere. The note that it leaves in each run, in the same operation as the decision, tells
-// a repetition which runs are done.
+// It keeps no state anywhere. The note that it leaves in each run tells a repetition which runs are done.
 type repair struct {
 	Finder
 	record.Repair
@@ -224,6 +224,9 @@ func (r *repair) repairRun(ctx context.Context, id record.RunID) (record.RunStat
 	if !r.stillMatches(run) {
 		return run.State, skip("it does not match any more")
 	}
+	if r.Reason != "" && slices.ContainsFunc(run.view.Notes, r.isOwnNote) {
+		return run.State, errRepairedBefore
+	}
 
 	switch r.Action {
 	case record.RepairRetry:
@@ -251,10 +254,25 @@ func (r *repair) stillMatches(run *foundRun) bool {
 	return q.Matches(&run.Run)
 }
 
-// hasNote reports whether an earlier repair with the same reason has left its note in a run.
-func (r *repair) hasNote(run *foundRun, verb, text string) bool {
-	text = taskqueue.ShortenMessage(text)
-	return r.Reason != "" && slices.ContainsFunc(run.view.Notes, func(n runlog.Note) bool { return n.Verb == verb && n.Text == text })
+// isOwnNote reports whether an earlier call of this repair may have left a note. The run's present state does not
+// matter: because of that call, the run may be stuck at its next step, or have failed.
+func (r *repair) isOwnNote(n runlog.Note) bool {
+	hasText := func(text string) bool { return n.Text == taskqueue.ShortenMessage(text) }
+	resolves := func(how record.Resolution) bool {
+		step, _, _ := strings.Cut(n.Text, ": "+string(how))
+		return n.Verb == resolutionVerb && hasText(resolutionText(cmp.Or(r.Step, step), how, r.Reason))
+	}
+
+	switch r.Action {
+	case record.RepairRetry:
+		return resolves(record.Retry) || (n.Verb == runlog.RetryVerb || n.Verb == runlog.AdoptVerb) && hasText(r.Reason)
+	case record.RepairResolve:
+		return resolves(r.How)
+	case record.RepairCancel:
+		return n.Verb == "cancel" && hasText(r.Reason)
+	default: // a run that was terminated has ended
+		return false
+	}
 }
 
 // apply calls change, unless this is a dry run.
@@ -283,8 +301,6 @@ func (r *repair) end(ctx context.Context, run *foundRun) error {
 		return r.apply(ctx, run, func() error { return r.Registry.Cancel(ctx, run.ID) })
 	case !run.Durable:
 		return errNotDurable
-	case cancels && r.hasNote(run, "cancel", r.Reason):
-		return errRepairedBefore
 	}
 
 	err := r.apply(ctx, run, func() error {
@@ -320,8 +336,6 @@ func (r *repair) resolve(ctx context.Context, run *foundRun, how record.Resoluti
 			case s.State != "stuck" || run.State.Final():
 			case r.Step != "" && r.Step != s.Name:
 				why = skip("another step of it is stuck: " + s.Name)
-			case r.hasNote(run, resolutionVerb, resolutionText(s.Name, how, r.Reason)):
-				why = errRepairedBefore
 			default:
 				steps = append(steps, s.Name)
 			}

@@ -48,8 +48,6 @@ func (r *repair) retry(ctx context.Context, run *foundRun) error {
 		return errNotDurable
 	case state.Final():
 		return r.retryEnded(ctx, run)
-	case r.hasNote(run, runlog.AdoptVerb, r.Reason):
-		return errRepairedBefore
 	}
 	return r.apply(ctx, run, func() error { return r.Durable.Resume(ctx, string(run.ID), &run.view, r.Reason) })
 }
@@ -62,9 +60,6 @@ type retrial struct {
 
 // retryEnded retries a failed run, together with the failed children that it will find again.
 func (r *repair) retryEnded(ctx context.Context, run *foundRun) error {
-	if r.hasNote(run, runlog.RetryVerb, r.Reason) {
-		return errRepairedBefore
-	}
 	if err := r.checkParentWaits(ctx, run.ID); err != nil {
 		return err
 	}
@@ -102,12 +97,20 @@ func (r *repair) prepareRetry(ctx context.Context, run *foundRun, withParent boo
 	if err != nil {
 		return nil, skip(err.Error())
 	}
-	if doubt := doubtAbout(run, &t, withParent); doubt != "" && !r.Force {
-		return nil, skip(doubt + ": force the retry if that is right")
+	if !r.Force {
+		if why := doubtAbout(run, &t, withParent); why != "" {
+			return nil, doubt(why)
+		}
+		if err := r.checkLeftNothing(ctx, t.Replaced); err != nil {
+			return nil, err
+		}
 	}
 
 	for _, id := range t.Children {
 		child, err := r.readRun(ctx, record.RunID(id))
+		if errors.Is(err, fault.ErrNoRun) && !r.Force { // it would be raised again, with the keys of what it has undone
+			return nil, doubt(fmt.Sprintf("its child %s is not kept any more", id))
+		}
 		if errors.Is(err, fault.ErrNoRun) || err == nil && (!child.State.Final() || child.State == record.OK) {
 			continue
 		}
@@ -132,14 +135,7 @@ func (r *repair) cutFailure(run *foundRun) (journal.Retrial, error) {
 	if err != nil {
 		return journal.Retrial{}, err
 	}
-
-	states := make([][]string, len(run.Plans))
-	for i, p := range run.Plans {
-		for k := range p.Steps {
-			states[i] = append(states[i], string(p.Steps[k].State))
-		}
-	}
-	return journal.Retry(units, runlog.KeyPrefix(string(run.ID), run.view.Round), states, run.Error, r.Registry.host.Clock().UnixNano())
+	return journal.Retry(units, runlog.KeyPrefix(string(run.ID), run.view.Round), stepStates(run), run.Error, r.Registry.host.Clock().UnixNano())
 }
 
 // doubtAbout returns why an operator may not want a run retried although it matches, or "".

@@ -3,15 +3,69 @@ package search_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
+
+func TestMain(m *testing.M) { geartest.Main(m, geartest.Roles{"hubs": geartest.HubsRole}) }
+
+// The runs fail again, so only their notes keep the repetitions from retrying them once more.
+func TestEachRunIsRetriedOnceWhileTheWriterIsKilled(t *testing.T) {
+	const many = 300 // more than a repair works on at once
+	ctx, w := t.Context(), &world{failures: map[string]error{"ship": distgear.Clean(errDown)}}
+	charge, ship := w.action("charge", true), w.action("ship", false)
+	order := &event{Name: "order", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+		return 0, chain(ctx, r, "p", true, charge, ship)
+	}}
+	hubs := testcluster.Hubs(t, geartest.Hubs{Role: "hubs"})
+	n := testcluster.Join(t, distgear.Config{Hub: hubs.URLs(), Handlers: []distgear.Handler{order, charge, ship}})
+
+	r := record.Repair{Action: record.RepairRetry, Query: record.Query{Labels: labels{"shop": "tea"}}, Reason: "mended"}
+	awaitRollbacks := func() {
+		testkit.Eventually(t, "all runs are rolled back", func() bool {
+			dry := record.Repair{Action: record.RepairCancel, Query: record.Query{Labels: r.Query.Labels, States: states{record.RolledBack}}, DryRun: true}
+			sum, err := n.RepairRuns(ctx, dry, nil)
+			return err == nil && sum.Matched == many
+		})
+	}
+	for i := range many {
+		raise(t, n, order, fmt.Sprint("o", i), 0, distgear.Label("shop", "tea"))
+	}
+	awaitRollbacks()
+	w.calls()
+
+	writer := hubs.Writer()
+	kill := sync.OnceFunc(func() { hubs.Kill(writer) })
+	testkit.Eventually(t, "a repetition of the repair finds nothing to do", func() bool {
+		sum, err := n.RepairRuns(ctx, r, func(record.Repaired, record.RepairSummary) { kill() })
+		if errors.Is(err, distgear.ErrInvalid) {
+			t.Fatal(err)
+		}
+		return err == nil && sum.Skipped == many
+	})
+	awaitRollbacks()
+	sum, err := n.RepairRuns(ctx, r, nil)
+	check(t, err)
+	equal(t, "the last repetition", sum, record.RepairSummary{Matched: many, Skipped: many})
+
+	calls := strings.Fields(w.calls())
+	charges := slices.DeleteFunc(calls, func(key string) bool { return !strings.Contains(key, "charge") || !strings.HasSuffix(key, "/do") })
+	slices.Sort(charges)
+	equal(t, "charges", len(charges), many)
+	equal(t, "their keys", len(slices.Compact(charges)), many)
+}
 
 // editQueries lets edit see and change what a node asks its hub about the ledger.
 func editQueries(n *distgear.Node, edit func(q *ledger.Query)) {

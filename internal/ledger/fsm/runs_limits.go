@@ -52,14 +52,17 @@ func (x *Executor) declareEvents(c *Call) (retentions []byte) {
 	return retentions
 }
 
-// nestInAncestor lets a new child work in the place of an ancestor of the same event. Otherwise the ancestors could
+// nestInAncestor lets a child work in the place of an ancestor of the same event. Otherwise the ancestors could
 // take all places, and wait for their children for ever.
 func (x *Executor) nestInAncestor(how *taskqueue.SubmitOptions) {
 	if !x.queue.UsesGates() || len(x.items) != 1 {
 		return
 	}
 	spec := &x.items[0].Spec
-	if _, isChild := rootOf(spec.ID); !isChild || x.queue.Find(spec.ID) != nil {
+	if _, isChild := rootOf(spec.ID); !isChild {
+		return
+	}
+	if known := x.queue.Find(spec.ID); known != nil && !known.IsBeforeGate() { // a retry puts a child there again
 		return
 	}
 

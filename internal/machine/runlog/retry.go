@@ -31,9 +31,11 @@ func ParseRetrial(b []byte) (t Retrial, ok bool) {
 
 // Retry makes an ended run one that goes on from a journal. It keeps its labels, its notes, and the signals
 // that it has not taken. Its task must hold the input again.
+//
+// It does not adopt changed plans: a step that has got another name or place since would be done a second time.
 func (r *Run) Retry(journal []byte) {
 	r.journal, r.panics = nilIfEmpty(journal), 0
-	r.flags &^= cancelled | unwind | unwound | ended
+	r.flags &^= cancelled | adopting | unwind | unwound | ended
 	if r.extra != nil {
 		r.extra.summary, r.extra.input = nil, nil
 	}
@@ -41,10 +43,5 @@ func (r *Run) Retry(journal []byte) {
 	// The handler's calls of SetStatus after the failure do not come again.
 	if r.HasTalk() {
 		r.extra.talk.statusNumber = 0
-	}
-
-	// The usual reason for a retry is a mended handler, whose plans may differ.
-	if len(journal) > 0 {
-		r.Adopt()
 	}
 }

@@ -385,6 +385,9 @@ func (d *dispatcher[V]) bypassGate(t *Task[V]) {
 	}
 }
 
+// IsBeforeGate reports whether a task is ready, and has yet to be admitted.
+func (t *Task[V]) IsBeforeGate() bool { return t.State == Ready && !t.lane.class.Admitted }
+
 // LimitOf returns the limit for which a task waits, or "" if it waits for none.
 func (m *Machine[V]) LimitOf(t *Task[V]) Limit {
 	c, claim := t.lane.class, t.lane.flow.rank.claim()

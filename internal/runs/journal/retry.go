@@ -60,6 +60,7 @@ func (h *History) RetryKey(plan, step string) string {
 type Retrial struct {
 	Units    [][]byte
 	Children []string // the IDs of the children that the run will find again, and that may have failed
+	Replaced []string // the IDs of the children that new ones replace, which repeat all their steps under new keys
 	Doubt    string   // why the retry may repeat or contradict what was done; empty: it does not
 }
 
@@ -73,17 +74,30 @@ type retry struct {
 	keys   map[string]retryKey
 }
 
-// Retry builds the journal with which an ended run goes on. The keys of its steps begin with runID. states has the record.StepState of each step
-// of each plan, failure is the run's error, and now is in ns since 1970.
+// readEnded reads the journal of an ended run. The parameters are those of Retry.
+func readEnded(units [][]byte, runID string, states [][]string) (*retry, error) {
+	t := &retry{fork: fork{runID: runID}, states: states, number: 1}
+	if err := t.readJournal(units); err != nil {
+		return nil, err
+	}
+	if len(states) != len(t.plans) {
+		return nil, fmt.Errorf("%w: its records do not fit together", ErrMalformed)
+	}
+
+	t.readKeys()
+	return t, nil
+}
+
+// Retry builds the journal with which an ended run goes on. The keys of its steps begin with runID. states has
+// the record.StepState of each step of each plan, failure is the run's error, and now is in ns since 1970.
 //
 // The last plan that has failed runs again, and so do those that failed beside it. They keep the steps that are
 // still done. An earlier failure stays, because the handler went on after it. Later plans are dropped.
 func Retry(units [][]byte, runID string, states [][]string, failure string, now int64) (Retrial, error) {
-	t := retry{fork: fork{runID: runID}, states: states, number: 1}
-	if err := t.readJournal(units); err != nil || len(units) == 0 {
+	t, err := readEnded(units, runID, states)
+	if err != nil || len(units) == 0 {
 		return Retrial{}, err
 	}
-	t.readKeys()
 
 	end, repeated := t.findFailure()
 	lastKept := -1
@@ -184,6 +198,8 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 		return !afterFailure
 	case IsRetryState(name), name == ParkedValue:
 		return false
+	case strings.HasPrefix(name, LabelValue): // the handler sets each again, and so replaces what it set after the failure
+		return false
 	case r.IsProgress(): // the work that it stands for may have been undone
 		return false
 	case strings.HasPrefix(name, DeadlineValue): // it has passed, so each limit of time begins anew
@@ -258,17 +274,66 @@ func (t *retry) repeatPlan(number int) error {
 			}
 			t.emit(past.sent, t.records[past.sent].Record)
 			t.emit(past.ok, t.records[past.ok].Record)
-		case state == "undone", state == "marked undone":
-			t.renewKey(number, i)
+		case isUndone(state):
+			t.beginAnew(number, i)
 		case past.undoSent && state != "undo skipped":
 			return fmt.Errorf("nobody knows whether its step %s was undone: fork it instead", name)
+		case state == "ok" && past.sent == 0: // no service knows its key
+			t.Doubt = fmt.Sprintf("its step %s was done by hand, and would run again", name)
 		case past.effects > 0 || t.keys[name].stands:
+			// To repeat a failure is what a retry is for. But only Idempotent says that an action heeds its key.
+			if past.effects > 0 && state != "failed" && !s.Idempotent && !s.Durable {
+				t.Doubt = fmt.Sprintf("its step %s may be done, is not Idempotent, and would run again", name)
+			}
 			t.keepKey(number, i, past.forked != 0)
-		case past.tried: // its service may remember the refusal, and its input may change
+		case state == "never ran":
 			t.renewKey(number, i)
+		case past.tried: // its service may remember the refusal, and its input may change
+			t.beginAnew(number, i)
 		}
 	}
 	return nil
+}
+
+func isUndone(state string) bool { return state == "undone" || state == "marked undone" }
+
+// beginAnew gives a new key to a step that was undone, or has failed clean. If the step is a run, that says
+// nothing about those of its own steps that nobody undoes.
+func (t *retry) beginAnew(plan, step int) {
+	shape := t.plans[plan].shape
+	switch s := &shape.Steps[step]; {
+	case s.Durable:
+		t.Replaced = append(t.Replaced, t.commandKey(plan, step))
+	case s.Event:
+		t.Doubt = fmt.Sprintf("its step %s/%s is a run that is not durable, whose steps would run again under new keys", shape.Name, s.Name)
+	}
+	t.renewKey(plan, step)
+}
+
+// Standing returns a step of an ended run, as PLAN/STEP, whose effect may still stand. Without one, it returns the
+// IDs of the run's children, which may have such a step. The parameters are those of Retry.
+func Standing(units [][]byte, runID string, states [][]string) (step string, children []string, err error) {
+	t, err := readEnded(units, runID, states)
+	if err != nil {
+		return "", nil, err
+	}
+
+	for number, p := range t.plans {
+		steps, _ := t.readSteps(number)
+		for i, past := range steps {
+			s, state := &p.shape.Steps[i], states[number][i]
+			name := p.shape.Name + "/" + s.Name
+			ran := past.tried && state != "never ran" || t.keys[name].stands
+
+			switch {
+			case ran && s.Durable:
+				children = append(children, t.commandKey(number, i))
+			case ran && s.Event, !isUndone(state) && (state == "ok" || past.effects > 0 || t.keys[name].stands):
+				return name, nil, nil
+			}
+		}
+	}
+	return "", children, nil
 }
 
 // dropPlan gives new keys to the steps of a plan that began after the failure. Another plan may get its name.
