@@ -60,6 +60,7 @@
 //	wait.go          Sleep, blocked calls, deadlines
 //	messages.go      taking signals, and replying to them
 //	status.go        the status that a handler publishes
+//	sealed.go        the records of runs for readers that lack the key
 //	rounds.go        continuing with a new journal
 //	suspend.go       releasing a run that only waits
 //	worker.go        steps whose worker is away, or goes away
