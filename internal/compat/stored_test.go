@@ -33,6 +33,7 @@ func TestStored(t *testing.T) {
 		if t.Run("fill", func(t *testing.T) {
 			w := open(t, dir, true)
 			fillSpace(t, w.node, "space in the snapshot")
+			fillSearch(t, w.node, "invoice-in-the-archive") // the runs of fillRetention push it there
 			fillRetention(t, w.node)
 			fillDeploys(t, w.node, "in-the-snapshot")
 			fillLong(t, w.node, "in-the-snapshot")
@@ -113,6 +114,7 @@ func TestStored(t *testing.T) {
 				checkSealed(t, w.node, "sealed-in-the-log")
 				checkTransacted(t, w.node, "transacted-in-the-snapshot")
 				checkTransacted(t, w.node, "transacted-in-the-log")
+				checkSearch(t, w.node, "invoice-in-the-archive")
 				checkSearch(t, w.node, "invoice-in-the-snapshot")
 				checkSearch(t, w.node, "invoice-in-the-log")
 			}

@@ -97,6 +97,31 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 	}
 }
 
+func TestRetryRepeatsAllPlansThatTheRunHasRolledBack(t *testing.T) {
+	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
+		w := &world{failures: map[string]error{"ship": distgear.Clean(errDown)}}
+		charge, mail, ship := w.action("charge", true), w.action("mail", false), w.action("ship", false)
+		order := &event{Name: "order", Durable: true, Rollback: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			for _, a := range []*distgear.Action[int, int]{charge, mail, ship} {
+				if err := chain(ctx, r, "", true, a); err != nil {
+					return 0, err
+				}
+			}
+			return 0, nil
+		}}
+		n := start(order, charge, mail, ship)
+
+		raise(t, n, order, "o", 0)
+		settle()
+		equal(t, "the first try", w.calls(), "o/1/charge/do o/2/mail/do o/3/ship/do o/1/charge/undo")
+		w.fail(nil)
+		check(t, n.RetryRun(t.Context(), "o"))
+		settle()
+		equal(t, "the second try", w.calls(), "o/1/charge~1/do o/3/ship~1/do")
+		equal(t, "state", find(t, n, "o").State, record.OK)
+	})
+}
+
 // A failed run is kept for weeks, and nobody thinks of it in a deploy.
 func TestRetryParksARunWhosePlansHaveChanged(t *testing.T) {
 	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {

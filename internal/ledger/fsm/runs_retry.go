@@ -23,7 +23,7 @@ func (x *Executor) retryRun(c *Call, t *task) {
 
 	x.revive(t)
 	r, input := x.ensureRun(t), t.Val
-	if r.Input() != nil {
+	if r.Ended() { // an empty input may be nil
 		input = string(r.Input())
 	}
 
