@@ -46,9 +46,9 @@ func (n *Node) WatchRun(ctx context.Context, id record.RunID) iter.Seq2[record.R
 
 func (n *Node) finder() runs.Finder { return runs.Finder{Registry: n.runs, Durable: n.durableRuns} }
 
-// CancelRun cancels a run: no further step starts, running steps are cancelled, and plans with
-// Rollback are undone. It returns once the run is notified, and does not wait for its end.
-// Cancelling a run that has ended or is rolling back does nothing.
+// CancelRun cancels a run: no further step starts, running steps are cancelled, and running plans with
+// Rollback are undone. Finished plans are undone only with [Event.Rollback]. CancelRun returns once the run is
+// notified, and does not wait for its end. Cancelling a run that has ended or is rolling back does nothing.
 func (n *Node) CancelRun(ctx context.Context, id record.RunID) error {
 	return n.notFoundOrLeft(n.finder().Cancel(ctx, id))
 }

@@ -345,7 +345,7 @@ With --watch the newest comes last, followed by a line whenever a run begins, ch
 	},
 	"runs cancel": {
 		short: "Cancel runs and undo their plans with rollback",
-		long:  `Cancels the runs with the IDs, or all that match the filters, as "runs retry" selects them.`,
+		long:  `Cancels the runs with the IDs, or all that match the filters, as "runs retry" selects them. Plans that have finished are undone only if the event has Rollback.`,
 	},
 	"runs retry": {
 		short: "Make parked, stuck and failed runs go on",

@@ -218,6 +218,7 @@ var policy = []importRule{
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
 	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"},                                                                        // only tests
 	{path: "internal/durabletest/long", may: ". cluster executor record hub shared internal/codec internal/membership internal/runner internal/transport internal/transport/wire"}, // only tests
+	{path: "internal/durabletest/situations", may: ". executor geartest geartest/crash lifecycle record schedule"},
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: "internal/seal . record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},
