@@ -216,10 +216,7 @@ var policy = []importRule{
 	{path: "executor", may: "internal/seal internal/seal/sealed internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
 	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
-	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"},                                                                        // only tests
 	{path: "internal/durabletest/long", may: ". cluster executor record hub shared internal/codec internal/membership internal/runner internal/transport internal/transport/wire"}, // only tests
-	{path: "internal/durabletest/situations", may: ". executor geartest geartest/crash lifecycle record schedule"},
-	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	// Schedules raise durable runs.
 	{path: "schedule", may: "internal/seal . record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},
 	// Events about durable runs arrive on a shared topic.
@@ -284,6 +281,9 @@ var policy = []importRule{
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Tests statuses, replies and rounds through the public API.
+	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"}, // only tests
+	{path: "internal/durabletest/situations", may: ". executor geartest geartest/crash lifecycle record schedule"},
+	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	{path: "internal/durabletest/timing", may: ". executor record schedule shared"},
 	{path: "internal/durabletest/talk", may: ". hub record shared geartest/crash geartest/replay"},
 	{path: "internal/durabletest/sql", may: ". executor record shared"},

@@ -6,19 +6,30 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 )
 
-// alone runs body in the time of a bubble, with a node that has the handlers.
-func alone(t *testing.T, body func(t *testing.T, n *distgear.Node), handlers ...distgear.Handler) {
+// inBubble runs body in the time of a bubble, with a node that has the handlers.
+func inBubble(t *testing.T, body func(t *testing.T, n *distgear.Node), handlers ...distgear.Handler) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := geartest.Alone(t, geartest.Nodes{EncodeAll: true}).Here()
 		check(t, n.Handle(handlers...))
 		body(t, n)
 	})
+}
+
+// work stands for what an action does for the time d.
+func work(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func check(t *testing.T, err error) {

@@ -46,7 +46,7 @@ func TestScheduleWithLastResult(t *testing.T) {
 		return to, err
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		node = n
 		ctx := t.Context()
 		check(t, schedule.EveryWith(ctx, n, "hourly", "@hourly", report, "hourly", schedule.Config{Overlap: schedule.Skip}))
@@ -66,7 +66,7 @@ func TestUniqueJob(t *testing.T) {
 	var w world
 	digest := w.action("digest")
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		mail := executor.Config{Durable: true, Retain: 24 * time.Hour}.New(n, "mail")
 		for _, user := range []string{"ann", "ann", "bob", "ann"} { // every nine hours, so the last is on the next day
 			id := executor.ID(user + "@" + time.Now().UTC().Format(time.DateOnly))
@@ -89,7 +89,7 @@ func TestSnooze(t *testing.T) {
 		return "statement", nil
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		ready = time.Now().Add(3 * time.Hour)
 		f, err := executor.Submit(t.Context(), executor.Config{Durable: true}.New(n, "bank"), poll, "march", executor.Delay(time.Hour))
 		check(t, err)
@@ -175,12 +175,11 @@ func TestFairQueue(t *testing.T) {
 	var mu sync.Mutex
 	var tenants []string
 	var starts []time.Time
-	crawl := &distgear.Action[string, string]{Name: "crawl", Do: func(_ context.Context, tenant string) (string, error) {
+	crawl := &distgear.Action[string, string]{Name: "crawl", Do: func(ctx context.Context, tenant string) (string, error) {
 		mu.Lock()
 		tenants, starts = append(tenants, tenant), append(starts, time.Now())
 		mu.Unlock()
-		time.Sleep(20 * time.Second)
-		return tenant, nil
+		return tenant, work(ctx, 20*time.Second)
 	}}
 	index := &distgear.Event[string, string]{
 		Name: "index", Durable: true, Limits: distgear.Limits{Concurrency: 4, KeyConcurrency: 1, Rate: 0.2},
@@ -189,7 +188,7 @@ func TestFairQueue(t *testing.T) {
 		},
 	}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		for _, tenant := range []string{"big", "big", "big", "big", "small"} {
 			raise(t, n, index, tenant, distgear.Key(tenant))
 		}
@@ -214,7 +213,7 @@ func TestDebounce(t *testing.T) {
 		return save.Run(ctx, r, distgear.Any(), text)
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		for _, e := range [][2]string{{"ann", "d"}, {"bob", "hi"}, {"ann", "de"}, {"ann", "dear"}} {
 			raise(t, n, edit, e[1], distgear.Debounce{Key: e[0], Quiet: 10 * time.Second})
 			time.Sleep(4 * time.Second)

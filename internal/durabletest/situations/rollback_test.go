@@ -61,7 +61,7 @@ func TestRollback_AfterTimeoutAndOnlyIfAsked(t *testing.T) {
 		e := saga(giveUp, a)
 		e.Timeout, e.Rollback = time.Minute, rollback
 
-		alone(t, func(t *testing.T, n *distgear.Node) {
+		inBubble(t, func(t *testing.T, n *distgear.Node) {
 			if _, err := raise(t, n, e, "x").Wait(t.Context()); !errors.Is(err, distgear.ErrTimeout) {
 				t.Errorf("the run ended with %v", err)
 			}
@@ -89,7 +89,7 @@ func TestRollback_UndoesChildrenAndStopsAtAPivot(t *testing.T) {
 		return "", errGivenUp
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, parent, "x")
 		<-f.Done()
 		wantState(t, n, f.ID(), record.Failed)
@@ -105,7 +105,7 @@ func TestRollback_Retry(t *testing.T) {
 	end := errGivenUp
 	e := saga(func() error { return end }, a, b, c)
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, e, "x")
 		<-f.Done()
 
@@ -133,7 +133,7 @@ func TestRollback_GoesOnOnceBegun(t *testing.T) {
 		return nil
 	}, a, b)
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, e, "x")
 		time.Sleep(24 * time.Hour)
 		wantState(t, n, f.ID(), record.Stuck)
@@ -165,7 +165,7 @@ func TestSuspensionIsNoPlanError(t *testing.T) {
 		return out, err
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		<-raise(t, n, parent, "x").Done()
 		if len(errs) < 2 {
 			t.Fatalf("the parent was not suspended: %v", errs)

@@ -73,7 +73,7 @@ func TestResumeFromProgress(t *testing.T) {
 		return mail.Run(ctx, r, distgear.Any(), letters)
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		wantResult(t, raise(t, n, campaign, 5), 5)
 		if !slices.Equal(sent, []int{0, 1, 2, 3, 4}) {
 			t.Errorf("sent %v", sent)
@@ -114,7 +114,7 @@ func TestChildren(t *testing.T) {
 		return fmt.Sprintf("%d items, %d missing", sum, missing), nil
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		wantResult(t, raise(t, n, stock, []string{"ab", "", "cde"}), "5 items, 1 missing")
 	}, count, stock)
 }
@@ -136,7 +136,7 @@ func TestCancelAndCleanUp(t *testing.T) {
 		return train.Run(ctx, r, distgear.Any(), machine)
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, job, "gpu")
 		time.Sleep(time.Hour)
 		check(t, n.CancelRun(t.Context(), f.ID()))
@@ -155,13 +155,11 @@ func TestTimerBesideAStep(t *testing.T) {
 				var w world
 				apologise := w.action("apologise")
 				cook := &distgear.Action[string, string]{Name: "cook", Idempotent: true, Timeout: 2 * time.Hour, Do: func(ctx context.Context, _ string) (string, error) {
-					select {
-					case <-time.After(takes):
-						w.apply(ctx, "cooked")
-						return "soup", nil
-					case <-ctx.Done():
-						return "", ctx.Err()
+					if err := work(ctx, takes); err != nil {
+						return "", err
 					}
+					w.apply(ctx, "cooked")
+					return "soup", nil
 				}}
 				meal := &distgear.Event[string, string]{Name: "meal", Durable: true, On: func(ctx context.Context, r *distgear.Run, guest string) (string, error) {
 					cooking, cooked := context.WithCancel(ctx)
@@ -237,19 +235,17 @@ func TestStepsOnOneHost(t *testing.T) {
 	}
 	if testkit.Sized(false, true) { // a step waits five seconds for a node that is gone
 		check(t, c.Node(host).Leave(t.Context()))
+		check(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
 		host = other
 	}
-	for range 2 {
-		check(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
-	}
+	check(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
 	wantResult(t, f, string(host))
 }
 
 // A run that spreads tasks over a queue of bounded concurrency, as in the samples of DBOS. Others see how far it is.
 func TestBoundedFanOut(t *testing.T) {
-	resize := &distgear.Action[int, int]{Name: "resize", Idempotent: true, Limits: distgear.Limits{Concurrency: 3}, Do: func(_ context.Context, photo int) (int, error) {
-		time.Sleep(10 * time.Second)
-		return photo, nil
+	resize := &distgear.Action[int, int]{Name: "resize", Idempotent: true, Limits: distgear.Limits{Concurrency: 3}, Do: func(ctx context.Context, photo int) (int, error) {
+		return photo, work(ctx, 10*time.Second)
 	}}
 	album := &distgear.Event[int, int]{Name: "album", Durable: true, On: func(ctx context.Context, r *distgear.Run, photos int) (int, error) {
 		var p distgear.Plan
@@ -259,7 +255,7 @@ func TestBoundedFanOut(t *testing.T) {
 		return photos, r.Do(ctx, &p)
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, album, 12)
 		time.Sleep(25 * time.Second)
 

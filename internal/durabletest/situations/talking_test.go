@@ -79,7 +79,7 @@ func TestMovableTimer(t *testing.T) {
 		}
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		began := time.Now()
 		f := raise(t, n, auction, began.Add(time.Hour))
 		time.Sleep(time.Minute)
@@ -126,7 +126,7 @@ func TestEntity(t *testing.T) {
 		return 0, r.Continue(balance)
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		book := func(request string, amount int) (balance int, err error) {
 			s := distgear.Signal{Name: "book", Value: amount, ID: request}
 			raise(t, n, wallet, 0, distgear.ID("ann"), s)
@@ -187,7 +187,7 @@ func TestCheckout(t *testing.T) {
 		return dispatch.Run(ctx, r, distgear.Any(), item)
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		node = n
 		if _, err := raise(t, n, checkout, "vase").Wait(t.Context()); !errors.Is(err, errUnpaid) {
 			t.Errorf("the unpaid checkout ended with %v", err)
@@ -239,7 +239,7 @@ func TestInbox(t *testing.T) {
 		return publish.Run(ctx, r, distgear.Any(), text)
 	}}
 
-	alone(t, func(t *testing.T, n *distgear.Node) {
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		inbox := func() (ids []distgear.RunID) {
 			time.Sleep(time.Minute)
 			q := record.Query{Labels: map[string]string{"desk": "editor"}, States: []record.RunState{record.Waiting}}
