@@ -281,11 +281,11 @@ var policy = []importRule{
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Tests statuses, replies and rounds through the public API.
-	{path: "internal/durabletest/limits"}, // only tests
 	{path: "internal/durabletest/situations", may: ". executor geartest geartest/crash lifecycle record schedule"},
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	{path: "internal/durabletest/timing", may: ". executor record schedule shared"},
 	{path: "internal/durabletest/talk", may: ". hub record shared geartest/crash geartest/replay"},
+	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"},
 	{path: "internal/durabletest/sql", may: ". executor record shared"},
 	// A module of its own, so that only these tests depend on SQL drivers.
 	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox shared internal/ledger/proto internal/machine/runlog github.com/jackc/pgx/v5 github.com/lib/pq modernc.org/sqlite"},
