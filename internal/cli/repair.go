@@ -47,7 +47,7 @@ func (a *app) repairCmd(use string, action record.RepairAction, r *repairRequest
 func (a *app) runsRetryCmd() *cobra.Command {
 	var r repairRequest
 	c := a.repairCmd("retry [ID...]", record.RepairRetry, &r)
-	c.Flags().BoolVar(&r.Force, "force", false, "also retry runs that were cancelled, terminated or forked, or went on after their failure")
+	c.Flags().BoolVar(&r.Force, "force", false, "also retry runs that were cancelled, terminated or forked, went on after their failure, or would repeat a step that may be done")
 	return c
 }
 

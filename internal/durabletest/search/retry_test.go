@@ -236,7 +236,7 @@ func TestRetriedRunsKeepToTheLimits(t *testing.T) {
 			if running.Add(1) > 1 {
 				t.Error("two runs ship at once")
 			}
-			if time.Sleep(100 * time.Millisecond); !mended.Load() {
+			if testkit.Elapse(100 * time.Millisecond); !mended.Load() {
 				return 0, errDown
 			}
 			return 0, nil
