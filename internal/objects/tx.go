@@ -284,7 +284,9 @@ func (tx *Tx) attempt(f func(*TxHandle) error, mayWait bool) (conflict *Conflict
 	case err == nil && tx.changes && tx.owner.nesting.isNested():
 		tx.err = errNested
 	case err == nil && tx.changes:
-		tx.err = tx.confirm(commit, nil)
+		if tx.err = tx.readmitLocally(); tx.err == nil {
+			tx.err = tx.confirm(commit, nil)
+		}
 		committed = tx.err == nil
 	case tx.unchecked: // also an error must not rest on an outdated read
 		tx.err = tx.confirm(confirmAll, nil)

@@ -35,7 +35,7 @@ func (tx *Tx) Add(ctx context.Context, w *txwork.Work) (err error) {
 	p.base = &Base{Host: tx.owner.Host, ID: ID{Kind: proto.KindExecutor, Name: w.Executor}}
 	if txwork.IsLocal(node, w.Executor) {
 		p.queue = txwork.LocalQueueOf(node, w.Executor)
-		err = tx.admitLocally(p)
+		err = p.admitLocally(tx.parts)
 	} else if err = node.RequireLevel(ctx, proto.LevelWorkflows, "work in a transaction"); err == nil {
 		p.op, err = w.Prepare(ctx, node, 0)
 	}
@@ -49,9 +49,9 @@ func (tx *Tx) Add(ctx context.Context, w *txwork.Work) (err error) {
 
 // admitLocally returns an error if the queue of a process that is alone would not take a task after the earlier
 // ones of the transaction.
-func (tx *Tx) admitLocally(p *submitPart) error {
+func (p *submitPart) admitLocally(before []txPart) error {
 	earlier := 0
-	for _, part := range tx.parts {
+	for _, part := range before {
 		other, ok := part.(*submitPart)
 		if !ok || other.queue != p.queue {
 			continue
@@ -62,6 +62,18 @@ func (tx *Tx) admitLocally(p *submitPart) error {
 		earlier++
 	}
 	return p.queue.Admits(p.ctx, p.work, earlier)
+}
+
+// readmitLocally asks the queues again just before the commit, since the transaction's function may have taken long.
+func (tx *Tx) readmitLocally() error {
+	for i, part := range tx.parts {
+		if p, ok := part.(*submitPart); ok && p.queue != nil {
+			if err := p.admitLocally(tx.parts[:i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (p *submitPart) addConditions(*steps, bool) {}

@@ -117,6 +117,10 @@ func (q *NotedQueue) Admits(ctx context.Context, w *txwork.Work, earlier int) er
 func (q *NotedQueue) Start(ctx context.Context, w *txwork.Work, age time.Duration) error {
 	const refusalPause = 10 * time.Millisecond
 
+	q.mu.Lock()
+	q.owed[w.Spec.ID]++
+	q.mu.Unlock()
+
 	spec := w.SpecAfter(age)
 	spec.Labels = sealed.WithKeys(spec.Labels)
 	action, _ := q.actions.Load(spec.Kind)
@@ -124,10 +128,6 @@ func (q *NotedQueue) Start(ctx context.Context, w *txwork.Work, age time.Duratio
 	if err != nil {
 		return err
 	}
-
-	q.mu.Lock()
-	q.owed[spec.ID]++
-	q.mu.Unlock()
 
 	for {
 		t := &notedTask{input: bytes.Clone(input)}

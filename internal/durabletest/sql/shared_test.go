@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
@@ -163,6 +164,50 @@ func TestSharedTx_RefusedWorkChangesNothing(t *testing.T) {
 			return errors.Join(raise(tx, large, "taken"), submit(tx, count, "taken"))
 		}))
 		wantCounter(t, counter, 1)
+	})
+}
+
+func TestSharedTx_RefusalThatComesAfterTheCall(t *testing.T) {
+	everywhere(t, func(t *testing.T, n *distgear.Node) {
+		ctx, counter := t.Context(), shared.NewCounter(n, "counter")
+		ex := executor.Config{Durable: true}.New(n, "jobs")
+		check(t, ex.Pause(ctx, ""))
+
+		err := shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+			counter.In(tx).Add(1)
+			_, inside := executor.SubmitIn(ctx, tx, ex, count, "", executor.ID("task"))
+			_, outside := executor.Submit(ctx, ex, other, "", executor.ID("task"))
+			check(t, errors.Join(inside, outside))
+			return nil
+		})
+		if !errors.Is(err, distgear.ErrConflict) {
+			t.Errorf("another action has taken the ID before the commit: %v", err)
+		}
+		wantCounter(t, counter, 0)
+	})
+}
+
+func TestSharedTx_SignalUnderTheIDOfAJoinedRaise(t *testing.T) {
+	everywhere(t, func(t *testing.T, n *distgear.Node) {
+		ctx, counter := t.Context(), shared.NewCounter(n, "counter")
+		debounce := distgear.Debounce{Key: "page", Quiet: time.Hour}
+		for _, id := range []string{"first", "joined-before"} {
+			_, err := measure.Raise(ctx, n, "", debounce, distgear.ID(id))
+			check(t, err)
+		}
+
+		for _, id := range []string{"joined-before", "joined-now"} {
+			err := shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+				counter.In(tx).Add(1)
+				_, joins := measure.RaiseIn(ctx, tx, "", debounce, distgear.ID("joined-now"))
+				_, signals := measure.RaiseIn(ctx, tx, "", distgear.Signal{Name: "add"}, distgear.ID(id))
+				return errors.Join(joins, signals)
+			})
+			if !errors.Is(err, distgear.ErrConflict) {
+				t.Errorf("%s: %v", id, err)
+			}
+		}
+		wantCounter(t, counter, 0)
 	})
 }
 

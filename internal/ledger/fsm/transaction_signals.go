@@ -16,14 +16,15 @@ type draftedSignals struct {
 }
 
 // checkSignalStep is the end of checkExecutorStep for a raise with a signal. Several of them may name one run, with
-// any inputs. A plain raise cannot follow them, because they may have replaced the run.
+// any inputs. A plain raise cannot follow them, because they may have replaced the run. They cannot follow a
+// debounced raise, because that may have joined another run.
 func (x *Executor) checkSignalStep(c *Call, d *draft, run draftedTask, raise taskIdentity) proto.Verdict {
 	defer x.dropCopies()
 	m, ok := runlog.ParseMessage([]byte(raise.signal))
 	if !ok || m.ID == "" {
 		return proto.Malformed
 	}
-	if earlier, repeated := d.tasks[run]; repeated && earlier.kind != raise.kind {
+	if earlier, repeated := d.tasks[run]; repeated && (earlier.kind != raise.kind || earlier.debounced) {
 		return proto.Conflicting
 	}
 

@@ -98,8 +98,11 @@ func (x *Executor) checkSubmission(c *Call, earlier int) (id string, identity ta
 		if x.raising.Signal != "" {
 			raise := x.submittedRaise(c, &it)
 			identity.signal, identity.raiseBytes = x.raising.Signal, raise.Size()
-		} else if err := x.checkRuns(c); err != nil {
-			return id, identity, err
+		}
+		if x.raising.Signal == "" || x.find(id) == nil { // without a run, a raise with a signal is like any other
+			if err := x.checkRuns(c); err != nil {
+				return id, identity, err
+			}
 		}
 		identity.sum, identity.debounced = x.raising.Sum(it.Val, c.Op.Key), x.raising.Debounce.Key != ""
 	}
