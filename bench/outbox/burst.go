@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,14 +31,26 @@ type side struct {
 
 	lastOrder atomic.Int64
 
-	// The sums of the bursts that count.
-	committing, starting time.Duration // until the last commit, and until the last start
-	delays               []time.Duration
+	unpaced, paced tally
 
 	mu       sync.Mutex
 	commits  map[int64]time.Time // of the current burst, by order
 	starts   map[int64]time.Time
 	repeated int
+}
+
+// A tally has the sums of some bursts.
+type tally struct {
+	committing, starting time.Duration // until the last commit, and until the last start
+	delays               []time.Duration
+}
+
+func (t *tally) perSecond(d time.Duration) float64 { return float64(len(t.delays)) / d.Seconds() }
+
+// delayMs returns the time from commit to start that a share of the jobs has not exceeded.
+func (t *tally) delayMs(share float64) float64 {
+	slices.Sort(t.delays)
+	return t.delays[int(share*float64(len(t.delays)))].Seconds() * 1000
 }
 
 func (s *side) open(ctx context.Context, url, database string, connections int) error {
@@ -101,17 +114,28 @@ func (s *side) placeOrder(ctx context.Context) error {
 	return err
 }
 
-// runBurst has the clients place orders for a while, and waits until each job has started.
-func (s *side) runBurst(ctx context.Context, o options, counts bool) error {
+// runBurst has the clients place orders for a while, and waits until each job has started. Together they
+// place rate orders a second; 0 means as many as they can.
+func (s *side) runBurst(ctx context.Context, o options, rate float64, t *tally) error {
 	s.mu.Lock()
 	s.commits, s.starts = map[int64]time.Time{}, map[int64]time.Time{}
 	s.mu.Unlock()
 
 	began, failures := time.Now(), make([]error, o.clients)
 	var clients sync.WaitGroup
+	var begun atomic.Int64
 	for i := range o.clients {
 		clients.Go(func() {
-			for first := true; failures[i] == nil && (first || time.Since(began) < o.burst); first = false {
+			for failures[i] == nil {
+				before, due := begun.Add(1)-1, time.Since(began)
+				if rate > 0 { // the times are fixed, so a side that falls behind must catch up
+					due = time.Duration(float64(before) / rate * float64(time.Second))
+				}
+				if before > 0 && due >= o.burst {
+					return
+				}
+
+				time.Sleep(due - time.Since(began))
 				failures[i] = s.placeOrder(ctx)
 			}
 		})
@@ -132,16 +156,13 @@ func (s *side) runBurst(ctx context.Context, o options, counts bool) error {
 	if len(s.starts) != len(s.commits) || s.repeated > 0 {
 		return fmt.Errorf("%d orders were committed, %d jobs have started, and %d of them again", len(s.commits), len(s.starts), s.repeated)
 	}
-	if !counts {
-		return nil
-	}
 
 	starting := committing
 	for order, committed := range s.commits {
-		s.delays = append(s.delays, s.starts[order].Sub(committed))
+		t.delays = append(t.delays, s.starts[order].Sub(committed))
 		starting = max(starting, s.starts[order].Sub(began))
 	}
-	s.committing, s.starting = s.committing+committing, s.starting+starting
+	t.committing, t.starting = t.committing+committing, t.starting+starting
 	return nil
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"time"
 
@@ -28,21 +29,27 @@ func (job) Kind() string { return "ship" }
 
 func newSides(hubURL string) []*side {
 	return []*side{
-		{name: "DistGear, tasks", start: startDistGear(hubURL, false)},
-		{name: "DistGear, durable events", start: startDistGear(hubURL, true)},
+		{name: "DistGear, tasks", start: startDistGear(hubURL, false, clientsPool)},
+		{name: "DistGear, tasks, own connections", start: startDistGear(hubURL, false, ownPool)},
+		{name: "DistGear, durable events", start: startDistGear(hubURL, true, clientsPool)},
 		{name: "River", start: startRiver(river.FetchCooldownDefault)},
 		// River's documentation says that this setting limits its throughput.
 		{name: "River, FetchCooldown 5 ms", start: startRiver(5 * time.Millisecond)},
 	}
 }
 
-func startDistGear(hubURL string, events bool) func(context.Context, *side) error {
+func clientsPool(s *side) *sql.DB { return stdlib.OpenDBFromPool(s.pool) }
+
+// ownPool keeps the forwarder's statements on few connections, which prepare and plan them once.
+func ownPool(s *side) *sql.DB { return stdlib.OpenDB(*s.pool.Config().ConnConfig) }
+
+func startDistGear(hubURL string, events bool, forwardersPool func(*side) *sql.DB) func(context.Context, *side) error {
 	return func(ctx context.Context, s *side) error {
 		n, err := distgear.Join(ctx, distgear.Config{Hub: hubURL})
 		if err != nil {
 			return err
 		}
-		db := stdlib.OpenDBFromPool(s.pool)
+		db := forwardersPool(s)
 		s.stop = func() {
 			n.Leave(ctx)
 			db.Close()
