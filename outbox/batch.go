@@ -53,7 +53,7 @@ type entry struct {
 	queue txwork.LocalQueue // nil: the work goes to the ledger
 }
 
-// forward does steps 2 and 3 of a round for the rows that the ledger takes.
+// forward does step 2 of a round for the rows that the ledger takes.
 func (f *forwarder) forward(ctx context.Context, o *owner, rows []row) (progress, error) {
 	if f.othersRead = true; len(f.targets) == 0 {
 		f.postponedBy = nil
@@ -64,7 +64,7 @@ func (f *forwarder) forward(ctx context.Context, o *owner, rows []row) (progress
 
 	batch, err := f.prepare(ctx, rows)
 	for err == nil && len(batch) > 0 {
-		next, steps := f.marksAndSteps(batch)
+		next, steps := f.marksAndSteps(o, batch)
 		var c *outcome
 		if c, err = f.store.replace(ctx, &next, steps); err != nil {
 			break
@@ -73,10 +73,10 @@ func (f *forwarder) forward(ctx context.Context, o *owner, rows []row) (progress
 		switch {
 		case c.verdict == proto.Applied:
 			f.marks = next
-			return forwarded, f.complete(ctx, o, batch, c)
+			return forwarded, f.complete(ctx, batch, c)
 		case c.verdict == proto.Overtaken:
 			f.marks = marks{}
-			return forwarded, nil
+			return overtaken, nil
 		case c.failed < stepsOfMarks:
 			return idle, fmt.Errorf("%w: the map %q has no room", distgear.ErrOverloaded, marksMap)
 		}
@@ -140,8 +140,12 @@ func (f *forwarder) admitLocally(ctx context.Context, e *entry, admitted map[txw
 }
 
 // marksAndSteps returns the marks of a batch, and the steps that submit its work: two for each entry that is not local.
-func (f *forwarder) marksAndSteps(batch []entry) (next marks, steps []byte) {
+func (f *forwarder) marksAndSteps(o *owner, batch []entry) (next marks, steps []byte) {
 	next = marks{Batch: f.marks.Batch + 1, key: f.marks.key, revision: f.marks.revision}
+	if o.batch != f.marks.Batch {
+		next.Earlier = f.marks.Rows
+	}
+
 	for _, e := range batch {
 		next.Rows = append(next.Rows, [2]int64{e.Number, e.Nonce})
 		if e.queue == nil {
@@ -201,28 +205,25 @@ func (f *forwarder) refuse(ctx context.Context, r *row, why error) error {
 	return err
 }
 
-// complete starts the local tasks of a batch that the ledger has accepted, and removes its rows.
-func (f *forwarder) complete(ctx context.Context, o *owner, batch []entry, c *outcome) error {
+// complete starts the local tasks of a batch that the ledger has accepted, and checks the answers to the others.
+func (f *forwarder) complete(ctx context.Context, batch []entry, c *outcome) (err error) {
 	f.forwardedRows += len(batch)
 
 	answers := c.answers[1:]
 	for _, e := range batch {
-		var err error
 		if e.queue != nil {
-			err = e.queue.Start(ctx, e.work, e.age) // after an error the queue owes the task, so its row stays
-		} else if answers[0].Code != machine.OK {
-			err = distgear.ErrInvalid
+			if err := e.queue.Start(ctx, e.work, e.age); err != nil { // the queue owes the task, so its row stays
+				f.log.Error("the task of a row has not started, and is left to the next process", "row", e.Number, "work", e.work.String(), "err", err)
+			}
+			continue
 		}
-		if e.queue == nil {
-			answers = answers[1:]
-		}
-		if err != nil {
-			f.log.Error("the work of a row was admitted, and then not accepted", "row", e.Number, "work", e.work.String(), "err", err)
-		}
-	}
 
-	if _, err := f.table.settle(ctx, o, f.marks.rowIDs()); err != nil {
-		return fmt.Errorf("removing forwarded rows: %w", err)
+		// The ledger checks each step first, so it should refuse none. If it does, the row is marked all the same.
+		if answers[0].Code != machine.OK {
+			f.log.Error("the ledger has admitted a row and then refused it; a refused copy stays", "row", e.Number, "work", e.work.String())
+			err = errors.Join(err, f.table.insertRefused(ctx, e.row, asText(e.work.Spec.ID), "the ledger has admitted the row, and then refused it"))
+		}
+		answers = answers[1:]
 	}
-	return nil
+	return err
 }

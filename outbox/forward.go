@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,16 +31,16 @@ const (
 
 // A forwarder hands the committed rows of a table to the ledger, a batch at a time (docs/adr/outbox.md).
 //
-// Batches are numbered. The ledger has the marks of the last batch that it has accepted, and the table's owner has
+// Batches are numbered. The ledger has the marks of the last batches that it has accepted, and the table's owner has
 // the number of the last batch whose rows were removed. A round has three steps, each atomic:
 //
-//  1. Read the owner and the waiting rows.
-//  2. If the marks are still those of the owner's batch, submit the rows, and replace the marks by theirs.
-//  3. Remove the rows, and count the batch in the owner.
+//  1. Read the owner and the waiting rows, without those that step 3 of the previous round is still removing.
+//  2. If the marks have not changed, submit the rows and mark them. Drop the marks of batches that the owner has counted.
+//  3. Remove the rows, and count the batch in the owner. The next round does not wait for this step.
 //
-// Invariant: the ledger is at the owner's batch, and then has accepted no waiting row; or it is one ahead, and then
-// has accepted exactly those that are marked. A forwarder that finds it ahead does step 3 for whichever forwarder
-// has stopped. A forwarder that wakes with old rows fails the condition of step 2. So forwarders hold no lock, and
+// Invariant: the ledger is at most two batches ahead of the owner, and the waiting rows that it has accepted are
+// exactly the marked rows of those batches. A forwarder that finds it ahead does step 3 for whichever forwarder has
+// stopped. A forwarder that wakes with old rows fails the condition of step 2. So forwarders hold no lock, and
 // nothing depends on time.
 //
 // Relying on the IDs of runs and tasks would be simpler, but the ledger forgets those after Retain.
@@ -53,12 +54,13 @@ type forwarder struct {
 	poll   time.Duration
 	pokes  chan struct{} // 1: one signal is enough
 	cancel context.CancelFunc
-	done   chan struct{} // closed when run has returned
+	loops  sync.WaitGroup // run and reportTroubles
 
 	problem atomic.Pointer[string] // see Status.Problem; never nil
 
-	marks  marks // as last seen; without a revision they are loaded again
-	warnAt time.Time
+	marks   marks    // as last seen; without a revision they are loaded again
+	removal *removal // of the last batch in marks, if those have a revision; nil once its end was seen
+	warnAt  time.Time
 	postponed
 	ownership
 }
@@ -67,11 +69,12 @@ func startForwarder(node *nodeapi.Node, t *table, poll time.Duration) *forwarder
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &forwarder{
 		node: node, table: t, store: newMarkStore(node), log: node.Logger.With("table", t.name), poll: poll,
-		pokes: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}),
+		pokes: make(chan struct{}, 1), cancel: cancel,
 	}
 	f.problem.Store(new(""))
 
-	go f.run(ctx)
+	f.loops.Go(func() { f.run(ctx) })
+	f.loops.Go(func() { f.reportTroubles(ctx) })
 	return f
 }
 
@@ -90,15 +93,18 @@ func (f *forwarder) poke() {
 
 // run forwards until ctx ends.
 func (f *forwarder) run(ctx context.Context) {
-	defer close(f.done)
+	defer func() {
+		_ = f.awaitRemoval() // the next round finds out from the table whether it has happened
+		f.marks = marks{}
+	}()
 
 	for active := time.Now(); ctx.Err() == nil; {
 		progress, err := f.round(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		f.report(err)
-		if progress >= forwarded {
+		f.recordProblem(err)
+		if progress >= overtaken {
 			active = time.Now()
 		}
 		if err == nil && progress > idle {
@@ -134,8 +140,8 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) (woken bo
 	return false
 }
 
-// report records why the last round has failed or left rows waiting, and logs that if it lasts.
-func (f *forwarder) report(err error) {
+// recordProblem records why the last round has failed or left rows waiting, and logs that if it lasts.
+func (f *forwarder) recordProblem(err error) {
 	if err == nil {
 		err = f.postponedBy
 	}
@@ -160,40 +166,56 @@ type progress uint8
 const (
 	idle      progress = iota // no row can be forwarded now
 	unsettled                 // the next round should follow at once
-	forwarded                 // some rows were forwarded, by this forwarder or another
+	overtaken                 // another forwarder has forwarded some rows
+	forwarded                 // the ledger has accepted a batch of this forwarder
 )
 
 // round forwards one batch, or brings the table and the ledger into agreement.
 func (f *forwarder) round(ctx context.Context) (p progress, err error) {
+	if f.removal.hasEnded() {
+		err = f.awaitRemoval()
+	}
+
+	var o owner
+	if err == nil {
+		p, err = f.readAndForward(ctx, &o)
+	}
+	if err == nil && p == forwarded {
+		err = f.startRemoval(ctx, o)
+	}
+
+	if err != nil {
+		f.marks = marks{} // the ledger may have applied what it has not answered
+	}
+	return p, err
+}
+
+// readAndForward does steps 1 and 2 of a round, and sets o to the owner that it has read.
+func (f *forwarder) readAndForward(ctx context.Context, o *owner) (p progress, err error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	defer func() {
-		if err != nil {
-			f.marks = marks{} // the ledger may have applied what it has not answered
-		}
-	}()
 
 	limit := maxBatchRows
 	if f.node.Ledger.Alone() && f.node.IsLeaving() {
 		limit = 0 // the work could only begin here
 	}
 	f.resumePostponed()
-	o, rows, err := f.table.read(ctx, limit, slices.Sorted(maps.Keys(f.targets)))
-	if err != nil {
+	var rows []row
+	if *o, rows, err = f.table.read(ctx, limit, f.removal.rowIDs(), slices.Sorted(maps.Keys(f.targets))); err != nil {
 		return idle, fmt.Errorf("reading the table: %w", err)
 	}
 
-	if agrees, err := f.agree(ctx, &o, len(rows) > 0); !agrees {
+	if agrees, err := f.agree(ctx, o, len(rows) > 0); !agrees {
 		return unsettled, err
 	}
-	if err := f.tendAccepted(ctx, &o); err != nil {
+	if err := f.tendAccepted(ctx, o); err != nil {
 		return idle, err
 	}
-	return f.forward(ctx, &o, rows)
+	return f.forward(ctx, o, rows)
 }
 
-// agree reports whether the ledger is at the owner's batch, as far as this round needs to know. If not, it takes a
-// step towards that, and the table must be read again.
+// agree reports whether the ledger has accepted none of the rows that were read with o, as far as this round needs
+// to know. If not, it takes a step towards that, and the table must be read again.
 func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees bool, err error) {
 	if err := f.table.checkCluster(o); err != nil {
 		return false, err
@@ -202,8 +224,12 @@ func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees b
 
 	// An idle forwarder sends nothing to the hub. Marks that are out of date only make step 2 fail.
 	known := f.marks.revision != 0 && f.marks.key == o.key
-	if known && (f.marks.Batch == o.batch || !hasRows) && !o.needsRenewal() {
+	inStep := f.marks.Batch == o.batch || f.removal != nil && f.marks.Batch == o.batch+1
+	if known && (inStep || !hasRows) && !o.needsRenewal() {
 		return true, nil
+	}
+	if f.removal != nil { // the rows that were left out may have to be forwarded again, to another ledger
+		return false, f.awaitRemoval()
 	}
 
 	if err := f.node.RequireLevel(ctx, rowLevel, "an outbox"); err != nil {
@@ -219,10 +245,8 @@ func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees b
 		return err == nil, err
 	}
 
-	if f.marks.Batch == o.batch+1 {
-		if settled, err := f.table.settle(ctx, o, f.marks.rowIDs()); settled || err != nil {
-			return false, err
-		}
+	if removed, err := f.removeMarked(ctx, *o); removed || err != nil {
+		return false, err
 	}
 	return false, f.repairIfDiverged(ctx, o)
 }
@@ -230,14 +254,14 @@ func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees b
 // abort stops the forwarder at once.
 func (f *forwarder) abort() {
 	f.cancel()
-	<-f.done
+	f.loops.Wait()
 	f.store.transactions.Close()
 }
 
 // finish stops the forwarder after it has forwarded the rows that wait now, or when ctx ends.
 func (f *forwarder) finish(ctx context.Context) error {
 	f.cancel()
-	<-f.done
+	f.loops.Wait()
 	defer f.store.transactions.Close()
 
 	// Rows that other processes write meanwhile must not keep this one from leaving.
@@ -246,5 +270,5 @@ func (f *forwarder) finish(ctx context.Context) error {
 	for p := unsettled; err == nil && p > idle && f.forwardedRows < s.Waiting; {
 		p, err = f.round(ctx)
 	}
-	return errors.Join(err, f.postponedBy, f.release(ctx))
+	return errors.Join(err, f.postponedBy, f.awaitRemoval(), f.release(ctx))
 }

@@ -21,17 +21,28 @@ const marksMap = "distgear:outboxes"
 
 // marks say which rows of a table the ledger has accepted last.
 type marks struct {
-	Batch int64      `json:"batch"`
-	Rows  [][2]int64 `json:"rows"` // the number and the nonce of each
+	Batch   int64      `json:"batch"`
+	Rows    [][2]int64 `json:"rows"`              // the number and the nonce of each
+	Earlier [][2]int64 `json:"earlier,omitempty"` // the rows of the batch before, unless they were seen to be removed
 
 	key      string
 	revision uint64 // of the map's entry; 0: the ledger has none
 }
 
-func (m *marks) rowIDs() []rowID {
-	ids := make([]rowID, len(m.Rows))
-	for i, r := range m.Rows {
-		ids[i] = rowID{r[0], r[1]}
+// rowsOf returns the marked rows of a batch, or nil if it has none.
+func (m *marks) rowsOf(batch int64) []rowID {
+	switch batch {
+	case m.Batch:
+		return rowIDsOf(m.Rows)
+	case m.Batch - 1:
+		return rowIDsOf(m.Earlier)
+	}
+	return nil
+}
+
+func rowIDsOf(marked [][2]int64) (ids []rowID) {
+	for _, r := range marked {
+		ids = append(ids, rowID{r[0], r[1]})
 	}
 	return ids
 }

@@ -31,10 +31,12 @@
 //	tx.go       the transactions of database/sql and pgx
 //	status.go   what operators see and repair
 //	table.go    all SQL
-//	marks.go    all operations of the ledger
+//	marks.go    the transactions of the ledger
 //	forward.go  the forwarder, and why it forwards each row once
 //	batch.go    one batch of rows, and those that the ledger does not take
+//	removal.go  the removal of forwarded rows, beside the next batch
 //	owner.go    which ledger a table belongs to, and ledgers in memory
+//	trouble.go  what doctor learns of a table
 package outbox
 
 import (
@@ -100,7 +102,10 @@ func Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
 
 // Open returns the outbox of a database, and creates its tables if they are missing. It needs the database, but no
 // hub. ctx bounds only Open: the outbox forwards until the node leaves or [Outbox.Close] is called, and db must stay
-// open until then. The forwarder uses one connection at a time. For a pool of pgx, pass stdlib.OpenDBFromPool(pool).
+// open until then. For a pool of pgx, pass stdlib.OpenDBFromPool(pool).
+//
+// The forwarder holds a connection only for a statement, and is fastest with two. Transactions need not come from
+// db: if they often wait for connections, give the outbox a pool of its own, so that the forwarder does not.
 //
 // Open returns [distgear.ErrInvalid] if the table belongs to another cluster, and for an SQLite database with
 // several connections and no busy_timeout, whose transactions the forwarder would make fail.

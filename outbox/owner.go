@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -48,12 +49,51 @@ func (f *forwarder) renewLease(ctx context.Context, o *owner) error {
 func (f *forwarder) adopt(ctx context.Context, o *owner) error {
 	switch {
 	case o.key != "" && o.lease == 0:
-		return fmt.Errorf("%w: the table belongs to a ledger on disk, which is not this node's: if that ledger is gone for good, %s",
+		return fmt.Errorf("%w: the table belongs to a ledger on disk, which is not this node's: if that ledger is gone for good, call Outbox.TakeOver, or %s",
 			distgear.ErrInvalid, f.table.handOverAdvice())
 	case o.key != "" && o.lease > o.now:
 		return fmt.Errorf("%w: the table belongs to a ledger in the memory of another process, until %v after that has ended", distgear.ErrNoNode, leaseTime)
 	}
+	return f.claim(ctx, o)
+}
 
+// TakeOver gives the table to this node's ledger, unless that has it already. It needs the hub.
+//
+// A table stays with a hub's directory, so that neither a laptop nor a hub that has started without its disk takes
+// its rows. Call TakeOver where that directory is gone for good: in development and in tests, after each Open. If
+// the former ledger is still in use, it gets no further rows, and those that it is just accepting may run twice.
+func (o *Outbox) TakeOver(ctx context.Context) error {
+	f := &forwarder{node: o.node, table: o.table, store: newMarkStore(o.node)} // the running one is not for this goroutine
+	defer f.store.transactions.Close()
+
+	if err := f.takeOver(ctx); err != nil {
+		return fmt.Errorf("taking over outbox %s: %w", o.table.name, err)
+	}
+	o.forwarder.poke()
+	return nil
+}
+
+func (f *forwarder) takeOver(ctx context.Context) error {
+	if err := f.node.RequireLevel(ctx, rowLevel, "an outbox"); err != nil {
+		return err
+	}
+
+	for { // a claim has no effect if the owner has changed meanwhile
+		o, err := f.table.probe(ctx)
+		if err != nil {
+			return err
+		}
+		if m, err := f.store.load(ctx, o.key); err != nil || m.revision != 0 {
+			return err
+		}
+		if err := f.claim(ctx, &o); err != nil {
+			return err
+		}
+	}
+}
+
+// claim makes this node's ledger the owner in place of o, unless that has changed.
+func (f *forwarder) claim(ctx context.Context, o *owner) error {
 	return f.propose(ctx, o, func(key string) error {
 		inMemory, err := f.store.isInMemory(ctx)
 		if err != nil {
@@ -77,7 +117,8 @@ func (f *forwarder) repairIfDiverged(ctx context.Context, o *owner) error {
 	} else {
 		f.log.Warn("an outbox is behind its ledger, as after a restore or in a copy of the database: work that was waiting then may be submitted again")
 	}
-	return f.propose(ctx, o, func(key string) error { return f.table.rekey(ctx, o, key, f.marks.rowIDs()) })
+	marked := rowIDsOf(slices.Concat(f.marks.Earlier, f.marks.Rows))
+	return f.propose(ctx, o, func(key string) error { return f.table.rekey(ctx, o, key, marked) })
 }
 
 // propose stores empty marks under a new key, and calls assign to put the key into the owner o. The marks come
@@ -145,10 +186,8 @@ func (f *forwarder) release(ctx context.Context) error {
 	if f.marks, err = f.store.load(ctx, o.key); err != nil || f.marks.revision == 0 {
 		return err
 	}
-	if f.marks.Batch == o.batch+1 { // the last round was interrupted
-		if _, err := f.table.settle(ctx, &o, f.marks.rowIDs()); err != nil {
-			return err
-		}
+	if _, err := f.removeMarked(ctx, o); err != nil { // the last rounds may have been interrupted
+		return err
 	}
 
 	f.reapedUpTo = 0

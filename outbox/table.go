@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -201,7 +202,7 @@ func (t *table) create(ctx context.Context) error {
 
 // probe reads the owner, and fails unless both tables exist.
 func (t *table) probe(ctx context.Context) (owner, error) {
-	o, _, err := t.read(ctx, 0, nil)
+	o, _, err := t.read(ctx, 0, nil, nil)
 	return o, err
 }
 
@@ -269,16 +270,16 @@ func (t *table) execGuarded(ctx context.Context, guard, then statement) (changed
 	return changed, tx.Commit()
 }
 
-// read returns the owner and the first waiting rows, as of one moment. It leaves out the rows of some targets, each
-// of which may be narrowed by a slash and an ID.
+// read returns the owner and the first waiting rows, as of one moment. It leaves out the rows that are being
+// removed, and those of some targets, each of which may be narrowed by a slash and an ID.
 //
 // It always reads from the beginning. A cursor would skip the rows that commit after others with higher numbers.
 //
 // No state sorts after 'waiting'. With = instead of >=, PostgreSQL expects few rows, and sorts them all instead of
 // following the index; it then visits each deleted row again until the next vacuum.
-func (t *table) read(ctx context.Context, limit int, without []string) (o owner, rows []row, err error) {
-	var s statement
-	others := ""
+func (t *table) read(ctx context.Context, limit int, removed []rowID, without []string) (o owner, rows []row, err error) {
+	s := among(removed)
+	others := ` AND NOT (` + s.text + `)`
 	for _, target := range without {
 		others, s.args = others+` AND ? NOT IN (executor || '/' || name, executor || '/' || name || '/' || id)`, append(s.args, target)
 	}
@@ -320,9 +321,9 @@ func among(ids []rowID) statement {
 	return statement{`number {in list} AND nonce {in list}`, []any{string(numbers) + "]", string(nonces) + "]"}}
 }
 
-// removal returns the statement that ends the wait of rows which the ledger has accepted. With keep they stay in
+// endWait returns the statement that ends the wait of rows which the ledger has accepted. With keep they stay in
 // the table.
-func removal(ids []rowID, keep bool) statement {
+func endWait(ids []rowID, keep bool) statement {
 	s, change := among(ids), `DELETE FROM {rows}`
 	if keep {
 		change = `UPDATE {rows} SET state = 'accepted'`
@@ -340,7 +341,7 @@ func (t *table) settle(ctx context.Context, o *owner, ids []rowID) (settled bool
 			AND EXISTS (SELECT 1 FROM {rows} WHERE state IN ('waiting', 'refused') AND ` + marked.text + `)`,
 		append([]any{o.key, o.batch}, marked.args...),
 	}
-	return t.execGuarded(ctx, guard, removal(ids, o.lease != 0))
+	return t.execGuarded(ctx, guard, endWait(ids, o.lease != 0))
 }
 
 // giveTo makes a ledger the owner in place of o, unless that has changed or renewed its lease. What the earlier
@@ -365,7 +366,7 @@ func (t *table) giveTo(ctx context.Context, o *owner, key string, inMemory bool)
 // rekey gives the owner o a new key in the same ledger, and removes the rows that were marked under the old one.
 func (t *table) rekey(ctx context.Context, o *owner, key string, marked []rowID) error {
 	guard := statement{`UPDATE {owner} SET ledger_key = ?, batch = 0 WHERE ledger_key = ? AND batch = ?`, []any{key, o.key, o.batch}}
-	_, err := t.execGuarded(ctx, guard, removal(marked, o.lease != 0))
+	_, err := t.execGuarded(ctx, guard, endWait(marked, o.lease != 0))
 	return err
 }
 
@@ -381,6 +382,15 @@ func (t *table) refuse(ctx context.Context, id rowID, reason string) (bool, erro
 		`UPDATE {rows} SET state = 'refused', reason = ? WHERE state = 'waiting' AND number = ? AND nonce = ?`,
 		[]any{asText(reason), id.Number, id.Nonce},
 	})
+}
+
+// insertRefused inserts a refused copy of a row.
+func (t *table) insertRefused(ctx context.Context, r *row, id, reason string) error {
+	_, err := t.exec(ctx, statement{
+		`INSERT INTO {rows} (state, level, written, nonce, executor, name, id, reason, work) VALUES ('refused', {level}, {now} - ?, ?, ?, ?, ?, ?, ?)`,
+		[]any{r.age.Milliseconds(), rand.Int64(), r.executor, r.name, id, reason, r.work},
+	})
+	return err
 }
 
 // accepted returns the next rows above a number that the ledger with a key has accepted, without their work.
@@ -422,6 +432,16 @@ func (t *table) count(ctx context.Context) (s Status, err error) {
 		return err
 	})
 	return s, err
+}
+
+// glance returns the age of the first waiting row, and how many rows are refused. Unlike count, it takes no longer
+// with a large backlog.
+func (t *table) glance(ctx context.Context) (oldest time.Duration, refused int, err error) {
+	text := `SELECT coalesce((SELECT {now} - written FROM {rows} WHERE state >= 'waiting' ORDER BY state, number LIMIT 1), 0),
+		(SELECT count(*) FROM {rows} WHERE state = 'refused')`
+	var ms int64
+	err = t.query(ctx, statement{text: text}, func(result *sql.Rows) error { return result.Scan(&ms, &refused) })
+	return time.Duration(ms) * time.Millisecond, refused, err
 }
 
 func (t *table) refusals(ctx context.Context) (all []Refusal, err error) {

@@ -116,6 +116,7 @@ func Doctor(ctx context.Context, n *distgear.Node) (Health, error) {
 		if err := h.checkWork(ctx, n); err != nil {
 			return h, err
 		}
+		h.checkOutboxes(ctx, n)
 	}
 
 	h.Well = len(h.Findings) == 0

@@ -215,7 +215,7 @@ var policy = []importRule{
 	// The typed surface of tasks. Bar needs the size of the terminal.
 	{path: "executor", may: "internal/seal internal/seal/sealed internal/backoff internal/heartbeat internal/runner internal/txwork . internal/spelling cluster internal/codec internal/ids internal/machine internal/machine/taskqueue internal/nodeapi internal/durations internal/tasks internal/transport/wire github.com/charmbracelet/x/term"},
 	// Knows no SQL driver, so that programs choose theirs.
-	{path: "outbox", may: ". internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
+	{path: "outbox", may: ". shared internal/codec internal/ledger internal/ledger/proto internal/machine internal/nodeapi internal/txwork"},
 	{path: "internal/durabletest/long", may: ". cluster executor record hub shared internal/codec internal/membership internal/runner internal/transport internal/transport/wire"}, // only tests
 	// Schedules raise durable runs.
 	{path: "schedule", may: "internal/seal . record internal/codec internal/ledger/proto internal/machine/taskqueue internal/runs/durable"},

@@ -11,8 +11,9 @@
 //
 // # Files
 //
-//	txwork.go  Work and Sink
-//	node.go    what a node keeps for them: its Host, and the executors of a process that is alone
+//	txwork.go   Work and Sink
+//	node.go     what a node keeps for them: its Host, and the executors of a process that is alone
+//	trouble.go  what an outbox tells doctor
 package txwork
 
 import (

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -125,7 +126,8 @@ func TestOutbox_ForwarderStandsStill(t *testing.T) {
 						case <-thaw:
 						case <-t.Context().Done():
 						}
-					} else if m == beforeRead && stage.CompareAndSwap(2, 3) {
+						stage.Store(3)
+					} else if m == beforeRead && stage.CompareAndSwap(3, 4) {
 						close(wentOn)
 					}
 					return nil
@@ -177,6 +179,36 @@ func TestOutbox_ForwarderDiesBeforeTheDelete(t *testing.T) {
 
 		awaitEmpty(t, open(t, outbox.Config{}, n, d.db))
 		s.wantOnce(t, n, "desk")
+	})
+}
+
+// The second row does not wait for the delete of the first, so the forwarder dies with two batches in the ledger.
+func TestOutbox_DeleteTrailsBehind(t *testing.T) {
+	eachDriver(t, func(t *testing.T, d *database) {
+		s := newShop()
+		n := s.join(t, onDisk(t))
+		producer := open(t, onlyWrites, n, d.db)
+
+		// Its transaction in SQLite has not written yet, and so holds up no producer.
+		alive, kill := context.WithCancel(t.Context())
+		defer kill()
+		dying := openWatched(t, n, d, func(m moment) error {
+			if m == beforeDelete {
+				<-alive.Done()
+			}
+			return alive.Err()
+		})
+		for _, order := range []string{"first", "second"} {
+			s.awaitForgotten(t, n, order, s.submit(t, d, producer, n, order))
+		}
+		s.submit(t, d, producer, n, "third")
+		kill()
+		if err := dying.Close(t.Context()); err == nil {
+			t.Fatal("Close has not reported the rows that are left")
+		}
+
+		awaitEmpty(t, open(t, outbox.Config{}, n, d.db))
+		s.wantOnce(t, n, "first", "second", "third")
 	})
 }
 
@@ -265,6 +297,8 @@ func TestOutbox_RefusedRows(t *testing.T) {
 			refused[2].Executor != "jobs" || refused[2].Name != "ship" {
 			t.Fatalf("refused: %+v", refused)
 		}
+
+		awaitFindings(t, n, "parked", "has 3 refused rows", 1)
 
 		check(t, box.Discard(ctx, refused[0].Row))
 		if err := box.Retry(ctx, refused[0].Row); !errors.Is(err, distgear.ErrInvalid) {
@@ -448,6 +482,43 @@ func TestOutbox_BelongsToOneLedger(t *testing.T) {
 		check(t, stranger.Close(ctx))
 		d.exec(t, "UPDATE distgear_outbox_owner SET lease = lease + 3600000")
 		awaitStatus(t, open(t, outbox.Config{}, first, d.db), "the lease is heeded", func(s outbox.Status) bool { return strings.Contains(s.Problem, "another process") })
+	})
+}
+
+func TestOutbox_HubHasANewDirectory(t *testing.T) {
+	eachDriver(t, func(t *testing.T, d *database) {
+		ctx, s := t.Context(), newShop()
+		yesterday := s.join(t, onDisk(t))
+		check(t, open(t, onlyWrites, yesterday, d.db).TakeOver(ctx))
+		check(t, yesterday.Leave(ctx))
+
+		n := s.join(t, onDisk(t))
+		box := open(t, outbox.Config{}, n, d.db)
+		s.submit(t, d, box, n, "waiting")
+		d.exec(t, "UPDATE distgear_outbox SET written = written - 60000")
+		awaitFindings(t, n, "backlog", "call Outbox.TakeOver", 1)
+
+		check(t, box.TakeOver(ctx))
+		s.await(t, "waiting")
+		awaitFindings(t, n, "backlog", "outbox", 0)
+		check(t, box.Close(ctx))
+
+		// Unlike a deleted owner, a second call leaves the marks in force.
+		acceptWithoutDelete(t, d, s, n, "marked")
+		check(t, box.TakeOver(ctx))
+		awaitEmpty(t, open(t, outbox.Config{}, n, d.db))
+		s.wantOnce(t, n, "waiting", "marked")
+	})
+}
+
+// awaitFindings waits until doctor has so many findings with a code and a text.
+func awaitFindings(t *testing.T, n *distgear.Node, code, text string, want int) {
+	t.Helper()
+	testkit.Eventually(t, fmt.Sprintf("doctor has %d findings with %q", want, text), func() bool {
+		h, err := shared.Doctor(t.Context(), n)
+		check(t, err)
+		isOther := func(f shared.Finding) bool { return f.Code != code || !strings.Contains(f.What, text) }
+		return len(slices.DeleteFunc(h.Findings, isOther)) == want
 	})
 }
 

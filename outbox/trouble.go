@@ -1,0 +1,70 @@
+package outbox
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/shared"
+)
+
+const (
+	// A forwarder looks for trouble after so many times Config.Poll, and at least once in lookEvery.
+	pollsPerLook = 20
+	lookEvery    = 10 * time.Second
+
+	// troubleTTL is how long the ledger keeps a trouble whose forwarder has gone.
+	troubleTTL = 3 * lookEvery
+
+	// stuckAfter is the age from which a waiting row is a trouble.
+	stuckAfter = 30 * time.Second
+)
+
+// reportTroubles keeps the table's entry in txwork.TroublesMap up to date, until ctx ends. While all is well it sends
+// nothing to the hub. It runs beside the rounds, since those may be what hangs.
+func (f *forwarder) reportTroubles(ctx context.Context) {
+	pause := min(f.poll, lookEvery/pollsPerLook) * pollsPerLook
+	for mayBeStored := false; ; {
+		if sleep(ctx, pause, nil); ctx.Err() != nil {
+			return
+		}
+
+		if t := f.findTrouble(ctx); ctx.Err() == nil && (t.Exists() || mayBeStored) {
+			err := f.storeTrouble(ctx, t) // the rounds report a hub that is away
+			mayBeStored = t.Exists() || err != nil
+		}
+	}
+}
+
+// storeTrouble stores t, or deletes its entry if nothing is wrong.
+func (f *forwarder) storeTrouble(ctx context.Context, t txwork.Trouble) error {
+	ctx, cancel := context.WithTimeout(ctx, lookEvery)
+	defer cancel()
+
+	troubles := shared.NewMap[string, txwork.Trouble](txwork.HostOf(f.node).Node.(*distgear.Node), txwork.TroublesMap)
+	key := t.Node + " " + t.Table
+	if t.Exists() {
+		return troubles.Store(ctx, key, t, shared.TTL(troubleTTL))
+	}
+	_, err := troubles.Delete(ctx, key)
+	return err
+}
+
+func (f *forwarder) findTrouble(ctx context.Context) txwork.Trouble {
+	ctx, cancel := context.WithTimeout(ctx, lookEvery)
+	defer cancel()
+
+	oldest, refused, err := f.table.glance(ctx)
+	t := txwork.Trouble{Node: f.node.Name, Table: f.table.name, Refused: refused}
+	switch problem := *f.problem.Load(); {
+	case err != nil:
+		t.Stuck = fmt.Sprintf("its table cannot be read: %.500s", err)
+	case oldest >= stuckAfter && problem != "":
+		t.Stuck = fmt.Sprintf("a row has waited for %v: %.500s", oldest.Round(time.Second), problem)
+	case oldest >= stuckAfter:
+		t.Stuck = fmt.Sprintf("a row has waited for %v: the database is slow, there are too many rows, or a newer release has written it", oldest.Round(time.Second))
+	}
+	return t
+}
