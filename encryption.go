@@ -49,6 +49,9 @@ func (n *Node) EncryptionKeys(ctx context.Context) ([]record.Key, error) {
 	for page, err := range n.ledgerPages(ctx, ledger.Query{What: proto.QueryExecutors}) {
 		for i := 0; err == nil && i < len(page.Executors); i++ {
 			name := page.Executors[i].Name
+			if name == proto.LimitsExecutor {
+				continue // its tickets have no values, and would count as tasks that are not sealed
+			}
 			if err = census.addTasks(ctx, n, name); err == nil {
 				err = census.addSchedules(ctx, n, name, "")
 			}

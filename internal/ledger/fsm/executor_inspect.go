@@ -55,7 +55,7 @@ func (x *Executor) listTasks(q proto.Query, node func(machine.Session) string) (
 		}
 		sts, next = proto.LatestMatching(x.queue, filter, q, node)
 		for i := range sts {
-			x.describeRun(&sts[i], x.queue.Find(sts[i].ID))
+			x.describeRun(&sts[i], x.queue.FindNumber(sts[i].Number)) // a ticket has no ID
 		}
 	}
 

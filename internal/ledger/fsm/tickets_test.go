@@ -69,6 +69,19 @@ func TestTickets_LeaveNeedsADeclaration_AndLapsesWithoutAClaim(t *testing.T) {
 	l.wantLeased(true, "r")
 }
 
+// Whoever lists the tasks of all executors also lists the tickets, which have no IDs.
+func TestTickets_CanBeListed(t *testing.T) {
+	l := newLimitsLedger(t)
+	l.declare(taskqueue.Gate{Running: 1})
+	l.askForTicket(1, runlog.Ticket{Name: "a"})
+	l.askForTicket(2, runlog.Ticket{Name: "b"})
+
+	page, _ := l.State.Page(proto.Query{What: proto.QueryTasks, Executor: proto.LimitsExecutor})
+	if len(page.Tasks) != 2 || page.Tasks[0].Limit != "Concurrency of pay" || page.Tasks[1].Limit != "" {
+		t.Errorf("the tickets are %+v, want one that waits and one that has leave", page.Tasks)
+	}
+}
+
 // randomLimitStep does something with runs, tickets, their limits or the time.
 func (l *runsLedger) randomLimitStep(rng *rand.Rand) {
 	key := []string{"", "a", "b", "c/d"}[rng.IntN(4)]
