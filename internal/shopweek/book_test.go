@@ -30,6 +30,12 @@ const (
 	invoice   effect = "invoice"   // a task
 	export    effect = "export"    // a task
 	statement effect = "statement" // a task that waits for tasks
+	mail      effect = "mail"      // of an order whose carrier cannot send it
+	unlock    effect = "unlock"    // at the beginning of a patrol
+	lock      effect = "lock"      // at its end
+	publish   effect = "publish"   // of the price list
+	ringUp    effect = "ring-up"   // of a basket
+	loadRow   effect = "load"      // of a catalogue
 
 	release effect = "release"
 	refund  effect = "refund"
@@ -38,7 +44,14 @@ const (
 )
 
 // idempotent reports whether an action may repeat the effect.
-func (e effect) idempotent() bool { return e == reserve || e == pack || e == export || e == statement }
+func (e effect) idempotent() bool {
+	return slices.Contains([]effect{reserve, pack, export, statement, loadRow}, e)
+}
+
+// recurs reports whether the effect keeps coming even if all orders are stalled.
+func (e effect) recurs() bool {
+	return slices.Contains([]effect{count, unlock, lock, publish, ringUp}, e)
+}
 
 // inverse returns the effect that undoes e, or "" if there is none.
 func (e effect) inverse() effect {
@@ -53,6 +66,7 @@ const (
 	done        ending = "done"        // only this ending has an effect
 	unavailable ending = "unavailable" // the bank is down, or has a hiccup
 	denied      ending = "denied"
+	postponed   ending = "postponed"   // the caller is to ask again
 	interrupted ending = "interrupted" // the caller went away before long work was done
 )
 
@@ -63,9 +77,10 @@ type entry struct {
 	Key  string // the step's key, which its undo shares
 	Node cluster.NodeName
 
-	at     time.Time
-	number int
-	ending ending
+	at            time.Time
+	number        int
+	ending        ending
+	carrierMended bool // when the request came
 }
 
 // A page has the entries of one order, task or scheduled run, in the order of their arrival.
@@ -81,17 +96,19 @@ func (p page) with(what effect, end ending) page {
 type book struct {
 	gates map[effect]chan struct{} // each is closed when the orders that are held at its effect may go on
 
-	mu       sync.Mutex
-	pages    map[string]page
-	changed  map[string]chan struct{} // by the ID of a page that is awaited; closed when an entry of it ends
-	entries  int
-	effects  int // entries that are done, without those of the schedule, which never stops
-	bankDown bool
+	mu            sync.Mutex
+	pages         map[string]page
+	changed       map[string]chan struct{} // by the ID of a page that is awaited; closed when an entry of it ends
+	entries       int
+	effects       int // entries that are done, without those that recur
+	bankDown      bool
+	carrierMended bool
+	workerStops   int
 }
 
 func newBook() *book {
 	return &book{
-		gates: map[effect]chan struct{}{reserve: make(chan struct{}), confirm: make(chan struct{})},
+		gates: map[effect]chan struct{}{reserve: make(chan struct{}), charge: make(chan struct{}), confirm: make(chan struct{})},
 		pages: map[string]page{}, changed: map[string]chan struct{}{},
 	}
 }
@@ -124,6 +141,8 @@ func (b *book) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, e.number)
 	case denied:
 		w.WriteHeader(http.StatusForbidden)
+	case postponed:
+		w.WriteHeader(http.StatusTooEarly)
 	default:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
@@ -134,7 +153,7 @@ func (b *book) begin(e *entry) page {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.entries++
-	e.at, e.number, e.ending = time.Now(), b.entries, inProgress
+	e.at, e.number, e.ending, e.carrierMended = time.Now(), b.entries, inProgress, b.carrierMended
 
 	earlier := slices.Clone(b.pages[e.Order.ID])
 	b.pages[e.Order.ID] = append(b.pages[e.Order.ID], *e)
@@ -151,8 +170,10 @@ func (b *book) work(r *http.Request, e entry, earlier page) ending {
 		return unavailable
 	case e.What == charge && len(earlier.with(charge, unavailable)) < o.Hiccups:
 		return unavailable
-	case e.What == o.FailsAt:
+	case e.What == o.FailsAt, e.What == o.BrokenAt && !e.carrierMended:
 		return denied
+	case e.What == loadRow:
+		return b.answerRow(e, earlier)
 
 	case e.What == o.HeldAt:
 		select {
@@ -176,7 +197,7 @@ func (b *book) end(e entry, index int, end ending) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pages[e.Order.ID][index].ending = end
-	if end == done && e.What != count {
+	if end == done && !e.What.recurs() {
 		b.effects++
 	}
 
@@ -230,6 +251,24 @@ func (b *book) setBankDown(down bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.bankDown = down
+}
+
+func (b *book) mendCarrier() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.carrierMended = true
+}
+
+func (b *book) addWorkerStops(n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.workerStops += n
+}
+
+func (b *book) workerStopCount() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.workerStops
 }
 
 func (b *book) isBankDown() bool {

@@ -1,6 +1,7 @@
 package shopweek
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ const (
 // fields after finished until it sets that field.
 type purchase struct {
 	order
+	booking     booking
+	carrier     string
 	delay       time.Duration   // until the webhook is sent
 	twice       bool            // the webhook is repeated at once
 	decideAfter time.Duration   // until an approval is sent
@@ -35,6 +38,8 @@ type purchase struct {
 	cartNotes   []time.Duration // the pause before each note for the cart
 	lateNotes   int             // notes that are sent when the run is about to end
 	lateAfter   time.Duration   // from the run's last effect to the first of those
+
+	awaitsRepair atomic.Bool // the run has failed at BrokenAt
 
 	finished atomic.Bool
 	answer   answer
@@ -93,6 +98,21 @@ func (w *week) drawPurchase(within time.Duration) *purchase {
 		p.FailsAt, p.Direct = post, false // the child undoes its own charge
 	case 6:
 		p.FailsAt = []effect{charge, pack, label}[random.IntN(3)]
+	case 7, 8:
+		if p.carrier = brokenCarrier; !w.carrierMended {
+			p.BrokenAt, p.Slow, p.lateNotes = mail, false, 0
+		}
+		if p.BrokenAt != "" && len(w.purchases)%12 == 8 {
+			p.BrokenAt = []effect{label, confirm}[random.IntN(2)]
+		}
+	case 9:
+		p.carrier = brokenCarrier // succeeds, so the repair must leave it alone
+	case 10:
+		p.booking = []booking{overtaken, abandoned}[len(w.purchases)/12%2]
+	}
+
+	if p.booking == raisedAlone && random.IntN(3) == 0 {
+		p.booking = committed
 	}
 	return p
 }
@@ -125,6 +145,7 @@ func (w *week) trade(orderCount int, within time.Duration) {
 // place gives an order its ID and starts its customer.
 func (w *week) place(p *purchase) *purchase {
 	p.ID = fmt.Sprintf("order-%04d", len(w.purchases))
+	p.Customer, p.Address, p.carrier = customerName(len(w.purchases)), secret, cmp.Or(p.carrier, "van")
 	w.purchases = append(w.purchases, p)
 	w.spawn(func() {
 		defer p.finished.Store(true)
@@ -135,7 +156,7 @@ func (w *week) place(p *purchase) *purchase {
 
 // assign gives a task its ID and starts its submitter.
 func (w *week) assign(c *chore) *chore {
-	c.ID = fmt.Sprintf("task-%04d", len(w.chores))
+	c.ID, c.Address = fmt.Sprintf("task-%04d", len(w.chores)), secret
 	w.chores = append(w.chores, c)
 	w.spawn(func() {
 		defer c.finished.Store(true)
@@ -159,6 +180,15 @@ func (w *week) buy(p *purchase) {
 	}
 	if p.twice {
 		w.raise(p)
+	}
+	if p.booking == committed {
+		defer w.book.awaitEffect(w.ctx, p.invoiceID(), invoice)
+	}
+	if p.BrokenAt != "" {
+		var found answer
+		if f, found = w.awaitRepair(p, f); found != accepted {
+			return
+		}
 	}
 
 	// The customer stops signalling and deciding when the run has ended, however it did.
@@ -207,7 +237,7 @@ func (w *week) sendNote(p *purchase) {
 	ctx, cancel := context.WithTimeout(w.ctx, testkit.Patience)
 	defer cancel()
 
-	s := sentSignal{value: fmt.Sprint("note-", len(p.signals)), answer: refused}
+	s := sentSignal{value: fmt.Sprint("note ", len(p.signals), " for ", secret), answer: refused}
 	switch err := w.front.SignalRun(ctx, record.RunID(p.ID), "note", s.value); {
 	case err == nil:
 		s.answer = accepted
@@ -241,7 +271,10 @@ func (w *week) decide(ctx context.Context, id record.RunID, name string, approve
 
 func (w *week) raise(p *purchase) (*distgear.Future[receipt], answer) {
 	return deliver(w, "orders", p.ID, func(ctx context.Context) (*distgear.Future[receipt], error) {
-		return w.shop.order.Raise(ctx, w.front, p.order, distgear.ID(p.ID))
+		if p.booking != raisedAlone {
+			return w.raiseInTransaction(ctx, p)
+		}
+		return w.shop.order.Raise(ctx, w.front, p.order, p.options()...)
 	})
 }
 
@@ -269,6 +302,8 @@ func deliver[F any](w *week, kind, id string, send func(context.Context) (F, err
 		switch {
 		case err == nil:
 			return f, accepted
+		case errors.Is(err, errWithdrawn):
+			return future, refused
 		case errors.Is(err, distgear.ErrUnknown), timedOut:
 			result = unknown
 		case errors.Is(err, distgear.ErrOverloaded), errors.Is(err, executor.ErrFull):
@@ -300,13 +335,23 @@ func (w *week) noteRefusal(kind string, err error) {
 // findRun returns the record of a run. It asks again while hubs or nodes do not answer, and also
 // works after the week has ended.
 func (w *week) findRun(id record.RunID) (rec record.Run, err error) {
-	ctx, cancel := context.WithTimeout(w.t.Context(), testkit.Patience)
+	ctx, cancel := w.patience()
 	defer cancel()
 	poll(ctx, retryPause, func() bool {
 		rec, err = w.front.FindRun(ctx, id)
 		return !errors.Is(err, distgear.ErrUnknown)
 	})
 	return rec, err
+}
+
+// patience returns the context for a question that the judge may ask after the week has ended.
+func (w *week) patience() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(w.t.Context(), testkit.Patience)
+}
+
+// isUnanswered reports whether a query has failed because the hub was away or busy.
+func isUnanswered(err error) bool {
+	return errors.Is(err, distgear.ErrUnknown) || errors.Is(err, distgear.ErrNoNode)
 }
 
 // pause waits for d, and reports whether ctx has lasted that long.

@@ -101,7 +101,7 @@ func (w *week) start(programs ...program) {
 		if _, taken := w.instances[name]; taken {
 			name = fmt.Sprint(p, "-b")
 		}
-		child := geartest.Child{Role: "program", Args: []string{string(p), name, w.hubs.URLs(), w.shop.bookURL, w.logPath}}
+		child := geartest.Child{Role: "program", Args: []string{string(p), name, w.hubs.URLs(), w.shop.bookURL, w.logPath, w.keysPath}}
 		w.instances[name] = instance{geartest.Start(quietT{w.t}, child), p, name}
 	}
 }
@@ -124,6 +124,9 @@ func (w *week) stop(instances []instance) {
 		}
 		delete(w.instances, in.name)
 		w.note("%s has exited", in.name)
+		if in.program == worker || in.program == monolith {
+			w.book.addWorkerStops(1)
+		}
 	}
 }
 
@@ -161,6 +164,7 @@ func (w *week) restartHub() {
 func (w *week) killHub(i int) {
 	w.stockroom.recordHubKill()
 	w.hubs.Kill(i)
+	w.judgeDisk(i)
 }
 
 // A quietT leaves out the line that geartest logs for each process of a failed test, if the process

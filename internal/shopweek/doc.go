@@ -14,6 +14,12 @@
 // All week long the programs contend for a mutex and in an election, with functions that need a moment
 // to stop. The workers take items from a queue, and run durable tasks that wait for tasks.
 //
+// Some orders are raised in transactions, of which some roll back. All have their customer as a label and
+// as a key, and the bank has limits. One carrier is broken until Friday, when an operator retries its
+// orders. Beside the orders there are the regulars: patrols, whose schedules must not overlap; debounced
+// edits of a price list; baskets, which signals raise and which continue in rounds; and a long step that
+// loads a large catalogue. All values are sealed, and the key is rotated.
+//
 // # The judge
 //
 // Every effect is a request to a book in the test's process, which DistGear does not know. The book
@@ -28,7 +34,17 @@
 //   - no task fails or is parked, and a parent has the results of its children, of which each has its
 //     effect once unless it is idempotent;
 //   - the mutex and the election never have two holders, and their fencing tokens grow;
-//   - each item of the queue is taken once.
+//   - each item of the queue is taken once;
+//   - a transaction has stored its order, raised it and submitted its invoice, or done none of these;
+//   - a customer's label finds exactly that customer's orders, and their children;
+//   - the repair retries exactly the carrier's failed orders, and each then has one payment that stands;
+//   - the bank never has more callers than its limit, or two for one customer;
+//   - a patrol ends before the next one of its schedule begins;
+//   - each edit joins a run, which publishes the last of its edits;
+//   - each article is rung up once and in order, a repeated one gets its first reply, and the status of a
+//     basket never goes back;
+//   - no attempt of the long step begins before a position that was reported;
+//   - no hub's disk has a value or an error of the shop, and on Friday nothing that goes on needs the old key.
 //
 // No outage of the week outlasts a session, so the kill of a hub excuses only one thing: a process that
 // leaves before it has a hub again may lose an item for each take whose outcome it reports as unknown.

@@ -19,6 +19,8 @@ const (
 	maxStaleRuns = 2 // of the schedule, for one outage of its handlers
 	maxStories   = 4 // faulty orders and tasks whose entries, journals and log are shown
 	maxReports   = 40
+
+	clock = "15:04:05.000"
 )
 
 // A verdict collects what the judge has found.
@@ -26,20 +28,31 @@ type verdict struct {
 	runs, broken int            // orders and scheduled runs; those that have failed unplanned or were parked
 	faulty       int            // orders, tasks and scheduled runs with any fault
 	signals      map[string]int // by what became of them
+
+	families map[string][]record.Run // by the ID of each order that has a run
 }
 
 // judge compares the book with the records and with what the customers saw. All their goroutines
 // have ended.
 func (w *week) judge() {
-	v := &verdict{signals: map[string]int{}}
+	v := &verdict{signals: map[string]int{}, families: map[string][]record.Run{}}
 	for _, p := range w.purchases {
-		w.report(v, p.ID, w.judgeOrder(v, p))
+		w.report(v, p.ID, append(w.judgeOrder(v, p), w.judgeTransaction(p)...))
 	}
 	for _, c := range w.chores {
 		w.report(v, c.ID, append(w.judgeTask(c), w.judgeParts(c)...))
 	}
 	w.judgeSchedule(v)
 	w.judgeStockroom()
+	w.judgeSearch(v)
+	w.judgeBank()
+	w.judgePatrols(v)
+	w.judgePrices(v)
+	w.judgeBaskets(v)
+	w.judgeImports(v)
+	for hub := range w.size.hubs {
+		w.judgeDisk(hub)
+	}
 
 	// A week in which nearly everything is refused would pass every other check.
 	acceptedOrders := len(slices.DeleteFunc(slices.Clone(w.purchases), func(p *purchase) bool { return p.answer != accepted }))
@@ -72,14 +85,20 @@ func (w *week) judgeOrder(v *verdict, p *purchase) (faults []string) {
 	}
 
 	v.runs++
-	faults, broken := judgeEnd(p.order, rec, w.family(p.ID))
+	v.families[p.ID] = w.family(p.ID)
+	faults, broken := judgeEnd(p.order, rec, v.families[p.ID])
 	if broken {
 		v.broken++
 	}
 	if broken || !rec.State.Final() {
 		return append(faults, judgeRepetitions(entries)...)
 	}
-	return slices.Concat(faults, judgeReceipt(p, entries), judgeEffects(p.order, entries), judgeSignals(v, p, rec, entries))
+
+	judge := judgeEffects
+	if p.BrokenAt != "" {
+		judge = judgeRetried
+	}
+	return slices.Concat(faults, judgeReceipt(p, entries), judge(p.order, entries), judgeSignals(v, p, rec, entries))
 }
 
 // fails reports whether the scenario makes an order fail.
@@ -312,14 +331,7 @@ func (w *week) judgeSchedule(v *verdict) {
 
 // scheduledRuns returns the IDs of the schedule's runs that the book or the cluster knows, sorted.
 func (w *week) scheduledRuns() []string {
-	ids := w.book.ids()
-	for rec, err := range w.front.Runs(w.t.Context()) {
-		if err != nil {
-			w.t.Errorf("listing the runs: %v", err)
-		}
-		ids = append(ids, string(rec.ID))
-	}
-
+	ids := slices.AppendSeq(w.book.ids(), maps.Keys(w.search(record.Query{Events: []string{"stocktake"}})))
 	ids = slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, "stocktake@") })
 	slices.Sort(ids)
 	return slices.Compact(ids)
@@ -330,6 +342,16 @@ func dueTime(id string) (time.Time, bool) {
 	text, ok := strings.CutPrefix(id, "stocktake@")
 	millis, err := strconv.ParseInt(text, 10, 64)
 	return time.UnixMilli(millis), ok && err == nil
+}
+
+// firstDifference returns a fault if two lists differ.
+func firstDifference(what string, got, want []string) []string {
+	for i := range max(len(got), len(want)) {
+		if i >= len(got) || i >= len(want) || got[i] != want[i] {
+			return []string{fmt.Sprintf("from %s %d on, the book has %q, want %q", what, i, got[i:min(i+3, len(got))], want[i:min(i+3, len(want))])}
+		}
+	}
+	return nil
 }
 
 // report fails the test for the faults of an order, task or scheduled run.
@@ -348,13 +370,12 @@ func (w *week) report(v *verdict, id string, faults []string) {
 
 // story returns what the book, the journals and the log have about an order, task or scheduled run.
 func (w *week) story(id string) string {
-	const clock = "15:04:05.000"
 	var b strings.Builder
 	for i, e := range w.book.page(id) {
 		if i == 0 {
 			fmt.Fprintf(&b, "input: %+v\nbook:\n", e.Order)
 		}
-		fmt.Fprintf(&b, "  %s %s by %s: %s\n", e.at.Format(clock), e.What, e.Node, e.ending)
+		fmt.Fprintf(&b, "  %s %s %d by %s: %s\n", e.at.Format(clock), e.What, e.Number, e.Node, e.ending)
 	}
 
 	for _, rec := range w.family(id) {

@@ -31,11 +31,19 @@ const (
 
 	// plannedFailure is in the text of each error that the scenario has asked for.
 	plannedFailure = "as the order says"
+
+	// secret is in the values of all kinds of work. No hub may have it on its disk.
+	secret = "7 Canary Wharf"
 )
+
+var errPostponed = errors.New("the book has postponed the request")
 
 // An order is the input of a webhook. It says what will go wrong, so the judge knows how it must end.
 type order struct {
 	ID       string
+	Customer string // the run's key, and a label
+	Address  string
+
 	Cart     bool // takes notes, which are signals, for cartTime
 	Review   bool // waits for an approval before the payment
 	Rejected bool // that approval is denied
@@ -48,6 +56,9 @@ type order struct {
 	Slow     bool   // the first attempt to pack takes longer than leaveDeadline
 	Outlasts int    // packing goes on until this many of its attempts were interrupted
 	HeldAt   effect // the book holds the request for this effect until the scenario lets it go on
+	BrokenAt effect // the effect that fails for good until the carrier is mended; an operator then retries the run
+
+	EarlierStops int // of a catalogue: how often workers had stopped before it began
 }
 
 // A receipt is the result of an order.
@@ -68,20 +79,30 @@ type shop struct {
 	actions                   map[effect]*distgear.Action[request, int]
 	order                     *distgear.Event[order, receipt]
 	payment, shipping, parcel *distgear.Event[order, int]
-	stocktake                 *distgear.Event[string, int] // raised by a schedule
-	visit                     *distgear.Event[string, int] // has no effect, and only takes room
+	stocktake                 *distgear.Event[string, int]  // raised by a schedule
+	visit                     *distgear.Event[string, int]  // has no effect, and only takes room
+	patrol                    *distgear.Event[order, int]   // raised by schedules whose runs must not overlap
+	reprice                   *distgear.Event[request, int] // debounced
+	basket                    *distgear.Event[request, int] // raised by signals
+	catalogue                 *distgear.Event[order, uint32]
+	load                      *distgear.Action[catalogue, string]
 }
 
 func newShop(bookURL string, node cluster.NodeName) *shop {
 	s := &shop{bookURL: bookURL, node: node, actions: map[effect]*distgear.Action[request, int]{}}
 
 	// Only the charge has Retries, so a deploy that costs any other step an attempt fails its run.
-	for _, what := range []effect{reserve, takeNotes, charge, post, pack, declare, label, confirm, count, invoice, export} {
+	for _, what := range []effect{reserve, takeNotes, charge, post, pack, declare, label, confirm, count, invoice, export, mail, unlock, lock, publish, ringUp} {
 		a := &distgear.Action[request, int]{Name: string(what), Idempotent: what.idempotent(), Timeout: time.Hour}
-		a.Do = func(ctx context.Context, in request) (int, error) { return s.call(ctx, what, in) }
+		call := s.call
+		if what == charge {
+			call, a.Limits = s.callBank, bankLimits()
+		}
+
+		a.Do = func(ctx context.Context, in request) (int, error) { return call(ctx, what, in) }
 		if inverse := what.inverse(); inverse != "" {
 			a.Undo = func(ctx context.Context, did distgear.Did[request, int]) error {
-				_, err := s.call(ctx, inverse, did.In)
+				_, err := call(ctx, inverse, did.In)
 				return err
 			}
 		}
@@ -98,6 +119,13 @@ func newShop(bookURL string, node cluster.NodeName) *shop {
 	s.visit = &distgear.Event[string, int]{Name: "visit", Durable: true, On: func(_ context.Context, _ *distgear.Run, page string) (int, error) {
 		return len(page), nil
 	}}
+
+	s.patrol = &distgear.Event[order, int]{Name: "patrol", Durable: true, On: s.handlePatrol}
+	s.basket = &distgear.Event[request, int]{Name: "basket", Durable: true, On: s.handleBasket}
+	s.catalogue, s.load = &distgear.Event[order, uint32]{Name: "catalogue", Durable: true, On: s.handleImport}, s.newLoad()
+
+	// Without the limit, a debounced run could overtake the one before it.
+	s.reprice = &distgear.Event[request, int]{Name: "reprice", Durable: true, Limits: distgear.Limits{KeyConcurrency: 1}, On: s.handleReprice}
 	return s
 }
 
@@ -125,6 +153,11 @@ func (s *shop) handleOrder(ctx context.Context, r *distgear.Run, o order) (recei
 	confirmed := s.step(&p, r, confirm, o, s.shipping.Step(&p, distgear.Any(), o, paid))
 
 	number, err := resultOf(ctx, r, &p, confirmed)
+	if err == nil && o.BrokenAt == mail {
+		// The failure of this plan undoes nothing, so a retry must keep the payment.
+		notify := distgear.Plan{Name: "notify"}
+		_, err = resultOf(ctx, r, &notify, s.step(&notify, r, mail, o))
+	}
 	return receipt{Number: number}, err
 }
 
@@ -224,10 +257,29 @@ func (s *shop) call(ctx context.Context, what effect, in request) (int, error) {
 		return strconv.Atoi(string(answer))
 	case http.StatusServiceUnavailable:
 		return 0, distgear.Clean(fmt.Errorf("%s: the service is down", what))
+	case http.StatusTooEarly:
+		return 0, errPostponed
 	case http.StatusForbidden:
 		return 0, distgear.Permanent(distgear.Clean(fmt.Errorf("%s fails, %s", what, plannedFailure)))
 	}
 	return 0, fmt.Errorf("%s: %s: %s", what, resp.Status, answer)
+}
+
+// post sends a value to a part of the book. It has no context, because a program must also report while it stops.
+func (s *shop) post(path string, v any) error {
+	body, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(context.Background(), http.MethodPost, s.bookURL+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
 }
 
 // A program is a binary of the shop that is deployed as a unit.
@@ -243,12 +295,13 @@ const (
 // handlers returns what a program offers.
 func (s *shop) handlers(p program) (all []distgear.Handler) {
 	if p == orders || p == monolith {
-		all = append(all, s.order, s.stocktake, s.visit)
+		all = append(all, s.order, s.stocktake, s.visit, s.patrol, s.basket)
 	}
 	if p == fulfilment || p == monolith {
-		all = append(all, s.payment, s.shipping, s.parcel)
+		all = append(all, s.payment, s.shipping, s.parcel, s.reprice, s.catalogue)
 	}
 	if p == worker || p == monolith {
+		all = append(all, s.load)
 		for what, a := range s.actions {
 			if what != invoice && what != export && what != statement {
 				all = append(all, a)
@@ -270,7 +323,7 @@ func archive(n *distgear.Node) *executor.Executor {
 
 // programRole runs a program until SIGTERM, and then leaves with a deadline.
 func programRole(ctx context.Context, args []string) error {
-	p, name, hubs, bookURL, logPath := program(args[0]), cluster.NodeName(args[1]), args[2], args[3], args[4]
+	p, name, hubs, bookURL, logPath, keysPath := program(args[0]), cluster.NodeName(args[1]), args[2], args[3], args[4], args[5]
 	logFile, err := os.OpenFile(logPath, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -279,7 +332,7 @@ func programRole(ctx context.Context, args []string) error {
 	logger := slog.New(slog.NewTextHandler(logFile, nil)).With("process", name)
 
 	s, started := newShop(bookURL, name), time.Now()
-	n, err := distgear.Join(ctx, distgear.Config{Hub: hubs, Name: name, Logger: logger, Handlers: s.handlers(p)})
+	n, err := distgear.Join(ctx, distgear.Config{Hub: hubs, Name: name, EncryptionKeys: keysPath, Logger: logger, Handlers: s.handlers(p)})
 	if err != nil {
 		return err
 	}
@@ -315,5 +368,14 @@ type request struct {
 	Order order
 	Run   record.RunID // the run of the step, which may be a child; empty for a task
 	Notes []string     `json:",omitempty"`
-	Parts []int        `json:",omitempty"` // the results of a statement's children
+	Parts []int        `json:",omitempty"` // the results of a statement's children, or the articles of a basket
+
+	Number  int     `json:",omitempty"` // the version of the price list, or the row of a catalogue
+	Attempt attempt `json:",omitzero"`
+}
+
+// An attempt of the long step says when it began, and with which row.
+type attempt struct {
+	Began time.Time
+	From  int
 }

@@ -1,7 +1,6 @@
 package shopweek
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -172,28 +171,11 @@ func (c clerk) holder(object string, d time.Duration) func(context.Context, shar
 	}
 }
 
-// send returns when the book has the slip. It has no context, because a program must also report while it
-// stops. A slip that does not arrive shows as a lost item or a second holder.
+// send returns when the book has the slip. A slip that does not arrive shows as a lost item or a second holder.
 func (c clerk) send(s slip) {
-	if err := c.post(s); err != nil {
+	if err := c.post(stockroomPath, s); err != nil {
 		c.logger.Error("the book has not got a slip", "error", err)
 	}
-}
-
-func (c clerk) post(s slip) error {
-	body, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequestWithContext(context.Background(), http.MethodPost, c.bookURL+stockroomPath, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	return resp.Body.Close()
 }
 
 // deliveryQueue returns a queue that is large enough for the longest absence of the workers.

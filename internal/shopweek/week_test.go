@@ -71,16 +71,20 @@ type week struct {
 	size      size
 	book      *book
 	stockroom stockroom
+	bank      bank
 	hubs      *geartest.HubProcesses
 	front     *distgear.Node // receives the webhooks, and handles nothing
 	shop      *shop
 	logPath   string // the log of all nodes
+	keysPath  string
 	logger    *slog.Logger
 
 	ctx        context.Context // ends when the week is over, or has stalled
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
-	progress   atomic.Int64 // goroutines and visits that have ended
+	progress   atomic.Int64  // goroutines and visits that have ended
+	repaired   chan struct{} // closed when the orders of the broken carrier have been retried
+	regulars
 
 	random         *rand.Rand
 	instances      map[string]instance // by the name of the node
@@ -90,7 +94,9 @@ type week struct {
 	newFirst       bool // in the last deploy
 	hubKills       int
 	endDeliveries  func()
+	oldKeyID       string
 	onSale         bool
+	carrierMended  bool // for the orders that are drawn from now on
 	scheduleOutage struct{ from, to time.Time }
 
 	mu       sync.Mutex
@@ -102,12 +108,14 @@ func openShop(t *testing.T, s size) *week {
 	w := &week{
 		t: t, size: s, book: newBook(), logPath: filepath.Join(t.TempDir(), "log"),
 		random: rand.New(rand.NewPCG(testkit.Seed(t), 0)), instances: map[string]instance{}, refusals: map[string]int{},
+		repaired: make(chan struct{}), keysPath: filepath.Join(t.TempDir(), "keys"),
 	}
 
 	// Cleanups run in reverse order: the book closes after its callers were killed.
 	mux := http.NewServeMux()
 	mux.Handle("/", w.book)
 	mux.Handle(stockroomPath, &w.stockroom)
+	mux.Handle(bankPath, &w.bank)
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	logFile, err := os.OpenFile(w.logPath, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
@@ -122,7 +130,8 @@ func openShop(t *testing.T, s size) *week {
 		role = s.smallHubRole
 	}
 	w.hubs = testcluster.Hubs(t, geartest.Hubs{Role: role, Count: s.hubs, Disk: true})
-	w.front = testcluster.Join(t, distgear.Config{Hub: w.hubs.URLs(), Name: "front", Logger: w.logger.With("process", "front")})
+	w.writeKeys(oldKey)
+	w.front = testcluster.Join(t, distgear.Config{Hub: w.hubs.URLs(), Name: "front", EncryptionKeys: w.keysPath, Logger: w.logger.With("process", "front")})
 	w.shop = newShop(server.URL, "front")
 
 	w.ctx, w.cancel = context.WithCancel(t.Context())
@@ -130,10 +139,14 @@ func openShop(t *testing.T, s size) *week {
 
 	w.start(worker, fulfilment, orders)
 	w.beginDeliveries()
-	if err := schedule.Every(w.ctx, w.front, "stocktake", "@every 1s", w.shop.stocktake, "", schedule.CatchUp); err != nil {
-		t.Fatal(err)
-	}
+	w.declareStocktake()
 	return w
+}
+
+func (w *week) declareStocktake() {
+	deliver(w, "schedules", "stocktake", func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, schedule.Every(ctx, w.front, "stocktake", "@every 1s", w.shop.stocktake, secret, schedule.CatchUp)
+	})
 }
 
 // live goes through the week. If it stalls, the remaining days are left out, so that the judge still
@@ -166,6 +179,7 @@ func (w *week) live() {
 		{time.Saturday, "all webhooks come again", w.repeatWebhooks},
 		{time.Sunday, "a sale", w.sale},
 		{time.Sunday, "the stockroom closes at night", w.closeStockroom},
+		{time.Sunday, "the last patrols end", w.awaitPatrols},
 	} {
 		if w.ctx.Err() != nil {
 			return
@@ -181,6 +195,9 @@ func (w *week) live() {
 }
 
 func (w *week) openingDay() {
+	w.beginRotation()
+	w.welcomeRegulars()
+	w.crowdBank()
 	w.trade(12, 300*time.Millisecond)
 	w.await("an order has ended", func() bool {
 		return slices.ContainsFunc(w.purchases, func(p *purchase) bool { return p.finished.Load() })
@@ -217,6 +234,7 @@ func (w *week) bankOutageAndDeploys() {
 			return
 		}
 		w.restartHub()
+		w.beginImport()
 		w.deployRound(w.beginEndlessWork())
 	}
 }
@@ -281,9 +299,15 @@ func (w *week) ordersAreAway() {
 }
 
 func (w *week) catchUp() {
+	w.carrierMended = true
 	w.restartHub()
+	w.dismissRegulars()
 	w.visit("visit", w.size.visits, "")
+	w.repairOrders()
 	w.awaitCustomers()
+	w.awaitRegulars()
+	w.endRotation()
+	w.removePatrols()
 
 	w.await("the schedule goes on after the outage of its handlers", func() bool {
 		return slices.ContainsFunc(w.book.ids(), func(id string) bool {
@@ -295,10 +319,7 @@ func (w *week) catchUp() {
 		w.t.Errorf("removing the schedule: %v", err)
 	}
 	for _, id := range w.scheduledRuns() {
-		w.await(id+" has ended", func() bool {
-			rec, err := w.findRun(record.RunID(id))
-			return err != nil || rec.State.Final()
-		})
+		w.awaitEnd(id)
 	}
 }
 
@@ -313,6 +334,7 @@ func (w *week) repeatWebhooks() {
 	w.start(all...)
 
 	w.repeat(w.purchases, w.chores)
+	w.repeatRegulars()
 }
 
 // repeat sends orders and tasks again, and waits until they have given their results again.
@@ -409,6 +431,13 @@ func (w *week) awaitCustomers() {
 	})
 }
 
+func (w *week) awaitEnd(id string) {
+	w.await(id+" has ended", func() bool {
+		rec, err := w.findRun(record.RunID(id))
+		return err != nil || rec.State.Final()
+	})
+}
+
 // await waits until holds returns true. A backlog may take any time on a busy machine, so await gives
 // up only when nothing has moved for testkit.Patience. It then fails the test and ends the week.
 func (w *week) await(what string, holds func() bool) {
@@ -434,6 +463,13 @@ func (w *week) spawn(f func()) {
 		defer w.progress.Add(1)
 		f()
 	})
+}
+
+// failUnlessOver fails the test, unless the week has ended, which makes all calls fail.
+func (w *week) failUnlessOver(format string, args ...any) {
+	if w.ctx.Err() == nil {
+		w.t.Errorf(format, args...)
+	}
 }
 
 // note adds an act of the scenario to the log of the nodes.
