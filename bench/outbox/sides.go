@@ -76,7 +76,7 @@ func startDistGear(hubURL string, events bool, forwardersPool func(*side) *sql.D
 			s.started(j.Order)
 			return true, nil
 		}}
-		ex := executor.Config{Durable: true}.New(n, "jobs")
+		ex := executor.Config{Durable: true}.New(n, s.pool.Config().ConnConfig.Database) // the sides share the hub, and must not share workers
 		s.enqueue = func(ctx context.Context, tx pgx.Tx, order int64) error {
 			_, err := executor.SubmitIn(ctx, outbox.Pgx(box, tx), ex, ship, job{order})
 			return err
