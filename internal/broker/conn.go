@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +63,28 @@ type Conn struct {
 
 	optional       atomic.Pointer[string] // the subject of SubscribeOptional
 	optionalDenied atomic.Bool
+
+	mu       sync.Mutex
+	nextLoss chan struct{} // closed when the connection is next lost; nil until somebody waits for that
+}
+
+// awaitLoss returns a channel that is closed when the connection is next lost.
+func (c *Conn) awaitLoss() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.nextLoss == nil {
+		c.nextLoss = make(chan struct{})
+	}
+	return c.nextLoss
+}
+
+func (c *Conn) announceLoss() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.nextLoss != nil {
+		close(c.nextLoss)
+		c.nextLoss = nil
+	}
 }
 
 // Dial connects to a server. While no server answers, it logs warnings and retries until ctx ends.
@@ -137,6 +160,7 @@ func connOptions(c *Conn, cfg *ConnConfig) []nats.Option {
 		nats.ClosedHandler(func(*nats.Conn) { close(c.closed) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			c.optionalDenied.Store(false) // the next server decides anew
+			c.announceLoss()
 			if cfg.OnDown != nil {
 				cfg.OnDown(err)
 			}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -101,13 +102,46 @@ func (o *Objects) Get(ctx context.Context, name string) (data []byte, err error)
 
 	began := time.Now()
 	err = o.withRetry(ctx, "get", name, false, func(ctx context.Context, s jetstream.ObjectStore) error {
-		data, err = s.GetBytes(ctx, name)
+		data, err = readObject(ctx, s, name)
 		if errors.Is(err, jetstream.ErrObjectNotFound) && o.replicas() > 1 && time.Since(began) < replicationGrace {
 			err = errNotSeenYet
 		}
 		return err
 	})
 	return data, err
+}
+
+// readObject is ObjectStore.GetBytes, except that it also returns if ctx is cancelled while no chunk comes.
+func readObject(ctx context.Context, s jetstream.ObjectStore, name string) ([]byte, error) {
+	polled := &polledContext{Context: ctx}
+	object, err := s.Get(polled, name)
+	if err != nil {
+		return nil, err
+	}
+	defer object.Close()
+
+	polled.reading.Store(true)
+	var data bytes.Buffer
+	if _, err := data.ReadFrom(object); err != nil {
+		return nil, err
+	}
+	return data.Bytes(), nil
+}
+
+// A polledContext has a deadline that is always near while an object is read. nats.go 1.55 waits for a chunk until
+// the deadline, and only then looks whether the context has ended. If it has not, the read goes on.
+type polledContext struct {
+	context.Context //nolint:containedctx // it is one
+
+	reading atomic.Bool
+}
+
+// Deadline implements context.Context.
+func (c *polledContext) Deadline() (time.Time, bool) {
+	if c.reading.Load() {
+		return time.Now().Add(100 * time.Millisecond), true
+	}
+	return c.Context.Deadline()
 }
 
 // errNotSeenYet makes withRetry try again.
@@ -187,9 +221,7 @@ func (o *Objects) withRetry(ctx context.Context, op, name string, create bool, f
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		s, err := o.openBucket(ctx, create)
 		if err == nil {
-			attemptCtx, cancel := context.WithTimeout(ctx, cmp.Or(o.attemptTimeout, objectTimeout))
-			err = f(attemptCtx, s)
-			cancel()
+			err = o.attempt(ctx, s, f)
 		}
 		if err == nil || isPermanent(err) {
 			return o.wrapError(op, name, err)
@@ -202,6 +234,30 @@ func (o *Objects) withRetry(ctx context.Context, op, name string, create bool, f
 			return o.wrapError(op, name, errors.Join(context.Cause(ctx), err))
 		}
 	}
+}
+
+// attempt calls f once. Its context also ends when the connection is lost, because no answer comes then to what f
+// has sent.
+func (o *Objects) attempt(ctx context.Context, s jetstream.ObjectStore, f func(context.Context, jetstream.ObjectStore) error) error {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	bounded, cancel := context.WithTimeout(ctx, cmp.Or(o.attemptTimeout, objectTimeout))
+	defer cancel()
+
+	lost := o.conn.awaitLoss()
+	watcher.Go(func() {
+		select {
+		case <-lost:
+			cancel()
+		case <-bounded.Done():
+		}
+	})
+
+	err := f(bounded, s)
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		return nats.ErrDisconnected // the caller has cancelled nothing
+	}
+	return err
 }
 
 // isPermanent reports whether a retry is useless after err.

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/distgear/distgear/internal/testkit"
 )
 
@@ -94,6 +96,54 @@ func TestObjects(t *testing.T) {
 	if err := o.Put(ctx, "late", nil); err == nil {
 		t.Error("put after the end of its context")
 	}
+}
+
+// An attempt whose answer is lost with the connection is repeated at once, also while it waits for a chunk.
+func TestObjects_AttemptEndsWithTheConnection(t *testing.T) {
+	s, c := startStore(t, ServerConfig{Tier: Memory})
+	defer s.Close()
+	defer c.Close()
+	openLog(t, c, LogConfig{})
+	o := c.Objects("log")
+	o.attemptTimeout = time.Hour
+
+	// The chunks of this object never come.
+	if err := o.Put(t.Context(), "hollow", []byte("v")); err != nil {
+		t.Fatal(err)
+	}
+	stream, err := o.js.Stream(t.Context(), ObjectStream("log"))
+	if err == nil {
+		err = stream.Purge(t.Context(), jetstream.WithPurgeSubject("$O.log.C.>"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+	attempts := 0
+	err = o.withRetry(ctx, "get", "hollow", false, func(ctx context.Context, store jetstream.ObjectStore) error {
+		if attempts++; attempts > 1 {
+			return nil
+		}
+		_, err := readObject(ctx, reconnectingStore{store, c}, "hollow")
+		return err
+	})
+	if err != nil || attempts != 2 {
+		t.Errorf("%d attempts have ended with %v, want a second one that succeeds", attempts, err)
+	}
+}
+
+// A reconnectingStore loses its connection when an object is opened.
+type reconnectingStore struct {
+	jetstream.ObjectStore
+
+	conn *Conn
+}
+
+func (s reconnectingStore) Get(ctx context.Context, name string, opts ...jetstream.GetObjectOpt) (jetstream.ObjectResult, error) {
+	object, err := s.ObjectStore.Get(ctx, name, opts...)
+	return object, errors.Join(err, s.conn.nc.ForceReconnect())
 }
 
 // TestObjects_ListMeanwhile: a list ends soon though what it would tell last is
