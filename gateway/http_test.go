@@ -14,11 +14,16 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
+// noKeys is the keyBackend of a cluster that seals nothing.
+type noKeys struct{ keyBackend }
+
+func (noKeys) encryptionKeys(context.Context) ([]record.Key, error) { return nil, nil }
+
 // TestHead: an answer to HEAD ends with its header, on every path, where GET would be a stream without end, too.
 func TestHead(t *testing.T) {
 	b := &fake{onMembers: members(node1), onLook: func(string, listQuery) (any, error) { return objectList{}, nil }, records: []record.Run{run1}}
 	b.programBackend = newRecordedPrograms()
-	b.stateBackend = statesByName{}
+	b.stateBackend, b.keyBackend = statesByName{}, noKeys{}
 	b.onWatch = func(ctx context.Context, _ record.RunID) iter.Seq2[record.Run, error] {
 		return func(yield func(record.Run, error) bool) {
 			if yield(record.Run{ID: "run-1", State: record.Running, Durable: true}, nil) {

@@ -74,10 +74,12 @@ func order(undoErr error) (*distgear.Event[int, int], *distgear.Action[int, int]
 func busyScrape(t *testing.T) *Scrape {
 	ctx := t.Context()
 	e, book, handlers := order(nil)
-	n := join(t, distgear.Config{Serve: "127.0.0.1:0", Handlers: handlers})
+	limited := &distgear.Action[int, int]{Name: "limited", Limits: distgear.Limits{Concurrency: 1}, Do: func(context.Context, int) (int, error) { return 0, nil }}
+	n := join(t, distgear.Config{Serve: "127.0.0.1:0", Handlers: append(handlers, limited)})
 	other := join(t, distgear.Config{Hub: n.HubURL()})
 
 	<-must(e.Raise(ctx, other, 0)).Done()
+	must(limited.Call(ctx, n, distgear.Any(), 0))
 	for _, node := range []*distgear.Node{n, other} {
 		must(book.Call(ctx, node, distgear.Any(), 0))
 		must(0, shared.NewMutex(node, "m").Do(ctx, func(context.Context, shared.Token) error { return nil }))
@@ -131,6 +133,7 @@ distgear_objects{kind="queue"} 1
 distgear_space_entries{space="jobs"} 2
 distgear_space_claimed_entries{space="jobs"} 1
 distgear_space_waiting_requests{space="jobs"} 0
+distgear_limit_waiting{of="action",name="limited"} 0
 distgear_members{state="alive"} 2
 distgear_ledger_writable 1`)
 }
