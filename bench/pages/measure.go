@@ -26,6 +26,11 @@ const (
 	owingFile      = "owing.txt"
 	heirsFile      = "inheriting.txt"
 	manyHeirsFile  = "inheriting-million.txt"
+	outboxFile     = "outbox.txt"
+	searchFile     = "search.txt"
+	rateFile       = "rate.txt"
+	tenantFile     = "tenant.txt"
+	roundsFile     = "rounds.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -62,6 +67,11 @@ func (m measurement) steps() []step {
 		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}, ""},
 		{endedFile, []string{"./manyruns", "-run", "ended"}, []string{"-base", "10", "-ended", "100", "-settle", "0"}, ""},
 		{backlogFile, []string{"./manyruns", "-run", "backlog"}, []string{"-backlog", "100"}, ""},
+		{outboxFile, []string{"./outbox"}, []string{"-bursts", "1", "-burst", "200ms"}, ""},
+		{searchFile, []string{"./manyruns", "-run", "search"}, []string{"-ended", "1000", "-repaired", "100"}, ""},
+		{rateFile, []string{"./limits", "-run", "rate"}, []string{"-time", "2s"}, ""},
+		{tenantFile, []string{"./limits", "-run", "tenant"}, []string{"-backlog", "1000"}, ""},
+		{roundsFile, []string{"./rounds"}, []string{"-rounds", "2000"}, ""},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
@@ -133,9 +143,12 @@ func (m measurement) execute(s step, stdout io.Writer) error {
 	if m.quick {
 		args = append(args, s.quick...)
 	}
-	if s.kind == "" {
+	switch {
+	case s.file == roundsFile: // a million rounds, one after the other, would wait for the disk for hours
+		args = append(args, "-dir", "/dev/shm")
+	case s.kind == "":
 		args = append(args, "-dir", m.dir)
-	} else {
+	default:
 		// The -dir of servers/ is the very folder that it fills.
 		args, env = append(args, s.kind), append(env, "TMPDIR="+m.dir)
 	}

@@ -27,6 +27,10 @@ func (r *results) originOf(name string) (origin, bool) {
 		return origin{r.commits[name], 1}, len(figures) > 0
 	}
 
+	if table, isFile := r.tables[name]; isFile {
+		return origin{r.commits[name], 1}, table != ""
+	}
+
 	i := slices.IndexFunc(r.Rows, func(b benchRow) bool { return b.Name == name })
 	if i < 0 {
 		return origin{}, false

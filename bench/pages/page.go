@@ -71,7 +71,7 @@ func render(r *results, name, source string) (string, error) {
 		p := &page{results: r}
 		t, err := template.New(name).Funcs(template.FuncMap{
 			"section": p.beginSection, "table": tableHead, "row": p.row, "rowByQuotient": p.rowByQuotient,
-			"figure": p.figure, "text": p.textFigure, "curve": p.curve, "list": list, "number": formatCount,
+			"figure": p.figure, "printed": p.printedTable, "text": p.textFigure, "curve": p.curve, "list": list, "number": formatCount,
 			"losses": func() string { return losses }, "origins": p.origins, "versions": p.versions,
 			"realPrograms": p.realPrograms, "realSummary": p.realSummary, "survivalCost": p.survivalCost,
 		}).Parse(source)
@@ -114,6 +114,16 @@ func (p *page) figure(row, line string) (quantity, error) {
 func (p *page) textFigure(file, key, name, unit string) (quantity, error) {
 	p.noteUse(file)
 	return p.results.textFigure(file, key, name, unit)
+}
+
+// printedTable returns one of tableFiles.
+func (p *page) printedTable(file string) (string, error) {
+	table, ok := p.results.tables[file]
+	if !ok {
+		return "", fmt.Errorf("a measurement has no table %s", file)
+	}
+	p.noteUse(file)
+	return strings.TrimSpace(table), nil
 }
 
 // oneHub is the side of DistGear with a single hub, in the rows about three.

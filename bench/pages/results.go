@@ -28,6 +28,7 @@ type results struct {
 	Rows []benchRow
 
 	texts   map[string]textFigures // by file
+	tables  map[string]string      // by file: see tableFiles
 	commits map[string]string      // by row or file
 }
 
@@ -75,6 +76,9 @@ var lineFormats = map[string][]string{
 	manyHeirsFile: heirsFormats,
 }
 
+// tableFiles are the files whose programs print a Markdown table, which the page shows as it is.
+var tableFiles = []string{outboxFile, searchFile, rateFile, tenantFile, roundsFile}
+
 var heirsFormats = []string{
 	`^active: (\w+), \d+ timers, (\d+) % due: first answer (?P<first>\S+) s; longest wait (?P<longest>\S+) s; all inherited (?P<all>\S+) s; CPU (?P<cpu>\S+) s$`,
 }
@@ -87,7 +91,7 @@ var fleetFormats = []string{
 // readResults reads a folder of results. Only the file of the rows must exist, since it describes
 // the machine.
 func readResults(folder fs.FS) (*results, error) {
-	r := &results{texts: map[string]textFigures{}}
+	r := &results{texts: map[string]textFigures{}, tables: map[string]string{}}
 	r.Machine.Modules = map[string]string{}
 
 	data, err := fs.ReadFile(folder, rowsFile)
@@ -119,6 +123,12 @@ func readResults(folder fs.FS) (*results, error) {
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+
+	for _, file := range tableFiles {
+		if r.tables[file], err = readOptional(folder, file); err != nil {
+			return nil, err
 		}
 	}
 	return r, nil
