@@ -3,6 +3,7 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/distgear/distgear/internal/binenc"
@@ -14,11 +15,12 @@ import (
 )
 
 // The first debounced raise of a key makes a delayed run, and later ones join that run until it is leased
-// (docs/adr/overlap-and-debounce.md). Both kinds of entry are in the executor's table, and expire like the IDs of signals.
+// (docs/adr/overlap-and-debounce.md). All its entries are in the executor's table, and expire like the IDs of signals.
 const (
 	keyDebounce = "B"
 	keyOpenRun  = keyDebounce + "k" // + hash of the event and the key: number of the run, its latest start
 	keyJoined   = keyDebounce + "r" // + hash of a raise's ID: number of the run, sum of the input, ID of the run
+	keyFirstSum = keyDebounce + "f" // + hash of a run's ID: the same for its first raise; see keepFirstSum
 )
 
 // debounceSlack is added to the time after which an entry is checked, in ms. Most runs are over by then, so most
@@ -38,6 +40,11 @@ func openRunKey(kind, key string) string {
 func joinedKey(id string) string {
 	sum := sha256.Sum256([]byte(id))
 	return keyJoined + string(sum[:16])
+}
+
+func firstSumKey(id string) string {
+	sum := sha256.Sum256([]byte(id))
+	return keyFirstSum + string(sum[:16])
 }
 
 // loadDebounceState is called when the executor gets its table.
@@ -159,6 +166,10 @@ func (x *Executor) joinRun(c *Call, t *task, key string, oldLatest int64) {
 	}
 
 	// The run keeps the sum of its first input, by which that raise is recognized if it comes again.
+	expiry := max(begin, x.queue.Now()) + x.retentions[t.Kind()].For(taskqueue.OK) + debounceSlack
+	if !slices.Equal(sealed.KeysIn(t.Labels()), sealed.KeysIn(it.Spec.Labels)) {
+		x.keepFirstSum(t, r, expiry)
+	}
 	x.queue.Postpone(t, it.Val, begin)
 	x.setKeys(t, r, sealed.KeysIn(it.Spec.Labels)...)
 	r.SetRaisedVersion(c.Op.B)
@@ -167,11 +178,33 @@ func (x *Executor) joinRun(c *Call, t *task, key string, oldLatest int64) {
 		t.Generated = false // a hub without room sheds only runs that nobody raises again
 	}
 
-	value := binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, t.Number), x.raising.Sum(it.Val, nil))
-	joined := joinedKey(it.Spec.ID)
-	x.table.Put(joined, string(value)+t.ID)
-	x.expireAt(max(begin, x.queue.Now())+x.retentions[t.Kind()].For(taskqueue.OK)+debounceSlack, joined)
+	x.writeJoined(joinedKey(it.Spec.ID), t, x.raising.Sum(it.Val, nil), expiry)
 	x.mayHaveJoined = true
+}
+
+// writeJoined is the inverse of readJoined.
+func (x *Executor) writeJoined(key string, t *task, sum uint64, expiry int64) {
+	value := binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, t.Number), sum)
+	x.table.Put(key, string(value)+t.ID)
+	x.expireAt(expiry, key)
+}
+
+// keepFirstSum saves the sum of a run before its input gets another encryption key. A resealing takes the sum to be
+// hidden by the key of the input, and so spoils it from then on.
+func (x *Executor) keepFirstSum(t *task, r *runlog.Run, expiry int64) {
+	key := firstSumKey(t.ID)
+	if kept, _ := x.readJoined(key); kept == nil {
+		x.writeJoined(key, t, r.Sum(), expiry)
+	}
+}
+
+// repeatsFirstRaise reports whether a submitted run has the sum that keepFirstSum has saved for its ID.
+func (x *Executor) repeatsFirstRaise(it *taskqueue.Item[string]) bool {
+	if !x.mayHaveJoined {
+		return false
+	}
+	t, sum := x.readJoined(firstSumKey(it.Spec.ID))
+	return t != nil && x.raising.Repeats(sum, it.Val, nil)
 }
 
 // beginDebounce lets later raises join a run that was just raised, if the submission is debounced.

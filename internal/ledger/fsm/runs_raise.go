@@ -44,7 +44,7 @@ func (x *Executor) checkRuns(c *Call) error {
 
 		switch {
 		case t != nil:
-			if r := x.runOf(t); r == nil || t.Kind() != it.Spec.Kind || !x.raising.Repeats(r.Sum(), it.Val, c.Op.Key) {
+			if r := x.runOf(t); r == nil || t.Kind() != it.Spec.Kind || !x.raising.Repeats(r.Sum(), it.Val, c.Op.Key) && !x.repeatsFirstRaise(it) {
 				return taskqueue.ErrConflict
 			}
 		case parent == nil && !it.Unarchived && x.conflictsWithJoined(it):
