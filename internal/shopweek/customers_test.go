@@ -145,7 +145,7 @@ func (w *week) trade(orderCount int, within time.Duration) {
 // place gives an order its ID and starts its customer.
 func (w *week) place(p *purchase) *purchase {
 	p.ID = fmt.Sprintf("order-%04d", len(w.purchases))
-	p.Customer, p.Address, p.carrier = customerName(len(w.purchases)), secret, cmp.Or(p.carrier, "van")
+	p.Customer, p.Address, p.carrier = cmp.Or(p.Customer, customerName(len(w.purchases))), secret, cmp.Or(p.carrier, "van")
 	w.purchases = append(w.purchases, p)
 	w.spawn(func() {
 		defer p.finished.Store(true)

@@ -209,7 +209,8 @@ func (w *week) bankOutageAndDeploys() {
 	down := make(chan struct{})
 	var returned []*purchase
 	for _, direct := range []bool{true, false} {
-		p := w.place(&purchase{order: order{Direct: direct, Customs: true, Returned: true}, decideWhen: down})
+		// With a key of its own, the refund gets its turns at the bank however long the backlog is.
+		p := w.place(&purchase{order: order{Customer: fmt.Sprint("returner-", direct), Direct: direct, Customs: true, Returned: true}, decideWhen: down})
 		returned = append(returned, p)
 	}
 	for _, p := range returned {
