@@ -48,13 +48,7 @@ func (n *Node) EncryptionKeys(ctx context.Context) ([]record.Key, error) {
 
 	for page, err := range n.ledgerPages(ctx, ledger.Query{What: proto.QueryExecutors}) {
 		for i := 0; err == nil && i < len(page.Executors); i++ {
-			name := page.Executors[i].Name
-			if name == proto.LimitsExecutor {
-				continue // its tickets have no values, and would count as tasks that are not sealed
-			}
-			if err = census.addTasks(ctx, n, name); err == nil {
-				err = census.addSchedules(ctx, n, name, "")
-			}
+			err = census.addExecutor(ctx, n, &page.Executors[i])
 		}
 		if err != nil {
 			return nil, err
@@ -99,6 +93,20 @@ func (c keyCensus) ofLabels(labels string) (keys []*record.Key) {
 	return keys
 }
 
+func (c keyCensus) addExecutor(ctx context.Context, n *Node, e *proto.ExecutorState) error {
+	if e.Name == proto.LimitsExecutor { // its tickets have no values, and would count as tasks that are not sealed
+		return nil
+	}
+
+	for id, count := range e.SealedReplies {
+		c.of(sealed.KeyID(id)).Ended += count
+	}
+	if err := c.addTasks(ctx, n, e.Name); err != nil {
+		return err
+	}
+	return c.addSchedules(ctx, n, e.Name, "")
+}
+
 func (c keyCensus) addTasks(ctx context.Context, n *Node, executor string) error {
 	for page, err := range n.ledgerPages(ctx, ledger.Query{What: proto.QueryTasks, Executor: executor}) {
 		if err != nil {
@@ -135,10 +143,15 @@ func (c keyCensus) addSchedules(ctx context.Context, n *Node, executor, name str
 				if err := c.addSchedules(ctx, n, executor, listed.Name); err != nil {
 					return err
 				}
-			} else if s, err := taskqueue.ParseSchedule(name, listed.Whole); err == nil {
-				for _, key := range c.ofLabels(s.Spec.Labels) {
-					key.Schedules++
-				}
+				continue
+			}
+
+			s, err := taskqueue.ParseSchedule(name, listed.Whole)
+			if err != nil {
+				return fmt.Errorf("the key of schedule %q cannot be told: the hub is of another release: %w", name, err)
+			}
+			for _, key := range c.ofLabels(s.Spec.Labels) {
+				key.Schedules++
 			}
 		}
 	}

@@ -13,8 +13,8 @@ type Key struct {
 	Tasks     int `json:"tasks"`     // durable tasks that have not ended
 	Schedules int `json:"schedules"` // of events and of tasks
 
-	// Ended counts the runs and tasks that the hub still retains. Without the key nobody can read their values,
-	// retry them or undo them.
+	// Ended counts the ended runs and tasks, and the replies to signals, that the hub still retains. Without the key
+	// nobody can read their values, retry them or undo them.
 	Ended int `json:"ended"`
 }
 

@@ -298,7 +298,7 @@ Later commands use the login for this gateway only, unless flags or the environm
 	"whoami": {short: "Show your name and rights at a gateway"},
 	"keys": {
 		short: "List the encryption keys by their IDs, and what needs each",
-		long:  `Lists which nodes have each key, and how many unfinished runs and tasks, schedules, and ended runs and tasks need it. "none" is what is not sealed. The command reads all that the hub retains, and needs no key.`,
+		long:  `Lists which nodes have each key, and how many unfinished runs and tasks, schedules, and ended runs and tasks need it. Stored replies count as ended. "none" is what is not sealed. The command reads all that the hub retains, and needs no key.`,
 	},
 	"keys new": {
 		short:   "Make a key for the encryption of values",

@@ -46,7 +46,9 @@ type durableAttempt struct {
 	resumed  string // the task's checkpoint when it was leased
 	fetching bool   // its large input has not arrived, so the worker does not have it yet
 
-	sealer *seal.Key // of what it reports; nil: that is plain. It is set with the input
+	// These are set with the input.
+	sealer    *seal.Key // of what it reports; nil: that is plain
+	bringsKey bool      // the task is plain, so the ledger does not know of sealer
 
 	stopAsked atomic.Bool // by the ledger
 }
@@ -56,6 +58,7 @@ type reportList struct {
 	n        int
 	val      []byte
 	progress progressList // unsent progress of these attempts; sent first, since ended tasks take none
+	keys     []byte       // see proto.VerbTaskReport
 }
 
 // AddWorker implements Queue.
@@ -388,6 +391,9 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	last := &q.reports[n-1]
 	last.val = taskqueue.AppendReport(last.val, r)
 	last.n++
+	if a.bringsKey {
+		last.keys = taskqueue.AppendCheckpoint(last.keys, a.lease, string(a.sealer.ID()))
+	}
 	if advanced {
 		last.progress = last.progress.with(unsent)
 	}
@@ -440,7 +446,7 @@ func (q *ledgerQueue) flushReports() {
 			next.progress = progressList{}
 		}
 
-		op := proto.Op{Verb: proto.VerbTaskReport, Val: q.reports[0].val}
+		op := proto.Op{Verb: proto.VerbTaskReport, Key: q.reports[0].keys, Val: q.reports[0].val}
 		if err := q.exec.Request(op, q.handleReportAnswer); err != nil {
 			q.retryIfOverloaded(err)
 			return
@@ -482,7 +488,6 @@ func clipStack(e *wire.Error) *wire.Error {
 
 // appendFailure encodes a failure as a task's value: the node's name, then the error.
 func appendFailure(node string, e *wire.Error) []byte {
-
 	b := binary.AppendUvarint(nil, uint64(len(node)))
 	return wire.AppendError(append(b, node...), e)
 }

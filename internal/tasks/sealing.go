@@ -12,7 +12,8 @@ import (
 )
 
 // A durable task keeps the key with which it was submitted: its workers seal progress, errors and the result with
-// that key too, so its submitter can read them. The attempts of a FastQueue are sealed by the transport.
+// that key too, so its submitter can read them. For a plain task they use their own key, and name it to the ledger.
+// The attempts of a FastQueue are sealed by the transport.
 
 // sealInput returns the input of a durable task as the ledger gets it, and the ID of its key, if any.
 func sealInput(ctx context.Context, node *nodeapi.Node, executor, kind string, in []byte) ([]byte, sealed.KeyID, error) {
@@ -39,6 +40,7 @@ func (a *durableAttempt) open(in []byte) (err error) {
 	node := a.holder.q.node
 	if a.sealer = node.Keys.Find(sealed.KeyOf(in)); a.sealer == nil {
 		a.sealer = node.SealingKey()
+		a.bringsKey = a.sealer != nil
 	}
 
 	if sealed.Is(a.resumed) {

@@ -342,6 +342,9 @@ func (x *Executor) handleReports(c *Call) {
 	err := taskqueue.ParseReports(c.Op.Val, func(r *taskqueue.Report[[]byte]) {
 		x.reports = append(x.reports, taskqueue.Report[string]{Lease: r.Lease, Outcome: r.Outcome, Permanent: r.Permanent, RetryAfter: r.RetryAfter, Message: r.Message, Val: string(r.Val)})
 	})
+	if err == nil && c.Workflows {
+		err = x.needKeysOfReports(c)
+	}
 	if err != nil {
 		x.invalid(c)
 	} else {
@@ -485,8 +488,8 @@ func (x *Executor) flushEffects(c *Call) {
 					x.endWaits(r)
 				}
 				x.output.Key = r.AppendLease(nil)
-				if in := r.Input(); in != nil {
-					g.Input = in
+				if r.KeepsInput() {
+					g.Input = r.Input()
 				}
 			} else if t.Part() != 0 || t.Checkpoint() != "" {
 				x.placement = append(taskqueue.AppendPlacement(x.placement[:0], t.Part(), t.Depth()), t.Checkpoint()...)

@@ -16,6 +16,7 @@ func (x *Executor) State(name string, now int64) proto.ExecutorState {
 	st := proto.NewExecutorState(name, x.queue)
 	st.Rate = x.rate.perSecond(now, st.Total)
 	st.Missing, st.Stuck = x.missingWorkers(), x.stuck
+	st.SealedReplies = x.sealedReplies()
 	if x.tickets != nil { // its worker is the ledger itself, and a ticket without one shows in Gates
 		st.Workers, st.Slots, st.Unserved, st.Backlogs, st.Oldest = 0, 0, nil, nil, 0
 	}

@@ -130,7 +130,7 @@ func (x *Executor) appendJournal(c *Call) {
 		}
 	case runlog.Ended:
 		in := r.Input()
-		if in == nil {
+		if !r.KeepsInput() {
 			in = []byte(t.Val)
 		}
 		if x.ofRuns {
@@ -268,8 +268,8 @@ func (x *Executor) signal(c *Call) {
 // storeSignal stores a signal, and forwards it to the run's owner or wakes the run. raise is the size of the
 // runlog.Raise that is kept with the signal, in bytes.
 func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Signal, raise int) (number uint64, err error) {
-	if isPlainForSealed(c, t, sent) {
-		return 0, taskqueue.ErrPlain
+	if hasOtherKey(c, t, sent) {
+		return 0, taskqueue.ErrOtherKey
 	}
 	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+sealed.PlainSize(sent.Value)+raise) {
 		return 0, taskqueue.ErrTooManySignals

@@ -1,7 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -10,13 +13,21 @@ import (
 )
 
 // The ledger has no keys, but it leases a run only to nodes that can open all its values (docs/adr/encryption.md).
-// A raise names the key of the input, with which the owners seal the journal too. Signals, deposited outcomes and
-// children may bring further keys. Only a resealing or a new run under the ID takes keys away.
+// A raise names the key of the input, with which the owners seal the journal too. Deposited outcomes, children and
+// some signals may bring further keys. Only a resealing or a new run under the ID takes keys away.
+
+// relabel changes the labels of a task. The owner of a run must read what others add to it, so it loses the run if
+// it lacks a key. The worker of a task has all that it needs, and its attempt must not be repeated.
+func (x *Executor) relabel(t *task, labels string) {
+	if x.queue.Relabel(&x.out, t, labels) && x.ofRuns {
+		x.queue.RevokeIfUnfit(&x.out, t)
+	}
+}
 
 // needKey records that the workers of a task must have a key. The empty ID changes nothing.
 func (x *Executor) needKey(c *Call, t *task, id sealed.KeyID) {
 	if id != "" && c.Workflows {
-		x.queue.Relabel(&x.out, t, sealed.WithFurtherKey(t.Labels(), id))
+		x.relabel(t, sealed.WithFurtherKey(t.Labels(), id))
 	}
 }
 
@@ -26,6 +37,51 @@ func (x *Executor) setCheckpoint(c *Call, l taskqueue.Lease, value string) {
 	if t := x.queue.FindLeased(c.By, l); t != nil {
 		x.needKey(c, t, sealed.KeyOf(value))
 	}
+}
+
+// needKeysOfReports records the keys with which a worker has sealed the reports of plain tasks. The reports
+// themselves may not show them, because a large result is a reference.
+func (x *Executor) needKeysOfReports(c *Call) error {
+	return taskqueue.ParseCheckpoints(c.Op.Key, func(l taskqueue.Lease, id string) {
+		if t := x.queue.FindLeased(c.By, l); t != nil && runlog.IsKeyID(sealed.KeyID(id)) {
+			x.needKey(c, t, sealed.KeyID(id))
+		}
+	})
+}
+
+// countReply changes the number of the stored replies that need a key. They outlast a resealing of their run, so its
+// labels do not show them. The empty ID changes nothing.
+func (x *Executor) countReply(id sealed.KeyID, change int) {
+	if id == "" {
+		return
+	}
+
+	key := keyReplyCount + string(id)
+	value, _ := x.table.Get(key)
+	if count, _ := strconv.Atoi(value); count+change > 0 {
+		x.table.Put(key, strconv.Itoa(count+change))
+	} else {
+		x.table.Delete(key)
+	}
+}
+
+// sealedReplies returns the counts of countReply, or nil.
+func (x *Executor) sealedReplies() (counts map[string]int) {
+	if x.table == nil || !x.ofRuns {
+		return nil
+	}
+
+	for key, value := range x.table.From(keyReplyCount) {
+		id, ok := strings.CutPrefix(key, keyReplyCount)
+		if !ok {
+			break
+		}
+		if counts == nil {
+			counts = map[string]int{}
+		}
+		counts[id], _ = strconv.Atoi(value)
+	}
+	return counts
 }
 
 // needKeyAbove is needKey for the ancestors of a run, whose owners read its result.
@@ -46,7 +102,7 @@ func (x *Executor) setKeys(t *task, r *runlog.Run, own ...sealed.KeyID) {
 	if ids = append(ids, own...); !slices.ContainsFunc(ids, func(id sealed.KeyID) bool { return id != sealed.None }) {
 		ids = nil
 	}
-	x.queue.Relabel(&x.out, t, sealed.WithKeys(t.Labels(), ids...))
+	x.relabel(t, sealed.WithKeys(t.Labels(), ids...))
 }
 
 // setKeysOfRaise is setKeys for a run that the Raise of a pending signal has begun. Its input has the signal's key.
@@ -60,13 +116,17 @@ func (x *Executor) setKeysOfRaise(t *task, r *runlog.Run, signal uint64) {
 	x.setKeys(t, r, own...)
 }
 
-// isPlainForSealed reports whether an operation would put the plain value of a signal into a sealed run.
-func isPlainForSealed(c *Call, t *task, s *runlog.Signal) bool {
-	if t.Labels() == "" || !c.Workflows || c.Op.Verb != proto.VerbRunSignal {
+// hasOtherKey reports whether a signal to a sealed run is refused because it is plain, or has none of the run's keys.
+// Otherwise a sender with a wrong key would take the run from all its handlers. A sender with the run's key tries
+// again. A transaction cannot, so its signal is accepted.
+func hasOtherKey(c *Call, t *task, s *runlog.Signal) bool {
+	canRepeat := c.Op.Verb == proto.VerbRunSignal || c.Op.A&proto.SubmitWatches != 0
+	if t.Labels() == "" || !c.Workflows || !canRepeat || len(s.Value) == 0 || !runlog.IsUserSignal(s.Name) {
 		return false
 	}
+
 	ids := sealed.KeysIn(t.Labels())
-	return len(ids) > 0 && !slices.Contains(ids, sealed.None) && len(s.Value) > 0 && !sealed.Is(s.Value) && runlog.IsUserSignal(s.Name)
+	return len(ids) > 0 && !slices.Contains(ids, cmp.Or(sealed.KeyOf(s.Value), sealed.None))
 }
 
 // handleNeedKey handles proto.RunsNeedKey.
@@ -111,6 +171,9 @@ func (x *Executor) reseal(c *Call) {
 
 	if r.Reseal(&s); !r.Ended() {
 		x.queue.ReplaceInput(t, string(s.Input))
+	}
+	for _, text := range s.Texts {
+		x.queue.ReplaceText(t, text.Old, text.New)
 	}
 
 	// An owner may still claim a deposited outcome, unless the run has come to a wait since.

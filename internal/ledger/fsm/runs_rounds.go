@@ -25,7 +25,7 @@ func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Rais
 
 	t.Generated = false                                    // before the task is open again: it no longer belongs to a schedule
 	x.renewTask(t, r, laterRound(t, next.Input, next.Key)) // first, because the queue weighs an ended run once more
-	r.Restart(next, x.raising.Sum(t.Val, nil))
+	r.Restart(next)
 
 	// The record of the ended run is gone, and maybe no future has seen its failure.
 	if failure != "" {
@@ -148,7 +148,9 @@ func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], 
 
 // submittedRaise returns the run that a submission with a signal would begin.
 func (x *Executor) submittedRaise(c *Call, it *taskqueue.Item[string]) runlog.Raise {
-	return runlog.Raise{Input: []byte(it.Val), Version: c.Op.B, Key: it.Spec.Key, Labels: runlog.ChangeLabels("", x.raising.Labels)}
+	return runlog.Raise{
+		Input: []byte(it.Val), Sum: x.raising.Sum(it.Val, nil), Version: c.Op.B, Key: it.Spec.Key, Labels: runlog.ChangeLabels("", x.raising.Labels),
+	}
 }
 
 // addFirstSignal gives the signal of the submission, if it has one, to the run that it has begun. The run's first

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // The IDs of signals and the replies to them are in the executor's table, so a run that goes on for ever does
@@ -21,6 +22,7 @@ const (
 	keySignalID     = "Zi" // + number of the run + hash of the ID: numbers of the run and the signal, hash of the name
 	keyReply        = "Zr" // + number of the run + number of the signal: the report
 	keySignalExpiry = "Zx" // + time + one of the keys above: empty
+	keyReplyCount   = "Zk" // + ID of an encryption key: how many replies need it
 )
 
 // talkState is the part of an Executor that concerns signals with IDs, and rounds.
@@ -176,6 +178,10 @@ func (x *Executor) expireSignals(most int) {
 		expiry, _ := x.firstExpiry()
 		x.table.Delete(expiry)
 		if key := expiry[len(keySignalExpiry)+8:]; !x.extendKey(key) {
+			if strings.HasPrefix(key, keyReply) {
+				report, _ := x.table.Get(key)
+				x.countReply(sealed.KeyWithin(report), -1)
+			}
 			x.table.Delete(key)
 		}
 		_, x.signalsDue = x.firstExpiry()
@@ -233,6 +239,9 @@ func (x *Executor) applyTalk(c *Call, t *task, r *runlog.Run, e *runlog.Entry, e
 			key := replyKey(t, reply.Signal)
 			x.ensureTable(c).Put(key, string(reply.Report))
 			x.expireLater(t, key)
+			if t.Labels() != "" {
+				x.countReply(sealed.KeyWithin(string(reply.Report)), +1)
+			}
 		}
 	}
 

@@ -30,7 +30,8 @@ const (
 	// VerbWorkerWithdraw ends that. Answer: OK.
 	VerbWorkerWithdraw
 
-	// VerbTaskReport reports the outcomes in Val. Answer: OK; Num of them were stale.
+	// VerbTaskReport reports the outcomes in Val. Answer: OK; Num of them were stale. From LevelWorkflows on, Key has
+	// the IDs of the keys that have sealed the outcomes of plain tasks, in the form of checkpoints.
 	VerbTaskReport
 
 	// VerbLeaseReturn gives the leases in Val back; A: 1 if they were recalled, but have started and are kept. Answer: OK.

@@ -48,6 +48,8 @@ type ExecutorState struct {
 	Gates []taskqueue.GateStats `json:"gates,omitempty"` // of RunsExecutor and LimitsExecutor: the events or actions that have limits
 
 	Sealed []taskqueue.SealedBacklog `json:"sealed,omitempty"` // from LevelWorkflows on
+
+	SealedReplies map[string]int `json:"sealed_replies,omitempty"` // of runs: how many stored replies need each key, by its ID
 }
 
 // MissingWorker describes the runs that wait for a node that handles an action.

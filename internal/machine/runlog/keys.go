@@ -96,13 +96,21 @@ type Resealing struct {
 	Sum                    uint64
 	Input, Journal, Status []byte
 	Signals                []Signal // some of the pending ones
+	Texts                  []ResealedText
 }
+
+// A ResealedText is the reason for which a run is parked, or the text with which an owner has given it back.
+type ResealedText struct{ Old, New string }
 
 // AppendResealing appends a resealing.
 func AppendResealing(b []byte, s *Resealing) []byte {
 	b = binenc.AppendBytes(appendNumbers(b, s.Before, uint64(s.Epoch), s.Sum), string(s.Key))
 	b = binenc.AppendBytes(binenc.AppendBytes(binenc.AppendBytes(b, s.Input), s.Journal), s.Status)
-	return appendSignals(b, s.Signals)
+	b = appendNumbers(appendSignals(b, s.Signals), uint64(len(s.Texts)))
+	for _, text := range s.Texts {
+		b = binenc.AppendBytes(binenc.AppendBytes(b, text.Old), text.New)
+	}
+	return b
 }
 
 // ParseResealing is the inverse of AppendResealing. Its byte slices point into b.
@@ -110,6 +118,9 @@ func ParseResealing(b []byte) (s Resealing, ok bool) {
 	r := binenc.NewReader(b)
 	s = Resealing{Before: r.Uvarint(), Epoch: r.Uint32(), Sum: r.Uvarint(), Key: sealed.KeyID(r.Text())}
 	s.Input, s.Journal, s.Status, s.Signals = r.Bytes(), r.Bytes(), r.Bytes(), readSignals(&r)
+	for n := r.Count(2); n > 0; n-- {
+		s.Texts = append(s.Texts, ResealedText{Old: r.Text(), New: r.Text()})
+	}
 	return s, r.End() && IsKeyID(s.Key) && ValidJournal(s.Journal)
 }
 

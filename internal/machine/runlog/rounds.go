@@ -87,13 +87,12 @@ func (r *Run) Continue(version uint64) {
 	r.SetRaisedVersion(version)
 }
 
-// Restart makes a new run of one that has ended. Only the signals that may still raise a run stay. sum is
-// as for Begin.
-func (r *Run) Restart(next *Raise, sum uint64) {
+// Restart makes a new run of one that has ended. Only the signals that may still raise a run stay.
+func (r *Run) Restart(next *Raise) {
 	t, m := r.ensureTalk(), r.extra
 	m.signals = slices.DeleteFunc(m.signals, func(s Signal) bool { return !r.MayRaise(s.Number) })
 	m.summary, m.input, m.notes, t.status = nil, nil, nil, nil
-	r.flags, r.sum = 0, sum
+	r.flags, r.sum = 0, next.Sum
 	r.SetLabels(next.Labels)
 
 	r.Continue(next.Version)
@@ -104,6 +103,7 @@ func (r *Run) Restart(next *Raise, sum uint64) {
 type Raise struct {
 	Signal  uint64 // its number
 	Input   []byte
+	Sum     uint64 // see Begin
 	Version uint64
 	Key     string
 	Labels  string

@@ -357,6 +357,10 @@ func (r *Run) Input() []byte {
 	return r.extra.input
 }
 
+// KeepsInput reports whether Input is the run's input, and the task's value may be its result. A snapshot does not
+// tell an empty input from none, but End keeps the input with each journal.
+func (r *Run) KeepsInput() bool { return len(r.Input()) > 0 || r.Ended() && len(r.journal) > 0 }
+
 // Summary returns the summary that End stored.
 func (r *Run) Summary() []byte {
 	if r.extra == nil {

@@ -192,7 +192,7 @@ func (r *Run) appendTalk(b []byte) []byte {
 	t := r.extra.talk
 	var raises, askers []byte
 	for _, x := range t.raises {
-		raises = binenc.AppendBytes(appendNumbers(raises, x.Signal, x.Version), x.Input)
+		raises = binenc.AppendBytes(appendNumbers(raises, x.Signal, x.Sum, x.Version), x.Input)
 		raises = binenc.AppendBytes(binenc.AppendBytes(raises, x.Key), x.Labels)
 	}
 	for _, a := range t.askers {
@@ -219,7 +219,7 @@ func (r *Run) restoreTalk(extension []byte) {
 		t.open = append(t.open, x.Uvarint())
 	}
 	for x := fieldReader(extension, tagRaises); hasMore(&x); {
-		t.raises = append(t.raises, Raise{Signal: x.Uvarint(), Version: x.Uvarint(), Input: x.Bytes(), Key: x.Text(), Labels: x.Text()})
+		t.raises = append(t.raises, Raise{Signal: x.Uvarint(), Sum: x.Uvarint(), Version: x.Uvarint(), Input: x.Bytes(), Key: x.Text(), Labels: x.Text()})
 	}
 	for x := fieldReader(extension, tagAskers); hasMore(&x); {
 		t.askers = append(t.askers, Asker{Session: machine.Session(x.Uvarint()), Ticket: x.Uvarint(), Signal: x.Uvarint()})

@@ -9,9 +9,9 @@ func TestTalk_SurvivesASnapshot(t *testing.T) {
 	var r, restored Run
 	s, _, _ := r.Signal("add", []byte("1"))
 	r.OpenReply(s.Number)
-	r.AddRaise(Raise{Signal: s.Number, Input: []byte("reference"), Version: 2, Key: "ann", Labels: "a=b"})
+	r.AddRaise(Raise{Signal: s.Number, Input: []byte("reference"), Sum: 8, Version: 2, Key: "ann", Labels: "a=b"})
 	r.AddAsker(Asker{Session: 3, Ticket: 4, Signal: s.Number})
-	r.Restart(&Raise{Version: 5}, 7)
+	r.Restart(&Raise{Version: 5, Sum: 7})
 	r.SetStatus([]byte("busy"), 6)
 
 	if err := restored.Restore(r.AppendBinary(nil)); err != nil || !reflect.DeepEqual(r, restored) {

@@ -15,7 +15,7 @@ var (
 	ErrNoSchedule     = errors.New("tasks: no such schedule")
 	ErrJournalFull    = errors.New("tasks: the journal of the run is full: it has 3 MiB")
 	ErrTooManySignals = errors.New("tasks: 10 000 signals to the run wait to be taken")
-	ErrPlain          = errors.New("tasks: the run is sealed, and the value is not")
+	ErrOtherKey       = errors.New("tasks: the value is not sealed with a key of the run")
 	ErrInvalid        = errors.New("tasks: an action, ID, key, label, batch or time that cannot be")
 )
 
@@ -24,7 +24,7 @@ var ErrMalformed = errors.New("tasks: malformed bytes")
 
 // numberedErrors are the errors that cross the network. Their numbers are their places here, from 1.
 func numberedErrors() []error {
-	return []error{ErrConflict, ErrInvalid, ErrFull, ErrNoTask, ErrEnded, ErrNotRetried, ErrNoSchedule, ErrJournalFull, ErrTooManySignals, ErrPlain}
+	return []error{ErrConflict, ErrInvalid, ErrFull, ErrNoTask, ErrEnded, ErrNotRetried, ErrNoSchedule, ErrJournalFull, ErrTooManySignals, ErrOtherKey}
 }
 
 // ErrorNumber returns the number of an error of this package on the network; 0: it has none.

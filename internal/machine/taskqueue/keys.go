@@ -11,12 +11,11 @@ import (
 // The keys that the values of a task need are among its labels (package sealed), so only workers with those keys
 // get it. Nodes of earlier releases have no such labels.
 
-// Relabel changes the labels that a worker must have for a task that has not ended. If the task's worker lacks
-// one of them, the task loses its lease, and no attempt is counted. That worker learns of it when its next
-// report is stale.
-func (m *Machine[V]) Relabel(out *Out[V], t *Task[V], labels string) {
+// Relabel changes the labels that a worker must have for a task that has not ended, and reports whether they
+// were others. A leased task stays with its worker.
+func (m *Machine[V]) Relabel(out *Out[V], t *Task[V], labels string) (changed bool) {
 	if t.State == Ended || t.Labels() == labels {
-		return
+		return false
 	}
 
 	m.frozen.keep(t)
@@ -28,14 +27,24 @@ func (m *Machine[V]) Relabel(out *Out[V], t *Task[V], labels string) {
 	}
 	d.changeLane(t, id, t.lane.flow.rank)
 
-	switch {
-	case t.State == Ready:
+	if t.State == Ready {
 		d.enqueue(t, false)
-	case t.State == Leased && t.request == 0 && !t.worker.hasLabels(t.lane.class):
-		m.reportMove(out, t, t.Worker(), MoveSuspended)
-		m.endLease(t)
-		m.makeReadyAgain(out, t)
 	}
+	m.settle(out)
+	return true
+}
+
+// RevokeIfUnfit takes the lease of a task from a worker that lacks one of the task's labels. No attempt is counted.
+// The worker learns of it when its next report is stale.
+func (m *Machine[V]) RevokeIfUnfit(out *Out[V], t *Task[V]) {
+	if t.State != Leased || t.request != 0 || t.worker.hasLabels(t.lane.class) {
+		return
+	}
+
+	m.frozen.keep(t)
+	m.reportMove(out, t, t.Worker(), MoveSuspended)
+	m.endLease(t)
+	m.makeReadyAgain(out, t)
 	m.settle(out)
 }
 
@@ -43,6 +52,23 @@ func (m *Machine[V]) Relabel(out *Out[V], t *Task[V], labels string) {
 func (m *Machine[V]) ReplaceInput(t *Task[V], input V) {
 	m.frozen.keep(t)
 	t.Val = input
+}
+
+// ReplaceText gives a task another form of a text, wherever that is its reason or a message of its history.
+func (m *Machine[V]) ReplaceText(t *Task[V], old, replacement string) {
+	if t.rare == nil {
+		return
+	}
+
+	m.frozen.keep(t)
+	if t.rare.reason == old {
+		t.rare.reason = ShortenMessage(replacement)
+	}
+	for i := range t.rare.history {
+		if attempt := &t.rare.history[i]; attempt.Message == old {
+			attempt.Message = ShortenMessage(replacement)
+		}
+	}
 }
 
 // SealedBacklog is the ready tasks of one kind that need keys, and that no worker can run.

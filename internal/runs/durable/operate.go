@@ -191,7 +191,7 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (le
 		return ledger.Answer{}, fmt.Errorf("%w: run %s has ended", fault.ErrInvalid, id)
 	case errors.Is(why, taskqueue.ErrTooManySignals):
 		return ledger.Answer{}, tooManySignalsError(id)
-	case errors.Is(why, taskqueue.ErrPlain):
+	case errors.Is(why, taskqueue.ErrOtherKey):
 		return ledger.Answer{}, c.sealedRunError(id)
 	case errors.Is(why, taskqueue.ErrFull):
 		return ledger.Answer{}, noRoomError(id, a.Val)

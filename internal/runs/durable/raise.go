@@ -134,11 +134,24 @@ func (c *Client) Raise(ctx context.Context, r *RunSpec, to OutcomeReceiver) erro
 		}
 	}
 
-	if err := c.prepare(ctx, r); err != nil {
-		return err
+	plain := *r
+	for {
+		if err := c.prepare(ctx, r); err != nil {
+			return err
+		}
+		_, err := c.startRaise(ctx, &runWatch{client: c, spec: r, id: r.ID, receiver: to, answered: make(chan struct{})})
+		if r.Signal == "" || !c.mayHaveKeyOfRun(err) {
+			return err
+		}
+
+		k, err := c.keyOfRun(ctx, r.ID)
+		if err != nil {
+			return err
+		}
+		if *r = plain; k != nil {
+			c.sealWith(k, r, nil)
+		}
 	}
-	_, err := c.startRaise(ctx, &runWatch{client: c, spec: r, id: r.ID, receiver: to, answered: make(chan struct{})})
-	return err
 }
 
 // WatchOutcome passes the outcome of an existing run to a receiver. The run may have ended.
@@ -255,6 +268,8 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 		w.fail(fault.Conflict(w.id))
 	case errors.Is(why, taskqueue.ErrTooManySignals):
 		w.fail(tooManySignalsError(w.id))
+	case errors.Is(why, taskqueue.ErrOtherKey):
+		w.fail(w.client.sealedRunError(w.id))
 	case errors.Is(why, taskqueue.ErrFull):
 		w.fail(noRoomError(w.id, o.Val))
 	case errors.Is(why, taskqueue.ErrNoTask) && w.state == watchAccepted:

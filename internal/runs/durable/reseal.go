@@ -91,6 +91,7 @@ func (c *Client) reseal(ctx context.Context, id string, k *seal.Key, epoch uint3
 	}
 
 	s := &runlog.Resealing{Before: runlog.Fingerprint(v.Input, v.Journal, v.Status, v.Sum), Epoch: epoch, Key: k.ID()}
+	s.Texts = c.resealTexts(k, &v)
 	if err := errors.Join(c.openView(ctx, id, &v), RequireOpen(id, &v)); err != nil {
 		return nil, err
 	}
@@ -107,6 +108,22 @@ func (c *Client) reseal(ctx context.Context, id string, k *seal.Key, epoch uint3
 		return nil, ErrChanged
 	}
 	return s, nil
+}
+
+// resealTexts returns the sealed texts of a view that is not open yet, under a key. The reason for which a run is
+// parked is not only for people: a new version of the handler resumes the run by it.
+func (c *Client) resealTexts(k *seal.Key, v *runlog.View) (texts []runlog.ResealedText) {
+	add := func(text string) {
+		if id := sealed.KeyOf(sealed.FromText(text)); id != k.ID() && c.node.Keys.Find(id) != nil {
+			texts = append(texts, runlog.ResealedText{Old: text, New: k.SealText(c.node.Keys.OpenText(text))})
+		}
+	}
+
+	add(v.Reason)
+	for _, owner := range v.Owners {
+		add(owner.Text)
+	}
+	return texts
 }
 
 // sealView sets the values of a resealing from an open view. A status or a signal that this node could not open

@@ -119,7 +119,7 @@ func (c *Client) startRaise(ctx context.Context, w *runWatch) (*runWatch, error)
 	if r.sealedBy == "" {
 		sum = runlog.InputSum(string(r.Input), nil)
 	}
-	if c.node.Keys.Find(v.SealedBy).RevealSum(v.Sum, r.ID) != sum {
+	if v.Sum != sum && c.node.Keys.Find(v.SealedBy).RevealSum(v.Sum, r.ID) != sum { // a sealed raise may have joined a plain one
 		return w, conflict
 	}
 
@@ -184,27 +184,47 @@ func (c *Client) sendSignalValue(ctx context.Context, id, name string, value []b
 	}
 
 	// A node whose keys begin with "none" cannot know whether the run is sealed.
+	var err error
 	k := c.node.SealingKey()
 	if k == nil && c.node.Keys.Any() != nil {
-		v, err := c.readView(ctx, id, "")
-		if err != nil {
+		if k, err = c.keyOfRun(ctx, id); err != nil {
 			return err
-		}
-		if len(v.Keys) > 0 {
-			k = c.node.Keys.Any()
 		}
 	}
 
-	var err error
 	if k != nil {
 		err = c.node.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys")
 	} else if c.node.OthersSeal() {
 		err = c.CheckPlainSignal(ctx, id)
 	}
-	if err != nil {
-		return err
+
+	for err == nil {
+		if err = send(k.Seal(value, seal.Signal(id))); !c.mayHaveKeyOfRun(err) {
+			break
+		}
+		k, err = c.keyOfRun(ctx, id)
 	}
-	return send(k.Seal(value, seal.Signal(id)))
+	return err
+}
+
+// mayHaveKeyOfRun reports whether the ledger has refused a signal for its key, and this node may have a better one.
+func (c *Client) mayHaveKeyOfRun(err error) bool {
+	return errors.Is(err, fault.ErrSealed) && c.node.Keys.Any() != nil
+}
+
+// keyOfRun returns the key for a signal to a run: one that the run needs already, or the node's for a plain run.
+func (c *Client) keyOfRun(ctx context.Context, id string) (*seal.Key, error) {
+	v, err := c.readView(ctx, id, "")
+	if err != nil || len(v.Keys) == 0 {
+		return c.node.SealingKey(), err
+	}
+
+	for _, k := range c.node.Keys.Keys() {
+		if slices.Contains(v.Keys, k.ID()) {
+			return k, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: the signal was not stored: run %s: %w", fault.ErrInvalid, id, &seal.MissingKeyError{ID: v.Keys[0]})
 }
 
 // open returns the plain form of a value that may be large, sealed or both, and the ID of its key.

@@ -44,6 +44,14 @@ func KeyOf[B []byte | string](value B) KeyID {
 	return KeyID(hex.EncodeToString([]byte(value[len(Magic) : len(Magic)+IDSize])))
 }
 
+// KeyWithin returns the key of the first sealed value in an encoded report, or "" if there is none.
+func KeyWithin(report string) KeyID {
+	if i := strings.Index(report, Magic); i >= 0 {
+		return KeyOf(report[i:])
+	}
+	return ""
+}
+
 // PlainSize returns the size that a value has when it is opened. Limits apply to that size.
 func PlainSize(value []byte) int {
 	if Is(value) {
