@@ -76,6 +76,10 @@ func (w *week) endRotation() {
 		keys := w.census()
 		return keys != nil && !slices.ContainsFunc(keys, func(k record.Key) bool { return k.ID == w.oldKeyID && k.Runs+k.Tasks+k.Schedules > 0 })
 	})
+}
+
+// auditWithNewKey checks that a node without the old key can read the basket that has waited since Monday.
+func (w *week) auditWithNewKey() {
 	if w.ctx.Err() != nil {
 		return
 	}

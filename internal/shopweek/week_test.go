@@ -196,9 +196,9 @@ func (w *week) live() {
 
 func (w *week) openingDay() {
 	w.beginRotation()
+	w.trade(12, 300*time.Millisecond)
 	w.welcomeRegulars()
 	w.crowdBank()
-	w.trade(12, 300*time.Millisecond)
 	w.await("an order has ended", func() bool {
 		return slices.ContainsFunc(w.purchases, func(p *purchase) bool { return p.finished.Load() })
 	})
@@ -305,10 +305,11 @@ func (w *week) catchUp() {
 	w.dismissRegulars()
 	w.visit("visit", w.size.visits, "")
 	w.repairOrders()
-	w.awaitCustomers()
-	w.awaitRegulars()
 	w.endRotation()
 	w.removePatrols()
+	w.awaitCustomers()
+	w.awaitRegulars()
+	w.auditWithNewKey()
 
 	w.await("the schedule goes on after the outage of its handlers", func() bool {
 		return slices.ContainsFunc(w.book.ids(), func(id string) bool {
