@@ -190,6 +190,11 @@ func RetryAfter(err error, d time.Duration) error {
 	return fault.Marked(err, fault.Mark{Clean: true, After: d})
 }
 
+// Snooze returns the error with which an action asks to be run again after d, as a step, a call or a task. It says
+// that the attempt has changed nothing, and the attempt does not count for [Action.Retries]. A [Backoff.Total] and
+// the timeouts of the run or the caller still end the attempts. From an undo or an event it is a plain [RetryAfter].
+func Snooze(d time.Duration) error { return fault.Snooze(d) }
+
 // reportError converts a report into the error that the caller sees, or nil if the outcome is OK.
 func reportError(r wire.Report, node cluster.NodeName, kind string) error {
 	if r.Outcome == wire.OK {

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
@@ -63,6 +64,7 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 	r.id = record.RunID(o.id)
 	if o.id == "" {
 		r.id = n.runs.NewID()
+		n.api.WarnIfReplayed(ctx, nodeapi.RepeatedRaise, e.Name)
 	}
 
 	if n.cfg.Tracer == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/txwork"
 	"github.com/distgear/distgear/record"
@@ -67,6 +68,7 @@ func (n *Node) raiseInto(ctx context.Context, sink txwork.Sink, event string, ve
 	id := record.RunID(o.id)
 	if id == "" {
 		id = n.runs.NewID()
+		n.api.WarnIfReplayed(ctx, nodeapi.RepeatedRaise, event)
 	}
 
 	if n.cfg.Tracer == nil {

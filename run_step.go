@@ -8,7 +8,8 @@ import "context"
 //	receipt, err := Charge.Run(ctx, r, distgear.Any(), order)
 //
 // A durable run journals the step, so it is not repeated when the handler is called again, as [Action.Call] would be.
-// A later failure of the run undoes the step only if the event has [Event.Rollback].
+// A later failure of the run undoes the step only if the event has [Event.Rollback]. Without that, an action that has
+// no Undo and fails dirty does not count as rolled back.
 func (a *Action[In, Out]) Run(ctx context.Context, r *Run, on Target, in In) (Out, error) {
 	p := Plan{Rollback: true}
 	return a.Step(&p, on, in).resultAfter(ctx, r)
@@ -23,6 +24,7 @@ func (e *Event[In, Out]) Run(ctx context.Context, r *Run, on Target, in In) (Out
 
 // resultAfter executes the step's plan, and returns the step's result.
 func (s *Step[Out]) resultAfter(ctx context.Context, r *Run) (Out, error) {
+	s.plan.inner.Implied = true
 	if err := r.Do(ctx, s.plan); err != nil {
 		var none Out
 		return none, err

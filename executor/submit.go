@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/heartbeat"
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/tasks"
 )
 
@@ -144,6 +145,9 @@ func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In,
 		spec = &s
 	}
 
+	if id == "" {
+		e.api.WarnIfReplayed(ctx, nodeapi.RepeatedSubmit, p.spec.Kind)
+	}
 	t.job.Init(spec, id, p.action, t)
 	t.job.JoinTrace(ctx, e.api)
 	return nil

@@ -27,7 +27,7 @@ type RunID string
 // A Run is the record of one execution of an event. Its times are by the clock of the node that ran
 // it.
 //
-// A list or a search may leave out Input, Result, Plans and Waits. FindRun and WatchRun set them.
+// A list or a search may leave out Input, Result and Plans. FindRun and WatchRun set them.
 type Run struct {
 	ID      RunID            `json:"id"`
 	Event   string           `json:"event"`

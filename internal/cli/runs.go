@@ -126,6 +126,10 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 	}
 
 	rows := [][]string{{"ID", "EVENT", "STATE", "NODE", "STARTED", "TOOK"}}
+	waiting := slices.ContainsFunc(list.Runs, func(r record.Run) bool { return formatRunWaits(&r) != "" })
+	if waiting {
+		rows[0] = append(rows[0], "WAITS FOR")
+	}
 	labelled := slices.ContainsFunc(list.Runs, func(r record.Run) bool { return len(r.Labels) > 0 })
 	if labelled {
 		rows[0] = append(rows[0], "LABELS")
@@ -142,6 +146,9 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 			took = r.Ended.Sub(r.Started).Round(time.Millisecond).String()
 		}
 		row := []string{string(r.ID), r.Event, string(r.State), cmp.Or(string(r.Node), "-"), formatAge(r.Started), took}
+		if waiting {
+			row = append(row, cmp.Or(formatRunWaits(&r), "-"))
+		}
 		if labelled {
 			row = append(row, cmp.Or(formatRunLabels(r.Labels), "-"))
 		}
@@ -152,6 +159,18 @@ func (a *app) listRuns(ctx context.Context, q url.Values) error {
 		return nil
 	}
 	return a.PrintTable(rows)
+}
+
+// formatRunWaits names the signals, the workers and the limit that a run waits for.
+func formatRunWaits(r *record.Run) string {
+	waits := slices.Clone(r.Waits)
+	for _, need := range r.Needs {
+		waits = append(waits, "a worker of "+need)
+	}
+	if r.Limit != "" {
+		waits = append(waits, "the "+r.Limit)
+	}
+	return show.OneLine(strings.Join(waits, ", "))
 }
 
 func (a *app) printRunJSON(r record.Run) error {

@@ -14,7 +14,7 @@
 //	result.go      the reports of handlers that have returned
 //	unreturned.go  panics and runtime.Goexit in user code
 //	reported.go    a reported error as a Go error
-//	retryafter.go  retry delays on the wire
+//	retryafter.go  retry delays and snoozes on the wire
 //	payload.go     errors about inputs and results
 package fault
 
@@ -185,7 +185,7 @@ func Report(err error) wire.Report {
 		case *Unreturned:
 			w.Stack = Clip(e.Stack)
 		case *Trace: // of a command that the handler sent: pass its sentinels on
-			w.Chain = append(w.Chain, e.Chain...)
+			w.Chain = append(w.Chain, withoutSnooze(e.Chain)...)
 			return false
 		}
 		return true

@@ -16,6 +16,7 @@
 //	askhub.go     requests to the hub
 //	keys.go       which values a node seals, and which it must not send
 //	level.go      features that need a level of the cluster
+//	replays.go    warnings of calls that a durable handler would repeat
 package nodeapi
 
 import (
@@ -68,6 +69,9 @@ type Node struct {
 
 	// Transactions is set by package objects, for which Value would cost a lock in each transaction.
 	Transactions atomic.Value
+
+	// HasDurableEvents is set before the node first handles a durable event.
+	HasDurableEvents atomic.Bool
 
 	askedLevel atomic.Uint32 // the cluster's level, if RequireLevel has learned it before a beat did
 

@@ -62,6 +62,7 @@
 //	status.go        the status that a handler publishes
 //	sealed.go        the records of runs for readers that lack the key
 //	rounds.go        continuing with a new journal
+//	raise.go         raising another run once
 //	rollback.go      undoing the finished plans of a run that fails
 //	suspend.go       releasing a run that only waits
 //	worker.go        steps whose worker is away, or goes away

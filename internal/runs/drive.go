@@ -168,8 +168,8 @@ type stepState struct {
 	progress        *stepProgress // nil unless an attempt has reported any
 	leave           *stepLeave    // of the next or the latest attempt; nil unless the action has limits
 	tries           int32         // attempts, without those that were refused
-	losses          int32         // tries that their nodes did not finish; not counted for Retries
-	leaves          int32         // losses whose nodes stopped in order; not counted for MaxLosses
+	losses          int32         // tries that snoozed, or that their nodes did not finish; not counted for Retries
+	leaves          int32         // losses that snoozed, or whose nodes stopped in order; not counted for MaxLosses
 	forwardFailures int32         // failures after the pivot
 	undoFailures    int32
 	lateResults     int32 // results that came after another attempt's
@@ -589,7 +589,12 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 		}
 		t.graceEnd, t.wantedAt = 0, 0
 		t.earlier, t.hasEarlier = t.combinedOutcome(o), true
-		d.retryAfter(i, 0, d.dispatch)
+
+		var wait time.Duration
+		if fault.IsSnooze(r) {
+			wait = fault.RetryAfter(r.Error)
+		}
+		d.retryAfter(i, wait, d.dispatch)
 	default:
 		if wait, yes := d.shouldRetry(s, t, r); yes {
 			t.graceEnd, t.wantedAt = 0, 0
@@ -659,6 +664,10 @@ func (d *drive) failure(ctx context.Context) *Failure {
 	}
 
 	f := &Failure{Plan: d.plan.Name, Rollback: d.plan.Rollback, RolledBack: d.plan.Rollback && d.machine.RolledBack()}
+	if d.mayHaveLeftEffects() {
+		f.Rollback, f.RolledBack = false, false
+	}
+
 	var errs []error
 	if c := d.machine.Cause(); c >= 0 {
 		f.Step = d.plan.Steps[c].Name

@@ -133,13 +133,7 @@ func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) 
 		rec.Journal, err = timelineFromJournal(&v, at, units)
 	}
 	rec.Durable = true
-	for _, wait := range v.Waits {
-		if runlog.IsUserSignal(wait) {
-			rec.Waits = append(rec.Waits, wait)
-		} else if kind, labels, ok := runlog.ParseWaitWorker(wait); ok {
-			rec.Needs = append(rec.Needs, describeNeed(kind, labels))
-		}
-	}
+	addWaits(&rec, v.Waits)
 	if err != nil { // for example, a newer version wrote the journal; the owner can read it
 		rec.Error = err.Error()
 	}
@@ -167,6 +161,17 @@ func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) 
 	addUntaken(&rec, v.Untaken)
 	addStatus(&rec, &v)
 	return rec, nil
+}
+
+// addWaits adds the signals and the workers that a run waits for to its record.
+func addWaits(rec *record.Run, waits []string) {
+	for _, wait := range waits {
+		if runlog.IsUserSignal(wait) {
+			rec.Waits = append(rec.Waits, wait)
+		} else if kind, labels, ok := runlog.ParseWaitWorker(wait); ok {
+			rec.Needs = append(rec.Needs, describeNeed(kind, labels))
+		}
+	}
 }
 
 // addStatus adds the status and the round of a durable run to its record, and counts them in its version.

@@ -422,6 +422,7 @@ func recordFromTask(t *proto.TaskState) record.Run {
 		s, rec.Ended = taskqueue.Ended, time.UnixMilli(t.Since)
 	}
 	rec.State = stateFromLedger(s, t.Outcome, t.Cause == taskqueue.CauseReported, "")
+	addWaits(&rec, t.Waits)
 	if t.Stuck {
 		rec.State = record.Stuck
 	}

@@ -20,6 +20,7 @@ type Plan struct {
 	Name        string
 	Unnamed     bool // its name is its number in the run
 	Rollback    bool
+	Implied     bool // the library has set Rollback, for the plan's only step
 	Steps       []*Step
 	InputBuffer []byte // computed inputs are appended to it; a step's handler may retain them
 }

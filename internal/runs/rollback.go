@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // A durable run can roll back as a whole: when its handler fails, its finished plans are undone before its end is
@@ -44,6 +45,9 @@ func (r *Run) rollBackIfFailed(e *runEnd) {
 	}
 
 	for _, x := range slices.Backward(r.plansInOrder()) {
+		if !x.drive.machine.Settled() { // a goroutine has outlived the handler
+			r.awaitSettled(x.drive)
+		}
 		if ds.stopErr != nil || x.drive.machine.Pivoted() {
 			break
 		}
@@ -54,4 +58,28 @@ func (r *Run) rollBackIfFailed(e *runEnd) {
 		e.err = fault.Clean(e.err)
 	}
 	e.outcome = fault.Report(e.err).Outcome
+}
+
+// mayHaveLeftEffects reports whether a single step without an undo has failed dirty or is unknown, in a program that
+// has not asked for a rollback. Only a program that asks says that such a step needs no undo.
+func (d *drive) mayHaveLeftEffects() bool {
+	if len(d.steps) != 1 || d.plan.Steps[0].Undo {
+		return false
+	}
+
+	// The journal does not say who has set Rollback, so its readers go by the run's outcome.
+	r, t := d.run, &d.steps[0]
+	unasked := d.plan.Implied && (r.durable == nil || !r.durable.rollsBack) || r.end != nil && r.end.outcome == wire.Dirty
+	return unasked && t.reported && (t.outcome == wire.Dirty || t.outcome == wire.Unknown)
+}
+
+// awaitSettled waits until a plan has settled and all records are stored, or this node has stopped. It is called
+// with mu held, and unlocks it while it waits.
+func (r *Run) awaitSettled(d *drive) {
+	ds := r.durable
+	d.setBlocksHandler(true)
+	for ds.stopErr == nil && (!d.machine.Settled() || ds.hasUnstored()) {
+		ds.wake.Wait()
+	}
+	d.setBlocksHandler(false)
 }

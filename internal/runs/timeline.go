@@ -171,6 +171,9 @@ func describeValue(e *record.Entry, r *journal.Record) {
 	if name, ok := strings.CutPrefix(r.Name, journal.ReplyValue); ok {
 		e.What, e.Name = record.Replied, name
 	}
+	if strings.HasPrefix(r.Name, journal.RaisedValue) {
+		e.Name, e.Text = strings.TrimSpace(journal.RaisedValue), string(r.Input)
+	}
 	if strings.HasPrefix(r.Name, journal.DeadlineValue) {
 		if ns, n := binary.Varint(r.Input); n > 0 {
 			e.Until = time.Unix(0, ns)

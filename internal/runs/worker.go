@@ -85,6 +85,14 @@ func (d *drive) flagInterrupted(a *attempt, r *wire.Report) {
 		return
 	}
 
+	// A snooze counts like an attempt that a leaving node gave back, also for older owners and in a folded journal.
+	if fault.IsSnooze(r) {
+		if !s.Backoff.Expired(d.elapsed(t), fault.RetryAfter(r.Error)) {
+			*r = fault.WithFlags(*r, fault.Moved|fault.Left)
+		}
+		return
+	}
+
 	gone := r.Outcome == wire.Unknown && r.Over
 	stopped := r.Outcome == wire.Dirty && hasFlag(r, fault.Cancelled) // not by this run
 	repeats := s.Idempotent && (gone || stopped) && t.lossesSinceProgress()+1 < fault.MaxLosses

@@ -350,6 +350,7 @@ func (a *durableAttempt) ledgerReport(rep *wire.Report) taskqueue.Report[[]byte]
 	}
 	if e := rep.Error; e != nil {
 		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), a.sealer.SealText(e.Message)
+		r.Snoozed = fault.IsSnooze(rep) && a.holder.q.node.HasLevel(proto.LevelWorkflows)
 		r.Val = appendFailure(a.holder.q.node.Name, a.sealer.SealError(clipStack(e), at))
 	}
 	return r

@@ -195,6 +195,7 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 	}
 	if e := rep.Error; e != nil {
 		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), e.Message
+		r.Snoozed = fault.IsSnooze(rep)
 	}
 
 	f.oneReport[0] = r

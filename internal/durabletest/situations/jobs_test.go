@@ -78,13 +78,12 @@ func TestUniqueJob(t *testing.T) {
 	})
 }
 
-// A job for later that snoozes until its data is there, as in River's examples. RetryAfter counts for Retries, so
-// the job is bounded by time instead.
+// A job for later that snoozes until its data is there, as in River's examples.
 func TestSnooze(t *testing.T) {
 	var ready time.Time
-	poll := &distgear.Action[string, string]{Name: "poll", Backoff: distgear.Backoff{Total: 24 * time.Hour}, Do: func(context.Context, string) (string, error) {
+	poll := &distgear.Action[string, string]{Name: "poll", Do: func(context.Context, string) (string, error) {
 		if time.Now().Before(ready) {
-			return "", distgear.RetryAfter(errors.New("not ready"), 10*time.Minute)
+			return "", distgear.Snooze(10 * time.Minute)
 		}
 		return "statement", nil
 	}}

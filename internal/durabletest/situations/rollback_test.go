@@ -178,3 +178,61 @@ func TestSuspensionIsNoPlanError(t *testing.T) {
 		}
 	}, a, child, parent)
 }
+
+// A plan that a goroutine still runs when the handler fails is undone too.
+func TestRollback_UndoesAPlanThatOutlivesTheHandler(t *testing.T) {
+	var w world
+	a := w.action("a")
+	apply := a.Do
+	a.Do = func(ctx context.Context, in string) (string, error) {
+		time.Sleep(10 * time.Second)
+		return apply(ctx, in)
+	}
+	e := &distgear.Event[string, string]{Name: "hasty", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		go a.Run(ctx, r, distgear.Any(), in) //nolint:errcheck // the handler does not wait for it
+		time.Sleep(time.Second)
+		return "", errGivenUp
+	}}
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		<-raise(t, n, e, "x").Done()
+		w.want(t, "a x", "undo a x")
+	}, a, e)
+}
+
+// Nobody has said that a payment which may have been made needs no undo.
+func TestSingleStepWithoutUndoIsNotRolledBack(t *testing.T) {
+	pay := &distgear.Action[string, string]{Name: "pay", Do: func(context.Context, string) (string, error) { return "", errGivenUp }}
+	for _, durable := range []bool{false, true} {
+		e := &distgear.Event[string, string]{Name: "order", Durable: durable, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+			return pay.Run(ctx, r, distgear.Any(), in)
+		}}
+
+		inBubble(t, func(t *testing.T, n *distgear.Node) {
+			f := raise(t, n, e, "x")
+			if _, err := f.Wait(t.Context()); distgear.OutcomeOf(err) != distgear.FailedDirty || strings.Contains(err.Error(), "rolled back") {
+				t.Errorf("the outcome is %v: %v", distgear.OutcomeOf(err), err)
+			}
+			wantState(t, n, f.ID(), record.Failed)
+		}, pay, e)
+	}
+}
+
+// In 0.3.0 each error of a valid plan was a PlanError. A handler that relies on that panics, but only after its run
+// was suspended, so the panics do not count.
+func TestHandlerThatExpectsAPlanErrorGoesOn(t *testing.T) {
+	a := new(world).action("a")
+	child := saga(func() error { return nil }, a)
+	parent := &distgear.Event[string, string]{Name: "parent", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		for range 5 {
+			var p distgear.Plan
+			child.Step(&p, distgear.Any(), in)
+			if err := r.Do(ctx, &p); err != nil {
+				return "", err.(*distgear.PlanError).Err //nolint:errorlint,forcetypeassert // as such a handler does
+			}
+		}
+		return in, nil
+	}}
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, raise(t, n, parent, "x"), "x") }, a, child, parent)
+}

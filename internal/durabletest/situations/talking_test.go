@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -152,21 +152,12 @@ func TestEntity(t *testing.T) {
 // delivery outlives the checkout. Without a payment the goods go back.
 func TestCheckout(t *testing.T) {
 	var w world
-	var node *distgear.Node
 	reserve, ship := w.action("reserve"), w.action("ship")
 	delivery := &distgear.Event[string, string]{Name: "delivery", Durable: true, On: func(ctx context.Context, r *distgear.Run, item string) (string, error) {
 		if err := r.Sleep(ctx, 48*time.Hour); err != nil {
 			return "", err
 		}
 		return ship.Run(ctx, r, distgear.Any(), item)
-	}}
-	dispatch := &distgear.Action[string, distgear.RunID]{Name: "dispatch", Idempotent: true, Do: func(ctx context.Context, item string) (distgear.RunID, error) {
-		id := strings.ReplaceAll(distgear.KeyOf(ctx), "/", ".") // the same in each attempt
-		f, err := delivery.Raise(ctx, node, item, distgear.ID(id))
-		if err != nil {
-			return "", err
-		}
-		return f.ID(), nil
 	}}
 	errUnpaid := errors.New("not paid in time")
 	checkout := &distgear.Event[string, distgear.RunID]{Name: "checkout", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, item string) (distgear.RunID, error) {
@@ -184,11 +175,10 @@ func TestCheckout(t *testing.T) {
 		if !paid {
 			return "", errUnpaid
 		}
-		return dispatch.Run(ctx, r, distgear.Any(), item)
+		return delivery.RaiseFrom(ctx, r, item)
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		node = n
 		if _, err := raise(t, n, checkout, "vase").Wait(t.Context()); !errors.Is(err, errUnpaid) {
 			t.Errorf("the unpaid checkout ended with %v", err)
 		}
@@ -211,7 +201,7 @@ func TestCheckout(t *testing.T) {
 		delivered, err := delivery.Find(t.Context(), n, id)
 		check(t, err)
 		wantResult(t, delivered, "lamp")
-	}, reserve, ship, delivery, dispatch, checkout)
+	}, reserve, ship, delivery, checkout)
 }
 
 // An inbox of runs that wait for a person, as in the samples of DBOS. A run that then fails is forked from that step.
@@ -230,9 +220,6 @@ func TestInbox(t *testing.T) {
 		if err != nil {
 			return "", err
 		}
-		if err := r.Label("desk", "editor"); err != nil {
-			return "", err
-		}
 		if decision, err := r.Approve(ctx, "editor"); err != nil || !decision.Approved {
 			return "dropped", err
 		}
@@ -242,10 +229,12 @@ func TestInbox(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		inbox := func() (ids []distgear.RunID) {
 			time.Sleep(time.Minute)
-			q := record.Query{Labels: map[string]string{"desk": "editor"}, States: []record.RunState{record.Waiting}}
+			q := record.Query{Events: []string{"article"}, States: []record.RunState{record.Waiting}}
 			for rec, err := range n.SearchRuns(t.Context(), q) {
 				check(t, err)
-				ids = append(ids, rec.ID)
+				if slices.Contains(rec.Waits, "approve editor") {
+					ids = append(ids, rec.ID)
+				}
 			}
 			return ids
 		}

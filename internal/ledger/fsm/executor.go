@@ -339,13 +339,15 @@ const MaxDelay = 100 * 366 * 86_400_000
 
 // handleReports handles VerbTaskReport.
 func (x *Executor) handleReports(c *Call) {
+	tooNew := false
 	err := taskqueue.ParseReports(c.Op.Val, func(r *taskqueue.Report[[]byte]) {
-		x.reports = append(x.reports, taskqueue.Report[string]{Lease: r.Lease, Outcome: r.Outcome, Permanent: r.Permanent, RetryAfter: r.RetryAfter, Message: r.Message, Val: string(r.Val)})
+		x.reports = append(x.reports, taskqueue.Report[string]{Lease: r.Lease, Outcome: r.Outcome, Permanent: r.Permanent, Snoozed: r.Snoozed, RetryAfter: r.RetryAfter, Message: r.Message, Val: string(r.Val)})
+		tooNew = tooNew || r.Snoozed && !c.Workflows
 	})
 	if err == nil && c.Workflows {
 		err = x.needKeysOfReports(c)
 	}
-	if err != nil {
+	if err != nil || tooNew {
 		x.invalid(c)
 	} else {
 		x.reply(c, machine.OK, uint64(x.queue.HandleReports(&x.out, c.By, x.reports)), 0)

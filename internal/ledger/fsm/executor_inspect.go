@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -55,8 +56,13 @@ func (x *Executor) listTasks(q proto.Query, node func(machine.Session) string) (
 			filter.State, filter.Keep = "", func(number uint64) bool { return x.waitsFor(number, runlog.WaitDecision) }
 		}
 		sts, next = proto.LatestMatching(x.queue, filter, q, node)
+		size := 0
 		for i := range sts {
+			if size > proto.MaxPageBytes { // the waits have filled the page
+				return sts[:i], strconv.FormatUint(sts[i-1].Number, 10)
+			}
 			x.describeRun(&sts[i], x.queue.FindNumber(sts[i].Number)) // a ticket has no ID
+			size += sts[i].Size()
 		}
 	}
 
@@ -79,7 +85,7 @@ func (x *Executor) describeRun(st *proto.TaskState, t *task) {
 		}
 		st.Node = runlog.Reporter(report)
 	default:
-		st.Stuck = slices.Contains(r.Waits(), runlog.WaitDecision)
+		st.Waits, st.Stuck = slices.Clone(r.Waits()), slices.Contains(r.Waits(), runlog.WaitDecision)
 	}
 }
 

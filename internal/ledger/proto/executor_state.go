@@ -88,6 +88,7 @@ type TaskState struct {
 	Checkpoint []byte            `json:"checkpoint,omitempty"` // the last value of distgear.Progress
 	History    []AttemptState    `json:"history,omitempty"`
 	Stuck      bool              `json:"stuck,omitempty"`      // a run without an owner that has a stuck step
+	Waits      []string          `json:"waits,omitempty"`      // in a list: see runlog.Run.Waits
 	Limit      string            `json:"limit,omitempty"`      // in a list: the limit for which a run waits, as "Rate of EVENT"
 	Archived   string            `json:"archived,omitempty"`   // in a list: its place in the archive, which follows ArchiveCursor
 	RunLabels  string            `json:"run_labels,omitempty"` // in a search: the labels of the run
@@ -172,7 +173,11 @@ func (t *TaskState) HasEnded() bool {
 
 // Size returns about how many bytes the description takes in a page.
 func (t *TaskState) Size() int {
-	return 512 + 2*len(t.Checkpoint) + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message) + 2*len(t.RunLabels)
+	waits := 0
+	for _, wait := range t.Waits {
+		waits += 16 + 2*len(wait)
+	}
+	return 512 + waits + 2*len(t.Checkpoint) + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message) + 2*len(t.RunLabels)
 }
 
 // Filter returns the filter of a query for tasks.

@@ -12,6 +12,7 @@ type Report[V any] struct {
 	Lease
 	Outcome    Outcome
 	Permanent  bool   // another attempt is useless
+	Snoozed    bool   // the attempt has failed clean and does not count; hubs below feature level 9 refuse it
 	RetryAfter int64  // the next attempt starts at least so much later, ms
 	Message    string // of the failure, for the history; at most 200 bytes are kept. With OK it is set only for a run that was undone
 	Val        V      // the result; of a failure, the encoded error
@@ -41,7 +42,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 	}
 	m.endLease(t)
 
-	if t.Attempts < math.MaxUint16 {
+	if t.Attempts < math.MaxUint16 && !r.Snoozed {
 		t.Attempts++
 	}
 	t.Outcome = r.Outcome
@@ -55,7 +56,9 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 		return
 	}
 
-	m.failures++
+	if !r.Snoozed {
+		m.failures++
+	}
 	rare := t.needRare()
 	rare.failure, rare.failed = r.Val, true
 	idempotent := t.Idempotent()

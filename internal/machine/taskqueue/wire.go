@@ -146,12 +146,18 @@ func ParseGrant(number uint64, b []byte) (g Grant, err error) {
 	return g, r.end()
 }
 
+// reportSnoozed is the bit for Report.Snoozed in the byte of the outcome.
+const reportSnoozed = 1 << 7
+
 // AppendReport appends a report to a list.
 func AppendReport(b []byte, r *Report[[]byte]) []byte {
 	b = AppendLease(b, r.Lease)
 	outcome := byte(r.Outcome) << 1
 	if r.Permanent {
 		outcome |= 1
+	}
+	if r.Snoozed {
+		outcome |= reportSnoozed
 	}
 	b = append(b, outcome)
 	if r.Outcome != OK {
@@ -168,13 +174,13 @@ func ParseReports(b []byte, f func(p *Report[[]byte])) error {
 	for !r.atEnd() {
 		p := Report[[]byte]{Lease: r.lease()}
 		outcome := r.Byte()
-		p.Outcome, p.Permanent = Outcome(outcome>>1), outcome&1 != 0
+		p.Outcome, p.Permanent, p.Snoozed = Outcome(outcome&^reportSnoozed>>1), outcome&1 != 0, outcome&reportSnoozed != 0
 		if p.Outcome != OK {
 			p.RetryAfter, p.Message = r.Int(), r.Text()
 		}
 		p.Val = r.Bytes()
 
-		if r.Bad() || p.Outcome > NeverRan {
+		if r.Bad() || p.Outcome > NeverRan || p.Snoozed && p.Outcome != Clean {
 			return ErrMalformed
 		}
 		f(&p)

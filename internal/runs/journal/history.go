@@ -21,6 +21,9 @@ type History struct {
 	progress latestProgress
 	sleeps   []*SleepCall
 	signals  map[string][]*SignalWait
+	raises   map[string][]*RaiseCall // by event
+
+	raisesByToken map[string]*RaiseCall
 
 	signalWaits int        // how many were recorded
 	nextRef     MessageRef // of the signal in the next record

@@ -38,6 +38,7 @@
 //	decision.go  operators' decisions, carried as signals
 //	history.go   a journal indexed for replay; adopting a new shape
 //	waits.go     replay of sleeps and signals
+//	raises.go    replay of the raises that a handler does not wait for
 //	messages.go  signals that have replies, statuses and rounds
 //	match.go     pairing current steps with recorded ones
 //	diff.go      differences between plans, as text

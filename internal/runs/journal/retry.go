@@ -208,7 +208,9 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 		return true
 	case name == VersionValue, name == FailureValue:
 		return true
-	case strings.HasPrefix(name, NoSignal), strings.HasPrefix(name, sleepPrefix): // a wait that was given up may be the failure
+	case strings.HasPrefix(name, RaisedValue): // its call may have begun before the failure
+		return true
+	case strings.HasPrefix(name, NoSignal), strings.HasPrefix(name, sleepPrefix), strings.HasPrefix(name, NotRaisedValue): // what was given up may be the failure
 		return !atEnd
 	}
 	return !afterFailure

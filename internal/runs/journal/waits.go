@@ -69,10 +69,13 @@ type SignalWait struct {
 	order int    // among all waits of the journal
 }
 
-// addValue files a Value record under the signals, the sleeps or the plain values.
+// addValue files a Value record under the signals, the raises, the sleeps or the plain values.
 func (h *History) addValue(name string, v []byte) {
 	if name == MessageValue {
 		h.nextRef = parseMessageRef(v)
+		return
+	}
+	if h.addRaise(name, v) {
 		return
 	}
 	if strings.HasPrefix(name, ReplyValue) {

@@ -24,6 +24,7 @@ type LastAttempt struct {
 	Attempt   int           // from 1
 	Elapsed   time.Duration // since the first attempt began
 	Expired   bool          // Backoff.Expired was true when the attempt ended
+	Snoozed   bool          // the attempt does not count against Retries
 }
 
 // Decision is what to do after an attempt.
@@ -59,7 +60,7 @@ func (p Policy) Next(last LastAttempt, random uint64) (Decision, time.Duration) 
 	if last.Outcome == Unknown && last.SameNode {
 		return AskSame, pause
 	}
-	if last.Outcome == OK || last.Permanent || last.Expired || !p.Backoff.Allows(p.Retries, max(last.Attempt, 1)) {
+	if last.Outcome == OK || last.Permanent || last.Expired || !last.Snoozed && !p.Backoff.Allows(p.Retries, max(last.Attempt, 1)) {
 		return GiveUp, 0
 	}
 	if last.Outcome != Clean && last.Outcome != NeverRan && !p.Idempotent {
