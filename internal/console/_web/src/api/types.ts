@@ -17,6 +17,8 @@ export interface Run extends Failure {
   plans?: Plan[];
   durable?: boolean;
   labels?: Record<string, string>;
+  key?: string;
+  limit?: string;
   waits?: string[];
   needs?: string[];
   status?: unknown;

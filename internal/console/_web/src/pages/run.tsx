@@ -41,6 +41,8 @@ export function RunPage({ id }: { id: string }) {
                   Status: run.status === undefined ? undefined : <ShortValue of={run.status} />,
                   Round: run.round,
                   Labels: run.labels && <Labels of={run.labels} />,
+                  Key: run.key,
+                  "Waits for": run.limit && `the ${run.limit}`,
                   Node: run.node,
                   Started: <Time at={run.started} exact />,
                   Duration: <Elapsed from={run.started} to={run.ended} />,
