@@ -181,7 +181,7 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 		return nil, fault.UndecodableInput[In]("action", a.Name, c.Input, err)
 	}
 
-	if a.Limits != (Limits{}) {
+	if a.Limits != (Limits{}) || c.hasTicket {
 		if err := c.beginLimited(); err != nil {
 			return nil, err
 		}
@@ -232,7 +232,7 @@ func (a *Action[In, Out]) serveUndo(ctx context.Context, c *Command) error {
 		d.Err = errors.New(u.Message)
 	}
 
-	if a.Limits != (Limits{}) {
+	if a.Limits != (Limits{}) || c.hasTicket {
 		if err := c.beginLimited(); err != nil {
 			return err
 		}

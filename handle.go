@@ -47,7 +47,8 @@ type Command struct {
 	direct bool           // the handler is a bare Event, which recycles the command itself
 	lease  *journal.Lease // of a durable run that this node owns; otherwise nil
 
-	limitKey string // see Key
+	hasTicket bool   // its sender has waited for limits, which this node may lack
+	limitKey  string // see Key
 
 	lender Handler     // the handler that may return its result in a pooled buffer, if any
 	lent   *sendBuffer // that buffer; released once the report is sent

@@ -39,7 +39,11 @@ type Limits struct {
 	KeyRate        float64
 }
 
+// gate returns the limits as the ledger has them. l may be nil.
 func (l *Limits) gate() taskqueue.Gate {
+	if l == nil {
+		return taskqueue.Gate{}
+	}
 	return taskqueue.Gate{Running: l.Concurrency, Rate: l.Rate, KeyRunning: l.KeyConcurrency, KeyRate: l.KeyRate}
 }
 
@@ -190,11 +194,11 @@ func (n *Node) awaitLeave(ctx context.Context, call *callState, kind string, que
 		late = t.C
 	}
 
-	ticket, ended := n.limits.TicketOfCall(ctx, uint64(n.id), kind, key), make(chan struct{})
-	w := n.limits.Ask(ticket, func() { close(ended) })
+	ended := make(chan struct{})
+	w := n.limits.Ask(n.limits.TicketOfCall(ctx, uint64(n.id), kind, key), func() { close(ended) })
 	select {
 	case <-ended:
-		call.at.Life, call.ticket = 0, wire.NewTicket(ticket.Name, key)
+		call.at.Life, call.ticket = 0, wire.NewTicket(w.Name(), key)
 		err = call.chooseNode(ctx, n, kind)
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %s has waited for its limits: %w", ErrQueueTimeout, kind, context.Cause(ctx))
@@ -209,17 +213,21 @@ func (n *Node) awaitLeave(ctx context.Context, call *callState, kind string, que
 	return w, nil
 }
 
+// needsLeave reports whether a command must pass limits: those of this node, or those that its sender knows from others.
+func (o *offer) needsLeave(w *wire.Command) bool {
+	return !o.event && (o.limits != nil || w.Ticket.Name() != "")
+}
+
 // serveLimited is serve for an action that has limits. Its command has leave already, unless the sender did not
 // know of the limits or has been slow.
 func (n *Node) serveLimited(ctx *runner.Context, o *offer, w *wire.Command, from cluster.NodeName, how serveFlags) (wire.Report, *sendBuffer) {
 	// The command must have started before its sender takes it for lost.
-	var deadline time.Time
-	var flags uint8
-	switch now := time.Now(); {
-	case w.Start != 0:
-		deadline = now.Add(time.UnixMilli(w.Start).Sub(n.hubTime(now)))
-	case w.Flags&wire.Undo != 0:
-		deadline, flags = now.Add(defaultQueue), fault.Refused
+	late, undo := make(chan struct{}), w.Flags&wire.Undo != 0
+	if patience := defaultQueue; w.Start != 0 || undo {
+		if w.Start != 0 {
+			patience = time.UnixMilli(w.Start).Sub(n.hubTime(time.Now()))
+		}
+		defer time.AfterFunc(patience, func() { close(late) }).Stop()
 	}
 
 	claim := runlog.Ticket{Kind: w.Kind, Key: w.Ticket.Key(), Name: w.Ticket.Name()}
@@ -227,9 +235,9 @@ func (n *Node) serveLimited(ctx *runner.Context, o *offer, w *wire.Command, from
 		return n.refuseCommand(o, fmt.Errorf("%w: the key of %s is too long", ErrInvalid, w.Kind), fault.Permanent), nil
 	}
 
-	permit, err := n.limits.Acquire(ctx, claim, o.limits.gate(), deadline)
+	permit, err := n.limits.Acquire(ctx, claim, o.limits.gate(), late)
 	if err != nil {
-		return n.refuseCommand(o, err, flags|flagsOfNoLeave(err)), nil
+		return n.refuseCommand(o, err, flagsOfNoLeave(err, undo || claim.Name != "")), nil
 	}
 	defer permit.End() // the handler may end this goroutine
 
@@ -237,12 +245,13 @@ func (n *Node) serveLimited(ctx *runner.Context, o *offer, w *wire.Command, from
 	return n.serve(ctx, w, from, time.Now(), how|admitted|hasLeave)
 }
 
-// flagsOfNoLeave returns the flags of the report for an error of limits.Client.Acquire.
-func flagsOfNoLeave(err error) uint8 {
+// flagsOfNoLeave returns the flags of the report for an error of limits.Client.Acquire. comesAgain says that a wait
+// that was too long is no failure, because the sender goes on waiting.
+func flagsOfNoLeave(err error, comesAgain bool) uint8 {
 	switch {
 	case errors.Is(err, ErrCancelled):
 		return fault.Cancelled
-	case errors.Is(err, ErrLeft):
+	case errors.Is(err, ErrLeft), comesAgain:
 		return fault.Refused
 	}
 	return 0
@@ -263,7 +272,7 @@ func (c *Command) beginLimited() error {
 func (r *Run) reportStart() { r.inner.ReportStart(r.node.durableRuns.ReportStart) }
 
 // acquireForTask implements nodeapi.Execution.AcquireLeave.
-func (n *Node) acquireForTask(ctx *runner.Context, h any, key string) (nodeapi.Permit, wire.Report) {
+func (n *Node) acquireForTask(ctx *runner.Context, h any, key string, giveBack <-chan struct{}) (nodeapi.Permit, wire.Report) {
 	handler, l := h.(Handler), limitsOf(h) //nolint:forcetypeassert // only an Action has limits
 	if err := l.check(); err != nil {
 		return nil, fault.NeverRan(fmt.Errorf("%w: %s: %w", ErrInvalid, handler.Kind(), err), fault.Permanent)
@@ -274,9 +283,9 @@ func (n *Node) acquireForTask(ctx *runner.Context, h any, key string) (nodeapi.P
 		return nil, fault.NeverRan(err, fault.Refused)
 	}
 
-	permit, err := n.limits.Acquire(ctx, runlog.Ticket{Kind: handler.Kind(), Key: key}, l.gate(), time.Time{})
+	permit, err := n.limits.Acquire(ctx, runlog.Ticket{Kind: handler.Kind(), Key: key}, l.gate(), giveBack)
 	if err != nil {
-		return nil, fault.NeverRan(err, flagsOfNoLeave(err))
+		return nil, fault.NeverRan(err, flagsOfNoLeave(err, true))
 	}
 	return permit, wire.Report{}
 }

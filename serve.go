@@ -121,7 +121,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 		return n.refuseCommand(o, err, flags), nil
 	}
 
-	if o.isLimitedAction() && how&hasLeave == 0 {
+	if o.needsLeave(w) && how&hasLeave == 0 {
 		return n.serveLimited(ctx, o, w, from, how)
 	}
 
@@ -233,7 +233,8 @@ func (n *Node) newCommand(ctx *runner.Context, o *offer, w *wire.Command, from c
 		raised:  w.Flags&wire.Event != 0,
 		direct:  o.direct,
 
-		limitKey: w.Ticket.Key(),
+		hasTicket: w.Ticket.Name() != "",
+		limitKey:  w.Ticket.Key(),
 	}
 	return c
 }

@@ -7,7 +7,7 @@
 //
 // The worker claims the ticket, or waits for one of its own:
 //
-//	p, err := c.Acquire(ctx, claim, gate, deadline)
+//	p, err := c.Acquire(ctx, claim, gate, late)
 //	defer p.End()
 //	err = p.Begin() // directly before the action
 //
@@ -169,7 +169,7 @@ func (c *Client) handleOpenError(err error) (retry bool) {
 func (c *Client) handleLost() (unlocked func()) {
 	var lost []*runner.Context
 	for ctx, p := range c.permits {
-		if p.begun && (p.limits.Running > 0 || p.limits.KeyRunning > 0) {
+		if p.begun && p.mayHaveConcurrency() {
 			lost = append(lost, ctx)
 		}
 	}
@@ -181,14 +181,33 @@ func (c *Client) handleLost() (unlocked func()) {
 	}
 }
 
+// claimLead is how long before its attempt may start a sender goes on. The ledger gives leave earlier, to wake the run.
+// A worker that claimed at once would have more claims when it is killed, and each holds a share of the rate until the
+// worker's session ends.
+const claimLead = 40 * time.Millisecond
+
 func (c *Client) handleMessage(o *proto.Output) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if w := c.waits[o.Num]; o.Aux == proto.AuxTicket && w != nil {
-		delay, _ := binary.Uvarint(o.Val)
-		w.delay = time.Duration(delay) * time.Millisecond
-		w.end()
+	w := c.waits[o.Num]
+	if o.Aux != proto.AuxTicket || w == nil {
+		return nil
 	}
+
+	w.hasLeave = true
+	delay, _ := binary.Uvarint(o.Val)
+	if w.delay = time.Duration(delay) * time.Millisecond; w.ticket.Claimed || w.delay <= claimLead {
+		w.end()
+		return nil
+	}
+
+	time.AfterFunc(w.delay-claimLead, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.waits[w.request] != nil {
+			w.end()
+		}
+	})
 	return nil
 }
 
@@ -200,6 +219,8 @@ type Wait struct {
 	session machine.Session // in which it was sent last; 0: none
 	ended   func()
 	delay   time.Duration // from its leave until the attempt may start
+
+	hasLeave bool
 }
 
 // Ask asks for a ticket, and calls ended when the sender may go on. That is when the ticket has leave, when no
@@ -250,6 +271,16 @@ func (w *Wait) notify(what uint64) {
 	if w.session != 0 && w.session == w.client.exec.Session() {
 		w.client.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: what, B: w.request})
 	}
+}
+
+// Name returns the name for the command of a wait that has ended. It is empty if the ticket has got no leave.
+func (w *Wait) Name() string {
+	w.client.mu.Lock()
+	defer w.client.mu.Unlock()
+	if !w.hasLeave {
+		return ""
+	}
+	return w.ticket.Name
 }
 
 // Withdraw gives the ticket up, with or without leave, unless a worker has claimed it. The callback may still come.

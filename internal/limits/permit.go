@@ -29,12 +29,13 @@ type Permit struct {
 }
 
 // Acquire claims the ticket that has the name in claim, or else asks for a new one, and waits for its leave. It
-// returns fault.ErrCancelled if ctx ends, and fault.ErrQueueTimeout at the deadline, unless that is zero.
-func (c *Client) Acquire(ctx *runner.Context, claim runlog.Ticket, limits taskqueue.Gate, deadline time.Time) (*Permit, error) {
+// returns fault.ErrCancelled if ctx ends, and fault.ErrQueueTimeout when late is closed. limits are zero if only
+// other nodes have limits for the action.
+func (c *Client) Acquire(ctx *runner.Context, claim runlog.Ticket, limits taskqueue.Gate, late <-chan struct{}) (*Permit, error) {
 	claim.Claimed = true
 	p := &Permit{client: c, ctx: ctx, claim: claim, limits: limits}
 	c.Declare(claim.Kind, limits)
-	if err := p.awaitLeave(deadline); err != nil {
+	if err := p.awaitLeave(late); err != nil {
 		return nil, err
 	}
 
@@ -45,14 +46,7 @@ func (c *Client) Acquire(ctx *runner.Context, claim runlog.Ticket, limits taskqu
 }
 
 // awaitLeave sets p.wait to a ticket that has leave.
-func (p *Permit) awaitLeave(deadline time.Time) error {
-	var late <-chan time.Time
-	if !deadline.IsZero() {
-		t := time.NewTimer(time.Until(deadline))
-		defer t.Stop()
-		late = t.C
-	}
-
+func (p *Permit) awaitLeave(late <-chan struct{}) error {
 	ended := make(chan struct{})
 	w := p.client.Ask(p.claim, func() { close(ended) })
 	var err error
@@ -78,6 +72,12 @@ func (p *Permit) awaitLeave(deadline time.Time) error {
 	return nil
 }
 
+func (p *Permit) mayHaveRate() bool { return p.limits.HasRate() || p.limits == taskqueue.Gate{} }
+
+func (p *Permit) mayHaveConcurrency() bool {
+	return p.limits.Running > 0 || p.limits.KeyRunning > 0 || p.limits == taskqueue.Gate{}
+}
+
 // PermitOf returns the permit that Acquire has returned for a context, or nil.
 func (c *Client) PermitOf(ctx *runner.Context) *Permit {
 	c.mu.Lock()
@@ -94,7 +94,7 @@ func (p *Permit) Begin() error {
 		} else {
 			p.release(proto.TicketWithdrawn)
 		}
-		if err := p.awaitLeave(time.Time{}); err != nil {
+		if err := p.awaitLeave(nil); err != nil {
 			return fault.Marked(err, fault.Mark{NeverRan: true})
 		}
 	}
@@ -104,7 +104,7 @@ func (p *Permit) Begin() error {
 	p.begun = true
 	c.mu.Unlock()
 
-	if p.limits.HasRate() {
+	if p.mayHaveRate() {
 		p.timer = time.AfterFunc(StartDelay, func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()

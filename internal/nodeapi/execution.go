@@ -26,9 +26,9 @@ type Execution struct {
 	IsIdempotent func(h any) bool
 
 	// HasLimits reports whether h is an action with limits. AcquireLeave then waits until a task with a key may
-	// start. If it returns no permit, the report says why.
+	// start. If it returns no permit, the report says why. Closing giveBack ends the wait with a refusal.
 	HasLimits    func(h any) bool
-	AcquireLeave func(c *runner.Context, h any, key string) (Permit, wire.Report)
+	AcquireLeave func(c *runner.Context, h any, key string, giveBack <-chan struct{}) (Permit, wire.Report)
 
 	// Serve runs a command with h, wrapped like the node's own handlers. The handler gets ctx,
 	// which is derived from c.

@@ -76,7 +76,7 @@ func (c *Context) SetHook(h *Hook) bool {
 // still be about to call the hook, so the hook must not be reused.
 func (c *Context) ClearHook(h *Hook) bool { return c.hook.CompareAndSwap(h, nil) }
 
-// SetDeadline sets the deadline. Call it before the context is shared. A time after the year 2262,
+// SetDeadline sets the deadline. Call it once, before a handler gets the context. A time after the year 2262,
 // which UnixNano cannot represent, means no deadline.
 func (c *Context) SetDeadline(t time.Time) {
 	deadline := t.UnixNano()

@@ -38,7 +38,8 @@ type durableState struct {
 	rollsBack bool             // see RollBackOnFailure
 	planCount uint32           // plans in the journal, old and new
 
-	progressBytes int // of the latest records with the progress of its steps
+	leasedAt      int64 // when this node got the run, in ns since 1970
+	progressBytes int   // of the latest records with the progress of its steps
 
 	// Collected for the next entry.
 	unit         journal.Unit
@@ -96,7 +97,7 @@ const (
 // acceptLease makes r durable. It parses the lease's journal at once; plans and values are replayed
 // when the handler reaches them. An error means that the run was parked.
 func (r *Run) acceptLease(lease *journal.Lease) error {
-	ds := &durableState{Lease: *lease, run: r, unitSpace: unitSpaces.Get().(*[768]byte)}
+	ds := &durableState{Lease: *lease, run: r, leasedAt: r.started, unitSpace: unitSpaces.Get().(*[768]byte)}
 	ds.unit = journal.NewUnit(ds.unitSpace[:])
 	ds.wake.L = &r.mu
 	r.durable = ds

@@ -33,6 +33,8 @@ type durablePlan struct {
 	ctxErr    func() error // returns why the plan's context has ended
 	began     time.Time    // when this node started or resumed the plan
 
+	replayTook time.Duration // from the lease until this node had resumed the plan; 0: it has started the plan
+
 	attempts   []durableAttempt    // in the order of their records; the journal may lack some numbers
 	nextNumber uint32              // of an attempt
 	trimAt     int                 // how many attempts there may be before trimAttempts looks again
@@ -116,6 +118,7 @@ func (d *drive) resume(x *journal.PlanHistory) error {
 	}
 
 	d.durable.replaying, d.durable.byNumber, d.settledByReplay = false, nil, d.machine.Settled()
+	d.durable.replayTook = time.Since(time.Unix(0, ds.leasedAt))
 	d.continueAfterReplay()
 	ds.flush(d.now)
 	return nil

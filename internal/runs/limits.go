@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/bounds"
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/limits"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -41,7 +42,6 @@ type stepLeave struct {
 	step  int
 	undo  bool
 	since time.Time
-	name  string
 	wait  *limits.Wait // nil until the ticket is asked for
 	state leaveState
 }
@@ -73,7 +73,7 @@ func (d *drive) keyOf(s *Step) string {
 func (d *drive) ticketOf(i int) wire.Ticket {
 	name := ""
 	if l := d.steps[i].leave; l != nil && l.state == leaveSpent {
-		name = l.name
+		name = l.wait.Name()
 	}
 	return wire.NewTicket(name, d.keyOf(d.plan.Steps[i]))
 }
@@ -174,14 +174,15 @@ func (l *stepLeave) ask() {
 	d := l.line.drive
 	s := d.plan.Steps[l.step]
 	t := runlog.Ticket{Kind: s.Kind, Key: d.keyOf(s)}
+	owner := uint64(d.host.Here.Life)
 	if d.durable != nil && d.host == d.run.host { // the ledger of another cluster does not know the run
-		t.Run = d.run.durable.RunNumber
+		owner = d.run.durable.RunNumber
+		t.Run, t.Epoch, t.Replay = owner, uint32(d.run.durable.Epoch), durations.Millis32(max(d.durable.replayTook, 0))
 	}
 
-	// The key of a step may be very long, and an earlier run may have had it.
-	sum := sha256.Sum256([]byte(strconv.FormatUint(t.Run, 10) + " " + strconv.FormatBool(l.undo) + " " + s.Key))
-	l.name = base64.RawURLEncoding.EncodeToString(sum[:15])
-	t.Name = l.name
+	// The key of a step may be very long. An earlier run may have had it, or a run on another node.
+	sum := sha256.Sum256([]byte(strconv.FormatUint(owner, 10) + " " + strconv.FormatBool(l.undo) + " " + s.Key))
+	t.Name = base64.RawURLEncoding.EncodeToString(sum[:15])
 	l.wait = d.host.AskForTicket(t, l.handleLeave)
 }
 

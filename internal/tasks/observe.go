@@ -40,7 +40,7 @@ func (a *Attempt) startSpan(node *nodeapi.Node) {
 
 // observeEnd counts an attempt that has just ended, and ends its span.
 func (a *Attempt) observeEnd(node *nodeapi.Node, rep *wire.Report, began time.Time) {
-	if node.Meters.Enabled() {
+	if node.Meters.Enabled() && !isGivenBack(rep) {
 		node.Meters.Tasks.Of(a.Kind).Record(observe.Outcome(rep.Outcome), began)
 	}
 	a.endSpan(rep)

@@ -59,6 +59,8 @@ type Worker struct {
 	bypass      bypassState
 	watchdog    *time.Timer // calls findHung; nil before the first use
 	watchdogAt  time.Time   // zero: it is not set
+
+	limitWaits []*limitWait // of the attempts that wait for the limits of their actions
 }
 
 // The phases of a Worker.

@@ -48,6 +48,7 @@ func (w *Worker) enterPhase(phase uint8, onlyIfIdle bool) (entered bool) {
 	for a := w.pop(); a != nil; a = w.pop() {
 		back = append(back, a)
 	}
+	w.giveBackLimitWaitsLocked()
 	w.mu.Unlock()
 
 	w.notifyWatchers()

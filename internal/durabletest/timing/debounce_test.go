@@ -2,11 +2,14 @@ package timing_test
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
@@ -112,6 +115,38 @@ func TestARunWithoutAHandlerCanStillBeJoined(t *testing.T) {
 		equal(t, "the result", result(t, a), "b")
 		w.want(t, "b@15")
 	})
+}
+
+// The second raise is on its way when its node is cut off, and the session ends.
+func TestADebouncedRaiseOutlivesItsSession(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		w, long := newWorld(0), distgear.Debounce{Key: "k", Quiet: time.Minute}
+		hub := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Handlers: w.handlers, Logger: slog.New(slog.DiscardHandler)})
+		w.start(network.Join(distgear.Config{Name: "raiser", Hub: hub.HubURL(), Logger: slog.New(slog.DiscardHandler)}))
+		first := w.raise(t, "a", long)
+
+		network.Cut("raiser")
+		time.AfterFunc(15*time.Second, func() { network.Heal("raiser") })
+		second := w.raise(t, "b", long)
+		equal(t, "the run of the second raise", second.ID(), first.ID())
+		equal(t, "results", result(t, first)+result(t, second), "bb")
+	})
+}
+
+func TestMain(m *testing.M) { geartest.Main(m, geartest.Roles{"hubs": geartest.HubsRole}) }
+
+func TestDebouncedRaisesJoinWhileTheWriterIsKilled(t *testing.T) {
+	w, long := newWorld(0), distgear.Debounce{Key: "k", Quiet: time.Hour}
+	hubs := testcluster.Hubs(t, geartest.Hubs{Role: "hubs"})
+	w.n = testcluster.Join(t, distgear.Config{Hub: hubs.URLs(), Handlers: w.handlers})
+	first := w.raise(t, "a", long)
+	w.raise(t, "b", long, distgear.ID("b"))
+
+	hubs.Kill(hubs.Writer())
+	w.raise(t, "c", long)
+	equal(t, "the run of a repeated raise", w.raise(t, "b", long, distgear.ID("b")).ID(), first.ID())
+	w.raise(t, "d", distgear.Debounce{Key: "k", Quiet: time.Millisecond})
+	equal(t, "the result", result(t, first), "d")
 }
 
 func TestDebouncedInputsMayBeLarge(t *testing.T) {

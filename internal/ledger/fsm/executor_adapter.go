@@ -183,9 +183,14 @@ func (x *executor) due() int64    { return x.Due() }
 
 func (x *executor) tick(c *call) {
 	xc := c.executorCall()
-	if xc.Sweeps {
+	switch {
+	case xc.Sweeps:
 		x.Sweep(&xc, c.share)
-	} else {
+	case x.tickets != nil: // a process that is alone does not sweep
+		x.advance(&xc)
+		x.lapseTickets(len(x.tickets.unclaimed))
+		fallthrough
+	default:
 		x.Tick(&xc)
 	}
 	x.notifyOtherExecutor(c)

@@ -14,8 +14,15 @@ import (
 
 // limitState is the part of an Executor that concerns limits.
 type limitState struct {
-	tickets   *ticketIndex // nil unless the executor is proto.LimitsExecutor
-	endedRuns []uint64     // by this call; their tickets are to be dropped
+	tickets      *ticketIndex  // nil unless the executor is proto.LimitsExecutor
+	releasedRuns []releasedRun // by this call; the tickets that they do not want are to be dropped
+}
+
+// releasedRun is a run that has ended, or whose owner has suspended or parked it.
+type releasedRun struct {
+	number uint64
+	epoch  uint32 // of that owner's lease
+	ended  bool
 }
 
 // useGates makes the executors of runs and of tickets act on proto.LevelWorkflows.
@@ -76,10 +83,15 @@ func (x *Executor) nestInAncestor(how *taskqueue.SubmitOptions) {
 	}
 }
 
-// noteStart records that a run has started, unless its entry only gives the lease back.
+// noteStart records what an entry means for limits: the run has started, unless the entry only gives the lease back.
+// If the run waits now, its owner has asked for all the tickets that it wants.
 func (x *Executor) noteStart(t *task, e *runlog.Entry) {
-	if e.Reason != runlog.Suspended || len(e.Unit) > 0 || len(e.Signals) > 0 || e.WakeIn != 0 {
+	waits := e.Reason == runlog.Parked || e.Reason == runlog.Suspended && (len(e.Signals) > 0 || e.WakeIn != 0)
+	if waits || e.Reason != runlog.Suspended || len(e.Unit) > 0 {
 		x.queue.MarkStarted(&x.out, t)
+	}
+	if waits && x.queue.UsesGates() {
+		x.releasedRuns = append(x.releasedRuns, releasedRun{number: t.Number, epoch: e.Lease.Epoch})
 	}
 }
 
@@ -155,28 +167,28 @@ func (c *call) TicketLimit(run uint64, kind string) (limit taskqueue.Limit, wait
 	return x.queue.LimitOf(t), true
 }
 
-// notifyOtherExecutor ends a call of an executor: it wakes the runs whose tickets have leave, or drops the tickets of
-// the runs that have ended. Doing that within the call would enter an executor in the middle of its own operation.
+// notifyOtherExecutor ends a call of an executor: it wakes the runs whose tickets have leave, or drops the tickets that
+// runs no longer want. Doing that within the call would enter an executor in the middle of its own operation.
 func (x *executor) notifyOtherExecutor(c *call) {
 	if x.tickets != nil && len(x.tickets.runsToWake) > 0 {
 		runs := x.tickets.runsToWake
 		x.tickets.runsToWake = nil
 		c.callExecutor(proto.RunsExecutor, func(other *executor, c *Call) { other.wakeForTickets(c, runs) })
 	}
-	if len(x.endedRuns) == 0 {
+	if len(x.releasedRuns) == 0 {
 		return
 	}
 
-	ended := x.endedRuns
-	x.endedRuns = nil
+	released := x.releasedRuns
+	x.releasedRuns = nil
 	if other := c.executor(proto.LimitsExecutor); other != nil && other.tickets != nil {
-		for _, run := range ended {
-			if len(other.tickets.byRun[run]) > 0 {
-				c.callExecutor(proto.LimitsExecutor, func(other *executor, c *Call) { other.dropTicketsOfRun(c, run) })
+		for _, run := range released {
+			if unwanted := other.tickets.unwantedTickets(run); len(unwanted) > 0 {
+				c.callExecutor(proto.LimitsExecutor, func(other *executor, c *Call) { other.dropTickets(c, run.number, unwanted) })
 			}
 		}
 	}
-	x.endedRuns = ended[:0]
+	x.releasedRuns = released[:0]
 }
 
 // callExecutor calls change with the executor that has a name, if there is one.

@@ -170,7 +170,7 @@ func (x *Executor) isOver(c *Call, t *task, waits []string, children []uint64) b
 func (x *Executor) finishRun(t *task) {
 	x.removeChild(t)
 	if x.queue.UsesGates() {
-		x.endedRuns = append(x.endedRuns, t.Number)
+		x.releasedRuns = append(x.releasedRuns, releasedRun{number: t.Number, ended: true})
 	}
 	r := x.runs[t.Number]
 	if r == nil {

@@ -31,6 +31,18 @@ const ticketHolder = machine.Session(math.MaxUint64)
 // its command, also if the first node that gets the run has just died.
 const claimTimeout = 2000
 
+// maxReplay is the longest runlog.Ticket.Replay that counts, in ms.
+const maxReplay = 10 * 60_000
+
+// claimTimeoutOf returns the Timeout of a ticket's task: how long it keeps its leave without a claim, in ms. A run that
+// is slow to replay would otherwise miss each of its turns.
+func claimTimeoutOf(asked *runlog.Ticket) uint32 {
+	return claimTimeout + 2*min(asked.Replay, maxReplay)
+}
+
+// lapseOf returns when a ticket that has leave loses it, in ms.
+func lapseOf(t *task) int64 { return t.Since + int64(t.Timeout) }
+
 // ticketLead is how long before its share of a rate is free a ticket may get leave, in ms. Its worker waits for what
 // is left of that. Otherwise the share would lie idle while the run wakes and sends its command.
 const ticketLead = 150
@@ -39,6 +51,7 @@ const ticketLead = 150
 type ticket struct {
 	name     string // empty once it is claimed
 	run      uint64 // likewise 0
+	epoch    uint32 // see runlog.Ticket
 	session  machine.Session
 	request  uint64 // the session's number of the ticket
 	claimed  bool
@@ -48,12 +61,15 @@ type ticket struct {
 func (k *ticket) encode() string {
 	b := binenc.AppendBytes(make([]byte, 0, 64), k.name)
 	b = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(b, k.run), uint64(k.session)), k.request)
-	return string(binary.AppendUvarint(binenc.AppendBool(b, k.claimed), uint64(k.earliest)))
+	return string(binary.AppendUvarint(binary.AppendUvarint(binenc.AppendBool(b, k.claimed), uint64(k.earliest)), uint64(k.epoch)))
 }
 
 func ticketOf(t *task) ticket {
 	r := binenc.NewReader([]byte(t.Val))
-	return ticket{name: r.Text(), run: r.Uvarint(), session: machine.Session(r.Uvarint()), request: r.Uvarint(), claimed: r.Bool(), earliest: r.Int()}
+	return ticket{
+		name: r.Text(), run: r.Uvarint(), session: machine.Session(r.Uvarint()), request: r.Uvarint(),
+		claimed: r.Bool(), earliest: r.Int(), epoch: uint32(r.Uvarint()),
+	}
 }
 
 // ticketIndex finds tickets. It follows from the tasks, and so is in no snapshot.
@@ -68,7 +84,7 @@ type ticketIndex struct {
 
 func byNumber(a, b *task) int { return cmp.Compare(a.Number, b.Number) }
 
-func byLapse(a, b *task) int { return cmp.Or(cmp.Compare(a.Since, b.Since), byNumber(a, b)) }
+func byLapse(a, b *task) int { return cmp.Or(cmp.Compare(lapseOf(a), lapseOf(b)), byNumber(a, b)) }
 
 func insertSorted(list []*task, t *task, order func(a, b *task) int) []*task {
 	i, found := slices.BinarySearchFunc(list, t, order)
@@ -179,14 +195,14 @@ func (x *Executor) offerDeclaredKinds() {
 // askForTicket handles proto.TicketAsk.
 func (x *Executor) askForTicket(c *Call) error {
 	asked, ok := runlog.ParseTicket(c.Op.Val)
-	spec := taskqueue.Spec{Kind: asked.Kind, Key: asked.Key, Idempotent: true}
+	spec := taskqueue.Spec{Kind: asked.Kind, Key: asked.Key, Idempotent: true, Timeout: claimTimeoutOf(&asked)}
 	if !ok || spec.Validate() != nil || len(asked.Name) > maxKind {
 		return machine.ErrMalformed
 	}
 
 	k := ticket{session: c.By, request: c.Op.B, claimed: asked.Claimed}
 	if !k.claimed {
-		k.name, k.run = asked.Name, asked.Run
+		k.name, k.run, k.epoch = asked.Name, asked.Run, asked.Epoch
 	}
 
 	t := x.tickets.byName[asked.Name]
@@ -194,7 +210,8 @@ func (x *Executor) askForTicket(c *Call) error {
 	if same && (t.State == taskqueue.Leased || !k.claimed) {
 		k.earliest = ticketOf(t).earliest
 		x.tickets.remove(t)
-		x.queue.FindNumber(t.Number).Val = k.encode() // a snapshot in parts keeps the task as it was
+		t = x.queue.FindNumber(t.Number) // a snapshot in parts keeps the task as it was
+		t.Val, t.Timeout = k.encode(), max(t.Timeout, spec.Timeout)
 		x.tickets.add(t)
 		if t.State == taskqueue.Leased {
 			x.notifyOfLeave(c, &k)
@@ -203,6 +220,10 @@ func (x *Executor) askForTicket(c *Call) error {
 	}
 	if t != nil && !k.claimed { // a deploy has changed the step
 		x.endTicket(t, false)
+	}
+
+	if k.claimed && asked.Name != "" { // its leave has lapsed, and it has waited in the line once
+		spec.Priority = 1
 	}
 
 	var how taskqueue.SubmitOptions
@@ -257,12 +278,25 @@ func (x *Executor) endTicketsOf(s machine.Session) {
 	}
 }
 
-// dropTicketsOfRun ends the tickets of a run that has ended.
-func (x *Executor) dropTicketsOfRun(c *Call, run uint64) {
+// unwantedTickets returns the tickets of a run that has ended, or else those for which its last owner has not asked.
+func (n *ticketIndex) unwantedTickets(run releasedRun) (unwanted []*task) {
+	for _, t := range n.byRun[run.number] {
+		if epoch := ticketOf(t).epoch; run.ended || epoch != 0 && epoch != run.epoch {
+			unwanted = append(unwanted, t)
+		}
+	}
+	return unwanted
+}
+
+// dropTickets ends tickets of a run. Each would otherwise get leave in its turn, and hold a place until it lapses.
+func (x *Executor) dropTickets(c *Call, run uint64, tickets []*task) {
 	x.advance(c)
-	for _, t := range slices.Clone(x.tickets.byRun[run]) {
+	for _, t := range tickets {
 		x.endTicket(t, false)
 	}
+
+	// The owner may have wanted them, and had no session to say so.
+	x.tickets.runsToWake = append(x.tickets.runsToWake, run)
 	x.queue.LeaseReady(&x.out)
 	x.flushEffects(c)
 }
@@ -272,7 +306,7 @@ func (n *ticketIndex) nextLapse() int64 {
 	if n == nil || len(n.unclaimed) == 0 {
 		return 0
 	}
-	return n.unclaimed[0].Since + claimTimeout
+	return lapseOf(n.unclaimed[0])
 }
 
 // lapseTickets ends at most so many of the tickets that no worker has claimed in time, and leases nothing.

@@ -2,6 +2,7 @@ package runlog
 
 import (
 	"encoding/binary"
+	"math"
 	"strings"
 
 	"github.com/distgear/distgear/internal/binenc"
@@ -28,6 +29,9 @@ type Ticket struct {
 	Name string // by which a worker claims the ticket, and a later owner of the run finds it; empty: none
 	Run  uint64 // the number of the durable run that waits for the ticket; 0: the ticket ends with its session
 
+	Epoch  uint32 // of the lease under which the run's owner asks; 0: none
+	Replay uint32 // how long a new owner of the run takes until it asks again, in ms; 0: not known
+
 	Claimed   bool // the session is that of the worker, which starts the attempt when it has leave
 	Nested    bool // an attempt of the same action waits for this one
 	SharesKey bool // and has the same key
@@ -36,14 +40,18 @@ type Ticket struct {
 // AppendTicket appends a ticket.
 func AppendTicket(b []byte, t *Ticket) []byte {
 	b = binenc.AppendBytes(binenc.AppendBytes(binenc.AppendBytes(b, t.Kind), t.Key), t.Name)
-	b = binary.AppendUvarint(b, t.Run)
+	b = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(b, t.Run), uint64(t.Epoch)), uint64(t.Replay))
 	return binenc.AppendBool(binenc.AppendBool(binenc.AppendBool(b, t.Claimed), t.Nested), t.SharesKey)
 }
 
 // ParseTicket is the inverse of AppendTicket.
 func ParseTicket(b []byte) (t Ticket, ok bool) {
 	r := binenc.NewReader(b)
-	t = Ticket{Kind: r.Text(), Key: r.Text(), Name: r.Text(), Run: r.Uvarint(), Claimed: r.Bool(), Nested: r.Bool(), SharesKey: r.Bool()}
+	t = Ticket{
+		Kind: r.Text(), Key: r.Text(), Name: r.Text(),
+		Run: r.Uvarint(), Epoch: uint32(r.Uint(math.MaxUint32)), Replay: uint32(r.Uint(math.MaxUint32)),
+		Claimed: r.Bool(), Nested: r.Bool(), SharesKey: r.Bool(),
+	}
 	return t, r.End()
 }
 

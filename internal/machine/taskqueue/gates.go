@@ -241,8 +241,8 @@ func (k *gatedKey) limitFor(c claim, now, lead int64) (l Limit, wait int64) {
 	return "", 0
 }
 
-// isBlocked reports whether a limit of its key keeps a lane out of its queue.
-func (l *lane[V]) isBlocked() bool { return l.flow.blocked && !l.class.Admitted }
+// isBlocked reports whether a limit of its key or of its action keeps a lane out of its queue.
+func (l *lane[V]) isBlocked() bool { return l.flow.blocked && !l.class.Admitted || l.limited > 0 }
 
 // passesGate reports whether the gate of a lane, if it has one, lets the first task through now. If the gate opens
 // by itself later, passesGate asks for a tick.
@@ -412,6 +412,9 @@ func (c *class[V]) isLimited() bool {
 // waitsAtGate reports whether the ready tasks of a class wait for limits, rather than for a worker.
 func (c *class[V]) waitsAtGate() bool { return c.isLimited() && len(c.groups) > 0 }
 
+// waitsForLimits is waitsAtGate, but also counts the limits for which tasks wait at their workers.
+func (c *class[V]) waitsForLimits() bool { return c.waitsAtGate() || c.limited > 0 }
+
 // GateStats is the state of a gate that has limits.
 type GateStats struct {
 	Kind    string `json:"kind"`
@@ -431,8 +434,8 @@ func (m *Machine[V]) GateStats() (all []GateStats) {
 			all = append(all, GateStats{Kind: kind, Limits: g.limits, Running: g.usage.admitted})
 		}
 	}
-	if len(all) == 0 {
-		return nil
+	if len(all) == 0 || d.ready == 0 {
+		return all
 	}
 
 	d.eachLane(func(l *lane[V]) {

@@ -109,7 +109,7 @@ func (m *Machine[V]) Stats() Stats {
 func (d *dispatcher[V]) backlogs() (all []Backlog) {
 	byKind := map[string]Backlog{}
 	for _, c := range d.classes {
-		if c.ready > 0 && !c.waitsAtGate() {
+		if c.ready > 0 && !c.waitsForLimits() {
 			b := byKind[c.Kind]
 			byKind[c.Kind] = Backlog{Kind: c.Kind, Ready: b.Ready + c.ready, Moved: max(b.Moved, c.moved)}
 		}
@@ -130,10 +130,14 @@ func (d *dispatcher[V]) unservedKinds() (kinds []string) {
 }
 
 // oldestReady returns the earliest submission time among the heads of all lanes, or 0 if no task
-// is ready. Tasks that wait for the limits of a gate do not count.
+// is ready. Tasks that wait for the limits of their kind do not count.
 func (d *dispatcher[V]) oldestReady() (at int64) {
+	if d.ready == 0 { // a million sleeping runs may have as many keys
+		return 0
+	}
+
 	d.eachLane(func(l *lane[V]) {
-		if t := l.tasks.first; t != nil && !l.class.waitsAtGate() {
+		if t := l.tasks.first; t != nil && !l.class.waitsForLimits() {
 			at = earlier(at, t.Submitted)
 		}
 	})

@@ -36,6 +36,8 @@ type class[V any] struct {
 	moved  int64       // when a task was last leased, or the first became ready, in ms; only Stats depends on it
 	inUse  int         // lanes that have tasks, ready or not
 	active int         // index in dispatcher.activeClasses; -1: the queue is empty
+
+	limited int // leased tasks with the condition Limited
 }
 
 // key is a Spec.Key.
@@ -75,8 +77,10 @@ type lane[V any] struct {
 	n     int // tasks
 	inUse int // tasks that belong to the lane, ready or not
 
+	limited int // leased tasks with the condition Limited
+
 	turn       uint64    // lower ones are served first
-	queue      *queue[V] // nil: the lane is empty or its flow is blocked
+	queue      *queue[V] // nil: the lane is empty or blocked
 	prev, next *lane[V]  // in the queue
 }
 
@@ -293,6 +297,10 @@ func (d *dispatcher[V]) changeLane(t *Task[V], id classID, r rank) {
 	old := t.lane
 	t.lane = d.findOrAddLane(d.findOrAddClass(id), old.flow.key, r)
 	d.useLane(t.lane)
+	if t.condition == Limited {
+		d.countLimited(t.lane, +1)
+		d.countLimited(old, -1)
+	}
 	d.unuseLane(old)
 }
 
@@ -470,7 +478,7 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 		f.blocked = blocked
 		turn := uint64(0) // all lanes of the flow get the same one, if any needs it
 		for _, l := range f.lanes {
-			if l.n == 0 || l.class.Admitted {
+			if l.n == 0 || l.class.Admitted || l.limited > 0 {
 				continue
 			}
 			if blocked {

@@ -36,10 +36,13 @@ const (
 	WaitsElsewhere           // for tasks that this machine does not see
 	WaitsLong                // likewise, and for long: it lends as with WaitsHere, but only to nested tasks
 	Hung                     // it has not returned long after its Timeout
+	Limited                  // it waits for the limits of its action: see limited.go
+
+	maxCondition = Limited
 )
 
 // Waits reports whether the attempt waits for tasks.
-func (c Condition) Waits() bool { return c != Busy && c != Hung }
+func (c Condition) Waits() bool { return c == WaitsHere || c == WaitsElsewhere || c == WaitsLong }
 
 // LeaseCondition is the condition of the attempt under a lease.
 type LeaseCondition struct {
@@ -109,6 +112,9 @@ func (d *dispatcher[V]) countCondition(t *Task[V], n int) {
 	if t.condition == Hung {
 		d.hung += n
 		t.worker.hung += n
+	}
+	if t.condition == Limited {
+		d.countLimited(t.lane, n)
 	}
 	if !t.condition.Waits() {
 		return

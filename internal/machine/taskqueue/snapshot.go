@@ -427,7 +427,7 @@ func (r *restorer[V]) task() *Task[V] {
 		t.rare = r.rareFields()
 	}
 	if flags&taskNested != 0 {
-		t.condition, t.nextClaim = Condition(r.Uint(uint64(Hung))), claim(r.Uint(maxClaim))
+		t.condition, t.nextClaim = Condition(r.Uint(uint64(maxCondition))), claim(r.Uint(maxClaim))
 		r.require(t.State == Leased)
 	}
 	if flags&taskLong != 0 {

@@ -74,6 +74,7 @@
 //	ended.go                ended tasks in the host's archive
 //	limits.go               the limits of an executor
 //	gates.go, pace.go       the limits of one kind, for durable events and actions
+//	limited.go              tasks that wait for the limits of their action
 //	small_keys.go           keeping a large key out of the way of small ones
 //	configure.go            the limits in force, if sessions ask for different ones
 //	nesting.go              tasks that wait for tasks

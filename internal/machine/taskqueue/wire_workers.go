@@ -55,7 +55,7 @@ func AppendConditions(b []byte, all []LeaseCondition) []byte {
 func ParseConditions(b []byte) (all []LeaseCondition, err error) {
 	r := newReader(b)
 	for !r.atEnd() {
-		all = append(all, LeaseCondition{r.lease(), Condition(r.Uint(uint64(Hung)))})
+		all = append(all, LeaseCondition{r.lease(), Condition(r.Uint(uint64(maxCondition)))})
 	}
 	return all, r.end()
 }
