@@ -66,16 +66,16 @@ func (l *Limits) check() error {
 }
 
 // limited is an Action or an Event of any type.
-type limited interface{ limits() *Limits }
+type limited interface{ declaredLimits() *Limits }
 
-func (a *Action[In, Out]) limits() *Limits { return &a.Limits }
+func (a *Action[In, Out]) declaredLimits() *Limits { return &a.Limits }
 
-func (e *Event[In, Out]) limits() *Limits { return &e.Limits }
+func (e *Event[In, Out]) declaredLimits() *Limits { return &e.Limits }
 
 // limitsOf returns the limits of a handler, or nil if it has none.
 func limitsOf(h any) *Limits {
-	if l, ok := h.(limited); ok && *l.limits() != (Limits{}) {
-		return l.limits()
+	if l, ok := h.(limited); ok && *l.declaredLimits() != (Limits{}) {
+		return l.declaredLimits()
 	}
 	return nil
 }

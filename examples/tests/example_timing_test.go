@@ -24,7 +24,7 @@ func Example_timing() {
 	ctx := context.Background()
 	n, err := distgear.Join(ctx, distgear.Config{})
 	must(err)
-	defer n.Leave(ctx) //nolint:errcheck // the example is over
+	defer n.Leave(ctx)
 	must(n.Handle(reindex))
 
 	run, err := reindex.Raise(ctx, n, "draft", distgear.Delay(10*time.Millisecond))

@@ -34,7 +34,7 @@ func joinWith(t *testing.T, n *distgear.Node, h distgear.Handler) *distgear.Node
 func fillSearch(t *testing.T, n *distgear.Node, name string) {
 	ctx, e := t.Context(), invoice(name, false)
 	other := joinWith(t, n, e)
-	defer other.Leave(ctx) //nolint:errcheck // the run has ended
+	defer other.Leave(ctx)
 
 	for retry := range 2 {
 		f, err := e.Raise(ctx, other, "", distgear.ID(name), distgear.Label("customer", name))
@@ -54,7 +54,7 @@ func checkSearch(t *testing.T, n *distgear.Node, name string) {
 	defer cancel()
 	e := invoice(name, true)
 	other := joinWith(t, n, e)
-	defer other.Leave(ctx) //nolint:errcheck // the run has ended
+	defer other.Leave(ctx)
 
 	q := record.Query{Labels: map[string]string{"customer": name, "stage": "sent"}, States: []record.RunState{record.Failed}}
 	if sum, err := other.RepairRuns(ctx, record.Repair{Action: record.RepairRetry, Query: q, Reason: "there is a printer"}, nil); sum.Done != 1 || err != nil {

@@ -195,9 +195,9 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 	}
 	if err := a.open(append([]byte(nil), g.Input...)); err != nil {
 		q.afterUnlock(nil, func(*Job) { a.inputFetched(nil, err) })
-		return nil
+	} else {
+		q.enqueueAttempt(a)
 	}
-	q.enqueueAttempt(a)
 	return nil
 }
 

@@ -230,15 +230,15 @@ func (g *gate) limitFor(c claim, now, lead int64) (l Limit, wait int64) {
 	return "", 0
 }
 
-// limitFor is gate.limitFor for the limits of one key.
-func (k *gatedKey) limitFor(c claim, now, lead int64) (l Limit, wait int64) {
+// limitFor is gate.limitFor for the limits of one key, whose wait is the key's own timer.
+func (k *gatedKey) limitFor(c claim, now, lead int64) Limit {
 	if most := k.gate.limits.KeyRunning; most > 0 && !c.sharesKey() && k.usage.admitted >= most {
-		return LimitKeyRunning, 0
+		return LimitKeyRunning
 	}
-	if open, wait := k.usage.allows(&k.gate.keyPace, now, lead); !open {
-		return LimitKeyRate, wait
+	if open, _ := k.usage.allows(&k.gate.keyPace, now, lead); !open {
+		return LimitKeyRate
 	}
-	return "", 0
+	return ""
 }
 
 // isBlocked reports whether a limit of its key or of its action keeps a lane out of its queue.
@@ -396,7 +396,7 @@ func (m *Machine[V]) LimitOf(t *Task[V]) Limit {
 	}
 
 	if k := t.lane.flow.key.gated; k != nil {
-		if l, _ := k.limitFor(claim, m.now, m.dispatch.lead); l != "" {
+		if l := k.limitFor(claim, m.now, m.dispatch.lead); l != "" {
 			return l
 		}
 	}

@@ -457,8 +457,7 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 	}
 	blocks := func(c claim) bool {
 		if k.gated != nil {
-			limit, _ := k.gated.limitFor(c, d.now, d.lead)
-			return limit != ""
+			return k.gated.limitFor(c, d.now, d.lead) != ""
 		}
 
 		running := k.running

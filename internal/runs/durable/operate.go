@@ -182,7 +182,7 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (le
 	why := taskqueue.ErrorFromNumber(a.Aux)
 	switch {
 	case errors.Is(why, taskqueue.ErrNoTask) && len(a.Key) > 0:
-		return ledger.Answer{}, &fault.JoinedError{Raise: id, Run: string(a.Key)}
+		return ledger.Answer{}, &fault.JoinedError{Raise: id, Run: a.Key}
 	case errors.Is(why, taskqueue.ErrNoTask):
 		return ledger.Answer{}, fmt.Errorf("%w: %s", fault.ErrNoRun, id)
 	case errors.Is(why, taskqueue.ErrConflict):
