@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/heartbeat"
 	"github.com/distgear/distgear/internal/membership"
+	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/runs/plan"
@@ -42,6 +43,8 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 		return a.callTraced(ctx, n, on, in)
 	}
 
+	n.api.WarnIfReplayed(ctx, nodeapi.RepeatedCall, a.Name)
+
 	// The functions below share their state through call. That keeps their stack frames small,
 	// which matters because a waiting handler retains them.
 	call := callState{target: on.to}
@@ -56,7 +59,7 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 	if call.at.Life == n.id && a.codecs.Get().Copies && !n.cfg.EncodeAll {
 		if o := n.offers.Load().byKind[a.Name]; o != nil && o.plain == Handler(a) && !n.draining.Load() && !n.isLimited(a.Name) {
 			out, err := a.callDirect(ctx, n, o, &call, in)
-			if err != nil && a.mayRetry() {
+			if err != nil && (a.mayRetry() || call.snoozed) {
 				call.report.Over = true
 				return a.retryCall(ctx, n, &call, in, err)
 			}
@@ -79,6 +82,7 @@ type callState struct {
 	began    time.Duration // with Backoff.Total: the node's age at the first attempt
 	ticket   wire.Ticket   // of the current attempt
 	progress string        // the last value that an attempt has reported
+	snoozed  bool          // the current attempt has ended with Snooze
 }
 
 // failure returns the error of a report that is not OK, and keeps the progress in it for the next attempt.
@@ -86,6 +90,7 @@ func (s *callState) failure(rep *wire.Report, kind string) error {
 	if value := wire.TakeProgress(rep).Value; value != "" {
 		s.progress = value
 	}
+	s.snoozed = fault.IsSnooze(rep)
 	return reportError(*rep, s.at.Node, kind)
 }
 
@@ -181,7 +186,7 @@ func (a *Action[In, Out]) decodeResult(b []byte, at membership.Place) (Out, erro
 func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callState, in In, err error) (out Out, _ error) {
 	policy := plan.Policy{Retries: a.Retries, Idempotent: a.Idempotent, Backoff: backoff.Policy(a.Backoff)}
 	var graceEnd time.Time
-	losses, lossesAtProgress, resumed := 0, 0, ""
+	losses, snoozes, lossesAtProgress, resumed := 0, 0, 0, ""
 
 	for attempt := 1; ; attempt++ {
 		if call.progress != resumed {
@@ -195,8 +200,13 @@ func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callStat
 			attempt-- // a lost node does not count against Retries
 			graceEnd = time.Time{}
 		} else {
-			if ctx.Err() != nil || !a.mayRetry() || n.left.Load() {
+			if ctx.Err() != nil || !a.mayRetry() && !call.snoozed || n.left.Load() {
 				return out, err
+			}
+			if call.snoozed {
+				snoozes++
+				attempt--
+				graceEnd = time.Time{}
 			}
 			last := call.lastAttempt(err, attempt)
 			last.Elapsed = time.Since(n.since) - call.began
@@ -214,11 +224,11 @@ func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callStat
 			}
 		}
 
-		call.report = wire.Report{}
+		call.report, call.snoozed = wire.Report{}, false
 		if err = call.chooseNode(ctx, n, a.Name); err != nil {
 			continue
 		}
-		if err = a.attemptCall(ctx, n, call, in, uint32(attempt+losses+1)); err == nil {
+		if err = a.attemptCall(ctx, n, call, in, uint32(attempt+losses+snoozes+1)); err == nil {
 			return a.decodeResult(call.report.Payload, call.at)
 		}
 	}
@@ -235,7 +245,7 @@ func (s *callState) interruptedByNode(err error) bool {
 
 // lastAttempt describes the failed attempt for the retry policy.
 func (s *callState) lastAttempt(err error, attempt int) plan.LastAttempt {
-	l := plan.LastAttempt{Outcome: plan.Outcome(OutcomeOf(err)), Movable: s.target.Name == "", Attempt: attempt}
+	l := plan.LastAttempt{Outcome: plan.Outcome(OutcomeOf(err)), Movable: s.target.Name == "", Attempt: attempt, Snoozed: s.snoozed}
 	if e, ok := errors.AsType[*RemoteError](err); ok {
 		l.Permanent, l.After = e.trace.Has(fault.Permanent), e.trace.RetryAfter()
 	} else {
@@ -300,6 +310,7 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 		return fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
 	}
 
+	n.api.WarnIfReplayed(ctx, nodeapi.RepeatedCall, a.Name)
 	key, err := keyOfCall(ctx, a.Name)
 	if err != nil {
 		return err

@@ -158,7 +158,8 @@ func (n *Node) addOffers(hs []Handler) error {
 			o.scope = n.newScope(observe.Event)
 			if e, ok := e.event().(durableEvent); ok {
 				o.durable, o.retention = e.durable(), e.retention()
-				o.retention.Kind, o.scope.DurableRun = k, o.durable
+				o.retention.Kind, o.scope.Event, o.scope.DurableRun = k, k, o.durable
+				n.api.HasDurableEvents.CompareAndSwap(false, o.durable)
 			}
 		}
 		if n.cfg.Wrap != nil {

@@ -487,11 +487,7 @@ func (r *Run) unwindPlan(d *drive) bool {
 		}
 	}
 
-	d.setBlocksHandler(true)
-	for ds.stopErr == nil && (!d.machine.Settled() || ds.hasUnstored()) {
-		ds.wake.Wait()
-	}
-	d.setBlocksHandler(false)
+	r.awaitSettled(d)
 	return d.machine.RolledBack()
 }
 
