@@ -616,7 +616,9 @@ func (x *Executor) Due() int64 {
 // Tick does what is due.
 func (x *Executor) Tick(c *Call) {
 	x.queue.ObserveMoves(c.Observed)
+	x.queue.Advance(c.Now)
 	for {
+		x.lapseTickets(sweptPerTick)
 		x.queue.Tick(&x.out, c.Now)
 		x.archiveLeaving(c)
 		x.expireArchived(sweptPerTick)

@@ -183,14 +183,9 @@ func (x *executor) due() int64    { return x.Due() }
 
 func (x *executor) tick(c *call) {
 	xc := c.executorCall()
-	switch {
-	case xc.Sweeps:
+	if xc.Sweeps {
 		x.Sweep(&xc, c.share)
-	case x.tickets != nil: // a process that is alone does not sweep
-		x.advance(&xc)
-		x.lapseTickets(len(x.tickets.unclaimed))
-		fallthrough
-	default:
+	} else {
 		x.Tick(&xc)
 	}
 	x.notifyOtherExecutor(c)

@@ -109,7 +109,7 @@ func (x *Executor) appendJournal(c *Call) {
 	if len(e.Unit) > 0 {
 		t.ResetLosses()
 	}
-	x.noteStart(t, &e)
+	x.noteForLimits(t, &e)
 	if x.applyTalk(c, t, r, &e, extension) {
 		x.answer(c, nil)
 		return

@@ -83,9 +83,9 @@ func (x *Executor) nestInAncestor(how *taskqueue.SubmitOptions) {
 	}
 }
 
-// noteStart records what an entry means for limits: the run has started, unless the entry only gives the lease back.
+// noteForLimits records what an entry means for limits: the run has started, unless the entry only gives the lease back.
 // If the run waits now, its owner has asked for all the tickets that it wants.
-func (x *Executor) noteStart(t *task, e *runlog.Entry) {
+func (x *Executor) noteForLimits(t *task, e *runlog.Entry) {
 	waits := e.Reason == runlog.Parked || e.Reason == runlog.Suspended && (len(e.Signals) > 0 || e.WakeIn != 0)
 	if waits || e.Reason != runlog.Suspended || len(e.Unit) > 0 {
 		x.queue.MarkStarted(&x.out, t)
