@@ -113,7 +113,7 @@ func TestRaiseFrom_MatchesByContent(t *testing.T) {
 		defer wg.Wait()
 		if calls++; calls > 1 {
 			wg.Go(func() { _, _ = note.RaiseFrom(ctx, r, "late") })
-			time.Sleep(time.Second)
+			_ = work(ctx, time.Second)
 		}
 		_, err = note.RaiseFrom(ctx, r, "early")
 		return err

@@ -185,12 +185,12 @@ func TestRollback_UndoesAPlanThatOutlivesTheHandler(t *testing.T) {
 	a := w.action("a")
 	apply := a.Do
 	a.Do = func(ctx context.Context, in string) (string, error) {
-		time.Sleep(10 * time.Second)
+		_ = work(ctx, 10*time.Second)
 		return apply(ctx, in)
 	}
 	e := &distgear.Event[string, string]{Name: "hasty", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 		go a.Run(ctx, r, distgear.Any(), in) //nolint:errcheck // the handler does not wait for it
-		time.Sleep(time.Second)
+		_ = work(ctx, time.Second)
 		return "", errGivenUp
 	}}
 
