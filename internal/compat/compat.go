@@ -5,7 +5,7 @@
 // that was filled by that release. The tests open a copy with the present code and
 // find all of it. A change of a stored format adds a directory, and never replaces one:
 //
-//	go test ./internal/compat -run TestStored -fill testdata/format-11.tgz
+//	go test ./internal/compat -run TestStored -fill testdata/format-12.tgz
 //
 // testdata/copies has the states of a woven server. Their test lies with that server's builds:
 //
