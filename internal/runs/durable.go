@@ -464,15 +464,15 @@ func (r *Run) unwindAll() {
 	defer r.mu.Unlock()
 	ds, plans := r.durable, r.plansInOrder()
 	for i := len(plans) - 1; i >= 0 && ds.stopErr == nil; i-- {
-		if d := plans[i].drive; d.plan.Rollback && !r.unwindPlan(d) {
+		if d := plans[i].drive; d.plan.Rollback && !r.unwindPlan(d, false) {
 			return
 		}
 	}
 }
 
-// unwindPlan undoes a plan that has ended and reports whether all of it is undone. It is called
-// with mu held, and unlocks it while it waits.
-func (r *Run) unwindPlan(d *drive) bool {
+// unwindPlan undoes a plan that has ended and reports whether all of it is undone. For wholeRun see
+// journal.Record. unwindPlan is called with mu held, and unlocks it while it waits.
+func (r *Run) unwindPlan(d *drive, wholeRun bool) bool {
 	ds := r.durable
 	if !d.plan.Rollback {
 		return false
@@ -481,7 +481,7 @@ func (r *Run) unwindPlan(d *drive) bool {
 	d.now = time.Now()
 	if was := d.machine.Phase(); was == plan.Settled {
 		if d.effects = d.machine.Unwind(d.effects); d.machine.Phase() != was || len(d.effects) > 0 {
-			d.addRecord(journal.Record{Kind: journal.Unwound})
+			d.addRecord(journal.Record{Kind: journal.Unwound, WholeRun: wholeRun})
 			d.applyEffects()
 			ds.flush(d.now)
 		}
@@ -520,7 +520,7 @@ func (r *Run) endDurable(e *runEnd) error {
 	}
 	if ds.Unwind {
 		r.unwindAll()
-	} else if ds.rollsBack {
+	} else {
 		r.rollBackIfFailed(e)
 	}
 
@@ -564,7 +564,7 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 		}
 
 		if d.machine.Phase() == plan.Settled {
-			r.unwindPlan(d)
+			r.unwindPlan(d, false)
 			continue
 		}
 		if d.effects = d.machine.Cancel(d.effects); d.machine.Cancelled() {

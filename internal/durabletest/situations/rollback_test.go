@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -145,6 +146,45 @@ func TestRollback_GoesOnOnceBegun(t *testing.T) {
 		}
 		w.want(t, "a x", "b x", "undo a x")
 	}, a, b, e)
+}
+
+// While an undo is stuck, a deploy brings back a program whose event has no Rollback.
+func TestRollback_GoesOnWithoutTheField(t *testing.T) {
+	var w world
+	a, b := w.action("a"), w.action("b")
+	b.Undo = func(context.Context, distgear.Did[string, string]) error {
+		return distgear.Permanent(errors.New("refused"))
+	}
+	e := &redeployed{Event: saga(giveUp, a, b), next: saga(func() error { return nil }, a, b)}
+	e.next.Rollback = false
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := raise(t, n, e.Event, "x")
+		time.Sleep(24 * time.Hour)
+		wantState(t, n, f.ID(), record.Stuck)
+
+		e.deployed.Store(true)
+		check(t, n.ResolveUndo(t.Context(), f.ID(), "b", record.Skip, "it can stay"))
+		if _, err := f.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "rollback of the run had begun") {
+			t.Errorf("the run ended with %v", err)
+		}
+		w.want(t, "a x", "b x", "undo a x")
+	}, a, b, e)
+}
+
+// redeployed is an event that another takes over from.
+type redeployed struct {
+	*distgear.Event[string, string]
+
+	next     *distgear.Event[string, string]
+	deployed atomic.Bool
+}
+
+func (e *redeployed) Serve(ctx context.Context, c *distgear.Command) ([]byte, error) {
+	if e.deployed.Load() {
+		return e.next.Serve(ctx, c)
+	}
+	return e.Event.Serve(ctx, c)
 }
 
 func TestRollback_NeedsDurable(t *testing.T) {

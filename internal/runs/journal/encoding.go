@@ -94,6 +94,7 @@ const (
 	isUndo uint8 = 1 << iota
 	hasInput
 	isTimeout
+	isWholeRun
 )
 
 // The flags of reports.
@@ -165,6 +166,10 @@ func (w *writer) record(r *Record) {
 		w.text(r.Text)
 	case Cancelled:
 		w.byte(flagIf(isTimeout, r.Timeout))
+	case Unwound:
+		if r.WholeRun { // otherwise the record stays as earlier releases read it
+			w.byte(isWholeRun)
+		}
 	case Value:
 		w.text(r.Name)
 		w.bytes(r.Input)
@@ -281,6 +286,8 @@ func (r *reader) record(x *Record) {
 		x.How, x.Text = r.Byte(), r.Text()
 	case Cancelled:
 		x.Timeout = r.Byte()&isTimeout != 0
+	case Unwound:
+		x.WholeRun = len(r.Rest()) > 0 && r.Byte()&isWholeRun != 0
 	case Value:
 		x.Name, x.Input = r.Text(), r.Bytes()
 	case Slept:

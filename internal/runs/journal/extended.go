@@ -6,8 +6,9 @@ import (
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// extendedMark replaces Version in a unit that releases before 0.4.0 must not replay, because they know neither a
-// Backoff nor steps with large values. They take the mark for a version, and so leave the run to a newer program.
+// extendedMark replaces Version in a unit that releases before 0.4.0 must not replay, because they know no Backoff,
+// no steps with large values, and no rollback of a whole run. They take the mark for a version, and so leave the run
+// to a newer program.
 const extendedMark = 0xb2
 
 // isExtended reports whether a record needs extendedMark.
@@ -19,6 +20,8 @@ func (r *Record) isExtended() bool {
 		return len(r.Input) > wire.MaxPayload
 	case Reported:
 		return len(r.Report.Payload) > wire.MaxPayload
+	case Unwound:
+		return r.WholeRun
 	default:
 		return false
 	}

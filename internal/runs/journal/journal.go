@@ -77,7 +77,7 @@ const (
 	Ended                     // a step or its undo ended without a command: Step Undo Report
 	Decided                   // an operator resolved a step: Step How Text
 	Cancelled                 // a plan was cancelled: Timeout
-	Unwound                   // a plan that had ended is to be undone (S16)
+	Unwound                   // a plan that had ended is to be undone (S16): WholeRun
 	Value                     // what r.Now, r.Rand or r.Members returned, or a signal that was taken: Name Input
 	Slept                     // r.Sleep was called: Until
 	Stopped                   // the run was cancelled
@@ -112,6 +112,7 @@ type Record struct {
 	Report   Report
 	How      uint8
 	Timeout  bool
+	WholeRun bool // of Unwound: the run rolls back, because its handler has failed
 	Name     string
 	Text     string
 	Until    int64 // ns since 1970

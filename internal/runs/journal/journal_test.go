@@ -96,6 +96,24 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+// An earlier release would end a run that is half undone, and even as OK if its handler succeeds. It does
+// know the undo of a plan by a parent.
+func TestRollbackOfARunIsLeftToNewerReleases(t *testing.T) {
+	for wholeRun, mark := range map[bool]byte{false: Version, true: extendedMark} {
+		var u Unit
+		want := Record{Kind: Unwound, Plan: 2, WholeRun: wholeRun}
+		u.Add(&want)
+
+		folded, err := Compact([][]byte{u.Bytes(1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, got, err := Parse(folded[0]); err != nil || folded[0][0] != mark || !reflect.DeepEqual(got, []Record{want}) {
+			t.Errorf("WholeRun %v: the unit %x has %+v, %v", wholeRun, folded[0], got, err)
+		}
+	}
+}
+
 func (p *Plan) steps() []Step {
 	if p == nil {
 		return nil
