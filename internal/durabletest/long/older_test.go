@@ -5,8 +5,10 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
@@ -16,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/runner"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/record"
 )
 
 // joinOlder adds a member that says it is of release 0.3.0 and handles an action. It must not get that action.
@@ -77,4 +80,57 @@ func TestLarge_OlderNodeGetsNoReference(t *testing.T) {
 			t.Errorf("a large result: outcome %d, %d bytes, %q", report.Outcome, len(report.Payload), report.Message())
 		}
 	})
+}
+
+// unreadable is an event whose handler, while times is positive, has its run parked in the words of release 0.3.0.
+type unreadable struct {
+	*distgear.Event[int, int]
+
+	times atomic.Int32
+}
+
+func (u *unreadable) Serve(ctx context.Context, c *distgear.Command) ([]byte, error) {
+	if u.times.Add(-1) >= 0 {
+		return nil, errors.New("unit 1 of 4: journal: written by a newer version: version 178")
+	}
+	return u.Event.Serve(ctx, c)
+}
+
+// An older node parks a run that it cannot read, even if a newer one is there. That one must take the run although
+// no further node joins: while the older node stays, and also if it ends at once.
+func TestOlderNode_WhatItParksGoesOn(t *testing.T) {
+	for name, ends := range map[string]bool{"it stays": false, "it ends": true} {
+		t.Run(name, func(t *testing.T) {
+			inClusterBubble(t, func(t *testing.T, w *world) {
+				ctx := t.Context()
+				job := &unreadable{Event: &distgear.Event[int, int]{Name: "job", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+					r.Now() // a run without a journal would fail instead
+					return in, r.Signal(ctx, "go", new(int))
+				}}}
+				n := w.join("newer", job)
+				if _, err := job.Raise(ctx, n, 7, distgear.ID("it")); err != nil {
+					t.Fatal(err)
+				}
+				wantAfter := func(d time.Duration, want record.RunState) {
+					t.Helper()
+					time.Sleep(d)
+					if rec, err := n.FindRun(ctx, "it"); err != nil || rec.State != want {
+						t.Fatalf("the run is %s, want %s: %v", rec.State, want, err)
+					}
+				}
+				wantAfter(5*time.Second, record.Waiting)
+
+				older := w.joinOlder(t, "_durable:job")
+				if job.times.Store(4); ends {
+					job.times.Store(1)
+					older.Close()
+				}
+				if err := n.SignalRun(ctx, "it", "go", 8); err != nil {
+					t.Fatal(err)
+				}
+				wantAfter(time.Second, record.Parked)
+				wantAfter(30*time.Second, record.OK)
+			})
+		})
+	}
 }

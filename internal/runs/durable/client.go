@@ -145,6 +145,7 @@ type Client struct {
 	nextLease    leaseFields
 	passed       passedRuns
 	retriedKinds []string // kinds at the last retryParked
+	rescuing     bool     // see rescueFromOlderPeers
 	keyLabels    []string // of the last offer
 
 	callbacks  callbackQueue
@@ -338,6 +339,7 @@ func (l *nodeListener) Changed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.updateKept()
+	c.rescueFromOlderPeers()
 	if c.leftErr == nil && !slices.Equal(c.keyLabels, c.node.Keys.Labels()) {
 		c.sendOffer()
 	}

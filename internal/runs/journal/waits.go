@@ -25,6 +25,12 @@ const (
 
 const sleepPrefix = "sleep "
 
+// newerJournal is the part of ErrNewer that all releases have in the reason why they have parked a run.
+const newerJournal = "written by a newer version"
+
+// NeedsNewerRelease reports whether the reason why a run is parked is that its owner could not read the journal.
+func NeedsNewerRelease(reason string) bool { return strings.Contains(reason, newerJournal) }
+
 // NeedsOtherVersion reports whether the reason why a run is parked, which may be truncated, is that
 // another version of the handler wrote its journal, or has to begin it.
 func NeedsOtherVersion(reason string) bool {
@@ -34,7 +40,7 @@ func NeedsOtherVersion(reason string) bool {
 		"and this handler returned without coming to it",
 		"was begun by version",
 		"was raised by version",
-		"written by a newer version",
+		newerJournal,
 	} {
 		if strings.Contains(reason, part) {
 			return true
