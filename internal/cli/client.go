@@ -178,6 +178,13 @@ func (p *problem) err() error {
 		text += ": try again later"
 	}
 
+	// The command sends only what the gateway of its own release knows.
+	for _, unknown := range []string{"unknown query parameter ", "unknown member ", "no such path;"} {
+		if strings.HasPrefix(p.Detail, unknown) {
+			text += "\nthe gateway may be of an earlier release than this command: if so, upgrade it"
+		}
+	}
+
 	code := command.Failed
 	if slug == "bad-request" {
 		return command.Errorf(command.Usage, "%s", text)

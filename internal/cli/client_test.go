@@ -169,3 +169,17 @@ func TestClient_FrozenGateway(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// These are the answers of a gateway of 0.3.0 to later flags and commands.
+func TestProblem_OfAnEarlierGateway(t *testing.T) {
+	for detail, advised := range map[string]bool{
+		`unknown query parameter "label"`:                          true,
+		`unknown member "id"`:                                      true,
+		"no such path; GET /v1/openapi.json lists those there are": true,
+		`the input has the unknown field "id"`:                     false,
+	} {
+		if err := (&problem{Detail: detail}).err(); strings.Contains(err.Error(), "earlier release") != advised {
+			t.Errorf("%s: %v", detail, err)
+		}
+	}
+}
