@@ -56,7 +56,7 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 	}
 
 	// Fast path: this node handles this very Action, and its values need no encoding.
-	if call.at.Life == n.id && a.codecs.Get().Copies && !n.cfg.EncodeAll {
+	if call.at.Life == n.id && a.codecs.Get().Copies && !n.cfg.EncodeAll && !hasBadKey(ctx) {
 		if o := n.offers.Load().byKind[a.Name]; o != nil && o.plain == Handler(a) && !n.draining.Load() && !n.isLimited(a.Name) {
 			out, err := a.callDirect(ctx, n, o, &call, in)
 			if err != nil && (a.mayRetry() || call.snoozed) {

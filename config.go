@@ -188,5 +188,8 @@ func (c *Config) fill() error {
 	if c.TTL < 0 {
 		return fmt.Errorf("%w: TTL %v is negative", ErrInvalid, c.TTL)
 	}
+	if c.RetainBytes < 0 {
+		return fmt.Errorf("%w: RetainBytes %d is negative", ErrInvalid, c.RetainBytes)
+	}
 	return nil
 }

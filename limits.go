@@ -137,6 +137,12 @@ func keyOfCall(ctx context.Context, kind string) (string, error) {
 	return key, nil
 }
 
+// hasBadKey reports whether keyOfCall fails.
+func hasBadKey(ctx context.Context) bool {
+	key, set := ctx.Value(callKey{}).(string)
+	return set && checkKey(key) != nil
+}
+
 // initLimits creates the node's client for the limits of actions. n.api.Ledger must be set.
 func (n *Node) initLimits() {
 	n.limits = limits.New(&n.api, n.isLimited)

@@ -107,9 +107,7 @@ func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
 // original, which is kept as [Event.Retain] and [Event.RetainFailed] say.
 func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any, opts ...RaiseOption) (record.RunID, error) {
 	o := raiseOptions{id: string(n.runs.NewID())}
-	for _, opt := range opts {
-		opt.apply(&o)
-	}
+	o.applyAll(opts)
 
 	err := errors.Join(durable.ValidateOptions(o.id, o.delay), errors.Join(o.faults...))
 	if o.raising.Signal != "" {

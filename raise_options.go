@@ -31,14 +31,18 @@ type raiseOptions struct {
 
 // parseRaiseOptions applies opts, and returns all their faults as one error.
 func parseRaiseOptions(opts []RaiseOption) (o raiseOptions, err error) {
+	o.applyAll(opts)
+	return o, errors.Join(durable.ValidateOptions(o.id, o.delay), o.checkSignal(), o.checkDebounce(), errors.Join(o.faults...))
+}
+
+func (o *raiseOptions) applyAll(opts []RaiseOption) {
 	for _, opt := range opts {
 		if opt == nil {
 			o.faults = append(o.faults, errors.New("an option is nil"))
 			continue
 		}
-		opt.apply(&o)
+		opt.apply(o)
 	}
-	return o, errors.Join(durable.ValidateOptions(o.id, o.delay), o.checkSignal(), o.checkDebounce(), errors.Join(o.faults...))
 }
 
 // runSpec returns the durable run that the options describe. id is o.id, or else a generated one.

@@ -282,6 +282,7 @@ var policy = []importRule{
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Tests statuses, replies and rounds through the public API.
 	{path: "internal/durabletest/situations", may: ". executor geartest geartest/crash lifecycle record schedule"},
+	{path: "internal/durabletest/invalid", may: ". executor outbox record schedule shared"},
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	{path: "internal/durabletest/timing", may: ". executor record schedule shared"},
 	{path: "internal/durabletest/talk", may: ". hub record shared geartest/crash geartest/replay"},

@@ -35,6 +35,9 @@ func checkQuery(q *record.Query) error {
 		}
 	}
 
+	if slices.Contains(q.Events, "") {
+		faults = append(faults, errors.New("field Events has an empty name, which no event has"))
+	}
 	if i := slices.IndexFunc(q.States, func(s record.RunState) bool { return !slices.Contains(record.RunStates(), s) }); i >= 0 {
 		faults = append(faults, fmt.Errorf("field States: %.40q is not among %q", q.States[i], record.RunStates()))
 	}
