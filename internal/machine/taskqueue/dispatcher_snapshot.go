@@ -165,7 +165,11 @@ func (r *reader) bucket() bucket {
 }
 
 func (r *restorer[V]) classes(d *dispatcher[V]) (classes []*class[V]) {
-	for range r.Count(3) {
+	// The classes have no tasks yet, and must not be dropped as unused.
+	count := r.Count(3)
+	d.maxClasses = max(minClasses, 2*int(count))
+
+	for range count {
 		id := classID{Kind: r.Text(), Labels: r.Text()}
 		flags := r.Flags(classIdempotent | classLost | classSuspect | classAdmitted | classStarting)
 		id.Idempotent, id.Lost, id.Suspect = flags&classIdempotent != 0, flags&classLost != 0, flags&classSuspect != 0
