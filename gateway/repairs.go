@@ -2,15 +2,19 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 
+	"github.com/distgear/distgear/internal/rights"
 	"github.com/distgear/distgear/record"
 )
 
 // maxRepairsListed is how many runs the response to a repair names. A stream names all.
 const maxRepairsListed = 1000
+
+var errRightWithdrawn = errors.New("the rights have changed since the repair began: it needs the right to operate")
 
 // repairReport is the response to a repair.
 type repairReport struct {
@@ -27,7 +31,7 @@ type repairProgress struct {
 	Run record.Repaired `json:"run"`
 }
 
-// repairRuns serves POST /v1/repairs/{action}. The repair stops when its client disconnects.
+// repairRuns serves POST /v1/repairs/{action}. The repair stops when its client disconnects, or loses its right.
 func (h *handler) repairRuns(w http.ResponseWriter, r *http.Request) {
 	repair, p := h.readRepair(w, r)
 	if p != nil {
@@ -35,26 +39,28 @@ func (h *handler) repairRuns(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
+	v := visitOf(r)
+	ctx, cancel := context.WithCancelCause(r.Context())
+	defer cancel(nil)
 	quality, named := acceptQuality(r.Header, eventStream)
 	s, streams := stream{h: h, w: w, r: r}, named && quality > 0
 
 	var report repairReport
 	sum, err := h.backend.repair(ctx, repair, func(run record.Repaired, sum record.RepairSummary) {
 		switch {
+		case !h.stillMay(r, v, rights.Operate):
+			cancel(errRightWithdrawn)
 		case !streams:
 			if len(report.Runs) < maxRepairsListed && (repair.DryRun || run.Result != record.RepairDone) {
 				report.Runs = append(report.Runs, run)
 			}
 		case s.aborted:
-			cancel()
+			cancel(nil)
 		default:
 			s.sendEvent("run", "", repairProgress{sum, run})
 		}
 	})
 
-	v := visitOf(r)
 	v.reason = describeRepair(r, &repair, sum)
 	if err != nil && sum.Matched == 0 {
 		p := problemOfSearch(err)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/record"
@@ -62,5 +64,39 @@ func TestRepairRuns(t *testing.T) {
 	}
 	if a := do(t, h, "GET", "/v1/audit?limit=1", ""); !strings.Contains(a.body, "bank is back (2 of 2 done, 0 failed: label=customer=Müller") {
 		t.Errorf("the audit: %s", a.body)
+	}
+}
+
+// slowRepairs is a backend whose repair has a hundred runs.
+type slowRepairs struct {
+	*fake
+
+	work     func() // for each run
+	repaired int
+}
+
+func (b *slowRepairs) repair(ctx context.Context, _ record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error) {
+	sum := record.RepairSummary{Matched: 100}
+	for sum.Done < sum.Matched && ctx.Err() == nil {
+		b.work()
+		sum.Done++
+		progress(record.Repaired{Result: record.RepairDone}, sum)
+	}
+	b.repaired = sum.Done
+	return sum, context.Cause(ctx)
+}
+
+func TestRights_WithdrawalEndsRepairs(t *testing.T) {
+	for _, accept := range []string{jsonType, eventStream} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg, b := withRights(t, someRights), &slowRepairs{fake: &fake{}, work: func() { time.Sleep(time.Second) }}
+			h := newHandler(b, cfg, nil)
+			time.AfterFunc(9500*time.Millisecond, func() { saveRights(t, cfg, strings.ReplaceAll(someRights, "operate", "look")) })
+
+			a := do(t, h, "POST", "/v1/repairs/terminate", `{"all":true,"reason":"x"}`, signedIn("anna"), "Accept: "+accept)
+			if b.repaired < 10 || b.repaired > 12 || !strings.Contains(a.body, "it needs the right to operate") {
+				t.Errorf("as %s, %d runs were repaired: %.300s", accept, b.repaired, a.body)
+			}
+		})
 	}
 }

@@ -188,14 +188,20 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 
 // stillAllowed reports whether the client may still look, and ends the stream if not.
 func (s *stream) stillAllowed(v *visit) bool {
-	if v.table == nil || v.byTicket && v.table == s.h.rights.Table() {
-		return true
-	}
-	if now, p := s.h.authenticate(s.r, ""); p == nil && now.May(rights.Look) {
+	if s.h.stillMay(s.r, v, rights.Look) {
 		return true
 	}
 	s.refuse(refusal(http.StatusUnauthorized, "unauthorized", "the rights have changed since the stream began"))
 	return false
+}
+
+// stillMay reports whether the client of a long request still has the right with which it was admitted.
+func (h *handler) stillMay(r *http.Request, v *visit, right rights.Right) bool {
+	if v.table == nil || v.byTicket && v.table == h.rights.Table() {
+		return true
+	}
+	now, p := h.authenticate(r, "")
+	return p == nil && now.May(right)
 }
 
 // stop ends the stream because the gateway is stopping. It announces that in an event for
