@@ -287,6 +287,7 @@ var policy = []importRule{
 	{path: "internal/durabletest/timing", may: ". executor record schedule shared"},
 	{path: "internal/durabletest/talk", may: ". hub record shared geartest/crash geartest/replay"},
 	{path: "internal/durabletest/limits", may: ". cluster executor gateway geartest metrics record shared"},
+	{path: "internal/durabletest/confined", may: ". cluster record schedule shared internal/seal"},
 	{path: "internal/durabletest/sql", may: ". executor record shared"},
 	// A module of its own, so that only these tests depend on SQL drivers.
 	{path: "internal/durabletest/sql/drivers", may: ". executor hub outbox shared internal/ledger/proto internal/machine/runlog github.com/jackc/pgx/v5 github.com/lib/pq modernc.org/sqlite"},
