@@ -25,8 +25,14 @@
 // and executes it with [Run.Do]. The run of a durable event is journaled at the hub, and continues
 // on another node if its own is lost.
 //
+// A durable event can be raised in a transaction ([Event.RaiseIn]), with a [Debounce], and under
+// [Limits]. Its runs answer a [Signal], are found by a [Label], and can be retried ([Node.RetryRun]).
+// An action that takes long has a [Backoff] and reports its [Progress].
+//
 // Other packages build on a Node: [github.com/distgear/distgear/shared] has locks, maps and queues,
-// [github.com/distgear/distgear/executor] runs tasks on workers, and
+// [github.com/distgear/distgear/executor] runs tasks on workers,
+// [github.com/distgear/distgear/schedule] raises events by the clock,
+// [github.com/distgear/distgear/outbox] raises them in SQL transactions, and
 // [github.com/distgear/distgear/geartest] starts clusters in tests.
 //
 // # Values
