@@ -136,7 +136,8 @@ func (e *RemoteError) Unwrap() error {
 	return e.trace
 }
 
-// A PlanError is returned by [Run.Do] for a plan that failed or was cancelled.
+// A PlanError is returned by [Run.Do] for a plan that failed or was cancelled. It wraps [ErrSuspended] if the plan
+// only goes on later.
 type PlanError struct {
 	Plan       string // the name of the plan
 	Step       string // the first step that failed; empty if the plan was cancelled first

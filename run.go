@@ -2,7 +2,6 @@ package distgear
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -54,7 +53,7 @@ func (r *Run) Version() int { return r.inner.Version() }
 // decides; see [Node.ResolveUndo].
 //
 // A durable run whose plan only waits, for a child, a worker or the next attempt, is suspended as in
-// [Run.Sleep]. Do then returns [ErrSuspended], which is no PlanError. A plan of a durable
+// [Run.Sleep]. The PlanError then wraps [ErrSuspended], and the handler must return at once. A plan of a durable
 // run may have 250,000 steps and 64 MiB of inputs, and 1 GiB more in inputs above 1 MB; a larger one is invalid.
 func (r *Run) Do(ctx context.Context, p *Plan) error {
 	n := r.node
@@ -71,14 +70,12 @@ func (r *Run) Do(ctx context.Context, p *Plan) error {
 	}
 
 	p.inner.Name, p.inner.Rollback, p.inner.InputBuffer = p.Name, p.Rollback, p.inputs
-	switch f := r.inner.Do(ctx, n.host, &p.inner); {
-	case f == nil:
-		return nil
-	case f.Step == "" && errors.Is(f.Err, ErrSuspended): // the plan has not failed, and a handler must not think so
-		return f.Err
-	default:
+
+	// A suspension is no failure, but programs of earlier releases may assert the type of any such error.
+	if f := r.inner.Do(ctx, n.host, &p.inner); f != nil {
 		return (*PlanError)(f)
 	}
+	return nil
 }
 
 // Now returns the cluster's time. When the handler of a durable run is called again, each call of

@@ -195,7 +195,7 @@ func TestRollback_NeedsDurable(t *testing.T) {
 	}
 }
 
-func TestSuspensionIsNoPlanError(t *testing.T) {
+func TestSuspensionCanBeToldFromFailure(t *testing.T) {
 	a := new(world).action("a")
 	child := saga(giveUp, a)
 	var errs []error
@@ -212,7 +212,7 @@ func TestSuspensionIsNoPlanError(t *testing.T) {
 		}
 		for i, err := range errs {
 			last := i == len(errs)-1
-			if errors.As(err, new(*distgear.PlanError)) != last || errors.Is(err, distgear.ErrSuspended) == last {
+			if !errors.As(err, new(*distgear.PlanError)) || errors.Is(err, distgear.ErrSuspended) == last {
 				t.Errorf("call %d got %T: %v", i, err, err)
 			}
 		}
@@ -258,8 +258,7 @@ func TestSingleStepWithoutUndoIsNotRolledBack(t *testing.T) {
 	}
 }
 
-// In 0.3.0 each error of a valid plan was a PlanError. A handler that relies on that panics, but only after its run
-// was suspended, so the panics do not count.
+// In 0.3.0 each error of a valid plan was a PlanError. A handler may rely on that, also when its run is suspended.
 func TestHandlerThatExpectsAPlanErrorGoesOn(t *testing.T) {
 	a := new(world).action("a")
 	child := saga(func() error { return nil }, a)
@@ -268,7 +267,11 @@ func TestHandlerThatExpectsAPlanErrorGoesOn(t *testing.T) {
 			var p distgear.Plan
 			child.Step(&p, distgear.Any(), in)
 			if err := r.Do(ctx, &p); err != nil {
-				return "", err.(*distgear.PlanError).Err //nolint:errorlint,forcetypeassert // as such a handler does
+				failed, ok := err.(*distgear.PlanError) //nolint:errorlint // as such a handler does
+				if !ok {
+					t.Errorf("Do returned a %T: %v", err, err)
+				}
+				return "", failed.Err
 			}
 		}
 		return in, nil

@@ -98,8 +98,7 @@ func TestChildren(t *testing.T) {
 		for _, shelf := range shelves {
 			counts = append(counts, count.Step(&p, distgear.Any(), shelf))
 		}
-		var failed *distgear.PlanError
-		if err := r.Do(ctx, &p); err != nil && !errors.As(err, &failed) {
+		if err := r.Do(ctx, &p); errors.Is(err, distgear.ErrSuspended) {
 			return "", err
 		}
 
@@ -219,7 +218,7 @@ func TestStepsOnOneHost(t *testing.T) {
 				if err == nil {
 					return encoded.Result()
 				}
-				if !errors.As(err, new(*distgear.PlanError)) || try == 3 {
+				if errors.Is(err, distgear.ErrSuspended) || try == 3 {
 					return "", err
 				}
 			}
