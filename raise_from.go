@@ -2,6 +2,7 @@ package distgear
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -43,13 +44,27 @@ func (e *Event[In, Out]) RaiseFrom(ctx context.Context, r *Run, in In, opts ...R
 	}
 
 	signal, _ := findSignal(opts)
+	options := []string{o.id, o.key, o.raising.Labels, o.raising.Debounce.Key, signal.Name, signal.ID}
+	if signal.ID == "" && signal.Value != nil { // signals to one run may differ in nothing else
+		options = append(options, signal.valueSum())
+	}
+
 	return r.inner.Raise(ctx, &runs.Raise{
 		Event: e.Name, Input: b, Compare: inputComparer[In]{}, NewToken: r.node.runs.NewID,
-		Options: fmt.Sprintf("%q", []string{o.id, o.key, o.raising.Labels, o.raising.Debounce.Key, signal.Name, signal.ID}),
+		Options: fmt.Sprintf("%q", options),
 		Send: func(ctx context.Context, token string) (record.RunID, error) {
 			return e.raiseRepeatably(ctx, r.node, in, withIDs(opts, o.id, token))
 		},
 	})
+}
+
+// valueSum returns a hash of the value of a valid signal, which stays the same when its type gains a field.
+func (s *Signal) valueSum() string {
+	b, err := codec.AppendIdentity(nil, s.Value)
+	if err != nil { // the value has no JSON
+		b, _ = codec.AppendAny(nil, s.Value)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(b))
 }
 
 // raiseRepeatably makes one attempt of RaiseFrom.

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"fmt"
 	"hash/fnv"
 	"slices"
 	"strconv"
@@ -59,6 +60,36 @@ func (d *drive) shouldRetry(s *Step, t *stepState, r *wire.Report) (wait time.Du
 	}
 	next, wait := plan.Policy{Retries: int(s.Retries), Idempotent: s.Idempotent, Backoff: s.Backoff}.Next(last, jitterOf(s, t.tries))
 	return wait, next == plan.Again
+}
+
+// maxAwaitedPause is the longest pause of a step that its plan's rollback waits for. No pause is longer by default.
+const maxAwaitedPause = 5 * time.Second
+
+// pause makes the next attempt of a step after wait.
+func (d *drive) pause(i int, wait time.Duration) {
+	d.retryAfter(i, wait, d.dispatch)
+	if wait > maxAwaitedPause {
+		d.steps[i].pausesLong, d.hasLongPauses = true, true
+	}
+}
+
+// giveUpPauses ends the steps that are in a long pause, once the plan starts no further step. The rollback would
+// otherwise wait, maybe for days, for an attempt that it has to undo. It reports whether it has looked at the steps.
+func (d *drive) giveUpPauses() bool {
+	if !d.hasLongPauses || d.replaying() || d.machine.Phase() == plan.Forward { // a replay finds the records of this
+		return false
+	}
+
+	d.hasLongPauses = false
+	for i := range d.steps {
+		if t := &d.steps[i]; t.pausesLong {
+			err := fmt.Errorf("%w before its next attempt: %s", errPlanStopped, t.message)
+			t.stopWaiting()
+			d.journalNotSent(i, false, err)
+			d.finishStep(i, plan.NeverRan, true, err) // which the outcomes of its attempts override
+		}
+	}
+	return true
 }
 
 // jitterOf returns the random number for the pause after an attempt. It is the same for all owners of a run, or a

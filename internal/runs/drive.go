@@ -77,6 +77,7 @@ type drive struct {
 	computing     bool // an inputTask is serving toCompute
 	computesSoon  bool // durable: toCompute is served at once, so flush may wait for it
 	leavesGivenUp bool // see giveUpLeaves
+	hasLongPauses bool // see giveUpPauses
 	cancelPending bool // a context or timer may still call Cancelled
 
 	settledByReplay bool // durable: an earlier owner had finished the plan
@@ -179,6 +180,7 @@ type stepState struct {
 	reported        bool         // the machine has the step's outcome
 	waiting         bool         // for another attempt, or for its input
 	lacksWorker     bool         // with waiting: no node handles the step
+	pausesLong      bool         // with waiting: for more than maxAwaitedPause between two attempts
 	probing         bool         // an attempt is in flight although the step, or its undo, is stuck
 	permanent       bool         // the last failure was permanent
 	inputJournaled  bool         // durable: a Sent record has the input
@@ -187,7 +189,7 @@ type stepState struct {
 
 // stopWaiting cancels the step's wait for its input or its next attempt.
 func (t *stepState) stopWaiting() {
-	t.waiting, t.lacksWorker, t.due = false, false, 0
+	t.waiting, t.lacksWorker, t.pausesLong, t.due = false, false, false, 0
 	if t.awaitsLeave() {
 		t.leave.drop()
 	}
@@ -398,7 +400,7 @@ func (d *drive) applyEffects() {
 	}
 
 	d.effects = d.effects[:0]
-	if d.giveUpLeaves() {
+	if d.giveUpLeaves() || d.giveUpPauses() {
 		d.applyEffects()
 	}
 	d.settledOnce = d.settledOnce || d.machine.Settled()
@@ -594,12 +596,12 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 		if fault.IsSnooze(r) {
 			wait = fault.RetryAfter(r.Error)
 		}
-		d.retryAfter(i, wait, d.dispatch)
+		d.pause(i, wait)
 	default:
 		if wait, yes := d.shouldRetry(s, t, r); yes {
 			t.graceEnd, t.wantedAt = 0, 0
 			t.earlier, t.hasEarlier = t.combinedOutcome(o), true
-			d.retryAfter(i, wait, d.dispatch)
+			d.pause(i, wait)
 			return
 		}
 		d.finishStep(i, o, true, err)

@@ -183,9 +183,9 @@ func (t *stepState) addTally(undo bool, tally journal.Tally) {
 		t.earlier, t.hasEarlier = t.combinedOutcome(plan.Outcome(tally.Outcome)), true
 	}
 
-	// The record does not say how many came after the pivot. With too many, the step is stuck a little early.
+	// The record does not say how many failures came after the pivot. With too many, the step is stuck a little early.
 	// With too few, an operator's decision in the journal would find it not stuck.
-	t.forwardFailures = min(t.forwardFailures+tries, maxTries)
+	t.forwardFailures = min(t.forwardFailures+max(tries-int32(tally.Losses), 0), maxTries)
 }
 
 // continueAfterReplay does what the previous owner would have done next: it makes the attempts that

@@ -86,8 +86,9 @@ func (d *drive) flagInterrupted(a *attempt, r *wire.Report) {
 	}
 
 	// A snooze counts like an attempt that a leaving node gave back, also for older owners and in a folded journal.
+	// For a step that is stuck it is a failure. A replay needs such failures to find the step stuck: see journal.Compact.
 	if fault.IsSnooze(r) {
-		if !s.Backoff.Expired(d.elapsed(t), fault.RetryAfter(r.Error)) {
+		if !t.stuck && !s.Backoff.Expired(d.elapsed(t), fault.RetryAfter(r.Error)) {
 			*r = fault.WithFlags(*r, fault.Moved|fault.Left)
 		}
 		return

@@ -125,6 +125,60 @@ func TestRaiseFrom_MatchesByContent(t *testing.T) {
 	}, note, e)
 }
 
+// The calls differ only in the values of their signals, and the replay makes them in another order.
+func TestRaiseFrom_MatchesSignalsByValue(t *testing.T) {
+	var w world
+	cart := &distgear.Event[string, string]{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		var item []string
+		err := r.Signal(ctx, "add", &item)
+		w.apply(context.Background(), strings.Join(item, ""))
+		return in, err
+	}}
+	add := func(ctx context.Context, r *distgear.Run, item string) error {
+		_, err := cart.RaiseFrom(ctx, r, "", distgear.ID("cart"), distgear.Signal{Name: "add", Value: []string{item}})
+		return err
+	}
+	calls := 0
+	e := raiser(func(ctx context.Context, r *distgear.Run) error {
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		if calls++; calls > 1 {
+			wg.Go(func() { _ = add(ctx, r, "late") })
+			_ = work(ctx, time.Second)
+		}
+		return add(ctx, r, "early")
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		wantResult(t, raise(t, n, e, "x"), "x")
+		w.want(t, "early", "late")
+	}, cart, e)
+}
+
+// The journal of the retry would lack the raise, so the handler would make it again.
+func TestRaiseFrom_AfterTheFailureIsNotRetriedUnasked(t *testing.T) {
+	var w world
+	note := noting(&w)
+	failing := &distgear.Action[string, string]{Name: "failing", Do: func(context.Context, string) (string, error) {
+		return "", distgear.RetryAfter(errGivenUp, time.Second)
+	}}
+	e := raiser(func(ctx context.Context, r *distgear.Run) error {
+		_, failure := failing.Run(ctx, r, distgear.Any(), "x")
+		_, err := note.RaiseFrom(ctx, r, "x")
+		return errors.Join(failure, err)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := raise(t, n, e, "x")
+		time.Sleep(time.Hour)
+		if err := n.RetryRun(t.Context(), f.ID()); !errors.Is(err, distgear.ErrInvalid) {
+			t.Errorf("the retry returned %v", err)
+		}
+		time.Sleep(time.Hour)
+		w.want(t, "x")
+	}, note, failing, e)
+}
+
 func TestRaiseFrom_ParksForAnotherInput(t *testing.T) {
 	var w world
 	note := noting(&w)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/record"
 )
 
 // inEachRole runs an action as each kind of step, call and task. setUp returns the action and the check of its end.
@@ -107,4 +108,119 @@ func TestSnooze_IsNotPassedOn(t *testing.T) {
 			t.Error("the action was run again")
 		}
 	}, inner, outer)
+}
+
+// The rollback is suspended while its undo pauses, so the end of the snoozing step is replayed too.
+func TestSnooze_DoesNotHoldUpARollback(t *testing.T) {
+	for name, durable := range map[string]bool{"plain": false, "durable": true} {
+		t.Run(name, func(t *testing.T) {
+			var polls, undos atomic.Int32
+			poll := &distgear.Action[string, string]{Name: "poll", Do: func(context.Context, string) (string, error) {
+				polls.Add(1)
+				return "", distgear.Snooze(24 * time.Hour)
+			}}
+			failing := &distgear.Action[string, string]{
+				Name: "failing", Retries: 1, Idempotent: true, Backoff: distgear.Backoff{First: time.Minute},
+				Do: func(context.Context, string) (string, error) { return "", errGivenUp },
+				Undo: func(context.Context, distgear.Did[string, string]) error {
+					if undos.Add(1) == 1 {
+						return errGivenUp
+					}
+					return nil
+				},
+			}
+			e := &distgear.Event[string, string]{Name: "caller", Durable: durable, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+				p := distgear.Plan{Rollback: true}
+				poll.Step(&p, distgear.Any(), in)
+				failing.Step(&p, distgear.Any(), in)
+				return in, r.Do(ctx, &p)
+			}}
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := raise(t, n, e, "x")
+				time.Sleep(time.Hour)
+				wantState(t, n, f.ID(), record.RolledBack)
+				time.Sleep(48 * time.Hour)
+				if polls.Load() != 1 || undos.Load() != 2 {
+					t.Errorf("there were %d polls and %d undos", polls.Load(), undos.Load())
+				}
+			}, poll, failing, e)
+		})
+	}
+}
+
+// afterPivot returns a durable event that runs a pivot, and then the actions one after the other.
+func afterPivot(pivot *distgear.Action[string, string], actions ...*distgear.Action[string, string]) *distgear.Event[string, string] {
+	return &distgear.Event[string, string]{Name: "caller", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		p := distgear.Plan{Rollback: true}
+		last := pivot.Step(&p, distgear.Any(), in).Pivot()
+		for _, a := range actions {
+			last = a.Step(&p, distgear.Any(), in, last)
+		}
+		return in, r.Do(ctx, &p)
+	}}
+}
+
+// foldedSnoozes is enough snoozes for the journal of a durable run to be folded.
+const foldedSnoozes = 150
+
+func TestSnooze_IsNoFailureAfterThePivot(t *testing.T) {
+	var w world
+	var attempts atomic.Int32
+	pivot := w.action("pivot")
+	poll := &distgear.Action[string, string]{Name: "poll", Do: func(_ context.Context, in string) (string, error) {
+		switch attempts.Add(1) {
+		case foldedSnoozes + 1:
+			return "", errGivenUp
+		case foldedSnoozes + 3:
+			return in, nil
+		}
+		return "", distgear.Snooze(time.Hour)
+	}}
+	e := afterPivot(pivot, poll)
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := raise(t, n, e, "x")
+		time.Sleep(foldedSnoozes*time.Hour + 30*time.Minute)
+		rec, err := n.FindRun(t.Context(), f.ID())
+		check(t, err)
+		if rec.State == record.Stuck || attempts.Load() != foldedSnoozes+2 {
+			t.Errorf("the run is %s after %d attempts", rec.State, attempts.Load())
+		}
+		wantResult(t, f, "x")
+	}, pivot, poll, e)
+}
+
+// The replay of the folded journal must find the step stuck, or it would refuse the operator's decision.
+func TestSnooze_OfAStuckStepKeepsTheDecision(t *testing.T) {
+	var w world
+	var attempts, polls atomic.Int32
+	pivot := w.action("pivot")
+	stuck := &distgear.Action[string, string]{Name: "stuck", Do: func(context.Context, string) (string, error) {
+		if attempts.Add(1) <= 8 {
+			return "", errGivenUp
+		}
+		return "", distgear.Snooze(time.Hour)
+	}}
+	poll := &distgear.Action[string, string]{Name: "poll", Do: func(_ context.Context, in string) (string, error) {
+		if polls.Add(1) <= foldedSnoozes {
+			return "", distgear.Snooze(time.Hour)
+		}
+		return in, nil
+	}}
+	e := afterPivot(pivot, stuck, poll)
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := raise(t, n, e, "x")
+		time.Sleep(5 * time.Minute)
+		check(t, n.ResolveUndo(t.Context(), f.ID(), "stuck", record.MarkDone, "by hand"))
+		time.Sleep(time.Minute)
+		before := attempts.Load()
+
+		time.Sleep((foldedSnoozes + 1) * time.Hour)
+		wantState(t, n, f.ID(), record.OK)
+		if again := attempts.Load() - before; again != 0 {
+			t.Errorf("the step was tried %d times after the decision", again)
+		}
+	}, pivot, stuck, poll, e)
 }

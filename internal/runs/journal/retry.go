@@ -126,6 +126,8 @@ func Retry(units [][]byte, runID string, states [][]string, failure string, now 
 		case Value, Slept:
 			if keepsValue(r, i > end, i > lastKept) {
 				t.emit(i, *r)
+			} else if event, isRaise := strings.CutPrefix(r.Name, raiseValue); isRaise {
+				t.Doubt = fmt.Sprintf("its handler raised %s after the failure, and may raise it again", event)
 			}
 		default:
 			if t.plans[r.Plan].began <= end && !repeated[r.Plan] {
