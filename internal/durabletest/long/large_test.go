@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -62,8 +63,14 @@ func (p *pipeline) run(t *testing.T, n *distgear.Node, in []byte, opts ...distge
 	return f.Wait(t.Context())
 }
 
+// With the race detector, values of that size take more memory than a machine may have.
+var largestValues = flag.Bool("largest", false, "pass values of 64 MiB")
+
 func TestLarge_StepsChildrenAndUndos(t *testing.T) {
-	size := testkit.Sized(1<<20, 64<<20-1)
+	size := testkit.Sized(1<<20, 3<<20)
+	if *largestValues {
+		size = 64<<20 - 1
+	}
 	for _, c := range []struct{ alone, durableChild bool }{{true, true}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			p, quiet := newPipeline(c.durableChild), slog.New(slog.DiscardHandler)

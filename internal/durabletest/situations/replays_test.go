@@ -46,14 +46,14 @@ func raiser(body func(ctx context.Context, r *distgear.Run) error) *distgear.Eve
 func TestRaiseFrom_RaisesOnce(t *testing.T) {
 	var w world
 	note := noting(&w)
-	var ids []distgear.RunID
+	returned := make(chan distgear.RunID, 100) // more than all calls of the handler return
 	e := raiser(func(ctx context.Context, r *distgear.Run) error {
 		for i, opt := range []distgear.RaiseOption{distgear.Label("kind", "note"), distgear.Key("bob"), distgear.ID("chosen")} {
 			id, err := note.RaiseFrom(ctx, r, "x", opt, distgear.Delay(time.Duration(i+1)*time.Hour))
 			if err != nil {
 				return err
 			}
-			ids = append(ids, id)
+			returned <- id
 		}
 		return nil
 	})
@@ -62,6 +62,7 @@ func TestRaiseFrom_RaisesOnce(t *testing.T) {
 		f := raise(t, n, e, "x", distgear.Key("ann"))
 		time.Sleep(time.Minute)
 		w.want(t)
+		ids := []distgear.RunID{<-returned, <-returned, <-returned}
 		first, err := n.FindRun(t.Context(), ids[0])
 		check(t, err)
 		second, err := n.FindRun(t.Context(), ids[1])
@@ -73,6 +74,9 @@ func TestRaiseFrom_RaisesOnce(t *testing.T) {
 		wantResult(t, f, "x")
 		time.Sleep(24 * time.Hour)
 		w.want(t, "x", "x", "x")
+		for len(returned) > 0 {
+			ids = append(ids, <-returned)
+		}
 		if !slices.Equal(ids, slices.Repeat(ids[:3], 3)) {
 			t.Errorf("the calls returned %v", ids)
 		}
