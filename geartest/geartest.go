@@ -49,9 +49,6 @@ import (
 	"go.uber.org/goleak"
 )
 
-// ignoreNATSLeak ignores a goroutine that the NATS client sometimes leaks after large values.
-var ignoreNATSLeak = goleak.IgnoreTopFunction("github.com/nats-io/nats.go/jetstream.(*jetStream).resetPendingAcksOnReconnect")
-
 // Roles maps names to the functions that a child process of a test can run. A role should return
 // when ctx ends, which [Process.Stop] causes. If it returns an error, the process exits with code 1.
 type Roles map[string]func(ctx context.Context, args []string) error
@@ -64,7 +61,7 @@ const roleEnv = "GEARTEST_ROLE"
 func Main(m *testing.M, roles Roles) {
 	name, child := os.LookupEnv(roleEnv)
 	if !child {
-		goleak.VerifyTestMain(m, ignoreNATSLeak, goleak.Cleanup(func(code int) {
+		goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 			http.DefaultClient.CloseIdleConnections()
 			os.Exit(code)
 		}))
@@ -152,7 +149,7 @@ func Leaks(t testing.TB) {
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() {
 		http.DefaultClient.CloseIdleConnections()
-		if err := goleak.Find(before, ignoreNATSLeak); err != nil {
+		if err := goleak.Find(before); err != nil {
 			t.Errorf("goroutines left: %v", err)
 		}
 	})

@@ -58,7 +58,7 @@ func (o *Objects) Put(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	return o.withRetry(ctx, "put", name, true, func(ctx context.Context, s jetstream.ObjectStore) error {
-		_, err := s.Put(ctx, jetstream.ObjectMeta{Name: name}, &flushingReader{*bytes.NewReader(data), ctx, o.conn.nc})
+		_, err := s.PutBytes(ctx, name, data)
 		return err
 	})
 }
@@ -66,28 +66,6 @@ func (o *Objects) Put(ctx context.Context, name string, data []byte) error {
 // Create creates the store if it does not exist, as the first Put does.
 func (o *Objects) Create(ctx context.Context) error {
 	return o.withRetry(ctx, "create", "", true, func(context.Context, jetstream.ObjectStore) error { return nil })
-}
-
-// flushingReader makes a few round trips to the server before it reports EOF. This avoids a leak in
-// nats.go 1.55: the client starts a goroutine with the first chunk, which never ends if it is first
-// scheduled after the whole object has been stored.
-type flushingReader struct {
-	bytes.Reader
-
-	ctx context.Context //nolint:containedctx // of one Put
-	nc  *nats.Conn
-}
-
-// Read implements io.Reader.
-func (r *flushingReader) Read(b []byte) (int, error) {
-	if r.Len() == 0 {
-		for range 3 {
-			if r.nc.FlushWithContext(r.ctx) != nil {
-				break // Put reports the error, if it matters
-			}
-		}
-	}
-	return r.Reader.Read(b)
 }
 
 // replicationGrace is how long a stored object may remain invisible at a replica.
@@ -128,7 +106,7 @@ func readObject(ctx context.Context, s jetstream.ObjectStore, name string) ([]by
 	return data.Bytes(), nil
 }
 
-// A polledContext has a deadline that is always near while an object is read. nats.go 1.55 waits for a chunk until
+// A polledContext has a deadline that is always near while an object is read. nats.go 1.56 waits for a chunk until
 // the deadline, and only then looks whether the context has ended. If it has not, the read goes on.
 type polledContext struct {
 	context.Context //nolint:containedctx // it is one

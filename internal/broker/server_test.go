@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(8)
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/nats-io/nats.go/jetstream.(*jetStream).resetPendingAcksOnReconnect")) // see patient: now and then one is left all the same
+	goleak.VerifyTestMain(m)
 }
 
 func TestPublishSubscribe(t *testing.T) {
