@@ -264,6 +264,7 @@ var policy = []importRule{
 
 	{path: "internal/testkit"},
 	{path: "internal/testkit/testnats", may: "internal/testkit github.com/nats-io/nats-server/v2"},
+	{path: "internal/testkit/must", may: ". record"},
 	{path: "internal/testkit/freeze"},
 	{path: "internal/testkit/quick"},
 	{path: "internal/testkit/jitter"},

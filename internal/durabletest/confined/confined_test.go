@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
@@ -28,29 +28,20 @@ type (
 
 const workersToken = "the-token-of-the-workers"
 
-var quiet = slog.New(slog.DiscardHandler)
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // startHub returns the node of a hub with a rights file, and a context for the test's calls.
 func startHub(t *testing.T) (context.Context, *distgear.Node) {
 	rights := filepath.Join(t.TempDir(), "rights.yaml")
-	must(t, os.WriteFile(rights, []byte("workers: {may: join, nodes: w-*, token: "+workersToken+"}\n"), 0o600))
+	must.OK(t, os.WriteFile(rights, []byte("workers: {may: join, nodes: w-*, token: "+workersToken+"}\n"), 0o600))
 
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	t.Cleanup(cancel)
-	return ctx, testcluster.Join(t, distgear.Config{Name: "front", Serve: "127.0.0.1:0", Token: "secret", Rights: rights, Logger: quiet})
+	return ctx, testcluster.Join(t, distgear.Config{Name: "front", Serve: "127.0.0.1:0", Token: "secret", Rights: rights, Logger: testcluster.Quiet()})
 }
 
 // joinConfined adds a node whose messages all pass the hub's server.
 func joinConfined(t *testing.T, hub *distgear.Node, name cluster.NodeName, keys string, handlers ...distgear.Handler) *distgear.Node {
 	return testcluster.Join(t, distgear.Config{
-		Name: name, Hub: hub.HubURL(), Token: workersToken, EncryptionKeys: keys, NoDirect: true, Handlers: handlers, Logger: quiet,
+		Name: name, Hub: hub.HubURL(), Token: workersToken, EncryptionKeys: keys, NoDirect: true, Handlers: handlers, Logger: testcluster.Quiet(),
 	})
 }
 
@@ -94,9 +85,9 @@ func TestConfined_NodesUseAllFeatures(t *testing.T) {
 	joinConfined(t, hub, "w-runs", key, order)
 	caller := joinConfined(t, hub, "w-caller", key)
 
-	must(t, raiseInTransaction(ctx, caller, order, "tea", distgear.ID("o"), distgear.Key("ann"), distgear.Label("customer", "ann")))
+	must.OK(t, raiseInTransaction(ctx, caller, order, "tea", distgear.ID("o"), distgear.Key("ann"), distgear.Label("customer", "ann")))
 	_, err := caller.ResealRuns(ctx)
-	must(t, err)
+	must.OK(t, err)
 	if keys, err := caller.EncryptionKeys(ctx); err != nil || !strings.Contains(fmt.Sprintf("%+v", keys), "Runs:1") {
 		t.Errorf("the keys: %+v, %v", keys, err)
 	}
@@ -107,7 +98,7 @@ func TestConfined_NodesUseAllFeatures(t *testing.T) {
 	}
 	await := func() (string, error) {
 		f, err := order.Find(ctx, caller, "o")
-		must(t, err)
+		must.OK(t, err)
 		return f.Wait(ctx)
 	}
 	if _, err := await(); !strings.Contains(fmt.Sprint(err), "the bank is down") {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math"
 	"strings"
 	"testing"
@@ -72,7 +71,7 @@ type world struct {
 func inBubble(t *testing.T, body func(t *testing.T, w *world)) {
 	t.Helper()
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		n := network.Join(distgear.Config{Serve: "127.0.0.1:0", Handlers: []distgear.Handler{job, work}, Logger: slog.New(slog.DiscardHandler)})
+		n := network.StartHub("", 0, job, work)
 
 		// A value that is accepted by mistake may wait for ever.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

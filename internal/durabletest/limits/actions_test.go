@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -114,7 +115,7 @@ func TestActionLimits_AWaitingRunIsOnNoNodeAndKeepsItsPlace(t *testing.T) {
 		}
 
 		// Neither leaves a gap.
-		must(t, errors.Join(w.front.CancelRun(t.Context(), "r2"), w.front.TerminateRun(t.Context(), "r3", "test")))
+		must.OK(t, errors.Join(w.front.CancelRun(t.Context(), "r2"), w.front.TerminateRun(t.Context(), "r3", "test")))
 		w.await(all[0], all[1], all[4], w.raise("job", "small", distgear.Key("small")))
 		if _, span := m.busiest(time.Second); !slices.Equal(m.begun(), []string{"r0", "r1", "small", "r4"}) || span > 15100*time.Millisecond {
 			t.Errorf("the steps began as %v within %s", m.begun(), span)
@@ -169,7 +170,7 @@ func TestActionLimits_ALostNodeStopsBeforeItsPlaceIsGivenAway(t *testing.T) {
 		defer w.network.Heal("a")
 
 		_, err := charge.Call(t.Context(), w.front, distgear.On("b"), "second")
-		must(t, err)
+		must.OK(t, err)
 		if err := <-lost; !errors.Is(err, distgear.ErrCancelled) || m.mostAtOnce() != 1 {
 			t.Errorf("%d at once; the first: %v", m.mostAtOnce(), err)
 		}
@@ -187,7 +188,7 @@ func TestActionLimits_QueueAndContextEndTheWait(t *testing.T) {
 				return "", r.Do(ctx, &p)
 			}})
 		_, err := impatient.Call(t.Context(), w.front, distgear.Any(), "first")
-		must(t, err)
+		must.OK(t, err)
 
 		began := time.Now()
 		_, callErr := impatient.Call(t.Context(), w.front, distgear.Any(), "call")
@@ -271,7 +272,7 @@ func TestActionLimits_ACallOfItselfWorksInItsPlace_AndTimeoutStillEnds(t *testin
 			}
 			return in, ctx.Err()
 		}
-		must(t, w.front.Handle(walk))
+		must.OK(t, w.front.Handle(walk))
 
 		out, err := walk.Call(t.Context(), w.front, distgear.Any(), "")
 		_, hangErr := walk.Call(t.Context(), w.front, distgear.Any(), "hang")
@@ -287,7 +288,7 @@ func TestActionLimits_SendWaitsAtTheWorker(t *testing.T) {
 		charge := &action{Name: "charge", Limits: distgear.Limits{KeyRate: 0.1}, Do: m.work(0)}
 		w.handle(charge)
 		for i := range 3 {
-			must(t, charge.Send(distgear.WithKey(t.Context(), "ann"), w.front, distgear.Any(), fmt.Sprint(i)))
+			must.OK(t, charge.Send(distgear.WithKey(t.Context(), "ann"), w.front, distgear.Any(), fmt.Sprint(i)))
 		}
 
 		time.Sleep(21 * time.Second)
@@ -308,7 +309,7 @@ func TestActionLimits_ABacklogOutlastsItsWorkersAndItsLimits(t *testing.T) {
 		all := w.raiseMany("job", "r", 10)
 
 		time.Sleep(3 * time.Second)
-		must(t, worker.Leave(t.Context()))
+		must.OK(t, worker.Leave(t.Context()))
 		time.Sleep(3 * time.Second)
 		worker = w.join("second", version(0.05))
 		if time.Sleep(10 * time.Second); len(m.begun()) != 1 {
@@ -316,7 +317,7 @@ func TestActionLimits_ABacklogOutlastsItsWorkersAndItsLimits(t *testing.T) {
 		}
 
 		w.join("third", version(0))
-		must(t, worker.Leave(t.Context()))
+		must.OK(t, worker.Leave(t.Context()))
 		began := time.Now()
 		if w.await(all...); time.Since(began) > time.Second {
 			t.Errorf("without limits the backlog took %s", time.Since(began))

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/testkit/must"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -148,7 +150,7 @@ func TestEventLimits_RoundsKeepTheirPlaceAndForksTheirKey(t *testing.T) {
 			t.Errorf("the rounds began as %s", got)
 		}
 		fork, err := w.front.ForkRun(t.Context(), "r0", "noop", nil)
-		must(t, err)
+		must.OK(t, err)
 		if key := w.find(fork).Key; key != "ann" {
 			t.Errorf("the fork has the key %q", key)
 		}
@@ -176,10 +178,10 @@ func TestEventLimits_ChangeWithADeploy(t *testing.T) {
 
 		third := w.join("third", version(5))
 		expect("while the stricter node is there", 3)
-		must(t, errors.Join(first.Leave(t.Context()), second.Leave(t.Context())))
+		must.OK(t, errors.Join(first.Leave(t.Context()), second.Leave(t.Context())))
 		expect("after the deploy", 5)
 
-		must(t, third.Leave(t.Context()))
+		must.OK(t, third.Leave(t.Context()))
 		w.join("fourth", version(0))
 		expect("without limits", 8)
 	})
@@ -216,7 +218,7 @@ func TestLimits_BadValues(t *testing.T) {
 func TestLimits_NeedTheirFeatureLevel(t *testing.T) {
 	inClusterBubble(t, func(t *testing.T, w *world) {
 		var m meter
-		n := w.network.Join(distgear.Config{Name: "old", Cluster: "old", Serve: "127.0.0.1:0", MaxLevel: 8, Logger: quiet})
+		n := w.network.Join(distgear.Config{Name: "old", Cluster: "old", Serve: "127.0.0.1:0", MaxLevel: 8, Logger: testcluster.Quiet()})
 		_, raiseErr := (&event{Name: "e", Durable: true}).Raise(t.Context(), n, "", distgear.Key("ann"))
 		for _, err := range []error{raiseErr, n.Handle(&action{Name: "a", Do: m.work(0), Limits: distgear.Limits{Rate: 1}})} {
 			if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "feature level 9") {

@@ -2,15 +2,14 @@ package limits_test
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
@@ -19,8 +18,6 @@ type (
 	action = distgear.Action[string, string]
 	event  = distgear.Event[string, string]
 )
-
-var quiet = slog.New(slog.DiscardHandler)
 
 // world is a cluster, or one node that is alone, in a bubble.
 type world struct {
@@ -32,7 +29,7 @@ type world struct {
 
 func inClusterBubble(t *testing.T, body func(t *testing.T, w *world)) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		front := network.Join(distgear.Config{Name: "front", Serve: "127.0.0.1:0", TTL: 3 * time.Second, Logger: quiet})
+		front := network.StartHub("front", 3*time.Second)
 		body(t, &world{t: t, network: network, front: front})
 	})
 }
@@ -41,22 +38,20 @@ func inClusterBubble(t *testing.T, body func(t *testing.T, w *world)) {
 func everyBubble(t *testing.T, body func(t *testing.T, w *world)) {
 	t.Run("alone", func(t *testing.T) {
 		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-			body(t, &world{t: t, network: network, front: network.Join(distgear.Config{Logger: quiet}), alone: true})
+			body(t, &world{t: t, network: network, front: network.StartAlone(), alone: true})
 		})
 	})
 	t.Run("cluster", func(t *testing.T) { inClusterBubble(t, body) })
 }
 
 func (w *world) join(name cluster.NodeName, handlers ...distgear.Handler) *distgear.Node {
-	n := w.network.Join(distgear.Config{Name: name, Hub: w.front.HubURL(), Handlers: handlers, Logger: quiet})
-	synctest.Wait()
-	return n
+	return w.network.JoinHub(w.front, name, handlers...)
 }
 
 // handle has two nodes handle the handlers, or the one that is alone.
 func (w *world) handle(handlers ...distgear.Handler) {
 	if w.alone {
-		must(w.t, w.front.Handle(handlers...))
+		must.OK(w.t, w.front.Handle(handlers...))
 		return
 	}
 	w.join("a", handlers...)
@@ -66,9 +61,7 @@ func (w *world) handle(handlers ...distgear.Handler) {
 // raise raises the durable event with a name as a caller that knows nothing else of it. The input is the ID.
 func (w *world) raise(name, id string, opts ...distgear.RaiseOption) *distgear.Future[string] {
 	w.t.Helper()
-	f, err := (&event{Name: name, Durable: true}).Raise(w.t.Context(), w.front, id, append(opts, distgear.ID(id))...)
-	must(w.t, err)
-	return f
+	return must.Raise(w.t, w.front, &event{Name: name, Durable: true}, id, append(opts, distgear.ID(id))...)
 }
 
 func (w *world) await(futures ...*distgear.Future[string]) {
@@ -77,22 +70,13 @@ func (w *world) await(futures ...*distgear.Future[string]) {
 	defer cancel()
 	for _, f := range futures {
 		_, err := f.Wait(ctx)
-		must(w.t, err)
+		must.OK(w.t, err)
 	}
 }
 
 func (w *world) find(id record.RunID) record.Run {
 	w.t.Helper()
-	rec, err := w.front.FindRun(w.t.Context(), id)
-	must(w.t, err)
-	return rec
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	return must.FindRun(w.t, w.front, id)
 }
 
 // meter records when pieces of work begin and end.

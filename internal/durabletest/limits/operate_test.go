@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/metrics"
 	"github.com/distgear/distgear/shared"
@@ -40,7 +41,7 @@ func TestLimits_OperatorsSeeWhatWaits_AndDoctorFindsNoFault(t *testing.T) {
 
 		var shown []string
 		for info, err := range executor.Operate(w.front).List(t.Context(), "") {
-			must(t, err)
+			must.OK(t, err)
 			for _, l := range info.Limits {
 				shown = append(shown, fmt.Sprint(l.Name, " ", l.Concurrency, l.KeyRate, l.Running, l.Waiting, time.Since(l.Oldest).Round(time.Minute)))
 			}
@@ -60,7 +61,7 @@ func TestLimits_OperatorsSeeWhatWaits_AndDoctorFindsNoFault(t *testing.T) {
 		}
 
 		health, err := shared.Doctor(t.Context(), w.front)
-		must(t, err)
+		must.OK(t, err)
 		for _, f := range health.Findings {
 			if f.Code != "memory" {
 				t.Errorf("doctor finds %+v", f)

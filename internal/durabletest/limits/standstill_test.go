@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
@@ -33,13 +34,13 @@ func TestActionLimits_WaitingTasksLeaveTheSlotsToOthers(t *testing.T) {
 				ex := cfg.New(w.front, "tasks")
 				submit := func(a *action, in, key string) *executor.Future[string] {
 					f, err := executor.Submit(t.Context(), ex, a, in, executor.Key(key))
-					must(t, err)
+					must.OK(t, err)
 					return f
 				}
 				await := func(all ...*executor.Future[string]) {
 					for _, f := range all {
 						_, err := f.Wait(t.Context())
-						must(t, err)
+						must.OK(t, err)
 					}
 				}
 
@@ -93,14 +94,14 @@ func TestActionLimits_StepsThatWaitNoMoreLeaveTheLine(t *testing.T) {
 
 		time.Sleep(11 * time.Second)
 		_, err := (&action{Name: "charge", Queue: time.Second}).Call(t.Context(), w.front, distgear.Any(), "call")
-		must(t, err)
+		must.OK(t, err)
 		w.await(all...)
 	})
 }
 
 func TestActionLimits_ACallThatMissesItsTurnWaitsForAnother(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		w := &world{t: t, network: network, front: network.Join(distgear.Config{Name: "front", Serve: "127.0.0.1:0", TTL: 30 * time.Second, Logger: quiet})}
+		w := &world{t: t, network: network, front: network.StartHub("front", 30*time.Second)}
 		var m meter
 		charge := &action{Name: "charge", Limits: distgear.Limits{Rate: 0.05}, Do: m.work(0)}
 		a := w.join("a", charge)

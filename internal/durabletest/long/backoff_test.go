@@ -3,7 +3,6 @@ package long_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"math"
 	"strings"
 	"testing"
@@ -122,7 +121,7 @@ func TestBackoff_TotalEndsNoWaitForLimits(t *testing.T) {
 				var times notes[time.Time]
 				a := failing(&times, errDown, 0, distgear.Backoff{First: time.Minute, Total: 5 * time.Second})
 				a.Limits.Concurrency = 1
-				n := network.Join(distgear.Config{Logger: slog.New(slog.DiscardHandler)})
+				n := network.StartAlone()
 				how.offer(t, n, a)
 				if _, err := how.start(t, n, a)(); err == nil || !strings.Contains(err.Error(), "the partner is down") || len(times.get()) != 2 {
 					t.Errorf("%d attempts: %v", len(times.get()), err)
@@ -136,7 +135,7 @@ func TestBackoff_ManyAttemptsFillNothing(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		var times notes[time.Time]
 		a := failing(&times, errDown, 0, distgear.Backoff{First: time.Millisecond, Growth: 1, Total: 5 * time.Second})
-		n := network.Join(distgear.Config{Handlers: []distgear.Handler{a}, Logger: slog.New(slog.DiscardHandler)})
+		n := network.StartAlone(a)
 		wait := ways[2].start(t, n, a)
 
 		time.Sleep(4 * time.Second)
@@ -214,7 +213,7 @@ func TestBackoff_TaskByName(t *testing.T) {
 
 func TestBackoff_DurableTaskNeedsLevel(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		n := network.Join(distgear.Config{Serve: "127.0.0.1:0", MaxLevel: 8, Logger: slog.New(slog.DiscardHandler)})
+		n := network.Join(distgear.Config{Serve: "127.0.0.1:0", MaxLevel: 8, Logger: testcluster.Quiet()})
 		_, err := executor.Submit(t.Context(), executor.Config{Durable: true}.New(n, "jobs"), failing(nil, nil, 0, distgear.Backoff{Total: time.Hour}), 7)
 		if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "feature level 9") {
 			t.Error(err)

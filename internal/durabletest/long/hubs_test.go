@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"sync"
 	"testing"
 	"time"
@@ -24,7 +23,7 @@ func TestMain(m *testing.M) {
 // A step and a task with large values go on from their progress. At whole length the writing hub is killed
 // meanwhile: an election takes seconds.
 func TestLong_ThreeHubs(t *testing.T) {
-	hubs, quiet := testcluster.Hubs(t, geartest.Hubs{Role: "hubs"}), slog.New(slog.DiscardHandler)
+	hubs, quiet := testcluster.Hubs(t, geartest.Hubs{Role: "hubs"}), testcluster.Quiet()
 	resumed, goOn := make(chan struct{}), make(chan struct{})
 	var seen sync.Map // the keys of those that have gone on from their progress once
 	a := &distgear.Action[[]byte, []byte]{

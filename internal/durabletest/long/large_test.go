@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"log/slog"
 	"testing"
 	"time"
 
@@ -73,7 +72,7 @@ func TestLarge_StepsChildrenAndUndos(t *testing.T) {
 	}
 	for _, c := range []struct{ alone, durableChild bool }{{true, true}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			p, quiet := newPipeline(c.durableChild), slog.New(slog.DiscardHandler)
+			p, quiet := newPipeline(c.durableChild), testcluster.Quiet()
 			cfg := distgear.Config{Handlers: []distgear.Handler{p.job, p.stamp, p.child}, Logger: quiet}
 			if !c.alone {
 				cfg.Serve, cfg.Handlers = "127.0.0.1:0", cfg.Handlers[:1]

@@ -3,7 +3,6 @@ package long_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -30,16 +29,13 @@ type world struct {
 // inClusterBubble runs body in a bubble that has a hub.
 func inClusterBubble(t *testing.T, body func(t *testing.T, w *world)) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		hub := network.Join(distgear.Config{Name: "first", Serve: "127.0.0.1:0", TTL: 3 * time.Second, Logger: slog.New(slog.DiscardHandler)})
-		body(t, &world{network, hub})
+		body(t, &world{network, network.StartHub("first", 3*time.Second)})
 	})
 }
 
 // join adds a node to the cluster.
 func (w *world) join(name cluster.NodeName, handlers ...distgear.Handler) *distgear.Node {
-	n := w.network.Join(distgear.Config{Name: name, Hub: w.hub.HubURL(), Handlers: handlers, Logger: slog.New(slog.DiscardHandler)})
-	synctest.Wait()
-	return n
+	return w.network.JoinHub(w.hub, name, handlers...)
 }
 
 // A way is one of the ways to have an action run.
@@ -109,7 +105,7 @@ func everyWayInBubble(t *testing.T, body func(t *testing.T, run func(a *action) 
 	for _, how := range ways {
 		t.Run(how.name+", alone", func(t *testing.T) {
 			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-				n := network.Join(distgear.Config{Logger: slog.New(slog.DiscardHandler)})
+				n := network.StartAlone()
 				body(t, func(a *action) (int, error) {
 					how.offer(t, n, a)
 					return how.start(t, n, a)()

@@ -3,7 +3,6 @@ package long_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/codec"
 	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 	"github.com/distgear/distgear/record"
@@ -23,7 +23,7 @@ import (
 
 // joinOlder adds a member that says it is of release 0.3.0 and handles an action. It must not get that action.
 func (w *world) joinOlder(t *testing.T, action string) *transport.Endpoint {
-	ctx, quiet, prefix := w.network.Context(), slog.New(slog.DiscardHandler), hub.Prefix("default")
+	ctx, quiet, prefix := w.network.Context(), testcluster.Quiet(), hub.Prefix("default")
 	conn, err := broker.Dial(ctx, broker.ConnConfig{URLs: w.hub.HubURL(), Logger: quiet})
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -269,7 +268,7 @@ func TestProgress_JournalStaysSmall(t *testing.T) {
 			return 0, errDown
 		}}
 
-		n := testcluster.Join(t, distgear.Config{Handlers: []distgear.Handler{a}, Logger: slog.New(slog.DiscardHandler)})
+		n := testcluster.Join(t, distgear.Config{Handlers: []distgear.Handler{a}, Logger: testcluster.Quiet()})
 		if _, err := ways[2].start(t, n, a)(); err == nil || !strings.Contains(err.Error(), "the partner is down") {
 			t.Error(err)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
@@ -41,7 +42,7 @@ func contains(data []byte, text string) bool {
 
 // readAll returns the content of all files in a directory, followed by that of the frames of zstd within them.
 func readAll(t *testing.T, dir string) (all []byte) {
-	check(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	must.OK(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			var content []byte
 			content, err = os.ReadFile(path)
@@ -54,7 +55,7 @@ func readAll(t *testing.T, dir string) (all []byte) {
 	}))
 
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
-	check(t, err)
+	must.OK(t, err)
 	defer decoder.Close()
 	for rest := all; ; rest = rest[1:] {
 		i := bytes.Index(rest, []byte{0x28, 0xb5, 0x2f, 0xfd})
@@ -62,7 +63,7 @@ func readAll(t *testing.T, dir string) (all []byte) {
 			return all
 		}
 		rest = rest[i:]
-		check(t, decoder.Reset(io.MultiReader(bytes.NewReader(rest))))
+		must.OK(t, decoder.Reset(io.MultiReader(bytes.NewReader(rest))))
 		frame, _ := io.ReadAll(decoder) // it fails at what follows the frame
 		all = append(all, frame...)
 	}
@@ -122,7 +123,7 @@ func TestSeal_WithoutKeysEveryValueReachesTheHub(t *testing.T) {
 // hubHas returns all that the hub has had, by its place. The directory includes the object store.
 func hubHas(t *testing.T, b *bed) map[string][]byte {
 	traffic, backup := b.passed(), filepath.Join(t.TempDir(), "backup")
-	check(t, hub.Backup(b.Context(), backup, hub.BackupConfig{URLs: b.hub.HubURL()}))
+	must.OK(t, hub.Backup(b.Context(), backup, hub.BackupConfig{URLs: b.hub.HubURL()}))
 	return map[string][]byte{"the traffic": traffic, "the directory": readAll(t, b.dir), "the backup": readAll(t, backup)}
 }
 
@@ -140,8 +141,8 @@ func useEverything(t *testing.T, b *bed, keys string) *aviary {
 
 	// A node without keys asks the others for all their records.
 	for rec, err := range b.hub.Runs(s.ctx) {
-		check(t, err)
-		find(t, b.hub, rec.ID)
+		must.OK(t, err)
+		must.FindRun(t, b.hub, rec.ID)
 	}
 	return s.aviary
 }
@@ -155,7 +156,7 @@ type scene struct {
 }
 
 func (s *scene) handle(n *distgear.Node, handlers ...distgear.Handler) {
-	check(s.t, n.Handle(handlers...))
+	must.OK(s.t, n.Handle(handlers...))
 	settle()
 }
 
@@ -169,7 +170,7 @@ func (s *scene) useSteps() {
 		case found:
 			return last + s.canary("step result"), nil
 		}
-		check(t, distgear.Progress(ctx, s.canary("step progress")))
+		must.OK(t, distgear.Progress(ctx, s.canary("step progress")))
 		settle()
 		return "", errors.New(s.canary("step error"))
 	}}
@@ -195,27 +196,27 @@ func (s *scene) useSteps() {
 
 	in := s.large("large input", tooLargeForLedger)
 	want := s.canary("step progress") + s.canary("step result") + s.large("large result", tooLargeForLedger)
-	equal(t, "result", result(t, raise(t, s.client, steps, "steps", in)), want)
-	equal(t, "result of the same run", result(t, raise(t, s.worker, steps, "steps", in)), want)
+	must.Equal(t, "result", must.Result(t, raise(t, s.client, steps, "steps", in)), want)
+	must.Equal(t, "result of the same run", must.Result(t, raise(t, s.worker, steps, "steps", in)), want)
 
-	rec := find(t, s.client, "steps")
+	rec := must.FindRun(t, s.client, "steps")
 	last := rec.Plans[len(rec.Plans)-1]
 	fork, err := s.client.ForkRun(s.ctx, "steps", last.Name+"/"+last.Steps[0].Name, s.canary("fork input"))
-	check(t, err)
+	must.OK(t, err)
 	f, err := steps.Find(s.ctx, s.client, fork)
-	check(t, err)
-	equal(t, "result of the fork", result(t, f), want)
+	must.OK(t, err)
+	must.Equal(t, "result of the fork", must.Result(t, f), want)
 
 	out, err := echo.Call(s.ctx, s.client, distgear.Any(), s.canary("call"))
-	check(t, err)
-	equal(t, "result of the call", out, s.canary("call"))
-	check(t, echo.Send(s.ctx, s.client, distgear.Any(), s.canary("send")))
+	must.OK(t, err)
+	must.Equal(t, "result of the call", out, s.canary("call"))
+	must.OK(t, echo.Send(s.ctx, s.client, distgear.Any(), s.canary("send")))
 }
 
 func (s *scene) useTalk() {
 	t := s.t
 	talk := &event{Name: "talk", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
-		check(t, r.SetStatus(s.canary("status")))
+		must.OK(t, r.SetStatus(s.canary("status")))
 		if r.Round() > 0 {
 			var v string
 			err := r.Signal(ctx, "end", &v)
@@ -232,7 +233,7 @@ func (s *scene) useTalk() {
 			}
 
 			var v string
-			check(t, m.Decode(&v))
+			must.OK(t, m.Decode(&v))
 			if name == "fail" {
 				err = m.Fail(errors.New(s.canary("failed reply")))
 			} else {
@@ -247,23 +248,23 @@ func (s *scene) useTalk() {
 	s.handle(s.owner, talk)
 
 	f := raise(t, s.client, talk, "talk", s.canary("input"), distgear.Signal{Name: "first", Value: s.canary("signal of a raise")})
-	check(t, s.client.ApproveRun(s.ctx, "talk", "go", record.Approval{Approved: true, Reason: s.canary("approval")}))
+	must.OK(t, s.client.ApproveRun(s.ctx, "talk", "go", record.Approval{Approved: true, Reason: s.canary("approval")}))
 	settle()
-	rec := find(t, s.client, "talk")
+	rec := must.FindRun(t, s.client, "talk")
 	wantIn(t, "status", rec.Status, s.canary("status"))
 	wantIn(t, "input", rec.Input, s.canary("input"))
 
 	var reply string
-	check(t, s.client.AskRun(s.ctx, "talk", distgear.Signal{Name: "ask", Value: s.canary("question")}, &reply))
-	equal(t, "reply", reply, s.canary("question")+s.canary("reply"))
+	must.OK(t, s.client.AskRun(s.ctx, "talk", distgear.Signal{Name: "ask", Value: s.canary("question")}, &reply))
+	must.Equal(t, "reply", reply, s.canary("question")+s.canary("reply"))
 	wantIn(t, "failed reply", s.client.AskRun(s.ctx, "talk", distgear.Signal{Name: "fail", Value: "x"}, nil), s.canary("failed reply"))
 
-	check(t, s.client.CheckInput(s.ctx, "talk", json.RawMessage(`"`+s.canary("checked input")+`"`), true))
-	check(t, s.client.CheckSignal(s.ctx, "talk", "ask", json.RawMessage(`"`+s.canary("checked signal")+`"`), true))
-	check(t, s.client.TellRun(s.ctx, "talk", distgear.Signal{Name: "never", Value: s.canary("untaken"), ID: "1"}))
-	check(t, s.client.SignalRun(s.ctx, "talk", "end", s.canary("signal")))
-	equal(t, "result", result(t, f), s.canary("next input")+s.canary("signal"))
-	wantIn(t, "untaken", find(t, s.client, "talk").Untaken[0].Value, s.canary("untaken"))
+	must.OK(t, s.client.CheckInput(s.ctx, "talk", json.RawMessage(`"`+s.canary("checked input")+`"`), true))
+	must.OK(t, s.client.CheckSignal(s.ctx, "talk", "ask", json.RawMessage(`"`+s.canary("checked signal")+`"`), true))
+	must.OK(t, s.client.TellRun(s.ctx, "talk", distgear.Signal{Name: "never", Value: s.canary("untaken"), ID: "1"}))
+	must.OK(t, s.client.SignalRun(s.ctx, "talk", "end", s.canary("signal")))
+	must.Equal(t, "result", must.Result(t, f), s.canary("next input")+s.canary("signal"))
+	wantIn(t, "untaken", must.FindRun(t, s.client, "talk").Untaken[0].Value, s.canary("untaken"))
 }
 
 func (s *scene) useFailures() {
@@ -293,25 +294,25 @@ func (s *scene) useFailures() {
 
 	_, err := raise(t, s.client, saga, "saga", "").Wait(s.ctx)
 	wantIn(t, "error", err, s.canary("run error"))
-	wantIn(t, "error in the record", find(t, s.client, "saga").Error, s.canary("refusal"))
-	equal(t, "state without the key", find(t, s.b.hub, "saga").State, find(t, s.client, "saga").State)
+	wantIn(t, "error in the record", must.FindRun(t, s.client, "saga").Error, s.canary("refusal"))
+	must.Equal(t, "state without the key", must.FindRun(t, s.b.hub, "saga").State, must.FindRun(t, s.client, "saga").State)
 
-	check(t, s.client.RetryRun(s.ctx, "saga"))
+	must.OK(t, s.client.RetryRun(s.ctx, "saga"))
 	settle()
-	wantIn(t, "error after a retry", find(t, s.client, "saga").Error, s.canary("refusal"))
+	wantIn(t, "error after a retry", must.FindRun(t, s.client, "saga").Error, s.canary("refusal"))
 
 	events, err := lifecycle.Subscribe(s.ctx, s.client, 0)
-	check(t, err)
+	must.OK(t, err)
 	defer events.Close()
 	raise(t, s.client, panics, "panics", "")
 	for e, err := range events.All(s.ctx) {
-		if check(t, err); e.What == lifecycle.Parked {
+		if must.OK(t, err); e.What == lifecycle.Parked {
 			wantIn(t, "lifecycle event", e.Text, s.canary("panic"))
 			break
 		}
 	}
 	for rec, err := range s.client.SearchRuns(s.ctx, record.Query{Events: []string{"panics"}}) {
-		check(t, err)
+		must.OK(t, err)
 		wantIn(t, "listed error", rec.Error, s.canary("panic"))
 	}
 }
@@ -323,23 +324,23 @@ func (s *scene) useOthers() {
 	quick, kept := &event{Name: "quick", On: echo}, &event{Name: "kept", Durable: true, On: echo}
 	s.handle(s.owner, quick, kept)
 
-	equal(t, "result", result(t, raise(t, s.client, quick, "quick", s.canary("quick"))), s.canary("quick"))
-	wantIn(t, "record", find(t, s.client, "quick").Result, s.canary("quick"))
+	must.Equal(t, "result", must.Result(t, raise(t, s.client, quick, "quick", s.canary("quick"))), s.canary("quick"))
+	wantIn(t, "record", must.FindRun(t, s.client, "quick").Result, s.canary("quick"))
 
-	check(t, schedule.Every(s.ctx, s.client, "yearly", "@yearly", kept, s.canary("schedule")))
+	must.OK(t, schedule.Every(s.ctx, s.client, "yearly", "@yearly", kept, s.canary("schedule")))
 	info, err := schedule.Find(s.ctx, s.client, "yearly")
-	check(t, err)
+	must.OK(t, err)
 	wantIn(t, "input of the schedule", info.Input, s.canary("schedule"))
 	id, err := schedule.Run(s.ctx, s.b.hub, "yearly")
-	check(t, err)
+	must.OK(t, err)
 	f, err := kept.Find(s.ctx, s.client, id)
-	check(t, err)
-	equal(t, "result of the schedule", result(t, f), s.canary("schedule"))
+	must.OK(t, err)
+	must.Equal(t, "result of the schedule", must.Result(t, f), s.canary("schedule"))
 
 	for range 2 {
-		check(t, raiseIn(s.ctx, s.client, kept, "tx", s.canary("transaction")))
+		must.OK(t, raiseIn(s.ctx, s.client, kept, "tx", s.canary("transaction")))
 	}
-	wantError(t, raiseIn(s.ctx, s.client, kept, "tx", "another"), distgear.ErrConflict)
+	must.Fail(t, raiseIn(s.ctx, s.client, kept, "tx", "another"), distgear.ErrConflict)
 }
 
 func raiseIn(ctx context.Context, n *distgear.Node, e *event, id, in string) error {
@@ -370,7 +371,7 @@ func (s *scene) useTasks(durable bool) {
 		case found:
 			return in + last, nil
 		}
-		check(t, distgear.Progress(ctx, s.canary(name+" progress")))
+		must.OK(t, distgear.Progress(ctx, s.canary(name+" progress")))
 		settle()
 		return "", errors.New(s.canary(name + " error"))
 	}}
@@ -379,17 +380,17 @@ func (s *scene) useTasks(durable bool) {
 	ex := executor.Config{Durable: durable}.New(s.client, name)
 	submit := func(id executor.TaskID, in string) *executor.Future[string] {
 		f, err := executor.Submit(s.ctx, ex, task, in, executor.ID(id))
-		check(t, err)
+		must.OK(t, err)
 		return f
 	}
-	equal(t, "result", result(t, submit("small", s.canary(name+" input"))), s.canary(name+" input")+s.canary(name+" progress"))
-	equal(t, "large result", result(t, submit("large", s.large(name+" large input", tooLargeForMessage))), s.large(name+" large result", tooLargeForMessage))
+	must.Equal(t, "result", must.Result(t, submit("small", s.canary(name+" input"))), s.canary(name+" input")+s.canary(name+" progress"))
+	must.Equal(t, "large result", must.Result(t, submit("large", s.large(name+" large input", tooLargeForMessage))), s.large(name+" large result", tooLargeForMessage))
 	_, err := submit("panic", "panic").Wait(s.ctx)
 	wantIn(t, "error", err, s.canary(name+" panic"))
 
 	for _, id := range []executor.TaskID{"small", "panic"} {
 		_, err = executor.Operate(s.b.hub).Task(s.ctx, name, id)
-		check(t, err)
+		must.OK(t, err)
 	}
 	diagnosis(t, s.b.hub)
 	if !durable {
@@ -397,25 +398,25 @@ func (s *scene) useTasks(durable bool) {
 	}
 
 	info, err := executor.Operate(s.owner).Task(s.ctx, name, "small")
-	check(t, err)
+	must.OK(t, err)
 	wantIn(t, "inspected result", info.Result, s.canary(name+" input"))
 	wantIn(t, "inspected error", info.History[0].Error, s.canary(name+" error"))
 	info, err = executor.Operate(s.owner).Task(s.ctx, name, "panic")
-	check(t, err)
+	must.OK(t, err)
 	wantIn(t, "inspected stack", info.Stack, "useTasks")
 
 	var noted executor.TaskID
-	check(t, shared.Atomically(s.ctx, s.client, func(tx *shared.Tx) (err error) {
+	must.OK(t, shared.Atomically(s.ctx, s.client, func(tx *shared.Tx) (err error) {
 		noted, err = executor.SubmitIn(s.ctx, tx, ex, task, s.canary("noted task"))
 		return err
 	}))
-	check(t, executor.Every(s.ctx, ex, "yearly", "@yearly", task, s.canary("scheduled task")))
+	must.OK(t, executor.Every(s.ctx, ex, "yearly", "@yearly", task, s.canary("scheduled task")))
 	scheduled, err := executor.Operate(s.b.hub).RunSchedule(s.ctx, name, "yearly")
-	check(t, err)
+	must.OK(t, err)
 	for id, want := range map[executor.TaskID]string{noted: "noted task", scheduled: "scheduled task"} {
 		f, err := executor.Find[string](s.ctx, ex, id)
-		check(t, err)
-		wantIn(t, want, result(t, f), s.canary(want))
+		must.OK(t, err)
+		wantIn(t, want, must.Result(t, f), s.canary(want))
 	}
 }
 
@@ -441,6 +442,6 @@ func (s *scene) useDeposits() {
 	s.b.leave(worker)
 
 	s.handle(s.owner, e)
-	equal(t, "result", result(t, f), s.canary("deposit"))
-	equal(t, "calls", calls, 1)
+	must.Equal(t, "result", must.Result(t, f), s.canary("deposit"))
+	must.Equal(t, "calls", calls, 1)
 }

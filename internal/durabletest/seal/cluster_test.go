@@ -2,7 +2,6 @@ package seal_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -19,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
@@ -123,7 +123,7 @@ func (b *bed) start(cfg distgear.Config) *distgear.Node {
 	b.t.Helper()
 	cfg.NoDirect, cfg.Logger = true, slog.New(slog.NewTextHandler(b.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	n, err := distgear.Join(b.ctx, cfg)
-	check(b.t, err)
+	must.OK(b.t, err)
 	b.t.Cleanup(func() { b.leave(n) })
 	return n
 }
@@ -150,30 +150,9 @@ func settle() { testkit.Elapse(3 * time.Second) }
 // keyFile returns the path of a file of keys, and a function that replaces them and waits until nodes use them.
 func keyFile(t *testing.T, keys ...string) (path string, replace func(keys ...string)) {
 	path = filepath.Join(t.TempDir(), "keys")
-	write := func(keys ...string) { check(t, os.WriteFile(path, []byte(strings.Join(keys, "\n")+"\n"), 0o600)) }
+	write := func(keys ...string) { must.OK(t, os.WriteFile(path, []byte(strings.Join(keys, "\n")+"\n"), 0o600)) }
 	write(keys...)
 	return path, func(keys ...string) { write(keys...); settle() }
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func wantError(t *testing.T, err, want error) {
-	t.Helper()
-	if !errors.Is(err, want) {
-		t.Fatalf("got the error %v, want %v", err, want)
-	}
-}
-
-func equal[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Fatalf("%s: got %.200v, want %.200v", what, fmt.Sprint(got), fmt.Sprint(want))
-	}
 }
 
 func wantIn(t *testing.T, what string, whole any, part string) {
@@ -185,34 +164,14 @@ func wantIn(t *testing.T, what string, whole any, part string) {
 
 func raise(t *testing.T, n *distgear.Node, e *event, id, in string, opts ...distgear.RaiseOption) *distgear.Future[string] {
 	t.Helper()
-	f, err := e.Raise(t.Context(), n, in, append(opts, distgear.ID(id))...)
-	check(t, err)
-	return f
-}
-
-type future interface {
-	Wait(ctx context.Context) (string, error)
-}
-
-func result(t *testing.T, f future) string {
-	t.Helper()
-	out, err := f.Wait(t.Context())
-	check(t, err)
-	return out
-}
-
-func find(t *testing.T, n *distgear.Node, id record.RunID) record.Run {
-	t.Helper()
-	rec, err := n.FindRun(t.Context(), id)
-	check(t, err)
-	return rec
+	return must.Raise(t, n, e, in, append(opts, distgear.ID(id))...)
 }
 
 // useOf returns what needs a key, without its nodes.
 func useOf(t *testing.T, n *distgear.Node, id string) string {
 	t.Helper()
 	keys, err := n.EncryptionKeys(t.Context())
-	check(t, err)
+	must.OK(t, err)
 
 	var k record.Key
 	if i := slices.IndexFunc(keys, func(k record.Key) bool { return k.ID == id }); i >= 0 {
@@ -224,7 +183,7 @@ func useOf(t *testing.T, n *distgear.Node, id string) string {
 func diagnosis(t *testing.T, n *distgear.Node) string {
 	t.Helper()
 	h, err := shared.Doctor(t.Context(), n)
-	check(t, err)
+	must.OK(t, err)
 	return fmt.Sprint(h.Findings, h.Notes)
 }
 

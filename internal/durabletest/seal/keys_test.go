@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/internal/txwork"
 	"github.com/distgear/distgear/record"
@@ -41,12 +42,12 @@ func newWaiter(calls *atomic.Int32) *event {
 
 func finish(t *testing.T, n *distgear.Node, e *event, id record.RunID) string {
 	t.Helper()
-	check(t, n.SignalRun(t.Context(), id, "more", "?"))
+	must.OK(t, n.SignalRun(t.Context(), id, "more", "?"))
 	_ = n.SignalRun(t.Context(), id, "go", "!") // a run that has had this signal may end first
 
 	f, err := e.Find(t.Context(), n, id)
-	check(t, err)
-	return result(t, f)
+	must.OK(t, err)
+	return must.Result(t, f)
 }
 
 func TestSeal_RotationWhileRunsWait(t *testing.T) {
@@ -71,42 +72,42 @@ func TestSeal_RotationWhileRunsWait(t *testing.T) {
 			raise(t, n, waiter, "delayed", "d", distgear.Delay(2*time.Minute))
 			raise(t, n, parent, "parent", "p")
 			raise(t, n, forever, "forever", "first")
-			check(t, raiseIn(t.Context(), n, waiter, "large", large))
-			check(t, raiseIn(t.Context(), n, forever, "forever", "first"))
+			must.OK(t, raiseIn(t.Context(), n, waiter, "large", large))
+			must.OK(t, raiseIn(t.Context(), n, forever, "forever", "first"))
 			_, err := waiter.Raise(t.Context(), n, "b", distgear.ID("small"))
-			wantError(t, err, distgear.ErrConflict)
+			must.Fail(t, err, distgear.ErrConflict)
 		}
 		raiseAll(n)
-		check(t, n.SignalRun(t.Context(), "small", "more", "pending"))
+		must.OK(t, n.SignalRun(t.Context(), "small", "more", "pending"))
 
 		replace(oldKey, newKey)
 		replace(newKey, oldKey)
 		raiseAll(n)
-		equal(t, "use of the old key", useOf(t, b.hub, idOf(oldKey)), "6 runs, 0 tasks, 0 schedules, 0 ended")
+		must.Equal(t, "use of the old key", useOf(t, b.hub, idOf(oldKey)), "6 runs, 0 tasks, 0 schedules, 0 ended")
 
 		before := calls.Load()
 		done, err := n.ResealRuns(t.Context())
-		check(t, err)
-		equal(t, "resealed", done, record.Resealed{Key: idOf(newKey), Runs: 6})
-		equal(t, "use of the old key", useOf(t, b.hub, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 0 ended")
-		equal(t, "calls of the handler", calls.Load(), before)
+		must.OK(t, err)
+		must.Equal(t, "resealed", done, record.Resealed{Key: idOf(newKey), Runs: 6})
+		must.Equal(t, "use of the old key", useOf(t, b.hub, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 0 ended")
+		must.Equal(t, "calls of the handler", calls.Load(), before)
 
 		// This node has never had the old key.
 		b.leave(n)
 		n = b.join("next", newKey, waiter, parent, forever)
 		raiseAll(n)
-		rec := find(t, n, "small")
-		equal(t, "status", string(rec.Status), `"a"`)
-		equal(t, "small", finish(t, n, waiter, "small"), "a!pending")
-		equal(t, "large", finish(t, n, waiter, "large"), large+"!?")
-		equal(t, "delayed", finish(t, n, waiter, "delayed"), "d!?")
+		rec := must.FindRun(t, n, "small")
+		must.Equal(t, "status", string(rec.Status), `"a"`)
+		must.Equal(t, "small", finish(t, n, waiter, "small"), "a!pending")
+		must.Equal(t, "large", finish(t, n, waiter, "large"), large+"!?")
+		must.Equal(t, "delayed", finish(t, n, waiter, "delayed"), "d!?")
 		finish(t, n, waiter, childOf(t, n, "parent"))
-		equal(t, "parent", result(t, raise(t, n, parent, "parent", "p")), "p!?")
+		must.Equal(t, "parent", must.Result(t, raise(t, n, parent, "parent", "p")), "p!?")
 	})
 }
 
 func childOf(t *testing.T, n *distgear.Node, id record.RunID) record.RunID {
-	p := find(t, n, id).Plans[0]
+	p := must.FindRun(t, n, id).Plans[0]
 	return record.RunID(fmt.Sprintf("%s/%s/%s/do", id, p.Name, p.Steps[0].Name))
 }
 
@@ -125,20 +126,20 @@ func TestSeal_SwitchOnWithPlainRuns(t *testing.T) {
 		path, replace := keyFile(t, "none", oldKey)
 		n := b.join("n", path, waiter, parent)
 		raise(t, n, waiter, "still-plain", "s")
-		equal(t, "read without a key", finish(t, old, waiter, "still-plain"), "s!?")
+		must.Equal(t, "read without a key", finish(t, old, waiter, "still-plain"), "s!?")
 
 		// The node without a key is still there, and gets nothing that is sealed.
 		replace(oldKey)
 		raise(t, n, waiter, "plain", "a")
-		check(t, n.SignalRun(t.Context(), "plain", "go", "canary-signal"))
+		must.OK(t, n.SignalRun(t.Context(), "plain", "go", "canary-signal"))
 		settle()
-		equal(t, "use of the key", useOf(t, n, idOf(oldKey)), "1 runs, 0 tasks, 0 schedules, 0 ended")
-		wantError(t, old.SignalRun(t.Context(), "plain", "more", "canary-refused"), distgear.ErrSealed)
+		must.Equal(t, "use of the key", useOf(t, n, idOf(oldKey)), "1 runs, 0 tasks, 0 schedules, 0 ended")
+		must.Fail(t, old.SignalRun(t.Context(), "plain", "more", "canary-refused"), distgear.ErrSealed)
 		wantIn(t, "doctor", diagnosis(t, b.hub), "without a key: old")
 
-		equal(t, "result", finish(t, n, waiter, "plain"), "acanary-signal?")
+		must.Equal(t, "result", finish(t, n, waiter, "plain"), "acanary-signal?")
 		finish(t, n, waiter, childOf(t, n, "parent"))
-		equal(t, "parent", result(t, raise(t, n, parent, "parent", "p")), "p!?canary-parent")
+		must.Equal(t, "parent", must.Result(t, raise(t, n, parent, "parent", "p")), "p!?canary-parent")
 		b.wantSecret("canary-")
 	})
 }
@@ -149,14 +150,14 @@ func TestSeal_SignalTakesTheRunFromAnOwnerWithoutTheKey(t *testing.T) {
 		old, client := b.join("old", "", waiter), b.join("client", oldKey)
 		raise(t, old, waiter, "r", "a")
 		synctest.Wait()
-		equal(t, "owner", find(t, old, "r").Node, "old")
+		must.Equal(t, "owner", must.FindRun(t, old, "r").Node, "old")
 
-		check(t, client.SignalRun(t.Context(), "r", "go", "canary-signal"))
+		must.OK(t, client.SignalRun(t.Context(), "r", "go", "canary-signal"))
 		settle()
-		equal(t, "state", find(t, client, "r").State, record.Waiting)
+		must.Equal(t, "state", must.FindRun(t, client, "r").State, record.Waiting)
 
 		b.join("new", oldKey, waiter)
-		equal(t, "result", finish(t, client, waiter, "r"), "acanary-signal?")
+		must.Equal(t, "result", finish(t, client, waiter, "r"), "acanary-signal?")
 		b.wantSecret("canary-")
 	})
 }
@@ -182,32 +183,32 @@ func testWorkWaitsForTheKey(t *testing.T, b *bed, wrongKeys string) {
 
 	f := raise(t, client, e, "r", "canary-run")
 	task, err := executor.Submit(t.Context(), tasksAt(client), echo, "canary-task")
-	check(t, err)
+	must.OK(t, err)
 	for _, target := range []distgear.Target{distgear.Any(), distgear.On("wrong")} {
 		_, err = echo.Call(t.Context(), client, target, "canary-call")
-		wantError(t, err, distgear.ErrSealed)
-		equal(t, "outcome", distgear.OutcomeOf(err), distgear.NeverRan)
+		must.Fail(t, err, distgear.ErrSealed)
+		must.Equal(t, "outcome", distgear.OutcomeOf(err), distgear.NeverRan)
 	}
 	testkit.Elapse(time.Minute)
 
 	key := "the key " + idOf(oldKey)
-	equal(t, "calls", calls.Load()+actions.Load(), 0)
-	wantIn(t, "needs", find(t, b.hub, "r").Needs, "e with "+key)
+	must.Equal(t, "calls", calls.Load()+actions.Load(), 0)
+	wantIn(t, "needs", must.FindRun(t, b.hub, "r").Needs, "e with "+key)
 	wantIn(t, "doctor", diagnosis(t, b.hub), `durable runs of "e" need `+key)
 	wantIn(t, "doctor", diagnosis(t, b.hub), `tasks of "echo" in executor "x" need `+key)
-	equal(t, "use of the key", useOf(t, b.hub, idOf(oldKey)), "1 runs, 1 tasks, 0 schedules, 0 ended")
+	must.Equal(t, "use of the key", useOf(t, b.hub, idOf(oldKey)), "1 runs, 1 tasks, 0 schedules, 0 ended")
 
 	// Now the step waits, without an owner.
 	owner := b.join("owner", oldKey, e)
 	testkit.Elapse(time.Minute)
-	equal(t, "calls", calls.Load()+actions.Load(), 1)
-	wantIn(t, "needs", find(t, b.hub, "r").Needs, "echo with "+key)
+	must.Equal(t, "calls", calls.Load()+actions.Load(), 1)
+	wantIn(t, "needs", must.FindRun(t, b.hub, "r").Needs, "echo with "+key)
 	wantIn(t, "doctor", diagnosis(t, b.hub), `worker of "echo" with `+key)
 
-	check(t, owner.Handle(echo))
+	must.OK(t, owner.Handle(echo))
 	work(t, tasksAt(owner), echo)
-	equal(t, "result", result(t, f)+result(t, task), "canary-runcanary-task")
-	equal(t, "attempts", find(t, client, "r").Plans[0].Steps[0].Attempt, 1)
+	must.Equal(t, "result", must.Result(t, f)+must.Result(t, task), "canary-runcanary-task")
+	must.Equal(t, "attempts", must.FindRun(t, client, "r").Plans[0].Steps[0].Attempt, 1)
 	b.wantSecret("canary-")
 }
 
@@ -227,14 +228,14 @@ func TestSeal_ParentGoesToANodeWithTheKeyOfItsChild(t *testing.T) {
 		kids := b.join("kids", oldKey, waiter)
 		finish(t, kids, waiter, kid)
 		_, err := b.join("operator", newKey+","+oldKey).ResealRuns(t.Context())
-		check(t, err)
+		must.OK(t, err)
 
 		hasty := b.join("hasty", newKey, parent)
 		testkit.Elapse(time.Minute)
-		wantIn(t, "needs", find(t, hasty, "parent").Needs, idOf(oldKey))
+		wantIn(t, "needs", must.FindRun(t, hasty, "parent").Needs, idOf(oldKey))
 
 		b.join("both", newKey+","+oldKey, parent)
-		equal(t, "result", result(t, raise(t, hasty, parent, "parent", "p")), "p!?")
+		must.Equal(t, "result", must.Result(t, raise(t, hasty, parent, "parent", "p")), "p!?")
 	})
 }
 
@@ -260,8 +261,8 @@ func TestSeal_NodeWithoutKeysOperates(t *testing.T) {
 		testkit.Elapse(2 * time.Minute)
 
 		placeholder := `"(sealed with the key ` + idOf(oldKey) + `)"`
-		rec := find(t, b.hub, "ends")
-		equal(t, "record", fmt.Sprintln(rec.State, rec.Waits, rec.Labels, string(rec.Input), string(rec.Status), rec.Error),
+		rec := must.FindRun(t, b.hub, "ends")
+		must.Equal(t, "record", fmt.Sprintln(rec.State, rec.Waits, rec.Labels, string(rec.Input), string(rec.Status), rec.Error),
 			fmt.Sprintln("waiting [go] map[customer:ann]", placeholder, placeholder, ""))
 
 		const secret = "canary-refused"
@@ -273,33 +274,33 @@ func TestSeal_NodeWithoutKeysOperates(t *testing.T) {
 			b.hub.SignalRun(ctx, "ends", "go", secret), b.hub.TellRun(ctx, "ends", distgear.Signal{Name: "go", Value: secret, ID: "1"}),
 			b.hub.CheckInput(ctx, "waiter", json.RawMessage(`"`+secret+`"`), false), b.hub.CheckSignal(ctx, "ends", "go", json.RawMessage(`"`+secret+`"`), false),
 		} {
-			wantError(t, err, distgear.ErrSealed)
-			wantError(t, err, distgear.ErrInvalid)
+			must.Fail(t, err, distgear.ErrSealed)
+			must.Fail(t, err, distgear.ErrInvalid)
 		}
 
-		check(t, b.hub.CancelRun(ctx, "cancelled"))
-		check(t, b.hub.SignalRun(ctx, "ends", "go", nil))
-		check(t, b.hub.SignalRun(ctx, "ends", "more", nil))
-		equal(t, "state", find(t, b.hub, "stuck").State, record.Stuck)
-		check(t, b.hub.ResolveUndo(ctx, "stuck", "one", record.Skip, "by hand"))
+		must.OK(t, b.hub.CancelRun(ctx, "cancelled"))
+		must.OK(t, b.hub.SignalRun(ctx, "ends", "go", nil))
+		must.OK(t, b.hub.SignalRun(ctx, "ends", "more", nil))
+		must.Equal(t, "state", must.FindRun(t, b.hub, "stuck").State, record.Stuck)
+		must.OK(t, b.hub.ResolveUndo(ctx, "stuck", "one", record.Skip, "by hand"))
 		settle()
 		for _, id := range []record.RunID{"ends", "cancelled", "stuck"} {
-			equal(t, "state", find(t, b.hub, id).State, find(t, n, id).State)
-			equal(t, "ended", find(t, b.hub, id).State.Final(), true)
+			must.Equal(t, "state", must.FindRun(t, b.hub, id).State, must.FindRun(t, n, id).State)
+			must.Equal(t, "ended", must.FindRun(t, b.hub, id).State.Final(), true)
 		}
 
 		f, err := waiter.Find(ctx, b.hub, "ends")
-		check(t, err)
+		must.OK(t, err)
 		_, err = f.Wait(ctx)
-		wantError(t, err, distgear.ErrSealed)
-		wantError(t, b.hub.RetryRun(ctx, "stuck"), distgear.ErrSealed)
+		must.Fail(t, err, distgear.ErrSealed)
+		must.Fail(t, b.hub.RetryRun(ctx, "stuck"), distgear.ErrSealed)
 		b.wantSecret("canary-")
 
 		// While no node seals, only the ledger can tell that a run is sealed.
 		raise(t, n, waiter, "orphan", "")
 		b.leave(n)
 		settle()
-		wantError(t, b.hub.SignalRun(ctx, "orphan", "go", "plain"), distgear.ErrSealed)
+		must.Fail(t, b.hub.SignalRun(ctx, "orphan", "go", "plain"), distgear.ErrSealed)
 	})
 }
 
@@ -311,12 +312,12 @@ func TestSeal_SwitchOffKeepsSealedRunsSealed(t *testing.T) {
 		raise(t, n, waiter, "sealed", "canary-input")
 
 		replace("none", oldKey)
-		check(t, n.SignalRun(t.Context(), "sealed", "go", "canary-signal"))
-		equal(t, "result", finish(t, n, waiter, "sealed"), "canary-inputcanary-signal?")
+		must.OK(t, n.SignalRun(t.Context(), "sealed", "go", "canary-signal"))
+		must.Equal(t, "result", finish(t, n, waiter, "sealed"), "canary-inputcanary-signal?")
 		b.wantSecret("canary-")
 
 		raise(t, n, waiter, "plain", "a")
-		equal(t, "input without a key", string(find(t, b.hub, "plain").Input), `"a"`)
+		must.Equal(t, "input without a key", string(must.FindRun(t, b.hub, "plain").Input), `"a"`)
 	})
 }
 
@@ -326,13 +327,13 @@ func TestSeal_SignalRaisesAnEndedRunUnderAnotherKey(t *testing.T) {
 		n := b.join("old", oldKey, waiter)
 		raise(t, n, waiter, "r", "a")
 		finish(t, n, waiter, "r")
-		check(t, n.CancelRun(t.Context(), "r"))
+		must.OK(t, n.CancelRun(t.Context(), "r"))
 		b.leave(n)
 
 		n = b.join("new", newKey, waiter)
 		f := raise(t, n, waiter, "r", "b", distgear.Signal{Name: "go", Value: "1"})
-		check(t, n.SignalRun(t.Context(), "r", "more", "2"))
-		equal(t, "result", result(t, f), "b12")
+		must.OK(t, n.SignalRun(t.Context(), "r", "more", "2"))
+		must.Equal(t, "result", must.Result(t, f), "b12")
 	})
 }
 
@@ -344,7 +345,7 @@ func TestSeal_DebouncedRaiseBringsItsKey(t *testing.T) {
 
 		n := b.join("new", newKey, e)
 		raise(t, n, e, "second", "canary-second", debounce)
-		equal(t, "result", result(t, raise(t, n, e, "second", "canary-second", debounce)), "canary-second")
+		must.Equal(t, "result", must.Result(t, raise(t, n, e, "second", "canary-second", debounce)), "canary-second")
 		b.wantSecret("canary-")
 	})
 }
@@ -371,18 +372,18 @@ func TestSeal_LimitsStay(t *testing.T) {
 		work(t, executor.Config{Durable: true}.New(worker, "x"), echo)
 
 		out, err := echo.Call(t.Context(), n, distgear.Any(), of(distgear.MaxPayload))
-		check(t, err)
-		equal(t, "call", len(out), distgear.MaxPayload-1)
+		must.OK(t, err)
+		must.Equal(t, "call", len(out), distgear.MaxPayload-1)
 
 		f := raise(t, n, e, "r", of(distgear.MaxPayload), distgear.Delay(time.Minute))
 		for range 12 { // 3 MiB with their names
-			check(t, n.SignalRun(t.Context(), "r", "go", of(256<<10-2)))
+			must.OK(t, n.SignalRun(t.Context(), "r", "go", of(256<<10-2)))
 		}
-		equal(t, "run", len(result(t, f)), len(largest))
+		must.Equal(t, "run", len(must.Result(t, f)), len(largest))
 
 		task, err := executor.Submit(t.Context(), executor.Config{Durable: true}.New(n, "x"), echo, largest)
-		check(t, err)
-		equal(t, "task", len(result(t, task)), len(largest))
+		must.OK(t, err)
+		must.Equal(t, "task", len(must.Result(t, task)), len(largest))
 	})
 }
 
@@ -395,12 +396,12 @@ func TestSeal_Alone(t *testing.T) {
 
 		replace(newKey, oldKey)
 		_, err := n.ResealRuns(t.Context())
-		check(t, err)
-		equal(t, "use of the new key", useOf(t, n, idOf(newKey)), "1 runs, 0 tasks, 0 schedules, 0 ended")
+		must.OK(t, err)
+		must.Equal(t, "use of the new key", useOf(t, n, idOf(newKey)), "1 runs, 0 tasks, 0 schedules, 0 ended")
 
 		// A file that is being written leaves the keys as they are.
 		replace("Z3JlZW4g")
-		equal(t, "result", finish(t, n, waiter, "r"), "a!?")
+		must.Equal(t, "result", finish(t, n, waiter, "r"), "a!?")
 	})
 }
 
@@ -429,18 +430,18 @@ func TestSeal_WorkInTransactions(t *testing.T) {
 		table := &rowSink{node: n.Room()}
 		_, raised := waiter.RaiseIn(ctx, table, "canary-input", distgear.ID("r"), distgear.Signal{Name: "go", Value: "canary-signal"})
 		_, submitted := executor.SubmitIn(ctx, table, ex, echo, "canary-task")
-		check(t, errors.Join(raised, submitted))
-		equal(t, "the rows have a canary", contains(table.rows, "canary-"), false)
+		must.OK(t, errors.Join(raised, submitted))
+		must.Equal(t, "the rows have a canary", contains(table.rows, "canary-"), false)
 
 		// A process that is alone runs such a task outside the ledger.
-		check(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+		must.OK(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
 			_, err := executor.SubmitIn(ctx, tx, ex, echo, "noted", executor.ID("t"))
 			return err
 		}))
 		settle()
 		f, err := executor.Find[string](ctx, ex, "t")
-		check(t, err)
-		equal(t, "result", result(t, f), "noted")
+		must.OK(t, err)
+		must.Equal(t, "result", must.Result(t, f), "noted")
 	})
 }
 
@@ -454,8 +455,8 @@ func TestSeal_DirectConnection(t *testing.T) {
 	callMany := func() {
 		for i := range 200 {
 			out, err := echo.Call(t.Context(), n, distgear.On(worker.Name()), fmt.Sprint(i))
-			check(t, err)
-			equal(t, "result", out, fmt.Sprint(i))
+			must.OK(t, err)
+			must.Equal(t, "result", out, fmt.Sprint(i))
 		}
 	}
 	testkit.Eventually(t, "the nodes are connected directly", func() bool {
@@ -467,7 +468,7 @@ func TestSeal_DirectConnection(t *testing.T) {
 
 func TestSeal_BadKeysAreRefused(t *testing.T) {
 	_, err := distgear.Join(t.Context(), distgear.Config{EncryptionKeys: oldKey[:40]})
-	wantError(t, err, distgear.ErrInvalid)
+	must.Fail(t, err, distgear.ErrInvalid)
 	wantIn(t, "error", err, "EncryptionKeys")
-	equal(t, "the error has the key", strings.Contains(err.Error(), oldKey[:20]), false)
+	must.Equal(t, "the error has the key", strings.Contains(err.Error(), oldKey[:20]), false)
 }

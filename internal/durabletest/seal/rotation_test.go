@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -19,7 +20,7 @@ const unused = "0 runs, 0 tasks, 0 schedules, 0 ended"
 func reseal(t *testing.T, n *distgear.Node) {
 	t.Helper()
 	_, err := n.ResealRuns(t.Context())
-	check(t, err)
+	must.OK(t, err)
 }
 
 func TestSeal_SignalWithAWrongKeyHarmsNoRun(t *testing.T) {
@@ -32,16 +33,16 @@ func TestSeal_SignalWithAWrongKeyHarmsNoRun(t *testing.T) {
 		signal := distgear.Signal{Name: "go", Value: "wrong", ID: "1"}
 		_, raised := waiter.Raise(ctx, wrong, "b", distgear.ID("r"), signal)
 		for _, err := range []error{raised, wrong.SignalRun(ctx, "r", "go", "wrong"), wrong.TellRun(ctx, "r", signal)} {
-			wantError(t, err, distgear.ErrSealed)
+			must.Fail(t, err, distgear.ErrSealed)
 			wantIn(t, "error", err, idOf(oldKey))
 		}
 
 		// A sender that has the run's key too uses that one, although the handler lacks its first.
 		early := b.join("early", newKey+","+oldKey)
 		f := raise(t, early, waiter, "r", "b", distgear.Signal{Name: "go", Value: "canary-1"})
-		check(t, early.SignalRun(ctx, "r", "more", "canary-2"))
-		equal(t, "use of the other key", useOf(t, n, idOf(newKey)), unused)
-		equal(t, "result", result(t, f), "acanary-1canary-2")
+		must.OK(t, early.SignalRun(ctx, "r", "more", "canary-2"))
+		must.Equal(t, "use of the other key", useOf(t, n, idOf(newKey)), unused)
+		must.Equal(t, "result", must.Result(t, f), "acanary-1canary-2")
 		b.wantSecret("canary-")
 	})
 }
@@ -59,11 +60,11 @@ func TestSeal_PlainTasksNeedTheKeyOfTheirOutcomes(t *testing.T) {
 		}}
 		for _, in := range []string{"small", "large", "fails"} {
 			_, err := executor.Submit(t.Context(), executor.Config{Durable: true}.New(b.hub, "x"), task, in)
-			check(t, err)
+			must.OK(t, err)
 		}
 
 		work(t, executor.Config{Durable: true}.New(b.join("n", oldKey), "x"), task)
-		equal(t, "use of the key", useOf(t, b.hub, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 3 ended")
+		must.Equal(t, "use of the key", useOf(t, b.hub, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 3 ended")
 	})
 }
 
@@ -85,14 +86,14 @@ func TestSeal_StoredRepliesNeedTheirKey(t *testing.T) {
 		path, replace := keyFile(t, oldKey)
 		n := b.join("n", path, e)
 		raise(t, n, e, "r", "")
-		check(t, n.AskRun(t.Context(), "r", distgear.Signal{Name: "ok"}, new(string)))
+		must.OK(t, n.AskRun(t.Context(), "r", distgear.Signal{Name: "ok"}, new(string)))
 		wantIn(t, "reply", n.AskRun(t.Context(), "r", distgear.Signal{Name: "fail"}, nil), "no")
 
 		replace(newKey, oldKey)
 		reseal(t, n)
-		equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 2 ended")
+		must.Equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 2 ended")
 		testkit.Elapse(time.Minute)
-		equal(t, "use after Retain", useOf(t, n, idOf(oldKey)), unused)
+		must.Equal(t, "use after Retain", useOf(t, n, idOf(oldKey)), unused)
 	})
 }
 
@@ -104,13 +105,13 @@ func TestSeal_ParkedRunKeepsItsReason(t *testing.T) {
 		settle()
 
 		reseal(t, b.join("operator", newKey+","+oldKey))
-		equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), unused)
+		must.Equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), unused)
 
-		rec := find(t, b.join("next", newKey), "r")
-		equal(t, "state", rec.State, record.Parked)
+		rec := must.FindRun(t, b.join("next", newKey), "r")
+		must.Equal(t, "state", rec.State, record.Parked)
 		wantIn(t, "error", rec.Error, "canary-panic")
 		for _, entry := range rec.Journal {
-			equal(t, "sealed: "+entry.Text, strings.Contains(entry.Text, "(sealed"), false)
+			must.Equal(t, "sealed: "+entry.Text, strings.Contains(entry.Text, "(sealed"), false)
 		}
 		b.wantSecret("canary-")
 	})
@@ -124,9 +125,9 @@ func TestSeal_RunThatAPendingSignalHasRaisedIsFoundAgain(t *testing.T) {
 		n := b.join("n", oldKey, e)
 		raise(t, n, e, "r", "first")
 		raise(t, n, e, "r", "second", distgear.Signal{Name: "untaken"})
-		check(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
 		settle()
-		check(t, raiseIn(t.Context(), n, e, "r", "second"))
+		must.OK(t, raiseIn(t.Context(), n, e, "r", "second"))
 	})
 }
 
@@ -160,15 +161,15 @@ func TestSeal_RollbackOfAWholeRunAfterARotation(t *testing.T) {
 
 		replace(newKey, oldKey)
 		reseal(t, n)
-		equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 1 ended")
+		must.Equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 1 ended")
 
-		check(t, n.SignalRun(t.Context(), "trip", "go", nil))
+		must.OK(t, n.SignalRun(t.Context(), "trip", "go", nil))
 		_, err := f.Wait(t.Context())
 		wantIn(t, "error", err, "canary-error")
-		equal(t, "undos", len(undone), 2)
-		equal(t, "undone", <-undone+<-undone, "canary-input!canary-input")
-		equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), unused)
-		equal(t, "state without a key", find(t, b.hub, "trip").State, find(t, n, "trip").State)
+		must.Equal(t, "undos", len(undone), 2)
+		must.Equal(t, "undone", <-undone+<-undone, "canary-input!canary-input")
+		must.Equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), unused)
+		must.Equal(t, "state without a key", must.FindRun(t, b.hub, "trip").State, must.FindRun(t, n, "trip").State)
 		b.wantSecret("canary-")
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
@@ -57,14 +58,14 @@ func TestEachRunIsRetriedOnceWhileTheWriterIsKilled(t *testing.T) {
 	})
 	awaitRollbacks()
 	sum, err := n.RepairRuns(ctx, r, nil)
-	check(t, err)
-	equal(t, "the last repetition", sum, record.RepairSummary{Matched: many, Skipped: many})
+	must.OK(t, err)
+	must.Equal(t, "the last repetition", sum, record.RepairSummary{Matched: many, Skipped: many})
 
 	calls := strings.Fields(w.calls())
 	charges := slices.DeleteFunc(calls, func(key string) bool { return !strings.Contains(key, "charge") || !strings.HasSuffix(key, "/do") })
 	slices.Sort(charges)
-	equal(t, "charges", len(charges), many)
-	equal(t, "their keys", len(slices.Compact(charges)), many)
+	must.Equal(t, "charges", len(charges), many)
+	must.Equal(t, "their keys", len(slices.Compact(charges)), many)
 }
 
 // editQueries lets edit see and change what a node asks its hub about the ledger.
@@ -83,7 +84,7 @@ func editQueries(n *distgear.Node, edit func(q *ledger.Query)) {
 func TestTheHubSelectsAndAnOlderOneGivesTheSameResult(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		order := failsIfNegative("order")
-		n := network.New(nodesOf(order)).Here()
+		n := network.New(testcluster.Handling(order)).Here()
 		raise(t, n, order, "first", 1)
 		settle()
 		middle := time.Now()
@@ -105,9 +106,9 @@ func TestTheHubSelectsAndAnOlderOneGivesTheSameResult(t *testing.T) {
 
 		for _, older = range []bool{false, true} {
 			pages = 0
-			equal(t, "by time", search(t, asker, record.Query{Before: middle}), "first")
-			equal(t, "by label", search(t, asker, record.Query{Labels: labels{"customer": "ann"}}), "")
-			equal(t, "one page for each search", pages == 2, !older)
+			must.Equal(t, "by time", search(t, asker, record.Query{Before: middle}), "first")
+			must.Equal(t, "by label", search(t, asker, record.Query{Labels: labels{"customer": "ann"}}), "")
+			must.Equal(t, "one page for each search", pages == 2, !older)
 		}
 		for _, err := range asker.SearchRuns(t.Context(), record.Query{Labels: labels{"schedule": "nightly"}}) {
 			wantInvalid(t, err, "upgrade")

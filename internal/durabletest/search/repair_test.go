@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -69,7 +70,7 @@ func chain(ctx context.Context, r *run, name string, rollback bool, actions ...*
 func repair(t *testing.T, n *distgear.Node, r record.Repair) (sum record.RepairSummary, whys string) {
 	t.Helper()
 	sum, err := n.RepairRuns(audit.By(t.Context(), "olga"), r, func(run record.Repaired, _ record.RepairSummary) { whys += run.Why })
-	check(t, err)
+	must.OK(t, err)
 	settle()
 	return sum, whys
 }
@@ -91,32 +92,32 @@ func TestRetryKeepsWhatIsDoneAndRenewsTheKeysOfWhatWasUndone(t *testing.T) {
 		n := start(order, book, charge, mail, ship)
 		retry := func() {
 			t.Helper()
-			check(t, n.RetryRun(ctx, "o"))
+			must.OK(t, n.RetryRun(ctx, "o"))
 			settle()
 		}
 
 		w.fail(map[string]error{"ship": distgear.Clean(errDown)})
 		raise(t, n, order, "o", 7)
-		check(t, n.SignalRun(ctx, "o", "go", nil))
+		must.OK(t, n.SignalRun(ctx, "o", "go", nil))
 		testkit.Elapse(20 * time.Second) // the run's timeout must begin anew
-		equal(t, "the first try", w.calls(), "o/a/book/do o/b/charge/do o/b/mail/do o/b/ship/do o/b/charge/undo")
+		must.Equal(t, "the first try", w.calls(), "o/a/book/do o/b/charge/do o/b/mail/do o/b/ship/do o/b/charge/undo")
 
 		// The mail was not undone, so it keeps its key. So does a step that fails with effects.
 		w.fail(map[string]error{"ship": errDown})
 		retry()
-		equal(t, "the second try", w.calls(), "o/b/charge~1/do o/b/mail/do o/b/ship~1/do o/b/charge~1/undo")
+		must.Equal(t, "the second try", w.calls(), "o/b/charge~1/do o/b/mail/do o/b/ship~1/do o/b/charge~1/undo")
 		w.fail(map[string]error{"ship": distgear.Clean(errDown)})
 		retry()
-		equal(t, "the third try", w.calls(), "o/b/charge~2/do o/b/mail/do o/b/ship~1/do o/b/charge~2/undo")
+		must.Equal(t, "the third try", w.calls(), "o/b/charge~2/do o/b/mail/do o/b/ship~1/do o/b/charge~2/undo")
 		w.fail(nil)
 		retry()
-		equal(t, "the fourth try", w.calls(), "o/b/charge~3/do o/b/mail/do o/b/ship~1/do")
+		must.Equal(t, "the fourth try", w.calls(), "o/b/charge~3/do o/b/mail/do o/b/ship~1/do")
 
 		out, err := raise(t, n, order, "o", 7).Wait(ctx)
-		check(t, err)
-		equal(t, "the result of a repeated raise", out, 7)
-		equal(t, "failed runs", search(t, n, record.Query{States: states{record.Failed, record.RolledBack}}), "")
-		equal(t, "runs that are ok", search(t, n, record.Query{States: states{record.OK}}), "o")
+		must.OK(t, err)
+		must.Equal(t, "the result of a repeated raise", out, 7)
+		must.Equal(t, "failed runs", search(t, n, record.Query{States: states{record.Failed, record.RolledBack}}), "")
+		must.Equal(t, "runs that are ok", search(t, n, record.Query{States: states{record.OK}}), "o")
 		wantInvalid(t, n.RetryRun(ctx, "o"), "it is ok")
 	})
 }
@@ -142,9 +143,9 @@ func TestRetryGoesOnInsideAFailedChild(t *testing.T) {
 
 		w.fail(nil)
 		sum, _ := repair(t, n, record.Repair{Action: record.RepairRetry, Query: record.Query{States: states{record.Failed}}, Reason: "mended"})
-		equal(t, "summary", sum, record.RepairSummary{Matched: 2, Done: 1, Skipped: 1})
-		equal(t, "calls", w.calls(), "o/p/parcel/do/c/ship/do")
-		equal(t, "state", find(t, n, "o").State, record.OK)
+		must.Equal(t, "summary", sum, record.RepairSummary{Matched: 2, Done: 1, Skipped: 1})
+		must.Equal(t, "calls", w.calls(), "o/p/parcel/do/c/ship/do")
+		must.Equal(t, "state", must.FindRun(t, n, "o").State, record.OK)
 	})
 }
 
@@ -168,16 +169,16 @@ func TestRetryNeedsForceWhereItMayDoHarm(t *testing.T) {
 		settle()
 		w.fail(nil)
 		_, err := n.ForkRun(ctx, "forked", "ship", nil)
-		check(t, errors.Join(err, n.CancelRun(ctx, "cancelled"), n.TerminateRun(ctx, "terminated", "why")))
+		must.OK(t, errors.Join(err, n.CancelRun(ctx, "cancelled"), n.TerminateRun(ctx, "terminated", "why")))
 		settle()
 
 		for id, why := range map[record.RunID]string{"went-on": "ran plan 2 after", "forked": "a fork", "cancelled": "was cancelled", "terminated": "was terminated"} {
 			wantInvalid(t, n.RetryRun(ctx, id), why)
 			w.calls()
 			repair(t, n, record.Repair{Action: record.RepairRetry, IDs: []record.RunID{id}, Force: true})
-			equal(t, string(id), find(t, n, id).State, record.OK)
+			must.Equal(t, string(id), must.FindRun(t, n, id).State, record.OK)
 			if calls := w.calls(); id == "went-on" {
-				equal(t, "the second mail is another than the apology", calls, "went-on/1/ship/do went-on/2/mail~1/do")
+				must.Equal(t, "the second mail is another than the apology", calls, "went-on/1/ship/do went-on/2/mail~1/do")
 			}
 		}
 	})
@@ -199,8 +200,8 @@ func TestARepairCanBeRepeatedAndDoesNothingTwice(t *testing.T) {
 
 		r := record.Repair{Action: record.RepairRetry, Query: record.Query{States: states{record.Failed}}, Reason: "mended", DryRun: true}
 		sum, _ := repair(t, n, r)
-		equal(t, "the dry run", sum, record.RepairSummary{Matched: many, Done: many})
-		equal(t, "calls after the dry run", calls.Load(), many)
+		must.Equal(t, "the dry run", sum, record.RepairSummary{Matched: many, Done: many})
+		must.Equal(t, "calls after the dry run", calls.Load(), many)
 
 		r.DryRun = false
 		ctx, interrupt := context.WithCancel(audit.By(t.Context(), "olga"))
@@ -215,14 +216,14 @@ func TestARepairCanBeRepeatedAndDoesNothingTwice(t *testing.T) {
 		if sum.Matched != many || sum.Skipped < first.Done || !strings.Contains(whys, "the same reason") {
 			t.Errorf("after %+v: %+v", first, sum)
 		}
-		equal(t, "calls", calls.Load(), 2*many)
-		if journal := find(t, n, "o0").Journal; !slices.ContainsFunc(journal, func(e record.Entry) bool { return e.Name == "retry" && e.By == "olga" && e.Text == "mended" }) {
+		must.Equal(t, "calls", calls.Load(), 2*many)
+		if journal := must.FindRun(t, n, "o0").Journal; !slices.ContainsFunc(journal, func(e record.Entry) bool { return e.Name == "retry" && e.By == "olga" && e.Text == "mended" }) {
 			t.Errorf("the journal lacks the operator: %+v", journal)
 		}
 
 		r.Reason = "mended again"
 		repair(t, n, r)
-		equal(t, "calls after another reason", calls.Load(), 3*many)
+		must.Equal(t, "calls after another reason", calls.Load(), 3*many)
 	})
 }
 
@@ -257,18 +258,18 @@ func TestRepairsOfOpenRuns(t *testing.T) {
 		mended.Store(true)
 		w.fail(nil)
 		sum, _ := repair(t, n, record.Repair{Action: record.RepairRetry, Query: record.Query{States: states{record.Stuck, record.Parked}}, Reason: "mended"})
-		equal(t, "the retry", sum, record.RepairSummary{Matched: 2, Done: 2})
+		must.Equal(t, "the retry", sum, record.RepairSummary{Matched: 2, Done: 2})
 
 		for _, action := range []record.RepairAction{record.RepairCancel, record.RepairTerminate} {
 			sum, _ = repair(t, n, record.Repair{Action: action, Query: only(string(action)), Reason: "not wanted"})
-			equal(t, string(action)+", which leaves the child to its parent", sum, record.RepairSummary{Matched: 2, Done: 1, Skipped: 1})
+			must.Equal(t, string(action)+", which leaves the child to its parent", sum, record.RepairSummary{Matched: 2, Done: 1, Skipped: 1})
 		}
 
 		for id, want := range map[record.RunID]record.RunState{
 			"stuck": record.RolledBack, "by-hand": record.Failed, "parked": record.OK,
 			"cancel": record.Cancelled, "cancel/p/child/do": record.Cancelled, "terminate": record.Failed, "terminate/p/child/do": record.Failed,
 		} {
-			equal(t, string(id), find(t, n, id).State, want)
+			must.Equal(t, string(id), must.FindRun(t, n, id).State, want)
 		}
 	})
 }

@@ -6,20 +6,18 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 // alone is everywhere for what does not depend on the hub.
 func alone(t *testing.T, body func(t *testing.T, start func(...distgear.Handler) *distgear.Node)) {
-	synctest.Test(t, func(t *testing.T) {
-		body(t, func(hs ...distgear.Handler) *distgear.Node { return geartest.Alone(t, nodesOf(hs...)).Here() })
-	})
+	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) { body(t, start.Handling) })
 }
 
 // oneChain returns a durable event whose runs have one plan, with Rollback.
@@ -43,7 +41,7 @@ func TestRetryDoesNotRepeatAPaymentThatStands(t *testing.T) {
 		wantInvalid(t, n.RetryRun(t.Context(), "o"), "p/pay", "not Idempotent")
 
 		repair(t, n, record.Repair{Action: record.RepairRetry, IDs: []record.RunID{"o"}, Force: true})
-		equal(t, "calls by force", w.calls(), "o/p/book~1/do o/p/pay/do o/p/ship~1/do")
+		must.Equal(t, "calls by force", w.calls(), "o/p/book~1/do o/p/pay/do o/p/ship~1/do")
 	})
 }
 
@@ -88,10 +86,10 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 					return
 				}
 
-				check(t, err)
+				must.OK(t, err)
 				settle()
-				equal(t, "the run", find(t, n, "o").State, record.OK)
-				equal(t, "the new child", find(t, n, "o/p/child~1/do").State, record.OK)
+				must.Equal(t, "the run", must.FindRun(t, n, "o").State, record.OK)
+				must.Equal(t, "the new child", must.FindRun(t, n, "o/p/child~1/do").State, record.OK)
 			})
 		})
 	}
@@ -113,12 +111,12 @@ func TestRetryRepeatsAllPlansThatTheRunHasRolledBack(t *testing.T) {
 
 		raise(t, n, order, "o", 0)
 		settle()
-		equal(t, "the first try", w.calls(), "o/1/charge/do o/2/mail/do o/3/ship/do o/1/charge/undo")
+		must.Equal(t, "the first try", w.calls(), "o/1/charge/do o/2/mail/do o/3/ship/do o/1/charge/undo")
 		w.fail(nil)
-		check(t, n.RetryRun(t.Context(), "o"))
+		must.OK(t, n.RetryRun(t.Context(), "o"))
 		settle()
-		equal(t, "the second try", w.calls(), "o/1/charge~1/do o/3/ship~1/do")
-		equal(t, "state", find(t, n, "o").State, record.OK)
+		must.Equal(t, "the second try", w.calls(), "o/1/charge~1/do o/3/ship~1/do")
+		must.Equal(t, "state", must.FindRun(t, n, "o").State, record.OK)
 	})
 }
 
@@ -143,8 +141,8 @@ func TestRetryParksARunWhosePlansHaveChanged(t *testing.T) {
 		r := record.Repair{Action: record.RepairRetry, IDs: []record.RunID{"o"}, Reason: "mended"}
 		repair(t, n, r)
 		repair(t, n, r)
-		equal(t, "state", find(t, n, "o").State, record.Parked)
-		equal(t, "calls", w.calls(), "")
+		must.Equal(t, "state", must.FindRun(t, n, "o").State, record.Parked)
+		must.Equal(t, "calls", w.calls(), "")
 	})
 }
 
@@ -163,10 +161,10 @@ func TestARepeatedRepairDoesNotDecideWhatCameAfterIt(t *testing.T) {
 			t.Helper()
 			r.All, r.Reason = true, "the outage"
 			sum, _ := repair(t, n, r)
-			equal(t, "the first call", sum, record.RepairSummary{Matched: 1, Done: 1})
+			must.Equal(t, "the first call", sum, record.RepairSummary{Matched: 1, Done: 1})
 			sum, _ = repair(t, n, r)
-			equal(t, "the second call", sum, record.RepairSummary{Matched: 1, Skipped: 1})
-			equal(t, "state", find(t, n, "o").State, want)
+			must.Equal(t, "the second call", sum, record.RepairSummary{Matched: 1, Skipped: 1})
+			must.Equal(t, "state", must.FindRun(t, n, "o").State, want)
 		}
 		twice(record.Repair{Action: record.RepairResolve, How: record.MarkDone}, record.Stuck) // nobody has refunded the charge
 		w.fail(nil)
@@ -190,9 +188,9 @@ func TestRetrySetsTheLabelsAgain(t *testing.T) {
 		raise(t, n, order, "o", 0)
 		settle()
 		w.fail(nil)
-		check(t, n.RetryRun(t.Context(), "o"))
+		must.OK(t, n.RetryRun(t.Context(), "o"))
 		settle()
-		equal(t, "healthy runs", search(t, n, record.Query{Labels: labels{"health": "good"}, States: states{record.OK}}), "o")
+		must.Equal(t, "healthy runs", search(t, n, record.Query{Labels: labels{"health": "good"}, States: states{record.OK}}), "o")
 	})
 }
 
@@ -216,13 +214,13 @@ func TestRetryOfALaterRound(t *testing.T) {
 		w.calls()
 		w.fail(map[string]error{"ship": distgear.Clean(errDown)})
 		settle()
-		equal(t, "the second round", w.calls(), "o/@1/p/charge/do o/@1/p/ship/do o/@1/p/charge/undo")
+		must.Equal(t, "the second round", w.calls(), "o/@1/p/charge/do o/@1/p/ship/do o/@1/p/charge/undo")
 
 		w.fail(nil)
-		check(t, n.RetryRun(t.Context(), "o"))
+		must.OK(t, n.RetryRun(t.Context(), "o"))
 		testkit.Elapse(10 * time.Second)
-		equal(t, "its retry, and the third", w.calls(), "o/@1/p/charge~1/do o/@1/p/ship~1/do o/@2/p/charge/do o/@2/p/ship/do")
-		equal(t, "runs that are ok", search(t, n, record.Query{Labels: labels{"month": "3"}, States: states{record.OK}}), "o")
+		must.Equal(t, "its retry, and the third", w.calls(), "o/@1/p/charge~1/do o/@1/p/ship~1/do o/@2/p/charge/do o/@2/p/ship/do")
+		must.Equal(t, "runs that are ok", search(t, n, record.Query{Labels: labels{"month": "3"}, States: states{record.OK}}), "o")
 	})
 }
 
@@ -260,7 +258,7 @@ func TestRetriedRunsKeepToTheLimits(t *testing.T) {
 		mended.Store(true)
 		repair(t, n, record.Repair{Action: record.RepairRetry, IDs: ids})
 		for _, id := range ids {
-			equal(t, string(id), find(t, n, id).State, record.OK)
+			must.Equal(t, string(id), must.FindRun(t, n, id).State, record.OK)
 		}
 	})
 }

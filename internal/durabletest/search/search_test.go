@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
@@ -27,43 +28,14 @@ type (
 	states = []record.RunState
 )
 
-func nodesOf(handlers ...distgear.Handler) geartest.Nodes {
-	return geartest.Nodes{Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return handlers }}
-}
-
 // everywhere runs body in fake time, on a node that is alone and in a cluster. start starts the nodes.
 func everywhere(t *testing.T, body func(t *testing.T, start func(...distgear.Handler) *distgear.Node)) {
-	t.Run("alone", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			body(t, func(hs ...distgear.Handler) *distgear.Node { return geartest.Alone(t, nodesOf(hs...)).Here() })
-		})
-	})
-	t.Run("cluster", func(t *testing.T) {
-		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-			body(t, func(hs ...distgear.Handler) *distgear.Node { return network.New(nodesOf(hs...)).Here() })
-		})
-	})
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func equal[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
+	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) { body(t, start.Handling) })
 }
 
 func wantInvalid(t *testing.T, err error, texts ...string) {
 	t.Helper()
-	if !errors.Is(err, distgear.ErrInvalid) || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(err.Error(), s) }) {
-		t.Errorf("got the error %v, want ErrInvalid with %q", err, texts)
-	}
+	must.Fail(t, err, distgear.ErrInvalid, texts...)
 }
 
 // settle lets all runs go as far as they can. Those that wait have left their nodes then.
@@ -71,16 +43,7 @@ func settle() { testkit.Elapse(3 * time.Second) }
 
 func raise(t *testing.T, n *distgear.Node, e *event, id string, in int, opts ...distgear.RaiseOption) *distgear.Future[int] {
 	t.Helper()
-	f, err := e.Raise(t.Context(), n, in, append(opts, distgear.ID(id))...)
-	check(t, err)
-	return f
-}
-
-func find(t *testing.T, n *distgear.Node, id record.RunID) record.Run {
-	t.Helper()
-	rec, err := n.FindRun(t.Context(), id)
-	check(t, err)
-	return rec
+	return must.Raise(t, n, e, in, append(opts, distgear.ID(id))...)
 }
 
 // search returns the sorted IDs of the runs that match.
@@ -88,7 +51,7 @@ func search(t *testing.T, n *distgear.Node, q record.Query) string {
 	t.Helper()
 	var ids []string
 	for rec, err := range n.SearchRuns(t.Context(), q) {
-		check(t, err)
+		must.OK(t, err)
 		ids = append(ids, string(rec.ID))
 	}
 	slices.Sort(ids)
@@ -148,10 +111,10 @@ func TestSearchFindsOpenEndedAndArchivedRuns(t *testing.T) {
 
 			"old-failed old-longer old-ok old-refund": {Before: middle},
 		} {
-			equal(t, fmt.Sprint(q), search(t, n, q), want)
+			must.Equal(t, fmt.Sprint(q), search(t, n, q), want)
 		}
-		equal(t, "runs with the common label", len(slices.Compact(strings.Fields(search(t, n, record.Query{Labels: labels{"shop": "bulk"}})))), many)
-		equal(t, "label of an archived run", find(t, n, "old-ok").Labels["customer"], ann)
+		must.Equal(t, "runs with the common label", len(slices.Compact(strings.Fields(search(t, n, record.Query{Labels: labels{"shop": "bulk"}})))), many)
+		must.Equal(t, "label of an archived run", must.FindRun(t, n, "old-ok").Labels["customer"], ann)
 	})
 }
 
@@ -176,24 +139,24 @@ func TestLabelsOfHandlersChildrenForksAndSchedules(t *testing.T) {
 
 		f := raise(t, n, order, "o", 1, distgear.Label("customer", "ann"), distgear.Label("draft", "yes"))
 		settle()
-		equal(t, "by the handler's label", search(t, n, record.Query{Labels: labels{"stage": "paid", "customer": "ann"}}), "o o/p/child/do")
+		must.Equal(t, "by the handler's label", search(t, n, record.Query{Labels: labels{"stage": "paid", "customer": "ann"}}), "o o/p/child/do")
 		<-f.Done()
-		equal(t, "the stage in each call of the handler", fmt.Sprint(duringReplay), "[new paid]")
-		if got := find(t, n, "o").Labels; !maps.Equal(got, labels{"customer": "ann", "stage": "paid"}) {
+		must.Equal(t, "the stage in each call of the handler", fmt.Sprint(duringReplay), "[new paid]")
+		if got := must.FindRun(t, n, "o").Labels; !maps.Equal(got, labels{"customer": "ann", "stage": "paid"}) {
 			t.Errorf("labels: %v", got)
 		}
 
 		_, err := n.ForkRun(ctx, "o", "child", nil, distgear.ID("fork"), distgear.Label("by", "bob"))
-		check(t, err)
+		must.OK(t, err)
 		settle()
-		equal(t, "the fork", search(t, n, record.Query{Labels: labels{"by": "bob", "customer": "ann"}}), "fork fork/p/child/do")
+		must.Equal(t, "the fork", search(t, n, record.Query{Labels: labels{"by": "bob", "customer": "ann"}}), "fork fork/p/child/do")
 
-		check(t, schedule.Every(ctx, n, "often", "* * * * *", order, 1))
+		must.OK(t, schedule.Every(ctx, n, "often", "* * * * *", order, 1))
 		raise(t, n, child, "often@1", 1)
 		_, err = schedule.Run(ctx, n, "often")
-		check(t, err)
+		must.OK(t, err)
 		testkit.Elapse(time.Minute)
-		equal(t, "runs of the schedule, with children", len(strings.Fields(search(t, n, record.Query{Labels: labels{"schedule": "often"}}))), 4)
+		must.Equal(t, "runs of the schedule, with children", len(strings.Fields(search(t, n, record.Query{Labels: labels{"schedule": "often"}}))), 4)
 	})
 }
 
@@ -206,7 +169,7 @@ func TestBadLabelsQueriesAndRepairsAreRefused(t *testing.T) {
 			return n, nil
 		}}
 		plain := &event{Name: "plain", On: func(_ context.Context, r *run, _ int) (int, error) { return 0, r.Label("a", "b") }}
-		n := geartest.Alone(t, nodesOf(tagger, plain)).Here()
+		n := geartest.Alone(t, testcluster.Handling(tagger, plain)).Here()
 
 		_, err := tagger.Raise(ctx, n, 0, distgear.Label("a=b", "v"), distgear.Label("c", "x\ny"), distgear.Label("d", strings.Repeat("x", 257)))
 		wantInvalid(t, err, "Label", `"a=b"`, `"c"`, `"d"`)
@@ -215,8 +178,8 @@ func TestBadLabelsQueriesAndRepairsAreRefused(t *testing.T) {
 		_, err = raise(t, n, plain, "p", 0).Wait(ctx)
 		wantInvalid(t, err, "not durable")
 		set, err := raise(t, n, tagger, "t", 0, distgear.Label("a", "b")).Wait(ctx)
-		check(t, err)
-		equal(t, "labels that the handler could add", set, 15)
+		must.OK(t, err)
+		must.Equal(t, "labels that the handler could add", set, 15)
 
 		for _, err = range n.SearchRuns(ctx, record.Query{Labels: labels{"a": ""}, States: states{"done"}, After: time.Now(), Before: time.Unix(1, 0)}) {
 		}

@@ -5,19 +5,20 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/must"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
 // inBubble runs body in the time of a bubble, with a node that has the handlers.
 func inBubble(t *testing.T, body func(t *testing.T, n *distgear.Node), handlers ...distgear.Handler) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		n := geartest.Alone(t, geartest.Nodes{EncodeAll: true}).Here()
-		check(t, n.Handle(handlers...))
+	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
+		n := start(geartest.Nodes{EncodeAll: true})
+		must.OK(t, n.Handle(handlers...))
 		body(t, n)
 	})
 }
@@ -30,21 +31,6 @@ func work(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// raise raises an event, and fails the test if that is refused.
-func raise[In, Out any](t *testing.T, n *distgear.Node, e *distgear.Event[In, Out], in In, opts ...distgear.RaiseOption) *distgear.Future[Out] {
-	t.Helper()
-	f, err := e.Raise(t.Context(), n, in, opts...)
-	check(t, err)
-	return f
 }
 
 // wantResult waits for a run, and compares its result.

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
@@ -49,14 +50,14 @@ func TestScheduleWithLastResult(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		node = n
 		ctx := t.Context()
-		check(t, schedule.EveryWith(ctx, n, "hourly", "@hourly", report, "hourly", schedule.Config{Overlap: schedule.Skip}))
+		must.OK(t, schedule.EveryWith(ctx, n, "hourly", "@hourly", report, "hourly", schedule.Config{Overlap: schedule.Skip}))
 		time.Sleep(150 * time.Minute)
-		check(t, schedule.Pause(ctx, n, "hourly"))
+		must.OK(t, schedule.Pause(ctx, n, "hourly"))
 		time.Sleep(2 * time.Hour)
 		_, err := schedule.Run(ctx, n, "hourly")
-		check(t, errors.Join(err, schedule.Resume(ctx, n, "hourly")))
+		must.OK(t, errors.Join(err, schedule.Resume(ctx, n, "hourly")))
 		time.Sleep(time.Hour)
-		check(t, schedule.Remove(ctx, n, "hourly"))
+		must.OK(t, schedule.Remove(ctx, n, "hourly"))
 		w.want(t, "export 00:00-01:00", "export 01:00-02:00", "export 02:00-04:30", "export 04:30-05:00")
 	}, export, lastEnd, report)
 }
@@ -71,7 +72,7 @@ func TestUniqueJob(t *testing.T) {
 		for _, user := range []string{"ann", "ann", "bob", "ann"} { // every nine hours, so the last is on the next day
 			id := executor.ID(user + "@" + time.Now().UTC().Format(time.DateOnly))
 			_, err := executor.Submit(t.Context(), mail, digest, user, id)
-			check(t, err)
+			must.OK(t, err)
 			time.Sleep(9 * time.Hour)
 		}
 		w.want(t, "digest ann", "digest bob", "digest ann")
@@ -91,9 +92,9 @@ func TestSnooze(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		ready = time.Now().Add(3 * time.Hour)
 		f, err := executor.Submit(t.Context(), executor.Config{Durable: true}.New(n, "bank"), poll, "march", executor.Delay(time.Hour))
-		check(t, err)
+		must.OK(t, err)
 		_, err = f.Wait(t.Context())
-		check(t, err)
+		must.OK(t, err)
 	})
 }
 
@@ -145,14 +146,14 @@ func TestFailedJob(t *testing.T) {
 				return reporting{h, func(failure any) { tracked = append(tracked, fmt.Sprint(h.Kind(), ": ", failure)) }}
 			}
 		}}).Here()
-		check(t, n.Handle(send, invite))
+		must.OK(t, n.Handle(send, invite))
 		changes, err := lifecycle.Subscribe(t.Context(), n, 0)
-		check(t, err)
+		must.OK(t, err)
 		defer changes.Close()
 
-		id := raise(t, n, invite, "ann").ID()
+		id := must.Raise(t, n, invite, "ann").ID()
 		for change, err := range changes.All(t.Context()) {
-			check(t, err)
+			must.OK(t, err)
 			if change.What == lifecycle.Finished {
 				break
 			}
@@ -162,9 +163,9 @@ func TestFailedJob(t *testing.T) {
 			t.Errorf("the tracker has %q", tracked)
 		}
 
-		check(t, n.RetryRun(t.Context(), id))
+		must.OK(t, n.RetryRun(t.Context(), id))
 		f, err := invite.Find(t.Context(), n, id)
-		check(t, err)
+		must.OK(t, err)
 		wantResult(t, f, "sent")
 	})
 }
@@ -189,7 +190,7 @@ func TestFairQueue(t *testing.T) {
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		for _, tenant := range []string{"big", "big", "big", "big", "small"} {
-			raise(t, n, index, tenant, distgear.Key(tenant))
+			must.Raise(t, n, index, tenant, distgear.Key(tenant))
 		}
 		time.Sleep(time.Hour)
 
@@ -214,7 +215,7 @@ func TestDebounce(t *testing.T) {
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		for _, e := range [][2]string{{"ann", "d"}, {"bob", "hi"}, {"ann", "de"}, {"ann", "dear"}} {
-			raise(t, n, edit, e[1], distgear.Debounce{Key: e[0], Quiet: 10 * time.Second})
+			must.Raise(t, n, edit, e[1], distgear.Debounce{Key: e[0], Quiet: 10 * time.Second})
 			time.Sleep(4 * time.Second)
 		}
 		time.Sleep(time.Minute)

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -59,14 +60,14 @@ func TestRaiseFrom_RaisesOnce(t *testing.T) {
 	})
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x", distgear.Key("ann"))
+		f := must.Raise(t, n, e, "x", distgear.Key("ann"))
 		time.Sleep(time.Minute)
 		w.want(t)
 		ids := []distgear.RunID{<-returned, <-returned, <-returned}
 		first, err := n.FindRun(t.Context(), ids[0])
-		check(t, err)
+		must.OK(t, err)
 		second, err := n.FindRun(t.Context(), ids[1])
-		check(t, err)
+		must.OK(t, err)
 		if first.Labels["kind"] != "note" || first.Key != "ann" || second.Key != "bob" || ids[2] != "chosen" {
 			t.Errorf("the runs are %+v, %+v and %s", first, second, ids[2])
 		}
@@ -95,12 +96,12 @@ func TestRaiseFrom_IsDetached(t *testing.T) {
 	e.Rollback = true
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x")
+		f := must.Raise(t, n, e, "x")
 		time.Sleep(2 * time.Hour)
 		w.want(t, "x")
 
 		end = nil
-		check(t, n.RetryRun(t.Context(), f.ID()))
+		must.OK(t, n.RetryRun(t.Context(), f.ID()))
 		time.Sleep(60 * time.Hour)
 		wantState(t, n, f.ID(), record.OK)
 		w.want(t, "x")
@@ -124,7 +125,7 @@ func TestRaiseFrom_MatchesByContent(t *testing.T) {
 	})
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		wantResult(t, raise(t, n, e, "x"), "x")
+		wantResult(t, must.Raise(t, n, e, "x"), "x")
 		w.want(t, "early", "late")
 	}, note, e)
 }
@@ -154,7 +155,7 @@ func TestRaiseFrom_MatchesSignalsByValue(t *testing.T) {
 	})
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		wantResult(t, raise(t, n, e, "x"), "x")
+		wantResult(t, must.Raise(t, n, e, "x"), "x")
 		w.want(t, "early", "late")
 	}, cart, e)
 }
@@ -173,7 +174,7 @@ func TestRaiseFrom_AfterTheFailureIsNotRetriedUnasked(t *testing.T) {
 	})
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x")
+		f := must.Raise(t, n, e, "x")
 		time.Sleep(time.Hour)
 		if err := n.RetryRun(t.Context(), f.ID()); !errors.Is(err, distgear.ErrInvalid) {
 			t.Errorf("the retry returned %v", err)
@@ -194,11 +195,11 @@ func TestRaiseFrom_ParksForAnotherInput(t *testing.T) {
 	})
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x")
+		f := must.Raise(t, n, e, "x")
 		time.Sleep(25 * time.Hour)
 		wantState(t, n, f.ID(), record.Parked)
 
-		check(t, n.AdoptRun(t.Context(), f.ID()))
+		must.OK(t, n.AdoptRun(t.Context(), f.ID()))
 		time.Sleep(25 * time.Hour)
 		wantState(t, n, f.ID(), record.OK)
 		w.want(t, "old")
@@ -223,9 +224,9 @@ func TestRaiseFrom_Refusals(t *testing.T) {
 	})
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		wantResult(t, raise(t, n, note, "first", distgear.ID("taken")), "first")
-		wantResult(t, raise(t, n, e, "x"), "x")
-		if _, err := raise(t, n, plain, "x").Wait(t.Context()); !errors.Is(err, distgear.ErrInvalid) {
+		wantResult(t, must.Raise(t, n, note, "first", distgear.ID("taken")), "first")
+		wantResult(t, must.Raise(t, n, e, "x"), "x")
+		if _, err := must.Raise(t, n, plain, "x").Wait(t.Context()); !errors.Is(err, distgear.ErrInvalid) {
 			t.Errorf("from a run that is not durable: %v", err)
 		}
 		w.want(t, "first")
@@ -244,24 +245,24 @@ func TestRaiseFromAndSnoozeInACluster(t *testing.T) {
 		return string(id), r.Signal(ctx, "go on", nil)
 	}}
 	n := geartest.StartCluster(t, geartest.Nodes{Count: 1}).Here()
-	check(t, n.Handle(note, e))
+	must.OK(t, n.Handle(note, e))
 
-	f := raise(t, n, e, "x")
+	f := must.Raise(t, n, e, "x")
 	for rec, err := range n.WatchRun(t.Context(), f.ID()) {
-		if check(t, err); len(rec.Waits) > 0 {
+		if must.OK(t, err); len(rec.Waits) > 0 {
 			break
 		}
 	}
 	for rec, err := range n.Runs(t.Context()) {
-		if check(t, err); rec.ID == f.ID() && !slices.Equal(rec.Waits, []string{"go on"}) {
+		if must.OK(t, err); rec.ID == f.ID() && !slices.Equal(rec.Waits, []string{"go on"}) {
 			t.Errorf("the list says that the run waits for %q", rec.Waits)
 		}
 	}
-	check(t, n.SignalRun(t.Context(), f.ID(), "go on", nil))
+	must.OK(t, n.SignalRun(t.Context(), f.ID(), "go on", nil))
 	id, err := f.Wait(t.Context())
-	check(t, err)
+	must.OK(t, err)
 	raised, err := note.Find(t.Context(), n, distgear.RunID(id))
-	check(t, err)
+	must.OK(t, err)
 	wantResult(t, raised, "x")
 	w.want(t, "x")
 
@@ -280,9 +281,9 @@ func TestRaiseFromAndSnoozeInACluster(t *testing.T) {
 	worker.Go(func() { _ = jobs.Work(working, 1, poll) })
 
 	task, err := executor.Submit(t.Context(), jobs, poll, "x")
-	check(t, err)
+	must.OK(t, err)
 	_, err = task.Wait(t.Context())
-	check(t, err)
+	must.OK(t, err)
 }
 
 // warnings collects the kinds that a node's warnings about durable handlers name.
@@ -336,11 +337,11 @@ func TestWarningsOfWhatAReplayRepeats(t *testing.T) {
 			defer cancel()
 			return careless(derived)
 		})
-		check(t, n.Handle(note, called, sent, step, careful, e))
+		must.OK(t, n.Handle(note, called, sent, step, careful, e))
 
-		wantResult(t, raise(t, n, careful, "x"), "x")
+		wantResult(t, must.Raise(t, n, careful, "x"), "x")
 		log.want(t)
-		wantResult(t, raise(t, n, e, "x"), "x")
+		wantResult(t, must.Raise(t, n, e, "x"), "x")
 		log.want(t, "Action.Run raiser called", "Action.Run raiser sent", "Action.Run raiser submitted", "Event.RaiseFrom raiser note")
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -63,7 +64,7 @@ func TestRollback_AfterTimeoutAndOnlyIfAsked(t *testing.T) {
 		e.Timeout, e.Rollback = time.Minute, rollback
 
 		inBubble(t, func(t *testing.T, n *distgear.Node) {
-			if _, err := raise(t, n, e, "x").Wait(t.Context()); !errors.Is(err, distgear.ErrTimeout) {
+			if _, err := must.Raise(t, n, e, "x").Wait(t.Context()); !errors.Is(err, distgear.ErrTimeout) {
 				t.Errorf("the run ended with %v", err)
 			}
 			w.want(t, effects...)
@@ -91,7 +92,7 @@ func TestRollback_UndoesChildrenAndStopsAtAPivot(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, parent, "x")
+		f := must.Raise(t, n, parent, "x")
 		<-f.Done()
 		wantState(t, n, f.ID(), record.Failed)
 		w.want(t, "a x", "b x", "c x", "undo c x")
@@ -107,13 +108,13 @@ func TestRollback_Retry(t *testing.T) {
 	e := saga(func() error { return end }, a, b, c)
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x")
+		f := must.Raise(t, n, e, "x")
 		<-f.Done()
 
 		end = nil
-		check(t, n.RetryRun(t.Context(), f.ID()))
+		must.OK(t, n.RetryRun(t.Context(), f.ID()))
 		f, err := e.Find(t.Context(), n, f.ID())
-		check(t, err)
+		must.OK(t, err)
 		wantResult(t, f, "x")
 		w.want(t, "a x", "b x", "c x", "undo c x", "undo a x", "a x", "c x")
 	}, a, b, c, e)
@@ -135,12 +136,12 @@ func TestRollback_GoesOnOnceBegun(t *testing.T) {
 	}, a, b)
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x")
+		f := must.Raise(t, n, e, "x")
 		time.Sleep(24 * time.Hour)
 		wantState(t, n, f.ID(), record.Stuck)
 		w.want(t, "a x", "b x")
 
-		check(t, n.ResolveUndo(t.Context(), f.ID(), "b", record.Skip, "it can stay"))
+		must.OK(t, n.ResolveUndo(t.Context(), f.ID(), "b", record.Skip, "it can stay"))
 		if _, err := f.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "rollback of the run had begun") {
 			t.Errorf("the run ended with %v", err)
 		}
@@ -159,12 +160,12 @@ func TestRollback_GoesOnWithoutTheField(t *testing.T) {
 	e.next.Rollback = false
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e.Event, "x")
+		f := must.Raise(t, n, e.Event, "x")
 		time.Sleep(24 * time.Hour)
 		wantState(t, n, f.ID(), record.Stuck)
 
 		e.deployed.Store(true)
-		check(t, n.ResolveUndo(t.Context(), f.ID(), "b", record.Skip, "it can stay"))
+		must.OK(t, n.ResolveUndo(t.Context(), f.ID(), "b", record.Skip, "it can stay"))
 		if _, err := f.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "rollback of the run had begun") {
 			t.Errorf("the run ended with %v", err)
 		}
@@ -206,7 +207,7 @@ func TestSuspensionCanBeToldFromFailure(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		<-raise(t, n, parent, "x").Done()
+		<-must.Raise(t, n, parent, "x").Done()
 		if len(errs) < 2 {
 			t.Fatalf("the parent was not suspended: %v", errs)
 		}
@@ -235,7 +236,7 @@ func TestRollback_UndoesAPlanThatOutlivesTheHandler(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		<-raise(t, n, e, "x").Done()
+		<-must.Raise(t, n, e, "x").Done()
 		w.want(t, "a x", "undo a x")
 	}, a, e)
 }
@@ -249,7 +250,7 @@ func TestSingleStepWithoutUndoIsNotRolledBack(t *testing.T) {
 		}}
 
 		inBubble(t, func(t *testing.T, n *distgear.Node) {
-			f := raise(t, n, e, "x")
+			f := must.Raise(t, n, e, "x")
 			if _, err := f.Wait(t.Context()); distgear.OutcomeOf(err) != distgear.FailedDirty || strings.Contains(err.Error(), "rolled back") {
 				t.Errorf("the outcome is %v: %v", distgear.OutcomeOf(err), err)
 			}
@@ -277,5 +278,5 @@ func TestHandlerThatExpectsAPlanErrorGoesOn(t *testing.T) {
 		return in, nil
 	}}
 
-	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, raise(t, n, parent, "x"), "x") }, a, child, parent)
+	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, parent, "x"), "x") }, a, child, parent)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/must"
 )
 
 // Values that the server cannot read, as in Temporal's samples.
@@ -34,10 +35,10 @@ func TestEncryption(t *testing.T) {
 			}
 		},
 	})
-	wantResult(t, raise(t, c.Node(c.Name(0)), visit, diagnosis, distgear.ID("visit-of-monday")), diagnosis)
+	wantResult(t, must.Raise(t, c.Node(c.Name(0)), visit, diagnosis, distgear.ID("visit-of-monday")), diagnosis)
 
 	var disk []byte
-	check(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	must.OK(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}

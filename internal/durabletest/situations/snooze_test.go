@@ -9,6 +9,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -23,15 +24,15 @@ func inEachRole(t *testing.T, setUp func(t *testing.T) (*distgear.Action[string,
 			e := &distgear.Event[string, string]{Name: "caller", Durable: durable, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 				return a.Run(ctx, r, distgear.Any(), in)
 			}}
-			check(t, n.Handle(e))
-			_, err := raise(t, n, e, "x").Wait(t.Context())
+			must.OK(t, n.Handle(e))
+			_, err := must.Raise(t, n, e, "x").Wait(t.Context())
 			return err
 		}
 	}
 	task := func(durable bool) role {
 		return func(t *testing.T, n *distgear.Node, a action) error {
 			f, err := executor.Submit(t.Context(), executor.Config{Durable: durable}.New(n, "jobs"), a, "x")
-			check(t, err)
+			must.OK(t, err)
 			_, err = f.Wait(t.Context())
 			return err
 		}
@@ -137,7 +138,7 @@ func TestSnooze_DoesNotHoldUpARollback(t *testing.T) {
 			}}
 
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
-				f := raise(t, n, e, "x")
+				f := must.Raise(t, n, e, "x")
 				time.Sleep(time.Hour)
 				wantState(t, n, f.ID(), record.RolledBack)
 				time.Sleep(48 * time.Hour)
@@ -180,10 +181,10 @@ func TestSnooze_IsNoFailureAfterThePivot(t *testing.T) {
 	e := afterPivot(pivot, poll)
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x")
+		f := must.Raise(t, n, e, "x")
 		time.Sleep(foldedSnoozes*time.Hour + 30*time.Minute)
 		rec, err := n.FindRun(t.Context(), f.ID())
-		check(t, err)
+		must.OK(t, err)
 		if rec.State == record.Stuck || attempts.Load() != foldedSnoozes+2 {
 			t.Errorf("the run is %s after %d attempts", rec.State, attempts.Load())
 		}
@@ -211,9 +212,9 @@ func TestSnooze_OfAStuckStepKeepsTheDecision(t *testing.T) {
 	e := afterPivot(pivot, stuck, poll)
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, e, "x")
+		f := must.Raise(t, n, e, "x")
 		time.Sleep(5 * time.Minute)
-		check(t, n.ResolveUndo(t.Context(), f.ID(), "stuck", record.MarkDone, "by hand"))
+		must.OK(t, n.ResolveUndo(t.Context(), f.ID(), "stuck", record.MarkDone, "by hand"))
 		time.Sleep(time.Minute)
 		before := attempts.Load()
 

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/crash"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -74,7 +75,7 @@ func TestResumeFromProgress(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		wantResult(t, raise(t, n, campaign, 5), 5)
+		wantResult(t, must.Raise(t, n, campaign, 5), 5)
 		if !slices.Equal(sent, []int{0, 1, 2, 3, 4}) {
 			t.Errorf("sent %v", sent)
 		}
@@ -114,7 +115,7 @@ func TestChildren(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		wantResult(t, raise(t, n, stock, []string{"ab", "", "cde"}), "5 items, 1 missing")
+		wantResult(t, must.Raise(t, n, stock, []string{"ab", "", "cde"}), "5 items, 1 missing")
 	}, count, stock)
 }
 
@@ -136,9 +137,9 @@ func TestCancelAndCleanUp(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, job, "gpu")
+		f := must.Raise(t, n, job, "gpu")
 		time.Sleep(time.Hour)
-		check(t, n.CancelRun(t.Context(), f.ID()))
+		must.OK(t, n.CancelRun(t.Context(), f.ID()))
 		if _, err := f.Wait(t.Context()); !errors.Is(err, distgear.ErrCancelled) {
 			t.Errorf("the job ended with %v", err)
 		}
@@ -180,7 +181,7 @@ func TestTimerBesideAStep(t *testing.T) {
 				}}
 
 				return crash.Case[string, string]{Event: meal, Input: "ann", Steps: []distgear.Handler{cook, apologise}, Check: func(end crash.End[string]) {
-					check(t, end.Err)
+					must.OK(t, end.Err)
 					w.want(t, effects...)
 				}}
 			})
@@ -226,18 +227,18 @@ func TestStepsOnOneHost(t *testing.T) {
 		return []distgear.Handler{fetch, encode, convert}
 	}
 	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Handlers: handlers})
-	f := raise(t, c.Here(), &distgear.Event[string, string]{Name: "convert"}, "film.mov")
+	f := must.Raise(t, c.Here(), &distgear.Event[string, string]{Name: "convert"}, "film.mov")
 
 	host, other := c.Name(0), c.Name(1)
 	if awaitStatus[distgear.NodeName](t, c.Here(), f.ID()) == other {
 		host, other = other, host
 	}
 	if testkit.Sized(false, true) { // a step waits five seconds for a node that is gone
-		check(t, c.Node(host).Leave(t.Context()))
-		check(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
+		must.OK(t, c.Node(host).Leave(t.Context()))
+		must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
 		host = other
 	}
-	check(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
+	must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
 	wantResult(t, f, string(host))
 }
 
@@ -255,11 +256,11 @@ func TestBoundedFanOut(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := raise(t, n, album, 12)
+		f := must.Raise(t, n, album, 12)
 		time.Sleep(25 * time.Second)
 
 		rec, err := n.FindRun(t.Context(), f.ID())
-		check(t, err)
+		must.OK(t, err)
 		done := slices.DeleteFunc(rec.Plans[0].Steps, func(s record.Step) bool { return s.State != "ok" })
 		if len(done) != 6 {
 			t.Errorf("%d photos are done after two turns of three", len(done))

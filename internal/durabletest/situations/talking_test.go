@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 )
 
@@ -18,9 +19,9 @@ import (
 func awaitStatus[T any](t *testing.T, n *distgear.Node, id distgear.RunID) (status T) {
 	t.Helper()
 	for rec, err := range n.WatchRun(t.Context(), id) {
-		check(t, err)
+		must.OK(t, err)
 		if rec.Status != nil {
-			check(t, json.Unmarshal(rec.Status, &status))
+			must.OK(t, json.Unmarshal(rec.Status, &status))
 			return status
 		}
 	}
@@ -53,7 +54,7 @@ func TestApproval(t *testing.T) {
 					Event: claim, Input: "taxi", Steps: []distgear.Handler{pay, escalate},
 					Signal: func(string) (any, bool) { return record.Approval{Approved: true}, answers },
 					Check: func(end crash.End[string]) {
-						check(t, end.Err)
+						must.OK(t, end.Err)
 						w.want(t, effect)
 					},
 				}
@@ -81,16 +82,16 @@ func TestMovableTimer(t *testing.T) {
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		began := time.Now()
-		f := raise(t, n, auction, began.Add(time.Hour))
+		f := must.Raise(t, n, auction, began.Add(time.Hour))
 		time.Sleep(time.Minute)
-		check(t, n.SignalRun(t.Context(), f.ID(), "move", began.Add(5*time.Hour)))
+		must.OK(t, n.SignalRun(t.Context(), f.ID(), "move", began.Add(5*time.Hour)))
 		time.Sleep(2 * time.Hour)
 		if end := awaitStatus[time.Time](t, n, f.ID()); end.Sub(began) != 5*time.Hour {
 			t.Errorf("the auction ends after %v", end.Sub(began))
 		}
 
 		// A time that has passed ends the auction at once.
-		check(t, n.SignalRun(t.Context(), f.ID(), "move", began))
+		must.OK(t, n.SignalRun(t.Context(), f.ID(), "move", began))
 		wantResult(t, f, 2)
 		if took := time.Since(began).Round(time.Minute); took != 121*time.Minute {
 			t.Errorf("the auction took %v", took)
@@ -129,7 +130,7 @@ func TestEntity(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		book := func(request string, amount int) (balance int, err error) {
 			s := distgear.Signal{Name: "book", Value: amount, ID: request}
-			raise(t, n, wallet, 0, distgear.ID("ann"), s)
+			must.Raise(t, n, wallet, 0, distgear.ID("ann"), s)
 			err = n.AskRun(t.Context(), "ann", s, &balance)
 			return balance, err
 		}
@@ -144,7 +145,7 @@ func TestEntity(t *testing.T) {
 			}
 			time.Sleep(time.Hour)
 		}
-		wantResult(t, raise(t, n, wallet, 0, distgear.ID("ann"), distgear.Signal{Name: "close"}), 14)
+		wantResult(t, must.Raise(t, n, wallet, 0, distgear.ID("ann"), distgear.Signal{Name: "close"}), 14)
 	}, wallet)
 }
 
@@ -179,27 +180,27 @@ func TestCheckout(t *testing.T) {
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		if _, err := raise(t, n, checkout, "vase").Wait(t.Context()); !errors.Is(err, errUnpaid) {
+		if _, err := must.Raise(t, n, checkout, "vase").Wait(t.Context()); !errors.Is(err, errUnpaid) {
 			t.Errorf("the unpaid checkout ended with %v", err)
 		}
 
 		var f *distgear.Future[distgear.RunID]
 		for range 2 {
-			f = raise(t, n, checkout, "lamp", distgear.ID("click-1"))
+			f = must.Raise(t, n, checkout, "lamp", distgear.ID("click-1"))
 			if invoice := awaitStatus[string](t, n, f.ID()); invoice != "invoice for lamp" {
 				t.Errorf("the customer got %q", invoice)
 			}
 		}
 		for range 2 {
 			time.Sleep(time.Minute)
-			check(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "paid", ID: "webhook-1"}))
+			must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "paid", ID: "webhook-1"}))
 		}
 		id, err := f.Wait(t.Context())
-		check(t, err)
+		must.OK(t, err)
 		w.want(t, "reserve vase", "undo reserve vase", "reserve lamp")
 
 		delivered, err := delivery.Find(t.Context(), n, id)
-		check(t, err)
+		must.OK(t, err)
 		wantResult(t, delivered, "lamp")
 	}, reserve, ship, delivery, checkout)
 }
@@ -231,7 +232,7 @@ func TestInbox(t *testing.T) {
 			time.Sleep(time.Minute)
 			q := record.Query{Events: []string{"article"}, States: []record.RunState{record.Waiting}}
 			for rec, err := range n.SearchRuns(t.Context(), q) {
-				check(t, err)
+				must.OK(t, err)
 				if slices.Contains(rec.Waits, "approve editor") {
 					ids = append(ids, rec.ID)
 				}
@@ -239,24 +240,24 @@ func TestInbox(t *testing.T) {
 			return ids
 		}
 
-		owls := raise(t, n, article, "owls", distgear.ID("owls"))
+		owls := must.Raise(t, n, article, "owls", distgear.ID("owls"))
 		time.Sleep(time.Minute)
-		bats := raise(t, n, article, "bats", distgear.ID("bats"))
+		bats := must.Raise(t, n, article, "bats", distgear.ID("bats"))
 		if got := fmt.Sprint(inbox()); got != "[bats owls]" {
 			t.Errorf("the inbox has %s", got)
 		}
-		check(t, n.ApproveRun(t.Context(), "bats", "editor", record.Approval{}))
+		must.OK(t, n.ApproveRun(t.Context(), "bats", "editor", record.Approval{}))
 		wantResult(t, bats, "dropped")
-		check(t, n.ApproveRun(t.Context(), "owls", "editor", record.Approval{Approved: true}))
+		must.OK(t, n.ApproveRun(t.Context(), "owls", "editor", record.Approval{Approved: true}))
 		if _, err := owls.Wait(t.Context()); err == nil || len(inbox()) > 0 {
 			t.Fatalf("the article ended with %v, and the inbox has %v", err, inbox())
 		}
 
 		broken = false
 		id, err := n.ForkRun(t.Context(), "owls", "publish", nil)
-		check(t, err)
+		must.OK(t, err)
 		fork, err := article.Find(t.Context(), n, id)
-		check(t, err)
+		must.OK(t, err)
 		wantResult(t, fork, "published owls")
 		w.want(t, "draft owls", "draft bats")
 	}, draft, publish, article)

@@ -11,13 +11,13 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 )
 
-func TestMain(m *testing.M) { geartest.Main(m, geartest.Roles{"hub": geartest.HubsRole}) }
+func TestMain(m *testing.M) { geartest.Main(m, geartest.Roles{"hubs": geartest.HubsRole}) }
 
 var (
 	measure = &distgear.Event[string, int]{Name: "measure", Durable: true, On: func(_ context.Context, _ *distgear.Run, s string) (int, error) { return len(s), nil }}
@@ -28,18 +28,7 @@ var (
 // everywhere runs body with a node that handles measure: alone, with one hub, and at whole length with three.
 func everywhere(t *testing.T, body func(t *testing.T, n *distgear.Node)) {
 	t.Parallel()
-	for _, hubs := range testkit.Sized([]string{"alone", "one hub"}, []string{"alone", "one hub", "three hubs"}) {
-		t.Run(hubs, func(t *testing.T) {
-			cfg := distgear.Config{Handlers: []distgear.Handler{measure}}
-			switch hubs {
-			case "one hub":
-				cfg.Serve = "127.0.0.1:0"
-			case "three hubs":
-				cfg.Hub = testcluster.Hubs(t, geartest.Hubs{Role: "hub"}).URLs()
-			}
-			body(t, testcluster.Join(t, cfg))
-		})
-	}
+	testcluster.WithEachNumberOfHubs(t, body, measure)
 }
 
 func work(t *testing.T, ex *executor.Executor) {
@@ -49,13 +38,6 @@ func work(t *testing.T, ex *executor.Executor) {
 		_ = ex.Work(t.Context(), 2, count) // the tasks would not end if it failed
 	}()
 	t.Cleanup(func() { <-done })
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func wantCounter(t *testing.T, c *shared.Counter, want int64) {
@@ -73,7 +55,7 @@ func TestSharedTx_CommitsWork(t *testing.T) {
 		for _, input := range []string{"desk", strings.Repeat("x", 900_000)} {
 			var runs []record.RunID
 			var tasks []executor.TaskID
-			check(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+			must.OK(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
 				left, _, err := stock.In(tx).Load("desk")
 				if err != nil {
 					return err
@@ -83,7 +65,7 @@ func TestSharedTx_CommitsWork(t *testing.T) {
 				run, raiseErr := measure.RaiseIn(ctx, tx, input)
 				task, submitErr := executor.SubmitIn(ctx, tx, ex, count, input)
 				if runs, tasks = append(runs, run), append(tasks, task); len(runs) == 1 {
-					check(t, stock.Store(ctx, "desk", 7)) // overtakes the first attempt
+					must.OK(t, stock.Store(ctx, "desk", 7)) // overtakes the first attempt
 				}
 				return errors.Join(raiseErr, submitErr)
 			}))
@@ -96,12 +78,12 @@ func TestSharedTx_CommitsWork(t *testing.T) {
 			}
 
 			run, err := measure.Find(ctx, n, runs[1])
-			check(t, err)
+			must.OK(t, err)
 			if got, err := run.Wait(ctx); got != len(input) || err != nil {
 				t.Errorf("the run returned %d, %v", got, err)
 			}
 			task, err := executor.Find[int](ctx, ex, tasks[1])
-			check(t, err)
+			must.OK(t, err)
 			if got, err := task.Wait(ctx); got != len(input) || err != nil {
 				t.Errorf("the task returned %d, %v", got, err)
 			}
@@ -113,12 +95,12 @@ func TestSharedTx_RefusedWorkChangesNothing(t *testing.T) {
 	everywhere(t, func(t *testing.T, n *distgear.Node) {
 		ctx, counter := t.Context(), shared.NewCounter(n, "counter")
 		ex := executor.Config{Durable: true, Capacity: 3}.New(n, "jobs")
-		check(t, ex.Pause(ctx, ""))
+		must.OK(t, ex.Pause(ctx, ""))
 		_, err := executor.Submit(ctx, ex, count, "a", executor.ID("taken"))
-		check(t, err)
+		must.OK(t, err)
 		large := strings.Repeat("x", 100_000)
 		_, err = measure.Raise(ctx, n, large, distgear.ID("taken"))
-		check(t, err)
+		must.OK(t, err)
 
 		raise := func(tx *shared.Tx, in, id string) error {
 			_, err := measure.RaiseIn(ctx, tx, in, distgear.ID(id))
@@ -159,7 +141,7 @@ func TestSharedTx_RefusedWorkChangesNothing(t *testing.T) {
 		}
 
 		// The same work under a known ID is no conflict.
-		check(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+		must.OK(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
 			counter.In(tx).Add(1)
 			return errors.Join(raise(tx, large, "taken"), submit(tx, count, "taken"))
 		}))
@@ -171,13 +153,13 @@ func TestSharedTx_RefusalThatComesAfterTheCall(t *testing.T) {
 	everywhere(t, func(t *testing.T, n *distgear.Node) {
 		ctx, counter := t.Context(), shared.NewCounter(n, "counter")
 		ex := executor.Config{Durable: true}.New(n, "jobs")
-		check(t, ex.Pause(ctx, ""))
+		must.OK(t, ex.Pause(ctx, ""))
 
 		err := shared.Atomically(ctx, n, func(tx *shared.Tx) error {
 			counter.In(tx).Add(1)
 			_, inside := executor.SubmitIn(ctx, tx, ex, count, "", executor.ID("task"))
 			_, outside := executor.Submit(ctx, ex, other, "", executor.ID("task"))
-			check(t, errors.Join(inside, outside))
+			must.OK(t, errors.Join(inside, outside))
 			return nil
 		})
 		if !errors.Is(err, distgear.ErrConflict) {
@@ -193,7 +175,7 @@ func TestSharedTx_SignalUnderTheIDOfAJoinedRaise(t *testing.T) {
 		debounce := distgear.Debounce{Key: "page", Quiet: time.Hour}
 		for _, id := range []string{"first", "joined-before"} {
 			_, err := measure.Raise(ctx, n, "", debounce, distgear.ID(id))
-			check(t, err)
+			must.OK(t, err)
 		}
 
 		for _, id := range []string{"joined-before", "joined-now"} {
@@ -222,21 +204,21 @@ func TestSharedTx_HandlerSeesTheChanges(t *testing.T) {
 			}
 			return stored, err
 		}}
-		check(t, n.Handle(ship))
+		must.OK(t, n.Handle(ship))
 
 		for order := range 50 {
-			check(t, orders.Store(ctx, order, false))
+			must.OK(t, orders.Store(ctx, order, false))
 			var id record.RunID
-			check(t, shared.Atomically(ctx, n, func(tx *shared.Tx) (err error) {
+			must.OK(t, shared.Atomically(ctx, n, func(tx *shared.Tx) (err error) {
 				id, err = ship.RaiseIn(ctx, tx, order)
 				orders.In(tx).Store(order, true)
 				return err
 			}))
 
 			run, err := ship.Find(ctx, n, id)
-			check(t, err)
+			must.OK(t, err)
 			_, err = run.Wait(ctx)
-			check(t, err)
+			must.OK(t, err)
 		}
 		if missed.Load() != 0 {
 			t.Errorf("%d runs began before their order was stored", missed.Load())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 )
 
@@ -42,9 +43,9 @@ func TestEachSignalCountsOnceWhileTheWriterIsKilled(t *testing.T) {
 
 	<-halfway
 	hubs.Kill(writer)
-	check(t, <-done)
+	must.OK(t, <-done)
 
-	check(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "end"}))
-	equal(t, "sum", result(t, f), signals)
-	equal(t, "rounds", find(t, n).Round, signals)
+	must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "end"}))
+	must.Equal(t, "sum", must.Result(t, f), signals)
+	must.Equal(t, "rounds", find(t, n).Round, signals)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
@@ -22,7 +23,7 @@ import (
 func TestAFutureNeverGetsTheResultOfTheNextRun(t *testing.T) {
 	e, end := counter(), distgear.Signal{Name: "end"}
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		c := network.NewWithTTL(time.Second, nodesOf(e))
+		c := network.NewWithTTL(time.Second, testcluster.Handling(e))
 		caller, other := c.Name(0), c.Node(c.Name(1))
 		loseSession := func(meanwhile func()) {
 			time.Sleep(suspension)
@@ -34,17 +35,17 @@ func TestAFutureNeverGetsTheResultOfTheNextRun(t *testing.T) {
 
 		first := raise(t, c.Node(caller), e, 100, add(1, ""))
 		loseSession(func() {
-			equal(t, "first result", result(t, raise(t, other, e, 0, end)), 101)
-			equal(t, "second result", result(t, raise(t, other, e, 200, end)), 200)
+			must.Equal(t, "first result", must.Result(t, raise(t, other, e, 0, end)), 101)
+			must.Equal(t, "second result", must.Result(t, raise(t, other, e, 200, end)), 200)
 		})
 		_, err := first.Wait(t.Context())
-		wantError(t, err, distgear.ErrUnknown)
+		must.Fail(t, err, distgear.ErrUnknown)
 
 		// Neither a lost session nor a new round makes it another run.
 		third := raise(t, c.Node(caller), e, 300, add(1, ""))
-		loseSession(func() { check(t, other.SignalRun(t.Context(), "r", "next", nil)) })
-		check(t, other.TellRun(t.Context(), "r", end))
-		equal(t, "third result", result(t, third), 301)
+		loseSession(func() { must.OK(t, other.SignalRun(t.Context(), "r", "next", nil)) })
+		must.OK(t, other.TellRun(t.Context(), "r", end))
+		must.Equal(t, "third result", must.Result(t, third), 301)
 	})
 }
 
@@ -64,16 +65,16 @@ func TestARunThatASignalRaisesHasTheOptionsOfItsRaise(t *testing.T) {
 		raiseFor(2, "bob") // while the first run is open
 		time.Sleep(suspension)
 		rec := find(t, n)
-		equal(t, "after a pending raise", fmt.Sprintf("%s %s %v", rec.Result, rec.Key, rec.Labels), "2 bob map[bob:yes]")
+		must.Equal(t, "after a pending raise", fmt.Sprintf("%s %s %v", rec.Result, rec.Key, rec.Labels), "2 bob map[bob:yes]")
 		if !slices.ContainsFunc(rec.Journal, func(e record.Entry) bool {
 			return strings.Contains(e.Text, "earlier run with this ID has not succeeded")
 		}) {
 			t.Errorf("nothing tells of the first run's failure: %+v", rec.Journal)
 		}
 
-		result(t, raiseFor(3, "eve"))
+		must.Result(t, raiseFor(3, "eve"))
 		rec = find(t, n)
-		equal(t, "after the end", fmt.Sprintf("%s %s %v", rec.Result, rec.Key, rec.Labels), "3 eve map[eve:yes]")
+		must.Equal(t, "after the end", fmt.Sprintf("%s %s %v", rec.Result, rec.Key, rec.Labels), "3 eve map[eve:yes]")
 	})
 }
 
@@ -90,13 +91,13 @@ func TestARollbackIsNotCleanAfterAnEarlierRound(t *testing.T) {
 		return 0, r.Do(ctx, &p)
 	}}
 	synctest.Test(t, func(t *testing.T) {
-		n := geartest.Alone(t, nodesOf(e, refuse)).Here()
+		n := geartest.Alone(t, testcluster.Handling(e, refuse)).Here()
 		outcome := func(rounds int) distgear.Outcome {
 			_, err := raise(t, n, e, rounds, add(0, "")).Wait(t.Context())
 			return distgear.OutcomeOf(err)
 		}
-		equal(t, "after a round", outcome(1), distgear.FailedDirty)
-		equal(t, "in the first round of the next run", outcome(0), distgear.FailedClean)
+		must.Equal(t, "after a round", outcome(1), distgear.FailedDirty)
+		must.Equal(t, "in the first round of the next run", outcome(0), distgear.FailedClean)
 	})
 }
 
@@ -117,10 +118,10 @@ func (h *refusingSecondCall) Serve(ctx context.Context, c *distgear.Command) ([]
 func TestARefusedRoundParksItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := counter()
-		n := geartest.Alone(t, nodesOf(&refusingSecondCall{event: e})).Here()
+		n := geartest.Alone(t, testcluster.Handling(&refusingSecondCall{event: e})).Here()
 		raise(t, n, e, 0, distgear.Signal{Name: "next"})
 		time.Sleep(suspension)
-		equal(t, "state", find(t, n).State, record.Parked)
+		must.Equal(t, "state", find(t, n).State, record.Parked)
 	})
 }
 
@@ -134,13 +135,13 @@ func TestARetriedRunReplies(t *testing.T) {
 		return 0, m.Reply(7)
 	}}
 	synctest.Test(t, func(t *testing.T) {
-		n := geartest.Alone(t, nodesOf(e)).Here()
+		n := geartest.Alone(t, testcluster.Handling(e)).Here()
 		raise(t, n, e, 0)
-		wantError(t, n.AskRun(t.Context(), "r", add(1, "a"), nil), distgear.ErrNoReply)
+		must.Fail(t, n.AskRun(t.Context(), "r", add(1, "a"), nil), distgear.ErrNoReply)
 
 		mended.Store(true)
-		check(t, n.RetryRun(t.Context(), "r"))
-		equal(t, "reply", ask(t, n, add(1, "a")), 7)
+		must.OK(t, n.RetryRun(t.Context(), "r"))
+		must.Equal(t, "reply", ask(t, n, add(1, "a")), 7)
 	})
 }
 
@@ -155,8 +156,8 @@ func TestAWaitKeepsItsTimeAfterOneThatIsComputed(t *testing.T) {
 	}}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		result(t, raise(t, geartest.Alone(t, nodesOf(e)).Here(), e, 0))
-		equal(t, "time", time.Since(began).Round(time.Minute), time.Hour+time.Minute)
+		must.Result(t, raise(t, geartest.Alone(t, testcluster.Handling(e)).Here(), e, 0))
+		must.Equal(t, "time", time.Since(began).Round(time.Minute), time.Hour+time.Minute)
 	})
 }
 
@@ -173,21 +174,21 @@ func TestALaterRoundCanBeReplayed(t *testing.T) {
 	changed := &event{Name: e.Name, Durable: true, On: func(_ context.Context, r *run, _ int) (int, error) { return 0, r.Continue(0) }}
 
 	synctest.Test(t, func(t *testing.T) {
-		n := geartest.Alone(t, nodesOf(e, step)).Here()
+		n := geartest.Alone(t, testcluster.Handling(e, step)).Here()
 		raise(t, n, e, 0)
 		time.Sleep(suspension)
 		j, err := replay.Record(t.Context(), n, "r")
-		check(t, err)
+		must.OK(t, err)
 
-		check(t, j.Check(t.Context(), e))
+		must.OK(t, j.Check(t.Context(), e))
 		_, differs := errors.AsType[*replay.Difference](j.Check(t.Context(), changed))
-		equal(t, "a handler that continues before the plan differs", differs, true)
+		must.Equal(t, "a handler that continues before the plan differs", differs, true)
 	})
 }
 
 func TestALowerLevelIsNamed(t *testing.T) {
 	h, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", MaxLevel: 8})
-	check(t, err)
+	must.OK(t, err)
 	t.Cleanup(h.Close)
 
 	refusals := make(chan error, 6) // holds all of them
@@ -199,11 +200,11 @@ func TestALowerLevelIsNamed(t *testing.T) {
 		return 0, nil
 	}}
 	n := testcluster.Join(t, distgear.Config{Hub: h.URL(), Handlers: []distgear.Handler{e}})
-	result(t, raise(t, n, e, 0))
+	must.Result(t, raise(t, n, e, 0))
 
 	_, err = e.Raise(t.Context(), n, 0, distgear.ID("r"), add(1, ""))
 	for _, err := range []error{err, n.TellRun(t.Context(), "r", add(1, "a")), n.AskRun(t.Context(), "r", add(1, ""), nil), <-refusals, <-refusals, <-refusals} {
-		wantError(t, err, distgear.ErrInvalid)
-		equal(t, "the level is named in "+err.Error(), strings.Contains(err.Error(), "needs feature level 9"), true)
+		must.Fail(t, err, distgear.ErrInvalid)
+		must.Equal(t, "the level is named in "+err.Error(), strings.Contains(err.Error(), "needs feature level 9"), true)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
@@ -24,69 +25,28 @@ type (
 	event = distgear.Event[int, int]
 )
 
-func nodesOf(handlers ...distgear.Handler) geartest.Nodes {
-	return geartest.Nodes{Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return handlers }}
-}
-
 // inEachBubble runs body in fake time, on a node that is alone and in a cluster.
 func inEachBubble(t *testing.T, makeNodes func() geartest.Nodes, body func(t *testing.T, n *distgear.Node)) {
-	t.Run("alone", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { body(t, geartest.Alone(t, makeNodes()).Here()) })
-	})
-	t.Run("cluster", func(t *testing.T) {
-		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) { body(t, network.New(makeNodes()).Here()) })
-	})
+	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) { body(t, start(makeNodes())) })
 }
 
 func with(handlers ...distgear.Handler) func() geartest.Nodes {
-	return func() geartest.Nodes { return nodesOf(handlers...) }
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func wantError(t *testing.T, err, want error) {
-	t.Helper()
-	if !errors.Is(err, want) {
-		t.Fatalf("got the error %v, want %v", err, want)
-	}
-}
-
-func equal[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Fatalf("%s: got %v, want %v", what, got, want)
-	}
+	return func() geartest.Nodes { return testcluster.Handling(handlers...) }
 }
 
 func raise(t *testing.T, n *distgear.Node, e *event, in int, opts ...distgear.RaiseOption) *distgear.Future[int] {
 	t.Helper()
-	f, err := e.Raise(t.Context(), n, in, append(opts, distgear.ID("r"))...)
-	check(t, err)
-	return f
-}
-
-func result(t *testing.T, f *distgear.Future[int]) int {
-	t.Helper()
-	out, err := f.Wait(t.Context())
-	check(t, err)
-	return out
+	return must.Raise(t, n, e, in, append(opts, distgear.ID("r"))...)
 }
 
 func find(t *testing.T, n *distgear.Node) record.Run {
 	t.Helper()
-	rec, err := n.FindRun(t.Context(), "r")
-	check(t, err)
-	return rec
+	return must.FindRun(t, n, "r")
 }
 
 func ask(t *testing.T, n *distgear.Node, s distgear.Signal) (reply int) {
 	t.Helper()
-	check(t, n.AskRun(t.Context(), "r", s, &reply))
+	must.OK(t, n.AskRun(t.Context(), "r", s, &reply))
 	return reply
 }
 
@@ -133,28 +93,28 @@ func TestASignalWithAnIDCountsOnceAndKeepsItsReply(t *testing.T) {
 	e := counter()
 	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		ctx, f := t.Context(), raise(t, n, e, 0)
-		check(t, n.TellRun(ctx, "r", add(1, "a")))
-		check(t, n.TellRun(ctx, "r", add(1, "a")))
-		equal(t, "reply", ask(t, n, add(10, "b")), 11)
+		must.OK(t, n.TellRun(ctx, "r", add(1, "a")))
+		must.OK(t, n.TellRun(ctx, "r", add(1, "a")))
+		must.Equal(t, "reply", ask(t, n, add(10, "b")), 11)
 
 		time.Sleep(suspension)
 		rec := find(t, n)
-		equal(t, "without an owner", fmt.Sprint(rec.State, " ", string(rec.Status)), "waiting 11")
-		equal(t, "reply after a replay", ask(t, n, add(100, "")), 111)
-		equal(t, "reply to what was only told", ask(t, n, add(1, "a")), 1)
-		wantError(t, n.AskRun(ctx, "r", add(-1, ""), nil), errNegative)
-		wantError(t, n.TellRun(ctx, "r", distgear.Signal{Name: "end", ID: "a"}), distgear.ErrConflict)
+		must.Equal(t, "without an owner", fmt.Sprint(rec.State, " ", string(rec.Status)), "waiting 11")
+		must.Equal(t, "reply after a replay", ask(t, n, add(100, "")), 111)
+		must.Equal(t, "reply to what was only told", ask(t, n, add(1, "a")), 1)
+		must.Fail(t, n.AskRun(ctx, "r", add(-1, ""), nil), errNegative)
+		must.Fail(t, n.TellRun(ctx, "r", distgear.Signal{Name: "end", ID: "a"}), distgear.ErrConflict)
 
-		wantError(t, n.AskRun(ctx, "r", distgear.Signal{Name: "next"}, nil), distgear.ErrNoReply)
-		equal(t, "reply in the next round", ask(t, n, add(10, "b")), 11)
-		wantError(t, n.AskRun(ctx, "r", distgear.Signal{Name: "end"}, nil), distgear.ErrNoReply)
-		equal(t, "result", result(t, f), 111)
+		must.Fail(t, n.AskRun(ctx, "r", distgear.Signal{Name: "next"}, nil), distgear.ErrNoReply)
+		must.Equal(t, "reply in the next round", ask(t, n, add(10, "b")), 11)
+		must.Fail(t, n.AskRun(ctx, "r", distgear.Signal{Name: "end"}, nil), distgear.ErrNoReply)
+		must.Equal(t, "result", must.Result(t, f), 111)
 
-		check(t, n.TellRun(ctx, "r", add(1, "a")))
-		equal(t, "reply after the end", ask(t, n, add(10, "b")), 11)
-		wantError(t, n.TellRun(ctx, "r", add(1, "new")), distgear.ErrInvalid)
+		must.OK(t, n.TellRun(ctx, "r", add(1, "a")))
+		must.Equal(t, "reply after the end", ask(t, n, add(10, "b")), 11)
+		must.Fail(t, n.TellRun(ctx, "r", add(1, "new")), distgear.ErrInvalid)
 		rec = find(t, n)
-		equal(t, "after the end", fmt.Sprint(rec.Round, " ", string(rec.Status)), "1 111")
+		must.Equal(t, "after the end", fmt.Sprint(rec.Round, " ", string(rec.Status)), "1 111")
 	})
 }
 
@@ -162,20 +122,20 @@ func TestAnIDIsKeptForRetainAndWhileItsSignalIsPending(t *testing.T) {
 	e := counter()
 	e.Retain = time.Hour
 	synctest.Test(t, func(t *testing.T) {
-		n := geartest.Alone(t, nodesOf(e)).Here()
+		n := geartest.Alone(t, testcluster.Handling(e)).Here()
 		f, unread := raise(t, n, e, 0), distgear.Signal{Name: "unread", ID: "u"}
-		equal(t, "reply", ask(t, n, add(1, "a")), 1)
-		check(t, n.TellRun(t.Context(), "r", unread))
+		must.Equal(t, "reply", ask(t, n, add(1, "a")), 1)
+		must.OK(t, n.TellRun(t.Context(), "r", unread))
 
 		time.Sleep(59 * time.Minute)
-		equal(t, "reply within Retain", ask(t, n, add(1, "a")), 1)
+		must.Equal(t, "reply within Retain", ask(t, n, add(1, "a")), 1)
 		time.Sleep(2 * time.Minute)
-		equal(t, "reply after Retain", ask(t, n, add(1, "a")), 2)
+		must.Equal(t, "reply after Retain", ask(t, n, add(1, "a")), 2)
 
-		check(t, n.TellRun(t.Context(), "r", unread))
-		check(t, n.SignalRun(t.Context(), "r", "end", nil))
-		result(t, f)
-		equal(t, "untaken signals", len(find(t, n).Untaken), 1)
+		must.OK(t, n.TellRun(t.Context(), "r", unread))
+		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.Result(t, f)
+		must.Equal(t, "untaken signals", len(find(t, n).Untaken), 1)
 	})
 }
 
@@ -185,14 +145,14 @@ func TestACallerIsNeverLeftWaiting(t *testing.T) {
 	}}
 	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		raise(t, n, e, 0)
-		wantError(t, n.AskRun(t.Context(), "r", distgear.Signal{Name: "plain"}, nil), distgear.ErrNoReply)
+		must.Fail(t, n.AskRun(t.Context(), "r", distgear.Signal{Name: "plain"}, nil), distgear.ErrNoReply)
 
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		wantError(t, n.AskRun(short, "r", add(1, "a"), nil), distgear.ErrUnknown)
+		must.Fail(t, n.AskRun(short, "r", add(1, "a"), nil), distgear.ErrUnknown)
 
 		time.AfterFunc(time.Second, func() { _ = n.TerminateRun(t.Context(), "r", "test") })
-		wantError(t, n.AskRun(t.Context(), "r", add(1, "a"), nil), distgear.ErrNoReply)
+		must.Fail(t, n.AskRun(t.Context(), "r", add(1, "a"), nil), distgear.ErrNoReply)
 	})
 }
 
@@ -208,13 +168,13 @@ func TestAReplyOutlastsLostSessions(t *testing.T) {
 		return 0, m.Reply(7)
 	}}
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		c := network.NewWithTTL(time.Second, nodesOf(e))
+		c := network.NewWithTTL(time.Second, testcluster.Handling(e))
 		caller := c.Name(0)
 		raise(t, c.Here(), e, 0)
 
 		time.AfterFunc(100*time.Millisecond, func() { network.Cut(caller) })
 		time.AfterFunc(5*time.Second, func() { network.Heal(caller) })
-		equal(t, "reply", ask(t, c.Node(caller), add(1, "")), 7)
+		must.Equal(t, "reply", ask(t, c.Node(caller), add(1, "")), 7)
 	})
 }
 
@@ -240,24 +200,24 @@ func TestAStatusIsSeenDuringAStepAndNeverGoesBack(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			return 0, r.Signal(ctx, "end", nil)
 		}}
-		return nodesOf(e, work)
+		return testcluster.Handling(e, work)
 	}, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, e, 0)
 		time.Sleep(time.Second)
 		rec := find(t, n)
-		equal(t, "status in a step", string(rec.Status), "999")
+		must.Equal(t, "status in a step", string(rec.Status), "999")
 		if len(rec.Journal) > 4 {
 			t.Fatalf("the journal has grown to %v", rec.Journal)
 		}
 
 		time.Sleep(2300 * time.Millisecond)
-		equal(t, "status without an entry", string(find(t, n).Status), `"worked"`)
+		must.Equal(t, "status without an entry", string(find(t, n).Status), `"worked"`)
 
 		time.Sleep(suspension)
-		check(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
 		time.Sleep(500 * time.Millisecond)
-		equal(t, "status in a replay", string(find(t, n).Status), `"worked"`)
-		result(t, f)
+		must.Equal(t, "status in a replay", string(find(t, n).Status), `"worked"`)
+		must.Result(t, f)
 	})
 }
 
@@ -281,16 +241,16 @@ func TestMessagesComeInOrderAlsoInAReplay(t *testing.T) {
 	}}
 	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		f, err := e.Raise(t.Context(), n, 0, distgear.ID("r"))
-		check(t, err)
+		must.OK(t, err)
 		for _, name := range []string{"b", "a", "b", "go"} {
-			check(t, n.SignalRun(t.Context(), "r", name, nil))
+			must.OK(t, n.SignalRun(t.Context(), "r", name, nil))
 		}
 		time.Sleep(8 * time.Second)
-		check(t, n.SignalRun(t.Context(), "r", "a", nil))
+		must.OK(t, n.SignalRun(t.Context(), "r", "a", nil))
 
 		seen, err := f.Wait(t.Context())
-		check(t, err)
-		equal(t, "messages", seen, "bab--a-")
+		must.OK(t, err)
+		must.Equal(t, "messages", seen, "bab--a-")
 	})
 }
 
@@ -308,8 +268,8 @@ func TestEachTimeoutOfALoopLastsInFakeTime(t *testing.T) {
 	}}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		result(t, raise(t, geartest.Alone(t, nodesOf(e)).Here(), e, 0))
-		equal(t, "time", time.Since(began).Round(time.Minute), 3*time.Minute)
+		must.Result(t, raise(t, geartest.Alone(t, testcluster.Handling(e)).Here(), e, 0))
+		must.Equal(t, "time", time.Since(began).Round(time.Minute), 3*time.Minute)
 	})
 }
 
@@ -320,17 +280,17 @@ func TestRaiseOrSignal(t *testing.T) {
 		raise(t, n, e, 999, add(2, "b"))
 		raise(t, n, e, 999, add(2, "b"))
 		last := raise(t, n, e, 999, distgear.Signal{Name: "end"})
-		equal(t, "results", [2]int{result(t, first), result(t, last)}, [2]int{103, 103})
+		must.Equal(t, "results", [2]int{must.Result(t, first), must.Result(t, last)}, [2]int{103, 103})
 
-		equal(t, "result of a repeat", result(t, raise(t, n, e, 999, add(2, "b"))), 103)
+		must.Equal(t, "result of a repeat", must.Result(t, raise(t, n, e, 999, add(2, "b"))), 103)
 		next := raise(t, n, e, 200, add(5, "c"))
-		equal(t, "reply of the next run", ask(t, n, add(5, "c")), 205)
-		check(t, n.SignalRun(t.Context(), "r", "end", nil))
-		equal(t, "result of the next run", result(t, next), 205)
+		must.Equal(t, "reply of the next run", ask(t, n, add(5, "c")), 205)
+		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.Equal(t, "result of the next run", must.Result(t, next), 205)
 
 		other := &event{Name: "other", Durable: true}
 		_, err := other.Raise(t.Context(), n, 0, distgear.ID("r"), add(1, ""))
-		wantError(t, err, distgear.ErrConflict)
+		must.Fail(t, err, distgear.ErrConflict)
 	})
 }
 
@@ -347,12 +307,12 @@ func TestASignalThatComesTooLateRaisesTheNextRunOnce(t *testing.T) {
 		raise(t, n, e, 2, add(0, "b"))
 		raise(t, n, e, 3, distgear.Signal{Name: "unread"})
 		raise(t, n, e, 4, distgear.Signal{Name: "unread"})
-		equal(t, "first result", result(t, first), 1)
-		equal(t, "input of the run that takes the signal", ask(t, n, add(0, "b")), 2)
+		must.Equal(t, "first result", must.Result(t, first), 1)
+		must.Equal(t, "input of the run that takes the signal", ask(t, n, add(0, "b")), 2)
 
 		time.Sleep(suspension)
 		rec := find(t, n)
-		equal(t, "last run", fmt.Sprintf("%s %d %s %d", rec.State, rec.Round, rec.Result, len(rec.Untaken)), "ok 3 4 1")
+		must.Equal(t, "last run", fmt.Sprintf("%s %d %s %d", rec.State, rec.Round, rec.Result, len(rec.Untaken)), "ok 3 4 1")
 	})
 }
 
@@ -379,7 +339,7 @@ func TestNoSignalIsLostWhileRunsEnd(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		equal(t, "rounds that have replied", rounds.Load(), 1<<40-1)
+		must.Equal(t, "rounds that have replied", rounds.Load(), 1<<40-1)
 	})
 }
 
@@ -410,12 +370,12 @@ func TestRoundsHaveTheirOwnStepsAndChildren(t *testing.T) {
 	inEachBubble(t, with(e, child, keyOf), func(t *testing.T, n *distgear.Node) {
 		large := strings.Repeat("x", 200<<10)
 		f, err := e.Raise(t.Context(), n, []string{large}, distgear.ID("r"))
-		check(t, err)
+		must.OK(t, err)
 		seen, err := f.Wait(t.Context())
-		check(t, err)
+		must.OK(t, err)
 
-		equal(t, "the large input is intact", seen[0] == large, true)
-		equal(t, "keys", strings.Join(seen[1:], " "), "r/1/key/do r/1/child/do r/@1/1/key/do r/@1/1/child/do r/@2/1/key/do r/@2/1/child/do")
+		must.Equal(t, "the large input is intact", seen[0] == large, true)
+		must.Equal(t, "keys", strings.Join(seen[1:], " "), "r/1/key/do r/1/child/do r/@1/1/key/do r/@1/1/child/do r/@2/1/key/do r/@2/1/child/do")
 	})
 }
 
@@ -433,14 +393,14 @@ func TestChildrenOfEarlierRoundsAreForgotten(t *testing.T) {
 		return 0, r.Signal(ctx, "never", nil)
 	}}
 	synctest.Test(t, func(t *testing.T) {
-		n := geartest.Alone(t, nodesOf(e, child)).Here()
+		n := geartest.Alone(t, testcluster.Handling(e, child)).Here()
 		raise(t, n, e, 0)
 		time.Sleep(time.Hour)
 
 		_, err := n.FindRun(t.Context(), "r/1/child/do")
-		wantError(t, err, distgear.ErrNoRun)
+		must.Fail(t, err, distgear.ErrNoRun)
 		_, err = n.FindRun(t.Context(), "r/@1/1/child/do")
-		check(t, err)
+		must.OK(t, err)
 	})
 }
 
@@ -451,14 +411,14 @@ func TestACancelEndsARunThatAlwaysContinues(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			return 0, r.Continue(in + 1)
 		}}
-		return nodesOf(e)
+		return testcluster.Handling(e)
 	}, func(t *testing.T, n *distgear.Node) {
 		f := raise(t, n, e, 0)
 		time.Sleep(200 * time.Millisecond)
-		check(t, n.CancelRun(t.Context(), "r"))
+		must.OK(t, n.CancelRun(t.Context(), "r"))
 		_, err := f.Wait(t.Context())
-		wantError(t, err, distgear.ErrCancelled)
-		equal(t, "state", find(t, n).State, record.Cancelled)
+		must.Fail(t, err, distgear.ErrCancelled)
+		must.Equal(t, "state", find(t, n).State, record.Cancelled)
 	})
 }
 
@@ -473,20 +433,20 @@ func TestBadValuesAreRefused(t *testing.T) {
 		return 0, r.Continue("no number")
 	}}
 	synctest.Test(t, func(t *testing.T) {
-		ctx, n := t.Context(), geartest.Alone(t, nodesOf(e)).Here()
+		ctx, n := t.Context(), geartest.Alone(t, testcluster.Handling(e)).Here()
 		_, err := raise(t, n, e, 0).Wait(ctx)
-		wantError(t, err, distgear.ErrInvalid)
+		must.Fail(t, err, distgear.ErrInvalid)
 
 		err = n.AskRun(ctx, "r", distgear.Signal{ID: "a b", Value: make([]byte, 300<<10)}, 3)
-		wantError(t, err, distgear.ErrInvalid)
+		must.Fail(t, err, distgear.ErrInvalid)
 		for _, field := range []string{"Signal.Name", "Signal.ID", "Signal.Value", "reply must"} {
-			equal(t, field+" is named", strings.Contains(err.Error(), field), true)
+			must.Equal(t, field+" is named", strings.Contains(err.Error(), field), true)
 		}
 
 		_, err = e.Raise(ctx, n, 0, add(1, ""))
-		wantError(t, err, distgear.ErrInvalid)
+		must.Fail(t, err, distgear.ErrInvalid)
 		_, err = n.ForkRun(ctx, "r", "step", nil, add(1, ""))
-		wantError(t, err, distgear.ErrInvalid)
+		must.Fail(t, err, distgear.ErrInvalid)
 	})
 }
 
@@ -495,7 +455,7 @@ func TestRaisesThatSignalOneRunShareAFuture(t *testing.T) {
 	e := counter()
 	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		first := raise(t, n, e, 0, add(1, ""))
-		equal(t, "future", raise(t, n, e, 0, add(1, "")), first)
+		must.Equal(t, "future", raise(t, n, e, 0, add(1, "")), first)
 	})
 }
 
@@ -513,10 +473,10 @@ func TestATransactionRaisesOrSignals(t *testing.T) {
 			})
 		}
 
-		check(t, send(add(1, "a"), add(2, "b")))
-		check(t, send(add(2, "b"), add(4, "c"), add(4, "c")))
-		wantError(t, send(add(8, "d"), distgear.Signal{Name: "end", ID: "a"}), distgear.ErrConflict)
-		equal(t, "sum", ask(t, n, add(0, "")), 107)
+		must.OK(t, send(add(1, "a"), add(2, "b")))
+		must.OK(t, send(add(2, "b"), add(4, "c"), add(4, "c")))
+		must.Fail(t, send(add(8, "d"), distgear.Signal{Name: "end", ID: "a"}), distgear.ErrConflict)
+		must.Equal(t, "sum", ask(t, n, add(0, "")), 107)
 	})
 }
 
@@ -528,6 +488,6 @@ func TestACrashTestFollowsRounds(t *testing.T) {
 		return r.Round(), nil
 	}}
 	crash.Everywhere(t, func(t *testing.T) crash.Case[int, int] {
-		return crash.Case[int, int]{Event: e, Input: 2, Check: func(end crash.End[int]) { equal(t, "last round", end.Out, 2) }}
+		return crash.Case[int, int]{Event: e, Input: 2, Check: func(end crash.End[int]) { must.Equal(t, "last round", end.Out, 2) }}
 	})
 }

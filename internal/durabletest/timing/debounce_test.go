@@ -2,13 +2,13 @@ package timing_test
 
 import (
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
@@ -18,16 +18,7 @@ var burst = distgear.Debounce{Key: "k", Quiet: 5 * time.Second}
 
 func (w *world) raise(t *testing.T, in string, opts ...distgear.RaiseOption) *distgear.Future[string] {
 	t.Helper()
-	f, err := w.event.Raise(t.Context(), w.n, in, opts...)
-	check(t, err)
-	return f
-}
-
-func result(t *testing.T, f *distgear.Future[string]) string {
-	t.Helper()
-	out, err := f.Wait(t.Context())
-	check(t, err)
-	return out
+	return must.Raise(t, w.n, w.event, in, opts...)
 }
 
 func TestRaisesJoinOneRunUntilItBegins(t *testing.T) {
@@ -37,17 +28,17 @@ func TestRaisesJoinOneRunUntilItBegins(t *testing.T) {
 		other := w.raise(t, "other", distgear.Debounce{Key: "other", Quiet: 5 * time.Second})
 		w.at(4)
 		b := w.raise(t, "b", burst, distgear.Label("by", "bob"))
-		equal(t, "the ID of the second raise's run", b.ID(), a.ID())
-		equal(t, "the node keeps one future for the run", b, a)
+		must.Equal(t, "the ID of the second raise's run", b.ID(), a.ID())
+		must.Equal(t, "the node keeps one future for the run", b, a)
 
 		w.at(10) // the run has begun, and not ended
 		c := w.raise(t, "c", burst)
-		equal(t, "results", result(t, a)+result(t, b)+result(t, c)+result(t, other), "bbcother")
+		must.Equal(t, "results", must.Result(t, a)+must.Result(t, b)+must.Result(t, c)+must.Result(t, other), "bbcother")
 		w.want(t, "other@6 b@9 c@15")
 
 		rec, err := w.n.FindRun(t.Context(), a.ID())
-		check(t, err)
-		equal(t, "the label", rec.Labels["by"], "bob")
+		must.OK(t, err)
+		must.Equal(t, "the label", rec.Labels["by"], "bob")
 	})
 }
 
@@ -67,7 +58,7 @@ func TestARepeatedRaiseCountsOnce(t *testing.T) {
 		ctx := t.Context()
 		repeat := func(ids ...string) {
 			for _, id := range ids {
-				equal(t, "the run of "+id, w.raise(t, id, burst, distgear.ID(id)).ID(), "a")
+				must.Equal(t, "the run of "+id, w.raise(t, id, burst, distgear.ID(id)).ID(), "a")
 			}
 		}
 		repeat("a", "b", "c")
@@ -78,27 +69,27 @@ func TestARepeatedRaiseCountsOnce(t *testing.T) {
 		w.at(20)
 		w.want(t, "c@5")
 
-		equal(t, "the result of a late repetition", result(t, w.raise(t, "b", burst, distgear.ID("b"))), "c")
+		must.Equal(t, "the result of a late repetition", must.Result(t, w.raise(t, "b", burst, distgear.ID("b"))), "c")
 		_, err := w.event.Raise(ctx, w.n, "x", burst, distgear.ID("b"))
-		wantError(t, err, distgear.ErrConflict)
+		must.Fail(t, err, distgear.ErrConflict)
 		_, err = w.event.Raise(ctx, w.n, "x", distgear.ID("b"))
-		wantError(t, err, distgear.ErrConflict)
+		must.Fail(t, err, distgear.ErrConflict)
 
 		for rec, err := range w.n.WatchRun(ctx, "b") {
-			check(t, err)
-			equal(t, "the run that is watched", rec.ID, "a")
+			must.OK(t, err)
+			must.Equal(t, "the run that is watched", rec.ID, "a")
 		}
-		wantError(t, w.n.TerminateRun(ctx, "b", "why not"), distgear.ErrNoRun, "joined run a")
+		must.Fail(t, w.n.TerminateRun(ctx, "b", "why not"), distgear.ErrNoRun, "joined run a")
 	})
 }
 
 func TestARaiseAfterACancellationMakesTheNextRun(t *testing.T) {
 	alone(t, 0, func(t *testing.T, w *world) {
 		a, b := w.raise(t, "a", burst), w.raise(t, "b", burst)
-		check(t, w.n.CancelRun(t.Context(), a.ID()))
+		must.OK(t, w.n.CancelRun(t.Context(), a.ID()))
 		_, err := b.Wait(t.Context())
-		wantError(t, err, distgear.ErrCancelled)
-		equal(t, "the next run", result(t, w.raise(t, "c", burst)), "c")
+		must.Fail(t, err, distgear.ErrCancelled)
+		must.Equal(t, "the next run", must.Result(t, w.raise(t, "c", burst)), "c")
 	})
 }
 
@@ -106,13 +97,13 @@ func TestARunWithoutAHandlerCanStillBeJoined(t *testing.T) {
 	clustered(t, 0, func(t *testing.T, w *world) {
 		late := &event{Name: "late", Durable: true, On: w.event.On}
 		a, err := late.Raise(t.Context(), w.n, "a", burst)
-		check(t, err)
+		must.OK(t, err)
 		w.at(10)
 		_, err = late.Raise(t.Context(), w.n, "b", burst)
-		check(t, err)
+		must.OK(t, err)
 
-		check(t, w.n.Handle(late))
-		equal(t, "the result", result(t, a), "b")
+		must.OK(t, w.n.Handle(late))
+		must.Equal(t, "the result", must.Result(t, a), "b")
 		w.want(t, "b@15")
 	})
 }
@@ -121,15 +112,15 @@ func TestARunWithoutAHandlerCanStillBeJoined(t *testing.T) {
 func TestADebouncedRaiseOutlivesItsSession(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		w, long := newWorld(0), distgear.Debounce{Key: "k", Quiet: time.Minute}
-		hub := network.Join(distgear.Config{Name: "hub", Serve: "127.0.0.1:0", Handlers: w.handlers, Logger: slog.New(slog.DiscardHandler)})
-		w.start(network.Join(distgear.Config{Name: "raiser", Hub: hub.HubURL(), Logger: slog.New(slog.DiscardHandler)}))
+		hub := network.StartHub("hub", 0, w.handlers...)
+		w.start(network.JoinHub(hub, "raiser"))
 		first := w.raise(t, "a", long)
 
 		network.Cut("raiser")
 		time.AfterFunc(15*time.Second, func() { network.Heal("raiser") })
 		second := w.raise(t, "b", long)
-		equal(t, "the run of the second raise", second.ID(), first.ID())
-		equal(t, "results", result(t, first)+result(t, second), "bb")
+		must.Equal(t, "the run of the second raise", second.ID(), first.ID())
+		must.Equal(t, "results", must.Result(t, first)+must.Result(t, second), "bb")
 	})
 }
 
@@ -144,16 +135,16 @@ func TestDebouncedRaisesJoinWhileTheWriterIsKilled(t *testing.T) {
 
 	hubs.Kill(hubs.Writer())
 	w.raise(t, "c", long)
-	equal(t, "the run of a repeated raise", w.raise(t, "b", long, distgear.ID("b")).ID(), first.ID())
+	must.Equal(t, "the run of a repeated raise", w.raise(t, "b", long, distgear.ID("b")).ID(), first.ID())
 	w.raise(t, "d", distgear.Debounce{Key: "k", Quiet: time.Millisecond})
-	equal(t, "the result", result(t, first), "d")
+	must.Equal(t, "the result", must.Result(t, first), "d")
 }
 
 func TestDebouncedInputsMayBeLarge(t *testing.T) {
 	everywhere(t, 0, func(t *testing.T, w *world) {
 		first := w.raise(t, strings.Repeat("a", 100<<10), burst)
 		w.raise(t, strings.Repeat("b", 100<<10), burst)
-		equal(t, "the last input is the result", result(t, first) == strings.Repeat("b", 100<<10), true)
+		must.Equal(t, "the last input is the result", must.Result(t, first) == strings.Repeat("b", 100<<10), true)
 	})
 }
 
@@ -161,14 +152,14 @@ func TestDebounceInATransaction(t *testing.T) {
 	everywhere(t, 0, func(t *testing.T, w *world) {
 		ctx, first := t.Context(), w.raise(t, "a", burst)
 		var id record.RunID
-		check(t, shared.Atomically(ctx, w.n, func(tx *shared.Tx) (err error) {
+		must.OK(t, shared.Atomically(ctx, w.n, func(tx *shared.Tx) (err error) {
 			if _, err = w.event.RaiseIn(ctx, tx, "b", burst); err == nil {
 				id, err = w.event.RaiseIn(ctx, tx, "c", burst)
 			}
 			return err
 		}))
 
-		wantError(t, shared.Atomically(ctx, w.n, func(tx *shared.Tx) (err error) {
+		must.Fail(t, shared.Atomically(ctx, w.n, func(tx *shared.Tx) (err error) {
 			if _, err = w.event.RaiseIn(ctx, tx, "d", burst); err == nil {
 				_, err = w.event.RaiseIn(ctx, tx, "e", burst, distgear.ID(string(id)))
 			}
@@ -176,9 +167,9 @@ func TestDebounceInATransaction(t *testing.T) {
 		}), distgear.ErrConflict)
 
 		f, err := w.event.Find(ctx, w.n, id)
-		check(t, err)
-		equal(t, "the run", f.ID(), first.ID())
-		equal(t, "the result", result(t, f), "c")
+		must.OK(t, err)
+		must.Equal(t, "the run", f.ID(), first.ID())
+		must.Equal(t, "the result", must.Result(t, f), "c")
 	})
 }
 
@@ -188,13 +179,13 @@ func TestBadDebouncesAreRefused(t *testing.T) {
 			_, err := e.Raise(t.Context(), w.n, "", opts...)
 			return err
 		}
-		wantError(t, raise(w.event, distgear.Debounce{Longest: -1}), distgear.ErrInvalid, "Debounce.Key", "Debounce.Quiet", "Debounce.Longest")
-		wantError(t, raise(w.event, distgear.Debounce{Key: strings.Repeat("k", 513), Quiet: 2, Longest: 1}), distgear.ErrInvalid, "513", "shorter")
-		wantError(t, raise(w.event, burst, distgear.Delay(time.Second)), distgear.ErrInvalid, "Delay")
-		wantError(t, raise(w.event, burst, distgear.ID("a"), distgear.Signal{Name: "s"}), distgear.ErrInvalid, "Signal")
-		wantError(t, raise(&event{Name: "plain"}, burst), distgear.ErrInvalid, "Durable")
+		must.Fail(t, raise(w.event, distgear.Debounce{Longest: -1}), distgear.ErrInvalid, "Debounce.Key", "Debounce.Quiet", "Debounce.Longest")
+		must.Fail(t, raise(w.event, distgear.Debounce{Key: strings.Repeat("k", 513), Quiet: 2, Longest: 1}), distgear.ErrInvalid, "513", "shorter")
+		must.Fail(t, raise(w.event, burst, distgear.Delay(time.Second)), distgear.ErrInvalid, "Delay")
+		must.Fail(t, raise(w.event, burst, distgear.ID("a"), distgear.Signal{Name: "s"}), distgear.ErrInvalid, "Signal")
+		must.Fail(t, raise(&event{Name: "plain"}, burst), distgear.ErrInvalid, "Durable")
 
 		_, err := w.n.ForkRun(t.Context(), "a", "", nil, burst)
-		wantError(t, err, distgear.ErrInvalid, "Debounce")
+		must.Fail(t, err, distgear.ErrInvalid, "Debounce")
 	})
 }

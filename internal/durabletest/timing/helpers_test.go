@@ -2,16 +2,15 @@ package timing_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/schedule"
 )
@@ -41,7 +40,7 @@ func (d *diary) want(t *testing.T, entries string) {
 	t.Helper()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	equal(t, "what has happened", strings.Join(d.entries, " "), entries)
+	must.Equal(t, "what has happened", strings.Join(d.entries, " "), entries)
 }
 
 // A world is a node and a durable event, whose runs note their input and return it.
@@ -82,7 +81,7 @@ func (d *diary) work(ctx context.Context, in string, takes time.Duration) (strin
 }
 
 func (w *world) nodes() geartest.Nodes {
-	return geartest.Nodes{Count: 2, Handlers: func(*distgear.Node) []distgear.Handler { return w.handlers }}
+	return testcluster.Handling(w.handlers...)
 }
 
 // start makes the world's time begin at a whole minute.
@@ -94,9 +93,9 @@ func (w *world) start(n *distgear.Node) *world {
 
 // alone runs body in fake time, on a node that is alone.
 func alone(t *testing.T, takes time.Duration, body func(t *testing.T, w *world)) {
-	synctest.Test(t, func(t *testing.T) {
+	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
 		w := newWorld(takes)
-		body(t, w.start(geartest.Alone(t, w.nodes()).Here()))
+		body(t, w.start(start(w.nodes())))
 
 		// A node that is alone waits for its runs when it leaves, and geartest gives it less time than they take.
 		_ = schedule.Remove(t.Context(), w.n, "s") // if there is one
@@ -106,39 +105,13 @@ func alone(t *testing.T, takes time.Duration, body func(t *testing.T, w *world))
 
 // clustered runs body in fake time, in a cluster.
 func clustered(t *testing.T, takes time.Duration, body func(t *testing.T, w *world)) {
-	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+	testcluster.ClusterInBubble(t, func(t *testing.T, start testcluster.Starter) {
 		w := newWorld(takes)
-		body(t, w.start(network.New(w.nodes()).Here()))
+		body(t, w.start(start(w.nodes())))
 	})
 }
 
 func everywhere(t *testing.T, takes time.Duration, body func(t *testing.T, w *world)) {
 	t.Run("alone", func(t *testing.T) { alone(t, takes, body) })
 	t.Run("cluster", func(t *testing.T) { clustered(t, takes, body) })
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func wantError(t *testing.T, err, want error, words ...string) {
-	t.Helper()
-	if !errors.Is(err, want) {
-		t.Fatalf("got the error %v, want %v", err, want)
-	}
-	for _, word := range words {
-		if !strings.Contains(err.Error(), word) {
-			t.Errorf("the error does not say %q: %v", word, err)
-		}
-	}
-}
-
-func equal[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Fatalf("%s: got %v, want %v", what, got, want)
-	}
 }

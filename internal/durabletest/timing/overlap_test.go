@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/testkit/must"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
@@ -18,13 +19,13 @@ import (
 
 func (w *world) every(t *testing.T, cfg schedule.Config) {
 	t.Helper()
-	check(t, schedule.EveryWith(t.Context(), w.n, "s", "@every 10s", w.event, "run", cfg))
+	must.OK(t, schedule.EveryWith(t.Context(), w.n, "s", "@every 10s", w.event, "run", cfg))
 }
 
 func (w *world) info(t *testing.T) schedule.Info {
 	t.Helper()
 	info, err := schedule.Find(t.Context(), w.n, "s")
-	check(t, err)
+	must.OK(t, err)
 	return info
 }
 
@@ -53,8 +54,8 @@ func TestOverlapOfRuns(t *testing.T) {
 				}
 
 				w.want(t, p.want)
-				equal(t, "skipped", w.info(t).Skipped, p.skipped)
-				equal(t, "the policy", w.info(t).Overlap, p.overlap)
+				must.Equal(t, "skipped", w.info(t).Skipped, p.skipped)
+				must.Equal(t, "the policy", w.info(t).Overlap, p.overlap)
 			})
 		})
 	}
@@ -69,19 +70,19 @@ func TestOverlapOfTasks(t *testing.T) {
 					return w.work(ctx, in, 24*time.Second)
 				}}
 				go ex.Work(ctx, 8, task) //nolint:errcheck // it ends with ctx
-				check(t, executor.Every(ctx, ex, "s", "@every 10s", task, "run", executor.Overlap(p.overlap), executor.Missed(p.missed)))
+				must.OK(t, executor.Every(ctx, ex, "s", "@every 10s", task, "run", executor.Overlap(p.overlap), executor.Missed(p.missed)))
 
 				w.at(45)
 				w.want(t, p.want)
 				info, err := executor.Operate(w.n).Schedule(ctx, "jobs", "s")
-				check(t, err)
-				equal(t, "skipped", info.Skipped, p.skipped)
+				must.OK(t, err)
+				must.Equal(t, "skipped", info.Skipped, p.skipped)
 
 				if p.overlap != schedule.Allow {
 					_, err = executor.Operate(w.n).RunSchedule(ctx, "jobs", "s")
-					wantError(t, err, distgear.ErrConflict, string(info.BlockedBy), "s@")
+					must.Fail(t, err, distgear.ErrConflict, string(info.BlockedBy), "s@")
 				}
-				check(t, ex.Unschedule(ctx, "s"))
+				must.OK(t, ex.Unschedule(ctx, "s"))
 				w.at(70)
 			})
 		})
@@ -92,7 +93,7 @@ func TestATimeThatWaitsIsNotMissed(t *testing.T) {
 	alone(t, 104*time.Second, func(t *testing.T, w *world) {
 		w.every(t, schedule.Config{Overlap: schedule.Wait, Missed: schedule.LeaveOut})
 		w.at(105)
-		equal(t, "the pending time", w.info(t).Pending.Sub(w.began).Round(time.Second), 20*time.Second)
+		must.Equal(t, "the pending time", w.info(t).Pending.Sub(w.began).Round(time.Second), 20*time.Second)
 		w.at(115)
 		w.want(t, "run@10 run@114")
 	})
@@ -104,7 +105,7 @@ func TestWaitWithCatchUpAllGivesEachTimeARun(t *testing.T) {
 		first := w.info(t).Next
 		for i := range 5 {
 			w.at(11 + 24*float64(i))
-			equal(t, "the open run", w.info(t).BlockedBy, record.RunID(fmt.Sprint("s@", first.UnixMilli()+int64(i)*10_000)))
+			must.Equal(t, "the open run", w.info(t).BlockedBy, record.RunID(fmt.Sprint("s@", first.UnixMilli()+int64(i)*10_000)))
 		}
 	})
 }
@@ -114,20 +115,20 @@ func TestAnExtraRunBlocksAndIsBlocked(t *testing.T) {
 		ctx := t.Context()
 		w.every(t, schedule.Config{Overlap: schedule.Skip, Options: []distgear.RaiseOption{distgear.Label("team", "ops"), distgear.Key("tenant")}})
 		extra, err := schedule.Run(ctx, w.n, "s")
-		check(t, err)
+		must.OK(t, err)
 
 		w.at(11)
-		equal(t, "blocked by", w.info(t).BlockedBy, extra)
+		must.Equal(t, "blocked by", w.info(t).BlockedBy, extra)
 		_, err = schedule.Run(ctx, w.n, "s")
-		wantError(t, err, distgear.ErrConflict, string(extra))
+		must.Fail(t, err, distgear.ErrConflict, string(extra))
 
 		w.at(21)
 		w.want(t, "run@0 run@20")
 		for _, id := range []record.RunID{extra, w.info(t).BlockedBy} {
 			rec, err := w.n.FindRun(ctx, id)
-			check(t, err)
-			equal(t, "labels", fmt.Sprint(rec.Labels), "map[schedule:s team:ops]")
-			equal(t, "the key", rec.Key, "tenant")
+			must.OK(t, err)
+			must.Equal(t, "labels", fmt.Sprint(rec.Labels), "map[schedule:s team:ops]")
+			must.Equal(t, "the key", rec.Key, "tenant")
 		}
 	})
 }
@@ -136,7 +137,7 @@ func TestRunsFromBeforeThePolicyCount(t *testing.T) {
 	alone(t, time.Minute, func(t *testing.T, w *world) {
 		w.every(t, schedule.Config{})
 		w.at(21)
-		check(t, schedule.Remove(t.Context(), w.n, "s"))
+		must.OK(t, schedule.Remove(t.Context(), w.n, "s"))
 		w.every(t, schedule.Config{Overlap: schedule.Replace})
 		w.at(39)
 		w.want(t, "run@10 run@20 cancelled@33 cancelled@35 run@35")
@@ -147,10 +148,10 @@ func TestAPauseDropsTheTimeThatWaits(t *testing.T) {
 	alone(t, 14*time.Second, func(t *testing.T, w *world) {
 		w.every(t, schedule.Config{Overlap: schedule.Wait})
 		w.at(21)
-		check(t, schedule.Pause(t.Context(), w.n, "s"))
+		must.OK(t, schedule.Pause(t.Context(), w.n, "s"))
 		w.at(29)
 		w.want(t, "run@10")
-		equal(t, "skipped", w.info(t).Skipped, 1)
+		must.Equal(t, "skipped", w.info(t).Skipped, 1)
 	})
 }
 
@@ -158,20 +159,20 @@ func TestAParkedRunBlocksAndDoctorSaysSo(t *testing.T) {
 	alone(t, 0, func(t *testing.T, w *world) {
 		ctx := t.Context()
 		broken := &event{Name: "broken", Durable: true, On: func(context.Context, *distgear.Run, string) (string, error) { panic("broken") }}
-		check(t, w.n.Handle(broken))
-		check(t, schedule.EveryWith(ctx, w.n, "s", "@every 10s", broken, "", schedule.Config{Overlap: schedule.Skip}))
+		must.OK(t, w.n.Handle(broken))
+		must.OK(t, schedule.EveryWith(ctx, w.n, "s", "@every 10s", broken, "", schedule.Config{Overlap: schedule.Skip}))
 
 		w.at(35)
 		info := w.info(t)
-		equal(t, "skipped", info.Skipped, 2)
+		must.Equal(t, "skipped", info.Skipped, 2)
 		health, err := shared.Doctor(ctx, w.n)
-		check(t, err)
+		must.OK(t, err)
 		if !slices.ContainsFunc(health.Findings, func(f shared.Finding) bool { return strings.Contains(f.What, string(info.BlockedBy)) }) {
 			t.Errorf("no finding names %s: %+v", info.BlockedBy, health.Findings)
 		}
 
-		check(t, w.n.TerminateRun(ctx, info.BlockedBy, "mended"))
-		equal(t, "blocked by", w.info(t).BlockedBy, "")
+		must.OK(t, w.n.TerminateRun(ctx, info.BlockedBy, "mended"))
+		must.Equal(t, "blocked by", w.info(t).BlockedBy, "")
 	})
 }
 
@@ -180,10 +181,10 @@ func TestBadSchedulesAreRefused(t *testing.T) {
 		every := func(cfg schedule.Config) error {
 			return schedule.EveryWith(t.Context(), w.n, "s", "@daily", w.event, "", cfg)
 		}
-		wantError(t, every(schedule.Config{Overlap: "x", Missed: "y", Options: []distgear.RaiseOption{distgear.ID("z")}}), distgear.ErrInvalid, "Overlap", "Missed", "Options")
-		wantError(t, every(schedule.Config{Overlap: schedule.Skip, Missed: schedule.CatchUpAll}), distgear.ErrInvalid, "CatchUpAll")
-		wantError(t, every(schedule.Config{Options: []distgear.RaiseOption{burst}}), distgear.ErrInvalid, "Debounce")
-		wantError(t, schedule.Every(t.Context(), w.n, "s", "@daily", w.event, "", "y", schedule.LeaveOut), distgear.ErrInvalid, "Missed")
+		must.Fail(t, every(schedule.Config{Overlap: "x", Missed: "y", Options: []distgear.RaiseOption{distgear.ID("z")}}), distgear.ErrInvalid, "Overlap", "Missed", "Options")
+		must.Fail(t, every(schedule.Config{Overlap: schedule.Skip, Missed: schedule.CatchUpAll}), distgear.ErrInvalid, "CatchUpAll")
+		must.Fail(t, every(schedule.Config{Options: []distgear.RaiseOption{burst}}), distgear.ErrInvalid, "Debounce")
+		must.Fail(t, schedule.Every(t.Context(), w.n, "s", "@daily", w.event, "", "y", schedule.LeaveOut), distgear.ErrInvalid, "Missed")
 	})
 }
 
@@ -192,14 +193,14 @@ func TestANodeThatIsAloneLeavesDuringAScheduledRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(time.Hour)
 		n, err := distgear.Join(t.Context(), distgear.Config{})
-		check(t, err)
-		check(t, n.Handle(w.handlers...))
+		must.OK(t, err)
+		must.OK(t, n.Handle(w.handlers...))
 		w.start(n).every(t, schedule.Config{Overlap: schedule.Skip})
 		w.at(11)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		wantError(t, n.Leave(ctx), context.DeadlineExceeded)
+		must.Fail(t, n.Leave(ctx), context.DeadlineExceeded)
 		w.at(60)
 	})
 }

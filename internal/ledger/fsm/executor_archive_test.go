@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strconv"
 	"testing"
@@ -342,36 +341,7 @@ func checkReplicasAgree(t *testing.T, snapshots int, newLedger func(*testing.T) 
 			l = newLedger(t)
 		}
 
-		l.log = nil
-		next, stop := l.State.Snapshot()
-		var parts [][]byte
-		for last := false; !last || len(l.log) < 200; step(l, rng) {
-			if !last {
-				var part []byte
-				part, last = next(100)
-				parts = append(parts, slices.Clone(part))
-			}
-		}
-		stop()
-
-		replica := newWorld()
-		replica.cfg.Engine = &tabletest.Engine{}
-		if err := replica.State.Restore(slices.Values(parts)); err != nil {
-			t.Fatal(err)
-		}
-		replica.Pool().Flush()
-		replica.Lead(1)
-		replica.cut()
-		replica.told(t, 7)
-
-		for i, e := range l.log {
-			replica.Apply(e.now, e.entry)
-			replica.cut()
-			if outputs, _ := replica.told(t, 7); !reflect.DeepEqual(outputs, e.outputs) {
-				t.Fatalf("entry %d after the snapshot:\nreplica %+v\nwriter  %+v", i, outputs, e.outputs)
-			}
-		}
-
+		replica := l.replicateDuring(100, func() { step(l, rng) })
 		got, want := replica.executor(proto.RunsExecutor), l.executor(proto.RunsExecutor)
 		if got.stuck != want.stuck || len(got.children) != len(want.children) || len(got.needs) != len(want.needs) || got.Due() != want.Due() {
 			t.Fatalf("what is derived differs:\nreplica %+v\nwriter  %+v", got.Executor, want.Executor)

@@ -13,7 +13,6 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/machine/table/tabletest"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/testkit"
 )
@@ -136,36 +135,7 @@ func (l *runsLedger) timingStep(rng *rand.Rand) {
 func TestTiming_ReplicasAgree(t *testing.T) {
 	l, rng := newTimingLedger(t), rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	for range testkit.Sized(15, 40) {
-		l.log = nil
-		next, stop := l.State.Snapshot()
-		var parts [][]byte
-		for last := false; !last || len(l.log) < 200; l.timingStep(rng) {
-			if !last {
-				var part []byte
-				part, last = next(1000)
-				parts = append(parts, slices.Clone(part))
-			}
-		}
-		stop()
-
-		replica := newWorld()
-		replica.cfg.Engine = &tabletest.Engine{}
-		if err := replica.State.Restore(slices.Values(parts)); err != nil {
-			t.Fatal(err)
-		}
-		replica.Pool().Flush()
-		replica.Lead(1)
-		replica.cut()
-		replica.told(t, 7)
-
-		for i, e := range l.log {
-			replica.Apply(e.now, e.entry)
-			replica.cut()
-			if outputs, _ := replica.told(t, 7); !reflect.DeepEqual(outputs, e.outputs) {
-				t.Fatalf("entry %d after the snapshot:\nreplica %+v\nwriter  %+v", i, outputs, e.outputs)
-			}
-		}
-
+		replica := l.replicateDuring(1000, func() { l.timingStep(rng) })
 		got, want := replica.executor(proto.RunsExecutor), l.executor(proto.RunsExecutor)
 		if !reflect.DeepEqual(got.queue.Schedules(), want.queue.Schedules()) || got.Due() != want.Due() {
 			t.Fatalf("the replica is due at %d and the writer at %d, or their schedules differ", got.Due(), want.Due())

@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"maps"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/machine/table/tabletest"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/testkit"
 )
@@ -133,36 +131,7 @@ func TestLimits_ReplicasAgree(t *testing.T) {
 			l = newLimitsLedger(t)
 		}
 
-		l.log = nil
-		next, stop := l.State.Snapshot()
-		var parts [][]byte
-		for last := false; !last || len(l.log) < 200; l.randomLimitStep(rng) {
-			if !last {
-				var part []byte
-				part, last = next(100)
-				parts = append(parts, slices.Clone(part))
-			}
-		}
-		stop()
-
-		replica := newWorld()
-		replica.cfg.Engine = &tabletest.Engine{}
-		if err := replica.State.Restore(slices.Values(parts)); err != nil {
-			t.Fatal(err)
-		}
-		replica.Pool().Flush()
-		replica.Lead(1)
-		replica.cut()
-		replica.told(t, 7)
-
-		for i, e := range l.log {
-			replica.Apply(e.now, e.entry)
-			replica.cut()
-			if outputs, _ := replica.told(t, 7); !reflect.DeepEqual(outputs, e.outputs) {
-				t.Fatalf("entry %d after the snapshot:\nreplica %+v\nwriter  %+v", i, outputs, e.outputs)
-			}
-		}
-
+		replica := l.replicateDuring(100, func() { l.randomLimitStep(rng) })
 		for _, name := range []string{proto.RunsExecutor, proto.LimitsExecutor} {
 			got, want := replica.executor(name), l.executor(name)
 			if !bytes.Equal(got.AppendBinary(nil), want.AppendBinary(nil)) || got.Due() != want.Due() || !slices.Equal(got.queue.GateStats(), want.queue.GateStats()) {
