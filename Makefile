@@ -59,7 +59,6 @@ soak:
 		&& go test -count=1 -timeout 2h -run 'TestSurvival_(Shapes|Examples|Files)' ./internal/programtest/conformance -strikes 1000 \
 		&& go test -count=1 -timeout 2h -run 'Test(Moving|Losing)$$' ./internal/programtest/conformance -runs 10 \
 		&& go test -count=1 -run TestCrash ./internal/runs -whole \
-		&& go test -count=1 -p 1 -timeout 20m ./internal/durabletest/long ./internal/durabletest/seal -largest \
 		&& go test -C internal/durabletest/sql/drivers -v -count=1 -timeout 30m -run TestKills -kills 1000 \
 		&& bash .ci/postgres go test -C internal/durabletest/sql/drivers -v -count=1 -timeout 1h -run TestKills -kills 1000 \
 		&& go test -count=1 -timeout 20m -run TestChaos ./internal/tasks -soak 60s \

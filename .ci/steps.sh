@@ -12,6 +12,8 @@ sequential=(./geartest/history ./internal/{deps,membership/members,userjson,wove
 # At whole length these move hundreds of megabytes, which takes minutes with -race.
 bulky=(./hub ./examples/wordcount)
 bulky_stored='^TestStored_MovesToThreeAndBack$' # it has no smaller size
+# These pass values of 64 MiB at whole length. With -race they choose a smaller size themselves, so the step race runs them too.
+bulky_values='^Test(Large_StepsChildrenAndUndos|Seal_LimitsStay)$'
 # The last six repeat TestPrograms in other modes of the woven runtime, which -race does not see.
 bulky_programs='^Test(Paged_LargerThanMemory|Paged_Model|Moves_ABufferTakesAtMostTwiceItsSize|Collection_MemoryIsFlat|LazyMapsOfCopies|Verify|Verify_WithCheckpoints|Steps|Race|Moving|Losing)$'
 
@@ -307,6 +309,7 @@ step_bulk() { # at whole length without -race: the tests of the bulky packages, 
 		DISTGEAR_TESTS=whole go_test -run "^($tests)\$" "$package"
 	done
 	DISTGEAR_TESTS=whole go_test -run "$bulky_stored" ./internal/compat
+	DISTGEAR_TESTS=whole go_test -p 1 -timeout 20m -run "$bulky_values" ./internal/durabletest/{long,seal} # one at a time: each takes gigabytes
 }
 
 step_fuzz() { # five targets that the seed chooses, or for a release all. Each gets 10 000 inputs: a bound in seconds fails now and then when it is over

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"testing"
 	"time"
@@ -62,14 +61,12 @@ func (p *pipeline) run(t *testing.T, n *distgear.Node, in []byte, opts ...distge
 	return f.Wait(t.Context())
 }
 
-// With the race detector, values of that size take more memory than a machine may have.
-var largestValues = flag.Bool("largest", false, "pass values of 64 MiB")
-
 func TestLarge_StepsChildrenAndUndos(t *testing.T) {
 	size := testkit.Sized(1<<20, 3<<20)
-	if *largestValues {
+	if testkit.Whole() && !testkit.RaceDetector { // with the detector, 64 MiB take more memory than a machine may have
 		size = 64<<20 - 1
 	}
+
 	for _, c := range []struct{ alone, durableChild bool }{{true, true}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			p, quiet := newPipeline(c.durableChild), testcluster.Quiet()

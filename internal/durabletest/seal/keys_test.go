@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -350,17 +349,15 @@ func TestSeal_DebouncedRaiseBringsItsKey(t *testing.T) {
 	})
 }
 
-// With the race detector, values of that size take more memory than a machine may have.
-var largestValues = flag.Bool("largest", false, "pass values of 64 MiB")
-
 func TestSeal_LimitsStay(t *testing.T) {
 	inBed(t, false, func(t *testing.T, b *bed) {
 		// A string takes one byte more when it is encoded.
 		of := func(size int) string { return strings.Repeat("x", size-1) }
 		largest := of(testkit.Sized(distgear.MaxPayload, 3<<20))
-		if *largestValues {
+		if testkit.Whole() && !testkit.RaceDetector { // with the detector, 64 MiB take more memory than a machine may have
 			largest = of(64 << 20)
 		}
+
 		echo := &action{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
 		e := &event{Name: "e", Durable: true, On: func(ctx context.Context, r *run, _ string) (string, error) {
 			if err := errors.Join(r.SetStatus(of(16<<10)), r.Signal(ctx, "go", new(string))); err != nil {

@@ -281,7 +281,7 @@ func (c *checker) settle() error {
 // TestRandom_S19 runs random histories.
 func TestRandom_S19(t *testing.T) {
 	seed, histories := testkit.Seed(t), testkit.Sized[uint64](500, 3000)
-	if raceEnabled {
+	if testkit.RaceDetector {
 		histories = 300
 	}
 	for i := range histories {
@@ -304,7 +304,7 @@ func TestRandom_S19(t *testing.T) {
 // lives of one name and a handler, and all that may happen to them.
 func TestExhaustive_S19(t *testing.T) {
 	depth := testkit.Sized(4, 5)
-	if testing.Short() || raceEnabled { // there is one goroutine here
+	if testing.Short() || testkit.RaceDetector { // there is one goroutine here
 		depth = 4
 	}
 	type op struct {

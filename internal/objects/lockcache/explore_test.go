@@ -185,7 +185,7 @@ func TestProtocol_Triples(t *testing.T) {
 	switch {
 	case *everything:
 		programs = []string{"wu*", "ru", "tu", "qu", "wdu", "wcu*", "wpu"}
-	case raceEnabled, !testkit.Whole():
+	case testkit.RaceDetector, !testkit.Whole():
 		programs = []string{"tu", "wcu", "wpu"}
 	}
 	family(t, programs, 3, func(p []string) *config {
@@ -202,7 +202,7 @@ func TestProtocol_PairsOfPairs(t *testing.T) {
 	switch {
 	case *everything:
 		programs = []string{"wu*", "ru", "tu", "wcu*", "wpu"}
-	case raceEnabled, !testkit.Whole():
+	case testkit.RaceDetector, !testkit.Whole():
 		programs = []string{"wcu", "wpu"}
 	}
 	family(t, programs, 4, func(p []string) *config {
@@ -219,7 +219,7 @@ func TestProtocol_SixGoroutines(t *testing.T) {
 		{programs: [][]string{{"wu", "ru"}, {"wu", "ru"}, {"wu"}}},
 		{programs: [][]string{{"wcu", "tu"}, {"wpu"}, {"wpu", "ru"}}},
 	}
-	if testkit.Whole() && !raceEnabled {
+	if testkit.Whole() && !testkit.RaceDetector {
 		configs = append(configs,
 			config{programs: [][]string{{"wu", "ru"}, {"wu", "ru"}, {"wu", "ru"}}},
 			config{programs: [][]string{{"wu", "ru"}, {"ru", "wu"}, {"wdu", "qu"}}, turn: 2},
@@ -238,7 +238,7 @@ func TestProtocol_SixGoroutines(t *testing.T) {
 // TestProtocol_RandomWalks takes random paths through larger worlds.
 func TestProtocol_RandomWalks(t *testing.T) {
 	seed, walks := testkit.Seed(t), uint64(6000)
-	if raceEnabled || !testkit.Whole() {
+	if testkit.RaceDetector || !testkit.Whole() {
 		walks = 600
 	}
 	for i := range walks {

@@ -182,7 +182,7 @@ func TestPlan_Exhaustive(t *testing.T) {
 	if !testkit.Whole() { // half a minute of a processor
 		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 2 && tt.name != "three: failures, pivots, cancel" })
 	}
-	if underRace { // a minute, and nothing to find in one goroutine: go test without -race runs them
+	if testkit.RaceDetector { // a minute, and nothing to find in one goroutine: go test without -race runs them
 		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 3 })
 	}
 	for _, tt := range tests {

@@ -1,5 +1,0 @@
-//go:build !race
-
-package lockcache
-
-const raceEnabled = false

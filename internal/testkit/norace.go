@@ -1,0 +1,6 @@
+//go:build !race
+
+package testkit
+
+// RaceDetector is true if the test is built with -race.
+const RaceDetector = false
