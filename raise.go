@@ -296,7 +296,8 @@ func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
 	r.Report(rep)
 }
 
-// Share implements durable.FutureSharer. A future that reports its waiters to Leave is shared only with its like.
+// Share implements durable.FutureSharer. Two raises share a future only if both report their waiters to Leave, or
+// neither does.
 func (r *pendingRaise[Out]) Share(earlier durable.OutcomeReceiver) bool {
 	if other, ok := earlier.(*pendingRaise[Out]); ok && (r.waiters == nil) == (other.waiters == nil) {
 		r.sharedWith = other

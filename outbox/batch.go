@@ -173,7 +173,7 @@ func (f *forwarder) withoutFailed(ctx context.Context, batch []entry, c *outcome
 	var why error
 	switch c.verdict {
 	case proto.NoRoom:
-		// A signal may lack room only because its run has too many others waiting.
+		// If only the signal's own run has too many pending signals, the rows of other runs can pass.
 		targetOf := func(e entry) string { return e.target() }
 		if failed.work.HasSignal && len(f.targets) < maxFullRuns {
 			targetOf = func(e entry) string { return e.target() + "/" + asText(e.work.Spec.ID) }

@@ -139,7 +139,7 @@ func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox
 		}
 		return 0
 	})
-	if node.IsLeaving() { // that stage may have begun already
+	if node.IsLeaving() { // Leave may be past StopTasks, and then never calls the function above
 		o.closing.Do(o.forwarder.abort)
 		return nil, distgear.ErrLeft
 	}

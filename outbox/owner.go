@@ -26,7 +26,7 @@ const (
 
 // ownership is the part of a forwarder that concerns the table's owner.
 type ownership struct {
-	inMemory bool   // the owner's ledger is
+	inMemory bool   // the owner's ledger is only in memory
 	proposed string // a key that this forwarder may have stored in the ledger, and has not seen in the owner
 
 	reapedUpTo int64 // the number of the last accepted row that was asked about
@@ -63,7 +63,7 @@ func (f *forwarder) adopt(ctx context.Context, o *owner) error {
 // its rows. Call TakeOver where that directory is gone for good: in development and in tests, after each Open. If
 // the former ledger is still in use, it gets no further rows, and those that it is just accepting may run twice.
 func (o *Outbox) TakeOver(ctx context.Context) error {
-	f := &forwarder{node: o.node, table: o.table, store: newMarkStore(o.node)} // the running one is not for this goroutine
+	f := &forwarder{node: o.node, table: o.table, store: newMarkStore(o.node)} // the running forwarder belongs to another goroutine
 	defer f.store.transactions.Close()
 
 	if err := f.takeOver(ctx); err != nil {

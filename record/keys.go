@@ -2,7 +2,7 @@ package record
 
 import "github.com/distgear/distgear/cluster"
 
-// A Key says who has an encryption key, and what in the ledger needs it. See
+// A Key lists the nodes that have an encryption key, and counts the work in the ledger that needs it. See
 // [github.com/distgear/distgear.Node.EncryptionKeys].
 type Key struct {
 	// ID is eight hexadecimal digits that tell nothing of the key. It is "none" for what is not sealed.
@@ -14,7 +14,7 @@ type Key struct {
 	Schedules int `json:"schedules"` // of events and of tasks
 
 	// Ended counts the ended runs and tasks, and the replies to signals, that the hub still retains. Without the key
-	// nobody can read their values, retry them or undo them.
+	// no node can read their values, retry them or undo them.
 	Ended int `json:"ended"`
 }
 

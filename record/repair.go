@@ -39,7 +39,7 @@ const (
 	RepairResolve   RepairAction = "resolve"   // as ResolveUndo, for each stuck step
 )
 
-// Repaired says what a [Repair] has done with one run.
+// Repaired is the result of a [Repair] for one run.
 type Repaired struct {
 	ID     RunID        `json:"id"`
 	State  RunState     `json:"state,omitempty"` // before the repair; empty if the run could not be read

@@ -49,8 +49,8 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 	return nil, fmt.Errorf("no role %q", sp.Role)
 }
 
-// startsFile has 16 bytes for each start of what has the rate: the number of the run, and the time. The kernel keeps
-// what a killed process has written.
+// startsFile has 16 bytes for each start of the limited event or action: the number of the run, and the time. The kernel
+// keeps what a killed process has written.
 func startsFile(dir string) string { return filepath.Join(dir, "starts") }
 
 func startWorker(sp proc.Spec) error {

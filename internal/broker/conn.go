@@ -65,7 +65,7 @@ type Conn struct {
 	optionalDenied atomic.Bool
 
 	mu       sync.Mutex
-	nextLoss chan struct{} // closed when the connection is next lost; nil until somebody waits for that
+	nextLoss chan struct{} // closed when the connection is next lost; nil until awaitLoss is called
 }
 
 // awaitLoss returns a channel that is closed when the connection is next lost.

@@ -109,7 +109,7 @@ func readObject(ctx context.Context, s jetstream.ObjectStore, name string) ([]by
 // A polledContext has a deadline that is always near while an object is read. nats.go 1.56 waits for a chunk until
 // the deadline, and only then looks whether the context has ended. If it has not, the read goes on.
 type polledContext struct {
-	context.Context //nolint:containedctx // it is one
+	context.Context //nolint:containedctx // the type is itself a context
 
 	reading atomic.Bool
 }

@@ -93,7 +93,7 @@ type call func()
 // Run implements runner.Task.
 func (f call) Run() { f() }
 
-// Declare tells the ledger the limits with which this node runs an action. They hold while its session lasts.
+// Declare sends the ledger the limits with which this node runs an action. They hold while the node's session lasts.
 func (c *Client) Declare(kind string, limits taskqueue.Gate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/runner"
 )
 
-// StartDelay is how long after the call of a user's function the ledger is told of its start, unless the function
+// StartDelay is how long a worker waits after calling a user's function before it reports the start, unless the function
 // returns earlier. Sent before the call, the message could overtake the start when the goroutine is preempted. The
 // delay costs a hundredth of the rate, and saves short attempts a message.
 const StartDelay = 10 * time.Millisecond

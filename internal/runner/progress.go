@@ -17,7 +17,7 @@ type ProgressSink interface {
 // A ProgressRoute connects an attempt with its sender.
 type ProgressRoute struct {
 	Resumed  string        // the last value that an earlier attempt has reported; empty: none
-	Sink     ProgressSink  // nil: nobody wants the progress before the attempt's report
+	Sink     ProgressSink  // nil: the sender gets the progress only with the attempt's report
 	Interval time.Duration // the least time between two calls of Sink
 }
 

@@ -76,7 +76,7 @@ func (d *drive) pause(i int, wait time.Duration) {
 // giveUpPauses ends the steps that are in a long pause, once the plan starts no further step. The rollback would
 // otherwise wait, maybe for days, for an attempt that it has to undo. It reports whether it has looked at the steps.
 func (d *drive) giveUpPauses() bool {
-	if !d.hasLongPauses || d.replaying() || d.machine.Phase() == plan.Forward { // a replay finds the records of this
+	if !d.hasLongPauses || d.replaying() || d.machine.Phase() == plan.Forward { // a replay finds these ends in the journal
 		return false
 	}
 
@@ -86,7 +86,7 @@ func (d *drive) giveUpPauses() bool {
 			err := fmt.Errorf("%w before its next attempt: %s", errPlanStopped, t.message)
 			t.stopWaiting()
 			d.journalNotSent(i, false, err)
-			d.finishStep(i, plan.NeverRan, true, err) // which the outcomes of its attempts override
+			d.finishStep(i, plan.NeverRan, true, err) // the outcomes of the step's attempts override NeverRan
 		}
 	}
 	return true

@@ -137,7 +137,7 @@ func TestTable_Forgets(t *testing.T) {
 	}
 }
 
-// Such a result is only in a process that is alone, whose run holds it anyway.
+// Only a process that is alone has so large a result in its table. There the run holds the result anyway.
 func TestTable_KeepsLargeResult(t *testing.T) {
 	var x OutcomeTable
 	serve(&x, "r/a", wire.Owner{Epoch: 1}, start(), func() wire.Report {

@@ -146,7 +146,7 @@ func (r *repair) findAll(ctx context.Context) (ids []record.RunID, err error) {
 	return ids, nil
 }
 
-// repairOutcome is what has become of one run.
+// repairOutcome is the result of repairing one run.
 type repairOutcome struct {
 	record.Repaired
 	err error

@@ -154,7 +154,7 @@ func doubtAbout(run *foundRun, t *journal.Retrial, withParent bool) string {
 	return t.Doubt
 }
 
-// checkParentWaits returns a skip if a run is a child whose new result nobody would take. Only a step after
+// checkParentWaits returns a skip if a run is a child whose parent would not take its new result. Only a step after
 // the pivot asks for that result again.
 func (r *repair) checkParentWaits(ctx context.Context, id record.RunID) error {
 	parentID, isChild := parentOf(id)

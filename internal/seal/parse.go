@@ -115,7 +115,7 @@ func decodeKey(word string) []byte {
 	}
 
 	// Without its padding, a word with a slash may be the path of a file that is not mounted yet. That must
-	// not become a key which anybody can guess.
+	// not become a key, since a path is easy to guess.
 	encodings := []*base64.Encoding{base64.StdEncoding, base64.URLEncoding, base64.RawURLEncoding}
 	if !strings.Contains(word, "/") {
 		encodings = append(encodings, base64.RawStdEncoding)

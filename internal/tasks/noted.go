@@ -187,7 +187,7 @@ func (t *notedTask) SetResult(payload []byte) error {
 	return nil
 }
 
-// CopyResult implements Body. Others find the task that had the ID first, so nobody reads this one's result.
+// CopyResult implements Body. Callers find the task that had the ID first, and never read this one's result.
 func (t *notedTask) CopyResult(Body) error { return nil }
 
 // ReturnsReliably implements Body.

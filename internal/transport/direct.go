@@ -132,7 +132,7 @@ func (p *directPath) handBack() {
 	defer l.sendMu.Unlock()
 
 	for number, data := range p.stream.Resend() {
-		data, _, _ = l.endpoint.openMessage(data, l.to) // this endpoint has sealed it, if anybody
+		data, _, _ = l.endpoint.openMessage(data, l.to) // the message is plain, or this endpoint has sealed it
 		l.publishFrames(wire.AppendResent(nil, number), data[len(l.endpoint.header):])
 	}
 	l.direct.sent = p.stream.Sent()

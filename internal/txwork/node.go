@@ -8,7 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/nodeapi"
 )
 
-// Host is what the root package tells of a node.
+// Host describes a node. The root package sets it.
 type Host struct {
 	Node    any // the *distgear.Node
 	Cluster string

@@ -15,7 +15,7 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// alone is everywhere for what does not depend on the hub.
+// alone runs body in fake time, on a node that is alone. It is for tests that do not depend on the hub.
 func alone(t *testing.T, body func(t *testing.T, start func(...distgear.Handler) *distgear.Node)) {
 	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) { body(t, start.Handling) })
 }
@@ -120,7 +120,7 @@ func TestRetryRepeatsAllPlansThatTheRunHasRolledBack(t *testing.T) {
 	})
 }
 
-// A failed run is kept for weeks, and nobody thinks of it in a deploy.
+// A failed run is kept for weeks, so a deploy may change its handler before an operator retries it.
 func TestRetryParksARunWhosePlansHaveChanged(t *testing.T) {
 	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
 		w := &world{failures: map[string]error{"ship": errDown}}
@@ -166,7 +166,7 @@ func TestARepeatedRepairDoesNotDecideWhatCameAfterIt(t *testing.T) {
 			must.Equal(t, "the second call", sum, record.RepairSummary{Matched: 1, Skipped: 1})
 			must.Equal(t, "state", must.FindRun(t, n, "o").State, want)
 		}
-		twice(record.Repair{Action: record.RepairResolve, How: record.MarkDone}, record.Stuck) // nobody has refunded the charge
+		twice(record.Repair{Action: record.RepairResolve, How: record.MarkDone}, record.Stuck) // the undo of the charge still fails
 		w.fail(nil)
 		twice(record.Repair{Action: record.RepairRetry}, record.Failed)
 	})

@@ -173,7 +173,7 @@ func TestRollback_GoesOnWithoutTheField(t *testing.T) {
 	}, a, b, e)
 }
 
-// redeployed is an event that another takes over from.
+// redeployed is an event whose handler a deploy replaces with that of another event.
 type redeployed struct {
 	*distgear.Event[string, string]
 
@@ -241,7 +241,7 @@ func TestRollback_UndoesAPlanThatOutlivesTheHandler(t *testing.T) {
 	}, a, e)
 }
 
-// Nobody has said that a payment which may have been made needs no undo.
+// The payment may have been made, and the program has not declared that it needs no undo.
 func TestSingleStepWithoutUndoIsNotRolledBack(t *testing.T) {
 	pay := &distgear.Action[string, string]{Name: "pay", Do: func(context.Context, string) (string, error) { return "", errGivenUp }}
 	for _, durable := range []bool{false, true} {

@@ -80,8 +80,8 @@ type Ledger interface {
 	// Knows returns whether a member has ever handled a kind, as the answer to proto.RunsKnowKind says it.
 	Knows(kind string) uint64
 
-	// TicketLimit reports whether the run with a number has tickets for an action, of which none has leave, and
-	// returns the limit that holds the first one back.
+	// TicketLimit reports whether the run with a number has tickets for an action, of which none has leave. It also
+	// returns the limit that holds back the first ticket.
 	TicketLimit(run uint64, kind string) (limit taskqueue.Limit, waits bool)
 }
 

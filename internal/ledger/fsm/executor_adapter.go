@@ -169,7 +169,7 @@ func (x *executor) expire(c *call) {
 
 func (x *executor) destroy(c *call) {
 	c.notifyGone()
-	if x.tickets != nil { // the runs ask again
+	if x.tickets != nil { // the runs are woken, and ask for new tickets
 		x.tickets.runsToWake = slices.Sorted(maps.Keys(x.tickets.byRun))
 		x.notifyOtherExecutor(c)
 	}
@@ -257,7 +257,7 @@ func (s *State) executorState(name string, x *executor) proto.ExecutorState {
 	st := x.State(name, s.wallTime())
 	st.ShiftTimes(-s.drift)
 	st.NoRoom = s.full
-	if x.tickets != nil { // a node without limits does not declare that
+	if x.tickets != nil { // a node declares nothing for an action without limits, so the old gate stays
 		st.Gates = slices.DeleteFunc(st.Gates, func(g taskqueue.GateStats) bool { return g.Running == 0 && isLifted(g.Kind, s.roster.Serves) })
 	}
 	return st

@@ -175,7 +175,7 @@ func (x *Executor) joinRun(c *Call, t *task, key string, oldLatest int64) {
 	r.SetRaisedVersion(c.Op.B)
 	x.labelNewRun(c, t, r)
 	if !it.Generated && t.Schedule() == "" {
-		t.Generated = false // a hub without room sheds only runs that nobody raises again
+		t.Generated = false // the raiser may repeat this ID, so a hub without room must not shed the run
 	}
 
 	x.writeJoined(joinedKey(it.Spec.ID), t, x.raising.Sum(it.Val, nil), expiry)
@@ -189,8 +189,8 @@ func (x *Executor) writeJoined(key string, t *task, sum uint64, expiry int64) {
 	x.expireAt(expiry, key)
 }
 
-// keepFirstSum saves the sum of a run before its input gets another encryption key. A resealing takes the sum to be
-// hidden by the key of the input, and so spoils it from then on.
+// keepFirstSum saves the sum of a run before its input gets another encryption key. A resealing assumes that the key
+// of the input hides the sum, so a later resealing would store a wrong sum.
 func (x *Executor) keepFirstSum(t *task, r *runlog.Run, expiry int64) {
 	key := firstSumKey(t.ID)
 	if kept, _ := x.readJoined(key); kept == nil {
@@ -228,7 +228,7 @@ func (x *Executor) extendDebounce(key string) bool {
 		return false
 	}
 
-	// Nobody knows how long an open run goes on, so the checks become rarer with its age.
+	// The ledger cannot know when an open run will end, so the checks become rarer as the run ages.
 	now := x.queue.Now()
 	due := now + (now-t.Submitted)/2
 	if t.State == taskqueue.Ended && x.keptUntil(t) > now {

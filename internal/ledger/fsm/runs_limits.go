@@ -69,7 +69,7 @@ func (x *Executor) nestInAncestor(how *taskqueue.SubmitOptions) {
 	if _, isChild := rootOf(spec.ID); !isChild {
 		return
 	}
-	if known := x.queue.Find(spec.ID); known != nil && !known.IsBeforeGate() { // a retry puts a child there again
+	if known := x.queue.Find(spec.ID); known != nil && !known.IsBeforeGate() { // a retry puts a known child before its gate again
 		return
 	}
 

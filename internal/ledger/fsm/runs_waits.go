@@ -31,7 +31,7 @@ type need struct {
 	sorted  bool     // numbers is ascending
 	since   int64    // when the first began to wait, or this replica was loaded, in ms; for people
 
-	unhandled bool // of a wait for tickets: no member handles the action; for people
+	unhandled bool // of a wait for tickets: no member handles the action; only shown to operators
 }
 
 // addWaits enters a run into the index.

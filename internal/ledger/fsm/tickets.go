@@ -50,7 +50,7 @@ const ticketLead = 150
 // ticket is the value of a ticket's task.
 type ticket struct {
 	name     string // empty once it is claimed
-	run      uint64 // likewise 0
+	run      uint64 // 0 once it is claimed
 	epoch    uint32 // see runlog.Ticket
 	session  machine.Session
 	request  uint64 // the session's number of the ticket
@@ -295,7 +295,7 @@ func (x *Executor) dropTickets(c *Call, run uint64, tickets []*task) {
 		x.endTicket(t, false)
 	}
 
-	// The owner may have wanted them, and had no session to say so.
+	// The owner may have had no session in which to ask for these tickets, so the run is woken to ask again.
 	x.tickets.runsToWake = append(x.tickets.runsToWake, run)
 	x.queue.LeaseReady(&x.out)
 	x.flushEffects(c)
@@ -313,7 +313,7 @@ func (n *ticketIndex) nextLapse() int64 {
 func (x *Executor) lapseTickets(most int) {
 	for ; most > 0 && x.tickets.nextLapse() != 0 && x.tickets.nextLapse() <= x.queue.Now(); most-- {
 		t := x.tickets.unclaimed[0]
-		if run := ticketOf(t).run; run != 0 { // it asks again, if it still wants to
+		if run := ticketOf(t).run; run != 0 { // the run asks again if it still needs a ticket
 			x.tickets.runsToWake = append(x.tickets.runsToWake, run)
 		}
 		x.endTicket(t, false)

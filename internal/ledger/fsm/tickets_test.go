@@ -67,7 +67,7 @@ func TestTickets_LeaveNeedsADeclaration_AndLapsesWithoutAClaim(t *testing.T) {
 	l.wantLeased(true, "r")
 }
 
-// Whoever lists the tasks of all executors also lists the tickets, which have no IDs.
+// An operator who lists the tasks of all executors also lists the tickets, which have no IDs.
 func TestTickets_CanBeListed(t *testing.T) {
 	l := newLimitsLedger(t)
 	l.declare(taskqueue.Gate{Running: 1})

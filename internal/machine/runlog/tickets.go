@@ -34,7 +34,7 @@ type Ticket struct {
 
 	Claimed   bool // the session is that of the worker, which starts the attempt when it has leave
 	Nested    bool // an attempt of the same action waits for this one
-	SharesKey bool // and has the same key
+	SharesKey bool // that attempt has the same key
 }
 
 // AppendTicket appends a ticket.

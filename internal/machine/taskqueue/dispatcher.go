@@ -129,7 +129,7 @@ func newDispatcher[V any]() *dispatcher[V] {
 func (d *dispatcher[V]) configure(l Limits) {
 	old := d.limits
 	d.limits = l
-	if l == old && d.gates != nil { // each node that joins sends them, and there may be a million keys
+	if l == old && d.gates != nil { // each node that joins sends the limits, and there may be a million keys
 		return
 	}
 	if old.Rate != l.Rate || old.RateCost != l.RateCost {

@@ -72,7 +72,7 @@ func (c *Client) sendOffer() {
 
 // ReportStart notifies the ledger that this node has called the handler of the run with a number.
 func (c *Client) ReportStart(number uint64) {
-	_, _ = c.exec.Object().Start(0, nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunsStarted, B: number}) // or the next owner does
+	_, _ = c.exec.Object().Start(0, nil, proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunsStarted, B: number}) // after an error, the next owner reports the start
 }
 
 // ownedRun is a run that is leased to this node. It is the journal.Journal of the run's handler.

@@ -240,7 +240,8 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 	}
 
 	if o.Code == machine.OK {
-		// Between two sessions the run may have ended, and a signal have raised another. Its result is not ours.
+		// Between two sessions the run may have ended, and a signal may have raised another under its ID.
+		// This watch must not get the result of that run.
 		round := runlog.ParseFirstRound(o.Val)
 		if w.state == watchAccepted && round != w.round {
 			w.endLocally(wire.Report{Over: true})

@@ -30,7 +30,7 @@ type Schedule struct {
 
 	Overlap taskqueue.Overlap
 	Options any   // see Config.ScheduledRun
-	Faults  error // that the caller has found, to be reported with those of Options
+	Faults  error // found by the caller; reported together with the faults of Options
 }
 
 // SetSchedule stores a schedule, replacing one of the same name. Its runs have the IDs NAME@TIME,

@@ -33,7 +33,7 @@ func parseMessageRef(b []byte) (m MessageRef) {
 	return m
 }
 
-// Talk is what an entry says to those who talk to the run.
+// Talk is the part of an entry that the run's callers and watchers see: its status and its replies.
 type Talk struct {
 	Status       []byte
 	StatusNumber uint64   // which call of SetStatus in this round has set Status; 0: the status stays
