@@ -18,8 +18,8 @@ type Reader struct {
 	Name []byte // of the source
 	in   binenc.Reader
 
-	resuming  bool // nextResumed is reading the frames that follow
-	ticketing bool // nextTicketed is
+	resuming  bool // nextWithPrefix is reading the command after a frame for resumeSlot
+	ticketing bool // the same for ticketSlot
 }
 
 // Read parses the header of a message.
@@ -80,9 +80,9 @@ func (r *Reader) Next(f *Frame) bool {
 		}
 		switch {
 		case f.Slot == resumeSlot && !r.in.Bad():
-			return r.nextResumed(f)
+			return r.nextWithPrefix(f, &f.Resumed, &r.resuming)
 		case f.Slot == ticketSlot && !r.in.Bad():
-			return r.nextTicketed(f)
+			return r.nextWithPrefix(f, &f.Ticket, &r.ticketing)
 		case f.Slot == progressSlot:
 			convertProgress(f)
 		case f.Slot == directSlot:
@@ -168,4 +168,18 @@ func readError(r *binenc.Reader) *Error {
 		e.Chain = append(e.Chain, r.Text())
 	}
 	return e
+}
+
+// nextWithPrefix replaces f, which appendResumed or appendTicket wrote, with the command that follows it, and
+// stores the payload of f in a field of that command. reading is the Reader's flag for this kind of frame.
+func (r *Reader) nextWithPrefix(f *Frame, field *[]byte, reading *bool) bool {
+	if *reading { // a series of such frames must not deepen the stack
+		return true
+	}
+
+	payload := f.Report.Payload
+	*reading = true
+	ok := r.Next(f)
+	*reading, *field = false, payload
+	return ok
 }

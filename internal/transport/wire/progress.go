@@ -48,19 +48,6 @@ func appendResumed(b []byte, value string) []byte {
 	return AppendReport(b, resumeSlot, 0, &Report{Payload: []byte(value)})
 }
 
-// nextResumed replaces f, which appendResumed wrote, with the command that follows it.
-func (r *Reader) nextResumed(f *Frame) bool {
-	if r.resuming { // a series of such frames must not deepen the stack
-		return true
-	}
-
-	value := f.Report.Payload
-	r.resuming = true
-	ok := r.Next(f)
-	r.resuming, f.Resumed = false, value
-	return ok
-}
-
 // countPrefix begins the element of a report's error chain that carries Done and Total. Older nodes take it for an
 // error that nothing matches, and ignore it in a report that is OK.
 const countPrefix = "distgear progress:"

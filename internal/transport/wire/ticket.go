@@ -34,16 +34,3 @@ func (t Ticket) Key() string {
 func appendTicket(b []byte, t Ticket) []byte {
 	return AppendReport(b, ticketSlot, 0, &Report{Payload: []byte(t)})
 }
-
-// nextTicketed replaces f, which appendTicket wrote, with the command that follows it.
-func (r *Reader) nextTicketed(f *Frame) bool {
-	if r.ticketing { // a series of such frames must not deepen the stack
-		return true
-	}
-
-	ticket := f.Report.Payload
-	r.ticketing = true
-	ok := r.Next(f)
-	r.ticketing, f.Ticket = false, ticket
-	return ok
-}
