@@ -35,8 +35,10 @@ type durableState struct {
 	run       *Run
 	past      *journal.History // the journal as it came with the lease
 	resumed   bool             // that journal was not empty
-	rollsBack bool             // see RollBackOnFailure
 	planCount uint32           // plans in the journal, old and new
+
+	rollsBack     bool // see RollBackOnFailure
+	rollbackBegun bool // by this owner or an earlier one: see errRollbackBegun
 
 	leasedAt      int64 // when this node got the run, in ns since 1970
 	progressBytes int   // of the latest records with the progress of its steps
@@ -63,7 +65,7 @@ type durableState struct {
 	suspendTimer *time.Timer // runs while the handler does nothing but wait
 
 	planHasWaited    bool      // see noteWait
-	lastActive       time.Time // when a plan last added a record, began or ended
+	lastActive       time.Time // when a plan last added a record, or a plan or a wait began or ended
 	journalBytes     int       // about what the next owner has to replay
 	forgetsAtRelease bool      // the run is suspended, and its workers need not keep its outcomes
 	continued        bool      // the release ends the round
@@ -114,7 +116,7 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 	}
 
 	ds.past, ds.planCount, lease.History = past, uint32(len(past.Plans)), past
-	ds.resumed = len(ds.Units) > 0
+	ds.resumed, ds.rollbackBegun = len(ds.Units) > 0, ds.hasJournaledRollback()
 	if err := ds.loadHandlerVersion(); err != nil {
 		return err
 	}
@@ -541,7 +543,7 @@ func (r *Run) endDurable(e *runEnd) error {
 }
 
 // undoUnclaimedPlans undoes the journaled plans of a cancelled run that its handler has not reached
-// or now builds differently, the last one first. The journal has all that the undos need. If there
+// or now builds differently, the last one first and back to a pivot. The journal has all that the undos need. If there
 // are such plans, e becomes a cancellation.
 func (r *Run) undoUnclaimedPlans(e *runEnd) {
 	r.mu.Lock()
@@ -564,7 +566,9 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 		}
 
 		if d.machine.Phase() == plan.Settled {
-			r.unwindPlan(d, false)
+			if int(d.durable.number) > r.lastPivot() {
+				r.unwindPlan(d, false)
+			}
 			continue
 		}
 		if d.effects = d.machine.Cancel(d.effects); d.machine.Cancelled() {

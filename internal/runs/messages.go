@@ -55,6 +55,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 	}
 
 	ds.notifyProgress()
+	ds.lastActive = time.Now() // the call may not block: see removeWaiter
 	limit, givesUp := ds.callDeadline(ctx, journal.SignalValue+q.Names[0]), ds.giveUpTime(&q)
 	if m, over, err := ds.pollMessage(ctx, &q, limit, givesUp); over {
 		ds.flush(time.Now())
@@ -110,6 +111,10 @@ func (ds *durableState) pollMessage(ctx context.Context, q *SignalQuery, limit, 
 		return m, true, parseWaitError(was.Err)
 	default:
 		return Message{Name: was.Name, Value: was.Value, ref: was.Ref}, true, nil
+	}
+
+	if ds.rollbackBegun {
+		return m, true, errRollbackBegun
 	}
 
 	// The signal may have arrived before the call.

@@ -13,19 +13,23 @@ import (
 // journaled. Each plan gets an Unwound record first. So a later owner replays the handler to the same failure, and
 // goes on with the plan that its predecessor had reached, even if its own event has no Rollback.
 
-// errRollbackBegun ends a run whose handler has failed under an earlier owner, and succeeds under this one.
-var errRollbackBegun = errors.New("the handler has succeeded, but had failed before, and the rollback of the run had begun")
+// errRollbackBegun stops a handler that has failed before and now gets further, because it has changed or its fault has
+// passed. A new plan would build on steps that are undone, and a new wait would hold up the other undos.
+var errRollbackBegun = errors.New("the handler cannot go on: it had failed before, and the rollback of the run had begun")
 
 // RollBackOnFailure makes End undo the finished plans of a durable run whose handler returns an error. It must be
 // called before the handler.
 func (r *Run) RollBackOnFailure() {
-	if r.durable != nil {
-		r.durable.rollsBack = true
+	if ds := r.durable; ds != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		ds.rollsBack = true
+		ds.rollbackBegun = ds.hasJournaledRollback()
 	}
 }
 
-// rollbackBegun reports whether an earlier owner has begun to roll the run back. It is called with mu held.
-func (ds *durableState) rollbackBegun() bool {
+// hasJournaledRollback reports whether an earlier owner has begun to roll the run back.
+func (ds *durableState) hasJournaledRollback() bool {
 	return slices.ContainsFunc(ds.past.Plans, func(p *journal.PlanHistory) bool {
 		return slices.ContainsFunc(p.Records, func(r journal.TimedRecord) bool { return r.Kind == journal.Unwound && (r.WholeRun || ds.rollsBack) })
 	})
@@ -37,11 +41,11 @@ func (r *Run) rollBackIfFailed(e *runEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ds := r.durable
-	if (e.err == nil || !ds.rollsBack) && !ds.rollbackBegun() {
+	if (e.err == nil || !ds.rollsBack) && !ds.rollbackBegun {
 		return
 	}
 
-	ds.rollsBack = true
+	ds.rollsBack, ds.rollbackBegun = true, true
 	if e.err == nil {
 		e.out, e.err = nil, errRollbackBegun // a changed handler must not succeed on steps that were undone
 	}
@@ -60,6 +64,18 @@ func (r *Run) rollBackIfFailed(e *runEnd) {
 		e.err = fault.Clean(e.err)
 	}
 	e.outcome = fault.Report(e.err).Outcome
+}
+
+// lastPivot returns the journal's number of the last plan that this owner knows to be past its pivot, or -1. It is
+// called with mu held.
+func (r *Run) lastPivot() (number int) {
+	number = -1
+	for _, x := range r.plans {
+		if x.drive.machine.Pivoted() {
+			number = max(number, int(x.journalNumber()))
+		}
+	}
+	return number
 }
 
 // mayHaveLeftEffects reports whether a single step without an undo has failed dirty or is unknown, in a program that

@@ -41,7 +41,7 @@ func (r *Run) leavesNoEffects() bool {
 func (g *Registry) Continue(c *Continuation) ([]byte, error) {
 	r := c.Run
 	r.mu.Lock()
-	ends := r.cancelled || r.durable.Unwind || r.durable.past.Closed != nil || r.durable.rollbackBegun()
+	ends := r.cancelled || r.durable.Unwind || r.durable.past.Closed != nil || r.durable.rollbackBegun
 	r.mu.Unlock()
 	if ends {
 		return g.End(r, nil, fmt.Errorf("%w: run %s does not continue", fault.ErrCancelled, r.id))

@@ -109,7 +109,10 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	var past *journal.PlanHistory
 	if r.durable != nil {
 		var err error
-		if past, err = r.durable.claimPlan(h, p); err != nil {
+		if past, err = r.durable.claimPlan(h, p); err == nil && past == nil && r.durable.rollbackBegun {
+			err = errRollbackBegun
+		}
+		if err != nil {
 			r.mu.Unlock()
 			_ = r.durable.cancelIfStopped()
 			return &Failure{Plan: p.Name, Rollback: p.Rollback, Err: err}

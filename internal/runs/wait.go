@@ -100,6 +100,9 @@ func (ds *durableState) claimSleep(d time.Duration) (*journal.SleepCall, error) 
 
 		switch {
 		case ds.past.NextSleep(false) == nil:
+			if ds.rollbackBegun {
+				return nil, errRollbackBegun
+			}
 			n := ds.past.AddSleep(now, now.Add(d))
 			ds.unit.Add(&journal.Record{Kind: journal.Slept, Until: n.Until})
 			ds.flush(time.Now())
@@ -232,7 +235,7 @@ func (ds *durableState) await(ctx context.Context, w *waiter, name string) error
 	defer ds.run.mu.Unlock()
 
 	if i := slices.Index(ds.waiters, w); i >= 0 {
-		ds.waiters = slices.Delete(ds.waiters, i, i+1)
+		ds.removeWaiter(i)
 	} else if w.until.IsZero() {
 		return nil // DeliverSignal has set w.message
 	}
@@ -329,7 +332,7 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 	}
 
 	w := ds.waiters[i]
-	ds.waiters = slices.Delete(ds.waiters, i, i+1)
+	ds.removeWaiter(i)
 	w.message = ds.takeSignal(&s, w.replies)
 	ds.flush(time.Now())
 	close(w.ready)
@@ -339,4 +342,10 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 func (ds *durableState) addWaiter(w *waiter) {
 	ds.waiters = append(ds.waiters, w)
 	ds.updateSuspendTimer()
+}
+
+// removeWaiter ends a blocked call, and gives its goroutine time to reach the next one. If the run were suspended
+// meanwhile, only the waits of its other goroutines would wake it.
+func (ds *durableState) removeWaiter(i int) {
+	ds.waiters, ds.lastActive = slices.Delete(ds.waiters, i, i+1), time.Now()
 }

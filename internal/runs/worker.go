@@ -37,10 +37,11 @@ func (d *drive) awaitWorker(i int, lacking bool, try func(int)) {
 	t.lacksWorker = lacking
 }
 
-// beginQueue records since when a step of a durable run wants a worker, unless that is known.
+// beginQueue records since when a step of a durable run wants a worker, unless that is known. The replay of a
+// retried run comes to the step at the time of its old records.
 func (d *drive) beginQueue(i int) {
 	if t := &d.steps[i]; d.plan.Steps[i].MaxWait != 0 && t.wantedAt == 0 && d.durable != nil {
-		t.wantedAt = d.clusterNow().UnixNano()
+		t.wantedAt = max(d.clusterNow().UnixNano(), d.run.durable.past.RetriedAt())
 	}
 }
 

@@ -25,6 +25,8 @@ type History struct {
 
 	raisesByToken map[string]*RaiseCall
 
+	retriedAt int64 // see RetriedAt
+
 	signalWaits int        // how many were recorded
 	nextRef     MessageRef // of the signal in the next record
 	replied     map[MessageRef]bool
@@ -76,6 +78,9 @@ func (h *History) addRecord(at int64, r *Record) error {
 		h.Plans = append(h.Plans, &PlanHistory{Shape: r.Shape, Began: at})
 		return nil
 	case Value:
+		if r.Name == retriesValue {
+			h.retriedAt = at
+		}
 		if r.IsProgress() {
 			h.progress.add(r)
 		} else {

@@ -1,12 +1,16 @@
 package journal
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/distgear/distgear/internal/durations"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
@@ -47,6 +51,14 @@ func parseRetryKey(b []byte) retryKey {
 
 // IsRetried reports whether the journal is that of a retry.
 func (h *History) IsRetried() bool { return len(h.values[retriesValue]) > 0 }
+
+// RetriedAt returns the time of the latest retry in ns since 1970, or 0. h may be nil.
+func (h *History) RetriedAt() int64 {
+	if h == nil {
+		return 0
+	}
+	return h.retriedAt
+}
 
 // RetryKey returns the key that a retry has given to a step, or "" if the step has its usual key.
 func (h *History) RetryKey(plan, step string) string {
@@ -120,6 +132,7 @@ func Retry(units [][]byte, runID string, states [][]string, failure string, now 
 			lastKept = max(lastKept, i)
 		}
 	}
+	t.restartTimers(lastKept, now)
 	for i := range t.records {
 		switch r := &t.records[i].Record; r.Kind {
 		case Stopped, Closed, Stored:
@@ -190,6 +203,24 @@ func (t *retry) findFailure() (end int, repeated []bool) {
 		repeated[number] = !wentOn
 	}
 	return end, repeated
+}
+
+// restartTimers moves the beginning of some sleeps to now: those that the handler itself has broken off after the record
+// lastKept. Such a sleep is a timer beside a step or a wait. The retry forgets how it has ended, so it would otherwise
+// be over at once.
+func (t *retry) restartTimers(lastKept int, now int64) {
+	sleeps := map[string]*TimedRecord{} // by SleepCall.ErrName
+	for i := range t.records {
+		switch r := &t.records[i]; {
+		case r.Kind == Stopped: // the run's cancellation has broken off the others
+			return
+		case r.Kind == Slept:
+			sleeps[t.history.sleeps[len(sleeps)].ErrName()] = r
+		case r.Kind == Value && i > lastKept && sleeps[r.Name] != nil && bytes.HasPrefix(r.Input, []byte(context.Canceled.Error())):
+			sleep := sleeps[r.Name]
+			sleep.At, sleep.Until = now, durations.UnixNanos(time.Unix(0, now).Add(time.Duration(sleep.Until-sleep.At)))
+		}
+	}
 }
 
 // keepsValue reports whether a retry keeps a Value or Slept record, which may have come after the failure, or
