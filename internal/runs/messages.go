@@ -75,7 +75,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 // giveUpTime returns when SignalQuery.Within is over, by the hub's clock. That is the same instant for every
 // owner. It is zero for a wait without a limit, or one that does not wait at all.
 //
-// The latter has a record too, without a time. A handler may compute Within from the clock, so that it is positive
+// A call that does not wait has a record too, without a time. A handler may compute Within from the clock, so that it is positive
 // only in the first call. A replay that skipped the record would give it to the next wait.
 func (ds *durableState) giveUpTime(q *SignalQuery) time.Time {
 	if !q.Limited {

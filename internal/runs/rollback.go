@@ -79,13 +79,14 @@ func (r *Run) lastPivot() (number int) {
 }
 
 // mayHaveLeftEffects reports whether a single step without an undo has failed dirty or is unknown, in a program that
-// has not asked for a rollback. Only a program that asks says that such a step needs no undo.
+// has not asked for a rollback. Only by asking does a program declare that such a step needs no undo.
 func (d *drive) mayHaveLeftEffects() bool {
 	if len(d.steps) != 1 || d.plan.Steps[0].Undo {
 		return false
 	}
 
-	// The journal does not say who has set Rollback, so its readers go by the run's outcome.
+	// The journal does not record whether the program or the library has set Rollback, so its readers go by the
+	// run's outcome.
 	r, t := d.run, &d.steps[0]
 	unasked := d.plan.Implied && (r.durable == nil || !r.durable.rollsBack) || r.end != nil && r.end.outcome == wire.Dirty
 	return unasked && t.reported && (t.outcome == wire.Dirty || t.outcome == wire.Unknown)

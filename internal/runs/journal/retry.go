@@ -237,13 +237,13 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 		return false
 	case strings.HasPrefix(name, DeadlineValue): // it has passed, so each limit of time begins anew
 		return false
-	case strings.HasPrefix(name, SignalValue), name == MessageValue, strings.HasPrefix(name, ReplyValue): // nobody would send it again
+	case strings.HasPrefix(name, SignalValue), name == MessageValue, strings.HasPrefix(name, ReplyValue): // the sender would not repeat the signal
 		return true
 	case name == VersionValue, name == FailureValue:
 		return true
 	case strings.HasPrefix(name, RaisedValue): // its call may have begun before the failure
 		return true
-	case strings.HasPrefix(name, NoSignal), strings.HasPrefix(name, sleepPrefix), strings.HasPrefix(name, NotRaisedValue): // what was given up may be the failure
+	case strings.HasPrefix(name, NoSignal), strings.HasPrefix(name, sleepPrefix), strings.HasPrefix(name, NotRaisedValue): // a wait or a raise that was given up may have caused the failure
 		return !atEnd
 	}
 	return !afterFailure
@@ -332,8 +332,8 @@ func (t *retry) repeatPlan(number int) error {
 
 func isUndone(state string) bool { return state == "undone" || state == "marked undone" }
 
-// beginAnew gives a new key to a step that was undone, or has failed clean. If the step is a run, that says
-// nothing about those of its own steps that nobody undoes.
+// beginAnew gives a new key to a step that was undone, or has failed clean. If the step is a child run,
+// those of its own steps that have no undo may still stand.
 func (t *retry) beginAnew(plan, step int) {
 	shape := t.plans[plan].shape
 	switch s := &shape.Steps[step]; {
