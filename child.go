@@ -43,7 +43,9 @@ func (n *Node) startChild(c *wire.Command, r runs.ChildReceiver) (sent runs.Sent
 // Run implements runner.Task.
 func (c *childCommand) Run() {
 	defer c.detach()
-	spec := &durable.RunSpec{ID: wire.KeyOf(&c.Command), Kind: c.Kind, Key: c.Ticket.Key(), Input: c.Input, Trace: c.Trace}
+	spec := &durable.RunSpec{
+		ID: wire.KeyOf(&c.Command), Kind: c.Kind, Key: c.Ticket.Key(), Input: c.Input, Trace: c.Trace, FromDurableRun: c.Owner.Epoch != 0,
+	}
 	out, err := c.node.serveChild(&c.Context, c.parent, spec, c.Flags&wire.Undo != 0, true)
 
 	// An earlier owner of the parent may have raised the child, so the step must not count as never run.
@@ -96,7 +98,9 @@ func (n *Node) serveChild(ctx context.Context, p durable.Parent, spec *durable.R
 // forwardToLedger serves a durable event that arrived as a plain command. Its sender is of an older release, or did
 // not know that the event is durable.
 func (n *Node) forwardToLedger(ctx context.Context, c *Command) ([]byte, error) {
-	spec := &durable.RunSpec{ID: c.Key, Kind: c.Kind, Key: c.limitKey, Input: c.Input, Trace: observe.Outgoing(ctx, n.cfg.Tracer)}
+	spec := &durable.RunSpec{
+		ID: c.Key, Kind: c.Kind, Key: c.limitKey, Input: c.Input, Trace: observe.Outgoing(ctx, n.cfg.Tracer), FromDurableRun: c.fromDurableRun,
+	}
 	undo, own := c.Undo, c.From == n.name
 	if !own {
 		spec.Input = append([]byte(nil), spec.Input...) // the message's buffer will be reused

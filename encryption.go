@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/membership"
 	"github.com/distgear/distgear/internal/runs"
 	"github.com/distgear/distgear/internal/seal"
 	"github.com/distgear/distgear/internal/seal/sealed"
@@ -252,6 +253,11 @@ func (n *Node) keyFor(node cluster.NodeName) *seal.Key {
 		return n.api.SealingKey()
 	}
 	return n.endpoint.KeyFor(transport.ID(m.Life))
+}
+
+// lacksKey implements runs.Host.LacksKey.
+func (n *Node) lacksKey(at membership.Place) bool {
+	return n.api.Keys.First() != nil && at.Node != n.name && n.keyFor(at.Node) == nil
 }
 
 // withholdValues takes the values of runs out of the report of a built-in command, if its source lacks the key.

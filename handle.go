@@ -47,6 +47,8 @@ type Command struct {
 	direct bool           // the handler is a bare Event, which recycles the command itself
 	lease  *journal.Lease // of a durable run that this node owns; otherwise nil
 
+	fromDurableRun bool // the command is a step of a durable run, or its undo
+
 	hasTicket bool   // its sender has waited for limits, which this node may lack
 	limitKey  string // see Key
 

@@ -53,10 +53,15 @@ func (e *Event[In, Out]) RaiseFrom(ctx context.Context, r *Run, in In, opts ...R
 		Event: e.Name, Input: b, Compare: inputComparer[In]{}, NewToken: r.node.runs.NewID,
 		Options: fmt.Sprintf("%q", options),
 		Send: func(ctx context.Context, token string) (record.RunID, error) {
-			return e.raiseRepeatably(ctx, r.node, in, withIDs(opts, o.id, token))
+			return e.raiseRepeatably(ctx, r.node, in, append(withIDs(opts, o.id, token), fromRunOption{}))
 		},
 	})
 }
+
+// fromRunOption marks a raise as that of RaiseFrom.
+type fromRunOption struct{}
+
+func (fromRunOption) apply(o *raiseOptions) { o.fromDurableRun = true }
 
 // valueSum returns a hash of the value of a valid signal, which stays the same when its type gains a field.
 func (s *Signal) valueSum() string {

@@ -23,6 +23,8 @@ type raiseOptions struct {
 	trace   string // the trace context for the handler
 	raising runlog.Raising
 
+	fromDurableRun bool // see fromRunOption
+
 	// workflow names an option that only durable events have, from proto.LevelWorkflows on. Empty means
 	// that there is none.
 	workflow string
@@ -49,7 +51,7 @@ func (o *raiseOptions) applyAll(opts []RaiseOption) {
 func (o *raiseOptions) runSpec(event string, version int, id record.RunID, input []byte) *durable.RunSpec {
 	return &durable.RunSpec{
 		ID: string(id), Kind: event, Key: o.key, Input: input, Delay: o.delay, Trace: o.trace, Version: version, Generated: o.id == "",
-		Raising: o.raising,
+		Raising: o.raising, FromDurableRun: o.fromDurableRun,
 	}
 }
 

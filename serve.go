@@ -97,10 +97,11 @@ func (n *Node) serveInboundBuiltin(in *transport.Inbound) {
 type serveFlags uint8
 
 const (
-	mayLend  serveFlags = 1 << iota // the report's payload may be in a pooled buffer, which the caller releases
-	admitted                        // the command may start although the node drains
-	reserved                        // the node has reserved the ID of the command's run
-	hasLeave                        // the limits of the command's action allow it
+	mayLend        serveFlags = 1 << iota // the report's payload may be in a pooled buffer, which the caller releases
+	admitted                              // the command may start although the node drains
+	reserved                              // the node has reserved the ID of the command's run
+	hasLeave                              // the limits of the command's action allow it
+	fromDurableRun                        // the command had an owner, which serveOnce has cleared
 )
 
 // serve runs one command on the calling goroutine. It returns the buffer that mayLend allows, if it
@@ -138,6 +139,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	}
 
 	c := n.newCommand(ctx, o, w, from)
+	c.fromDurableRun = how&fromDurableRun != 0
 	ctx.CommandKey, ctx.Scope = c.Key, o.scope
 	if n.cfg.Tracer != nil {
 		n.startHandlerSpan(ctx, w, from)
@@ -154,7 +156,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 func (n *Node) serveOnce(ctx *runner.Context, w *wire.Command, from cluster.NodeName, now time.Time) wire.Report {
 	run := w.Key[:w.Owner.Run]
 	return n.runs.Outcomes.ServeOnce(ctx, w, n.hubTime(now), func() wire.Report {
-		rep, _ := n.serve(ctx, w, from, now, 0)
+		rep, _ := n.serve(ctx, w, from, now, fromDurableRun)
 		return n.withStoredResult(rep, run, from)
 	})
 }

@@ -2,9 +2,11 @@ package nodeapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -36,6 +38,29 @@ func (n *Node) KeyForWork(ctx context.Context, kind string) (*seal.Key, error) {
 	}
 	return k, n.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys")
 }
+
+// KeyForPlainWork returns SealingKey for what this node makes of a durable run or task that is plain: its journal, its
+// children and its outcome. Below the level of sealed work it returns nil, because a refusal would fail work that
+// the ledger has accepted from another node. An error means that the hub has not stated its level.
+func (n *Node) KeyForPlainWork(ctx context.Context) (*seal.Key, error) {
+	k := n.SealingKey()
+	if k == nil {
+		return nil, nil
+	}
+
+	err := n.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys")
+	if !errors.Is(err, fault.ErrInvalid) || ctx.Err() != nil {
+		return k, err
+	}
+
+	warning, _ := n.Value(plainWarningKey{}, func() any { return new(sync.Once) }).(*sync.Once)
+	warning.Do(func() {
+		n.Logger.Warn("runs and tasks that were begun without a key stay plain (told once)", "why", err)
+	})
+	return nil, nil
+}
+
+type plainWarningKey struct{}
 
 // CheckPlain returns an error if this node has no key, and all members that handle a kind seal.
 func (n *Node) CheckPlain(kind string) error {

@@ -1,10 +1,15 @@
 package runs
 
 import (
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/runs/plan"
+	"github.com/distgear/distgear/internal/seal/sealed"
+	"github.com/distgear/distgear/internal/transport/wire"
 )
 
 // A step that is a durable event is a child: a run of its own in the ledger, whose ID is the step's key. Its
@@ -36,6 +41,32 @@ func (d *drive) startChild(a *attempt) SentCommand {
 		d.host.CancelCommand(a.at, sent)
 	}
 	return sent
+}
+
+// recallChild asks the ledger for the outcome of a child, if the node that has waited for it could not open that
+// outcome. A plain child is sealed when a node with a key takes it. The ledger then requires that key of the parent's
+// owner, but not of the node in between. recallChild reports whether the attempt gets another report.
+func (d *drive) recallChild(a *attempt, r *wire.Report) bool {
+	s, state := d.plan.Steps[a.step], &d.durable.attempts[a.index]
+	if !s.Durable || d.isChild(s) || d.host.StartChild == nil || d.durable.replaying {
+		return false
+	}
+	if state.recalled || a.report == reportFinal || !isUnopened(r) {
+		return false
+	}
+
+	state.recalled, a.attached = true, false
+	d.deferOp(opSend, a)
+	return true
+}
+
+// isUnopened reports whether a report has a sealed outcome, which an older node passes on as it is, or the error of a
+// newer node that lacks the key.
+func isUnopened(r *wire.Report) bool {
+	if r.Error == nil {
+		return sealed.Is(r.Payload)
+	}
+	return slices.ContainsFunc(r.Error.Chain, sealed.Is[string]) || !hasFlag(r, fault.Refused) && errors.Is(fault.FromWire(r.Error), fault.ErrSealed)
 }
 
 // Awaits implements ChildReceiver.

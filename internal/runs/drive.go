@@ -144,6 +144,7 @@ func (d *drive) handleReport(a *attempt, r *wire.Report) {
 	d.takeProgress(a, r)
 	d.observeReport(a, r)
 	switch {
+	case d.durable != nil && d.recallChild(a, r):
 	case d.durable != nil:
 		d.handleDurableReport(a, r)
 	case a.undo:

@@ -52,8 +52,9 @@ type durableAttempt struct {
 	claimed bool // the ledger was asked for its outcome
 
 	// Of a child.
-	child  uint64 // the number of the run whose end it waits for; 0: it is not known yet
-	detach func()
+	child    uint64 // the number of the run whose end it waits for; 0: it is not known yet
+	detach   func()
+	recalled bool // it was a command to a node, which has no key for its outcome: see recallChild
 }
 
 // setBlocksHandler records that a call begins or stops to wait until the plan has settled.

@@ -51,6 +51,9 @@ type Host struct {
 	// ReportError returns the error that a report stands for, or nil if it is OK.
 	ReportError func(r wire.Report, node cluster.NodeName, kind string) error
 
+	// LacksKey reports whether a node can get no command from this one, because they have no key in common. It may be nil.
+	LacksKey func(at membership.Place) bool
+
 	// LiveNodes returns the live nodes, this one first.
 	LiveNodes func() []membership.Place
 

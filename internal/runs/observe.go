@@ -79,7 +79,7 @@ func (d *drive) sendAttempt(a *attempt, begin time.Time) (SentCommand, error) {
 		d.startAttemptSpan(a)
 	}
 
-	if d.isChild(d.plan.Steps[a.step]) {
+	if d.isChild(d.plan.Steps[a.step]) || d.durable != nil && d.durable.attempts[a.index].recalled {
 		return d.startChild(a), nil
 	}
 

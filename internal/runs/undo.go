@@ -88,7 +88,7 @@ func (d *drive) retryUndoPlacement(i int, err error, lacking bool) {
 }
 
 // placeUndo chooses the node for an undo: the node that ran the step, even if it has restarted. If
-// that node is gone and the step's target names no node, another one is chosen.
+// that node is gone or lacks the key, and the step's target names no node, another one is chosen.
 func (d *drive) placeUndo(s *Step, t *stepState) (membership.Place, error) {
 	if d.isChild(s) { // the ledger has it, whichever nodes are there
 		return d.host.Here, nil
@@ -100,11 +100,11 @@ func (d *drive) placeUndo(s *Step, t *stepState) (membership.Place, error) {
 		previous = 0
 	}
 	at, err := d.host.PlaceCommand(membership.Target{Name: t.at.Node}, s.Kind, t.at.Node, previous)
-	if err == nil {
-		return at, nil
-	}
-	if s.Target.Name == "" {
+	switch {
+	case s.Target.Name == "" && (err != nil || d.host.LacksKey != nil && d.host.LacksKey(at)):
 		return d.host.PlaceCommand(s.Target, s.Kind, d.run.joining(), 0)
+	case err == nil:
+		return at, nil
 	}
 	return at, fmt.Errorf("%w: %s, where it is to be undone, is gone", fault.ErrNoNode, t.at.Node)
 }

@@ -44,7 +44,7 @@ type durableAttempt struct {
 	lease    taskqueue.Lease
 	key      string // of the task
 	resumed  string // the task's checkpoint when it was leased
-	fetching bool   // its large input has not arrived, so the worker does not have it yet
+	fetching bool   // its input has not arrived or is not open, so the worker does not have it yet
 
 	// These are set with the input.
 	sealer    *seal.Key // of what it reports; nil: that is plain
@@ -193,7 +193,14 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 		q.startTransfer(&durableFetch{q: q, ref: ref, done: func(in []byte, err error) { a.inputFetched(in, err) }})
 		return nil
 	}
-	if err := a.open(append([]byte(nil), g.Input...)); err != nil {
+
+	in, key := append([]byte(nil), g.Input...), q.node.SealingKey()
+	if key != nil && !q.node.HasLevel(proto.LevelWorkflows) { // the hub must be asked, which cannot be done with mu held
+		a.fetching = true
+		q.node.Pool.Go(&openTask{a, in})
+		return nil
+	}
+	if err := a.open(in, key); err != nil {
 		q.afterUnlock(nil, func(*Job) { a.inputFetched(nil, err) })
 	} else {
 		q.enqueueAttempt(a)
@@ -214,7 +221,7 @@ func (q *ledgerQueue) enqueueAttempt(a *durableAttempt) {
 // inputFetched enqueues an attempt whose large input has arrived, or fails it.
 func (a *durableAttempt) inputFetched(in []byte, err error) {
 	if err == nil {
-		err = a.open(in)
+		err = a.open(in, a.holder.q.keyForPlainTasks())
 	}
 	if err != nil {
 		rep := fault.NeverRan(err, 0)

@@ -3,6 +3,7 @@ package tasks
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/nodeapi"
@@ -35,12 +36,39 @@ func requireKey(s *Spec, id sealed.KeyID) {
 	}
 }
 
-// open sets the input of an attempt, and the key for what the attempt reports.
-func (a *durableAttempt) open(in []byte) (err error) {
+// levelPause is the pause between two questions to a hub that has not stated its feature level.
+const levelPause = 100 * time.Millisecond
+
+// keyForPlainTasks returns the key for what the attempts of plain tasks report, or nil. It may wait for the hub.
+func (q *ledgerQueue) keyForPlainTasks() *seal.Key {
+	for ctx := q.exec.Context(); ; {
+		key, err := q.node.KeyForPlainWork(ctx)
+		if err == nil {
+			return key
+		}
+
+		select {
+		case <-time.After(levelPause):
+		case <-ctx.Done(): // the node has left, and starts no attempt
+			return key
+		}
+	}
+}
+
+// openTask opens the input of an attempt on a goroutine of the node, and enqueues the attempt.
+type openTask struct {
+	attempt *durableAttempt
+	input   []byte
+}
+
+// Run implements runner.Task.
+func (t *openTask) Run() { t.attempt.inputFetched(t.input, nil) }
+
+// open sets the input of an attempt, and the key for what the attempt reports. That is own if the task is plain.
+func (a *durableAttempt) open(in []byte, own *seal.Key) (err error) {
 	node := a.holder.q.node
 	if a.sealer = node.Keys.Find(sealed.KeyOf(in)); a.sealer == nil {
-		a.sealer = node.SealingKey()
-		a.bringsKey = a.sealer != nil
+		a.sealer, a.bringsKey = own, own != nil
 	}
 
 	if sealed.Is(a.resumed) {

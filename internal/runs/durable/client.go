@@ -153,7 +153,6 @@ type Client struct {
 	askers     askerTable
 	knownKinds sync.Map // see Knows
 
-	plainWarning   sync.Once     // see openLease
 	schedulesEnded atomic.Bool   // see endSchedules
 	operated       chan struct{} // wakes awaitChange; 1: keeps a change while nobody waits
 	leasesTaken    atomic.Uint64 // how many leases this node has received

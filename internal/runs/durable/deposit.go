@@ -29,7 +29,12 @@ var errOldLedger = errors.New("the cluster's feature level is too low for this")
 // Deposit hands outcomes to the ledger, which keeps them until their runs end. With complete it also records
 // that this node has no other outcome, and runs no further command.
 func (c *Client) Deposit(ctx context.Context, outcomes []CommandOutcome, complete bool) error {
-	life, key := c.cfg.Life(), c.node.SealingKey()
+	key, err := c.node.KeyForPlainWork(ctx)
+	if err != nil {
+		return err
+	}
+
+	life := c.cfg.Life()
 	var list []byte
 	send := func(leftLife uint64) error {
 		_, err := c.request(ctx, proto.Op{A: proto.RunsDeposit, B: leftLife, Val: list})

@@ -57,8 +57,7 @@ func (j *ledgerJournal) isFoldDue(unit []byte) bool {
 // fold folds the journal, if that gains enough and all possible owners can read the result. Only the
 // storeEntriesTask calls it.
 func (r *ownedRun) fold() {
-	c := r.client
-	if c.hasOlderPeers(r.granted.Kind) { // they would park a run with a folded journal
+	if r.mayGoToOlderPeers() { // they would park a run with a folded journal
 		return
 	}
 
@@ -73,7 +72,7 @@ func (r *ownedRun) fold() {
 
 	// The latest progress stays in the ledger, where the next fold can replace it. What is stored stays for good.
 	units, progress := journal.CutProgress(opened)
-	if len(progress) > journal.MaxFoldedProgress && !c.node.Ledger.Alone() {
+	if len(progress) > journal.MaxFoldedProgress && !r.client.node.Ledger.Alone() {
 		units, progress = opened, nil
 	}
 

@@ -175,7 +175,6 @@ func (c *Client) handleLease(o *proto.Output) error {
 		r.granted.Signals = append(r.granted.Signals, journal.Signal(s))
 	}
 
-	r.granted.HasOlderPeers = c.hasOlderPeers(r.granted.Kind)
 	held := c.node.Hold() // before the run is in leases: Drain checks both
 	c.mu.Lock()
 	r.session = c.exec.Session()
@@ -233,6 +232,7 @@ func (r *ownedRun) Run() {
 		r.giveBack()
 		return
 	}
+	r.granted.HasOlderPeers = r.mayGoToOlderPeers()
 
 	returned := false
 	defer func() {

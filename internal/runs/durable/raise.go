@@ -33,7 +33,8 @@ type RunSpec struct {
 
 	Version int // of the raiser's event: no handler of a lower version begins the run
 
-	Generated bool // the ID was not chosen by the caller
+	Generated      bool // the ID was not chosen by the caller
+	FromDurableRun bool // the journal of another run has the input too
 
 	runlog.Raising
 

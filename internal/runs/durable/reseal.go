@@ -47,12 +47,8 @@ func (r *ownedRun) openLease() (err error) {
 	}
 
 	// Without a key to seal with, a sealed run keeps its own.
-	k := c.node.SealingKey()
+	k, _ := c.node.KeyForPlainWork(ctx) // if the hub does not answer, reseal fails too
 	if k == nil || k.ID() == own {
-		return nil
-	}
-	if err := c.node.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys"); errors.Is(err, fault.ErrInvalid) {
-		c.plainWarning.Do(func() { c.node.Logger.Warn("runs that were raised without a key stay plain (told once)", "why", err) })
 		return nil
 	}
 
