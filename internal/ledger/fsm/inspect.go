@@ -43,9 +43,10 @@ const (
 func (s *State) Totals() (sessions, objects int) { return len(s.sessions), len(s.names) }
 
 // Page answers a query; ok is false if q.What is unknown. It visits every name once. With a million
-// objects that takes 0.15 s (BenchmarkPage_OfAMillion), so the writer calls PageInSlices.
+// objects that takes 0.15 s (BenchmarkPage_OfAMillion), so the writer calls PageInSlices. A page of a search for runs
+// ends after one slice instead.
 func (s *State) Page(q proto.Query) (p proto.Page, ok bool) {
-	return s.PageInSlices(q, func() bool { return true })
+	return s.PageInSlices(q, nil)
 }
 
 // namesPerSlice is how many names PageInSlices visits between two pauses.
@@ -53,7 +54,7 @@ const namesPerSlice = 1 << 14
 
 // PageInSlices is Page, but calls pause now and then, during which the state may change. The page describes
 // its objects as they are at the end, and may lack one that was created meanwhile. If pause returns false,
-// there is no page.
+// there is no page. pause may be nil.
 func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok bool) {
 	if q.Limit <= 0 {
 		q.Limit = defaultListed
@@ -110,7 +111,7 @@ func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok
 		if first.wants(name) && listed(o) { // the name first: reading o misses the CPU cache
 			first.add(name)
 		}
-		if visited++; visited%namesPerSlice == 0 && !pause() {
+		if visited++; visited%namesPerSlice == 0 && pause != nil && !pause() {
 			return p, false
 		}
 	}

@@ -12,14 +12,17 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// A search looks at the runs in the queue one by one, and then at the blocks of the archive that may have
-// matches. An index of the queue would cost each open run memory, also in clusters where nobody searches.
+// A search looks at the runs in the queue that were raised in its time, one by one, and then at the blocks of the
+// archive that may have matches. An index of the queue's labels would cost each open run memory, also in clusters
+// where nobody searches.
 //
 // The work is divided into slices of a few milliseconds, between which the ledger goes on. A page ends after
 // some slices, however few runs it has.
 const (
 	workPerSlice  = 1 << 14 // looks at a run in the queue, or at the description of a block
 	slicesPerPage = 16
+
+	workOfReadingRun = 4 // a look in the queue that needs the run's labels or waits
 
 	workOfRecord   = 2 // unpacking an archived run
 	workOfDecoding = 8 // and reading its fields
@@ -44,7 +47,8 @@ type runSearch struct {
 	room  int // bytes
 }
 
-// searchRuns fills p with the runs that match a query with Runs. It returns false if pause does.
+// searchRuns fills p with the runs that match a query with Runs. It returns false if pause does. Without pause, the
+// page ends after one slice.
 func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool {
 	search := newRunSearch(&q, s.nodeName)
 	for slice := 1; ; slice++ {
@@ -58,7 +62,7 @@ func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool
 			x.searchQueue(search)
 		}
 
-		if search.done || search.isFull(0) || slice == slicesPerPage {
+		if search.done || search.isFull(0) || slice == slicesPerPage || pause == nil {
 			break
 		}
 		if !pause() {
@@ -101,10 +105,39 @@ func (s *runSearch) isFull(more int) bool { return len(s.found)+more >= s.limit 
 
 // searchQueue does one slice of a search among the runs in memory.
 func (x *Executor) searchQueue(s *runSearch) {
-	work := 0
+	if x.queueMayHave(s) && !x.scanQueue(s) {
+		return
+	}
+	s.inArchive, s.done = true, x.archive == nil || s.selection.Marks == 0
+}
+
+// queueMayHave reports whether a run in memory may be in the state that a search wants. So the question whether
+// anything is stuck or parked costs nothing while all is well, however long the backlog is.
+func (x *Executor) queueMayHave(s *runSearch) bool {
+	if s.stuck && x.ofRuns { // else the stuck runs are not counted
+		return x.stuck > 0
+	}
+	return x.queue.MayHave(s.filter.State)
+}
+
+// scanQueue looks at runs in memory until the slice ends, and reports whether it has passed all that may match.
+func (x *Executor) scanQueue(s *runSearch) (passed bool) {
+	if s.Before != 0 {
+		if end := x.queue.NumberAt(s.Before); s.below == 0 || end < s.below {
+			s.below = end
+		}
+	}
+
+	work, workOfLook := 0, 1
+	if s.stuck || s.Labels != "" {
+		workOfLook = workOfReadingRun
+	}
 	for t := range x.queue.Below(s.below) {
-		if work++; work > workPerSlice || s.isFull(0) {
-			return
+		if t.Submitted < s.From { // and so were all that follow
+			return true
+		}
+		if work += workOfLook; work > workPerSlice || s.isFull(0) {
+			return false
 		}
 
 		s.below = t.Number
@@ -113,7 +146,7 @@ func (x *Executor) searchQueue(s *runSearch) {
 			s.found, s.room = append(s.found, st), s.room-st.Size()
 		}
 	}
-	s.inArchive, s.done = true, x.archive == nil || s.selection.Marks == 0
+	return true
 }
 
 // searchArchive does one slice of a search among the archived runs.

@@ -38,6 +38,7 @@ func (m *Machine[V]) HasNumber(n uint64) bool { return m.byNumber.find(n) != nil
 // for each task.
 type numberIndex[V any] struct {
 	chunks map[uint64]*chunk[V] // by number / chunkSize
+	places numberSet            // the keys of chunks, so that a page of a list need not sort them
 	newest chunkRef[V]          // the chunk that add used last; it stays in chunks while it is empty
 	found  chunkRef[V]          // the chunk that find used last
 	spare  *chunk[V]            // an empty chunk for the next one; nil: none
@@ -86,12 +87,14 @@ func (x *numberIndex[V]) findOrAddChunk(at uint64) *chunk[V] {
 		x.chunks = map[uint64]*chunk[V]{}
 	}
 	x.chunks[at] = c
+	x.places.add(at)
 	return c
 }
 
 // removeChunk removes an empty chunk, and keeps its memory for the next one.
 func (x *numberIndex[V]) removeChunk(at uint64, c *chunk[V]) {
 	delete(x.chunks, at)
+	x.places.remove(at)
 	x.found, x.spare = chunkRef[V]{}, c
 }
 
@@ -128,19 +131,16 @@ func (x *numberIndex[V]) remove(n uint64) {
 // chunksFrom returns the places of the chunks from the one of a number on, sorted.
 func (x *numberIndex[V]) chunksFrom(n uint64) []uint64 {
 	all := make([]uint64, 0, len(x.chunks))
-	for at := range x.chunks {
-		if at >= n/chunkSize {
-			all = append(all, at)
-		}
+	for at, ok := x.places.atLeast(n / chunkSize); ok; at, ok = x.places.atLeast(at + 1) {
+		all = append(all, at)
 	}
-	slices.Sort(all)
 	return all
 }
 
 // above returns the tasks whose numbers are above n, the lowest first.
 func (x *numberIndex[V]) above(n uint64) iter.Seq[*Task[V]] {
 	return func(yield func(*Task[V]) bool) {
-		for _, at := range x.chunksFrom(n + 1) {
+		for at, ok := x.places.atLeast(n / chunkSize); ok; at, ok = x.places.atLeast(at + 1) {
 			for _, t := range x.chunks[at].tasks {
 				if t != nil && t.Number > n && !yield(t) {
 					return
@@ -153,14 +153,15 @@ func (x *numberIndex[V]) above(n uint64) iter.Seq[*Task[V]] {
 // below returns the tasks whose numbers are below n, the highest first; with n zero, all tasks.
 func (x *numberIndex[V]) below(n uint64) iter.Seq[*Task[V]] {
 	return func(yield func(*Task[V]) bool) {
-		for _, at := range slices.Backward(x.chunksFrom(0)) {
-			if n != 0 && at*chunkSize >= n {
-				continue
-			}
+		highest := n - 1 // the largest number if n is zero
+		for at, ok := x.places.atMost(highest / chunkSize); ok; at, ok = x.places.atMost(at - 1) {
 			for _, t := range slices.Backward(x.chunks[at].tasks[:]) {
-				if t != nil && (n == 0 || t.Number < n) && !yield(t) {
+				if t != nil && t.Number <= highest && !yield(t) {
 					return
 				}
+			}
+			if at == 0 {
+				return
 			}
 		}
 	}

@@ -88,6 +88,7 @@
 //	frozen.go               encoding the state in parts
 //	wire*.go                messages of submitters and workers
 //	index.go                tasks by number
+//	numberset.go            the order of that index
 //	heap.go, tasklist.go    containers
 package taskqueue
 
