@@ -178,6 +178,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	n.api.Name, n.api.Logger, n.api.Execution = string(n.name), cfg.Logger, n.newExecution()
 	n.api.Tracer, n.api.TaskScope, n.api.RunStates = cfg.Tracer, n.newScope(observe.Task), n.runs.CountStates
 	n.api.CountStuck = func(ctx context.Context) int { return n.finder().CountStuck(ctx) }
+	n.api.ListRuns = n.listRunsAfter
 	if cfg.Serve == "" && cfg.Hub == "" {
 		n.api.Ledger = ledger.NewAlone()
 		n.initDurableRuns()

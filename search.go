@@ -28,6 +28,15 @@ func (n *Node) SearchRuns(ctx context.Context, q record.Query) iter.Seq2[record.
 	}
 }
 
+// listRunsAfter is SearchRuns for a gateway, whose clients continue a list in later requests.
+func (n *Node) listRunsAfter(ctx context.Context, q record.Query, cursor string, visit func(record.Run, func() string) bool) error {
+	err := n.finder().ListAfter(ctx, q, cursor, visit)
+	if err == nil && n.left.Load() {
+		return ErrLeft
+	}
+	return n.notFoundOrLeft(err)
+}
+
 // RepairRuns retries, cancels, terminates or resolves many runs. It first finds all that match, at most a
 // million, so it never meets the runs that follow from its work. Then it calls progress, which may be nil, after
 // each run, from one goroutine at a time. It does not wait for the runs to end.

@@ -179,6 +179,22 @@ func TestListRuns_AmongMany(t *testing.T) {
 		t.Errorf("%+v", l)
 	}
 
+	// The pages lead through all runs, and each reads only its own. A search goes on where it has ended.
+	for query, want := range map[string]int{"limit=10000": maxSearched + 1006, "search=k-1999": 11} {
+		read.Store(0)
+		listed, distinct := 0, map[record.RunID]bool{}
+		for after, more := "", true; more; more = after != "" {
+			l := getJSON[runList](t, base+"/v1/runs?"+query+"&after="+after)
+			for _, rec := range l.Runs {
+				listed, distinct[rec.ID] = listed+1, true
+			}
+			after = l.Next
+		}
+		if listed != want || len(distinct) != want || read.Load() > maxSearched+3000 {
+			t.Errorf("%s: %d runs, %d distinct, after reading %d; want %d", query, listed, len(distinct), read.Load(), want)
+		}
+	}
+
 	older.Store(true)
 	if got := list("state=failed"); !slices.Equal(got, []string{"failed"}) {
 		t.Errorf("at an older hub: %q", got)

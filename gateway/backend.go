@@ -21,7 +21,7 @@ import (
 type backend interface {
 	// Runs.
 	raise(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
-	runs(ctx context.Context, q record.Query) iter.Seq2[record.Run, error]
+	runs(ctx context.Context, q record.Query, after string, visit func(rec record.Run, next func() string) bool) error
 	repair(ctx context.Context, r record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error)
 	find(ctx context.Context, id record.RunID) (record.Run, error)
 	watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -54,23 +55,18 @@ func (f *fake) raise(ctx context.Context, event string, in json.RawMessage, o ra
 	return f.onRaise(event, in, o)
 }
 
-func (f *fake) runs(_ context.Context, q record.Query) iter.Seq2[record.Run, error] {
-	return func(yield func(record.Run, error) bool) {
-		f.mu.Lock()
-		records := f.records
-		f.mu.Unlock()
-		for _, r := range records {
-			if !q.Matches(&r) {
-				continue
-			}
-			if !yield(r, nil) {
-				return
-			}
-		}
-		if f.listErr != nil {
-			yield(record.Run{}, f.listErr)
+func (f *fake) runs(_ context.Context, q record.Query, after string, visit func(record.Run, func() string) bool) error {
+	f.mu.Lock()
+	records := f.records
+	f.mu.Unlock()
+
+	begin := 1 + slices.IndexFunc(records, func(r record.Run) bool { return string(r.ID) == after })
+	for _, r := range records[begin:] {
+		if q.Matches(&r) && !visit(r, func() string { return string(r.ID) }) {
+			return nil
 		}
 	}
+	return f.listErr
 }
 
 func (f *fake) find(_ context.Context, id record.RunID) (record.Run, error) {

@@ -91,8 +91,8 @@ func markUserInput(in json.RawMessage) json.RawMessage {
 	return marked
 }
 
-func (b nodeBackend) runs(ctx context.Context, q record.Query) iter.Seq2[record.Run, error] {
-	return b.node.SearchRuns(ctx, q)
+func (b nodeBackend) runs(ctx context.Context, q record.Query, after string, visit func(record.Run, func() string) bool) error {
+	return b.node.Room().ListRuns(ctx, q, after, visit)
 }
 
 func (b nodeBackend) find(ctx context.Context, id record.RunID) (record.Run, error) {

@@ -26,12 +26,13 @@ type runList struct {
 	Runs    []record.Run `json:"runs"`
 	More    bool         `json:"more,omitempty"`
 	Partial bool         `json:"partial,omitempty"` // the search has not looked at all runs
+	Next    string       `json:"next,omitempty"`    // the "after" parameter for the next page
 }
 
 // listRuns serves GET /v1/runs.
 func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 	w.Header().Add("Vary", "Accept")
-	query, q, p := parseRunQuery(r, "search", "limit")
+	query, q, p := parseRunQuery(r, "search", "after", "limit")
 	if p != nil {
 		h.writeProblem(w, r, p)
 		return
@@ -43,7 +44,7 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 	}
 
 	fetch := func(ctx context.Context) (any, error) {
-		return h.selectRuns(ctx, query, q.Get("search"), limit)
+		return h.selectRuns(ctx, query, q.Get("search"), q.Get("after"), limit)
 	}
 
 	if wantsStream(r) {
@@ -59,34 +60,40 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 	h.writeJSON(w, r, http.StatusOK, list)
 }
 
-// selectRuns returns the newest runs that match a query and have the words of search.
-func (h *handler) selectRuns(ctx context.Context, query record.Query, search string, limit int) (runList, error) {
+// selectRuns returns the newest runs after a cursor that match a query and have the words of search.
+func (h *handler) selectRuns(ctx context.Context, query record.Query, search, after string, limit int) (runList, error) {
 	list, searched := runList{Runs: []record.Run{}}, 0
 	add := func(rec record.Run) {
 		rec.Input, rec.Result, rec.Plans, rec.Untaken = nil, nil, nil, nil // too large for a list of up to maxLimit runs
 		list.Runs = append(list.Runs, rec)
 	}
 
-	for rec, err := range h.backend.runs(ctx, query) {
-		if err != nil {
-			return list, err
+	var passed func() string // returns the cursor after the runs that this page has dealt with
+	err := h.backend.runs(ctx, query, after, func(rec record.Run, next func() string) bool {
+		searched++
+		wanted := mentions(&rec, search)
+		list.Partial = searched > maxSearched
+		list.More = !list.Partial && wanted && len(list.Runs) == limit
+		if list.Partial || list.More {
+			list.Next = passed()
+			return false
 		}
-		if searched++; searched > maxSearched {
-			list.Partial = true
-			break
+
+		if passed = next; wanted {
+			add(rec)
 		}
-		if !mentions(&rec, search) {
-			continue
-		}
-		if list.More = len(list.Runs) == limit; list.More {
-			break
-		}
-		add(rec)
+		return true
+	})
+	if err != nil {
+		return list, err
 	}
 
-	// A whole ID is found however old its run is.
+	// Durable runs come in the order of their raises, and a record may have a later start.
+	slices.SortStableFunc(list.Runs, func(a, b record.Run) int { return b.Started.Compare(a.Started) })
+
+	// The first page finds a whole ID however old its run is.
 	id := record.RunID(strings.TrimSpace(search))
-	if !list.Partial || len(list.Runs) == limit || slices.ContainsFunc(list.Runs, func(rec record.Run) bool { return rec.ID == id }) {
+	if !list.Partial || after != "" || len(list.Runs) == limit || slices.ContainsFunc(list.Runs, func(rec record.Run) bool { return rec.ID == id }) {
 		return list, nil
 	}
 	rec, err := h.backend.find(ctx, id)

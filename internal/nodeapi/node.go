@@ -29,6 +29,7 @@ import (
 	"github.com/distgear/distgear/internal/observe"
 	"github.com/distgear/distgear/internal/programhub/pool"
 	"github.com/distgear/distgear/internal/seal"
+	"github.com/distgear/distgear/record"
 )
 
 // Node is the internal interface of one distgear.Node, and lives as long as that does. When the
@@ -62,6 +63,9 @@ type Node struct {
 
 	// CountStuck asks the live nodes how many of their runs are stuck. The hub counts those without an owner.
 	CountStuck func(ctx context.Context) int
+
+	// ListRuns is runs.Finder.ListAfter, with the errors of distgear.Node.SearchRuns.
+	ListRuns func(ctx context.Context, q record.Query, cursor string, visit func(rec record.Run, next func() string) bool) error
 
 	// Waiters pools the waiters of locks. Each node has its own pool, because channels cannot cross
 	// the bubbles of testing/synctest.

@@ -22,126 +22,119 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// listClockSkew is how far the clocks of nodes and the hub may differ for a list of several pages.
-// Runs that began within it may be listed out of order.
-const listClockSkew = time.Second
-
 // List yields the runs that match a query, newest first, without their plans. If the ledger or a live node
 // does not answer, List yields the runs of the others, and then a fault.ErrNoNode that says what is missing.
 func (f Finder) List(ctx context.Context, q record.Query) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
-		if err := checkQuery(&q); err != nil {
-			yield(record.Run{}, fmt.Errorf("%w: query: %w", fault.ErrInvalid, err))
+		l, err := f.beginListing(ctx, q, "")
+		if err != nil {
+			yield(record.Run{}, err)
 			return
 		}
 
-		l := listing{Finder: f, filter: filter(q), pending: map[record.RunID]listedRun{}, yielded: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}}
-		l.readFirstPages(ctx)
-
-		for {
-			if ctx.Err() != nil {
-				yield(record.Run{}, context.Cause(ctx))
-				return
-			}
-			for _, rec := range l.takeReady() {
-				if !yield(rec, nil) {
+		for ready := range l.parts(ctx) {
+			// The ledger orders runs by their raises, and a record may have a later start.
+			slices.SortFunc(ready, func(a, b placedRun) int { return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID)) })
+			for i := range ready {
+				if !yield(ready[i].Run, nil) {
 					return
 				}
 			}
-			if !l.readNextPages(ctx) {
-				break
-			}
 		}
-
-		if err := l.missing(); err != nil {
+		if err := cmp.Or(context.Cause(ctx), l.missing()); err != nil {
 			yield(record.Run{}, err)
 		}
 	}
 }
 
-// listing merges the pages of the ledger and of the nodes, each of which lists its newest runs first.
-// It reads a further page only when the runs before that page are taken.
+// ListAfter calls visit with the runs that match a query and follow a cursor, until visit returns false. The empty
+// cursor is the beginning, and next returns the one that follows the run. Durable runs come in the order of
+// their raises.
 //
-// The ledger and the owner both list a durable run. So a run stays pending until each source that
-// has more pages was read back to the run's start.
-type listing struct {
-	Finder
+// A run that does not change is visited once by all calls together, or twice if it moves to the archive between
+// them. The errors are those of List. If a source has not answered, next returns a cursor that is refused, because
+// it might lead past the runs of that source.
+func (f Finder) ListAfter(ctx context.Context, q record.Query, cursor string, visit func(rec record.Run, next func() string) bool) error {
+	l, err := f.beginListing(ctx, q, cursor)
+	if err != nil {
+		return err
+	}
 
-	filter  filter
-	byState bool // the ledger lists only the runs whose state may match
-
-	pending map[record.RunID]listedRun
-	yielded map[record.RunID]bool // the runs that were taken, and that a later page may have again
-
-	inLedger map[uint64]struct{} // the numbers of the runs that the ledger has listed outside its archive
-
-	queries []*ledgerCursor // the queries of the ledger that have further pages
-	nodes   []nodeCursor    // the nodes that have further pages
-
-	ledgerErr error    // why a page of the ledger is missing
-	silent    []string // the nodes of which a page is missing
-	olderNode bool     // a node has not said which of its runs are durable
+	filterSum := l.filter.checksum()
+	for ready := range l.parts(ctx) {
+		hasGap := l.missing() != nil
+		for i := range ready {
+			ready[i].next.hasGap = hasGap
+			if !visit(ready[i].Run, func() string { return ready[i].next.cursor(filterSum) }) {
+				return nil
+			}
+		}
+	}
+	return cmp.Or(context.Cause(ctx), l.missing())
 }
 
-// listedRun is a run as its sources list it. A source that has not listed it leaves the ID empty.
-type listedRun struct {
-	inLedger, onNode record.Run
+// beginListing checks a query and a cursor, and reads the first pages.
+func (f Finder) beginListing(ctx context.Context, q record.Query, cursor string) (*listing, error) {
+	if err := checkQuery(&q); err != nil {
+		return nil, fmt.Errorf("%w: query: %w", fault.ErrInvalid, err)
+	}
 
-	query   *ledgerCursor // that has listed inLedger
-	durable bool          // by the word of the node
+	l := &listing{
+		Finder: f, filter: filter(q), resumed: cursor != "",
+		offered: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}, onNodes: map[record.RunID]*nodeRun{}, taken: map[record.RunID]bool{},
+	}
+	var err error
+	if l.at, err = parseCursor(cursor, l.filter.checksum()); err != nil {
+		return nil, fmt.Errorf("%w: after=%.40q %w", fault.ErrInvalid, cursor, err)
+	}
+
+	l.readFirstPages(ctx)
+	return l, nil
 }
 
-// ledgerCursor is one query of the ledger, and says where it continues.
-type ledgerCursor struct {
-	event, state string // empty: any
-
-	after string
-	since time.Time // the query was read back to this time; zero: it has found no run yet
-}
-
-// mayHave reports whether a further page may have a run that began after a time.
-func (c *ledgerCursor) mayHave(after time.Time) bool {
-	return c.since.IsZero() || !c.since.Before(after)
-}
-
-// nodeCursor says where the list of a node continues.
-type nodeCursor struct {
-	at    membership.Place
-	after listCursor
+// parts yields the runs that are ready and reads a further page, until the list is complete or ctx has ended.
+func (l *listing) parts(ctx context.Context) iter.Seq[[]placedRun] {
+	return func(yield func([]placedRun) bool) {
+		for ctx.Err() == nil {
+			ready, missing := l.takeReady()
+			switch {
+			case !yield(ready):
+				return
+			case missing.query != nil:
+				l.readLedger(ctx, missing.query)
+			case missing.nodes:
+				l.readNodes(ctx)
+			default:
+				return
+			}
+		}
+	}
 }
 
 // readFirstPages asks the ledger and the nodes at the same time, so that their timeouts do not add up.
 func (l *listing) readFirstPages(ctx context.Context) {
 	if l.filter.needsNodes() {
-		for _, at := range l.Registry.host.LiveNodes() {
-			l.nodes = append(l.nodes, nodeCursor{at: at})
-		}
+		l.beginNodes(l.at.nodes)
 	}
 
 	var wg sync.WaitGroup
-	var pages []ledgerPage
-	wg.Go(func() { pages = l.readFirstOfLedger(ctx, l.filter) })
+	wg.Go(func() { l.readFirstOfLedger(ctx, l.filter) })
 	l.readNodes(ctx)
 	wg.Wait()
 
 	// A node remembers the state that a durable run had there. Unless it says that the run is durable, only
 	// the ledger's record shows that this state is out of date.
 	if l.olderNode && l.byState && l.ledgerErr == nil {
-		pages = l.readFirstOfLedger(ctx, filter{Events: l.filter.Events})
-	}
-	for _, page := range pages {
-		l.addFromLedger(page)
+		l.readFirstOfLedger(ctx, filter{Events: l.filter.Events})
 	}
 }
 
-// ledgerPage is a page of the answer to a query.
-type ledgerPage struct {
-	query *ledgerCursor
-	tasks []proto.TaskState
-}
+// readFirstOfLedger begins the queries for a filter. It sets only byState, queries, offered and ledgerErr.
+func (l *listing) readFirstOfLedger(ctx context.Context, f filter) {
+	if l.at.ledger.part == pastLedger {
+		return
+	}
 
-// readFirstOfLedger begins the queries for a filter. It sets only byState, queries and ledgerErr.
-func (l *listing) readFirstOfLedger(ctx context.Context, f filter) (pages []ledgerPage) {
 	states := f.ledgerStates()
 	if i := slices.Index(states, taskqueue.NotOK); i >= 0 {
 		bounded, cancel := context.WithTimeout(ctx, ledgerPatience)
@@ -149,7 +142,7 @@ func (l *listing) readFirstOfLedger(ctx context.Context, f filter) (pages []ledg
 
 		var known bool
 		if known, l.ledgerErr = l.Durable.ListsNotOK(bounded); l.ledgerErr != nil {
-			return nil
+			return
 		}
 		if !known { // such a ledger has no archive either
 			states[i] = "ended"
@@ -159,40 +152,18 @@ func (l *listing) readFirstOfLedger(ctx context.Context, f filter) (pages []ledg
 	l.byState, l.queries = len(f.States) > 0, nil
 	for _, event := range f.ledgerEvents() {
 		for _, state := range states {
-			l.queries = append(l.queries, &ledgerCursor{event: event, state: state})
+			l.queries = append(l.queries, &ledgerCursor{event: event, state: state, after: l.at.ledger.after()})
 		}
 	}
-	for _, q := range slices.Clone(l.queries) {
-		if l.ledgerErr == nil {
-			pages = append(pages, l.readLedger(ctx, q))
-		}
-	}
-	return pages
-}
-
-// readNextPages reads from the sources that hold up the pending runs. It returns false if all pages
-// are read.
-func (l *listing) readNextPages(ctx context.Context) bool {
-	var latest *ledgerCursor
 	for _, q := range l.queries {
-		if latest == nil || !latest.since.IsZero() && q.mayHave(latest.since) {
-			latest = q
+		if l.ledgerErr == nil {
+			l.readLedger(ctx, q)
 		}
 	}
-
-	switch {
-	case latest != nil && latest.mayHave(l.nodesSince()):
-		l.addFromLedger(l.readLedger(ctx, latest))
-	case len(l.nodes) > 0:
-		l.readNodes(ctx)
-	default:
-		return false
-	}
-	return true
 }
 
-// readLedger returns the next page of a query. It sets only the query's cursor, queries and ledgerErr.
-func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) ledgerPage {
+// readLedger reads the next page of a query. It sets only the queries, offered and ledgerErr.
+func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 	ctx, cancel := context.WithTimeout(ctx, ledgerPatience)
 	defer cancel()
 
@@ -202,34 +173,25 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) ledgerPage {
 		err = fmt.Errorf("%w: the hub is of a release that does not tell the runs of a schedule: upgrade it", fault.ErrInvalid)
 	}
 	if err != nil {
-		l.queries, l.ledgerErr = nil, err
-		return ledgerPage{query: q}
+		l.ledgerErr = err
+		for _, other := range l.queries {
+			other.done = true
+		}
+		return
 	}
-	if q.after = page.Next; q.after == "" || !page.Searched && len(l.filter.Labels) > 0 {
-		l.queries = slices.DeleteFunc(l.queries, func(other *ledgerCursor) bool { return other == q })
+
+	q.tasks, q.after = append(q.tasks, page.Tasks...), page.Next
+	q.done = q.after == "" || !page.Searched && len(l.filter.Labels) > 0
+	for i := range page.Tasks {
+		l.offered[record.RunID(page.Tasks[i].ID)], q.since = true, time.UnixMilli(page.Tasks[i].Submitted)
 	}
-	return ledgerPage{q, page.Tasks}
 }
 
-func (l *listing) addFromLedger(page ledgerPage) {
-	for i := range page.tasks {
-		t := &page.tasks[i]
-		rec := recordFromTask(t)
-		page.query.since = rec.Started
-
-		// A run comes again if it has moved to the archive, or to the state of another query.
-		if _, listed := l.inLedger[t.Number]; listed {
-			continue
-		}
-		if t.Archived == "" {
-			l.inLedger[t.Number] = struct{}{}
-		}
-
-		if !l.yielded[rec.ID] {
-			run := l.pending[rec.ID]
-			run.inLedger, run.query = rec, page.query
-			l.pending[rec.ID] = run
-		}
+// beginNodes makes the live nodes' next pages those after a place.
+func (l *listing) beginNodes(after listCursor) {
+	l.nodes, l.skippedNodes = nil, after != listCursor{}
+	for _, at := range l.Registry.host.LiveNodes() {
+		l.nodes = append(l.nodes, nodeCursor{at, after})
 	}
 }
 
@@ -253,93 +215,25 @@ func (l *listing) readNodes(ctx context.Context) {
 		marked := len(page.Durable) == len(page.Runs)
 		l.olderNode = l.olderNode || !marked
 		for j, rec := range page.Runs {
-			if !l.yielded[rec.ID] && l.filter.hasEvent(rec.Event) {
-				run := l.pending[rec.ID]
-				run.onNode, run.durable = rec, marked && page.Durable[j]
-				l.pending[rec.ID] = run
+			if l.filter.hasEvent(rec.Event) {
+				l.addFromNode(&nodeRun{Run: rec, marked: marked, durable: marked && page.Durable[j]})
 			}
 		}
 		if page.Next != nil {
 			l.nodes = append(l.nodes, nodeCursor{asked[i].at, *page.Next})
 		}
 	}
+	slices.SortFunc(l.fromNodes, func(a, b *nodeRun) int { return a.place().compare(b.place()) })
 }
 
-// nodesSince returns the time back to which all nodes were read, or zero if they were read to the end.
-func (l *listing) nodesSince() (since time.Time) {
-	for _, n := range l.nodes {
-		if at := time.Unix(0, n.after.Started); at.After(since) {
-			since = at
-		}
+func (l *listing) addFromNode(n *nodeRun) {
+	// Earlier owners of a durable run may remember it too.
+	if known := l.onNodes[n.ID]; known == nil || !known.Started.After(n.Started) {
+		l.onNodes[n.ID] = n
 	}
-	return since
-}
-
-// takeReady removes the pending runs that no further page precedes, and returns those that match the
-// filter, newest first.
-func (l *listing) takeReady() []record.Run {
-	var ready []record.Run
-	nodesSince := l.nodesSince()
-	for id, run := range l.pending {
-		rec := run.merged()
-		ledgerMayList := !rec.Durable && len(l.queries) > 0
-		if rec.Started.Before(nodesSince) || l.ledgerMayPrecede(&run, rec.Started) {
-			continue
-		}
-
-		// A node knows neither the labels of a durable run nor when it was raised, and may remember an old state.
-		leftToLedger := run.durable && !rec.Durable && (l.byState || l.filter.hasTime() || len(l.filter.Labels) > 0) && l.ledgerErr == nil
-		if leftToLedger && ledgerMayList {
-			continue
-		}
-		delete(l.pending, id)
-		if leftToLedger {
-			continue
-		}
-
-		if rec.Durable && l.filter.hasTime() {
-			rec.Started = run.inLedger.Started
-		}
-		if record.Query(l.filter).Matches(&rec) {
-			ready = append(ready, rec)
-		}
-		if ledgerMayList || len(l.nodes) > 0 {
-			l.yielded[id] = true
-		}
+	if l.at.nodes == (listCursor{}) || n.place().compare(l.at.nodes) > 0 {
+		l.fromNodes = append(l.fromNodes, n)
 	}
-
-	slices.SortFunc(ready, func(a, b record.Run) int {
-		return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID))
-	})
-	return ready
-}
-
-// ledgerMayPrecede reports whether a further page of the ledger may have a run that is newer than a pending
-// one, or the ledger's record of that run.
-func (l *listing) ledgerMayPrecede(run *listedRun, started time.Time) bool {
-	if run.query == nil {
-		started = started.Add(-listClockSkew)
-	} else {
-		started = started.Add(time.Millisecond) // runs of the same millisecond come in any order
-	}
-	return slices.ContainsFunc(l.queries, func(q *ledgerCursor) bool { return q != run.query && q.mayHave(started) })
-}
-
-// merged returns the record of the source that knows more.
-func (r *listedRun) merged() record.Run {
-	state := r.inLedger.State
-	switch {
-	case r.inLedger.ID == "":
-		return r.onNode
-	case r.onNode.ID == "", state.Final() != r.onNode.State.Final(), state == record.Waiting, state == record.Parked, state == record.Stuck:
-		return r.inLedger
-	case state.Final() && (r.onNode.State != state || r.inLedger.Ended.Sub(r.onNode.Ended) > listClockSkew):
-		return r.inLedger // another node has undone or retried the run since
-	}
-
-	rec := r.onNode
-	rec.Durable, rec.Labels = true, r.inLedger.Labels
-	return rec
 }
 
 // missing returns an error if a source has not answered.
@@ -385,7 +279,7 @@ func (g *Registry) askForPage(ctx context.Context, at membership.Place, req page
 	in, _ := json.Marshal(req) // a number and strings
 	rep := g.askNode(ctx, at, kindPage, in)
 	var into any = &page
-	if rep.Outcome == wire.NeverRan && req.listCursor == (listCursor{}) { // an earlier release lacks kindPage
+	if rep.Outcome == wire.NeverRan { // an earlier release lacks kindPage, and has one page for any cursor
 		rep, into = g.askNode(ctx, at, kindList, nil), &page.Runs
 	}
 
