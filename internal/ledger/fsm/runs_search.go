@@ -14,7 +14,7 @@ import (
 
 // A search looks at the runs in the queue that were raised in its time, one by one, and then at the blocks of the
 // archive that may have matches. An index of the queue's labels would cost each open run memory, also in clusters
-// where nobody searches.
+// that never search.
 //
 // The work is divided into slices of a few milliseconds, between which the ledger goes on. A page ends after
 // some slices, however few runs it has.

@@ -54,7 +54,8 @@ func (r *ownedRun) openLease() (err error) {
 
 	s, err := c.reseal(ctx, l.ID, k, r.lease.Epoch)
 	if err != nil {
-		// No error of this step is a reason to park the run. It goes back to the ledger, and must not circle.
+		// A failed resealing is no reason to park the run, so the run goes back to the ledger. The pause keeps
+		// the ledger and this node from passing it to and fro in a tight loop.
 		c.node.Logger.Debug("a durable run was not sealed anew", "run", l.ID, "err", err)
 		select {
 		case <-time.After(offerPause):

@@ -29,7 +29,7 @@ func (c *Client) Seal(r *RunSpec) error {
 	}
 	r.isFinal = true
 
-	if r.sealedBy = sealed.KeyOf(r.Input); r.sealedBy != "" { // it is that of a schedule or a fork
+	if r.sealedBy = sealed.KeyOf(r.Input); r.sealedBy != "" { // the input of a schedule or a fork is sealed already
 		return nil
 	}
 
@@ -166,7 +166,7 @@ func (c *Client) yieldAncestors(p Parent, child string, err error) error {
 // needKey makes the ledger lease a run and its ancestors only to nodes that have a key which this one lacks.
 func (c *Client) needKey(run string, id sealed.KeyID) {
 	c.node.Logger.Warn("a durable run waits for a node that has its key", "run", run, "key", string(id))
-	_, _ = c.request(c.exec.Context(), proto.Op{A: proto.RunsNeedKey, Key: []byte(run), Val: []byte(id)}) // else the next owner does
+	_, _ = c.request(c.exec.Context(), proto.Op{A: proto.RunsNeedKey, Key: []byte(run), Val: []byte(id)}) // after an error, the next owner sends it
 }
 
 // CheckPlainSignal returns an error if this node has no key, and the run or the handlers of its event have one. The
@@ -251,7 +251,7 @@ func (c *Client) open(ctx context.Context, value []byte, at seal.Place) ([]byte,
 	return plain, sealed.KeyOf(value), asInvalid(err)
 }
 
-// asInvalid marks the error of a damaged value as one that no other node would be spared.
+// asInvalid wraps the error of a damaged value in fault.ErrInvalid, because every other node would get it too.
 func asInvalid(err error) error {
 	if errors.Is(err, seal.ErrDamaged) {
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
