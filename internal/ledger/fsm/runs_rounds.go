@@ -14,6 +14,7 @@ import (
 
 // continueRun ends the round of a leased run, and queues the next one.
 func (x *Executor) continueRun(t *task, r *runlog.Run, talk *runlog.EntryTalk) {
+	x.queue.MarkStarted(&x.out, t) // the entry that ends a round has no records, and may be its only one
 	x.dropDeposits(t, r)
 	x.renewTask(t, r, laterRound(t, talk.NextInput, t.Key()))
 	r.Continue(talk.NextVersion)

@@ -14,7 +14,8 @@ import (
 //
 //   - A task is admitted with its first lease, if its gate lets it. It stays admitted until it ends, whether it
 //     is leased, delayed or parked. Further leases need no admission.
-//   - An admitted task is starting until the host calls MarkStarted, or the task is parked or ends.
+//   - An admitted task is starting until the host calls MarkStarted, or the task is parked or ends. If it loses
+//     its lease before that, it has to be admitted again.
 //   - A nested task does not count for Gate.Running, nor for Gate.KeyRunning if it shares its key. It works in the
 //     place of the task that waits for it.
 //
@@ -375,6 +376,17 @@ func (d *dispatcher[V]) leaveGate(t *Task[V]) {
 	}
 	id.Admitted, id.Starting = false, false
 	d.restage(t, id, rankOf(t.Priority(), 0))
+}
+
+// returnToGate takes back the admission of a task whose lease has ended while it was starting. It may be long until
+// a worker can take the task again. If it kept its share of a rate, it would hold up the others. If it kept its
+// admission without the share, it would later start beside them.
+func (d *dispatcher[V]) returnToGate(t *Task[V]) {
+	if id := t.lane.class.classID; id.Starting {
+		d.recordStart(t) // it may have started at any time until now
+		id.Admitted, id.Starting = false, false
+		d.restage(t, id, t.lane.flow.rank)
+	}
 }
 
 // bypassGate lets an ended task be leased again without waiting or counting.

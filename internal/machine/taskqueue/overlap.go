@@ -141,6 +141,11 @@ func (m *Machine[V]) noteEnded(t *Task[V]) {
 func (m *Machine[V]) reopen(t *Task[V]) {
 	m.unretain(t)
 	m.noteOpen(t)
+
+	// A task that has ended without a lease must not await its first one again, or Postpone could replace its value.
+	if m.UsesGates() {
+		t.Epoch = max(t.Epoch, 1)
+	}
 }
 
 // Blocker returns the oldest open task of a schedule whose tasks must not overlap, or nil. The caller must not

@@ -3,7 +3,7 @@ package taskqueue
 // prunedPerPostponement is how many timers Postpone looks at. It keeps about a quarter of them void, at most.
 const prunedPerPostponement = 4
 
-// AwaitsFirstLease reports whether a task is queued, and no worker has ever had it.
+// AwaitsFirstLease reports whether a task is queued, has never ended, and no worker has ever had it.
 func (t *Task[V]) AwaitsFirstLease() bool {
 	return t.Epoch == 0 && (t.State == Delayed || t.State == Ready)
 }

@@ -137,6 +137,8 @@ func (m *Machine[V]) makeReadyAgain(out *Out[V], t *Task[V]) {
 		m.end(out, t, t.lastOutcome(), CauseDeadline)
 		return
 	}
+
+	m.dispatch.returnToGate(t)
 	m.makeReady(t, true)
 	m.setTimer(t)
 }
