@@ -63,14 +63,18 @@ func (ds *durableState) hasPlan(name string) bool {
 
 // numberPlan names a new unnamed plan with the next free number.
 func (ds *durableState) numberPlan(p *Plan) {
+	if name := ds.nextPlanName(); name != p.Name {
+		p.Name = name
+		p.SetKeys(ds.run.KeyPrefix())
+	}
+}
+
+func (ds *durableState) nextPlanName() string {
 	n := max(int(ds.planCount), len(ds.run.plans)) + 1
 	for ds.hasPlan(strconv.Itoa(n)) {
 		n++
 	}
-	if name := strconv.Itoa(n); name != p.Name {
-		p.Name = name
-		p.SetKeys(ds.run.KeyPrefix())
-	}
+	return strconv.Itoa(n)
 }
 
 // findPlan searches the journal for p and claims the plan that it finds.
@@ -87,7 +91,7 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 	ds.seekers++
 	defer func() { ds.seekers-- }()
 	for quiet := 0; ; {
-		x, order, err := ds.claimBestMatch(m)
+		x, order, skipped, err := ds.claimBestMatch(m)
 		if x != nil {
 			alignWithJournal(ds.run, p, x, order)
 		}
@@ -95,12 +99,20 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 			return x, err
 		}
 
-		next := slices.IndexFunc(ds.past.Plans, isUnclaimedUnnamed)
-		if next < 0 {
-			return nil, nil
+		if !skipped {
+			if err := ds.checkPlanPairs(m); err != nil {
+				return nil, err
+			}
 		}
-		if x := ds.past.Plans[next]; quiet >= seekRounds && !x.Comparing { // no other goroutine claims x: the handler has changed
-			return x, ds.claimOrPark(x, m, p)
+
+		switch next := slices.IndexFunc(ds.past.Plans, func(x *journal.PlanHistory) bool { return isUnclaimedUnnamed(x) && x.IsAwaited() }); {
+		case next < 0 && !skipped:
+			return nil, nil
+		case next < 0, quiet < seekRounds, ds.past.Plans[next].Comparing:
+		case ds.passOver(ds.past.Plans[next], m):
+			return nil, nil
+		default: // no other goroutine claims it: the handler has changed
+			return ds.past.Plans[next], ds.claimOrPark(ds.past.Plans[next], m, p)
 		}
 
 		if quiet++; ds.awaitProgress() {
@@ -144,8 +156,8 @@ func (ds *durableState) notifyProgress() {
 
 // claimBestMatch claims an unnamed plan of the journal that equals m. Among several it prefers the
 // one with the most computed inputs that are proven equal. order maps the steps of m to the
-// journal's.
-func (ds *durableState) claimBestMatch(m *journal.CurrentPlan) (best *journal.PlanHistory, order []int, err error) {
+// journal's. skipped says that another goroutine was comparing its plan with one that may equal m.
+func (ds *durableState) claimBestMatch(m *journal.CurrentPlan) (best *journal.PlanHistory, order []int, skipped bool, err error) {
 	computed := 0
 	for i := range m.Plan.Steps {
 		if m.Plan.Steps[i].Computed {
@@ -155,14 +167,18 @@ func (ds *durableState) claimBestMatch(m *journal.CurrentPlan) (best *journal.Pl
 
 	proofs := -1
 	for _, x := range ds.past.Plans {
-		if !isUnclaimedUnnamed(x) || x.Comparing || len(x.Shape.Steps) != len(m.Plan.Steps) {
+		if !isUnclaimedUnnamed(x) || len(x.Shape.Steps) != len(m.Plan.Steps) {
+			continue
+		}
+		if x.Comparing {
+			skipped = true
 			continue
 		}
 
 		x.Comparing = true // reserves x while match unlocks the run
-		f := ds.match(x, m)
+		f := ds.match(x, m, false)
 		if ds.stopErr != nil {
-			return nil, nil, ds.stopErr
+			return nil, nil, false, ds.stopErr
 		}
 		if !f.Same() || f.UnsentChanged || f.ProvenInputs <= proofs {
 			x.Comparing = false
@@ -181,16 +197,19 @@ func (ds *durableState) claimBestMatch(m *journal.CurrentPlan) (best *journal.Pl
 
 	if best != nil {
 		best.Comparing, best.Claimed = false, true
+		if best.PassedOver { // from now on the handler must reach it again
+			ds.unit.Add(best.SetPassedOver(false))
+		}
 	}
-	return best, order, nil
+	return best, order, skipped, nil
 }
 
 // match compares m with a plan of the journal. It unlocks the run meanwhile, because the comparison
-// calls the user's functions.
-func (ds *durableState) match(x *journal.PlanHistory, m *journal.CurrentPlan) journal.StepMatch {
+// calls the user's functions. For partial, see journal.PlanHistory.Match.
+func (ds *durableState) match(x *journal.PlanHistory, m *journal.CurrentPlan, partial bool) journal.StepMatch {
 	ds.run.mu.Unlock()
 	defer ds.run.mu.Lock()
-	f := x.Match(m, false)
+	f := x.Match(m, partial)
 	for i := range m.Plan.Steps { // the replay sets the results again, one by one
 		m.Bind(i, nil)
 	}
@@ -201,7 +220,10 @@ func (ds *durableState) match(x *journal.PlanHistory, m *journal.CurrentPlan) jo
 // where that is allowed, and otherwise parks the run.
 func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPlan, p *Plan) error {
 	x.Claimed = true
-	f := ds.match(x, m)
+	if p.Unnamed {
+		ds.notePair(x, m)
+	}
+	f := ds.match(x, m, false)
 	if ds.stopErr != nil {
 		return ds.stopErr
 	}

@@ -57,6 +57,7 @@
 //	durable.go       durableState: the lease, and appending to the journal
 //	durable_plan.go  journaling and replaying one plan
 //	claim.go         matching the handler's plans with the journal's
+//	adoption.go      telling a changed call from one that was inserted
 //	wait.go          Sleep, blocked calls, deadlines
 //	messages.go      taking signals, and replying to them
 //	status.go        the status that a handler publishes

@@ -72,6 +72,7 @@ type durableState struct {
 
 	deadlines  map[int64]knownDeadline // the journaled deadline for each deadline of a context
 	labelCalls map[string]string       // the value in the handler's latest call of Label, by name
+	planPairs  []*planPair             // see adoption.go
 }
 
 // unitSpaces holds the unit buffers of ended runs for reuse.
@@ -600,7 +601,7 @@ func (ds *durableState) checkAllClaimed(returned error) error {
 	}
 
 	for _, x := range ds.past.Plans {
-		if x.Claimed {
+		if !x.IsAwaited() {
 			continue
 		}
 
@@ -650,6 +651,10 @@ func (r *Run) summary() []byte {
 
 // appendEnd appends the entry that ends the run.
 func (ds *durableState) appendEnd(e *runEnd) {
+	if e.err == nil {
+		ds.catchUp()
+	}
+
 	r := ds.run
 	rep := wire.Report{Outcome: wire.OK, Over: true, Payload: e.out}
 	if e.err != nil {
@@ -659,10 +664,6 @@ func (ds *durableState) appendEnd(e *runEnd) {
 		rep, *e = *ds.past.Closed, *was
 	} else {
 		ds.unit.Add(&journal.Record{Kind: journal.Closed, Report: rep})
-	}
-
-	if e.err == nil {
-		ds.catchUpStatus()
 	}
 
 	r.end = e // for the summary only: nobody sees it before it is acknowledged

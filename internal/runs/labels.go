@@ -31,17 +31,9 @@ func (ds *durableState) setLabel(name, value string) error {
 
 	ds.notifyProgress()
 	if !ds.past.ReplayLabel(name, value) {
-		change := name + "=" + value
-		labels := runlog.ChangeLabels(ds.Labels, change)
-		if n := runlog.CountLabels(labels); n > runlog.MaxLabels && n > runlog.CountLabels(ds.Labels) {
-			return fmt.Errorf("%w: Label: %q is one more than the %d that run %s may have", fault.ErrInvalid, name, runlog.MaxLabels, ds.run.id)
+		if err := ds.changeLabel(name, value); err != nil {
+			return err
 		}
-
-		if ledger, ok := ds.Journal.(journal.Labeler); ok && labels != ds.Labels {
-			ledger.ChangeLabels(change)
-		}
-		ds.Labels = labels
-		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.LabelValue + name, Input: []byte(value)})
 		ds.flush(time.Now())
 	}
 
@@ -50,4 +42,30 @@ func (ds *durableState) setLabel(name, value string) error {
 	}
 	ds.labelCalls[name] = value
 	return nil
+}
+
+// changeLabel sends the change of a label to the ledger, and records it. The caller flushes.
+func (ds *durableState) changeLabel(name, value string) error {
+	change := name + "=" + value
+	labels := runlog.ChangeLabels(ds.Labels, change)
+	if n := runlog.CountLabels(labels); n > runlog.MaxLabels && n > runlog.CountLabels(ds.Labels) {
+		return fmt.Errorf("%w: Label: %q is one more than the %d that run %s may have", fault.ErrInvalid, name, runlog.MaxLabels, ds.run.id)
+	}
+
+	if ledger, ok := ds.Journal.(journal.Labeler); ok && labels != ds.Labels {
+		ledger.ChangeLabels(change)
+	}
+	ds.Labels = labels
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.LabelValue + name, Input: []byte(value)})
+	return nil
+}
+
+// catchUpLabels is the part of catchUp for labels. A handler that has changed may have set a label less often than its
+// predecessor, so that its latest call was taken for a replay.
+func (ds *durableState) catchUpLabels() {
+	for name, value := range ds.labelCalls {
+		if ds.past.HasLabelChanges(name) && runlog.ChangeLabels(ds.Labels, name+"="+value) != ds.Labels {
+			_ = ds.changeLabel(name, value) // no call is left to get the error for one label too many
+		}
+	}
 }

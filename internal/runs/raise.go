@@ -105,7 +105,7 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 	defer func() { ds.seekers-- }()
 
 	for _, call := range ds.past.Raises(x.Event) {
-		if !call.Claimed && call.Options == x.Options && ds.sameInput(x, call) && !call.Claimed {
+		if !call.Claimed && ds.isSameRaise(x, call) && !call.Claimed {
 			call.Claimed = true
 			ds.run.markChanged()
 			return call, nil
@@ -114,6 +114,10 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 
 	// The other records may be those of other goroutines.
 	for quiet := 0; ds.stopErr == nil; {
+		if err := ds.checkRaisePairs(x); err != nil {
+			return nil, err
+		}
+
 		switch others := ds.past.Raises(x.Event); {
 		case len(others) == 0:
 			return nil, nil
@@ -121,8 +125,9 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 		case ds.run.cancelled: // a cancellation ends a parked run
 			return nil, fmt.Errorf("%w: the raise of %s is another than the one that the journal has", fault.ErrCancelled, x.Event)
 		case ds.Adopt:
-			others[0].Claimed = true
-			adopted := &journal.RaiseCall{Token: others[0].Token, Options: x.Options, Input: x.Input}
+			adopted := others[0]
+			ds.past.ReplaceRaise(x.Event, adopted, x.Options, x.Input)
+			adopted.Claimed = true
 			ds.unit.Add(adopted.Record(x.Event))
 			ds.flush(time.Now())
 			return adopted, nil
@@ -138,11 +143,16 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 	return nil, ds.stopErr
 }
 
-// sameInput unlocks the run meanwhile, because the comparison calls the user's decoders.
-func (ds *durableState) sameInput(x *Raise, call *journal.RaiseCall) bool {
+// isSameRaise unlocks the run meanwhile, because the comparison calls the user's decoders.
+func (ds *durableState) isSameRaise(x *Raise, call *journal.RaiseCall) bool {
+	if call.Options != x.Options {
+		return false
+	}
+
+	recorded := call.Input // an adoption may replace it
 	ds.run.mu.Unlock()
 	defer ds.run.mu.Lock()
-	return x.Compare.Same(call.Input, x.Input)
+	return x.Compare.Same(recorded, x.Input)
 }
 
 // sendRaise calls x.Send until the ledger has accepted or refused the run, ctx ends, or this node stops.

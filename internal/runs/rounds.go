@@ -60,7 +60,7 @@ func (g *Registry) Continue(c *Continuation) ([]byte, error) {
 func (ds *durableState) endRound(next *journal.NextRound) error {
 	ds.run.mu.Lock()
 	if ds.stopErr == nil {
-		ds.catchUpStatus()
+		ds.catchUp()
 		ds.unit = journal.NewUnit(ds.unitSpace[:]) // the ledger would drop these records at once
 		ds.forgetsAtRelease, ds.continued = true, true
 		_ = ds.releaseLease(&journal.Release{Reason: journal.Suspended, Next: next})

@@ -19,10 +19,11 @@ const (
 
 // runStatus is the state of a run whose handler has called SetStatus. Run.mu guards it.
 type runStatus struct {
-	value  []byte
-	calls  uint64
-	unsent bool        // the next entry carries value
-	timer  *time.Timer // runs sendStatus; nil if it does not run
+	value    []byte
+	calls    uint64
+	replayed bool        // the latest call was taken for one that an earlier owner has sent
+	unsent   bool        // the next entry carries value
+	timer    *time.Timer // runs sendStatus; nil if it does not run
 }
 
 // SetStatus sets what the run's record shows as its status. It does not wait.
@@ -44,7 +45,8 @@ func (r *Run) SetStatus(value []byte) {
 		return
 	}
 
-	if s.unsent = s.calls > ds.StatusNumber; s.unsent && s.timer == nil {
+	s.replayed = s.calls <= ds.StatusNumber
+	if s.unsent = !s.replayed; s.unsent && s.timer == nil {
 		s.timer = time.AfterFunc(statusDelay, ds.sendStatus)
 	}
 }
@@ -65,12 +67,18 @@ func (ds *durableState) sendStatus() {
 	}
 }
 
-// catchUpStatus is called when the replay is certainly over. A handler that has changed may have called SetStatus
-// less often than its predecessor, and its status is the latest all the same.
-func (ds *durableState) catchUpStatus() {
-	if s := ds.run.status; s != nil && s.calls < ds.StatusNumber && !ds.run.cancelled && !ds.Unwind {
+// catchUp is called when the replay is certainly over. A handler that has changed may have called SetStatus
+// less often than its predecessor, and its status is the latest all the same. An equal count proves nothing: the
+// handler may have lost one call and gone on to the next.
+func (ds *durableState) catchUp() {
+	if ds.run.cancelled || ds.Unwind {
+		return
+	}
+
+	if s := ds.run.status; s != nil && s.replayed {
 		s.unsent = true
 	}
+	ds.catchUpLabels()
 }
 
 // takeTalk returns the Talk of the entry that is appended now, or nil.

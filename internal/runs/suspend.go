@@ -108,7 +108,7 @@ func (ds *durableState) suspendIfIdle(contextEnded bool) {
 		ds.dropUnusedDecisions()
 	}
 
-	ds.catchUpStatus()
+	ds.catchUp()
 	ds.forgetsAtRelease = ds.CanWaitInPlans && ds.hasAllOutcomes()
 	_ = ds.releaseLease(release)
 }
@@ -207,7 +207,7 @@ func (d *drive) collectWaits(release *journal.Release) (idle bool) {
 
 // hasAllOutcomes reports whether the journal has the outcome of each command that the run has sent.
 func (ds *durableState) hasAllOutcomes() bool {
-	if slices.ContainsFunc(ds.past.Plans, func(x *journal.PlanHistory) bool { return !x.Claimed }) {
+	if slices.ContainsFunc(ds.past.Plans, (*journal.PlanHistory).IsAwaited) {
 		return false
 	}
 	for _, x := range ds.run.plans {

@@ -44,12 +44,7 @@ func Fork(units [][]byte, runID, from string) ([][]byte, error) {
 		}
 	}
 
-	for i := range f.records {
-		if r := &f.records[i]; (r.Kind == Value && !r.IsProgress() || r.Kind == Slept) && (f.cut < 0 || i < f.cut) && !IsRetryState(r.Name) {
-			f.emit(i, r.Record)
-		}
-	}
-
+	f.keepValues()
 	slices.SortStableFunc(f.out, func(a, b emittedRecord) int { return cmp.Compare(a.source, b.source) })
 	return f.encodeUnits(), nil
 }
@@ -169,6 +164,36 @@ func (f *fork) settled(number int) bool {
 		}
 	})
 	return len(open) == 0
+}
+
+// keepValues copies the Value and Slept records from before the cut.
+func (f *fork) keepValues() {
+	cut := f.cut
+	if cut < 0 {
+		cut = len(f.records)
+	}
+
+	// The fork inherits the original's last labels. Without their records, its handler sets the earlier values again.
+	relabelled := map[string]bool{}
+	for i := cut; i < len(f.records); i++ {
+		if r := &f.records[i]; r.Kind == Value && strings.HasPrefix(r.Name, LabelValue) {
+			relabelled[r.Name] = true
+		}
+	}
+
+	var kept History // only its raises
+	for i := range f.records {
+		switch r := &f.records[i]; {
+		case r.Kind != Value && r.Kind != Slept, r.IsProgress(), IsRetryState(r.Name), relabelled[r.Name]:
+		case i < cut:
+			kept.addRaise(r.Name, r.Input)
+			f.emit(i, r.Record)
+		default: // a raise from before the cut may have got its answer after it
+			if token, ok := strings.CutPrefix(r.Name, RaisedValue); ok && kept.raisesByToken[token] != nil {
+				f.emit(i, r.Record)
+			}
+		}
+	}
 }
 
 // keepWholePlan copies a plan with all its records.

@@ -24,6 +24,7 @@ type History struct {
 	raises   map[string][]*RaiseCall // by event
 
 	raisesByToken map[string]*RaiseCall
+	adoptedRaises map[string][]*RaiseCall // by event
 
 	retriedAt int64 // see RetriedAt
 
@@ -38,6 +39,7 @@ type PlanHistory struct {
 	Records     []TimedRecord // after Planned or Adopted, in order
 	Began       int64         // ns since 1970
 	NextAttempt uint32        // number of the next attempt, if an Adopted record set it
+	PassedOver  bool          // an adoption has gone on without it, and the handler need not reach it
 	Claimed     bool          // set by the owner: the handler has reached this plan again
 	Comparing   bool          // set by the owner: a call of Do is comparing its plan with this one
 	attempts    uint32        // number of attempts so far

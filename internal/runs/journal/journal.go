@@ -37,6 +37,7 @@
 //	lease.go     the interface between a run's owner and the ledger
 //	decision.go  operators' decisions, carried as signals
 //	history.go   a journal indexed for replay; adopting a new shape
+//	adoption.go  plans that an adoption has passed over
 //	waits.go     replay of sleeps and signals
 //	raises.go    replay of the raises that a handler does not wait for
 //	messages.go  signals that have replies, statuses and rounds

@@ -13,5 +13,8 @@ type Labeler interface {
 // does unless it is the last and has another value: the handler has changed then, and its value counts.
 func (h *History) ReplayLabel(name, value string) bool {
 	recorded, ok := h.Value(LabelValue + name)
-	return ok && (string(recorded) == value || len(h.values[LabelValue+name]) > 0)
+	return ok && (string(recorded) == value || h.HasLabelChanges(name))
 }
+
+// HasLabelChanges reports whether recorded changes of a label are left.
+func (h *History) HasLabelChanges(name string) bool { return len(h.values[LabelValue+name]) > 0 }

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/distgear/distgear/internal/binenc"
@@ -21,6 +22,9 @@ type RaiseCall struct {
 	Token   string // unique; the ledger recognizes a repeated raise by it
 	Options string // those that tell two calls with equal inputs apart
 	Input   []byte
+
+	// Original is the call that has got the answer, if an adoption has put this one in its place.
+	Original *RaiseCall
 
 	Claimed bool // set by the owner: the handler has reached this call again
 }
@@ -45,12 +49,31 @@ func (h *History) addRaise(name string, v []byte) bool {
 	call := &RaiseCall{Token: r.Text(), Options: r.Text(), Input: r.Rest()}
 
 	if adopted := h.raisesByToken[call.Token]; adopted != nil {
-		*adopted = *call
+		h.ReplaceRaise(event, adopted, call.Options, call.Input)
 	} else {
 		h.raises[event], h.raisesByToken[call.Token] = append(h.raises[event], call), call
 	}
 	return true
 }
+
+// ReplaceRaise gives a recorded call other options and another input.
+func (h *History) ReplaceRaise(event string, call *RaiseCall, options string, input []byte) {
+	answered := len(h.values[RaisedValue+call.Token])+len(h.values[NotRaisedValue+call.Token]) > 0
+	switch original := call.Original; {
+	case original == nil && answered:
+		call.Original = &RaiseCall{Token: call.Token, Options: call.Options, Input: call.Input}
+		if h.adoptedRaises == nil {
+			h.adoptedRaises = map[string][]*RaiseCall{}
+		}
+		h.adoptedRaises[event] = append(h.adoptedRaises[event], call)
+	case original != nil && original.Options == options && bytes.Equal(original.Input, input):
+		call.Original = nil
+	}
+	call.Options, call.Input = options, input
+}
+
+// AdoptedRaises returns the recorded calls for an event that have, or have had, an Original.
+func (h *History) AdoptedRaises(event string) []*RaiseCall { return h.adoptedRaises[event] }
 
 // Raises returns the recorded calls for an event, from the first one that is not claimed.
 func (h *History) Raises(event string) []*RaiseCall {

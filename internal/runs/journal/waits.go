@@ -81,7 +81,7 @@ func (h *History) addValue(name string, v []byte) {
 		h.nextRef = parseMessageRef(v)
 		return
 	}
-	if h.addRaise(name, v) {
+	if h.addRaise(name, v) || h.addPassedOver(name) {
 		return
 	}
 	if strings.HasPrefix(name, ReplyValue) {
