@@ -198,6 +198,10 @@ func (x *executor) opened(c *call) {
 
 func (x *executor) quiet(c *call, quiet bool) {
 	xc := c.executorCall()
+	if quiet && xc.Workflows {
+		x.advance(&xc)
+		x.queue.EndFreshLeases(&x.out, xc.By, xc.Ledger.Node(xc.By))
+	}
 	x.SetQuiet(&xc, quiet)
 	x.notifyOtherExecutor(c)
 }

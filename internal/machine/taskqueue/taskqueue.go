@@ -61,6 +61,7 @@
 //	long.go                 a task's backoff and its checkpoint
 //	reports.go              workers' reports, and retries
 //	sessions.go             workers that go quiet or are lost
+//	fresh_leases.go         leases that a worker got when it was silent already
 //	operate.go, inspect.go  operators' commands and queries
 //	watch.go, batches.go    watchers of tasks and of batches
 //	schedules.go            tasks that are submitted by the clock
