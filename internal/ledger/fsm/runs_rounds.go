@@ -47,7 +47,7 @@ func describeFailure(t *task) string {
 
 // laterRound returns the renewal of a task for a round that older nodes must not get.
 func laterRound(t *task, input []byte, key string) taskqueue.Renewal[string] {
-	labels := runlog.ChangeLabels(t.Labels(), runlog.RoundsLabel+"=1") // drops those of keys, which have no value
+	labels := runlog.ChangeLabels(t.Labels(), runlog.RoundsLabel+"=1") // drops the labels of encryption keys, which have no value
 	return taskqueue.Renewal[string]{Val: string(input), Key: key, Labels: sealed.WithKeys(labels, sealed.KeysIn(t.Labels())...)}
 }
 

@@ -318,7 +318,7 @@ func (m *Machine[V]) MarkStarted(out *Out[V], t *Task[V]) {
 	m.dispatch.countUnheard(t, -1)
 	t.recall &^= unheard
 	m.dispatch.markStarted(t)
-	m.leaseReady(out) // which also finds out when to tick
+	m.leaseReady(out) // this also sets the time of the next tick
 }
 
 // markStarted ends the starting of a task that is not in the list of a lane, if it is starting.

@@ -147,7 +147,7 @@ func (m *Machine[V]) makeReadyAgain(out *Out[V], t *Task[V]) {
 func (m *Machine[V]) park(out *Out[V], t *Task[V], why Cause) {
 	t.State, t.Outcome, t.Cause, t.Since = Parked, t.lastOutcome(), why, m.now
 	m.counts[Parked]++
-	m.dispatch.markStarted(t) // or it would hold its share of a rate until an operator comes
+	m.dispatch.markStarted(t) // otherwise the task would hold its share of a rate while it is parked
 	m.reportMove(out, t, 0, MoveParked)
 	m.notifyWatchers(out, t, TaskFinished)
 }
