@@ -80,7 +80,9 @@
 //	query.go         queries to the registries of all nodes
 //	query_serve.go   the answers to these queries
 //	finder.go        Finder: the registries and the ledger together
-//	list.go          the list of all runs, merged from their pages
+//	list.go          the list of all runs, and how it reads pages
+//	list_merge.go    the order in which it takes their runs
+//	list_cursor.go   its places, from which any node can continue it
 //	list_serve.go    the pages of one node
 //	list_filter.go   queries, and what the ledger is asked for them
 //	labels.go        the labels that a handler sets
