@@ -16,7 +16,7 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// A cursor lets any node continue a list. It has a place in the ledger and one in the nodes' lists, so nobody
+// A cursor lets any node continue a list. It has a place in the ledger and one in the nodes' lists, so no node
 // keeps state for it, and it does not expire.
 
 // ledgerPlace is a place in the one order in which all queries of the ledger list runs: those in memory by
