@@ -108,7 +108,7 @@ func Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
 // db: if they often wait for connections, give the outbox a pool of its own, so that the forwarder does not.
 //
 // Open returns [distgear.ErrInvalid] if the table belongs to another cluster, and for an SQLite database with
-// several connections and no busy_timeout, whose transactions the forwarder would make fail.
+// several connections that is in memory or has no busy_timeout, whose transactions the forwarder would make fail.
 func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
 	faults := c.faults()
 	if n == nil {

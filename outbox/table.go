@@ -135,7 +135,7 @@ func openTable(ctx context.Context, db *sql.DB, name, cluster string) (*table, e
 		return nil, err
 	}
 	t := newTable(db, d, name, cluster)
-	if err := t.checkBusyTimeout(ctx); err != nil {
+	if err := t.checkConnections(ctx); err != nil {
 		return nil, err
 	}
 
@@ -175,10 +175,21 @@ func dialectOf(ctx context.Context, db *sql.DB) (Dialect, error) {
 	return SQLite, nil
 }
 
-// checkBusyTimeout returns an error if the program's transactions would fail whenever the forwarder writes.
-func (t *table) checkBusyTimeout(ctx context.Context) error {
+// checkConnections returns an error if the program's transactions would fail because the forwarder uses a second
+// connection.
+func (t *table) checkConnections(ctx context.Context) error {
 	if t.dialect != SQLite || t.db.Stats().MaxOpenConnections == 1 {
 		return nil
+	}
+
+	// Each connection to a database without a file gets an empty one of its own. With cache=shared they have the
+	// same, but its tables are then locked without regard to the busy_timeout.
+	var file string
+	if err := t.db.QueryRowContext(ctx, `SELECT file FROM pragma_database_list WHERE name = 'main'`).Scan(&file); err != nil {
+		return err
+	}
+	if file == "" {
+		return fmt.Errorf("%w: SQLite's database is in memory, so the forwarder must use the same connection as the program: call SetMaxOpenConns(1), or use a file", distgear.ErrInvalid)
 	}
 
 	var timeout int

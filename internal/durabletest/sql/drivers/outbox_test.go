@@ -554,6 +554,10 @@ func TestOutbox_Invalid(t *testing.T) {
 	check(t, err)
 	defer db.Close()
 
+	inMemory, err := sql.Open(sqlite, "file::memory:?_pragma=busy_timeout(10000)")
+	check(t, err)
+	defer inMemory.Close()
+
 	bad := outbox.Config{Table: "x; DROP TABLE orders", Poll: -1}
 	for want, err := range map[string]error{
 		"Table":           errorOf(bad.Open(ctx, n, db)),
@@ -561,6 +565,7 @@ func TestOutbox_Invalid(t *testing.T) {
 		"database is nil": errorOf(outbox.Open(ctx, n, nil)),
 		"dialect":         errorOf(outbox.Config{}.Schema("MySQL")),
 		"busy_timeout":    errorOf(outbox.Open(ctx, n, db)),
+		"in memory":       errorOf(outbox.Open(ctx, n, inMemory)),
 	} {
 		if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want ErrInvalid with %q", err, want)
