@@ -1,5 +1,6 @@
 // A real cluster on loopback: three hubs, two workers, and the processes of an unchanged program.
 import { execFile, execFileSync, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -65,8 +66,20 @@ export class Cluster {
 
   /** Starts a hub of another, empty cluster that has no token, and returns its gateway's URL. */
   async startOpenHub() {
+    return (await this.#startLoneHub("open")).gateway;
+  }
+
+  /** Starts another cluster with one sealed run, and returns the URL of its gateway, which lacks the key. */
+  async startSealedRun(id) {
+    const { hub, gateway } = await this.#startLoneHub("keyless");
+    const env = { DISTGEAR_TOKEN: "", DISTGEAR_HUB: hub, DISTGEAR_ENCRYPTION_KEYS: randomBytes(32).toString("hex") };
+    await this.#spawn("sealing", "worker", [id], env);
+    return gateway;
+  }
+
+  async #startLoneHub(name) {
     const args = ["hub", "--json", "--listen=127.0.0.1:0", "--http=127.0.0.1:0"];
-    return JSON.parse(await this.#spawn("open", "distgear", args, { DISTGEAR_TOKEN: "" })).gateway;
+    return JSON.parse(await this.#spawn(name, "distgear", args, { DISTGEAR_TOKEN: "" }));
   }
 
   startWorker(name) {

@@ -511,6 +511,71 @@ describe("console", () => {
     await see("dialog", "it was terminated");
   });
 
+  scenario("a status, a round, progress and the wait for a limit are shown, as text", async () => {
+    const text = "<img src=x onerror=alert(1)>";
+    const raise = (id, file) => cluster.api(`events/import?async&id=${id}&key=${encodeURIComponent(text)}`, file);
+
+    await raise("loading", "");
+    await open("runs/loading?step=1.1");
+    await see(".facts div", "Key", text);
+    await operate("Send signal", { value: JSON.stringify(text) });
+    await see(".facts div", /^Round1$/);
+    await see(".facts div", "Status", `file: ${text}`);
+    await see(".details .facts div", "Progress", text);
+    assert.equal(await page.locator("main img").count(), 0);
+
+    await raise("limited", "second");
+    await open("runs/limited");
+    await see(".facts div", "Waits for", "the KeyRate of load");
+    await see(".vertex", "load", "waiting");
+    await open("runs");
+    await see("tbody tr", "limited", "Waits for the Limits of load");
+    await open("executors");
+    const limits = find("tbody tr", "action load", "1/h");
+    await limits.locator("[data-label=Waiting]", { hasText: /^1$/ }).waitFor();
+
+    for (const id of ["limited", "loading"]) await cluster.api(`runs/${id}/terminate`, { reason: "seen" });
+  });
+
+  scenario("a debounced run has the last input, and its long labels take a line each", async () => {
+    const labels = [..."abcdef"].map((name) => `&label=${name}=${"long".repeat(50)}`).join("");
+    const raise = (file) => cluster.api(`events/import?async&debounce=page&quiet=1h${labels}`, file);
+    const { run } = await raise("first");
+    await raise("last");
+
+    await open(`runs/${run}`);
+    await see(".columns pre", "last");
+    await see(".facts div", "Continues", /in \d+ (min|h)/);
+
+    await open("runs");
+    const row = find("tbody tr", run);
+    await row.getByRole("button", { name: "2 more" }).click();
+    const { height } = await row.locator("a", { hasText: "f=long" }).boundingBox();
+    assert.ok(height < 30, `a label is ${height} px high`);
+
+    await cluster.api(`runs/${run}/terminate`, { reason: "seen" });
+  });
+
+  scenario(
+    "a gateway without the key says what it cannot show or send",
+    async () => {
+      await page.goto(`${await cluster.startSealedRun("sealed")}/#/runs/sealed`);
+      await see(".notice", /Sealed with the key \w{8}, which this gateway lacks/);
+      await see(".facts div", "Status", "sealed with the key");
+      assert.ok(!(await page.textContent("main")).includes("secret"));
+
+      await button("Signal").click();
+      await page.fill("dialog [name=name]", "file");
+      await page.fill("dialog [name=value]", "1");
+      await button("Signal", "dialog").click();
+      await see("dialog .notice", "key");
+
+      await cluster.kill("sealing");
+      await cluster.kill("keyless");
+    },
+    { token: "" },
+  );
+
   scenario(
     "the keyboard is enough",
     async () => {

@@ -1,5 +1,5 @@
 // Command worker is the program behind the console's browser tests and pictures. It joins the
-// cluster that the environment names, and ends when its standard input does.
+// cluster that the environment names, and ends when its standard input does. It raises an import for each argument.
 package main
 
 import (
@@ -23,13 +23,19 @@ var node *distgear.Node
 
 func main() {
 	ctx := context.Background()
-	handlers := []distgear.Handler{apply, deploy, refund, fanOut, broken, release, lock, transfer, seed, publish}
+	handlers := []distgear.Handler{apply, deploy, refund, fanOut, broken, release, lock, transfer, seed, publish, load, imports}
 
 	var err error
 	if node, err = distgear.Join(ctx, distgear.Config{Handlers: handlers}); err != nil {
 		log.Fatal(err)
 	}
 	go func() { log.Print(executor.Config{Durable: true}.New(node, "thumbnails").Work(ctx, 2, apply)) }()
+
+	for _, id := range os.Args[1:] {
+		if _, err := imports.Raise(ctx, node, "secret", distgear.ID(id)); err != nil {
+			log.Fatal(err)
+		}
+	}
 
 	fmt.Println("ready")
 	_, _ = io.Copy(io.Discard, os.Stdin)
@@ -93,6 +99,35 @@ var refund = event("refund", true, func(ctx context.Context, r *distgear.Run, _ 
 	var receipt int64
 	err = r.Signal(ctx, "paid", &receipt)
 	return map[string]any{"approval": approval, "receipt": receipt}, err
+})
+
+// load reports its input as its progress, and lasts until it is cancelled.
+var load = &distgear.Action[string, any]{
+	Name: "load", Timeout: time.Hour, Limits: distgear.Limits{KeyRate: 1.0 / 3600},
+	Do: func(ctx context.Context, file string) (any, error) {
+		if err := distgear.Progress(ctx, file); err != nil {
+			return nil, err
+		}
+		<-ctx.Done()
+		return nil, context.Cause(ctx)
+	},
+}
+
+// imports loads a file. Without one, it waits for the signal "file", and loads that in its next round.
+var imports = event("import", true, func(ctx context.Context, r *distgear.Run, file string) (any, error) {
+	if err := r.SetStatus("file: " + file); err != nil {
+		return nil, err
+	}
+	if file == "" {
+		if err := r.Signal(ctx, "file", &file); err != nil {
+			return nil, err
+		}
+		return nil, r.Continue(file)
+	}
+
+	var p distgear.Plan
+	load.Step(&p, distgear.Any(), file)
+	return nil, r.Do(ctx, &p)
 })
 
 // fanOut has one step for each name, which panics with that name.

@@ -129,6 +129,18 @@ export interface Executor {
   slots: number;
   paused?: string;
   unserved?: string[];
+  limits?: Limits[];
+}
+
+export interface Limits {
+  name: string;
+  concurrency?: number;
+  rate?: number;
+  key_concurrency?: number;
+  key_rate?: number;
+  running: number;
+  waiting: number;
+  oldest?: string;
 }
 
 export interface Task extends Failure {

@@ -11,6 +11,12 @@ import { Table } from "../ui/table";
 import { Elapsed } from "../ui/time";
 import { durableRuns, Tasks } from "./tasks";
 
+/** What the executors are for that no program has named. */
+const purposes = new Map([
+  [durableRuns, "durable runs"],
+  ["distgear:limits", "attempts of actions with limits"],
+]);
+
 export function ExecutorsPage() {
   const live = useExecutors();
 
@@ -25,6 +31,7 @@ export function ExecutorsPage() {
             {executors.length > 0 && <Charts />}
             <Queues queues={executors} />
             {more && <small>Only the first {executors.length} queues are shown.</small>}
+            <Limits queues={executors} />
           </>
         )}
       </Loaded>
@@ -76,6 +83,7 @@ export function ExecutorPage({ name }: { name: string }) {
             <>
               <Charts executor={name} />
               <Queues queues={queues} />
+              <Limits queues={queues} />
             </>
           )
         }
@@ -112,7 +120,7 @@ function Queues({ queues }: { queues: Executor[] }) {
         columns={{
           Executor: (q) => (
             <>
-              <a href={url`#/executors/${q.name}`}>{q.name}</a> {q.name === durableRuns && <small>durable runs</small>}
+              <a href={url`#/executors/${q.name}`}>{q.name}</a> <small>{purposes.get(q.name)}</small>
             </>
           ),
           State: (q) => <State of={stateOf(q)} />,
@@ -127,6 +135,42 @@ function Queues({ queues }: { queues: Executor[] }) {
               {q.workers} <small>({count(q.slots)} slots)</small>
             </>
           ),
+        }}
+      />
+    </Card>
+  );
+}
+
+/** Writes a rate in the shortest unit of time that has a whole start. */
+function formatRate(perSecond?: number) {
+  if (!perSecond) return undefined;
+
+  const units = Object.entries({ s: 1, min: 60, h: 3600, d: 86400 });
+  const [unit, seconds] = units.find(([, seconds]) => perSecond * seconds > 0.999) ?? units.at(-1)!;
+  return `${+(perSecond * seconds).toPrecision(7)}/${unit}`;
+}
+
+function Limits({ queues }: { queues: Executor[] }) {
+  const rows = queues.flatMap(({ name, limits = [] }) =>
+    limits.map((limit) => ({ ...limit, of: `${name === durableRuns ? "event" : "action"} ${limit.name}` })),
+  );
+  if (rows.length === 0) return null;
+
+  return (
+    <Card title="Limits">
+      <Table
+        rows={rows}
+        id={(l) => l.of}
+        empty=""
+        columns={{
+          Of: (l) => l.of,
+          Concurrency: (l) => l.concurrency,
+          Rate: (l) => formatRate(l.rate),
+          KeyConcurrency: (l) => l.key_concurrency,
+          KeyRate: (l) => formatRate(l.key_rate),
+          Running: (l) => count(l.running),
+          Waiting: (l) => count(l.waiting),
+          Oldest: (l) => <Elapsed from={l.oldest} />,
         }}
       />
     </Card>

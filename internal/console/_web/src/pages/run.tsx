@@ -1,6 +1,6 @@
 // One run, followed live.
 import { useStream } from "../api/live";
-import type { Run } from "../api/types";
+import type { Run, Step } from "../api/types";
 import { url } from "../router";
 import { Journal } from "../run/journal";
 import { Labels } from "../run/labels";
@@ -16,8 +16,22 @@ function stackOf({ stack, error, plans = [] }: Run) {
   return stack ?? plans.flatMap((plan) => plan.steps).find((step) => step.stack && error?.includes(step.error!))?.stack;
 }
 
+/** Returns the ID of the key that the gateway lacks. The gateway then leaves out the plans, and replaces the input. */
+function missingKey({ input, plans }: Run) {
+  return typeof input === "string" && !plans ? /^\(sealed with the key (\w+)\)$/.exec(input)?.[1] : undefined;
+}
+
+/** A record calls a step running as soon as it is due. This marks those as waiting that the run's limit holds back. */
+function withHeldSteps(run: Run): Run {
+  if (!run.limit) return run;
+
+  const isHeld = (step: Step) => step.state === "running" && !step.attempts && run.limit!.endsWith(` of ${step.kind}`);
+  const mark = (step: Step) => (isHeld(step) ? { ...step, state: "waiting", started: undefined } : step);
+  return { ...run, plans: run.plans?.map((plan) => ({ ...plan, steps: plan.steps.map(mark) })) };
+}
+
 export function RunPage({ id }: { id: string }) {
-  const live = useStream<Run, Run>(url`v1/runs/${id}/events`, "run", (run) => run);
+  const live = useStream<Run, Run>(url`v1/runs/${id}/events`, "run", withHeldSteps);
 
   return (
     <>
@@ -28,6 +42,11 @@ export function RunPage({ id }: { id: string }) {
         {(run) => (
           <>
             <Decisions run={run} />
+            {missingKey(run) && (
+              <Notice tone="idle" title={`Sealed with the key ${missingKey(run)}, which this gateway lacks`}>
+                Only a gateway with that key shows the run's plans and values, or can send it a value.
+              </Notice>
+            )}
             {run.untaken?.map(({ name, value }) => (
               <Notice tone="warn" title={`Ended without taking the signal ${name}`}>
                 {value !== undefined && <ShortValue of={value} />}

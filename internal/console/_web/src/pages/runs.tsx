@@ -101,7 +101,7 @@ export function RunsPage() {
                 Run: (run) => (
                   <>
                     <a href={url`#/runs/${run.id}`}>{run.id}</a>
-                    <small class="excerpt">{run.error}</small>
+                    <small class="excerpt">{run.error ?? (run.limit && `Waits for the ${run.limit}`)}</small>
                     {run.labels && <Labels of={run.labels} />}
                   </>
                 ),

@@ -1,14 +1,16 @@
 // The labels of a run, each a link to the runs that have it.
 import { url } from "../router";
+import { Tags } from "../ui/layout";
 
 export function Labels({ of = {} }: { of?: Record<string, string> }) {
   return (
-    <span class="tags">
-      {Object.entries(of).map(([name, value]) => (
-        <a class="quiet" title="Show the runs with this label" href={url`#/runs?label=${`${name}=${value}`}`}>
-          {name}={value}
+    <Tags
+      of={Object.entries(of).map(([name, value]) => `${name}=${value}`)}
+      tag={(label) => (
+        <a class="quiet excerpt" title={`Show the runs with the label ${label}`} href={url`#/runs?label=${label}`}>
+          {label}
         </a>
-      ))}
-    </span>
+      )}
+    />
   );
 }

@@ -72,14 +72,18 @@ export function Facts({ of }: { of: Record<string, Children> }) {
 const fewTags = 4;
 
 /** Shows a few names, and the rest on request. */
-export function Tags({ of = [] }: { of?: string[] }) {
+export function Tags({
+  of = [],
+  tag = (text) => <span>{text}</span>,
+}: {
+  of?: string[];
+  tag?: (text: string) => Children;
+}) {
   const [all, setAll] = useState(false);
 
   return (
     <span class="tags">
-      {(all ? of : of.slice(0, fewTags)).map((text) => (
-        <span>{text}</span>
-      ))}
+      {(all ? of : of.slice(0, fewTags)).map(tag)}
       {of.length > fewTags && (
         <button aria-expanded={all} onClick={() => setAll(!all)}>
           {all ? "fewer" : `${of.length - fewTags} more`}
