@@ -278,20 +278,23 @@ func (c *Command) beginLimited() error {
 func (r *Run) reportStart() { r.inner.ReportStart(r.node.durableRuns.ReportStart) }
 
 // acquireForTask implements nodeapi.Execution.AcquireLeave.
-func (n *Node) acquireForTask(ctx *runner.Context, h any, key string, giveBack <-chan struct{}) (nodeapi.Permit, wire.Report) {
+func (n *Node) acquireForTask(ctx *runner.Context, h any, r nodeapi.LeaveRequest) (nodeapi.Permit, nodeapi.Place, wire.Report) {
 	handler, l := h.(Handler), limitsOf(h) //nolint:forcetypeassert // only an Action has limits
 	if err := l.check(); err != nil {
-		return nil, fault.NeverRan(fmt.Errorf("%w: %s: %w", ErrInvalid, handler.Kind(), err), fault.Permanent)
+		return nil, nil, fault.NeverRan(fmt.Errorf("%w: %s: %w", ErrInvalid, handler.Kind(), err), fault.Permanent)
 	}
 	if err := n.checkLevelOfLimits(ctx, handler); errors.Is(err, ErrInvalid) {
-		return nil, fault.NeverRan(err, fault.Permanent)
+		return nil, nil, fault.NeverRan(err, fault.Permanent)
 	} else if err != nil {
-		return nil, fault.NeverRan(err, fault.Refused)
+		return nil, nil, fault.NeverRan(err, fault.Refused)
 	}
 
-	permit, err := n.limits.Acquire(ctx, runlog.Ticket{Kind: handler.Kind(), Key: key}, l.gate(), giveBack)
-	if err != nil {
-		return nil, fault.NeverRan(err, flagsOfNoLeave(err, true))
+	switch permit, place, err := n.limits.AcquireForTask(ctx, handler.Kind(), l.gate(), r); {
+	case err != nil:
+		return nil, nil, fault.NeverRan(err, flagsOfNoLeave(err, true))
+	case place != nil:
+		return nil, place, wire.Report{}
+	default:
+		return permit, nil, wire.Report{}
 	}
-	return permit, wire.Report{}
 }

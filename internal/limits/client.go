@@ -24,6 +24,7 @@
 //
 //	client.go  the Client, its session, and the waits of senders
 //	permit.go  the leave that a worker holds
+//	tasks.go   the tickets of tasks, which wait without a slot
 package limits
 
 import (
@@ -194,14 +195,30 @@ func (c *Client) handleMessage(o *proto.Output) error {
 		return nil
 	}
 
-	w.hasLeave = true
+	isTrial := w.answered != nil
+	defer w.endTrial()
+	if len(o.Val) == 0 {
+		return nil
+	}
+
 	delay, _ := binary.Uvarint(o.Val)
-	if w.delay = time.Duration(delay) * time.Millisecond; w.ticket.Claimed || w.delay <= claimLead {
+	w.hasLeave, w.delay = true, time.Duration(delay)*time.Millisecond
+	if isTrial && delay <= proto.MaxClaimDelay {
+		w.ticket.Claimed = true
+		delete(c.waits, w.request)
+		return nil
+	}
+
+	lead := claimLead
+	if w.ofTask { // the rest would be spent in a slot
+		lead = 0
+	}
+	if w.ticket.Claimed || w.delay <= lead {
 		w.end()
 		return nil
 	}
 
-	time.AfterFunc(w.delay-claimLead, func() {
+	time.AfterFunc(w.delay-lead, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.waits[w.request] != nil {
@@ -221,19 +238,26 @@ type Wait struct {
 	delay   time.Duration // from its leave until the attempt may start
 
 	hasLeave bool
+
+	ofTask   bool          // see tasks.go
+	answered chan struct{} // not nil while proto.TicketTry has had no answer
 }
 
 // Ask asks for a ticket, and calls ended when the sender may go on. That is when the ticket has leave, when no
 // handler of the action has limits any more, or when this node has left. A worker checks in any case.
 func (c *Client) Ask(t runlog.Ticket, ended func()) *Wait {
+	return c.ask(&Wait{ticket: t, ended: ended})
+}
+
+func (c *Client) ask(w *Wait) *Wait {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastRequest++
-	w := &Wait{client: c, ticket: t, request: c.lastRequest, ended: ended}
+	w.client, w.request = c, c.lastRequest
 	c.waits[w.request] = w
 
 	switch {
-	case c.left || !t.Claimed && !c.isLimited(t.Kind): // Changed may have come since the caller has looked
+	case c.left || w.isLifted(): // Changed may have come since the caller has looked
 		w.end()
 	case c.ensureOpen():
 		w.send()
@@ -256,12 +280,22 @@ func (c *Client) TicketOfCall(ctx context.Context, life uint64, kind, key string
 	return t
 }
 
+// isLifted reports whether the wait is that of a sender, and no handler of its action has limits.
+func (w *Wait) isLifted() bool {
+	return !w.ticket.Claimed && !w.ofTask && !w.client.isLimited(w.ticket.Kind)
+}
+
 func (w *Wait) send() {
+	what := uint64(proto.TicketAsk)
+	if w.answered != nil {
+		what = proto.TicketTry
+	}
 	w.session = w.client.exec.Session()
-	w.client.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketAsk, B: w.request, Val: runlog.AppendTicket(nil, &w.ticket)})
+	w.client.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: what, B: w.request, Val: runlog.AppendTicket(nil, &w.ticket)})
 }
 
 func (w *Wait) end() {
+	w.endTrial()
 	delete(w.client.waits, w.request)
 	w.client.node.Pool.Go(call(w.ended))
 }
@@ -291,7 +325,8 @@ func (w *Wait) Withdraw() {
 	w.notify(proto.TicketWithdrawn)
 }
 
-// Detach stops waiting, and leaves the ticket in its line for the next owner of its run.
+// Detach stops waiting, and leaves the ticket in its line for the next owner of its run, or the next worker
+// of its task.
 func (w *Wait) Detach() {
 	w.client.mu.Lock()
 	defer w.client.mu.Unlock()
@@ -307,7 +342,7 @@ func (l *nodeListener) Changed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.waits {
-		if !w.ticket.Claimed && !c.isLimited(w.ticket.Kind) {
+		if w.isLifted() {
 			w.notify(proto.TicketWithdrawn)
 			w.end()
 		}

@@ -3,6 +3,7 @@ package nodeapi
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/distgear/distgear/internal/membership/members"
 	"github.com/distgear/distgear/internal/runner"
@@ -25,10 +26,10 @@ type Execution struct {
 	// IsIdempotent reports whether h is an action that may run twice.
 	IsIdempotent func(h any) bool
 
-	// HasLimits reports whether h is an action with limits. AcquireLeave then waits until a task with a key may
-	// start. If it returns no permit, the report says why. Closing giveBack ends the wait with a refusal.
+	// HasLimits reports whether h is an action with limits. AcquireLeave then returns the permit with which a task
+	// may start, or the place in which its ticket waits, or a report that says why it has neither.
 	HasLimits    func(h any) bool
-	AcquireLeave func(c *runner.Context, h any, key string, giveBack <-chan struct{}) (Permit, wire.Report)
+	AcquireLeave func(c *runner.Context, h any, r LeaveRequest) (Permit, Place, wire.Report)
 
 	// Serve runs a command with h, wrapped like the node's own handlers. The handler gets ctx,
 	// which is derived from c.
@@ -55,6 +56,23 @@ type Execution struct {
 
 	// AnnounceKinds notifies the hub that OfferedKinds has changed. It may take seconds.
 	AnnounceKinds func()
+}
+
+// A LeaveRequest says how the attempt of a task asks for its ticket.
+type LeaveRequest struct {
+	Key, Name string          // of the ticket
+	GiveBack  <-chan struct{} // ends AcquireLeave with a refusal
+	OnLeave   func()          // called when a Place has leave, or the node has left; perhaps before AcquireLeave returns
+
+	Stays    bool          // AcquireLeave waits for the leave, and returns no Place
+	Behind   bool          // others wait before the task, so AcquireLeave returns a Place at once
+	Patience time.Duration // it does so too if the ledger has not answered by then; 0: never
+}
+
+// A Place is a ticket in its line: see limits.Wait.
+type Place interface {
+	Withdraw()
+	Detach()
 }
 
 // A Permit is the leave of one attempt: see limits.Permit. Serve calls Begin by itself.

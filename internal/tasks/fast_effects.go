@@ -105,6 +105,11 @@ func (f *FastQueue) startAttempt(s machine.Session, j *Job, l taskqueue.Lease) {
 // recall takes a leased task back unless it has started. It returns how many tasks that has ended.
 func (f *FastQueue) recall(j *Job) int {
 	switch {
+	case j.remote != nil && j.task.IsSetAside():
+		j.remote.recalled = true
+		j.remote.cancel() // its worker then gives it back
+	case j.local != nil && j.task.IsSetAside():
+		j.local.Cancel(context.Canceled)
 	case j.remote != nil:
 		return j.remote.recall()
 	case j.local != nil && j.local.worker.Withdraw(j.local):
@@ -168,6 +173,7 @@ func (w *fastWorker) HandleCondition(a *Attempt) {
 	f.mu.Lock()
 	defer f.unlock()
 	f.closeBypass()
+	stateOf(f).Advance(f.now())
 	stateOf(f).SetCondition(w.session, taskqueue.LeaseCondition{Lease: a.Lease(), Condition: a.condition()})
 }
 
@@ -181,6 +187,11 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 	}
 
 	stateOf(f).Advance(f.now())
+
+	if isGivenBackWithLeave(rep) && (!f.dropped || f.spares(j)) {
+		stateOf(f).ReturnWithLeave(&f.out, w.session, []taskqueue.Lease{l})
+		return false
+	}
 
 	// A remote attempt that this queue did not cancel was cancelled by its node, which leaves or
 	// has lost its session. If the action is idempotent, the attempt counts as given back.

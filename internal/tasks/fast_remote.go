@@ -123,7 +123,7 @@ func (n *remoteNode) Report(rep wire.Report) {
 }
 
 // setConditions passes the conditions of a remote worker's attempts to the machine. Attempts that are not among
-// them are Busy.
+// them are Busy, unless they were set aside.
 func (w *fastWorker) setConditions(now []taskqueue.LeaseCondition) {
 	listed := make(map[taskqueue.Lease]bool, len(now))
 	for _, c := range now {
@@ -284,7 +284,7 @@ func (a *remoteAttempt) Report(rep wire.Report) {
 	}
 
 	switch {
-	case isGivenBack(&rep) && !a.recalled: // the worker is closing, or its session has lapsed
+	case isGivenBack(&rep) && !a.recalled && !isGivenBackWithLeave(&rep): // the worker is closing, or its session has lapsed
 		a.worker.stall()
 	case a.worker.stalled:
 		a.worker.resume()

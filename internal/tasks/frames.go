@@ -70,14 +70,26 @@ func parseAttemptHeader(b []byte) (l taskqueue.Lease, depth uint8, rest []byte, 
 	return l, depth, rest, err
 }
 
+// The conditions that a queue understands.
+const (
+	noConditions = iota
+	allButLimited
+	allConditions
+)
+
 // appendPoll appends the input of a KindOffer command: the version that the queue has, and a byte that asks for
 // conditions. Older nodes neither send nor read that byte.
-func appendPoll(b []byte, version uint64) []byte { return append(binary.AppendUvarint(b, version), 1) }
+func appendPoll(b []byte, version uint64) []byte {
+	return append(binary.AppendUvarint(b, version), allConditions)
+}
 
 // parsePoll parses what appendPoll wrote. Versions count from 1.
-func parsePoll(b []byte) (version uint64, wantsConditions bool) {
+func parsePoll(b []byte) (version uint64, conditions byte) {
 	version, n := binary.Uvarint(b)
-	return version, n > 0 && n < len(b)
+	if n <= 0 || n == len(b) {
+		return version, noConditions
+	}
+	return version, b[n]
 }
 
 // pollAnswer is the answer to a KindOffer command.

@@ -1,44 +1,80 @@
 package tasks
 
 import (
+	"fmt"
+	"hash/fnv"
 	"slices"
+	"strconv"
+	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/transport"
 	"github.com/distgear/distgear/internal/transport/wire"
 )
 
-// An attempt waits for the limits of its action in its slot. So that a backlog does not take all slots:
+// An attempt of an action with limits asks for a ticket in its slot, and starts if that has leave at once. Otherwise:
 //
-//  1. After limitPatience the attempt has the condition Limited. Its queue then leases no further task of its line,
-//     which is its action and key.
-//  2. After as long again the queue knows that, and the attempt is given back if an older one of its line waits too.
-//     So are the attempts of its line that have no slot yet.
+//  1. The worker sets the attempt aside. It has the condition Limited, and neither a slot nor a goroutine. Its
+//     queue leases no further task of its line, which is its action and key (taskqueue/limited.go).
+//  2. When the ticket has leave, the worker gives the attempt back, and says so.
+//  3. The queue leases the task again, to any worker. That attempt claims the ticket by the task's name.
 
-// limitPatience is long enough for the ledger's answer, so that limits that are not reached cost nothing further.
-const limitPatience = 100 * time.Millisecond
+const (
+	// answerPatience is how long a task's first attempt waits in its slot for a ledger that does not answer. Later
+	// attempts wait on: with a ledger that is always slower, the task would never start.
+	answerPatience = time.Second
 
-// limitWait is an attempt that waits for the limits of its action. Worker.mu guards it.
-type limitWait struct {
-	attempt  *Attempt
-	timer    *time.Timer
-	limited  bool          // the attempt has that condition
-	over     bool          // the wait has ended, or giveBack is closed
-	giveBack chan struct{} // ends the wait
+	// An attempt of another node's fast queue is an open command, and the link to that node has only so much room.
+	// Beyond a quarter of that, such attempts wait in their slots.
+	maxInboundAside      = transport.Slots / 4
+	maxInboundAsideBytes = 16 << 20
+)
 
-	// yielded has the numbers of the tasks that were given back in favor of this one. One that comes again is in another lane of its
-	// queue, as with another priority, and has to wait too.
-	yielded []uint64
+// limitState is the part of a Worker that concerns the attempts that it has set aside.
+type limitState struct {
+	giveBackMu sync.Mutex // keeps the order of attempts that are given back; it comes before the mutexes of queues
+
+	// Under Worker.mu.
+	lines             map[line][]*limitWait   // the oldest is first
+	unpolled          map[*limitWait]struct{} // inbound ones whose queue has not heard of their condition
+	inboundAside      int
+	inboundAsideBytes int
 }
 
-// runLimited is runHandler for an action that has limits of its own. The attempt waits for them in its slot, and
-// its Timeout begins afterwards.
+// line is what the attempts share that their queue keeps in order.
+type line struct {
+	origin    uint64
+	kind, key string
+	depth     uint8
+}
+
+// limitWait is an attempt whose ticket waits in the ledger.
+type limitWait struct {
+	attempt *Attempt
+	line    line
+	place   nodeapi.Place
+
+	// Under Worker.mu.
+	unwatch  func() bool // the attempt's context
+	listed   bool        // it is in Worker.lines
+	hasLeave bool
+}
+
+// runLimited is runHandler for an action that has limits of its own. The attempt's Timeout begins when it has leave.
+// If it has to wait, isSetAside is true afterwards, and the report is not for its queue.
 func (a *Attempt) runLimited(w *Worker, h any) wire.Report {
 	w.rewatch(a, time.Time{})
-	wait := w.beginLimitWait(a)
-	permit, refusal := w.node.AcquireLeave(a.Context, h, a.limitKey(), wait.giveBack)
-	if w.endLimitWait(wait) && permit != nil { // otherwise the end of the lease ends the condition
-		w.conditionChanged(a)
+	wait := &limitWait{attempt: a, line: line{a.Origin(), a.Kind, a.limitKey(), a.depth}}
+	permit, place, refusal := w.node.AcquireLeave(a.Context, h, w.leaveRequest(wait))
+	if place != nil {
+		wait.place = place
+		a.ensureFamily().limitWait.Store(wait)
+		return fault.NeverRan(errSetAside, fault.Refused)
 	}
 	if permit == nil {
 		return refusal
@@ -50,98 +86,202 @@ func (a *Attempt) runLimited(w *Worker, h any) wire.Report {
 	return a.runHandler(w, h, now, permit)
 }
 
-func (w *Worker) beginLimitWait(a *Attempt) *limitWait {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	wait := &limitWait{attempt: a, giveBack: make(chan struct{})}
-	wait.timer = time.AfterFunc(limitPatience, func() { w.handleLongLimitWait(wait) })
-	w.limitWaits = append(w.limitWaits, wait)
-	return wait
-}
-
-// endLimitWait reports whether the condition of the attempt has changed.
-func (w *Worker) endLimitWait(wait *limitWait) (changed bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	wait.timer.Stop()
-	wait.over = true
-	w.limitWaits = slices.DeleteFunc(w.limitWaits, func(o *limitWait) bool { return o == wait })
-
-	if wait.limited {
-		wait.attempt.ensureFamily().limited.Store(false)
-	}
-	return wait.limited
-}
-
-// handleLongLimitWait takes the next of the two steps above.
-func (w *Worker) handleLongLimitWait(wait *limitWait) {
+// leaveRequest returns how an attempt asks for its ticket.
+func (w *Worker) leaveRequest(wait *limitWait) nodeapi.LeaveRequest {
 	a := wait.attempt
+	r := nodeapi.LeaveRequest{Key: wait.line.key, Name: a.ticketName(), OnLeave: func() { w.handleLeave(wait) }}
+	if a.depth == 0 { // running work needs those that are nested
+		r.GiveBack = w.closedCh
+	}
+
+	x, inbound := a.Reporter.(*inboundAttempt)
+	r.Stays = inbound && !x.server.knowsLimited(a.Origin())
+
 	w.mu.Lock()
-	switch {
-	case wait.over:
-		w.mu.Unlock()
-	case !wait.limited:
-		wait.limited = true
-		a.ensureFamily().limited.Store(true)
-		wait.timer.Reset(limitPatience)
-		w.mu.Unlock()
-		w.conditionChanged(a)
-	default:
-		w.yieldToOlderLocked(wait)
-		queued := w.withdrawLineLocked(a)
-		w.mu.Unlock()
-		giveBack(queued)
+	defer w.mu.Unlock()
+	r.Stays = r.Stays || inbound && (w.inboundAside >= maxInboundAside || w.inboundAsideBytes >= maxInboundAsideBytes)
+	if a.hasFirstLease() && !r.Stays { // a later lease may have a ticket to claim
+		r.Patience, r.Behind = answerPatience, len(w.lines[wait.line]) > 0
 	}
+	return r
 }
 
-// yieldToOlderLocked gives an attempt back if an older one of its line waits.
-func (w *Worker) yieldToOlderLocked(wait *limitWait) {
-	a, oldest := wait.attempt, wait
-	for _, o := range w.limitWaits {
-		if !o.over && o.attempt.taskNumber() < oldest.attempt.taskNumber() && o.attempt.isInLineOf(a) {
-			oldest = o
+// isSetAside reports whether the attempt will not start, because its ticket has had to wait.
+func (a *Attempt) isSetAside() bool {
+	f := a.family.Load()
+	return f != nil && f.limitWait.Load() != nil
+}
+
+// setAsideAndLock is finishAndLock for an attempt whose ticket waits.
+func (w *Worker) setAsideAndLock(s *slot, a *Attempt) {
+	wait := a.family.Load().limitWait.Load()
+	a.Reporter.HandleCondition(a) // while it is in its slot, where a bypass that closes finds it
+
+	w.mu.Lock()
+	w.listLocked(wait)
+	s.returned = true
+	held, hasLeave, unwanted := s.held && !s.abandoned, wait.hasLeave, !w.takesLocked(a)
+	w.mu.Unlock()
+	w.notifyWatchers()
+
+	// What has happened before the attempt was listed has not found it.
+	if unwanted {
+		w.abandonWaits(wait)
+	} else if hasLeave {
+		w.handleLeave(wait)
+	}
+	if held {
+		w.node.Release()
+	}
+
+	w.mu.Lock()
+	w.clearSlotLocked(s)
+}
+
+// listLocked adds an attempt to its line.
+func (w *Worker) listLocked(wait *limitWait) {
+	if w.lines == nil {
+		w.lines, w.unpolled = map[line][]*limitWait{}, map[*limitWait]struct{}{}
+	}
+
+	a := wait.attempt
+	w.lines[wait.line], wait.listed = append(w.lines[wait.line], wait), true
+	wait.unwatch = a.AfterFunc(func() { w.abandonWaits(wait) })
+	if _, inbound := a.Reporter.(*inboundAttempt); !inbound {
+		a.Input = nil // the next lease brings it again
+		return
+	}
+	w.unpolled[wait] = struct{}{}
+	w.inboundAside, w.inboundAsideBytes = w.inboundAside+1, w.inboundAsideBytes+len(a.Input)
+}
+
+// unlistLocked undoes listLocked for so many attempts of a line, from an index on, and returns them.
+func (w *Worker) unlistLocked(of line, from, n int) []*limitWait {
+	waits := slices.Clone(w.lines[of][from : from+n])
+	if w.lines[of] = slices.Delete(w.lines[of], from, from+n); len(w.lines[of]) == 0 {
+		delete(w.lines, of)
+	}
+
+	for _, wait := range waits {
+		wait.listed = false
+		wait.unwatch()
+		if _, inbound := wait.attempt.Reporter.(*inboundAttempt); inbound {
+			delete(w.unpolled, wait)
+			w.inboundAside, w.inboundAsideBytes = w.inboundAside-1, w.inboundAsideBytes-len(wait.attempt.Input)
 		}
 	}
-
-	if oldest != wait && !slices.Contains(oldest.yielded, a.taskNumber()) {
-		oldest.yielded = append(oldest.yielded, a.taskNumber())
-		wait.over = true
-		close(wait.giveBack)
-	}
+	return waits
 }
 
-// withdrawLineLocked withdraws the attempts of a line that wait for a slot.
-func (w *Worker) withdrawLineLocked(of *Attempt) (withdrawn []*Attempt) {
-	for i := range w.queue.Len() {
-		if a := *w.queue.At(i); a.state == attemptQueued && !a.bypassed && a.isInLineOf(of) {
-			a.state = attemptWithdrawn
-			withdrawn = append(withdrawn, a)
-		}
-	}
-	return withdrawn
-}
+// handleLeave gives back an attempt whose ticket has leave. The older ones of its line go first: they have got leave
+// before, but their callbacks may come later.
+func (w *Worker) handleLeave(wait *limitWait) {
+	w.giveBackMu.Lock()
+	defer w.giveBackMu.Unlock()
 
-// giveBackLimitWaitsLocked gives back the attempts that wait for limits, like the others that have not started when
-// their worker stops. Running work needs those that are nested.
-func (w *Worker) giveBackLimitWaitsLocked() {
-	for _, wait := range w.limitWaits {
-		if !wait.over && wait.attempt.depth == 0 {
-			wait.over = true
-			close(wait.giveBack)
+	var waits []*limitWait
+	w.mu.Lock()
+	if wait.hasLeave = true; wait.listed {
+		waits = w.unlistLocked(wait.line, 0, slices.Index(w.lines[wait.line], wait)+1)
+	}
+	w.mu.Unlock()
+
+	for _, o := range waits {
+		o.place.Detach()
+		if durable, ok := o.attempt.Reporter.(*durableAttempt); ok {
+			durable.returnWithLeave()
+		} else {
+			rep := fault.NeverRan(errSetAside, fault.Refused)
+			o.attempt.Reporter.HandleReport(o.attempt, &rep)
 		}
 	}
 }
 
-func (a *Attempt) isInLineOf(o *Attempt) bool {
-	return a.Origin() == o.Origin() && a.Kind == o.Kind && a.depth == o.depth && a.limitKey() == o.limitKey()
+// abandonWaits gives attempts back without leave, and ends their tickets. Their queue ends those that it has cancelled.
+func (w *Worker) abandonWaits(waits ...*limitWait) {
+	for _, wait := range slices.Backward(waits) { // each task goes to the front of its lane
+		w.mu.Lock()
+		listed := wait.listed
+		if listed {
+			w.unlistLocked(wait.line, slices.Index(w.lines[wait.line], wait), 1)
+		}
+		w.mu.Unlock()
+
+		if listed {
+			wait.place.Withdraw()
+			giveBack([]*Attempt{wait.attempt})
+		}
+	}
 }
 
-// taskNumber returns the number of the attempt's task in its queue.
-func (a *Attempt) taskNumber() uint64 {
-	if r, ok := a.Reporter.(*durableAttempt); ok {
-		return r.lease.Number
+// findWaitsLocked returns the waits of those attempts that are set aside for which pick reports true.
+func (w *Worker) findWaitsLocked(pick func(*Attempt) bool) (waits []*limitWait) {
+	for _, all := range w.lines {
+		for _, wait := range all {
+			if pick(wait.attempt) {
+				waits = append(waits, wait)
+			}
+		}
 	}
-	return a.name.number
+	return waits
+}
+
+// takeUnpolledLocked returns the conditions of the attempts of another node's queue that were set aside since its last
+// poll. That condition is final, and there may be thousands, so each is sent once.
+func (w *Worker) takeUnpolledLocked(origin uint64) (all []taskqueue.LeaseCondition) {
+	for wait := range w.unpolled {
+		if wait.line.origin == origin {
+			delete(w.unpolled, wait)
+			all = append(all, taskqueue.LeaseCondition{Lease: wait.attempt.Lease(), Condition: taskqueue.Limited})
+		}
+	}
+	return all
+}
+
+var errSetAside = fmt.Errorf("%w: the task waits for the limits of its action, and gets another lease", fault.ErrQueueTimeout)
+
+// isGivenBackWithLeave reports whether a FastQueue has a report from handleLeave.
+func isGivenBackWithLeave(rep *wire.Report) bool {
+	return isGivenBack(rep) && rep.Error.Message == errSetAside.Error()
+}
+
+// returnWithLeave gives the ledger the lease of an attempt that was set aside.
+func (a *durableAttempt) returnWithLeave() {
+	q := a.holder.q
+	q.mu.Lock()
+	defer q.unlock()
+	if q.leases[a.lease.Number] == a {
+		delete(q.leases, a.lease.Number)
+		delete(q.changed, a)
+		a.holder.leased--
+		q.exec.Send(proto.Op{Verb: proto.VerbLeaseReturn, A: proto.LeasesHaveLeave, Val: taskqueue.AppendLease(nil, a.lease)})
+	}
+}
+
+// ticketName returns the name of the ticket of the attempt's task, which is the same at all workers.
+func (a *Attempt) ticketName() string {
+	name, executor := a.name, fnv.New64a() // the executor's name could make it too long
+	switch r := a.Reporter.(type) {
+	case *durableAttempt:
+		name.number = r.lease.Number
+		executor.Write([]byte(r.holder.q.name))
+	case *inboundAttempt:
+		executor.Write([]byte(r.server.name))
+	case *fastWorker:
+		executor.Write([]byte(r.f.name))
+	}
+	return runlog.TaskTicketPrefix + strconv.FormatUint(executor.Sum64(), 36) + "." + name.String()
+}
+
+// hasFirstLease reports whether the attempt's task was never leased before.
+func (a *Attempt) hasFirstLease() bool {
+	switch r := a.Reporter.(type) {
+	case *durableAttempt:
+		return r.lease.Epoch == 1
+	case *inboundAttempt:
+		return a.epoch == 1
+	}
+	return a == &a.job.first // a bypass that closes may be writing the epoch
 }
 
 // limitKey returns the key of the attempt's task.

@@ -39,7 +39,7 @@ type family struct {
 	waitsHere      atomic.Int32              // goroutines that wait for tasks of the attempt's own queue
 	waitsElsewhere atomic.Int32              // and for those of other queues
 	elsewhereSince atomic.Pointer[time.Time] // when the first of those began to wait
-	limited        atomic.Bool               // the attempt has waited long for the limits of its action
+	limitWait      atomic.Pointer[limitWait] // not nil: the attempt is set aside
 
 	mu         sync.Mutex
 	children   []child // those that are not awaited yet, oldest first; some may have ended
@@ -72,7 +72,7 @@ func (a *Attempt) condition() taskqueue.Condition {
 	switch f := a.family.Load(); {
 	case a.hung.Load():
 		return taskqueue.Hung
-	case f != nil && f.limited.Load():
+	case a.isSetAside():
 		return taskqueue.Limited
 	case f != nil && f.waitsHere.Load() > 0:
 		return taskqueue.WaitsHere

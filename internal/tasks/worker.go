@@ -60,7 +60,7 @@ type Worker struct {
 	watchdog    *time.Timer // calls findHung; nil before the first use
 	watchdogAt  time.Time   // zero: it is not set
 
-	limitWaits []*limitWait // of the attempts that wait for the limits of their actions
+	limitState
 }
 
 // The phases of a Worker.
@@ -165,7 +165,7 @@ func (w *Worker) notifyWatchers() {
 func (w *Worker) Enqueue(a *Attempt) bool {
 	a.worker = w
 	w.mu.Lock()
-	if w.phase == phaseSealed || w.phase == phaseClosed && a.depth == 0 {
+	if !w.takesLocked(a) {
 		w.mu.Unlock()
 		return false
 	}
@@ -179,6 +179,11 @@ func (w *Worker) Enqueue(a *Attempt) bool {
 		w.node.Pool.Go(w)
 	}
 	return true
+}
+
+// takesLocked reports whether the worker's phase allows an attempt to wait here.
+func (w *Worker) takesLocked(a *Attempt) bool {
+	return w.phase == phaseOpen || w.phase == phaseClosed && a.depth > 0
 }
 
 // claimStartLocked reports whether the caller must start another goroutine. Only one is starting at
@@ -244,7 +249,7 @@ func (w *Worker) Run() {
 		began := now
 		now = time.Now()
 		ended = w.finishAndLock(s, a)
-		if w.recordDurationLocked(now.Sub(began)) {
+		if !a.isSetAside() && w.recordDurationLocked(now.Sub(began)) {
 			w.mu.Unlock()
 			w.notifyWatchers()
 			w.mu.Lock()
@@ -300,6 +305,11 @@ func (w *Worker) runOne(s *slot, a *Attempt, began time.Time) {
 // attempt that has succeeded it returns the job instead of reporting; the caller passes the job to
 // endBypassed after it has released mu.
 func (w *Worker) finishAndLock(s *slot, a *Attempt) (ended *Job) {
+	if a.isSetAside() {
+		w.setAsideAndLock(s, a)
+		return nil
+	}
+
 	a.Progress.Finish()
 	w.mu.Lock()
 	a.over.Store(true)
@@ -438,7 +448,7 @@ func (w *Worker) idleSignal() <-chan struct{} {
 	return w.idle
 }
 
-// Cancel cancels the running attempts.
+// Cancel cancels the running attempts, and gives back those that are set aside.
 func (w *Worker) Cancel() { w.cancelRunning(func(*Attempt) bool { return true }) }
 
 func (w *Worker) cancelRunning(pick func(*Attempt) bool) {
@@ -449,8 +459,10 @@ func (w *Worker) cancelRunning(pick func(*Attempt) bool) {
 			current = append(current, s.attempt)
 		}
 	}
+	waits := w.findWaitsLocked(pick)
 	w.mu.Unlock()
 
+	w.abandonWaits(waits...)
 	for _, a := range current {
 		a.Cancel(context.Canceled)
 	}

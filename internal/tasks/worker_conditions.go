@@ -73,6 +73,7 @@ func (w *Worker) takeSurplusLocked(kind string) (surplus []*Attempt) {
 func (w *Worker) conditionsFor(origin uint64) (all []taskqueue.LeaseCondition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	all = w.takeUnpolledLocked(origin)
 	for _, s := range w.allSlots {
 		if a := s.attempt; a != nil && a.Origin() == origin && a.condition() != taskqueue.Busy {
 			all = append(all, taskqueue.LeaseCondition{Lease: a.Lease(), Condition: a.condition()})

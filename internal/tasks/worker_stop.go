@@ -48,11 +48,12 @@ func (w *Worker) enterPhase(phase uint8, onlyIfIdle bool) (entered bool) {
 	for a := w.pop(); a != nil; a = w.pop() {
 		back = append(back, a)
 	}
-	w.giveBackLimitWaitsLocked()
+	waits := w.findWaitsLocked(func(a *Attempt) bool { return !w.takesLocked(a) })
 	w.mu.Unlock()
 
 	w.notifyWatchers()
 	giveBack(back)
+	w.abandonWaits(waits...)
 	return true
 }
 

@@ -137,9 +137,13 @@ func (x *Executor) Apply(c *Call) {
 		x.handleReports(c)
 	case proto.VerbLeaseReturn:
 		ls, err := taskqueue.ParseLeases(o.Val)
-		if err == nil && o.A == 1 {
+		switch {
+		case err != nil:
+		case o.A == 1:
 			x.queue.DeclineRecalls(&x.out, who.Session, ls)
-		} else if err == nil {
+		case o.A == proto.LeasesHaveLeave && c.Workflows && !c.OfRuns:
+			x.queue.ReturnWithLeave(&x.out, who.Session, ls)
+		default:
 			x.queue.ReturnLeases(&x.out, who.Session, ls)
 		}
 		x.answer(c, err)

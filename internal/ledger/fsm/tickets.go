@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -22,7 +23,8 @@ import (
 //  3. The worker that gets the command claims it by its name. Without a claim it lapses after claimTimeout.
 //  4. The worker reports the start and the end, or its session ends.
 //
-// A worker whose command has no such ticket asks for one that is claimed from the beginning.
+// A worker whose command has no such ticket asks for one that is claimed from the beginning. The worker of a
+// task does steps 1 to 3 in one operation if the ticket has leave at once, and otherwise acts as its sender.
 
 // ticketHolder is the worker to which the queue leases all tickets. No session has this ID.
 const ticketHolder = machine.Session(math.MaxUint64)
@@ -156,7 +158,7 @@ func (x *Executor) applyToTickets(c *Call) {
 	switch {
 	case c.Op.A == proto.LimitsDeclare:
 		err = x.declareLimits(c)
-	case c.Op.A == proto.TicketAsk && t == nil:
+	case (c.Op.A == proto.TicketAsk || c.Op.A == proto.TicketTry) && t == nil:
 		err = x.askForTicket(c)
 	case c.Op.A < proto.TicketStarted || c.Op.A > proto.TicketWithdrawn:
 		err = machine.ErrMalformed
@@ -170,6 +172,23 @@ func (x *Executor) applyToTickets(c *Call) {
 
 	x.answer(c, err)
 	x.flushEffects(c)
+	if c.Op.A == proto.TicketTry && err == nil {
+		x.claimOrDecline(c)
+	}
+}
+
+// claimOrDecline ends a proto.TicketTry. If the ticket has leave, its session has been notified of that.
+func (x *Executor) claimOrDecline(c *Call) {
+	t := x.tickets.bySession[c.By][c.Op.B]
+	switch k := ticketOf(t); {
+	case t.State != taskqueue.Leased:
+		c.Ledger.Emit(machine.Who{Session: c.By}, &proto.Output{Code: machine.Message, Aux: proto.AuxTicket, Num: c.Op.B})
+	case k.earliest-x.queue.Now() <= proto.MaxClaimDelay:
+		k.name, k.run, k.claimed = "", 0, true
+		x.tickets.remove(t)
+		x.queue.ReplaceInput(t, k.encode())
+		x.tickets.add(t)
+	}
 }
 
 // declareLimits handles proto.LimitsDeclare.
@@ -192,7 +211,7 @@ func (x *Executor) offerDeclaredKinds() {
 	x.queue.SetOffer(&x.out, ticketHolder, taskqueue.Offer{Kinds: kinds, Slots: math.MaxInt32})
 }
 
-// askForTicket handles proto.TicketAsk.
+// askForTicket handles proto.TicketAsk, and begins a proto.TicketTry.
 func (x *Executor) askForTicket(c *Call) error {
 	asked, ok := runlog.ParseTicket(c.Op.Val)
 	spec := taskqueue.Spec{Kind: asked.Kind, Key: asked.Key, Idempotent: true, Timeout: claimTimeoutOf(&asked)}
@@ -208,7 +227,11 @@ func (x *Executor) askForTicket(c *Call) error {
 	t := x.tickets.byName[asked.Name]
 	same := t != nil && t.Kind() == asked.Kind && t.Key() == asked.Key
 	if same && (t.State == taskqueue.Leased || !k.claimed) {
-		k.earliest = ticketOf(t).earliest
+		old := ticketOf(t)
+		if k.earliest = old.earliest; t.State != taskqueue.Leased && strings.HasPrefix(asked.Name, runlog.TaskTicketPrefix) {
+			x.notifyOfLeave(c, &old) // that worker may be the one whose lease is current, and must not wait for ever
+		}
+
 		x.tickets.remove(t)
 		t = x.queue.FindNumber(t.Number) // a snapshot in parts keeps the task as it was
 		t.Val, t.Timeout = k.encode(), max(t.Timeout, spec.Timeout)

@@ -80,6 +80,28 @@ func TestTickets_CanBeListed(t *testing.T) {
 	}
 }
 
+func TestTickets_ATryIsAnsweredAtOnce_AndClaimsOnlyWithLeave(t *testing.T) {
+	l := newLimitsLedger(t)
+	l.declare(taskqueue.Gate{Running: 1})
+	try := func(request uint64, task string, wantAnswers ...uint64) {
+		t.Helper()
+		ticket := runlog.Ticket{Kind: "pay", Name: runlog.TaskTicketPrefix + task}
+		answers := l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketTry, B: request, Val: runlog.AppendTicket(nil, &ticket)})
+		if !slices.Equal(answers, wantAnswers) {
+			t.Errorf("the try %d has answers for %v, want %v", request, answers, wantAnswers)
+		}
+	}
+
+	try(1, "a", 1)
+	try(2, "b", 2)
+	try(3, "b", 2, 3) // the worker from which it takes the ticket does not wait on
+
+	l.pass(2 * claimTimeout)
+	if g := l.executor(proto.LimitsExecutor).queue.GateStats()[0]; g.Running != 1 || g.Waiting != 1 {
+		t.Errorf("the gate is %+v, want a claimed ticket and one that waits", g)
+	}
+}
+
 // randomLimitStep does something with runs, tickets, their limits or the time.
 func (l *runsLedger) randomLimitStep(rng *rand.Rand) {
 	key := []string{"", "a", "b", "c/d"}[rng.IntN(4)]
@@ -103,6 +125,9 @@ func (l *runsLedger) randomLimitStep(rng *rand.Rand) {
 		raise("r" + strconv.FormatInt(l.sent, 10))
 	case n < 12:
 		l.pass(rng.Int64N(500))
+	case n == 15:
+		ticket := runlog.Ticket{Kind: "pay", Key: key, Name: runlog.TaskTicketPrefix + name}
+		l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketTry, B: request, Val: runlog.AppendTicket(nil, &ticket)})
 	case n < 16:
 		l.askForTicket(request, runlog.Ticket{Name: name, Key: key, Claimed: true, Nested: n == 12})
 	case n < 24:

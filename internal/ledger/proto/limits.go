@@ -18,10 +18,20 @@ const (
 	TicketWithdrawn
 )
 
+// TicketTry is a further A for LimitsExecutor: TicketAsk for a task, which AuxTicket answers at once. If the ticket has
+// leave with a delay of at most MaxClaimDelay ms, it is claimed. Otherwise it stays unclaimed.
+const (
+	TicketTry     = 86
+	MaxClaimDelay = 2
+)
+
+// LeasesHaveLeave is A of a VerbLeaseReturn whose tasks were set aside, and whose tickets have leave now.
+const LeasesHaveLeave = 2
+
 // RunsStarted is A of the VerbTaskOperate by which an owner says that it has called the handler of the run with the
 // number B. Only a run with a key or a rate needs it, from LevelWorkflows on. It has no answer.
 const RunsStarted = 85
 
 // AuxTicket is Aux of the output that gives a ticket leave. Num is the session's number of the ticket. Val is a
-// uvarint: how many ms its attempt must still wait.
+// uvarint: how many ms its attempt must still wait. An empty Val answers a TicketTry whose ticket has no leave yet.
 const AuxTicket = 80

@@ -51,11 +51,12 @@ type dispatcher[V any] struct {
 	bucket  bucket // of Limits.Rate
 	rateDue int64  // when the bucket has enough for the next ready task; 0: no task waits for the rate
 	ready   int    // tasks
-	leased  int    // tasks
+	leased  int    // tasks, without those that are set aside
 	hung    int    // leased tasks with the condition Hung
 
 	readyNested depthCounts // ready tasks whose depth is not 0
 	lent        depthCounts // leased tasks that wait
+	setAside    int         // leased tasks with the condition Limited
 	suspects    int         // ready and leased tasks that run alone
 	nextSuspect *lane[V]    // scratch of pickBySearch, as is drained: see chooseDrained
 	drained     *worker[V]
@@ -72,6 +73,7 @@ type dispatcher[V any] struct {
 	unheard int              // leases: see small_keys.go
 
 	keys       map[string]*key[V]
+	keyOrder   []*key[V]                 // the same keys: see many_keys.go. No result depends on their order
 	noKey      *key[V]                   // the key of tasks without one; it is not in keys
 	noKeyLanes map[noKeyLane[V]]*lane[V] // of noKey, with a rank other than 0
 	idleKeys   keyList[V]                // keys without tasks that are kept for their preferred worker
@@ -149,10 +151,7 @@ func (d *dispatcher[V]) configure(l Limits) {
 }
 
 func (d *dispatcher[V]) sortedKeys() []*key[V] {
-	all := make([]*key[V], 0, len(d.keys))
-	for _, k := range d.keys {
-		all = append(all, k)
-	}
+	all := slices.Clone(d.keyOrder)
 	slices.SortFunc(all, func(a, b *key[V]) int { return strings.Compare(a.name, b.name) })
 	return all
 }
@@ -290,7 +289,7 @@ func (d *dispatcher[V]) pick() (*lane[V], *worker[V]) {
 	} else {
 		best, by = d.pickByCredit()
 	}
-	if best == nil || best.flow.key.isNoKey || len(best.flow.lanes) == 1 {
+	if best == nil || best.flow.key.isNoKey || len(best.flow.lanes) == 1 || best.class.HasLeave {
 		return best, by
 	}
 
@@ -402,6 +401,9 @@ func (d *dispatcher[V]) lease(l *lane[V], w *worker[V]) *Task[V] {
 	}
 
 	d.passTurn(l, newWorker)
+	if l.class.HasLeave {
+		d.setHasLeave(t, false)
+	}
 	if l.class.gate != nil && !l.class.Admitted {
 		d.admit(t)
 	}

@@ -18,10 +18,11 @@ const (
 	classSuspect
 	classAdmitted
 	classStarting
+	classHasLeave
 )
 
 func (id *classID) flags() byte {
-	return flagBits(id.Idempotent, id.Lost, id.Suspect, id.Admitted, id.Starting)
+	return flagBits(id.Idempotent, id.Lost, id.Suspect, id.Admitted, id.Starting, id.HasLeave)
 }
 
 func compareClasses[V any](a, b *class[V]) int {
@@ -76,10 +77,12 @@ func (w *writer[V]) classes(d *dispatcher[V]) map[*class[V]]uint64 {
 }
 
 func (w *writer[V]) keys(d *dispatcher[V], keys []*key[V]) {
-	numbers := make(map[*key[V]]uint64, len(keys))
+	numbers := make(map[*key[V]]uint64, d.idleKeys.n)
 	w.uint(uint64(len(keys)))
 	for i, k := range keys {
-		numbers[k] = uint64(i)
+		if k.idle {
+			numbers[k] = uint64(i)
+		}
 		w.text(k.name)
 		w.uint(uint64(k.bucket.used), uint64(k.bucket.at), uint64(k.due), uint64(k.worker))
 		w.bool(k.blocked)
@@ -99,7 +102,7 @@ func (w *writer[V]) keys(d *dispatcher[V], keys []*key[V]) {
 
 // lanesOf writes the lanes without key, and then those of each key.
 func (w *writer[V]) lanesOf(d *dispatcher[V], keys []*key[V], classes map[*class[V]]uint64) {
-	w.lanes = map[*lane[V]]uint64{}
+	w.lanes, w.laneOrder = map[*lane[V]]uint64{}, make([]*lane[V], 0, len(keys)+len(classes))
 
 	var noKey []*lane[V]
 	for c := range classes {
@@ -138,8 +141,20 @@ func (w *writer[V]) lanesOf(d *dispatcher[V], keys []*key[V], classes map[*class
 }
 
 func (w *writer[V]) numberLane(l *lane[V]) {
-	w.lanes[l] = uint64(len(w.laneOrder))
+	// AppendBinary may be called while a snapshot in parts is written, so only the latter numbers the lanes themselves.
+	if w.inParts {
+		l.frozenNumber = uint64(len(w.laneOrder))
+	} else {
+		w.lanes[l] = uint64(len(w.laneOrder))
+	}
 	w.laneOrder = append(w.laneOrder, l)
+}
+
+func (w *writer[V]) numberOf(l *lane[V]) uint64 {
+	if w.inParts {
+		return l.frozenNumber
+	}
+	return w.lanes[l]
 }
 
 // dispatcher reads a dispatcher without tasks into d, and returns its lanes in the order of their
@@ -171,9 +186,9 @@ func (r *restorer[V]) classes(d *dispatcher[V]) (classes []*class[V]) {
 
 	for range count {
 		id := classID{Kind: r.Text(), Labels: r.Text()}
-		flags := r.Flags(classIdempotent | classLost | classSuspect | classAdmitted | classStarting)
+		flags := r.Flags(classIdempotent | classLost | classSuspect | classAdmitted | classStarting | classHasLeave)
 		id.Idempotent, id.Lost, id.Suspect = flags&classIdempotent != 0, flags&classLost != 0, flags&classSuspect != 0
-		id.Admitted, id.Starting = flags&classAdmitted != 0, flags&classStarting != 0
+		id.Admitted, id.Starting, id.HasLeave = flags&classAdmitted != 0, flags&classStarting != 0, flags&classHasLeave != 0
 		if r.Bad() || d.classes[id] != nil || id.Admitted && d.gates == nil {
 			r.Fail()
 			return nil
@@ -198,7 +213,7 @@ func (r *restorer[V]) keys(d *dispatcher[V]) (keys []*key[V]) {
 			}
 			k.gated.usage = r.usage()
 		}
-		d.keys[k.name] = k
+		d.addKey(k)
 		keys = append(keys, k)
 		if k.due != 0 {
 			d.keyTimers.push(keyTimer{k.due, k.name})

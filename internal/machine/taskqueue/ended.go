@@ -11,7 +11,7 @@ func (m *Machine[V]) AppendEnded(b []byte, t *Task[V], appendVal func([]byte, V)
 	w.text(class.Kind)
 	w.text(class.Labels)
 	w.text(t.Key())
-	w.byte(class.flags()&^classSuspect, byte(t.Priority()))
+	w.byte(class.flags()&^(classSuspect|classHasLeave), byte(t.Priority()))
 	w.task(t)
 
 	m.scratch = w.scratch

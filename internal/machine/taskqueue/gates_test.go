@@ -130,31 +130,3 @@ func TestGate_AParkedTaskKeepsItsPlaceButNotItsShareOfTheRate(t *testing.T) {
 		t.Errorf("the parked task does not go on alone: %v", err)
 	}
 }
-
-func TestLimited_HoldsItsLaneBack_AlsoAfterASnapshot(t *testing.T) {
-	m := &gatedMachine{Machine: New[string](Limits{}, 0)}
-	m.UseDeployRules()
-	m.add(3, "ann")
-	m.SetOffer(&m.out, 1, Offer{Slots: 1})
-	lease := Lease{Number: m.takeLeased()[0].Number, Epoch: 1}
-	m.SetCondition(1, LeaseCondition{lease, Limited})
-
-	restored := &gatedMachine{Machine: New[string](Limits{}, 0)}
-	snapshot := m.AppendBinary(nil, func(b []byte, v string) []byte { return append(b, v...) })
-	if err := restored.Restore(snapshot, func(b []byte) (string, error) { return string(b), nil }); err != nil {
-		t.Fatal(err)
-	}
-
-	for _, m := range []*gatedMachine{m, restored} {
-		m.add(1, "bob")
-		m.SetOffer(&m.out, 1, Offer{Slots: 4})
-		if leased := m.takeLeased(); len(leased) != 1 || leased[0].Key() != "bob" || m.Stats().Backlogs != nil {
-			t.Errorf("%d tasks are leased beside one that waits; backlogs: %v", len(leased), m.Stats().Backlogs)
-		}
-
-		m.SetCondition(1, LeaseCondition{lease, Busy})
-		if m.LeaseReady(&m.out); len(m.takeLeased()) != 2 {
-			t.Error("the lane does not go on")
-		}
-	}
-}

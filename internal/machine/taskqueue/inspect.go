@@ -40,7 +40,7 @@ func (m *Machine[V]) Unused() bool {
 type Stats struct {
 	Blocked      int // tasks that wait for room
 	Delayed      int
-	Ready        int
+	Ready        int // also those that are set aside
 	Leased       int
 	Parked       int
 	Ended        int // and still kept
@@ -70,12 +70,12 @@ type Backlog struct {
 // maxUnserved is how many kinds Stats names.
 const maxUnserved = 16
 
-// Stats returns the state of the executor in numbers. It takes time by the number of keys and workers.
+// Stats returns the state of the executor in numbers. It takes time by the number of classes and workers.
 func (m *Machine[V]) Stats() Stats {
 	d := m.dispatch
 	s := Stats{
-		Blocked: m.waiting.tasks, Delayed: m.counts[Delayed], Ready: m.counts[Ready],
-		Leased: m.counts[Leased], Parked: m.counts[Parked], Ended: m.counts[Ended],
+		Blocked: m.waiting.tasks, Delayed: m.counts[Delayed], Ready: m.counts[Ready] + d.setAside,
+		Leased: m.counts[Leased] - d.setAside, Parked: m.counts[Parked], Ended: m.counts[Ended],
 		Slots: d.slots, Total: m.totalEnded,
 		Oldest: d.oldestReady(), Paused: m.paused, Schedules: len(m.schedules),
 		Hung: d.hung, OldestHung: d.oldestHung(), Failed: m.totalFailed, LastFailed: slices.Clone(m.lastFailed),
@@ -129,36 +129,19 @@ func (d *dispatcher[V]) unservedKinds() (kinds []string) {
 	return kinds
 }
 
-// oldestReady returns the earliest submission time among the heads of all lanes, or 0 if no task
+// oldestReady returns the earliest submission time among the heads of sampleLanes, or 0 if no task
 // is ready. Tasks that wait for the limits of their kind do not count.
 func (d *dispatcher[V]) oldestReady() (at int64) {
-	if d.ready == 0 { // a million sleeping runs may have as many keys
+	if d.ready == 0 {
 		return 0
 	}
 
-	d.eachLane(func(l *lane[V]) {
+	d.sampleLanes(func(l *lane[V]) {
 		if t := l.tasks.first; t != nil && !l.class.waitsForLimits() {
 			at = earlier(at, t.Submitted)
 		}
 	})
 	return at
-}
-
-// eachLane calls look with each lane, in any order.
-func (d *dispatcher[V]) eachLane(look func(l *lane[V])) {
-	for _, c := range d.classes {
-		look(c.noKey)
-	}
-	for _, l := range d.noKeyLanes {
-		look(l)
-	}
-	for _, k := range d.keys {
-		for _, f := range k.flows {
-			for _, l := range f.lanes {
-				look(l)
-			}
-		}
-	}
 }
 
 // IsWorker reports whether a session is a worker.

@@ -16,6 +16,7 @@ type classID struct {
 	Suspect    bool // the task runs alone: see suspects.go
 	Admitted   bool // the task has passed its gate: see gates.go
 	Starting   bool // it is admitted, and its start is not known yet
+	HasLeave   bool // it has waited for the limits of its action: see limited.go
 }
 
 // strict reports whether tasks of the class are leased to free slots only, and never prefetched.
@@ -47,6 +48,7 @@ type class[V any] struct {
 type key[V any] struct {
 	name    string
 	isNoKey bool
+	index   int // in dispatcher.keyOrder
 	flows   []*flow[V]
 	inUse   int         // lanes that have tasks, ready or not
 	running int         // leased tasks
@@ -79,6 +81,8 @@ type lane[V any] struct {
 
 	limited int // leased tasks with the condition Limited
 
+	frozenNumber uint64 // in the last snapshot in parts
+
 	turn       uint64    // lower ones are served first
 	queue      *queue[V] // nil: the lane is empty or blocked
 	prev, next *lane[V]  // in the queue
@@ -89,6 +93,8 @@ func (l *lane[V]) before(o *lane[V]) bool {
 	switch {
 	case l.flow.rank != o.flow.rank:
 		return l.flow.rank > o.flow.rank
+	case l.class.HasLeave != o.class.HasLeave:
+		return l.class.HasLeave
 	case l.turn != o.turn:
 		return l.turn < o.turn
 	default:
@@ -233,7 +239,7 @@ func (d *dispatcher[V]) findOrAddKey(name string) *key[V] {
 	k := d.keys[name]
 	if k == nil {
 		k = &key[V]{name: name, gated: d.newGatedKey(name)}
-		d.keys[name] = k
+		d.addKey(k)
 	} else if k.idle {
 		d.idleKeys.remove(k)
 	}
@@ -514,7 +520,7 @@ func (d *dispatcher[V]) dropIfUnused(k *key[V]) {
 
 	k.due = 0
 	if k.worker == 0 || !d.limits.Sticky {
-		delete(d.keys, k.name)
+		d.deleteKey(k)
 		return
 	}
 
@@ -522,7 +528,7 @@ func (d *dispatcher[V]) dropIfUnused(k *key[V]) {
 	if d.idleKeys.n > maxIdleKeys {
 		oldest := d.idleKeys.first
 		d.idleKeys.remove(oldest)
-		delete(d.keys, oldest.name)
+		d.deleteKey(oldest)
 	}
 }
 

@@ -36,7 +36,7 @@ const (
 	WaitsElsewhere           // for tasks that this machine does not see
 	WaitsLong                // likewise, and for long: it lends as with WaitsHere, but only to nested tasks
 	Hung                     // it has not returned long after its Timeout
-	Limited                  // it waits for the limits of its action: see limited.go
+	Limited                  // it is set aside for the limits of its action, and will not start: see limited.go
 
 	maxCondition = Limited
 )
@@ -96,8 +96,12 @@ func (d *dispatcher[V]) setClaim(t *Task[V], c claim) {
 
 // setCondition sets the condition of a leased task, and updates what the task lends.
 func (d *dispatcher[V]) setCondition(t *Task[V], c Condition) {
-	if t.condition == c {
+	if t.condition == c || t.IsSetAside() { // Limited lasts as long as the lease
 		return
+	}
+	if c == Limited {
+		d.endRecall(t)
+		d.refundLease(t)
 	}
 
 	d.countCondition(t, -1)
@@ -114,7 +118,7 @@ func (d *dispatcher[V]) countCondition(t *Task[V], n int) {
 		t.worker.hung += n
 	}
 	if t.condition == Limited {
-		d.countLimited(t.lane, n)
+		d.countSetAside(t, n)
 	}
 	if !t.condition.Waits() {
 		return

@@ -40,7 +40,7 @@ func (d *dispatcher[V]) setParts(s machine.Session, parts []Part) {
 	main.parts = slices.DeleteFunc(main.parts, func(w *worker[V]) bool {
 		switch {
 		case offered[w.part]:
-		case w.leased > 0:
+		case w.tasks.first != nil:
 			d.applyOffer(w, Offer{Kinds: []string{noKind}})
 		default:
 			d.dropWorker(w)

@@ -38,11 +38,15 @@ func (m *Machine[V]) MarkQuiet(out *Out[V], worker machine.Session, node string)
 	tasks := m.dispatch.leasesOf(worker)
 	lone := loneTask(tasks)
 	for _, t := range tasks {
-		if t.Idempotent() {
-			m.stopWorker(out, t)
-			taken = append(taken, t.Number)
-			m.loseLease(out, t, loss{node: node, died: true, alone: t == lone})
+		if !t.Idempotent() && !t.IsSetAside() {
+			continue
 		}
+
+		m.stopWorker(out, t)
+		if !t.IsSetAside() {
+			taken = append(taken, t.Number)
+		}
+		m.loseLease(out, t, loss{node: node, died: true, alone: t == lone})
 	}
 
 	m.quiet[worker] = taken
@@ -120,6 +124,11 @@ type loss struct {
 // ready again; others are parked.
 func (m *Machine[V]) loseLease(out *Out[V], t *Task[V], how loss) {
 	m.frozen.keep(t)
+	if t.IsSetAside() {
+		m.takeBack(out, t, false)
+		return
+	}
+
 	m.recordAttempt(t, Unknown, true, how.node)
 	m.reportMove(out, t, t.Worker(), MoveOwnerLost)
 

@@ -48,7 +48,8 @@ type writer[V any] struct {
 	deployRules bool                // of the machine
 	gated       bool                // likewise
 	omitsIDs    bool                // an archive has the ID beside the task
-	lanes       map[*lane[V]]uint64 // the numbers of the lanes
+	inParts     bool                // the snapshot is one of Freeze
+	lanes       map[*lane[V]]uint64 // the numbers of the lanes, unless inParts
 	laneOrder   []*lane[V]
 }
 
@@ -81,7 +82,7 @@ func (w *writer[V]) val(v V) {
 // bytes, if equal values do.
 func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []byte {
 	w := &writer[V]{b: append(b, snapshotVersion), appendVal: appendVal}
-	w.head(m, false)
+	w.head(m)
 
 	w.uint(uint64(m.Known()))
 	for t := range m.byNumber.above(0) {
@@ -95,18 +96,17 @@ func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []
 	return w.b
 }
 
-// head writes all but tasks, waiting submissions and schedules. inParts says that the snapshot is
-// one of Freeze: then the head also has the turns of the lanes, which are with the places
-// otherwise, and keys have any order.
-func (w *writer[V]) head(m *Machine[V], inParts bool) {
+// head writes all but tasks, waiting submissions and schedules. In a snapshot of Freeze the head also
+// has the turns of the lanes, which are with the places otherwise, and keys have any order.
+func (w *writer[V]) head(m *Machine[V]) {
 	w.bytes(AppendLimits(nil, &m.limits))
 	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules, m.UsesGates()))
 	w.deployRules, w.gated = m.deployRules, m.UsesGates()
 	w.text(m.paused)
 	w.uint(m.lastNumber, m.totalEnded, uint64(m.now))
 
-	if inParts {
-		w.dispatcher(m.dispatch, slices.Collect(maps.Values(m.dispatch.keys)))
+	if w.inParts {
+		w.dispatcher(m.dispatch, m.dispatch.keyOrder)
 		for _, l := range w.laneOrder {
 			w.uint(l.turn)
 		}
@@ -150,7 +150,7 @@ func (w *writer[V]) batches(m *Machine[V]) {
 func (w *writer[V]) task(t *Task[V]) {
 	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextClaim != 0, t.long() != nil)
 	w.byte(flags, byte(t.State))
-	w.uint(w.lanes[t.lane], uint64(t.Epoch), uint64(t.Size))
+	w.uint(w.numberOf(t.lane), uint64(t.Epoch), uint64(t.Size))
 	w.byte(byte(t.recall))
 	if w.omitsIDs {
 		w.text("")
