@@ -31,8 +31,29 @@ const (
 
 // passedRuns records the runs that this node has passed on. Client.mu guards it.
 type passedRuns struct {
-	to          map[string]map[uint64]bool // by run ID: the lives of the nodes that could take it
-	pausedKinds map[string]int             // events that are not offered now, with their number of pauses
+	to          map[runPoint]map[uint64]bool // the lives of the nodes that could take a run
+	pausedKinds map[string]int               // events that are not offered now, with their number of pauses
+}
+
+// A runPoint is a run, and how far it has come. If a run returns to this node at another point, some node was able to
+// go on with it. All nodes then have a new turn.
+type runPoint struct {
+	id      string
+	round   uint64
+	records int // in its journal, without those that each node adds when it cannot go on
+}
+
+func pointOf(l *Lease) runPoint {
+	at := runPoint{id: l.ID, round: l.Round}
+	for _, u := range l.Units {
+		_, records, _ := journal.Parse(u) // a unit that this node cannot read counts as empty
+		for i := range records {
+			if r := &records[i]; r.Kind != journal.Value || r.Name != journal.ParkedValue {
+				at.records++
+			}
+		}
+	}
+	return at
 }
 
 // passOn pauses the offer of a run's event so that another node gets the run. It reports false if
@@ -41,13 +62,13 @@ func (c *Client) passOn(r *ownedRun) bool {
 	if c.node.Ledger.Alone() || c.node.MembersHandling == nil {
 		return false
 	}
-	kind, id := r.granted.Kind, r.granted.ID
+	kind, at := r.granted.Kind, pointOf(&r.granted)
 	others := slices.DeleteFunc(slices.Clone(c.node.MembersHandling(KindPrefix+kind)), func(m *members.Member) bool { return m.Name == c.node.Name })
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := &c.passed
-	had := p.to[id]
+	had := p.to[at]
 	fresh := slices.ContainsFunc(others, func(m *members.Member) bool { return !had[m.Life] })
 	if !fresh || c.leaving || c.leftErr != nil {
 		return false
@@ -55,10 +76,10 @@ func (c *Client) passOn(r *ownedRun) bool {
 
 	if had == nil {
 		if p.to == nil || len(p.to) >= maxPassed {
-			p.to, p.pausedKinds = map[string]map[uint64]bool{}, map[string]int{}
+			p.to, p.pausedKinds = map[runPoint]map[uint64]bool{}, map[string]int{}
 		}
 		had = map[uint64]bool{}
-		p.to[id] = had
+		p.to[at] = had
 	}
 	for _, m := range others {
 		had[m.Life] = true
