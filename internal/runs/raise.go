@@ -119,6 +119,8 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 		}
 
 		switch others := ds.past.Raises(x.Event); {
+		case len(others) == 0 && ds.rollbackBegun:
+			return nil, errRollbackBegun
 		case len(others) == 0:
 			return nil, nil
 		case quiet < seekRounds:

@@ -23,10 +23,15 @@ func TestRollback_BeginsNothingNew(t *testing.T) {
 		return distgear.Permanent(errors.New("refused"))
 	}
 	ship.Undo = nil
+	note := noting(&w)
 
 	for name, next := range map[string]func(context.Context, *distgear.Run) error{
 		"step": func(ctx context.Context, r *distgear.Run) error {
 			_, err := ship.Run(ctx, r, distgear.Any(), "x")
+			return err
+		},
+		"raise": func(ctx context.Context, r *distgear.Run) error {
+			_, err := note.RaiseFrom(ctx, r, "x")
 			return err
 		},
 		"sleep":  func(ctx context.Context, r *distgear.Run) error { return r.Sleep(ctx, 1000*time.Hour) },
@@ -54,7 +59,7 @@ func TestRollback_BeginsNothingNew(t *testing.T) {
 					must.OK(t, n.TerminateRun(t.Context(), f.ID(), "the test has failed"))
 				}
 				w.want(t, "a x", "b x", "undo b x")
-			}, a, b, ship, e)
+			}, a, b, ship, note, e)
 		})
 	}
 }
