@@ -2,7 +2,6 @@ package journal
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -209,6 +208,8 @@ func (t *retry) findFailure() (end int, repeated []bool) {
 // lastKept. Such a sleep is a timer beside a step or a wait. The retry forgets how it has ended, so it would otherwise
 // be over at once.
 func (t *retry) restartTimers(lastKept int, now int64) {
+	const cancelled = "context canceled" // how the recorded error begins
+
 	sleeps := map[string]*TimedRecord{} // by SleepCall.ErrName
 	for i := range t.records {
 		switch r := &t.records[i]; {
@@ -216,7 +217,7 @@ func (t *retry) restartTimers(lastKept int, now int64) {
 			return
 		case r.Kind == Slept:
 			sleeps[t.history.sleeps[len(sleeps)].ErrName()] = r
-		case r.Kind == Value && i > lastKept && sleeps[r.Name] != nil && bytes.HasPrefix(r.Input, []byte(context.Canceled.Error())):
+		case r.Kind == Value && i > lastKept && sleeps[r.Name] != nil && bytes.HasPrefix(r.Input, []byte(cancelled)):
 			sleep := sleeps[r.Name]
 			sleep.At, sleep.Until = now, durations.UnixNanos(time.Unix(0, now).Add(time.Duration(sleep.Until-sleep.At)))
 		}
