@@ -10,7 +10,6 @@ import (
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/nodeapi"
 	"github.com/distgear/distgear/internal/transport"
@@ -270,7 +269,7 @@ func (a *Attempt) ticketName() string {
 	case *fastWorker:
 		executor.Write([]byte(r.f.name))
 	}
-	return runlog.TaskTicketPrefix + strconv.FormatUint(executor.Sum64(), 36) + "." + name.String()
+	return proto.TaskTicketPrefix + strconv.FormatUint(executor.Sum64(), 36) + "." + name.String()
 }
 
 // hasFirstLease reports whether the attempt's task was never leased before.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,8 +25,8 @@ type pool struct {
 	cfg executor.Config
 }
 
-// everyPool runs body with a fast and with a durable executor in a cluster, and alone if that is asked for.
-func everyPool(t *testing.T, cfg executor.Config, alsoAlone bool, body func(t *testing.T, p pool)) {
+// everyPoolInBubble runs body with a fast and with a durable executor in a cluster, and alone if that is asked for.
+func everyPoolInBubble(t *testing.T, cfg executor.Config, alsoAlone bool, body func(t *testing.T, p pool)) {
 	for _, cfg.Durable = range []bool{false, true} {
 		run := inClusterBubble
 		if alsoAlone && !cfg.Durable { // Durable has no effect alone
@@ -85,7 +86,7 @@ func TestTaskLimits_ABacklogOfManyKeysKeepsNoSlot(t *testing.T) {
 		{distgear.Limits{Concurrency: 1}, 250 * time.Millisecond, 2},
 	} {
 		t.Run(fmt.Sprint(c.limits), func(t *testing.T) {
-			everyPool(t, executor.Config{Concurrency: c.slots}, true, func(t *testing.T, p pool) {
+			everyPoolInBubble(t, executor.Config{Concurrency: c.slots}, true, func(t *testing.T, p pool) {
 				var m meter
 				charge, other := &action{Name: "charge", Limits: c.limits, Do: m.work(c.work)}, &action{Name: "other", Do: idle}
 				p.work("worker", c.slots, charge, other)
@@ -116,7 +117,7 @@ func TestTaskLimits_ABacklogOfManyKeysKeepsNoSlot(t *testing.T) {
 func TestTaskLimits_TheRateIsUsed_AlsoThatOfTheExecutor(t *testing.T) {
 	for _, keys := range []int{1, 30} {
 		t.Run(fmt.Sprint("keys=", keys), func(t *testing.T) {
-			everyPool(t, executor.Config{Rate: 80}, false, func(t *testing.T, p pool) {
+			everyPoolInBubble(t, executor.Config{Rate: 80}, false, func(t *testing.T, p pool) {
 				var m meter
 				charge := &action{Name: "charge", Limits: distgear.Limits{Rate: 50}, Do: m.work(0)}
 				p.work("worker", 4, charge)
@@ -131,7 +132,7 @@ func TestTaskLimits_TheRateIsUsed_AlsoThatOfTheExecutor(t *testing.T) {
 }
 
 func TestTaskLimits_WaitingKeepsTheOrderAndCostsNoAttempt(t *testing.T) {
-	everyPool(t, executor.Config{}, true, func(t *testing.T, p pool) {
+	everyPoolInBubble(t, executor.Config{}, true, func(t *testing.T, p pool) {
 		var m meter
 		var want []string
 		charge := &action{Name: "charge", Limits: distgear.Limits{Rate: 5}, Do: m.work(0)} // without retries
@@ -149,7 +150,7 @@ func TestTaskLimits_WaitingKeepsTheOrderAndCostsNoAttempt(t *testing.T) {
 }
 
 func TestTaskLimits_ATaskWithLeaveWaitsForASlot(t *testing.T) {
-	everyPool(t, executor.Config{}, true, func(t *testing.T, p pool) {
+	everyPoolInBubble(t, executor.Config{}, true, func(t *testing.T, p pool) {
 		var charges, all meter
 		charge := &action{Name: "charge", Limits: distgear.Limits{Rate: 1}, Do: func(ctx context.Context, in string) (string, error) {
 			charges.begin(in)
@@ -170,7 +171,7 @@ func TestTaskLimits_ATaskWithLeaveWaitsForASlot(t *testing.T) {
 func TestTaskLimits_WaitingTasksOutlastTheirWorker(t *testing.T) {
 	for _, killed := range []bool{false, true} {
 		t.Run(fmt.Sprint("killed=", killed), func(t *testing.T) {
-			everyPool(t, executor.Config{}, false, func(t *testing.T, p pool) {
+			everyPoolInBubble(t, executor.Config{}, false, func(t *testing.T, p pool) {
 				var m meter
 				charge := &action{Name: "charge", Limits: distgear.Limits{KeyRate: 0.2}, Do: m.work(0)}
 				first := p.work("first", 2, charge)
@@ -194,7 +195,7 @@ func TestTaskLimits_WaitingTasksOutlastTheirWorker(t *testing.T) {
 }
 
 func TestTaskLimits_AWaitingTaskCanBeCancelled(t *testing.T) {
-	everyPool(t, executor.Config{}, true, func(t *testing.T, p pool) {
+	everyPoolInBubble(t, executor.Config{}, true, func(t *testing.T, p pool) {
 		var m meter
 		charge := &action{Name: "charge", Limits: distgear.Limits{Rate: 0.1}, Do: m.work(0)}
 		p.work("worker", 1, charge)
@@ -227,5 +228,33 @@ func TestTaskLimits_WithoutAHubOtherTasksGoOn(t *testing.T) {
 		}
 		w.network.Heal("worker")
 		p.finish(waiting)
+	})
+}
+
+// An executor that is not durable has an open command for each task that is set aside, and its link has bounded room.
+func TestTaskLimits_BeyondTheRoomOfALinkTasksWaitInTheirSlots(t *testing.T) {
+	inClusterBubble(t, func(t *testing.T, w *world) {
+		var m meter
+		charge := &action{Name: "charge", Limits: distgear.Limits{Rate: 1}, Do: func(ctx context.Context, in string) (string, error) {
+			return m.work(0)(ctx, in[:2])
+		}}
+		p, other := pool{world: w}, &action{Name: "other", Do: idle}
+		p.work("worker", 1, charge, other)
+
+		var backlog []*executor.Future[string]
+		for i := range 22 {
+			f, err := executor.Submit(t.Context(), executor.New(w.front, "tasks"), charge, strconv.Itoa(i)+strings.Repeat("x", 900<<10), executor.Key(strconv.Itoa(i)))
+			must.OK(t, err)
+			backlog = append(backlog, f)
+		}
+
+		time.Sleep(500 * time.Millisecond)
+		if took := p.finish(p.submit(other, 1, 1)); took < time.Second {
+			t.Errorf("the slot was free after %s", took)
+		}
+		p.finish(backlog)
+		if most, _ := m.busiest(time.Second); most > 1 {
+			t.Errorf("%d starts in a second", most)
+		}
 	})
 }

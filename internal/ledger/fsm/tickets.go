@@ -228,7 +228,7 @@ func (x *Executor) askForTicket(c *Call) error {
 	same := t != nil && t.Kind() == asked.Kind && t.Key() == asked.Key
 	if same && (t.State == taskqueue.Leased || !k.claimed) {
 		old := ticketOf(t)
-		if k.earliest = old.earliest; t.State != taskqueue.Leased && strings.HasPrefix(asked.Name, runlog.TaskTicketPrefix) {
+		if k.earliest = old.earliest; t.State != taskqueue.Leased && strings.HasPrefix(asked.Name, proto.TaskTicketPrefix) {
 			x.notifyOfLeave(c, &old) // that worker may be the one whose lease is current, and must not wait for ever
 		}
 

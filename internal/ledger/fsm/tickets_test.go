@@ -85,7 +85,7 @@ func TestTickets_ATryIsAnsweredAtOnce_AndClaimsOnlyWithLeave(t *testing.T) {
 	l.declare(taskqueue.Gate{Running: 1})
 	try := func(request uint64, task string, wantAnswers ...uint64) {
 		t.Helper()
-		ticket := runlog.Ticket{Kind: "pay", Name: runlog.TaskTicketPrefix + task}
+		ticket := runlog.Ticket{Kind: "pay", Name: proto.TaskTicketPrefix + task}
 		answers := l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketTry, B: request, Val: runlog.AppendTicket(nil, &ticket)})
 		if !slices.Equal(answers, wantAnswers) {
 			t.Errorf("the try %d has answers for %v, want %v", request, answers, wantAnswers)
@@ -126,7 +126,7 @@ func (l *runsLedger) randomLimitStep(rng *rand.Rand) {
 	case n < 12:
 		l.pass(rng.Int64N(500))
 	case n == 15:
-		ticket := runlog.Ticket{Kind: "pay", Key: key, Name: runlog.TaskTicketPrefix + name}
+		ticket := runlog.Ticket{Kind: "pay", Key: key, Name: proto.TaskTicketPrefix + name}
 		l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketTry, B: request, Val: runlog.AppendTicket(nil, &ticket)})
 	case n < 16:
 		l.askForTicket(request, runlog.Ticket{Name: name, Key: key, Claimed: true, Nested: n == 12})

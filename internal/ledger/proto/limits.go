@@ -25,6 +25,9 @@ const (
 	MaxClaimDelay = 2
 )
 
+// TaskTicketPrefix begins the name of the ticket of an executor's task.
+const TaskTicketPrefix = "\x00task "
+
 // LeasesHaveLeave is A of a VerbLeaseReturn whose tasks were set aside, and whose tickets have leave now.
 const LeasesHaveLeave = 2
 

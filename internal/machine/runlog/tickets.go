@@ -12,9 +12,6 @@ import (
 // follows.
 const LimitedPrefix = "_limited:"
 
-// TaskTicketPrefix begins the name of the ticket of an executor's task.
-const TaskTicketPrefix = "\x00task "
-
 const waitLimitPrefix = "\x00limit "
 
 // WaitLimit returns the wait of a run that has tickets for an action.

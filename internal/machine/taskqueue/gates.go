@@ -433,10 +433,10 @@ type GateStats struct {
 	Limits  Gate   `json:"limits"`
 	Running int    `json:"running"`          // tasks that count for Gate.Running
 	Waiting int    `json:"waiting"`          // ready tasks that are not admitted
-	Oldest  int64  `json:"oldest,omitempty"` // since when the first of those has been ready, in ms
+	Oldest  int64  `json:"oldest,omitempty"` // since when the first of those has been ready, in ms; see sampleLanes
 }
 
-// GateStats returns the gates that have limits, sorted by kind. It takes time by the number of keys.
+// GateStats returns the gates that have limits, sorted by kind.
 func (m *Machine[V]) GateStats() (all []GateStats) {
 	d := m.dispatch
 	index := map[*gate]int{}
@@ -450,10 +450,15 @@ func (m *Machine[V]) GateStats() (all []GateStats) {
 		return all
 	}
 
-	d.eachLane(func(l *lane[V]) {
+	for _, c := range d.classes {
+		if c.isLimited() {
+			all[index[c.gate]].Waiting += c.ready
+		}
+	}
+	d.sampleLanes(func(l *lane[V]) {
 		if t := l.tasks.first; t != nil && l.class.isLimited() {
 			s := &all[index[l.class.gate]]
-			s.Waiting, s.Oldest = s.Waiting+l.n, earlier(s.Oldest, t.Since)
+			s.Oldest = earlier(s.Oldest, t.Since)
 		}
 	})
 	return all

@@ -66,20 +66,3 @@ func (q *queue[V]) lookAtNext(n int, look func(l *lane[V])) {
 		}
 	}
 }
-
-// eachLane calls look with each lane, in any order.
-func (d *dispatcher[V]) eachLane(look func(l *lane[V])) {
-	for _, c := range d.classes {
-		look(c.noKey)
-	}
-	for _, l := range d.noKeyLanes {
-		look(l)
-	}
-	for _, k := range d.keys {
-		for _, f := range k.flows {
-			for _, l := range f.lanes {
-				look(l)
-			}
-		}
-	}
-}

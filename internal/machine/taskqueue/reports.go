@@ -90,20 +90,8 @@ func scatter(x uint64) uint64 {
 // nothing.
 func (m *Machine[V]) ReturnLeases(out *Out[V], worker machine.Session, leases []Lease) {
 	for _, l := range slices.Backward(leases) { // each task goes to the front, so the first one goes last
-		t := m.FindLeased(worker, l)
-		if t == nil {
-			continue
-		}
-
-		request := t.request
-		m.endLease(t)
-		switch {
-		case request&cancelRequested != 0:
-			m.end(out, t, NeverRan, CauseCancelled)
-		case request&parkRequested != 0:
-			m.park(out, t, CauseRequested)
-		default:
-			m.makeReadyAgain(out, t)
+		if t := m.FindLeased(worker, l); t != nil {
+			m.takeBack(out, t, false)
 		}
 	}
 

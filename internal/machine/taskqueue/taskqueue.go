@@ -77,6 +77,7 @@
 //	gates.go, pace.go       the limits of one kind, for durable events and actions
 //	limited.go              tasks that wait for the limits of their action
 //	small_keys.go           keeping a large key out of the way of small ones
+//	many_keys.go            looking at a million keys
 //	configure.go            the limits in force, if sessions ask for different ones
 //	nesting.go              tasks that wait for tasks
 //	suspects.go             tasks that may end their workers
