@@ -256,10 +256,11 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 
 	// Adopt the new shape: journal the translated records, and replay these instead.
 	x.Shape, x.NextAttempt, x.Records = recs[0].Shape, recs[0].Number, nil
+	x.AdoptedAt = ds.run.host.Clock().UnixNano()
 	for i := range recs {
 		ds.unit.Add(&recs[i])
 		if i > 0 {
-			x.Records = append(x.Records, journal.TimedRecord{At: ds.run.host.Clock().UnixNano(), Record: recs[i]})
+			x.Records = append(x.Records, journal.TimedRecord{At: x.AdoptedAt, Record: recs[i]})
 		}
 	}
 

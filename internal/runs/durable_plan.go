@@ -34,6 +34,7 @@ type durablePlan struct {
 	began     time.Time    // when this node started or resumed the plan
 
 	replayTook time.Duration // from the lease until this node had resumed the plan; 0: it has started the plan
+	adoptedAt  int64         // see journal.PlanHistory.AdoptedAt
 
 	attempts   []durableAttempt    // in the order of their records; the journal may lack some numbers
 	nextNumber uint32              // of an attempt
@@ -72,7 +73,7 @@ func (d *drive) setBlocksHandler(blocks bool) {
 // beginReplay prepares a drive for the records of a plan.
 func (d *drive) beginReplay(x *journal.PlanHistory) {
 	d.durable.replaying, d.durable.nextNumber, d.durable.byNumber = true, x.NextAttempt, map[uint32]*attempt{}
-	d.now = time.Unix(0, x.Began)
+	d.now, d.durable.adoptedAt = time.Unix(0, x.Began), x.AdoptedAt
 	d.restoreProgress()
 	d.start()
 }

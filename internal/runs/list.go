@@ -317,6 +317,9 @@ func recordFromTask(t *proto.TaskState) record.Run {
 	}
 	rec.State = stateFromLedger(s, t.Outcome, t.Cause == taskqueue.CauseReported, "")
 	addWaits(&rec, t.Waits)
+	if s == taskqueue.Parked {
+		rec.Error = runlog.ParkedReason(t.Reason)
+	}
 	if t.Stuck {
 		rec.State = record.Stuck
 	}

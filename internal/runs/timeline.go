@@ -89,16 +89,19 @@ func insertOwners(entries []record.Entry, v *runlog.View, at ledgerClock, units 
 	}
 	for i := range v.Owners {
 		o := &v.Owners[i]
-		put(record.Entry{At: at.time(o.Began), What: record.Owned, Node: cluster.NodeName(o.Node)})
-		text := o.Text
-		if o.Lost {
-			text = "lost"
+		node, text := cluster.NodeName(o.Node), o.Text
+		if o.Lost { // the ledger forgets the node of a session that has ended
+			node, text = cluster.NodeName(cmp.Or(o.Node, o.Text)), "lost"
 		}
-		if v.Reason == "" || text != v.Reason { // otherwise the last entry has this text
+		put(record.Entry{At: at.time(o.Began), What: record.Owned, Node: node})
+
+		// The last entry of the timeline tells of an owner that has ended or parked the run.
+		finished := v.State == taskqueue.Ended && i == len(v.Owners)-1 && o.Ended == v.Since && text == ""
+		if !finished && (v.Reason == "" || text != v.Reason) {
 			put(record.Entry{
 				At:    at.time(o.Ended),
 				What:  record.OwnerGone,
-				Node:  cluster.NodeName(o.Node),
+				Node:  node,
 				Began: at.time(o.Began),
 				Text:  fullReason(units, text),
 			})

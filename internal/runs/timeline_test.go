@@ -153,8 +153,8 @@ func TestTold(t *testing.T) {
 		t.Errorf("with a journal\n%s", got)
 	}
 	// It ends once, whenever the ledger took it from its owner, and not before that.
-	v.Owners = append(v.Owners, runlog.Owner{Node: "m2", Began: 21, Ended: 50})
-	if got := findSaid(timelineOfEnded(&rec, &v, 0)); !strings.HasSuffix(got, "21 owned node=m2\n50 owner gone began=21 node=m2\n50 finished epoch=2 node=m1 outcome=rolled back text=b: no room") {
+	v.Owners, v.Since = append(v.Owners, runlog.Owner{Node: "m2", Began: 21, Ended: 50}), 50
+	if got := findSaid(timelineOfEnded(&rec, &v, 0)); !strings.HasSuffix(got, "21 owned node=m2\n50 finished epoch=2 node=m1 outcome=rolled back text=b: no room") {
 		t.Errorf("with another owner\n%s", got)
 	}
 	units, err := runlog.Units(v.Journal)

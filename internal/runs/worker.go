@@ -37,11 +37,11 @@ func (d *drive) awaitWorker(i int, lacking bool, try func(int)) {
 	t.lacksWorker = lacking
 }
 
-// beginQueue records since when a step of a durable run wants a worker, unless that is known. The replay of a
-// retried run comes to the step at the time of its old records.
+// beginQueue records since when a step of a durable run wants a worker, unless that is known. After a retry, an
+// adoption or a fork, the replay comes to the step at the time of older records, when the step was not waiting yet.
 func (d *drive) beginQueue(i int) {
 	if t := &d.steps[i]; d.plan.Steps[i].MaxWait != 0 && t.wantedAt == 0 && d.durable != nil {
-		t.wantedAt = max(d.clusterNow().UnixNano(), d.run.durable.past.RetriedAt())
+		t.wantedAt = max(d.clusterNow().UnixNano(), d.run.durable.past.RetriedAt(), d.durable.adoptedAt)
 	}
 }
 

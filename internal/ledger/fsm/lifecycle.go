@@ -32,7 +32,9 @@ func (x *Executor) publishMove(c *Call, e *taskqueue.Effect[string]) {
 	case taskqueue.MoveOwned:
 		event.Epoch = t.Epoch
 	case taskqueue.MoveParked:
-		event.Text = t.Reason()
+		if event.Text = t.Reason(); t.Cause == taskqueue.CauseTooManyLosses {
+			event.Text = runlog.ParkedReason(event.Text)
+		}
 	case taskqueue.MoveFinished:
 		event.Outcome, event.Text = x.outcome(t), t.Reason()
 	}

@@ -1,6 +1,7 @@
 package runlog
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/distgear/distgear/internal/binenc"
@@ -39,12 +40,19 @@ type View struct {
 	ViewKeys
 }
 
+// ParkedReason returns why a run is parked, given the reason that its task has. An owner that parks a run always gives
+// one. The ledger stores none when it parks a run itself, which it does only for taskqueue.CauseTooManyLosses.
+func ParkedReason(stored string) string {
+	return cmp.Or(stored, "each node that owned it was lost before the run made progress, so its handler may be what ends them: "+
+		"look into the logs of those nodes, remove the cause, and adopt the run")
+}
+
 // Owner describes a former owner of a run.
 type Owner struct {
 	Node         string // empty: no longer known
 	Began, Ended int64
 	Lost         bool   // its session was lost, or silent for too long
-	Text         string // unless Lost, why it released the run
+	Text         string // why it released the run; if Lost, the name that its node had
 }
 
 // AppendView appends a view.

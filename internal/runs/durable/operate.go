@@ -99,6 +99,9 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 	if err == nil {
 		err = c.openView(ctx, id, &v)
 	}
+	if v.State == taskqueue.Parked {
+		v.Reason = runlog.ParkedReason(v.Reason)
+	}
 	return v, err
 }
 

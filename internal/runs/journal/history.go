@@ -38,6 +38,7 @@ type PlanHistory struct {
 	Shape       *Plan
 	Records     []TimedRecord // after Planned or Adopted, in order
 	Began       int64         // ns since 1970
+	AdoptedAt   int64         // when the plan got its present shape, likewise; 0: it has its first
 	NextAttempt uint32        // number of the next attempt, if an Adopted record set it
 	PassedOver  bool          // an adoption has gone on without it, and the handler need not reach it
 	Claimed     bool          // set by the owner: the handler has reached this plan again
@@ -111,6 +112,7 @@ func (h *History) addRecord(at int64, r *Record) error {
 	}
 	if r.Kind == Adopted {
 		x.Shape, x.Records, x.NextAttempt, x.attempts = r.Shape, nil, r.Number, r.Number
+		x.AdoptedAt = at
 		return nil
 	}
 
