@@ -21,7 +21,7 @@ const (
 type runStatus struct {
 	value    []byte
 	calls    uint64
-	replayed bool        // the latest call was taken for one that an earlier owner has sent
+	doubtful bool        // the latest call was taken for one that an earlier owner has sent, and may be another
 	unsent   bool        // the next entry carries value
 	timer    *time.Timer // runs sendStatus; nil if it does not run
 }
@@ -45,8 +45,9 @@ func (r *Run) SetStatus(value []byte) {
 		return
 	}
 
-	s.replayed = s.calls <= ds.StatusNumber
-	if s.unsent = !s.replayed; s.unsent && s.timer == nil {
+	// A handler may have lost one call and gone on to the next. So an equal count only tells within the replay.
+	s.doubtful = s.calls < ds.StatusNumber || s.calls == ds.StatusNumber && !ds.past.HasUnreached()
+	if s.unsent = s.calls > ds.StatusNumber; s.unsent && s.timer == nil {
 		s.timer = time.AfterFunc(statusDelay, ds.sendStatus)
 	}
 }
@@ -68,14 +69,13 @@ func (ds *durableState) sendStatus() {
 }
 
 // catchUp is called when the replay is certainly over. A handler that has changed may have called SetStatus
-// less often than its predecessor, and its status is the latest all the same. An equal count proves nothing: the
-// handler may have lost one call and gone on to the next.
+// less often than its predecessor, and its status is the latest all the same.
 func (ds *durableState) catchUp() {
 	if ds.run.cancelled || ds.Unwind {
 		return
 	}
 
-	if s := ds.run.status; s != nil && s.replayed {
+	if s := ds.run.status; s != nil && s.doubtful {
 		s.unsent = true
 	}
 	ds.catchUpLabels()

@@ -122,6 +122,16 @@ func (h *History) addSignalWait(signal string, w *SignalWait) {
 	h.signals[signal] = append(h.signals[signal], w)
 }
 
+// HasUnreached reports whether the replay has yet to reach a plan, a sleep or a wait for a signal.
+func (h *History) HasUnreached() bool {
+	for _, waits := range h.signals {
+		if len(waits) > 0 {
+			return true
+		}
+	}
+	return h.NextSleep(false) != nil || slices.ContainsFunc(h.Plans, (*PlanHistory).IsAwaited)
+}
+
 // Sleeps are matched approximately, because the journal has only their end and the time of writing.
 const (
 	tightTolerance = 50 * time.Millisecond // the first sleep within this difference is taken
