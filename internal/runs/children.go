@@ -47,11 +47,12 @@ func (d *drive) startChild(a *attempt) SentCommand {
 // outcome. A plain child is sealed when a node with a key takes it. The ledger then requires that key of the parent's
 // owner, but not of the node in between. recallChild reports whether the attempt gets another report.
 func (d *drive) recallChild(a *attempt, r *wire.Report) bool {
-	s, state := d.plan.Steps[a.step], &d.durable.attempts[a.index]
-	if !s.Durable || d.isChild(s) || d.host.StartChild == nil || d.durable.replaying {
+	s := d.plan.Steps[a.step]
+	if !s.Durable || d.isChild(s) || d.host.StartChild == nil || d.durable.replaying || a.report == reportFinal {
 		return false
 	}
-	if state.recalled || a.report == reportFinal || !isUnopened(r) {
+	state := &d.durable.attempts[a.index] // trimAttempts may have dropped an attempt whose report is final
+	if state.recalled || !isUnopened(r) {
 		return false
 	}
 
