@@ -243,7 +243,7 @@ type appendRequest struct {
 func (f *frontier) Append(e journal.Entry, then func(error)) {
 	a := appendRequest{Entry: e, then: then}
 	for _, x := range f.lease.History.Plans {
-		if !x.Claimed {
+		if x.IsAwaited() {
 			a.unreached = append(a.unreached, x.Shape.Name)
 		}
 	}

@@ -282,7 +282,7 @@ var policy = []importRule{
 	// Uses the public API as a program of the first release did, and stores woven programs.
 	{path: "internal/compat", may: ". executor hub record schedule shared space internal/program/relay"},
 	// Tests statuses, replies and rounds through the public API.
-	{path: "internal/durabletest/situations", may: ". executor geartest geartest/crash lifecycle record schedule"},
+	{path: "internal/durabletest/situations", may: ". executor geartest geartest/crash geartest/replay lifecycle record schedule"},
 	{path: "internal/durabletest/invalid", may: ". executor outbox record schedule shared"},
 	{path: "internal/durabletest/search", may: ". audit geartest record schedule internal/ledger"},
 	{path: "internal/durabletest/timing", may: ". executor record schedule shared"},

@@ -43,12 +43,32 @@ func (ds *durableState) passOver(x *journal.PlanHistory, m *journal.CurrentPlan)
 	return true
 }
 
+// resumePassedOverPlans adds the finished plans that were passed over to a run that ends. So its record shows them, and
+// a rollback undoes them in their turn. One that a retry has left to repeat stays out, because its steps would be sent.
+func (r *Run) resumePassedOverPlans() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, x := range r.durable.past.Plans {
+		if isLeftOut(x) && allStepsOK(x) && r.durable.stopErr == nil {
+			_, _ = r.resumeFromJournal(x) // the error is stopErr
+		}
+	}
+}
+
+// isLeftOut reports whether a recorded plan was passed over, and is not among the run's plans.
+func isLeftOut(x *journal.PlanHistory) bool { return x.PassedOver && !x.Claimed }
+
 // isDone reports whether all steps of a recorded plan are OK, and nothing has cancelled or undone it.
 func isDone(x *journal.PlanHistory) bool {
-	return !slices.ContainsFunc(x.Facts(), func(f journal.StepFacts) bool { return !f.OK }) &&
-		!slices.ContainsFunc(x.Records, func(r journal.TimedRecord) bool {
-			return r.Undo || r.Kind == journal.Cancelled || r.Kind == journal.Unwound
-		})
+	return allStepsOK(x) && !slices.ContainsFunc(x.Records, func(r journal.TimedRecord) bool {
+		return r.Undo || r.Kind == journal.Cancelled || r.Kind == journal.Unwound
+	})
+}
+
+// allStepsOK reports whether each step of a recorded plan has succeeded, even if it was undone since.
+func allStepsOK(x *journal.PlanHistory) bool {
+	return !slices.ContainsFunc(x.Facts(), func(f journal.StepFacts) bool { return !f.OK })
 }
 
 // hasRetryKey reports whether a retry has decided on the key of one of a plan's steps.

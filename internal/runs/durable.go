@@ -517,6 +517,7 @@ var errEnded = fmt.Errorf("%w: the run has ended", fault.ErrSuspended)
 // endDurable journals the end of a durable run and waits until it is stored.
 func (r *Run) endDurable(e *runEnd) error {
 	ds := r.durable
+	r.resumePassedOverPlans()
 	r.undoUnclaimedPlans(e)
 	if err := ds.checkAllClaimed(e.err); err != nil {
 		return err
@@ -552,17 +553,12 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 	ds, first := r.durable, len(r.plans)
 
 	for _, x := range slices.Backward(ds.past.Plans) {
-		if x.Claimed || !r.cancelled || ds.stopErr != nil || ds.Unwind {
+		if !x.IsAwaited() || !r.cancelled || ds.stopErr != nil || ds.Unwind {
 			continue
 		}
 
-		x.Claimed = true
-		p := PlanFromJournal(x)
-		p.SetKeys(r.KeyPrefix())
-		d := newDrive(r, r.host, p)
-		r.plans = append(r.plans, runPlan{plan: p, drive: d})
-		d.durable = &durablePlan{ctxErr: func() error { return context.Canceled }}
-		if d.startOrResume(x) != nil {
+		d, err := r.resumeFromJournal(x)
+		if err != nil {
 			return
 		}
 
@@ -589,6 +585,19 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 		}
 		e.outcome = fault.Report(e.err).Outcome
 	}
+}
+
+// resumeFromJournal claims and resumes a plan that the handler has not reached. It is called with mu held.
+func (r *Run) resumeFromJournal(x *journal.PlanHistory) (*drive, error) {
+	x.Claimed = true
+	p := PlanFromJournal(x)
+	p.SetKeys(r.KeyPrefix())
+
+	d := newDrive(r, r.host, p)
+	d.withheld = true // the run ends, so no step begins that can still be cancelled
+	r.plans = append(r.plans, runPlan{plan: p, drive: d})
+	d.durable = &durablePlan{ctxErr: func() error { return context.Canceled }}
+	return d, d.startOrResume(x)
 }
 
 // checkAllClaimed parks the run if its handler has returned without reaching a plan of the journal:

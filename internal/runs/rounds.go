@@ -2,6 +2,7 @@ package runs
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -30,10 +31,11 @@ func (r *Run) Round() uint64 {
 // KeyPrefix returns what the keys of the run's steps begin with.
 func (r *Run) KeyPrefix() string { return runlog.KeyPrefix(string(r.id), r.Round()) }
 
-// leavesNoEffects reports whether the run has undone all its work. That of an earlier round stands. It is called
-// with mu held.
+// leavesNoEffects reports whether the run has undone all its work. That of an earlier round stands, and that of a
+// plan that is left out may. It is called with mu held.
 func (r *Run) leavesNoEffects() bool {
-	return r.fullyRolledBack() && (r.durable == nil || !r.durable.HasContinued())
+	ds := r.durable
+	return r.fullyRolledBack() && (ds == nil || !ds.HasContinued() && !slices.ContainsFunc(ds.past.Plans, isLeftOut))
 }
 
 // Continue is End for a handler that has returned a Continuation. Its error is fault.ErrSuspended, unless the

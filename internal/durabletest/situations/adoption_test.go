@@ -10,25 +10,35 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/testkit/must"
+	"github.com/distgear/distgear/internal/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 // This file is about handlers that gain or lose a call before the point that a run has reached.
 
 // A deploy is a durable event whose handler changes. The handler makes the calls of a script, in which "wait" takes
-// the signal "go", and "fail" fails the run. It returns the results of the other calls.
+// the signal "go", and "fail" fails the run. It returns the results of the other calls. If the first script begins
+// with "saga", the event has Rollback.
 type deploy struct {
 	world
 
 	t      *testing.T
 	n      *distgear.Node
+	event  *distgear.Event[string, string]
 	script atomic.Value
 }
 
 // deployed raises the run "r" with a script, and calls body when that run waits or has ended.
 func deployed(t *testing.T, script string, body func(d *deploy)) {
-	d := &deploy{}
+	inBubbles := testkit.Sized(testcluster.AloneInBubble, testcluster.InEachBubble)
+	inBubbles(t, func(t *testing.T, start testcluster.Starter) { body(newDeploy(t, start, script)) })
+}
+
+func newDeploy(t *testing.T, start testcluster.Starter, script string) *deploy {
+	d := &deploy{t: t, n: start(geartest.Nodes{EncodeAll: true})}
 	d.script.Store(script)
 	note, charge, verify := noting(&d.world), d.action("charge"), d.action("verify")
 	note.Retain = 0
@@ -71,13 +81,15 @@ func deployed(t *testing.T, script string, body func(d *deploy)) {
 		case "continue":
 			d.script.Store(in)
 			return "", r.Continue("")
+		case "saga":
+			return "", nil
 		case "wait":
 			return "", r.Signal(ctx, "go", nil)
 		}
 		return "", errGivenUp
 	}
 
-	e := &distgear.Event[string, string]{Name: "changing", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
+	d.event = &distgear.Event[string, string]{Name: "changing", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
 		var results []string
 		for word := range strings.FieldsSeq(fmt.Sprint(d.script.Load())) {
 			verb, in, _ := strings.Cut(word, ":")
@@ -89,13 +101,12 @@ func deployed(t *testing.T, script string, body func(d *deploy)) {
 		}
 		return strings.Join(results, " "), nil
 	}}
+	d.event.Rollback = strings.HasPrefix(script, "saga")
 
-	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		d.t, d.n = t, n
-		must.Raise(t, n, e, "", distgear.ID("r"))
-		d.settle()
-		body(d)
-	}, note, charge, verify, bank, e)
+	must.OK(t, d.n.Handle(note, charge, verify, bank, d.event))
+	must.Raise(t, d.n, d.event, "", distgear.ID("r"))
+	d.settle()
+	return d
 }
 
 // settle lets a minute of the bubble pass.
@@ -105,6 +116,18 @@ func (d *deploy) settle() { must.OK(d.t, work(d.t.Context(), time.Minute)) }
 func (d *deploy) resume(script string) {
 	d.script.Store(script)
 	must.OK(d.t, d.n.SignalRun(d.t.Context(), "r", "go", nil))
+	d.settle()
+}
+
+// retry changes the handler, and retries the run.
+func (d *deploy) retry(script string) {
+	d.script.Store(script)
+	must.OK(d.t, d.n.RetryRun(d.t.Context(), "r"))
+	d.settle()
+}
+
+func (d *deploy) cancel() {
+	must.OK(d.t, d.n.CancelRun(d.t.Context(), "r"))
 	d.settle()
 }
 
@@ -192,6 +215,18 @@ func TestAdoption_APlanThatWasReachedAgainMustNotChange(t *testing.T) {
 	})
 }
 
+// The journal has a record for the inserted plan, which has not begun.
+func TestAdoption_ACancellationBeginsNoInsertedPlan(t *testing.T) {
+	deployed(t, "charge:a wait", func(d *deploy) {
+		d.resume("charge:x charge:a wait")
+		d.adopt("r", differs)
+		d.script.Store("fail")
+		d.cancel()
+		d.want(d.t, "charge a", "undo charge a")
+		must.Equal(d.t, "attempts of the inserted step", len(d.find("r").Plans[1].Steps[0].Attempts), 0)
+	})
+}
+
 // A fork adopts without being asked.
 func TestAdoption_InAFork(t *testing.T) {
 	deployed(t, "raise:a charge:a verify:v fail", func(d *deploy) {
@@ -206,21 +241,15 @@ func TestAdoption_InAFork(t *testing.T) {
 }
 
 func TestAdoption_ARetriedStepKeepsItsKey(t *testing.T) {
-	retry := func(d *deploy, script string) {
-		d.script.Store(script)
-		must.OK(d.t, d.n.RetryRun(d.t.Context(), "r"))
-		d.settle()
-	}
-
 	deployed(t, "bank:a", func(d *deploy) {
-		retry(d, "verify:x bank:a")
+		d.retry("verify:x bank:a")
 		d.adopt("r", differs)
 		d.wantEnd("r", "x a", "bank a", "verify x")
 	})
 
 	// The inserted call has got the key, because a retry may change the input of the step that failed.
 	deployed(t, "bank:a", func(d *deploy) {
-		retry(d, "bank:x bank:a")
+		d.retry("bank:x bank:a")
 		wantState(d.t, d.n, "r", record.Parked)
 		d.want(d.t, "bank a")
 	})

@@ -191,7 +191,7 @@ func (t *retry) findFailure() (end int, repeated []bool) {
 			overdue := r.Kind == Reported && r.Report.Outcome == wire.Unknown && number == len(t.plans)-1
 			last, failed = at, failed || overdue || r.Kind == Cancelled
 		})
-		if !failed {
+		if x := t.history.Plans[number]; !failed || x.PassedOver && len(x.Records) == 0 { // it has not run since the last retry
 			continue
 		}
 
