@@ -14,8 +14,9 @@ import (
 )
 
 // Runs returns an iterator over the runs that live nodes remember and the durable runs that the hub
-// knows, newest first and without their plans. Durable runs that ended before the latest 10,000 come last,
-// by their ends. A list that ends without an error is complete.
+// knows, newest first and without their plans. A durable run that has had to wait for its start counts from its
+// raise. Those that ended before the latest 10,000 come last, by their ends. A list that ends without an error is
+// complete, but may lack one of these last runs if that is retried, undone or forked meanwhile.
 //
 // If the hub or a live node does not answer within 5s, the iterator yields the runs of the others,
 // and then [ErrNoNode]. If n has left, it yields the runs that n itself remembers, and then [ErrLeft].

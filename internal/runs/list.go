@@ -80,7 +80,7 @@ func (f Finder) beginListing(ctx context.Context, q record.Query, cursor string)
 	}
 
 	l := &listing{
-		Finder: f, filter: filter(q), resumed: cursor != "",
+		Finder: f, filter: filter(q), began: time.Now(), resumed: cursor != "",
 		offered: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}, onNodes: map[record.RunID]*nodeRun{}, taken: map[record.RunID]bool{},
 	}
 	var err error
@@ -129,7 +129,7 @@ func (l *listing) readFirstPages(ctx context.Context) {
 	}
 }
 
-// readFirstOfLedger begins the queries for a filter. It sets only byState, queries, offered and ledgerErr.
+// readFirstOfLedger begins the queries for a filter. It sets only states, byState, queries, offered and ledgerErr.
 func (l *listing) readFirstOfLedger(ctx context.Context, f filter) {
 	if l.at.ledger.part == pastLedger {
 		return
@@ -149,11 +149,9 @@ func (l *listing) readFirstOfLedger(ctx context.Context, f filter) {
 		}
 	}
 
-	l.byState, l.queries = len(f.States) > 0, nil
+	l.states, l.byState, l.queries = states, len(f.States) > 0, nil
 	for _, event := range f.ledgerEvents() {
-		for _, state := range states {
-			l.queries = append(l.queries, &ledgerCursor{event: event, state: state, after: l.at.ledger.after()})
-		}
+		l.queries = append(l.queries, &ledgerCursor{event: event, after: l.at.ledger.after()})
 	}
 	for _, q := range l.queries {
 		if l.ledgerErr == nil {
@@ -167,7 +165,12 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 	ctx, cancel := context.WithTimeout(ctx, ledgerPatience)
 	defer cancel()
 
-	page, err := l.Durable.List(ctx, q.event, q.state, l.filter.ledgerQuery(), q.after)
+	state, runs := l.states[0], l.filter.ledgerQuery()
+	if len(l.states) > 1 { // an older hub then lists all states
+		state, runs.States = "", l.states
+	}
+
+	page, err := l.Durable.List(ctx, q.event, state, runs, q.after)
 	if err == nil && !page.Searched && l.filter.Labels[runlog.ScheduleLabel] != "" {
 		// Such a hub has no labels, so its runs rightly match no other search by label.
 		err = fmt.Errorf("%w: the hub is of a release that does not tell the runs of a schedule: upgrade it", fault.ErrInvalid)

@@ -10,7 +10,8 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// listClockSkew is how far the clocks of an older node and the hub may differ for a list of several pages.
+// listClockSkew is how far the clocks of nodes and the hub may differ for a list of several pages. Runs that began
+// within it may be listed out of order.
 const listClockSkew = time.Second
 
 // listing merges the pages of the ledger and of the nodes. It takes the runs of each in their order, so two places
@@ -24,7 +25,9 @@ type listing struct {
 	Finder
 
 	filter  filter
-	byState bool // the ledger lists only the runs whose state may match
+	began   time.Time
+	states  []string // of the tasks that the ledger lists; "" stands for all
+	byState bool     // the ledger lists only the runs whose state may match
 
 	at      listPlace // the runs up to here are taken
 	resumed bool      // the listing has begun at a cursor
@@ -38,7 +41,7 @@ type listing struct {
 	fromNodes    []*nodeRun                // the runs that are read and follow at.nodes, in order
 	onNodes      map[record.RunID]*nodeRun // of all runs that are read, the latest record
 	leftToLedger []*nodeRun                // the runs that were passed because they are durable
-	taken        map[record.RunID]bool     // of the runs in onNodes
+	taken        map[record.RunID]bool     // of the runs that a node has listed, or may yet list
 
 	ledgerErr error    // why a page of the ledger is missing
 	silent    []string // the nodes of which a page is missing
@@ -47,7 +50,7 @@ type listing struct {
 
 // ledgerCursor is one query of the ledger, and says where it continues.
 type ledgerCursor struct {
-	event, state string // empty: any
+	event string // empty: any
 
 	tasks []proto.TaskState // read and not yet taken
 	after string
@@ -127,13 +130,19 @@ func (l *listing) takeReady() (ready []placedRun, _ missingPage) {
 				add(n.Run, l.markTaken(n.ID))
 			}
 			return ready, missingPage{}
-		case l.skippedNodes && head.State == record.Running && l.onNodes[head.ID] == nil:
+		case l.skippedNodes && head.State == record.Running && !l.isReadFromOwner(&q.tasks[0]):
 			// Only the owner knows the state. A run that began long after its raise is before the cursor there.
 			l.beginNodes(listCursor{})
 		default:
 			add(head, l.takeFromLedger(q))
 		}
 	}
+}
+
+// isReadFromOwner reports whether the record of a leased run is that of its owner. An earlier owner may have one too.
+func (l *listing) isReadFromOwner(t *proto.TaskState) bool {
+	n := l.onNodes[record.RunID(t.ID)]
+	return n != nil && string(n.Node) == t.Node
 }
 
 // firstQuery returns the query that may have the ledger's next run, or nil if there is none. It moves the list's
@@ -166,8 +175,10 @@ func (l *listing) describe(t *proto.TaskState) record.Run {
 		return inLedger
 	}
 
+	// A node knows when the run has started, but not when it was raised. The list is in the order of the raises, and
+	// the times must agree with that.
 	rec := mergeRecords(inLedger, n.Run)
-	if l.filter.hasTime() { // a node does not know when the run was raised
+	if l.filter.hasTime() || rec.Started.Sub(inLedger.Started) > listClockSkew {
 		rec.Started = inLedger.Started
 	}
 	return rec
@@ -195,7 +206,7 @@ func (l *listing) takeFromLedger(q *ledgerCursor) bool {
 		delete(l.offered, record.RunID(t.ID))
 	}
 
-	// A run comes again if it has moved to the archive, or to the state of another query.
+	// A run comes again if it has moved to the archive.
 	if _, listed := l.inLedger[t.Number]; listed {
 		return false
 	}
@@ -205,12 +216,12 @@ func (l *listing) takeFromLedger(q *ledgerCursor) bool {
 	return l.markTaken(record.RunID(t.ID))
 }
 
-// markTaken notes that a run is taken if a node has listed it, and reports whether that is the first time.
+// markTaken notes that a run is taken if a node may list it, and reports whether that is the first time.
 func (l *listing) markTaken(id record.RunID) bool {
 	if l.taken[id] {
 		return false
 	}
-	if l.onNodes[id] != nil {
+	if l.onNodes[id] != nil || len(l.nodes) > 0 {
 		l.taken[id] = true
 	}
 	return true
@@ -270,5 +281,10 @@ func (l *listing) unlistedByLedger() []*nodeRun {
 	if l.resumed || l.ledgerErr == nil && (l.byState || l.filter.hasTime() || len(l.filter.Labels) > 0) {
 		return nil
 	}
-	return l.leftToLedger
+	if l.ledgerErr != nil {
+		return l.leftToLedger
+	}
+
+	// A run that was raised since the ledger's first page would be the newest, and come last.
+	return slices.DeleteFunc(l.leftToLedger, func(n *nodeRun) bool { return n.Started.After(l.began) })
 }

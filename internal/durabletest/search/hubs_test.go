@@ -47,6 +47,20 @@ func TestEachRunIsRetriedOnceWhileTheWriterIsKilled(t *testing.T) {
 	awaitRollbacks()
 	w.calls()
 
+	// The cursor of a list outlasts the writer, and the retries.
+	var listed []string
+	var cursor string
+	listMore := func(limit int) {
+		testkit.Eventually(t, "a page is complete", func() bool {
+			page, next, err := readPage(ctx, n, record.Query{Labels: r.Query.Labels, States: states{record.RolledBack, record.OK}}, cursor, limit)
+			if err == nil {
+				listed, cursor = append(listed, page...), next
+			}
+			return err == nil
+		})
+	}
+	listMore(many / 3)
+
 	writer := hubs.Writer()
 	kill := sync.OnceFunc(func() { hubs.Kill(writer) })
 	testkit.Eventually(t, "a repetition of the repair finds nothing to do", func() bool {
@@ -60,6 +74,10 @@ func TestEachRunIsRetriedOnceWhileTheWriterIsKilled(t *testing.T) {
 	sum, err := n.RepairRuns(ctx, r, nil)
 	must.OK(t, err)
 	must.Equal(t, "the last repetition", sum, record.RepairSummary{Matched: many, Skipped: many})
+
+	listMore(many)
+	must.Equal(t, "listed runs", len(listed), many)
+	must.Equal(t, "different ones", len(slices.Compact(slices.Sorted(slices.Values(listed)))), many)
 
 	calls := strings.Fields(w.calls())
 	charges := slices.DeleteFunc(calls, func(key string) bool { return !strings.Contains(key, "charge") || !strings.HasSuffix(key, "/do") })

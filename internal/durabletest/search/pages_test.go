@@ -127,3 +127,72 @@ func TestALaterPageBeginsAtItsCursor(t *testing.T) {
 		wantInvalid(t, err, "may lack runs", "again")
 	})
 }
+
+// The ledger has two states for a waiting run: its time has not come, or it has and the run has no owner.
+func TestASearchFindsRunsThatChangeBetweenItsStates(t *testing.T) {
+	testcluster.ClusterInBubble(t, func(t *testing.T, start testcluster.Starter) {
+		const many = 1100 // more than a page
+		order := &event{Name: "order", Durable: true, Limits: distgear.Limits{Concurrency: 1}, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			return 0, r.Sleep(ctx, time.Hour)
+		}}
+		n := start.Handling(order)
+		for i := range many {
+			raise(t, n, order, fmt.Sprint("o", i), 0, distgear.Delay(10*time.Second))
+		}
+
+		found := 0
+		for _, err := range n.SearchRuns(t.Context(), record.Query{States: states{record.Waiting}}) {
+			must.OK(t, err)
+			if found++; found == 1 {
+				testkit.Elapse(15 * time.Second)
+			}
+		}
+		must.Equal(t, "waiting runs", found, many)
+	})
+}
+
+func TestPagesLackNoRunThatStartsEndsOrIsArchived(t *testing.T) {
+	testcluster.ClusterInBubble(t, func(t *testing.T, start testcluster.Starter) {
+		ctx, order := t.Context(), failsIfNegative("order")
+		large := &distgear.Event[string, int]{Name: "large", Durable: true, On: func(context.Context, *run, string) (int, error) { return 0, nil }}
+		n := start.Handling(order, large)
+
+		var want []string
+		for i := range 12 {
+			id := fmt.Sprintf("o%02d", i)
+			raise(t, n, order, id, i%2-1, distgear.Label("shop", "tea"), distgear.Delay(time.Duration(i%4)*time.Second))
+			want = append(want, id)
+		}
+
+		changes := []func(){
+			settle,
+			func() {
+				repair(t, n, record.Repair{Action: record.RepairRetry, Query: record.Query{States: states{record.Failed}}, Reason: "mended"})
+			},
+			func() { // these fill the hub's memory
+				for range 600 {
+					must.Result(t, must.Raise(t, n, large, strings.Repeat("x", 60<<10)))
+				}
+			},
+		}
+		var got []string
+		q := record.Query{Labels: labels{"shop": "tea"}, States: states{record.Waiting, record.Running, record.OK, record.Failed}}
+		for after, more := "", true; more; more = after != "" {
+			page, next, err := readPage(ctx, n, q, after, 2)
+			must.OK(t, err)
+			for _, run := range page {
+				got = append(got, run[:len("o00")])
+			}
+			if after = next; len(changes) > 0 {
+				changes[0]()
+				changes = changes[1:]
+			}
+		}
+
+		slices.Sort(got)
+		must.Equal(t, "runs", strings.Join(slices.Compact(got), " "), strings.Join(want, " "))
+		if len(got) == len(want) {
+			t.Error("no run has come again from the archive")
+		}
+	})
+}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,8 +32,8 @@ const (
 // runSearch is the state of one page of a search.
 type runSearch struct {
 	proto.RunQuery
-	filter    taskqueue.Filter
-	stuck     bool // only the runs that wait for a decision match
+	filter    taskqueue.Filter // without its State
+	states    []string         // as proto.Query.State; a run must have one of them
 	selection archive.Selection
 	node      func(machine.Session) string
 
@@ -76,12 +77,23 @@ func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool
 
 func newRunSearch(q *proto.Query, node func(machine.Session) string) *runSearch {
 	s := &runSearch{RunQuery: *q.Runs, filter: q.Filter(), node: node, limit: q.Limit, room: proto.MaxPageBytes}
-	if q.State == proto.StuckRuns { // such a run is delayed, or ready for its next attempt
-		s.filter.State, s.stuck = "", true
+	s.filter.State, s.states = "", []string{q.State}
+	if len(s.States) > 0 { // each known state once, however long the list is
+		known := append(taskqueue.StateNames(), taskqueue.NotOK, proto.StuckRuns)
+		s.states = slices.DeleteFunc(known, func(state string) bool { return !slices.Contains(s.States, state) })
 	}
 
-	s.selection = archive.Selection{Marks: stateMark(q.State), Required: kindMarks(q.Kind), From: s.From, Before: s.Before}
-	selectLabels(&s.selection, s.Labels, q.State)
+	s.selection = archive.Selection{Required: kindMarks(q.Kind), From: s.From, Before: s.Before}
+	var archived string // a state that includes those in which the search wants archived runs
+	for _, state := range s.states {
+		if marks := stateMark(state); marks != 0 {
+			if archived = state; s.selection.Marks != 0 {
+				archived = "ended"
+			}
+			s.selection.Marks |= marks
+		}
+	}
+	selectLabels(&s.selection, s.Labels, archived)
 
 	if s.after, s.inArchive = parseArchiveCursor(q.After); !s.inArchive {
 		s.below, _ = strconv.ParseUint(q.After, 10, 64) // 0: from the newest
@@ -111,13 +123,15 @@ func (x *Executor) searchQueue(s *runSearch) {
 	s.inArchive, s.done = true, x.archive == nil || s.selection.Marks == 0
 }
 
-// queueMayHave reports whether a run in memory may be in the state that a search wants. So the question whether
+// queueMayHave reports whether a run in memory may be in a state that a search wants. So the question whether
 // anything is stuck or parked costs nothing while all is well, however long the backlog is.
 func (x *Executor) queueMayHave(s *runSearch) bool {
-	if s.stuck && x.ofRuns { // else the stuck runs are not counted
-		return x.stuck > 0
-	}
-	return x.queue.MayHave(s.filter.State)
+	return slices.ContainsFunc(s.states, func(state string) bool {
+		if state == proto.StuckRuns && x.ofRuns { // else the stuck runs are not counted
+			return x.stuck > 0
+		}
+		return x.queue.MayHave(state)
+	})
 }
 
 // scanQueue looks at runs in memory until the slice ends, and reports whether it has passed all that may match.
@@ -129,7 +143,7 @@ func (x *Executor) scanQueue(s *runSearch) (passed bool) {
 	}
 
 	work, workOfLook := 0, 1
-	if s.stuck || s.Labels != "" {
+	if slices.Contains(s.states, proto.StuckRuns) || s.Labels != "" {
 		workOfLook = workOfReadingRun
 	}
 	for t := range x.queue.Below(s.below) {
@@ -216,8 +230,16 @@ func containsAll(data []byte, needles [][]byte) bool {
 func (x *Executor) matches(s *runSearch, t *task) bool {
 	return t.Submitted >= s.From && (s.Before == 0 || t.Submitted < s.Before) &&
 		taskqueue.Matches(&s.filter, t) &&
-		(!s.stuck || x.waitsFor(t.Number, runlog.WaitDecision)) &&
+		slices.ContainsFunc(s.states, func(state string) bool { return x.hasState(t, state) }) &&
 		(s.Labels == "" || runlog.HasLabels(x.labelsOf(t), s.Labels))
+}
+
+// hasState reports whether a run is in a state of proto.Query.
+func (x *Executor) hasState(t *task, state string) bool {
+	if state == proto.StuckRuns { // such a run is delayed, or ready for its next attempt
+		return x.waitsFor(t.Number, runlog.WaitDecision)
+	}
+	return taskqueue.Matches(&taskqueue.Filter{State: state}, t)
 }
 
 func (x *Executor) describeFound(s *runSearch, t *task) proto.TaskState {

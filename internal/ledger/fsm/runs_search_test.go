@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/testkit"
 )
 
 // searchAll reads all pages of a search, and counts their runs and their slices. The archive takes one slice.
@@ -40,6 +43,7 @@ func TestSearch_CostsWhatItsQueryNeeds(t *testing.T) {
 		"none is parked":     {state: "parked", slices: 1},
 		"none is stuck":      {state: proto.StuckRuns, slices: 1},
 		"none has ended":     {state: taskqueue.NotOK, slices: 2},
+		"none of two states": {runs: proto.RunQuery{States: []string{"parked", proto.StuckRuns}}, slices: 1},
 		"a label":            {runs: proto.RunQuery{Labels: "customer=ann"}, slices: open*workOfReadingRun/workPerSlice + 2},
 	} {
 		if found, _, slices := l.searchAll(c.state, c.runs); found != c.found || slices != c.slices {
@@ -56,5 +60,43 @@ func TestSearch_CostsWhatItsQueryNeeds(t *testing.T) {
 	p, _ := l.Page(proto.Query{What: proto.QueryTasks, Executor: proto.RunsExecutor, Runs: &proto.RunQuery{Labels: "customer=ann"}})
 	if next, _ := strconv.Atoi(p.Next); next != int(l.executor(proto.RunsExecutor).queue.LastNumber())+1-workPerSlice/workOfReadingRun {
 		t.Errorf("a page without pauses has gone on to %q", p.Next)
+	}
+}
+
+// listIDs returns the sorted IDs of the runs in all pages of a query that keep accepts. The states answer in turns.
+func listIDs(q proto.Query, keep func(*proto.TaskState) bool, states ...*State) (ids []string) {
+	q.What, q.Executor = proto.QueryTasks, proto.RunsExecutor
+	for i := 0; i == 0 || q.After != ""; i++ {
+		p, _ := states[i%len(states)].Page(q)
+		for _, t := range p.Tasks {
+			if keep(&t) {
+				ids = append(ids, t.ID)
+			}
+		}
+		q.After = p.Next
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// The shortcuts of a search rely on counts that no snapshot has, and on the order of the runs' times.
+func TestSearch_AReplicaContinuesItAndItLacksNoRun(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testkit.Seed(t), 0))
+	l := newRunsLedger(t)
+	for range 8 {
+		replica := l.replicateDuring(1000, func() { l.randomStep(rng) })
+		for _, states := range [][]string{{proto.StuckRuns}, {"delayed", "ready"}, {"leased", "ok"}, {"ok", "failed", proto.StuckRuns}} {
+			from := l.now - rng.Int64N(2*day)
+			before := from + 1 + rng.Int64N(2*day)
+			want := listIDs(proto.Query{Runs: &proto.RunQuery{}}, func(t *proto.TaskState) bool {
+				return t.Submitted >= from && t.Submitted < before &&
+					(slices.Contains(states, t.State) || t.Stuck && slices.Contains(states, proto.StuckRuns))
+			}, l.State)
+
+			q := proto.Query{Limit: 2, Runs: &proto.RunQuery{States: states, From: from, Before: before}}
+			if got := listIDs(q, func(*proto.TaskState) bool { return true }, replica.State, l.State); !slices.Equal(got, want) {
+				t.Fatalf("%q from %d before %d: %q, want %q", states, from, before, got, want)
+			}
+		}
 	}
 }

@@ -47,6 +47,10 @@ type Query struct {
 type RunQuery struct {
 	Labels string `json:"labels,omitempty"` // that a run has, as package runlog encodes them
 
+	// States replaces Query.State if a run may have one of several. A query for each would miss a run that changes from
+	// one to another.
+	States []string `json:"states,omitempty"`
+
 	// The bounds of TaskState.Submitted, in ms since 1970; 0: none.
 	From   int64 `json:"from,omitempty"`
 	Before int64 `json:"before,omitempty"`
