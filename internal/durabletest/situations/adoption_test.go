@@ -189,7 +189,10 @@ func TestAdoption_AnInsertedCallIsMadeAndNoneIsRepeated(t *testing.T) {
 
 				// The adoption is over, and the journal alone must do.
 				d.resume(c.after + " wait verify:z")
-				d.wantEnd("r", strings.TrimSpace(c.result+" z"), slices.Concat(c.effects, []string{"verify z"})...)
+				effects := slices.Concat(c.effects, []string{"verify z"})
+				slices.Sort(effects)
+				slices.Sort(d.effects) // the raised runs are on their own
+				d.wantEnd("r", strings.TrimSpace(c.result+" z"), effects...)
 			})
 		})
 	}
