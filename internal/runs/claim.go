@@ -90,8 +90,11 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 
 	ds.seekers++
 	defer func() { ds.seekers-- }()
+
+	// The end of a comparison wakes the other seekers. If they compared again, they would wake each other for ever.
+	different := map[*journal.PlanHistory]bool{}
 	for quiet := 0; ; {
-		x, order, skipped, err := ds.claimBestMatch(m)
+		x, order, skipped, err := ds.claimBestMatch(m, different)
 		if x != nil {
 			alignWithJournal(ds.run, p, x, order)
 		}
@@ -108,7 +111,7 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 		switch next := slices.IndexFunc(ds.past.Plans, func(x *journal.PlanHistory) bool { return isUnclaimedUnnamed(x) && x.IsAwaited() }); {
 		case next < 0 && !skipped:
 			return nil, nil
-		case next < 0, quiet < seekRounds, ds.past.Plans[next].Comparing:
+		case skipped, quiet < seekRounds, ds.past.Plans[next].Comparing:
 		case ds.passOver(ds.past.Plans[next], m):
 			return nil, nil
 		default: // no other goroutine claims it: the handler has changed
@@ -157,7 +160,10 @@ func (ds *durableState) notifyProgress() {
 // claimBestMatch claims an unnamed plan of the journal that equals m. Among several it prefers the
 // one with the most computed inputs that are proven equal. order maps the steps of m to the
 // journal's. skipped says that another goroutine was comparing its plan with one that may equal m.
-func (ds *durableState) claimBestMatch(m *journal.CurrentPlan) (best *journal.PlanHistory, order []int, skipped bool, err error) {
+// different collects the plans that need not be compared with m again.
+func (ds *durableState) claimBestMatch(
+	m *journal.CurrentPlan, different map[*journal.PlanHistory]bool,
+) (best *journal.PlanHistory, order []int, skipped bool, err error) {
 	computed := 0
 	for i := range m.Plan.Steps {
 		if m.Plan.Steps[i].Computed {
@@ -167,7 +173,7 @@ func (ds *durableState) claimBestMatch(m *journal.CurrentPlan) (best *journal.Pl
 
 	proofs := -1
 	for _, x := range ds.past.Plans {
-		if !isUnclaimedUnnamed(x) || len(x.Shape.Steps) != len(m.Plan.Steps) {
+		if !isUnclaimedUnnamed(x) || len(x.Shape.Steps) != len(m.Plan.Steps) || different[x] {
 			continue
 		}
 		if x.Comparing {
@@ -181,7 +187,7 @@ func (ds *durableState) claimBestMatch(m *journal.CurrentPlan) (best *journal.Pl
 			return nil, nil, false, ds.stopErr
 		}
 		if !f.Same() || f.UnsentChanged || f.ProvenInputs <= proofs {
-			x.Comparing = false
+			x.Comparing, different[x] = false, true
 			ds.notifyProgress()
 			continue
 		}
