@@ -121,6 +121,10 @@ func (h *handler) writeReply(w http.ResponseWriter, r *http.Request, id record.R
 		h.writeProblem(w, r, &problem{
 			Status: http.StatusConflict, slug: "conflict", Title: "The run will not reply", Detail: err.Error(), Outcome: "unknown", Run: id,
 		})
+	case errors.Is(err, distgear.ErrSealed):
+		h.writeProblem(w, r, &problem{
+			Status: http.StatusConflict, slug: "conflict", Title: "The gateway cannot open the reply", Detail: err.Error(), Outcome: "unknown", Run: id,
+		})
 	default: // whatever has ended the wait, the run has the signal
 		h.writeRunAccepted(w, r, id)
 	}
