@@ -40,16 +40,28 @@ type passedRuns struct {
 type runPoint struct {
 	id      string
 	round   uint64
-	records int // in its journal, without those that each node adds when it cannot go on
+	records int // in its journal, without those that a node may add although it cannot go on
 }
 
 func pointOf(l *Lease) runPoint {
 	at := runPoint{id: l.ID, round: l.Round}
+	ofPlans := map[uint32]int{}
 	for _, u := range l.Units {
 		_, records, _ := journal.Parse(u) // a unit that this node cannot read counts as empty
 		for i := range records {
-			if r := &records[i]; r.Kind != journal.Value || r.Name != journal.ParkedValue {
+			switch r := &records[i]; r.Kind {
+			case journal.Value:
+				if r.Name != journal.ParkedValue {
+					at.records++
+				}
+			case journal.Planned, journal.Slept, journal.Stopped, journal.Closed, journal.Stored:
 				at.records++
+			case journal.Adopted: // a node with other targets repeats the plan's records after this one
+				at.records -= ofPlans[r.Plan]
+				ofPlans[r.Plan] = 0
+			default:
+				at.records++
+				ofPlans[r.Plan]++
 			}
 		}
 	}
