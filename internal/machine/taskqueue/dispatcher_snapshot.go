@@ -140,6 +140,19 @@ func (w *writer[V]) lanesOf(d *dispatcher[V], keys []*key[V], classes map[*class
 	}
 }
 
+// unpreferredLanes writes the lanes that are in the queue of their class although their key prefers a worker. They
+// went there while that worker took no tasks. In the worker's queue they might get other leases than on this replica.
+func (w *writer[V]) unpreferredLanes(d *dispatcher[V]) {
+	var numbers []uint64
+	for n, l := range w.laneOrder {
+		if l.queue == &l.class.queue && d.preferredWorker(l) != nil {
+			numbers = append(numbers, uint64(n))
+		}
+	}
+	w.uint(uint64(len(numbers)))
+	w.uint(numbers...)
+}
+
 func (w *writer[V]) numberLane(l *lane[V]) {
 	// AppendBinary may be called while a snapshot in parts is written, so only the latter numbers the lanes themselves.
 	if w.inParts {
@@ -291,17 +304,35 @@ func pick[E any](r *reader, all []*E) *E {
 	return all[i]
 }
 
+func (r *restorer[V]) unpreferredLanes() {
+	r.unpreferred = map[*lane[V]]bool{}
+	for range r.Count(1) {
+		if n := r.Uvarint(); n < uint64(len(r.lanes)) {
+			r.unpreferred[r.lanes[n]] = true
+		} else {
+			r.Fail()
+		}
+	}
+}
+
 // queueLanes puts the lanes that have ready tasks into their queues, by their turns.
-func (d *dispatcher[V]) queueLanes(lanes []*lane[V]) {
+func (r *restorer[V]) queueLanes() {
 	var waiting []*lane[V]
-	for _, l := range lanes {
+	for _, l := range r.lanes {
 		if l.n > 0 && !l.isBlocked() {
 			waiting = append(waiting, l)
 		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *lane[V]) int { return cmp.Compare(a.turn, b.turn) })
+
+	d := r.m.dispatch
 	for _, l := range waiting {
-		d.queueLane(l, l.turn)
+		if r.unpreferred[l] {
+			l.class.queue.push(l)
+			d.queueChanged(&l.class.queue)
+		} else {
+			d.queueLane(l, l.turn)
+		}
 	}
 }
 

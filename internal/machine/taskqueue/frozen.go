@@ -218,7 +218,7 @@ func (m *Machine[V]) Thawed() error {
 	for _, t := range r.ready {
 		d.pushReady(t, false)
 	}
-	d.queueLanes(r.lanes)
+	r.queueLanes()
 
 	sortByPosition(r.leased)
 	for _, t := range r.leased {

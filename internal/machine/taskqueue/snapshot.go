@@ -38,6 +38,7 @@ const (
 	machineKeepsAll
 	machineDeployRules // ranks have a claim, and the head has the additions of deploy_snapshot.go
 	machineGated       // ranks have a claim, and the head has the additions of gates_snapshot.go
+	machineSticky      // the head lists some lanes: see writer.unpreferredLanes
 )
 
 // writer appends the parts of a snapshot to b.
@@ -100,7 +101,8 @@ func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []
 // has the turns of the lanes, which are with the places otherwise, and keys have any order.
 func (w *writer[V]) head(m *Machine[V]) {
 	w.bytes(AppendLimits(nil, &m.limits))
-	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules, m.UsesGates()))
+	sticky := m.limits.Sticky && m.deployRules // earlier releases do not know this flag
+	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules, m.UsesGates(), sticky))
 	w.deployRules, w.gated = m.deployRules, m.UsesGates()
 	w.text(m.paused)
 	w.uint(m.lastNumber, m.totalEnded, uint64(m.now))
@@ -112,6 +114,9 @@ func (w *writer[V]) head(m *Machine[V]) {
 		}
 	} else {
 		w.dispatcher(m.dispatch, m.dispatch.sortedKeys())
+	}
+	if sticky {
+		w.unpreferredLanes(m.dispatch)
 	}
 
 	w.uint(uint64(len(m.quiet)))
@@ -293,6 +298,8 @@ type restorer[V any] struct {
 	parseErr error
 	lanes    []*lane[V] // in the order of their numbers
 	unplaced int        // tasks that must be in a list, and have not been found in one
+
+	unpreferred map[*lane[V]]bool // see writer.unpreferredLanes
 }
 
 func (r *restorer[V]) all() {
@@ -341,7 +348,7 @@ func (r *restorer[V]) head(inParts bool) {
 	r.require(err == nil)
 	m.limits = l.clamped()
 	m.dispatch.configure(m.limits)
-	flags := r.Flags(machineLimitsSet | machineKeepsAll | machineDeployRules | machineGated)
+	flags := r.Flags(machineLimitsSet | machineKeepsAll | machineDeployRules | machineGated | machineSticky)
 	if flags&machineGated != 0 {
 		m.UseGates()
 	}
@@ -354,6 +361,9 @@ func (r *restorer[V]) head(inParts bool) {
 		for _, l := range r.lanes {
 			l.turn = r.Uvarint()
 		}
+	}
+	if flags&machineSticky != 0 {
+		r.unpreferredLanes()
 	}
 
 	for range r.Count(2) {
@@ -508,7 +518,7 @@ func (r *restorer[V]) places() {
 			return true
 		})
 	}
-	d.queueLanes(r.lanes)
+	r.queueLanes()
 
 	for _, s := range d.sortedSessions() {
 		w := d.workers[s]
