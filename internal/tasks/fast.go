@@ -468,9 +468,10 @@ func (f *FastQueue) Find(_ context.Context, j *Job) error {
 		return fmt.Errorf("%w: %q", ErrNoTask, j.id)
 	}
 
-	j.entry, j.progressFrom = &entry{leader: t.Val}, t.Val
+	leader := t.Val // a report writes this field
+	j.entry, j.progressFrom = &entry{leader: leader}, leader
 	f.mu.Unlock()
-	t.Val.Notify(j)
+	leader.Notify(j)
 	return nil
 }
 

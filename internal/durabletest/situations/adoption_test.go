@@ -191,7 +191,7 @@ func TestAdoption_AnInsertedCallIsMadeAndNoneIsRepeated(t *testing.T) {
 				d.resume(c.after + " wait verify:z")
 				effects := slices.Concat(c.effects, []string{"verify z"})
 				slices.Sort(effects)
-				slices.Sort(d.effects) // the raised runs are on their own
+				d.sortEffects() // the raised runs are on their own
 				d.wantEnd("r", strings.TrimSpace(c.result+" z"), effects...)
 			})
 		})
@@ -238,7 +238,7 @@ func TestAdoption_InAFork(t *testing.T) {
 		must.OK(d.t, err)
 		d.settle()
 		d.adopt(id, mispaired)
-		slices.Sort(d.effects) // the raised runs are on their own
+		d.sortEffects() // the raised runs are on their own
 		d.wantEnd(id, "x a y a v", "a", "charge a", "verify v", "verify v", "x", "y")
 	})
 }

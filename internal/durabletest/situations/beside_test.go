@@ -3,6 +3,7 @@ package situations
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -141,12 +142,22 @@ func TestTimerBesideAStep_BeginsAnewInARetry(t *testing.T) {
 
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
 				f := must.Raise(t, n, e, "x")
+				wantGivenUp(t, f)
+
 				time.Sleep(24 * time.Hour)
 				failure, takes = nil, c.takes
 				wantResult(t, retry(t, n, e, f.ID()), "x")
 				w.want(t, c.effects...)
 			}, cook, apologise, e)
 		})
+	}
+}
+
+// wantGivenUp waits until a run has failed with errGivenUp.
+func wantGivenUp(t *testing.T, f *distgear.Future[string]) {
+	t.Helper()
+	if _, err := f.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), errGivenUp.Error()) {
+		t.Fatalf("run %s returned %v, want %v", f.ID(), err, errGivenUp)
 	}
 }
 
@@ -172,6 +183,8 @@ func TestRetry_QueueBeginsAnew(t *testing.T) {
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := must.Raise(t, n, e, "x")
+		wantGivenUp(t, f)
+
 		time.Sleep(24 * time.Hour)
 		failure = nil
 		wantResult(t, retry(t, n, e, f.ID()), "x")

@@ -73,6 +73,12 @@ func (w *world) action(name string) *distgear.Action[string, string] {
 	}
 }
 
+func (w *world) sortEffects() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	slices.Sort(w.effects)
+}
+
 func (w *world) want(t *testing.T, effects ...string) {
 	t.Helper()
 	w.mu.Lock()
