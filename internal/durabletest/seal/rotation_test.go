@@ -158,6 +158,7 @@ func TestSeal_RollbackOfAWholeRunAfterARotation(t *testing.T) {
 		path, replace := keyFile(t, oldKey)
 		n := b.join("n", path, book, kid, trip)
 		f := raise(t, n, trip, "trip", "canary-input")
+		settle() // the child ends under the old key
 
 		replace(newKey, oldKey)
 		reseal(t, n)
