@@ -53,7 +53,12 @@ func (h *Health) checkLevels() {
 
 // lackingAt says what a cluster cannot do at a feature level below proto.MaxLevel.
 func lackingAt(level int) string {
-	const workflows = "labels, limits, statuses and the other newer features of durable events are refused"
+	const stateTools = "operators cannot change or import the state of copies"
+	if level >= int(proto.LevelWorkflows) {
+		return stateTools
+	}
+
+	const workflows = "labels, limits, statuses and the other newer features of durable events are refused; " + stateTools
 	if level >= int(proto.LevelDeploys) {
 		return workflows
 	}

@@ -31,9 +31,11 @@ const (
 	// LevelWorkflows adds the labels, statuses, replies and continuations of runs, the limits of events and actions,
 	// debounced raises, work that transactions enqueue, and the retry policies and progress of long attempts.
 	LevelWorkflows
+	// LevelStateTools adds what operators do with the state of copies: changes by path, imports, and the reports of copies.
+	LevelStateTools
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelWorkflows
+	MaxLevel = LevelStateTools
 )
 
 // Level returns the level from which hubs know a kind.
