@@ -148,8 +148,10 @@ var policy = []importRule{
 	{path: "internal/program/bundle"},
 	// The files that other machines need for a run, and their cache.
 	{path: "internal/programhub/ship", may: "internal/bytesize github.com/klauspost/compress/zstd"},
+	// Writes the stored form without a build of the server.
+	{path: "internal/programhub/storedform", may: "internal/woven/catalogue internal/woven/protocol"},
 	// Reads the state of copies for operators, at the hub.
-	{path: "internal/programhub/stateview", may: "internal/machine/program/coordinator internal/machine/program/heap internal/programhub/status internal/woven/catalogue internal/woven/protocol"},
+	{path: "internal/programhub/stateview", may: "internal/programhub/storedform internal/machine/program/coordinator internal/machine/program/heap internal/programhub/status internal/woven/catalogue internal/woven/protocol"},
 	// The hub's side of standing workers, and its messages.
 	{path: "internal/programhub/pool", may: "internal/bytesize internal/programhub/ship internal/programhub/status"},
 	// Operations carry the arguments of the machines.
