@@ -36,17 +36,27 @@ type auditRecord struct {
 	Run     string    `json:"run,omitempty"`
 	Reason  string    `json:"reason,omitempty"`
 	Status  int       `json:"status"`
+
+	ring auditRing
+}
+
+// An auditRing is what follows the names of a ring's map and counter.
+type auditRing string
+
+const ringOfChanges, ringOfReads auditRing = "", "-reads"
+
+func newAuditRecord(r *http.Request) *auditRecord {
+	return &auditRecord{
+		At: time.Now().UTC(), Who: visitOf(r).Name, Claimed: auditable(r.Header.Get("Distgear-By")), From: r.RemoteAddr,
+		Method: r.Method, Path: auditable(r.URL.EscapedPath()),
+	}
 }
 
 // beginAudit records a request before it can have an effect. The ring takes only operators, so
 // that no other client can push their records out.
 func (h *handler) beginAudit(r *http.Request) *auditRecord {
-	v := visitOf(r)
-	rec := &auditRecord{
-		At: time.Now().UTC(), Who: v.Name, Claimed: auditable(r.Header.Get("Distgear-By")), From: r.RemoteAddr,
-		Method: r.Method, Path: auditable(r.URL.EscapedPath()),
-	}
-	if v.May(rights.Operate) {
+	rec := newAuditRecord(r)
+	if visitOf(r).May(rights.Operate) {
 		h.keepAudit(r, rec)
 	}
 	return rec
@@ -83,7 +93,7 @@ func auditable(text string) string {
 
 // listAudit serves GET /v1/audit.
 func (h *handler) listAudit(w http.ResponseWriter, r *http.Request) {
-	q, p := parseQuery(r, "limit", "before")
+	q, p := parseQuery(r, "limit", "before", "of")
 	limit, before := 0, int64(math.MaxInt64)
 	if p == nil {
 		limit, p = limitParam(q)
@@ -93,6 +103,10 @@ func (h *handler) listAudit(w http.ResponseWriter, r *http.Request) {
 			p = badRequest("before is not the number of a record")
 		}
 	}
+	ring, isKnown := map[string]auditRing{"": ringOfChanges, "changes": ringOfChanges, "reads": ringOfReads}[q.Get("of")]
+	if !isKnown {
+		p = badRequest("of is neither changes nor reads")
+	}
 	if p != nil {
 		h.writeProblem(w, r, p)
 		return
@@ -100,7 +114,7 @@ func (h *handler) listAudit(w http.ResponseWriter, r *http.Request) {
 
 	ctx, cancel := context.WithTimeout(r.Context(), 4*auditTimeout)
 	defer cancel()
-	records, err := h.backend.readAudit(ctx, before, limit)
+	records, err := h.backend.readAudit(ctx, ring, before, limit)
 	if err != nil {
 		h.writeProblem(w, r, refusal(http.StatusServiceUnavailable, "unavailable", "the audit cannot be read: "+err.Error()))
 		return
@@ -110,16 +124,16 @@ func (h *handler) listAudit(w http.ResponseWriter, r *http.Request) {
 
 func (b nodeBackend) keepAudit(ctx context.Context, r *auditRecord) (err error) {
 	if r.Number == 0 {
-		if r.Number, err = shared.NewCounter(b.node, auditCounter).Add(ctx, 1); err != nil {
+		if r.Number, err = shared.NewCounter(b.node, auditCounter+string(r.ring)).Add(ctx, 1); err != nil {
 			return err
 		}
 	}
-	return shared.NewMap[int64, auditRecord](b.node, auditMap).Store(ctx, r.Number%auditSize, *r)
+	return shared.NewMap[int64, auditRecord](b.node, auditMap+string(r.ring)).Store(ctx, r.Number%auditSize, *r)
 }
 
-func (b nodeBackend) readAudit(ctx context.Context, before int64, limit int) ([]auditRecord, error) {
-	ring, records := shared.NewMap[int64, auditRecord](b.node, auditMap), []auditRecord{}
-	last, err := shared.NewCounter(b.node, auditCounter).Load(ctx)
+func (b nodeBackend) readAudit(ctx context.Context, of auditRing, before int64, limit int) ([]auditRecord, error) {
+	ring, records := shared.NewMap[int64, auditRecord](b.node, auditMap+string(of)), []auditRecord{}
+	last, err := shared.NewCounter(b.node, auditCounter+string(of)).Load(ctx)
 
 	for number := min(last, before-1); number > max(0, last-auditSize) && len(records) < limit && err == nil; number-- {
 		var r auditRecord

@@ -63,7 +63,7 @@ type backend interface {
 
 	// The audit.
 	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record
-	readAudit(ctx context.Context, before int64, limit int) ([]auditRecord, error)
+	readAudit(ctx context.Context, of auditRing, before int64, limit int) ([]auditRecord, error)
 
 	// The node itself.
 	metrics() http.Handler

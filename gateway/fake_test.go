@@ -351,7 +351,7 @@ func stream1(ctx context.Context, h http.Handler, args []string) string {
 
 func (*fake) keepAudit(context.Context, *auditRecord) error { return nil }
 
-func (f *fake) readAudit(context.Context, int64, int) ([]auditRecord, error) {
+func (f *fake) readAudit(context.Context, auditRing, int64, int) ([]auditRecord, error) {
 	return []auditRecord{}, f.listErr
 }
 

@@ -96,21 +96,22 @@ func (c Config) withDefaults() Config {
 var openAPI []byte
 
 // handler is the gateway: an http.Handler over a backend. It is safe for concurrent use: only
-// rights, accounts and waitList, which have their own locks, change after newHandler.
+// rights, accounts, recentReads and waitList, which have their own locks, change after newHandler.
 //
 // A request is served on the goroutine of net/http, in these steps:
 //
 //  1. ServeHTTP sets the deadlines and answers a CORS preflight request.
 //  2. authenticate finds out who asks (auth.go), and admit checks that client's rights and
-//     limits, and keeps the audit (visit.go).
+//     limits, and keeps the audit (visit.go). The route says what it needs (access.go).
 //  3. The route's method parses the query and body (request.go) and calls the backend.
 //  4. The method writes JSON (response.go), a problem document (problem.go) or server-sent
-//     events (stream.go). Only streams start a goroutine; see pump.
+//     events (stream.go), without values if the client has a view (views.go). Only streams start a goroutine; see pump.
 type handler struct {
 	backend   backend
 	cfg       Config
 	tokenHash [sha256.Size]byte
 	mux       *http.ServeMux
+	byPattern map[string]route // of mux
 	csrf      *http.CrossOriginProtection
 	quit      <-chan struct{} // closed to end all streams; may be nil
 	waitList  waitList
@@ -118,6 +119,8 @@ type handler struct {
 	rights    *rights.File // may be nil
 	ticketKey [sha256.Size]byte
 	accounts  accounts
+
+	recentReads recentReads
 }
 
 func newHandler(b backend, cfg Config, quit <-chan struct{}) *handler {
@@ -138,8 +141,10 @@ func newHandler(b backend, cfg Config, quit <-chan struct{}) *handler {
 		}
 	}
 
+	h.byPattern = map[string]route{}
 	for _, r := range h.routes() {
 		h.mux.HandleFunc(r.method+" "+r.path, r.serve)
+		h.byPattern[r.method+" "+r.path] = r
 	}
 	return h
 }
@@ -147,86 +152,87 @@ func newHandler(b backend, cfg Config, quit <-chan struct{}) *handler {
 type route struct {
 	method, path string
 	serve        http.HandlerFunc
+	access
 }
 
 // routes lists all routes. A test compares the list with openapi.json.
 func (h *handler) routes() []route {
 	return []route{
-		{"POST", "/{$}", h.raiseLegacy},
-		{"POST", "/v1/events/{name}", h.raiseEvent},
-		{"GET", "/v1/runs", h.listRuns},
-		{"GET", "/v1/runs/{id}", h.findRun},
-		{"GET", "/v1/runs/{id}/events", h.watchRun},
-		{"POST", "/v1/runs/{id}/cancel", h.cancelRun},
-		{"POST", "/v1/runs/{id}/undo/{step}", h.resolveUndo},
-		{"GET", "/v1/runs/{id}/journal", h.getJournal},
-		{"POST", "/v1/runs/{id}/signal", h.signalRun},
-		{"POST", "/v1/runs/{id}/approve", h.approveRun},
-		{"POST", "/v1/runs/{id}/adopt", h.adoptRun},
-		{"POST", "/v1/runs/{id}/fork", h.forkRun},
-		{"POST", "/v1/runs/{id}/terminate", h.terminateRun},
-		{"POST", "/v1/repairs/{action}", h.repairRuns},
-		{"GET", "/v1/lifecycle", h.watchLifecycle},
-		{"GET", "/v1/members", h.listMembers},
-		{"GET", "/v1/locks", h.inspect(inspectLocks)},
-		{"GET", "/v1/objects", h.inspect(inspectObjects)},
-		{"GET", "/v1/objects/{name}/values", h.listValues},
-		{"GET", "/v1/objects/{name}/messages", h.watchMessages},
-		{"GET", "/v1/queues", h.inspect(inspectQueues)},
-		{"GET", "/v1/spaces", h.inspect(inspectSpaces)},
-		{"GET", "/v1/spaces/{name}", h.findSpace},
-		{"GET", "/v1/spaces/{name}/entries", h.listEntries},
-		{"POST", "/v1/spaces/{name}/entries", h.writeEntry},
-		{"GET", "/v1/spaces/{name}/count", h.countEntries},
-		{"POST", "/v1/spaces/{name}/take", h.takeEntries},
-		{"POST", "/v1/transactions", h.commitTransaction},
-		{"GET", "/v1/sessions", h.inspect(inspectSessions)},
-		{"GET", "/v1/doctor", h.inspect(inspectDoctor)},
-		{"GET", "/v1/executors", h.inspect(inspectExecutors)},
-		{"POST", "/v1/executors/{name}/pause", h.pauseExecutor},
-		{"POST", "/v1/executors/{name}/resume", h.resumeExecutor},
-		{"GET", "/v1/executors/{name}/tasks", h.listTasks},
-		{"POST", "/v1/executors/{name}/tasks", h.submitTask},
-		{"GET", "/v1/executors/{name}/tasks/{id}", h.findTask},
-		{"POST", "/v1/executors/{name}/tasks/{id}/cancel", h.changeTask(verbCancel)},
-		{"POST", "/v1/executors/{name}/tasks/{id}/retry", h.changeTask(verbRetry)},
-		{"POST", "/v1/executors/{name}/tasks/{id}/park", h.changeTask(verbPark)},
-		{"GET", "/v1/schedules", h.inspect(inspectSchedules)},
-		{"GET", "/v1/schedules/{schedule}", h.findSchedule},
-		{"POST", "/v1/schedules/{schedule}/pause", h.changeSchedule(schedules.Pause)},
-		{"POST", "/v1/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume)},
-		{"POST", "/v1/schedules/{schedule}/run", h.changeSchedule(schedules.Run)},
-		{"DELETE", "/v1/schedules/{schedule}", h.changeSchedule(schedules.Remove)},
-		{"GET", "/v1/executors/{name}/schedules/{schedule}", h.findSchedule},
-		{"POST", "/v1/executors/{name}/schedules/{schedule}/pause", h.changeSchedule(schedules.Pause)},
-		{"POST", "/v1/executors/{name}/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume)},
-		{"POST", "/v1/executors/{name}/schedules/{schedule}/run", h.changeSchedule(schedules.Run)},
-		{"DELETE", "/v1/executors/{name}/schedules/{schedule}", h.changeSchedule(schedules.Remove)},
-		{"GET", "/v1/boards", h.listBoards},
-		{"GET", "/v1/boards/{board}", h.showBoard},
-		{"GET", "/v1/boards/{board}/trace", h.listBoardTrace},
-		{"GET", "/v1/boards/{board}/why/{id}", h.explainHypothesis},
-		{"POST", "/v1/boards/{board}/pause", h.orderBoard(blackboard.Paused)},
-		{"POST", "/v1/boards/{board}/step", h.orderBoard(blackboard.Stepped)},
-		{"POST", "/v1/boards/{board}/resume", h.orderBoard(blackboard.Resumed)},
-		{"POST", "/v1/boards/{board}/stop", h.orderBoard(blackboard.Stopped)},
-		{"GET", "/v1/programs", h.inspect(inspectPrograms)},
-		{"GET", "/v1/programs/{name}", h.showProgram},
-		{"POST", "/v1/programs/{name}/stop", h.stopProgram},
-		{"GET", "/v1/states", h.inspect(inspectStates)},
-		{"GET", "/v1/states/{name}", h.showState},
-		{"GET", "/v1/states/{name}/locks", h.listStateLocks},
-		{"POST", "/v1/states/{name}/drop", h.dropState},
-		{"POST", "/v1/states/{name}/handover", h.handOverState},
-		{"GET", "/v1/keys", h.listKeys},
-		{"POST", "/v1/keys/reseal", h.resealRuns},
-		{"GET", "/v1/whoami", h.whoAmI},
-		{"GET", "/v1/audit", h.listAudit},
-		{"POST", "/v1/tickets", h.createTicket},
-		{"GET", "/v1/openapi.json", h.openAPI},
-		{"GET", "/metrics", h.metrics()},
-		{"GET", "/healthz", h.health},
-		{"GET", "/readyz", h.ready},
+		{"POST", "/{$}", h.raiseLegacy, work(rights.Raise)},
+		{"POST", "/v1/events/{name}", h.raiseEvent, work(rights.Raise)},
+		{"GET", "/v1/runs", h.listRuns, valuesOr(viewOfRuns()).routine()},
+		{"GET", "/v1/runs/{id}", h.findRun, valuesOr(viewOfRuns()).routine()},
+		{"GET", "/v1/runs/{id}/events", h.watchRun, valuesOr(viewOfRuns()).routine()},
+		{"POST", "/v1/runs/{id}/cancel", h.cancelRun, operating()},
+		{"POST", "/v1/runs/{id}/undo/{step}", h.resolveUndo, operating()},
+		{"GET", "/v1/runs/{id}/journal", h.getJournal, valuesOr(viewOfRuns()).routine()},
+		{"POST", "/v1/runs/{id}/signal", h.signalRun, work(rights.Operate)},
+		{"POST", "/v1/runs/{id}/approve", h.approveRun, operating()},
+		{"POST", "/v1/runs/{id}/adopt", h.adoptRun, operating()},
+		{"POST", "/v1/runs/{id}/fork", h.forkRun, operating()},
+		{"POST", "/v1/runs/{id}/terminate", h.terminateRun, operating()},
+		{"POST", "/v1/repairs/{action}", h.repairRuns, operating()},
+		{"GET", "/v1/lifecycle", h.watchLifecycle, valuesOr(viewOfRuns()).routine()},
+		{"GET", "/v1/members", h.listMembers, valueFree()},
+		{"GET", "/v1/locks", h.inspect(inspectLocks), valueFree()},
+		{"GET", "/v1/objects", h.inspect(inspectObjects), summary(viewOfObjects())},
+		{"GET", "/v1/objects/{name}/values", h.listValues, values()},
+		{"GET", "/v1/objects/{name}/messages", h.watchMessages, values()},
+		{"GET", "/v1/queues", h.inspect(inspectQueues), valueFree()},
+		{"GET", "/v1/spaces", h.inspect(inspectSpaces), valueFree()},
+		{"GET", "/v1/spaces/{name}", h.findSpace, valueFree()},
+		{"GET", "/v1/spaces/{name}/entries", h.listEntries, values().routine()},
+		{"POST", "/v1/spaces/{name}/entries", h.writeEntry, work(rights.Operate)},
+		{"GET", "/v1/spaces/{name}/count", h.countEntries, values().routine()},
+		{"POST", "/v1/spaces/{name}/take", h.takeEntries, work(rights.Operate)},
+		{"POST", "/v1/transactions", h.commitTransaction, work(rights.Operate)},
+		{"GET", "/v1/sessions", h.inspect(inspectSessions), valueFree()},
+		{"GET", "/v1/doctor", h.inspect(inspectDoctor), summary(viewOfDoctor())},
+		{"GET", "/v1/executors", h.inspect(inspectExecutors), valueFree()},
+		{"POST", "/v1/executors/{name}/pause", h.pauseExecutor, operating()},
+		{"POST", "/v1/executors/{name}/resume", h.resumeExecutor, operating()},
+		{"GET", "/v1/executors/{name}/tasks", h.listTasks, valuesOr(viewOfTasks()).routine()},
+		{"POST", "/v1/executors/{name}/tasks", h.submitTask, work(rights.Operate)},
+		{"GET", "/v1/executors/{name}/tasks/{id}", h.findTask, valuesOr(viewOfTasks()).routine()},
+		{"POST", "/v1/executors/{name}/tasks/{id}/cancel", h.changeTask(verbCancel), operating()},
+		{"POST", "/v1/executors/{name}/tasks/{id}/retry", h.changeTask(verbRetry), operating()},
+		{"POST", "/v1/executors/{name}/tasks/{id}/park", h.changeTask(verbPark), operating()},
+		{"GET", "/v1/schedules", h.inspect(inspectSchedules), valueFree()},
+		{"GET", "/v1/schedules/{schedule}", h.findSchedule, valuesOr(viewOfSchedules()).routine()},
+		{"POST", "/v1/schedules/{schedule}/pause", h.changeSchedule(schedules.Pause), operating()},
+		{"POST", "/v1/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume), operating()},
+		{"POST", "/v1/schedules/{schedule}/run", h.changeSchedule(schedules.Run), operating()},
+		{"DELETE", "/v1/schedules/{schedule}", h.changeSchedule(schedules.Remove), operating()},
+		{"GET", "/v1/executors/{name}/schedules/{schedule}", h.findSchedule, valuesOr(viewOfSchedules()).routine()},
+		{"POST", "/v1/executors/{name}/schedules/{schedule}/pause", h.changeSchedule(schedules.Pause), operating()},
+		{"POST", "/v1/executors/{name}/schedules/{schedule}/resume", h.changeSchedule(schedules.Resume), operating()},
+		{"POST", "/v1/executors/{name}/schedules/{schedule}/run", h.changeSchedule(schedules.Run), operating()},
+		{"DELETE", "/v1/executors/{name}/schedules/{schedule}", h.changeSchedule(schedules.Remove), operating()},
+		{"GET", "/v1/boards", h.listBoards, summary(viewOfBoards())},
+		{"GET", "/v1/boards/{board}", h.showBoard, values().routine()},
+		{"GET", "/v1/boards/{board}/trace", h.listBoardTrace, values().routine()},
+		{"GET", "/v1/boards/{board}/why/{id}", h.explainHypothesis, values().routine()},
+		{"POST", "/v1/boards/{board}/pause", h.orderBoard(blackboard.Paused), operating()},
+		{"POST", "/v1/boards/{board}/step", h.orderBoard(blackboard.Stepped), operating()},
+		{"POST", "/v1/boards/{board}/resume", h.orderBoard(blackboard.Resumed), operating()},
+		{"POST", "/v1/boards/{board}/stop", h.orderBoard(blackboard.Stopped), operating()},
+		{"GET", "/v1/programs", h.inspect(inspectPrograms), summary(viewOfPrograms())},
+		{"GET", "/v1/programs/{name}", h.showProgram, summary(viewOfPrograms())},
+		{"POST", "/v1/programs/{name}/stop", h.stopProgram, operating()},
+		{"GET", "/v1/states", h.inspect(inspectStates), valueFree()},
+		{"GET", "/v1/states/{name}", h.showState, valuesOr(viewOfStates())},
+		{"GET", "/v1/states/{name}/locks", h.listStateLocks, valueFree()},
+		{"POST", "/v1/states/{name}/drop", h.dropState, operating()},
+		{"POST", "/v1/states/{name}/handover", h.handOverState, operating()},
+		{"GET", "/v1/keys", h.listKeys, valueFree()},
+		{"POST", "/v1/keys/reseal", h.resealRuns, operating()},
+		{"GET", "/v1/whoami", h.whoAmI, needs(0)},
+		{"GET", "/v1/audit", h.listAudit, needs(rights.Look)},
+		{"POST", "/v1/tickets", h.createTicket, needs(rights.Observe)},
+		{"GET", "/v1/openapi.json", h.openAPI, needs(0)},
+		{"GET", "/metrics", h.metrics(), needs(rights.Metrics)},
+		{"GET", "/healthz", h.health, needs(0)},
+		{"GET", "/readyz", h.ready, needs(0)},
 	}
 }
 
@@ -267,11 +273,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	_, pattern := h.mux.Handler(r)
-	if pattern == "" {
+	if _, ok := h.byPattern[pattern]; !ok {
 		h.writeNoRoute(w, r)
 		return
 	}
-	h.admit(w, withTrace(r), client, pattern)
+	h.admit(w, withTrace(r), client, h.byPattern[pattern])
 }
 
 // writeNoRoute responds to a request that matches no route. It replaces the mux's plain-text

@@ -1,8 +1,6 @@
 package gateway
 
 import (
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -13,13 +11,9 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// writeJSON responds with v encoded as JSON.
+// writeJSON responds with v encoded as JSON, as far as the client may see it.
 func (h *handler) writeJSON(w http.ResponseWriter, r *http.Request, status int, v any) {
-	body, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Errorf("encode %T: %w", v, err)) // the backend returned invalid JSON
-	}
-	h.writeBody(w, r, status, body)
+	h.writeBody(w, r, status, visitOf(r).view.encode(v))
 }
 
 // writeBody responds with body and a newline, within Config.Write. It ignores write errors,

@@ -44,7 +44,7 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 	}
 
 	fetch := func(ctx context.Context) (any, error) {
-		return h.selectRuns(ctx, query, q.Get("search"), q.Get("after"), limit)
+		return h.selectRuns(ctx, query, q.Get("search"), q.Get("after"), limit, seesValues(r))
 	}
 
 	if wantsStream(r) {
@@ -61,7 +61,7 @@ func (h *handler) listRuns(w http.ResponseWriter, r *http.Request) {
 }
 
 // selectRuns returns the newest runs after a cursor that match a query and have the words of search.
-func (h *handler) selectRuns(ctx context.Context, query record.Query, search, after string, limit int) (runList, error) {
+func (h *handler) selectRuns(ctx context.Context, query record.Query, search, after string, limit int, inErrors bool) (runList, error) {
 	list, searched := runList{Runs: []record.Run{}}, 0
 	add := func(rec record.Run) {
 		rec.Input, rec.Result, rec.Plans, rec.Untaken = nil, nil, nil, nil // too large for a list of up to maxLimit runs
@@ -71,7 +71,7 @@ func (h *handler) selectRuns(ctx context.Context, query record.Query, search, af
 	var passed func() string // returns the cursor after the runs that this page has dealt with
 	err := h.backend.runs(ctx, query, after, func(rec record.Run, next func() string) bool {
 		searched++
-		wanted := mentions(&rec, search)
+		wanted := mentions(&rec, search, inErrors)
 		list.Partial = searched > maxSearched
 		list.More = !list.Partial && wanted && len(list.Runs) == limit
 		if list.Partial || list.More {
@@ -103,14 +103,17 @@ func (h *handler) selectRuns(ctx context.Context, query record.Query, search, af
 	return list, nil
 }
 
-// mentions reports whether each word of search is in the ID, event, node or error of a run,
-// ignoring case.
-func mentions(rec *record.Run, search string) bool {
+// mentions reports whether each word of search is in the ID, event or node of a run, or with inError
+// in its error, ignoring case.
+func mentions(rec *record.Run, search string, inError bool) bool {
 	if search == "" {
 		return true
 	}
 
-	text := strings.ToLower(string(rec.ID) + " " + rec.Event + " " + string(rec.Node) + " " + rec.Error)
+	text := strings.ToLower(string(rec.ID) + " " + rec.Event + " " + string(rec.Node))
+	if inError {
+		text += " " + strings.ToLower(rec.Error)
+	}
 	for word := range strings.FieldsSeq(strings.ToLower(search)) {
 		if !strings.Contains(text, word) {
 			return false

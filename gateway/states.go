@@ -20,6 +20,9 @@ type stateBackend interface {
 // showState serves GET /v1/states/{name}.
 func (h *handler) showState(w http.ResponseWriter, r *http.Request) {
 	q, p := parseStateRequest(r, status.ShowState, "limit", "path", "depth", "after")
+	if !seesValues(r) {
+		q.Verb = status.ShowShape
+	}
 	if answer, ok := h.askAboutState(w, r, q, p); ok {
 		h.writeJSON(w, r, http.StatusOK, answer.Value)
 	}
@@ -82,6 +85,8 @@ func problemOfState(err error, verb string) *problem {
 		switch failure.Cause {
 		case status.BadRequest:
 			return badRequest(failure.Text)
+		case status.Forbidden:
+			return refusal(http.StatusForbidden, "no-right", failure.Text)
 		case status.NotFound:
 			return refusal(http.StatusNotFound, "not-found", failure.Text)
 		case status.Conflict:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"iter"
 	"net/http"
 	"strconv"
@@ -186,9 +185,14 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 	}
 }
 
-// stillAllowed reports whether the client may still look, and ends the stream if not.
+// stillAllowed reports whether the client may still see what the stream sends, and ends the stream if not.
 func (s *stream) stillAllowed(v *visit) bool {
-	if s.h.stillMay(s.r, v, rights.Look) {
+	right := v.route.right
+	if v.route.view != nil && v.view == nil {
+		right = rights.Look // the stream has begun with values
+	}
+	if s.h.stillMay(s.r, v, right) {
+		s.h.auditRead(s.r) // a stream may last for many periods
 		return true
 	}
 	s.refuse(refusal(http.StatusUnauthorized, "unauthorized", "the rights have changed since the stream began"))
@@ -238,10 +242,11 @@ func (s *stream) open() {
 
 // sendEvent sends one event. An empty id leaves the client's last event ID unchanged.
 func (s *stream) sendEvent(name, id string, v any) {
-	data, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
+	view := visitOf(s.r).view
+	if _, isProblem := v.(*problem); isProblem {
+		view = nil
 	}
+	data := view.encode(v)
 
 	var b strings.Builder
 	if id != "" {
@@ -318,10 +323,7 @@ func (h *handler) poll(w http.ResponseWriter, r *http.Request, name string, toPr
 				v, err := fetch(ctx)
 				switch {
 				case err == nil:
-					current, err := json.Marshal(v)
-					if err != nil {
-						panic(fmt.Errorf("encode %T: %w", v, err))
-					}
+					current := visitOf(r).view.encode(v) // so that no event betrays the change of a value
 					if !bytes.Equal(current, last) && !yield(current, nil) {
 						return
 					}

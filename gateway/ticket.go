@@ -57,6 +57,9 @@ func (h *handler) signTicket(c client, expires time.Time) string {
 		b, _ = binary.Append(b, binary.BigEndian, c.Limits) // numbers only
 		b = append(b, c.Name...)
 		mac.Write(c.table.Version())
+		if !c.May(rights.Look) {
+			mac.Write([]byte("observe")) // only signed, so that a gateway which does not know this right refuses the ticket
+		}
 	}
 
 	mac.Write(b)
@@ -76,7 +79,12 @@ func (h *handler) readTicket(ticket string, table *rights.Table, now time.Time) 
 	if n, err := binary.Decode(listed, binary.BigEndian, &c.Limits); err == nil {
 		c.Name, c.table = string(listed[n:]), table
 	}
-	return c, hmac.Equal([]byte(h.signTicket(c, expires)), []byte(ticket)) && now.Before(expires)
+	for _, c.Rights = range []rights.Right{rights.Look, rights.Observe} {
+		if hmac.Equal([]byte(h.signTicket(c, expires)), []byte(ticket)) {
+			return c, now.Before(expires)
+		}
+	}
+	return client{}, false
 }
 
 // extractTicket removes the ticket from the query and returns it, so that later code neither

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/internal/rights"
@@ -16,6 +15,8 @@ type visit struct {
 	client
 
 	account *account // nil if the client has no limits
+	route   route
+	view    *view // nil unless values must be left out for this client
 
 	// For the audit.
 	reason string
@@ -40,31 +41,9 @@ func (v *visit) listedName() string {
 	return v.Name
 }
 
-// rightFor returns the right that a route needs, and reports whether programs use the route for
-// their daily work. A signal needs Operate because it can stand for an approval, and a task
-// because it can run any action.
-func rightFor(pattern string) (right rights.Right, routine bool) {
-	switch pattern {
-	case "GET /v1/whoami", "GET /v1/openapi.json", "GET /healthz", "GET /readyz":
-		return 0, true
-	case "POST /v1/tickets":
-		return rights.Look, true
-	case "POST /{$}", "POST /v1/events/{name}":
-		return rights.Raise, true
-	case "POST /v1/runs/{id}/signal", "POST /v1/executors/{name}/tasks",
-		"POST /v1/transactions", "POST /v1/spaces/{name}/entries", "POST /v1/spaces/{name}/take":
-		return rights.Operate, true
-	}
-
-	if strings.HasPrefix(pattern, "GET ") {
-		return rights.Look, true
-	}
-	return rights.Operate, false
-}
-
 // admit serves a request if the client's limits and rights allow it.
-func (h *handler) admit(w http.ResponseWriter, r *http.Request, c client, pattern string) {
-	v := &visit{client: c}
+func (h *handler) admit(w http.ResponseWriter, r *http.Request, c client, route route) {
+	v := &visit{client: c, route: route}
 	ctx := context.WithValue(r.Context(), visitKey{}, v)
 	if who := cmp.Or(v.listedName(), r.Header.Get("Distgear-By")); who != "" {
 		ctx = audit.By(ctx, who)
@@ -81,15 +60,36 @@ func (h *handler) admit(w http.ResponseWriter, r *http.Request, c client, patter
 		defer v.account.leave(size)
 	}
 
-	right, routine := rightFor(pattern)
-	if changes := right > rights.Look; changes && (!routine || c.table != nil) {
+	if route.audit == auditedAsChange && (!route.isRoutine || c.table != nil) {
 		defer h.finishAudit(w, r, h.beginAudit(r))
 	}
-	if !c.May(right) {
-		h.writeProblem(w, r, refusal(http.StatusForbidden, "no-right", fmt.Sprintf("the rights file does not allow %q to %s", c.Name, right.Names()[0])))
+	if !c.May(route.right) {
+		h.writeProblem(w, r, refusal(http.StatusForbidden, "no-right", explainRefusal(c.Name, route.right)))
 		return
 	}
+
+	if route.view != nil && !c.May(rights.Look) {
+		v.view = route.view
+		w.Header().Set(withheldHeader, "values")
+		if p := v.view.checkQuery(r); p != nil {
+			h.writeProblem(w, r, p)
+			return
+		}
+	}
+	h.auditRead(r)
 	h.mux.ServeHTTP(w, r)
+}
+
+func explainRefusal(name string, right rights.Right) string {
+	action := right.Names()[0]
+	switch right {
+	case rights.Metrics:
+		action = "read metrics"
+	case rights.Observe:
+		action = "look or observe"
+	default:
+	}
+	return fmt.Sprintf("the rights file does not allow %q to %s", name, action)
 }
 
 // bodyBound returns the most bytes that readBody can return for a request.

@@ -23,6 +23,7 @@ import (
 type Right uint8
 
 // The rights. In a file, operate includes look and raise, upload includes join, and hub includes all.
+// Look includes Observe, and that includes Metrics: May knows this, so that the set of an identity has only the widest.
 const (
 	Look    Right = 1 << iota // read at a gateway
 	Raise                     // raise events at a gateway
@@ -30,11 +31,15 @@ const (
 	Join                      // be a node
 	Hub                       // be a hub
 	Upload                    // have standing workers run a program
+	Observe                   // read at a gateway, but no user's value
+	Metrics                   // read a gateway's metrics
 
 	All = Look | Raise | Operate | Join | Hub | Upload
 )
 
-func rightNames() []string { return []string{"look", "raise", "operate", "join", "hub", "upload"} }
+func rightNames() []string {
+	return []string{"look", "raise", "operate", "join", "hub", "upload", "observe", "metrics"}
+}
 
 // Names returns the words that a file has for the rights in the set.
 func (r Right) Names() []string {
@@ -64,7 +69,13 @@ type Limits struct {
 }
 
 // May reports whether the identity has all the given rights.
-func (id Identity) May(r Right) bool { return id.Rights&r == r }
+func (id Identity) May(r Right) bool {
+	has := id.Rights
+	if has&(Look|Observe) != 0 {
+		has |= Observe | Metrics
+	}
+	return has&r == r
+}
 
 // MayBe reports whether the identity may join as the node with this name.
 func (id Identity) MayBe(node string) bool {

@@ -11,6 +11,7 @@ import (
 const (
 	ListStates = "list"
 	ShowState  = "show"
+	ShowShape  = "shape" // ShowState without keys and values; a verb of its own, which an older hub refuses
 	StateLocks = "locks"
 	DropState  = "drop"
 	HandOver   = "handover"
@@ -45,6 +46,7 @@ type StateAnswer struct {
 // The causes of a StateError. With all but OutcomeUnknown, the request has had no effect.
 const (
 	BadRequest     = "bad-request"
+	Forbidden      = "forbidden" // the path leads into what is hidden, or into what a shape lacks
 	NotFound       = "not-found"
 	Conflict       = "conflict"
 	Unavailable    = "unavailable"
@@ -122,7 +124,8 @@ type StateValue struct {
 	Path    string          `json:"path"`
 	Type    string          `json:"type,omitempty"`
 	Value   json.RawMessage `json:"value"`
-	Omitted []Omission      `json:"omitted"` // the first few; empty exactly if Value is whole
+	Omitted []Omission      `json:"omitted"`         // the first few; empty exactly if Value is whole
+	IsShape bool            `json:"shape,omitempty"` // Value has only fields, types and lengths
 
 	Parked *ParkedWork `json:"parked,omitempty"` // of the whole state
 }
