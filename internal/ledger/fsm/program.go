@@ -53,6 +53,9 @@ func (x *wovenProgram) apply(c *call) {
 	case proto.VerbProgramHandOver:
 		x.handOver(c)
 		return
+	case proto.VerbProgramChange:
+		x.change(c)
+		return
 	default:
 		c.invalid()
 		return

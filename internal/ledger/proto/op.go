@@ -61,6 +61,8 @@ func (o *Op) RefusedWhenFull() bool {
 		return true
 	case VerbSpaceFind:
 		return o.A == 1 && o.B == 1
+	case VerbProgramChange:
+		return ChangeStep(o.A) == ChangeReserve
 	case VerbWaitGroupAdd:
 		return int64(o.A) > 0 // a negative difference reports that work is done
 	case VerbQueueTake, VerbSemaphoreAcquire, verbLock + Verb(machine.DoWant):

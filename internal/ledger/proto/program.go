@@ -25,6 +25,10 @@ const (
 	// VerbProgramHandOver asks the active copy of a state to give up its role. It is Refused unless a copy stands by, and
 	// Invalid unless one is active, which it can be only from LevelDeploys on.
 	VerbProgramHandOver
+
+	// VerbProgramChange is a step of an operator's change of a state, from LevelStateTools on. A is from
+	// ChangeStep.OfAttempt. The answer's Num has the latest attempt likewise, with its coordinator.PausePhase for the step.
+	VerbProgramChange
 )
 
 // ProgramPrefix begins the name of a program's object. The name of the program follows.

@@ -141,7 +141,7 @@ var verbNames = map[Verb]string{
 	VerbRunAppend: "entry", VerbRunSignal: "signal",
 
 	VerbProgramAttach: "attach", VerbProgramWrite: "write", VerbProgramConsumed: "consumed", VerbProgramLeave: "leave", VerbProgramEnd: "end", VerbProgramStore: "store",
-	VerbProgramFetch: "fetch", VerbProgramDrop: "drop", VerbProgramHandOver: "hand over",
+	VerbProgramFetch: "fetch", VerbProgramDrop: "drop", VerbProgramHandOver: "hand over", VerbProgramChange: "change",
 
 	VerbSpaceWrite: "write", VerbSpaceFind: "find", VerbSpaceRemove: "remove", VerbSpaceCancel: "cancel", VerbSpaceReplace: "replace",
 	VerbSpaceRenew: "renew", VerbSpaceConfirm: "confirm", VerbSpaceRelease: "release", VerbSpaceExtend: "extend", VerbSpaceWatch: "watch",

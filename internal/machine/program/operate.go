@@ -10,6 +10,9 @@ import (
 // Inspect returns the content of a machine that IsState, or nil while a commit is half applied.
 func (m *Machine) Inspect() *coordinator.Inspection { return m.run.Inspect() }
 
+// Coordinator returns that of a machine that IsState, for the steps of a change. Flush must follow each.
+func (m *Machine) Coordinator() *coordinator.Machine { return m.run }
+
 // Drop deletes the content of a machine that IsState, unless copies are attached. It returns their number.
 func (m *Machine) Drop() (copies int) {
 	if copies, _ = m.Count(); copies == 0 {

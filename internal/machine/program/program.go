@@ -200,6 +200,9 @@ func (m *Machine) Detach(session machine.Session) {
 	if gone != nil && gone.phase == running {
 		m.run.Lose(gone.process)
 	}
+	if m.IsState() && m.run.IsReservedBy(uint64(session)) {
+		m.run.Unreserve()
+	}
 }
 
 // Flush calls emit with each output that is due. The Data is valid only during the call.

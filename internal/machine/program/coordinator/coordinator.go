@@ -61,6 +61,7 @@ type Machine struct {
 
 	copiesState
 	rolesState
+	operator operatorState
 
 	ended bool
 	code  int
@@ -87,6 +88,8 @@ type process struct {
 
 	listens bool // every frame is to wake the process; stored only with a heap, which sends it more
 	behind  bool // its last frame may have been kept back; not stored
+
+	ignoresPauses bool // a copy that has not said protocol.CanPause since it came; not stored
 }
 
 // New returns a run without processes.
@@ -101,7 +104,7 @@ func (m *Machine) Next() uint32 { return m.lastNumber + 1 }
 // process receives Welcome and End.
 func (m *Machine) Join() uint32 {
 	m.lastNumber++
-	p := &process{number: m.lastNumber}
+	p := &process{number: m.lastNumber, ignoresPauses: m.ofCopies}
 	m.deliver(p, m.encode(&protocol.Message{Kind: protocol.Welcome, Process: p.number}), false)
 	if m.ended {
 		m.send(p, m.endMessage())
@@ -165,7 +168,11 @@ func (m *Machine) receive(p *process, frame []byte) {
 	case protocol.Greeting:
 		m.forwardGreeting(from, message.Process, frame)
 	case protocol.Notice:
-		m.forwardNotice(from, &message)
+		if m.ofCopies {
+			m.takeAnswer(p, &message)
+		} else {
+			m.forwardNotice(from, &message)
+		}
 	case protocol.Enter:
 		m.enter(p, &message)
 	case protocol.Role:
@@ -240,6 +247,7 @@ func (m *Machine) lose(number uint32) {
 	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: number})
 	m.freeTokens(number)
 	m.loseRole(lost)
+	m.stopAwaiting(number)
 	m.restartAtHome(orphans)
 }
 

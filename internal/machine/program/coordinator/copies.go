@@ -56,6 +56,11 @@ func (m *Machine) TakeDismissals() []Dismissal {
 
 // screen reports whether the message of a copy may take effect, and dismisses the copy otherwise.
 func (m *Machine) screen(p *process, message *protocol.Message) bool {
+	m.noteForPause(p, message)
+	if message.Kind == protocol.Notice && answersPause(message) {
+		return true
+	}
+
 	switch message.Kind {
 	case protocol.Commit, protocol.Changes:
 		message.Seen = nil // the loss of such a goroutine would end the run
@@ -135,6 +140,10 @@ func (m *Machine) endTurn(number uint32) {
 }
 
 func (m *Machine) beginTurn() {
+	if m.postponesTurn() {
+		return
+	}
+
 	turn := protocol.Message{Kind: protocol.Enter, Body: m.heap.Roots()}
 	for _, p := range m.processes {
 		turn.Finished = append(turn.Finished, uint64(p.number))

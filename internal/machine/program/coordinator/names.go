@@ -48,7 +48,14 @@ func (m *Machine) addNames(p *process, entries []byte) {
 	case len(m.names.encoded)+len(added.encoded) > maxCatalogue:
 		m.dismiss(p, protocol.ExitFatal, fmt.Sprintf("distgear: the names of the state's types, fields and functions would take "+
 			"more than %d MiB; share fewer types, or begin a state of another name\n", maxCatalogue>>20))
-	case len(added.encoded) > 0:
+	default:
+		m.publishNames(added)
+	}
+}
+
+// publishNames adds entries that the catalogue lacks, and sends them to all copies.
+func (m *Machine) publishNames(added nameSet) {
+	if len(added.encoded) > 0 {
 		for r := (protocol.Reader{Rest: added.encoded}); len(r.Rest) > 0; {
 			m.names.add(r.Text())
 		}

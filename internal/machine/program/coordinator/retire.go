@@ -16,4 +16,5 @@ func (m *Machine) retire(p *process) {
 	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: p.number})
 	m.freeTokens(p.number)
 	m.leaveRole(p)
+	m.stopAwaiting(p.number)
 }

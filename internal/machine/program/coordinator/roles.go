@@ -186,7 +186,9 @@ func (m *Machine) elect() {
 
 func (m *Machine) activate(p *process) {
 	m.active = p.number
-	m.send(p, &protocol.Message{Kind: protocol.Enter, Body: m.heap.Roots()})
+	if !m.postponesTurn() {
+		m.send(p, &protocol.Message{Kind: protocol.Enter, Body: m.heap.Roots()})
+	}
 }
 
 // countServingAtOnce returns the number of copies that have joined or are joining, without wanting to be the only one.

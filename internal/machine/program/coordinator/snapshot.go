@@ -16,6 +16,7 @@ const (
 	versionWithHeap    = 2
 	versionOfCopies    = 3
 	versionWithRoles   = 4 // only once copies have used what needs feature level 8
+	versionOfChange    = 5 // only while an operator has reserved the state
 )
 
 // ErrMalformed is the error for bytes that are not the state of a Machine.
@@ -27,6 +28,8 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	switch {
 	case m.heap == nil:
 		w.Byte(versionWithoutHeap)
+	case m.operator.pause.Operator != 0:
+		w.Byte(versionOfChange)
 	case m.usesRoles():
 		w.Byte(versionWithRoles)
 	case m.ofCopies:
@@ -74,7 +77,10 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	if m.ofCopies {
 		m.writeCopies(&w)
 	}
-	if m.usesRoles() {
+	if m.operator.pause.Operator != 0 {
+		m.writeRoles(&w)
+		m.writeOperator(&w)
+	} else if m.usesRoles() {
 		m.writeRoles(&w)
 	}
 	return m.appendHeap(w)
@@ -130,6 +136,9 @@ func (m *Machine) restoreHeap(r *protocol.Reader) (err error) {
 	}
 
 	m.heap, err = heap.Restore(r.Take(uint64(len(r.Rest))), (*heapOwner)(m))
+	if err == nil {
+		m.heap.SetOperator(m.operator.pause.Operator)
+	}
 	return err
 }
 
@@ -157,7 +166,7 @@ func writeToken(w *protocol.Writer, t *token) {
 func Restore(state []byte, send Send) (*Machine, error) {
 	r := &protocol.Reader{Rest: state}
 	version := r.Byte()
-	if version < versionWithoutHeap || version > versionWithRoles {
+	if version < versionWithoutHeap || version > versionOfChange {
 		return nil, ErrMalformed
 	}
 	m := New(send)
@@ -180,6 +189,9 @@ func Restore(state []byte, send Send) (*Machine, error) {
 
 	if version >= versionOfCopies && !m.readCopies(r) || version >= versionWithRoles && !m.readRoles(r) {
 		return nil, ErrMalformed
+	}
+	if version == versionOfChange {
+		m.readOperator(r)
 	}
 	if version >= versionWithHeap && m.restoreHeap(r) != nil {
 		return nil, ErrMalformed

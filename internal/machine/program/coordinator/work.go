@@ -72,6 +72,10 @@ func (m *Machine) settle() bool {
 		if !m.heap.Advance() {
 			return false
 		}
+		if m.operator.pause.Phase == Applying {
+			m.finishChange()
+			continue
+		}
 		if m.ofCopies && m.expelIfRefused() {
 			m.unfinished = input{}
 			continue
@@ -127,6 +131,8 @@ func (m *Machine) enqueue(in input) {
 
 func (m *Machine) apply(in input) {
 	switch p := m.find(in.from); {
+	case in.from != 0 && in.from == m.operator.pause.Operator:
+		m.applyOperation(in.frame)
 	case p == nil:
 	case len(in.frame) == 0:
 		m.lose(in.from)
@@ -228,7 +234,9 @@ type heapOwner Machine
 // Deliver implements heap.Owner.
 func (o *heapOwner) Deliver(to uint32, frame []byte, mayWait bool) {
 	m := (*Machine)(o)
-	m.deliver(m.find(to), frame, mayWait)
+	if p := m.find(to); p != nil { // an operator gets nothing
+		m.deliver(p, frame, mayWait)
+	}
 }
 
 // Dropped implements heap.Owner.

@@ -113,7 +113,7 @@ func (h *Machine) checkRecord(p *process, r *protocol.Reader) {
 		h.check.followSurvey(kind, r)
 	case protocol.RecordRoot:
 		id := r.Root().Object
-		require(r, h.Holds(p.number, id))
+		require(r, h.mayChange(p.number, h.find(id)))
 		h.names = append(h.names, id)
 	case protocol.RecordHold:
 		h.names = append(h.names, r.Object())
@@ -158,7 +158,7 @@ func (c *check) followSurvey(kind byte, r *protocol.Reader) {
 func (h *Machine) checkContent(p *process, kind byte, r *protocol.Reader) {
 	id := r.Object()
 	o := h.find(id)
-	if o == nil || !o.holders.has(p.number) {
+	if !h.mayChange(p.number, o) {
 		h.fail("process %d changed the object %#x, which it does not hold", p.number, id)
 		return
 	}

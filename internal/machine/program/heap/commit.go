@@ -217,7 +217,7 @@ func (h *Machine) applyToObject(p *process, kind byte, r *protocol.Reader) {
 func (h *Machine) applyFact(id, key uint64, value []byte) {
 	// A process may answer a Recall for an object that it has just let go of.
 	o := h.find(id)
-	if o == nil || !o.holders.has(h.commit.sender) {
+	if !h.mayChange(h.commit.sender, o) {
 		return
 	}
 

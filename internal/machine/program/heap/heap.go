@@ -18,7 +18,7 @@
 //   - walk.go, updates.go: following pointers; the frames for a process
 //   - drop.go, collector.go, reached.go, roots.go: a process lets go; the hub frees; what stays without a process
 //   - objects.go, holders.go, list.go, cache.go, snapshot.go: how all that is stored
-//   - view.go: reading for operators
+//   - view.go, operator.go: reading and changing for operators
 package heap
 
 import (
@@ -110,6 +110,7 @@ type Machine struct {
 	seeded    bool
 
 	ofCopies bool
+	operator uint32 // see SetOperator
 	check    check
 	refusal  refusal
 
