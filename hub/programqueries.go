@@ -146,9 +146,12 @@ func (srv *programServer) locate(query proto.ProgramQuery, stored *ledgerServer,
 		answer.Refusal = program.NameHasHome
 	case query.Copy && outlivesHub:
 		answer.Prefix, answer.Durable = h.prefix, true
-		if answer.Roles {
+		switch {
+		case query.Hides:
+			answer.Refusal, ok = stored.checkLevel(proto.LevelStateTools, "hidden:")
+		case answer.Roles:
 			answer.Refusal, ok = stored.checkLevel(proto.LevelDeploys, query.Roles[:min(len(query.Roles), 100)])
-		} else {
+		default:
 			answer.Refusal, ok = stored.checkLevel(proto.LevelCopies, "the state of copies")
 		}
 		return answer, ok

@@ -34,6 +34,8 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 		a.List, err = h.listStates(ctx, q.Name, min(q.Limit, maxListedStates))
 	case status.ShowState:
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Show(in, q) })
+	case status.ShowShape:
+		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Shape(in, q) })
 	case status.StateLocks:
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Locks, a.Error = stateview.Locks(in, q.Limit) })
 	case status.DropState:

@@ -25,15 +25,23 @@ type Copies struct {
 	Inherit  []string // the statements whose work another copy does if theirs ends first
 	Accept   []string // the findings of `distgear check` that the user accepts
 
+	Hidden []string // the fields, types and roots that no view shows
+	Shown  []string // those that an earlier build has hidden, and that views may show again
+
 	// These say how the build differs from the stored state. An entry of the last is old=new.
 	Dropped, Added, Renamed []string
 }
 
-var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "dropped", "added", "renamed"}
+var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "hidden", "shown", "dropped", "added", "renamed"}
 
 // AreMeant reports whether the program is to run as copies. With one active copy it needs no roots: a chat may keep
 // nothing but its connections.
 func (c Copies) AreMeant() bool { return len(c.Roots) > 0 || c.Active == "one" }
+
+// HiddenInSource returns the entries of Hidden that the program must declare. What it has dropped, only the state has.
+func (c Copies) HiddenInSource() []string {
+	return slices.DeleteFunc(slices.Clone(c.Hidden), func(name string) bool { return slices.Contains(c.Dropped, name) })
+}
 
 // read sets one of keysOfCopies.
 func (c *Copies) read(key string, value *yaml.Node) error {
@@ -52,6 +60,10 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 		c.Own = SplitList(text)
 	case "shared":
 		c.Shared = SplitList(text)
+	case "hidden":
+		c.Hidden, err = parseStoredNames(text)
+	case "shown":
+		c.Shown, err = parseStoredNames(text)
 	case "dropped":
 		c.Dropped, err = parseStoredNames(text)
 	case "added":
@@ -177,6 +189,11 @@ func parseRenamings(text string) (entries []string, err error) {
 
 // checkUpgrade refuses keys that contradict each other.
 func (c *Copies) checkUpgrade() error {
+	for _, name := range c.Shown {
+		if slices.Contains(c.Hidden, name) {
+			return fmt.Errorf("%s is both hidden and shown: remove one of the two", name)
+		}
+	}
 	for _, entry := range c.Renamed {
 		if from, _, _ := strings.Cut(entry, "="); slices.Contains(c.Dropped, from) {
 			return fmt.Errorf("%s is both renamed and dropped: remove one of the two", from)

@@ -55,7 +55,7 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 	return &stateHub{joinsLate: s.Copies.Join != "", sharing: launch.Sharing(s.Copies), config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
 		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
-		Patience: s.EffectivePatience(nil), Roles: launch.Sharing(s.Copies).SettingWithRoles(),
+		Patience: s.EffectivePatience(nil), Roles: launch.Sharing(s.Copies).SettingWithRoles(), Hides: len(s.Copies.Hidden) > 0,
 		Notify: func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
 	}}, nil
 }

@@ -139,6 +139,8 @@ func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error
 // chosenKey matches a line that begins one of the keys that init chooses.
 var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|inherit|join|active|shutdown|unlocked)["']?\s*:`)
 
+var keyOfHiding = regexp.MustCompile(`(?m)^["']?(hidden|shown)["']?\s*:`)
+
 // formatPlan returns the file for a plan. earlier is the file that it replaces, or nil.
 func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
 	var text strings.Builder
@@ -173,7 +175,12 @@ func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
 	writeList(&text, "settings", "Fields that follow the deployment, and are not stored.", plan.Settings)
 	writeInherited(&text, plan.Inherit)
 
-	if kept := otherKeys(string(earlier)); kept != "" {
+	// The user's own choice of what to hide stays.
+	kept := otherKeys(string(earlier))
+	if !keyOfHiding.MatchString(kept) {
+		writeList(&text, "hidden", "What `distgear state show` and the console show to nobody. The copies share it all the same.", plan.Hidden)
+	}
+	if kept != "" {
 		text.WriteString("\n" + kept)
 	}
 	writeRemainders(&text, remainders(plan), dir)

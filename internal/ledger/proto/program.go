@@ -53,6 +53,9 @@ type ProgramQuery struct {
 	// Roles asks for a hub that knows protocol.Role and protocol.Retire. It names the setting that needs them.
 	Roles string `json:"roles,omitempty"`
 
+	// Hides asks that no hub may keep the state which would show its hidden fields.
+	Hides bool `json:"hides,omitempty"`
+
 	// Checkpoints asks whether the run may have checkpoints. The answer waits while the cluster's level may be about to rise.
 	Checkpoints bool `json:"checkpoints,omitempty"`
 }

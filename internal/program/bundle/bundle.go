@@ -73,6 +73,8 @@ type Sharing struct {
 	Inherit  []string `json:",omitempty"`
 	Accept   []string `json:"-"`
 
+	Hidden, Shown []string `json:",omitempty"`
+
 	Dropped, Added, Renamed []string
 }
 

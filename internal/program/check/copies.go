@@ -19,6 +19,7 @@ import (
 // Choose would take.
 type Copies struct {
 	Roots, Own, Shared, Settings, Inherit, Accept []string // as in distgear.yaml
+	Hidden                                        []string // without those that are dropped
 	Join                                          string
 	Unlocked                                      bool // the roots may be changed without a shared lock
 	OneActive, OwnShutdown                        bool // the first implies the second
@@ -112,7 +113,7 @@ func (p *program) checkNames(settings Copies) error {
 	for _, pkg := range p.packages {
 		packages = append(packages, marking.Package{ImportPath: pkg.ImportPath, Name: pkg.types.Name(), Dir: pkg.Dir, GoFiles: slices.Concat(pkg.GoFiles, pkg.CgoFiles)})
 	}
-	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Settings: settings.Settings, Join: settings.Join, Inherit: settings.Inherit})
+	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Settings: settings.Settings, Join: settings.Join, Inherit: settings.Inherit, Hidden: settings.Hidden})
 	return err
 }
 

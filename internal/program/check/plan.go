@@ -18,6 +18,7 @@ type Plan struct {
 	Package, Module string // the import paths of the main package and of its module
 
 	Roots, Own, Shared, Settings, Inherit []Choice
+	Hidden                                []Choice
 	Join                                  Choice   // its name is empty if the first Accept is the right moment
 	WhyOneActive                          []string // empty if all copies may serve
 
@@ -95,6 +96,7 @@ func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 	p.listInherited()
 	p.chooseJoin()
 	p.chooseActive()
+	p.listHidden()
 
 	p.Findings = p.checker().check()
 	return p

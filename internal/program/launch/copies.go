@@ -19,6 +19,8 @@ type Sharing struct {
 	Active, Shutdown          string // as in distgear.yaml
 	Settings, Inherit, Accept []string
 
+	Hidden, Shown []string
+
 	Dropped, Added, Renamed []string
 }
 
@@ -60,6 +62,8 @@ func (s Sharing) Environment() []string {
 		protocol.EnvActive + "=" + s.Active,
 		protocol.EnvShutdown + "=" + shutdown,
 		protocol.EnvSettings + "=" + strings.Join(s.Settings, ","),
+		protocol.EnvHidden + "=" + strings.Join(s.Hidden, ","),
+		protocol.EnvShown + "=" + strings.Join(s.Shown, ","),
 		protocol.EnvDropped + "=" + strings.Join(s.Dropped, ","),
 		protocol.EnvAdded + "=" + strings.Join(s.Added, ","),
 		protocol.EnvRenamed + "=" + strings.Join(s.Renamed, ","),

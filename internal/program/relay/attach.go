@@ -79,6 +79,9 @@ type Config struct {
 	// hubs that do not know those.
 	Roles string
 
+	// Hides is set for a Copy with hidden fields. It refuses hubs that would show those.
+	Hides bool
+
 	// WithoutHeap is for a build of release 0.2, which also runs at hubs that keep no heaps.
 	WithoutHeap bool
 
@@ -299,7 +302,7 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 	}
 	query, err := json.Marshal(proto.ProgramQuery{
 		ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process,
-		Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy, Roles: cfg.Roles, Checkpoints: cfg.asksForCheckpoints,
+		Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy, Roles: cfg.Roles, Hides: cfg.Hides, Checkpoints: cfg.asksForCheckpoints,
 	})
 	if err != nil {
 		return place, err

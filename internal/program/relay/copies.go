@@ -27,6 +27,8 @@ func (p *Process) checkPlaceOfCopy(cfg *Config, place *proto.ProgramAnswer) erro
 		return fmt.Errorf("%w: the hub at %s is of an earlier release, which cannot keep the state of copies; upgrade the hubs", ErrRefused, p.hubName)
 	case cfg.Roles != "" && !place.Roles:
 		return fmt.Errorf("%w: the hub at %s is of an earlier release, which does not know %s; upgrade the hubs", ErrRefused, p.hubName, cfg.Roles)
+	case cfg.Hides && place.Level < proto.LevelStateTools:
+		return fmt.Errorf("%w: the hub at %s keeps to an earlier release, which would show what hidden: lists; upgrade the hubs", ErrRefused, p.hubName)
 	case place.Refusal != "":
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
 	case cfg.Durable && !place.Durable:

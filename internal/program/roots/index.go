@@ -20,6 +20,7 @@ type index struct {
 	positions                       *token.FileSet
 	files                           map[string]source
 	roots, fields, moments, returns []*declaration
+	typesAndFields                  []*declaration
 	assignments                     []assignment
 	functions                       map[*declaration]function // of returns
 }
@@ -53,7 +54,7 @@ func (p *Package) declare(name string, mark marker) *declaration {
 func (p *Package) mayBeMeant(names Names) bool {
 	file, _, _ := strings.Cut(names.Join, ":")
 	return p.Name == "main" || slices.Contains(p.GoFiles, filepath.Base(file)) ||
-		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, names.Settings, names.inheritedFunctions(), []string{names.Join, names.joinsAfter()}), func(name string) bool {
+		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, names.Settings, names.Hidden, names.inheritedFunctions(), []string{names.Join, names.joinsAfter()}), func(name string) bool {
 			return strings.HasPrefix(name, p.Name+".") || strings.Contains(name, filepath.Base(p.ImportPath)+".")
 		})
 }
@@ -103,7 +104,11 @@ func (x *index) addFile(p *Package, path string, declared *duties.Package) error
 	}
 	for node := range ast.Preorder(syntax) {
 		if spec, ok := node.(*ast.TypeSpec); ok {
+			before := len(x.fields)
 			x.addFields(p, spec)
+			if !spec.Assign.IsValid() { // no value has the name of an alias
+				x.typesAndFields = append(append(x.typesAndFields, p.declare(spec.Name.Name, nil)), x.fields[before:]...)
+			}
 		}
 	}
 	return nil

@@ -30,6 +30,7 @@ type Names struct {
 	Roots    []string
 	Fields   []string // those that are listed as own or shared
 	Settings []string // fields and variables
+	Hidden   []string // fields, types and roots
 	Join     string   // a function, "after" and a function, or a file and a line; empty means none
 	Inherit  []string // entries, as package duties reads them
 }
@@ -71,8 +72,7 @@ func Mark(packages []Package, names Names) (map[string][]byte, error) {
 	}
 	markFields := func(key string, fields []string) {
 		for _, name := range fields {
-			// A path from a root depends on what its interfaces hold, so the copy checks that when it joins.
-			if !slices.ContainsFunc(names.Roots, func(root string) bool { return strings.HasPrefix(name+".", root+".") }) {
+			if !names.isPathFromRoot(name) {
 				mark(key, name, x.fields)
 			}
 		}
@@ -92,6 +92,7 @@ func Mark(packages []Package, names Names) (map[string][]byte, error) {
 	}
 	markFields("own or shared", names.Fields)
 	markFields("settings", names.Settings)
+	faults = append(faults, x.checkHidden(names)...)
 
 	files := x.insert(insertions)
 	if faults = append(faults, x.markInherited(files, names.Inherit)...); len(faults) > 0 {

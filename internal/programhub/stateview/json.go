@@ -142,6 +142,9 @@ func (e *encoder) encode(declared value, at *location) string {
 	if !v.exists() {
 		return e.mark("$opaque", "")
 	}
+	if declared.isHidden() {
+		return e.mark("$hidden", declared.typ.Name)
+	}
 	if known := v.asLibraryValue(); known != nil {
 		return e.marshal(known)
 	}

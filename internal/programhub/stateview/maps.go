@@ -83,6 +83,10 @@ func (m storedMap) hasNames() bool {
 
 // nameOf returns a key as a name in JSON and as a step of a path, and reports whether it can be written so.
 func nameOf(key value) (name, inPath string, ok bool) {
+	if key.isHidden() {
+		return "", "", false
+	}
+
 	isInInterface := key.kind() == catalogue.Interface
 	if isInInterface {
 		key = key.elem()
@@ -153,7 +157,7 @@ func parseInteger(t *catalogue.Type, text string) []byte {
 // identities returns the identities that a copy may have given the key with a type and a text, if that is a string, an
 // integer or a bool. It follows encodeKey of the woven runtime.
 func (m storedMap) identities(t *catalogue.Type, text string) [][]byte {
-	if t == nil {
+	if t == nil || m.hidesType(t) {
 		return nil
 	}
 

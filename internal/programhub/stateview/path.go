@@ -139,6 +139,9 @@ func (r *reader) find(path string) (p part, found string) {
 // enter takes one step from the part at a path.
 func (p part) enter(s step, path string) part {
 	v, _ := p.value.resolve()
+	p.value.refuseHidden(path)
+	v.refuseForShape(path)
+
 	switch {
 	case !v.exists():
 		return part{value: findMember(p.members, s, path)}

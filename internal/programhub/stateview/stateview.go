@@ -15,6 +15,8 @@
 //   - library.go: types of the standard library whose fields would say little
 //   - path.go: finding a part
 //   - json.go, json_collections.go: the result of Show
+//   - hidden.go: what no result has
+//   - shape.go: the result of Shape
 //   - duties.go: the work that copies inherit
 //   - locks.go: the result of Locks
 package stateview
@@ -44,6 +46,9 @@ type reader struct {
 	forms     map[*catalogue.Type]*catalogue.Form
 	objects   map[uint64]*memory
 	work      int
+
+	secrets    *secrets // nil until hidesAnything is called
+	onlyFields bool     // a path must not enter a collection
 }
 
 // read calls use with a reader, and returns the error with which that gives up.

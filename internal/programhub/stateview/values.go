@@ -227,17 +227,9 @@ const mostIndirections = 16
 // type in the first interface, or nil.
 func (v value) resolve() (resolved value, dynamic *catalogue.Type) {
 	for range mostIndirections {
-		var next value
-		switch v.kind() {
-		case catalogue.Pointer, catalogue.Func:
-			next = v.elem()
-		case catalogue.Interface:
-			if next = v.elem(); dynamic == nil {
-				dynamic = next.typ
-			}
-		case catalogue.Struct:
-			next = v.unwrap()
-		default:
+		next := v.inner()
+		if v.kind() == catalogue.Interface && dynamic == nil {
+			dynamic = next.typ
 		}
 
 		if !next.exists() {
@@ -246,6 +238,18 @@ func (v value) resolve() (resolved value, dynamic *catalogue.Type) {
 		v = next
 	}
 	return v, dynamic
+}
+
+// inner takes one step of resolve, and returns the zero value at the end.
+func (v value) inner() value {
+	switch v.kind() {
+	case catalogue.Pointer, catalogue.Func, catalogue.Interface:
+		return v.elem()
+	case catalogue.Struct:
+		return v.unwrap()
+	default:
+		return value{}
+	}
 }
 
 // asObject returns the object of a map or a channel, and reports whether it is stored.

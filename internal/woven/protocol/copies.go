@@ -64,6 +64,10 @@ const (
 	// EnvSettings lists the fields whose values follow the deployment.
 	EnvSettings = "DISTGEAR_WOVEN_SETTINGS"
 
+	// EnvHidden lists the fields, types and roots that no view is to show, and EnvShown those that views may show again.
+	EnvHidden = "DISTGEAR_WOVEN_HIDDEN"
+	EnvShown  = "DISTGEAR_WOVEN_SHOWN"
+
 	// EnvDropped, EnvAdded and EnvRenamed list the types and fields in which this build may differ from the
 	// stored state. An entry of the last is the old name, "=", and the new one.
 	EnvDropped = "DISTGEAR_WOVEN_DROPPED"

@@ -169,13 +169,18 @@ func (v *Verdict) makeSetting(why Setting) {
 }
 
 // UnknownPaths returns the entries of Rules that begin with a root and name no field.
-func (p *Plan) UnknownPaths(roots []Root) (unknown []string) {
+func (p *Plan) UnknownPaths(roots []Root) []string {
+	return p.UnknownAmong(append(append(append([]string(nil), p.rules.Own...), p.rules.Shared...), p.rules.Settings...), roots)
+}
+
+// UnknownAmong is UnknownPaths for the entries of another list.
+func (p *Plan) UnknownAmong(entries []string, roots []Root) (unknown []string) {
 	paths := map[string]bool{}
 	for _, v := range p.Verdicts {
 		paths[v.Path] = true
 	}
 
-	for _, entry := range append(append(append([]string(nil), p.rules.Own...), p.rules.Shared...), p.rules.Settings...) {
+	for _, entry := range entries {
 		for _, root := range roots {
 			if n := len(root.Name) + 1; len(entry) >= n && entry[:n] == root.Name+"." && !paths[entry] {
 				unknown = append(unknown, entry)
@@ -183,6 +188,21 @@ func (p *Plan) UnknownPaths(roots []Root) (unknown []string) {
 		}
 	}
 	return unknown
+}
+
+// Lists reports whether some entries name a field of any struct, as those of Rules would.
+func (p *Plan) Lists(entries []string, t *Type, field int) bool {
+	return lists(entries, t, field, p.Verdict(t, field).Path)
+}
+
+// IsListed reports whether some entries name the type.
+func (t *Type) IsListed(entries []string) bool {
+	for _, entry := range entries {
+		if t.Package != "" && (entry == t.PackageName+"."+t.Name || endsWith("/"+t.Package+"."+t.Name, "/"+entry)) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsSpine reports whether the fields of a struct have verdicts.

@@ -25,6 +25,7 @@ var (
 )
 
 func configureUpgrade() {
+	configureSecrets()
 	upgradeRules.Dropped = lite.SplitList(runtime.DGSetting(protocol.EnvDropped))
 	upgradeRules.Added = lite.SplitList(runtime.DGSetting(protocol.EnvAdded))
 	for _, entry := range lite.SplitList(runtime.DGSetting(protocol.EnvRenamed)) {
@@ -79,6 +80,7 @@ type amendment struct {
 	types       []*abi.Type             // of each definition
 	constants   []*catalogue.Constants
 	facts       []catalogue.Fact
+	secrets     map[string]bool // by stored name: true to hide, false to show again
 	listed      map[*abi.Type]bool
 	targets     []*abi.Type // of pointers and slices; they wait, because the present struct may lie within one
 }
@@ -128,6 +130,7 @@ func (a *amendment) define(t *abi.Type) {
 	}
 	a.definitions, a.types = append(a.definitions, d), append(a.types, t)
 	a.addConstants(t)
+	a.addSecretsOf(t)
 }
 
 // addTarget is for the type behind a pointer. An object names only the elements of its arrays, and numbers may have been
@@ -177,7 +180,7 @@ func (a *amendment) enact() {
 	refuseState(a.conflicts())
 	a.warn()
 
-	var entries []string
+	entries := a.entriesOfSecrets()
 	for _, d := range a.definitions {
 		entries = append(entries, d.Entry())
 	}

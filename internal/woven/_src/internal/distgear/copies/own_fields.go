@@ -64,6 +64,11 @@ func (o *ownershipPlan) make() {
 		fail("own:, shared: or settings: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field; " +
 			"write a name that `distgear check` lists")
 	}
+	for _, entry := range o.plan.UnknownAmong(secretLists.hidden, roots) {
+		if !lite.Contains(upgradeRules.Dropped, entry) {
+			fail("hidden: in distgear.yaml lists " + entry + ", and no shared struct of that root has such a field; write its type and its name, as in main.Session.token")
+		}
+	}
 }
 
 func (o *ownershipPlan) readModules() {

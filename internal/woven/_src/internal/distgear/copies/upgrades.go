@@ -124,6 +124,7 @@ func describeBuild() *amendment {
 	a.addModule()
 	a.addPlainConstants()
 	a.addLocalZone()
+	a.addSecretsOfState()
 
 	visited := map[*abi.Type]bool{}
 	for _, r := range thisCopy.roots {

@@ -1,0 +1,33 @@
+package roots
+
+// This file checks the names in the key hidden. They need no code, but one that matches nothing would hide nothing.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+func (x *index) checkHidden(names Names) (faults []error) {
+	// A variable can be hidden only as a root.
+	among := slices.Clone(x.typesAndFields)
+	for _, root := range names.Roots {
+		among = append(among, &declaration{short: root, long: root})
+	}
+
+	for _, name := range names.Hidden {
+		if names.isPathFromRoot(name) {
+			continue
+		}
+		if _, err := find(name, among); err != nil {
+			faults = append(faults, fmt.Errorf("hidden: %w", err))
+		}
+	}
+	return faults
+}
+
+// isPathFromRoot reports whether a name is a root, or begins with one. Such a path depends on what the root's
+// interfaces hold, so the copy checks it when it joins.
+func (n Names) isPathFromRoot(name string) bool {
+	return slices.ContainsFunc(n.Roots, func(root string) bool { return strings.HasPrefix(name+".", root+".") })
+}
