@@ -27,6 +27,7 @@ type programCall struct {
 	goArgs
 
 	processes, copies     int
+	trial                 trialFlags
 	explain, verify, race bool
 	settings              settings.Settings
 	memory                int64 // settings.Memory, in bytes

@@ -29,7 +29,7 @@ import (
 // with a home.
 const versionWithCopies = distgear.Version + "+copies"
 
-// A copyLauncher is launch.RunCopies or launch.RunCopy.
+// A copyLauncher is launch.RunCopies, launch.RunCopy, or that of a trial.
 type copyLauncher func(context.Context, launch.Options, launch.Sharing) (int, error)
 
 func (p *programCall) hasCopies() bool { return p.settings.Copies.AreMeant() }
@@ -68,6 +68,14 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 		run.durable = durable.Value.String()
 	}
 
+	launcher := copyLauncher(launch.RunCopies)
+	if config, err := a.prepareTrial(c, p); err != nil {
+		return err
+	} else if config != nil {
+		defer config.Front.Close() // in case the build fails
+		launcher = launcherOfTrial(*config)
+	}
+
 	defer a.checkBeside(c.Context(), builder, p, targets)()
 	if options.Binary, err = builder.ExecutableOfCopies(c.Context(), targets, build.NamesOf(s.Copies)); err != nil {
 		return err
@@ -75,7 +83,7 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 	options.Processes = p.copies
 	s.State = cmp.Or(strings.TrimSpace(run.name), s.State)
 	options.Env = append(options.Env, nameState(s, filepath.Base(options.Binary)))
-	return a.launchCopies(c.Context(), s, run.durable, options, launch.RunCopies)
+	return a.launchCopies(c.Context(), s, run.durable, options, launcher)
 }
 
 // configureCopies makes a bundle one of copies. It ignores the environment: a shell that is set up for a

@@ -27,6 +27,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 	f := c.Flags()
 	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on this machine; 1 with -hosts or -workers")
 	f.IntVar(&p.copies, "copies", 1, "`number` of copies of a program with roots in distgear.yaml; "+launch.CopyNumber+" in its arguments is the number of each")
+	p.trial.addTo(c)
 	f.StringArrayVar(&hosts.list, "hosts", nil, "`machines` that each run a member, through your ssh")
 	f.BoolVar(&hosts.allowMissing, "allow-missing", false, "with -hosts: begin without the hosts that cannot take part")
 	f.StringVar(&hosts.dir, "host-dir", "", "with -hosts: `folder` on the hosts in which programs are kept and executed (default ~/.cache/distgear/programs)")
@@ -46,6 +47,9 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 	targets, args := splitProgram(p.rest)
 	if len(targets) == 0 || targets[0] == "" {
 		return usageErrorf(c, "give a package or Go files, such as `distgear run -n 3 .`")
+	}
+	if err := refuseIdleTrialFlags(c); err != nil {
+		return err
 	}
 	options := launch.Options{
 		Args: args, Dir: p.dir, Processes: p.processes, ProcessName: p.settings.Name, Lease: p.settings.TTL,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/front"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // RunCopies starts o.Processes copies of a server, waits for all, and returns the greatest of their exit codes.
@@ -38,7 +40,7 @@ func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (
 		o.Env = os.Environ()
 	}
 	o.Env = slices.Concat(o.Env, sharing.Environment())
-	o.Stdout, o.Stderr = shareOutputs(o.Stdout, o.Stderr)
+	o.Stdout, o.Stderr = ShareOutputs(o.Stdout, o.Stderr)
 	if o.Hub == nil {
 		hub := NewForCopies(&o)
 		defer hub.Close()
@@ -165,6 +167,12 @@ func (s *copySupervisor) prepare(ctx context.Context, c *copyProcess, signals <-
 func (s *copySupervisor) start(ctx context.Context, c *copyProcess) (err error) {
 	if s.hasOneActive {
 		err = s.connectFront(ctx, c)
+	}
+	if err == nil && s.Tried != nil {
+		var reports net.Conn
+		if reports, err = c.addSocket(protocol.EnvTrial, syscall.SOCK_SEQPACKET); err == nil {
+			s.Tried(reports)
+		}
 	}
 	if err == nil {
 		err = c.cmd.Start()

@@ -79,6 +79,10 @@ type Options struct {
 	// Started, unless nil, is called on Run's goroutine with each process and its number.
 	Started func(process int, p *os.Process)
 
+	// Tried, unless nil, puts copies under trial. It is called likewise before each starts, and takes over the
+	// launcher's end of the socket of protocol.EnvTrial.
+	Tried func(reports net.Conn)
+
 	// Stopping, unless nil, is called likewise when a signal first asks copies to end.
 	Stopping func()
 

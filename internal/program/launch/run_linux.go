@@ -75,7 +75,7 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	if o.Env == nil {
 		o.Env = os.Environ()
 	}
-	o.Stdout, o.Stderr = shareOutputs(o.Stdout, o.Stderr)
+	o.Stdout, o.Stderr = ShareOutputs(o.Stdout, o.Stderr)
 	o.membersStderr = &CopiedOutput{To: o.Stderr}
 	defer func() { exit = o.membersStderr.ExitCode(exit) }() // when all members have ended
 

@@ -1,6 +1,7 @@
 package protocol
 
-// This file is what copies with ActiveOne say to their hub and to their launchers.
+// This file is what copies with ActiveOne say to their hub and to their launchers, and what copies under trial
+// say to theirs.
 
 // EnvControl is the number of an inherited socket of packets that leads to the launcher of a copy with ActiveOne.
 // The first byte of each packet is one of the Control constants.
@@ -106,3 +107,21 @@ func (w *Writer) Listener(l Listener) {
 func (r *Reader) Listener() Listener {
 	return Listener{IsUnix: r.Bool(), Requested: r.Text(), Address: r.Text(), Functions: r.Uint(), Goroutine: r.Uint(), IsLate: r.Bool()}
 }
+
+// EnvTrial is the number of an inherited socket of packets. A copy that has it is under trial, and opens each TCP
+// listener on a free port, since a front takes the one that the program has asked for. The first byte of each packet is
+// one of the Trial constants, and the launcher answers each packet with one byte once it has acted on it.
+const EnvTrial = "DISTGEAR_WOVEN_TRIAL"
+
+// The packets on the socket of EnvTrial. Each has three texts: the network of a listener, the address that the program
+// knows it by, and the address that it really has.
+const (
+	// TrialListens says that the listener is open.
+	TrialListens = iota + 1
+
+	// TrialAccepts says that the program waits for its first client there, and the copy has joined the others.
+	TrialAccepts
+
+	// TrialAcceptsEarly is TrialAccepts of a copy that has yet to join.
+	TrialAcceptsEarly
+)

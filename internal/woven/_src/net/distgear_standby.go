@@ -49,7 +49,7 @@ func dgControl() int {
 
 func (fd *netFD) listenStream(ctx context.Context, laddr sockaddr, backlog int, control func(context.Context, string, string, syscall.RawConn) error) error {
 	if dgControl() == 0 {
-		return fd.listenStreamNative(ctx, laddr, backlog, control)
+		return fd.dgListen(ctx, laddr, -1, backlog, control)
 	}
 
 	// Only its code tells one request for any free port from another.
@@ -59,13 +59,7 @@ func (fd *netFD) listenStream(ctx context.Context, laddr sockaddr, backlog int, 
 		requested += " " + lite.Decimal(int(functions>>1))
 	}
 
-	var err error
-	if held := dgTakeHeldSocket(requested); held >= 0 {
-		err = fd.dgListenWith(held)
-	} else {
-		err = fd.listenStreamNative(ctx, laddr, backlog, control)
-	}
-	if err != nil {
+	if err := fd.dgListen(ctx, laddr, dgTakeHeldSocket(requested), backlog, control); err != nil {
 		return err
 	}
 	return fd.dgShareListener(requested)
@@ -198,10 +192,12 @@ func (fd *netFD) dgAccept() (accepted *netFD, err error) {
 		dgListeners.Unlock()
 	}
 	if chute == nil {
+		fd.dgBeforeAccepting()
 		return fd.acceptNative()
 	}
 
 	copies.AwaitRole()
+	fd.dgBeforeAccepting()
 	waitErr := fd.pfd.RawRead(func(uintptr) bool {
 		accepted, err = chute.acceptFromEither(fd)
 		return err != syscall.EAGAIN

@@ -1,0 +1,128 @@
+package trial
+
+// This file reports what a trial has done, and decides whether the tests have passed.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The exit codes of a trial, beside those of its command.
+const (
+	ExitFailed   = 1 // a copy has failed, or the command has not ended
+	ExitUnproven = 4 // the command has succeeded, but that says nothing about copies
+)
+
+// A load is what one copy has served in all its lives.
+type load struct {
+	requests    int // of HTTP/1
+	connections int // of other protocols
+}
+
+// A tally is what has happened in a trial.
+type tally struct {
+	served []load // for each copy
+	faults []Kind
+	tested int // how many of the faults a step has met or followed
+	broken int // links that cuts have ended
+}
+
+func (t *trial) count(k *link, more load) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	served := &t.served[k.life.number-1]
+	served.requests += more.requests
+	served.connections += more.connections
+}
+
+// judge prints the report, and returns the exit code. cause is why the trial was broken off, or nil. All goroutines
+// have ended.
+func (t *trial) judge(exit int, cause error) int {
+	t.printf("%s", t.describeLoad())
+	if len(t.Faults) > 0 {
+		t.printf("%s", t.describeFaults())
+	}
+
+	by, isInterrupted := errors.AsType[interrupt](cause)
+	switch doubt := t.whyUnproven(); {
+	case isInterrupted:
+		return exitBySignal + int(by.signal)
+	case cause != nil:
+		t.printf("FAIL: %v", cause)
+		exit = ExitFailed
+	case exit != 0 && t.broken > 0:
+		t.printf("FAIL: the command has exited with code %d. The fault cut has broken %s, so the server may be right, "+
+			"unless the tests try again: leave cut out to tell", exit, counted(t.broken, "connection"))
+	case exit != 0:
+		t.printf("FAIL: the command has exited with code %d. No fault has broken a connection, "+
+			"so if the tests pass against one plain process, the server is wrong as copies", exit)
+	case doubt != "":
+		t.printf("FAIL: the command has succeeded, but that proves nothing: %s", doubt)
+		exit = ExitUnproven
+	default:
+		return 0
+	}
+
+	t.printf("to repeat this: %s", t.Repeat)
+	return exit
+}
+
+// whyUnproven returns why passed tests would say nothing about copies, or "".
+func (t *trial) whyUnproven() string {
+	used := len(slices.DeleteFunc(slices.Clone(t.served), func(l load) bool { return l == load{} }))
+	switch {
+	case used == 0:
+		return "no client has come to the front; let the tests connect to $" + EnvFront
+	case used == 1 && len(t.copies) > 1 && !t.Sharing.HasOneActive():
+		return "one copy has served all clients; let the tests send more requests, or open more connections"
+	case len(t.Faults) > 0 && t.tested == 0:
+		return "no fault has happened, since the tests have sent too little or have kept a connection to its copy open; " +
+			"let them connect anew, or use the fault cut if they do so after a break"
+	}
+	return ""
+}
+
+func (t *trial) describeLoad() string {
+	var requests, connections []string
+	var sum load
+	for _, served := range t.served {
+		requests, connections = append(requests, fmt.Sprint(served.requests)), append(connections, fmt.Sprint(served.connections))
+		sum = load{sum.requests + served.requests, sum.connections + served.connections}
+	}
+
+	var parts []string
+	if sum.requests > 0 || sum.connections == 0 {
+		parts = append(parts, strings.Join(requests, " + ")+" requests")
+	}
+	if sum.connections > 0 {
+		parts = append(parts, strings.Join(connections, " + ")+" connections")
+	}
+	return "the copies have served " + strings.Join(parts, " and ")
+}
+
+func (t *trial) describeFaults() string {
+	counts := map[Kind]int{}
+	for _, kind := range t.faults[:t.tested] {
+		counts[kind]++
+	}
+
+	var parts []string
+	for _, kind := range t.Faults {
+		parts = append(parts, counted(counts[kind], string(kind)))
+	}
+	return "the clients have met " + strings.Join(parts, ", ")
+}
+
+// counted returns a number with its noun.
+func counted(n int, noun string) string {
+	switch {
+	case n == 1:
+	case noun == "copy":
+		noun = "copies"
+	default:
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
