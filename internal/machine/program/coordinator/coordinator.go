@@ -61,6 +61,7 @@ type Machine struct {
 
 	copiesState
 	rolesState
+	statisticsState
 	operator operatorState
 
 	ended bool
@@ -85,6 +86,7 @@ type process struct {
 	dismissed bool // a copy that was sent its End, and has yet to be lost
 	retired   bool // a copy that has left its role, and has yet to be lost
 	candidacy
+	statistics statisticsUser
 
 	listens bool // every frame is to wake the process; stored only with a heap, which sends it more
 	behind  bool // its last frame may have been kept back; not stored
@@ -162,7 +164,11 @@ func (m *Machine) receive(p *process, frame []byte) {
 		m.needHeap()
 		m.heap.Piece(from, message.Count, message.Body)
 	case protocol.Want:
-		m.want(from, &message)
+		if message.Key.Object == 0 && m.ofCopies {
+			m.wantStatistics(p, &message)
+		} else {
+			m.want(from, &message)
+		}
 	case protocol.Forget:
 		m.forget(message.Finished)
 	case protocol.Greeting:
@@ -246,7 +252,9 @@ func (m *Machine) lose(number uint32) {
 	}
 	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: number})
 	m.freeTokens(number)
+	m.withdrawFromStatistics(lost)
 	m.loseRole(lost)
+	m.serveStatistics()
 	m.stopAwaiting(number)
 	m.restartAtHome(orphans)
 }
@@ -317,7 +325,11 @@ func (m *Machine) commit(from *process, message *protocol.Message) {
 		m.forgetNames(id)
 	}
 	for _, release := range message.Releases {
-		m.release(from.number, release)
+		if release.Key.Object == 0 && m.ofCopies {
+			m.releaseStatistics(from, release)
+		} else {
+			m.release(from.number, release)
+		}
 	}
 }
 

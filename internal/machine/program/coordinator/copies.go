@@ -127,6 +127,7 @@ func (m *Machine) enter(p *process, message *protocol.Message) {
 		if m.entering = append(m.entering, p.number); len(m.entering) == 1 {
 			m.beginTurn()
 		}
+		m.serveStatistics()
 	}
 }
 
@@ -140,7 +141,7 @@ func (m *Machine) endTurn(number uint32) {
 }
 
 func (m *Machine) beginTurn() {
-	if m.postponesTurn() {
+	if m.strangerWaits = false; m.postponesTurn() || m.holdsTurnBack() {
 		return
 	}
 

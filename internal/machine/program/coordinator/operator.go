@@ -78,7 +78,7 @@ func (m *Machine) Pause() Pause {
 // Joiner returns the copy that is joining or taking over, or 0. It cannot stand still before it has finished.
 func (m *Machine) Joiner() uint32 {
 	switch {
-	case m.operator.turnWaits:
+	case m.operator.turnWaits, m.strangerWaits:
 	case m.active != 0 && m.find(m.active).phase < protocol.Serves:
 		return m.active
 	case m.active == 0 && len(m.entering) > 0:

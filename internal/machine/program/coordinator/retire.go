@@ -15,6 +15,8 @@ func (m *Machine) retire(p *process) {
 	m.heap.Retire(p.number)
 	m.broadcast(&protocol.Message{Kind: protocol.Left, Process: p.number})
 	m.freeTokens(p.number)
+	m.withdrawFromStatistics(p)
 	m.leaveRole(p)
+	m.serveStatistics()
 	m.stopAwaiting(p.number)
 }

@@ -17,6 +17,7 @@ const (
 	versionOfCopies    = 3
 	versionWithRoles   = 4 // only once copies have used what needs feature level 8
 	versionOfChange    = 5 // only while an operator has reserved the state
+	versionOfCounting  = 6 // only while a copy has statistics
 )
 
 // ErrMalformed is the error for bytes that are not the state of a Machine.
@@ -28,6 +29,8 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	switch {
 	case m.heap == nil:
 		w.Byte(versionWithoutHeap)
+	case m.usesStatistics():
+		w.Byte(versionOfCounting)
 	case m.operator.pause.Operator != 0:
 		w.Byte(versionOfChange)
 	case m.usesRoles():
@@ -77,11 +80,14 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	if m.ofCopies {
 		m.writeCopies(&w)
 	}
-	if m.operator.pause.Operator != 0 {
+	if m.operator.pause.Operator != 0 || m.usesStatistics() {
 		m.writeRoles(&w)
 		m.writeOperator(&w)
 	} else if m.usesRoles() {
 		m.writeRoles(&w)
+	}
+	if m.usesStatistics() {
+		m.writeStatistics(&w)
 	}
 	return m.appendHeap(w)
 }
@@ -166,7 +172,7 @@ func writeToken(w *protocol.Writer, t *token) {
 func Restore(state []byte, send Send) (*Machine, error) {
 	r := &protocol.Reader{Rest: state}
 	version := r.Byte()
-	if version < versionWithoutHeap || version > versionOfChange {
+	if version < versionWithoutHeap || version > versionOfCounting {
 		return nil, ErrMalformed
 	}
 	m := New(send)
@@ -190,8 +196,11 @@ func Restore(state []byte, send Send) (*Machine, error) {
 	if version >= versionOfCopies && !m.readCopies(r) || version >= versionWithRoles && !m.readRoles(r) {
 		return nil, ErrMalformed
 	}
-	if version == versionOfChange {
+	if version >= versionOfChange {
 		m.readOperator(r)
+	}
+	if version >= versionOfCounting && !m.readStatistics(r) {
+		return nil, ErrMalformed
 	}
 	if version >= versionWithHeap && m.restoreHeap(r) != nil {
 		return nil, ErrMalformed
