@@ -66,6 +66,7 @@ func (j *joinState) join() {
 		watched.begin()
 	})
 	ownSpine.refuseFieldsOfC()
+	counters.list()
 
 	// Copies join one after the other, or two could each take itself for the first.
 	if runtime.DGHasOneActive {
@@ -78,6 +79,7 @@ func (j *joinState) join() {
 
 	symbols.noteSentinels()
 	admission.admit()
+	counters.refuseWider()
 	j.fetchRoots()
 	j.graftSpine()
 	j.shareNewParts()

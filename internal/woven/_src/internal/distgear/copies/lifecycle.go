@@ -150,6 +150,8 @@ func (c *copyState) leave() {
 		member.FinishStep()
 	}
 
+	answers.coverLateAdditions()
+
 	// No commit can leave an exposed turn out, and no client has seen what followed it.
 	if answers.confirmed < answers.finished && !runtime.DGTurnIsExposed() {
 		answers.awaitConfirmation()

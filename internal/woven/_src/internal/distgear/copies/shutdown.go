@@ -81,6 +81,7 @@ func (s *shutdownState) drain() {
 
 	// A program without a handler dies of the signal.
 	timers.leaveToHeir()
+	answers.coverLateAdditions()
 	answers.awaitConfirmation()
 	s.graceEndsAt = max(s.graceEndsAt, runtime.DGNow()+quietPatience)
 	s.signal = runtime.DGDeliverSignal(last.Requests+last.Workers+last.Stragglers == 0)

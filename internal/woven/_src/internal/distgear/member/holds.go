@@ -201,5 +201,5 @@ func (b *tokenBacklog) areRecalled() bool {
 			return true
 		}
 	}
-	return false
+	return statistics.isRecalled
 }

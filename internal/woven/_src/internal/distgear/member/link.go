@@ -164,7 +164,11 @@ func handle(m *protocol.Message) {
 		arriving.applyFrame(m)
 	case protocol.Grant, protocol.Recall, protocol.Invalidate:
 		AddNews()
-		handleTokenMessage(m)
+		if m.Key.Object == 0 {
+			statistics.handle(m)
+		} else {
+			handleTokenMessage(m)
+		}
 	default:
 		role.handle(*m)
 	}

@@ -51,6 +51,7 @@ func (r *retirementState) retire() {
 // complete follows the hub's confirmation of the Retire.
 func (r *retirementState) complete() {
 	r.isComplete = true
+	statistics.keepForGood()
 	for _, each := range table.wordTokens {
 		each.get().keepForGood()
 	}

@@ -89,12 +89,13 @@ func (r *copyRole) serve(m moment, onLink bool) {
 
 	// Offers and tokens leave in the commit, so they are chosen before it.
 	locks.endAttempts(m.now)
-	if !MayCommit() && len(tokens.recalled)+len(channels.offering) > 0 {
+	if !MayCommit() && (len(tokens.recalled)+len(channels.offering) > 0 || statistics.isRecalled) {
 		schedule.commitAt = atOnce // so that a hold which lasts is ended
 	}
 	if MayCommit() || commitIsDue(m) && !turns.holdsCommit(m) {
 		channels.makeOffers(m)
 		tokens.releaseDue(m)
+		statistics.releaseIfDue(m)
 		if commitIsDue(m) {
 			commit()
 		}

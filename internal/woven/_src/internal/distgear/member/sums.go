@@ -187,30 +187,30 @@ func (o *object) compareSums(low, high uintptr) (rest uintptr) {
 		if low < offset {
 			o.compareValues(low, offset)
 		}
-		t.encodeDifference()
+		o.encodeDifference(t.word, t.sum.Width())
 		low = offset + uintptr(t.sum.Width())
 	}
 	return low
 }
 
-// encodeDifference encodes what this process has added to a summed word, and updates its twin.
+// encodeDifference encodes what this process has added to a summed word or a counter, and updates its twin.
 // Goroutines go on adding meanwhile.
-func (t *token) encodeDifference() {
+func (o *object) encodeDifference(word unsafe.Pointer, width uint8) {
 	code, difference := protocol.ChangeAdd64, uint64(0)
-	keptBefore := draft.keep(t.object)
-	if twin := runtime.DGTwin(t.word); t.sum.Width() == 4 {
-		narrow := atomic.Load((*uint32)(t.word)) - *(*uint32)(twin)
+	keptBefore := draft.keep(o)
+	if twin := runtime.DGTwin(word); width == 4 {
+		narrow := atomic.Load((*uint32)(word)) - *(*uint32)(twin)
 		*(*uint32)(twin) += narrow
 		code, difference = protocol.ChangeAdd32, uint64(narrow)
 	} else {
-		difference = atomic.Load64((*uint64)(t.word)) - *(*uint64)(twin)
+		difference = atomic.Load64((*uint64)(word)) - *(*uint64)(twin)
 		*(*uint64)(twin) += difference
 	}
 
 	if difference != 0 {
 		w := &draft.memory
-		w.Record(protocol.RecordMemory, t.object.id)
-		diff.BeginChange(w, code, form.PlaceOf(t.object, uintptr(t.object.offsetOf(t.word))))
+		w.Record(protocol.RecordMemory, o.id)
+		diff.BeginChange(w, code, form.PlaceOf(o, uintptr(o.offsetOf(word))))
 		w.Uint(difference)
 		w.Byte(protocol.ChangeEnd)
 		latestChange.count++ // the card is worth staying hot

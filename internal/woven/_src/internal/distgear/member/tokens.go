@@ -221,6 +221,9 @@ func (t *token) meets() protocol.Needs {
 // the lock held: the runtime performs the operation, and then calls Unlock.
 func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	lock()
+	if statistics.find != nil && statistics.acquire(word, access) {
+		return
+	}
 	if access != runtime.DGRead {
 		awaitRelatives()
 	}

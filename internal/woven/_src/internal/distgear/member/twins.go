@@ -172,6 +172,16 @@ func (o *object) compare(low, high uintptr) {
 
 // compareValues is compare for a range without summed words.
 func (o *object) compareValues(low, high uintptr) {
+	if statistics.find != nil {
+		low = o.compareCounters(low, high)
+	}
+	if low < high {
+		o.compareAbsolute(low, high)
+	}
+}
+
+// compareAbsolute is compare for a range without summed words and counters.
+func (o *object) compareAbsolute(low, high uintptr) {
 	now := unsafe.Add(o.address, low)
 	twin := runtime.DGTwin(now)
 	if diff.Equal(now, twin, high-low) {
