@@ -57,9 +57,10 @@ func (t *trial) closeWithFront(c io.Closer) (forget func() bool) {
 // serveClient gives each request of HTTP/1 to the next copy, since a client that keeps its connection alive would
 // otherwise test one copy alone. From the first bytes that are no such request, the client stays with one copy.
 func (t *trial) serveClient(d *door, c client) {
+	arrived := time.Now()
 	k, isGreeted := t.awaitFirstBytes(d, c)
 	if isGreeted {
-		t.count(k, load{connections: 1})
+		t.count(k, load{connections: 1}, time.Since(arrived))
 		t.tunnel(c, k, nil)
 		return
 	}
@@ -73,6 +74,7 @@ func (t *trial) serveClient(d *door, c client) {
 		}
 		head, request := readRequest(c.reader)
 
+		arrived = time.Now()
 		t.admit(k)
 		if k == nil {
 			if k = t.connect(d); k == nil {
@@ -82,14 +84,14 @@ func (t *trial) serveClient(d *door, c client) {
 		}
 
 		if request == nil {
-			t.count(k, load{connections: 1})
+			t.count(k, load{connections: 1}, time.Since(arrived))
 			_, _ = k.conn.Write(head) // the tunnel notices a broken link
 			t.noteSent(k)
 			t.tunnel(c, k, nil)
 			return
 		}
 		d.hasHTTP.Store(true)
-		t.count(k, load{requests: 1})
+		t.count(k, load{requests: 1}, time.Since(arrived))
 		if !t.exchange(c, k, head, request) {
 			return
 		}

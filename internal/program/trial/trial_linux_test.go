@@ -347,6 +347,20 @@ func TestTrial_ProvesNothing(t *testing.T) {
 	})
 }
 
+func TestTrial_DoesNotBlameTheServerWithoutCause(t *testing.T) {
+	for want, happened := range map[string]tally{
+		"no client has come":         {served: []load{{}}},
+		"rule out a timeout":         {served: []load{{requests: 1}}, longestWait: 2 * notableWait},
+		"so the server may be right": {served: []load{{requests: 1}}, broken: 1},
+	} {
+		var output strings.Builder
+		failed := &trial{Config: Config{Options: launch.Options{Stderr: &output}}, tally: happened}
+		if exit := failed.judge(127, nil); exit != 127 || !strings.Contains(output.String(), want) {
+			t.Errorf("the verdict is %d, %q, want %q", exit, &output, want)
+		}
+	}
+}
+
 func TestTrial_FailsForACopy(t *testing.T) {
 	t.Parallel()
 	t.Run("that ends by itself", func(t *testing.T) {

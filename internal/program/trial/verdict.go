@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The exit codes of a trial, beside those of its command.
@@ -14,6 +15,9 @@ const (
 	ExitFailed   = 1 // a copy has failed, or the command has not ended
 	ExitUnproven = 4 // the command has succeeded, but that says nothing about copies
 )
+
+// notableWait is the delay of a request from which that may be why a test has failed.
+const notableWait = time.Second
 
 // A load is what one copy has served in all its lives.
 type load struct {
@@ -27,14 +31,18 @@ type tally struct {
 	faults []Kind
 	tested int // how many of the faults a step has met or followed
 	broken int // links that cuts have ended
+
+	longestWait time.Duration // of a request or a new connection, for its copy
 }
 
-func (t *trial) count(k *link, more load) {
+// count records what a link is used for, and how long its client has waited for it.
+func (t *trial) count(k *link, more load, waited time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	served := &t.served[k.life.number-1]
 	served.requests += more.requests
 	served.connections += more.connections
+	t.longestWait = max(t.longestWait, waited)
 }
 
 // judge prints the report, and returns the exit code. cause is why the trial was broken off, or nil. All goroutines
@@ -52,12 +60,17 @@ func (t *trial) judge(exit int, cause error) int {
 	case cause != nil:
 		t.printf("FAIL: %v", cause)
 		exit = ExitFailed
+	case exit != 0 && t.countUsed() == 0:
+		t.printf("FAIL: the command has exited with code %d, and no client has come to the front", exit)
 	case exit != 0 && t.broken > 0:
 		t.printf("FAIL: the command has exited with code %d. The fault cut has broken %s, so the server may be right, "+
 			"unless the tests try again: leave cut out to tell", exit, counted(t.broken, "connection"))
 	case exit != 0:
 		t.printf("FAIL: the command has exited with code %d. No fault has broken a connection, "+
 			"so if the tests pass against one plain process, the server is wrong as copies", exit)
+		if t.longestWait > notableWait {
+			t.printf("but a request has waited %v for a copy, so rule out a timeout of the tests first", t.longestWait.Round(time.Second/10))
+		}
 	case doubt != "":
 		t.printf("FAIL: the command has succeeded, but that proves nothing: %s", doubt)
 		exit = ExitUnproven
@@ -69,10 +82,14 @@ func (t *trial) judge(exit int, cause error) int {
 	return exit
 }
 
+// countUsed returns how many copies have served a client.
+func (t *trial) countUsed() int {
+	return len(slices.DeleteFunc(slices.Clone(t.served), func(l load) bool { return l == load{} }))
+}
+
 // whyUnproven returns why passed tests would say nothing about copies, or "".
 func (t *trial) whyUnproven() string {
-	used := len(slices.DeleteFunc(slices.Clone(t.served), func(l load) bool { return l == load{} }))
-	switch {
+	switch used := t.countUsed(); {
 	case used == 0:
 		return "no client has come to the front; let the tests connect to $" + EnvFront
 	case used == 1 && len(t.copies) > 1 && !t.Sharing.HasOneActive():
