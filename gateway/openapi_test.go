@@ -281,12 +281,14 @@ func TestOpenAPI_Fields(t *testing.T) {
 		"ProgramStatement": status.Statement{}, "ProgramShare": status.Share{}, "ProgramLock": status.Lock{}, "ProgramEvent": status.Event{},
 		"Worker": status.Worker{}, "StateList": status.StateList{}, "State": status.State{}, "StateValue": status.StateValue{},
 		"StateOmission": status.Omission{}, "StateLocks": status.MovingLocks{}, "StateLock": status.MovingLock{},
+		"StateCopies": status.StateCopies{}, "Copy": status.Copy{}, "CopyEnd": status.CopyEnd{},
+		"LongLock": status.LongLock{}, "LongLockHolder": status.LockHolder{}, "LongLockWaiter": status.LockWaiter{},
 		"Repaired": record.Repaired{},
 		"Ticket":   ticket{}, "LockList": lockList{}, "ObjectList": objectList{}, "QueueList": queueList{}, "SessionList": sessionList{},
 	} {
 		var fields, listed []string
-		for f := range reflect.TypeOf(v).Fields() {
-			if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); f.IsExported() && tag != "-" {
+		for _, f := range reflect.VisibleFields(reflect.TypeOf(v)) {
+			if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); f.IsExported() && !f.Anonymous && tag != "-" {
 				fields = append(fields, tag)
 			}
 		}

@@ -36,6 +36,14 @@ func (h *handler) listStateLocks(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// listStateCopies serves GET /v1/states/{name}/copies.
+func (h *handler) listStateCopies(w http.ResponseWriter, r *http.Request) {
+	q, p := parseStateRequest(r, status.ListCopies)
+	if answer, ok := h.askAboutState(w, r, q, p); ok {
+		h.writeJSON(w, r, http.StatusOK, answer.Copies)
+	}
+}
+
 // dropState serves POST /v1/states/{name}/drop.
 func (h *handler) dropState(w http.ResponseWriter, r *http.Request) {
 	_, p := h.readReason(w, r, true)

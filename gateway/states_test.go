@@ -25,6 +25,7 @@ func (statesByName) askAboutState(_ context.Context, q status.StateRequest) (sta
 	return status.StateAnswer{
 		Value:   &status.StateValue{Value: value, Omitted: []status.Omission{{Next: "7"}}},
 		Locks:   &status.MovingLocks{Locks: []status.MovingLock{{Name: "main.mu"}}},
+		Copies:  &status.StateCopies{Name: q.Name, Copies: []status.Copy{}, Held: []status.LongLock{}, Ends: []status.CopyEnd{}},
 		Dropped: &status.State{Name: q.Name},
 	}, err
 }
@@ -41,6 +42,8 @@ func TestStates_RequestsAndProblems(t *testing.T) {
 		{"GET", "a?limit=0", "", 400, "limit=0"},
 		{"GET", "a/locks", "", 200, "main.mu"},
 		{"GET", "a/locks?path=x", "", 400, "unknown query parameter"},
+		{"GET", "a/copies", "", 200, `"copies":[]`},
+		{"GET", "a/copies?limit=1", "", 400, "unknown query parameter"},
 		{"GET", "bad-request", "", 400, "why"},
 		{"GET", "silent", "", 503, "never ran"},
 		{"POST", "a/drop", `{"reason":"old"}`, 200, `"name":"a"`},

@@ -55,6 +55,7 @@ type programServer struct {
 
 	recordMu sync.Mutex // not mu, so that operators do not delay the runs
 	record   status.Record
+	copies   status.CopyRecord
 }
 
 func newProgramServer(h *Hub) *programServer {

@@ -19,6 +19,10 @@ const compareEvery = time.Second
 // serveStatus keeps the record of program runs. Every hub does, so that one that takes over has it.
 func (srv *programServer) serveStatus() error {
 	h := srv.hub
+	srv.recordMu.Lock()
+	srv.copies.Compare(time.Now(), nil) // the copies that start from now on are new
+	srv.recordMu.Unlock()
+
 	if _, err := h.conn.Subscribe(ledger.ProgramStatusSubject(h.prefix), srv.handleStatus); err != nil {
 		return err
 	}
@@ -44,9 +48,15 @@ func (srv *programServer) handleStatus(data []byte) {
 		return
 	}
 
+	var events []status.CopyEvent
 	srv.recordMu.Lock()
-	defer srv.recordMu.Unlock()
-	srv.record.AddReport(time.Now(), &report)
+	if report.Copy != nil {
+		events = srv.copies.AddReport(time.Now(), &report)
+	} else {
+		srv.record.AddReport(time.Now(), &report)
+	}
+	srv.recordMu.Unlock()
+	srv.hub.logCopyEvents(events)
 }
 
 // compareRecord tells the record which processes there are, and repeats the orders to stop.
@@ -57,29 +67,33 @@ func (srv *programServer) compareRecord(ctx context.Context) {
 	h.mu.Unlock()
 
 	var rosters []status.Roster
+	var ofCopies []status.CopyRoster
 	if stored != nil {
 		ctx, cancel := context.WithTimeout(ctx, compareEvery)
 		defer cancel()
-		if stored.ledger.Do(ctx, func() { rosters = rostersOf(stored.state, true) }) != nil {
+		if stored.ledger.Do(ctx, func() { rosters, ofCopies = rostersOf(stored.state, true), copyRostersOf(stored.state) }) != nil {
 			return // without the ledger's runs, their processes would count as gone
 		}
 	}
 	srv.mu.Lock()
 	rosters = append(rosters, rostersOf(srv.state, false)...)
+	ofCopies = append(ofCopies, copyRostersOf(srv.state)...)
 	srv.mu.Unlock()
 
 	srv.recordMu.Lock()
-	defer srv.recordMu.Unlock()
+	events := srv.copies.Compare(time.Now(), ofCopies)
 	srv.record.Compare(time.Now(), rosters)
 	for _, roster := range rosters {
 		srv.sendStopOrder(roster.Program)
 	}
+	srv.recordMu.Unlock()
+	h.logCopyEvents(events)
 }
 
 func rostersOf(state *fsm.State, durable bool) (rosters []status.Roster) {
 	for name, run := range state.RunningPrograms() {
 		if run.IsState() {
-			continue // it has no home, no end and no reports
+			continue // it has no home and no end: see copyRostersOf
 		}
 		roster := status.Roster{Program: name, Build: run.Build(), Durable: durable, Sessions: map[uint32]uint64{}}
 		for number, session := range run.Processes() {

@@ -37,7 +37,11 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 	case status.ShowShape:
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Shape(in, q) })
 	case status.StateLocks:
-		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Locks, a.Error = stateview.Locks(in, q.Limit) })
+		a.Locks, err = h.listLocks(ctx, q.Name, q.Limit)
+	case status.ListCopies:
+		a.Copies, err = h.describeCopies(ctx, q.Name)
+	case status.ListAllCopies:
+		a.AllCopies, err = h.listCopiesInOneMessage(ctx, q.Name, q.Limit)
 	case status.DropState:
 		a.Dropped, err = h.dropState(ctx, q.Name)
 	case status.HandOver:
@@ -200,6 +204,10 @@ func (h *Hub) dropState(ctx context.Context, name string) (*status.State, error)
 	case code != machine.OK:
 		return nil, noSuchState(name)
 	}
+
+	h.programs.recordMu.Lock()
+	h.programs.copies.Forget(name)
+	h.programs.recordMu.Unlock()
 
 	h.log.Info("a state was dropped", "state", name)
 	return state, nil

@@ -220,9 +220,19 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 
 An answer has at most about 256 KiB. The value is marked with "$omitted" where something is left out, and standard error has the commands that show the rest. With --json, the result is an object with the fields "value" and "omitted".`,
 	},
+	"state copies": {
+		short: "List the copies of a state",
+		long: `Lists each copy with its host, the process ID of its server, its version, a digest of its executable, its role and its start. The role is joining, serving, active, standby, draining or retired. A copy that is frozen or cut off is marked as silent.
+
+Of a copy that an older release has built, the hub knows only the digest and the role. It forgets the ends when it is started again.`,
+		example: `  distgear state copies shop
+  distgear state copies shop --ended`,
+	},
 	"state locks": {
-		short: "List the locks that move most between copies",
-		long:  `Counts how often a copy had to ask the hub for a lock, an atomic value or a channel, since the hub has loaded the state. The same field of all values of a type is one item.`,
+		short: "List the locks that are held long, and those that move most",
+		long: `The first table is there if a goroutine has held a shared lock for over a second, or has waited that long for one. It has the holders with the line of their Lock and what they do now, and the waiters in all copies. With --json, those need --held.
+
+The second table counts how often a copy had to ask the hub for a lock, an atomic value or a channel, since the hub has loaded the state. The same field of all values of a type is one item.`,
 	},
 	"state handover": {
 		short: "Make a standby the active copy",

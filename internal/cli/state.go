@@ -23,7 +23,7 @@ import (
 func (a *app) stateCmd() *cobra.Command {
 	c, list := a.listCmd("states", stateRows), a.listCmd("states", stateRows)
 	c.Use, c.Args, list.Use = "state", cobra.NoArgs, "list [PREFIX]"
-	c.AddCommand(list, a.stateShowCmd(), a.stateLocksCmd(), a.stateHandoverCmd(), a.stateDropCmd())
+	c.AddCommand(list, a.stateShowCmd(), a.stateCopiesCmd(), a.stateLocksCmd(), a.stateHandoverCmd(), a.stateDropCmd())
 	return c
 }
 
@@ -133,6 +133,7 @@ func (a *app) noteParkedWork(state string, parked *status.ParkedWork) {
 
 func (a *app) stateLocksCmd() *cobra.Command {
 	var limit int
+	var held bool
 	c := &cobra.Command{
 		Use: "locks NAME", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -140,38 +141,46 @@ func (a *app) stateLocksCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printMovingLocks(raw)
+			return a.printStateLocks(raw, held)
 		},
 	}
 
-	c.Flags().IntVar(&limit, "limit", 20, "maximum `number` of items to list")
+	c.Flags().IntVar(&limit, "limit", 20, "maximum `number` of moving items to list")
+	c.Flags().BoolVar(&held, "held", false, "list only the locks that are held long")
 	return c
 }
 
-func (a *app) printMovingLocks(raw json.RawMessage) error {
+func (a *app) printStateLocks(raw json.RawMessage, onlyHeld bool) error {
 	var list status.MovingLocks
 	if err := a.decode(raw, &list); err != nil {
 		return err
 	}
+
+	switch {
+	case onlyHeld && list.Held == nil:
+		return command.Errorf(command.NeverRan, "the hub or its gateway is of an older release, which does not know who holds a lock; upgrade the hubs")
+	case onlyHeld:
+		return a.printHeldLocks(&list)
+	case len(list.Held) > 0 && a.JSON: // scripts expect one kind of line
+		a.PrintNote("some locks are held long: list them with --held")
+	case len(list.Held) > 0:
+		if err := cmp.Or(a.printHeldLocks(&list), a.PrintResult("")); err != nil {
+			return err
+		}
+	}
+
 	if list.More {
 		a.PrintNote("there are more: give a larger --limit")
 	}
+	return printItems(a, list.Locks, movingLockRows)
+}
 
-	if a.JSON {
-		for _, l := range list.Locks {
-			line, _ := json.Marshal(l) // strings and numbers
-			if err := a.PrintResult(string(line)); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-
+func movingLockRows(locks []status.MovingLock) [][]string {
 	rows := [][]string{{"NAME", "TYPE", "MOVES", "TO READ"}}
-	for _, l := range list.Locks {
+	for _, l := range locks {
 		rows = append(rows, []string{l.Name, cmp.Or(l.Type, "-"), fmt.Sprint(l.Moves), fmt.Sprint(l.ToRead)})
 	}
-	return a.PrintTable(rows)
+	return rows
 }
 
 func (a *app) stateHandoverCmd() *cobra.Command {

@@ -144,7 +144,7 @@ var policy = []importRule{
 	// ── The ledger.
 
 	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
-	{path: "internal/programhub/status"},
+	{path: "internal/programhub/status", may: "internal/woven/protocol"},
 	{path: "internal/program/bundle"},
 	// The files that other machines need for a run, and their cache.
 	{path: "internal/programhub/ship", may: "internal/bytesize github.com/klauspost/compress/zstd"},
@@ -169,7 +169,7 @@ var policy = []importRule{
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
 	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/programhub/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/programhub/pool internal/programhub/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/woven/protocol internal/programhub/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/programhub/pool internal/programhub/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/programhub/status internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Ends the sessions of a launcher that was killed.

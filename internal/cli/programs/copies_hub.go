@@ -35,8 +35,9 @@ type stateHub struct {
 }
 
 var (
-	_ launch.LeasedLink  = (*relay.Process)(nil)
-	_ launch.PatientLink = (*relay.Process)(nil)
+	_ launch.LeasedLink   = (*relay.Process)(nil)
+	_ launch.ReportedLink = (*relay.Process)(nil)
+	_ launch.PatientLink  = (*relay.Process)(nil)
 )
 
 // newStateHub does not connect. Notes for the user go to errs.
@@ -55,6 +56,7 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 	return &stateHub{joinsLate: s.Copies.Join != "", sharing: launch.Sharing(s.Copies), config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
 		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
+		Version: readVersion(file), OneActive: launch.Sharing(s.Copies).HasOneActive(),
 		Patience: s.EffectivePatience(nil), Roles: launch.Sharing(s.Copies).SettingWithRoles(), Hides: len(s.Copies.Hidden) > 0,
 		Notify: func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
 	}}, nil

@@ -97,6 +97,19 @@ type LeasedLink interface {
 	Err() error
 }
 
+// A ReportedLink is the Link of a copy that operators can see. Any goroutine may call its methods.
+type ReportedLink interface {
+	// CopyStarted follows the start of the process.
+	CopyStarted(name string, pid int)
+
+	// CopyStops precedes a signal that asks the copy to end.
+	CopyStops()
+
+	// CopyEnded precedes Lost. signal and cause may be empty. A copy that has not endedWell has crashed, unless it was
+	// asked to end and has not failedBadly.
+	CopyEnded(code int, signal, cause string, endedWell, failedBadly bool)
+}
+
 // A remoteLink is the Link of a copy whose hub may be on another machine.
 type remoteLink interface {
 	LeasedLink

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -106,6 +107,9 @@ type copyProcess struct {
 	leased LeasedLink   // nil at a hub within this process
 	front  *front.Front // nil unless one copy is active; it passes on to the next process in this place
 
+	reported  ReportedLink           // nil at a hub within this process
+	killedFor atomic.Pointer[string] // why this launcher kills it, as the rest of a sentence about the copy
+
 	// These belong to the supervisor.
 	health    health
 	condemned bool
@@ -187,6 +191,9 @@ func (s *copySupervisor) start(ctx context.Context, c *copyProcess) (err error) 
 	if c.leased, _ = c.link.(LeasedLink); c.leased != nil {
 		s.Lease = min(s.Lease, c.leased.TTL())
 	}
+	if c.reported, _ = c.link.(ReportedLink); c.reported != nil {
+		c.reported.CopyStarted(s.labelOf(c), c.cmd.Process.Pid)
+	}
 	s.running = append(s.running, c)
 
 	ctx, exited := context.WithCancel(s.life)
@@ -265,6 +272,9 @@ func (s *copySupervisor) handleSignal(received os.Signal) {
 	}
 
 	for _, c := range s.running {
+		if stops {
+			c.reportStop()
+		}
 		if c.health.interrupted = c.health.interrupted || stops; !isFirst || !c.handsOver { // that server has had its signal
 			c.forward(received)
 		}
@@ -295,8 +305,13 @@ func (s *copySupervisor) killUnhealthy() {
 			}
 		}
 
+		reason := c.health.check(v)
+		if reason == "" || c.condemned {
+			continue
+		}
+
 		// Kill fails for a copy that has exited, and whose link is only being closed.
-		if reason := c.health.check(v); reason != "" && !c.condemned && c.cmd.Process.Kill() == nil {
+		if c.killedFor.Store(&reason); c.cmd.Process.Kill() == nil {
 			c.condemned = true
 			_, _ = fmt.Fprintln(s.Stderr, "distgear:", c.name, reason)
 		}
@@ -321,6 +336,7 @@ func (c *copyProcess) wait(killed <-chan struct{}) {
 	if c.leased != nil {
 		c.linkErr = c.leased.Err()
 	}
+	c.reportEnd()
 	defer c.link.Lost()
 
 	_ = c.conn.CloseRead() // as in process.wait

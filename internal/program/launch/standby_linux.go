@@ -103,6 +103,7 @@ func (s *copySupervisor) handOver(c *copyProcess) {
 	}
 	_, _ = fmt.Fprintf(s.Stderr, "distgear: %s hands its role over, and starts again as a standby\n", c.name)
 	c.handsOver = true
+	c.reportStop()
 	c.signal(syscall.SIGTERM)
 
 	// The drain and the shutdown code have a grace each. No service manager would kill a server that stays beyond those.
@@ -157,6 +158,7 @@ func (s *copySupervisor) runWatchdog(ctx context.Context, c *copyProcess) {
 		}
 		if failures == watchdogFailures {
 			_, _ = fmt.Fprintf(s.Stderr, "distgear: %s has failed %d probes of DISTGEAR_WATCHDOG, and is killed so that a standby takes over: %v\n", c.name, failures, err)
+			c.killedFor.Store(new("has failed the probes of DISTGEAR_WATCHDOG"))
 			c.signal(syscall.SIGKILL)
 			return
 		}

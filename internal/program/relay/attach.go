@@ -63,6 +63,10 @@ type Config struct {
 	// and an empty ProcessName means the Host.
 	ProcessName, Host string
 
+	// Version and OneActive are what they see of the build of a Copy: see status.Copy and status.StateCopies.
+	Version   string
+	OneActive bool
+
 	// Load, unless nil, returns the CPU time that the process has used so far, and its resident
 	// memory in bytes. Any goroutine may call it, also before the process has started.
 	Load func() (cpu time.Duration, memory int64)
@@ -124,7 +128,9 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	}
 
 	p := newProcess(conn, address.Redact(cfg.Hub))
-	p.isCopy = cfg.Role == Copy
+	if p.isCopy = cfg.Role == Copy; p.isCopy {
+		p.echoes = newEchoFilter(conn, &p.watch)
+	}
 	client := &storeClient{process: p, config: &cfg}
 	err := cfg.check()
 	if err == nil {
@@ -136,7 +142,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	if err == nil {
 		err = p.awaitAdmission(ctx, &cfg)
 	}
-	if err == nil && cfg.Role != Copy {
+	if err == nil {
 		err = p.startReports(&cfg)
 	}
 	if err != nil {

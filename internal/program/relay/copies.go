@@ -42,7 +42,6 @@ func (p *Process) checkPlaceOfCopy(cfg *Config, place *proto.ProgramAnswer) erro
 // serveCopy gives a copy its first lease, and starts its goroutines but for forwardToProcess. A copy that
 // joined without a lease would take itself for one that needs none.
 func (p *Process) serveCopy(cfg *Config) {
-	p.echoes = newEchoFilter(p.conn)
 	p.sendLease()
 	p.goroutines.Go(p.repeatLeases)
 	p.goroutines.Go(func() { p.checkHubAfterReconnects(cfg) })

@@ -3,10 +3,14 @@ package relay
 import (
 	"bufio"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
+
+// longestLease is more than the bytes of a lease with the largest protocol.Diagnosis.
+const longestLease = 64 << 10
 
 // An echoFilter reads the stream of a copy without the leases that the copy sends back. In the hub's log, those
 // would keep the disk of an idle state busy. One goroutine calls Read, and any may call heard and hasJoined.
@@ -15,10 +19,12 @@ type echoFilter struct {
 	stream  *bufio.Reader // of source
 	missing int64         // bytes of the frame that is being passed on
 	enters  atomic.Int32  // frames of that kind so far
+	watch   *copyWatch
+	lease   []byte // the frame of the last one
 }
 
-func newEchoFilter(from io.Reader) *echoFilter {
-	f := &echoFilter{source: listener{from: from}}
+func newEchoFilter(from io.Reader, watch *copyWatch) *echoFilter {
+	f := &echoFilter{source: listener{from: from}, watch: watch}
 	f.stream = bufio.NewReaderSize(&f.source, 32<<10)
 	return f
 }
@@ -48,15 +54,33 @@ func (f *echoFilter) Read(b []byte) (n int, err error) {
 		case kind == protocol.Enter:
 			f.enters.Add(1)
 			f.missing = size
+		case kind == protocol.Sync:
+			f.watch.noteSync()
+			f.missing = size
 		case kind != protocol.Lease:
 			f.missing = size
 		case wouldWait(size):
 			return n, nil
 		default:
-			_, err = f.stream.Discard(int(size))
+			err = f.takeLease(int(size))
 		}
 	}
 	return n, err
+}
+
+// takeLease reads a lease that the copy has sent back, and passes its diagnosis on.
+func (f *echoFilter) takeLease(size int) error {
+	if size > longestLease {
+		_, err := f.stream.Discard(size)
+		return err
+	}
+
+	f.lease = slices.Grow(f.lease[:0], size)[:size]
+	_, err := io.ReadFull(f.stream, f.lease)
+	if m := (protocol.Message{}); err == nil && m.Parse(f.lease) && len(m.Body) > 0 {
+		f.watch.noteDiagnosis(m.Body)
+	}
+	return err
 }
 
 // hasJoined implements Process.HasJoined. A copy sends one Enter to ask for its turn, and one to end that.

@@ -25,11 +25,11 @@ func TestEchoFilter_DropsOnlyLeases(t *testing.T) {
 		for piece := range slices.Chunk(stream, size) {
 			pieces = append(pieces, bytes.NewReader(piece))
 		}
-		if got, err := io.ReadAll(newEchoFilter(io.MultiReader(pieces...))); err != nil || !bytes.Equal(got, want) {
+		if got, err := io.ReadAll(newEchoFilter(io.MultiReader(pieces...), new(copyWatch))); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("in pieces of %d: %d bytes, want %d: %v", size, len(got), len(want), err)
 		}
 	}
-	if err := iotest.TestReader(newEchoFilter(bytes.NewReader(stream)), want); err != nil {
+	if err := iotest.TestReader(newEchoFilter(bytes.NewReader(stream), new(copyWatch)), want); err != nil {
 		t.Errorf("%.200v", err)
 	}
 }
@@ -38,7 +38,7 @@ func TestEchoFilter_HoldsNothingBack(t *testing.T) {
 	echo, want := frameOf(protocol.Lease, nil), slices.Concat(frameOf(protocol.Changes, nil), frameOf(protocol.Sync, nil))
 	for size := range len(echo) + 1 {
 		// A second read of the source would return io.EOF.
-		n, err := newEchoFilter(bytes.NewReader(slices.Concat(want, echo[:size]))).Read(make([]byte, 100))
+		n, err := newEchoFilter(bytes.NewReader(slices.Concat(want, echo[:size])), new(copyWatch)).Read(make([]byte, 100))
 		if n != len(want) || err != nil {
 			t.Errorf("before %d bytes of an echo: %d bytes, %v", size, n, err)
 		}
@@ -49,7 +49,7 @@ func TestEchoFilter_HearsEchoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		defer w.Close()
-		f := newEchoFilter(r)
+		f := newEchoFilter(r, new(copyWatch))
 		if before := f.heard(); f.heard() == before {
 			t.Error("a copy counts as silent while nobody listens")
 		}

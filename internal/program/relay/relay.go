@@ -69,6 +69,7 @@ type Process struct {
 	will     Will
 	patience time.Duration
 	echoes   *echoFilter // nil but for a copy
+	watch    copyWatch
 
 	arrivals atomic.Int64 // the members that have joined after this process
 	left     atomic.Bool  // Left has been called
@@ -178,6 +179,7 @@ func (p *Process) Close() {
 	p.closeOnce.Do(func() {
 		p.disconnect(ErrClosed)
 		if p.reporter != nil { // the last report must precede the end of the connection
+			p.reporter.closes.Store(true)
 			p.reporter.sendReport()
 			p.reporter.labelResult()
 		}
@@ -251,7 +253,7 @@ func (p *Process) takeCredit(size int) (probed int, ok bool) {
 }
 
 func (p *Process) forwardToProcess() {
-	writer := frameWriter{to: p.conn, lock: &p.writing, begins: p.countArrival}
+	writer := frameWriter{to: p.conn, lock: &p.writing, begins: p.noteFrame}
 	defer writer.unlock()
 
 	var data []byte
@@ -267,6 +269,14 @@ func (p *Process) forwardToProcess() {
 			consumed = 0
 		}
 	}
+}
+
+// noteFrame precedes each frame to the process.
+func (p *Process) noteFrame(kind protocol.Kind) {
+	if kind == protocol.Sync && p.isCopy {
+		p.watch.noteConfirmation()
+	}
+	p.countArrival(kind)
 }
 
 // takeInbox waits for output and exchanges it for an empty buffer. It returns nil after disconnect.

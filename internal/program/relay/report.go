@@ -30,6 +30,7 @@ type reporter struct {
 
 	activity atomic.Pointer[protocol.Activity] // home's latest
 	stopText atomic.Pointer[string]            // nil unless a hub has ordered a stop
+	closes   atomic.Bool                       // Close has been called
 
 	mu       sync.Mutex // held while a report is made and sent, which keeps them in order
 	sentLast bool
@@ -46,6 +47,12 @@ func (p *Process) startReports(cfg *Config) error {
 		cfg.Host, _ = os.Hostname() // without it the process has only its number
 	}
 	r := &reporter{process: p, config: cfg, admitted: time.Now()}
+	if p.isCopy { // no operator stops a copy, and CopyStarted sends its first report
+		p.reporter = r
+		p.goroutines.Go(r.repeatReports)
+		return nil
+	}
+
 	if _, err := p.hub.Subscribe(ledger.ProgramAnswerSubject("dg."+cfg.Cluster, uint64(p.session)), r.handleStop); err != nil {
 		return err
 	}
@@ -57,7 +64,12 @@ func (p *Process) startReports(cfg *Config) error {
 }
 
 func (r *reporter) repeatReports() {
-	for wait := secondReport; ; wait = reportEvery {
+	wait := secondReport
+	if r.process.isCopy {
+		wait = reportEvery
+	}
+
+	for ; ; wait = reportEvery {
 		select {
 		case <-time.After(wait):
 			r.sendReport()
@@ -70,6 +82,9 @@ func (r *reporter) repeatReports() {
 
 // sendReport sends the present state, unless an earlier report has said that the process is gone.
 func (r *reporter) sendReport() {
+	if r == nil {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.sentLast {
@@ -89,8 +104,12 @@ func (r *reporter) sendReport() {
 		report.Awaited, report.Waiting = cfg.Awaited, p.arrivals.Load() < int64(cfg.Awaited)
 		addActivity(&report, r.activity.Load())
 	}
-	r.addState(&report)
-	r.sentLast = report.State != status.Alive
+	if p.isCopy {
+		r.sentLast = r.addCopy(&report)
+	} else {
+		r.addState(&report)
+		r.sentLast = report.State != status.Alive
+	}
 
 	report.Trim()
 	data, _ := json.Marshal(report)                                         // strings and finite numbers
@@ -157,7 +176,7 @@ func (r *reporter) handleStop(data []byte) {
 // number. Home need not ask: its own process prints the text, and knows all members.
 func (r *reporter) labelResult() {
 	p := r.process
-	if p.number == protocol.Home {
+	if p.number == protocol.Home || p.isCopy {
 		return
 	}
 

@@ -3,7 +3,10 @@ package status
 // This file has the answers about the copies of a state, their ends and their locks. Their JSON is the gateway's. It has
 // no key or value of the state.
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // The verbs of a StateRequest for copies.
 const (
@@ -99,6 +102,26 @@ const (
 // IsCrash reports whether the end is known not to have been orderly.
 func (e *CopyEnd) IsCrash() bool { return !e.Orderly && e.How != Unknown }
 
+// Describe says how the copy has ended.
+func (e *CopyEnd) Describe() string {
+	var how string
+	switch {
+	case e.How == Exited && e.ExitCode != nil:
+		how = "exit code " + strconv.Itoa(*e.ExitCode)
+	case e.How == Signalled:
+		how = "signal: " + e.Signal
+	case e.How == Lost && e.Cause == "":
+		how = "its launcher has vanished, or was cut off"
+	default:
+		how = e.How
+	}
+
+	if e.Cause != "" {
+		how += "; " + e.Cause
+	}
+	return how
+}
+
 // LongLock describes a shared lock that a goroutine has held, or waited for, for a second or more.
 type LongLock struct {
 	ID   string `json:"id"`   // tells locks of one Name apart
@@ -129,6 +152,9 @@ type LockHolder struct {
 	Doing    string `json:"doing"`               // such as "has ended", or "IO wait" as in Go's stack traces
 	WaitsFor string `json:"waits_for,omitempty"` // the ID of another LongLock, or of this one
 }
+
+// HolderHasEnded is the LockHolder.Doing of a goroutine that has ended without an Unlock.
+const HolderHasEnded = "has ended"
 
 // LockWaiter stands for the goroutines of a copy that wait for a lock at one place. Of an older build, only Process and
 // Copy are known, and Count is 1.

@@ -48,6 +48,8 @@ type Report struct {
 	ExitCode int    `json:"exit_code,omitempty"`
 	Cause    string `json:"cause,omitempty"`
 	Stopped  bool   `json:"stopped,omitempty"` // the Cause is that of a StopRequest
+
+	Copy *CopyReport `json:"copy,omitempty"` // nil but for a copy of a server
 }
 
 // Trim cuts the report to its limits and makes its texts printable.
@@ -56,6 +58,10 @@ func (r *Report) Trim() {
 	r.Cause = printable(r.Cause, maxSentence)
 	r.Age, r.CPU, r.Awaited = max(r.Age, 0), max(r.CPU, 0), max(r.Awaited, 0)
 	r.Memory, r.Sent, r.Received = max(r.Memory, 0), max(r.Sent, 0), max(r.Received, 0)
+
+	if r.Copy != nil {
+		r.Copy.trim()
+	}
 
 	// The copies let go of what is cut off, and are not nil.
 	r.Statements = firstOf(r.Statements, maxStatements)

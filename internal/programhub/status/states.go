@@ -40,6 +40,9 @@ type StateAnswer struct {
 	Locks   *MovingLocks `json:"locks,omitempty"`
 	Dropped *State       `json:"dropped,omitempty"`
 
+	Copies    *StateCopies `json:"copies,omitempty"`
+	AllCopies *AllCopies   `json:"allCopies,omitempty"`
+
 	HandsOver *State `json:"handsOver,omitempty"` // as it was before
 }
 
@@ -141,6 +144,10 @@ type Omission struct {
 type MovingLocks struct {
 	Locks []MovingLock `json:"locks"`
 	More  bool         `json:"more,omitempty"`
+
+	// Held is StateCopies.Held. It is nil from an older hub.
+	Held     []LongLock `json:"held,omitzero"`
+	MoreHeld bool       `json:"more_held,omitempty"`
 }
 
 // MovingLock counts how often a copy had to ask the hub for the locks, atomic values or channels with one name.

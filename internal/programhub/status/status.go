@@ -6,6 +6,8 @@
 //	record.Compare(now, rosters)
 //	list := record.List("", 100)
 //
+// A CopyRecord does the same for the copies of a server: see copies.go, copy_record.go and long_locks.go.
+//
 // # Guarantees
 //
 // A Record is not part of the replicated state, and no run depends on it. Its size is bounded, and

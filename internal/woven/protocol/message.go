@@ -113,7 +113,8 @@ const (
 	// Lease goes from its launcher to a copy. The hub will not count the copy as lost before the time Count of
 	// the machine's monotonic clock, in nanoseconds. That clock stops while the machine is suspended, so
 	// Key.Object, unless 0, is the same time since 1970. The copy sends it back, to show that it is alive. A copy
-	// that gets none before it joins needs none: its hub loses no process that has not exited.
+	// that gets none before it joins needs none: its hub loses no process that has not exited. On the way back, the Body may
+	// be a Diagnosis.
 	Lease
 
 	// Notice carries a Body to the process Process, which gets it with the sender in Process. The hub neither reads

@@ -117,6 +117,7 @@ type dgGoroutine struct {
 	step    dgStep
 	work    dgWork
 	hold    dgCommitHold
+	locks   dgLockNotes
 }
 
 var (

@@ -161,6 +161,7 @@ func dgEndWorkOfGoroutine() {
 }
 
 func dgGoexit() {
+	getg().dgKeepLockNotes()
 	dgEndWorkOfGoroutine()
 	if task := getg().dg.task; task != nil {
 		task.endMeasuring()

@@ -6,6 +6,8 @@ package runtime
 // A goroutine first locks as if there were no other copy, and is then admitted: at once if the token is cached,
 // and otherwise by the upper half. That clears the cache before it reads the words, so one of the two sees the
 // other, and a token leaves without stopping the world.
+//
+// A parameter pc is the return address of the program's call: see distgear_lock_notes.go.
 
 import (
 	"internal/runtime/atomic"
@@ -23,6 +25,8 @@ type dgCopyRWMutex struct {
 	dgCopyMutex
 	writer  uint32 // dgNoWriter, dgWriterWaits or dgWriterHolds
 	readers uint32 // with those that are about to back off
+
+	handOvers uint16 // counts the calls of RUnlock by goroutines without a note; a race may lose some
 }
 
 const (
@@ -72,17 +76,22 @@ func (m *dgCopyMutex) cached() DGAdmission {
 }
 
 // admit follows the locking within this copy. It reports false only for DGTrying.
-func (m *dgCopyMutex) admit(use DGLockUse) bool {
+func (m *dgCopyMutex) admit(use DGLockUse, pc uintptr) bool {
 	if m.holder == dgDiscarded && dgCanBlock() {
 		DGCopies.UsesDiscarded()
 	}
 
 	a, writes := m.cached(), use&DGForReading == 0
 	if a == DGAdmitsNone || a == DGAdmitsReaders && writes {
+		dgBeginLockWait(m, pc)
 		a = DGUpper.AdmitToLock(unsafe.Pointer(m), use)
+		dgEndLockWait()
 	}
 	if a == DGAdmitsAll && writes {
 		getg().dgNoteSharedLock(m)
+	}
+	if a < DGIsOwnLock {
+		getg().dg.locks.noteLock(m, pc, !writes)
 	}
 	return a != DGAdmitsNone
 }
@@ -115,7 +124,9 @@ const dgDiscarded = 1
 // DGDiscardLock has the next use of a private lock reported.
 func DGDiscardLock(lock unsafe.Pointer) { (*dgCopyMutex)(lock).holder = dgDiscarded }
 
-func (gp *g) dgHolderNumber() uint32 { return uint32(gp.goid) | 1<<31 }
+func (gp *g) dgHolderNumber() uint32 { return dgHolderNumberOf(gp.goid) }
+
+func dgHolderNumberOf(goroutine uint64) uint32 { return uint32(goroutine) | 1<<31 }
 
 // dgNoteSharedLock lists a lock as held by the goroutine. A count would not do: another goroutine may unlock it.
 func (gp *g) dgNoteSharedLock(m *dgCopyMutex) {
@@ -148,7 +159,7 @@ func (gp *g) dgHoldsSharedLock() bool {
 // DGHoldsSharedLock reports whether the goroutine holds a lock of all copies for writing.
 func DGHoldsSharedLock() bool { return getg().dgHoldsSharedLock() }
 
-func (m *dgCopyMutex) lockHere() {
+func (m *dgCopyMutex) lockHere(pc uintptr) {
 	var sleeper dgSleeper
 	for spins := 0; !atomic.Cas(&m.locked, 0, 1); spins++ {
 		if sync_runtime_canSpin(spins) {
@@ -157,11 +168,15 @@ func (m *dgCopyMutex) lockHere() {
 		}
 		if sleeper.since == 0 {
 			sleeper = dgSleeper{since: nanotime(), order: dgArrivals.Add(1)}
+			dgBeginLockWait(m, pc)
 		}
 		turn := &getg().dg.step.turn
 		turn.sleepsAt = m
 		dgSleep(unsafe.Pointer(m), sleeper, waitReasonSyncMutexLock, func() bool { return atomic.Load(&m.locked) != 0 })
 		turn.sleepsAt = nil
+	}
+	if sleeper.since != 0 {
+		dgEndLockWait()
 	}
 }
 
@@ -169,6 +184,7 @@ func (m *dgCopyMutex) unlockHere(use DGLockUse) {
 	if m.holder > dgDiscarded {
 		m.holder = 0
 		getg().dgForgetFreeLocks()
+		getg().dg.locks.remove(m)
 	}
 	if atomic.Xchg(&m.locked, 0) == 0 {
 		DGFatal("sync: unlock of unlocked mutex")
@@ -183,12 +199,12 @@ func (m *dgCopyMutex) unlockHere(use DGLockUse) {
 // DGHasSleepers reports whether goroutines may be waiting for a lock within this process.
 func DGHasSleepers(lock unsafe.Pointer) bool { return dgBucketOf(lock).sleepers.Load() != 0 }
 
-func (m *dgCopyMutex) lock() {
+func (m *dgCopyMutex) lock(pc uintptr) {
 	if !atomic.Cas(&m.locked, 0, 1) {
-		m.lockHere()
+		m.lockHere(pc)
 	}
 	if dgCards[DGCard(unsafe.Pointer(m))] != dgPrivate || m.holder != 0 {
-		m.admit(0)
+		m.admit(0, pc)
 	}
 	if DGHasOneActive {
 		m.holder = getg().dgHolderNumber() // see DGTurn.Wait
@@ -200,11 +216,11 @@ func (m *dgCopyMutex) unlock() {
 	m.unlockHere(0)
 }
 
-func (m *dgCopyMutex) tryLock() bool {
+func (m *dgCopyMutex) tryLock(pc uintptr) bool {
 	if !atomic.Cas(&m.locked, 0, 1) {
 		return false
 	}
-	if !m.admit(DGTrying) {
+	if !m.admit(DGTrying, pc) {
 		m.unlockHere(0)
 		return false
 	}
@@ -213,17 +229,17 @@ func (m *dgCopyMutex) tryLock() bool {
 
 func (m *DGRWMutex) ofCopy() *dgCopyRWMutex { return (*dgCopyRWMutex)(unsafe.Pointer(m)) }
 
-func (m *dgCopyRWMutex) readLock(trying DGLockUse) bool {
+func (m *dgCopyRWMutex) readLock(trying DGLockUse, pc uintptr) bool {
 	if atomic.Xadd(&m.readers, 1); atomic.Load(&m.writer) != dgNoWriter {
 		if m.removeReader(); trying != 0 {
 			return false
 		}
-		m.lockHere()
+		m.lockHere(pc)
 		atomic.Xadd(&m.readers, 1)
 		m.unlockHere(DGOfRWMutex)
 	}
 
-	if !m.admit(DGOfRWMutex | DGForReading | trying) {
+	if !m.admit(DGOfRWMutex|DGForReading|trying, pc) {
 		m.removeReader()
 		return false
 	}
@@ -232,6 +248,7 @@ func (m *dgCopyRWMutex) readLock(trying DGLockUse) bool {
 
 func (m *dgCopyRWMutex) readUnlock() {
 	m.beforeUnlock(DGOfRWMutex | DGForReading)
+	m.noteReadUnlock()
 	m.removeReader()
 }
 
@@ -246,24 +263,26 @@ func (m *dgCopyRWMutex) removeReader() {
 	m.afterUnlock(DGOfRWMutex)
 }
 
-func (m *dgCopyRWMutex) writeLock() {
-	m.lockHere()
+func (m *dgCopyRWMutex) writeLock(pc uintptr) {
+	m.lockHere(pc)
 	atomic.Store(&m.writer, dgWriterWaits)
 	hasReaders := func() bool { return atomic.Load(&m.readers) != 0 }
 	for hasReaders() {
+		dgBeginLockWait(&m.dgCopyMutex, pc)
 		dgSleep(unsafe.Pointer(&m.writer), dgSleeper{}, waitReasonSyncRWMutexLock, hasReaders)
+		dgEndLockWait()
 	}
 
 	atomic.Store(&m.writer, dgWriterHolds)
-	m.admit(DGOfRWMutex)
+	m.admit(DGOfRWMutex, pc)
 }
 
-func (m *dgCopyRWMutex) tryWriteLock() bool {
+func (m *dgCopyRWMutex) tryWriteLock(pc uintptr) bool {
 	if !atomic.Cas(&m.locked, 0, 1) {
 		return false
 	}
 	atomic.Store(&m.writer, dgWriterHolds)
-	if atomic.Load(&m.readers) != 0 || !m.admit(DGOfRWMutex|DGTrying) {
+	if atomic.Load(&m.readers) != 0 || !m.admit(DGOfRWMutex|DGTrying, pc) {
 		m.removeWriter()
 		return false
 	}

@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"internal/runtime/atomic"
+	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -27,7 +28,7 @@ const (
 //go:noinline
 func (m *DGRWMutex) RLock() {
 	if DGIsCopy {
-		m.ofCopy().readLock(0)
+		m.ofCopy().readLock(0, sys.GetCallerPC())
 		return
 	}
 
@@ -54,7 +55,7 @@ func (m *DGRWMutex) RLock() {
 // TryRLock locks m for reading, unless a writer holds it or waits for it.
 func (m *DGRWMutex) TryRLock() bool {
 	if DGIsCopy {
-		return m.ofCopy().readLock(DGTrying)
+		return m.ofCopy().readLock(DGTrying, sys.GetCallerPC())
 	}
 
 	if m.hasWriter() {
@@ -138,7 +139,7 @@ func (m *DGRWMutex) hasReaders() bool {
 // Lock locks m for writing. New readers wait from its beginning, so they cannot starve it.
 func (m *DGRWMutex) Lock() {
 	if DGIsCopy {
-		m.ofCopy().writeLock()
+		m.ofCopy().writeLock(sys.GetCallerPC())
 		return
 	}
 
@@ -165,7 +166,7 @@ func (m *DGRWMutex) awaitChange(old uint32) {
 // TryLock locks m for writing, unless it is held.
 func (m *DGRWMutex) TryLock() bool {
 	if DGIsCopy {
-		return m.ofCopy().tryWriteLock()
+		return m.ofCopy().tryWriteLock(sys.GetCallerPC())
 	}
 
 	if !DGCompareAndSwap32(unsafe.Pointer(&m.turn), 0, 1) {

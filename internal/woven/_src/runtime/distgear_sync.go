@@ -5,6 +5,7 @@ package runtime
 
 import (
 	"internal/runtime/atomic"
+	"internal/runtime/sys"
 	"unsafe"
 )
 
@@ -39,7 +40,7 @@ func DGTokenLeft(word unsafe.Pointer) {
 func DGLock(mutex *uint32) {
 	p := unsafe.Pointer(mutex)
 	if DGIsCopy {
-		(*dgCopyMutex)(p).lock()
+		(*dgCopyMutex)(p).lock(sys.GetCallerPC())
 		return
 	}
 
@@ -60,9 +61,11 @@ func DGLock(mutex *uint32) {
 }
 
 // DGTryLock locks a mutex, unless it is locked.
+//
+//go:noinline
 func DGTryLock(mutex *uint32) bool {
 	if DGIsCopy {
-		return (*dgCopyMutex)(unsafe.Pointer(mutex)).tryLock()
+		return (*dgCopyMutex)(unsafe.Pointer(mutex)).tryLock(sys.GetCallerPC())
 	}
 	return DGCompareAndSwap32(unsafe.Pointer(mutex), 0, 1)
 }

@@ -153,6 +153,7 @@ func (g *answerGate) release() {
 func (g *answerGate) renewLease(m *protocol.Message) {
 	g.leaseEndsAt.Store(int64(min(m.Count, 1<<63-1)))
 	g.leaseEndsByWall.Store(int64(m.Key.Object))
+	m.Body = longLocks.advance()
 	member.Send(m)
 	g.release()
 }

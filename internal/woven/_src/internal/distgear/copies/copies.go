@@ -22,7 +22,7 @@
 //   - standby.go: with one active copy, how it stands by and takes over
 //   - answers.go, sections.go: holding back answers; which operations split a critical section
 //   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
-//   - abandoned_channels.go: explaining a wait at the channel of a dead copy
+//   - abandoned_channels.go, long_locks.go: explaining a wait at the channel of a dead copy; naming who holds a lock long
 //   - replaced_settings.go, digests.go: naming the settings that the state replaces; comparing them
 //   - cgo.go: what belongs to each copy's own C
 //   - settings.go, hidden.go: the fields that follow the deployment; keeping their values from the state

@@ -81,7 +81,7 @@
 //
 // Copies of a server, of which package copies has the most:
 //
-//   - boundary.go, boundary_objects.go: what the two packages know of each other
+//   - boundary.go, boundary_objects.go, boundary_locks.go: what the two packages know of each other
 //   - steps.go, locks.go: committing only finished work; locks that survive their holder
 //   - turns.go, holds.go: keeping an owner's turn whole; letting commits wait for a goroutine
 //   - retirement.go: leaving the state before shutdown code changes it
