@@ -92,6 +92,7 @@ type authority struct {
 	inspectLedger func(context.Context, ledger.Query) ledger.Inspection
 	stopProgram   func(status.StopRequest) bool
 	answerState   func(context.Context, status.StateRequest) status.StateAnswer
+	transfers     transfers
 
 	postMu sync.Mutex
 	posts  []func()      // for the loop
@@ -130,6 +131,7 @@ func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err er
 		inspectLedger: h.inspectLedger,
 		stopProgram:   h.programs.stopRun,
 		answerState:   h.answerStateRequest,
+		transfers:     transfers{beginExport: h.beginExport, beginImport: h.beginImport},
 		done:          make(chan struct{}),
 	}
 	a.storedVersion.Store(a.machine.Version())
@@ -438,6 +440,8 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		if decode(&q) {
 			a.background.Go(func() { reply(a.answerState(a.ctx, q)) })
 		}
+	case ledger.KindTransfer:
+		a.background.Go(func() { in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: a.answerTransferStep(in.Input)}) })
 	case ledger.KindWaits:
 		var q ledger.WaitsReport
 		if decode(&q) {

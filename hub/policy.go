@@ -160,7 +160,8 @@ func isOwnRequest(s *broker.Sender, kind string, input []byte) bool {
 	case membership.KindKinds:
 		var q membership.KindsRequest
 		return json.Unmarshal(input, &q) == nil && q.Life == s.Life
-	case membership.KindView, membership.KindProbe, ledger.KindInspect, ledger.KindWaits, ledger.KindStopProgram, ledger.KindState:
+	case membership.KindView, membership.KindProbe, ledger.KindInspect, ledger.KindWaits, ledger.KindStopProgram, ledger.KindState,
+		ledger.KindTransfer:
 		return true
 	}
 	return false

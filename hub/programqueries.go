@@ -109,6 +109,11 @@ func (h *Hub) programLedger() (stored *ledgerServer, decides bool) {
 	return h.ledgerServer, h.authority != nil
 }
 
+// outlivedBy reports whether what a ledger keeps outlives this hub. stored may be nil.
+func (h *Hub) outlivedBy(stored *ledgerServer) bool {
+	return stored != nil && (stored.multiHub || h.cfg.Dir != "")
+}
+
 func (srv *programServer) answerQuery(query proto.ProgramQuery, stored *ledgerServer, found ledgerProgram) {
 	if answer, decided := srv.locate(query, stored, found); decided {
 		h := srv.hub
@@ -140,7 +145,7 @@ func (srv *programServer) locate(query proto.ProgramQuery, stored *ledgerServer,
 	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
 	answer.Store, answer.Status, answer.Heap, answer.Copies = true, true, true, true
 	answer.Checkpoints, answer.Roles = query.Checkpoints, query.Roles != ""
-	outlivesHub := stored != nil && (stored.multiHub || h.cfg.Dir != "")
+	outlivesHub := h.outlivedBy(stored)
 	switch {
 	case query.Copy && (found.isRun || inMemory) && !isState:
 		answer.Refusal = program.NameHasHome

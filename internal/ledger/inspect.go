@@ -14,6 +14,9 @@ const (
 
 	KindStopProgram = "hub.stop-program" // status.StopRequest → bool
 	KindState       = "hub.state"        // status.StateRequest → status.StateAnswer
+
+	// KindTransfer has a status.TransferStep and gets a status.TransferAnswer, each as status.EncodeTransfer writes it.
+	KindTransfer = "hub.transfer"
 )
 
 // Query asks for a part of the ledger's state, or for Status, Cycles or Programs.

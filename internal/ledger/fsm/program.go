@@ -32,7 +32,11 @@ func (x *wovenProgram) apply(c *call) {
 			c.invalid()
 			return
 		}
-		x.Attach(c.ses.id, program.Role(c.op.A), string(c.op.Key))
+		if role := program.Role(c.op.A); role == program.Importer {
+			x.Import(c.ses.id, uint32(c.op.B))
+		} else {
+			x.Attach(c.ses.id, role, string(c.op.Key))
+		}
 	case proto.VerbProgramWrite:
 		x.Write(c.ses.id, c.op.Val)
 	case proto.VerbProgramConsumed:
@@ -67,7 +71,10 @@ func (x *wovenProgram) apply(c *call) {
 
 // lastRole returns the greatest role that all replicas know.
 func (s *State) lastRole() program.Role {
-	if s.level >= proto.LevelCopies || s.cfg.Volatile {
+	switch {
+	case s.level >= proto.LevelStateTools || s.cfg.Volatile:
+		return program.Importer
+	case s.level >= proto.LevelCopies:
 		return program.Copy
 	}
 	return program.Member

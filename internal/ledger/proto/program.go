@@ -5,7 +5,7 @@ import "time"
 // The verbs of a woven program. Each is answered OK; all else that the session learns comes in the
 // outputs of package machine/program, which answer no request.
 const (
-	VerbProgramAttach   Verb = Verb(KindProgram)<<4 + iota // A: the role; Key: the build ID
+	VerbProgramAttach   Verb = Verb(KindProgram)<<4 + iota // A: the role; Key: the build ID; B: for an importer, the state's last copy
 	VerbProgramWrite                                       // Val: the next bytes from the process
 	VerbProgramConsumed                                    // A: further bytes that were passed to the process
 	VerbProgramLeave

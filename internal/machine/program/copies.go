@@ -39,15 +39,17 @@ func (m *Machine) allowedLag() int {
 }
 
 func (m *Machine) attachCopy(l *link) {
+	if m.IsImporting() {
+		m.reject(l, NameIsImporting)
+		return
+	}
 	if !m.IsState() {
 		// The new link counts as one that waits.
 		if processes, early := m.Count(); processes+early > 1 {
 			m.reject(l, NameHasHome)
 			return
 		}
-		m.run = coordinator.New(m.enqueue)
-		m.configureRun()
-		m.run.AdmitCopies()
+		m.beginState()
 	}
 
 	if m.run.Next() > coordinator.MaxProcess {
@@ -60,6 +62,12 @@ func (m *Machine) attachCopy(l *link) {
 	}
 }
 
+func (m *Machine) beginState() {
+	m.run = coordinator.New(m.enqueue)
+	m.configureRun()
+	m.run.AdmitCopies()
+}
+
 // tendState notifies the sessions of dismissed copies, and frees the name if all copies have left before one joined.
 func (m *Machine) tendState() {
 	for _, d := range m.run.TakeDismissals() {
@@ -70,6 +78,8 @@ func (m *Machine) tendState() {
 	}
 
 	if m.run.IsVacant() {
-		m.run, m.paused = nil, false
+		m.run, m.build, m.paused = nil, "", false
+	} else if m.run.HasRoots() {
+		m.build = "" // an import is complete
 	}
 }

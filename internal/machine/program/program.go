@@ -41,6 +41,9 @@ const (
 	Home               // refused if there is a run
 	Member             // waits until there is a run
 	Copy               // a copy of a server, which shares the name's state: see copies.go
+
+	// Importer makes a new state, from feature level 10 on. It is for Import, and not for Attach.
+	Importer
 )
 
 // The codes of outputs.
@@ -82,7 +85,7 @@ type Output struct {
 // Flush must follow each call that changes it.
 type Machine struct {
 	run     *coordinator.Machine // nil between runs
-	build   string               // of the run
+	build   string               // of the run; for a state see import.go
 	links   []*link              // in the order of their arrival
 	notices []Output             // for the next Flush
 

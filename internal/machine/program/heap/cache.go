@@ -155,6 +155,7 @@ func (c *cache) appendPage(b []byte, key pageKey) []byte {
 
 // change returns a page that the caller may change. It makes an empty one if there is none.
 func (c *cache) change(key pageKey) *page {
+	c.heap.preservePage(key)
 	p := c.find(key)
 	if p == nil {
 		p = &page{key: key, isNew: true}
@@ -173,6 +174,7 @@ func (c *cache) change(key pageKey) *page {
 }
 
 func (c *cache) remove(key pageKey) {
+	c.heap.preservePage(key)
 	if p := c.pages[key]; p != nil {
 		c.evict(p)
 	}

@@ -270,6 +270,7 @@ func (h *Machine) free(id uint64, o *object) {
 		}
 	}
 
+	h.preserve(id, o)
 	h.collector.visits.discardContent(id, o)
 	h.objects--
 	h.bytes -= int64(o.size)

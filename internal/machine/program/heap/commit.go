@@ -183,6 +183,9 @@ func (h *Machine) applyToObject(p *process, kind byte, r *protocol.Reader) {
 		return
 	}
 
+	if kind != protocol.RecordQuery && kind != protocol.RecordTake {
+		h.preserve(id, o)
+	}
 	switch isMap, isChannel := o.class == protocol.Map, o.class == protocol.Channel; {
 	case (kind == protocol.RecordContent || kind == protocol.RecordMemory) && o.isMemory():
 		chunk := h.applyMemory(id, o, r, kind == protocol.RecordContent)
@@ -221,6 +224,7 @@ func (h *Machine) applyFact(id, key uint64, value []byte) {
 		return
 	}
 
+	h.preserve(id, o)
 	h.touch(id)
 	o.setFact(key, value)
 	if o.class == protocol.Channel {

@@ -18,7 +18,7 @@
 //   - walk.go, updates.go: following pointers; the frames for a process
 //   - drop.go, collector.go, reached.go, roots.go: a process lets go; the hub frees; what stays without a process
 //   - objects.go, holders.go, list.go, cache.go, snapshot.go: how all that is stored
-//   - view.go, operator.go: reading and changing for operators
+//   - view.go, frozen.go, operator.go: reading now, reading an earlier moment, and changing for operators
 package heap
 
 import (
@@ -121,6 +121,8 @@ type Machine struct {
 	tasks     []task
 	stalledBy uint32 // the process that was congested when it was last sent a frame, or 0
 	collector collector
+
+	frozen []*Frozen // not stored
 
 	scratch
 }

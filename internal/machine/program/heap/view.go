@@ -3,6 +3,7 @@ package heap
 // This file lets operators read a heap. Only one replica does so, and must stay like the others.
 
 import (
+	"iter"
 	"math"
 	"math/bits"
 
@@ -15,6 +16,7 @@ import (
 // cold objects does not displace those that the processes use.
 type View struct {
 	heap    *Machine
+	frozen  *Frozen  // nil for the present
 	decoder *Machine // interns the shapes of the loaded groups
 	loaded  map[pageKey]*page
 	read    int
@@ -59,6 +61,9 @@ func (v *View) Roots() []protocol.Root { return v.heap.roots }
 func (v *View) Loaded() (pages, bytes int) { return len(v.loaded), v.read }
 
 func (v *View) page(key pageKey) *page {
+	if v.frozen != nil && v.frozen.pages[key] != nil {
+		return v.frozen.pages[key]
+	}
 	if p := v.heap.cache.pages[key]; p != nil {
 		return p
 	}
@@ -86,16 +91,11 @@ func (v *View) page(key pageKey) *page {
 
 // Find returns an object, and reports whether it exists.
 func (v *View) Find(id uint64) (Object, bool) {
-	g := v.page(groupKey(id)).group
-	if g == nil {
-		return Object{}, false
-	}
-	i, found := g.search(id)
-	if !found {
+	o := v.record(id)
+	if o == nil {
 		return Object{}, false
 	}
 
-	o := &g.objects[i]
 	r := protocol.Reader{Rest: []byte(o.encoded[1:])}
 	r.Uint()
 	described := Object{ID: id, record: o, Shape: Shape{o.class, o.size, o.encoded[len(o.encoded)-len(r.Rest):]}}
@@ -103,6 +103,29 @@ func (v *View) Find(id uint64) (Object, bool) {
 		described.MapType, described.Length = o.mapType, o.entries
 	}
 	return described, true
+}
+
+func (v *View) record(id uint64) *object {
+	if v.frozen != nil && v.frozen.objects[id] != nil {
+		return v.frozen.objects[id]
+	}
+	if g := v.page(groupKey(id)).group; g != nil {
+		if i, found := g.search(id); found {
+			return &g.objects[i]
+		}
+	}
+	return nil
+}
+
+// Facts yields the facts about the object, by their keys.
+func (o Object) Facts() iter.Seq2[uint64, []byte] {
+	return func(yield func(uint64, []byte) bool) {
+		for i := 0; o.record.detail != nil && i < len(o.record.facts); i++ {
+			if f := o.record.facts[i]; !yield(f.key, f.value) {
+				return
+			}
+		}
+	}
 }
 
 // Fact returns a fact about the object, or nil.

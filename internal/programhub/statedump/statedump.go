@@ -1,0 +1,85 @@
+// Package statedump writes the state of a server's copies as JSON Lines, and makes a state of such a file. It needs no
+// build of the server. docs/reference/state-files.md describes the form, and docs/adr/state-files.md gives the reasons.
+//
+//	err := statedump.Export(snapshot, statedump.Origin{Name: "shop", At: now}, file, pause)
+//	summary, err := statedump.Import(file, destination)
+//
+// # Guarantees
+//
+// A file that Export has completed has all that a copy could observe. Export fails where it cannot write something.
+// Import sends the roots last, and only for a whole file in which every value fits its type. Both stream: their memory
+// grows by a few bytes for each object and entry, and not with the content.
+//
+// # Files
+//
+//   - header.go: the first line, with the catalogue and the roots
+//   - types.go, shapes.go: the types of the catalogue; what an object is, and which references it can serve
+//   - memory.go, identity.go, times.go: stored bytes by their places; the identities of keys; the text of a time
+//   - source.go, reach.go: reading the frozen heap; which objects are alive, and which are shared
+//   - export.go, encode.go, encode_references.go, encode_maps.go: the lines, and the values in them
+//   - scan.go: the syntax of JSON
+//   - import.go, decode.go, decode_references.go, decode_maps.go: reading the lines, and the values in them
+//   - commits.go: the frames for the hub
+package statedump
+
+import (
+	"fmt"
+	"runtime"
+)
+
+// Version is that of the form.
+const Version = 1
+
+const (
+	wordSize = 8
+
+	// mostLine is the size in bytes of the longest line. Only a single struct, key or element can make one so long.
+	mostLine = 64 << 20
+
+	// mostDepth bounds the nesting of JSON. jq reads 256 levels.
+	mostDepth = 250
+
+	// mostObject is the size in bytes of the largest object that a hub takes from a copy.
+	mostObject = 64 << 30
+
+	// shortArray is the length up to which an array has all its elements. A longer one leaves out the zeroes at its end.
+	shortArray = 64
+
+	// spareSuffix follows the name of a member with a slice, in the name of the member with its spare capacity.
+	spareSuffix = "$spare"
+)
+
+// A Fault says what is wrong with a file, or what keeps a state from being written as one.
+type Fault struct{ Text string }
+
+func (f *Fault) Error() string { return f.Text }
+
+// An abort ends Export or Import from any depth of a value.
+type abort struct{ err error }
+
+func fail(format string, args ...any) { panic(abort{&Fault{fmt.Sprintf(format, args...)}}) }
+
+func failIf(err error) {
+	if err != nil {
+		panic(abort{err})
+	}
+}
+
+// catch calls work, and returns the error with which that gives up.
+func catch(work func()) (err error) {
+	defer func() {
+		switch cause := recover().(type) {
+		case nil:
+		case abort:
+			err = cause.err
+		case runtime.Error:
+			// Nothing has ever compared the types with each other, or with the heap. That must not end the hub.
+			err = &Fault{fmt.Sprintf("the values contradict the description of their types: %v", cause)}
+		default:
+			panic(cause)
+		}
+	}()
+
+	work()
+	return nil
+}
