@@ -5,6 +5,9 @@ hubs: # they admit each other by this if they have no token
 admin:
   may: operate
   certificate: admin
+prometheus: # with `--node prometheus`. Hubs of 0.3.0 do not know this right
+  may: metrics
+  certificate: prometheus
 app:
   may: join
   certificate: app

@@ -12,6 +12,7 @@ import (
 
 func (a *app) auditCmd() *cobra.Command {
 	var limit, before int64
+	var reads bool
 	c := &cobra.Command{
 		Use: "audit", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -24,12 +25,15 @@ func (a *app) auditCmd() *cobra.Command {
 				Records []json.RawMessage `json:"records"`
 			}
 			path := fmt.Sprintf("/v1/audit?limit=%d&before=%d", limit, cmp.Or(before, math.MaxInt64))
+			if reads {
+				path += "&of=reads"
+			}
 			if err := cl.call(c.Context(), "GET", path, nil, &list); err != nil {
 				return err
 			}
 
 			if !a.JSON {
-				return a.printAudit(list.Records)
+				return a.printAudit(list.Records, reads)
 			}
 			for _, raw := range list.Records {
 				if err := a.PrintResult(string(raw)); err != nil {
@@ -42,10 +46,11 @@ func (a *app) auditCmd() *cobra.Command {
 
 	c.Flags().Int64Var(&limit, "limit", 100, "list at most `n` records")
 	c.Flags().Int64Var(&before, "before", 0, "list the records before this `number`")
+	c.Flags().BoolVar(&reads, "reads", false, "list who has read values, in place of the changes")
 	return c
 }
 
-func (a *app) printAudit(records []json.RawMessage) error {
+func (a *app) printAudit(records []json.RawMessage, areReads bool) error {
 	rows := [][]string{{"NUMBER", "AT", "WHO", "FROM", "REQUEST", "RUN", "STATUS", "REASON"}}
 	for _, raw := range records {
 		var r struct {
@@ -65,6 +70,12 @@ func (a *app) printAudit(records []json.RawMessage) error {
 			status = fmt.Sprint(r.Status)
 		}
 		rows = append(rows, []string{fmt.Sprint(r.Number), r.At.Local().Format(time.RFC3339), r.Who, r.From, r.Method + " " + r.Path, cmp.Or(r.Run, "-"), status, cmp.Or(r.Reason, "-")})
+	}
+
+	if areReads {
+		for i := range rows {
+			rows[i] = rows[i][:5] // a read has no run, status or reason
+		}
 	}
 	return a.PrintTable(rows)
 }

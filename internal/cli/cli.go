@@ -32,6 +32,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -85,6 +86,8 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 type app struct {
 	command.Env
 	gateway string
+
+	lacksValues atomic.Bool // a gateway has left values out of an answer
 }
 
 func newRoot(a *app) *cobra.Command {

@@ -41,6 +41,7 @@ type client struct {
 	http        *http.Client
 	certs       *certs.Set   // nil: the system's authorities, and no certificate
 	sawNATS     *atomic.Bool // the server sent the greeting of NATS
+	onWithheld  func()       // if set, it is called for each answer whose values the gateway has left out
 }
 
 // gatewayURL returns the URL of the gateway that the flags or the environment name.
@@ -93,6 +94,11 @@ func (a *app) newClient() (*client, error) {
 		fallback = login{s.Token, s.TLS}
 	}
 	c := &client{base: base, getTimeout: defaultGetTimeout, verbatim: a.JSON, sawNATS: new(atomic.Bool)}
+	c.onWithheld = func() {
+		if !a.lacksValues.Swap(true) {
+			a.PrintNote("values are left out: you may observe, but not look")
+		}
+	}
 	c.token = strings.TrimSpace(cmp.Or(a.Token, os.Getenv("DISTGEAR_TOKEN"), fallback.Token))
 
 	var secure *tls.Config
@@ -230,7 +236,7 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, accep
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if u, err := user.Current(); err == nil && method != http.MethodGet {
+	if u, err := user.Current(); err == nil {
 		req.Header.Set("Distgear-By", u.Username)
 	}
 	if accept != "" {
@@ -282,6 +288,10 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, accep
 			return c.do(ctx, method, other, body, accept)
 		}
 		return nil, p.err()
+	}
+
+	if res.Header.Get("Distgear-Withheld") != "" && c.onWithheld != nil {
+		c.onWithheld()
 	}
 	return res, nil
 }

@@ -94,7 +94,7 @@ func (a *app) objectsCmd() *cobra.Command {
 			if o.Size > 0 && o.Kind != "lock" { // the Size of a lock encodes its variant
 				size = strconv.FormatUint(o.Size, 10)
 			}
-			if slices.Contains([]string{"counter", "latch", "wait group", "once"}, o.Kind) {
+			if slices.Contains([]string{"counter", "latch", "wait group", "once"}, o.Kind) && !a.lacksValues.Load() {
 				value = strconv.FormatInt(o.Value, 10)
 			}
 

@@ -176,7 +176,7 @@ func (a *app) tokenCmd() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			token := "dg_" + rand.Text()
 			entry := fmt.Sprintf("%q:\n  may: %s\n  token: %s", args[0], strings.Join(may, ", "), rights.Hash(token))
-			_, err := rights.ParseRights(may)
+			granted, err := rights.ParseRights(may)
 			if err == nil {
 				_, err = rights.Parse([]byte(entry))
 			}
@@ -184,6 +184,9 @@ func (a *app) tokenCmd() *cobra.Command {
 				return command.Errorf(command.Usage, "%w", err)
 			}
 
+			if granted&(rights.Metrics|rights.Observe) != 0 {
+				a.PrintNote("upgrade all hubs before you add this entry: a hub of 0.3.0 takes it for a fault of the whole file")
+			}
 			if a.JSON {
 				b, _ := json.Marshal(map[string]string{"token": token, "entry": entry}) // strings only
 				return a.PrintResult(string(b))
@@ -192,6 +195,6 @@ func (a *app) tokenCmd() *cobra.Command {
 			return a.PrintResult("\n" + entry) // the file's last line may have no end
 		},
 	}
-	c.Flags().StringSliceVar(&may, "may", []string{"look"}, "`rights` of the token: look, raise, operate, join, upload")
+	c.Flags().StringSliceVar(&may, "may", []string{"look"}, "`rights` of the token: metrics, observe, look, raise, operate, join, upload")
 	return c
 }

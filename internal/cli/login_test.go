@@ -34,7 +34,7 @@ func TestLogin(t *testing.T) {
 	var anna map[string]string
 	err := json.Unmarshal([]byte(expect("token anna --may operate --json", "", command.OK, "")), &anna)
 	if err == nil {
-		err = os.WriteFile("rights.yaml", []byte("viewer: {may: look, certificate: viewer}\n"+anna["entry"]), 0o600)
+		err = os.WriteFile("rights.yaml", []byte("viewer: {may: look, certificate: viewer}\nolga: {may: observe, token: the-token-of-an-observer}\n"+anna["entry"]), 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -52,6 +52,11 @@ func TestLogin(t *testing.T) {
 	expect("runs cancel r", "", command.NeverRan, "runs list")
 	expect("audit", "", command.OK, "POST /v1/runs/r/cancel")
 	expect("audit --json", "", command.OK, `"who":"anna"`)
+	expect("state show shop", "", command.NeverRan, "no state named")
+	expect("audit --reads", "", command.OK, "GET /v1/states/shop\n")
+	expect("objects --token the-token-of-an-observer", "", command.OK, "values are left out")
+	expect("audit --token the-token-of-an-observer", "", command.NeverRan, `does not allow "olga" to look`)
+	expect("token prometheus --may metrics", "", command.OK, "upgrade all hubs")
 	expect("whoami --tls viewer --gateway "+startSecuredHub(t), "", command.OK, "viewer may")
 
 	expect("logout", "", command.OK, "")

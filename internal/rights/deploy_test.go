@@ -14,7 +14,7 @@ func TestDeployedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for name, right := range map[string]Right{"hub": Hub, "admin": Operate, "app": Join, "worker": Join, "home": Upload} {
+	for name, right := range map[string]Right{"hub": Hub, "admin": Operate, "prometheus": Metrics, "app": Join, "worker": Join, "home": Upload} {
 		id, _ := file.Table().ByCertificate(&x509.Certificate{Subject: pkix.Name{CommonName: name}})
 		if !id.May(right) || id.May(Hub) != (name == "hub") || id.May(Upload) != (name == "hub" || name == "home") {
 			t.Errorf("the certificate %q has the identity %+v", name, id)

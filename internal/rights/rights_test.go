@@ -171,3 +171,16 @@ func TestFile_Reloads(t *testing.T) {
 		}
 	})
 }
+
+func TestMay_WiderRightsIncludeTheNarrow(t *testing.T) {
+	for word, want := range map[string][3]bool{
+		"metrics": {true, false, false}, "Observe": {true, true, false}, "look": {true, true, true}, "operate": {true, true, true},
+		"hub": {true, true, true}, "raise join upload": {},
+	} {
+		set, err := ParseRights([]string{word})
+		id := Identity{Rights: set}
+		if got := [3]bool{id.May(Metrics), id.May(Observe), id.May(Look)}; got != want || err != nil {
+			t.Errorf("%s: %v, %v", word, got, err)
+		}
+	}
+}

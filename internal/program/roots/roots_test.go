@@ -70,6 +70,20 @@ func TestMark_ListsAllFaults(t *testing.T) {
 	}
 }
 
+func TestMark_HiddenNamesFieldsTypesAndRoots(t *testing.T) {
+	names := Names{Roots: []string{"main.main.srv"}, Hidden: []string{"main.server.addr", "main.server", "main.main.srv"}}
+	if _, err := mark(t, names); err != nil {
+		t.Error(err)
+	}
+
+	for _, name := range []string{"main.server.adr", "main.other"} { // the latter is a variable, but no root
+		names.Hidden = []string{name}
+		if _, err := mark(t, names); err == nil || !strings.Contains(err.Error(), `hidden: "`+name+`" matches nothing`) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestMark_InheritedBesideRoots(t *testing.T) {
 	text, err := mark(t, Names{Roots: []string{"main.main.srv"}, Join: "main.go:13", Inherit: []string{"from serve in shop.main"}})
 	if err != nil || strings.Count(text, "import dgruntime") != 1 || !strings.Contains(text, `DGOwe("main.main.from-serve"`) {
