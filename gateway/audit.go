@@ -34,6 +34,7 @@ type auditRecord struct {
 	Method  string    `json:"method"`
 	Path    string    `json:"path"`
 	Run     string    `json:"run,omitempty"`
+	Subject string    `json:"subject,omitempty"` // it may have users' keys, so the log does not get it
 	Reason  string    `json:"reason,omitempty"`
 	Status  int       `json:"status"`
 
@@ -66,6 +67,7 @@ func (h *handler) beginAudit(r *http.Request) *auditRecord {
 func (h *handler) finishAudit(w http.ResponseWriter, r *http.Request, rec *auditRecord) {
 	v := visitOf(r)
 	rec.Reason, rec.Status, rec.Run = auditable(v.reason), v.status, auditable(w.Header().Get("Distgear-Run"))
+	rec.Subject = auditable(v.subject)
 	h.cfg.Logger.InfoContext(r.Context(), "gateway: audit", "who", rec.Who, "claimed", rec.Claimed, "from", rec.From,
 		"method", rec.Method, "path", rec.Path, "run", rec.Run, "reason", rec.Reason, "status", rec.Status)
 

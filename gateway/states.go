@@ -19,7 +19,7 @@ type stateBackend interface {
 
 // showState serves GET /v1/states/{name}.
 func (h *handler) showState(w http.ResponseWriter, r *http.Request) {
-	q, p := parseStateRequest(r, status.ShowState, "limit", "path", "depth", "after")
+	q, p := parseStateRequest(r, status.ShowState, "limit", "path", "depth", "after", "names")
 	if !seesValues(r) {
 		q.Verb = status.ShowShape
 	}
@@ -71,6 +71,10 @@ func parseStateRequest(r *http.Request, verb string, parameters ...string) (q st
 		return q, badRequest("depth=" + values.Get("depth") + " is not a number of levels")
 	}
 	q = status.StateRequest{Verb: verb, Name: r.PathValue("name"), Path: values.Get("path"), After: values.Get("after"), Depth: depth}
+	names := cmp.Or(values.Get("names"), "stored")
+	if q.NewNames = names == "new"; !q.NewNames && names != "stored" {
+		return q, badRequest("names is neither stored nor new")
+	}
 	q.Limit, p = limitParam(values)
 	return q, p
 }
@@ -108,6 +112,8 @@ func problemOfState(err error, verb string) *problem {
 	switch verb {
 	case status.DropState:
 		title = "Nobody could say whether the state is dropped"
+	case status.SetValue, status.DeleteValue:
+		title = "Nobody could say whether the value is changed"
 	case status.HandOver:
 		title = "Nobody could say whether the role is handed over"
 	default:

@@ -78,7 +78,7 @@ func viewOfPrograms() *view {
 }
 
 // viewOfStates is empty but for the parameters, because the hub makes the shape of a state.
-func viewOfStates() *view { return &view{parameters: "path depth limit after"} }
+func viewOfStates() *view { return &view{parameters: "path depth limit after names"} }
 
 // viewOfDoctor leaves out the errors of tasks and of outboxes, which two findings end with.
 func viewOfDoctor() *view {

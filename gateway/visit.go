@@ -19,8 +19,9 @@ type visit struct {
 	view    *view // nil unless values must be left out for this client
 
 	// For the audit.
-	reason string
-	status int
+	reason  string
+	subject string
+	status  int
 }
 
 type visitKey struct{}

@@ -176,7 +176,9 @@ type Hub struct {
 	closeOnce  sync.Once
 	leadOnce   sync.Once
 	inspecting chan struct{} // size 1: a semaphore for inspectLedger
-	led        chan struct{} // closed when this hub first becomes the authority
+
+	editTickets editTickets
+	led         chan struct{} // closed when this hub first becomes the authority
 
 	mu           sync.Mutex    // a leaf lock
 	ledgerServer *ledgerServer // nil while there is no ledger

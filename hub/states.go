@@ -25,11 +25,14 @@ const maxListedStates = 1000
 
 // answerStateRequest answers a ledger.KindState.
 func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a status.StateAnswer) {
+	untimed := ctx
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 
 	var err error
 	switch q.Limit = max(q.Limit, 1); q.Verb {
+	case status.SetValue, status.DeleteValue:
+		a.Edited, a.Ticket, err = h.answerEdit(untimed, q)
 	case status.ListStates:
 		a.List, err = h.listStates(ctx, q.Name, min(q.Limit, maxListedStates))
 	case status.ShowState:
@@ -52,6 +55,9 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 
 	if err != nil && !errors.As(err, &a.Error) {
 		a.Error = status.StateErrorf(status.Unavailable, "the hub cannot answer: %v", err)
+	}
+	if a.Error != nil && a.Error.Text == noSuchState(q.Name).Error() {
+		a.Error.Text += h.suggestState(ctx, q.Name)
 	}
 	return a
 }
@@ -98,6 +104,16 @@ func describeState(s *fsm.State, name string, durable bool) *status.State {
 
 func noSuchState(name string) error {
 	return status.StateErrorf(status.NotFound, "the hub has no state named %.300q; `distgear state list` lists those that it has", name)
+}
+
+// suggestState returns the end of the message of noSuchState.
+func (h *Hub) suggestState(ctx context.Context, name string) string {
+	var names []string
+	list, _ := h.listStates(ctx, "", maxListedStates) // a failure only costs the suggestion
+	for _, s := range list.States {
+		names = append(names, s.Name)
+	}
+	return status.SuggestNames(name, names)
 }
 
 func (h *Hub) listStates(ctx context.Context, prefix string, limit int) (*status.StateList, error) {

@@ -205,10 +205,11 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		long:  `Ends all processes of a program run at once, with exit code 2. Deferred calls and signal handlers do not run. Home prints who has stopped the run, and the reason.`,
 	},
 	"state": {
-		short: "List, show and drop the states that copies of servers share",
+		short: "List, show, mend and drop the states that copies of servers share",
 		long:  `A state is all that is reachable from the roots of a server. It stays at the hub when all copies have ended. Without a subcommand, this lists the states.`,
 		example: `  distgear state list
   distgear state show shop 'srv.sessions[anna]'
+  distgear state set shop 'srv.stock[tea]' 12
   distgear state locks shop
   distgear state handover chat
   distgear state drop shop`,
@@ -227,6 +228,26 @@ An answer has at most about 256 KiB. The value is marked with "$omitted" where s
 Of a copy that an older release has built, the hub knows only the digest and the role. It forgets the ends when it is started again.`,
 		example: `  distgear state copies shop
   distgear state copies shop --ended`,
+	},
+	"state set": {
+		short: "Change a value in a state",
+		long: `Gives the value at PATH new content, or adds the entry of a map, and prints the old and the new value. The copies pause for a moment, outside their critical sections. It also works while no copy runs.
+
+VALUE is JSON, as "distgear state show" prints it. A string needs no quotes unless it looks like JSON. Put -- before a negative number. The fields that an object leaves out keep their values. A slice or a map gets exactly the elements that are given.
+
+A wrong path or type changes nothing. So does a condition that does not hold; the exit code is then 3.`,
+		example: `  distgear state set shop 'srv.carts[anna].note' fragile --dry-run
+  distgear state set shop 'srv.stock[tea]' 12 --if 0 --reason 'counted again'
+  distgear state set shop 'srv.carts[anna]' '{"total": 0, "items": []}'
+  distgear state set shop srv.prices --file prices.json`,
+	},
+	"state delete": {
+		short: "Delete an entry of a map, or an element of a slice",
+		long: `Deletes what PATH names, and prints it. The later elements of a slice move up. PATH may also name an element of a list.List, or while no copy runs a value in the buffer of a channel.
+
+A queue moves while you type. With --if, the command deletes only the element that you have seen.`,
+		example: `  distgear state delete shop 'srv.sessions[K3QF]'
+  distgear state delete shop 'srv.pending[0]' --if '{"id": 1042}'`,
 	},
 	"state locks": {
 		short: "List the locks that are held long, and those that move most",

@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -23,7 +23,7 @@ import (
 func (a *app) stateCmd() *cobra.Command {
 	c, list := a.listCmd("states", stateRows), a.listCmd("states", stateRows)
 	c.Use, c.Args, list.Use = "state", cobra.NoArgs, "list [PREFIX]"
-	c.AddCommand(list, a.stateShowCmd(), a.stateCopiesCmd(), a.stateLocksCmd(), a.stateHandoverCmd(), a.stateDropCmd())
+	c.AddCommand(list, a.stateShowCmd(), a.stateSetCmd(), a.stateDeleteCmd(), a.stateCopiesCmd(), a.stateLocksCmd(), a.stateHandoverCmd(), a.stateDropCmd())
 	return c
 }
 
@@ -77,26 +77,37 @@ func (a *app) callAboutState(c *cobra.Command, method, name, rest string, body a
 func (a *app) stateShowCmd() *cobra.Command {
 	var limit, depth int
 	var after string
+	var newNames bool
 	c := &cobra.Command{
 		Use: "show NAME [PATH]", Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"path": args[1:], "limit": {strconv.Itoa(limit)}, "depth": {strconv.Itoa(depth)}, "after": {after}}
 			raw, err := a.callAboutState(c, "GET", args[0], "?"+q.Encode(), nil)
+			if !c.Flags().Changed("new-names") {
+				newNames = !a.JSON && command.IsTerminal(a.Out) // a script may look for the stored names
+			}
+
+			// A gateway of an earlier release refuses the parameter, and reports no renaming.
+			var first status.StateValue
+			if err == nil && newNames && json.Unmarshal(raw, &first) == nil && len(first.Renamed) > 0 {
+				raw, err = a.callAboutState(c, "GET", args[0], "?names=new&"+q.Encode(), nil)
+			}
 			if err != nil {
 				return err
 			}
-			return a.printStateValue(args[0], raw)
+			return a.printStateValue(args[0], raw, newNames)
 		},
 	}
 
 	c.Flags().IntVar(&limit, "limit", 100, "maximum `number` of elements of each map, slice or channel")
 	c.Flags().IntVar(&depth, "depth", 0, "maximum `number` of nested levels (default 32)")
 	c.Flags().StringVar(&after, "after", "", "continue the value at PATH from this `cursor`, which an earlier answer has given")
+	c.Flags().BoolVar(&newNames, "new-names", false, "print renamed fields under their new names (default on a terminal)")
 	return c
 }
 
 // printStateValue prints the value as the result, and notes on what it lacks.
-func (a *app) printStateValue(name string, raw json.RawMessage) error {
+func (a *app) printStateValue(name string, raw json.RawMessage, hasNewNames bool) error {
 	if a.JSON {
 		return a.PrintResult(string(raw))
 	}
@@ -105,15 +116,15 @@ func (a *app) printStateValue(name string, raw json.RawMessage) error {
 	if err := a.decode(raw, &v); err != nil {
 		return err
 	}
-	var indented bytes.Buffer
-	_ = json.Indent(&indented, v.Value, "", "  ") // decode has checked it
-
-	// The gateway escapes these for web pages. The first pair keeps an escaped backslash from beginning an escape.
-	readable := strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
-	if err := a.PrintResult(readable.Replace(indented.String())); err != nil {
+	if err := a.PrintResult(indentStateValue(v.Value)); err != nil {
 		return err
 	}
 
+	if !hasNewNames {
+		for _, stored := range slices.Sorted(maps.Keys(v.Renamed)) {
+			a.PrintNote("%s is now called %s; --new-names prints it so", show.OneLine(stored), show.OneLine(v.Renamed[stored]))
+		}
+	}
 	for _, o := range v.Omitted {
 		next := "distgear state show " + show.ShellQuote(name) + " " + show.ShellQuote(o.Path)
 		if o.Next != "" {

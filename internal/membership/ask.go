@@ -53,10 +53,19 @@ func (q *question) Report(r wire.Report) {
 	}
 }
 
+type patienceKey struct{}
+
+// WithPatience returns a context with which Ask waits for a longer time than usual.
+func WithPatience(ctx context.Context, patience time.Duration) context.Context {
+	return context.WithValue(ctx, patienceKey{}, patience)
+}
+
 // Ask sends a command to the hub and returns its result. It returns fault.ErrNoNode if no hub
 // answers in time or the hub refuses, and fault.ErrLeft if Done is closed.
 func (a *Asker) Ask(ctx context.Context, kind string, in []byte) ([]byte, error) {
-	timeout := time.NewTimer(askTimeout)
+	patience, _ := ctx.Value(patienceKey{}).(time.Duration)
+	patience = max(patience, askTimeout)
+	timeout := time.NewTimer(patience)
 	defer timeout.Stop()
 
 	a.once.Do(func() { a.pending = make(chan struct{}, maxPendingAsks) })
@@ -71,7 +80,7 @@ func (a *Asker) Ask(ctx context.Context, kind string, in []byte) ([]byte, error)
 	}
 
 	q := &question{answer: make(chan wire.Report, 1), pending: a.pending}
-	if _, err := a.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: in}, askTimeout, q); err != nil {
+	if _, err := a.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: in}, patience, q); err != nil {
 		<-a.pending
 		if errors.Is(err, transport.ErrClosed) {
 			err = fault.ErrLeft

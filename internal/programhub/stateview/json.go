@@ -29,9 +29,10 @@ const (
 // Show answers a request with the verb status.ShowState.
 func Show(in *coordinator.Inspection, q status.StateRequest) (result *status.StateValue, err *status.StateError) {
 	err = read(in, func(r *reader) {
+		r.usesNewNames = q.NewNames
 		e := &encoder{reader: r, limit: q.Limit, levels: min(cmp.Or(q.Depth, mostLevels), mostLevels), after: q.After, shown: map[identity]*location{}}
 		v := e.encodePath(q.Path)
-		v.Parked = Parked(r.heap.Roots())
+		v.Parked, v.Renamed = Parked(r.heap.Roots()), e.renamed
 		if e.after != "" {
 			giveUp(status.BadRequest, "the value at %q has no pages; give the cursor with the path that it came with", v.Path)
 		}
@@ -63,6 +64,7 @@ type encoder struct {
 	size      int // bytes so far
 	shown     map[identity]*location
 	omissions []omission
+	renamed   map[string]string // see status.StateValue
 }
 
 // A location is a path that is only put together if it is needed.
@@ -254,10 +256,11 @@ func (e *encoder) encodeStruct(v value, dynamic *catalogue.Type, at *location) s
 // encodeMembers returns the object with some members that are encoded already, and with others.
 func (e *encoder) encodeMembers(encoded []string, members []member, at *location) string {
 	for _, m := range members {
+		name := e.shownName(m, members)
 		if e.size > overfullSize {
-			return e.object(append(encoded, e.omit(at.field(m.name), "the fields from "+m.name+" on", ""))...)
+			return e.object(append(encoded, e.omit(at.field(name), "the fields from "+name+" on", ""))...)
 		}
-		encoded = append(encoded, e.named(m.name, e.encode(m.value, at.field(m.name))))
+		encoded = append(encoded, e.named(name, e.encode(m.value, at.field(name))))
 	}
 	return e.object(encoded...)
 }

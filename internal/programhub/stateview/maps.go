@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/distgear/distgear/internal/machine/program/heap"
+	"github.com/distgear/distgear/internal/programhub/storedform"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -51,6 +52,13 @@ func (m storedMap) pair(e entry) []member {
 // scan visits the entries from a position on, until visit refuses one or the work is used up. It returns the position
 // of the rest, if there may be one.
 func (m storedMap) scan(from uint64, visit func(entry) bool) (rest uint64, hasRest bool) {
+	changed := m.draft.changedMap(m.ID)
+	if changed != nil {
+		if hasTakenAll := changed.visit(m.heap, visit); !hasTakenAll || changed.isNew || changed.isCleared {
+			return 0, !hasTakenAll
+		}
+	}
+
 	for m.Length > 0 {
 		bucket, next := m.heap.Bucket(m.Object, from)
 		m.work += 1 + len(bucket)
@@ -61,7 +69,7 @@ func (m storedMap) scan(from uint64, visit func(entry) bool) (rest uint64, hasRe
 		}
 		slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.position, b.position) })
 		for _, e := range entries {
-			if e.position >= from && !visit(e) {
+			if e.position >= from && !changed.hides(e.Entry) && !visit(e) {
 				return e.position, true
 			}
 		}
@@ -112,6 +120,10 @@ func nameOf(key value) (name, inPath string, ok bool) {
 
 // lookUp returns the entry whose key a step of a path names.
 func (m storedMap) lookUp(s step) (entry, bool) {
+	if m.Length == 0 {
+		return entry{}, false
+	}
+
 	type candidate struct {
 		typ  *catalogue.Type
 		text string
@@ -162,25 +174,19 @@ func (m storedMap) identities(t *catalogue.Type, text string) [][]byte {
 	}
 
 	// A key is its own identity if it is a number or a short string.
-	var key protocol.Writer
-	identity := protocol.Writer{0}
+	identity := storedform.NewIdentity()
 	if m.keyType.Kind == catalogue.Interface {
-		identity.Uint(t.Number)
+		identity.Interface(t.Number)
 	}
 
 	if t.Kind == catalogue.String {
-		key = append(key, protocol.ChangeText, 0)
-		key.Text(text)
-		identity.Text(text)
-	} else {
-		number := parseInteger(t, text)
-		if number == nil {
-			return nil
-		}
-		if identity = append(identity, number...); slices.Max(number) != 0 {
-			key = append(key, protocol.ChangeBytes, 0)
-			key.Bytes(number)
-		}
+		identity.Text([]byte(text))
+		return [][]byte{storedform.ShortStringKey([]byte(text)), identity}
 	}
-	return [][]byte{append(key, protocol.ChangeEnd), identity}
+	number := parseInteger(t, text)
+	if number == nil {
+		return nil
+	}
+	identity.Integer(number)
+	return [][]byte{storedform.NumbersKey(number), identity}
 }

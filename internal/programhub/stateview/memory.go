@@ -21,6 +21,10 @@ type memory struct {
 	form     *catalogue.Form
 	elements uint64
 	blocks   map[uint64]*block
+
+	// These are for an edit: see draft.go.
+	isFresh, isChanged bool                      // a fresh memory has had nothing of the state
+	changedApart       map[uint64]catalogue.Wide // these replace the facts of an object
 }
 
 type block struct {

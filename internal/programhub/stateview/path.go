@@ -3,6 +3,7 @@ package stateview
 // This file finds the part of a state that a path names.
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,9 @@ import (
 const (
 	longestPath = 16 << 10 // bytes
 	mostNames   = 40       // in a message
+
+	// Keys are compared with a wrong one in maps of this length, and up to this many bytes.
+	mostComparedKeys, longestComparedKey = 1000, 64
 )
 
 // A step is a field, or what a pair of brackets contains.
@@ -39,7 +43,11 @@ func cutStep(path string) (s step, rest string, ok bool) {
 	}
 
 	inner, hasBracket := strings.CutPrefix(path, "[")
-	if inner = strings.TrimSpace(inner); strings.IndexAny(inner, "\"`") != 0 {
+	inner = strings.TrimSpace(inner)
+	if key, rest, isJSON := cutJSONKey(inner); isJSON {
+		return step{text: key}, rest, hasBracket
+	}
+	if strings.IndexAny(inner, "\"`") != 0 {
 		s.text, rest, ok = strings.Cut(inner, "]")
 		return stripOtherQuotes(strings.TrimSpace(s.text)), rest, hasBracket && ok && s.text != ""
 	}
@@ -48,6 +56,24 @@ func cutStep(path string) (s step, rest string, ok bool) {
 	text, err := strconv.Unquote(quoted)
 	rest, ok = strings.CutPrefix(strings.TrimSpace(inner[len(quoted):]), "]")
 	return step{text, true}, rest, hasBracket && ok && err == nil
+}
+
+func mustCutStep(path string) (s step, rest string) {
+	s, rest, ok := cutStep(path)
+	if !ok {
+		giveUp(status.BadRequest, `the path is malformed at %.300q; write it as in Go: srv.carts["anna"].items[0]`, path)
+	}
+	return s, rest
+}
+
+// cutJSONKey splits off an object or an array and the bracket behind it. Such a key may have brackets of its own.
+func cutJSONKey(path string) (key, rest string, ok bool) {
+	var raw json.RawMessage
+	if strings.IndexAny(path, "{[") != 0 || json.NewDecoder(strings.NewReader(path)).Decode(&raw) != nil {
+		return "", "", false
+	}
+	rest, ok = strings.CutPrefix(strings.TrimSpace(path[len(raw):]), "]")
+	return string(raw), rest, ok
 }
 
 // stripOtherQuotes accepts the quotes that fit within a shell's double ones, and those of word processors.
@@ -61,41 +87,54 @@ func stripOtherQuotes(text string) step {
 	return step{text: text}
 }
 
-// cutRoot returns the root with which a path begins, and the rest. The end of a root's name is enough.
-func cutRoot(roots []member, path string) (root member, rest string) {
+// cutRoot returns the root with which a path begins, its whole name, and the rest. The end of a name is enough.
+func cutRoot(roots []member, path string) (root member, found, rest string) {
 	var matches []member
+	var known []string
 	best := 0
 	for _, root := range roots {
-		for i := range len(root.name) {
-			after, ok := strings.CutPrefix(path, root.name[i:])
-			if !ok || i > 0 && !strings.ContainsAny(root.name[i-1:i], "./") || strings.IndexAny(after+".", ".[") != 0 {
-				continue
-			}
+		for rank, name := range root.names() {
+			known = append(known, name)
+			for i := range len(name) {
+				after, ok := strings.CutPrefix(path, name[i:])
+				if !ok || i > 0 && !strings.ContainsAny(name[i-1:i], "./") || strings.IndexAny(after+".", ".[") != 0 {
+					continue
+				}
 
-			// The longest match wins, and among those a whole name.
-			score := 2*len(root.name[i:]) - min(i, 1)
-			if score > best {
-				best, matches, rest = score, nil, after
-			}
-			if score == best {
-				matches = append(matches, root)
+				// The longest match wins, among those a whole name, and among those a stored one.
+				score := 4*len(name[i:]) - 2*min(i, 1) - min(rank, 1)
+				if score > best {
+					best, matches, found, rest = score, nil, name, after
+				}
+				if score == best && !slices.Contains(matches, root) {
+					matches = append(matches, root)
+				}
 			}
 		}
 	}
 
 	if len(matches) == 0 {
-		giveUp(status.NotFound, "the path %.300q begins with no root; the state has %s", path, joinNames(roots))
+		giveUp(status.NotFound, "the path %.300q begins with no root; the state has %s%s", path, joinNames(roots), suggestRoot(path, known))
 	}
 	if len(matches) > 1 {
 		giveUp(status.BadRequest, "the path %.300q fits several roots: %s", path, joinNames(matches))
 	}
-	return matches[0], rest
+	return matches[0], found, rest
+}
+
+// suggestRoot cannot know where the root ends within a path, and tries the longest beginning first.
+func suggestRoot(path string, names []string) (suggestion string) {
+	path, _, _ = strings.Cut(path[:min(len(path), longestName)], "[")
+	for ; suggestion == "" && path != ""; path = path[:max(strings.LastIndexByte(path, '.'), 0)] {
+		suggestion = status.SuggestNames(path, names)
+	}
+	return suggestion
 }
 
 func joinNames(members []member) string {
 	var names []string
 	for _, m := range members[:min(len(members), mostNames)] {
-		names = append(names, m.name)
+		names = append(names, m.newName(members))
 	}
 	if len(names) == 0 {
 		return "none"
@@ -121,12 +160,9 @@ func (r *reader) find(path string) (p part, found string) {
 		giveUp(status.BadRequest, "the path is longer than %d bytes", longestPath)
 	}
 
-	root, path := cutRoot(r.roots(), path)
-	for p.value, found = root.value, root.name; path != ""; {
-		s, rest, ok := cutStep(path)
-		if !ok {
-			giveUp(status.BadRequest, `the path is malformed at %.300q; write it as in Go: srv.carts["anna"].items[0]`, path)
-		}
+	root, found, path := cutRoot(r.roots(), path)
+	for p.value = root.value; path != ""; {
+		s, rest := mustCutStep(path)
 		if r.isExhausted() {
 			giveUp(status.BadRequest, "the path has too many steps")
 		}
@@ -144,11 +180,11 @@ func (p part) enter(s step, path string) part {
 
 	switch {
 	case !v.exists():
-		return part{value: findMember(p.members, s, path)}
+		return part{value: findMember(p.members, s, func() string { return path })}
 	case v.isList():
 		return part{value: v.findInList(s, path)}
 	case v.kind() == catalogue.Struct:
-		return part{value: findMember(v.fields(), s, path)}
+		return part{value: findMember(v.fields(), s, func() string { return path })}
 	case v.kind() == catalogue.Map:
 		return v.findEntry(s, path)
 	}
@@ -164,15 +200,25 @@ func (p part) enter(s step, path string) part {
 	return part{value: elements.at(i)}
 }
 
-func findMember(members []member, s step, path string) value {
+// findMember prefers the stored names, so that a path keeps its meaning through all renamings.
+func findMember(members []member, s step, path func() string) value {
 	i := slices.IndexFunc(members, func(m member) bool { return m.name == s.text })
 	if i < 0 {
-		giveUp(status.NotFound, "%s has no shared field %.300q; it has %s", path, s.text, joinNames(members))
+		i = slices.IndexFunc(members, func(m member) bool { return slices.Contains(m.names(), s.text) })
 	}
-	return members[i].value
+	if i >= 0 {
+		return members[i].value
+	}
+
+	var names []string
+	for _, m := range members {
+		names = append(names, m.newName(members))
+	}
+	giveUp(status.NotFound, "%s has no shared field %.300q; it has %s%s", path(), s.text, joinNames(members), status.SuggestNames(s.text, names))
+	return value{}
 }
 
-func (v value) findEntry(s step, path string) (p part) {
+func (v value) findEntry(s step, path string) part {
 	m, ok := v.asMap()
 	if !ok {
 		giveUp(status.NotFound, "%s has no key %.300q: it is nil, or opaque", path, s.text)
@@ -181,21 +227,29 @@ func (v value) findEntry(s step, path string) (p part) {
 		return part{value: m.element(e)}
 	}
 
-	if position, isHandle := s.asHandle(); isHandle {
-		m.scan(position, func(e entry) bool {
-			if e.position == position {
-				p.members = m.pair(e)
-			}
-			return false
-		})
-	} else if !m.hasNames() {
-		giveUp(status.BadRequest, "a path cannot name a key of the type %s; show all of %s instead", m.keyType.Name, path)
+	e, ok := m.findEntry(s, func() string { return path })
+	switch {
+	case !ok:
+		giveUp(status.NotFound, "%s has no key %.300q%s", path, s.text, m.suggestKey(s.text))
+	case s.isHandle():
+		return part{members: m.pair(e)}
+	}
+	return part{value: m.element(e)}
+}
+
+func (m storedMap) suggestKey(text string) string {
+	if m.keyType.Kind != catalogue.String && m.keyType.Kind != catalogue.Interface || m.Length > mostComparedKeys || len(text) > longestComparedKey {
+		return ""
 	}
 
-	if p.members == nil {
-		giveUp(status.NotFound, "%s has no key %.300q", path, s.text)
-	}
-	return p
+	var names []string
+	m.scan(0, func(e entry) bool {
+		if name, _, ok := nameOf(m.key(e)); ok && len(name) <= longestComparedKey {
+			names = append(names, name)
+		}
+		return true
+	})
+	return status.SuggestNames(text, names)
 }
 
 func (v value) findInList(s step, path string) (element value) {

@@ -22,7 +22,7 @@ func Shape(in *coordinator.Inspection, q status.StateRequest) (result *status.St
 		if q.After != "" {
 			giveUp(status.BadRequest, "the shape of a state has no pages, and its entries need the right look")
 		}
-		r.onlyFields = true
+		r.onlyFields, r.usesNewNames = true, q.NewNames
 
 		e := &encoder{reader: r, levels: min(cmp.Or(q.Depth, mostLevels), mostLevels), shown: map[identity]*location{}}
 		p, path := r.find(q.Path)
@@ -32,7 +32,7 @@ func Shape(in *coordinator.Inspection, q status.StateRequest) (result *status.St
 		} else {
 			result.Value = []byte(e.encodeShapes(p.members, top))
 		}
-		result.Omitted = e.listOmissions()
+		result.Omitted, result.Renamed = e.listOmissions(), e.renamed
 	})
 	return result, err
 }
@@ -75,10 +75,11 @@ func (e *encoder) encodeShape(declared value, at *location) string {
 func (e *encoder) encodeShapes(members []member, at *location) string {
 	var encoded []string
 	for _, m := range members {
+		name := e.shownName(m, members)
 		if e.size > overfullSize {
-			return e.object(append(encoded, e.omit(at.field(m.name), "the fields from "+m.name+" on", ""))...)
+			return e.object(append(encoded, e.omit(at.field(name), "the fields from "+name+" on", ""))...)
 		}
-		encoded = append(encoded, e.named(m.name, e.encodeShape(m.value, at.field(m.name))))
+		encoded = append(encoded, e.named(name, e.encodeShape(m.value, at.field(name))))
 	}
 	return e.object(encoded...)
 }

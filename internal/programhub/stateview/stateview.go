@@ -3,6 +3,7 @@
 //
 //	value, err := stateview.Show(inspection, status.StateRequest{Path: "srv.carts[anna]", Limit: 100})
 //	locks, err := stateview.Locks(inspection, 20)
+//	plan, err := stateview.Edit(inspection, request, firstID)
 //
 // # Guarantees
 //
@@ -13,12 +14,16 @@
 //
 //   - memory.go, values.go, maps.go: stored bytes as Go's values
 //   - library.go: types of the standard library whose fields would say little
-//   - path.go: finding a part
+//   - path.go, keys.go, renamings.go: finding a part
 //   - json.go, json_collections.go: the result of Show
 //   - hidden.go: what no result has
 //   - shape.go: the result of Shape
 //   - duties.go: the work that copies inherit
 //   - locks.go: the result of Locks
+//   - edit.go: the result of Edit
+//   - literals.go, assign*.go: JSON as changes of values
+//   - writable.go: what no edit may change
+//   - draft.go: those changes as records
 package stateview
 
 import (
@@ -49,6 +54,11 @@ type reader struct {
 
 	secrets    *secrets // nil until hidesAnything is called
 	onlyFields bool     // a path must not enter a collection
+
+	allRenamings []catalogue.Rules // nil until renamings is called
+	usesNewNames bool
+
+	draft *draft // nil until there is an editor
 }
 
 // read calls use with a reader, and returns the error with which that gives up.

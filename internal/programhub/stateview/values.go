@@ -49,10 +49,13 @@ func (v value) signed() int64 {
 
 // apart returns a number that did not fit its place, and its kind. That is 0 if the place has the value.
 func (v value) apart() (kind catalogue.Kind, bits uint64) {
-	var number catalogue.Wide
-	if key := catalogue.WideKey(v.place()); v.object.ID != 0 {
+	key := catalogue.WideKey(v.place())
+	number, isChanged := v.changedApart[key]
+	switch {
+	case isChanged:
+	case v.object.ID != 0:
 		copy(number[:], v.object.Fact(key))
-	} else if v.blocks[key/protocol.BlockSize] != nil {
+	case v.blocks[key/protocol.BlockSize] != nil:
 		v.readInto(number[:], key)
 	}
 	return catalogue.Kind(number[0]), binary.LittleEndian.Uint64(number[1:])
@@ -261,6 +264,9 @@ func (v value) asObject() (heap.Object, bool) {
 
 	p := v.leaf().pointer
 	o, ok := v.heap.Find(p.target)
+	if changed := v.draft.changedMap(p.target); changed != nil {
+		o, ok = changed.Object, true
+	}
 	return o, ok && p.to == protocol.ToObject && o.Class == class
 }
 

@@ -30,6 +30,9 @@ type StateRequest struct {
 	Path  string `json:"path,omitempty"`
 	Depth int    `json:"depth,omitempty"` // 0: as deep as the hub allows
 	After string `json:"after,omitempty"` // Omission.Next of an earlier answer
+
+	NewNames bool       `json:"newNames,omitempty"` // the value has renamed fields and roots under their new names
+	Edit     *StateEdit `json:"edit,omitempty"`     // for SetValue and DeleteValue, which also take Path
 }
 
 // StateAnswer answers a StateRequest with one of its fields.
@@ -44,6 +47,9 @@ type StateAnswer struct {
 	AllCopies *AllCopies   `json:"allCopies,omitempty"`
 
 	HandsOver *State `json:"handsOver,omitempty"` // as it was before
+
+	Edited *EditedValue `json:"edited,omitempty"`
+	Ticket string       `json:"ticket,omitempty"` // with Edited: see StateEdit
 }
 
 // The causes of a StateError. With all but OutcomeUnknown, the request has had no effect.
@@ -127,8 +133,11 @@ type StateValue struct {
 	Path    string          `json:"path"`
 	Type    string          `json:"type,omitempty"`
 	Value   json.RawMessage `json:"value"`
-	Omitted []Omission      `json:"omitted"`         // the first few; empty exactly if Value is whole
-	IsShape bool            `json:"shape,omitempty"` // Value has only fields, types and lengths
+	Omitted []Omission      `json:"omitted"` // the first few; empty exactly if Value is whole
+
+	// Renamed has the new names of the renamed fields and roots in Value, by their stored ones.
+	Renamed map[string]string `json:"renamed,omitempty"`
+	IsShape bool              `json:"shape,omitempty"` // Value has only fields, types and lengths
 
 	Parked *ParkedWork `json:"parked,omitempty"` // of the whole state
 }

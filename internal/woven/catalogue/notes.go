@@ -15,6 +15,7 @@ const (
 	OfLocalZone Topic = "zone "      // a name for the local time zone of a copy that has joined; none
 	OfMethods   Topic = "methods "   // an interface of generic code, " of " and a type in it; the interface that it stands for
 	OfHiding    Topic = "hidden "    // a field, type or root, a space, and how often it has been hidden or shown; none
+	OfRenamings Topic = "renamed "   // a build; its list renamed
 	OfLateField Topic = "late "      // a field that is stored only in values which copies make after their join; its type
 )
 
