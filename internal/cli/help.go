@@ -50,12 +50,15 @@ With -hub, other machines can also join with the same program from "distgear bui
 
 A program with roots in distgear.yaml runs as -copies instead, which each run main and share those roots. With -hub they share them with copies on other machines too, and the state stays at the hub.
 
+-test runs your end-to-end tests against one address that leads to all copies, and returns their exit code. That front also takes the server's own TCP ports, so it needs no {copy}. Meanwhile -faults ends copies and starts them again: stop with SIGTERM, kill with SIGKILL, and restart all in turn. These wait until their copy has no request or connection, whereas cut kills one in the middle of a request. The exit code is 1 if a copy ends by itself or does not come back, and 4 if the tests pass without a fault or at one copy alone.
+
 The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is tested only under qemu.
 
 What differs from Go, with the message of each refusal and its remedy: https://github.com/distgear/distgear/blob/main/docs/reference/differences.md`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
   distgear run -n 3 -explain -spread main.worker main.go
   distgear run -copies 3 . '127.0.0.1:808{copy}'
+  distgear run -copies 3 -faults stop,kill,restart -test 'go test ./e2e' . 127.0.0.1:8080
   distgear run -hosts a,b,c ./cmd/render
   distgear run -hub nats://h1.example:4222 -workers 8 ./cmd/render`,
 	},
@@ -110,7 +113,7 @@ SIGTERM or Ctrl-C ends the worker as soon as its member has handed over its goro
 	},
 	"test": {
 		short: "Run Go tests as several processes",
-		long: `Runs "go test", with its flags, output and exit code. The tests of each package run as several processes on this machine. Results are not cached.
+		long: `Runs "go test", with its flags, output and exit code. The tests of each package run as several processes on this machine. Results are not cached. The roots in distgear.yaml are ignored: "distgear run -copies 3 -test COMMAND" tests copies.
 
 Short goroutines usually stay at home; -spread all sends them to other processes too. Go's flags -c, -o, -exec and -fuzz are refused. If a test has a flag with one of the names below, give it after -args.`,
 		example: `  distgear test -n 3 ./...

@@ -122,6 +122,8 @@ var policy = []importRule{
 	{path: "internal/program/front", may: "internal/transport/direct internal/woven/protocol"},
 	// Starts the processes of a run, by default with a host of their own.
 	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/front internal/program/host internal/woven/protocol"},
+	// Runs a command against copies, behind a front and under faults.
+	{path: "internal/program/trial", may: "internal/program/launch internal/woven/protocol"},
 
 	// ── NATS, and commands between nodes over it.
 
@@ -249,7 +251,7 @@ var policy = []importRule{
 	// Builds, checks and runs programs.
 	{path: "internal/cli/programs", may: ". internal/cli/command internal/cli/show internal/address internal/bytesize internal/durations internal/settings internal/woven/protocol " +
 		"internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
-		"internal/program/sshhosts internal/program/toolchain internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
+		"internal/program/sshhosts internal/program/toolchain internal/program/trial internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
 	// A client of the gateway, which also starts hubs and backs them up.
 	{path: "internal/cli", may: "internal/fault internal/seal internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
 		"internal/address internal/bytesize internal/certs internal/durations internal/program/relay internal/programhub/pool internal/programhub/status internal/rights internal/schedules internal/settings internal/userjson " + cobra + " " + screen},
