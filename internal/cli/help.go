@@ -222,7 +222,9 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		short: "Show a state as JSON",
 		long: `Shows the state, or the part at PATH, as it is at one moment. PATH is a root, followed by fields, indexes and keys as in Go. The PATH distgear.inherit lists the work that copies inherit from each other.
 
-An answer has at most about 256 KiB. The value is marked with "$omitted" where something is left out, and standard error has the commands that show the rest. With --json, the result is an object with the fields "value" and "omitted".`,
+An answer has at most about 256 KiB. The value is marked with "$omitted" where something is left out, and standard error has the commands that show the rest. With --json, the result is an object with the fields "value" and "omitted".
+
+A value that distgear.yaml lists in hidden is shown as "$hidden". With the right observe, the result has only fields, types and lengths.`,
 	},
 	"state copies": {
 		short: "List the copies of a state",
@@ -348,7 +350,10 @@ Later commands use the login for this gateway only, unless flags or the environm
 		long:    `Writes the entry, which has only a hash, to standard output, and the token to standard error.`,
 		example: `  distgear token anna --may operate >> rights.yaml`,
 	},
-	"audit": {short: "List what operators have done, newest first"},
+	"audit": {
+		short: "List what operators have done, newest first",
+		long:  `With --reads, it lists who has read the values of which state, object, run or task. A gateway records a client's reads of one of these once in ten minutes, and never a key or a value.`,
+	},
 
 	"raise": {
 		short: "Raise an event and wait for its result",
