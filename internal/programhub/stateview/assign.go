@@ -275,7 +275,7 @@ func (e *editor) setStruct(v value, l *literal) {
 	}
 }
 
-// hasLock reports whether goroutines may wait at the value itself, so that it must stay where it is.
+// hasLock reports whether goroutines synchronize at the value itself, so that it must stay where it is.
 func (v value) hasLock() bool {
 	var within func(n *catalogue.Node) bool
 	within = func(n *catalogue.Node) bool {
@@ -283,7 +283,8 @@ func (v value) hasLock() bool {
 			return false
 		}
 		kind := n.Type.Kind
-		return kind == catalogue.Lock || kind == catalogue.Counter || kind == catalogue.Tickets || slices.ContainsFunc(n.Fields, within)
+		isAtomic := strings.HasPrefix(n.Type.Name, "sync/atomic.")
+		return isAtomic || kind == catalogue.Lock || kind == catalogue.Counter || kind == catalogue.Tickets || slices.ContainsFunc(n.Fields, within)
 	}
 	return within(v.node)
 }
@@ -356,7 +357,7 @@ func (e *editor) resolveReferences(l *literal) {
 	}
 
 	path := l.member("$ref")
-	if path == nil {
+	if path == nil || l.ref != nil {
 		return
 	}
 	p, found := e.find(path.text())

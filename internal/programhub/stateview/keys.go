@@ -112,9 +112,7 @@ func (e *editor) findKey(m storedMap, key *literal) (found entry, ok bool) {
 
 // newKey returns an entry without an element.
 func (e *editor) newKey(m storedMap, key *literal) protocol.Entry {
-	if key.ref == nil {
-		e.resolveReferences(key)
-	}
+	e.resolveReferences(key)
 	made, fault := e.makeKey(m, key)
 	if fault != "" {
 		e.refuse(status.BadRequest, "cannot get this key, because it has %s", fault)
