@@ -51,9 +51,10 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 		atStart("net", "$0.dgBeforeReadingDatagram()", "netFD."+read)
 	}
 
-	// A standby stands still, and shares its listeners with its launcher. Each collection would enable all goroutines.
-	atStart("runtime", "if dgStandby.isFrozen.Load() { return }", "schedEnableUser")
-	atStart("runtime", "if dgRunsWhileFrozen($1) { return true }", "schedEnabled")
+	// A standby stands still, and shares its listeners with its launcher. A copy that pauses stands still too. Each
+	// collection would enable all goroutines.
+	atStart("runtime", "if dgStandby.isFrozen.Load() || dgPause.isOn.Load() { return }", "schedEnableUser")
+	atStart("runtime", "if dgPause.isOn.Load() { return dgRunsInPause($1) }; if dgRunsWhileFrozen($1) { return true }", "schedEnabled")
 	atStart("net", "$0.fd.dgBeforeClosingListener()", "TCPListener.close", "UnixListener.close")
 	atStart("net", "dgBeforeListeningForDatagrams($0.net, $2)", "netFD.listenDatagram")
 	edits["net"] = append(edits["net"], patch.Wrap("netFD.listenStream", "fileListener"))

@@ -58,7 +58,9 @@ const (
 
 // DGCacheLock lets goroutines be admitted without the upper half, until DGUncacheToken.
 func DGCacheLock(p unsafe.Pointer, a DGAdmission) {
-	atomic.Storeuintptr(dgTokenEntry(p), uintptr(p)|uintptr(a))
+	if !dgPause.stopsAtUnlock.Load() {
+		atomic.Storeuintptr(dgTokenEntry(p), uintptr(p)|uintptr(a))
+	}
 }
 
 func (m *dgCopyMutex) cached() DGAdmission {
@@ -115,6 +117,9 @@ func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
 func (m *dgCopyMutex) afterUnlock(use DGLockUse) {
 	if m.cached() == DGAdmitsNone {
 		DGUpper.LockIsFree(unsafe.Pointer(m), use)
+		if dgPause.stopsAtUnlock.Load() {
+			dgOfferStop()
+		}
 	}
 }
 

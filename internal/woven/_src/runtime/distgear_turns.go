@@ -22,6 +22,8 @@ type dgTurn struct {
 	mustYield bool // it has held commits back since it last blocked
 
 	sleepsAt *dgCopyMutex // the mutex for which the goroutine waits, or nil
+
+	stop dgStop // see distgear_pause.go
 }
 
 // DGInChangeOfMap stands for the code of a change that would need a walk up the stack to be named.
@@ -65,6 +67,9 @@ func dgEndTurn() {
 		if turn.mustYield && dgCanBlock() {
 			turn.mustYield = false
 			DGUpper.BeforeBlocking()
+		}
+		if dgPause.isOn.Load() {
+			dgOfferStop()
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (s *standbyState) begin() {
 // enter tells the hub and the launcher of the next phase.
 func (s *standbyState) enter(phase protocol.Phase, body []byte) {
 	s.phase = phase
-	member.Send(&protocol.Message{Kind: protocol.Role, Count: uint64(phase), Body: body})
+	member.Send(&protocol.Message{Kind: protocol.Role, Count: uint64(phase), Needs: protocol.CanPause, Body: body})
 	member.Flush()
 	s.tellLauncher([]byte{protocol.ControlPhase, byte(phase)})
 }

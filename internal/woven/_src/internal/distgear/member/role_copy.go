@@ -45,6 +45,8 @@ func (r *copyRole) handle(m protocol.Message) {
 		forgetWaitersOf(m.Process)
 		hangs.endedAt[m.Process] = runtime.DGNow()
 		r.server.NoteDeparture(m.Process)
+	case m.Kind == protocol.Notice:
+		stillness.handle(&m)
 	case m.Kind == protocol.End:
 		r.exitAsTold(&m)
 	default:
@@ -70,6 +72,9 @@ func (r *copyRole) serve(m moment, onLink bool) {
 		m.someIdle, m.allIdle = runtime.DGIdle()
 		twins.dropUnused(m.now)
 		r.server.Watch(m.now)
+		if stillness.number != 0 {
+			stillness.advance(m)
+		}
 	}
 	if retirement.hasBegun {
 		schedule.commitAt, schedule.commitWhenIdle = 0, false

@@ -181,12 +181,17 @@ func (t *exposedTurn) splitIfStuck(gap int64, isIdle bool) bool {
 		guard.WarnOfLongTurn(image.Describe(t.Place))
 	}
 
+	storeStepSoFar(t.DGTurn, !isBlocked)
+	guard.Changed()
+	return true
+}
+
+// storeStepSoFar moves the changes of another goroutine's open step into the draft.
+func storeStepSoFar(t runtime.DGTurn, neverBlocks bool) {
 	steps.latest, latestChange.object = 0, 0
-	if changed := (*mapsOfStep)(t.Split(!isBlocked, encodeMarked)); changed != nil {
+	if changed := (*mapsOfStep)(t.Split(neverBlocks, encodeMarked)); changed != nil {
 		changed.encode()
 	}
 	fillNewObjects()
 	noteSharingByStep()
-	guard.Changed()
-	return true
 }
