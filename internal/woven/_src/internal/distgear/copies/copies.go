@@ -45,6 +45,7 @@
 //   - type_names.go, symbols.go: the stored names of types; those of code and variables
 //   - constants.go, modules.go: what values mean, and whose state it is
 //   - widenings.go, wide_numbers.go, wide_objects.go, wide_maps.go: numbers that are wider than the stored ones
+//   - secrets.go: the notes about what no view shows
 //   - unknown.go: what only another build understands
 //
 // The stored form:
