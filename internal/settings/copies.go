@@ -28,11 +28,13 @@ type Copies struct {
 	Hidden []string // the fields, types and roots that no view shows
 	Shown  []string // those that an earlier build has hidden, and that views may show again
 
+	Statistics []string // the fields, structs and roots whose counters are committed late
+
 	// These say how the build differs from the stored state. An entry of the last is old=new.
 	Dropped, Added, Renamed []string
 }
 
-var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "hidden", "shown", "dropped", "added", "renamed"}
+var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "hidden", "shown", "statistics", "dropped", "added", "renamed"}
 
 // AreMeant reports whether the program is to run as copies. With one active copy it needs no roots: a chat may keep
 // nothing but its connections.
@@ -74,6 +76,8 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 		c.Join = text
 	case "settings":
 		c.Settings = SplitList(text)
+	case "statistics":
+		c.Statistics, err = parseStoredNames(text)
 	case "inherit":
 		c.Inherit, err = parseInherited(text)
 	case "accept":

@@ -85,7 +85,7 @@ func parseSourceArgs(c *cobra.Command, args []string) (goArgs, error) {
 func copiesToCheck(c settings.Copies) *check.Copies {
 	return &check.Copies{
 		Roots: c.Roots, Own: c.Own, Shared: c.Shared, Settings: c.Settings, Inherit: c.Inherit, Accept: c.Accept, Join: c.Join,
-		Hidden:   c.HiddenInSource(),
+		Hidden: c.HiddenInSource(), Statistics: c.Statistics,
 		Unlocked: c.Unlocked != "", OneActive: c.Active == "one", OwnShutdown: c.Shutdown == "own",
 	}
 }

@@ -139,7 +139,11 @@ func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error
 // chosenKey matches a line that begins one of the keys that init chooses.
 var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|inherit|join|active|shutdown|unlocked)["']?\s*:`)
 
-var keyOfHiding = regexp.MustCompile(`(?m)^["']?(hidden|shown)["']?\s*:`)
+// These match the keys that init proposes only if the file lacks them.
+var (
+	keyOfHiding     = regexp.MustCompile(`(?m)^["']?(hidden|shown)["']?\s*:`)
+	keyOfStatistics = regexp.MustCompile(`(?m)^["']?statistics["']?\s*:`)
+)
 
 // formatPlan returns the file for a plan. earlier is the file that it replaces, or nil.
 func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
@@ -175,10 +179,14 @@ func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
 	writeList(&text, "settings", "Fields that follow the deployment, and are not stored.", plan.Settings)
 	writeInherited(&text, plan.Inherit)
 
-	// The user's own choice of what to hide stays.
+	// The user's own choices of what to hide, and of what a kill may lose, stay.
 	kept := otherKeys(string(earlier))
 	if !keyOfHiding.MatchString(kept) {
 		writeList(&text, "hidden", "What `distgear state show` and the console show to nobody. The copies share it all the same.", plan.Hidden)
+	}
+	if !keyOfStatistics.MatchString(kept) {
+		const meaning = "Counters that no answer waits for. A killed copy loses its last 100 ms of them, so take out any that must be exact."
+		writeList(&text, "statistics", meaning, plan.Statistics)
 	}
 	if kept != "" {
 		text.WriteString("\n" + kept)

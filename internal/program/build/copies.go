@@ -38,7 +38,10 @@ func (b *Builder) approve(ctx context.Context) error {
 
 // NamesOf returns the names in the settings that a build must find in the source.
 func NamesOf(s settings.Copies) roots.Names {
-	return roots.Names{Roots: s.Roots, Fields: slices.Concat(s.Own, s.Shared), Settings: s.Settings, Join: s.Join, Inherit: s.Inherit, Hidden: s.HiddenInSource()}
+	return roots.Names{
+		Roots: s.Roots, Fields: slices.Concat(s.Own, s.Shared), Settings: s.Settings, Join: s.Join, Inherit: s.Inherit,
+		Hidden: s.HiddenInSource(), Statistics: s.Statistics,
+	}
 }
 
 // withRoots returns a Builder for woven builds in whose source the roots are marked. It ends with b.

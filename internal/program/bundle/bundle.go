@@ -75,6 +75,8 @@ type Sharing struct {
 
 	Hidden, Shown []string `json:",omitempty"`
 
+	Statistics []string `json:",omitempty"`
+
 	Dropped, Added, Renamed []string
 }
 

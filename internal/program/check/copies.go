@@ -20,6 +20,7 @@ import (
 type Copies struct {
 	Roots, Own, Shared, Settings, Inherit, Accept []string // as in distgear.yaml
 	Hidden                                        []string // without those that are dropped
+	Statistics                                    []string
 	Join                                          string
 	Unlocked                                      bool // the roots may be changed without a shared lock
 	OneActive, OwnShutdown                        bool // the first implies the second
@@ -113,7 +114,10 @@ func (p *program) checkNames(settings Copies) error {
 	for _, pkg := range p.packages {
 		packages = append(packages, marking.Package{ImportPath: pkg.ImportPath, Name: pkg.types.Name(), Dir: pkg.Dir, GoFiles: slices.Concat(pkg.GoFiles, pkg.CgoFiles)})
 	}
-	_, err := marking.Mark(packages, marking.Names{Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Settings: settings.Settings, Join: settings.Join, Inherit: settings.Inherit, Hidden: settings.Hidden})
+	_, err := marking.Mark(packages, marking.Names{
+		Roots: settings.Roots, Fields: slices.Concat(settings.Own, settings.Shared), Settings: settings.Settings, Join: settings.Join,
+		Inherit: settings.Inherit, Hidden: settings.Hidden, Statistics: settings.Statistics,
+	})
 	return err
 }
 
@@ -168,6 +172,7 @@ func (c *copyChecker) check() []Finding {
 	}
 	c.reportVerdicts()
 	c.checkSettings()
+	c.checkStatistics()
 	c.checkPrivateState()
 	c.checkPrivateQueues()
 	c.checkSharedAccesses()

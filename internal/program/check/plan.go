@@ -18,7 +18,7 @@ type Plan struct {
 	Package, Module string // the import paths of the main package and of its module
 
 	Roots, Own, Shared, Settings, Inherit []Choice
-	Hidden                                []Choice
+	Hidden, Statistics                    []Choice
 	Join                                  Choice   // its name is empty if the first Accept is the right moment
 	WhyOneActive                          []string // empty if all copies may serve
 
@@ -40,7 +40,7 @@ func (p *Plan) Copies() Copies {
 	}
 	return Copies{
 		Roots: names(p.Roots), Own: names(p.Own), Shared: names(p.Shared), Settings: names(p.Settings), Inherit: names(p.Inherit),
-		Join: p.Join.Name, OneActive: len(p.WhyOneActive) > 0, OwnShutdown: true,
+		Statistics: names(p.Statistics), Join: p.Join.Name, OneActive: len(p.WhyOneActive) > 0, OwnShutdown: true,
 	}
 }
 
@@ -97,6 +97,7 @@ func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 	p.chooseJoin()
 	p.chooseActive()
 	p.listHidden()
+	p.listStatistics()
 
 	p.Findings = p.checker().check()
 	return p

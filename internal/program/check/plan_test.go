@@ -17,6 +17,8 @@ func TestChoose(t *testing.T) { comparePlans(t, "plans.txtar") }
 
 func TestChoose_InheritedWork(t *testing.T) { comparePlans(t, "debts.txtar") }
 
+func TestChoose_Statistics(t *testing.T) { comparePlans(t, "statistics.txtar") }
+
 func comparePlans(t *testing.T, file string) {
 	archive, err := txtar.ParseFile(filepath.Join("testdata", file))
 	if err != nil {
@@ -72,8 +74,8 @@ func parseCopies(text string) Copies {
 	}
 	return Copies{
 		Roots: lists["roots"], Own: lists["own"], Shared: lists["shared"], Settings: lists["settings"], Join: strings.Join(lists["join"], " "),
-		Inherit:   slices.DeleteFunc(strings.Split(strings.Join(lists["inherit"], " "), ", "), func(entry string) bool { return entry == "" }),
-		OneActive: lists["active"] != nil, OwnShutdown: lists["shutdown"] != nil,
+		Inherit:    slices.DeleteFunc(strings.Split(strings.Join(lists["inherit"], " "), ", "), func(entry string) bool { return entry == "" }),
+		Statistics: lists["statistics"], OneActive: lists["active"] != nil, OwnShutdown: lists["shutdown"] != nil,
 	}
 }
 
@@ -82,9 +84,9 @@ func describePlan(p *Plan) string {
 	if c.OneActive {
 		keys[0] = "active: one"
 	}
-	for i, entries := range [][]string{c.Roots, c.Shared, c.Own, c.Settings, strings.Fields(c.Join), strings.Fields(strings.Join(c.Inherit, ", "))} {
+	for i, entries := range [][]string{c.Roots, c.Shared, c.Own, c.Settings, strings.Fields(c.Join), strings.Fields(strings.Join(c.Inherit, ", ")), c.Statistics} {
 		if len(entries) > 0 {
-			keys = append(keys, []string{"roots", "shared", "own", "settings", "join", "inherit"}[i]+": "+strings.Join(entries, " "))
+			keys = append(keys, []string{"roots", "shared", "own", "settings", "join", "inherit", "statistics"}[i]+": "+strings.Join(entries, " "))
 		}
 	}
 	return strings.Join(keys, "; ") + " => " + describeRemarks(p.Findings)

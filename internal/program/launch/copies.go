@@ -21,6 +21,8 @@ type Sharing struct {
 
 	Hidden, Shown []string
 
+	Statistics []string
+
 	Dropped, Added, Renamed []string
 }
 
@@ -64,6 +66,7 @@ func (s Sharing) Environment() []string {
 		protocol.EnvSettings + "=" + strings.Join(s.Settings, ","),
 		protocol.EnvHidden + "=" + strings.Join(s.Hidden, ","),
 		protocol.EnvShown + "=" + strings.Join(s.Shown, ","),
+		protocol.EnvStatistics + "=" + strings.Join(s.Statistics, ","),
 		protocol.EnvDropped + "=" + strings.Join(s.Dropped, ","),
 		protocol.EnvAdded + "=" + strings.Join(s.Added, ","),
 		protocol.EnvRenamed + "=" + strings.Join(s.Renamed, ","),

@@ -1,6 +1,7 @@
 package roots
 
-// This file checks the names in the key hidden. They need no code, but one that matches nothing would hide nothing.
+// This file checks the names in the keys hidden and statistics. They need no code, but one that matches nothing would
+// have no effect.
 
 import (
 	"fmt"
@@ -8,19 +9,19 @@ import (
 	"strings"
 )
 
-func (x *index) checkHidden(names Names) (faults []error) {
-	// A variable can be hidden only as a root.
+func (x *index) checkParts(key string, entries []string, names Names) (faults []error) {
+	// A variable can be named only as a root.
 	among := slices.Clone(x.typesAndFields)
 	for _, root := range names.Roots {
 		among = append(among, &declaration{short: root, long: root})
 	}
 
-	for _, name := range names.Hidden {
+	for _, name := range entries {
 		if names.isPathFromRoot(name) {
 			continue
 		}
 		if _, err := find(name, among); err != nil {
-			faults = append(faults, fmt.Errorf("hidden: %w", err))
+			faults = append(faults, fmt.Errorf("%s: %w", key, err))
 		}
 	}
 	return faults

@@ -54,7 +54,7 @@ func (p *Package) declare(name string, mark marker) *declaration {
 func (p *Package) mayBeMeant(names Names) bool {
 	file, _, _ := strings.Cut(names.Join, ":")
 	return p.Name == "main" || slices.Contains(p.GoFiles, filepath.Base(file)) ||
-		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, names.Settings, names.Hidden, names.inheritedFunctions(), []string{names.Join, names.joinsAfter()}), func(name string) bool {
+		slices.ContainsFunc(slices.Concat(names.Roots, names.Fields, names.Settings, names.Hidden, names.Statistics, names.inheritedFunctions(), []string{names.Join, names.joinsAfter()}), func(name string) bool {
 			return strings.HasPrefix(name, p.Name+".") || strings.Contains(name, filepath.Base(p.ImportPath)+".")
 		})
 }

@@ -30,9 +30,10 @@ type Names struct {
 	Roots    []string
 	Fields   []string // those that are listed as own or shared
 	Settings []string // fields and variables
-	Hidden   []string // fields, types and roots
-	Join     string   // a function, "after" and a function, or a file and a line; empty means none
-	Inherit  []string // entries, as package duties reads them
+
+	Hidden, Statistics []string // fields, types and roots
+	Join               string   // a function, "after" and a function, or a file and a line; empty means none
+	Inherit            []string // entries, as package duties reads them
 }
 
 // joinsAfter returns the function at whose return the copy joins, or "".
@@ -92,7 +93,8 @@ func Mark(packages []Package, names Names) (map[string][]byte, error) {
 	}
 	markFields("own or shared", names.Fields)
 	markFields("settings", names.Settings)
-	faults = append(faults, x.checkHidden(names)...)
+	faults = append(faults, x.checkParts("hidden", names.Hidden, names)...)
+	faults = append(faults, x.checkParts("statistics", names.Statistics, names)...)
 
 	files := x.insert(insertions)
 	if faults = append(faults, x.markInherited(files, names.Inherit)...); len(faults) > 0 {

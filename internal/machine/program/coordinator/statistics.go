@@ -18,7 +18,7 @@ import (
 
 // statisticsState is the part of a Machine that only copies with statistics use.
 type statisticsState struct {
-	counting  []uint32 // the copies with an open Want, the oldest first
+	counting      []uint32 // the copies with an open Want, the oldest first
 	strangerWaits bool     // the first of entering has not been sent its turn
 }
 
