@@ -17,7 +17,7 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// A measurement runs specimen/ or debtor/, and prints figures. It returns an error for a wrong answer,
+// A measurement runs specimen/, debtor/ or bigcache, and prints figures. It returns an error for a wrong answer,
 // and never for a slow one.
 type measurement struct {
 	run         func(*bench) error
@@ -34,6 +34,7 @@ func measurements() map[string]measurement {
 		"takeover":  {measureTakeOvers, 5, 100_000, 3 * time.Second, false},
 		"rounds":    {measureRounds, 1000, 0, longLease, false},
 		"broadcast": {measureBroadcast, 500, 1000, longLease, false},
+		"counting":  {measureCounting, 60_000, 10_000, longLease, false},
 
 		"inheriting": {measureInheriting, 1, 100_000, longLease, true},
 		"owing":      {measureOwing, 16_000, 0, longLease, true},

@@ -170,7 +170,7 @@ func (j *judge) begin() error {
 
 func (j *judge) runStep(s step) error {
 	t := j.trial
-	t.hasFault = len(s.which) > 0
+	t.hasFault, t.kills = len(s.which) > 0, s.signal == syscall.SIGKILL
 	defer t.cleanUp()
 
 	checks := []func() error{t.checkCells}

@@ -44,7 +44,8 @@ func kinds() map[string]kind {
 		"tollbooth":   web(12345, newRateLimit),
 		"oidc":        web(9998, newOpenID),
 		"oauth2":      web(9096, newOAuth, "-d=false"),
-		"bigcache":    web(9090, newCache, "-shards", "16", "-maxInWindow", "1000"), // the defaults allocate 300 MB
+		"bigcache":    web(9090, newCacheWithStatistics, "-shards", "16", "-maxInWindow", "1000"), // the defaults allocate 300 MB
+		"exactcache":  web(9090, newCache, "-shards", "16", "-maxInWindow", "1000"),
 		"pushgateway": web(9091, newMetrics),
 		"coder":       web(8080, newPostedChat, ":8080"),
 		"melody":      web(5000, newSocketChat),

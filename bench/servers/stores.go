@@ -78,7 +78,12 @@ func newSessions(t *trial) model {
 }
 
 // newCache models bigcache's server: keys stay as they were written, and the statistics count each answered hit.
-func newCache(t *trial) model {
+func newCache(t *trial) model { return modelCache(t, false) }
+
+// newCacheWithStatistics is for a build that lists the hits in statistics. A kill may lose those since the last check.
+func newCacheWithStatistics(t *trial) model { return modelCache(t, true) }
+
+func modelCache(t *trial, killsLoseHits bool) model {
 	var hits atomic.Int64
 
 	story := func() error {
@@ -104,11 +109,15 @@ func newCache(t *trial) model {
 		})
 	}
 
+	var checked int64
 	checkHits := func() error {
 		var stats struct{ Hits int64 }
 		err := t.expectJSON(&stats, http.StatusOK, "GET /api/v1/stats", "")
-		if err == nil && stats.Hits < hits.Load() {
-			err = fmt.Errorf("the statistics have %d hits, after %d were answered", stats.Hits, hits.Load())
+		if err == nil && killsLoseHits && t.kills {
+			hits.Store(max(min(hits.Load(), stats.Hits), checked))
+		}
+		if checked = hits.Load(); err == nil && stats.Hits < checked {
+			err = fmt.Errorf("the statistics have %d hits, after %d were answered", stats.Hits, checked)
 		}
 		return err
 	}

@@ -31,6 +31,7 @@ type trial struct {
 	onAnswer  func(*http.Response) error // sees each HTTP answer; may be nil
 
 	hasFault  bool        // the current step stops a copy
+	kills     bool        // it does so with SIGKILL
 	disturbed atomic.Bool // connections may break now
 
 	leaving atomic.Pointer[departure] // nil while no single copy is being stopped
