@@ -19,7 +19,7 @@
 //   - hidden.go: what no result has
 //   - shape.go: the result of Shape
 //   - duties.go: the work that copies inherit
-//   - locks.go: the result of Locks
+//   - locks.go, lock_names.go: the results of Locks and NameLocks
 //   - edit.go: the result of Edit
 //   - literals.go, assign*.go: JSON as changes of values
 //   - writable.go: what no edit may change

@@ -18,7 +18,7 @@
 //   - walk.go, updates.go: following pointers; the frames for a process
 //   - drop.go, collector.go, reached.go, roots.go: a process lets go; the hub frees; what stays without a process
 //   - objects.go, holders.go, list.go, cache.go, snapshot.go: how all that is stored
-//   - view.go, frozen.go, operator.go: reading now, reading an earlier moment, and changing for operators
+//   - view.go, view_roots.go, frozen.go, operator.go: reading now, reading an earlier moment, and changing for operators
 package heap
 
 import (
