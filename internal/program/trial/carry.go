@@ -115,9 +115,9 @@ func (t *trial) awaitFirstBytes(d *door, c client) (k *link, isGreeted bool) {
 	}
 
 	// The side that speaks first ends the wait of the other.
-	greeted := make(chan bool)
+	greeted, server := make(chan bool), k.reader
 	go func() {
-		_, err := k.reader.Peek(1)
+		_, err := server.Peek(1)
 		_ = c.conn.SetReadDeadline(time.Now())
 		timeout, ok := errors.AsType[net.Error](err)
 		greeted <- !ok || !timeout.Timeout()

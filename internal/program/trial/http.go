@@ -47,7 +47,7 @@ func readResponse(r *bufio.Reader, request *http.Request) (head []byte, response
 
 	head, err := readHead(r)
 	if err == nil {
-		response, _ = http.ReadResponse(bufio.NewReader(bytes.NewReader(head)), request) //nolint:bodyclose // it has only the head
+		response, _ = http.ReadResponse(bufio.NewReader(bytes.NewReader(head)), request)
 	}
 	return head, response
 }
@@ -126,7 +126,7 @@ func (t *trial) exchange(c client, k *link, head []byte, request *http.Request) 
 		}
 	}()
 
-	response, err := copyAnswer(c.conn, k.reader, request)
+	response, err := copyAnswer(c.conn, k.reader, request) //nolint:bodyclose // the response has only the head
 	if response == nil && err == nil {
 		t.tunnel(c, k, sent)
 		return false

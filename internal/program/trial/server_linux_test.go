@@ -42,7 +42,7 @@ func serve(number, mode string, addresses []string) {
 		case "lines", "greets":
 			go serveLines(listener, name, mode == "greets")
 		default:
-			go http.Serve(listener, handlers(name, asked, listener))
+			go func() { _ = http.Serve(listener, handlers(name, asked, listener)) }()
 		}
 		report(protocol.TrialAccepts, asked, listener)
 	}

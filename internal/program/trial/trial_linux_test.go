@@ -333,7 +333,7 @@ func TestTrial_ProvesNothing(t *testing.T) {
 	})
 	t.Run("at one copy", func(t *testing.T) {
 		b := newBench(t, "lines").start()
-		if c := b.dial(); c.say("GET key\r\n") != c.say("GET key\r\n") {
+		if c := b.dial(); c.say("GET one\r\n") != c.say("GET two\r\n") {
 			t.Error("a connection has changed its copy")
 		}
 		b.finish(0).expect(ExitUnproven, "1 + 0 + 0 connections", "one copy has served all")
