@@ -185,7 +185,7 @@ func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
 		writeList(&text, "hidden", "What `distgear state show` and the console show to nobody. The copies share it all the same.", plan.Hidden)
 	}
 	if !keyOfStatistics.MatchString(kept) {
-		const meaning = "Counters that no answer waits for. A killed copy loses its last 100 ms of them, so take out any that must be exact."
+		const meaning = "Counters that no answer waits for. A killed copy loses its last second of them, so take out any that must be exact."
 		writeList(&text, "statistics", meaning, plan.Statistics)
 	}
 	if kept != "" {

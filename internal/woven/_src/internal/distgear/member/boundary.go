@@ -1,7 +1,7 @@
 package member
 
-// This file and boundary_objects.go are the border to package copies. With the Form of form.go and the two methods of
-// graft.go, they have all that either package knows of the other.
+// This file and boundary_objects.go are the border to package copies. With the Form of form.go, the two methods of
+// graft.go and the two functions of statistics.go, they have all that either package knows of the other.
 //
 // Package member decides when things happen: it runs the link, finishes steps, makes commits, moves tokens and
 // collects objects. Package copies decides what the bytes are, and when the server may join and answer.

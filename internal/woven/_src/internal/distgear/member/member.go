@@ -85,6 +85,7 @@
 //   - steps.go, locks.go: committing only finished work; locks that survive their holder
 //   - turns.go, holds.go: keeping an owner's turn whole; letting commits wait for a goroutine
 //   - stillness.go, stillness_look.go, stillness_obstacles.go: standing still while an operator changes the state
+//   - statistics.go: counters to which copies add without a message
 //   - retirement.go: leaving the state before shutdown code changes it
 //   - abandoned_channels.go: finding the goroutines that wait for one of a dead copy
 //   - graft.go: letting an object of the copy's start take the place of a stored one

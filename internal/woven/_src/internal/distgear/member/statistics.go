@@ -9,6 +9,7 @@ package member
 // right. The operations are thus as consistent as those on other words, and only a death loses any.
 
 import (
+	"internal/distgear/diff"
 	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/tenure"
@@ -17,8 +18,9 @@ import (
 )
 
 const (
-	// lateCommit is the time after which an addition is committed at the latest.
-	lateCommit = 100 * millisecond
+	// lateCommit is the time after which an addition is committed at the latest. Each such commit costs a ledger
+	// round, and an update in every other copy.
+	lateCommit = 1000 * millisecond
 
 	// longestTurnToAdd bounds how long a copy keeps its right to add while another waits.
 	longestTurnToAdd = 20 * millisecond
@@ -59,7 +61,7 @@ func ListStatistics(find CounterFinder, list uint64) {
 	switch {
 	case runtime.DGHasOneActive:
 		b.held = protocol.UseAlone
-	case lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvModes)), "guesses"):
+	case lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvModes)), "state-tools"):
 		b.sendWant(protocol.NoUse)
 	default:
 		b.held = protocol.UseByWord // some hub would not understand a Want
@@ -210,4 +212,21 @@ func (o *object) compareCounters(low, high uintptr) (rest uintptr) {
 		low = offset + uintptr(width)
 	}
 	return low
+}
+
+// compareCountersUnderVagueMarks follows the comparison of a range on a hot card. That has left out all that assembly or the
+// kernel may be writing for an open step, which can be the whole object. A loader must get the additions all the same.
+func (o *object) compareCountersUnderVagueMarks(low, high uintptr) {
+	for low < high {
+		offset, width := statistics.find(o, low)
+		if width == 0 || offset >= high {
+			return
+		}
+
+		word, size := unsafe.Add(o.address, offset), uintptr(width)
+		if !diff.Equal(word, runtime.DGTwin(word), size) && runtime.DGUnmarked(word, size, true) != (runtime.DGMask{}) {
+			o.encodeDifference(word, width)
+		}
+		low = offset + size
+	}
 }

@@ -149,6 +149,9 @@ func (o *object) compareHot(low, high uintptr) {
 		} else {
 			o.compareUnmarked(low, high, false)
 		}
+		if statistics.find != nil && !runtime.DGIsAbsent(uintptr(o.address)+low) {
+			o.compareCountersUnderVagueMarks(low, high)
+		}
 		if runtime.DGCheckpoints {
 			o.exposeIfNamedByAssembly(before)
 		}
