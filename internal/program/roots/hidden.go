@@ -10,8 +10,16 @@ import (
 )
 
 func (x *index) checkParts(key string, entries []string, names Names) (faults []error) {
+	// A copy knows its program's package only as main, so an entry with that package's path would have no effect.
+	var among []*declaration
+	for _, d := range x.typesAndFields {
+		if strings.HasPrefix(d.short, "main.") {
+			d = &declaration{short: d.short, long: d.short}
+		}
+		among = append(among, d)
+	}
+
 	// A variable can be named only as a root.
-	among := slices.Clone(x.typesAndFields)
 	for _, root := range names.Roots {
 		among = append(among, &declaration{short: root, long: root})
 	}

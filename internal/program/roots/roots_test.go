@@ -76,7 +76,7 @@ func TestMark_HiddenNamesFieldsTypesAndRoots(t *testing.T) {
 		t.Error(err)
 	}
 
-	for _, name := range []string{"main.server.adr", "main.other"} { // the latter is a variable, but no root
+	for _, name := range []string{"main.server.adr", "shop.server.addr", "main.other"} { // the last is a variable, but no root
 		names.Hidden = []string{name}
 		if _, err := mark(t, names); err == nil || !strings.Contains(err.Error(), `hidden: "`+name+`" matches nothing`) {
 			t.Errorf("%s: %v", name, err)
