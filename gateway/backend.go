@@ -59,6 +59,7 @@ type backend interface {
 	boardBackend
 	programBackend
 	stateBackend
+	transferBackend
 	keyBackend
 
 	// The audit.

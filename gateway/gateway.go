@@ -225,6 +225,8 @@ func (h *handler) routes() []route {
 		{"GET", "/v1/states/{name}/copies", h.listStateCopies, valueFree()},
 		{"POST", "/v1/states/{name}/set", h.setInState, operating()},
 		{"POST", "/v1/states/{name}/delete", h.deleteInState, operating()},
+		{"POST", "/v1/states/{name}/export", h.exportState, operating()},
+		{"POST", "/v1/states/{name}/import", h.importState, operating()},
 		{"POST", "/v1/states/{name}/drop", h.dropState, operating()},
 		{"POST", "/v1/states/{name}/handover", h.handOverState, operating()},
 		{"GET", "/v1/keys", h.listKeys, valueFree()},

@@ -88,6 +88,9 @@ func describeState(s *fsm.State, name string, durable bool) *status.State {
 	}
 	copies, _ := m.Count()
 	state := &status.State{Name: name, Copies: copies, Durable: durable, Objects: m.HeapUsage().Objects, InMemory: inMemory, OnDisk: onDisk}
+	if state.Importing = m.IsImporting(); state.Importing {
+		state.Copies = 0
+	}
 	state.Parked = stateview.Parked(m.ListRoots())
 
 	roles := m.Roles()
@@ -210,6 +213,10 @@ func (h *Hub) dropState(ctx context.Context, name string) (*status.State, error)
 	state, err := h.findState(ctx, name)
 	if err != nil {
 		return nil, err
+	}
+
+	if state.Importing {
+		return nil, status.StateErrorf(status.Conflict, "an import is making the state %q; end that command, and it leaves nothing behind", name)
 	}
 
 	switch code, copies, err := h.operateOnState(ctx, state, proto.VerbProgramDrop, "drop"); {

@@ -228,12 +228,20 @@ func adviseLenient(err error, advice string) error {
 // do sends a request and returns the response, whose body the caller must close. A status of
 // 400 or above is returned as an error.
 func (c *client) do(ctx context.Context, method, path string, body []byte, accept string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
+	return c.send(ctx, method, path, body, nil, accept)
+}
+
+// send is do for a request that may have a file in place of its body. A file cannot be sent twice, so the path must then
+// be one that no proxy changes: see moveSlashesToQuery.
+func (c *client) send(ctx context.Context, method, path string, body []byte, file io.Reader, accept string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.base+path, cmp.Or[io.Reader](file, bytes.NewReader(body)))
 	if err != nil {
 		return nil, command.Errorf(command.Usage, "%w", err)
 	}
 
-	if body != nil {
+	if file != nil {
+		req.Header.Set("Content-Type", "application/jsonl")
+	} else if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	if u, err := user.Current(); err == nil {

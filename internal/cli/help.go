@@ -208,12 +208,13 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		long:  `Ends all processes of a program run at once, with exit code 2. Deferred calls and signal handlers do not run. Home prints who has stopped the run, and the reason.`,
 	},
 	"state": {
-		short: "List, show, mend and drop the states that copies of servers share",
+		short: "List, show, mend, export and drop the states that copies of servers share",
 		long:  `A state is all that is reachable from the roots of a server. It stays at the hub when all copies have ended. Without a subcommand, this lists the states.`,
 		example: `  distgear state list
   distgear state show shop 'srv.sessions[anna]'
   distgear state set shop 'srv.stock[tea]' 12
   distgear state locks shop
+  distgear state export shop > shop.jsonl
   distgear state handover chat
   distgear state drop shop`,
 	},
@@ -266,9 +267,25 @@ The second table counts how often a copy had to ask the hub for a lock, an atomi
 
 The command refuses unless a standby is ready, and returns when that serves.`,
 	},
+	"state export": {
+		short: "Write all of a state as JSON Lines",
+		long: `Writes one moment of a state to the standard output, while its copies serve. The file has every value, also those of hidden fields, so keep it like a backup. The command needs the right operate, and is audited.
+
+Only exit code 0 means that the file is whole. The progress goes to the standard error.`,
+		example: `  distgear state export shop > shop.jsonl
+  distgear state export shop | jq -c 'select(.key == "anna")'`,
+	},
+	"state import": {
+		short: "Make a new state of an export",
+		long: `Reads a file of "distgear state export" from the standard input, and makes a state of it. The name must be free. Copies can join once the command has ended, and then inherit the work of those that had the exported state.
+
+A file that is cut off, or in which a value does not fit its type, is refused with its line, and leaves nothing behind. The command needs the right operate, and is audited.`,
+		example: `  distgear state import shop < shop.jsonl
+  jq -c 'select(.key != "anna")' shop.jsonl | distgear state import staging`,
+	},
 	"state drop": {
 		short: "Delete a state",
-		long:  `Deletes a state that has no copies. Only a backup brings it back. The next copy begins a new state with the values of its start-up.`,
+		long:  `Deletes a state that has no copies. Only an export or a backup brings it back. The next copy begins a new state with the values of its start-up.`,
 	},
 	"nodes": {
 		short: "List nodes",

@@ -24,6 +24,7 @@ func (a *app) stateCmd() *cobra.Command {
 	c, list := a.listCmd("states", stateRows), a.listCmd("states", stateRows)
 	c.Use, c.Args, list.Use = "state", cobra.NoArgs, "list [PREFIX]"
 	c.AddCommand(list, a.stateShowCmd(), a.stateSetCmd(), a.stateDeleteCmd(), a.stateCopiesCmd(), a.stateLocksCmd(), a.stateHandoverCmd(), a.stateDropCmd())
+	c.AddCommand(a.stateExportCmd(), a.stateImportCmd())
 	return c
 }
 
@@ -31,6 +32,9 @@ func stateRows(f *listResponse) [][]string {
 	rows := [][]string{{"NAME", "COPIES", "DURABLE", "OBJECTS", "IN MEMORY", "PAGED OUT"}}
 	for _, s := range f.States {
 		rows = append(rows, []string{s.Name, fmt.Sprint(s.Copies), fmt.Sprint(s.Durable), fmt.Sprint(s.Objects), bytesize.Format(s.InMemory), bytesize.Format(s.OnDisk)})
+		if s.Importing {
+			rows[len(rows)-1][1] = "importing"
+		}
 	}
 
 	if slices.ContainsFunc(f.States, func(s status.State) bool { return s.Active != nil || s.Standbys > 0 }) {
@@ -66,12 +70,16 @@ func (a *app) callAboutState(c *cobra.Command, method, name, rest string, body a
 		return nil, err
 	}
 
-	segment := url.PathEscape(name)
-	if name == "." || name == ".." { // the gateway would redirect to another resource
-		segment = strings.Repeat("%2E", len(name))
-	}
-	err = cl.call(c.Context(), method, "/v1/states/"+segment+rest, body, &raw)
+	err = cl.call(c.Context(), method, "/v1/states/"+stateSegment(name)+rest, body, &raw)
 	return raw, err
+}
+
+// stateSegment returns the name of a state as a segment of a path.
+func stateSegment(name string) string {
+	if name == "." || name == ".." { // the gateway would redirect to another resource
+		return strings.Repeat("%2E", len(name))
+	}
+	return url.PathEscape(name)
 }
 
 func (a *app) stateShowCmd() *cobra.Command {

@@ -152,6 +152,8 @@ var policy = []importRule{
 	{path: "internal/programhub/ship", may: "internal/bytesize github.com/klauspost/compress/zstd"},
 	// Writes the stored form without a build of the server.
 	{path: "internal/programhub/storedform", may: "internal/woven/catalogue internal/woven/protocol"},
+	// Writes a whole state as a file, and reads one.
+	{path: "internal/programhub/statedump", may: "internal/programhub/storedform internal/machine/program/coordinator internal/machine/program/heap internal/woven/catalogue internal/woven/protocol"},
 	// Reads the state of copies for operators, at the hub.
 	{path: "internal/programhub/stateview", may: "internal/programhub/storedform internal/machine/program/coordinator internal/machine/program/heap internal/programhub/status internal/woven/catalogue internal/woven/protocol"},
 	// The hub's side of standing workers, and its messages.
@@ -171,7 +173,7 @@ var policy = []importRule{
 	// Judges a hub's directory from the files of NATS, and names its problems for doctor.
 	{path: "internal/hubdir", may: "internal/broker internal/ledger"},
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
-	{path: "hub", may: "internal/woven/protocol internal/programhub/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/programhub/pool internal/programhub/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
+	{path: "hub", may: "internal/bytesize internal/programhub/statedump internal/woven/protocol internal/programhub/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/programhub/pool internal/programhub/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
 	{path: "internal/program/relay", may: "internal/programhub/status internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Ends the sessions of a launcher that was killed.
@@ -299,7 +301,7 @@ var policy = []importRule{
 	// Runs a shop through the public API, and again linked with shrunk bounds.
 	{path: "internal/shopweek", may: ". executor hub schedule shared space internal/bounds"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/programtest/conformance", may: "hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	{path: "internal/programtest/conformance", may: ". gateway internal/machine/program/coordinator internal/programhub/statedump hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
 	// Gives the woven runtime an editor, linters and coverage.
 	{path: "internal/programtest/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.

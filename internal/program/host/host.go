@@ -155,6 +155,14 @@ func (h *Host) recordUsage(report []byte) {
 	h.usage, h.activity, _ = protocol.ParseReport(report)
 }
 
+// Operate calls a function with the coordinator, as a hub does for its operators. Only tests call it.
+func (h *Host) Operate(use func(*coordinator.Machine)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	use(h.machine)
+	h.flush()
+}
+
 // SetQuota makes the files of the run's store and heap count as full at so many bytes each. Zero means
 // no quota. Only tests call it.
 func (h *Host) SetQuota(bytes int64) {

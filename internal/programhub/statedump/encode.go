@@ -101,7 +101,12 @@ func (e *exporter) structure(m *memory, s spot) {
 
 	e.begin("{")
 	for _, f := range s.fields {
+		outer := e.trail
+		if len(outer) > 0 {
+			e.trail = append(outer, f.Name)
+		}
 		e.member(f.Name, m, s.member(f))
+		e.trail = outer
 	}
 	e.end("}")
 }

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/distgear/distgear/internal/programhub/storedform"
 	"github.com/distgear/distgear/internal/woven/catalogue"
@@ -37,8 +38,9 @@ func (e *exporter) mayStandInPlace(object uint64, s shape) bool {
 	case s.class == ofMemory:
 		return fitsInPlace(s.typ, s.count)
 	case s.class == ofMap:
+		// A map that a root leads to has the same form at any size, for the sake of users' filters.
 		_, o := e.find(object)
-		return o.Length <= entriesInPlace
+		return o.Length == 0 || o.Length <= entriesInPlace && len(e.trail) == 0
 	case s.class == ofChannel:
 		_, length := e.describeBuffer(object)
 		return length <= bufferedInPlace
@@ -155,6 +157,9 @@ func (e *exporter) beginReference(u use, p storedform.Pointer) {
 		if s, id = e.describe(p.Target); id == 0 {
 			e.lastID++
 			id, e.queue = e.lastID, append(e.queue, queued{p.Target, e.lastID})
+			if s.class == ofMap && len(e.trail) > 0 {
+				e.paths[p.Target] = strings.Join(e.trail, ".")
+			}
 		}
 		e.out = strconv.AppendUint(append(e.out, `"$ref":`...), uint64(id), 10)
 	case fact.Subject == catalogue.Variable:

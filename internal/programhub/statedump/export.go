@@ -37,7 +37,11 @@ type exporter struct {
 	depth int    // of its open brackets
 	inKey bool
 
-	paths  map[uint64]string // of the objects that roots name
+	// paths has those of the objects that roots name, and of the maps in them. trail has the path and the fields down to the
+	// present value while the line of such an object is written, and is empty otherwise.
+	paths map[uint64]string
+	trail []string
+
 	queue  []queued
 	lastID uint32
 	text   []byte // scratch
@@ -145,8 +149,12 @@ func (e *exporter) writeObject(object uint64, id uint32) {
 		e.endLine()
 		e.writeRow(object, id, s)
 	default:
+		if path := e.paths[object]; path != "" {
+			e.trail = append(e.trail, path)
+		}
 		e.put(`,"value":`)
 		e.content(object, s)
+		e.trail = e.trail[:0]
 		e.endLine()
 	}
 }

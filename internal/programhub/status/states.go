@@ -90,6 +90,9 @@ type State struct {
 	InMemory int64  `json:"in_memory"` // bytes, at the hub that answers
 	OnDisk   int64  `json:"on_disk"`
 
+	// Importing is set until an import has completed the state. It vanishes if the import fails.
+	Importing bool `json:"importing,omitempty"`
+
 	// These are for copies with one active copy.
 	Active   *ActiveCopy `json:"active,omitempty"`
 	Standbys int         `json:"standbys,omitempty"` // that could take over now

@@ -61,6 +61,9 @@ func (s copiedServer) withNewState(t *testing.T) copiedServer {
 	s.hub = launch.NewForCopies(&s.options)
 	s.options.Hub = s.hub
 	t.Cleanup(s.hub.Close)
+	if *reimport {
+		return s.withReimports(t)
+	}
 	return s
 }
 

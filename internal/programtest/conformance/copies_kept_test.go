@@ -44,20 +44,25 @@ func keptStatesAreRead(t *testing.T, b builds) {
 			dir := t.TempDir()
 			compat.Unpack(t, file, dir)
 			state := openKeptState(t, dir)
-
-			same := b.first.withStateAt(state).start(t)
-			same.expect(t, "verify", "400")
-			same.expect(t, "count 599", "599")
-			same.expect(t, "buy ann", "3")
-			same.expect(t, "mutate 50", "ok")
-
-			upgraded := b.second.withStateAt(state).start(t)
-			upgraded.expect(t, "verify", "450")
-			upgraded.expect(t, "count 17", "17")
-			upgraded.expect(t, "buy ann", "4")
-			b.wrong.withStateAt(state).spawn(t).awaitExit(t, protocol.ExitRefused)
+			imported := copyThroughGateway(t, state, "imported")
+			checkKeptState(t, b, state)
+			checkKeptState(t, b, imported)
 		})
 	}
+}
+
+func checkKeptState(t *testing.T, b builds, state relay.Config) {
+	same := b.first.withStateAt(state).start(t)
+	same.expect(t, "verify", "400")
+	same.expect(t, "count 599", "599")
+	same.expect(t, "buy ann", "3")
+	same.expect(t, "mutate 50", "ok")
+
+	upgraded := b.second.withStateAt(state).start(t)
+	upgraded.expect(t, "verify", "450")
+	upgraded.expect(t, "count 17", "17")
+	upgraded.expect(t, "buy ann", "4")
+	b.wrong.withStateAt(state).spawn(t).awaitExit(t, protocol.ExitRefused)
 }
 
 // storeStateToKeep leaves a snapshot with a running copy and a lazy map, and a log with more changes and another copy.
