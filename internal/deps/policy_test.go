@@ -301,7 +301,7 @@ var policy = []importRule{
 	// Runs a shop through the public API, and again linked with shrunk bounds.
 	{path: "internal/shopweek", may: ". executor hub schedule shared space internal/bounds"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/programtest/conformance", may: ". gateway internal/machine/program/coordinator internal/programhub/statedump hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol"},
+	{path: "internal/programtest/conformance", may: ". gateway internal/machine/program/coordinator internal/programhub/statedump hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol internal/ledger internal/programhub/status"},
 	// Gives the woven runtime an editor, linters and coverage.
 	{path: "internal/programtest/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.

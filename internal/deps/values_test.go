@@ -21,6 +21,7 @@ var ownJSON = map[string]string{
 	"blackboard.describe":                 "a hypothesis whose value is JSON already",
 	"blackboard.encodedSize":              "the board's own records, to measure them",
 	"blackboard.sameJSON":                 "hypotheses whose values are JSON already",
+	"internal/cli.printItems":             "descriptions of copies and locks",
 	"internal/objects.appendChildrenLike": "the name of a member",
 	"internal/objects.appendLike":         "a number or a string that was decoded from JSON",
 	"shared.CommitJSON":                   "results that are JSON already",

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -76,11 +77,16 @@ func (f *echoFilter) takeLease(size int) error {
 	}
 
 	f.lease = slices.Grow(f.lease[:0], size)[:size]
-	_, err := io.ReadFull(f.stream, f.lease)
-	if m := (protocol.Message{}); err == nil && m.Parse(f.lease) && len(m.Body) > 0 {
+	if _, err := io.ReadFull(f.stream, f.lease); errors.Is(err, io.ErrUnexpectedEOF) {
+		return io.EOF // a copy may die at any byte
+	} else if err != nil {
+		return err
+	}
+
+	if m := (protocol.Message{}); m.Parse(f.lease) && len(m.Body) > 0 {
 		f.watch.noteDiagnosis(m.Body)
 	}
-	return err
+	return nil
 }
 
 // hasJoined implements Process.HasJoined. A copy sends one Enter to ask for its turn, and one to end that.

@@ -215,7 +215,11 @@ func describePlace(pcs []uintptr) string {
 		return ""
 	}
 
-	// The path of the package makes the name long, and the line at the end matters most.
+	// The line at the end matters most, and must not be cut off.
+	const longestFunction = protocol.LongestPlace * 2 / 3
 	frame := image.FrameAt(pc)
-	return protocol.Shorten(lite.AfterLastSlash(frame.Function), protocol.LongestPlace/2) + " (" + image.PlaceOf(frame) + ")"
+	if len(frame.Function) > longestFunction {
+		frame.Function = protocol.Shorten(lite.AfterLastSlash(frame.Function), longestFunction)
+	}
+	return frame.Function + " (" + image.PlaceOf(frame) + ")"
 }
