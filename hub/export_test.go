@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
 )
 
 // ProgramsInMemory returns the number of sessions, objects and stores that the hub keeps for programs.
@@ -67,3 +68,8 @@ func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err er
 
 // MayHaveProgram reports whether a query about this name waits for the ledger.
 func (h *Hub) MayHaveProgram(name string) bool { return h.ledgerServer.mayHaveProgram(name) }
+
+// ChangeState applies records to a state while its copies stand still.
+func (h *Hub) ChangeState(ctx context.Context, name string, records []byte) error {
+	return h.changeState(ctx, name, nil, func(*coordinator.Inspection, uint64) (*stateChange, error) { return &stateChange{records: records}, nil })
+}

@@ -26,8 +26,9 @@ const (
 
 	// The copies get firstPatience for the first attempt, and twice as much for each further one. Between two attempts they
 	// serve for as long as the next may take.
-	firstPatience = 100 * time.Millisecond
-	pauseAttempts = 5
+	firstPatience           = 100 * time.Millisecond
+	mostPatienceWithSilence = 400 * time.Millisecond
+	pauseAttempts           = 5
 
 	// The hub waits for an answer this much longer than the copies try.
 	pauseMargin = 100 * time.Millisecond
@@ -204,7 +205,7 @@ func (c *changer) reserve(ctx context.Context) error {
 // attemptAll begins no attempt once ctx has ended, and goes on with one that it has begun until storing has.
 func (c *changer) attemptAll(ctx, storing context.Context) error {
 	var failed coordinator.Pause
-	for patience := firstPatience; ; patience *= 2 {
+	for patience, gap := firstPatience, 2*firstPatience; ; patience, gap = 2*patience, 2*gap {
 		c.attempt++
 		pause, change, err := c.gather(ctx, patience)
 		if err != nil || pause.Phase == coordinator.Still && change == nil {
@@ -220,10 +221,17 @@ func (c *changer) attemptAll(ctx, storing context.Context) error {
 		if failed.Obstacle.Text == "" || pause.Obstacle.Text != "" {
 			failed = pause
 		}
-		if deadline, _ := ctx.Deadline(); c.attempt == pauseAttempts || time.Until(deadline) < 5*patience {
+		c.hub.log.Info("the copies of a state have not paused for a change", "state", c.name, "attempt", c.attempt,
+			"awaited", pause.Awaited, "obstacle", pause.Obstacle.Text)
+		if deadline, _ := ctx.Deadline(); c.attempt == pauseAttempts || time.Until(deadline) < 2*gap+pauseMargin {
 			return c.explain(failed)
 		}
-		if err := sleepFor(ctx, 2*patience); err != nil {
+
+		// A frozen copy would only keep the others standing for longer.
+		if pause.GivenUpBy == 0 && pause.Phase != coordinator.Still {
+			patience = min(patience, mostPatienceWithSilence/2)
+		}
+		if err := sleepFor(ctx, gap); err != nil {
 			return err
 		}
 	}

@@ -89,7 +89,7 @@ func TestChange_ReachesTheCopiesOnceAndBeforeTheyGoOn(t *testing.T) {
 	f.change(append(heaptest.Records{}.Declare(made, protocol.Mixed, 8).Change(stateRoot, heaptest.Pointer(8, made)), setRoot(7)...))
 	f.expectPause(coordinator.Changed, 7)
 	for session := range machine.Session(2) {
-		if kinds := f.kindsSent(session + 1); !slices.Equal(kinds, []protocol.Kind{protocol.Names, protocol.Update, protocol.Notice}) {
+		if kinds := f.kindsSent(session + 1); !slices.Equal(kinds, []protocol.Kind{protocol.Names, protocol.Update, protocol.AboutPause}) {
 			t.Errorf("a copy has received the kinds %v", kinds)
 		}
 	}
@@ -150,10 +150,10 @@ func TestChange_EndsWithItsSession(t *testing.T) {
 		t.Fatal("two operators have the state")
 	}
 	f.answerPause(1, 1, protocol.PauseReached)
-	f.expect(1, protocol.Notice)
+	f.expect(1, protocol.AboutPause)
 
 	f.Detach(operatorSession)
-	f.expect(1, protocol.Notice)
+	f.expect(1, protocol.AboutPause)
 	f.expectPause(coordinator.NotAsked, 0)
 	f.reserve()
 }
@@ -173,7 +173,7 @@ func TestChange_AFaultyOneChangesNothing(t *testing.T) {
 
 			f.change(append(setRoot(1), faulty...))
 			f.expectPause(coordinator.ChangeRefused, 0)
-			f.expect(2, protocol.Names, protocol.Notice)
+			f.expect(2, protocol.Names, protocol.AboutPause)
 		})
 	}
 }

@@ -3,10 +3,13 @@ package protocol
 // This file is what a hub and its copies say about a pause, in which an operator changes the state.
 // docs/adr/pauses.md has the reasons.
 //
-// All of it travels as a Notice whose Needs is one of the constants below, and whose Count numbers the pause. A copy of an
-// earlier release ignores a Notice, and a copy sends none but in answer to one. So neither side can upset an older peer.
+// Each message has one of the constants below as its Needs, and the number of the pause as its Count. A copy sends a Notice, and
+// only in answer, so an older hub never gets one.
 
-// The Needs of a Notice between a hub and a copy.
+// AboutPause is the kind of the hub's messages. A copy of release 0.3.0 would die of a new kind, and ignores this one.
+const AboutPause = Stuck
+
+// The Needs of the messages about a pause.
 const (
 	// PauseAsked asks a copy to stand still. Key.Offset is how long it is to try, in nanoseconds. Body has one Text after
 	// the other: the names of the obstacles that the operator has declared harmless.

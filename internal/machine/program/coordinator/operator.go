@@ -123,13 +123,13 @@ func (m *Machine) IsReservedBy(owner uint64) bool { return owner != 0 && m.opera
 func (m *Machine) AskForPause(attempt uint64, patience time.Duration, harmless []byte) {
 	m.operator.staged = nil
 	m.operate(&protocol.Message{
-		Kind: protocol.Notice, Needs: protocol.PauseAsked, Count: attempt, Key: protocol.Key{Offset: uint64(patience)}, Body: harmless,
+		Kind: protocol.AboutPause, Needs: protocol.PauseAsked, Count: attempt, Key: protocol.Key{Offset: uint64(patience)}, Body: harmless,
 	})
 }
 
 // GiveUpPause lets the copies go on.
 func (m *Machine) GiveUpPause() {
-	m.operate(&protocol.Message{Kind: protocol.Notice, Needs: protocol.PauseGivenUp})
+	m.operate(&protocol.Message{Kind: protocol.AboutPause, Needs: protocol.PauseGivenUp})
 }
 
 // Stage takes the next part of a change, and reports false if that would exceed MaxChange. A change is Bytes with the Body of
@@ -247,7 +247,7 @@ func (m *Machine) endPause(phase PausePhase) {
 	o.pause.Phase = phase
 	for _, number := range o.asked {
 		if p := m.find(number); p != nil {
-			m.send(p, &protocol.Message{Kind: protocol.Notice, Needs: protocol.PauseEnded, Count: o.pause.number()})
+			m.send(p, &protocol.Message{Kind: protocol.AboutPause, Needs: protocol.PauseEnded, Count: o.pause.number()})
 		}
 	}
 	o.asked = nil

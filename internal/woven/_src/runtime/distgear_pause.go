@@ -95,12 +95,17 @@ func DGLetGoOn(alsoDoors bool) {
 
 // DGEndPause lets all goroutines go on, if a pause is on.
 func DGEndPause() {
-	if dgPause.isOn.Load() {
+	if !dgPause.isOn.Load() {
+		return
+	}
+
+	// The scheduler would stop the caller too, were it preempted half way.
+	systemstack(func() {
 		dgPause.stopsAtUnlock.Store(false)
 		dgPause.isOn.Store(false)
-		systemstack(func() { schedEnableUser(true) })
+		schedEnableUser(true)
 		dgPause.isStill.Store(false)
-	}
+	})
 }
 
 // DGStopAtUnlocks lets goroutines stop where they leave their last critical section, for the rest of the pause. The caller

@@ -45,7 +45,7 @@ func (r *copyRole) handle(m protocol.Message) {
 		forgetWaitersOf(m.Process)
 		hangs.endedAt[m.Process] = runtime.DGNow()
 		r.server.NoteDeparture(m.Process)
-	case m.Kind == protocol.Notice:
+	case m.Kind == protocol.AboutPause:
 		stillness.handle(&m)
 	case m.Kind == protocol.End:
 		r.exitAsTold(&m)

@@ -45,7 +45,7 @@ type stillnessState struct {
 
 var stillness stillnessState
 
-// handle acts on a Notice of the hub.
+// handle acts on a protocol.AboutPause.
 func (s *stillnessState) handle(m *protocol.Message) {
 	switch {
 	case m.Needs == protocol.PauseEnded && m.Count == s.number:

@@ -9,8 +9,8 @@ import (
 )
 
 // lastingWait is the time from which a wait for a lock or in the kernel counts as blocking. A shorter one, as in a logger,
-// is a part of a turn.
-const lastingWait = 50 * millisecond
+// is a part of a turn. A busy machine can keep a thread waiting for a good part of this.
+const lastingWait = 250 * millisecond
 
 // A goroutineLook is one look at all goroutines.
 type goroutineLook struct {
@@ -52,6 +52,8 @@ func (l *goroutineLook) visit(g runtime.DGGoroutine) {
 		g.Stop(doing == runtime.DGWaitsForSocket && (g.MayReadClient() || l.calls(g, "internal/poll.(*FD).Accept")))
 		l.noteRest(g)
 		return
+	case l.hasWaitedLong(g, doing):
+		return // it is not stopped, since it must finish its turn if another goroutine yet lets it
 	}
 
 	switch {
@@ -77,35 +79,49 @@ func (l *goroutineLook) noteRest(g runtime.DGGoroutine) {
 	}
 }
 
-// The waits of the upper half that say something about the program. Any other is for the hub, and soon over.
+// The waits that say something about the program. Any other in the upper half or at a semaphore is soon over.
 const (
+	atDescriptor   = "internal/poll."
 	inSelect       = "internal/distgear/member.(*selection).wait"
 	inWaitForLock  = "internal/distgear/member.(*token).awaitLock"
 	inWaitToAnswer = "internal/distgear/copies.(*answerGate).awaitConfirmation"
 )
 
+func (l *goroutineLook) isInSection(g runtime.DGGoroutine) (is bool) {
+	g.EachNotedLock(func(user runtime.DGLockUser) { is = is || l.lockHeldBy(user) != nil })
+	return is
+}
+
 func (l *goroutineLook) isAtRest(g runtime.DGGoroutine, doing runtime.DGDoing) bool {
-	isInSection := false
-	g.EachNotedLock(func(user runtime.DGLockUser) { isInSection = isInSection || l.lockHeldBy(user) != nil })
-	if isInSection {
+	if l.isInSection(g) {
 		return false
 	}
 
 	mayBeCutShort := l.isHurried && !g.HasOpenStep() || l.runsHarmlessFunction(g)
-	hasBlocked := func() bool { return !g.HasOpenStep() && g.WaitedFor(l.now) >= lastingWait }
 	switch doing {
 	case runtime.DGComputes:
 		return mayBeCutShort && l.isOutsideRuntime(g)
 	case runtime.DGWaitsForLock, runtime.DGWaitsInKernel:
-		return mayBeCutShort || hasBlocked()
+		return mayBeCutShort
 	case runtime.DGWaitsAtSemaphore:
-		return (mayBeCutShort || hasBlocked()) && l.calls(g, "internal/poll.") // the link's goroutine needs those of the runtime
+		return mayBeCutShort && l.calls(g, atDescriptor) // the link's goroutine needs those of the runtime
 	case runtime.DGWaitsInUpperHalf:
-		// A token that comes for a stopped goroutine stays for it, and another copy may need that to finish a section.
-		return l.calls(g, inSelect) || l.calls(g, inWaitToAnswer) || l.calls(g, inWaitForLock) && hasBlocked()
+		// One that waits for a token must go on: the token would stay for it, and another copy may need that to finish a section.
+		return l.calls(g, inSelect) || l.calls(g, inWaitToAnswer)
 	default:
 		return true
 	}
+}
+
+// hasWaitedLong reports whether a goroutine is as good as blocked, as one is that waits for a lock which is never unlocked.
+func (l *goroutineLook) hasWaitedLong(g runtime.DGGoroutine, doing runtime.DGDoing) bool {
+	switch {
+	case doing == runtime.DGComputes, g.WaitedFor(l.now) < lastingWait, g.HasOpenStep(), l.isInSection(g):
+		return false
+	case doing == runtime.DGWaitsAtSemaphore:
+		return l.calls(g, atDescriptor)
+	}
+	return doing != runtime.DGWaitsInUpperHalf || l.calls(g, inWaitForLock)
 }
 
 // isOutsideRuntime reports whether a goroutine that computes is in the midst of no operation on a map, and owns nothing of the
