@@ -71,5 +71,7 @@ func (h *Hub) MayHaveProgram(name string) bool { return h.ledgerServer.mayHavePr
 
 // ChangeState applies records to a state while its copies stand still.
 func (h *Hub) ChangeState(ctx context.Context, name string, records []byte) error {
-	return h.changeState(ctx, name, nil, func(*coordinator.Inspection, uint64) (*stateChange, error) { return &stateChange{records: records}, nil })
+	return h.changeState(ctx, name, nil, func(*coordinator.Inspection, uint64) (*stateChange, error) {
+		return &stateChange{records: records}, nil
+	})
 }
