@@ -54,9 +54,9 @@ func (a *app) printAudit(records []json.RawMessage, areReads bool) error {
 	rows := [][]string{{"NUMBER", "AT", "WHO", "FROM", "REQUEST", "RUN", "STATUS", "REASON"}}
 	for _, raw := range records {
 		var r struct {
-			Number, Status                                int64
-			At                                            time.Time
-			Who, Claimed, From, Method, Path, Run, Reason string
+			Number, Status                                         int64
+			At                                                     time.Time
+			Who, Claimed, From, Method, Path, Subject, Run, Reason string
 		}
 		if err := a.decode(raw, &r); err != nil {
 			return err
@@ -64,6 +64,9 @@ func (a *app) printAudit(records []json.RawMessage, areReads bool) error {
 
 		if r.Claimed != "" && r.Claimed != r.Who {
 			r.Who += ", says " + r.Claimed
+		}
+		if r.Subject != "" {
+			r.Path += " (" + r.Subject + ")"
 		}
 		status := "unknown"
 		if r.Status != 0 {

@@ -49,6 +49,26 @@ func (c *Catalogue) notes(t Topic, beginning string) (found []Fact) {
 	return found
 }
 
+// RenamingNotes returns the note that a build adds at its first join, unless the latest one has its list already.
+func (c *Catalogue) RenamingNotes(build, list string) []Fact {
+	latest := ""
+	for _, f := range c.notes(OfRenamings, "") {
+		latest = f.Value
+	}
+	if list == latest || c.Number(Build, build) != 0 {
+		return nil
+	}
+	return []Fact{OfRenamings.Note(build, list)}
+}
+
+// Renamings returns the renamings of the builds that have joined, the newest first.
+func (c *Catalogue) Renamings() (all []Rules) {
+	for _, f := range c.notes(OfRenamings, "") {
+		all = append([]Rules{{Renamed: ParseRenamings(f.Value)}}, all...)
+	}
+	return all
+}
+
 // FirstModule returns the module of the first build that has noted one, or "".
 func (c *Catalogue) FirstModule() string {
 	if modules := c.notes(OfModule, ""); len(modules) > 0 {

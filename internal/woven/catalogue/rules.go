@@ -12,6 +12,17 @@ type Rules struct {
 // A Renaming says that the state knows a package, type, field, root, variable or function by an Old name.
 type Renaming struct{ Old, New string }
 
+// ParseRenamings reads the list renamed: entries of the form old=new, with commas between them.
+func ParseRenamings(list string) (all []Renaming) {
+	for list != "" {
+		var entry string
+		entry, list = cut(list, ',')
+		old, renamed := cut(entry, '=')
+		all = append(all, Renaming{old, renamed})
+	}
+	return all
+}
+
 // StoredName returns a name of this build as the state has it. It may contain several, as that of a map type does.
 func (r *Rules) StoredName(name string) string {
 	if len(r.Renamed) == 0 {
@@ -41,6 +52,25 @@ func (r *Rules) StoredField(owner, field string) string {
 		}
 	}
 	return field
+}
+
+// FieldInBuild undoes StoredField.
+func (r *Rules) FieldInBuild(owner, stored string) string {
+	for _, renaming := range r.Renamed {
+		if _, name := cutLastDot(renaming.New); name != stored && r.StoredField(owner, name) == stored {
+			return name
+		}
+	}
+	return stored
+}
+
+// NameInBuild undoes StoredName.
+func (r *Rules) NameInBuild(stored string) string {
+	var inverse Rules
+	for _, renaming := range r.Renamed {
+		inverse.Renamed = append(inverse.Renamed, Renaming{Old: renaming.New, New: renaming.Old})
+	}
+	return inverse.StoredName(stored)
 }
 
 // Drops reports whether the user has given up something stored, or a type that its name contains.

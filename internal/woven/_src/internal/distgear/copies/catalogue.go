@@ -11,7 +11,6 @@ import (
 	"internal/distgear/protocol"
 	"internal/distgear/spine"
 	"internal/distgear/typeinfo"
-	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
@@ -28,10 +27,7 @@ func configureUpgrade() {
 	configureSecrets()
 	upgradeRules.Dropped = lite.SplitList(runtime.DGSetting(protocol.EnvDropped))
 	upgradeRules.Added = lite.SplitList(runtime.DGSetting(protocol.EnvAdded))
-	for _, entry := range lite.SplitList(runtime.DGSetting(protocol.EnvRenamed)) {
-		before, after, _ := stringslite.Cut(entry, "=")
-		upgradeRules.Renamed = append(upgradeRules.Renamed, catalogue.Renaming{Old: before, New: after})
-	}
+	upgradeRules.Renamed = catalogue.ParseRenamings(runtime.DGSetting(protocol.EnvRenamed))
 }
 
 func applyNames(m *protocol.Message) {

@@ -7,6 +7,7 @@ import (
 	"internal/distgear/catalogue"
 	"internal/distgear/image"
 	"internal/distgear/lite"
+	"internal/distgear/protocol"
 	"internal/distgear/spine"
 	"internal/distgear/typeinfo"
 	"internal/stringslite"
@@ -121,6 +122,7 @@ func guessOwnership(t *abi.Type, field int, isOwn bool) bool {
 // describeBuild lists the roots, the types that they lead to, and this build's version of each stored type.
 func describeBuild() *amendment {
 	a := &amendment{facts: []catalogue.Fact{{Subject: catalogue.Build, Name: symbols.buildName()}}}
+	a.facts = append(a.facts, names.RenamingNotes(symbols.buildName(), runtime.DGSetting(protocol.EnvRenamed))...)
 	a.addModule()
 	a.addPlainConstants()
 	a.addLocalZone()
