@@ -113,6 +113,11 @@ func (e *editor) plan(q status.StateRequest) *Plan {
 		e.checkGuard(t, guard, p.Old)
 	}
 
+	// The stored zero of a setting says nothing about the copies, so it must not pass for the wanted value.
+	if kind := t.value.kind(); kind.IsNumber() || kind == catalogue.String {
+		e.checkWritable(t.value)
+	}
+
 	if isDeletion {
 		e.delete(t)
 	} else {

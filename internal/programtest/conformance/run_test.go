@@ -64,7 +64,7 @@ func TestMain(m *testing.M) {
 		"TestSurvival_AJoinerGetsWorkers", "TestLazy_RefusalEndsTheProgram", "TestAdvice_Programs", "TestSurvival_CheckAgreesOnRelatives",
 		"TestAdvice_ForTheGoCommand", "TestRestart", "TestRegistries_FirstUseInAMember", "TestCopies_MessagesStayOutOfFiles",
 		"TestCgo_RunsAtHome", "TestCgo_Copies", "TestHandover", "TestHandover_Wall", "TestStandby_EndsWhenItsBuildCouldNotTakeOver",
-		"TestStandby_IsNotReadyIfItsBuildHasDiedOnTakingOver",
+		"TestStandby_IsNotReadyIfItsBuildHasDiedOnTakingOver", "TestEdits_CopiesReadWhatWasSet",
 	)
 	flag.Parse()
 	if err := selectRelease(*release); err != nil {

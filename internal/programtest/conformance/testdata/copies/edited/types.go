@@ -1,0 +1,5 @@
+package main
+
+// TestEdits replaces this file by one with random types.
+
+type data struct{ F0 int }
