@@ -159,9 +159,10 @@ func (srv *programServer) locate(query proto.ProgramQuery, stored *ledgerServer,
 		default:
 			answer.Refusal, ok = stored.checkLevel(proto.LevelCopies, "the state of copies")
 		}
+		answer.StateTools = proto.Level(stored.appliedLevel.Load()) >= proto.LevelStateTools // a copy is only slower without
 		return answer, ok
 	case query.Copy:
-		answer.Prefix = srv.prefix
+		answer.Prefix, answer.StateTools = srv.prefix, true
 	case isState:
 		answer.Refusal = program.NameHasState
 	case !query.Durable && found.isRun:

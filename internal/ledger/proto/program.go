@@ -81,6 +81,9 @@ type ProgramAnswer struct {
 	// Notices says that every hub which may keep the run knows protocol.Notice.
 	Notices bool `json:"notices,omitempty"`
 
+	// StateTools says that every hub which may keep the state of a copy has LevelStateTools.
+	StateTools bool `json:"stateTools,omitempty"`
+
 	// HasState says that a copy has joined a state of this name. It is unknown if the ledger was Busy.
 	HasState bool `json:"hasState,omitempty"`
 

@@ -149,6 +149,9 @@ func (s *copySupervisor) prepare(ctx context.Context, c *copyProcess, signals <-
 	prepared := make(chan preparation)
 	s.goroutines.Go(func() {
 		p, err := prepareWithStreams(ctx, &o, environment(&o, number-1, runtime.GOMAXPROCS(0)))
+		if err == nil {
+			o.addModesOfCopy(p)
+		}
 		prepared <- preparation{p, err}
 	})
 

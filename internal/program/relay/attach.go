@@ -193,6 +193,9 @@ func (p *Process) WhyNoCheckpoints() string {
 // CarriesNotices reports whether the processes of the run may send protocol.Notice.
 func (p *Process) CarriesNotices() bool { return p.place.Notices }
 
+// HasStateTools reports whether a copy may run with protocol.ModeStateTools.
+func (p *Process) HasStateTools() bool { return p.place.StateTools }
+
 // check trims the token, and returns all faults of the configuration.
 func (cfg *Config) check() (err error) {
 	cfg.Token, err = address.Token(cfg.Token)

@@ -29,7 +29,7 @@ type reader struct {
 type request struct {
 	process uint32
 	write   bool
-	needs   protocol.Needs
+	needs   protocol.Needs // 0 for a guess
 }
 
 // packedToken is a token between two messages, encoded as in a snapshot. A program may have millions
@@ -101,6 +101,12 @@ func (m *Machine) want(from uint32, message *protocol.Message) {
 		return
 	}
 
+	if message.Count == protocol.Guess {
+		m.guess(from, message.Key, t, message.Write)
+		return
+	}
+	t.forgetGuessesAgainst(from)
+
 	needs := protocol.Always
 	if message.Write {
 		needs = message.Needs
@@ -118,12 +124,16 @@ func (m *Machine) release(from uint32, release protocol.Release) {
 		return
 	}
 	t := m.token(release.Key)
-	if t.writer == from {
+	switch {
+	case t.writer == from:
 		t.free(release.Meets)
 		if release.KeepRead {
 			t.readers = append(t.readers, reader{process: from})
+			t.keepReader(from)
 		}
-	} else {
+	case release.KeepRead:
+		t.keepReader(from)
+	default:
 		t.removeReader(from)
 	}
 	m.serve(release.Key, t)
@@ -194,12 +204,15 @@ func (m *Machine) serve(key protocol.Key, t *token) {
 	for t.writer == 0 {
 		i := slices.IndexFunc(t.requests, func(r request) bool { return r.needs&t.meets != 0 })
 		if i < 0 {
+			i = slices.IndexFunc(t.requests, request.isGuess)
+		}
+		if i < 0 {
 			return
 		}
 
 		next := t.requests[i]
 		if next.write {
-			if m.invalidateReaders(key, t, next.process) {
+			if m.invalidateReaders(key, t, next) {
 				return
 			}
 			t.writer, t.meets, t.readers = next.process, 0, t.readers[:0]
@@ -215,18 +228,26 @@ func (m *Machine) serve(key protocol.Key, t *token) {
 			m.moves.count(key, next.write, m.heap.ShapeOf)
 		}
 		m.send(m.find(next.process), &protocol.Message{Kind: protocol.Grant, Key: key, Write: next.write, Process: t.lastWriter})
+		if next.write {
+			m.recallForGuesses(key, t)
+		}
 	}
 	m.recall(key, t)
 }
 
 // invalidateReaders asks all readers but the next writer for the token, and reports whether an
 // answer is outstanding. That may be the next writer's own, to an earlier Invalidate.
-func (m *Machine) invalidateReaders(key protocol.Key, t *token, nextWriter uint32) (outstanding bool) {
+func (m *Machine) invalidateReaders(key protocol.Key, t *token, nextWriter request) (outstanding bool) {
+	invalidate := protocol.Message{Kind: protocol.Invalidate, Key: key}
+	if nextWriter.isGuess() {
+		invalidate.Count = protocol.Guess
+	}
+
 	for i := range t.readers {
 		r := &t.readers[i]
-		if r.process != nextWriter && !r.invalidated {
+		if r.process != nextWriter.process && !r.invalidated {
 			r.invalidated = true
-			m.send(m.find(r.process), &protocol.Message{Kind: protocol.Invalidate, Key: key})
+			m.send(m.find(r.process), &invalidate)
 		}
 		outstanding = outstanding || r.invalidated
 	}
@@ -238,7 +259,7 @@ func (m *Machine) recall(key protocol.Key, t *token) {
 	needs, write := t.recalledNeeds, t.recalledWrite
 	for _, r := range t.requests {
 		needs |= r.needs
-		write = write || r.write
+		write = write || r.write && !r.isGuess()
 	}
 	if needs != t.recalledNeeds || write != t.recalledWrite {
 		t.recalledNeeds, t.recalledWrite = needs, write

@@ -148,6 +148,10 @@ func dgNoteIfClosed(err error) {
 
 // dgBeforeRead reports whether a read is one from a client, which runtime.DGEndReadingClient must follow.
 func (fd *netFD) dgBeforeRead() bool {
+	if runtime.DGIsCopy && !fd.isConnected {
+		runtime.DGNoteRequest()
+	}
+
 	switch {
 	case !runtime.DGOwnsShutdown:
 		return false
@@ -161,6 +165,9 @@ func (fd *netFD) dgBeforeRead() bool {
 
 // dgBeforeReadingDatagram is to a server of datagrams what accept is to others.
 func (fd *netFD) dgBeforeReadingDatagram() {
+	if runtime.DGIsCopy && !fd.isConnected {
+		runtime.DGNoteRequest()
+	}
 	if runtime.DGOwnsShutdown && !fd.isConnected {
 		runtime.DGEndWork()
 		fd.dgRegister(dgOfDatagrams)

@@ -61,6 +61,8 @@ type dgWork struct {
 	readsClient   bool
 	hasRequest    bool // it runs a handler of package net/http, which is to answer soon
 	mayPoll       bool // that request may wait for news without end
+
+	trail dgTrail
 }
 
 // The bits of hchan.dgKind. They are constant.

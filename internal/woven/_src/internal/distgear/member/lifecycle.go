@@ -34,6 +34,8 @@ type runSettings struct {
 	losses                bool // see farewell.go
 	notices               bool // the hub knows protocol.Notice
 	home, spread, repeat  []string
+
+	stateTools bool // in a copy: see protocol.ModeStateTools
 }
 
 var settings runSettings
@@ -58,6 +60,7 @@ func (s *runSettings) configure(modes, home, spread, repeat string) {
 
 // openRuntime follows the settings. From then on the runtime's hooks call this package, and service sends.
 func openRuntime() {
+	settings.stateTools = runtime.DGIsCopy && lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvModes)), protocol.ModeStateTools)
 	runtime.DGTwinAll = settings.verify
 	runtime.DGSetProcess(self)
 	joined = true

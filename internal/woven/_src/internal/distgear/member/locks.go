@@ -64,6 +64,7 @@ func (upperHalf) AdmitToLock(word unsafe.Pointer, use runtime.DGLockUse) runtime
 	}
 
 	t.noteAttempt()
+	trail := t.noteNeed(needed, runtime.DGWrite)
 	isOthersTurn := t.recall != 0 && (t.recallWrite || needed == mayWrite) && runtime.DGNow() >= t.arrivedAt+lockTurn && MayCommit()
 	if t.held < needed || isOthersTurn {
 		hasCome := t.awaitLock(needed, use&runtime.DGTrying != 0)
@@ -72,13 +73,21 @@ func (upperHalf) AdmitToLock(word unsafe.Pointer, use runtime.DGLockUse) runtime
 		}
 	}
 
+	trail.noteArrival(t)
+
 	admission := runtime.DGAdmitsAll
 	if t.own {
 		admission = runtime.DGIsOwnLock
 	} else if t.held == mayRead {
 		admission = runtime.DGAdmitsReaders
 	}
-	if t.recall == 0 {
+
+	// The fast path would hide the first request behind a sweep, and the write that a guess has expected.
+	switch {
+	case t.recall != 0 || trail.isSweep():
+	case t.isGuessed(mayWrite):
+		runtime.DGCacheLock(word, runtime.DGAdmitsReaders)
+	default:
 		runtime.DGCacheLock(word, admission)
 	}
 	return admission
@@ -176,12 +185,13 @@ func (t *token) releaseLockIfDue(m moment) (lingers bool) {
 	}
 
 	runtime.DGUncacheToken(t.word)
-	if writers, readers := t.admittedHolders(); writers > 0 || readers > 0 && t.recallWrite {
+	writers, readers := t.admittedHolders()
+	if writers > 0 || readers > 0 && t.recallWrite {
 		return false
 	}
 
 	end, stays := tokens.pace.Stays(&t.pace, m.now, m.allIdle)
-	if runtime.DGHasSleepers(t.word) {
+	if runtime.DGHasSleepers(t.word) || t.hasRenewedTurn() {
 		end = t.arrivedAt + lockTurn
 		stays = m.now < end && !m.allIdle
 	}
@@ -191,7 +201,7 @@ func (t *token) releaseLockIfDue(m moment) (lingers bool) {
 		return true
 	}
 
-	t.release(!t.recallWrite)
+	t.release(!t.recallWrite && (readers > 0 || !t.isGuessedWhole))
 	return false
 }
 

@@ -10,7 +10,6 @@ package member
 
 import (
 	"internal/distgear/diff"
-	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/tenure"
 	"runtime"
@@ -61,7 +60,7 @@ func ListStatistics(find CounterFinder, list uint64) {
 	switch {
 	case runtime.DGHasOneActive:
 		b.held = protocol.UseAlone
-	case lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvModes)), "state-tools"):
+	case settings.stateTools:
 		b.sendWant(protocol.NoUse)
 	default:
 		b.held = protocol.UseByWord // some hub would not understand a Want

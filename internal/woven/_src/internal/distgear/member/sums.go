@@ -48,6 +48,12 @@ func (t *token) acquireFor(access runtime.DGAccess) {
 		t.setSummed(4)
 	}
 
+	var trail *trail
+	if settings.stateTools && widthOfAddition(access) == 0 {
+		needed, _ := t.rightFor(access)
+		trail = t.noteNeed(needed, access)
+	}
+
 	// The word may begin or cease to be summed during a wait, and the right that comes be of no use.
 	for !t.allows(access) {
 		t.acquire(t.rightFor(access))
@@ -55,6 +61,8 @@ func (t *token) acquireFor(access runtime.DGAccess) {
 			t.noteUse()
 		}
 	}
+
+	trail.noteArrival(t)
 
 	if width := widthOfAddition(access); width != 0 {
 		t.sum.NoteAddition(width)

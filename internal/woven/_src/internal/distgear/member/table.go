@@ -108,6 +108,7 @@ func (t *objectTable) add(o *object) (index uint32) {
 	}
 	g.indices[o.id%idsPerGroup] = index
 	t.bytes += uint64(o.bytesOnCards())
+	kindred.noteArrival(o)
 	return index
 }
 
@@ -136,6 +137,7 @@ func (t *objectTable) free(ids []uint64) {
 		t.freeBatch(ids[first:min(first+freeBatchSize, len(ids))])
 	}
 
+	kindred.prune()
 	t.unbuffered = lite.Filter(t.unbuffered, func(c untraced[channel]) bool { return !c.get().isFreed() })
 	t.fed = lite.Filter(t.fed, func(c untraced[channel]) bool { return !c.get().isFreed() })
 	t.checkedTokens = lite.Filter(t.checkedTokens, func(checked untraced[token]) bool { return !checked.get().object.isFreed() })

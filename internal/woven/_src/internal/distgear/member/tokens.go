@@ -102,6 +102,11 @@ type token struct {
 	wordKind
 	arrivedAt int64
 
+	// In a copy: see guesses.go and spares.go.
+	company        *company // nil until it has been missed or guessed, or has left for a guess
+	servesRequests bool     // since its arrival, a goroutine has used it outside a sweep
+	isGuessedWhole bool     // another copy is likely to want it for writing
+
 	served uint8 // the operations that this member has sent to home, as far as it counts: see warnRivals
 
 	// See activity_traffic.go.
@@ -180,6 +185,11 @@ func handleTokenMessage(m *protocol.Message) {
 	t := o.tokenAt(m.Key.Offset)
 	if t == nil {
 		releaseUnknownToken(m)
+		return
+	}
+
+	if m.Count == protocol.Guess {
+		t.handlePlea(m)
 		return
 	}
 
@@ -295,6 +305,8 @@ func (t *token) allNeeds() protocol.Needs {
 // request sends the Wants that the hub does not have yet. It must follow the commit that may
 // have released the same tokens: the hub ignores a Want of the token's writer.
 func (b *tokenBacklog) request() {
+	spares.refuseOverdue()
+	guesses.send()
 	for _, t := range b.wanted {
 		t.inWanted = false
 		needs := t.allNeeds()
@@ -436,6 +448,7 @@ func (b *tokenBacklog) releaseDue(m moment) {
 		t.inRecalled = t.releaseIfDue(m)
 		return t.inRecalled
 	})
+	spares.decide(m, true)
 }
 
 // releaseIfDue reports whether the token lingers, which is to stay only for its tenure or for lookups. Any
@@ -480,7 +493,7 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	case unasked:
 		t.release(false)
 	case t.recall&t.meets() != 0:
-		t.release(!t.recallWrite)
+		t.release(!t.recallWrite && !t.isGuessedWhole)
 	}
 	return false
 }
@@ -501,6 +514,7 @@ func (t *token) release(keepRead bool) {
 	}
 	t.recall, t.recallWrite = 0, false
 	t.uses = 0
+	t.forgetUses()
 
 	// Goroutines may be waiting here for a change that only the next writer can make.
 	if t.channel != nil || t.lock != typeinfo.NoLock {

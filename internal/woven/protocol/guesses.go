@@ -1,0 +1,18 @@
+package protocol
+
+// Guess is the Count of a Want for which no goroutine waits: a copy of a server expects to need the token soon. Only a
+// copy with ModeStateTools may send one, and its Needs mean nothing.
+//
+// A guess delays no goroutine, so it may never be granted. The hub ignores it while another copy waits for the token,
+// and forgets it when one begins to. An ordinary Want of the same copy makes it an ordinary request.
+//
+// The Recalls and Invalidates for a guess have this Count too:
+//
+//   - The writer may ignore such a Recall. It does not add up with the others.
+//   - A reader must answer such an Invalidate, but may refuse by a Release with KeepRead.
+//
+// A copy that does not know of guesses takes both for ordinary ones, which is right as well.
+const Guess = 1
+
+// ModeStateTools tells a copy that all hubs which may keep its state have feature level 10, and so know Guess.
+const ModeStateTools = "state-tools"
