@@ -277,7 +277,7 @@ step_postgres() { # the outbox on a real PostgreSQL, through database/sql and pg
 
 step_monitoring() { # promtool reads a real scrape, the alerts and the dashboard's queries
 	need_promtool || give_up "install promtool, which comes with Prometheus"
-	go_test -count=1 -tags promtool -run '^TestPromtool_' ./internal/scrape
+	go_test -count=1 -tags promtool -run '^TestPromtool_' ./internal/scrape ./hub
 }
 
 step_vuln() { # a finding fails; a vulnerability database that cannot be reached does not

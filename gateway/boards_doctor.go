@@ -13,8 +13,8 @@ import (
 // maxCheckedBoards limits the boards whose status a doctor reads, at three round trips each.
 const maxCheckedBoards = 200
 
-// doctor adds to shared.Doctor what package shared cannot know: the boards that wait for a node, and the parked work of
-// copies.
+// doctor adds to shared.Doctor what package shared cannot know: the boards that wait for a node, and the health and the
+// parked work of copies.
 func (b nodeBackend) doctor(ctx context.Context) (shared.Health, error) {
 	h, err := shared.Doctor(ctx, b.node)
 	if err != nil || !h.Ledger.Open || h.Ledger.Trouble != "" {
@@ -27,6 +27,7 @@ func (b nodeBackend) doctor(ctx context.Context) (shared.Health, error) {
 	}
 	h.Findings = append(h.Findings, findings...)
 	h.Findings = append(h.Findings, b.findParkedWork(ctx)...)
+	b.checkStates(ctx, &h)
 	h.Well = len(h.Findings) == 0
 	return h, nil
 }

@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"context"
+	"strings"
 
+	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/shared"
 )
@@ -23,4 +25,31 @@ func (b nodeBackend) findParkedWork(ctx context.Context) (findings []shared.Find
 		}
 	}
 	return findings
+}
+
+// checkStates adds what the hub finds wrong with the states of copies.
+func (b nodeBackend) checkStates(ctx context.Context, h *shared.Health) {
+	if h.Alone {
+		return
+	}
+
+	answer, err := b.node.Room().Inspect(ctx, ledger.Query{What: ledger.StateHealth})
+	if err != nil && !strings.Contains(err.Error(), "there are no "+ledger.StateHealth) { // which an older hub answers
+		h.Notes = append(h.Notes, shared.Finding{Code: "suspect", What: "the states of copies were not checked: " + err.Error(), Do: "ask again"})
+	}
+	if answer.States == nil {
+		return
+	}
+
+	for _, f := range answer.States.Findings {
+		h.Findings = append(h.Findings, shared.Finding(f))
+	}
+	for _, f := range answer.States.Notes {
+		h.Notes = append(h.Notes, shared.Finding(f))
+	}
+	if answer.States.More {
+		h.Notes = append(h.Notes, shared.Finding{
+			Code: "suspect", What: "further findings or notes about states were left out", Do: "mend these first; `distgear state list` lists all states",
+		})
+	}
 }

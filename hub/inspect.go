@@ -84,6 +84,9 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 		r.Programs = h.programs.inspect(ctx, q)
 		return r
 	}
+	if q.What == ledger.StateHealth {
+		return h.inspectStates(ctx)
+	}
 	if srv == nil {
 		return ledger.Inspection{Error: "the hub has no ledger, or it is not open yet"}
 	}

@@ -56,6 +56,7 @@ type programServer struct {
 	recordMu sync.Mutex // not mu, so that operators do not delay the runs
 	record   status.Record
 	copies   status.CopyRecord
+	sizes    status.SizeHistory
 }
 
 func newProgramServer(h *Hub) *programServer {

@@ -34,6 +34,7 @@ func (srv *programServer) serveStatus() error {
 			select {
 			case <-ticker.C:
 				srv.compareRecord(h.ctx)
+				srv.sampleSizes(h.ctx, time.Now())
 			case <-h.ctx.Done():
 				return
 			}

@@ -166,3 +166,66 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A task of {{ $labels.executor }} waits for an operator. Find it with distgear tasks."
+
+  - name: distgear-states
+    rules:
+      - alert: DistGearStateLockStuck
+        expr: max by (job, state, lock) (distgear_state_lock_wait_seconds) > 15
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests of {{ $labels.state }} hang on {{ $labels.lock }}. distgear doctor names the copy to kill, and the line."
+
+      - alert: DistGearStateCopiesCrashing
+        expr: max by (job, state) (distgear_state_repeated_crashes) >= 2
+        labels: {severity: critical}
+        annotations:
+          summary: "Copies of {{ $labels.state }} crash again and again. Find them with distgear state copies --ended, and read their output."
+
+      - alert: DistGearStateWithoutCopy
+        # A state that was imported, or has rested for a day, is not missed.
+        expr: |
+          max by (job, state) (distgear_state_serving_copies) == 0
+          and max by (job, state) (max_over_time(distgear_state_serving_copies[1d])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "No copy serves {{ $labels.state }}. Start one; distgear state copies --ended shows how the last ones ended."
+
+      - alert: DistGearStateWithoutStandby
+        expr: |
+          max by (job, state) (distgear_state_standbys) == 0
+          and max by (job, state) (distgear_state_serving_copies) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.state }} has no standby. Start another copy before the active one fails."
+
+      - alert: DistGearStateSlow
+        # The series has gaps while nothing is written. The median bridges these, and ignores single large commits.
+        expr: max by (job, state) (quantile_over_time(0.5, distgear_state_confirmation_seconds[3m])) >= 0.25
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Changes of {{ $labels.state }} wait 250 ms or more for the hub. Check the hubs' disks; distgear doctor names the copy."
+
+  # These ranges are long, and change slowly.
+  - name: distgear-growth
+    interval: 4m
+    rules:
+      - alert: DistGearStateOnlyGrows
+        # The smallest size of a day ignores peaks and garbage. It must rise by 1 % and 1 MiB from each of four days to
+        # the next, and from the last until now.
+        expr: |
+          min by (job, state) (distgear_state_size_bytes)
+            > min by (job, state) (min_over_time(distgear_state_size_bytes[1d])) * 1.01 + 2^20
+          and min by (job, state) (min_over_time(distgear_state_size_bytes[1d]))
+            > min by (job, state) (min_over_time(distgear_state_size_bytes[1d] offset 1d)) * 1.01 + 2^20
+          and min by (job, state) (min_over_time(distgear_state_size_bytes[1d] offset 1d))
+            > min by (job, state) (min_over_time(distgear_state_size_bytes[1d] offset 2d)) * 1.01 + 2^20
+          and min by (job, state) (min_over_time(distgear_state_size_bytes[1d] offset 2d))
+            > min by (job, state) (min_over_time(distgear_state_size_bytes[1d] offset 3d)) * 1.01 + 2^20
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.state }} has grown on each of the last four days. Look for a collection from which the program never deletes."

@@ -293,3 +293,72 @@ tests:
             exp_annotations: {summary: "Durable tasks of x have failed for good. distgear doctor names the latest."}
           - exp_labels: {job: bad, severity: warning, executor: new}
             exp_annotations: {summary: "Durable tasks of new have failed for good. distgear doctor names the latest."}
+
+  # The tests of package hub give real scrapes to the alerts of states. These cases add what takes time.
+  # The waits of "good" are for the lease of a dead copy, or have just become long.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_state_lock_wait_seconds{job="bad",state="x",lock="mu"}', values: '0+60x20'}
+      - {series: 'distgear_state_lock_wait_seconds{job="good",state="x",lock="mu"}', values: '9+0x20'}
+      - {series: 'distgear_state_lock_wait_seconds{job="good",state="y",lock="mu"}', values: '_x20 20'}
+    alert_rule_test:
+      - alertname: DistGearStateLockStuck
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical, state: x, lock: mu}
+            exp_annotations: {summary: "Requests of x hang on mu. distgear doctor names the copy to kill, and the line."}
+
+  # One replacement has crashed in "good".
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_state_repeated_crashes{job="bad",state="x"}', values: '0+0x18 1 2'}
+      - {series: 'distgear_state_repeated_crashes{job="good",state="x"}', values: '0+0x18 1 1'}
+    alert_rule_test:
+      - alertname: DistGearStateCopiesCrashing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical, state: x}
+            exp_annotations: {summary: "Copies of x crash again and again. Find them with distgear state copies --ended, and read their output."}
+
+  # The states of "good" were imported, are between two copies, and were dropped.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_state_serving_copies{job="bad",state="x"}', values: '2+0x10 0+0x10'}
+      - {series: 'distgear_state_serving_copies{job="good",state="imported"}', values: '_x5 0+0x15'}
+      - {series: 'distgear_state_serving_copies{job="good",state="deployed"}', values: '1+0x17 0 0 0'}
+      - {series: 'distgear_state_serving_copies{job="good",state="dropped"}', values: '1+0x5 0 stale'}
+    alert_rule_test:
+      - alertname: DistGearStateWithoutCopy
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical, state: x}
+            exp_annotations: {summary: "No copy serves x. Start one; distgear state copies --ended shows how the last ones ended."}
+
+  # The states of "good" are in a rolling deploy with its handovers, and have been stopped.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_state_standbys{job="bad",state="x"}', values: '0+0x20'}
+      - {series: 'distgear_state_serving_copies{job="bad",state="x"}', values: '1+0x20'}
+      - {series: 'distgear_state_standbys{job="good",state="deployed"}', values: '1+0x8 0+0x4 1 0+0x5'}
+      - {series: 'distgear_state_serving_copies{job="good",state="deployed"}', values: '1+0x20'}
+      - {series: 'distgear_state_standbys{job="good",state="stopped"}', values: '0+0x20'}
+      - {series: 'distgear_state_serving_copies{job="good",state="stopped"}', values: '0+0x20'}
+    alert_rule_test:
+      - alertname: DistGearStateWithoutStandby
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, state: x}
+            exp_annotations: {summary: "x has no standby. Start another copy before the active one fails."}
+
+  # "bad" writes now and then. The states of "good" have seen a take-over, and one large commit.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_state_confirmation_seconds{job="bad",state="x"}', values: '_x10 1 stale 1 stale 1 stale 1 stale 1 stale 1'}
+      - {series: 'distgear_state_confirmation_seconds{job="good",state="busy"}', values: '0.002+0x14 8 0.002+0x5'}
+      - {series: 'distgear_state_confirmation_seconds{job="good",state="idle"}', values: '_x15 8 stale'}
+    alert_rule_test:
+      - alertname: DistGearStateSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, state: x}
+            exp_annotations: {summary: "Changes of x wait 250 ms or more for the hub. Check the hubs' disks; distgear doctor names the copy."}

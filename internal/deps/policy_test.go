@@ -146,7 +146,7 @@ var policy = []importRule{
 	// ── The ledger.
 
 	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
-	{path: "internal/programhub/status", may: "internal/spelling internal/woven/protocol"},
+	{path: "internal/programhub/status", may: "internal/bytesize internal/spelling internal/woven/protocol"},
 	{path: "internal/program/bundle"},
 	// The files that other machines need for a run, and their cache.
 	{path: "internal/programhub/ship", may: "internal/bytesize github.com/klauspost/compress/zstd"},

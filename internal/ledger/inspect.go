@@ -19,7 +19,7 @@ const (
 	KindTransfer = "hub.transfer"
 )
 
-// Query asks for a part of the ledger's state, or for Status, Cycles or Programs.
+// Query asks for a part of the ledger's state, or for Status, Cycles, Programs or StateHealth.
 type Query = proto.Query
 
 // What a Query may ask for that is not in the ledger's state.
@@ -28,6 +28,8 @@ const (
 	Cycles = "loops"  // Inspection.Cycles
 
 	Programs = "programs" // Inspection.Programs; with Query.ID the run of that name, with its details
+
+	StateHealth = "figures of states" // Inspection.States
 )
 
 // Inspection is the answer to a Query: one consistent state.
@@ -38,7 +40,8 @@ type Inspection struct {
 	Hub    *HubStatus `json:"hub,omitempty"`
 	Cycles []Cycle    `json:"loops,omitempty"`
 
-	Programs *status.List `json:"programs,omitempty"`
+	Programs *status.List   `json:"programs,omitempty"`
+	States   *status.Health `json:"states,omitempty"`
 }
 
 // HubStatus is the state of a hub and its ledger.

@@ -34,6 +34,7 @@ func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector, handled func
 	s.addMembers(status.Hub)
 	s.addLedger(&status.Hub.Ledger)
 	s.addProcesses(ctx, inspect)
+	s.addStateHealth(ctx, inspect)
 
 	if summary, err := inspect(ctx, ledger.Query{What: proto.QuerySummary, Executor: durable.ExecutorName}); err == nil {
 		s.addObjects(&summary.Page, handled)

@@ -30,7 +30,7 @@ func TestPromtool_Scrape(t *testing.T) {
 
 func TestPromtool_Alerts(t *testing.T) {
 	promtool(t, nil, "check", "rules", "--lint-fatal", "../../deploy/prometheus/alerts.yml")
-	promtool(t, nil, "test", "rules", "../../deploy/prometheus/alerts_test.yml")
+	promtool(t, nil, "test", "rules", "../../deploy/prometheus/alerts_test.yml", "../../deploy/prometheus/growth_test.yml")
 }
 
 func TestPromtool_DashboardQueries(t *testing.T) {

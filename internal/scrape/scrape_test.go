@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/tasks"
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/shared"
@@ -104,7 +105,14 @@ func busyScrape(t *testing.T) *Scrape {
 	s.addObjects(largeObjects(), nil)
 	s.addMissingWorkers([]proto.MissingWorker{{Kind: "ship", Labels: "zone=a", Runs: 1}}, 0)
 	s.addProcesses(ctx, inspectProgramRun)
+	s.addStateHealth(ctx, inspectTroubledState)
 	return s
+}
+
+// inspectTroubledState is an Inspector for a state that has all series. The tests of package hub have real ones.
+func inspectTroubledState(context.Context, ledger.Query) (ledger.Inspection, error) {
+	state := status.StateFigures{Name: "shop", WantsStandby: true, Confirm: time.Second, Locks: []status.AwaitedLock{{Name: "main.store.mu"}}}
+	return ledger.Inspection{States: &status.Health{States: []status.StateFigures{state}}}, nil
 }
 
 func largeObjects() *proto.Page {

@@ -8,20 +8,8 @@ import (
 	"time"
 )
 
-// The verbs of a StateRequest for copies.
-const (
-	// ListCopies is answered with StateAnswer.Copies.
-	ListCopies = "copies"
-
-	// ListAllCopies is answered with StateAnswer.AllCopies, for the names that begin with StateRequest.Name.
-	ListAllCopies = "all-copies"
-)
-
-// AllCopies lists the copies of several states, by the names of those.
-type AllCopies struct {
-	States []StateCopies `json:"states"`
-	More   bool          `json:"more,omitempty"`
-}
+// ListCopies is the verb of a StateRequest that is answered with StateAnswer.Copies.
+const ListCopies = "copies"
 
 // StateCopies says what runs under the name of a state, and what has run.
 type StateCopies struct {
@@ -68,6 +56,8 @@ type Copy struct {
 	// These count since the start of the copy.
 	Confirms     uint64  `json:"confirms"`
 	ConfirmTotal float64 `json:"confirm_total_ms"`
+
+	slowFor time.Duration // for which each report has had a slowConfirmation; only the hub knows it
 }
 
 // The roles of a Copy, besides Serving and Draining.

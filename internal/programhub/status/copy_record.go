@@ -101,6 +101,7 @@ type recordedCopy struct {
 
 	firstAt, namedAt time.Time // by either source
 	reportedAt       time.Time // zero before the first report
+	promptAt         time.Time // of the first report, or of the latest without a slowConfirmation
 
 	isAnnounced, hasEnded bool
 }
@@ -133,6 +134,9 @@ func (rec *CopyRecord) AddReport(now time.Time, report *Report) (events []CopyEv
 		started = now.Add(-report.Age).Truncate(time.Millisecond).UTC()
 	}
 	c.report, c.reportedAt = *report.Copy, now
+	if c.promptAt.IsZero() || max(c.report.Confirm, c.report.Unconfirmed) < slowConfirmation {
+		c.promptAt = now
+	}
 	c.identity = CopyIdentity{
 		Process: report.Number, Name: cmp.Or(report.Name, nameOfProcess(report.Number)), Host: report.Host, PID: c.report.PID,
 		Version: c.report.Version, Build: report.Build, Started: started,
@@ -309,7 +313,7 @@ func (c *recordedCopy) describe(now time.Time, role string) Copy {
 	r := &c.report
 	milliseconds := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }
 	described := Copy{
-		CopyIdentity: c.identity, Role: role, Reports: true,
+		CopyIdentity: c.identity, Role: role, Reports: true, slowFor: c.reportedAt.Sub(c.promptAt),
 		Confirm: milliseconds(r.Confirm), Unconfirmed: r.Unconfirmed.Milliseconds(), Confirms: r.Confirms, ConfirmTotal: milliseconds(r.ConfirmTotal),
 	}
 

@@ -43,8 +43,7 @@ type StateAnswer struct {
 	Locks   *MovingLocks `json:"locks,omitempty"`
 	Dropped *State       `json:"dropped,omitempty"`
 
-	Copies    *StateCopies `json:"copies,omitempty"`
-	AllCopies *AllCopies   `json:"allCopies,omitempty"`
+	Copies *StateCopies `json:"copies,omitempty"`
 
 	HandsOver *State `json:"handsOver,omitempty"` // as it was before
 

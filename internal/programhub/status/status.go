@@ -6,7 +6,8 @@
 //	record.Compare(now, rosters)
 //	list := record.List("", 100)
 //
-// A CopyRecord does the same for the copies of a server: see copies.go, copy_record.go and long_locks.go.
+// A CopyRecord does the same for the copies of a server: see copies.go, copy_record.go and long_locks.go. A Health has the
+// metrics of their states and what is wrong with those: see health.go, findings.go and growth.go.
 //
 // # Guarantees
 //

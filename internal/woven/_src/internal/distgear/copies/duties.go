@@ -30,6 +30,7 @@ type duty struct {
 	isStored, isChanged bool       // the table has an entry for it; the table lists it for the next commit
 	isInherited, isSeed bool
 	isFiring, hasEnded  bool // a goroutine runs its timer's function; it is done with
+	isOnLastTry         bool // see beginLastTry
 
 	place int // its index in the queue of timers, plus 1; 0: it is not queued
 

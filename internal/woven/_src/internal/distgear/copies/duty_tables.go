@@ -123,6 +123,8 @@ func (d *duty) moveTo(table *dutyTable) {
 	if table != nil {
 		table.remaining++
 		d.save()
+	} else {
+		d.endLastTry()
 	}
 }
 

@@ -45,6 +45,29 @@ func (d *duty) passTrial() {
 	if d.IsOnTrial {
 		d.IsOnTrial, d.HasPassed = false, true
 		d.save()
+		d.endLastTry()
+	}
+}
+
+// beginLastTry lets a duty that another build has parked count as parked until it has ended or passed its trial. If this
+// copy dies of it too, there may be no heir to park it again, and the hub must go on reporting it.
+func (d *duty) beginLastTry() {
+	t := duties.urgent
+	if t.Parked == 0 {
+		t.ParkedSite = d.Site
+	}
+	d.isOnLastTry, t.Parked, t.hasChangedRoot = true, t.Parked+1, true
+}
+
+func (d *duty) endLastTry() {
+	if !d.isOnLastTry {
+		return
+	}
+
+	t := duties.urgent
+	d.isOnLastTry, t.Parked, t.hasChangedRoot = false, t.Parked-1, true
+	if !answers.hasRetired {
+		member.CommitSoon()
 	}
 }
 
@@ -82,7 +105,9 @@ func (p *parkingLot) keeps(d *duty) bool {
 	isUnknown := d.kind() > runtime.DGLooper || d.captures(isUnknownFunction)
 	switch {
 	case !isUnknown && d.Strikes < mostStrikes && d.ParkedBy != symbols.buildName():
-		d.ParkedBy = ""
+		if d.ParkedBy = ""; d.Strikes == mostStrikes-1 {
+			d.beginLastTry()
+		}
 		return false
 	case upgradeRules.Drops(d.Site):
 		d.moveTo(nil)
@@ -115,6 +140,7 @@ func isUnknownFunction(closure unsafe.Pointer) bool {
 }
 
 func (p *parkingLot) park(d *duty, bySite map[string]int) {
+	d.endLastTry()
 	d.ParkedBy = symbols.buildName()
 	d.moveTo(duties.tableFor(d))
 	bySite[d.Site]++
