@@ -82,6 +82,7 @@ var policy = []importRule{
 	{path: "internal/woven/keyfilter", pure: true},
 	{path: "internal/woven/masks"}, // stores parts of words, which takes unsafe
 	{path: "internal/woven/readahead", pure: true},
+	{path: "internal/woven/together", pure: true},
 	{path: "internal/woven/asm", pure: true},
 	{path: "internal/woven/pathmap", pure: true},
 	{path: "internal/woven/resources", pure: true},
