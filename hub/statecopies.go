@@ -5,6 +5,7 @@ package hub
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -19,6 +20,9 @@ import (
 )
 
 const (
+	// maxCopiesAnswer keeps a list of the copies of many states within one message, in bytes.
+	maxCopiesAnswer = 700 << 10
+
 	// maxNamedLocks bounds the pages that the copies of a state wait for while its locks are named.
 	maxNamedLocks = 256
 
@@ -105,6 +109,21 @@ func (h *Hub) describeCopies(ctx context.Context, name string) (*status.StateCop
 // listCopies describes the copies of all states whose names begin with a prefix, by those names.
 func (h *Hub) listCopies(ctx context.Context, prefix string) ([]status.StateCopies, error) {
 	return h.collectCopies(ctx, func(name string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// listCopiesInOneMessage is listCopies for another process.
+func (h *Hub) listCopiesInOneMessage(ctx context.Context, prefix string, limit int) (*status.AllCopies, error) {
+	states, err := h.listCopies(ctx, prefix)
+	list, size := &status.AllCopies{States: []status.StateCopies{}}, 0
+	for _, s := range states {
+		encoded, _ := json.Marshal(s) // strings and finite numbers
+		if size += len(encoded); size > maxCopiesAnswer || len(list.States) == limit {
+			list.More = true
+			break
+		}
+		list.States = append(list.States, s)
+	}
+	return list, err
 }
 
 func (h *Hub) collectCopies(ctx context.Context, isWanted func(name string) bool) ([]status.StateCopies, error) {

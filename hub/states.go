@@ -43,6 +43,8 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 		a.Locks, err = h.listLocks(ctx, q.Name, q.Limit)
 	case status.ListCopies:
 		a.Copies, err = h.describeCopies(ctx, q.Name)
+	case status.ListAllCopies:
+		a.AllCopies, err = h.listCopiesInOneMessage(ctx, q.Name, q.Limit)
 	case status.DropState:
 		a.Dropped, err = h.dropState(ctx, q.Name)
 	case status.HandOver:

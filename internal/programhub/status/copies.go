@@ -8,8 +8,20 @@ import (
 	"time"
 )
 
-// ListCopies is the verb of a StateRequest that is answered with StateAnswer.Copies.
-const ListCopies = "copies"
+// The verbs of a StateRequest for copies.
+const (
+	// ListCopies is answered with StateAnswer.Copies.
+	ListCopies = "copies"
+
+	// ListAllCopies is answered with StateAnswer.AllCopies, for the names that begin with StateRequest.Name.
+	ListAllCopies = "all-copies"
+)
+
+// AllCopies lists the copies of several states, by the names of those.
+type AllCopies struct {
+	States []StateCopies `json:"states"`
+	More   bool          `json:"more,omitempty"`
+}
 
 // StateCopies says what runs under the name of a state, and what has run.
 type StateCopies struct {

@@ -43,7 +43,8 @@ type StateAnswer struct {
 	Locks   *MovingLocks `json:"locks,omitempty"`
 	Dropped *State       `json:"dropped,omitempty"`
 
-	Copies *StateCopies `json:"copies,omitempty"`
+	Copies    *StateCopies `json:"copies,omitempty"`
+	AllCopies *AllCopies   `json:"allCopies,omitempty"`
 
 	HandsOver *State `json:"handsOver,omitempty"` // as it was before
 
