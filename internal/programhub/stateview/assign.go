@@ -61,7 +61,7 @@ func (e *editor) setWithin(at *location, v value, l *literal) {
 
 // set makes a value what a literal says.
 func (e *editor) set(v value, l *literal) {
-	e.spend(1)
+	e.spend()
 	if e.isInHidden || v.isHidden() {
 		e.setHidden(v, l)
 		return
@@ -291,7 +291,7 @@ func (v value) hasLock() bool {
 
 // copyValue assigns a value to another of its type, as Go would. It checks and compares nothing.
 func (e *editor) copyValue(to, from value) {
-	switch e.spend(1); {
+	switch e.spend(); {
 	case to.kind() == catalogue.Struct:
 		sources := from.fields()
 		for i, f := range to.fields() {
@@ -361,7 +361,7 @@ func (e *editor) resolveReferences(l *literal) {
 		return
 	}
 	p, found := e.find(path.text())
-	if e.spend(1); len(l.members) > 1 || !p.value.exists() {
+	if e.spend(); len(l.members) > 1 || !p.value.exists() {
 		giveUp(status.BadRequest, `write a reference as {"$ref": PATH}, with the path of a value and nothing else`)
 	}
 

@@ -143,7 +143,7 @@ func (e *editor) hasInInterface(static, dynamic *catalogue.Type) bool {
 
 	for i := 0; i < min(len(queue), mostValues) && !e.implements[pair]; i++ {
 		v := queue[i]
-		if e.spend(1); !v.exists() || v.isHidden() || visited[v.identity()] {
+		if e.spend(); !v.exists() || v.isHidden() || visited[v.identity()] {
 			continue
 		}
 		visited[v.identity()] = v.identity().object != 0

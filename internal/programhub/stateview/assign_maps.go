@@ -134,7 +134,8 @@ func (e *editor) setMap(v value, l *literal) {
 
 	named := map[string]bool{}
 	for _, w := range wanted {
-		isNew, element := len(w.old.Key) == 0, value{}
+		var element value
+		isNew := len(w.old.Key) == 0
 		if isNew {
 			e.differ()
 			w.old.Entry, element = e.newKey(m, w.key), e.newValue(m.elementType)

@@ -202,7 +202,7 @@ func (e *editor) replaceBuffered(channel value, i uint64, replacement []byte) {
 		taken, length = taken+1, length-1
 	} else {
 		for j := range length {
-			e.spend(1)
+			e.spend()
 			values = append(values, e.heap.Buffered(o, j))
 		}
 		if values[i] = replacement; replacement == nil {

@@ -85,8 +85,9 @@ func (e *editor) refuse(cause, format string, args ...any) {
 	giveUp(cause, "%.1000s %s", e.at.String(), fmt.Sprintf(format, args...))
 }
 
-func (e *editor) spend(work int) {
-	e.work += work
+// spend counts one unit of work, and gives up beyond the bound.
+func (e *editor) spend() {
+	e.work++
 	if pages, bytes := e.heap.Loaded(); e.work+pages*workOfPage+bytes/bytesPerWork > mostWorkOfEdit {
 		panic(errTooLarge)
 	}
@@ -217,7 +218,7 @@ func (e *editor) locate(path string, mayBeNew bool) destination {
 func (e *editor) open(v value) value {
 	v.refuseHidden(e.at.String())
 	for range mostIndirections {
-		e.spend(1)
+		e.spend()
 		e.addOwner(v)
 
 		var next value

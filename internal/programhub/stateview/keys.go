@@ -147,7 +147,7 @@ func (e *editor) identify(key value) (protocol.Entry, keyFault) {
 }
 
 func (e *editor) addToIdentity(id *storedform.Identity, v value) (fault keyFault) {
-	switch e.spend(1); v.kind() {
+	switch e.spend(); v.kind() {
 	case catalogue.Bool, catalogue.Int, catalogue.Uint:
 		id.Integer(v.bytesFrom(0, v.typ.Size))
 
