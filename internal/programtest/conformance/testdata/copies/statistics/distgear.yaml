@@ -1,0 +1,3 @@
+roots: main.main.c, main.requests, main.totals
+statistics: main.stats, main.visitor.views, main.requests, main.totals.drained
+shutdown: own
