@@ -31,9 +31,13 @@ const (
 	rateFile       = "rate.txt"
 	tenantFile     = "tenant.txt"
 	roundsFile     = "rounds.txt"
+	countingFile   = "counting.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
+
+// bigcacheVar names the folder with the two builds of bigcache's server: see ../README.md.
+const bigcacheVar = "BIGCACHE"
 
 const allSides = "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one,survive-off,redis,dbos,goworkflows,temporal,dask"
 
@@ -61,7 +65,7 @@ func (m measurement) rowsStep(flags ...string) step {
 }
 
 func (m measurement) steps() []step {
-	return []step{
+	steps := []step{
 		m.rowsStep(),
 		{growthFile, []string{"./growth"}, []string{"-max", "10", "-probes", "200"}, ""},
 		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}, ""},
@@ -78,6 +82,12 @@ func (m measurement) steps() []step {
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
 		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},
 	}
+
+	// That server is the code of others, which the user builds.
+	if os.Getenv(bigcacheVar) != "" {
+		steps = append(steps, step{countingFile, []string{"./servers"}, []string{"-size", "100", "-n", "100"}, "counting"})
+	}
+	return steps
 }
 
 // run runs one step after another, also after one has failed.
@@ -151,6 +161,9 @@ func (m measurement) execute(s step, stdout io.Writer) error {
 	default:
 		// The -dir of servers/ is the very folder that it fills.
 		args, env = append(args, s.kind), append(env, "TMPDIR="+m.dir)
+	}
+	if s.file == countingFile {
+		args = append(args, filepath.Join(os.Getenv(bigcacheVar), "copies"), filepath.Join(os.Getenv(bigcacheVar), "plain"))
 	}
 	fmt.Fprintln(os.Stderr, "go", strings.Join(args, " "))
 
