@@ -32,6 +32,7 @@ const (
 	tenantFile     = "tenant.txt"
 	roundsFile     = "rounds.txt"
 	countingFile   = "counting.txt"
+	stateFilesFile = "statefiles.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -78,6 +79,7 @@ func (m measurement) steps() []step {
 		{roundsFile, []string{"./rounds"}, []string{"-rounds", "2000"}, ""},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
+		{stateFilesFile, []string{"./statefiles"}, []string{"-sessions", "100"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
 		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},

@@ -14,17 +14,18 @@ var valuePackages = []string{".", "blackboard", "executor", "internal/objects", 
 
 // ownJSON lists the functions there that may encode with a JSON library themselves, and what they encode.
 var ownJSON = map[string]string{
-	"distgear.CheckSignal":                "a question that has the value as JSON already",
-	"distgear.askSameInput":               "two payloads of the codec",
-	"distgear.serveSameInput":             "a boolean",
-	"executor.jsonString":                 "a string for display",
-	"blackboard.describe":                 "a hypothesis whose value is JSON already",
-	"blackboard.encodedSize":              "the board's own records, to measure them",
-	"blackboard.sameJSON":                 "hypotheses whose values are JSON already",
-	"internal/cli.printItems":             "descriptions of copies and locks",
-	"internal/objects.appendChildrenLike": "the name of a member",
-	"internal/objects.appendLike":         "a number or a string that was decoded from JSON",
-	"shared.CommitJSON":                   "results that are JSON already",
+	"distgear.CheckSignal":                      "a question that has the value as JSON already",
+	"distgear.askSameInput":                     "two payloads of the codec",
+	"distgear.serveSameInput":                   "a boolean",
+	"executor.jsonString":                       "a string for display",
+	"blackboard.describe":                       "a hypothesis whose value is JSON already",
+	"blackboard.encodedSize":                    "the board's own records, to measure them",
+	"blackboard.sameJSON":                       "hypotheses whose values are JSON already",
+	"internal/cli.printItems":                   "descriptions of copies and locks",
+	"internal/objects.appendChildrenLike":       "the name of a member",
+	"internal/objects.appendLike":               "a number or a string that was decoded from JSON",
+	"internal/programhub/status.EncodeTransfer": "a step of an export or an import, without its data",
+	"shared.CommitJSON":                         "results that are JSON already",
 }
 
 // TestValuesGoThroughTheCodec keeps packages from encoding a user's value with encoding/json, which silently
