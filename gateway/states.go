@@ -141,5 +141,8 @@ func answerWithoutStates(q status.StateRequest, why string) (status.StateAnswer,
 	if q.Verb == status.ListStates {
 		return status.StateAnswer{List: &status.StateList{States: []status.State{}}}, nil
 	}
+	if q.Verb == status.ListAllCopies {
+		return status.StateAnswer{AllCopies: &status.AllCopies{States: []status.StateCopies{}}}, nil
+	}
 	return status.StateAnswer{}, &status.StateError{Cause: status.NotFound, Text: why}
 }

@@ -26,7 +26,12 @@ func (statesByName) askAboutState(_ context.Context, q status.StateRequest) (sta
 		Value:   &status.StateValue{Value: value, Omitted: []status.Omission{{Next: "7"}}},
 		Locks:   &status.MovingLocks{Locks: []status.MovingLock{{Name: "main.mu"}}},
 		Copies:  &status.StateCopies{Name: q.Name, Copies: []status.Copy{}, Held: []status.LongLock{}, Ends: []status.CopyEnd{}},
+		Tree:    &status.StateTree{Node: status.StateNode{Value: value}, Children: []status.StateNode{}},
+		Matches: &status.StateMatches{Matches: []status.StateMatch{{In: status.InKey, Text: q.Text}}},
+		Sizes:   &status.StateSizes{Fields: []status.FieldSize{{Name: q.Verb}}},
 		Dropped: &status.State{Name: q.Name},
+
+		AllCopies: &status.AllCopies{States: []status.StateCopies{}},
 	}, err
 }
 
@@ -44,6 +49,14 @@ func TestStates_RequestsAndProblems(t *testing.T) {
 		{"GET", "a/locks?path=x", "", 400, "unknown query parameter"},
 		{"GET", "a/copies", "", 200, `"copies":[]`},
 		{"GET", "a/copies?limit=1", "", 400, "unknown query parameter"},
+		{"GET", "a/tree?path=srv&after=4&limit=3", "", 200, `{"verb":"tree","name":"a","limit":3,"path":"srv","after":"4"}`},
+		{"GET", "a/search?text=tea", "", 200, `"text":"tea"`},
+		{"GET", "a/search", "", 400, "a search needs a text"},
+		{"GET", "a/search?text=%FF", "", 400, "UTF-8"},
+		{"GET", "a/sizes", "", 200, status.SampleSizes},
+		{"GET", "a/sizes?exact=true&after=4", "", 200, status.CountSizes},
+		{"GET", "a/sizes?after=4", "", 400, "exact=true"},
+		{"GET", "a/sizes?exact=very", "", 400, "neither true nor false"},
 		{"GET", "bad-request", "", 400, "why"},
 		{"GET", "silent", "", 503, "never ran"},
 		{"POST", "a/drop", `{"reason":"old"}`, 200, `"name":"a"`},
@@ -65,6 +78,9 @@ func TestStates_ThereAreNone(t *testing.T) {
 	aloneAndAtHub(t, func(t *testing.T, _ *distgear.Node, h *handler) {
 		if a := do(t, h, "GET", "/v1/states", ""); a.body != `{"states":[]}`+"\n" {
 			t.Errorf("the list: %d %s", a.status, a.body)
+		}
+		if a := do(t, h, "GET", "/v1/copies", ""); a.body != `{"states":[]}`+"\n" {
+			t.Errorf("the copies: %d %s", a.status, a.body)
 		}
 		do(t, h, "GET", "/v1/states/shop", "").problem(t, 404, "not-found", "never ran")
 		do(t, h, "POST", "/v1/states/shop/drop", "").problem(t, 404, "not-found", "never ran")

@@ -59,6 +59,15 @@ func (b *markedBackend) askAboutState(ctx context.Context, q status.StateRequest
 	if value, ok := map[string]string{status.ShowState: marker, status.ShowShape: "{}"}[q.Verb]; ok {
 		return status.StateAnswer{Value: &status.StateValue{Value: json.RawMessage(value), Omitted: []status.Omission{}}}, nil
 	}
+
+	if q.Verb == status.ShowTree || q.Verb == status.SampleSizes || q.Verb == status.SearchState {
+		shown := map[bool]string{false: marker}[q.OnlyShape]
+		return status.StateAnswer{
+			Tree:    &status.StateTree{Node: status.StateNode{Summary: shown}, Children: []status.StateNode{}},
+			Sizes:   &status.StateSizes{Fields: []status.FieldSize{{Path: shown}}},
+			Matches: &status.StateMatches{Matches: []status.StateMatch{{In: status.InKey, Text: marker}}},
+		}, nil
+	}
 	return b.nodeBackend.askAboutState(ctx, q)
 }
 

@@ -53,6 +53,7 @@ import (
 	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/hubdir"
 	"github.com/distgear/distgear/internal/ledger/replica"
+	"github.com/distgear/distgear/internal/programhub/stateview"
 	"github.com/distgear/distgear/internal/rights"
 )
 
@@ -175,7 +176,8 @@ type Hub struct {
 	doneOnce   sync.Once
 	closeOnce  sync.Once
 	leadOnce   sync.Once
-	inspecting chan struct{} // size 1: a semaphore for inspectLedger
+	inspecting chan struct{}   // size 1: a semaphore for inspectLedger
+	walks      stateview.Walks // the searches through states that are under way
 
 	editTickets editTickets
 	led         chan struct{} // closed when this hub first becomes the authority

@@ -39,6 +39,12 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Show(in, q) })
 	case status.ShowShape:
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Shape(in, q) })
+	case status.ShowTree:
+		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Tree, a.Error = stateview.Tree(in, q) })
+	case status.SampleSizes:
+		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Sizes, a.Error = stateview.Sizes(in, q) })
+	case status.SearchState, status.CountSizes:
+		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a = h.walks.Step(in, q) })
 	case status.StateLocks:
 		a.Locks, err = h.listLocks(ctx, q.Name, q.Limit)
 	case status.ListCopies:
@@ -232,6 +238,7 @@ func (h *Hub) dropState(ctx context.Context, name string) (*status.State, error)
 	h.programs.copies.Forget(name)
 	h.programs.recordMu.Unlock()
 
+	h.walks.Forget(name)
 	h.log.Info("a state was dropped", "state", name)
 	return state, nil
 }

@@ -227,6 +227,22 @@ An answer has at most about 256 KiB. The value is marked with "$omitted" where s
 
 A value that distgear.yaml lists in hidden is shown as "$hidden". With the right observe, the result has only fields, types and lengths.`,
 	},
+	"state search": {
+		short: "Find a text in the keys and values of a state",
+		long: `Prints the path of each key and each value that contains TEXT, in upper or lower case, and behind a tab what the value has there. A number must be TEXT as a whole. With PATH, only what that leads to is searched.
+
+The hub searches in short steps, and the copies serve between them. Standard error says whether the search is complete. It needs the right look, is audited as a read, and leaves out hidden values.`,
+		example: `  distgear state search shop anna@example.com
+  distgear state search shop 1042 srv.pending`,
+	},
+	"state sizes": {
+		short: "List the bytes that the fields of a state lead to",
+		long: `Adds up the content that each field leads to, the largest first. [*] stands for all entries of a collection. An object to which several fields lead counts for the first.
+
+Large collections are estimated from samples, and marked with "about". --exact reads all values instead, in short steps between which the copies serve. Hidden values are not counted.`,
+		example: `  distgear state sizes shop
+  distgear state sizes shop srv.sessions --exact`,
+	},
 	"state copies": {
 		short: "List the copies of a state",
 		long: `Lists each copy with its host, the process ID of its server, its version, a digest of its executable, its role and its start. The role is joining, serving, active, standby, draining or retired. A copy that is frozen or cut off is marked as silent.

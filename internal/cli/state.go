@@ -24,7 +24,7 @@ func (a *app) stateCmd() *cobra.Command {
 	c, list := a.listCmd("states", stateRows), a.listCmd("states", stateRows)
 	c.Use, c.Args, list.Use = "state", cobra.NoArgs, "list [PREFIX]"
 	c.AddCommand(list, a.stateShowCmd(), a.stateSetCmd(), a.stateDeleteCmd(), a.stateCopiesCmd(), a.stateLocksCmd(), a.stateHandoverCmd(), a.stateDropCmd())
-	c.AddCommand(a.stateExportCmd(), a.stateImportCmd())
+	c.AddCommand(a.stateSearchCmd(), a.stateSizesCmd(), a.stateExportCmd(), a.stateImportCmd())
 	return c
 }
 

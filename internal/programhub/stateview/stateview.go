@@ -18,6 +18,10 @@
 //   - json.go, json_collections.go: the result of Show
 //   - hidden.go: what no result has
 //   - shape.go: the result of Shape
+//   - children.go, tree.go: the children of a part, and the result of Tree
+//   - walk.go, cursors.go: walks through all of a part, which take many calls
+//   - search.go, sizes.go: the two kinds of walks
+//   - samples.go: the result of Sizes
 //   - duties.go: the work that copies inherit
 //   - locks.go, lock_names.go: the results of Locks and NameLocks
 //   - edit.go: the result of Edit
@@ -90,7 +94,10 @@ func read(in *coordinator.Inspection, use func(*reader)) (err *status.StateError
 func giveUp(cause, format string, args ...any) { panic(status.StateErrorf(cause, format, args...)) }
 
 // isExhausted reports whether the call should end.
-func (r *reader) isExhausted() bool {
+func (r *reader) isExhausted() bool { return r.spent() > mostWork }
+
+// spent returns the work so far, with that of the disk.
+func (r *reader) spent() int {
 	pages, bytes := r.heap.Loaded()
-	return r.work+pages*workOfPage+bytes/bytesPerWork > mostWork
+	return r.work + pages*workOfPage + bytes/bytesPerWork
 }

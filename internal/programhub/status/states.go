@@ -33,6 +33,10 @@ type StateRequest struct {
 
 	NewNames bool       `json:"newNames,omitempty"` // the value has renamed fields and roots under their new names
 	Edit     *StateEdit `json:"edit,omitempty"`     // for SetValue and DeleteValue, which also take Path
+
+	// For the verbs of browse.go.
+	Text      string `json:"text,omitempty"`
+	OnlyShape bool   `json:"onlyShape,omitempty"` // the client may not see keys and values
 }
 
 // StateAnswer answers a StateRequest with one of its fields.
@@ -45,6 +49,10 @@ type StateAnswer struct {
 
 	Copies    *StateCopies `json:"copies,omitempty"`
 	AllCopies *AllCopies   `json:"allCopies,omitempty"`
+
+	Tree    *StateTree    `json:"tree,omitempty"`
+	Matches *StateMatches `json:"matches,omitempty"`
+	Sizes   *StateSizes   `json:"sizes,omitempty"`
 
 	HandsOver *State `json:"handsOver,omitempty"` // as it was before
 
