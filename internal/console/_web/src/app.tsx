@@ -17,6 +17,7 @@ import { RunPage } from "./pages/run";
 import { RunsPage } from "./pages/runs";
 import { SchedulesPage } from "./pages/schedules";
 import { SignInPage } from "./pages/signin";
+import { StartPage } from "./pages/start";
 import { StatePage } from "./pages/states";
 import { TaskPage } from "./pages/tasks";
 import { runOfObject } from "./program/identity";
@@ -32,7 +33,7 @@ export function App() {
 
 function Console() {
   const { path, segments } = useRoute();
-  const section = segments[0] || "runs";
+  const section = segments[0];
   const health = usePoll<Health>("v1/doctor", ["cluster", "doctor"].includes(section) ? 1500 : 5000);
   const whoami = usePoll<Identity>("v1/whoami", 15_000);
   const main = useRef<HTMLElement>(null);
@@ -40,7 +41,9 @@ function Console() {
   useShortcuts();
   useEffect(() => identity.set(whoami.data), [whoami.data]);
   useLayoutEffect(() => {
-    document.title = escapeDirection(`${segments.length > 1 ? segments.at(-1) : label(section)} · DistGear`);
+    document.title = escapeDirection(
+      `${segments.length > 1 ? segments.at(-1) : label(section || "console")} · DistGear`,
+    );
     main.current!.focus({ preventScroll: true });
     scrollTo(0, 0);
   }, [path]);
@@ -76,6 +79,8 @@ function Page({
     );
 
   switch (section) {
+    case "":
+      return <StartPage />;
     case "runs":
       return name ? <RunPage id={name} /> : <RunsPage />;
     case "programs":

@@ -27,7 +27,7 @@ export function Navigation({ section, health }: { section: string; health: Live<
 
   return (
     <header class="sidebar">
-      <a class="brand" href="#/runs">
+      <a class="brand" href="#/">
         <img src="console/icon.svg" alt="" width={24} height={24} />
         DistGear
       </a>

@@ -14,6 +14,7 @@ export const tokens = {
   cluster: "token-of-the-test-cluster",
   anna: "token-of-anna-who-operates",
   ben: "token-of-ben-who-only-looks",
+  olga: "token-of-olga-who-only-observes",
 };
 
 /** Finds free ports below those of outgoing connections, so that a hub can have its ports again. */
@@ -27,19 +28,23 @@ async function freeAddresses(count) {
   return addresses;
 }
 
-/** Lets home of the program in testdata/render compute some frames, and waits until it has. */
-export function renderFrames(home, frames) {
-  home.stdin.write(`${frames}\n`);
+/** Writes a line to a process, and waits for its answer. */
+function sendLine(child, line) {
+  child.stdin.write(`${line}\n`);
   return new Promise((resolve, reject) => {
-    home.stdout.once("data", resolve);
-    home.once("exit", (code) => reject(new Error(`the program has ended with exit code ${code}`)));
+    child.stdout.once("data", resolve);
+    child.once("exit", (code) => reject(new Error(`the program has ended with exit code ${code}`)));
   });
 }
+
+/** Lets home of the program in testdata/render compute some frames, and waits until it has. */
+export const renderFrames = sendLine;
 
 export class Cluster {
   dir = mkdtempSync(join(tmpdir(), "distgear-console-"));
   hubs = [];
   #processes = new Map();
+  #storeBuilt;
 
   async start() {
     process.on("exit", () => this.#processes.forEach((child) => child.kill("SIGKILL")));
@@ -48,7 +53,8 @@ export class Cluster {
     });
     writeFileSync(
       join(this.dir, "rights.yaml"),
-      `anna: {may: operate, token: ${tokens.anna}}\nben: {may: look, token: ${tokens.ben}}\n`,
+      `anna: {may: operate, token: ${tokens.anna}}\nben: {may: look, token: ${tokens.ben}}\n` +
+        `olga: {may: observe, token: ${tokens.olga}}\n`,
       { mode: 0o600 },
     );
 
@@ -77,6 +83,13 @@ export class Cluster {
     return gateway;
   }
 
+  /** Starts another cluster with one copy of a state and nothing else, and returns its gateway's URL. */
+  async startLoneCopy(state) {
+    const { hub, gateway } = await this.#startLoneHub("lone");
+    await this.startCopy("lone-copy", state, { DISTGEAR_TOKEN: "", DISTGEAR_HUB: hub });
+    return gateway;
+  }
+
   async #startLoneHub(name) {
     const args = ["hub", "--json", "--listen=127.0.0.1:0", "--http=127.0.0.1:0"];
     return JSON.parse(await this.#spawn(name, "distgear", args, { DISTGEAR_TOKEN: "" }));
@@ -96,23 +109,27 @@ export class Cluster {
     return promisify(execFile)(join(this.dir, "distgear"), args, { cwd: root });
   }
 
-  /** Builds the example shop, and returns a function that starts a copy of it and returns that copy's URL. */
-  async buildShop(state) {
-    const cwd = new URL("examples/unchanged/shop", root);
-    await promisify(execFile)(join(this.dir, "distgear"), ["build", "-o", join(this.dir, "shop"), "."], { cwd });
-
-    return async (name) => {
-      const [address] = await freeAddresses(1);
-      this.#start(name, "shop", [address], { DISTGEAR_HUB: this.#addresses(), DISTGEAR_STATE: state });
-      return `http://${address}`;
-    };
-  }
-
   /** Starts a process of that program under a name. Settings are the variables DISTGEAR_…, in lower case. */
   startProgram(name, settings, args = []) {
     const all = Object.entries({ name, hub: this.#addresses(), ...settings });
     const env = Object.fromEntries(all.map(([key, value]) => [`DISTGEAR_${key.toUpperCase()}`, value]));
     return this.#start(name, "render", args, { GOMAXPROCS: 1, ...env });
+  }
+
+  /** Builds the server in testdata/store, unless that is done. */
+  buildStore() {
+    const cwd = new URL("internal/console/testdata/store", root);
+    const args = ["build", "-o", join(this.dir, "store"), "."];
+    return (this.#storeBuilt ??= promisify(execFile)(join(this.dir, "distgear"), args, { cwd }));
+  }
+
+  /** Starts a copy of that server, and returns a function that has it obey a line. */
+  async startCopy(name, state, settings) {
+    await this.buildStore();
+    const env = { DISTGEAR_HUB: this.#addresses(), DISTGEAR_STATE: state, DISTGEAR_NAME: name, ...settings };
+    const copy = this.#start(name, "store", [], env);
+    await sendLine(copy, "");
+    return (line) => sendLine(copy, line);
   }
 
   /** Kills the woven process below a launcher, and not its guard. The launcher reports that at once. */

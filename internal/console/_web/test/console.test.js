@@ -339,39 +339,115 @@ describe("console", () => {
     await see("tr", "/stop", "anna", "wrong scene");
   });
 
-  scenario("the state of copies is read in pages, and dropped once they have ended", async () => {
-    const name = "<img>s/t?%2F";
-    const product = "<img src=x>&amp;\u202e";
-    const startCopy = await cluster.buildShop(name);
-    const post = (url, headers) => fetch(url, { method: "POST", headers });
+  const row = (name) =>
+    page
+      .locator(".node")
+      .filter({ has: page.getByText(name, { exact: true }) })
+      .first();
+  const enter = async (hint, text) => {
+    await page.getByLabel(hint).fill(text);
+    await page.keyboard.press("Enter");
+  };
 
-    let shop, cookie;
-    for (const copy of ["shop-1", "shop-2"]) {
-      shop = await startCopy(copy);
-      await eventually(() => fetch(`${shop}/stock`).catch(() => false));
-      for (let i = 0; i < 30; i++) [cookie] = (await post(`${shop}/session`)).headers.get("set-cookie").split(";");
-    }
-    await post(`${shop}/cart/${encodeURIComponent(product)}`, { cookie });
+  scenario("a state is browsed, mended by the lines that it offers, and dropped", async () => {
+    const name = "-<img>s/t?%2F '$(exit)";
+    const product = "<img src=x>&amp;\u202e `exit` \\'\"]";
+    const first = await cluster.startCopy("shop-1", name);
+    const second = await cluster.startCopy("shop-2", name);
+    await first("sign-up 60");
+    await second("sign-up 60");
+    await second(`restock ${product}`);
 
     await open("programs");
     await find("tbody a", name).click();
     await see(".facts", "Copies2", "Durableyes");
-    await see("pre", '"teapot": 10');
-    await see("tr", "main.server.sessionsMu", "sync.RWMutex");
-    await find("tr", "10 of 60 entries").getByRole("link").click();
-    await see("h2", "main.main.srv.sessions");
-    await seeNo("h2", "Left out");
+    await see("tr", "shop-2", hostname(), "PID", "serving");
+    await see("tr", "main.server.mu", "sync.Mutex");
+    await see(".sizes tr", "sessions", "KiB", "120");
+    await see(".sizes tr", "passwordHash", "hidden");
 
-    await page.getByRole("searchbox").fill("srv.stok");
-    await see(".notice", 'no shared field "stok"');
-    await page.getByRole("searchbox").fill(`srv.sessions[${cookie.split("=")[1]}].cart`);
-    await see("pre", '"<img src=x>&amp;\\u202e": 1');
-    await post(`${shop}/cart/tea`, { cookie });
+    // The keyboard opens the map of users, and its pages have each user once.
+    await row("users").focus();
+    await page.keyboard.press("ArrowRight");
+    const users = new Set();
+    for (const text of ["Page 1: 50 of 120", "Page 2: 50 of 120", "Page 3: 20 of 120"]) {
+      if (users.size > 0) await button("Next").click();
+      const list = page.locator("ul[aria-label$=users] .name");
+      await eventually(async () => (await list.count()) > 0 && !users.has(await list.first().textContent()));
+      await see(".pages", text);
+      (await list.allTextContents()).forEach((user) => users.add(user));
+    }
+    assert.equal(users.size, 120);
+    await row("users").focus();
+    for (const key of ["ArrowDown", "ArrowRight"]) await page.keyboard.press(key);
+    await see(".node", /^passwordHash/, "hidden");
+
+    // What is open stays so, at its page.
+    await row("stock").click();
+    await first("restock teapot");
     await button("Refresh").click();
-    await see("pre", '"tea": 1');
-    await page.setViewportSize({ width: 340, height: 800 });
+    await see(".node", '["teapot"]11');
+    await page.reload();
+    await see(".pages", "Page 3");
+    await see(".node", /^passwordHash/, "hidden");
+
+    // A shell runs the offered lines, which change nothing as they are.
+    const paste = (line) => {
+      const env = { PATH: `${cluster.dir}:${process.env.PATH}`, DISTGEAR_TOKEN: tokens.anna };
+      const { status, stderr } = spawnSync("sh", ["-c", line], { env, encoding: "utf8" });
+      assert.equal(status, 0, `${line}: ${stderr}`);
+    };
+    const offered = (verb) => find(`[aria-label="Command to ${verb} it"] pre`, "<img src=x>").textContent();
+    await find(".node", "<img src=x>&amp;\\u202e").click();
+    paste(await offered("delete"));
+    paste((await offered("set")).replace(" --dry-run", "").replace(/1$/, "7"));
+    await button("Refresh").click();
+    await see(".node", "<img", /\]7int$/);
+    assert.equal(await page.locator("main img").count(), 0);
+    paste((await offered("delete")).replace(" --dry-run", ""));
+    await button("Refresh").click();
+    await seeNo(".node", "<img");
+
+    await enter("Search keys and values", "CARLA21@");
+    await see(".progress", "complete", "1 found", "Hidden values are not searched");
+    await find(".match", 'users["carla21"].email').click();
+    await see("[aria-label=Value]", "carla21@example.com");
+    await enter("Search keys and values", "example.com");
+    await see(".progress", "incomplete", "100 found");
+    await button("Go on").click();
+    await see(".progress", /^complete/, "120 found");
+    await enter("Search keys and values", "the-secret");
+    await see(".tree", "No key or value has this text");
+    await page.getByRole("searchbox").fill("");
+    assert.ok(!(await page.content()).includes("the-secret-of"));
+
+    await enter("Path, such as", "srv.stok");
+    await see(".notice", 'no shared field "stok"');
+    await enter("Path, such as", "srv.pending");
+    await find(".node", "id: 1042").click();
+    await see("[aria-label=Path]", "main.main.srv.pending[1]");
+
+    await second("hang");
+    await first("wait");
+    await see(".held", "main.server.stockMu", "1 waiting");
+    await see(".held tr", "shop-2", "holds", "takeInventory (main.go:");
+    await see(".held tr", "shop-1", "waits", "restock (main.go:");
     await page.evaluate(axe.source);
-    await assertUsable("a state");
+    for (const [width, colorScheme] of [
+      [1360, "dark"],
+      [340, "light"],
+    ]) {
+      await page.setViewportSize({ width, height: 800 });
+      await page.emulateMedia({ colorScheme });
+      await see(`html[data-theme=${colorScheme}]`);
+      await assertUsable(`a state in ${colorScheme}`);
+    }
+
+    await cluster.kill("shop-2");
+    await see(".card", "Recent crashes", "shop-2", "lost");
+    await seeNo(".held");
+    await open("audit?of=reads");
+    await see("tr", "/search", "anna");
 
     await open("objects?prefix=distgear.program");
     await find("tbody a", name).click();
@@ -380,7 +456,7 @@ describe("console", () => {
     await see("dialog", "Not done", "stop all its copies first");
     await button("Back", "dialog").click();
 
-    await Promise.all([cluster.kill("shop-1"), cluster.kill("shop-2")]);
+    await cluster.kill("shop-1");
     await see(".facts", "Copies0");
     await operate("Drop", { reason: "closed for good" });
     await see("h1", "Programs");
@@ -388,6 +464,70 @@ describe("console", () => {
     await open("audit");
     await see("tr", "/drop", "anna", "closed for good");
   });
+
+  scenario(
+    "a hub that has only a copy opens on its state",
+    async () => {
+      const gateway = await cluster.startLoneCopy("notes");
+      await page.goto(gateway);
+      await see(".card", "States of copies", "notes");
+      assert.doesNotMatch(await page.innerText("main"), /No runs|No programs/);
+
+      await page.goto(`${gateway}/#/cluster`);
+      await see(".card:has-text('Copies of servers') tr", "lone-copy", "notes", "serving");
+      assert.doesNotMatch(await find(".facts", "Replicas").innerText(), /Copies/);
+    },
+    { token: "" },
+  );
+
+  scenario(
+    "an observer sees shapes and notices, and is refused nothing",
+    async () => {
+      await (
+        await cluster.startCopy("watched-1", "watched")
+      )("sign-up 3");
+      await cluster.api("events/seed", "watched");
+      await cluster.api("events/deploy?id=watched", {});
+      await cluster.submit("watched");
+
+      const refused = [];
+      await open("states/watched");
+      await see(".notice", "Only the shape");
+      page.on("response", (response) => response.status() === 403 && refused.push(response.url()));
+      await find(".node", /^users/, "3 entries").click();
+      await see("[aria-label=Path]", "main.main.srv.users");
+      await see(".sizes", "[*].email", "rounded up");
+      await see("tr", "watched-1", "serving");
+      assert.doesNotMatch(await page.innerText("main"), /anna|teapot|distgear state/);
+      assert.equal(await page.getByRole("searchbox").count(), 0);
+
+      for (const [path, text] of Object.entries({
+        "runs/watched": "needs the right look",
+        "executors/thumbnails/tasks/watched": "needs the right look",
+        "objects/map watched": "Values and messages need the right look",
+        audit: "The records of the audit need the right look",
+        runs: "watched",
+        programs: "watched",
+        "executors/thumbnails": "Tasks",
+        schedules: "Next",
+        locks: "Locks",
+        objects: "map watched",
+        cluster: "watched-1",
+        doctor: "Doctor",
+      })) {
+        await open(path);
+        await see("main", text);
+        await seeNo("[aria-busy]");
+        assert.doesNotMatch(await page.innerText("main"), /Refused|cannot show|undefined|NaN/, path);
+      }
+      assert.deepEqual(refused, []);
+
+      await open("states/watched?path=srv.users[anna0]");
+      await see(".notice.idle", "Not shown", "need the right look");
+      await cluster.kill("watched-1");
+    },
+    { token: tokens.olga },
+  );
 
   scenario(
     "a program of 64 processes with hostile names stays usable",

@@ -47,8 +47,19 @@ async function renderWithJoinsAndLoss(page) {
   await renderFor(18);
 }
 
+/** Starts three copies, and selects an order in their state. */
+async function browseState(page) {
+  for (const name of ["web-1", "web-2", "web-3"]) await (await cluster.startCopy(name, "shop"))("sign-up 400");
+  await page.reload();
+  for (const name of [/^pending/, /^\[1\]/, /^people/]) await page.locator(".node", { hasText: name }).click();
+  await page.waitForSelector("[aria-label=Value]");
+}
+
 try {
   await cluster.start();
+  await picture("state", "states/shop", "light", 1240, browseState);
+  await Promise.all(["web-1", "web-2", "web-3"].map((name) => cluster.kill(name)));
+
   await picture("program", "programs/render", "light", 1200, renderWithJoinsAndLoss);
   await cluster.kill("laptop");
 

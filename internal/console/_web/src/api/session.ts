@@ -16,11 +16,20 @@ export function signIn(accepted: string) {
 
 /** Forgets the token, and everything that was read with it. */
 export function signOut() {
-  sessionStorage.removeItem(key);
+  for (const name of Object.keys(sessionStorage))
+    if (name === key || name.startsWith(`${key} `)) sessionStorage.removeItem(name);
   location.reload();
 }
 
-/** Reports whether the user has a right. It only disables buttons: the gateway decides. */
+/** Keeps a value through reloads, as long as the token. */
+export function remembered<T>(name: string) {
+  return {
+    read: (): T | null => JSON.parse(sessionStorage.getItem(`${key} ${name}`) ?? "null"),
+    write: (value: T) => sessionStorage.setItem(`${key} ${name}`, JSON.stringify(value)),
+  };
+}
+
+/** Reports whether the user has a right. It only spares the user refusals: the gateway decides. */
 export function useRight(right: string): boolean {
   return useStore(identity)?.may.includes(right) ?? true;
 }

@@ -349,13 +349,123 @@ export interface SharedState {
   objects: number;
   in_memory: number;
   on_disk: number;
+  importing?: boolean;
+  parked?: { count: number; site: string };
 }
 
-export interface StateValue {
+export interface AllCopies {
+  states: StateCopies[];
+  more?: boolean;
+}
+
+export interface StateCopies {
+  name: string;
+  /** False if all copies have ended before one has joined. */
+  exists: boolean;
+  wants_standby: boolean;
+  copies: Copy[];
+  held: LongLock[];
+  more?: boolean;
+  ends: CopyEnd[];
+  crashes: number;
+}
+
+export interface CopyIdentity {
+  process: number;
+  name: string;
+  host?: string;
+  pid?: number;
+  version?: string;
+  build: string;
+  started?: string;
+}
+
+export interface Copy extends CopyIdentity {
+  role: string;
+  silent_ms?: number;
+}
+
+export interface CopyEnd extends CopyIdentity {
+  at: string;
+  how: string;
+  exit_code?: number;
+  signal?: string;
+  cause?: string;
+  orderly: boolean;
+}
+
+export interface LongLock {
+  id: string;
+  name: string;
+  type?: string;
+  for_ms: number;
+  waiting: number;
+  deadlock?: boolean;
+  holders: LockHolder[];
+  waiters: { copy: string; count: number; goroutine?: number; for_ms?: number; at?: string }[];
+}
+
+export interface LockHolder {
+  copy: string;
+  goroutine?: number;
+  reads?: boolean;
+  for_ms?: number;
+  locked_at?: string;
+  now_at?: string;
+  doing: string;
+  /** The ID of a lock. */
+  waits_for?: string;
+}
+
+export interface StateTree {
+  node: StateNode;
+  children: StateNode[];
+  next?: string;
+  shape?: boolean;
+}
+
+export interface StateNode {
+  name: string;
   path: string;
   type?: string;
-  value: unknown;
-  omitted: { path: string; what: string; next?: string }[];
+  /** Of a collection, or in bytes of a text that is cut. */
+  length?: number;
+  has_children?: boolean;
+  entry?: boolean;
+  hidden?: boolean;
+  value?: unknown;
+  cut?: boolean;
+  summary?: string;
+}
+
+export interface StateMatches {
+  matches: { path: string; in: "key" | "value"; text: string }[];
+  searched: number;
+  next?: string;
+  complete: boolean;
+  hidden?: boolean;
+}
+
+export interface StateSizes {
+  fields: FieldSize[];
+  more?: boolean;
+  counted: number;
+  next?: string;
+  hidden?: boolean;
+  rounded?: boolean;
+}
+
+export interface FieldSize {
+  path: string;
+  name: string;
+  level: number;
+  type?: string;
+  bytes: number;
+  entries?: number;
+  hidden?: boolean;
+  sampled?: boolean;
+  partial?: boolean;
+  may_overlap?: boolean;
 }
 
 export interface StateLock {

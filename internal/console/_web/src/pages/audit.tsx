@@ -1,29 +1,41 @@
 import { usePoll } from "../api/live";
 import type { AuditRecord } from "../api/types";
 import { url, useParam } from "../router";
-import { Search } from "../ui/filters";
-import { Card, Heading, Loaded } from "../ui/layout";
+import { Choice, Search } from "../ui/filters";
+import { Card, Heading, Loaded, NeedsLook } from "../ui/layout";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 import { Time } from "../ui/time";
 
 export function AuditPage() {
-  const live = usePoll<{ records: AuditRecord[] }>("v1/audit?limit=1000", 5000);
+  return (
+    <>
+      <Heading title="Audit" />
+      <NeedsLook what="The records of the audit">
+        <Records />
+      </NeedsLook>
+    </>
+  );
+}
+
+function Records() {
+  const [kind, setKind] = useParam("of");
+  const live = usePoll<{ records: AuditRecord[] }>(`v1/audit?limit=1000${kind === "reads" ? "&of=reads" : ""}`, 5000);
   const [search, setSearch] = useParam("search");
   const matches = (record: AuditRecord) => Object.values(record).join(" ").toLowerCase().includes(search.toLowerCase());
 
   return (
     <>
-      <Heading title="Audit" />
       <div class="toolbar">
         <Search hint="Search the last 1,000 records" value={search} onChange={setSearch} />
+        <Choice name="Records" first="changes" options={["reads"]} value={kind} onChange={setKind} />
       </div>
       <Loaded live={live}>
         {({ records }) => (
           <Card>
             <Table
               rows={records.filter(matches)}
-              empty={search ? "No record matches." : "No operation has been recorded."}
+              empty={search ? "No record matches." : `No ${kind === "reads" ? "read" : "operation"} has been recorded.`}
               columns={{
                 Request: (r) => (
                   <code>
@@ -36,7 +48,7 @@ export function AuditPage() {
                     {r.who} {r.claimed && <small>claims to be {r.claimed}</small>}
                   </>
                 ),
-                Status: (r) => <State of={String(r.status)} tone={r.status < 400 ? "good" : "bad"} />,
+                Status: (r) => r.status > 0 && <State of={String(r.status)} tone={r.status < 400 ? "good" : "bad"} />,
                 Reason: (r) => r.reason,
                 From: (r) => r.from,
                 When: (r) => <Time at={r.at} exact />,

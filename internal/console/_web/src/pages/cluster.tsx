@@ -1,10 +1,11 @@
-// Hubs, nodes, the processes and workers of programs, and changes of membership.
+// Hubs, the copies of servers, nodes, the processes and workers of programs, and changes of membership.
 import { usePoll, useStream, type Live } from "../api/live";
-import type { Health, Ledger, Member, Programs } from "../api/types";
+import type { AllCopies, Health, Ledger, Member, Programs } from "../api/types";
 import { bytes, count } from "../format";
 import { Host, isAlive, ProcessName, RunLink } from "../program/identity";
 import { Workers } from "../program/workers";
 import { url, useParam } from "../router";
+import { CopiesOfStates } from "../state/copies";
 import { Search, useFirst } from "../ui/filters";
 import { Card, Facts, Heading, Loaded, Notice, Tags } from "../ui/layout";
 import { State, toneOf } from "../ui/state";
@@ -12,10 +13,13 @@ import { Table } from "../ui/table";
 import { Time } from "../ui/time";
 
 export function ClusterPage({ health }: { health: Live<Health> }) {
+  const copies = usePoll<AllCopies>("v1/copies?limit=1000");
+
   return (
     <>
       <Heading title="Cluster" />
       <Loaded live={health}>{(data) => <Hubs {...data} />}</Loaded>
+      <CopiesOfStates states={copies.data?.states ?? []} more={copies.data?.more} />
       <Nodes />
       <ProgramProcesses />
       <Changes />
@@ -68,7 +72,7 @@ function Hubs({ hub, ledger, alone }: Health) {
       <Facts
         of={{
           Ledger: ledger.tier,
-          Copies: ledger.replicas,
+          Replicas: ledger.replicas,
           Epoch: ledger.epoch,
           "Last record": count(ledger.record),
           "Records/s": count(ledger.rate),

@@ -9,7 +9,7 @@ import { bytes, count, label } from "../format";
 import { runOfObject } from "../program/identity";
 import { url, useParam } from "../router";
 import { Search, useLimit, usePages } from "../ui/filters";
-import { Card, Facts, Heading, Loaded, Notice, Tags } from "../ui/layout";
+import { Card, Facts, Heading, Loaded, NeedsLook, Notice, Tags } from "../ui/layout";
 import { Table } from "../ui/table";
 import { ShortValue } from "../ui/value";
 
@@ -99,7 +99,9 @@ export function ObjectPage({ name }: { name: string }) {
               <Card>
                 <Facts of={Object.fromEntries(describe({ ...object, name: "" }))} />
               </Card>
-              {object.kind === "topic" ? <Messages topic={name} /> : <Values name={name} />}
+              <NeedsLook what="Values and messages">
+                {object.kind === "topic" ? <Messages topic={name} /> : <Values name={name} />}
+              </NeedsLook>
             </>
           );
         }}

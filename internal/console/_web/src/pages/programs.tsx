@@ -1,6 +1,6 @@
 // The list of program runs, and the workers that wait for them.
 import { usePoll } from "../api/live";
-import type { Process, ProgramRun, Programs } from "../api/types";
+import type { AllCopies, Process, ProgramRun, Programs, States } from "../api/types";
 import { bytes } from "../format";
 import { census, isAlive, outcomeOf, RunLink, sum } from "../program/identity";
 import { Workers } from "../program/workers";
@@ -18,6 +18,9 @@ const total = (figure: (process: Process) => number, format: (n: number) => stri
 
 export function ProgramsPage() {
   const live = usePoll<Programs>("v1/programs");
+  const states = usePoll<States>("v1/states?limit=1000").data;
+  const copies = usePoll<AllCopies>("v1/copies?limit=1000").data;
+  const hasStates = !!(states?.states.length || copies?.states.length);
   const [search, setSearch] = useParam("search");
   const found = (...words: (string | undefined)[]) => words.join(" ").toLowerCase().includes(search.toLowerCase());
 
@@ -27,25 +30,29 @@ export function ProgramsPage() {
       <div class="toolbar">
         <Search hint="Search program, process or host" value={search} onChange={setSearch} />
       </div>
-      <StateList matches={found} />
+      <StateList list={states} copies={copies} matches={found} />
       <Loaded live={live}>
         {({ programs, workers, more }) => {
           const matching = workers.filter((w) => found(w.name, w.host, w.run));
           return (
             <>
-              <Runs
-                runs={programs.filter((run) =>
-                  found(run.name, outcomeOf(run), ...run.processes.flatMap((p) => [p.name, p.host])),
-                )}
-                filtered={!!search}
-              />
+              {(programs.length > 0 || !hasStates || search) && (
+                <Runs
+                  runs={programs.filter((run) =>
+                    found(run.name, outcomeOf(run), ...run.processes.flatMap((p) => [p.name, p.host])),
+                  )}
+                  filtered={!!search}
+                />
+              )}
               {more && (
                 <Notice tone="idle" title="Some programs are not listed">
                   The list has its greatest length. The address of any other program ends in{" "}
                   <code>#/programs/NAME</code>.
                 </Notice>
               )}
-              {(!search || matching.length > 0) && <Workers workers={matching} />}
+              {(matching.length > 0 || (!search && (programs.length > 0 || !hasStates))) && (
+                <Workers workers={matching} />
+              )}
             </>
           );
         }}

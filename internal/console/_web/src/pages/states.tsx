@@ -1,42 +1,75 @@
 // The states that copies of servers share: their list, and the page of one.
-import { stringify } from "../api/json";
-import { refresh, usePoll } from "../api/live";
-import type { SharedState, StateLock, States, StateValue } from "../api/types";
+import { usePoll } from "../api/live";
+import type { AllCopies, SharedState, StateCopies, StateLock, States } from "../api/types";
 import { bytes, count } from "../format";
-import { url, useParam } from "../router";
-import { Search, useLimit } from "../ui/filters";
+import { url } from "../router";
+import { Copies, Crashes, crashesOf, HeldLocks } from "../state/copies";
+import { Data } from "../state/data";
+import { useLimit } from "../ui/filters";
 import { Card, Facts, Heading, Loaded, Notice } from "../ui/layout";
 import { Operate } from "../ui/operation";
+import { State } from "../ui/state";
 import { Table } from "../ui/table";
 
 const properties = {
-  Copies: (s: SharedState) => count(s.copies),
+  Copies: (s: SharedState) => (s.importing ? "importing" : count(s.copies)),
   Durable: (s: SharedState) => (s.durable ? "yes" : "no"),
   Objects: (s: SharedState) => count(s.objects),
   "In memory": (s: SharedState) => bytes(s.in_memory),
   "Paged out": (s: SharedState) => bytes(s.on_disk),
 };
 
-export function StateList({ matches }: { matches: (name: string) => boolean }) {
-  const { data } = usePoll<States>("v1/states?limit=1000");
-  const states = data?.states.filter((s) => matches(s.name)) ?? [];
-  if (states.length === 0) return null;
+/** Also lists the names under which all copies have ended before one has begun a state. */
+export function StateList(props: {
+  list?: States;
+  copies?: AllCopies;
+  matches: (...words: (string | undefined)[]) => boolean;
+}) {
+  const states = new Map(props.list?.states.map((s) => [s.name, s]));
+  const copies = new Map(props.copies?.states.map((s) => [s.name, s]));
+  const wordsOf = (name: string) => copies.get(name)?.copies.flatMap((c) => [c.name, c.host]) ?? [];
+  const names = [...new Set([...states.keys(), ...copies.keys()])].filter((name) =>
+    props.matches(name, ...wordsOf(name)),
+  );
+  if (names.length === 0) return null;
 
+  const columns = Object.entries(properties).map(([title, of]) => [
+    title,
+    (name: string) => (states.has(name) ? of(states.get(name)!) : "–"),
+  ]);
   return (
-    <Card title="States of copies" aside={data?.more && <small>the first 1000</small>}>
+    <Card title="States of copies" aside={props.list?.more && <small>the first 1000</small>}>
       <Table
-        rows={states}
-        id={(s) => s.name}
+        rows={names.sort()}
+        id={(name) => name}
         empty=""
-        columns={{ State: (s) => <a href={url`#/states/${s.name}`}>{s.name}</a>, ...properties }}
+        columns={{
+          State: (name) => (
+            <>
+              <a href={url`#/states/${name}`}>{name}</a> {copies.has(name) && <Troubles of={copies.get(name)!} />}
+            </>
+          ),
+          ...Object.fromEntries(columns),
+        }}
       />
     </Card>
+  );
+}
+
+function Troubles({ of }: { of: StateCopies }) {
+  const crashes = crashesOf(of).length;
+  return (
+    <>
+      {of.held.some((lock) => lock.waiting > 0) && <State of="a lock is held long" tone="bad" />}{" "}
+      {crashes > 0 && <State of={crashes === 1 ? "1 recent crash" : `${crashes} recent crashes`} tone="warn" />}
+    </>
   );
 }
 
 export function StatePage({ name }: { name: string }) {
   const live = usePoll<States>(url`v1/states?prefix=${name}&limit=1`);
   const state = live.data?.states.find((s) => s.name === name);
+  const copies = usePoll<StateCopies>(url`v1/states/${name}/copies`);
 
   return (
     <>
@@ -54,66 +87,39 @@ export function StatePage({ name }: { name: string }) {
         )}
       </Heading>
       <Loaded live={live}>
-        {() =>
-          state ? (
-            <>
+        {() => (
+          <>
+            {state ? (
               <Card>
                 <Facts of={Object.fromEntries(Object.entries(properties).map(([key, of]) => [key, of(state)]))} />
               </Card>
-              <Content name={name} />
-              <Locks name={name} />
-            </>
-          ) : (
-            <Notice tone="bad" title="Not found">
-              The state was dropped, or no copy has begun it.
-            </Notice>
-          )
-        }
-      </Loaded>
-    </>
-  );
-}
-
-function Content({ name }: { name: string }) {
-  const [path, setPath] = useParam("path");
-  const [after, setAfter] = useParam("after");
-
-  // The copies wait while the hub reads a value, so the page asks only when the user does.
-  const live = usePoll<StateValue>(url`v1/states/${name}?limit=50&path=${path}&after=${after}`, Infinity);
-
-  function goTo(typed: string) {
-    setAfter("");
-    setPath(typed);
-  }
-
-  return (
-    <>
-      <div class="toolbar">
-        <Search hint="Path, such as srv.carts[anna]" value={path} onChange={goTo} />
-        <button onClick={refresh}>Refresh</button>
-      </div>
-      <Loaded live={live}>
-        {(part) => (
-          <>
-            <Card title={part.path || "All roots"} aside={<code>{part.type}</code>}>
-              <pre tabIndex={0}>{stringify(part.value, 2)}</pre>
-            </Card>
-            {part.omitted.length > 0 && (
-              <Card title="Left out">
-                <Table
-                  rows={part.omitted}
-                  empty=""
-                  columns={{
-                    Path: (o) => <code>{o.path}</code>,
-                    What: (o) => o.what,
-                    Show: (o) => (
-                      <a href={url`#/states/${name}?path=${o.path}&after=${o.next ?? ""}`}>
-                        {o.next ? "Next page" : "Open"}
-                      </a>
-                    ),
-                  }}
-                />
-              </Card>
+            ) : (
+              <Notice tone="bad" title="Not found">
+                The state was dropped, or no copy has begun it.
+              </Notice>
+            )}
+            {state?.parked && (
+              <Notice tone="warn" title={`Inherited work is parked (${count(state.parked.count)} in all)`}>
+                No copy runs that of <code>{state.parked.site}</code>. The page <a href="#/doctor">Doctor</a> says what
+                to do.
+              </Notice>
+            )}
+            {copies.problem?.status !== 404 && (
+              <Loaded live={copies}>
+                {(of) => (
+                  <>
+                    <HeldLocks locks={of.held} />
+                    <Copies of={of} />
+                    <Crashes of={of} />
+                  </>
+                )}
+              </Loaded>
+            )}
+            {state && !state.importing && (
+              <>
+                <Data state={name} />
+                <Locks name={name} />
+              </>
             )}
           </>
         )}
@@ -129,7 +135,7 @@ function Locks({ name }: { name: string }) {
   return (
     <Loaded live={live}>
       {(list) => (
-        <Card title="Locks and channels" aside={<small>most moves first</small>}>
+        <Card title="Locks and channels that move" aside={<small>most moves first</small>}>
           <Table
             rows={list.locks}
             empty="Nothing has moved between copies since the hub has loaded the state."

@@ -28,13 +28,19 @@ export function Search({ hint, value, onChange }: Control & { hint: string }) {
   );
 }
 
-/** A row of buttons of which one is pressed. The first, "All", has the empty value. */
-export function Choice({ name, options, value, onChange }: Control & { name: string; options: string[] }) {
+/** A row of buttons of which one is pressed. The first has the empty value. */
+export function Choice({
+  name,
+  first = "all",
+  options,
+  value,
+  onChange,
+}: Control & { name: string; first?: string; options: string[] }) {
   return (
     <div class="choice" role="group" aria-label={name}>
       {["", ...options].map((option) => (
         <button aria-pressed={option === value} onClick={() => onChange(option)}>
-          {label(option || "all")}
+          {label(option || first)}
         </button>
       ))}
     </div>

@@ -1,7 +1,10 @@
 // The blocks that pages are made of.
 import type { ComponentChildren as Children } from "preact";
 import { useState } from "preact/hooks";
+import type { Problem } from "../api/client";
 import type { Live } from "../api/live";
+import { identity } from "../api/session";
+import { useStore } from "../store";
 import { State, type Tone } from "./state";
 
 export function Heading(props: {
@@ -93,6 +96,31 @@ export function Tags({
   );
 }
 
+/** Says why a request has failed. To lack a right is no fault. */
+export function Failed({ problem }: { problem: Problem }) {
+  const titles: Record<number, string> = { 403: "Not shown", 404: "Not found" };
+  return (
+    <Notice
+      tone={problem.status === 403 ? "idle" : "bad"}
+      title={titles[problem.status] ?? (problem.temporary ? "Interrupted" : "Refused")}
+    >
+      {problem.message}
+    </Notice>
+  );
+}
+
+/** Shows its children only to a user who may see values, so that nothing asks in vain. */
+export function NeedsLook({ what, children }: { what: string; children: Children }) {
+  const user = useStore(identity);
+  if (!user || user.may.includes("look")) return <>{children}</>;
+
+  return (
+    <Notice tone="idle" title="Not shown">
+      {what} need the right look, and {user.name} may only {user.may.join(", ") || "sign in"}.
+    </Notice>
+  );
+}
+
 /** Shows live data once there is some, and says so when it is not up to date. */
 export function Loaded<T>({ live: { data, problem }, children }: { live: Live<T>; children: (data: T) => Children }) {
   return (
@@ -102,11 +130,7 @@ export function Loaded<T>({ live: { data, problem }, children }: { live: Live<T>
           {problem.message}
         </Notice>
       )}
-      {problem?.temporary === false && (
-        <Notice tone="bad" title={problem.status === 404 ? "Not found" : "Refused"}>
-          {problem.message}
-        </Notice>
-      )}
+      {problem?.temporary === false && <Failed problem={problem} />}
       {data
         ? children(data)
         : !problem && (

@@ -3,7 +3,7 @@
 export type Tone = "good" | "busy" | "warn" | "bad" | "undo" | "idle";
 
 const states: [Tone, string[]][] = [
-  ["good", ["ok", "alive", "live", "active", "writer"]],
+  ["good", ["ok", "alive", "live", "active", "serving", "writer"]],
   ["busy", ["running", "leased", "joining", "standby"]],
   [
     "warn",
@@ -12,6 +12,7 @@ const states: [Tone, string[]][] = [
       "cancelling",
       "parked",
       "paused",
+      "draining",
       "stopped",
       "suspect",
       "behind",

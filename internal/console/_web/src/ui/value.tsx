@@ -14,26 +14,27 @@ export function InputAndResult({ of }: { of: { input?: unknown; result?: unknown
 }
 
 function TextCard({ title, text }: { title: string; text: string }) {
+  return (
+    <Card title={title} aside={<CopyButton text={text} />}>
+      <pre tabIndex={0}>{text}</pre>
+    </Card>
+  );
+}
+
+/** Browsers have no clipboard for a page without TLS, unless it is on this machine. */
+export function CopyButton({ text }: { text: string }) {
   const [outcome, setOutcome] = useState("");
   const copy = () =>
     navigator.clipboard.writeText(text).then(
       () => setOutcome("Copied"),
       () => setOutcome("Not allowed"),
     );
+  if (!isSecureContext) return null;
 
   return (
-    <Card
-      title={title}
-      aside={
-        isSecureContext && (
-          <button onClick={copy} onBlur={() => setOutcome("")}>
-            {outcome || "Copy"}
-          </button>
-        )
-      }
-    >
-      <pre tabIndex={0}>{text}</pre>
-    </Card>
+    <button onClick={copy} onBlur={() => setOutcome("")}>
+      {outcome || "Copy"}
+    </button>
   );
 }
 

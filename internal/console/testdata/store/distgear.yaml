@@ -1,0 +1,3 @@
+roots: main.main.srv
+join: main.serve
+hidden: main.user.passwordHash
