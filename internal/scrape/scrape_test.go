@@ -111,8 +111,16 @@ func busyScrape(t *testing.T) *Scrape {
 
 // inspectTroubledState is an Inspector for a state that has all series. The tests of package hub have real ones.
 func inspectTroubledState(context.Context, ledger.Query) (ledger.Inspection, error) {
-	state := status.StateFigures{Name: "shop", WantsStandby: true, Confirm: time.Second, Locks: []status.AwaitedLock{{Name: "main.store.mu"}}}
-	return ledger.Inspection{States: &status.Health{States: []status.StateFigures{state}}}, nil
+	state := status.StateFigures{Name: "shop", Exists: true, WantsStandby: true, Confirm: time.Second, Locks: []status.AwaitedLock{{Name: "main.store.mu"}}}
+	return ledger.Inspection{States: &status.Health{States: []status.StateFigures{state, {Name: "dropped"}}}}, nil
+}
+
+func TestScrape_DroppedStateLacksNoCopy(t *testing.T) {
+	var s Scrape
+	s.addStateHealth(t.Context(), inspectTroubledState)
+	if samples := s.Families["distgear_state_serving_copies"].Samples; len(samples) != 1 {
+		t.Errorf("want only the state that exists: %v", samples)
+	}
 }
 
 func largeObjects() *proto.Page {

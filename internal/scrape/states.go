@@ -18,11 +18,16 @@ func (s *Scrape) addStateHealth(ctx context.Context, inspect Inspector) {
 			s.add(name, help, value, append([]string{"state", f.Name}, labels...)...)
 		}
 
-		add("distgear_state_size_bytes", "Size of the state in the hub's memory and file together.", float64(f.Size))
-		add("distgear_state_serving_copies", "Copies that serve, also those that drain.", float64(f.Serving))
 		add("distgear_state_recent_crashes", "Copies that have crashed in the last 15 minutes.", float64(f.Crashes))
 		add("distgear_state_repeated_crashes", "Of the recent crashes, those of copies that had started after another crash.", float64(f.RepeatedCrashes))
 
+		// A hub that has taken over may remember the copies of a state that was dropped, which nobody misses.
+		if !f.Exists {
+			continue
+		}
+
+		add("distgear_state_size_bytes", "Size of the state in the hub's memory and file together.", float64(f.Size))
+		add("distgear_state_serving_copies", "Copies that serve, also those that drain.", float64(f.Serving))
 		if f.WantsStandby {
 			add("distgear_state_standbys", "Copies that could take over from the active one.", float64(f.Standbys))
 		}

@@ -166,11 +166,12 @@ func (e *examination) checkPresence() {
 }
 
 func (e *examination) checkConfirmations() {
-	if e.figures.Confirm < slowConfirmation {
+	slow := slices.DeleteFunc(slices.Clone(e.copies.Copies), func(c Copy) bool { return c.confirmation() < slowConfirmation })
+	if len(slow) == 0 {
 		return
 	}
 
-	worst := slices.MaxFunc(e.copies.Copies, func(a, b Copy) int {
+	worst := slices.MaxFunc(slow, func(a, b Copy) int {
 		return cmp.Or(cmp.Compare(a.slowFor, b.slowFor), cmp.Compare(a.confirmation(), b.confirmation()))
 	})
 	e.report(worst.slowFor >= slowAfter, "slow",

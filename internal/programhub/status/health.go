@@ -39,8 +39,9 @@ type Health struct {
 
 // StateFigures are the metrics of a state.
 type StateFigures struct {
-	Name string `json:"name"`
-	Size int64  `json:"size,omitempty"` // bytes
+	Name   string `json:"name"`
+	Exists bool   `json:"exists,omitempty"` // false if only the ends of copies are left under the name
+	Size   int64  `json:"size,omitempty"`   // bytes
 
 	Serving      int  `json:"serving,omitempty"`
 	Standbys     int  `json:"standbys,omitempty"`
@@ -74,7 +75,7 @@ func (h *Health) Add(now time.Time, copies *StateCopies, state State, grownFrom 
 	}
 
 	f := StateFigures{
-		Name: copies.Name, Size: state.Size(), Standbys: state.Standbys, WantsStandby: copies.WantsStandby,
+		Name: copies.Name, Exists: copies.Exists, Size: state.Size(), Standbys: state.Standbys, WantsStandby: copies.WantsStandby,
 		Serving: copies.count(Serving, Active, Draining), Locks: copies.awaitedLocks(),
 	}
 	f.Crashes, f.RepeatedCrashes = copies.countCrashes(now)
