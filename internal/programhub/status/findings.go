@@ -155,7 +155,7 @@ func (e *examination) checkPresence() {
 	}
 
 	switch {
-	case !s.Exists:
+	case !s.Exists && !isMissed: // a state without roots ends with its last copy
 	case f.Serving == 0:
 		e.report(isMissed, "no-copy", "has no copy that serves"+history,
 			"start a copy; "+e.command("copies", "--ended")+" shows how the last ones ended. If the state is not needed, "+e.command("drop", "")+" deletes it")

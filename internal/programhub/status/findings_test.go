@@ -71,6 +71,17 @@ func TestHealth_OnlyProblemsAreFindings(t *testing.T) {
 	}
 }
 
+func TestHealth_MissesTheCopyOfAStateWithoutRoots(t *testing.T) {
+	var h Health
+	now := time.Unix(1e9, 0)
+	for _, isOrderly := range []bool{true, false} {
+		h.Add(now, &StateCopies{Ends: []CopyEnd{{At: now.Add(-time.Minute), Orderly: isOrderly}}}, State{}, 0)
+	}
+	if codesOf(&h) != "no-copy!" {
+		t.Errorf("got %q", codesOf(&h))
+	}
+}
+
 func TestHealth_SlownessMustLast(t *testing.T) {
 	s := newCopyScene()
 	s.attach(1)
