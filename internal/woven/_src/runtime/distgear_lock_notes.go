@@ -1,10 +1,13 @@
 package runtime
 
-// This file notes which goroutines of a copy hold or await its shared locks, where and since when. The notes are for
-// operators, and nothing may rely on them: they can lack a holder. copies/long_locks.go reads them.
+// This file notes which goroutines of a copy hold or await its shared locks, where and since when. copies/long_locks.go
+// reads the notes for operators, and a pause learns from them which goroutines to let go on. They can lack a holder, so they
+// never show that a lock is free.
 //
-// A goroutine writes only its own notes, with plain stores and a coarse clock, so a Lock pays about a nanosecond. Go lets
-// any goroutine unlock, which leaves the locker a stale note. So the reader compares each note with its lock.
+// A goroutine writes only its own notes, with plain stores and a coarse clock. Go lets any goroutine unlock, which leaves the
+// locker a stale note. So the reader compares each note with its lock.
+//
+// Notes that begin only once a lock is suspect would not do: a holder that has panicked has no trace of its Lock by then.
 
 import (
 	"internal/runtime/atomic"
@@ -31,10 +34,10 @@ type dgLockNotes struct {
 // DGLockTick is the unit of the notes' clock, in nanoseconds.
 const DGLockTick = 100e6
 
-// dgLockClock is one less than the time of a note that is made now.
-var dgLockClock uint32
+// dgLockClock is the time of a note that is made now.
+var dgLockClock uint32 = 1
 
-func dgLockTime() uint32 { return atomic.Load(&dgLockClock) + 1 }
+func dgLockTime() uint32 { return atomic.Load(&dgLockClock) }
 
 // DGAdvanceLockClock lets some ticks pass.
 func DGAdvanceLockClock(ticks int64) { atomic.Xadd(&dgLockClock, int32(ticks)) }
@@ -45,29 +48,27 @@ var dgEndedHolders [64]struct {
 	goroutine uint64
 }
 
-// noteLock follows the admission to a shared lock.
-func (n *dgLockNotes) noteLock(m *dgCopyMutex, pc uintptr, reads bool) {
-	if n.count > 0 {
-		n.makeRoom(m, reads)
-	}
-
-	note := &n.held[n.count%uint32(len(n.held))]
-	note.since, note.lock, note.pc, note.reads = dgLockTime(), uintptr(unsafe.Pointer(m)), pc, reads
-	if reads {
-		note.handOvers = (*dgCopyRWMutex)(unsafe.Pointer(m)).handOvers
-	}
-	n.count++
-}
-
-func (n *dgLockNotes) makeRoom(m *dgCopyMutex, reads bool) {
-	if !reads {
-		n.remove(m) // another goroutine has unlocked it since, and the old note would seem right again
-	}
-
-	// The outermost lock and the latest ones are those that others are likely to wait for.
+// makeRoom keeps the outermost lock and the latest ones, for which others are most likely to wait.
+func (n *dgLockNotes) makeRoom() {
 	if n.count == uint32(len(n.held)) {
 		n.removeAt(1)
 	}
+}
+
+// add follows the admission to a shared lock. There is room.
+func (n *dgLockNotes) add(m *dgCopyMutex, pc uintptr, reads bool, handOvers uint16) {
+	note := &n.held[n.count%uint32(len(n.held))]
+	note.since, note.lock, note.pc, note.reads, note.handOvers = dgLockTime(), uintptr(unsafe.Pointer(m)), pc, reads, handOvers
+	n.count++
+}
+
+// removeLatest is remove for the usual case, in which the latest note is that of the lock.
+func (n *dgLockNotes) removeLatest(m *dgCopyMutex) bool {
+	if latest := n.count - 1; latest < uint32(len(n.held)) && n.held[latest].lock == uintptr(unsafe.Pointer(m)) {
+		n.count = latest
+		return true
+	}
+	return false
 }
 
 // remove reports whether the lock had a note.
@@ -89,7 +90,7 @@ func (n *dgLockNotes) removeAt(i uint32) {
 
 // noteReadUnlock precedes an RUnlock. A caller without a note may be unlocking for any of the present readers.
 func (m *dgCopyRWMutex) noteReadUnlock() {
-	if dgCards[DGCard(unsafe.Pointer(m))] != dgPrivate && !getg().dg.locks.remove(&m.dgCopyMutex) {
+	if !getg().dg.locks.remove(&m.dgCopyMutex) {
 		m.handOvers++
 	}
 }
@@ -113,7 +114,7 @@ func (gp *g) dgKeepLockNotes() {
 	const taken = ^uint32(0) // too young for the reader
 	for _, note := range gp.dg.locks.held[:gp.dg.locks.count] {
 		for i := 0; i < len(dgEndedHolders) && note.since != 0; i++ {
-			if place := &dgEndedHolders[i]; atomic.Cas(&place.since, 0, taken) {
+			if place := &dgEndedHolders[i]; atomic.Load(&place.since) == 0 && atomic.Cas(&place.since, 0, taken) {
 				place.lock, place.pc, place.reads, place.handOvers = note.lock, note.pc, note.reads, note.handOvers
 				place.goroutine = gp.goid
 				atomic.Store(&place.since, note.since)

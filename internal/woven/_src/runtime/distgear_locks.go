@@ -8,6 +8,8 @@ package runtime
 // other, and a token leaves without stopping the world.
 //
 // A parameter pc is the return address of the program's call: see distgear_lock_notes.go.
+//
+// A call costs about a nanosecond. So the tests for the usual cases are small enough to be inlined, and precede the calls.
 
 import (
 	"internal/runtime/atomic"
@@ -63,9 +65,17 @@ func DGCacheLock(p unsafe.Pointer, a DGAdmission) {
 	}
 }
 
+func (m *dgCopyMutex) isOnPrivateCard() bool { return dgCards[DGCard(unsafe.Pointer(m))] == dgPrivate }
+
+// isCachedUpTo reports whether the cache has the lock with an admission, or with one that is listed before it.
+func (m *dgCopyMutex) isCachedUpTo(a DGAdmission) bool {
+	p := unsafe.Pointer(m)
+	return atomic.Loaduintptr(dgTokenEntry(p))^uintptr(p) <= uintptr(a)
+}
+
 func (m *dgCopyMutex) cached() DGAdmission {
 	p := unsafe.Pointer(m)
-	if dgCards[DGCard(p)] == dgPrivate {
+	if m.isOnPrivateCard() {
 		return DGIsOwnLock
 	}
 	if entry := atomic.Loaduintptr(dgTokenEntry(p)); entry&^3 == uintptr(p) {
@@ -77,33 +87,70 @@ func (m *dgCopyMutex) cached() DGAdmission {
 	return DGAdmitsNone
 }
 
-// admit follows the locking within this copy. It reports false only for DGTrying.
-func (m *dgCopyMutex) admit(use DGLockUse, pc uintptr) bool {
+// needsAdmission follows the locking within this copy.
+func (m *dgCopyMutex) needsAdmission() bool { return !m.isOnPrivateCard() || m.holder != 0 }
+
+// admitWriter follows needsAdmission. It reports false only for DGTrying.
+func (m *dgCopyMutex) admitWriter(use DGLockUse, pc uintptr) bool {
+	if m.holder != 0 || !m.isCachedUpTo(DGAdmitsAll) {
+		if a := m.awaitAdmission(use, pc); a != DGAdmitsAll {
+			return a != DGAdmitsNone
+		}
+	}
+
+	// The goroutine lists the lock as held. A count would not do: another goroutine may unlock it.
+	gp := getg()
+	if len(gp.dg.step.locks) > 0 {
+		gp.dgForgetFreeLocks()
+	}
+	m.holder = gp.dgHolderNumber()
+	gp.dg.step.locks = append(gp.dg.step.locks, m)
+
+	notes := &gp.dg.locks
+	if notes.count > 0 {
+		notes.remove(m) // another goroutine may have unlocked it, and the old note would seem right again
+		notes.makeRoom()
+	}
+	notes.add(m, pc, false, 0)
+	return true
+}
+
+// admitReader is admitWriter for a reader.
+func (m *dgCopyRWMutex) admitReader(use DGLockUse, pc uintptr) bool {
+	if m.holder != 0 || !m.isCachedUpTo(DGAdmitsReaders) {
+		if a := m.awaitAdmission(use, pc); a > DGAdmitsReaders {
+			return a != DGAdmitsNone
+		}
+	}
+
+	notes := &getg().dg.locks
+	notes.makeRoom()
+	notes.add(&m.dgCopyMutex, pc, true, m.handOvers)
+	return true
+}
+
+func (m *dgCopyMutex) awaitAdmission(use DGLockUse, pc uintptr) DGAdmission {
 	if m.holder == dgDiscarded && dgCanBlock() {
 		DGCopies.UsesDiscarded()
 	}
 
-	a, writes := m.cached(), use&DGForReading == 0
-	if a == DGAdmitsNone || a == DGAdmitsReaders && writes {
+	a := m.cached()
+	if a == DGAdmitsNone || a == DGAdmitsReaders && use&DGForReading == 0 {
 		dgBeginLockWait(m, pc)
 		a = DGUpper.AdmitToLock(unsafe.Pointer(m), use)
 		dgEndLockWait()
 	}
-	if a == DGAdmitsAll && writes {
-		getg().dgNoteSharedLock(m)
-	}
-	if a < DGIsOwnLock {
-		getg().dg.locks.noteLock(m, pc, !writes)
-	}
-	return a != DGAdmitsNone
+	return a
 }
 
-// beforeUnlock ends the step, unless a private lock is unlocked within a critical section of a shared one.
 func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
-	if !getg().dg.step.open {
-		return
+	if getg().dg.step.open {
+		m.endStep(use)
 	}
+}
 
+// endStep ends the open step, unless a private lock is unlocked within a critical section of a shared one.
+func (m *dgCopyMutex) endStep(use DGLockUse) {
 	a := m.cached()
 	isShared := a < DGIsOwnLock || a == DGAdmitsNone && !DGUpper.IsOwnLock(unsafe.Pointer(m), use)
 	if isShared && use&DGForReading == 0 && dgCanBlock() && !getg().dgIsInTurn() {
@@ -112,6 +159,9 @@ func (m *dgCopyMutex) beforeUnlock(use DGLockUse) {
 		dgFinishStep(isShared)
 	}
 }
+
+// mayBeWanted reports false if no other copy waits for the lock's token.
+func (m *dgCopyMutex) mayBeWanted() bool { return !m.isOnPrivateCard() && !m.isCachedUpTo(DGIsOwnLock) }
 
 // afterUnlock lets the token leave if another copy waits for it.
 func (m *dgCopyMutex) afterUnlock(use DGLockUse) {
@@ -132,13 +182,6 @@ func DGDiscardLock(lock unsafe.Pointer) { (*dgCopyMutex)(lock).holder = dgDiscar
 func (gp *g) dgHolderNumber() uint32 { return dgHolderNumberOf(gp.goid) }
 
 func dgHolderNumberOf(goroutine uint64) uint32 { return uint32(goroutine) | 1<<31 }
-
-// dgNoteSharedLock lists a lock as held by the goroutine. A count would not do: another goroutine may unlock it.
-func (gp *g) dgNoteSharedLock(m *dgCopyMutex) {
-	gp.dgForgetFreeLocks()
-	m.holder = gp.dgHolderNumber()
-	gp.dg.step.locks = append(gp.dg.step.locks, m)
-}
 
 // dgForgetFreeLocks shortens the list at both ends, which covers nested locks and those taken hand over hand.
 func (gp *g) dgForgetFreeLocks() {
@@ -188,14 +231,19 @@ func (m *dgCopyMutex) lockHere(pc uintptr) {
 func (m *dgCopyMutex) unlockHere(use DGLockUse) {
 	if m.holder > dgDiscarded {
 		m.holder = 0
-		getg().dgForgetFreeLocks()
-		getg().dg.locks.remove(m)
+		gp := getg()
+		gp.dgForgetFreeLocks()
+		if notes := &gp.dg.locks; notes.count > 0 && !notes.removeLatest(m) {
+			notes.remove(m)
+		}
 	}
 	if atomic.Xchg(&m.locked, 0) == 0 {
 		DGFatal("sync: unlock of unlocked mutex")
 	}
 
-	m.afterUnlock(use) // first, because the token stays for a while if it finds sleepers
+	if m.mayBeWanted() {
+		m.afterUnlock(use) // first, because the token stays for a while if it finds sleepers
+	}
 	if p := unsafe.Pointer(m); DGHasSleepers(p) {
 		dgWakeForMutex(p)
 	}
@@ -208,8 +256,8 @@ func (m *dgCopyMutex) lock(pc uintptr) {
 	if !atomic.Cas(&m.locked, 0, 1) {
 		m.lockHere(pc)
 	}
-	if dgCards[DGCard(unsafe.Pointer(m))] != dgPrivate || m.holder != 0 {
-		m.admit(0, pc)
+	if m.needsAdmission() {
+		m.admitWriter(0, pc)
 	}
 	if DGHasOneActive {
 		m.holder = getg().dgHolderNumber() // see DGTurn.Wait
@@ -225,7 +273,7 @@ func (m *dgCopyMutex) tryLock(pc uintptr) bool {
 	if !atomic.Cas(&m.locked, 0, 1) {
 		return false
 	}
-	if !m.admit(DGTrying, pc) {
+	if m.needsAdmission() && !m.admitWriter(DGTrying, pc) {
 		m.unlockHere(0)
 		return false
 	}
@@ -244,7 +292,7 @@ func (m *dgCopyRWMutex) readLock(trying DGLockUse, pc uintptr) bool {
 		m.unlockHere(DGOfRWMutex)
 	}
 
-	if !m.admit(DGOfRWMutex|DGForReading|trying, pc) {
+	if m.needsAdmission() && !m.admitReader(DGOfRWMutex|DGForReading|trying, pc) {
 		m.removeReader()
 		return false
 	}
@@ -253,7 +301,9 @@ func (m *dgCopyRWMutex) readLock(trying DGLockUse, pc uintptr) bool {
 
 func (m *dgCopyRWMutex) readUnlock() {
 	m.beforeUnlock(DGOfRWMutex | DGForReading)
-	m.noteReadUnlock()
+	if !m.isOnPrivateCard() && !getg().dg.locks.removeLatest(&m.dgCopyMutex) {
+		m.noteReadUnlock()
+	}
 	m.removeReader()
 }
 
@@ -265,11 +315,15 @@ func (m *dgCopyRWMutex) removeReader() {
 	if left == 0 && atomic.Load(&m.writer) == dgWriterWaits {
 		dgWakeOne(unsafe.Pointer(&m.writer))
 	}
-	m.afterUnlock(DGOfRWMutex)
+	if m.mayBeWanted() {
+		m.afterUnlock(DGOfRWMutex)
+	}
 }
 
 func (m *dgCopyRWMutex) writeLock(pc uintptr) {
-	m.lockHere(pc)
+	if !atomic.Cas(&m.locked, 0, 1) {
+		m.lockHere(pc)
+	}
 	atomic.Store(&m.writer, dgWriterWaits)
 	hasReaders := func() bool { return atomic.Load(&m.readers) != 0 }
 	for hasReaders() {
@@ -279,7 +333,9 @@ func (m *dgCopyRWMutex) writeLock(pc uintptr) {
 	}
 
 	atomic.Store(&m.writer, dgWriterHolds)
-	m.admit(DGOfRWMutex, pc)
+	if m.needsAdmission() {
+		m.admitWriter(DGOfRWMutex, pc)
+	}
 }
 
 func (m *dgCopyRWMutex) tryWriteLock(pc uintptr) bool {
@@ -287,7 +343,7 @@ func (m *dgCopyRWMutex) tryWriteLock(pc uintptr) bool {
 		return false
 	}
 	atomic.Store(&m.writer, dgWriterHolds)
-	if atomic.Load(&m.readers) != 0 || !m.admit(DGOfRWMutex|DGTrying, pc) {
+	if atomic.Load(&m.readers) != 0 || m.needsAdmission() && !m.admitWriter(DGOfRWMutex|DGTrying, pc) {
 		m.removeWriter()
 		return false
 	}
