@@ -17,6 +17,7 @@ const (
 	maxEnds           = 32   // of a state
 	keepEnds          = 24 * time.Hour
 	maxDiagnosis      = 64 << 10 // bytes
+	maxDiagnoses      = 16 << 20 // bytes of all copies
 )
 
 // CopyReport is the part of a Report that only a copy has. Such a Report has no State, so an older hub ignores it.
@@ -47,6 +48,7 @@ func (r *CopyReport) trim() {
 		r.Diagnosis = nil
 	}
 	if e := r.End; e != nil {
+		e.CopyIdentity, e.At = CopyIdentity{}, time.Time{}
 		e.Signal, e.Cause = printable(e.Signal, maxName), printable(e.Cause, maxSentence)
 		if e.How != Exited && e.How != Signalled {
 			e.How = Lost
@@ -82,9 +84,10 @@ type CopyEvent struct {
 // reveal the copies that send none. A copy is gone once neither has named it for maxSilence, and has then exactly one end.
 // At a limit, further copies are known only from the roster of the moment.
 type CopyRecord struct {
-	states map[string]*recordedState
-	copies int
-	began  time.Time // of the first report or roster
+	states    map[string]*recordedState
+	copies    int
+	diagnoses int       // bytes
+	began     time.Time // of the first report or roster
 }
 
 type recordedState struct {
@@ -104,6 +107,7 @@ type recordedCopy struct {
 	promptAt         time.Time // of the first report, or of the latest without a slowConfirmation
 
 	isAnnounced, hasEnded bool
+	lacksDiagnosis        bool // there was no room for that of its latest report
 }
 
 type recordedEnd struct {
@@ -133,7 +137,8 @@ func (rec *CopyRecord) AddReport(now time.Time, report *Report) (events []CopyEv
 	if started.IsZero() {
 		started = now.Add(-report.Age).Truncate(time.Millisecond).UTC()
 	}
-	c.report, c.reportedAt = *report.Copy, now
+	rec.replaceReport(c, *report.Copy)
+	c.reportedAt = now
 	if c.promptAt.IsZero() || max(c.report.Confirm, c.report.Unconfirmed) < slowConfirmation {
 		c.promptAt = now
 	}
@@ -151,10 +156,25 @@ func (rec *CopyRecord) AddReport(now time.Time, report *Report) (events []CopyEv
 	}
 	events = rec.announce(report.Program, c, started)
 	if end := c.report.End; end != nil {
-		c.report.Diagnosis = nil
 		events = append(events, s.addEnd(report.Program, report.Session, *end, now)...)
 	}
 	return events
+}
+
+// replaceReport keeps the diagnosis only of a live copy, and only if there is room.
+func (rec *CopyRecord) replaceReport(c *recordedCopy, report CopyReport) {
+	rec.diagnoses -= len(c.report.Diagnosis)
+	if c.lacksDiagnosis = rec.diagnoses+len(report.Diagnosis) > maxDiagnoses; c.lacksDiagnosis || report.End != nil {
+		report.Diagnosis = nil
+	}
+	rec.diagnoses += len(report.Diagnosis)
+	c.report = report
+}
+
+func (rec *CopyRecord) removeCopy(s *recordedState, session uint64) {
+	rec.diagnoses -= len(s.copies[session].report.Diagnosis)
+	rec.copies--
+	delete(s.copies, session)
 }
 
 // noteCopy finds or adds a copy that a source has named. It returns nil if there is no room.
@@ -262,8 +282,7 @@ func (rec *CopyRecord) Compare(now time.Time, rosters []CopyRoster) (events []Co
 			} else if !c.hasEnded {
 				events = append(events, s.addEnd(name, session, CopyEnd{How: Lost}, c.namedAt)...)
 			}
-			delete(s.copies, session)
-			rec.copies--
+			rec.removeCopy(s, session)
 		}
 
 		s.ends = slices.DeleteFunc(s.ends, func(e recordedEnd) bool { return now.Sub(e.At) > keepEnds })
@@ -277,7 +296,9 @@ func (rec *CopyRecord) Compare(now time.Time, rosters []CopyRoster) (events []Co
 // Forget follows the drop of a state.
 func (rec *CopyRecord) Forget(state string) {
 	if s := rec.states[recordedName(state)]; s != nil {
-		rec.copies -= len(s.copies)
+		for session := range s.copies {
+			rec.removeCopy(s, session)
+		}
 		delete(rec.states, recordedName(state))
 	}
 }
@@ -304,6 +325,7 @@ func (rec *CopyRecord) Describe(now time.Time, roster CopyRoster) (*StateCopies,
 			continue
 		}
 		described.Copies = append(described.Copies, c.describe(now, attached.Role))
+		reports.more = reports.more || c.lacksDiagnosis
 		reports.add(attached.Process, c.report.Diagnosis, c.report.DiagnosisAge+now.Sub(c.reportedAt))
 	}
 	return described, reports

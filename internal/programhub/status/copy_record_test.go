@@ -134,6 +134,39 @@ func TestCopyRecord_IsBounded(t *testing.T) {
 	}
 }
 
+func TestCopyRecord_KeepsLittleOfLargeReports(t *testing.T) {
+	s, large := newCopyScene(), make([]byte, maxDiagnosis)
+	keptBytes := func() (size int) {
+		for _, c := range s.states["shop"].copies {
+			if size += len(c.report.Diagnosis); c.report.End != nil {
+				size += len(c.report.End.Name)
+			}
+		}
+		return size
+	}
+
+	s.report(1, CopyReport{End: &CopyEnd{CopyIdentity: CopyIdentity{Name: string(large)}}})
+	const fitting = maxDiagnoses / maxDiagnosis
+	for range 2 {
+		for n := range uint32(2 * fitting) {
+			s.report(n+2, CopyReport{Diagnosis: large})
+		}
+	}
+	if s.attach(2 * fitting); keptBytes() != maxDiagnoses || !s.describe(nil).More {
+		t.Errorf("%d bytes are kept, and the state is described as %+v", keptBytes(), s.describe(nil))
+	}
+
+	// The copies that are gone make room, and so does a drop.
+	s.pass(10)
+	s.report(2*fitting, CopyReport{Diagnosis: large})
+	if keptBytes() != maxDiagnosis || s.describe(nil).More {
+		t.Errorf("%d bytes are kept of one copy", keptBytes())
+	}
+	if s.Forget("shop"); s.diagnoses != 0 || s.copies != 0 {
+		t.Errorf("%d bytes of %d copies count after the drop", s.diagnoses, s.copies)
+	}
+}
+
 func diagnosisOf(locks ...protocol.LongLock) CopyReport {
 	var w protocol.Writer
 	w.Diagnosis(&protocol.Diagnosis{Locks: locks})

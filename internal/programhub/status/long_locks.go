@@ -36,6 +36,7 @@ func (l *LockReports) add(process uint32, diagnosis []byte, age time.Duration) {
 	if d := r.Diagnosis(); !r.Failed {
 		l.more = l.more || d.More
 		for _, lock := range d.Locks[:min(len(d.Locks), protocol.MostLongLocks)] {
+			lock.Holders, lock.Waiters = firstOf(lock.Holders, protocol.MostLockUsers), firstOf(lock.Waiters, protocol.MostLockUsers)
 			l.reports = append(l.reports, lockReport{lock, process, age.Milliseconds()})
 		}
 	}
@@ -101,7 +102,7 @@ func (s *StateCopies) AddLocks(reports LockReports, facts map[protocol.Key]LockF
 
 func (l *LongLock) addReport(report *lockReport, name string, all map[string]*LongLock) {
 	l.Waiting += int(report.Waiting)
-	for _, u := range firstOf(report.Holders, protocol.MostLockUsers) {
+	for _, u := range report.Holders {
 		holder := LockHolder{
 			Process: report.process, Copy: name, Goroutine: u.Goroutine, Reads: u.Reads, For: int64(u.For) + report.age,
 			LockedAt: printable(u.At, protocol.LongestPlace), NowAt: printable(u.NowAt, protocol.LongestPlace), Doing: printable(u.Doing, maxName),
@@ -112,7 +113,7 @@ func (l *LongLock) addReport(report *lockReport, name string, all map[string]*Lo
 		l.Holders = append(l.Holders, holder)
 	}
 
-	for _, u := range firstOf(report.Waiters, protocol.MostLockUsers) {
+	for _, u := range report.Waiters {
 		l.Waiters = append(l.Waiters, LockWaiter{
 			Process: report.process, Copy: name, Count: int(u.Count), Goroutine: u.Goroutine, For: int64(u.For) + report.age,
 			At: printable(u.At, protocol.LongestPlace),
