@@ -11,8 +11,12 @@ package protocol
 //   - The writer may ignore such a Recall. It does not add up with the others.
 //   - A reader must answer such an Invalidate, but may refuse by a Release with KeepRead.
 //
-// A copy that does not know of guesses takes both for ordinary ones, which is right as well.
+// A copy that does not know of guesses would take both for ordinary ones, and block new readers for a writer that does not
+// exist. So the hub ignores a guess for which it would have to ask a copy that has not said KnowsGuesses.
 const Guess = 1
+
+// KnowsGuesses is in the Needs of the first Enter of a copy with ModeStateTools.
+const KnowsGuesses Needs = 0x40
 
 // ModeStateTools tells a copy that all hubs which may keep its state have feature level 10, and so know Guess.
 const ModeStateTools = "state-tools"

@@ -86,7 +86,8 @@ type process struct {
 	dismissed bool // a copy that was sent its End, and has yet to be lost
 	retired   bool // a copy that has left its role, and has yet to be lost
 	candidacy
-	statistics statisticsUser
+	statistics   statisticsUser
+	knowsGuesses bool // a copy that has said protocol.KnowsGuesses
 
 	listens bool // every frame is to wake the process; stored only with a heap, which sends it more
 	behind  bool // its last frame may have been kept back; not stored

@@ -110,6 +110,10 @@ func (m *Machine) dismiss(p *process, code int, text string) {
 
 // enter handles an Enter. Copies join one after the other, or two could each take itself for the first.
 func (m *Machine) enter(p *process, message *protocol.Message) {
+	if message.Needs&protocol.KnowsGuesses != 0 {
+		p.knowsGuesses = true
+	}
+
 	switch {
 	case !m.ofCopies:
 		m.fail("process %d wants to join as a copy, and the run has a home", p.number)

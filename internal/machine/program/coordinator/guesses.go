@@ -18,6 +18,11 @@ func (m *Machine) guess(from uint32, key protocol.Key, t *token, write bool) {
 		return
 	}
 
+	// One test is enough. Such a copy gets the token only by an ordinary request, which ends the guesses of all others.
+	if m.mistakesGuesses(t.writer) || write && slices.ContainsFunc(t.readers, func(r reader) bool { return m.mistakesGuesses(r.process) }) {
+		return
+	}
+
 	// A guess that is repeated asks the writer again, which may have ignored the first.
 	if guess := (request{process: from, write: write}); !slices.Contains(t.requests, guess) {
 		t.requests = append(t.requests, guess)
@@ -27,6 +32,12 @@ func (m *Machine) guess(from uint32, key protocol.Key, t *token, write bool) {
 	} else {
 		m.recallForGuesses(key, t)
 	}
+}
+
+// mistakesGuesses reports whether a number is that of a copy which may take a guess for a waiter.
+func (m *Machine) mistakesGuesses(number uint32) bool {
+	p := m.find(number)
+	return m.ofCopies && p != nil && !p.knowsGuesses
 }
 
 // recallForGuesses sends the writer a Recall if the token has guesses.

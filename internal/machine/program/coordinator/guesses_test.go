@@ -88,6 +88,16 @@ func TestGuesses_ToWriteBehindARead(t *testing.T) {
 	}
 }
 
+func TestGuesses_SnapshotsKeepWhoKnowsThem(t *testing.T) {
+	f := newCountingFixture(t)
+	f.from(2, protocol.Message{Kind: protocol.Enter, Needs: protocol.CanPause | protocol.KnowsGuesses})
+	f.from(3, protocol.Message{Kind: protocol.Enter, Needs: protocol.CanPause})
+	f.from(2, protocol.Message{Kind: protocol.Enter, Write: true})
+	if f.mistakesGuesses(2) || !f.mistakesGuesses(3) {
+		t.Errorf("the copies mistake guesses: %t and %t, want only the second", f.mistakesGuesses(2), f.mistakesGuesses(3))
+	}
+}
+
 func TestGuesses_AReaderMayRefuse(t *testing.T) {
 	f := newGuessFixture(t)
 	f.releases(1, true)

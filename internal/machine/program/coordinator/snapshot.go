@@ -18,28 +18,35 @@ const (
 	versionWithRoles   = 4 // only once copies have used what needs feature level 8
 	versionOfChange    = 5 // only while an operator has reserved the state
 	versionOfCounting  = 6 // only while a copy has statistics
+	versionWithGuesses = 7 // only while a copy knows guesses
 )
 
 // ErrMalformed is the error for bytes that are not the state of a Machine.
 var ErrMalformed = errors.New("coordinator: malformed state")
 
-// AppendBinary appends the machine's state to b. Equal states give equal bytes.
-func (m *Machine) AppendBinary(b []byte) []byte {
-	w := protocol.Writer(b)
+// leastVersion returns the first version that can keep the state. Each has all parts of those before it.
+func (m *Machine) leastVersion() byte {
 	switch {
 	case m.heap == nil:
-		w.Byte(versionWithoutHeap)
+		return versionWithoutHeap
+	case slices.ContainsFunc(m.processes, func(p *process) bool { return p.knowsGuesses }):
+		return versionWithGuesses
 	case m.usesStatistics():
-		w.Byte(versionOfCounting)
+		return versionOfCounting
 	case m.operator.pause.Operator != 0:
-		w.Byte(versionOfChange)
+		return versionOfChange
 	case m.usesRoles():
-		w.Byte(versionWithRoles)
+		return versionWithRoles
 	case m.ofCopies:
-		w.Byte(versionOfCopies)
-	default:
-		w.Byte(versionWithHeap)
+		return versionOfCopies
 	}
+	return versionWithHeap
+}
+
+// AppendBinary appends the machine's state to b. Equal states give equal bytes.
+func (m *Machine) AppendBinary(b []byte) []byte {
+	w, version := protocol.Writer(b), m.leastVersion()
+	w.Byte(version)
 	w.Uint(uint64(m.lastNumber))
 	w.Bool(m.ended)
 	w.Uint(uint64(m.code))
@@ -77,17 +84,22 @@ func (m *Machine) AppendBinary(b []byte) []byte {
 	if m.heap == nil {
 		return w
 	}
-	if m.ofCopies {
+	if version >= versionOfCopies {
 		m.writeCopies(&w)
 	}
-	if m.operator.pause.Operator != 0 || m.usesStatistics() {
-		m.writeRoles(&w)
-		m.writeOperator(&w)
-	} else if m.usesRoles() {
+	if version >= versionWithRoles {
 		m.writeRoles(&w)
 	}
-	if m.usesStatistics() {
+	if version >= versionOfChange {
+		m.writeOperator(&w)
+	}
+	if version >= versionOfCounting {
 		m.writeStatistics(&w)
+	}
+	if version >= versionWithGuesses {
+		for _, p := range m.processes {
+			w.Bool(p.knowsGuesses)
+		}
 	}
 	return m.appendHeap(w)
 }
@@ -172,7 +184,7 @@ func writeToken(w *protocol.Writer, t *token) {
 func Restore(state []byte, send Send) (*Machine, error) {
 	r := &protocol.Reader{Rest: state}
 	version := r.Byte()
-	if version < versionWithoutHeap || version > versionOfCounting {
+	if version < versionWithoutHeap || version > versionWithGuesses {
 		return nil, ErrMalformed
 	}
 	m := New(send)
@@ -201,6 +213,11 @@ func Restore(state []byte, send Send) (*Machine, error) {
 	}
 	if version >= versionOfCounting && !m.readStatistics(r) {
 		return nil, ErrMalformed
+	}
+	if version >= versionWithGuesses {
+		for _, p := range m.processes {
+			p.knowsGuesses = r.Bool()
+		}
 	}
 	if version >= versionWithHeap && m.restoreHeap(r) != nil {
 		return nil, ErrMalformed

@@ -40,7 +40,7 @@ func (m *Machine) TokenUsers(key protocol.Key) (keepers, askers []uint32) {
 
 	t := packed.unpack()
 	for _, r := range t.requests {
-		if r.needs != 0 && !slices.Contains(askers, r.process) { // no goroutine waits for a request without needs
+		if !r.isGuess() && !slices.Contains(askers, r.process) {
 			askers = append(askers, r.process)
 		}
 	}
