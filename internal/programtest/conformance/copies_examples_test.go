@@ -40,6 +40,9 @@ func TestCopies_Examples(t *testing.T) {
 
 			server := buildCopies(t, filepath.Join(examples, name))
 			t.Run("copies", func(t *testing.T) { test(t, startSite(t, server)) })
+			if name == "shop" {
+				t.Run("guesses", func(t *testing.T) { shopMakesNoGuess(t, server) })
+			}
 			if name == "shop" && *haproxy != "" {
 				t.Run("haproxy", func(t *testing.T) { test(t, startSite(t, server).behindHAProxy(t)) })
 			}
@@ -155,7 +158,10 @@ type site struct {
 }
 
 func startSite(t *testing.T, server copiedServer) site {
-	server = server.withNewState(t)
+	return startSiteAtItsHub(t, server.withNewState(t))
+}
+
+func startSiteAtItsHub(t *testing.T, server copiedServer) site {
 	s := site{addresses: testkit.FreeAddrs(t, 3)}
 	for _, address := range s.addresses {
 		s.copies = append(s.copies, server.spawn(t, address))

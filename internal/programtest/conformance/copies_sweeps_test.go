@@ -17,37 +17,64 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// A wantCounter is a hub that counts the Wants of its copies.
+// A wantCounter is a hub that counts the Wants of its copies, and what it asks of them for guesses.
 type wantCounter struct {
 	launch.Hub
-	waits, guesses atomic.Int64
+	isOld                 bool // it tells its copies of no feature level
+	waits, guesses, pleas atomic.Int64
+}
+
+func (s *copiedServer) countWants() *wantCounter {
+	counter := &wantCounter{Hub: s.hub}
+	s.options.Hub = counter
+	return counter
 }
 
 func (h *wantCounter) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
-	return h.Hub.Attach(ctx, &countedConn{Conn: conn, counter: h})
+	link, err := h.Hub.Attach(ctx, &countedConn{Conn: conn, counter: h})
+	if err == nil && h.isOld {
+		link = oldLink{link}
+	}
+	return link, err
 }
+
+type oldLink struct{ launch.Link }
+
+func (oldLink) HasStateTools() bool { return false }
 
 type countedConn struct {
 	net.Conn
-	counter *wantCounter
-	unread  []byte
+	counter         *wantCounter
+	unread, written []byte
 }
 
 func (c *countedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.unread = append(c.unread, p[:n]...)
-	for len(c.unread) >= protocol.HeaderSize && protocol.FrameSize(c.unread) <= int64(len(c.unread)) {
-		size := protocol.FrameSize(c.unread)
-		var m protocol.Message
-		switch isWant := m.Parse(c.unread[:size]) && m.Kind == protocol.Want; {
-		case isWant && m.Count == protocol.Guess:
-			c.counter.guesses.Add(1)
-		case isWant:
-			c.counter.waits.Add(1)
-		}
-		c.unread = c.unread[size:]
-	}
+	c.unread = c.counter.count(append(c.unread, p[:n]...))
 	return n, err
+}
+
+func (c *countedConn) Write(p []byte) (int, error) {
+	c.written = c.counter.count(append(c.written, p...))
+	return c.Conn.Write(p)
+}
+
+// count returns what follows the last whole frame.
+func (h *wantCounter) count(stream []byte) (rest []byte) {
+	for len(stream) >= protocol.HeaderSize && protocol.FrameSize(stream) <= int64(len(stream)) {
+		size := protocol.FrameSize(stream)
+		var m protocol.Message
+		switch isGuess := m.Parse(stream[:size]) && m.Count == protocol.Guess; {
+		case isGuess && m.Kind == protocol.Want:
+			h.guesses.Add(1)
+		case isGuess && (m.Kind == protocol.Recall || m.Kind == protocol.Invalidate):
+			h.pleas.Add(1)
+		case m.Kind == protocol.Want:
+			h.waits.Add(1)
+		}
+		stream = stream[size:]
+	}
+	return stream
 }
 
 // A sweepTrial is three copies of testdata/copies/sweeps. The last checks the runtime's invariants.
@@ -60,8 +87,7 @@ type sweepTrial struct {
 
 func newSweepTrial(t *testing.T, built copiedServer, fill string) sweepTrial {
 	s := sweepTrial{T: t, server: built.withNewState(t)}
-	s.counter = &wantCounter{Hub: s.server.hub}
-	s.server.options.Hub = s.counter
+	s.counter = s.server.countWants()
 
 	verified := s.server
 	verified.options.Modes = []string{protocol.ModeVerify}
@@ -98,6 +124,11 @@ func TestSweeps(t *testing.T) {
 			s := newSweepTrial(t, built, fmt.Sprint("fill ", container, " ", n))
 			mostWaits := int64(mostWaitsOfSweep * max(n/1000, 1))
 			for i, c := range []*runningCopy{s.b, s.c, s.a, s.b} {
+				// By now the copy has all entries of a map, and its range says how many uses will come.
+				if container == "map" && i == 3 {
+					mostWaits = mostWaitsOfSweep
+				}
+
 				switch way {
 				case "count", "write":
 					s.expectAtMost(c, "sweep "+way, fmt.Sprint(n, (i+1)*n), mostWaits, int64(n)+2)
@@ -120,6 +151,7 @@ func TestSweeps(t *testing.T) {
 		"ten times as many": inTurn("map", 10_000, "count"),
 		"outside the lock":  inTurn("map", 1000, "outside"),
 		"deleting":          inTurn("map", 1000, "delete"),
+		"few are absent":    func(t *testing.T) { testFewAbsent(newSweepTrial(t, built, "fill slice 10000")) },
 		"small map":         inTurn("map", 400, "write"),
 		"sync.Map":          inTurn("sync.Map", 1000, "count"),
 		"slice":             inTurn("slice", 1000, "read"),
@@ -133,6 +165,7 @@ func TestSweeps(t *testing.T) {
 	for name, test := range sampleOfMap(t, 3, map[string]func(sweepTrial){
 		"a few sessions move alone": testFewSessions, "tokens come back together": testWayBack, "a held lock stays": testHeldLockStays,
 		"locks follow each other": testLocksInARow, "all at once": testSweepsAtOnce,
+		"an older copy": testOlderCopy, "one lock": testOneLock,
 	}) {
 		t.Run(name, func(t *testing.T) { test(newSweepTrial(t, built, "fill slice 1000")) })
 	}
@@ -166,6 +199,71 @@ func testWayBack(s sweepTrial) {
 	s.c.expect(s.T, "sweep lock", "1000 200")
 	if waits, guesses := s.count(serve); waits > 5 || guesses > 200 {
 		s.Errorf("200 sessions have come back with %d waits and %d guesses", waits, guesses)
+	}
+}
+
+// One copy sweeps again and again, and lacks only the hundredth of the sessions that is in use.
+func testFewAbsent(s sweepTrial) {
+	serve := func() {
+		for id := range 100 {
+			s.b.expect(s.T, fmt.Sprint("touch ", 97*id, " 1"), "ok")
+		}
+	}
+	serve()
+	s.expectAtMost(s.a, "sweep lock", "10000 100", 10, 100)
+	if waits, _ := s.count(serve); waits > 20 {
+		s.Errorf("100 sessions have come back with %d waits", waits)
+	}
+}
+
+// A copy that does not say that it knows guesses stands for one of release 0.3.0.
+func testOlderCopy(s sweepTrial) {
+	server := s.server
+	counter := server.countWants()
+	counter.isOld = true
+	older := server.start(s.T)
+	for _, line := range []string{"touch 100 100", "read 900", "unread 900"} {
+		older.expect(s.T, line, "ok")
+	}
+
+	s.b.expect(s.T, "sweep count", "1000 1100")
+	s.b.expect(s.T, "sweep write", "1000 1000")
+	if toOlder, toOthers := counter.pleas.Load(), s.counter.pleas.Load(); toOlder > 0 || toOthers < 1500 {
+		s.Errorf("the older copy has heard of %d guesses, and the others of %d", toOlder, toOthers)
+	}
+}
+
+func testOneLock(s sweepTrial) {
+	var clients sync.WaitGroup
+	for _, c := range []*runningCopy{s.a, s.b, s.c, s.a, s.b, s.c} {
+		client := c.dial(s.T)
+		clients.Go(func() {
+			for range 100 {
+				client.ask("short")
+			}
+		})
+	}
+	clients.Wait()
+	if waits, guesses := s.counter.waits.Load(), s.counter.guesses.Load(); waits == 0 || guesses > 0 {
+		s.Errorf("%d waits and %d guesses, want only waits", waits, guesses)
+	}
+}
+
+// The shop's locks follow each other in no regular way, whether or not its customers stay with one copy.
+func shopMakesNoGuess(t *testing.T, server copiedServer) {
+	server = server.withNewState(t)
+	counter := server.countWants()
+	s := startSiteAtItsHub(t, server)
+
+	for customer := range 24 {
+		v, stride := s.newVisitor(t), customer/12
+		for i, line := range []string{"POST /session", "POST /cart/tea", "GET /cart", "POST /cart/coffee", "POST /checkout", "GET /stock"} {
+			v.ask(customer+i*stride, line)
+		}
+	}
+	s.newVisitor(t).expect(0, "GET /stock", `{"coffee":976,"tea":976,"teapot":10}`)
+	if waits, guesses := counter.waits.Load(), counter.guesses.Load(); waits == 0 || guesses > 0 {
+		t.Errorf("%d waits and %d guesses, want only waits", waits, guesses)
 	}
 }
 

@@ -6,13 +6,14 @@
 //
 //   - Each token has a Link to the token that was needed next. Links predict the locks that a request takes one after
 //     the other, and a sweep that has been made before. They are in this file.
-//   - A goroutine that has missed a fair share of all tokens of one kind is probably sweeping over them, and asks for
-//     the rest. That is in sweep.go.
+//   - A goroutine that has missed a fair share of the absent tokens of one kind is probably sweeping over them, and asks
+//     for the rest. That is in sweep.go.
 //
 // # Guarantees
 //
 // Along links, a miss makes at most Trusted guesses, and beyond those four for each use that a link has predicted. A
-// sweep looks at no more than 64 tokens for each use. No miss makes more than AtOnce guesses in either way.
+// sweep asks for about 64 tokens at most for each use that it has had or expects. No miss makes more than AtOnce guesses
+// in either way.
 //
 // The package imports nothing, because it is also compiled into woven programs, below package sync. Nothing here is
 // safe for concurrent use.
@@ -89,13 +90,18 @@ type Trail struct {
 	uses   int
 	credit int // the guesses that it may make along links that are not trusted
 	sweeps []Sweep
+
+	expected uint64
 }
 
 // Reset begins another trail.
 func (t *Trail) Reset() { *t = Trail{sweeps: t.sweeps[:0]} }
 
-// IsLong reports whether the goroutine has needed more tokens than an ordinary request does.
-func (t *Trail) IsLong() bool { return t.uses > longest }
+// Expect records that the goroutine begins to visit so many things, each of which may have a token.
+func (t *Trail) Expect(uses uint64) { t.expected = max(t.expected, uses) }
+
+// IsLong reports whether the goroutine has needed or expects more tokens than an ordinary request.
+func (t *Trail) IsLong() bool { return t.uses > longest || t.expected > longest }
 
 // NoteUse records a use, and with guesses asks for the tokens that are likely to follow it.
 func (t *Trail) NoteUse(u Use, guesses bool, tokens Tokens) {

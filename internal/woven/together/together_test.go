@@ -11,6 +11,7 @@ type model struct {
 	habit  Habit
 	trail  Trail
 
+	expected        uint64 // by each request
 	misses, guesses int
 }
 
@@ -41,11 +42,20 @@ func (m *model) guess(t *modelToken, byPass bool) bool {
 
 type modelKin struct{ *model }
 
-func (k modelKin) Size() (tokens, end uint64) { return uint64(len(k.tokens)), uint64(len(k.tokens)) }
-func (k modelKin) Habit() *Habit              { return &k.habit }
+func (k modelKin) End() uint64   { return uint64(len(k.tokens)) }
+func (k modelKin) Habit() *Habit { return &k.habit }
+
+func (k modelKin) Lacking() (lacking uint64) {
+	for _, t := range k.tokens {
+		if !t.held {
+			lacking++
+		}
+	}
+	return lacking
+}
 
 func (k modelKin) Guess(from uint64, most int) (next uint64, guesses int) {
-	for next = from; next < min(from+uint64(most), uint64(len(k.tokens))); next++ {
+	for next = from; next < k.End() && guesses < most; next++ {
 		if k.guess(&k.tokens[next], true) {
 			guesses++
 		}
@@ -59,6 +69,7 @@ func (m *model) request(indices ...int) (misses, guesses int) {
 		m.tokens[i].held, m.tokens[i].isGuessed = false, false
 	}
 	m.trail.Reset()
+	m.trail.Expect(m.expected)
 	m.misses, m.guesses = 0, 0
 	m.use(indices)
 	return m.misses, m.guesses
@@ -162,6 +173,48 @@ func TestSweeps_InRandomOrder(t *testing.T) {
 	}
 }
 
+func TestSweeps_OverARange(t *testing.T) {
+	const n = 100_000
+	m := newModel(n)
+	m.expected = n
+	if misses, _ := m.request(shuffled(n, 0)...); misses > leastMisses+n/AtOnce {
+		t.Errorf("%d misses, want one for each batch", misses)
+	}
+
+	// The length of a map that the code leaves early is believed only once.
+	for seed, want := range []int{13 * AtOnce, 0, 0} {
+		if _, guesses := m.request(shuffled(n, uint64(1+seed))[:20]...); guesses > want {
+			t.Errorf("request %d for twenty entries makes %d guesses, want at most %d", seed, guesses, want)
+		}
+	}
+}
+
+// Other copies take back the few sessions that are in use, also during the sweep.
+func TestSweeps_WhenFewAreAbsent(t *testing.T) {
+	const n = 10_000
+	m, order := newModel(n), shuffled(n, 0)
+	m.request(order[:n-500]...)
+	loseBusy := func() {
+		for i := range 100 {
+			m.tokens[order[i*100]].held = false
+		}
+	}
+	for i := range 8 {
+		m.tokens[order[n-500+i]].held = false
+	}
+	loseBusy()
+	if m.use(order[n-500:]); m.habit.wastedPasses() > 0 {
+		t.Errorf("a second pass at the end has spoilt the record: %+v", m.habit)
+	}
+
+	loseBusy()
+	m.trail.Reset()
+	m.misses = 0
+	if m.use(shuffled(n, 1)); m.misses != leastMisses {
+		t.Errorf("%d misses for 100 absent tokens, want %d", m.misses, leastMisses)
+	}
+}
+
 func TestSweeps_WhileObjectsArrive(t *testing.T) {
 	m := newModel(250)
 	m.request(shuffled(250, 0)...)
@@ -196,7 +249,7 @@ func TestSweeps_BackOffAndRecover(t *testing.T) {
 			t.Errorf("request %d for twenty tokens makes %d guesses, want %d", seed, guesses, want)
 		}
 	}
-	for seed, want := range []int{63, 16} {
+	for seed, want := range []int{61, 16} {
 		if misses, _ := m.request(shuffled(1000, uint64(10+seed))...); misses != want {
 			t.Errorf("sweep %d has %d misses, want %d", seed, misses, want)
 		}

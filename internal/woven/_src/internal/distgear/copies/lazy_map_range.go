@@ -68,6 +68,8 @@ func (m *lazyMap) beginRange() *lazyRange {
 	defer member.Unlock()
 
 	m.fetchMissing()
+	member.NoteRange(m.header().Used())
+
 	r := &lazyRange{clears: m.clears, losses: m.losses, scans: m.missing == nil}
 	if r.scans {
 		r.listed = map[string]bool{}

@@ -63,9 +63,9 @@ func rightOf(u together.Use) right {
 // A trail belongs to one goroutine, and is used again for its next request. It implements together.Tokens.
 type trail struct {
 	together.Trail
-	request   uint64 // see runtime.DGTrail
-	number    uint32 // not 0
-	leader    uintptr
+	request   uint64  // see runtime.DGTrail
+	number    uint32  // not 0
+	leader    uintptr // the word of its first use, or 0
 	usedAt    int64
 	hasMissed bool // in its latest use
 	kin       kinOfMiss
@@ -79,25 +79,47 @@ type guessBook struct {
 
 var guesses guessBook
 
-// currentTrail returns the trail of the calling goroutine. Unless it begins one at a word, the result may be nil.
-func currentTrail(beginsAt unsafe.Pointer) *trail {
+// NeedsForGuesses returns what the Needs of a copy's first Enter say about guesses.
+func NeedsForGuesses() protocol.Needs {
+	if settings.stateTools {
+		return protocol.KnowsGuesses
+	}
+	return 0
+}
+
+// currentTrail returns the trail of the calling goroutine, or nil.
+func currentTrail() *trail {
 	place, request := runtime.DGTrail()
-	tr := (*trail)(*place)
-	if tr != nil && tr.request == request && runtime.DGNow() < tr.usedAt+longestPause {
+	if tr := (*trail)(*place); tr != nil && tr.request == request && runtime.DGNow() < tr.usedAt+longestPause {
 		return tr
 	}
-	if beginsAt == nil {
-		return nil
+	return nil
+}
+
+// ownTrail is currentTrail, and begins one if there is none.
+func ownTrail() *trail {
+	if tr := currentTrail(); tr != nil {
+		return tr
 	}
 
-	if tr == nil {
-		tr = new(trail)
-		*place = unsafe.Pointer(tr)
+	place, request := runtime.DGTrail()
+	if *place == nil {
+		*place = unsafe.Pointer(new(trail))
 	}
+	tr := (*trail)(*place)
 	guesses.trails = max(guesses.trails+1, 1)
 	tr.Reset()
-	tr.request, tr.number, tr.leader = request, guesses.trails, uintptr(beginsAt)
+	tr.request, tr.number, tr.leader = request, guesses.trails, 0
 	return tr
+}
+
+// NoteRange precedes the calling goroutine's range over a large map. The caller holds the lock.
+func NoteRange(entries uint64) {
+	if settings.stateTools && !runtime.DGHasOneActive {
+		tr := ownTrail()
+		tr.Expect(entries)
+		tr.usedAt = runtime.DGNow()
+	}
 }
 
 // noteNeed precedes a use of a lock or word that takes the slow path, and the wait for its token. It returns the
@@ -109,11 +131,14 @@ func (t *token) noteNeed(needed right, access runtime.DGAccess) *trail {
 
 	isMiss, isGuessed := t.held < needed, t.isGuessed(needed)
 	if !isMiss && !isGuessed {
-		t.servesRequests = t.servesRequests || !currentTrail(nil).isSweep()
+		t.servesRequests = t.servesRequests || !currentTrail().isSweep()
 		return nil
 	}
 
-	tr, c := currentTrail(t.word), t.ownCompany()
+	tr, c := ownTrail(), t.ownCompany()
+	if tr.leader == 0 {
+		tr.leader = uintptr(t.word)
+	}
 	tr.hasMissed = isMiss
 	isOwnGuess := c.guessedBy[needed.index()] == tr.number
 	c.guessedBy[needed.index()], c.leader = 0, tr.leader

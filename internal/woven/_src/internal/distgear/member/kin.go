@@ -12,8 +12,16 @@ import (
 	"unsafe"
 )
 
-// mostHabits bounds kinBook.habits. A recursive function can have any number of stacks.
-const mostHabits = 1024
+const (
+	// mostHabits bounds kinBook.habits. A recursive function can have any number of stacks.
+	mostHabits = 1024
+
+	// sampleSize is the number of tokens from which a copy estimates how many of their kind it lacks.
+	sampleSize = 1024
+
+	// mostLooks bounds how many tokens and objects one batch of a pass looks at, and so how long it has the lock.
+	mostLooks = 16 * together.AtOnce
+)
 
 // A kinBook has lists only for the types that a goroutine has begun to sweep over. Other types cost nothing.
 type kinBook struct {
@@ -36,7 +44,10 @@ type kinList struct {
 	end      uint64 // the next number
 }
 
-type relative struct{ id, first, end uint64 }
+type relative struct {
+	id, first, end uint64
+	before         uint64 // the elements of the objects before it in the list
+}
 
 // listOf looks at all objects when it is first called for a layout.
 func (b *kinBook) listOf(l *layout) *kinList {
@@ -66,7 +77,7 @@ func (b *kinBook) noteArrival(o *object) {
 func (list *kinList) add(o *object) {
 	if size := o.bytesOnCards(); size > 0 {
 		elements := uint64(size / o.layout.size)
-		list.objects = append(list.objects, relative{o.id, list.end, list.end + elements})
+		list.objects = append(list.objects, relative{o.id, list.end, list.end + elements, list.elements})
 		list.elements += elements
 		list.end += elements
 	}
@@ -75,21 +86,20 @@ func (list *kinList) add(o *object) {
 // prune follows the removal of objects from the table.
 func (b *kinBook) prune() {
 	for _, list := range b.lists {
-		list.objects = lite.Filter(list.objects, func(r relative) bool {
-			isHeld := table.find(r.id) != nil
-			if !isHeld {
-				list.elements -= r.end - r.first
-			}
-			return isHeld
-		})
+		list.objects = lite.Filter(list.objects, func(r relative) bool { return table.find(r.id) != nil })
+		list.elements = 0
+		for i, r := range list.objects {
+			list.objects[i].before = list.elements
+			list.elements += r.end - r.first
+		}
 	}
 }
 
-// from returns the objects that have an element with a number, or a higher one.
-func (list *kinList) from(element uint64) []relative {
+// behind returns the objects from the first one on that is not too early.
+func (list *kinList) behind(isTooEarly func(relative) bool) []relative {
 	low, high := 0, len(list.objects)
 	for low < high {
-		if middle := (low + high) / 2; list.objects[middle].end <= element {
+		if middle := (low + high) / 2; isTooEarly(list.objects[middle]) {
 			low = middle + 1
 		} else {
 			high = middle
@@ -138,37 +148,74 @@ func (k *kinOfMiss) describe(t *token, needed right, access runtime.DGAccess) {
 // A passOfTrail is a trail as a together.Kin, for the kind that it has last described.
 type passOfTrail trail
 
-// Size implements together.Kin.
-func (p *passOfTrail) Size() (tokens, end uint64) {
-	list, count := kindred.listOf(p.kin.layout), uint64(p.kin.count)
-	return list.elements * count, list.end * count
+// End implements together.Kin.
+func (p *passOfTrail) End() uint64 { return kindred.listOf(p.kin.layout).end * uint64(p.kin.count) }
+
+// Lacking implements together.Kin.
+func (p *passOfTrail) Lacking() uint64 {
+	k, count := &p.kin, uint64(p.kin.count)
+	list := kindred.listOf(k.layout)
+	tokens := list.elements * count
+	looks := min(tokens, sampleSize)
+	if looks == 0 {
+		return 0
+	}
+
+	// A sample without a find says only that there are few.
+	lacking := uint64(1)
+	for i := range looks {
+		// Even steps could keep in step with a pattern, such as that of three copies which take turns.
+		const scatter = 0x9e3779b97f4a7c15
+		at := i*tokens/looks + (i*scatter>>32)%(tokens/looks)
+
+		r := list.behind(func(r relative) bool { return r.before+r.end-r.first <= at/count })[0]
+		if o := table.find(r.id); k.includes(o) && k.lackedWord(o, at-r.before*count) != nil {
+			lacking++
+		}
+	}
+	return min(lacking*tokens/looks, tokens)
 }
 
 // Guess implements together.Kin.
 func (p *passOfTrail) Guess(from uint64, most int) (next uint64, guesses int) {
 	k, count := &p.kin, uint64(p.kin.count)
-	list := kindred.listOf(k.layout)
+	list, looks := kindred.listOf(k.layout), 0
 
-	for _, r := range list.from(from / count) {
+	for _, r := range list.behind(func(r relative) bool { return r.end <= from/count }) {
 		o := table.find(r.id)
-		if !k.includes(o) {
-			continue
-		}
-
-		// The object may have been grafted onto a shorter variable.
-		end := min(r.end, r.first+uint64(o.size/k.layout.size)) * count
-
-		for at := max(from, r.first*count); at < end; at++ {
-			if most--; most < 0 {
+		for at := max(from, r.first*count); at < r.end*count; at++ {
+			if looks++; looks > mostLooks || guesses == most {
 				return at, guesses
 			}
-			offset := uintptr(at/count-r.first)*k.layout.size + uintptr(at%count)*k.stride + k.kind.Offset
-			if t := tokenOfWord(unsafe.Add(o.address, offset)); (*trail)(p).guess(t, k.rightFor(t), true) {
-				guesses++
+			if !k.includes(o) {
+				break
+			}
+
+			if word := k.lackedWord(o, at-r.first*count); word != nil {
+				if t := tokenOfWord(word); (*trail)(p).guess(t, k.rightFor(t), true) {
+					guesses++
+				}
 			}
 		}
 	}
 	return list.end * count, guesses
+}
+
+// lackedWord returns the word of an object's token with an index, or nil unless the copy lacks that. It makes no token.
+func (k *kinOfMiss) lackedWord(o *object, index uint64) unsafe.Pointer {
+	element, place := uintptr(index)/k.count, uintptr(index)%k.count*k.stride+k.kind.Offset
+	if element >= o.size/k.layout.size {
+		return nil // the object has been grafted onto a shorter variable
+	}
+
+	word := unsafe.Add(o.address, element*k.layout.size+place)
+	if uintptr(word)%4 != 0 {
+		return nil // package unsafe has made the missed word of several bytes
+	}
+	if t := table.wordTokens[uintptr(word)].get(); t == nil && o.isOriginal() || t != nil && t.held >= k.rightFor(t) {
+		return nil
+	}
+	return word
 }
 
 // includes reports whether an object of the list may get tokens. It may have been widened since its arrival. A row of bare

@@ -169,6 +169,9 @@ func releaseSpares(leaving []plea) {
 		comesBack := t.servesRequests && group != nil
 		t.release(p.keepRead)
 		if comesBack {
+			if len(group.uses) == together.AtOnce {
+				group = new(departure)
+			}
 			group.uses = append(group.uses, t.useWith(p.held))
 			t.ownCompany().leftWith = group
 		}
