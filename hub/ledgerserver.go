@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/gcpace"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -40,6 +41,7 @@ type ledgerServer struct {
 	log       *slog.Logger
 	state     *fsm.State
 	file      *statefile.File // of state; nil without a directory
+	garbage   gcpace.Pacer    // for the heaps in state
 	ledger    *replica.Ledger
 	lastCut   time.Time // when the last round was cut
 	clockZero int64     // the wall clock in ms at ledger time 0; see Hub.inspectLedger
@@ -120,7 +122,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	}
 	srv.state = fsm.New(state)
 	srv.file, _ = state.Engine.(*statefile.File)
-	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendStateFile, srv.state.Shrinkage
+	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendState, srv.state.Shrinkage
 	cfg.Gate, cfg.BusyUntil = srv.state, srv.state.TransferringUntil
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
 	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }

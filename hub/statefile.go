@@ -94,7 +94,12 @@ func memoryLimit() int64 {
 	return min(limit, debug.SetMemoryLimit(-1))
 }
 
-// tendStateFile implements replica.Config.Room.
+// tendState implements replica.Config.Room, which is called between rounds in every role, and at a start.
+func (srv *ledgerServer) tendState() error {
+	srv.garbage.Check(srv.state.HeapMemory())
+	return srv.tendStateFile()
+}
+
 func (srv *ledgerServer) tendStateFile() error {
 	pool := srv.state.Pool()
 	if !pool.UsesEngine() {
@@ -115,6 +120,7 @@ func (srv *ledgerServer) tendStateFile() error {
 
 // dropState empties the state, which removes its file. The ledger must have ended.
 func (srv *ledgerServer) dropState() {
+	srv.garbage.Wait()
 	_ = srv.state.Restore(nil) // it cannot fail
 	if srv.file != nil {
 		srv.file.Close()

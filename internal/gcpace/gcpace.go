@@ -24,6 +24,11 @@ const (
 	// restFactor is how many times longer than a collection the pause after it is. A cache of very many
 	// small objects is slow to mark.
 	restFactor = 15
+
+	// That pause ends early when the garbage exceeds this part of the cache, and so many times the memory with pointers. On a
+	// busy machine a collection lasts long although it has little to mark.
+	urgentShare      = 16
+	urgentPerScanned = 2
 )
 
 // A Pacer watches one cache. The zero value is ready, and is safe for concurrent use.
@@ -33,6 +38,7 @@ type Pacer struct {
 	mu         sync.Mutex
 	collecting bool
 	checkAt    time.Time
+	restUntil  time.Time
 	others     int64 // the live bytes outside the cache, after the last collection
 }
 
@@ -51,20 +57,29 @@ func (p *Pacer) Check(cached int64) {
 	p.checkAt = now.Add(checkEvery)
 
 	garbage := readMetric("/memory/classes/heap/objects:bytes") - cached - p.others
-	if percent := readMetric("/gc/gogc:percent"); percent >= 0 && garbage > max(p.others*percent/100, cached/cacheShare) {
+	allowed := cached / cacheShare
+	if now.Before(p.restUntil) {
+		allowed = max(cached/urgentShare, urgentPerScanned*readMetric("/gc/scan/total:bytes"))
+	}
+
+	if percent := readMetric("/gc/gogc:percent"); percent >= 0 && garbage > max(p.others*percent/100, allowed) {
 		p.collecting = true
 		p.collections.Go(func() { p.collect(cached) })
 	}
 }
 
 func (p *Pacer) collect(cached int64) {
-	began := time.Now()
+	const allocated = "/gc/heap/allocs:bytes"
+	began, before := time.Now(), readMetric(allocated)
 	runtime.GC()
+
+	// Go counts as live whatever is allocated during a collection. Most of that is garbage already.
+	live := readMetric("/gc/heap/live:bytes") - (readMetric(allocated) - before)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.collecting, p.checkAt = false, time.Now().Add(restFactor*time.Since(began))
-	p.others = max(readMetric("/gc/heap/live:bytes")-cached, 0)
+	p.collecting, p.restUntil = false, time.Now().Add(restFactor*time.Since(began))
+	p.others = max(live-cached, 0)
 }
 
 // Wait returns when no collection of the Pacer is under way. It follows the last Check.

@@ -14,10 +14,11 @@ func TestPacer_CollectsForGarbageAndNotForTheCache(t *testing.T) {
 	runtime.GC()
 
 	var p Pacer
+	var restUntil time.Time
 	collects := func(cached int) bool {
 		const forced = "/gc/cycles/forced:gc-cycles"
 		before := readMetric(forced)
-		p.checkAt = time.Time{}
+		p.checkAt, p.restUntil = time.Time{}, restUntil
 		p.Check(int64(cached))
 		p.Wait()
 		return readMetric(forced) > before
@@ -33,6 +34,15 @@ func TestPacer_CollectsForGarbageAndNotForTheCache(t *testing.T) {
 	if !collects(len(cache)) {
 		t.Error("left garbage of an eighth of the cache")
 	}
+
+	restUntil = time.Now().Add(time.Hour)
+	if runtime.KeepAlive(make([]byte, len(cache)/24)); collects(len(cache)) {
+		t.Error("ended its rest for little garbage")
+	}
+	if litter(); !collects(len(cache)) {
+		t.Error("rested beside much garbage, although the cache has no pointers")
+	}
+	restUntil = time.Time{}
 
 	// If most of the heap is the program's own, Go's pace is the right one.
 	collects(leastCache)

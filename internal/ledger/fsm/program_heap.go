@@ -42,7 +42,11 @@ type heapsState struct {
 func (x *wovenProgram) bind(s *State, o *object) {
 	x.state, x.object = s, o
 
-	x.Configure(heap.Config{Store: func() heap.Store { return s.tableOf(o) }, Memory: x.memoryShare})
+	x.Configure(heap.Config{
+		Store:     func() heap.Store { return s.tableOf(o) },
+		Memory:    x.memoryShare,
+		KeepsPace: func() bool { return s.level >= proto.LevelStateTools || s.cfg.Volatile },
+	})
 }
 
 // PrepareSnapshot implements replica.Config.PrepareSnapshot. It saves some changed pages, and reports whether so few are

@@ -31,7 +31,8 @@ func (k pageKey) String() string {
 	return string(b[:])
 }
 
-// A page is bytes, or in spaceOfGroups a group of objects.
+// A page is bytes. In spaceOfGroups those are a packed group of objects. Such a page may have the unpacked group too, and from
+// its next change on has only that.
 type page struct {
 	key   pageKey
 	data  []byte
@@ -74,7 +75,9 @@ type cache struct {
 	recent         [16]*page // quicker than the map
 	saved, changed ring
 	unweighed      []*page // changed since the last trim
-	newWeight      int64   // of the pages with isNew
+	unpacked       []*page // of a state, oldest first; some may have left the cache
+	mostUnpacked   int
+	newWeight      int64 // of the pages with isNew
 	limit          int64
 	mostUnsaved    int64 // 0: only limit bounds the changed pages
 	hasStored      bool  // the store may have pages
@@ -84,7 +87,7 @@ type cache struct {
 const mostEvicted = 2 << 20
 
 func (c *cache) init(h *Machine) {
-	c.heap, c.pages, c.limit = h, map[pageKey]*page{}, math.MaxInt64
+	c.heap, c.pages, c.limit, c.mostUnpacked = h, map[pageKey]*page{}, math.MaxInt64, mostUnpacked
 	for _, r := range []*ring{&c.saved, &c.changed} {
 		r.head.newer, r.head.older = &r.head, &r.head
 	}
@@ -98,8 +101,16 @@ func (c *cache) renewLimit() {
 	}
 }
 
-// find returns a page that the caller does not change, or nil.
+// find returns a page that the caller does not change, or nil. A group is unpacked.
 func (c *cache) find(key pageKey) *page {
+	p := c.findOrLoad(key)
+	if key.space == spaceOfGroups && p != nil && p.group == nil {
+		c.unpack(p)
+	}
+	return p
+}
+
+func (c *cache) findOrLoad(key pageKey) *page {
 	recent := &c.recent[(5*key.space+key.number)%uint64(len(c.recent))]
 	if p := *recent; p != nil && p.key == key && p.ring != nil {
 		return p
@@ -126,9 +137,6 @@ func (c *cache) load(key pageKey) *page {
 	}
 
 	p := &page{key: key, data: []byte(value)}
-	if key.space == spaceOfGroups {
-		p.data, p.group = nil, c.heap.readGroup(p.data)
-	}
 	p.weight = p.weigh()
 	c.pages[key] = p
 	c.saved.add(p)
@@ -164,6 +172,9 @@ func (c *cache) change(key pageKey) *page {
 	} else if p.ring != &c.changed {
 		p.leaveRing()
 		c.changed.add(p)
+	}
+	if p.group != nil {
+		p.data = nil
 	}
 
 	if !p.unweighed {
@@ -205,21 +216,26 @@ func (p *page) weigh() int64 {
 	return pageWeight + int64(cap(p.data))
 }
 
+func (c *cache) reweigh(p *page) {
+	weight := p.weigh()
+	p.ring.weight += weight - p.weight
+	if p.isNew {
+		c.newWeight += weight - p.weight
+	}
+	p.weight = weight
+}
+
 // trim brings the cache within its limits.
 func (c *cache) trim() {
 	for _, p := range c.unweighed {
 		p.unweighed = false
 		if p.ring != nil {
-			weight := p.weigh()
-			p.ring.weight += weight - p.weight
-			if p.isNew {
-				c.newWeight += weight - p.weight
-			}
-			p.weight = weight
+			c.reweigh(p)
 		}
 	}
 	clear(c.unweighed)
 	c.unweighed = c.unweighed[:0]
+	c.packOldest()
 
 	if c.heap.config.Store == nil {
 		return
@@ -238,12 +254,7 @@ func (c *cache) trim() {
 }
 
 func (c *cache) save(p *page) {
-	data := p.data
-	if p.group != nil {
-		c.heap.frame = p.group.append(c.heap.frame[:0])
-		data = c.heap.frame
-	}
-	c.heap.config.Store().Put(p.key.String(), string(data))
+	c.heap.config.Store().Put(p.key.String(), string(c.storedForm(p)))
 	c.hasStored = true
 
 	c.noteOld(p)

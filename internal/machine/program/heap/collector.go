@@ -24,6 +24,13 @@ const (
 
 	// leastWork keeps a small heap from being collected at every drop.
 	leastWork = 1 << 20
+
+	// costOfGarbageByte is what a byte of a state's garbage costs a collection: its group has a turn in both phases.
+	costOfGarbageByte = 2 * costOfGroupByte
+
+	// creditPerByte is what a byte of a commit to a state earns the collector. A collection also passes the objects that are
+	// made meanwhile, and leaves them to the next. With three times their cost, they are at most half of what it began with.
+	creditPerByte = 3 * costOfGarbageByte
 )
 
 type phase byte
@@ -52,7 +59,7 @@ type collector struct {
 	orphaned         uint64 // roughly the bytes that have lost their last plain hold since the last beginning
 	hurried          bool
 	keptForGoroutine bool   // the last collection has found an object that no process holds, and a goroutine names
-	work             uint64 // of this collection, or of the last
+	work             uint64 // of this collection, or of the last; see free
 	credit           uint64 // the work that it may do while commits wait
 
 	// See protocol.DropReclaiming.
@@ -63,6 +70,18 @@ type collector struct {
 func (c *collector) earn(work int) {
 	if c.phase != resting {
 		c.credit = min(c.credit+uint64(work), 4*defaultSlice)
+	}
+}
+
+func (h *Machine) keepsPace() bool {
+	return h.ofCopies && (h.config.KeepsPace == nil || h.config.KeepsPace())
+}
+
+// earnForBytes follows each step of a commit. To store a byte costs less than to collect it, so without this credit a hub that
+// is never idle would make garbage faster than it frees it.
+func (h *Machine) earnForBytes(applied int) {
+	if applied > 0 && h.collector.phase != resting && h.keepsPace() {
+		h.collector.earn(applied * creditPerByte)
 	}
 }
 
@@ -268,6 +287,12 @@ func (h *Machine) free(id uint64, o *object) {
 			p.freeing = true
 			h.writerFor(p).Record(protocol.RecordFreed, id)
 		}
+	}
+
+	// The work of this collection says how much garbage the next one waits for. If it counted this one's garbage, each
+	// would wait for more than the last.
+	if c := &h.collector; h.keepsPace() {
+		c.work -= min(c.work, costOfGarbageByte*uint64(len(o.first)))
 	}
 
 	h.preserve(id, o)

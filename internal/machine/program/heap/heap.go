@@ -17,7 +17,7 @@
 //   - memory.go, maps.go, channels.go, facts.go, lazy.go, lazy_maps.go: the content of each class of objects
 //   - walk.go, updates.go: following pointers; the frames for a process
 //   - drop.go, collector.go, reached.go, roots.go: a process lets go; the hub frees; what stays without a process
-//   - objects.go, holders.go, list.go, cache.go, snapshot.go: how all that is stored
+//   - objects.go, holders.go, list.go, cache.go, packing.go, snapshot.go: how all that is stored
 //   - view.go, view_roots.go, frozen.go, operator.go: reading now, reading an earlier moment, and changing for operators
 package heap
 
@@ -47,6 +47,10 @@ type Config struct {
 
 	// Congested reports whether the output for a process should pause. Replicas must agree on it.
 	Congested func(process uint32) bool
+
+	// KeepsPace reports whether the collector of a state keeps pace with the bytes of commits. Replicas must agree on it, and
+	// it must be false for the logs of release 0.3. Nil means true.
+	KeepsPace func() bool
 
 	// Slice is the work of one slice, in units of about a nanosecond. Zero means two milliseconds.
 	Slice int
@@ -368,7 +372,9 @@ func (h *Machine) Advance() (free bool) {
 		case h.check.underWay:
 			h.advanceCheck()
 		case h.commit.sender != 0:
+			rest := len(h.commit.rest)
 			h.advanceCommit()
+			h.earnForBytes(rest - len(h.commit.rest))
 		default:
 			h.advanceTask()
 		}

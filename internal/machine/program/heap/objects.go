@@ -86,8 +86,9 @@ func (o *object) shareOf(process uint32) *share {
 const groupSize = 32
 
 type group struct {
-	present uint32 // a bit for each ID
-	objects []object
+	present  uint32 // a bit for each ID
+	borrowed uint32 // the size of the packed bytes in which the content of its objects may lie
+	objects  []object
 }
 
 func groupKey(id uint64) pageKey { return pageKey{spaceOfGroups, id / groupSize} }
@@ -100,15 +101,15 @@ func (g *group) search(id uint64) (i int, found bool) {
 func (g *group) weigh() int64 {
 	const ofGroup, ofObject, ofDetail, ofFactOrShare = 32, 72, 128, 48 // bytes, as allocated
 
-	weight := ofGroup + cap(g.objects)*ofObject
+	weight, content := ofGroup+cap(g.objects)*ofObject, 0
 	for i := range g.objects {
 		o := &g.objects[i]
-		weight += cap(o.first)
+		content += cap(o.first)
 		if o.detail != nil {
 			weight += ofDetail + (len(o.facts)+len(o.shares))*ofFactOrShare
 		}
 	}
-	return int64(weight)
+	return int64(weight + max(content, int(g.borrowed)))
 }
 
 // find returns an object, or nil. The caller must call touch before it changes the record.
@@ -159,6 +160,7 @@ func (h *Machine) declare(id uint64, s *shape) {
 	if p.group == nil {
 		p.group = &group{objects: make([]object, 0, groupSize)}
 		h.groups.push(p.key.number)
+		h.cache.noteUnpacked(p)
 	}
 	i, _ := p.group.search(id)
 	p.group.objects = slices.Insert(p.group.objects, i, o)
@@ -173,13 +175,19 @@ func (h *Machine) internShape(encoded []byte) *shape {
 		return s
 	}
 
-	r := protocol.Reader{Rest: encoded}
-	s := &shape{encoded: string(encoded), class: protocol.Class(r.Byte()), size: r.Uint()}
-	s.isValid = !r.Failed && s.class <= protocol.Growing && s.size <= h.largestObject() && (s.isMemory() || s.size == 0)
+	s := parseShape(encoded)
+	s.isValid = s.isValid && s.size <= h.largestObject()
 	if h.shapes == nil || len(h.shapes) == mostInterned {
 		h.shapes = map[string]*shape{}
 	}
 	h.shapes[s.encoded] = s
+	return s
+}
+
+func parseShape(encoded []byte) *shape {
+	r := protocol.Reader{Rest: encoded}
+	s := &shape{encoded: string(encoded), class: protocol.Class(r.Byte()), size: r.Uint()}
+	s.isValid = !r.Failed && s.class <= protocol.Growing && (s.isMemory() || s.size == 0)
 	return s
 }
 

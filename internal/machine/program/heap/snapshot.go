@@ -18,9 +18,10 @@ var ErrMalformed = errors.New("heap: malformed state")
 
 // A codec writes the values that it is shown, or reads them.
 type codec struct {
-	reads bool
-	r     protocol.Reader
-	w     protocol.Writer
+	reads   bool
+	borrows bool // the bytes that it reads are not copied
+	r       protocol.Reader
+	w       protocol.Writer
 }
 
 func numbers[T ~uint8 | ~uint32 | ~uint64 | ~int | ~int64](c *codec, values ...*T) {
@@ -45,9 +46,12 @@ func (c *codec) flags(values ...*bool) {
 
 func (c *codec) bytes(values ...*[]byte) {
 	for _, v := range values {
-		if c.reads {
+		switch {
+		case c.borrows:
+			*v = slices.Clip(c.r.Bytes())
+		case c.reads:
 			*v = bytes.Clone(c.r.Bytes())
-		} else {
+		default:
 			c.w.Bytes(*v)
 		}
 	}
@@ -105,7 +109,10 @@ func (g *group) append(b []byte) []byte {
 }
 
 func (h *Machine) readGroup(data []byte) *group {
-	c, g := codec{reads: true, r: protocol.Reader{Rest: data}}, new(group)
+	c, g := codec{reads: true, borrows: h.ofCopies, r: protocol.Reader{Rest: data}}, new(group)
+	if c.borrows {
+		g.borrowed = uint32(cap(data))
+	}
 	numbers(&c, &g.present)
 	g.objects = make([]object, bits.OnesCount32(g.present))
 

@@ -15,11 +15,10 @@ import (
 // It cannot use find and part, which spend the slice's budget. It also leaves the cache alone, so that a look at
 // cold objects does not displace those that the processes use.
 type View struct {
-	heap    *Machine
-	frozen  *Frozen  // nil for the present
-	decoder *Machine // interns the shapes of the loaded groups
-	loaded  map[pageKey]*page
-	read    int
+	heap   *Machine
+	frozen *Frozen // nil for the present
+	loaded map[pageKey]*page
+	read   int
 }
 
 // A Shape is the declaration of an object.
@@ -76,14 +75,11 @@ func (v *View) page(key pageKey) *page {
 		return p
 	}
 	if v.loaded == nil {
-		v.loaded, v.decoder = map[pageKey]*page{}, new(Machine)
+		v.loaded = map[pageKey]*page{}
 	}
 
-	value, ok := v.heap.config.Store().Get(key.String())
+	value, _ := v.heap.config.Store().Get(key.String())
 	p.data = []byte(value)
-	if ok && key.space == spaceOfGroups {
-		p.group = v.decoder.readGroup(p.data)
-	}
 	v.loaded[key] = p
 	v.read += len(value)
 	return p
@@ -109,10 +105,13 @@ func (v *View) record(id uint64) *object {
 	if v.frozen != nil && v.frozen.objects[id] != nil {
 		return v.frozen.objects[id]
 	}
-	if g := v.page(groupKey(id)).group; g != nil {
-		if i, found := g.search(id); found {
-			return &g.objects[i]
-		}
+
+	p := v.page(groupKey(id))
+	if p.group == nil {
+		return findPacked(p.data, id)
+	}
+	if i, found := p.group.search(id); found {
+		return &p.group.objects[i]
 	}
 	return nil
 }
