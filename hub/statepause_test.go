@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 	"testing"
@@ -31,10 +32,12 @@ func TestChangeState_IsInTheLogAndNeedsCopiesThatPause(t *testing.T) {
 	c := joinText(t, h.run)
 	c.commit(setText("old").Commit())
 	expectUnchanged(t, h.ChangeState(within(t), h.run.Name, setText("new")), "an earlier release of DistGear has built copy 2")
-	c.expectUnderLock("old")
+	c.announcePauses()
+	if got := c.held.Objects[textRoot].Numbers; bytes.HasPrefix(got, []byte("new")) {
+		t.Errorf("the copy has got the refused change: %q", got)
+	}
 
 	// The change is so large that it is staged, and applied in slices.
-	c.announcePauses()
 	text, result := strings.Repeat("new", 3*program.MaxChunk), make(chan error, 1) // the test may have failed before it receives
 	go func() { result <- h.ChangeState(within(t), h.run.Name, setText(text)) }()
 	for len(c.held.Objects[textRoot].Numbers) < len(text) {
@@ -63,5 +66,7 @@ func TestChangeState_NamesASilentCopy(t *testing.T) {
 		t.Errorf("the request is %+v, which a copy of release 0.3.0 must be able to read", m)
 	}
 	expectUnchanged(t, testkit.Receive(t, "the end of the change", result), "no answer has come from copy 2")
-	c.expectUnderLock("old")
+
+	c.Close()
+	joinText(t, h.run).expectUnderLock("old")
 }
