@@ -91,9 +91,6 @@ func (a *app) stateShowCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"path": args[1:], "limit": {strconv.Itoa(limit)}, "depth": {strconv.Itoa(depth)}, "after": {after}}
 			raw, err := a.callAboutState(c, "GET", args[0], "?"+q.Encode(), nil)
-			if !c.Flags().Changed("new-names") {
-				newNames = !a.JSON && command.IsTerminal(a.Out) // a script may look for the stored names
-			}
 
 			// A gateway of an earlier release refuses the parameter, and reports no renaming.
 			var first status.StateValue
@@ -110,7 +107,7 @@ func (a *app) stateShowCmd() *cobra.Command {
 	c.Flags().IntVar(&limit, "limit", 100, "maximum `number` of elements of each map, slice or channel")
 	c.Flags().IntVar(&depth, "depth", 0, "maximum `number` of nested levels (default 32)")
 	c.Flags().StringVar(&after, "after", "", "continue the value at PATH from this `cursor`, which an earlier answer has given")
-	c.Flags().BoolVar(&newNames, "new-names", false, "print renamed fields under their new names (default on a terminal)")
+	c.Flags().BoolVar(&newNames, "new-names", false, "print renamed fields under their new names")
 	return c
 }
 
