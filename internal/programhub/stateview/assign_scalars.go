@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/big"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,7 +53,27 @@ func (e *editor) putNumber(v value, stored []byte, apart catalogue.Wide) {
 	v.writeNumber(stored, apart)
 }
 
+var (
+	likeThousands = regexp.MustCompile(`^-?[1-9]\d{0,2}\.000$`)
+	likeSeconds   = regexp.MustCompile(`^-?[1-9]\d{0,5}$`) // as nanoseconds, less than a millisecond
+)
+
+// refuseAmbiguous ends at a command's word that JSON reads differently from many people.
+func (e *editor) refuseAmbiguous(v value, word []byte) {
+	switch {
+	case v.typ.Name == "time.Duration" && likeSeconds.Match(word):
+		e.check(v, errors.New("a bare number means nanoseconds; write a short time with its unit, as in 30s or 30ns"))
+	case (v.kind() == catalogue.Int || v.kind() == catalogue.Uint) && likeThousands.Match(word):
+		e.check(v, errors.New("a number such as 1.000 is ambiguous; write it as 1000 or as 1"))
+	}
+}
+
 func (e *editor) setNumber(v value, l *literal) {
+	// What Show has printed may be set again.
+	if l.isOutermost && e.mode == asChange && (e.isInHidden || string(l.raw) != string(e.report(v))) {
+		e.refuseAmbiguous(v, l.raw)
+	}
+
 	stored, err := storedform.AppendNumber(nil, &v.typ.Definition, l.raw)
 	wider := e.widerNumber(v)
 	if wider == nil || err == nil && wider.Kind != catalogue.Float {
