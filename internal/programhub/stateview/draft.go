@@ -241,6 +241,11 @@ func (c *changedMap) write(w *protocol.Writer) {
 	}
 }
 
+// changesState reports whether the edit has changed something that the state has.
+func (d *draft) changesState() bool {
+	return len(d.changes)+len(d.open) > 0 || slices.ContainsFunc(d.mapOrder, func(m *changedMap) bool { return !m.isNew })
+}
+
 // records returns the commit, which is empty if nothing that the state has is changed.
 func (d *draft) records() []byte {
 	d.endRecord()

@@ -70,6 +70,9 @@ func Edit(in *coordinator.Inspection, q status.StateRequest, firstID uint64) (pl
 		r.usesNewNames = true
 		plan = r.newEditor(firstID).plan(q)
 	})
+	if err == errTooLarge && q.Verb == status.DeleteValue {
+		err = errMovesTooMany
+	}
 	return plan, err
 }
 
@@ -93,7 +96,12 @@ func (e *editor) spend() {
 	}
 }
 
-var errTooLarge = status.StateErrorf(status.BadRequest, "the change is too large for one step, during which all copies wait; name a smaller part")
+var (
+	errTooLarge = status.StateErrorf(status.BadRequest, "the change is too large for one step, during which all copies wait; name a smaller part")
+
+	errMovesTooMany = status.StateErrorf(status.BadRequest, "the deletion would move too many other elements for one step, during which all copies wait; "+
+		"set the element to a harmless value instead, or take it out of an export")
+)
 
 func (e *editor) plan(q status.StateRequest) *Plan {
 	isDeletion := q.Verb == status.DeleteValue
@@ -127,6 +135,13 @@ func (e *editor) plan(q status.StateRequest) *Plan {
 	for _, writeBack := range slices.Backward(e.writeBacks) {
 		writeBack()
 	}
+	if p.Differs = e.draft.changesState() || e.hasSetHidden; p.Differs {
+		changed, _ := t.value.resolve()
+		if isDeletion {
+			changed = value{}
+		}
+		e.wakeWaiters(append(e.containers, changed))
+	}
 	if p.Records = e.draft.records(); len(p.Records) > mostEditBytes {
 		panic(errTooLarge)
 	}
@@ -134,7 +149,7 @@ func (e *editor) plan(q status.StateRequest) *Plan {
 	if !isDeletion {
 		p.New = e.report(t.value)
 	}
-	p.Differs, p.Notes = len(p.Records) > 0 || e.hasSetHidden, e.notes
+	p.Notes = e.notes
 	return p
 }
 

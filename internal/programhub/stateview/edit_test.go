@@ -49,7 +49,7 @@ func TestEdit_TheRecordsDoNotGrowWithACollection(t *testing.T) {
 			t.Errorf("%q: %+v, error %v", edit, p, err)
 		}
 	}
-	s.expectRefusal("queue[500000]", "", "too large for one step")
+	s.expectRefusal("queue[500000]", "", "set the element to a harmless value instead")
 	s.expectRefusal("queue", "["+strings.Repeat("1,", status.LongestEditValue)+"1]", "more than 256 KiB")
 }
 

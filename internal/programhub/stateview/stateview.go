@@ -27,6 +27,7 @@
 //   - edit.go: the result of Edit
 //   - literals.go, assign*.go: JSON as changes of values
 //   - writable.go: what no edit may change
+//   - conditions.go: whom an edit wakes
 //   - draft.go: those changes as records
 package stateview
 

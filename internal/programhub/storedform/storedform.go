@@ -68,6 +68,9 @@ func (c *Changes) Pair(place uint64, p Pointer, number uint64) {
 	w.Uint(number)
 }
 
+// Tickets sets the word of a condition, and wakes the goroutines whose tickets it calls.
+func (c *Changes) Tickets(place, word uint64) { c.begin(protocol.ChangeTickets, place).Uint(word) }
+
 // End returns the whole list.
 func (c Changes) End() []byte { return append(c, protocol.ChangeEnd) }
 

@@ -35,6 +35,8 @@ func TestPauses(t *testing.T) {
 		"load at three copies":          {(*mending).noSectionSeesAChange, "", 1},
 		"load at the active copy":       {(*mending).noSectionSeesAChange, protocol.ActiveOne, 1},
 		"a lock that stays":             {(*mending).aLockThatStaysIsNamed, "", 1},
+		"a lock that was held before":   {(*mending).aLockThatBecameSharedIsAwaited, "", 1},
+		"waiters at a condition":        {(*mending).waitersAreWoken, "", 1},
 		"goroutines that never block":   {(*mending).busyGoroutinesStopBetweenSections, "", 1},
 		"a turn that never ends":        {(*mending).anEndlessTurnIsNamed, protocol.ActiveOne, 1},
 		"a frozen copy":                 {(*mending).aFrozenCopyIsOutlasted, "", 1},
@@ -123,7 +125,7 @@ func (m *mending) underLoad(copies []*runningCopy, commands []string, work func(
 // The server exits if a section or a turn sees a change, and one that had read the old value would write it back.
 func (m *mending) noSectionSeesAChange() {
 	copies := m.startCopies(3)
-	commands := []string{"read 1", "read 1", "read 2", "write", "errand", "handoff", "add", "flag", "order"}
+	commands := []string{"read 1", "read 1", "read 2", "write", "errand", "handoff", "add", "visits", "flag", "order"}
 
 	// Each change has the command that shows it, and the number of the field in its answer.
 	type change struct {
@@ -136,6 +138,7 @@ func (m *mending) noSectionSeesAChange() {
 		{`main.shop.accounts["1"].record.Mark`, "%d", "read 1", 2},
 		{`main.shop.accounts["2"]`, `{"record": {"Mark": %d}}`, "read 2", 2},
 		{"main.shop.hits", "", "hits", 0},
+		{"main.shop.visits", "", "visits", 0},
 		{`main.shop.flags["a"]`, "%d", "flag", 0},
 	}
 	if m.server.sharing.HasOneActive() {
@@ -182,10 +185,38 @@ func (m *mending) aLockThatStaysIsNamed() {
 	copies[0].expect(m.t, "write", "2")
 }
 
+func (m *mending) aLockThatBecameSharedIsAwaited() {
+	const path = "main.shop.accounts[new].record.Mark"
+
+	c := m.startCopies(1)[0]
+	c.expect(m.t, "open", "holding")
+	m.expectRefusal(m.try("set", path, "1"), "is unchanged", "main.account.mu stays locked")
+	c.expect(m.t, "", "ok")
+
+	m.change("set", path, "2")
+	c.expect(m.t, "read new", "0 0 2")
+}
+
+func (m *mending) waitersAreWoken() {
+	copies := m.startCopies(2)
+	for _, c := range copies {
+		c.expect(m.t, "await", "waiting")
+	}
+
+	m.change("set", "main.shop.quota", "7")
+	for _, c := range copies {
+		if answer := c.answer(); answer != "7" {
+			m.t.Errorf("a waiter answers %q", answer)
+		}
+		c.expect(m.t, "order", "ok")
+	}
+}
+
 func (m *mending) busyGoroutinesStopBetweenSections() {
 	c := m.startCopies(1)[0]
 	c.expect(m.t, "sweep", "ok")
 	c.expect(m.t, "spin", "ok")
+	c.expect(m.t, "churn", "ok")
 	for mark := range testkit.Sized(3, 30) {
 		m.change("set", "main.shop.price.Mark", strconv.Itoa(mark+1))
 		c.expect(m.t, "write", strconv.Itoa(mark+1))

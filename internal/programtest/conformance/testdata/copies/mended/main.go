@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,13 +30,14 @@ type store struct {
 	small    map[string]int
 	accounts map[string]*account // lazy
 
-	hits  atomic.Int64 // an operator changes the upper half
-	flags sync.Map
+	hits, visits atomic.Int64 // an operator changes the upper halves; visits is a statistic
+	flags        sync.Map
 
 	orders  chan int
 	arrived *sync.Cond
 	waitMu  sync.Mutex
 	taken   int
+	quota   int // only an operator changes it
 
 	leaderMu sync.Mutex
 
@@ -97,9 +99,12 @@ func serve(conn net.Conn, command, argument string) any {
 	case "add":
 		for range 100 {
 			shop.hits.Add(1)
+			shop.visits.Add(1)
 		}
 	case "hits":
 		return shop.hits.Load() >> 32
+	case "visits":
+		return shop.visits.Load() >> 32
 	case "flag":
 		flag, _ := shop.flags.Load("a")
 		return flag
@@ -113,6 +118,12 @@ func serve(conn net.Conn, command, argument string) any {
 		go sweep()
 	case "spin":
 		go spin()
+	case "churn":
+		churn()
+	case "open":
+		open(conn)
+	case "await":
+		return awaitQuota(conn)
 	case "linger":
 		return write(func() { linger(conn) })
 	}
@@ -254,6 +265,50 @@ func spin() {
 	for {
 		compute()
 	}
+}
+
+// churn begins goroutines that are always in the kernel or in the runtime, or that wake each other.
+func churn() {
+	ping, pong := make(chan []byte), make(chan []byte)
+	for _, work := range []func(){
+		func() { _, _ = os.Stat(".") },
+		func() { _ = fmt.Sprint(map[string][]int{"a": make([]int, 100)}) },
+		func() { ping <- make([]byte, 100); <-pong },
+		func() { pong <- <-ping },
+		runtime.Gosched,
+	} {
+		go func() {
+			for {
+				work()
+			}
+		}()
+	}
+}
+
+// open shares an account whose lock it has taken before, and holds that until the client has sent a further byte.
+func open(conn net.Conn) {
+	a := new(account)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	shop.mu.Lock()
+	shop.accounts["new"] = a
+	shop.mu.Unlock()
+
+	before := a.record
+	fmt.Fprintln(conn, "holding")
+	_, _ = conn.Read(make([]byte, 1))
+	expect("a section that has shared its lock", before == a.record)
+}
+
+func awaitQuota(conn net.Conn) int {
+	shop.waitMu.Lock()
+	defer shop.waitMu.Unlock()
+	fmt.Fprintln(conn, "waiting")
+	for shop.quota == 0 {
+		shop.arrived.Wait()
+	}
+	return shop.quota
 }
 
 // linger says when a pause has begun, and returns once the client has sent a further byte.

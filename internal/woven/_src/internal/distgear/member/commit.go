@@ -76,6 +76,9 @@ func share(private object) *object {
 	}
 	table.made++
 	register(o)
+	if runtime.DGIsCopy {
+		earlyLocks.noteSharing(o)
+	}
 	o.declare()
 	if runtime.DGCheckpoints {
 		tetherTo(o)

@@ -79,12 +79,15 @@ func (l *goroutineLook) noteRest(g runtime.DGGoroutine) {
 	}
 }
 
-// The waits that say something about the program. Any other in the upper half or at a semaphore is soon over.
+// The waits that may last. Any other in the upper half or at a semaphore is soon over, whatever the program does.
+// TestWaits_AreKnownToPauses asks that of each new one.
 const (
 	atDescriptor   = "internal/poll."
 	inSelect       = "internal/distgear/member.(*selection).wait"
 	inWaitForLock  = "internal/distgear/member.(*token).awaitLock"
 	inWaitToAnswer = "internal/distgear/copies.(*answerGate).awaitConfirmation"
+	inWaitForJobs  = "internal/distgear/copies.(*heirState).await"
+	inWaitForJoin  = "internal/distgear/copies.(*copyState).awaitJoin"
 )
 
 func (l *goroutineLook) isInSection(g runtime.DGGoroutine) (is bool) {
@@ -107,7 +110,7 @@ func (l *goroutineLook) isAtRest(g runtime.DGGoroutine, doing runtime.DGDoing) b
 		return mayBeCutShort && l.calls(g, atDescriptor) // the link's goroutine needs those of the runtime
 	case runtime.DGWaitsInUpperHalf:
 		// One that waits for a token must go on: the token would stay for it, and another copy may need that to finish a section.
-		return l.calls(g, inSelect) || l.calls(g, inWaitToAnswer)
+		return l.calls(g, inSelect) || l.calls(g, inWaitToAnswer) || l.calls(g, inWaitForJobs) || l.calls(g, inWaitForJoin)
 	default:
 		return true
 	}

@@ -13,11 +13,13 @@ import (
 
 // isInTheWay reports whether a token, which may be nil, is that of a shared lock which is held here and is not harmless.
 func (s *stillnessState) isInTheWay(t *token) bool {
-	if t == nil || t.lock == typeinfo.NoLock || t.own || t.object.isFreed() {
+	if t == nil || t.lock == typeinfo.NoLock || t.own {
 		return false
 	}
+
+	// The object comes last: there may be a million free locks, and each further look into memory takes as long again.
 	writers, readers := t.admittedHolders()
-	return writers+readers > 0 && (len(s.harmless) == 0 || !s.isHarmless(t.nameOfLock()))
+	return writers+readers > 0 && !t.object.isFreed() && (len(s.harmless) == 0 || !s.isHarmless(t.nameOfLock()))
 }
 
 // findHeldLock returns such a token, or nil. While no goroutine runs, it misses none.
@@ -25,6 +27,8 @@ func (s *stillnessState) findHeldLock() *token {
 	if t := table.wordTokens[s.heldLock].get(); s.isInTheWay(t) {
 		return t
 	}
+
+	earlyLocks.makeTokens()
 
 	// No survey runs, so the list has all tokens. It is faster than the map, since it has them in the order of their making.
 	for _, t := range table.holdings.tokens {
