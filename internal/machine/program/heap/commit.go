@@ -164,6 +164,7 @@ func (h *Machine) readDeclarations(r *protocol.Reader, applies bool) {
 				shapes[slot] = h.internShape(encoded)
 			}
 			h.declare(id, shapes[slot])
+			h.noteDeclared(id)
 		}
 
 		if len(r.Rest) == 0 || r.Rest[0] < protocol.RecordDeclare || r.Rest[0] > protocol.RecordNext {

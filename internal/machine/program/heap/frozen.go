@@ -13,7 +13,8 @@ import (
 // mostLoaded is the number of bytes from the store after which a Frozen forgets the pages that it has read.
 const mostLoaded = 2 << 20
 
-// A Frozen is a heap as it was between two commits. It keeps the former content of what has changed since.
+// A Frozen is a heap as it was between two commits. It keeps the former content of what has changed since, and one bit for each
+// newer object. So it hardly outgrows the heap of its moment, however long it is read.
 //
 // It keeps single objects, and not their pages, because a collection changes the marks in every page.
 type Frozen struct {
@@ -23,6 +24,7 @@ type Frozen struct {
 	heap    *Machine
 	objects map[uint64]*object // nil once it keeps nothing more
 	pages   map[pageKey]*page  // of their content
+	newer   map[uint64]uint32  // the objects that were declared since, by the numbers of their groups
 	room    int64              // bytes
 	view    View
 }
@@ -34,7 +36,10 @@ func (h *Machine) Freeze(room int64) *Frozen {
 		return nil
 	}
 
-	f := &Frozen{Roots: slices.Clone(h.roots), Clock: h.clock, heap: h, objects: map[uint64]*object{}, pages: map[pageKey]*page{}, room: room}
+	f := &Frozen{
+		Roots: slices.Clone(h.roots), Clock: h.clock, heap: h, room: room,
+		objects: map[uint64]*object{}, pages: map[pageKey]*page{}, newer: map[uint64]uint32{},
+	}
 	h.frozen = append(h.frozen, f)
 	return f
 }
@@ -47,7 +52,7 @@ func (f *Frozen) HasEnded() bool { return f.objects == nil }
 
 // Close frees what the moment keeps.
 func (f *Frozen) Close() {
-	f.objects, f.pages, f.view = nil, nil, View{}
+	f.objects, f.pages, f.newer, f.view = nil, nil, nil, View{}
 	f.heap.frozen = slices.DeleteFunc(slices.Clone(f.heap.frozen), func(other *Frozen) bool { return other == f })
 }
 
@@ -59,16 +64,34 @@ func (f *Frozen) View() *View {
 	return &f.view
 }
 
-func (f *Frozen) take(size int) {
+func (f *Frozen) useRoom(size int) {
 	if f.room -= int64(size); f.room < 0 {
 		f.Close()
+	}
+}
+
+func (f *Frozen) predates(id uint64) bool { return f.newer[id/groupSize]>>(id%groupSize)&1 != 0 }
+
+// noteDeclared follows the declaration of an object.
+func (h *Machine) noteDeclared(id uint64) {
+	const weightOfGroup = 32 // bytes, as an entry of Frozen.newer
+
+	// A refused declaration may name an object that exists.
+	if h.refusal.sender != 0 {
+		return
+	}
+	for _, f := range h.frozen {
+		others := f.newer[id/groupSize]
+		if f.newer[id/groupSize] = others | 1<<(id%groupSize); others == 0 {
+			f.useRoom(weightOfGroup)
+		}
 	}
 }
 
 // preserve precedes each change of what a View reads in an object's record, and the freeing of the object.
 func (h *Machine) preserve(id uint64, o *object) {
 	for _, f := range h.frozen {
-		if f.objects[id] != nil {
+		if f.objects[id] != nil || f.predates(id) {
 			continue
 		}
 
@@ -82,17 +105,17 @@ func (h *Machine) preserve(id uint64, o *object) {
 			size += pageWeight * (1 + len(d.facts))
 		}
 		f.objects[id] = kept
-		f.take(size)
+		f.useRoom(size)
 	}
 }
 
 // preservePage precedes each change and each removal of a page.
 func (h *Machine) preservePage(key pageKey) {
 	for _, f := range h.frozen {
-		if isContent := protocol.Maker(key.space) != 0; isContent && f.pages[key] == nil {
+		if isContent := protocol.Maker(key.space) != 0; isContent && f.pages[key] == nil && !f.predates(key.space) {
 			kept := &page{data: h.cache.appendPage(nil, key)}
 			f.pages[key] = kept
-			f.take(pageWeight + cap(kept.data))
+			f.useRoom(pageWeight + cap(kept.data))
 		}
 	}
 }
