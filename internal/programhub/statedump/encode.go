@@ -4,6 +4,7 @@ package statedump
 // a "$". The spelling of numbers and texts is that of package storedform.
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/hex"
 	"math"
@@ -144,10 +145,15 @@ func (e *exporter) array(m *memory, first spot, length uint64) {
 // withoutZeroes returns the length of a row without the zero values at its end.
 func (e *exporter) withoutZeroes(m *memory, first spot, length uint64) uint64 {
 	// Bytes one by one would take long for a large buffer that is hardly used.
-	for first.typ.isByte() && length >= wordSize && m.numberAt(m.placeOf(first.after(length-wordSize)), wordSize) == 0 {
-		e.spend(1)
-		length -= wordSize
+	for first.typ.isByte() && length > 0 {
+		from := length - min(length, protocol.BlockSize)
+		e.text = m.appendNumbers(e.text[:0], m.placeOf(first.after(from)), length-from)
+		if e.spend(len(e.text) / bytesPerWork); bytes.Count(e.text, []byte{0}) < len(e.text) {
+			return from + uint64(len(bytes.TrimRight(e.text, "\x00")))
+		}
+		length = from
 	}
+
 	for length > 0 && m.isZero(first.after(length-1)) {
 		e.spend(1)
 		length--

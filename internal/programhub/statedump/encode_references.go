@@ -250,7 +250,7 @@ func (e *exporter) slice(m *memory, at spot, name string) {
 	case capacity == 0 && p.To != protocol.ToOwn:
 		e.put("[]")
 	case s.class == ofMemory && sharedAs == 0 && elem != nil && s.typ == elem.element && p.Address < s.count && u.fits(p, s) &&
-		e.hasRoom() && fitsInPlace(elem, capacity) && !elem.isSizeless:
+		e.hasRoom() && fitsInPlace(elem, capacity) && !elem.isSizeless && !e.endsInManyZeroes(p, s, length):
 		target := e.open(p.Target, s)
 		e.sliceInPlace(target, spot{elem.layout().top, elem, p.Address}, length, capacity, name)
 		e.release(target)
@@ -260,6 +260,17 @@ func (e *exporter) slice(m *memory, at spot, name string) {
 		e.out = appendCount(append(e.out, `,"$cap":`...), capacity)
 		e.end("}")
 	}
+}
+
+// endsInManyZeroes reports whether a slice of bytes looks like a buffer that is not full. In place, it would need all its zeroes.
+func (e *exporter) endsInManyZeroes(p storedform.Pointer, s shape, length uint64) bool {
+	if !s.typ.isByte() || length <= longInRow {
+		return false
+	}
+
+	m := e.open(p.Target, s)
+	defer e.release(m)
+	return e.withoutZeroes(m, s.typ.start().after(p.Address+length-longInRow), longInRow) == 0
 }
 
 func (e *exporter) sliceInPlace(m *memory, first spot, length, capacity uint64, name string) {
