@@ -24,6 +24,9 @@ const (
 	// in any case so many bytes.
 	frozenShare = 4
 	leastFrozen = 64 << 20
+
+	// lateAdditions is the second within which a copy commits its additions to statistics, and the time for that commit.
+	lateAdditions = 1250 * time.Millisecond
 )
 
 type stateExport struct {
@@ -50,6 +53,9 @@ func (h *Hub) beginExport(ctx context.Context, name string) (mover, error) {
 	}
 
 	x := &stateExport{hub: h, name: name, durable: state.Durable, room: max(h.cfg.programMemory()/frozenShare, leastFrozen)}
+	if err := x.awaitAdditions(ctx); err != nil {
+		return nil, err
+	}
 	if err := x.freeze(ctx); err != nil {
 		return nil, err
 	}
@@ -65,6 +71,20 @@ func (h *Hub) beginExport(ctx context.Context, name string) (mover, error) {
 		x.isWhole = x.err == nil
 	})
 	return x, nil
+}
+
+// awaitAdditions lets the copies commit what they have counted so far. A pause of the copies would be exact, but a stuck lock
+// or an older copy prevents one, and an operator needs an export most of all then.
+func (x *stateExport) awaitAdditions(ctx context.Context) error {
+	mayLack := false
+	err := x.hub.visitLedger(ctx, x.durable, func(s *fsm.State) {
+		m, _, _ := s.StateOfCopies(x.name)
+		mayLack = m != nil && m.HasRoots() && m.Coordinator().MayLackAdditions()
+	})
+	if err != nil || !mayLack {
+		return err
+	}
+	return sleepFor(ctx, lateAdditions)
 }
 
 // freeze waits for the end of a large commit.

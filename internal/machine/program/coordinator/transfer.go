@@ -24,6 +24,10 @@ func (m *Machine) Freeze(room int64) *Snapshot {
 	return &Snapshot{Heap: frozen, Catalogue: m.Catalogue(), LastCopy: m.lastNumber}
 }
 
+// MayLackAdditions reports whether a copy may have answered for additions to its statistics that it has yet to commit. An
+// active copy does not tell the hub whether it has any statistics.
+func (m *Machine) MayLackAdditions() bool { return m.active != 0 || m.usesStatistics() }
+
 // Has reports whether a snapshot is one of this machine.
 func (m *Machine) Has(s *Snapshot) bool { return s.Heap.IsOf(m.heap) }
 
