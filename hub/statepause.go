@@ -181,7 +181,7 @@ func (c *changer) reserve(ctx context.Context) error {
 		case err != nil:
 			return err
 		case isUsedUp:
-			return c.refuse("it has had as many changes and starts of copies as a state can have; export it, and import it under another name")
+			return c.refuse("it has had as many changes and starts of copies as a state can have; begin a state of another name")
 		case len(older) > 0:
 			return c.refuse("an earlier release of DistGear has built " + c.nameCopies(older) + ", which cannot pause; deploy a build of this release, or stop the copies first")
 		}
