@@ -44,8 +44,9 @@ type transfer struct {
 }
 
 // beginTransfer returns a transfer, whose end must follow.
-func (h *handler) beginTransfer(r *http.Request, verb string) (*transfer, error) {
-	t := &transfer{backend: h.backend, step: status.TransferStep{Verb: verb, ID: rand.Text(), Name: r.PathValue("name")}}
+func (h *handler) beginTransfer(r *http.Request, first status.TransferStep) (*transfer, error) {
+	first.ID, first.Name = rand.Text(), r.PathValue("name")
+	t := &transfer{backend: h.backend, step: first}
 
 	// The request's goroutine may wait for its client longer than the hub waits for a step.
 	ctx, cancel := context.WithCancel(r.Context())
@@ -96,7 +97,7 @@ func (h *handler) exportState(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	t, err := h.beginTransfer(r, status.BeginExport)
+	t, err := h.beginTransfer(r, status.TransferStep{Verb: status.BeginExport})
 	defer t.end(r)
 	if err != nil {
 		h.writeProblem(w, r, problemOfTransfer(err, false))
@@ -136,14 +137,19 @@ func (h *handler) importState(w http.ResponseWriter, r *http.Request) {
 	// Without this, net/http would wait for more of the body before it sends a refusal.
 	w.Header().Set("Connection", "close")
 
-	q, p := parseQuery(r, "reason")
+	q, p := parseQuery(r, "reason", "edited")
 	if encoding := r.Header.Get("Content-Encoding"); p == nil && encoding != "" && !strings.EqualFold(encoding, "identity") {
 		p = refusal(http.StatusUnsupportedMediaType, "unsupported-body", fmt.Sprintf("Content-Encoding %q is not read here: send the file as it is", encoding))
 	}
 
+	var isEdited bool
+	if p == nil {
+		isEdited, p = boolParam(q, "edited")
+	}
+
 	var imported *status.ImportedState
 	if visitOf(r).reason = q.Get("reason"); p == nil {
-		imported, p = h.bringFile(w, r)
+		imported, p = h.bringFile(w, r, isEdited)
 	}
 	if p != nil {
 		h.writeProblem(w, r, p)
@@ -153,8 +159,8 @@ func (h *handler) importState(w http.ResponseWriter, r *http.Request) {
 }
 
 // bringFile passes the body of a request to the hub.
-func (h *handler) bringFile(w http.ResponseWriter, r *http.Request) (*status.ImportedState, *problem) {
-	t, err := h.beginTransfer(r, status.BeginImport)
+func (h *handler) bringFile(w http.ResponseWriter, r *http.Request, isEdited bool) (*status.ImportedState, *problem) {
+	t, err := h.beginTransfer(r, status.TransferStep{Verb: status.BeginImport, IsEdited: isEdited})
 	defer t.end(r)
 	if err != nil {
 		return nil, problemOfTransfer(err, false)

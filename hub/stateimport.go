@@ -46,8 +46,8 @@ type stateImport struct {
 	err      error
 }
 
-func (h *Hub) beginImport(ctx context.Context, name string) (mover, error) {
-	w := &importWriter{hub: h, ctx: ctx, name: name, credit: program.Window, changed: make(chan struct{}, 1)}
+func (h *Hub) beginImport(ctx context.Context, name string, isEdited bool) (mover, error) {
+	w := &importWriter{hub: h, ctx: ctx, name: name, isEdited: isEdited, credit: program.Window, changed: make(chan struct{}, 1)}
 	if err := w.locate(); err != nil {
 		return nil, err
 	}
@@ -123,10 +123,11 @@ func (r *chunkReader) Read(b []byte) (int, error) {
 
 // An importWriter is the session of an import. It implements statedump.Destination for the import's goroutine, and ledger.Sink.
 type importWriter struct {
-	hub     *Hub
-	ctx     context.Context
-	name    string
-	durable bool
+	hub      *Hub
+	ctx      context.Context
+	name     string
+	durable  bool
+	isEdited bool
 
 	client       *ledger.Client // nil before Begin
 	object       *ledger.Object
@@ -294,7 +295,13 @@ func (w *importWriter) checkRoom() error {
 
 // Conclude implements statedump.Destination. The last commit must not follow one that the hub has refused, or the refusal
 // would leave open whether the state exists.
-func (w *importWriter) Conclude() error {
+func (w *importWriter) Conclude(file statedump.Summary) error {
+	// A line that a filter has lost by mistake looks like one that was removed on purpose.
+	if file.Lines != file.ExportedLines && !w.isEdited {
+		return status.StateErrorf(status.WrongFile, "the file has %d lines, and the export wrote %d; if you have removed or added lines on purpose, "+
+			"import it with --edited", file.Lines, file.ExportedLines)
+	}
+
 	err := w.sync()
 	w.isConcluding = err == nil
 	return err

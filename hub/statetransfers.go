@@ -44,7 +44,8 @@ type transfer struct {
 
 // transfers has them by their IDs.
 type transfers struct {
-	beginExport, beginImport func(ctx context.Context, name string) (mover, error)
+	beginExport func(ctx context.Context, name string) (mover, error)
+	beginImport func(ctx context.Context, name string, isEdited bool) (mover, error)
 
 	mu   sync.Mutex
 	byID map[string]*transfer
@@ -95,7 +96,7 @@ func (a *authority) takeTransferStep(step status.TransferStep, data []byte) (ans
 	case step.Verb == status.BeginExport:
 		t.mover, err = a.transfers.beginExport(t.ctx, step.Name)
 	case step.Verb == status.BeginImport:
-		t.mover, err = a.transfers.beginImport(t.ctx, step.Name)
+		t.mover, err = a.transfers.beginImport(t.ctx, step.Name, step.IsEdited)
 	default:
 		err = status.StateErrorf(status.BadRequest, "a transfer cannot begin with the step %.50q", step.Verb)
 	}

@@ -3,6 +3,8 @@ package hub_test
 import (
 	"crypto/rand"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/testkit"
 )
 
-const lastLineOfNotes = `{"end":true,"lines":1}` + "\n"
+func lastLineOfNotes(count int) string { return fmt.Sprintf(`{"end":true,"lines":%d}`+"\n", count+4) }
 
 // fileOfNotes returns an export without its last line. Each note has 1000 bytes.
 func fileOfNotes(count int) string {
@@ -87,7 +89,7 @@ func (x *transfer) fetchRest() (file string, err *status.StateError) {
 func importNotes(t *testing.T, n *distgear.Node, name string, count int) *status.ImportedState {
 	t.Helper()
 	x, _ := beginTransfer(t, n, status.BeginImport, name)
-	answer := x.bring(fileOfNotes(count)+lastLineOfNotes, true)
+	answer := x.bring(fileOfNotes(count)+lastLineOfNotes(count), true)
 	if x.take(status.EndTransfer, ""); answer.Error != nil {
 		t.Fatal(answer.Error)
 	}
@@ -123,7 +125,7 @@ func awaitNoState(t *testing.T, n *distgear.Node, name string) {
 
 func TestTransfers_AnImportCountsOnlyWhenItIsComplete(t *testing.T) {
 	t.Parallel()
-	for _, dir := range []string{t.TempDir(), ""} {
+	for _, dir := range testkit.InTurn(t, t.TempDir(), "") {
 		h := startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir, ProgramMemory: 1 << 20})
 		run := relay.Config{Hub: h.URL(), Name: "notes", Build: "any"}
 		n := joinAsOperator(t, run)
@@ -160,8 +162,18 @@ func TestTransfers_AnImportCountsOnlyWhenItIsComplete(t *testing.T) {
 	}
 }
 
-func TestTransfers_EndWithTheirHub(t *testing.T) {
+func TestTransfers_WhenAHubFails(t *testing.T) {
 	t.Parallel()
+	tests := map[string]func(*testing.T){"restart": transfersEndWithTheirHub, "full disk": anImportGivesUpWithoutRoom, "take-over": anImportIsAtAllThreeHubs}
+	for _, name := range testkit.InTurn(t, slices.Sorted(maps.Keys(tests))...) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tests[name](t)
+		})
+	}
+}
+
+func transfersEndWithTheirHub(t *testing.T) {
 	h := newProgramHub(t, true)
 	h.Close()
 	h.cfg.TTL = testkit.ShortTTL // the remains of an import last for its lease
@@ -177,21 +189,22 @@ func TestTransfers_EndWithTheirHub(t *testing.T) {
 	if _, err := export.fetchRest(); err == nil || err.Cause != status.Gone {
 		t.Errorf("the export: %v", err)
 	}
-	if err := half.bring(lastLineOfNotes, true).Error; err == nil || err.Cause != status.Gone {
+	if err := half.bring(lastLineOfNotes(3000), true).Error; err == nil || err.Cause != status.Gone {
 		t.Errorf("the import: %v", err)
 	}
-	awaitNoState(t, n, "half")
 	expectNotes(t, n, "whole", 1000)
+	if testkit.Whole() { // the lease takes seconds
+		awaitNoState(t, n, "half")
+	}
 }
 
-func TestTransfers_AnImportGivesUpWithoutRoom(t *testing.T) {
-	t.Parallel()
+func anImportGivesUpWithoutRoom(t *testing.T) {
 	h := newProgramHub(t, true)
 	n := joinAsOperator(t, h.run)
 	h.SetDiskNearlyFull(true)
 
 	x, _ := beginTransfer(t, n, status.BeginImport, "large")
-	if err := x.bring(fileOfNotes(16_000)+lastLineOfNotes, true).Error; err == nil || !strings.Contains(err.Text, "no room") {
+	if err := x.bring(fileOfNotes(16_000)+lastLineOfNotes(16_000), true).Error; err == nil || !strings.Contains(err.Text, "no room") {
 		t.Errorf("got %v", err)
 	}
 	awaitNoState(t, n, "large")
@@ -206,8 +219,7 @@ func TestTransfers_AnImportNeedsItsFeatureLevel(t *testing.T) {
 	}
 }
 
-func TestTransfers_AnImportIsAtAllThreeHubs(t *testing.T) {
-	t.Parallel()
+func anImportIsAtAllThreeHubs(t *testing.T) {
 	hubs := threeHubs(t)
 	n := joinAsOperator(t, relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL()})
 	testkit.Eventually(t, "the feature level", func() bool {

@@ -76,7 +76,7 @@ func (t *trial) run(ctx context.Context) (err error) {
 
 	fmt.Println("| command | sessions | seconds | CPU of the hub, s | command, MiB | hub, MiB | hub / content | requests | slowest request, ms |")
 	fmt.Println("|---|---|---|---|---|---|---|---|---|")
-	importing := t.command(ctx, "state", "import", "large")
+	importing := t.command(ctx, "state", "import", "large", "--edited")
 	importing.Stdin = file
 	if err := t.measure(importing, func() (string, error) { return small.visit("first") }); err != nil {
 		return err

@@ -295,9 +295,9 @@ Only exit code 0 means that the file is whole. The progress goes to the standard
 		short: "Make a new state of an export",
 		long: `Reads a file of "distgear state export" from the standard input, and makes a state of it. The name must be free. Copies can join once the command has ended, and then inherit the work of those that had the exported state.
 
-A file that is cut off, or in which a value does not fit its type, is refused with its line, and leaves nothing behind. The command needs the right operate, and is audited.`,
+A file that is cut off, or in which a value does not fit its type, is refused with its line, and leaves nothing behind. So is one with more or fewer lines than the export wrote, unless you give --edited. The command needs the right operate, and is audited.`,
 		example: `  distgear state import shop < shop.jsonl
-  jq -c 'select(.key != "anna")' shop.jsonl | distgear state import staging`,
+  jq -c 'select(.key != "anna")' shop.jsonl | distgear state import staging --edited`,
 	},
 	"state drop": {
 		short: "Delete a state",

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,8 +59,9 @@ func (a *app) exportState(ctx context.Context, name, reason string) error {
 	}
 	defer res.Body.Close()
 
-	// On the same terminal, the progress would tear the lines.
-	progress := a.showProgress("exported", 0, !command.IsTerminal(a.Out))
+	// A pipe may end on the same terminal, where a line that is redrawn would tear those of jq.
+	_, isFile := sizeOfFile(a.Out)
+	progress := a.showProgress("exported", 0, isFile)
 	file := &exportedFile{to: a.Out}
 	_, err = io.CopyBuffer(file, progress.counting(res.Body), make([]byte, status.TransferChunk))
 	progress.end()
@@ -70,7 +73,7 @@ func (a *app) exportState(ctx context.Context, name, reason string) error {
 	case last.Error != "":
 		return command.Errorf(command.Failed, "the export has failed, and is incomplete: %s", show.OneLine(last.Error))
 	case err != nil || !last.End:
-		return fmt.Errorf("the export is incomplete: %w", cl.truncatedError(ctx, errors.Join(err, io.ErrUnexpectedEOF)))
+		return fmt.Errorf("the export is incomplete: %w", cl.truncatedError(ctx, cmp.Or(err, io.ErrUnexpectedEOF)))
 	}
 
 	if err := syncIfFile(a.Out); err != nil {
@@ -82,20 +85,20 @@ func (a *app) exportState(ctx context.Context, name, reason string) error {
 
 // syncIfFile waits for the disk, since the next command may drop the state.
 func syncIfFile(w io.Writer) error {
-	if size := sizeOfFile(w); size > 0 {
+	if _, isFile := sizeOfFile(w); isFile {
 		return w.(*os.File).Sync()
 	}
 	return nil
 }
 
-// sizeOfFile returns 0 for a stream that is no regular file.
-func sizeOfFile(stream any) int64 {
+// sizeOfFile returns 0 and false for a stream that is no regular file.
+func sizeOfFile(stream any) (size int64, isFile bool) {
 	if f, ok := stream.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			return info.Size()
+			return info.Size(), true
 		}
 	}
-	return 0
+	return 0, false
 }
 
 // An exportedFile passes an export on, and keeps its end.
@@ -131,6 +134,7 @@ func (f *exportedFile) lastLine() (last struct {
 
 func (a *app) stateImportCmd() *cobra.Command {
 	var reason string
+	var isEdited bool
 	c := &cobra.Command{
 		Use: "import NAME", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -138,7 +142,7 @@ func (a *app) stateImportCmd() *cobra.Command {
 				return command.Errorf(command.Usage, "give the file as the standard input: distgear state import %s < FILE", show.ShellQuote(args[0]))
 			}
 
-			raw, err := a.importState(c.Context(), args[0], reason)
+			raw, err := a.importState(c.Context(), args[0], reason, isEdited)
 			if err != nil {
 				return err
 			}
@@ -147,16 +151,18 @@ func (a *app) stateImportCmd() *cobra.Command {
 	}
 
 	c.Flags().StringVar(&reason, "reason", "", "reason, which the audit keeps")
+	c.Flags().BoolVar(&isEdited, "edited", false, "accept a file with more or fewer lines than the export wrote")
 	return c
 }
 
-func (a *app) importState(ctx context.Context, name, reason string) (json.RawMessage, error) {
+func (a *app) importState(ctx context.Context, name, reason string, isEdited bool) (json.RawMessage, error) {
 	cl, err := a.newClient()
 	if err != nil {
 		return nil, err
 	}
 
-	progress := a.showProgress("imported", sizeOfFile(a.In), true)
+	size, _ := sizeOfFile(a.In)
+	progress := a.showProgress("imported", size, true)
 	defer progress.end()
 
 	// A request does not end while it reads its body, and the standard input may block for good.
@@ -168,7 +174,8 @@ func (a *app) importState(ctx context.Context, name, reason string) (json.RawMes
 		sending.CloseWithError(err)
 	}()
 
-	res, err := cl.send(ctx, http.MethodPost, transferPath(name, "import")+url.Values{"reason": {reason}}.Encode(), nil, body, "")
+	query := url.Values{"reason": {reason}, "edited": {strconv.FormatBool(isEdited)}}
+	res, err := cl.send(ctx, http.MethodPost, transferPath(name, "import")+query.Encode(), nil, body, "")
 	if failure, ok := errors.AsType[*command.Error](err); ok && failure.Code == command.Unknown {
 		err = fmt.Errorf("%w\na state is imported wholly or not at all, and `distgear state list` shows which", err)
 	}

@@ -31,8 +31,8 @@ type Destination interface {
 	// Send takes a frame, which is valid during the call.
 	Send(frame []byte) error
 
-	// Conclude precedes the frame with the roots, which completes the state.
-	Conclude() error
+	// Conclude precedes the frame with the roots, which completes the state. It may still refuse the file.
+	Conclude(file Summary) error
 }
 
 // A Summary describes a file that was imported.
@@ -123,11 +123,11 @@ func (im *importer) readFile(lines *scanner) Summary {
 		fail(`this refers to the object %d, and no line has "id": %[1]d; keep that line, or remove all references to it`, id)
 	}
 
+	summary.Objects = im.lastInline + uint64(len(im.listed))
 	im.commit()
-	failIf(im.to.Conclude())
+	failIf(im.to.Conclude(summary))
 	im.records = append(im.records, roots...)
 	im.commit()
-	summary.Objects = im.lastInline + uint64(len(im.listed))
 	return summary
 }
 

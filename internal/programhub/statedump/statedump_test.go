@@ -52,7 +52,7 @@ func (s *state) Begin(lastCopy uint32) (uint32, error) {
 	return s.process, nil
 }
 
-func (s *state) Conclude() error { return nil }
+func (s *state) Conclude(Summary) error { return nil }
 
 func (s *state) Send(frame []byte) error {
 	for s.Receive(s.process, frame); s.Busy(); {
@@ -342,6 +342,52 @@ func TestFreeze_EndsAtItsBoundAndChangesNothing(t *testing.T) {
 	if !slices.Equal(plain.AppendBinary(nil), frozen.AppendBinary(nil)) {
 		t.Error("the replica with the moment differs from the other")
 	}
+}
+
+func TestFreeze_KeepsNothingOfNewerObjects(t *testing.T) {
+	const objects = 1000
+	s := imported(t, shopFile(t))
+	snapshot := s.Freeze(2 * objects)
+
+	for i := range uint64(objects) {
+		id := protocol.ID(s.process, 1<<20+i)
+		records := heaptest.Records{}.Declare(id, protocol.Growing, 2*protocol.BlockSize).Change(id, heaptest.Numbers(protocol.BlockSize, []byte{1}))
+		if err := s.Send(records.Commit().Append(nil)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if snapshot.Heap.HasEnded() {
+		t.Error("new objects have used up the room of the moment")
+	}
+}
+
+// The zeroes at the end of each part are left out, and the last other byte may lie anywhere in a block.
+func TestExport_LargeBytesComeInParts(t *testing.T) {
+	const size = 2 * longestInPlace
+	var parts strings.Builder
+	used := []int{1, protocol.BlockSize, protocol.BlockSize + 1, 0, fullPart - protocol.BlockSize, fullPart - 1, fullPart}
+	for i := range size / fullPart {
+		fmt.Fprintf(&parts, `{"in":8,"from":%d,"values":"%s","to":%d}`+"\n", i*fullPart, strings.Repeat("x", used[i%len(used)]), (i+1)*fullPart)
+	}
+
+	file := strings.NewReplacer(
+		`{"$base64":"AAE="},"raw$spare":6`, fmt.Sprintf(`{"$ref":8,"$of":"[%d]uint8","$len":1,"$cap":%[1]d}`, size),
+		`{"end"`, fmt.Sprintf(`{"id":8,"type":"[%d]uint8"}%s{"end"`, size, &parts),
+	).Replace(shopFile(t))
+	_, rest, _ := strings.Cut(imported(t, file).export(t, func() {}), "uint8\"}\n{\"in\":")
+	id, _, _ := strings.Cut(rest, ",")
+	if !strings.HasPrefix(`{"in":`+rest, strings.ReplaceAll(parts.String(), `"in":8`, `"in":`+id)) {
+		t.Errorf("the parts are %.300s", rest)
+	}
+}
+
+func TestExport_AnEmptyBufferTakesNoRoom(t *testing.T) {
+	shop := shopFile(t)
+	file := imported(t, strings.Replace(shop, `{"$base64":"AAE="}`, `"used`+strings.Repeat(`\u0000`, 4*fullPart)+`"`, 1)).export(t, func() {})
+	if len(file) > len(shop)+1000 || !strings.Contains(file, `"values":"used"`) {
+		t.Errorf("the export has %d bytes", len(file))
+	}
+	expectLines(t, imported(t, `{"distgear":"state","version":1,`+file).export(t, func() {}), file)
 }
 
 func TestExport_ALongChainStaysReadable(t *testing.T) {

@@ -33,6 +33,9 @@ type TransferStep struct {
 	Name   string `json:"name"`
 	Offset int64  `json:"offset"`
 	IsLast bool   `json:"last,omitempty"` // the file to import ends with this step's data
+
+	// IsEdited lets the file to import have more or fewer lines than its export wrote.
+	IsEdited bool `json:"edited,omitempty"`
 }
 
 // A TransferAnswer answers a step.

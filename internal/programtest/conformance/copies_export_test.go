@@ -8,6 +8,7 @@ package conformance
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -22,6 +23,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
@@ -85,7 +87,7 @@ func (im *importer) Begin(lastCopy uint32) (uint32, error) {
 	return im.process, nil
 }
 
-func (im *importer) Conclude() error { return nil }
+func (im *importer) Conclude(statedump.Summary) error { return nil }
 
 func (im *importer) Send(frame []byte) error {
 	for im.Receive(im.process, frame); im.Busy(); {
@@ -208,9 +210,12 @@ func (s copiedServer) withImports(t *testing.T) copiedServer {
 func TestCopies_ImportedStates(t *testing.T) {
 	t.Parallel()
 	for name, test := range sampleOfMap(t, 2, map[string]func(*testing.T){
-		"roots":  func(t *testing.T) { copiesShareTheirRoots(t, buildCopies(t, "testdata/copies/semantics").withImports(t)) },
-		"values": importsKeepAllValues,
-		"load":   exportsUnderLoadAreOfOneMoment,
+		"roots": func(t *testing.T) {
+			copiesShareTheirRoots(t, buildCopies(t, "testdata/copies/semantics").withImports(t))
+		},
+		"values":     importsKeepAllValues,
+		"load":       exportsUnderLoadAreOfOneMoment,
+		"statistics": anExportWaitsForAdditions,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -304,15 +309,39 @@ func exportsUnderLoadAreOfOneMoment(t *testing.T) {
 	}
 }
 
+// A busy machine may delay any commit, so the test asks for the wait and not for the additions.
+func anExportWaitsForAdditions(t *testing.T) {
+	state := openKeptState(t, t.TempDir())
+	buildCopies(t, "testdata/copies/statistics").withStateAt(state).start(t).expect(t, "request", "ok")
+	post := startGateway(t, state)
+
+	began := time.Now()
+	var header struct{ At time.Time }
+	must(t, json.NewDecoder(bytes.NewReader(post(state.Name+"/export", nil))).Decode(&header))
+	if waited := header.At.Sub(began); waited < time.Second {
+		t.Errorf("the moment of the export is only %v after its beginning", waited)
+	}
+}
+
 // copyThroughGateway imports the export of a state at a real hub under another name.
 func copyThroughGateway(t *testing.T, state relay.Config, name string) relay.Config {
+	post := startGateway(t, state)
+	file := post(state.Name+"/export", nil)
+	post(name+"/import", file)
+	expectEqualExports(t, file, post(name+"/export", nil))
+	state.Name = name
+	return state
+}
+
+// startGateway returns a function that posts to a route of states.
+func startGateway(t *testing.T, state relay.Config) func(path string, body []byte) []byte {
 	node, err := distgear.Join(t.Context(), distgear.Config{Hub: state.Hub, Logger: slog.New(slog.DiscardHandler)})
 	must(t, err)
-	defer func() { _ = node.Leave(t.Context()) }()
+	t.Cleanup(func() { _ = node.Leave(context.Background()) })
 	server := httptest.NewServer(gateway.New(node, gateway.Config{Logger: slog.New(slog.DiscardHandler)}))
-	defer server.Close()
+	t.Cleanup(server.Close)
 
-	post := func(path string, body []byte) []byte {
+	return func(path string, body []byte) []byte {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, server.URL+"/v1/states/"+path, bytes.NewReader(body))
 		must(t, err)
 		response, err := server.Client().Do(request)
@@ -325,10 +354,4 @@ func copyThroughGateway(t *testing.T, state relay.Config, name string) relay.Con
 		}
 		return answer
 	}
-
-	file := post(state.Name+"/export", nil)
-	post(name+"/import", file)
-	expectEqualExports(t, file, post(name+"/export", nil))
-	state.Name = name
-	return state
 }
