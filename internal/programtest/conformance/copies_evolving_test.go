@@ -29,6 +29,7 @@ func TestCopies_UpgradesKeepMeanings(t *testing.T) {
 		"outgrown":  widerNumbersAreNeverCut,
 		"sums":      narrowAdditionsReachWideWords,
 		"keys":      keysCannotBeWidened,
+		"counters":  countersCannotBeWidened,
 		"constants": renumberedConstantsAreRefused,
 		"modules":   otherModulesNeedAName,
 		"values":    codeAndConstantsOutlastBuilds,
@@ -192,6 +193,26 @@ func keysCannotBeWidened(t *testing.T, r releases) {
 	narrow.expect(t, "make", "ok")
 	narrow.expect(t, "number key", "ok")
 	r.widened.expectRefusal(t, "main.score is or lies in the key of a stored map")
+}
+
+func countersCannotBeWidened(t *testing.T, r releases) {
+	r.first.sharing.Statistics = []string{"main.numbers.hits"}
+	narrow := r.first.start(t)
+	narrow.expect(t, "make", "ok")
+	narrow.expect(t, "add", "ok")
+
+	listed := r.widened
+	listed.sharing.Statistics = r.first.sharing.Statistics
+	const reason = "main.numbers.hits is listed in statistics:, and is wider than in the state"
+	listed.expectRefusal(t, reason)
+	listed.withVariable(protocol.EnvCompare+"=1").expectRefusal(t, reason)
+
+	root := r.widened
+	root.sharing.Statistics = []string{"main.serial"}
+	root.expectRefusal(t, "main.serial is listed in statistics:")
+
+	// The remedy works.
+	r.widened.start(t).expectNumber(t, "hits", -1)
 }
 
 func renumberedConstantsAreRefused(t *testing.T, r releases) {

@@ -79,7 +79,6 @@ func (j *joinState) join() {
 
 	symbols.noteSentinels()
 	admission.admit()
-	counters.refuseWider()
 	j.fetchRoots()
 	j.graftSpine()
 	j.shareNewParts()

@@ -42,13 +42,9 @@ type counterIndex struct {
 
 var counters counterIndex
 
-// list is a part of the join, and precedes the request for the turn.
-func (x *counterIndex) list() {
+// readList needs the roots, and the ownership of fields.
+func (x *counterIndex) readList() {
 	x.entries = lite.SplitList(runtime.DGSetting(protocol.EnvStatistics))
-	if len(x.entries) == 0 {
-		return
-	}
-
 	x.byLayout, x.byRoot = map[*layout]*counterSet{}, map[unsafe.Pointer]*counterSet{}
 	for _, r := range thisCopy.roots {
 		for _, entry := range x.entries {
@@ -56,6 +52,13 @@ func (x *counterIndex) list() {
 				x.byRoot[r.address] = &counterSet{x.runsOf(r.typ, r.source, lite.Contains(x.entries, r.source)), r.typ.Size()}
 			}
 		}
+	}
+}
+
+// list is a part of the join, and precedes the request for the turn.
+func (x *counterIndex) list() {
+	if x.readList(); len(x.entries) == 0 {
+		return
 	}
 
 	// Two builds mean the same stored counters if they list the same names, and rename the same.
@@ -83,8 +86,9 @@ func (x *counterIndex) find(o *member.Object, from uintptr) (offset uintptr, wid
 			break
 		}
 		if !hiddenPartsOf(o).contain(offset) {
-			if hasWidenings() {
-				refuseWiderCounter(m.innermost(offset))
+			// A type that another build has added meanwhile was not compared at the join.
+			if hasWidenings() && m.innermost(offset).isWider {
+				refuseState([]string{conflictOfWiderCounter(m.innermost(offset).FullName())})
 			}
 			return offset, width
 		}
@@ -187,37 +191,58 @@ func widthOfCounter(t *abi.Type) uint8 {
 	return 0
 }
 
-// refuseWider follows the admission of the build, so that it is refused before it serves.
-func (x *counterIndex) refuseWider() {
+// conflictsOfWidenings returns a reason for each counter among some types and the roots that is wider than the stored one. Its
+// sum would overflow at the hub.
+func (x *counterIndex) conflictsOfWidenings(types []*abi.Type) (reasons []string) {
 	if len(x.entries) == 0 || !hasWidenings() {
-		return
+		return nil
 	}
 
-	check := func(t *abi.Type, set *counterSet) {
-		for _, run := range set.runs {
+	check := func(t *abi.Type, runs []counterRun, rootName string) {
+		for _, run := range runs {
 			for offset := run.low; offset < run.high; offset += uintptr(run.width) {
-				refuseWiderCounter(memory{shape: &shape{layout: layoutOf(elementOf(t))}}.innermost(offset))
+				if name := wideningAt(t, offset, "", rootName); name != "" && !lite.Contains(reasons, conflictOfWiderCounter(name)) {
+					reasons = append(reasons, conflictOfWiderCounter(name))
+				}
 			}
 		}
 	}
-	for _, stored := range names.Types {
-		if t := typeByName(stored.Name); t != nil && t.Kind() == abi.Struct {
-			check(t, x.setOf(layoutOf(t)))
+	for _, t := range types {
+		if t.Kind() == abi.Struct {
+			check(t, x.runsOf(t, "", false), "")
 		}
 	}
 	for _, r := range thisCopy.roots {
 		if set := x.byRoot[r.address]; set != nil {
-			check(r.typ, set)
+			check(r.typ, set.runs, r.storedName())
 		}
 	}
+	return reasons
 }
 
-// refuseWiderCounter ends the copy if a counter has more bytes than the stored one. Its sum would overflow at the hub.
-func refuseWiderCounter(s spot) {
-	if s.isWider {
-		refuseState([]string{s.FullName() + " is listed in statistics:, and is wider than in the state; " +
-			"take it off that list, or give it a new name and list the old one in dropped:"})
+// wideningAt returns the name of the widening of a counter within a value, or "". The value is a field of an owner, or a root if
+// that is empty. All names are the stored ones.
+func wideningAt(t *abi.Type, offset uintptr, owner, field string) string {
+	switch {
+	case t.Kind() == abi.Array:
+		return wideningAt(t.Elem(), offset%t.Elem().Size(), owner, field)
+	case widthOfCounter(t) == 0:
+		i := typeinfo.FieldAt(t, offset)
+		f := t.StructType().Fields[i]
+		return wideningAt(f.Typ, offset-f.Offset, storedName(t), "."+storedNameOfField(t, i))
 	}
+
+	for _, w := range widenings.all {
+		isOfPlace := w.Owner == owner && (w.Name == field || owner != "" && stringslite.HasSuffix(w.Name, field))
+		if (isOfPlace || w.Owner == storedName(t)) && w.CanOutgrow() {
+			return w.Name
+		}
+	}
+	return ""
+}
+
+func conflictOfWiderCounter(name string) string {
+	return name + " is listed in statistics:, and is wider than in the state; take it off that list, or give it a new name and list the old one in dropped:"
 }
 
 // coverLateAdditions precedes an orderly end, and has the next confirmation wait for the additions to statistics too.

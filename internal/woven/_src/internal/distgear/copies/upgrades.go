@@ -101,6 +101,7 @@ func (s *admissionState) compareAndExit() {
 	typeIndex.fill()
 	symbols.indexCode()
 	ownership.make()
+	counters.readList()
 	symbols.noteSentinels() // those that the compiler has initialised
 
 	a := describeBuild()

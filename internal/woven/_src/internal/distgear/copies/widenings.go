@@ -94,7 +94,7 @@ func (a *amendment) conflictsOfWidenings() (reasons []string) {
 			reasons = append(reasons, widenings.conflictOfKey(t))
 		}
 	}
-	return reasons
+	return append(reasons, counters.conflictsOfWidenings(a.types)...)
 }
 
 // conflictOfKey returns a reason if a key has a widened number. The hub tells keys apart by their bytes.
