@@ -25,6 +25,10 @@ func TestStatistics(t *testing.T) {
 		"messages":   countingCostsNoMessage,
 		"scraper":    aScraperStarvesNoAnswer,
 		"ends":       onlyAKillLosesAdditions,
+		"sections":   sectionsMayLoadCounters,
+		"lazy":       countersMayComeAndGo,
+		"one active": aSuccessorHasTheCounters,
+		"first":      firstReadsComeTogether,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -248,4 +252,72 @@ func onlyAKillLosesAdditions(t *testing.T, s copiedServer) {
 	testkit.Eventually(t, "a commit", func() bool { return s.hub.Traffic().In.Frames > before })
 	c.kill(t)
 	survivor.expect(t, "requests", "41")
+}
+
+// The holder of a lock waits for the statistics, while their holder waits for that lock.
+func sectionsMayLoadCounters(t *testing.T, s copiedServer) {
+	copies, rounds := startJoined(t, s), testkit.Sized(20, 500)
+	var requests additionHistory
+	var clients sync.WaitGroup
+	for i := range 2 * len(copies) {
+		c := copies[i%len(copies)].dial(t)
+		clients.Go(func() {
+			for n := 0; n < rounds && !t.Failed(); n++ {
+				requests.add(t, c, "request")
+				requests.begun.Add(1)
+				requests.load(t, c, "audit")
+				requests.answered.Add(1)
+			}
+		})
+	}
+	clients.Wait()
+	copies[0].expect(t, "requests", fmt.Sprint(requests.answered.Load()))
+}
+
+// Two copies fetch the objects only when they count. One is short of memory, and lets go of them again.
+func countersMayComeAndGo(t *testing.T, s copiedServer) {
+	short := s
+	short.options.Memory = 4 << 20
+	maker := s.start(t)
+	maker.expect(t, "crowd 1", "0")
+
+	forgetful := short.start(t)
+	for range 2 {
+		forgetful.expect(t, "crowd 1", "0")
+		for range 3 {
+			forgetful.expect(t, "collect", "ok")
+		}
+	}
+	s.start(t).expect(t, "crowd 0", "3600")
+	maker.expect(t, "crowd 1", "0")
+	forgetful.expect(t, "crowd 0", "4800")
+}
+
+func aSuccessorHasTheCounters(t *testing.T, s copiedServer) {
+	s.sharing.Active = protocol.ActiveOne
+	first, _ := s.startWithRole(t)
+	second, role := s.startWithRole(t)
+
+	client := first.dial(t)
+	for range 10 {
+		client.expect(t, "request", "ok")
+	}
+	client.expect(t, "requests", "10")
+
+	must(t, first.process.Signal(syscall.SIGTERM))
+	testkit.Eventually(t, "the second copy is active", func() bool { return role.WhyNotActive() == "" })
+	second.dial(t).expect(t, "draw", "11")
+}
+
+// Each request reads another shard, under its lock.
+func firstReadsComeTogether(t *testing.T, s copiedServer) {
+	counter := &wantCounter{Hub: s.hub}
+	s.options.Hub = counter
+	copies := startJoined(t, s)
+	for shard := range 1024 {
+		copies[1].expect(t, fmt.Sprint("get ", shard), "ok")
+	}
+	if waits := counter.waits.Load(); waits > 50 {
+		t.Errorf("the first reads of 1024 shards have waited %d times", waits)
+	}
 }

@@ -34,11 +34,14 @@ type visitor struct {
 	views atomic.Int64
 }
 
+type row struct{ views atomic.Int64 }
+
 type cache struct {
 	shards []*shard
 
 	mu       sync.Mutex
 	visitors map[int]*visitor
+	rows     []row
 }
 
 var (
@@ -130,6 +133,13 @@ func (c *cache) perform(command string, n int) any {
 		c.visitor(n).views.Add(1)
 	case "views":
 		return c.visitor(n).views.Load()
+	case "crowd":
+		return c.viewAll(n)
+	case "audit":
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		requests.Add(1)
+		return requests.Load()
 	case "collect":
 		runtime.GC()
 	case "exit":
@@ -156,4 +166,25 @@ func (c *cache) visitor(n int) *visitor {
 		c.visitors[n] = &visitor{name: strconv.Itoa(n)}
 	}
 	return c.visitors[n]
+}
+
+// viewAll adds to counters in a lazy map and in each chunk of a lazy array, and returns their sum if the amount is 0.
+func (c *cache) viewAll(amount int) (sum int64) {
+	c.mu.Lock()
+	if c.rows == nil {
+		c.rows = make([]row, 1<<18)
+	}
+	rows := c.rows
+	c.mu.Unlock()
+
+	for i := range 600 {
+		for _, views := range []*atomic.Int64{&c.visitor(i).views, &rows[i*400].views} {
+			if amount == 0 {
+				sum += views.Load()
+			} else {
+				views.Add(int64(amount))
+			}
+		}
+	}
+	return sum
 }

@@ -65,6 +65,10 @@ func (upperHalf) AdmitToLock(word unsafe.Pointer, use runtime.DGLockUse) runtime
 
 	t.noteAttempt()
 	trail := t.noteNeed(needed, runtime.DGWrite)
+	if needed == mayRead {
+		trail.noteRead(t)
+	}
+
 	isOthersTurn := t.recall != 0 && (t.recallWrite || needed == mayWrite) && runtime.DGNow() >= t.arrivedAt+lockTurn && MayCommit()
 	if t.held < needed || isOthersTurn {
 		hasCome := t.awaitLock(needed, use&runtime.DGTrying != 0)

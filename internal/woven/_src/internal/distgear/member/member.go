@@ -84,6 +84,7 @@
 //   - boundary.go, boundary_objects.go, boundary_locks.go: what the two packages know of each other
 //   - steps.go, locks.go: committing only finished work; locks that survive their holder
 //   - guesses.go, kin.go, spares.go: asking for tokens ahead of their use; those of one kind; giving them away
+//   - first_reads.go: asking for all read locks of a kind that a copy begins to use
 //   - turns.go, holds.go: keeping an owner's turn whole; letting commits wait for a goroutine
 //   - stillness.go, stillness_look.go, stillness_obstacles.go: standing still while an operator changes the state
 //   - statistics.go: counters to which copies add without a message
