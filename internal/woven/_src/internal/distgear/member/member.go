@@ -86,7 +86,7 @@
 //   - guesses.go, kin.go, spares.go: asking for tokens ahead of their use; those of one kind; giving them away
 //   - first_reads.go: asking for all read locks of a kind that a copy begins to use
 //   - turns.go, holds.go: keeping an owner's turn whole; letting commits wait for a goroutine
-//   - stillness.go, stillness_look.go, stillness_obstacles.go: standing still while an operator changes the state
+//   - stillness.go, stillness_look.go, stillness_obstacles.go, stillness_early_locks.go: standing still for an operator's change
 //   - statistics.go: counters to which copies add without a message
 //   - retirement.go: leaving the state before shutdown code changes it
 //   - abandoned_channels.go: finding the goroutines that wait for one of a dead copy
