@@ -19,6 +19,10 @@ type DutyTable struct {
 
 	Parked     uint64 // the number of its duties that no copy runs for now
 	ParkedSite string // the stored name of one of them
+
+	// Builds names those that have had their try if the owner dies of a duty: its own, and the ones whose deaths it is
+	// trying to end. A semicolon follows each. Older copies leave it out.
+	Builds string
 }
 
 // DutyTable appends the Fields of a table's root.
@@ -28,11 +32,12 @@ func (w *Writer) DutyTable(t DutyTable) {
 	w.Uint(t.Culprit)
 	w.Uint(t.Parked)
 	w.Text(t.ParkedSite)
+	w.Text(t.Builds)
 }
 
 // DutyTable reads them.
 func (r *Reader) DutyTable() DutyTable {
-	return DutyTable{Owner: uint32(r.Uint()), IsUrgent: r.Bool(), Culprit: r.Uint(), Parked: r.Uint(), ParkedSite: r.Text()}
+	return DutyTable{Owner: uint32(r.Uint()), IsUrgent: r.Bool(), Culprit: r.Uint(), Parked: r.Uint(), ParkedSite: r.Text(), Builds: r.Text()}
 }
 
 // The identities of duties begin with a byte that no other identity of a copy does. The hub does not hash their last byte, so

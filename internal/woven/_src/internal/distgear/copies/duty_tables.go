@@ -58,6 +58,7 @@ type dutyTable struct {
 	isRead    bool
 	remaining int
 	blamed    uint64 // the Culprit that its former owner has left
+	failed    string // and the Builds
 }
 
 // makeTables is a part of the join. A build without inherit: takes part only in a state that has duties.
@@ -73,6 +74,7 @@ func (b *dutyBook) makeTables(roots map[string]protocol.Root) {
 	number := 0
 	newTable := func(isUrgent bool) *dutyTable {
 		t := &dutyTable{DutyTable: protocol.DutyTable{Owner: thisCopy.number, IsUrgent: isUrgent}, hasChangedRoot: true}
+		t.Builds = symbols.buildName() + ";"
 		for t.path == "" || describeTable(roots[t.path]).Owner != 0 {
 			number++
 			t.path = protocol.DutyRoot + lite.Decimal(number)

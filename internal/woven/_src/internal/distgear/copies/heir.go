@@ -61,6 +61,7 @@ func (h *heirState) claim(roots map[string]protocol.Root) {
 	var records protocol.Writer
 	for _, t := range holdTables(orphans) {
 		t.blamed, t.Culprit, t.Owner = t.Culprit, 0, thisCopy.number
+		t.failed, t.Builds = t.Builds, duties.urgent.Builds
 		t.writeRoot(&records)
 		h.unread, duties.tables = append(h.unread, t), append(duties.tables, t)
 	}

@@ -1,7 +1,8 @@
 package copies
 
 // This file parks the duties that no heir can run: one that kills its heirs, and one whose code this build lacks. A parked
-// duty stays in the table of its heir. Another build, which may have mended it, tries again when it inherits it.
+// duty stays in the table of its heir. Another build, which may have mended it, tries again when it inherits it. So does
+// one that finds the last crash of another.
 //
 // A copy that panics or exits in an inherited duty names it as the culprit. One that is killed, or runs out of memory or
 // stack, cannot. Then all duties that were on trial are suspects.
@@ -10,6 +11,7 @@ import (
 	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
+	"internal/stringslite"
 	"runtime"
 	"unsafe"
 )
@@ -101,6 +103,10 @@ func (p *parkingLot) keeps(d *duty) bool {
 	if d.id == d.table.blamed || before < mostStrikes && d.Strikes >= mostStrikes {
 		p.justKilled[d.Site] = true
 	}
+	if d.ParkedBy == "" && d.Strikes >= mostStrikes && d.table.hasOnlyOthersFailed() {
+		d.Strikes = mostStrikes - 1
+		rememberFailed(d.table.failed)
+	}
 
 	isUnknown := d.kind() > runtime.DGLooper || d.captures(isUnknownFunction)
 	switch {
@@ -133,6 +139,20 @@ func (d *duty) countStrikes() {
 		d.Strikes = 0 // only deaths in a row count against a duty that lasts for months
 	}
 	d.IsOnTrial, d.HasPassed = false, false
+}
+
+// hasOnlyOthersFailed reports whether an inherited table is known to come from the deaths of other builds alone.
+func (t *dutyTable) hasOnlyOthersFailed() bool {
+	return t.failed != "" && stringslite.Index(";"+t.failed, ";"+symbols.buildName()+";") < 0
+}
+
+// rememberFailed passes the names of builds on to the next heir. Without them, two faulty builds would take turns for ever.
+func rememberFailed(builds string) {
+	for _, t := range duties.tables {
+		if stringslite.Index(t.Builds, builds) < 0 {
+			t.Builds, t.hasChangedRoot = t.Builds+builds, true
+		}
+	}
 }
 
 func isUnknownFunction(closure unsafe.Pointer) bool {
