@@ -41,7 +41,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 func (a *app) testProgramCmd() *cobra.Command {
 	var p programCall
 	c := a.programCmd("test [flags] [PACKAGES] [flags]", &p, func(c *cobra.Command, builder *build.Builder) error {
-		a.warnOfIgnoredRoots(&p)
+		a.warnOfIgnoredRoots(c.Context(), p.goArgs)
 
 		kind := build.Woven
 		if p.processes == 1 && !p.pages() {

@@ -19,7 +19,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/durations"
@@ -80,6 +79,10 @@ func (a *app) prepareTrial(c *cobra.Command, p *programCall) (config *trial.Conf
 		if config.Timeout, err = durations.Parse(strings.TrimSpace(flags.timeout)); err != nil || config.Timeout < 0 {
 			return nil, usageErrorf(c, "-timeout is %.40q: want a time such as 30m, or 0 for none", flags.timeout)
 		}
+	}
+	if given("test") && p.settings.Hub != "" && !given("name") {
+		// A shell that is set up for a server in use would lead the tests into its state.
+		return nil, usageErrorf(c, "-test would change a state at the hub %s: give it a new one with -name, or run without a hub", address.Redact(p.settings.Hub))
 	}
 	config.Repeat = repeatingLine(c, p, config.Seed)
 	config.Env = []string{withoutTestCache(c.Context(), p.dir)}
@@ -170,14 +173,3 @@ func repeatingLine(c *cobra.Command, p *programCall, seed uint64) string {
 
 // plainWord matches what a shell takes as it is.
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// warnOfIgnoredRoots is for `distgear test`, whose "ok" would otherwise pass for a test of copies.
-func (a *app) warnOfIgnoredRoots(p *programCall) {
-	if p.hasCopies() {
-		what := "the roots"
-		if len(p.settings.Copies.Roots) == 0 {
-			what = "active: one"
-		}
-		a.warnf("distgear test ignores %s in %s, so these tests say nothing about copies: for that, use `distgear run -copies 3 -test COMMAND`", what, distgear.ConfigFile)
-	}
-}

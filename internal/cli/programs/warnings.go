@@ -90,8 +90,45 @@ func contradictions(s *settings.Settings) (warnings []string) {
 	return warnings
 }
 
+// warnOfIgnoredRoots is for `distgear test`, whose "ok" would otherwise pass for a test of copies.
+func (a *app) warnOfIgnoredRoots(ctx context.Context, args goArgs) {
+	// The other words may be flags and their values.
+	paths := slices.DeleteFunc(slices.Clone(args.rest), func(word string) bool { return !build.IsLocalImport(word) })
+	own := settingsFile{path: filepath.Join(args.dir, distgear.ConfigFile)}
+
+	for _, file := range append([]settingsFile{own}, otherFiles(ctx, args, paths)...) {
+		if s, _ := settings.OfFile(file.path); s.Copies.AreMeant() {
+			what := "the roots"
+			if len(s.Copies.Roots) == 0 {
+				what = "active: one"
+			}
+			a.warnf("distgear test ignores %s in %s, so these tests say nothing about copies: for that, use `distgear run -copies 3 -test COMMAND`", what, file.path)
+			return
+		}
+	}
+}
+
 // unreadFiles reports the files of settings that seem meant for the targets. Only the working directory's counts.
 func unreadFiles(ctx context.Context, args goArgs, targets []string) (warnings []string) {
+	for _, file := range otherFiles(ctx, args, targets) {
+		dir := filepath.Dir(file.path)
+		if s, _ := settings.OfFile(file.path); s.Copies.AreMeant() {
+			warnings = append(warnings, fmt.Sprintf("%s names roots and is not read, so this program does not share them: run the command in %s", file.path, dir))
+		} else if file.isBeside {
+			warnings = append(warnings, fmt.Sprintf("%s is not read: for its settings, run the command in %s", file.path, dir))
+		}
+	}
+	return warnings
+}
+
+// A settingsFile is a distgear.yaml.
+type settingsFile struct {
+	path     string
+	isBeside bool // it lies in the folder of a target
+}
+
+// otherFiles returns the files of settings beside and above the targets, but for the working directory's.
+func otherFiles(ctx context.Context, args goArgs, targets []string) (files []settingsFile) {
 	read, _ := os.Stat(filepath.Join(args.dir, distgear.ConfigFile))
 	seen := map[string]bool{}
 
@@ -101,11 +138,7 @@ func unreadFiles(ctx context.Context, args goArgs, targets []string) (warnings [
 			seen[dir] = true
 			file := filepath.Join(dir, distgear.ConfigFile)
 			if info, err := os.Stat(file); err == nil && !os.SameFile(info, read) {
-				if s, _ := settings.OfFile(file); s.Copies.AreMeant() {
-					warnings = append(warnings, fmt.Sprintf("%s names roots and is not read, so this program does not share them: run the command in %s", file, dir))
-				} else if dir == folder {
-					warnings = append(warnings, fmt.Sprintf("%s is not read: for its settings, run the command in %s", file, dir))
-				}
+				files = append(files, settingsFile{file, dir == folder})
 			}
 
 			if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil || read != nil {
@@ -113,7 +146,7 @@ func unreadFiles(ctx context.Context, args goArgs, targets []string) (warnings [
 			}
 		}
 	}
-	return warnings
+	return files
 }
 
 // packageFolders returns the absolute folders of the targets. It leaves their faults to the build.

@@ -57,10 +57,9 @@ func (t *trial) closeWithFront(c io.Closer) (forget func() bool) {
 // serveClient gives each request of HTTP/1 to the next copy, since a client that keeps its connection alive would
 // otherwise test one copy alone. From the first bytes that are no such request, the client stays with one copy.
 func (t *trial) serveClient(d *door, c client) {
-	arrived := time.Now()
 	k, isGreeted := t.awaitFirstBytes(d, c)
 	if isGreeted {
-		t.count(k, load{connections: 1}, time.Since(arrived))
+		t.count(k, load{connections: 1})
 		t.tunnel(c, k, nil)
 		return
 	}
@@ -72,9 +71,12 @@ func (t *trial) serveClient(d *door, c client) {
 			}
 			return
 		}
-		head, request := readRequest(c.reader)
 
-		arrived = time.Now()
+		// What becomes of a client that does not finish its head is for the server to say.
+		_ = c.conn.SetReadDeadline(time.Now().Add(t.Hold))
+		head, request := readRequest(c.reader)
+		_ = c.conn.SetReadDeadline(time.Time{})
+
 		t.admit(k)
 		if k == nil {
 			if k = t.connect(d); k == nil {
@@ -84,14 +86,14 @@ func (t *trial) serveClient(d *door, c client) {
 		}
 
 		if request == nil {
-			t.count(k, load{connections: 1}, time.Since(arrived))
+			t.count(k, load{connections: 1})
 			_, _ = k.conn.Write(head) // the tunnel notices a broken link
 			t.noteSent(k)
 			t.tunnel(c, k, nil)
 			return
 		}
 		d.hasHTTP.Store(true)
-		t.count(k, load{requests: 1}, time.Since(arrived))
+		t.count(k, load{requests: 1})
 		if !t.exchange(c, k, head, request) {
 			return
 		}

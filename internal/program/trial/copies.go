@@ -31,6 +31,7 @@ type life struct {
 	role      launch.Role // nil unless one copy is active
 	listeners []*listener
 	hasJoined bool
+	hasServed bool
 	work      map[*link]struct{}
 
 	signal   syscall.Signal // that the trial has sent, or 0

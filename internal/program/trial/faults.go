@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"syscall"
 )
 
@@ -14,22 +15,21 @@ const forever = math.MaxInt64
 
 // inflict begins faults until ctx ends. It returns when the copy of the last one serves again, or the trial has failed.
 //
-// A fault waits for as long as its victim has work. Skipping it would let the timing choose the faults.
+// A fault waits for as long as it finds no victim without work. Skipping it would let the timing choose the faults.
 func (t *trial) inflict(ctx context.Context, f fault, p *plan) {
-	defer t.update(func() { t.due, t.victim, t.cut = never, nil, nil })
+	defer t.update(func() { t.due = never })
 
 	for t.await(ctx, forever, func() bool { return t.isAwaited }) {
 		following := p.next()
-		victims := t.victimsOf(f)
-		for i, number := range victims {
-			struck := t.strike(ctx, f.kind, number, func() {
-				if i == len(victims)-1 {
-					t.due, t.isAwaited = t.steps+following.gap, false
-					t.faults = append(t.faults, f.kind)
-				}
-			})
-			if struck == nil {
-				return
+		conclude := func() {
+			t.due, t.isAwaited = t.steps+following.gap, false
+			t.faults = append(t.faults, f.kind)
+		}
+
+		for left, hasBegun := t.targetsOf(f), false; len(left) > 0; hasBegun = true {
+			var struck *life
+			if struck, left = t.strike(ctx, f.kind, left, hasBegun, conclude); struck == nil {
+				break
 			}
 			if err := t.replace(struck); err != nil {
 				t.fail(err)
@@ -40,8 +40,8 @@ func (t *trial) inflict(ctx context.Context, f fault, p *plan) {
 	}
 }
 
-// victimsOf returns the numbers of the copies that a fault ends, in their order.
-func (t *trial) victimsOf(f fault) (numbers []int) {
+// targetsOf returns the copies that a fault may end, in their order. Only Restart ends more than one of them.
+func (t *trial) targetsOf(f fault) []*life {
 	// The loss of a standby would prove nothing. The active copy comes last in a restart, as in a deploy.
 	first := f.copy
 	if t.Sharing.HasOneActive() {
@@ -56,18 +56,19 @@ func (t *trial) victimsOf(f fault) (numbers []int) {
 		})
 	}
 
-	if f.kind != Restart {
-		return []int{first}
+	// Only this goroutine changes t.copies.
+	targets := slices.Concat(t.copies[first-1:], t.copies[:first-1])
+	if f.kind == Cut || f.kind != Restart && t.Sharing.HasOneActive() {
+		return targets[:1]
 	}
-	for i := range t.copies {
-		numbers = append(numbers, (first-1+i)%len(t.copies)+1)
-	}
-	return numbers
+	return targets
 }
 
-// strike sends a copy the signal of a fault at the right moment, and calls then with mu held. It returns the life that it
-// has ended, or nil if ctx has ended first.
-func (t *trial) strike(ctx context.Context, kind Kind, number int, then func()) (struck *life) {
+// strike sends one of the targets the signal of a fault at the right moment. It returns that one, and those which the
+// fault has yet to end. If none is left, it has called conclude with mu held.
+//
+// It strikes none if ctx ends first, or if a restart that has begun has only copies left that it passes over.
+func (t *trial) strike(ctx context.Context, kind Kind, targets []*life, hasBegun bool, conclude func()) (struck *life, left []*life) {
 	end := func(l *life) {
 		if kind == Stop || kind == Restart {
 			t.endLife(l, syscall.SIGTERM)
@@ -76,27 +77,39 @@ func (t *trial) strike(ctx context.Context, kind Kind, number int, then func()) 
 		}
 		t.printf("fault %d: %s", len(t.faults)+1, t.describe(kind, l))
 		t.broken += len(l.work)
-		struck, t.victim, t.cut = l, nil, nil
-		then()
+		struck, t.targets, t.cut = l, nil, nil
+
+		if kind == Restart {
+			left = slices.DeleteFunc(slices.Clone(targets), func(other *life) bool { return other == l })
+		} else if kind != Cut && l != targets[0] {
+			t.spared++
+		}
+		if len(left) == 0 {
+			conclude()
+		}
 		t.notify()
 	}
 
 	t.update(func() {
-		if t.victim = t.copies[number-1]; kind == Cut {
+		if t.targets = targets; kind == Cut {
 			t.cut = end
 		}
 	})
 	t.await(ctx, forever, func() bool {
-		if kind != Cut && len(t.victim.work) == 0 {
-			end(t.victim)
+		switch victim := t.victim(); {
+		case kind == Cut:
+		case len(victim.work) == 0:
+			end(victim)
+		case hasBegun && t.keepsConnection(victim) && !t.Sharing.HasOneActive():
+			t.spared++
+			conclude()
+			return true
 		}
 		return struck != nil
 	})
 
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.cut = nil
-	return struck
+	t.update(func() { t.targets, t.cut = nil, nil })
+	return struck, left
 }
 
 // describe is called with mu held.

@@ -16,10 +16,6 @@ import (
 // never is the value of routing.due while no fault is planned.
 const never = math.MaxInt
 
-// briefWork is the age up to which clients wait for the work of a victim to end. Older work is taken for a stream or a
-// long poll, which may itself wait for them.
-const briefWork = 500 * time.Millisecond
-
 // routing is what the front and the faults know of each other.
 //
 // A step is a request of HTTP, or what one read yields of any other client.
@@ -28,8 +24,8 @@ type routing struct {
 	due       int  // once there have been so many steps, the next one waits for a fault
 	isAwaited bool // that step has come
 
-	victim *life       // of the fault that waits for its moment, or nil
-	cut    func(*life) // unless nil, the next copy to get a step is passed to it
+	targets []*life     // of the fault that waits for its moment, with the planned one first; see victim
+	cut     func(*life) // unless nil, the next copy to get a step is passed to it
 
 	turn int // the index of the copy that is asked first
 }
@@ -48,6 +44,7 @@ type link struct {
 // admit precedes a step, and lets it wait for a fault that is due. Otherwise fast tests would be over before a copy
 // has started again. over is the link that the step has to take, or nil.
 func (t *trial) admit(over *link) {
+	defer t.noteWait(time.Now())
 	hasPassed := t.await(t.open, t.Hold, func() bool {
 		if t.steps >= t.due {
 			if !t.isAwaited {
@@ -71,11 +68,33 @@ func (t *trial) countStep() { t.steps, t.tested = t.steps+1, len(t.faults) }
 
 // isVictimBusy reports whether holding a step back would not help the victim to get rid of its work. mu is held.
 func (t *trial) isVictimBusy(over *link) bool {
-	if t.victim == nil {
+	victim := t.victim()
+	if victim == nil {
 		return false
 	}
-	for work := range t.victim.work {
-		if work == over || time.Since(work.since) > briefWork {
+	_, isOwn := victim.work[over]
+	return isOwn || t.keepsConnection(victim)
+}
+
+// victim returns the copy for which a fault waits, or nil. mu is held.
+//
+// One WebSocket must not hold up all faults. But the end of a copy that has served nobody is no substitute.
+func (t *trial) victim() *life {
+	for i, l := range t.targets {
+		if !t.keepsConnection(l) && (i == 0 || l.hasServed) {
+			return l
+		}
+	}
+	if len(t.targets) == 0 {
+		return nil
+	}
+	return t.targets[0]
+}
+
+// keepsConnection reports whether a copy has work that is not brief. mu is held.
+func (t *trial) keepsConnection(l *life) bool {
+	for work := range l.work {
+		if time.Since(work.since) > t.Brief {
 			return true
 		}
 	}
@@ -95,6 +114,7 @@ func (t *trial) noteSent(k *link) {
 // connect returns a link to a copy behind a door. It waits while there is none, and tries the next if one refuses, so no
 // client is lost that no copy has seen. It returns nil if the front closes or has waited in vain.
 func (t *trial) connect(d *door) *link {
+	defer t.noteWait(time.Now())
 	for {
 		var target *listener
 		k := &link{}
@@ -133,12 +153,12 @@ func (t *trial) connect(d *door) *link {
 func (t *trial) choose(d *door) (*life, *listener) {
 	// A cut wants its victim to have the request. Other faults want it to become idle.
 	order := slices.Concat(t.copies[t.turn:], t.copies[:t.turn])
-	if t.victim != nil {
-		order = slices.DeleteFunc(order, func(l *life) bool { return l == t.victim })
+	if victim := t.victim(); victim != nil {
+		order = slices.DeleteFunc(order, func(l *life) bool { return l == victim })
 		if t.cut != nil {
-			order = slices.Insert(order, 0, t.victim)
+			order = slices.Insert(order, 0, victim)
 		} else {
-			order = append(order, t.victim)
+			order = append(order, victim)
 		}
 	}
 

@@ -96,6 +96,14 @@ func handlers(name, asked string, listener net.Listener) http.Handler {
 		body, _ := io.ReadAll(r.Body)
 		_, _ = w.Write(body)
 	})
+	routes.HandleFunc("/hints", func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusEarlyHints)
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("Trailer", "Sum")
+		fmt.Fprint(w, "body")
+		w.Header().Set("Sum", r.Trailer.Get("Sum"))
+	})
+	routes.HandleFunc("/same", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotModified) })
 	routes.HandleFunc("/upgrade", func(w http.ResponseWriter, _ *http.Request) {
 		conn, buffered, _ := w.(http.Hijacker).Hijack()
 		defer conn.Close()

@@ -5,8 +5,8 @@
 // # Guarantees
 //
 // The command starts when all copies serve. Only the fault Cut breaks a request or a connection: the others wait until
-// their copy has none. The seed alone decides the order of the faults and their copies. No process and no port
-// outlives Run.
+// their copy has none, or pass over one that keeps a connection. But for that, the seed alone decides the order of the
+// faults and their copies. No process and no port outlives Run.
 //
 // # Failures
 //
@@ -51,6 +51,10 @@ const (
 	// defaultHold is how long a request waits for a fault that is due. Clients commonly give up after 5 s or more.
 	defaultHold = 2 * time.Second
 
+	// defaultBrief is the age up to which clients wait for the work of a victim to end. Older work is taken for a stream
+	// or a long poll, which may itself wait for them.
+	defaultBrief = 500 * time.Millisecond
+
 	// lastWords is how long processes may take to end once the trial has been broken off.
 	lastWords = 2 * time.Second
 )
@@ -74,6 +78,7 @@ type Config struct {
 
 	Patience time.Duration // zero means defaultPatience
 	Hold     time.Duration // zero means defaultHold
+	Brief    time.Duration // zero means defaultBrief
 }
 
 // A trial is one call of Run.
@@ -139,7 +144,7 @@ func Run(ctx context.Context, config Config) (exit int, err error) {
 
 func newTrial(ctx context.Context, config Config) *trial {
 	t := &trial{Config: config, mark: envMark + "=" + rand.Text(), changed: make(chan struct{}), doors: map[string]*door{}}
-	t.Patience, t.Hold = cmp.Or(t.Patience, defaultPatience), cmp.Or(t.Hold, defaultHold)
+	t.Patience, t.Hold, t.Brief = cmp.Or(t.Patience, defaultPatience), cmp.Or(t.Hold, defaultHold), cmp.Or(t.Brief, defaultBrief)
 	t.ctx, t.fail = context.WithCancelCause(ctx)
 	t.open, t.closeFront = context.WithCancel(context.WithoutCancel(ctx))
 

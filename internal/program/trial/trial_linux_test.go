@@ -223,6 +223,28 @@ func TestTrial_CarriesAllFormsOfHTTP(t *testing.T) {
 	b.finish(0).expect(0, "served 3 + 3 + 3 requests\n")
 }
 
+func TestTrial_FindsTheEndsOfRareMessages(t *testing.T) {
+	b := newBench(t, "http").start()
+	c := b.dial()
+	fmt.Fprint(c, "POST /hints HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\nTrailer: Sum\r\n\r\n1;a=b\r\nx\r\n0\r\nSum: 7\r\n\r\n",
+		"GET /same HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", "GET /asked HTTP/1.1\r\nHost: a\r\n\r\n")
+	_ = c.Conn.(*net.TCPConn).CloseWrite()
+
+	want := regexp.MustCompile(`(?s)^HTTP/1.1 103.*body\r\n0\r\nSum: 7\r\n\r\nHTTP/1.0 304.*HTTP/1.1 200.*127.0.0.1:0$`)
+	if all, err := io.ReadAll(c); !want.Match(all) || err != nil {
+		t.Errorf("the answers are %q, %v", all, err)
+	}
+	b.finish(0).expect(0, "served 1 + 1 + 1 requests\n")
+}
+
+func TestTrial_LetsTheServerJudgeAHeadWithoutAnEnd(t *testing.T) {
+	b := newBench(t, "http")
+	b.config.Hold = time.Millisecond
+	if got := b.start().dial().say("GET / HTTP/1.1\r\nno header\r\nHost: a\r\n"); !strings.Contains(got, "400") {
+		t.Errorf("the answer is %q", got)
+	}
+}
+
 func TestTrial_FaultsBreakNoRequest(t *testing.T) {
 	b := newBench(t, "http", Kill, Restart, Stop).start()
 	var clients sync.WaitGroup
@@ -240,7 +262,9 @@ func TestTrial_FaultsBreakNoRequest(t *testing.T) {
 func TestTrial_TheSeedGivesTheFaults(t *testing.T) {
 	const requests = 12
 	kinds := []Kind{Kill, Restart, Stop}
-	b := newBench(t, "http", kinds...).start()
+	b := newBench(t, "http", kinds...)
+	b.config.Brief = testkit.Patience
+	b.start()
 	for range requests {
 		b.post("/name")
 	}
@@ -302,9 +326,29 @@ func TestTrial_AFaultWaitsForAnOpenConnection(t *testing.T) {
 	b.finish(0).expect(0)
 }
 
+func TestTrial_FaultsPassOverACopyThatKeepsAConnection(t *testing.T) {
+	b := newBench(t, "http", Kill, Restart, Stop).start()
+	events, err := b.client.Get("http://" + b.front + "/events")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Body.Close()
+	name, _ := bufio.NewReader(events.Body).ReadString('\n')
+
+	testkit.Eventually(t, "each kind of fault has happened", func() bool {
+		b.post("/name")
+		return strings.Contains(b.String(), "fault 4: ")
+	})
+	if hit := regexp.MustCompile(`fault \d+: \w+ copy ` + name[:1]).FindString(b.String()); hit != "" {
+		t.Errorf("%q has broken the stream", hit)
+	}
+	b.finish(0).expect(0, "passed over a copy")
+}
+
 func TestTrial_AFaultFollowsTheEndOfAStreamedAnswer(t *testing.T) {
-	b := newBench(t, "http", Stop).start()
-	events := b.dial()
+	b := newBench(t, "http", Stop)
+	b.config.Options.Processes = 1
+	events := b.start().dial()
 	events.say("GET /events HTTP/1.1\r\nHost: a\r\n\r\n")
 	b.post("/name")
 	b.post("/name")
@@ -344,6 +388,12 @@ func TestTrial_ProvesNothing(t *testing.T) {
 			b.dial().say("a\n")
 		}
 		b.finish(0).expect(ExitUnproven, "0 kills", "no fault has happened")
+	})
+	t.Run("without one kind of fault", func(t *testing.T) {
+		held := &trial{Config: Config{Faults: []Kind{Kill, Stop}}, tally: tally{served: []load{{requests: 1}}, faults: []Kind{Stop}, tested: 1}}
+		if held.steps = ampleSteps; !strings.Contains(held.whyUnproven(), "no kill has happened") {
+			t.Errorf("the doubt is %q", held.whyUnproven())
+		}
 	})
 }
 

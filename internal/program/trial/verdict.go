@@ -17,7 +17,10 @@ const (
 )
 
 // notableWait is the delay of a request from which that may be why a test has failed.
-const notableWait = time.Second
+const notableWait = 200 * time.Millisecond
+
+// ampleSteps is a number of steps in which each kind of fault comes, unless something holds the faults up.
+const ampleSteps = 100
 
 // A load is what one copy has served in all its lives.
 type load struct {
@@ -31,18 +34,26 @@ type tally struct {
 	faults []Kind
 	tested int // how many of the faults a step has met or followed
 	broken int // links that cuts have ended
+	spared int // faults that have passed over a copy
 
-	longestWait time.Duration // of a request or a new connection, for its copy
+	longestWait time.Duration // of a step, for a fault or for its copy
 }
 
-// count records what a link is used for, and how long its client has waited for it.
-func (t *trial) count(k *link, more load, waited time.Duration) {
+// count records what a link is used for.
+func (t *trial) count(k *link, more load) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	served := &t.served[k.life.number-1]
 	served.requests += more.requests
 	served.connections += more.connections
-	t.longestWait = max(t.longestWait, waited)
+	k.life.hasServed = true
+}
+
+// noteWait follows a wait to which the front has put a client.
+func (t *trial) noteWait(began time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.longestWait = max(t.longestWait, time.Since(began))
 }
 
 // judge prints the report, and returns the exit code. cause is why the trial was broken off, or nil. All goroutines
@@ -51,6 +62,9 @@ func (t *trial) judge(exit int, cause error) int {
 	t.printf("%s", t.describeLoad())
 	if len(t.Faults) > 0 {
 		t.printf("%s", t.describeFaults())
+	}
+	if t.spared > 0 {
+		t.printf("%s passed over a copy that kept a connection; only cut ends such a copy", counted(t.spared, "fault"))
 	}
 
 	by, isInterrupted := errors.AsType[interrupt](cause)
@@ -69,7 +83,7 @@ func (t *trial) judge(exit int, cause error) int {
 		t.printf("FAIL: the command has exited with code %d. No fault has broken a connection, "+
 			"so if the tests pass against one plain process, the server is wrong as copies", exit)
 		if t.longestWait > notableWait {
-			t.printf("but a request has waited %v for a copy, so rule out a timeout of the tests first", t.longestWait.Round(time.Second/10))
+			t.printf("but a request has waited %v for a copy, so rule out a timeout of the tests, or an expiry in the server, first", t.longestWait.Round(time.Second/10))
 		}
 	case doubt != "":
 		t.printf("FAIL: the command has succeeded, but that proves nothing: %s", doubt)
@@ -89,14 +103,20 @@ func (t *trial) countUsed() int {
 
 // whyUnproven returns why passed tests would say nothing about copies, or "".
 func (t *trial) whyUnproven() string {
+	const remedy = "let them connect anew, or use the fault cut if they do so after a break"
+	missing := slices.IndexFunc(t.Faults, func(kind Kind) bool { return !slices.Contains(t.faults[:t.tested], kind) })
+
 	switch used := t.countUsed(); {
 	case used == 0:
 		return "no client has come to the front; let the tests connect to $" + EnvFront
+	case len(t.copies) > 1 && t.Sharing.HasOneActive() && len(t.Faults) == 0:
+		return "with active: one, no standby serves without a fault; add -faults stop,kill"
 	case used == 1 && len(t.copies) > 1 && !t.Sharing.HasOneActive():
 		return "one copy has served all clients; let the tests send more requests, or open more connections"
 	case len(t.Faults) > 0 && t.tested == 0:
-		return "no fault has happened, since the tests have sent too little or have kept a connection to its copy open; " +
-			"let them connect anew, or use the fault cut if they do so after a break"
+		return "no fault has happened, since the tests have sent too little or have kept a connection to its copy open; " + remedy
+	case missing >= 0 && t.steps >= ampleSteps:
+		return "no " + string(t.Faults[missing]) + " has happened, since the tests have kept connections to the copies open; " + remedy
 	}
 	return ""
 }
