@@ -50,7 +50,7 @@ With -hub, other machines can also join with the same program from "distgear bui
 
 A program with roots in distgear.yaml runs as -copies instead, which each run main and share those roots. With -hub they share them with copies on other machines too, and the state stays at the hub.
 
--test runs your end-to-end tests against one address that leads to all copies, and returns their exit code. That front also takes the server's own TCP ports, so it needs no {copy}. Meanwhile -faults ends copies and starts them again: stop with SIGTERM, kill with SIGKILL, and restart all in turn. These wait until their copy has no request or connection, whereas cut kills one in the middle of a request. The exit code is 1 if a copy ends by itself or does not come back, and 4 if the tests pass without a fault or at one copy alone.
+-test runs your end-to-end tests against one address that leads to all copies, and returns their exit code. That front also takes the server's own TCP ports, so it needs no {copy}. Meanwhile -faults ends copies and starts them again: stop with SIGTERM, kill with SIGKILL, and restart all in turn. These wait until their copy has no request or connection, or take another, whereas cut kills one in the middle of a request. The exit code is 1 if a copy ends by itself or does not come back, and 4 if the tests pass without a fault or at one copy alone.
 
 The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is tested only under qemu.
 
