@@ -166,7 +166,9 @@ func (x *stateExport) runSlice(s *fsm.State) {
 		if _, goesOn := x.resume(); !goesOn {
 			x.snapshot.Heap.Close()
 		}
-		x.hub.programs.garbage.Check(s.HeapMemory())
+		if !x.durable { // a durable ledger paces the collections itself
+			x.hub.programs.garbage.Check(s.HeapMemory())
+		}
 	}
 }
 

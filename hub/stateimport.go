@@ -281,11 +281,9 @@ func (w *importWriter) checkRoom() error {
 	}
 
 	var load durableLoad
-	var cached int64
-	if err := stored.ledger.Do(w.ctx, func() { load, cached = stored.measureLoad(w.name), stored.state.HeapMemory() }); err != nil {
+	if err := stored.ledger.Do(w.ctx, func() { load = stored.measureLoad(w.name) }); err != nil {
 		return err
 	}
-	w.hub.programs.garbage.Check(cached)
 
 	if reason := w.hub.programs.lackOfRoom(load); reason != "" {
 		return fmt.Errorf("the hub has no room for this state: %s", reason)
