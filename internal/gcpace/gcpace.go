@@ -40,6 +40,7 @@ type Pacer struct {
 	checkAt    time.Time
 	restUntil  time.Time
 	others     int64 // the live bytes outside the cache, after the last collection
+	scanned    int64 // the bytes with pointers then; later the metric also counts garbage
 }
 
 // Check starts a collection in the background if one is due. cached is the size of the cache in bytes.
@@ -59,7 +60,7 @@ func (p *Pacer) Check(cached int64) {
 	garbage := readMetric("/memory/classes/heap/objects:bytes") - cached - p.others
 	allowed := cached / cacheShare
 	if now.Before(p.restUntil) {
-		allowed = max(cached/urgentShare, urgentPerScanned*readMetric("/gc/scan/total:bytes"))
+		allowed = max(cached/urgentShare, urgentPerScanned*p.scanned)
 	}
 
 	if percent := readMetric("/gc/gogc:percent"); percent >= 0 && garbage > max(p.others*percent/100, allowed) {
@@ -79,7 +80,7 @@ func (p *Pacer) collect(cached int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.collecting, p.restUntil = false, time.Now().Add(restFactor*time.Since(began))
-	p.others = max(live-cached, 0)
+	p.others, p.scanned = max(live-cached, 0), readMetric("/gc/scan/total:bytes")
 }
 
 // Wait returns when no collection of the Pacer is under way. It follows the last Check.

@@ -39,8 +39,8 @@ func TestPacer_CollectsForGarbageAndNotForTheCache(t *testing.T) {
 	if runtime.KeepAlive(make([]byte, len(cache)/24)); collects(len(cache)) {
 		t.Error("ended its rest for little garbage")
 	}
-	if litter(); !collects(len(cache)) {
-		t.Error("rested beside much garbage, although the cache has no pointers")
+	if runtime.KeepAlive(make([]*int, len(cache)/32)); !collects(len(cache)) {
+		t.Error("rested beside much garbage with pointers, although the cache has no pointers")
 	}
 	restUntil = time.Time{}
 
