@@ -31,7 +31,7 @@ var added embed.FS
 //go:embed protocol/duties.go protocol/lazy_maps.go protocol/pauses.go protocol/long_locks.go protocol/roles.go protocol/statistics.go
 //go:embed asm/distgear_bounds.go asm/distgear_decode.go asm/distgear_origins.go asm/distgear_verdict.go
 //go:embed catalogue/catalogue.go catalogue/dropped.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
-//go:embed catalogue/constants.go catalogue/notes.go catalogue/sites.go catalogue/widths.go
+//go:embed catalogue/constants.go catalogue/hiding.go catalogue/notes.go catalogue/sites.go catalogue/widths.go
 //go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/share.go pacer/sweeps.go
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/running.go placement/site.go placement/statement.go

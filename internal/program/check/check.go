@@ -47,7 +47,7 @@
 //   - copies_debts.go, copies_{changes,waits,pairs,registrations}.go: what a copy owes when it ends, and the terms for that
 //   - copies_{defers,hangups,goroutines,hooks}.go: the rules that find each kind of such debts
 //   - copies_heirs.go, copies_captures.go, copies_entries.go, copies_inherit.go: whether an heir can do that, and by which entries
-//   - plan.go, plan_inherit.go: the settings that `distgear init` writes
+//   - plan.go, plan_hidden.go, plan_inherit.go: the settings that `distgear init` writes
 package check
 
 import (
