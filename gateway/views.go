@@ -10,20 +10,18 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/programhub/status"
 )
 
-const (
-	// withheld stands in an answer for a text or a value.
-	withheld = "(needs the right look)"
-
-	// withheldHeader marks an answer that has passed a view.
-	withheldHeader = "Distgear-Withheld"
-)
+// withheldHeader marks an answer that has passed a view.
+const withheldHeader = "Distgear-Withheld"
 
 // A view is a route without values. Its lists are words with spaces between them.
 type view struct {
 	parameters string // of the query. A filter by a value would let a client guess the value.
-	members    string // of JSON objects, at any depth; empty if the route itself asks seesValues
+	members    string // of JSON objects, at any depth; empty if the route itself leaves the values out
 
 	// trim, if set, edits each object whose members are listed.
 	trim func(object map[string]any)
@@ -68,37 +66,25 @@ func viewOfBoards() *view {
 
 // viewOfPrograms leaves out why a run has ended, which may be the text of a panic.
 func viewOfPrograms() *view {
+	aboutProcesses := []string{status.Began, status.Joined, status.Left, status.Lost}
 	return &view{
 		parameters: "prefix limit",
 		members: "programs workers more detail name id state build durable reports began ended exit_code awaited_members " +
 			"processes number host home joined gone cpu cpu_ms memory sent received samples at sent_per_second received_per_second " +
 			"statements place why ran process goroutines work_ms locks kind moves waited_ms events text patterns run since",
-		trim: func(event map[string]any) { cutQuote(event, "text", ": ") },
+		trim: func(event map[string]any) {
+			if kind, _ := event["kind"].(string); event["text"] != nil && !slices.Contains(aboutProcesses, kind) {
+				event["text"] = kind + ": " + fault.Withheld
+			}
+		},
 	}
 }
 
 // viewOfStates is empty but for the parameters, because the hub makes the shape of a state.
 func viewOfStates() *view { return &view{parameters: "path depth limit after names"} }
 
-// viewOfDoctor leaves out the errors of tasks and of outboxes, which two findings end with.
-func viewOfDoctor() *view {
-	return &view{trim: func(finding map[string]any) {
-		switch finding["code"] {
-		case "failed":
-			cutQuote(finding, "what", " ago: ")
-		case "backlog":
-			cutQuote(finding, "what", " is held up; ")
-		}
-	}}
-}
-
-// cutQuote withholds what follows a separator in a member of an object.
-func cutQuote(object map[string]any, member, separator string) {
-	text, _ := object[member].(string)
-	if before, _, found := strings.Cut(text, separator); found {
-		object[member] = before + separator + withheld
-	}
-}
+// viewOfDoctor is empty, because shared.Doctor words its findings without users' errors: see fault.Withholding.
+func viewOfDoctor() *view { return &view{} }
 
 func hasWord(list, word string) bool { return slices.Contains(strings.Fields(list), word) }
 
@@ -118,7 +104,7 @@ func (v *view) encode(answer any) []byte {
 	if err != nil {
 		panic(fmt.Errorf("encode %T: %w", answer, err)) // the backend returned invalid JSON
 	}
-	if v == nil || v.members == "" && v.trim == nil {
+	if v == nil || v.members == "" {
 		return body
 	}
 
@@ -143,10 +129,10 @@ func (v *view) withhold(tree any, listed []string) {
 		for name, member := range node {
 			// A placeholder shows that there is something. It fits only where clients expect a text, or any JSON.
 			switch _, isText := member.(string); {
-			case len(listed) == 0 || slices.Contains(listed, name):
+			case slices.Contains(listed, name):
 				v.withhold(member, listed)
 			case isText || name == "input" || name == "result" || name == "status" || name == "progress":
-				node[name] = withheld
+				node[name] = fault.Withheld
 			default:
 				delete(node, name)
 			}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/distgear/distgear/audit"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/rights"
 )
 
@@ -70,7 +71,7 @@ func (h *handler) admit(w http.ResponseWriter, r *http.Request, c client, route 
 	}
 
 	if route.view != nil && !c.May(rights.Look) {
-		v.view = route.view
+		v.view, r = route.view, r.WithContext(fault.Withholding(ctx))
 		w.Header().Set(withheldHeader, "values")
 		if p := v.view.checkQuery(r); p != nil {
 			h.writeProblem(w, r, p)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/tasks"
 )
@@ -148,12 +149,23 @@ func (h *Health) checkWork(ctx context.Context, n *distgear.Node) error {
 		h.addNote("suspect", err.Error(), "ask again; a node that stays silent is soon lost")
 	}
 
+	withholdErrors(ctx, executors)
 	h.checkRoom(executors)
 	h.checkStuck(executors, stuck)
 	h.checkKeys(n.Room(), executors)
 	h.checkExecutors(executors)
 	h.checkDurableInMemory(executors)
 	return nil
+}
+
+// withholdErrors precedes the wording of the findings, so that none can quote a task's error to an observer.
+func withholdErrors(ctx context.Context, executors []tasks.ExecutorInfo) {
+	for i := range executors {
+		for j := range executors[i].LastFailed {
+			t := &executors[i].LastFailed[j]
+			t.Message = fault.Quotable(ctx, t.Message)
+		}
+	}
 }
 
 // setStatus copies what the hub has answered.

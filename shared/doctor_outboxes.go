@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/txwork"
 )
 
@@ -49,6 +50,7 @@ func readTroubles(ctx context.Context, n *distgear.Node) (troubles []txwork.Trou
 
 	for e, err := range NewMap[string, txwork.Trouble](n, txwork.TroublesMap).All(ctx) {
 		if err == nil {
+			e.Value.Stuck = fault.Quotable(ctx, e.Value.Stuck)
 			troubles = append(troubles, e.Value)
 		}
 	}

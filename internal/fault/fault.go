@@ -16,6 +16,7 @@
 //	reported.go    a reported error as a Go error
 //	retryafter.go  retry delays and snoozes on the wire
 //	payload.go     errors about inputs and results
+//	withheld.go    the texts of errors that an observer does not get
 package fault
 
 import (
