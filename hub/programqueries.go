@@ -153,7 +153,9 @@ func (srv *programServer) locate(query proto.ProgramQuery, stored *ledgerServer,
 		answer.Prefix, answer.Durable = h.prefix, true
 		switch {
 		case query.Hides:
-			answer.Refusal, ok = stored.checkLevel(proto.LevelStateTools, "hidden:")
+			if answer.Refusal, ok = stored.checkLevel(proto.LevelStateTools, "hidden:"); answer.Refusal != "" {
+				answer.Refusal += proto.RemedyForHiding
+			}
 		case answer.Roles:
 			answer.Refusal, ok = stored.checkLevel(proto.LevelDeploys, query.Roles[:min(len(query.Roles), 100)])
 		default:

@@ -120,3 +120,7 @@ type ProgramUsage struct {
 	LastCollection  time.Duration `json:"last_collection"`
 	LastFreed       uint64        `json:"last_freed"`
 }
+
+// RemedyForHiding ends the refusal of a ProgramQuery with Hides. `distgear init` writes the key by itself, so the user may
+// not know of it.
+const RemedyForHiding = "; or take hidden: out of distgear.yaml and build again, and `distgear state show` shows those values too"

@@ -28,7 +28,8 @@ func (p *Process) checkPlaceOfCopy(cfg *Config, place *proto.ProgramAnswer) erro
 	case cfg.Roles != "" && !place.Roles:
 		return fmt.Errorf("%w: the hub at %s is of an earlier release, which does not know %s; upgrade the hubs", ErrRefused, p.hubName, cfg.Roles)
 	case cfg.Hides && place.Level < proto.LevelStateTools:
-		return fmt.Errorf("%w: the hub at %s keeps to an earlier release, which would show what hidden: lists; upgrade the hubs", ErrRefused, p.hubName)
+		return fmt.Errorf("%w: the hub at %s keeps to an earlier release, which would show what hidden: lists; upgrade the hubs, and start none with --max-level%s",
+			ErrRefused, p.hubName, proto.RemedyForHiding)
 	case place.Refusal != "":
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
 	case cfg.Durable && !place.Durable:
