@@ -42,7 +42,7 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 	case status.ShowTree:
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Tree, a.Error = stateview.Tree(in, q) })
 	case status.SampleSizes:
-		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Sizes, a.Error = stateview.Sizes(in, q) })
+		a.Sizes, err = stateview.Sizes(q, func(read func(*coordinator.Inspection)) error { return h.readState(ctx, q.Name, read) })
 	case status.SearchState, status.CountSizes:
 		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a = h.walks.Step(in, q) })
 	case status.StateLocks:

@@ -1,6 +1,7 @@
 package stateview
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -55,7 +57,7 @@ func (s *shop) sizes(q status.StateRequest) map[string]status.FieldSize {
 		for w := new(Walks); sizes == nil || q.After != ""; q.After = sizes.Next {
 			sizes = s.step(w, q).Sizes
 		}
-	} else if sizes, _ = Sizes(s.Inspect(), q); sizes == nil {
+	} else if sizes, _, _ = estimateSizes(s.Inspect(), q); sizes == nil {
 		s.t.Fatalf("%+v is refused", q)
 	}
 
@@ -215,6 +217,37 @@ func TestSizes_ASampleCountsWhatEntriesShareOnce(t *testing.T) {
 	}
 }
 
+func TestSizes_AreExactIfAFewStepsAreEnough(t *testing.T) {
+	s := newShop(t)
+	expect := func(allowed, leastCalls, mostCalls int, wantsSample bool) {
+		t.Helper()
+		calls := 0
+		sizes, err := Sizes(status.StateRequest{Limit: 10}, func(read func(*coordinator.Inspection)) error {
+			if calls++; calls > allowed {
+				return context.DeadlineExceeded
+			}
+			read(s.Inspect())
+			return nil
+		})
+		if err != nil || sizes.Fields[0].IsSampled != wantsSample || calls < leastCalls || calls > mostCalls {
+			t.Errorf("after %d calls: %+v, %v", calls, sizes, err)
+		}
+	}
+
+	s.addCarts("few", 10, "tea")
+	s.send(s.commit())
+	expect(100, 1, 1, false)
+
+	s.addCarts("many", manyCarts/2, "tea")
+	s.send(s.commit())
+	expect(100, 3, 1+mostCountingSteps, false)
+	expect(2, 3, 3, true)
+
+	s.addCarts("too many", 5*manyCarts, "tea")
+	s.send(s.commit())
+	expect(100, 1, 1, true)
+}
+
 func TestBrowsing_ShowsNothingHiddenAndAnObserverNoKey(t *testing.T) {
 	s := newShop(t)
 	s.addCart("anna", "secret")
@@ -223,7 +256,7 @@ func TestBrowsing_ShowsNothingHiddenAndAnObserverNoKey(t *testing.T) {
 	answers := func(path string, onlyShape bool) string {
 		q := status.StateRequest{Verb: status.CountSizes, Path: path, Limit: 10, OnlyShape: onlyShape}
 		tree, errOfTree := Tree(s.Inspect(), q)
-		sizes, errOfSizes := Sizes(s.Inspect(), q)
+		sizes, _, errOfSizes := estimateSizes(s.Inspect(), q)
 		all, _ := json.Marshal([]any{tree, errOfTree, sizes, errOfSizes, new(Walks).Step(s.Inspect(), q)})
 		return string(all)
 	}

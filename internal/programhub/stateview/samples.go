@@ -1,6 +1,7 @@
 package stateview
 
-// This file estimates the sizes of fields in one call, from samples of the large collections.
+// This file estimates the sizes of fields in one call, from samples of the large collections, and decides whether an exact
+// count is worth its calls.
 
 import (
 	"math/bits"
@@ -17,10 +18,47 @@ const (
 
 	// sampleStride is a prime. Its multiples meet each index of a slice once, and are spread over all of them.
 	sampleStride = 2654435761
+
+	// mostCountingSteps bounds the exact count that a client gets without asking for it.
+	mostCountingSteps = 10
 )
 
-// Sizes answers a request with the verb status.SampleSizes.
-func Sizes(in *coordinator.Inspection, q status.StateRequest) (result *status.StateSizes, err *status.StateError) {
+// Sizes answers a request with the verb status.SampleSizes. inspect calls its argument between two commits, and the
+// copies serve between two calls of it. It fails when the client has waited long enough.
+func Sizes(q status.StateRequest, inspect func(func(*coordinator.Inspection)) error) (*status.StateSizes, error) {
+	var estimate *status.StateSizes
+	var workOfCount float64
+	var fault *status.StateError
+	if err := inspect(func(in *coordinator.Inspection) { estimate, workOfCount, fault = estimateSizes(in, q) }); err != nil {
+		return nil, err
+	}
+	if fault != nil {
+		return nil, fault
+	}
+	if workOfCount == 0 || workOfCount > mostCountingSteps*mostWork {
+		return estimate, nil
+	}
+
+	// The estimate comes first, so that a large state costs one call, and a count that fails leaves an answer.
+	var c count
+	for range mostCountingSteps {
+		var a status.StateAnswer
+		var hasEnded bool
+		err := inspect(func(in *coordinator.Inspection) {
+			fault = read(in, func(r *reader) { a, hasEnded = c.step(r, q, "") })
+		})
+		if hasEnded {
+			return a.Sizes, nil
+		}
+		if err != nil || fault != nil {
+			break
+		}
+	}
+	return estimate, nil
+}
+
+// estimateSizes also estimates the work of an exact count. That is 0 if the result is exact already.
+func estimateSizes(in *coordinator.Inspection, q status.StateRequest) (result *status.StateSizes, workOfCount float64, err *status.StateError) {
 	err = read(in, func(r *reader) {
 		// A small state is counted exactly. A sample would deal out the work before it knows which fields need it.
 		r.work += mostWork * 2 / 3
@@ -37,12 +75,12 @@ func Sizes(in *coordinator.Inspection, q status.StateRequest) (result *status.St
 		}
 		s.sample(start, s.begin(start, path), 0, mostWork*2/3, nil)
 		s.sampleChains()
-		s.addUpFindings()
+		workOfCount = float64(r.spent()) * s.addUpFindings()
 
 		result = s.list(q)
 		result.Counted, result.HasHidden = s.visited, s.hasHidden
 	})
-	return result, err
+	return result, workOfCount, err
 }
 
 // A sampler notes what it finds, and weighs that at the end. Only then does it know how large each sample was, and which
@@ -225,8 +263,9 @@ func (s *sampler) isInSample(index int) bool {
 }
 
 // addUpFindings fills the table. A sample shows whether two ways lead to one object only if it happens to have both, so it
-// marks the estimates for a type that several fields point to, or of which it has met a shared value.
-func (s *sampler) addUpFindings() {
+// marks the estimates for a type that several fields point to, or of which it has met a shared value. It returns
+// for how many findings one stands on average.
+func (s *sampler) addUpFindings() (meanWeight float64) {
 	firstRows, isDoubtful := map[*catalogue.Type]*sizeRow{}, map[*catalogue.Type]bool{}
 	for _, f := range s.findings {
 		if f.pointedTo != nil && firstRows[f.pointedTo] == nil {
@@ -243,7 +282,7 @@ func (s *sampler) addUpFindings() {
 		if f.isEntry {
 			weight *= s.findings[f.parent].scale
 		}
-		weights = append(weights, weight)
+		weights, meanWeight = append(weights, weight), meanWeight+weight/float64(len(s.findings))
 
 		f.row.bytes += weight * float64(f.bytes)
 		f.row.entries += weight * float64(f.entries)
@@ -251,4 +290,5 @@ func (s *sampler) addUpFindings() {
 			f.row.IsSampled, f.row.MayOverlap = true, f.row.MayOverlap || isDoubtful[f.pointedTo]
 		}
 	}
+	return meanWeight
 }
