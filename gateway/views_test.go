@@ -17,8 +17,10 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/txwork"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
@@ -32,7 +34,7 @@ scraper:  {may: metrics, token: the-long-token-of-scraper}
 // marker is in every value of markedCluster. It is a number, so that a counter can have it too.
 const marker = "736563726574"
 
-// markedBackend is a real node, with a program run that has panicked, a run that was parked, and a state whose every value is the marker.
+// markedBackend is a real node, with a program run that has panicked, and a run that was parked.
 type markedBackend struct {
 	nodeBackend
 
@@ -53,22 +55,6 @@ func (b *markedBackend) inspect(ctx context.Context, what string, q listQuery) (
 		return b.programs.List(q.prefix, q.limit), nil
 	}
 	return b.nodeBackend.inspect(ctx, what, q)
-}
-
-func (b *markedBackend) askAboutState(ctx context.Context, q status.StateRequest) (status.StateAnswer, error) {
-	if value, ok := map[string]string{status.ShowState: marker, status.ShowShape: "{}"}[q.Verb]; ok {
-		return status.StateAnswer{Value: &status.StateValue{Value: json.RawMessage(value), Omitted: []status.Omission{}}}, nil
-	}
-
-	if q.Verb == status.ShowTree || q.Verb == status.SampleSizes || q.Verb == status.SearchState {
-		shown := map[bool]string{false: marker}[q.OnlyShape]
-		return status.StateAnswer{
-			Tree:    &status.StateTree{Node: status.StateNode{Summary: shown}, Children: []status.StateNode{}},
-			Sizes:   &status.StateSizes{Fields: []status.FieldSize{{Path: shown}}},
-			Matches: &status.StateMatches{Matches: []status.StateMatch{{In: status.InKey, Text: marker}}},
-		}, nil
-	}
-	return b.nodeBackend.askAboutState(ctx, q)
 }
 
 // markedCluster returns a gateway whose cluster has the marker in every kind of value. All things are named x, good or bad.
@@ -117,6 +103,8 @@ func markedCluster(t *testing.T) *handler {
 			blackboard.Level[string]("in").Post(tx, blackboard.Hypothesis[string]{Value: marker, Key: marker})
 			return nil
 		}))
+	must(shared.NewMap[string, txwork.Trouble](n, txwork.TroublesMap).Store(ctx, "x", txwork.Trouble{Table: "x", Stuck: marker}))
+	importMarkedState(t, h)
 	do(t, h, "POST", "/v1/spaces/x/entries", marker, signedIn("anna"))
 	do(t, h, "POST", "/v1/runs/bad/terminate", `{"reason": "`+marker+`"}`, signedIn("anna"))
 	return h
@@ -180,7 +168,7 @@ func TestViews_NoRouteShowsAValueToTheNarrowRights(t *testing.T) {
 				if r.method == "GET" {
 					got += readStream(t, h, path, who)
 				}
-				if strings.Contains(got, marker) {
+				if strings.Contains(got, marker) || strings.Contains(got, hiddenMarker) {
 					t.Errorf("%s %s shows a value to %s: %s", r.method, path, who, got)
 				}
 			}
@@ -189,8 +177,9 @@ func TestViews_NoRouteShowsAValueToTheNarrowRights(t *testing.T) {
 			}
 		}
 
-		// Without a marker to leave out, the above proves nothing. Only a controller would give the board a failure.
-		if r.view != nil && !strings.Contains(looked, marker) && r.path != "/v1/boards" {
+		// Without a marker to leave out, the above proves nothing. Only a controller would give the board a failure, and sizes
+		// have no value for any client.
+		if r.view != nil && !strings.Contains(looked, marker) && r.path != "/v1/boards" && r.path != "/v1/states/{name}/sizes" {
 			t.Errorf("markedCluster has no value for %s: %s", r.path, looked)
 		}
 	}
@@ -200,8 +189,9 @@ func TestViews_NoRouteShowsAValueToTheNarrowRights(t *testing.T) {
 		"/v1/executors/x/tasks?key=" + marker: "403 ",
 		"/v1/runs?search=" + marker:           `200 {"runs":[]}`,
 		"/v1/runs?search=goo&event=order":     `"id":"good"`,
-		"/v1/runs/good":                       `"result":"` + withheld,
+		"/v1/runs/good":                       `"result":"` + fault.Withheld,
 		"/v1/doctor":                          `the latest is \"bad\" of \"step\"`,
+		"/v1/doctor?":                         "is held up; " + fault.Withheld,
 	} {
 		if a := do(t, h, "GET", path, "", signedIn("observer")); !strings.Contains(fmt.Sprint(a.status, " ", a.body), want) {
 			t.Errorf("%s: %v", path, a)
@@ -216,9 +206,9 @@ func TestViews_WhatIsNotListedIsWithheld(t *testing.T) {
 	}{
 		{viewOfRuns(), `{"id":"r","later":{"id":1},"next":"n","version":18446744073709551615}`, `{"id":"r","next":"n","version":18446744073709551615}`},
 		{viewOfBoards(), `{"status":{"failure":"x","reason":"x","steps":1}}`, `{"status":{"failure":"…","reason":"…","steps":1}}`},
-		{viewOfDoctor(), `[{"code":"backlog","what":"an outbox is held up; x"}]`, `[{"code":"backlog","what":"an outbox is held up; …"}]`},
+		{viewOfPrograms(), `[{"kind":"lost","text":"x"},{"kind":"later","text":"x"}]`, `[{"kind":"lost","text":"x"},{"kind":"later","text":"later: …"}]`},
 	} {
-		if got := string(c.view.encode(json.RawMessage(c.give))); got != strings.ReplaceAll(c.want, "…", withheld) {
+		if got := string(c.view.encode(json.RawMessage(c.give))); got != strings.ReplaceAll(c.want, "…", fault.Withheld) {
 			t.Errorf("%s: %s", c.give, got)
 		}
 	}

@@ -123,6 +123,8 @@ func (e *editor) setHidden(v value, l *literal) {
 	switch isMark := l.member("$hidden") != nil; {
 	case isMark && e.mode == asProof:
 		e.differ()
+	case isMark && e.isInHidden: // the next case would tell whether a hidden map has a key
+		e.refuse(status.BadRequest, `lies within a hidden value, and "$hidden" can only stand for all of that; give its value`)
 	case isMark && v.isFresh:
 		e.refuse(status.BadRequest, `is hidden, and lies in a new value, so "$hidden" cannot stand for what it has; give its value, or change the other fields one by one`)
 	case isMark:

@@ -56,7 +56,7 @@ func (v value) isHidden() bool {
 		// The cursors of a map, and whether a path finds an entry, betray its keys.
 		if v.kind() == catalogue.Map {
 			key := v.catalogue.Type(v.typ.Key)
-			return key != nil && slices.ContainsFunc(v.formOf(key).Nodes, v.hidesNode)
+			return key != nil && (v.hidesType(key) || slices.ContainsFunc(v.formOf(key).Nodes, v.hidesNode))
 		}
 	}
 	return false
@@ -64,8 +64,38 @@ func (v value) isHidden() bool {
 
 func (v value) hasHiddenName() bool { return v.hidesType(v.typ) || v.hidesNode(v.node) }
 
+// hidesType reports whether a type is hidden, or is an array of a hidden one. A node does not tell, since it has only
+// the outermost and the innermost type of nested arrays.
 func (r *reader) hidesType(t *catalogue.Type) bool {
-	return t != nil && r.hidesAnything() && r.secrets.names[catalogue.WithoutArguments(t.Name)]
+	if t == nil || !r.hidesAnything() {
+		return false
+	}
+	return r.secrets.names[catalogue.WithoutArguments(t.Name)] || t.Kind == catalogue.Array && r.hidesType(r.catalogue.Type(t.Elem))
+}
+
+// hasHiddenPart reports whether a key is hidden, or anything within it that Go compares. The type of the map does not
+// tell that for a key with an interface.
+func (v value) hasHiddenPart() bool {
+	if !v.exists() || !v.hidesAnything() {
+		return false
+	}
+
+	switch v.work++; {
+	case v.isHidden():
+		return true
+	case v.kind() == catalogue.Interface:
+		return v.elem().hasHiddenPart()
+	case v.kind() == catalogue.Struct:
+		return slices.ContainsFunc(v.fields(), func(f member) bool { return f.value.hasHiddenPart() })
+	case v.kind() == catalogue.Array:
+		s, _ := v.sequence()
+		for i := range s.length {
+			if s.at(i).hasHiddenPart() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // hidesNode reports whether a node is, or lies within, a hidden field or a value of a hidden type.

@@ -126,6 +126,11 @@ func (e *editor) makeKey(m storedMap, l *literal) (protocol.Entry, keyFault) {
 
 	key := e.newValue(m.keyType)
 	e.set(key, l)
+
+	// Whether the map has such a key would tell whether a guess is right.
+	if !e.isInHidden && key.hasHiddenPart() {
+		e.refuse(status.Forbidden, "cannot be given by a hidden value; name its entry by the [#NUMBER] that `distgear state show` prints")
+	}
 	if key.kind() == catalogue.Struct && l.isObject() && len(l.members) < len(key.fields()) {
 		e.refuse(status.BadRequest, "needs all of its fields: %s", joinNames(key.fields()))
 	}
