@@ -238,7 +238,7 @@ var policy = []importRule{
 	// Serves static files, and knows nothing of a cluster.
 	{path: "internal/console"},
 	// Serves the public packages over HTTP, and reaches no subsystem directly.
-	{path: "gateway", may: "internal/membership internal/runs/durable internal/moments internal/ids internal/tasks internal/programhub/pool internal/programhub/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault"},
+	{path: "gateway", may: "internal/membership internal/runs/durable internal/moments internal/ids internal/tasks internal/programhub/pool internal/programhub/status internal/ledger internal/observe metrics internal/certs internal/rights . audit blackboard cluster record executor lifecycle schedule shared internal/address internal/console internal/schedules internal/durations internal/userjson space internal/fault internal/txwork"},
 	{path: "internal/durabletest/seal", may: ". cluster executor gateway hub lifecycle record schedule shared internal/broker internal/ledger/proto internal/membership internal/nodeapi internal/runner internal/seal internal/transport internal/transport/wire internal/txwork github.com/klauspost/compress/zstd"}, // only tests
 	// Standing workers, and the runs that ask for them.
 	{path: "internal/program/worker", may: "internal/address internal/broker internal/ledger internal/program/launch internal/programhub/pool internal/programhub/ship"},
