@@ -43,7 +43,7 @@
 //   - mutations.go: all that may change a variable
 //   - holders.go, connections.go, choice.go: what lasts and changes, whatever the settings, and the roots that share it
 //   - copies.go, copies_*.go, startup.go, roots.go: the rules, and their remedies
-//   - copies_statistics.go: the counters that may be stored late
+//   - copies_counters.go, copies_statistics.go: what becomes of the values of counters, and which may be stored late
 //   - copies_debts.go, copies_{changes,waits,pairs,registrations}.go: what a copy owes when it ends, and the terms for that
 //   - copies_{defers,hangups,goroutines,hooks}.go: the rules that find each kind of such debts
 //   - copies_heirs.go, copies_captures.go, copies_entries.go, copies_inherit.go: whether an heir can do that, and by which entries
