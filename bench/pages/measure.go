@@ -31,6 +31,7 @@ const (
 	rateFile       = "rate.txt"
 	tenantFile     = "tenant.txt"
 	roundsFile     = "rounds.txt"
+	sweepsFile     = "sweeps.txt"
 	countingFile   = "counting.txt"
 	stateFilesFile = "statefiles.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
@@ -77,6 +78,7 @@ func (m measurement) steps() []step {
 		{rateFile, []string{"./limits", "-run", "rate"}, []string{"-time", "2s"}, ""},
 		{tenantFile, []string{"./limits", "-run", "tenant"}, []string{"-backlog", "1000"}, ""},
 		{roundsFile, []string{"./rounds"}, []string{"-rounds", "2000"}, ""},
+		{sweepsFile, []string{"./sweeps"}, []string{"-sessions", "100"}, ""},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{stateFilesFile, []string{"./statefiles"}, []string{"-sessions", "100"}, ""},
