@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/url"
 	"runtime"
 	"slices"
@@ -41,6 +42,9 @@ type ConnConfig struct {
 	OnDown      func(error)  // called when the connection breaks; must not block
 	OnDenied    func(error)  // called with an ErrDenied when the server refuses a subject; must not block
 	Logger      *slog.Logger // nil means slog.Default()
+
+	// WrapSocket, unless nil, replaces each new socket, below TLS. It is ignored with Server.
+	WrapSocket func(net.Conn) net.Conn
 
 	silenceInterval, dialTimeout time.Duration // for tests: replace the constants
 }
@@ -117,7 +121,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 
 	c.dialer = newDialer(servers, cfg.Logger)
 	c.dialer.network, c.dialer.certs, c.dialer.clientTLS = NetworkOf(ctx), set, id.hasCertificates
-	c.dialer.timeout = cmp.Or(cfg.dialTimeout, dialTimeout)
+	c.dialer.timeout, c.dialer.wrapSocket = cmp.Or(cfg.dialTimeout, dialTimeout), cfg.WrapSocket
 	ping := pingInterval(len(servers))
 	if watchesSilence(servers) {
 		c.dialer.silenceInterval = cmp.Or(cfg.silenceInterval, silenceInterval)

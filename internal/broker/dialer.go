@@ -68,6 +68,8 @@ type dialer struct {
 	certs      *certs.Set // nil without ConnConfig.TLS
 	clientTLS  bool       // the NATS client encrypts, with the certificates in Credentials
 
+	wrapSocket func(net.Conn) net.Conn // see ConnConfig
+
 	silence         *time.Timer // fires when nothing was read for silenceInterval; nil without watchSilence
 	silenceInterval time.Duration
 
@@ -410,6 +412,9 @@ func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster s
 		dial = d.network.DialContext
 	}
 	conn, err := dial(ctx, "tcp", address)
+	if err == nil && d.wrapSocket != nil {
+		conn = d.wrapSocket(conn)
+	}
 	if err != nil || isWebSocket(u) {
 		return conn, err
 	}

@@ -109,8 +109,10 @@ var policy = []importRule{
 	{path: "internal/machine/program", pure: true, may: "internal/machine/program/heap internal/machine internal/machine/program/coordinator internal/woven/protocol"},
 	// The engine of the machines' spaces.
 	{path: "internal/ledger/statefile", may: "internal/disk internal/machine/table"},
+	// System calls of a launcher that do not wake Go's monitor thread.
+	{path: "internal/program/rawsocket"},
 	// Serves a coordinator over local sockets.
-	{path: "internal/program/host", may: "internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/programhub/store internal/woven/protocol"},
+	{path: "internal/program/host", may: "internal/program/rawsocket internal/gcpace internal/disk internal/ledger/statefile internal/machine/table internal/machine/program/heap internal/machine/program/coordinator internal/programhub/store internal/woven/protocol"},
 	{path: "internal/program/duties/inherit"}, // the grammar of that key
 	// Finds and marks the statements of those entries.
 	{path: "internal/program/duties", may: "internal/spelling internal/program/duties/inherit"},
@@ -176,7 +178,7 @@ var policy = []importRule{
 	// Serves the ledger and membership. It runs no user code, so it is below the root.
 	{path: "hub", may: "internal/bytesize internal/programhub/statedump internal/woven/protocol internal/programhub/stateview internal/machine/program/coordinator internal/machine/program internal/gcpace internal/programhub/pool internal/programhub/status internal/hubdir internal/machine/taskqueue github.com/shirou/gopsutil/v4 internal/memlimit internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/certs internal/ledger internal/ledger/proto internal/ledger/fsm internal/ledger/replica internal/ledger/statefile internal/machine internal/machine/taskqueue internal/membership internal/membership/members internal/rights internal/runner internal/transport internal/transport/wire"},
 	// Carries the socket of a woven process over a session.
-	{path: "internal/program/relay", may: "internal/programhub/status internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
+	{path: "internal/program/relay", may: "internal/program/rawsocket internal/programhub/status internal/machine/program/pages internal/programhub/store internal/address internal/broker internal/ledger internal/ledger/proto internal/machine internal/machine/program internal/woven/protocol"},
 	// Ends the sessions of a launcher that was killed.
 	{path: "internal/program/guard", may: "internal/program/relay"},
 	// Lends a node's sessions to subsystems, which must not import the root.

@@ -14,11 +14,13 @@
 package host
 
 import (
+	"io"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/program/rawsocket"
 	"github.com/distgear/distgear/internal/programhub/store"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -104,7 +106,7 @@ func (h *Host) Attach(conn net.Conn) *Process {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	p := &Process{host: h, number: h.machine.Next(), conn: conn, tryWrite: directWriter(conn), drained: make(chan struct{})}
+	p := &Process{host: h, number: h.machine.Next(), conn: conn, tryWrite: rawsocket.TryWriter(conn), drained: make(chan struct{})}
 	h.processes[p.number] = p
 	h.machine.Join()
 	if h.closed {
@@ -305,7 +307,7 @@ func (p *Process) disconnect() {
 
 func (p *Process) read() {
 	h := p.host
-	stream := directReader(p.conn)
+	stream := io.Reader(rawsocket.Wrap(p.conn))
 	if p.number == protocol.Home {
 		server := store.NewServer(stream, store.Config{Backend: h.file.Answer, Local: true, Send: p.sendAnswers, Report: h.recordUsage})
 		defer server.Wait()
@@ -430,6 +432,3 @@ func (p *Process) writeBacklog() {
 	p.writing = false
 	h.room.Broadcast()
 }
-
-// writeNothing is the direct writer of a connection that cannot write without blocking.
-func writeNothing([]byte) int { return 0 }

@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
+	"github.com/distgear/distgear/internal/program/rawsocket"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -127,6 +128,11 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 		cfg.Notify = func(string) {}
 	}
 
+	// The relay of a copy sleeps between small messages.
+	if cfg.Role == Copy {
+		conn = rawsocket.Wrap(conn)
+	}
+
 	p := newProcess(conn, address.Redact(cfg.Hub))
 	if p.isCopy = cfg.Role == Copy; p.isCopy {
 		p.echoes = newEchoFilter(conn, &p.watch)
@@ -224,10 +230,15 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	defer cancel()
 
 	name, secret := proto.ProgramPrefix+cfg.Name, cryptorand.Text()
+	var wrap func(net.Conn) net.Conn
+	if p.isCopy {
+		wrap = rawsocket.Wrap
+	}
+
 	var once sync.Once
 	p.hub, err = broker.Dial(ctx, broker.ConnConfig{
 		URLs: cfg.Hub, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear program " + cfg.Name, Logger: cfg.Logger,
-		TLS: cfg.TLS, Claim: name, ClaimSecret: secret,
+		TLS: cfg.TLS, Claim: name, ClaimSecret: secret, WrapSocket: wrap,
 		OnRetry: func(cause error) {
 			once.Do(func() {
 				cfg.Notify(fmt.Sprintf("no hub answers at %s, trying for %v: %v", p.hubName, cfg.ConnectTimeout, cause))
