@@ -8,7 +8,8 @@
 // Each of these takes time in proportion to all that there is, not to what it frees. So each is due
 // only when enough has been added since the last, as Go's own collector is.
 //
-// A Share paces any other activity, in any process, by what that activity costs.
+// A Share paces any other activity, in any process, by what that activity costs. A Gathering paces the commits of a
+// busy copy.
 //
 // Sizes are bytes, and times nanoseconds. Zero values are ready to use, and nothing here is safe for
 // concurrent use.

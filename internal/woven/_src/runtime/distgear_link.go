@@ -65,8 +65,18 @@ func DGOpenLink(fd int32) {
 		fatal("distgear: DISTGEAR_WOVEN_LINK is not a socket")
 	}
 	dgLink.poll, dgLink.g = poll, getg()
+	if DGIsCopy {
+		dgIgnoreRoomInLink()
+	}
 	sched.ngsys.Add(1) // tests that look for leaked goroutines must not find this one
 	systemstack(func() { newm(dgWatchLink, nil, -1) })
+}
+
+// dgIgnoreRoomInLink keeps Go's poller from waking a thread whenever the other end has read. A writer waits with DGPoll.
+func dgIgnoreRoomInLink() {
+	event := linux.EpollEvent{Events: linux.EPOLLIN | linux.EPOLLRDHUP | linux.EPOLLET}
+	*(*taggedPointer)(unsafe.Pointer(&event.Data)) = taggedPointerPack(unsafe.Pointer(dgLink.poll), dgLink.poll.fdseq.Load())
+	linux.EpollCtl(epfd, linux.EPOLL_CTL_MOD, int32(dgLink.poll.fd), &event)
 }
 
 // DGAwaitLink waits until the link is readable, or for what DGWakeLinkAt or DGWakeLinkWhen named.
@@ -179,9 +189,10 @@ func dgWatchLink() {
 			unlock(&allpLock)
 		}
 
-		// A goroutine that runs often without help needs less watching.
+		// A goroutine that runs often without help needs less watching. So does that of a copy which has not run at
+		// all: a copy shares its machine, so a thread probably waits for a core, and each look takes one from it.
 		usleep(pause)
-		if dgLink.rounds.Load()-rounds > 1+pause/100 || status == _Gsyscall {
+		if done := dgLink.rounds.Load() - rounds; done > 1+pause/100 || status == _Gsyscall || DGIsCopy && done == 0 {
 			pause = min(2*pause, mostPause)
 		} else {
 			pause = leastPause

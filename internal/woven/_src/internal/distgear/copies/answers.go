@@ -10,6 +10,7 @@ package copies
 import (
 	"internal/distgear/lite"
 	"internal/distgear/member"
+	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"internal/runtime/atomic"
 	"runtime"
@@ -24,6 +25,8 @@ type answerGate struct {
 	finished, sent, confirmed uint64
 	waiting                   []*heldAnswer // by ascending need
 	hasRetired                bool          // no change counts any more
+
+	gathering pacer.Gathering // lets the next commit wait for more answers
 
 	// These are read without the lock.
 	mustWait        atomic.Bool  // confirmed is behind, or a word is just being changed
@@ -56,6 +59,9 @@ func (g *answerGate) HoldsAnswerOf(goroutine uint32) bool {
 	}
 	return false
 }
+
+// GathersAnswers implements member.Guard.
+func (g *answerGate) GathersAnswers() bool { return g.gathering.IsRecent(runtime.DGNow()) }
 
 // WarnOfLongTurn implements member.Guard.
 func (*answerGate) WarnOfLongTurn(place string) {
@@ -112,8 +118,21 @@ func (g *answerGate) awaitConfirmation() {
 
 // commitIfIdle keeps one commit under way. The answers that become ready meanwhile share the next.
 func (g *answerGate) commitIfIdle() {
-	if len(g.waiting) > 0 && g.sent == g.confirmed && g.sent < g.finished {
+	if len(g.waiting) == 0 || g.sent != g.confirmed || g.sent == g.finished {
+		return
+	}
+
+	if until := g.gathering.WaitsUntil(runtime.DGNow(), len(g.waiting)); until != 0 {
+		member.WakeAt(until)
+	} else {
 		member.CommitNow()
+	}
+}
+
+// watch ends a gathering whose time is over.
+func (g *answerGate) watch() {
+	if g.gathering.IsUnderWay() {
+		g.commitIfIdle()
 	}
 }
 
@@ -121,6 +140,7 @@ func (g *answerGate) commitIfIdle() {
 // could not wait for the exposed turns covers no answer.
 func (g *answerGate) Committed() {
 	if g.sent < g.finished && member.MayCommit() {
+		g.gathering.NoteCommit(runtime.DGNow())
 		g.sent = g.finished
 		member.Send(&protocol.Message{Kind: protocol.Sync, Count: g.sent})
 	}
@@ -131,7 +151,13 @@ func (g *answerGate) confirm(count uint64) {
 	if g.confirmed = count; g.hasRetired && count == g.finished {
 		member.CompleteRetirement()
 	}
+
+	held := len(g.waiting)
 	g.release()
+	if g.confirmed == g.sent {
+		g.gathering.NoteConfirmation(runtime.DGNow(), held-len(g.waiting), len(g.waiting))
+	}
+	g.commitIfIdle()
 }
 
 // release follows a confirmation or a new lease.
@@ -146,7 +172,6 @@ func (g *answerGate) release() {
 			return false
 		})
 	}
-	g.commitIfIdle()
 }
 
 // renewLease handles a Lease, and returns it to the launcher as a receipt.
@@ -156,4 +181,5 @@ func (g *answerGate) renewLease(m *protocol.Message) {
 	m.Body = longLocks.advance()
 	member.Send(m)
 	g.release()
+	g.commitIfIdle()
 }

@@ -111,6 +111,7 @@ func (*server) Watch(now int64) {
 	shutdown.watch(now)
 	timers.fireDue(now)
 	heir.watch(now)
+	answers.watch()
 }
 
 func handleNames(m *protocol.Message) {

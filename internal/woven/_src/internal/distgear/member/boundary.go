@@ -67,6 +67,9 @@ type Guard interface {
 	// HoldsAnswerOf reports whether the goroutine with a runtime.DGGoroutineNumber, or with 0 any, waits for a commit.
 	HoldsAnswerOf(goroutine uint32) bool
 
+	// GathersAnswers reports whether the copy is so busy that its answers call for commits often enough.
+	GathersAnswers() bool
+
 	// WarnOfLongTurn precedes the split of a turn that has held up the commits for too long.
 	WarnOfLongTurn(place string)
 

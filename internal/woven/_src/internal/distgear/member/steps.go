@@ -110,6 +110,8 @@ func finishStep() {
 		if runtime.DGCheckpoints {
 			credit.ChargeEarlySharing(costOfTable() - cost)
 			commitWithin(mostWorkAtRisk)
+		} else if guard != nil && guard.GathersAnswers() {
+			commitWithin(eventually) // an earlier commit would split the answers
 		} else {
 			commitWithin(soon)
 		}
