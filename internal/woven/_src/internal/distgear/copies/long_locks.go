@@ -93,7 +93,8 @@ func (s *lockSurvey) advance() []byte {
 }
 
 func (s *lockSurvey) add(user runtime.DGLockUser) {
-	key, isWanted := protocol.Key{}, true
+	var key protocol.Key
+	isWanted := true
 	if user.Waits {
 		key = member.KeyOfAwaitedLock(user.Lock)
 	} else {
