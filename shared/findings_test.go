@@ -43,7 +43,8 @@ func TestHealth_Findings(t *testing.T) {
 			{Name: "b", State: "alive", Version: "1"},
 			{Name: "c", State: "lost", Version: "0", Skew: skew(time.Hour)},
 		}, Ledger: ledger.LedgerStatus{Open: true, Tier: "file, synced always", Replicas: 3, Standbys: 2}}
-		s.Ledger.Level, s.Ledger.HubLevels = 9, []ledger.HubLevel{{Name: "h", Level: 9}, {Name: "h2", Level: 9}, {Name: "h3", Level: 9}}
+		const level = proto.MaxLevel
+		s.Ledger.Level, s.Ledger.HubLevels = level, []ledger.HubLevel{{Name: "h", Level: level}, {Name: "h2", Level: level}, {Name: "h3", Level: level}}
 		change(s)
 		var h Health
 		h.setStatus(s)

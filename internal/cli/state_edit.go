@@ -113,7 +113,7 @@ func (a *app) readValueFile(ctx context.Context, name string) (json.RawMessage, 
 		if err != nil {
 			return nil, command.Errorf(command.Usage, "%w", err)
 		}
-		defer f.Close()
+		defer func() { _ = f.Close() }()
 		in = f
 	}
 

@@ -167,7 +167,7 @@ func (a *app) importState(ctx context.Context, name, reason string, isEdited boo
 
 	// A request does not end while it reads its body, and the standard input may block for good.
 	body, sending := io.Pipe()
-	defer body.Close()
+	defer func() { _ = body.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = body.Close() })()
 	go func() {
 		_, err := io.CopyBuffer(sending, progress.counting(a.In), make([]byte, status.TransferChunk))

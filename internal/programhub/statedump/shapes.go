@@ -97,16 +97,16 @@ func (s shape) String() string {
 
 // parseShape undoes String.
 func (ts *types) parseShape(text string) shape {
-	if anchor, ok := between(text, "elsewhere(", ")"); ok {
+	if anchor, ok := cutCall(text, "elsewhere("); ok {
 		return shape{class: ofAnchor, anchor: anchor}
 	}
-	if inner, ok := between(text, "timer(", ")"); ok {
+	if inner, ok := cutCall(text, "timer("); ok {
 		return ts.parseChannel(ofTimer, inner)
 	}
-	if inner, ok := between(text, "make(chan ", ")"); ok {
+	if inner, ok := cutCall(text, "make(chan "); ok {
 		return ts.parseChannel(ofChannel, inner)
 	}
-	if name, ok := between(text, "make(", ")"); ok {
+	if name, ok := cutCall(text, "make("); ok {
 		if name == "map" {
 			return shape{class: ofMap}
 		}
@@ -131,9 +131,10 @@ func (ts *types) parseChannel(c class, text string) shape {
 	return shape{class: c, typ: ts.defined(text[:comma]), count: parseCount(strings.TrimSpace(text[comma+1:]))}
 }
 
-func between(text, prefix, suffix string) (string, bool) {
+// cutCall returns the text between a prefix such as "make(" and the last parenthesis, and reports whether it has both.
+func cutCall(text, prefix string) (string, bool) {
 	text, begins := strings.CutPrefix(text, prefix)
-	text, ends := strings.CutSuffix(text, suffix)
+	text, ends := strings.CutSuffix(text, ")")
 	return text, begins && ends
 }
 

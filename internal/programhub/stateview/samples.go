@@ -4,6 +4,7 @@ package stateview
 // count is worth its calls.
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 
@@ -40,21 +41,27 @@ func Sizes(q status.StateRequest, inspect func(func(*coordinator.Inspection)) er
 	}
 
 	// The estimate comes first, so that a large state costs one call, and a count that fails leaves an answer.
+	return cmp.Or(countBriefly(q, inspect), estimate), nil
+}
+
+// countBriefly returns the exact sizes, or nil if the count fails or needs more than mostCountingSteps.
+func countBriefly(q status.StateRequest, inspect func(func(*coordinator.Inspection)) error) *status.StateSizes {
 	var c count
 	for range mostCountingSteps {
 		var a status.StateAnswer
 		var hasEnded bool
+		var fault *status.StateError
 		err := inspect(func(in *coordinator.Inspection) {
 			fault = read(in, func(r *reader) { a, hasEnded = c.step(r, q, "") })
 		})
 		if hasEnded {
-			return a.Sizes, nil
+			return a.Sizes
 		}
 		if err != nil || fault != nil {
 			break
 		}
 	}
-	return estimate, nil
+	return nil
 }
 
 // estimateSizes also estimates the work of an exact count. That is 0 if the result is exact already.

@@ -216,6 +216,10 @@ func casesOfModes() []adviceCase {
 			after: "b inspect bob -> begun; a stay bob; b hooks ~> 1; a kill; b hooks ~> 0; b has bob -> false", tells: inherits,
 		},
 		{scene: "shelves", settings: "roots: main.shelved", code: "late-start", follow: "finish start-up", after: "a sell -> 9; b sell -> 8"},
+		{
+			scene: "raffle", settings: "roots: main.raffleEntries; statistics: main.raffleEntries", code: "deciding-statistic", follow: "out of statistics",
+			after: "a enter -> entered; a enter -> entered; a kill; b enter -> full",
+		},
 	}
 	for i := range cases {
 		cases[i].isCheckedAlone = true
