@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/bench/proc"
 	"github.com/distgear/distgear/hub"
 )
 
@@ -34,25 +34,6 @@ type trial struct {
 func (t *trial) close() error {
 	kill(slices.Concat(t.nodeGroup, t.hubGroup)...)
 	return os.RemoveAll(t.store)
-}
-
-// freeAddresses returns loopback addresses on which nobody listens.
-func freeAddresses(ctx context.Context, count int) (all []string, err error) {
-	var listeners []net.Listener // open until the end, so that the addresses differ
-	defer func() {
-		for _, l := range listeners {
-			_ = l.Close() // nothing was accepted
-		}
-	}()
-
-	for range count {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		listeners, all = append(listeners, l), append(all, l.Addr().String())
-	}
-	return all, nil
 }
 
 func (t *trial) startProcesses(ctx context.Context, count int) (all []*process, err error) {
@@ -84,7 +65,7 @@ func (t *trial) startHubs(ctx context.Context) (err error) {
 }
 
 func (t *trial) configureHubs(ctx context.Context) error {
-	addresses, err := freeAddresses(ctx, 2*t.hubs)
+	addresses, err := proc.FreeAddresses(ctx, 2*t.hubs)
 	if err == nil && t.hubs > 1 {
 		t.store, err = os.MkdirTemp(t.dir, "fleet-")
 	}

@@ -7,6 +7,7 @@
 //   - contend.go, page.go: timed loops for locks, and the check of mutual exclusion
 //   - tasks.go: timed loops for tasks, and the check that each task ran once
 //   - usage.go: CPU time and memory of a process
+//   - ports.go: free addresses
 //   - postgres.go: the location of PostgreSQL
 package proc
 

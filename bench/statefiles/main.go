@@ -25,6 +25,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/distgear/distgear/bench/proc"
 )
 
 const sessionSize = 1024
@@ -131,17 +133,13 @@ func (t *trial) build(ctx context.Context) error {
 	return c.Run()
 }
 
-func freeAddress(ctx context.Context) string {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return "" // the hub reports that
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func (t *trial) startHub(ctx context.Context) error {
-	listen, gateway := freeAddress(ctx), freeAddress(ctx)
+	addresses, err := proc.FreeAddresses(ctx, 2)
+	if err != nil {
+		return err
+	}
+
+	listen, gateway := addresses[0], addresses[1]
 	t.hub = t.command(ctx, "hub", "--dir", filepath.Join(t.dir, "hub"), "--listen", listen, "--http", gateway)
 	t.hub.Stderr = nil
 	t.env = []string{"DISTGEAR_HUB=nats://" + listen, "DISTGEAR_GATEWAY=http://" + gateway}

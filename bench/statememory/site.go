@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/distgear/distgear/bench/proc"
 )
 
 // A site is a hub with copies.
@@ -75,24 +77,20 @@ func (s *site) build(ctx context.Context) error {
 	return s.shell(ctx, `cd statememory/server && "$0" build -o "$1" .`, s.server)
 }
 
-func freeAddress(ctx context.Context) string {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return "" // the hub reports that
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // startHub returns when the hub has loaded its ledger.
 func (s *site) startHub(ctx context.Context) error {
-	listen, gateway := freeAddress(ctx), freeAddress(ctx)
+	addresses, err := proc.FreeAddresses(ctx, 2)
+	if err != nil {
+		return err
+	}
+
+	listen, gateway := addresses[0], addresses[1]
 	s.env = []string{"DISTGEAR_HUB=nats://" + listen, "DISTGEAR_GATEWAY=http://" + gateway, "DISTGEAR_STATE=sessions"}
 	s.hub = exec.CommandContext(ctx, s.tool, "hub", "--dir", filepath.Join(s.dir, "hub"), "--listen", listen, "--http", gateway)
 	if s.isVerbose {
 		s.hub.Stderr = os.Stderr
 	}
-	_, err := startAndReadLine(s.hub)
+	_, err = startAndReadLine(s.hub)
 	return err
 }
 

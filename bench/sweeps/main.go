@@ -23,6 +23,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/distgear/distgear/bench/proc"
 )
 
 const serverFolder = "../internal/programtest/conformance/testdata/copies/sweeps"
@@ -129,7 +131,7 @@ func (s *site) measure(sessions int, hubDir string) error {
 }
 
 func (s *site) start(ctx context.Context, hubDir string) error {
-	addresses, err := freeAddresses(2)
+	addresses, err := proc.FreeAddresses(ctx, 2)
 	if err != nil {
 		return err
 	}
@@ -167,18 +169,6 @@ func (s *site) start(ctx context.Context, hubDir string) error {
 		s.copies = append(s.copies, bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn)))
 	}
 	return nil
-}
-
-func freeAddresses(n int) (addresses []string, err error) {
-	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer listener.Close()
-		addresses = append(addresses, listener.Addr().String())
-	}
-	return addresses, nil
 }
 
 // stop ends the hub last, so that the copies can leave it.
