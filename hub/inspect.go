@@ -103,7 +103,7 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 		return ledger.Inspection{Error: "the ledger: " + err.Error()}
 	}
 
-	time.AfterFunc(9*took, func() { <-h.inspecting })
+	h.endInspection(took)
 	if !ok {
 		return ledger.Inspection{Error: "there are no " + q.What}
 	}
@@ -111,6 +111,13 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 		h.programs.addPrograms(&r.Page, q)
 	}
 	return r
+}
+
+// endInspection lets the next query begin after a rest, so that queries take about a tenth of the ledger's time.
+func (h *Hub) endInspection(took time.Duration) {
+	// took includes the time in which the process stood still. Without the bound, a stall of a third of a second
+	// would make the next query miss its deadline.
+	time.AfterFunc(min(9*took, inspectTimeout/2), func() { <-h.inspecting })
 }
 
 // pageInSlices answers a query on the state's goroutine, with rounds between its slices. It reports

@@ -148,7 +148,7 @@ func (h *Hub) readState(ctx context.Context, name string, read func(*coordinator
 		return errors.New("too many look at the ledger")
 	}
 	var took time.Duration
-	defer func() { time.AfterFunc(9*took, func() { <-h.inspecting }) }()
+	defer func() { h.endInspection(took) }()
 
 	for {
 		var exists, done bool
