@@ -307,7 +307,7 @@ func checkScenes(t *testing.T, dir string) []check.Finding {
 	if c := s.Copies; len(c.Roots) > 0 {
 		options.Copies = &check.Copies{
 			Roots: c.Roots, Own: c.Own, Shared: c.Shared, Settings: c.Settings, Inherit: c.Inherit, Accept: c.Accept, Join: c.Join,
-			Unlocked: c.Unlocked != "", OneActive: c.Active == "one", OwnShutdown: c.Shutdown == "own",
+			Unlocked: c.Unlocked != "", OneActive: c.Active == "one", OwnShutdown: c.Shutdown == "own", Statistics: c.Statistics,
 		}
 	}
 
