@@ -34,6 +34,7 @@ const (
 	sweepsFile     = "sweeps.txt"
 	countingFile   = "counting.txt"
 	stateFilesFile = "statefiles.txt"
+	hubMemoryFile  = "statememory.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -82,6 +83,7 @@ func (m measurement) steps() []step {
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{stateFilesFile, []string{"./statefiles"}, []string{"-sessions", "100"}, ""},
+		{hubMemoryFile, []string{"./statememory"}, []string{"-sessions", "5000"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
 		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},
