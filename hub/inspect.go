@@ -67,7 +67,7 @@ func (a *authority) nodeStatuses() []ledger.NodeStatus {
 }
 
 // inspectLedger answers a query about the ledger. Queries run one at a time, each followed by a
-// pause nine times as long, so they take at most a tenth of the writer's time.
+// rest: see endInspection.
 func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspection) {
 	h.mu.Lock()
 	srv := h.ledgerServer

@@ -21,7 +21,7 @@ func (s *Scrape) addStateHealth(ctx context.Context, inspect Inspector) {
 		add("distgear_state_recent_crashes", "Copies that have crashed in the last 15 minutes.", float64(f.Crashes))
 		add("distgear_state_repeated_crashes", "Of the recent crashes, those of copies that had started after another crash.", float64(f.RepeatedCrashes))
 
-		// A hub that has taken over may remember the copies of a state that was dropped, which nobody misses. But
+		// A hub that has taken over may remember the copies of a dropped state, whose absence is no outage. But
 		// a state without roots also ends with its last copy, and a crash of that one is an outage.
 		if !f.Exists && f.Crashes == 0 {
 			continue

@@ -78,7 +78,7 @@ func (t *trial) isVictimBusy(over *link) bool {
 
 // victim returns the copy for which a fault waits, or nil. mu is held.
 //
-// One WebSocket must not hold up all faults. But the end of a copy that has served nobody is no substitute.
+// One WebSocket must not hold up all faults. But a copy that has served no client is no substitute: its end tests nothing.
 func (t *trial) victim() *life {
 	for i, l := range t.targets {
 		if !t.keepsConnection(l) && (i == 0 || l.hasServed) {

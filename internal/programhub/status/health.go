@@ -121,7 +121,7 @@ func (s *StateCopies) countCrashes(now time.Time) (all, repeated int) {
 	return all, repeated
 }
 
-// awaitedLocks goes by the times of waiters. A lock may be held for days, and harm nobody.
+// awaitedLocks goes by the times of waiters. A lock that no goroutine awaits is harmless, even if it is held for days.
 func (s *StateCopies) awaitedLocks() (locks []AwaitedLock) {
 	var all []AwaitedLock
 	for i := range s.Held {
