@@ -4,7 +4,9 @@ package statedump
 // fit its type.
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/distgear/distgear/internal/programhub/storedform"
@@ -123,6 +125,8 @@ func (im *importer) reference(u use, o object) (p storedform.Pointer) {
 	ref, value := o.take("$ref"), []byte(nil)
 	if ref == nil {
 		value = o.take("$value")
+	} else if field := slices.IndexFunc(o, func(m member) bool { return !bytes.HasPrefix(m.name, []byte("$")) }); field >= 0 {
+		fail(`this is only a reference, so it cannot have the member %.100q; change the line with "id": %d instead`, o[field].name, parseID(ref))
 	}
 	switch {
 	case ref == nil && value == nil:
@@ -145,9 +149,13 @@ func (im *importer) reference(u use, o object) (p storedform.Pointer) {
 		fail("a %.200s has no address %d", s, p.Address)
 	}
 
-	// Only the program can know that a conversion is sound. The export has marked those that it has found.
-	if isUnsafe := string(o.take("$unsafe")) == "true"; !isUnsafe && !u.fits(p, s) {
+	// Only the program can know that a conversion is sound. The export has sealed those that it has found.
+	switch seal := o.take("$unsafe"); {
+	case u.fits(p, s):
+	case seal == nil:
 		fail("the target of this reference has another type than its place, or too few elements")
+	case string(seal) != `"`+u.seal(p, s)+`"`:
+		fail(`this reference with "$unsafe" is not as the export wrote it, and could crash a copy; leave it as it was, or write null`)
 	}
 	return p
 }

@@ -187,7 +187,7 @@ func (e *exporter) describeTarget(u use, p storedform.Pointer, s shape) {
 	}
 	if !u.fits(p, s) {
 		e.name("$unsafe")
-		e.put("true")
+		e.putText(u.seal(p, s))
 	}
 }
 

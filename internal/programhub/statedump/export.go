@@ -153,10 +153,24 @@ func (e *exporter) writeObject(object uint64, id uint32) {
 			e.trail = append(e.trail, path)
 		}
 		e.put(`,"value":`)
-		e.content(object, s)
+		if s.isLongRow() {
+			e.wholeRow(object, s)
+		} else {
+			e.content(object, s)
+		}
 		e.trail = e.trail[:0]
 		e.endLine()
 	}
+}
+
+// wholeRow writes a row that needs no parts.
+func (e *exporter) wholeRow(object uint64, s shape) {
+	m := e.open(object, s)
+	defer e.release(m)
+
+	used := e.withoutZeroes(m, s.typ.start(), s.count)
+	e.row(m, s.typ.start(), used, unbounded)
+	e.countZeroes(s.count - used)
 }
 
 // writeRow writes the parts of a large slice or array.
@@ -173,13 +187,22 @@ func (e *exporter) writeRow(object uint64, id uint32, s shape) {
 		length := min(perPart, s.count-from)
 		used := e.withoutZeroes(m, start.after(from), length)
 		if written := e.row(m, start.after(from), used, fullPart); written < used {
-			length = written
+			length, used = written, written
 		}
+		e.countZeroes(length - used)
 
 		from += length
 		e.out = strconv.AppendUint(append(e.out, `,"to":`...), from, 10)
 		e.endLine()
 		clear(m.blocks)
+	}
+}
+
+// countZeroes follows the elements of a row. Without that count, an import would take an element that a filter has removed
+// for one more zero at the end.
+func (e *exporter) countZeroes(count uint64) {
+	if count > 0 {
+		e.out = strconv.AppendUint(append(e.out, `,"zeroes":`...), count, 10)
 	}
 }
 

@@ -330,6 +330,10 @@ func (im *importer) readObject(id uint32, line object) {
 	case s.class != ofMemory:
 	case s.count > 1 && bytesOf(s.typ, s.count) > longInRow:
 		im.open = openObject{id: id}
+	case s.isLongRow():
+		d := im.newDraft(s.count)
+		im.readRow(d, s.typ.start(), s.count, line, "value")
+		im.finishObject(object, s, d)
 	default:
 		raw := line.require("value")
 		im.enter("value")
@@ -357,7 +361,7 @@ func (im *importer) readPart(id uint32, line object) {
 	}
 }
 
-const keepAllParts = "a slice or an array keeps its length, so set elements to zero or null instead of removing their line"
+const keepAllParts = "a slice or an array keeps its length, so set elements to zero or null instead of removing them"
 
 func (im *importer) readElements(object uint64, s shape, line object) {
 	from, to := parseUint(line.require("from")), parseUint(line.require("to"))
@@ -366,12 +370,24 @@ func (im *importer) readElements(object uint64, s shape, line object) {
 	}
 	im.open.next = to
 
-	d, raw := im.newDraft(s.count), line.require("values")
-	im.enter("values")
-	im.row(d, s.typ.start().after(from), raw, to-from)
-	im.leave()
+	d := im.newDraft(s.count)
+	im.readRow(d, s.typ.start().after(from), to-from, line, "values")
 	im.fill(protocol.RecordMemory, object, d)
 	im.release(d)
+}
+
+// readRow reads the elements in a member of a line. With the zeroes that the line leaves out, they must have a length.
+func (im *importer) readRow(d *draft, first spot, length uint64, line object, name string) {
+	raw, zeroes := line.require(name), uint64(0)
+	if given := line.take("zeroes"); given != nil {
+		zeroes = parseLength(given)
+	}
+
+	im.enter(name)
+	if read := im.row(d, first, raw, length); read+zeroes != length {
+		fail(`this has %d elements and %d "zeroes", and must have %d in all; %s`, read, zeroes, length, keepAllParts)
+	}
+	im.leave()
 }
 
 // closeObject follows the last part of a row or a channel.

@@ -3,6 +3,8 @@ package statedump
 // This file says what an object is, and which references it can serve.
 
 import (
+	"fmt"
+	"hash/crc32"
 	"strconv"
 	"strings"
 
@@ -154,6 +156,9 @@ func bytesOf(t *storedType, values uint64) float64 {
 // isSingle reports whether the content of memory is one value, and no list.
 func (s shape) isSingle() bool { return s.count == 1 && !s.isRow }
 
+// isLongRow reports whether slices can share an object whose line leaves out the zeroes at its end.
+func (s shape) isLongRow() bool { return s.isRow && s.count > shortArray }
+
 // A use is what the holder of a pointer takes its target for.
 type use struct {
 	kind      catalogue.Kind // of the holder; Interface for the value in one
@@ -221,6 +226,19 @@ func (u use) fits(p storedform.Pointer, s shape) bool {
 	default:
 		return u.isUntyped || s.class == ofAnchor || s.class == ofMemory && u.typ != nil && u.fitsMemory(p.Address, s)
 	}
+}
+
+// seal returns the value of "$unsafe" for a pointer that does not fit. It is a checksum of all that fits compares, so an
+// import finds a conversion that the program has not made. It guards against slips, and not against forgery.
+func (u use) seal(p storedform.Pointer, s shape) string {
+	text := fmt.Sprintln(u.kind, u.length, p.To)
+	if u.typ != nil {
+		text += u.typ.Name
+	}
+	if p.To == protocol.ToObject {
+		text += fmt.Sprint("\n", p.Address, "\n", s)
+	}
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text)))
 }
 
 func (u use) fitsMemory(address uint64, s shape) bool {

@@ -22,6 +22,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/programhub/storedform"
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -219,6 +220,9 @@ func TestImport_NamesTheLineOfEachFault(t *testing.T) {
 		{`"$len":1,"$cap":2`, `"$len":1,"$cap":3`, "or too few elements"},
 		{`"$len":1,"$cap":2`, `"$len":3,"$cap":2`, "longer than its capacity"},
 		{`"$at":3,`, `"$at":300,"$unsafe":true,`, "has no address 300"},
+		{`"key":"bert","value":{"$ref":3}`, `"key":"bert","value":{"$ref":4,"$of":"[4]int","$unsafe":true}`, "could crash a copy"},
+		{`"key":"bert","value":{"$ref":3}`, `"key":"bert","value":{"$ref":3,"user":""}`, `line 5: .value: this is only a reference, so it cannot have the member "user"; change the line with "id": 3`},
+		{`{"x":1,"name":"old layer"},`, "", `line 13: .values: this has 1 elements and 998 "zeroes", and must have 1000 in all; a slice or an array keeps its length`},
 		{`"raw$spare":6`, `"raw$spare":1e15`, "larger than 64 GiB"},
 		{`["first","second"]`, `["1","2","3","4"]`, "the channel has room for 3 values"},
 		{`"F":{"$func":"main.main.func func() closure{n}"},`, "", "a function needs its code"},
@@ -232,6 +236,42 @@ func TestImport_NamesTheLineOfEachFault(t *testing.T) {
 		}
 		if got := expectFault(t, strings.Replace(file, c[0], c[1], 1)); !strings.Contains(got, c[2]) {
 			t.Errorf("with %.80s: got %q, want %q", c[1], got, c[2])
+		}
+	}
+}
+
+// An element that a filter has removed must not come back as a zero.
+func TestImport_ARowInOneLineKeepsItsLength(t *testing.T) {
+	const row = `"type":"[100]int","value":[1,2,3],"zeroes":97}`
+	file := imported(t, strings.NewReplacer(
+		`"cart":[1,2],"cart$spare":[3]`, `"cart":{"$ref":8,"$of":"[100]int","$len":3,"$cap":100}`,
+		`"cart":[]`, `"cart":{"$ref":8,"$of":"[100]int","$len":2,"$cap":100}`,
+		`{"end"`, `{"id":8,`+row+`{"end"`,
+	).Replace(shopFile(t))).export(t, func() {})
+	if !strings.Contains(file, row) {
+		t.Fatalf("the export lacks %s:\n%s", row, file)
+	}
+
+	if got := expectFault(t, `{"distgear":"state","version":1,`+strings.Replace(file, "[1,2,3]", "[1,3]", 1)); !strings.Contains(got, "must have 100 in all") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestImport_TakesAConversionOnlyAsItWasExported(t *testing.T) {
+	// The program reads two of its numbers as a slice of bytes, whose capacity reaches beyond them.
+	named := func(name string) *storedType {
+		return &storedType{Type: &catalogue.Type{Definition: catalogue.Definition{Name: name}}}
+	}
+	holder, array := use{kind: catalogue.Slice, typ: named("uint8"), length: 17}, shape{class: ofMemory, isRow: true, typ: named("int"), count: 4}
+	converted := fmt.Sprintf(`"raw":{"$ref":4,"$at":2,"$of":"[4]int","$unsafe":%q,"$len":1,"$cap":17}`, holder.seal(storedform.Pointer{To: protocol.ToObject, Address: 2}, array))
+
+	file := strings.Replace(shopFile(t), `"raw":{"$base64":"AAE="},"raw$spare":6`, converted, 1)
+	expectLines(t, imported(t, file).export(t, func() {}), fromClock(file))
+
+	for _, edit := range [][2]string{{`"$cap":17`, `"$cap":1700`}, {`"$at":2`, `"$at":3`}, {`"$ref":4,"$at":2,"$of":"[4]int"`, `"$ref":5,"$at":2,"$of":"[4]any"`}} {
+		edited := strings.Replace(file, converted, strings.Replace(converted, edit[0], edit[1], 1), 1)
+		if got := expectFault(t, edited); !strings.Contains(got, "could crash a copy") {
+			t.Errorf("with %s: got %q", edit[1], got)
 		}
 	}
 }
@@ -367,7 +407,11 @@ func TestExport_LargeBytesComeInParts(t *testing.T) {
 	var parts strings.Builder
 	used := []int{1, protocol.BlockSize, protocol.BlockSize + 1, 0, fullPart - protocol.BlockSize, fullPart - 1, fullPart}
 	for i := range size / fullPart {
-		fmt.Fprintf(&parts, `{"in":8,"from":%d,"values":"%s","to":%d}`+"\n", i*fullPart, strings.Repeat("x", used[i%len(used)]), (i+1)*fullPart)
+		length, zeroes := used[i%len(used)], ""
+		if length < fullPart {
+			zeroes = fmt.Sprintf(`,"zeroes":%d`, fullPart-length)
+		}
+		fmt.Fprintf(&parts, `{"in":8,"from":%d,"values":"%s"%s,"to":%d}`+"\n", i*fullPart, strings.Repeat("x", length), zeroes, (i+1)*fullPart)
 	}
 
 	file := strings.NewReplacer(
