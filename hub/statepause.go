@@ -36,10 +36,9 @@ const (
 	mostHarmless = 16
 )
 
-// A stateChange is an operator's commit.
+// A stateChange is an operator's commit. It adds nothing to the catalogue.
 type stateChange struct {
-	names   []string // entries for the catalogue
-	records []byte   // those of protocol/records.go, in the order of their sections
+	records []byte // those of protocol/records.go, in the order of their sections
 }
 
 // A changePlan returns the change for a state that stands still, or nil if nothing is to be changed. New objects have the
@@ -267,11 +266,8 @@ func (c *changer) gather(ctx context.Context, patience time.Duration) (pause coo
 
 // store sends a change, and reports false if the pause has ended before it.
 func (c *changer) store(ctx context.Context, pause coordinator.Pause, change *stateChange) (isChanged bool, err error) {
-	var names, rest protocol.Writer
-	for _, entry := range change.names {
-		names.Text(entry)
-	}
-	rest.Bytes(names)
+	var rest protocol.Writer
+	rest.Bytes(nil) // the entries for the catalogue
 	if rest = append(rest, change.records...); len(rest) > coordinator.MaxChange {
 		return false, status.StateErrorf(status.BadRequest, "the change takes more than %d MiB in the state; make it in parts", coordinator.MaxChange>>20)
 	}
@@ -326,11 +322,7 @@ func (c *changer) nameCopies(numbers []uint32) string {
 
 	var names []string
 	for _, number := range numbers {
-		described := fmt.Sprintf("copy %d", number)
-		if name, host := srv.record.NameOf(c.name, number); name != "" {
-			described += fmt.Sprintf(" (%q on %q)", name, host)
-		}
-		names = append(names, described)
+		names = append(names, srv.copies.NameCopy(c.name, number))
 	}
 	return strings.Join(names, " and ")
 }

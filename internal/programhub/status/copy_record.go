@@ -4,6 +4,7 @@ package status
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -305,6 +306,19 @@ func (rec *CopyRecord) Forget(state string) {
 
 // Names returns, in any order, the names under which copies run or have ended.
 func (rec *CopyRecord) Names() []string { return slices.Collect(maps.Keys(rec.states)) }
+
+// NameCopy returns the words by which a message names the copy with a number, as in "copy 2 (web-1, process 4711 on node-a)".
+// A copy that has not reported its process has only its number.
+func (rec *CopyRecord) NameCopy(state string, number uint32) string {
+	if s := rec.states[recordedName(state)]; s != nil {
+		for _, c := range s.copies {
+			if id := &c.identity; id.Process == number && id.PID != 0 && !c.hasEnded {
+				return fmt.Sprintf("copy %d (%s, process %d on %s)", number, id.Name, id.PID, id.Host)
+			}
+		}
+	}
+	return fmt.Sprintf("copy %d", number)
+}
 
 // Describe returns all about a state but its locks, and what its copies have reported of those.
 func (rec *CopyRecord) Describe(now time.Time, roster CopyRoster) (*StateCopies, LockReports) {

@@ -112,6 +112,19 @@ func TestCopyRecord_CopiesOlderThanTheHubHaveNotJustJoined(t *testing.T) {
 	s.expectEvents(t)
 }
 
+func TestCopyRecord_NamesTheProcessOfACopy(t *testing.T) {
+	s := newCopyScene()
+	s.attach(2, 3)
+	s.pass(1)
+	s.AddReport(s.now, &Report{Program: "shop", Session: 2, Number: 2, Name: "web-1", Host: "node-a", Copy: &CopyReport{PID: 4711}})
+
+	for number, want := range map[uint32]string{2: "copy 2 (web-1, process 4711 on node-a)", 3: "copy 3", 4: "copy 4"} {
+		if got := s.NameCopy("shop", number); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestRecord_IgnoresReportsOfCopies(t *testing.T) {
 	var rec Record
 	rec.AddReport(time.Now(), &Report{Program: "shop", Session: 1, Number: home, Copy: new(CopyReport)})

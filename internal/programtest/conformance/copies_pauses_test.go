@@ -176,7 +176,7 @@ func (m *mending) aLockThatStaysIsNamed() {
 	copies[0].expect(m.t, "lead", "ok")
 	copies[1].send("lead") // it waits for the token for ever
 
-	m.expectRefusal(m.try("set", "main.shop.price.Mark", "1"), "is unchanged", "copy 2", "holds main.store.leaderMu", "main.lead.func1 (main.go:", `--despite "main.store.leaderMu"`)
+	m.expectRefusal(m.try("set", "main.shop.price.Mark", "1"), "is unchanged", "copy 2 (", ", process ", "holds main.store.leaderMu", "main.lead.func1 (main.go:", `--despite "main.store.leaderMu"`)
 	copies[0].expect(m.t, "write", "0")
 
 	m.underLoad(copies, []string{"read 1", "write"}, func() {
