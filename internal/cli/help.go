@@ -353,6 +353,8 @@ The exit code is 1 if the hub is not ready, and 5 if its gateway does not answer
 
 It also reports runs that are stuck or parked, work that has no handler or worker, a backlog of which nothing was taken for 30 s, tasks that hang, durable tasks that have failed for good in the last hour, and a hub without room for ended runs. During its first 30 s, a step's wait for a worker is only a note.
 
+Of the states of copies it reports a lock that is stuck, copies that crash again and again, a state without a copy or a standby, slow confirmations, and a state that only grows.
+
 The command fails if it finds a problem.`,
 	},
 

@@ -136,7 +136,13 @@ func (a *app) stateImportCmd() *cobra.Command {
 	var reason string
 	var isEdited bool
 	c := &cobra.Command{
-		Use: "import NAME", Args: cobra.ExactArgs(1),
+		Use: "import NAME",
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				return command.Errorf(command.Usage, "give the file as the standard input: distgear state import %s < %s", show.ShellQuote(args[0]), show.ShellQuote(args[1]))
+			}
+			return cobra.ExactArgs(1)(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if command.IsTerminal(a.In) {
 				return command.Errorf(command.Usage, "give the file as the standard input: distgear state import %s < FILE", show.ShellQuote(args[0]))

@@ -247,6 +247,9 @@ func (e *editor) isFirstVisit(v value, l *literal) bool {
 }
 
 func (e *editor) setStruct(v value, l *literal) {
+	if !l.isObject() && v.kind() == catalogue.Lock {
+		e.refuse(status.BadRequest, "is a %s, which only a copy can lock or unlock; to free a lock, kill the copy that `distgear state locks` lists as its holder", v.typ.Name)
+	}
 	if !l.isObject() {
 		e.refuse(status.BadRequest, `is a %s: write an object with some of its fields, which are %s`, v.typ.Name, joinNames(v.fields()))
 	}
@@ -256,7 +259,7 @@ func (e *editor) setStruct(v value, l *literal) {
 
 	fields, given, outer := v.fields(), map[*catalogue.Node]bool{}, e.at
 	for _, m := range l.members {
-		field := findMember(fields, step{text: m.name}, e.at.String)
+		field := v.findField(fields, step{text: m.name}, e.at.String)
 		if given[field.node] {
 			e.refuse(status.BadRequest, "has its field %s twice, under the old name and the new one", m.name)
 		}

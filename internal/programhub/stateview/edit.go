@@ -100,7 +100,7 @@ var (
 	errTooLarge = status.StateErrorf(status.BadRequest, "the change is too large for one step, during which all copies wait; name a smaller part")
 
 	errMovesTooMany = status.StateErrorf(status.BadRequest, "the deletion would move too many other elements for one step, during which all copies wait; "+
-		"set the element to a harmless value instead, or take it out of an export")
+		"give the element a harmless value instead; or, if the order does not matter, give it that of the last element, and delete the last")
 )
 
 func (e *editor) plan(q status.StateRequest) *Plan {

@@ -49,7 +49,7 @@ func TestEdit_TheRecordsDoNotGrowWithACollection(t *testing.T) {
 			t.Errorf("%q: %+v, error %v", edit, p, err)
 		}
 	}
-	s.expectRefusal("queue[500000]", "", "set the element to a harmless value instead")
+	s.expectRefusal("queue[500000]", "", "give the element a harmless value instead")
 	s.expectRefusal("queue", "["+strings.Repeat("1,", status.LongestEditValue)+"1]", "more than 256 KiB")
 }
 
@@ -71,6 +71,8 @@ func TestEdit_Refusals(t *testing.T) {
 	s.expectRefusal("carts[anna]", `{"note":"a","note":"b"}`, "twice")
 	s.expectRefusal("carts[anna]", `{"note":"a","next":{"note":"b"}}`, "gives it other content")
 	s.expectRefusal("carts[anna]", `{"nte":"a"}`, `did you mean "note"`)
+	s.expectRefusal("carts[anna]", `{"log":null}`, "each copy has for itself")
+	s.expectRefusal("carts[anna].mu", "0", "to free a lock, kill the copy")
 	s.expectRefusal("carts[ana].note", `"a"`, `did you mean "anna"`)
 	s.expectRefusal("carts[anna].next", `{"$ref":"carts"}`, "cannot refer to")
 	s.expectRefusal("carts", `{"$x":{}}`, "is no key")

@@ -184,7 +184,7 @@ func (p part) enter(s step, path string) part {
 	case v.isList():
 		return part{value: v.findInList(s, path)}
 	case v.kind() == catalogue.Struct:
-		return part{value: findMember(v.fields(), s, func() string { return path })}
+		return part{value: v.findField(v.fields(), s, func() string { return path })}
 	case v.kind() == catalogue.Map:
 		return v.findEntry(s, path)
 	}
@@ -198,6 +198,15 @@ func (p part) enter(s step, path string) part {
 		giveUp(status.NotFound, "%s has no index %.300q: its length is %d", path, s.text, elements.length)
 	}
 	return part{value: elements.at(i)}
+}
+
+// findField is findMember for the fields of a struct. The source shows an operator the per-copy fields too.
+func (v value) findField(fields []member, s step, path func() string) value {
+	isOwn := slices.ContainsFunc(v.node.Fields, func(n *catalogue.Node) bool { return n.Type == nil && n.Name == s.text })
+	if isOwn && !slices.ContainsFunc(fields, func(m member) bool { return slices.Contains(m.names(), s.text) }) {
+		giveUp(status.NotFound, "%s.%s is a field that each copy has for itself, so the state lacks it; `distgear check` tells why", path(), s.text)
+	}
+	return findMember(fields, s, path)
 }
 
 // findMember prefers the stored names, so that a path keeps its meaning through all renamings.
