@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// listHidden lists the stored roots and fields that are named like secrets, and can hold some.
+// listHidden lists the stored roots and fields that seem to hold secrets.
 func (p *planner) listHidden() {
 	c := p.checker()
 	for _, v := range c.storedVariables() {
@@ -18,14 +18,38 @@ func (p *planner) listHidden() {
 		}
 
 		isStored := part == nil || !part.isSetting || p.generated[v] != nil
-		if pkg := p.packageOf(v); !isStored || pkg == nil || pkg.Standard || !namesSecretValue(v.Name()) || !holdsText(v.Type()) {
+		reason := p.reasonToHide(v)
+		if pkg := p.packageOf(v); !isStored || pkg == nil || pkg.Standard || reason == "" {
 			continue
 		}
 		isNew := !slices.ContainsFunc(p.Hidden, func(c Choice) bool { return c.Name == name })
 		if isNew && p.checkNames(Copies{Roots: p.Copies().Roots, Hidden: []string{name}}) == nil {
-			p.Hidden = append(p.Hidden, Choice{name, "named like a secret"})
+			p.Hidden = append(p.Hidden, Choice{name, reason})
 		}
 	}
+}
+
+// reasonToHide returns why v seems to hold a secret, or "". A key is often just called key, so its type or origin decides.
+func (p *planner) reasonToHide(v *types.Var) string {
+	switch {
+	case holdsPrivateKey(v.Type()):
+		return "a private key"
+	case !holdsText(v.Type()):
+		return ""
+	case namesSecretValue(v.Name()):
+		return "named like a secret"
+	case p.generated[v] != nil && hasWord(v.Name(), "key", "keys") && !hasWord(v.Name(), "id", "public", "pub"):
+		return "a key that start-up generates"
+	}
+	return ""
+}
+
+// holdsPrivateKey reports whether a type is a private key, or a collection of such keys.
+func holdsPrivateKey(t types.Type) bool {
+	isKey := func(t types.Type) bool {
+		return strings.HasSuffix(typeName(t), ".PrivateKey") || typeName(t) == "crypto/tls.Certificate"
+	}
+	return isKey(t) || isKey(elementType(t)) // an ed25519.PrivateKey is itself a slice
 }
 
 // namesSecretValue is stricter about keys than isNameOfSecret, since most of those are the keys of a store.
@@ -47,5 +71,5 @@ func holdsText(t types.Type) bool {
 	if m, ok := t.Underlying().(*types.Map); ok && isText(m.Key()) {
 		return true
 	}
-	return isText(elementType(t)) || strings.HasSuffix(typeName(pointee(t)), ".PrivateKey")
+	return isText(elementType(t))
 }

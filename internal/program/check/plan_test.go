@@ -50,6 +50,14 @@ func comparePlans(t *testing.T, file string) {
 					if got := describePlan(plan); got != want {
 						t.Errorf("\n got %s\nwant %s", got, want)
 					}
+				} else if want, ok := strings.CutPrefix(line, "// hidden: "); ok {
+					var names []string
+					for _, choice := range s.plan(command).Hidden {
+						names = append(names, choice.Name)
+					}
+					if got := strings.Join(slices.Sorted(slices.Values(names)), " "); got != want {
+						t.Errorf("hidden:\n got %s\nwant %s", got, want)
+					}
 				} else if rest, ok := strings.CutPrefix(line, "// with "); ok {
 					keys, want, _ := strings.Cut(rest, " => ")
 					settings := parseCopies(keys)
