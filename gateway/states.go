@@ -132,9 +132,18 @@ func (b nodeBackend) askAboutState(ctx context.Context, q status.StateRequest) (
 	case err != nil && strings.Contains(err.Error(), "does not serve "+ledger.KindState):
 		return answerWithoutStates(q, "the hub is of an older release, which keeps no states")
 	case answer.Error != nil:
-		return answer, answer.Error
+		return answer, explainUnknownVerb(answer.Error)
 	}
 	return answer, err
+}
+
+// explainUnknownVerb replaces the error with which an older hub answers a verb that it lacks, as during an upgrade of
+// three hubs. That hub calls the request bad, although the client has made no mistake. Other errors stay as they are.
+func explainUnknownVerb(failure *status.StateError) *status.StateError {
+	if failure.Cause != status.BadRequest || !strings.HasPrefix(failure.Text, "this hub cannot ") {
+		return failure
+	}
+	return status.StateErrorf(status.Conflict, "the hub that decides is of an older release, which cannot do this with a state; upgrade all hubs")
 }
 
 func answerWithoutStates(q status.StateRequest, why string) (status.StateAnswer, error) {

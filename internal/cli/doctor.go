@@ -41,6 +41,11 @@ func (a *app) doctorCmd() *cobra.Command {
 				return err
 			}
 
+			// The checks are the hub's. Only this release keeps states and does not check them.
+			if h.Hub.Version == "0.3.0" {
+				a.PrintNote("a hub of 0.3.0 does not check the states of copies, so a stuck lock or copies that crash go unnoticed; upgrade the hubs")
+			}
+
 			if !h.Well {
 				return command.Errorf(command.Failed, "findings: %d", len(h.Findings))
 			}

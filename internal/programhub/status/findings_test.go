@@ -135,3 +135,10 @@ func TestHealth_FitsIntoAMessage(t *testing.T) {
 		t.Errorf("%d bytes, %d findings, more: %v", len(encoded), len(h.Findings), h.More)
 	}
 }
+
+func TestHealth_TheNumberOfAnOlderCopyIsNoProcessID(t *testing.T) {
+	older := (&AttachedCopy{Process: 2, Build: "8ac3d911"}).identity()
+	if text := older.describe(); !strings.Contains(text, "not its process ID") || !strings.Contains(text, older.Build) {
+		t.Errorf("the copy is described as: %s", text)
+	}
+}
