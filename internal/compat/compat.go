@@ -5,11 +5,15 @@
 // that was filled by that release. The tests open a copy with the present code and
 // find all of it. A change of a stored format adds a directory, and never replaces one:
 //
-//	go test ./internal/compat -run TestStored -fill testdata/format-12.tgz
+//	go test ./internal/compat -run TestStored -fill testdata/format-13.tgz
 //
 // testdata/copies has the states of a woven server. Their test lies with that server's builds:
 //
-//	go test ./internal/programtest/conformance -run TestCopies_Upgrades/kept -fill state-2.tgz
+//	go test ./internal/programtest/conformance -run TestCopies_Upgrades/kept -fill state-3.tgz
+//
+// testdata/operated has states with statistics, hidden fields, and an operator's changes and imports:
+//
+//	go test ./internal/programtest/conformance -run TestCopies_KeptStatesOfOperators -fill state-3.tgz
 //
 // testdata/meaning has a state with times as keys and with settings, for TestCopies_StoredValuesMeanTheSame.
 package compat
