@@ -35,6 +35,7 @@ const (
 	countingFile   = "counting.txt"
 	stateFilesFile = "statefiles.txt"
 	hubMemoryFile  = "statememory.txt"
+	churnFile      = "statechurn.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -82,8 +83,9 @@ func (m measurement) steps() []step {
 		{sweepsFile, []string{"./sweeps"}, []string{"-sessions", "100"}, ""},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
-		{stateFilesFile, []string{"./statefiles"}, []string{"-sessions", "100"}, ""},
-		{hubMemoryFile, []string{"./statememory"}, []string{"-sessions", "5000"}, ""},
+		{stateFilesFile, []string{"./largestate", "-run", "files"}, []string{"-sessions", "5000"}, ""},
+		{hubMemoryFile, []string{"./largestate", "-run", "memory"}, []string{"-sessions", "5000"}, ""},
+		{churnFile, []string{"./largestate", "-run", "churn", "-sessions", "5000000", "-size", "64"}, []string{"-sessions", "5000"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
 		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},

@@ -31,7 +31,7 @@ type site struct {
 }
 
 func (s *site) run(ctx context.Context, measure func(context.Context) error) (err error) {
-	if s.dir, err = os.MkdirTemp(s.dir, "statememory"); err != nil {
+	if s.dir, err = os.MkdirTemp(s.dir, "largestate"); err != nil {
 		return err
 	}
 	defer os.RemoveAll(s.dir)
@@ -74,7 +74,7 @@ func (s *site) build(ctx context.Context) error {
 	}
 
 	s.server = filepath.Join(s.dir, "server")
-	return s.shell(ctx, `cd statememory/server && "$0" build -o "$1" .`, s.server)
+	return s.shell(ctx, `cd largestate/server && "$0" build -o "$1" .`, s.server)
 }
 
 // startHub returns when the hub has loaded its ledger.

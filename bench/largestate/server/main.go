@@ -1,4 +1,4 @@
-// This server keeps sessions for the command statememory. Its first line is its address. Each request is a line with a verb, the
+// This server keeps sessions for the command largestate. Its first line is its address. Each request is a line with a verb, the
 // number of a first session, a count, and the bytes of a session. The answer is the number of sessions that the store has.
 package main
 
