@@ -33,6 +33,10 @@ const (
 
 	// checkRoomEvery is the number of bytes after which an import looks whether the hub has room for more.
 	checkRoomEvery = 2 << 20
+
+	// importWindow is the number of bytes that an import has under way. The requests of all other users wait behind them in
+	// the ledger, so it is little more than the step in which credit returns.
+	importWindow = program.CreditStep + 2*program.MaxChunk
 )
 
 // A stateImport is the side of an import that takes the gateway's steps.
@@ -47,7 +51,7 @@ type stateImport struct {
 }
 
 func (h *Hub) beginImport(ctx context.Context, name string, isEdited bool) (mover, error) {
-	w := &importWriter{hub: h, ctx: ctx, name: name, isEdited: isEdited, credit: program.Window, changed: make(chan struct{}, 1)}
+	w := &importWriter{hub: h, ctx: ctx, name: name, isEdited: isEdited, credit: importWindow, changed: make(chan struct{}, 1)}
 	if err := w.locate(); err != nil {
 		return nil, err
 	}
