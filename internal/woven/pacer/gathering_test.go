@@ -8,7 +8,8 @@ import (
 
 const (
 	tickOfModel  = 10_000
-	ticksOfModel = 200_000
+	ticksOfModel = 1_000_000
+	stallOfModel = 400 // a time slice of the kernel
 )
 
 // A commitModel is a copy that keeps one commit under way, and its clients. Times are ticks.
@@ -17,6 +18,7 @@ type commitModel struct {
 
 	clients    int   // each sends its next request after an answer
 	returnTime int64 // the longest that it takes for that
+	stalls     int   // one in so many ticks holds all clients up for stallOfModel; 0: none
 	strangers  int   // one in so many ticks brings a request of a client that sends no other; 0: none
 }
 
@@ -31,7 +33,8 @@ func (m commitModel) run(gathers bool) (perCommit, held float64) {
 
 	var g Gathering
 	var waiting, sent []int64 // since when
-	var sentAt, answers, commits, total int64
+	var sentAt, stalledUntil, answers, commits, total int64
+	var ready int
 	for now := int64(1); now < ticksOfModel; now++ {
 		if len(sent) > 0 && now == sentAt+m.roundTrip {
 			for _, since := range sent {
@@ -45,7 +48,12 @@ func (m commitModel) run(gathers bool) (perCommit, held float64) {
 			sent = nil
 		}
 
-		waiting = append(waiting, slices.Repeat([]int64{now}, arrivals[now])...)
+		if m.stalls > 0 && random.IntN(m.stalls) == 0 {
+			stalledUntil = now + stallOfModel
+		}
+		if ready += arrivals[now]; now >= stalledUntil {
+			waiting, ready = append(waiting, slices.Repeat([]int64{now}, ready)...), 0
+		}
 		if m.strangers > 0 && random.IntN(m.strangers) == 0 {
 			waiting = append(waiting, now)
 		}
@@ -64,10 +72,12 @@ func TestGathering_AnswersForEachCommit(t *testing.T) {
 		leastGain, mostDelay float64 // in answers for each commit and in the time held, against a copy that never waits
 	}{
 		{"clients that come back at once", commitModel{roundTrip: 200, clients: 21, returnTime: 100}, 1.7, 0.85},
+		{"the same on a busy machine", commitModel{roundTrip: 150, clients: 21, returnTime: 200, stalls: 1500}, 1.7, 1.25},
 		{"one client", commitModel{roundTrip: 200, clients: 1, returnTime: 100}, 1, 1},
 		{"three clients", commitModel{roundTrip: 200, clients: 3, returnTime: 100}, 1, 1},
 		{"distant clients", commitModel{roundTrip: 200, clients: 200, returnTime: 5000}, 1, 1.05},
 		{"clients that never come back", commitModel{roundTrip: 200, strangers: 10}, 1, 1.05},
+		{"fewer of those", commitModel{roundTrip: 200, strangers: 50}, 1, 1.05},
 		{"a few of those", commitModel{roundTrip: 200, strangers: 100}, 1, 1.05},
 	} {
 		before, heldBefore := test.model.run(false)
