@@ -131,6 +131,9 @@ func TestTransfers_AnImportCountsOnlyWhenItIsComplete(t *testing.T) {
 		n := joinAsOperator(t, run)
 
 		x := beginEndlessImport(t, n, run.Name)
+		if listed := askAboutState(t, n, status.ListCopies, run.Name).Copies; len(listed.Copies) > 0 {
+			t.Errorf("the import is listed as a copy: %+v", listed)
+		}
 		expectRefusalOf(t, run, relay.Copy, "an import is making this state")
 		for verb, want := range map[string]string{status.BeginImport: "another import", status.BeginExport: "no data yet"} {
 			other, err := beginTransfer(t, n, verb, run.Name)

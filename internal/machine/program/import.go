@@ -10,6 +10,7 @@ import (
 )
 
 // importing is Machine.build of a state from the importer's arrival until it has roots. That of any other state is empty.
+// It is also the build of the importer's link, which is no copy.
 const importing = "import"
 
 // The reasons for which an import and a process exclude each other.
@@ -23,7 +24,7 @@ func (m *Machine) Import(session machine.Session, lastCopy uint32) {
 	if m.find(session) != nil {
 		return
 	}
-	l := &link{session: session}
+	l := &link{session: session, build: importing}
 	m.links = append(m.links, l)
 
 	if processes, early := m.Count(); m.run != nil || processes+early > 1 {

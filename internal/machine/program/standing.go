@@ -20,7 +20,7 @@ type AttachedCopy struct {
 // Copies returns the copies of a machine that IsState, in the order of their starts.
 func (m *Machine) Copies() (copies []AttachedCopy) {
 	for _, l := range m.links {
-		if l.phase == running {
+		if l.phase == running && l.build != importing {
 			copies = append(copies, AttachedCopy{m.run.Standing(l.process), l.process, l.session, l.build})
 		}
 	}
