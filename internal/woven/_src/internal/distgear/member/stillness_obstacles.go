@@ -107,7 +107,7 @@ func (s *sighting) describe() string {
 	if pc := image.FirstInProgram(s.pcs[:]); pc != 0 {
 		return "it is in " + image.Describe(pc) + ", " + s.doing
 	}
-	return "its state is: " + s.doing
+	return "it is not in the program's own code (" + s.doing + ")"
 }
 
 // nameOfLock returns a name that is the same in all copies of a build, and for all values of a type.
