@@ -8,13 +8,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,11 +29,15 @@ func (s *site) measureFiles(ctx context.Context) error {
 	if err := small.request("add", 0, 1, 1); err != nil {
 		return err
 	}
-	file, err := s.writeFile(ctx)
+	pattern, err := s.command(ctx, s.tool, "state", "export", "small").Output()
 	if err != nil {
 		return err
 	}
+
+	// The file is never stored: a disk would still be busy with it when the import begins.
+	file, writer := io.Pipe()
 	defer file.Close()
+	go func() { writer.CloseWithError(s.writeFile(writer, string(pattern))) }()
 
 	fmt.Println("| command | sessions | seconds | CPU of the hub, s | command, MiB | requests | median request, ms | slowest request, ms |")
 	fmt.Println("|---|---|---|---|---|---|---|---|")
@@ -77,18 +79,9 @@ func (c *lineCounter) Write(b []byte) (int, error) {
 var entryOfSession = regexp.MustCompile(`^(.*"key":")0{26}(".*"\$base64":")[^"]*(".*\n)$`)
 
 // writeFile writes the export of the state small, with many sessions in place of its one. Their bytes are random.
-func (s *site) writeFile(ctx context.Context) (*os.File, error) {
-	pattern, err := s.command(ctx, s.tool, "state", "export", "small").Output()
-	if err != nil {
-		return nil, err
-	}
-	file, err := os.Create(filepath.Join(s.dir, "sessions.jsonl"))
-	if err != nil {
-		return nil, err
-	}
-
+func (s *site) writeFile(file io.Writer, pattern string) error {
 	w, random, data := bufio.NewWriterSize(file, 1<<20), rand.NewChaCha8([32]byte{}), make([]byte, s.size)
-	for line := range strings.Lines(string(pattern)) {
+	for line := range strings.Lines(pattern) {
 		parts := entryOfSession.FindStringSubmatch(line)
 		if parts == nil {
 			_, _ = w.WriteString(line) // Flush reports a failure
@@ -100,10 +93,7 @@ func (s *site) writeFile(ctx context.Context) (*os.File, error) {
 			fmt.Fprintf(w, "%s%026x%s%s%s", parts[1], key, parts[2], base64.StdEncoding.EncodeToString(data), parts[3])
 		}
 	}
-
-	err = errors.Join(w.Flush(), file.Sync())
-	_, seekErr := file.Seek(0, io.SeekStart)
-	return file, errors.Join(err, seekErr)
+	return w.Flush()
 }
 
 // measureCommand runs a command beside requests, and prints its row.
