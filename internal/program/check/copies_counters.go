@@ -154,6 +154,7 @@ func (t *counterTracer) follow(value ast.Expr) {
 		t.isUnclear = t.isUnclear || !slices.Contains([]token.Token{token.ASSIGN, token.DEFINE, token.ADD_ASSIGN}, parent.Tok)
 		for i, target := range parent.Lhs {
 			if parent.Rhs[min(i, len(parent.Rhs)-1)] == value && types.ExprString(target) != "_" {
+				t.isUnclear = t.isUnclear || t.mayBeAlias(target)
 				t.followVariable(t.changedVariable(target))
 			}
 		}
@@ -167,6 +168,17 @@ func (t *counterTracer) follow(value ast.Expr) {
 	default:
 		t.isUnclear = true
 	}
+}
+
+// mayBeAlias reports whether the target of an assignment lies behind a variable that may lead into the state: a pointer, or a
+// map or slice that the function has not made. A field needs no such test, since the state knows its fields.
+func (t *counterTracer) mayBeAlias(target ast.Expr) bool {
+	for e := operand(target); e != nil && t.variable(target) == nil; e = operand(e) {
+		if v := t.variable(e); v != nil {
+			return !v.IsField() && !is[*types.Array](v.Type().Underlying()) && !t.isFreshMap(e, 0)
+		}
+	}
+	return false
 }
 
 func (t *counterTracer) followOperand(e *ast.BinaryExpr) {
@@ -199,7 +211,7 @@ func (t *counterTracer) followIntoCall(call *ast.CallExpr, value ast.Expr) {
 		t.isUnclear = true
 
 	case slices.Contains(reportingPackages, callee.Pkg().Path()):
-		if t.typeOf(call) == types.Typ[types.String] {
+		if result := t.typeOf(call); result == types.Typ[types.String] || is[*types.Slice](result) {
 			t.follow(call) // it may become a key
 		}
 	case t.bodies[callee] != nil && (callee.Pkg() == t.counter.Pkg() || callee.Pkg().Name() == "main") && callee.Signature().Params().Len() > 0:
