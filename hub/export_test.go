@@ -50,6 +50,9 @@ func (h *Hub) HoldLedger(ctx context.Context, f func()) error {
 // PendingInLedger returns the bytes of the entries that the ledger has accepted, and not yet applied.
 func (h *Hub) PendingInLedger() int { return h.ledgerServer.ledger.Stats().Pending }
 
+// CollectionsForLedger returns how many garbage collections the hub has started for the heaps in its ledger.
+func (h *Hub) CollectionsForLedger() int { return h.ledgerServer.garbage.Started() }
+
 // RoundsAndEntries returns how many rounds the ledger has applied, and how many entries all its objects have at
 // that moment. Expired entries count until they are removed.
 func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err error) {

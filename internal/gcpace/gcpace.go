@@ -37,6 +37,7 @@ type Pacer struct {
 
 	mu         sync.Mutex
 	collecting bool
+	started    int
 	checkAt    time.Time
 	restUntil  time.Time
 	others     int64 // the live bytes outside the cache, after the last collection
@@ -65,6 +66,7 @@ func (p *Pacer) Check(cached int64) {
 
 	if percent := readMetric("/gc/gogc:percent"); percent >= 0 && garbage > max(p.others*percent/100, allowed) {
 		p.collecting = true
+		p.started++
 		p.collections.Go(func() { p.collect(cached) })
 	}
 }
@@ -81,6 +83,13 @@ func (p *Pacer) collect(cached int64) {
 	defer p.mu.Unlock()
 	p.collecting, p.restUntil = false, time.Now().Add(restFactor*time.Since(began))
 	p.others, p.scanned = max(live-cached, 0), readMetric("/gc/scan/total:bytes")
+}
+
+// Started returns the number of collections that the Pacer has started.
+func (p *Pacer) Started() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.started
 }
 
 // Wait returns when no collection of the Pacer is under way. It follows the last Check.
