@@ -56,6 +56,7 @@ type importer struct {
 	shapeIndexes map[shape]uint32
 	undefined    int
 	dutyTables   map[uint64]bool
+	paths        map[uint32]uint64 // the hash of each that the line of an object has
 
 	// seen has the line of each entry of a map with an ID, by a hash of both. The seed is new for each import, so a
 	// collision would not happen again.
@@ -86,7 +87,7 @@ type openObject struct {
 func Import(r io.Reader, to Destination) (summary Summary, err error) {
 	im := &importer{
 		committer: committer{to: to}, listed: map[uint32]listedObject{}, shapeIndexes: map[shape]uint32{},
-		dutyTables: map[uint64]bool{}, seen: map[uint64]uint32{}, seed: maphash.MakeSeed(),
+		dutyTables: map[uint64]bool{}, paths: map[uint32]uint64{}, seen: map[uint64]uint32{}, seed: maphash.MakeSeed(),
 	}
 	var lines *scanner
 	err = catch(func() {
@@ -287,18 +288,24 @@ func parseUint(raw []byte) uint64 {
 // readLine reads any line but the first. For the last it returns the number of lines that the export has written.
 func (im *importer) readLine(raw []byte) (exportedLines uint64) {
 	line := im.membersOf(raw)
-	line.take("path") // it is for readers
 	refuseFailedExport(line)
 
+	var path uint64
+	if given := line.take("path"); given != nil && !isNull(given) {
+		path = maphash.Bytes(im.seed, parseText(given))
+	}
+
 	if in := line.take("in"); in != nil {
-		im.readPart(parseID(in), line)
+		im.readPart(parseID(in), path, line)
 		line.finish("a part of an object")
 		return 0
 	}
 
 	im.closeObject()
 	if id := line.take("id"); id != nil {
-		im.readObject(parseID(id), line)
+		if im.readObject(parseID(id), line); path != 0 {
+			im.paths[parseID(id)] = path
+		}
 		line.finish("the line of an object")
 		return 0
 	}
@@ -342,11 +349,16 @@ func (im *importer) readObject(id uint32, line object) {
 	}
 }
 
-// readPart reads an entry of a map, a value in a channel, or some elements of a row.
-func (im *importer) readPart(id uint32, line object) {
+// readPart reads an entry of a map, a value in a channel, or some elements of a row. path is a hash, or 0 for none.
+func (im *importer) readPart(id uint32, path uint64, line object) {
 	known := im.listed[id]
 	if !known.isDefined {
 		fail(`this is a part of the object %d, and no earlier line has "id": %[1]d`, id)
+	}
+
+	// The line was meant for another map, or comes from another export, in which the ID is that of another object.
+	if path != 0 && path != im.paths[id] {
+		fail(`this is "in" the object %d, whose line %d has another "path"; give both as the line of the map that you mean has them`, id, known.line)
 	}
 
 	switch s, object := im.shapes[known.shape], im.objectOf(id); {

@@ -156,8 +156,9 @@ func bytesOf(t *storedType, values uint64) float64 {
 // isSingle reports whether the content of memory is one value, and no list.
 func (s shape) isSingle() bool { return s.count == 1 && !s.isRow }
 
-// isLongRow reports whether slices can share an object whose line leaves out the zeroes at its end.
-func (s shape) isLongRow() bool { return s.isRow && s.count > shortArray }
+// isLongRow reports whether the line of an object leaves out the zeroes at its end. A slice can also lie in an object that
+// is no row.
+func (s shape) isLongRow() bool { return s.count > shortArray }
 
 // A use is what the holder of a pointer takes its target for.
 type use struct {

@@ -149,6 +149,7 @@ func TestImport_ReadsFilesAsToolsLeaveThem(t *testing.T) {
 		"blank lines": "\n" + strings.ReplaceAll(file, "\n", "\n \n"),
 		"no last end": strings.TrimSpace(file),
 		"exponent":    strings.Replace(file, "[10,20,", "[1e1,20.0,", 1),
+		"no paths":    strings.ReplaceAll(file, `"path":"main.shop.sessions","key"`, `"key"`),
 		"escapes":     strings.Replace(file, `"user":"Anna"`, `"\u0075ser":"\u0041nna"`, 1),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -200,6 +201,8 @@ func TestImport_NamesTheLineOfEachFault(t *testing.T) {
 		{lines[6], "", "line 4: this refers to the object 3, and no line has"},
 		{lines[6], lines[6] + lines[6], "line 8: the object 3 is defined in line 7 already"},
 		{lines[2], "", `line 3: this is a part of the object 2, and no earlier line has "id": 2`},
+		{`"path":"main.shop.sessions","key":"bert"`, `"path":"main.shop.former","key":"bert"`, `line 5: this is "in" the object 2, whose line 3 has another "path"`},
+		{`{"in":6,`, `{"in":6,"path":"main.shop.sessions",`, `line 11: this is "in" the object 6, whose line 10 has another "path"`},
 		{lines[12], "", "line 13: the object 7 lacks its elements from 0 on"},
 		{lines[13], lines[13] + lines[0], "line 15: this follows the last line"},
 		{lines[13], `{"error":"the hub has restarted"}`, `line 14: the export that wrote this file has failed: "the hub has restarted"`},
@@ -242,18 +245,20 @@ func TestImport_NamesTheLineOfEachFault(t *testing.T) {
 
 // An element that a filter has removed must not come back as a zero.
 func TestImport_ARowInOneLineKeepsItsLength(t *testing.T) {
-	const row = `"type":"[100]int","value":[1,2,3],"zeroes":97}`
-	file := imported(t, strings.NewReplacer(
-		`"cart":[1,2],"cart$spare":[3]`, `"cart":{"$ref":8,"$of":"[100]int","$len":3,"$cap":100}`,
-		`"cart":[]`, `"cart":{"$ref":8,"$of":"[100]int","$len":2,"$cap":100}`,
-		`{"end"`, `{"id":8,`+row+`{"end"`,
-	).Replace(shopFile(t))).export(t, func() {})
-	if !strings.Contains(file, row) {
-		t.Fatalf("the export lacks %s:\n%s", row, file)
-	}
+	for _, of := range []string{"[100]int", "(100)int"} {
+		row := `"type":"` + of + `","value":[1,2,3],"zeroes":97}`
+		file := imported(t, strings.NewReplacer(
+			`"cart":[1,2],"cart$spare":[3]`, `"cart":{"$ref":8,"$of":"`+of+`","$len":3,"$cap":100}`,
+			`"cart":[]`, `"cart":{"$ref":8,"$of":"`+of+`","$len":2,"$cap":100}`,
+			`{"end"`, `{"id":8,`+row+`{"end"`,
+		).Replace(shopFile(t))).export(t, func() {})
+		if !strings.Contains(file, row) {
+			t.Fatalf("the export lacks %s:\n%s", row, file)
+		}
 
-	if got := expectFault(t, `{"distgear":"state","version":1,`+strings.Replace(file, "[1,2,3]", "[1,3]", 1)); !strings.Contains(got, "must have 100 in all") {
-		t.Errorf("got %q", got)
+		if got := expectFault(t, `{"distgear":"state","version":1,`+strings.Replace(file, "[1,2,3]", "[1,3]", 1)); !strings.Contains(got, "must have 100 in all") {
+			t.Errorf("%s: got %q", of, got)
+		}
 	}
 }
 
