@@ -296,7 +296,12 @@ func TestStateHealth_DoctorNotesGrowth(t *testing.T) {
 func TestStateHealth_OutlivesATakeOver(t *testing.T) {
 	t.Parallel()
 	hubs := threeHubs(t)
-	writer := max(slices.IndexFunc(hubs, (*hub.Hub).Writer), 0)
+	var writer int
+	testkit.Eventually(t, "a writer", func() bool {
+		writer = slices.IndexFunc(hubs, (*hub.Hub).Writer)
+		return writer >= 0
+	})
+
 	w := newWard(t, relay.Config{Hub: hubs[(writer+1)%3].URL(), Build: "one", TTL: 3 * testkit.TTL})
 	w.crashInTurn("shop")
 	w.keepLock(w.join("shop"), 1)

@@ -453,12 +453,12 @@ func TestTrial_TakesTheServersPorts(t *testing.T) {
 	}
 	b.finish(0).expect(0)
 
+	// A child of a parallel test has all sockets of this process until its exec.
 	for _, at := range ports {
-		again, err := net.Listen("tcp", at)
-		if err != nil {
-			t.Fatal(err)
-		}
-		again.Close()
+		testkit.Eventually(t, at+" is free again", func() bool {
+			again, err := net.Listen("tcp", at)
+			return err == nil && again.Close() == nil
+		})
 	}
 }
 

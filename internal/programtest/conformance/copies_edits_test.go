@@ -86,7 +86,7 @@ type editedState struct {
 
 func (s editedState) call(method, rest, body string) []byte {
 	s.t.Helper()
-	for {
+	for deadline := time.Now().Add(testkit.Patience); ; {
 		request, err := http.NewRequestWithContext(s.t.Context(), method, s.url+rest, strings.NewReader(body))
 		must(s.t, err)
 		request.Header.Set("Content-Type", "application/json")
@@ -97,7 +97,7 @@ func (s editedState) call(method, rest, body string) []byte {
 		must(s.t, response.Body.Close())
 
 		// On an overloaded machine the copies may not pause in time, and nothing has happened then.
-		if bytes.Contains(answer, []byte("ry again")) && bytes.Contains(answer, []byte(`"never ran"`)) {
+		if bytes.Contains(answer, []byte("ry again")) && bytes.Contains(answer, []byte(`"never ran"`)) && time.Now().Before(deadline) {
 			continue
 		}
 		if response.StatusCode != http.StatusOK {

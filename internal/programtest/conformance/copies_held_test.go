@@ -197,7 +197,7 @@ func silentKeepersAreNamed(t *testing.T, s *watchedState) {
 	s.await(t, summarizeCopies,
 		fmt.Sprint("waiter/1 ", waiter.process.Pid, " serving"), fmt.Sprint("frozen/1 ", frozen.process.Pid, " serving"), fmt.Sprint("cut/1 ", cut.process.Pid, " serving"))
 
-	must(t, frozen.process.Signal(syscall.SIGSTOP))
+	stopAllThreads(frozen.process)
 	link.Cut()
 	waiter.expect(t, "write x", "ok")
 	waiter.expect(t, "write y", "ok")

@@ -236,7 +236,7 @@ func (m *mending) anEndlessTurnIsNamed() {
 // A frozen copy may still answer a client from its memory, so the change has to wait for its loss.
 func (m *mending) aFrozenCopyIsOutlasted() {
 	copies := m.startCopies(2)
-	must(m.t, copies[1].process.Signal(syscall.SIGSTOP))
+	stopAllThreads(copies[1].process)
 	testkit.Eventually(m.t, "the change", func() bool { return m.try("set", "main.shop.price.Mark", "1") == "" })
 	copies[0].expect(m.t, "write", "1")
 
