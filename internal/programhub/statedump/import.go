@@ -56,7 +56,7 @@ type importer struct {
 	shapeIndexes map[shape]uint32
 	undefined    int
 	dutyTables   map[uint64]bool
-	paths        map[uint32]uint64 // the hash of each that the line of an object has
+	paths        map[uint32]uint64 // by ID: the hash of the "path" in the line of an object
 
 	// seen has the line of each entry of a map with an ID, by a hash of both. The seed is new for each import, so a
 	// collision would not happen again.

@@ -117,7 +117,7 @@ func (c *CopyIdentity) describe() string {
 	switch {
 	case c.Name == "":
 		return "the holder's copy"
-	case c.Name == nameOfProcess(c.Process) && c.PID == 0: // an operator who is told to kill it must not pass that number to kill
+	case c.Name == nameOfProcess(c.Process) && c.PID == 0: // "process 2" would read like a process ID
 		return fmt.Sprintf("the copy of build %s that is listed as %q (that is not its process ID, which it does not report)", c.Build, c.Name)
 	case c.Host == "" || c.PID == 0:
 		return "the copy " + c.Name

@@ -34,13 +34,15 @@ func openKeptState(t *testing.T, dir string) relay.Config {
 	return relay.Config{Hub: h.URL(), Name: "kept", Build: "any"}
 }
 
-func keptStatesAreRead(t *testing.T, b builds) {
+// eachKeptState opens each packed state of a folder at a hub of its own, and calls check. With -fill it first lets store
+// fill a hub's directory, and packs that into the folder.
+func eachKeptState(t *testing.T, folder string, store func(t *testing.T, dir string), check func(*testing.T, relay.Config)) {
 	// The hub stops with the subtest, so its files do not change while they are packed.
-	if dir := t.TempDir(); *fillState != "" && t.Run("fill", func(t *testing.T) { storeStateToKeep(t, b.first, dir) }) {
-		compat.Pack(t, dir, filepath.Join(keptStates, *fillState))
+	if dir := t.TempDir(); *fillState != "" && t.Run("fill", func(t *testing.T) { store(t, dir) }) {
+		compat.Pack(t, dir, filepath.Join(folder, *fillState))
 	}
 
-	files, err := filepath.Glob(filepath.Join(keptStates, "*.tgz"))
+	files, err := filepath.Glob(filepath.Join(folder, "*.tgz"))
 	if len(files) == 0 {
 		t.Fatalf("no kept states: %v", err)
 	}
@@ -48,12 +50,18 @@ func keptStatesAreRead(t *testing.T, b builds) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			dir := t.TempDir()
 			compat.Unpack(t, file, dir)
-			state := openKeptState(t, dir)
-			imported := copyThroughGateway(t, state, "imported")
-			checkKeptState(t, b, state)
-			checkKeptState(t, b, imported)
+			check(t, openKeptState(t, dir))
 		})
 	}
+}
+
+func keptStatesAreRead(t *testing.T, b builds) {
+	store := func(t *testing.T, dir string) { storeStateToKeep(t, b.first, dir) }
+	eachKeptState(t, keptStates, store, func(t *testing.T, state relay.Config) {
+		imported := copyThroughGateway(t, state, "imported")
+		checkKeptState(t, b, state)
+		checkKeptState(t, b, imported)
+	})
 }
 
 func checkKeptState(t *testing.T, b builds, state relay.Config) {
@@ -104,37 +112,24 @@ func causeSnapshot(t *testing.T, hubURL string) {
 func TestCopies_KeptStatesOfOperators(t *testing.T) {
 	t.Parallel()
 	server := buildCopies(t, "testdata/copies/statistics")
-	if dir := t.TempDir(); *fillState != "" && t.Run("fill", func(t *testing.T) { storeOperatedState(t, server, dir) }) {
-		compat.Pack(t, dir, filepath.Join(operatedStates, *fillState))
-	}
+	store := func(t *testing.T, dir string) { storeOperatedState(t, server, dir) }
+	eachKeptState(t, operatedStates, store, func(t *testing.T, state relay.Config) {
+		// The answer to a dry run shows the old value. No copy has joined yet, so only the stored state says what is hidden.
+		answer := startGateway(t, state)("kept/set", []byte(`{"path":"c.visitors[1]","value":{},"dry_run":true}`))
+		if !bytes.Contains(answer, []byte("$hidden")) {
+			t.Errorf("the state has forgotten its hidden field: %s", answer)
+		}
 
-	files, err := filepath.Glob(filepath.Join(operatedStates, "*.tgz"))
-	if len(files) == 0 {
-		t.Fatalf("no kept states: %v", err)
-	}
-	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) {
-			dir := t.TempDir()
-			compat.Unpack(t, file, dir)
-			state := openKeptState(t, dir)
-
-			// The answer to a dry run shows the old value, and no copy of this release has told the hub what is hidden.
-			answer := startGateway(t, state)("kept/set", []byte(`{"path":"c.visitors[1]","value":{},"dry_run":true}`))
-			if !bytes.Contains(answer, []byte("$hidden")) {
-				t.Errorf("the state has forgotten its hidden field: %s", answer)
-			}
-
-			for name, want := range map[string]struct{ requests, name string }{
-				"kept": {"20", "late"}, "early import": {"10", "early"}, "late import": {"20", "late"},
-			} {
-				state.Name = name
-				c := server.withStateAt(state).start(t)
-				c.expect(t, "requests", want.requests)
-				c.expect(t, "name 7", want.name)
-				c.expect(t, "views 1", "1")
-			}
-		})
-	}
+		for name, want := range map[string]struct{ requests, name string }{
+			"kept": {"20", "late"}, "early import": {"10", "early"}, "late import": {"20", "late"},
+		} {
+			state.Name = name
+			c := server.withStateAt(state).start(t)
+			c.expect(t, "requests", want.requests)
+			c.expect(t, "name 7", want.name)
+			c.expect(t, "views 1", "1")
+		}
+	})
 }
 
 func storeOperatedState(t *testing.T, server copiedServer, dir string) {
