@@ -139,9 +139,10 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("newcoro", "dgBeforeCoroutine()"),
 		patch.AtStart("isSystemGoroutine", "if $1 == dgLink.g { return true }"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
-		patch.AtStart("goschedImpl", "dgDescheduled($1)"),
-		patch.AtStart("goyield_m", "dgDescheduled($1)"),
+		patch.AtStart("dropg", "dgDescheduled(getg().m.curg)"),
 		patch.AtStart("execute", "dgScheduled($1)"),
+		patch.AtStart("pidleput", "dgAdvanceIdleClock()"),
+		patch.AtStart("pidleget", "dgAdvanceIdleClock()"),
 		patch.AtStart("Gosched", "dgYield()"),
 		patch.AtStart("syscall_runtime_BeforeFork", "getg().dg.forks = true"),
 		patch.AtStart("syscall_runtime_AfterFork", "getg().dg.forks = false"),
@@ -166,7 +167,7 @@ func runtimeEdits() []patch.Edit {
 
 		// Lazy arrays.
 		patch.AddField("heapArena", "", "dgLazy dgArenaLazy; dgArrays dgArenaArrays"),
-		patch.AddField("m", "", "dgArrivals uint64"),
+		patch.AddField("m", "", "dgArrivals uint64; dgReading dgReading"),
 		patch.AtStart("sighandler", "if dgHandleFault($1, $2, $3, $4) { return }"),
 		patch.AtStart("vgetrandom", "DGFetchRange(uintptr(unsafe.Pointer(unsafe.SliceData($1))), uintptr(len($1)))"),
 		patch.AtStart("dwrite", "if !dgFetchRange(uintptr($1), $2) { dgExitWithoutChunks() }"), // of a heap dump

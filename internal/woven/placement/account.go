@@ -15,8 +15,14 @@ const (
 	// counts stakeShare times, so a site that keeps losing loses little.
 	stakeShare = 8
 
-	// Of its past work it may bet only one part in pastShare, because the program may be about to end.
-	pastShare = 16
+	// Of its past work it may bet one part in pastShare. Home bears less than half of a bet, so a program that ends
+	// at that very moment has lost about a tenth. With a debt of one part in debtShare the site bets no more.
+	pastShare = 4
+	debtShare = 16
+
+	// The data of a job's helpers is new in each job, so nothing is won by having moved it. Their site bets only
+	// one part in helperShare of the work at hand.
+	helperShare = 16
 
 	// The workers of a pool must be placed before they have had any work. For them a process has a fund
 	// of firstFund, and of one part in fundShare of its time.
@@ -45,9 +51,27 @@ type Shipment struct {
 	Cost       int64 // an estimate of the processor time that it takes to share what they lead to
 	Search     int64 // an estimate of the time that it took to find that out
 
-	// Lacking is not 0 if the budget was too small for the next goroutine. It is a lower bound of the
-	// budget that would have done.
+	// Lacking is not 0 if the budget was too small for the next goroutine. It is the budget that would have done
+	// if IsExact is set, and otherwise a lower bound of that.
 	Lacking int64
+	IsExact bool
+}
+
+// LimitOfSearch returns the cost at which a search ends that has a budget. It looks ahead, so that a site mostly
+// knows the cost of its data by the time that it has earned it.
+func LimitOfSearch(budget int64) int64 { return min(budget, Unlimited/2) * 2 }
+
+// budgetOfNextAttempt returns the budget below which no attempt should follow this one, or 0.
+func (shipped Shipment) budgetOfNextAttempt(budget int64) int64 {
+	switch {
+	case shipped.Goroutines > 0 || shipped.Lacking == 0:
+		return 0
+	case shipped.IsExact:
+		return shipped.Lacking
+	}
+
+	// A search is repeated from its start, so the budget must grow until that is worth it.
+	return max(shipped.Lacking, budget+searchShare*shipped.Search/2)
 }
 
 // An account has the work and the bets of a site.
@@ -61,7 +85,9 @@ type account struct {
 	largest   int64 // of its bets
 	travels   bool  // it has made a bet
 
-	lacking   int64 // see Shipment; no attempt is made with a smaller budget
+	// See Shipment. No attempt to send a waiting goroutine, or to move a running one, is made with a smaller budget.
+	lacking, lackingToMove int64
+
 	idled     int64 // see firstIdle
 	inspectAt int64 // the work from which Process.Inspect is due again
 
@@ -79,7 +105,7 @@ type trial struct {
 }
 
 // Lacking returns a lower bound of the cost of the goroutine that last proved too costly, or 0.
-func (a *account) Lacking() int64 { return a.lacking }
+func (a *account) Lacking() int64 { return max(a.lacking, a.lackingToMove) }
 
 func (a *account) debt() int64 { return max(a.spent-a.workAway, 0) }
 
@@ -89,6 +115,12 @@ func (a *account) noteFinished(work int64) {
 		a.typical = work
 	}
 	a.typical += (work - a.typical) / 4
+}
+
+// isDeepInDebt is for goroutines that are cheap to send and costly afterwards. Their site waits until it has earned
+// that. Those of its goroutines that still run have done so much work.
+func (a *account) isDeepInDebt(liveWork int64) bool {
+	return a.debt() > max((a.workHere+liveWork)/debtShare, a.largest+a.largest/2+firstFund)
 }
 
 // isOutgrownBy reports whether a goroutine has worked far longer than those that have finished, and for
@@ -133,9 +165,11 @@ func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 
 // budget returns what it may cost to send n goroutines of a site now.
 func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
-	// Goroutines may be cheap to send and costly afterwards. Then the site waits until it has earned that.
-	if s.debt() > max((s.workHere+live.worked)/pastShare, s.largest+s.largest/2+firstFund) {
+	if s.isDeepInDebt(live.worked) {
 		return 0
+	}
+	if s.Nested {
+		return max(int64(n)*s.typical, live.worked) / helperShare
 	}
 
 	fund := max(firstFund+(now-pl.firstAt)/fundShare-pl.debt-searchShare*pl.searched, 0)
@@ -157,13 +191,9 @@ func (pl *Placer) book(s *Site, shipped Shipment, budget int64) {
 		s.workAtBet, s.travels = s.workHere, true
 	}
 
-	// A search is repeated from its start, so the budget must grow until that is worth it.
-	s.lacking = 0
+	s.lacking = shipped.budgetOfNextAttempt(budget)
 	if shipped.Goroutines == 0 {
 		pl.searched += shipped.Search
-		if shipped.Lacking != 0 {
-			s.lacking = max(shipped.Lacking, budget+searchShare*shipped.Search)
-		}
 	}
 }
 

@@ -17,7 +17,7 @@ func TestAccount_AGoroutineTravelsOnceItsSiteHasEarnedTheCost(t *testing.T) {
 		want                   string
 	}{
 		{10, 1, 1, "here:1 2:1"},
-		{60, 300, 960, "here:1 2:1"},
+		{60, 240, 320, "here:1 2:1"},
 		{500, 1000, 1000, "here:2"},
 	} {
 		p := newProcess(1)
@@ -29,6 +29,18 @@ func TestAccount_AGoroutineTravelsOnceItsSiteHasEarnedTheCost(t *testing.T) {
 		if took < test.earliest || took > test.latest || p.searches > 8 {
 			t.Errorf("at a cost of %d ms it is placed after %d ms and %d searches", test.cost, took, p.searches)
 		}
+	}
+}
+
+// A helper's data is of no use to later jobs, so neither the fund nor the site's past work pays for it.
+func TestAccount_AHelperTravelsOnlyIfItsDataIsCheapForItsWork(t *testing.T) {
+	for cost, want := range map[int64]string{5 * millisecond / helperShare: "here:1 2:1", millisecond: "here:1"} {
+		p, helper := newProcess(1), heavy
+		helper.cost = cost
+		p.NoteIdle(2, 1)
+		p.launch(&Site{Nested: true, account: account{workHere: 100 * longestSaving}}, 2, helper)
+		p.after(probation, Moment{})
+		wantPlaces(t, p, want)
 	}
 }
 

@@ -1,12 +1,12 @@
 package placement
 
-// This file decides which running goroutines move to a member that has joined. A goroutine can move only at a
+// This file decides which running goroutines move to a process that is vacant. A goroutine can move only at a
 // synchronisation, so its site runs up a debt, and pays that goroutine by goroutine.
 
 import "github.com/distgear/distgear/internal/woven/pacer"
 
 const (
-	// balanceEvery is the least time between two looks for running goroutines that newcomers could have.
+	// balanceEvery is the least time between two looks for running goroutines that vacant processes could have.
 	balanceEvery = 200 * millisecond
 
 	// mostAttempts is how many synchronisations of a site's goroutines may pass without a move until a debt is void.
@@ -19,30 +19,36 @@ const (
 // vainSearchShare paces the searches behind running goroutines that then have to stay.
 var vainSearchShare = pacer.Share{Parts: 64}
 
-// A Balancer says when to offer running goroutines, and to which members. Only newcomers get any: another member
-// that is idle between two tasks counts as idle too, and workers would go back and forth. Its zero value is ready
+// A Balancer says when to offer running goroutines, and to which processes. Only vacant ones get any: a process
+// that waits between two tasks asks for goroutines too, and workers would go back and forth. Its zero value is ready
 // to use.
 type Balancer struct {
-	newcomers []uint32 // the members that have joined the running program, and have got no goroutine yet
-	lookAt    int64
+	vacant []uint32 // the processes that have just joined or have said so, and have got no goroutine since
+	lookAt int64
 }
 
-// NoteNewcomer records a member that has joined the running program.
-func (b *Balancer) NoteNewcomer(member uint32) { b.newcomers = append(b.newcomers, member) }
+// NoteVacancy records a process that has joined, or whose Vacancy has begun.
+func (b *Balancer) NoteVacancy(process uint32) {
+	b.Forget(process)
+	b.vacant = append(b.vacant, process)
+}
 
-// Forget ends a member's time as a newcomer, because it has work or is gone.
-func (b *Balancer) Forget(member uint32) {
-	kept := b.newcomers[:0]
-	for _, each := range b.newcomers {
-		if each != member {
+// Forget ends the vacancy of a process, because it has work or is gone.
+func (b *Balancer) Forget(process uint32) {
+	kept := b.vacant[:0]
+	for _, each := range b.vacant {
+		if each != process {
 			kept = append(kept, each)
 		}
 	}
-	b.newcomers = kept
+	b.vacant = kept
 }
 
-// Newcomers returns them in the order of their arrival. The list is valid until the next Forget.
-func (b *Balancer) Newcomers() []uint32 { return b.newcomers }
+// ForgetAll is for the end of a rest, in which the members were idle on purpose.
+func (b *Balancer) ForgetAll() { b.vacant = nil }
+
+// Vacant returns the vacant processes, the longest first. The list is valid until the next change.
+func (b *Balancer) Vacant() []uint32 { return b.vacant }
 
 // LookSoon makes the next look due at once, for a member that has become ready.
 func (b *Balancer) LookSoon() { b.lookAt = 0 }
@@ -67,11 +73,18 @@ type goroutineDebt struct {
 	goroutines, attempts int
 }
 
-// Offer replaces what a site owes a member by what the site can spare for the member's idle processors.
-func (pl *Placer) Offer(p Process, s *Site, member uint32, processors int) {
-	s.keepDebts(func(d goroutineDebt) bool { return d.to != member })
-	if n := pl.surplus(p, s, processors); n > 0 {
-		s.owed = append(s.owed, goroutineDebt{to: member, goroutines: n})
+// Offer replaces what a site owes by what it can spare for the idle processors of the vacant processes.
+func (pl *Placer) Offer(p Process, s *Site, vacant []uint32) {
+	all := 0
+	for _, process := range vacant {
+		all += pl.IdleProcessorsOf(process)
+	}
+
+	for _, process := range vacant {
+		s.keepDebts(func(d goroutineDebt) bool { return d.to != process })
+		if n := pl.surplus(p, s, pl.IdleProcessorsOf(process), all); n > 0 {
+			s.owed = append(s.owed, goroutineDebt{to: process, goroutines: n})
+		}
 	}
 }
 
@@ -108,6 +121,7 @@ func (pl *Placer) Pay(s *Site, member uint32) {
 		}
 	}
 	pl.NoteIdle(member, 0)
+	s.travels, s.lackingToMove = true, 0
 }
 
 // CancelDebts is for a site whose goroutines cannot move.

@@ -27,23 +27,23 @@ func TestBalancer_BeginsLook(t *testing.T) {
 	}
 }
 
-func TestBalancer_Newcomers(t *testing.T) {
+func TestBalancer_Vacant(t *testing.T) {
 	var b Balancer
-	for _, member := range []uint32{5, 3, 4} {
-		b.NoteNewcomer(member)
+	for _, member := range []uint32{5, 3, 4, 4} {
+		b.NoteVacancy(member)
 	}
 	b.Forget(3)
 	b.Forget(9)
-	if want := []uint32{5, 4}; !slices.Equal(b.Newcomers(), want) {
-		t.Errorf("the newcomers are %v, want %v", b.Newcomers(), want)
+	if want := []uint32{5, 4}; !slices.Equal(b.Vacant(), want) {
+		t.Errorf("the vacant processes are %v, want %v", b.Vacant(), want)
 	}
 }
 
 // indebted returns a site that owes two goroutines to the idle member 2.
 func indebted() (*Placer, *Site) {
-	pl, s := new(Placer), &Site{Live: 6}
+	pl, s := new(Placer), &Site{Live: 6, account: busy}
 	pl.NoteIdle(2, 1)
-	pl.Offer(twoProcessors{}, s, 2, 1)
+	pl.Offer(twoProcessors{}, s, []uint32{2})
 	return pl, s
 }
 
@@ -71,8 +71,12 @@ func TestCreditor(t *testing.T) {
 		{"that has just been paid", func(pl *Placer, s *Site) { pl.Pay(s, 2) }, 0, true},
 		{"and is idle again", pay, 2, true},
 		{"all is paid", func(pl *Placer, s *Site) { pay(pl, s); pay(pl, s) }, 0, false},
-		{"a second offer replaces the first", func(pl *Placer, s *Site) { pl.Offer(twoProcessors{}, s, 2, 1); pay(pl, s); pay(pl, s) }, 0, false},
-		{"another member is idle", func(pl *Placer, s *Site) { pl.NoteIdle(2, 0); pl.NoteIdle(3, 1); pl.Offer(twoProcessors{}, s, 3, 1) }, 3, true},
+		{"a second offer replaces the first", func(pl *Placer, s *Site) { pl.Offer(twoProcessors{}, s, []uint32{2}); pay(pl, s); pay(pl, s) }, 0, false},
+		{"another member is idle", func(pl *Placer, s *Site) {
+			pl.NoteIdle(2, 0)
+			pl.NoteIdle(3, 1)
+			pl.Offer(twoProcessors{}, s, []uint32{3})
+		}, 3, true},
 		{"the last attempt", attempt(mostAttempts - 1), 2, true},
 		{"too many attempts", attempt(mostAttempts), 0, false},
 		{"a payment renews them", func(pl *Placer, s *Site) { attempt(mostAttempts)(pl, s); pay(pl, s) }, 2, true},

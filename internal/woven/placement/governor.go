@@ -112,21 +112,22 @@ func (g *Governor) Review(m Moment, yields int64) (again int64, whenIdle bool) {
 	return min(g.restUntil, m.Now+timeSlice), !m.SomeIdle
 }
 
-// WordWaits measures the processor time that a process loses while its goroutines wait for the tokens of locks
-// and atomic words. Its zero value is ready to use.
+// WordWaits measures for how long processors are idle while goroutines wait for the tokens of locks and atomic
+// words. Its zero value is ready to use.
 type WordWaits struct {
 	goroutines int
 	since      int64 // when their number last changed
+	idleTime   int64 // of the processors, up to then
 	unclaimed  int64
 }
 
 // Count changes the number of waiting goroutines, and returns the time that was lost since the last change. Each
-// of them has kept a processor from working, as far as there are any.
-func (w *WordWaits) Count(delta int, now int64, processors int) (lost int64) {
-	lost = int64(min(w.goroutines, processors)) * (now - w.since)
+// of them could have kept one processor busy. idleTime is the sum of the processors' idle times so far.
+func (w *WordWaits) Count(delta int, now, idleTime int64) (lost int64) {
+	lost = min(int64(w.goroutines)*(now-w.since), idleTime-w.idleTime)
 	w.unclaimed += lost
 	w.goroutines += delta
-	w.since = now
+	w.since, w.idleTime = now, idleTime
 	return lost
 }
 

@@ -76,13 +76,13 @@ func TestGovernor_ARestEnds(t *testing.T) {
 	}
 }
 
-func TestWordWaits_LoseAtMostAllProcessors(t *testing.T) {
+func TestWordWaits_LoseOnlyIdleTime(t *testing.T) {
 	var w WordWaits
 	for i, step := range []struct {
-		delta     int
-		now, lost int64
-	}{{1, 100, 0}, {1, 110, 10}, {1, 120, 20}, {-3, 130, 20}, {1, 500, 0}} {
-		if lost := w.Count(step.delta, step.now, 2); lost != step.lost {
+		delta               int
+		now, idleTime, lost int64
+	}{{1, 100, 50, 0}, {1, 110, 70, 10}, {1, 120, 90, 20}, {-2, 130, 110, 20}, {-1, 140, 110, 0}, {1, 500, 800, 0}} {
+		if lost := w.Count(step.delta, step.now, step.idleTime); lost != step.lost {
 			t.Errorf("step %d has lost %d, want %d", i, lost, step.lost)
 		}
 	}

@@ -65,9 +65,9 @@ func (c Counts) verdict(ends int64) Verdict {
 
 // A Measurement is what was observed of one goroutine.
 type Measurement struct {
-	Worked  int64  // the time in which it ran, slept or was in a system call
+	Worked  int64  // the CPU time of the goroutine, its helpers and its child processes
 	Counted Counts // of a probe; the counting may have ended before the goroutine
-	Working bool   // it has begun and not ended, and waits for no other goroutine
+	Working bool   // it has begun and not ended, and waits for nothing but a processor
 	Done    bool
 }
 

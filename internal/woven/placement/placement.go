@@ -12,16 +12,18 @@
 //     get their share, as far as the site's work pays for moving their data (account.go), and the
 //     rest start as processors become idle.
 //  4. Goroutines may depend on each other, so each starts in the end, even if no processor is idle.
-//  5. Home goes on weighing the work of other processes against what they cost it (governor.go).
+//  5. The helpers of a job start at once, unless a process has no work and no job can go there.
+//  6. Running goroutines move to a process that stays without work (vacancy.go, debts.go).
+//  7. Home goes on weighing the work of other processes against what they cost it (governor.go).
 //
-// The other decisions on cost are here too: which running goroutines a new member gets (debts.go), which
-// results are too heavy (results.go), and when checkpoints pause (credit.go). costs.go has all estimates.
+// The other decisions on cost are here too: which results are too heavy (results.go), and when checkpoints
+// pause (credit.go). costs.go has all estimates, and hindrance.go says why goroutines have stayed.
 //
 // The user's settings override this for the go statements that they name: see Statement.
 //
 // The Placer starts or sends each goroutine exactly once, and those that wait at one site in the
 // order of their arrival. It is not safe for concurrent use. Times are nanoseconds on any clock
-// that does not run backwards and does not show 0.
+// that does not run backwards and does not show 0. Work and costs are nanoseconds of CPU time.
 package placement
 
 // Home is the number of the process in which the program began.
@@ -93,6 +95,7 @@ type Process interface {
 type Situation struct {
 	Leaving bool     // the process was asked to leave the program
 	Serial  bool     // the program has chosen that one goroutine runs at a time
+	Helps   bool     // the goroutine is to stay with the job that starts it
 	Others  []uint32 // the other processes that are ready for goroutines
 }
 
@@ -167,6 +170,8 @@ func (pl *Placer) Place(p Process, s *Site, g Goroutine, here Situation) {
 		s.start(p, g) // it has been dealt already
 	case s.Spread:
 		pl.deal(p, s, g, here.Others)
+	case here.Helps:
+		s.start(p, g)
 	case len(s.waiting) == 0 && (s.Live < p.Processors() || s.startsAtOnce()):
 		s.start(p, g)
 	default:
@@ -246,6 +251,7 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 	}
 
 	live := s.judge(m.Now)
+	s.sawIdle = s.sawIdle || len(pl.idle) > 0
 	if len(pl.idle) > 0 && !s.AtHome && pl.inspect(p, s, live, m.Now) {
 		live = s.judge(m.Now)
 	}

@@ -33,6 +33,8 @@ func TestPlace(t *testing.T) {
 		{"a guest is not dealt again", Site{Spread: true}, Situation{Others: others}, goroutine{guest: true}, "here:6"},
 		{"an anchor overrides spread", Site{Spread: true}, Situation{Others: others}, goroutine{anchored: true}, "here:6"},
 		{"serial overrides spread", Site{Spread: true}, Situation{Serial: true, Others: others}, heavy, "here:6"},
+		{"helpers all start", Site{}, Situation{Helps: true, Others: others}, heavy, "here:6"},
+		{"spread overrides helping", Site{Spread: true}, Situation{Helps: true, Others: others}, heavy, "here:2 2:2 3:2"},
 		{"leaving", Site{}, Situation{Leaving: true, Others: others}, chatty, "here:0 1:6"},
 		{"leaving overrides serial", Site{}, Situation{Leaving: true, Serial: true}, heavy, "here:0 1:6"},
 		{"at home overrides leaving", Site{AtHome: true}, Situation{Leaving: true}, heavy, "here:6"},

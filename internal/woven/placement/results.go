@@ -38,9 +38,24 @@ func (s *Site) JudgeResult(cost, work int64) (isCostly bool) {
 		s.results.harmless++
 		return false
 	}
+	s.returnGuests(cost)
+	return true
+}
+
+// JudgeCheckpoint is JudgeResult for a checkpoint. What a goroutine has built in so little work is likely to be its
+// result, and the checkpoint shows that before the member has begun many more. A worker's buffers cost as much in
+// its first checkpoint, but its siblings do not wait here: a pool has about one worker for each processor.
+func (s *Site) JudgeCheckpoint(cost, work int64) (isCostly bool) {
+	if len(s.waiting) == 0 || cost < work+millisecond {
+		return false
+	}
+	s.returnGuests(cost)
+	return true
+}
+
+func (s *Site) returnGuests(cost int64) {
 	s.ReturnsGuests = s.Waits
 	s.results.foreseen += cost
-	return true
 }
 
 // TakeForeseen returns the cost of the costly results since its last call, for home's Placer.ForeseeCost.

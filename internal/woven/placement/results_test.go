@@ -42,3 +42,17 @@ func TestSite_WeighsASampleOfHarmlessResults(t *testing.T) {
 		t.Errorf("weighed the results %v, want the first ones and %v", weighed, want)
 	}
 }
+
+func TestSite_JudgeCheckpoint(t *testing.T) {
+	const work = 5 * millisecond
+	for _, test := range []struct {
+		cost    int64
+		waiting int
+		want    bool
+	}{{work, 3, false}, {2 * work, 3, true}, {2 * work, 0, false}} {
+		s := Site{Waits: test.waiting > 0, waiting: make([]Goroutine, test.waiting)}
+		if s.JudgeCheckpoint(test.cost, work) != test.want || s.ReturnsGuests != test.want {
+			t.Errorf("at a cost of %d with %d waiting, guests return: %v", test.cost, test.waiting, s.ReturnsGuests)
+		}
+	}
+}

@@ -1,6 +1,6 @@
 package placement
 
-// This file places goroutines that have begun: those of a member that is gone, and those for a new member.
+// This file places goroutines that have begun: those of a member that is gone, and those for a vacant process.
 
 // Resume starts a goroutine that has begun in another process. It cannot wait, because it may hold a lock.
 func (pl *Placer) Resume(p Process, s *Site, g Goroutine) { s.start(p, g) }
@@ -30,16 +30,20 @@ func (pl *Placer) IdleProcessorsOf(process uint32) int {
 	return 0
 }
 
-// surplus returns how many running goroutines of a site are to move to a new member with some processors.
-func (pl *Placer) surplus(p Process, s *Site, processors int) int {
+// surplus returns how many running goroutines of a site are to move to a process with some idle processors. All
+// vacant processes together have so many.
+func (pl *Placer) surplus(p Process, s *Site, processors, vacant int) int {
 	own := p.Processors()
-	if s.Live <= own || s.AtHome || len(s.waiting) >= processors {
+	if s.Live <= own || s.AtHome || processors == 0 || len(s.waiting) >= vacant {
 		return 0 // a goroutine that has not begun travels more cheaply
 	}
-	if s.judge(p.Now()); !s.Spread && (s.verdict.Stays() || pl.Resting) {
-		return 0
+	if !s.Spread {
+		budget := pl.BudgetOfMove(p, s)
+		if s.verdict.Stays() || pl.Resting || budget == 0 || budget < max(s.lacking, s.lackingToMove) {
+			return 0
+		}
 	}
-	return min(s.Live-own, max(s.Live*processors/(own+processors), 1))
+	return min(s.Live-own, max(s.Live*processors/(own+vacant), 1))
 }
 
 // BudgetOfMove returns what it may cost to share all that a running goroutine leads to.
@@ -47,5 +51,16 @@ func (pl *Placer) BudgetOfMove(p Process, s *Site) int64 {
 	if s.Spread {
 		return Unlimited
 	}
-	return pl.budget(s, s.judge(p.Now()), 1, p.Now())
+
+	// The goroutine is likely to go on for as long as it has run, or as its siblings did. The site's past work says
+	// nothing about that.
+	live := s.judge(p.Now())
+	return min(pl.budget(s, live, 1, p.Now()), max(live.worked, s.typical)/pastShare)
+}
+
+// BookMove enters an attempt to move a running goroutine, which had a budget.
+func (pl *Placer) BookMove(s *Site, shipped Shipment, budget int64) {
+	pl.ForeseeCost(s, shipped.Cost)
+	s.largest = max(s.largest, shipped.Cost)
+	s.lackingToMove = shipped.budgetOfNextAttempt(budget)
 }

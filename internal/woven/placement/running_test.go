@@ -25,20 +25,62 @@ type twoProcessors struct{ Process }
 func (twoProcessors) Processors() int { return 2 }
 func (twoProcessors) Now() int64      { return 1 }
 
+// busy is the account of a site whose goroutines have worked for a second each.
+var busy = account{typical: 1000 * millisecond, workHere: 4000 * millisecond}
+
 func TestSurplus(t *testing.T) {
+	saving := busy
+	saving.lackingToMove = busy.typical
+
 	for name, test := range map[string]struct {
-		site             Site
-		processors, want int
+		site                     Site
+		processors, vacant, want int
 	}{
-		"by processors":       {Site{Live: 12}, 1, 4},
-		"keeps its own busy":  {Site{Live: 3}, 16, 1},
-		"none to spare":       {Site{Live: 2}, 2, 0},
-		"anchored":            {Site{Live: 12, AtHome: true}, 2, 0},
-		"synchronising":       {Site{Live: 12, verdict: Locking}, 2, 0},
-		"some have not begun": {Site{Live: 12, waiting: make([]Goroutine, 2)}, 2, 0},
+		"by processors":        {Site{Live: 12, account: busy}, 1, 1, 4},
+		"among several":        {Site{Live: 12, account: busy}, 1, 4, 2},
+		"keeps its own busy":   {Site{Live: 3, account: busy}, 16, 16, 1},
+		"none to spare":        {Site{Live: 2, account: busy}, 2, 2, 0},
+		"anchored":             {Site{Live: 12, account: busy, AtHome: true}, 2, 2, 0},
+		"synchronising":        {Site{Live: 12, account: busy, verdict: Locking}, 2, 2, 0},
+		"some have not begun":  {Site{Live: 12, account: busy, waiting: make([]Goroutine, 2)}, 2, 2, 0},
+		"has not worked yet":   {Site{Live: 12}, 2, 2, 0},
+		"still saves for data": {Site{Live: 12, account: saving}, 2, 2, 0},
 	} {
-		if got := new(Placer).surplus(twoProcessors{}, &test.site, test.processors); got != test.want {
+		if got := new(Placer).surplus(twoProcessors{}, &test.site, test.processors, test.vacant); got != test.want {
 			t.Errorf("%s: %d goroutines move, want %d", name, got, test.want)
 		}
+	}
+}
+
+// The workers of a pool have all started at home, because their data was too costly in the first second.
+func TestOffer_APoolSpreadsOnceItHasPaidForItsData(t *testing.T) {
+	const cost = 600 * millisecond
+	p, s := newProcess(1), new(Site)
+	p.NoteIdle(2, 1)
+	workers := p.launch(s, 2, goroutine{cost: cost})
+	worked := runUntilPlaced(p, workers[0], 0)
+	wantPlaces(t, p, "here:2")
+
+	attempts := 0
+	for ; worked < 100*cost; worked += balanceEvery {
+		workers[0].work(balanceEvery/2, 0)
+		workers[1].work(balanceEvery/2, 0)
+		p.now += balanceEvery
+		if p.Offer(p, s, []uint32{2}); !s.OwesGoroutines() {
+			continue
+		}
+
+		attempts++
+		budget := p.BudgetOfMove(p, s)
+		if cost <= budget {
+			break
+		}
+		limit := LimitOfSearch(budget)
+		p.BookMove(s, Shipment{Lacking: min(cost, limit+1), IsExact: cost <= limit}, budget)
+		s.CancelDebts()
+	}
+
+	if worked < pastShare*cost-balanceEvery || worked > pastShare*cost || attempts > 3 {
+		t.Errorf("a worker moves after %d ms of work, at attempt %d", worked/millisecond, attempts)
 	}
 }

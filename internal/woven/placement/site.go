@@ -14,7 +14,7 @@ const (
 )
 
 // A Site is the state of one go statement in one process. Its zero value is ready to use. The
-// process sets AtHome, Spread, Searched, FewLocks and ReturnsGuests; AtHome and Searched are never cleared.
+// process sets AtHome, Spread, Searched, FewLocks, Nested and ReturnsGuests; AtHome and Searched are never cleared.
 type Site struct {
 	AtHome bool // its goroutines stay in the process that starts them; this overrides Spread
 	Spread bool // its goroutines go to all processes in turn, unmeasured
@@ -25,6 +25,9 @@ type Site struct {
 
 	// FewLocks is set if its probes use the same few locks and atomic words again and again.
 	FewLocks bool
+
+	// Nested is set if its latest goroutine is the helper of a job: see RunsJobs.
+	Nested bool
 
 	// ReturnsGuests makes the next PlaceWaiting send the waiting guests home, and is cleared by it.
 	ReturnsGuests bool
@@ -38,6 +41,9 @@ type Site struct {
 
 	// Held is set once any of its goroutines has had to wait.
 	Held bool
+
+	wasCrowded bool // more of its goroutines have run at once than there are processors
+	sawIdle    bool // another process has asked for goroutines while some waited
 
 	waiting      []Goroutine // not begun, the oldest first
 	waitingSince int64       // when Waits was set
@@ -63,6 +69,16 @@ type Site struct {
 // Verdict returns the verdict on the site's goroutines, as of the last look at its probes, and what it
 // rests on.
 func (s *Site) Verdict() (Verdict, Counts) { return s.verdict, s.counts }
+
+// RunsJobs reports whether the site's goroutines are jobs: several work side by side, and could do so in several
+// processes. The goroutines that a job starts are its helpers. They use the job's private data, so it is far cheaper
+// to send whole jobs than their helpers.
+func (s *Site) RunsJobs() bool {
+	return !s.AtHome && (s.Spread || !s.verdict.Stays() && (s.Live+len(s.waiting) > 1 || s.travels))
+}
+
+// CanFillProcesses reports whether goroutines of the site wait, and can go to any process that has no work.
+func (s *Site) CanFillProcesses() bool { return len(s.waiting) > 0 && s.lacking == 0 }
 
 // Arrived returns the number of goroutines for which SkipsWatching was called.
 func (s *Site) Arrived() int { return s.arrived }
@@ -122,6 +138,7 @@ func (s *Site) next() Goroutine {
 func (s *Site) start(p Process, g Goroutine) {
 	s.noteBegun()
 	s.Live++
+	s.wasCrowded = s.wasCrowded || s.Live > p.Processors()
 	s.started++
 	s.watched++
 	s.lastStarted, s.startedAt = g, p.Now()
@@ -166,17 +183,17 @@ func (s *Site) adoptProbe(g Goroutine) bool {
 	return true
 }
 
-// A sighting is what the probes that have not ended are doing.
+// A sighting is what the goroutines that have not ended are doing, going by the probes among them.
 type sighting struct {
 	worked  int64 // by all of them
-	longest int64 // the most that one has worked which is still working
+	longest int64 // the most that a probe has worked which is still working
 }
 
 // judge updates the verdict from the work of all probes together, so one heavy goroutine outweighs
 // several tiny ones. Without votes the verdict stays as it is.
 func (s *Site) judge(now int64) (live sighting) {
 	var sum Counts
-	var votes, ends int64
+	var votes, ends, running int64
 	for i := range s.probes {
 		p := &s.probes[i]
 		if p.Goroutine == nil {
@@ -188,6 +205,7 @@ func (s *Site) judge(now int64) (live sighting) {
 			ends++
 		} else {
 			live.worked += m.Worked
+			running++
 		}
 		if m.Working {
 			live.longest = max(live.longest, m.Worked)
@@ -200,6 +218,9 @@ func (s *Site) judge(now int64) (live sighting) {
 
 	if votes > 0 {
 		s.verdict, s.counts = sum.verdict(ends), sum
+	}
+	if running == probeCount {
+		live.worked = live.worked / running * max(int64(s.Live), running)
 	}
 	return live
 }

@@ -19,6 +19,7 @@ var _ [unsafe.Sizeof(scase{})]byte = [unsafe.Sizeof(DGCase{})]byte{}
 func makechan(t *chantype, size int) *hchan {
 	c := makechanNative(t, size)
 	*dgTagAt(uintptr(unsafe.Pointer(c))) = dgTagFor(DGChannelType())
+	dgNoteMaker(c)
 	if DGOwnsShutdown && dgIsOfExchange(sys.GetCallerPC()) {
 		c.dgKind = dgOfExchange
 	}

@@ -224,7 +224,7 @@ func dgHandleFault(signal uint32, info *siginfo, context unsafe.Pointer, gp *g) 
 		return false
 	}
 
-	mp, began := getg().m, nanotime()
+	mp, began := getg().m, dgBeforeFetch()
 	dgLazy.lock.lock()
 	span := dgLazySpanOf(c.fault())
 	ok := span == nil || span.dgFetchAround(span.dgChunkAt(c.fault()))
@@ -323,7 +323,7 @@ func dgFetchRange(start, size uintptr) bool {
 		}
 
 		// A mere number keeps no array alive, so the span is looked up again.
-		began := nanotime()
+		began := dgBeforeFetch()
 		dgLazy.lock.lock()
 		ok := true
 		if span := dgLazySpanOf(at); span != nil {

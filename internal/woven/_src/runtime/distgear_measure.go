@@ -1,6 +1,6 @@
 package runtime
 
-// This file measures goroutines for placement: how long they work, and how often and on what a few of
+// This file measures goroutines for placement: the CPU time of their work, and how often and on what a few of
 // them synchronise. A goroutine and its scheduler update the numbers without a lock, and the upper half
 // reads them at any time. So they may not fit together; they only guide placement.
 
@@ -10,7 +10,10 @@ const (
 	// Measuring slows a goroutine down that synchronises all the time. Unless its numbers are needed, the
 	// timing ends after dgEnoughWaits, and the counting after dgEnoughWork nanoseconds.
 	dgEnoughWaits = 1024
-	dgEnoughWork  = 10e6
+	dgEnoughWork  = 25e6
+
+	// A goroutine that is in a system call so many nanoseconds after it got its thread is taken to wait there.
+	dgLongCall = 1e6
 
 	// A goroutine that has worked so many nanoseconds for each of those waits hardly notices the timing.
 	dgAmpleWork = 10e3
@@ -36,10 +39,14 @@ type dgMeasurement struct {
 	Needed  *bool    // unless nil, timing and counting go on while this is set
 	Probe   *DGProbe // nil unless synchronisations are counted
 
-	worked    int64 // nanoseconds before since
-	since     int64 // 0 unless it works
-	preempted bool
-	waits     int32
+	worked  int64       // the CPU time before stretch, in nanoseconds
+	stretch DGStopwatch // runs while the goroutine has a thread
+	isIdle  bool        // it waits for another goroutine, a timer or the network
+	waits   int32
+
+	// ownChannels are the latest channels that it has made. Their addresses keep nothing alive.
+	ownChannels  [4]uintptr
+	madeChannels uint8
 }
 
 // DGSyncKind is a kind of operation that would need another process.
@@ -57,7 +64,10 @@ type DGProbe struct {
 	Syncs   [DGCalling + 1]DGSyncs
 	Callers bool // the samples say where they were taken
 
-	endedAfter int64 // the goroutine's work when the counting ended, or 0
+	// The counting has gaps. These are amounts of the goroutine's work.
+	endedAfter   int64 // when the counting ended, or 0 while it goes on
+	resumedAfter int64 // when it last began
+	skipped      int64 // in the gaps before that
 }
 
 // DGSyncs are the operations of one kind.
@@ -86,25 +96,32 @@ func (s *DGSyncs) Samples() []DGSample {
 // Work returns the part of a goroutine's work in which its synchronisations were counted.
 func (p *DGProbe) Work(worked int64) int64 {
 	if p.endedAfter != 0 {
-		return p.endedAfter
+		worked = p.endedAfter
 	}
-	return worked
+	return worked - p.skipped
 }
 
-// Worked returns the work of a goroutine that has ended, in nanoseconds.
-func (m *dgMeasurement) Worked() int64 { return m.worked }
+// Worked returns the goroutine's CPU time so far, in nanoseconds.
+func (m *dgMeasurement) Worked() int64 { return m.worked + m.stretch.Elapsed() }
 
-// WorkedUntil returns the time in which the goroutine has run, slept or been in a system call.
-func (m *dgMeasurement) WorkedUntil(now int64) int64 {
-	worked, since := m.worked, m.since
-	if since != 0 && now > since {
-		worked += now - since
+// IsWorking reports whether a goroutine that has not ended works, or only waits for a processor to go on.
+func (t *DGTask) IsWorking() bool {
+	if !t.Timed || t.g == nil || t.isIdle {
+		return false
 	}
-	return worked
+	return readgstatus(t.g)&^_Gscan != _Gsyscall || nanotime()-t.stretch.at < dgLongCall
 }
 
-// IsWorking reports whether the goroutine works, or only waits for a processor to go on.
-func (m *dgMeasurement) IsWorking() bool { return m.since != 0 || m.preempted }
+// ResumeMeasuring lets a probe that has begun, and has not ended, be timed and counted for a while again.
+func (t *DGTask) ResumeMeasuring() {
+	t.Timed, t.waits = true, 0
+	if p := t.Probe; p.endedAfter != 0 {
+		p.resumedAfter = t.Worked()
+		p.skipped += p.resumedAfter - p.endedAfter
+		p.endedAfter = 0
+		t.g.dg.probe = t
+	}
+}
 
 // AwaitsCoroutine reports whether the goroutine has switched to an iterator of iter.Pull. That time counts as
 // its work, also while the iterator is blocked.
@@ -113,93 +130,101 @@ func (t *DGTask) AwaitsCoroutine() bool {
 }
 
 // Discount takes a short time out of the calling goroutine's work, which the upper half has used.
-func (m *dgMeasurement) Discount(time int64) {
-	if m.since != 0 {
-		m.since += time
-	}
-}
+func (m *dgMeasurement) Discount(time int64) { m.stretch.cpu += time }
 
-// dgDiscountFetch takes the wait for chunks out of the work of this thread's goroutine, which cannot have been
-// preempted since began. The goroutine would not have waited in the process that has the array.
-func dgDiscountFetch(began int64) {
+// dgBeforeFetch and dgDiscountFetch take the fetching of chunks out of the work of this thread's goroutine, which
+// cannot be preempted in between. The goroutine would not have fetched in the process that has the array.
+func dgBeforeFetch() (cpu int64) { return dgCPUOfThread(getg().m.procid) }
+
+func dgDiscountFetch(before int64) {
 	if gp := getg().m.curg; gp != nil && gp.dg.task != nil {
-		gp.dg.task.Discount(nanotime() - began)
+		gp.dg.task.Discount(dgCPUOfThread(getg().m.procid) - before)
 	}
 }
 
-// ResetWork sets the calling goroutine's work back to what WorkedUntil has returned. Discount would not
+// ResetWork sets the calling goroutine's work back to what Worked has returned. Discount would not
 // do for a long time, of which a preemption has added a part to worked.
 func (m *dgMeasurement) ResetWork(worked int64) {
-	if m.since != 0 {
-		m.worked, m.since = worked, nanotime()
+	if m.stretch.thread != 0 {
+		mp := acquirem()
+		m.worked, m.stretch = worked, DGStartStopwatch()
+		releasem(mp)
 	}
 }
 
 func (m *dgMeasurement) isNeeded() bool { return m.Needed != nil && *m.Needed }
 
-func (m *dgMeasurement) pause() {
-	if since := m.since; since != 0 {
-		m.since = 0
-		m.worked += max(nanotime()-since, 1)
+// pause ends the present stretch of work, and returns its CPU time.
+func (m *dgMeasurement) pause() (cpu int64) {
+	if stretch := m.stretch; stretch.thread != 0 {
+		m.stretch.thread = 0
+		cpu = max(stretch.Elapsed(), 1)
+		m.worked += cpu
 	}
+	return cpu
 }
 
 func (t *DGTask) beginMeasuring() {
-	if t.Timed {
-		t.since = nanotime()
-	}
+	mp := acquirem()
+	dgScheduled(getg())
+	releasem(mp)
+
 	if t.Probe != nil {
 		getg().dg.probe = t
 	}
 }
 
 func (t *DGTask) endMeasuring() {
+	mp := acquirem()
 	t.pause()
 	t.Timed = false
+	releasem(mp)
 	getg().dg.probe = nil
 }
 
 // endCounting has no write barrier, which is not allowed everywhere. dg.task keeps the task alive.
 func (t *DGTask) endCounting() {
 	if gp := getg(); gp.dg.probe != nil && t.Probe != nil && !t.summoned {
-		t.Probe.endedAfter = t.WorkedUntil(nanotime())
+		t.Probe.endedAfter = t.Worked()
 		*(*uintptr)(unsafe.Pointer(&gp.dg.probe)) = 0
 	}
 }
 
 func gopark(unlockf func(*g, unsafe.Pointer) bool, lock unsafe.Pointer, reason waitReason, traceReason traceBlockReason, traceskip int) {
 	task := getg().dg.task
-	if task == nil || !task.Timed || !dgWaitsForGoroutine(reason) {
+	if task == nil || !task.Timed || !dgWaitsForGoroutine(reason) && reason != waitReasonSleep && reason != waitReasonIOWait {
 		goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
 		return
 	}
 
-	task.pause()
+	task.isIdle = true
 	goparkNative(unlockf, lock, reason, traceReason, traceskip+1)
+	task.isIdle = false
 	if task.waits < dgEnoughWaits {
 		task.waits++
 	} else if !task.isNeeded() {
 		task.endCounting()
 		task.Timed = task.Lasting || task.Shown && task.worked > dgEnoughWaits*dgAmpleWork
 	}
-	if task.Timed {
-		task.since = nanotime()
-	}
 }
 
-// dgDescheduled is called for a goroutine that loses its processor although it could go on.
+// dgDescheduled is called for every goroutine that loses its thread.
 func dgDescheduled(gp *g) {
-	if task := gp.dg.task; task != nil && task.since != 0 {
-		task.preempted = true
-		task.pause()
+	task := gp.dg.task
+	if task == nil || task.stretch.thread == 0 {
+		return
+	}
+
+	// A goroutine that comes from a system call may have waited there.
+	if cpu := task.pause(); readgstatus(gp) == _Grunnable && gp.syscallsp == 0 {
+		dgNotePace(cpu, nanotime()-task.stretch.at)
 	}
 }
 
-// dgScheduled is called for every goroutine that gets a processor.
+// dgScheduled is called for every goroutine that gets a thread.
 func dgScheduled(gp *g) {
-	if task := gp.dg.task; task != nil && task.preempted {
-		task.since = nanotime()
-		task.preempted = false
+	if task := gp.dg.task; task != nil && task.Timed {
+		task.stretch = DGStartStopwatch()
 	}
 }
 
@@ -233,6 +258,24 @@ func dgCountMeeting(p unsafe.Pointer) {
 	}
 }
 
+// dgNoteMaker follows the making of a channel. A job often fills one for its helpers. Both travel with the job, so
+// that is no reason to keep the job at home.
+func dgNoteMaker(c *hchan) {
+	if task := getg().dg.task; task != nil {
+		task.ownChannels[task.madeChannels%uint8(len(task.ownChannels))] = uintptr(unsafe.Pointer(c))
+		task.madeChannels++
+	}
+}
+
+func (m *dgMeasurement) hasMade(channel uintptr) bool {
+	for _, own := range &m.ownChannels {
+		if own == channel {
+			return !dgIsSharedAddress(channel)
+		}
+	}
+	return false
+}
+
 // DGCountCalls counts the calls and bytes of a use of a file, for which another process would need this one.
 func DGCountCalls(file unsafe.Pointer, calls, bytes int) {
 	if n := calls + bytes/dgBytesPerCall; n > 0 && getg().dg.probe != nil {
@@ -243,7 +286,7 @@ func DGCountCalls(file unsafe.Pointer, calls, bytes int) {
 func dgCount(kind DGSyncKind, address uintptr, n int64) {
 	gp := getg()
 	task := gp.dg.probe
-	if task == nil || gp.dg.inside || gp.m.locks != 0 {
+	if task == nil || gp.dg.inside || gp.m.locks != 0 || kind == DGMeeting && task.hasMade(address) {
 		return
 	}
 
@@ -288,7 +331,7 @@ func (t *DGTask) sample(syncs *DGSyncs, address uintptr) {
 	syncs.sampled++
 	releasem(mp)
 
-	if syncs.Count > dgSampleEvery && !t.isNeeded() && t.WorkedUntil(nanotime()) > dgEnoughWork {
+	if syncs.Count > dgSampleEvery && !t.isNeeded() && t.Worked() > t.Probe.resumedAfter+dgEnoughWork {
 		t.endCounting()
 	}
 }

@@ -77,10 +77,10 @@ func (t *task) countWork(worked int64) {
 }
 
 // countAllWork brings the shares up to date with the tasks that have not ended.
-func (log *activityLog) countAllWork(now int64) {
+func (log *activityLog) countAllWork() {
 	for t := range log.counted {
 		if !t.AwaitsCoroutine() { // a blocked one would be news for ever, and hide a deadlock
-			t.countWork(t.WorkedUntil(now))
+			t.countWork(t.Worked())
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (log *activityLog) sendAll(now int64) {
 
 func (log *activityLog) encodeAll(w *protocol.Writer, now int64) {
 	log.lookedAt = now
-	log.countAllWork(now)
+	log.countAllWork()
 	log.encodeShares(w)
 	traffic.encode(w)
 }

@@ -16,7 +16,7 @@ type statementRow struct {
 }
 
 func currentActivity(now int64) *protocol.Activity {
-	activity.countAllWork(now)
+	activity.countAllWork()
 	return &protocol.Activity{Statements: busiestStatements(), Locks: busiestLocks()}
 }
 

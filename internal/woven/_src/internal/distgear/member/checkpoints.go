@@ -68,14 +68,30 @@ var relativesShare = pacer.Share{Parts: 200, Burst: 2000 * millisecond}
 // awaitRelatives begins an operation that may take a checkpoint, and may release the lock. A helper that has given
 // its answer needs a moment more to end. If that cost the checkpoint, a worker would be exposed for its next task.
 func awaitRelatives() {
+	if t := currentTask(); runtime.DGCheckpoints && t != nil {
+		t.awaitRelatives(&t.site.awaitsRelativesFrom)
+	}
+}
+
+// keepsStepAfterAll precedes the end of a step at what may be a private synchronisation, and may release the lock. It
+// reports whether the goroutine's last relatives have ended meanwhile, so that the step can last until a checkpoint.
+func keepsStepAfterAll() bool {
+	t := currentTask()
+	if !runtime.DGCheckpoints || t == nil || t.Seen.Load() {
+		return false
+	}
+
+	// These waits fail more often, and must not use up the time of those before a checkpoint.
+	t.awaitRelatives(&t.site.awaitsForStepFrom)
+	return t.KeepsStep()
+}
+
+// awaitRelatives does nothing before the time notBefore, and sets that.
+func (t *task) awaitRelatives(notBefore *int64) {
 	const freeYields = 2
 
-	t := currentTask()
-	if !runtime.DGCheckpoints || t == nil || !t.first {
-		return
-	}
-	f, s := t.family, t.site
-	if panics, _ := runtime.DGPanicking(); panics || f.live == 1 || f.seen.Load() || f.tether != "" || runtime.DGNow() < s.awaitsRelativesFrom {
+	f := t.family
+	if panics, _ := runtime.DGPanicking(); panics || !t.first || f.live == 1 || f.tether != "" || runtime.DGNow() < *notBefore {
 		return
 	}
 
@@ -89,7 +105,7 @@ func awaitRelatives() {
 	// A wait that succeeds within the first yields is free. Any other counts for at most soon, since the processor
 	// has spent the rest on other goroutines.
 	if now := runtime.DGNow(); f.live > 1 || yields > freeYields {
-		s.awaitsRelativesFrom = relativesShare.Next(s.awaitsRelativesFrom, now, min(now-began, soon))
+		*notBefore = relativesShare.Next(*notBefore, now, min(now-began, soon))
 	}
 }
 
@@ -132,6 +148,7 @@ func recordCapture() bool {
 	if settings.verify {
 		checkCapture()
 	}
+	defer endSaving(beginMoving())
 
 	// What is about to become shared must not be copied.
 	for _, each := range departures {
@@ -141,6 +158,7 @@ func recordCapture() bool {
 	t := currentTask()
 	f := t.family
 	captured, refusal := captureObjects(t, f.entangled, credit.BudgetOfCheckpoint(t.checkpoints))
+	t.weighCheckpoint(capturing.cost() + captured.costOfSending())
 	if cost := captured.costOfSending(); refusal == "" && cost > credit.BudgetOfCheckpoint(t.checkpoints) {
 		charge(cost) // which begins a pause
 		refusal = tooCostly

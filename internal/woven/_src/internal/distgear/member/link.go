@@ -38,13 +38,12 @@ func serveLink() {
 	runtime.DGOpenLink(link.fd)
 
 	for checkAt := int64(0); ; {
-		before, began := link.received, runtime.DGNow()
+		before, turn := link.received, runtime.DGStartStopwatch()
 		readAll := link.receive()
 
-		now := runtime.DGNow()
+		now, waking := runtime.DGNow(), int64(0)
 		if link.received != before {
-			checkAt = now + stuckAfter
-			began -= placement.MessageCost
+			checkAt, waking = now+stuckAfter, placement.MessageCost
 		}
 
 		// The deadline is used up. service sets a new one for all that is still to do.
@@ -62,7 +61,7 @@ func serveLink() {
 		}
 		serveQuit(now)
 		service(true)
-		chargeTime(began)
+		chargeTime(waking + turn.Elapsed())
 		if now >= renewAt {
 			renewLastWords()
 		}

@@ -94,7 +94,7 @@ func (t *task) findRefuge() {
 	t.excused = t.losses > 0 // until it has begun there
 
 	members := lite.Filter(append([]uint32(nil), peers.ready...), func(member uint32) bool { return !lite.Contains(losses.leavers, member) })
-	for _, member := range moves.Newcomers() {
+	for _, member := range moves.Vacant() {
 		if lite.Contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
 			members = []uint32{member} // the others may only be between two tasks
 		}

@@ -66,9 +66,11 @@
 //
 //   - tasks.go, sites.go, site_names.go: starting them; their go statements; the names of those
 //   - placement.go: the link to package placement
+//   - jobs.go, children.go: the helpers of a job; child processes as work
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
 //   - cgo.go: keeping the users of C at home; stand-ins for C's memory
-//   - tally.go, results.go, rest.go, explain.go: their work and cost; resting while spreading does not pay; the user's table
+//   - tally.go, results.go, rest.go: their work and cost; resting while spreading does not pay
+//   - explain.go, limits.go: the user's table; what has held a go statement back
 //
 // Survival:
 //
@@ -77,7 +79,7 @@
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
 //   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
-//   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a new one
+//   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a vacant one
 //
 // Copies of a server, of which package copies has the most:
 //

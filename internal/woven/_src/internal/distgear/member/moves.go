@@ -1,6 +1,6 @@
 package member
 
-// This file moves running goroutines: out of a member that leaves, and to one that has joined.
+// This file moves running goroutines: out of a member that leaves, and to a process that is vacant.
 
 import (
 	"internal/distgear/image"
@@ -14,6 +14,7 @@ import (
 // A mover is the state behind the moves of this process.
 type mover struct {
 	placement.Balancer
+	vacancy placement.Vacancy // of this process
 
 	graceEndsAt int64 // 0 until the member is leaving, and constant from then on
 	forTest     int   // the number of moves in ModeMoves
@@ -96,26 +97,70 @@ func isDrained(now int64) bool {
 	return true
 }
 
-// balance is a part of service on the link's goroutine. It offers running goroutines to newcomers.
+// balance is a part of service on the link's goroutine. It tells the others whether this process is vacant, and
+// offers running goroutines to those that are.
 func balance(m moment) {
-	if running == nil || running.next == nil || !moves.BeginsLook(m.now) {
+	if !survival.enabled || len(peers.ready) == 0 || !moves.BeginsLook(m.now) {
 		return
 	}
 
-	for _, process := range moves.Newcomers() {
-		offerRunning(process, placer.IdleProcessorsOf(process))
+	announceVacancy(m.now)
+	hasSeveral := running != nil && running.next != nil
+	if hasSeveral && len(moves.Vacant()) > 0 && homebound.reason == "" && !runtime.DGChoseOneProcessor() {
+		offerRunning(m)
 	}
 }
 
-// offerRunning decides how many running goroutines a member with idle processors is to get.
-func offerRunning(process uint32, processors int) {
-	if !survival.enabled || processors == 0 || homebound.reason != "" || runtime.DGChoseOneProcessor() {
+// announceVacancy sends a note if a vacancy of this process begins or ends.
+func announceVacancy(now int64) {
+	if placer.Resting || leaving || runningChildren > 0 || atHome && !table.hasVariables {
+		restartVacancy()
+		return
+	}
+	if !moves.vacancy.Changes(now, runtime.DGIdleTime()) {
 		return
 	}
 
-	for _, s := range sites {
-		placer.Offer(placementHost{}, &s.Site, process, processors)
+	w := beginNote(ofPlacement, placementVacancy)
+	w.Uint(uint64(self))
+	w.Bool(moves.vacancy.HasBegun())
+
+	// A whole commit would send memory that is yet to be written again.
+	var records protocol.Writer
+	endNoteToAll(&records)
+	commitRecordsOnly(records, peers.ready...)
+}
+
+func applyVacancy(r *protocol.Reader) {
+	if process, hasBegun := uint32(r.Uint()), r.Bool(); hasBegun {
+		moves.NoteVacancy(process)
+		moves.LookSoon()
+	} else {
+		moves.Forget(process)
 	}
+}
+
+// restartVacancy follows an event at which the other processes forget that this one is vacant.
+func restartVacancy() { moves.vacancy = placement.Vacancy{} }
+
+// offerRunning decides how many running goroutines the vacant processes are to get.
+func offerRunning(m moment) {
+	for _, s := range sites {
+		if m.someIdle && !s.Spread {
+			continue // a move would gain nothing
+		}
+		placer.Offer(placementHost{}, &s.Site, moves.Vacant())
+
+		// The verdict may date from a busy start, so the next look needs new counts.
+		if s.Live > runtime.DGProcessors() && !s.AtHome {
+			s.EachProbe(func(g placement.Goroutine) {
+				if t := g.(*task); t.HasBegun() && !t.done {
+					t.ResumeMeasuring()
+				}
+			})
+		}
+	}
+
 	for t := running; t != nil && atHome; t = t.next {
 		if t.site.OwesGoroutines() && t.HasBegun() {
 			t.Summon()
@@ -153,12 +198,25 @@ func destinationFromHome() uint32 {
 		t.Summon()
 	}
 
-	t.site.wasAskedToMove = t.site.wasAskedToMove || to != 0
-	if t.MayHoldDescriptor || homebound.hiddenOpener != "" || runtime.DGObstacle() != "" || len(t.replays) > 0 || homebound.reason != "" {
+	// A job is between two pieces of work when it has no helpers, and has the least data then.
+	if to == 0 || len(t.replays) > 0 || homebound.reason != "" || t.helpers > 0 && !t.site.Spread {
 		return 0
 	}
-	return to
+
+	switch obstacle := runtime.DGObstacle(); {
+	case homebound.hiddenOpener != "":
+		t.site.whyNoMove = "the program uses " + homebound.hiddenOpener + " as a value"
+	case t.MayHoldDescriptor:
+		t.site.whyNoMove = mayHoldDescriptor
+	case obstacle != "":
+		t.site.whyNoMove = obstacle
+	default:
+		return to
+	}
+	return 0
 }
+
+const mayHoldDescriptor = "it may have the number of a descriptor"
 
 // moveFromHome returns if the goroutine has to stay. All that it leads to becomes shared, since other goroutines
 // here may have that too.
@@ -168,31 +226,45 @@ func moveFromHome(to uint32) {
 	t := currentTask()
 	defer clear(runtime.DGCaptured.Pointers)
 
-	search := newSearch(t.site, placer.BudgetOfMove(placementHost{}, &t.site.Site))
+	s, worked := t.site, t.Worked()
+	budget := placer.BudgetOfMove(placementHost{}, &s.Site)
+	search := newSearch(s, placement.LimitOfSearch(budget))
 	search.thorough = true
 	if !search.followCallers() {
 		return
 	}
 	search.followFrames(&runtime.DGCaptured)
 	search.visitPending()
-	if !search.allowsMove() {
+	obstacle := search.obstacleToMove()
+	t.ResetWork(worked) // the search is no work of the goroutine
+
+	if obstacle != "" || search.Cost() > budget {
+		if s.whyNoMove = obstacle; obstacle == "" {
+			search.noteHeaviest()
+			placer.BookMove(&s.Site, placement.Shipment{Lacking: search.Cost(), IsExact: !search.isOver()}, budget)
+		}
 		moves.NoteVainSearch(runtime.DGNow(), search.SearchTime())
-		t.site.CancelDebts()
+		s.CancelDebts()
 		return
 	}
 
+	// The time of sharing is a part of the bet, and no reason for a rest.
+	watch := runtime.DGStartStopwatch()
+	books.departingSite = s
 	shareVariables()
 	commitNow()
 	captured, refusal := captureObjects(t, true, placement.Unlimited)
 	if refusal == "" {
-		t.site.pay(to)
-		if !t.site.Spread {
-			books.lastPlaced = t.site
-			placer.ForeseeCost(&t.site.Site, search.Cost())
+		s.pay(to)
+		if !s.Spread {
+			books.lastPlaced = s
+			placer.BookMove(&s.Site, placement.Shipment{Goroutines: 1, Cost: search.Cost()}, budget)
 		}
 		t.moveTo(to, captured)
 	}
-	t.site.CancelDebts()
+	s.whyNoMove = refusal
+	moves.NoteVainSearch(runtime.DGNow(), watch.Elapsed())
+	s.CancelDebts()
 }
 
 // followFrames follows the pointers on a stack, and the methods of its interfaces, which stack maps do not mark.
@@ -228,14 +300,30 @@ func (s *anchorSearch) followCallers() bool {
 	return n < len(callers)
 }
 
-// allowsMove is find for a running goroutine, which may hold the number of a descriptor already.
-func (s *anchorSearch) allowsMove() bool {
-	if s.isOver() || s.callsKernel || s.site.usesDescriptors || s.site.readsMappings {
-		return false
+// obstacleToMove is find for a running goroutine, which may hold the number of a descriptor already. It returns what
+// keeps the goroutine at home whatever its data costs, or "".
+func (s *anchorSearch) obstacleToMove() string {
+	switch {
+	case s.anchor != "":
+		return "it uses " + s.anchor
+	case s.callsKernel || s.site.usesDescriptors:
+		return mayHoldDescriptor
+	case s.site.readsMappings:
+		return "it reads mapped memory"
+	case runtime.DGSetting(protocol.EnvLocal) != "":
+		return "it may have left files in a local folder" // home does not follow that
 	}
-	if runtime.DGSetting(protocol.EnvLocal) != "" {
-		return false // it may have left files in a local folder, and home does not follow that
+
+	if !s.isOver() {
+		s.weighVariables()
 	}
-	s.weighVariables()
-	return !s.isOver()
+	return ""
+}
+
+// noteHeaviest follows a search that has found too much.
+func (s *anchorSearch) noteHeaviest() {
+	s.site.heaviest = "the data reachable from its goroutines"
+	if s.through != "" {
+		s.site.heaviest = "the data reachable from the variable " + s.through
+	}
 }

@@ -33,7 +33,7 @@ func (t *task) place() {
 		return
 	}
 
-	here := placement.Situation{Leaving: leaving, Serial: runtime.DGChoseOneProcessor(), Others: peers.ready}
+	here := placement.Situation{Leaving: leaving, Serial: runtime.DGChoseOneProcessor(), Helps: t.staysWithJob(), Others: peers.ready}
 	placer.Place(placementHost{}, &t.site.Site, t, here)
 }
 
@@ -43,17 +43,20 @@ func placeWaitingTasks(m *moment) {
 	if !placer.HasWaiting() {
 		return
 	}
-	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: atHome, SomeIdle: m.someIdle, AllIdle: m.allIdle}
+	someIdle, allIdle := m.someIdle && !childrenFillProcessors(), m.allIdle && runningChildren == 0
+	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: atHome, SomeIdle: someIdle, AllIdle: allIdle}
 	placer.PlaceWaiting(placementHost{}, &at)
-	m.someIdle, m.allIdle = at.SomeIdle, at.AllIdle
+	if someIdle && !at.SomeIdle {
+		m.someIdle, m.allIdle = false, false
+	}
 }
 
 // Measure is a part of placement.Goroutine.
-func (t *task) Measure(now int64) placement.Measurement {
-	m := placement.Measurement{Worked: t.WorkedUntil(now), Working: t.IsWorking(), Done: t.done}
+func (t *task) Measure(int64) placement.Measurement {
+	m := placement.Measurement{Worked: t.allWork(), Working: t.needsProcessor(), Done: t.done}
 	if p := t.Probe; p != nil {
 		m.Counted = placement.Counts{
-			Work:     p.Work(m.Worked),
+			Work:     p.Work(t.Worked()) + t.children.work() + t.workOfHelpers(),
 			Meetings: p.Syncs[runtime.DGMeeting].Count,
 			Locks:    p.Syncs[runtime.DGLocking].Count * (runtime.DGSampleCount - t.site.privateLocks) / runtime.DGSampleCount,
 		}
@@ -67,7 +70,10 @@ func (t *task) Measure(now int64) placement.Measurement {
 }
 
 // Sleeps is a part of placement.Goroutine. The runtime uses the g of a finished task for others.
-func (t *task) Sleeps() bool { return !t.done && t.DGTask.Sleeps() }
+func (t *task) Sleeps() bool { return !t.done && t.DGTask.Sleeps() && !t.worksThroughOthers() }
+
+// needsProcessor reports whether the goroutine, a helper or a child process of it computes or could.
+func (t *task) needsProcessor() bool { return !t.done && (t.IsWorking() || t.worksThroughOthers()) }
 
 func (t *task) IsGuest() bool { return t.guest }
 
@@ -77,7 +83,13 @@ type placementHost struct{}
 func (placementHost) Now() int64      { return runtime.DGNow() }
 func (placementHost) Processors() int { return runtime.DGProcessors() }
 func (placementHost) WakeAt(at int64) { wakeAt(at) }
-func (placementHost) WakeWhenIdle()   { runtime.DGWakeLinkWhen(runtime.DGSomeIdle) }
+
+// WakeWhenIdle leaves it to the end of a child process to wake the link, while those take all processors.
+func (placementHost) WakeWhenIdle() {
+	if !childrenFillProcessors() {
+		runtime.DGWakeLinkWhen(runtime.DGSomeIdle)
+	}
+}
 
 func (placementHost) Start(g placement.Goroutine, probe bool) { g.(*task).start(probe) }
 
@@ -87,14 +99,17 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 
 	// Siblings lead to the same objects, so they share one search.
 	s := goroutines[0].(*task).site
-	search := newSearch(s, budget)
+	search := newSearch(s, placement.LimitOfSearch(budget))
 	for _, g := range goroutines {
 		t := g.(*task)
 		complete := search.find(t.run)
 		shipped.Search = search.SearchTime()
-		if !complete {
+		if !complete || search.Cost() > budget {
+			if complete {
+				search.noteHeaviest()
+			}
 			if !s.AtHome {
-				shipped.Lacking = search.Cost()
+				shipped.Lacking, shipped.IsExact = search.Cost(), complete
 			}
 			break
 		}
@@ -103,6 +118,7 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 		t.departTo(to)
 		shipped.Goroutines++
 		shipped.Cost = search.Cost()
+		search.budget = budget // to look ahead is of use only for the first
 	}
 	return shipped
 }
@@ -156,7 +172,10 @@ func announceIdleness(m moment) {
 		// The hub knows already.
 	case !wantsWork:
 		saidIdle = false
+		restartVacancy()
 		send(&protocol.Message{Kind: protocol.Idle})
+	case childrenFillProcessors():
+		// The end of one wakes the link.
 	case m.someIdle:
 		saidIdle = true
 		send(&protocol.Message{Kind: protocol.Idle, Count: uint64(runtime.DGProcessors())})

@@ -42,15 +42,20 @@ func reviewRest(m moment) {
 	}
 
 	if rests := resting.governor.Rests(); rests != placer.Resting {
-		placer.SetResting(rests)
+		setResting(rests)
 		beginNote(ofPlacement, placementRest).Bool(rests)
 		endNoteToAll(&draft.channels)
 		commitNow()
 	}
 }
 
-// setResting follows home's order in a member.
+// setResting begins or ends a rest. In a member it follows home's order.
 func setResting(rests bool) {
+	if placer.Resting && !rests {
+		moves.ForgetAll()
+		restartVacancy()
+	}
+
 	placer.SetResting(rests)
 	if !rests {
 		for _, semaphore := range resting.sleepers {
@@ -117,7 +122,7 @@ func (t *token) await(semaphore *uint32) {
 
 // countWordWaits changes the number of waiting goroutines, and books the time that they have lost so far.
 func countWordWaits(delta int) {
-	lost := resting.waits.Count(delta, runtime.DGNow(), runtime.DGProcessors())
+	lost := runtime.DGWorkIn(resting.waits.Count(delta, runtime.DGNow(), runtime.DGIdleTime()))
 	placer.NoteWaiting(lost)
 	if atHome {
 		resting.governor.NoteWaiting(lost)

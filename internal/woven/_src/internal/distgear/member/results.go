@@ -1,10 +1,9 @@
 package member
 
-// This file weighs the results that goroutines in a member wait to send, for placement/results.go to judge.
+// This file weighs the results that goroutines in a member wait to send, and their checkpoints, for placement/results.go to judge.
 
 import (
 	"internal/distgear/placement"
-	"runtime"
 	"unsafe"
 )
 
@@ -19,16 +18,26 @@ func weighResult(l *layout, value unsafe.Pointer) {
 		return
 	}
 
-	work := t.WorkedUntil(runtime.DGNow())
+	work := t.Worked()
 	search := anchorSearch{site: s, budget: placement.BudgetOfWeighing(work), weighing: true, visited: map[uintptr]bool{}}
 	search.visitMemory(l, value, l.size)
 	search.visitPending()
 	t.ResetWork(work) // the search is no work of the goroutine
 
-	// The report must travel with the goroutines that go back, in the very next commit.
-	isCostly := s.JudgeResult(search.Cost(), work)
-	if isCostly {
-		s.ownTally()
-		reports.notAt = 0
+	if s.JudgeResult(search.Cost(), t.allWork()) {
+		s.reportAtOnce()
 	}
+}
+
+// weighCheckpoint follows a capture of the running goroutine, whether or not that has succeeded.
+func (t *task) weighCheckpoint(cost int64) {
+	if t.guest && !t.site.Spread && t.site.JudgeCheckpoint(cost, t.allWork()) {
+		t.site.reportAtOnce()
+	}
+}
+
+// reportAtOnce lets the site's report travel with the goroutines that go back, in the very next commit.
+func (s *site) reportAtOnce() {
+	s.ownTally()
+	reports.notAt = 0
 }

@@ -31,10 +31,7 @@ func (homeRole) configure() {
 func (r homeRole) handle(m protocol.Message) {
 	switch m.Kind {
 	case protocol.Joined:
-		// The members that the program has waited for have had their part of all goroutines.
-		if hasBegun := beginning.processors != 0; hasBegun {
-			moves.NoteNewcomer(m.Process)
-		}
+		moves.NoteVacancy(m.Process)
 		greet(m.Process)
 	case protocol.Idle:
 		// This comes first, because the last awaited member lets the program begin.

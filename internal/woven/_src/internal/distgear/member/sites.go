@@ -35,13 +35,16 @@ type site struct {
 
 	// What the searches for anchors have found; see anchors.go.
 	heaviest        string // what was too costly to share
-	wasAskedToMove  bool   // a new member could have had one of its running goroutines
+	whyNoMove       string // why a running goroutine has not gone to a vacant process, or ""
 	usesDescriptors bool   // its code may ask for the descriptor of a file
 	readsMappings   bool   // one of its goroutines has led to a read-only mapping
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach
 	privateFiles    bool   // no sibling can reach the files of its probes
 
-	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
+	awaitsRelativesFrom, awaitsForStepFrom int64 // the times before which awaitRelatives and keepsStepAfterAll do not wait
+
+	isRecursive bool  // one of its goroutines has executed it
+	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site
 
 	repeats bool // its goroutines' effects outside the program may happen twice
 

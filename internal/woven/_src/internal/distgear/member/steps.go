@@ -43,8 +43,10 @@ type mapsOfStep struct{ maps []*sharedMap }
 // FinishStep ends the step of a goroutine that does not hold the lock.
 func (upperHalf) FinishStep() {
 	lock()
-	finishStep()
-	keepPaceWithHub()
+	if !keepsStepAfterAll() {
+		finishStep()
+		keepPaceWithHub()
+	}
 	unlock()
 }
 

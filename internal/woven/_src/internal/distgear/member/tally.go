@@ -25,20 +25,23 @@ const (
 	placementApart
 	placementShare
 	placementTraffic
+	placementVacancy
 )
 
-// A tally has times in nanoseconds.
+// A tally has times in nanoseconds. All but waited and rested are CPU time.
 type tally struct {
 	goroutines, work        int64
+	helped                  int64 // the work of their helpers, which is in the tallies of other sites too
 	moving, bytes, objects  int64 // the time of commits, and what they carried
+	saving                  int64 // the time of checkpoints
 	handOvers, waited       int64 // of tokens for locks and atomic words
 	calls, rested, messages int64
 
 	hindrance string // the lock or word that was waited for most, with the place of its use
 }
 
-func (t *tally) numbers() [10]*int64 {
-	return [...]*int64{&t.goroutines, &t.work, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
+func (t *tally) numbers() []*int64 {
+	return []*int64{&t.goroutines, &t.work, &t.helped, &t.saving, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
 }
 
 // take adds another tally, and empties that.
@@ -113,21 +116,30 @@ func (t *task) unwatch() {
 	t.endCounting()
 	if t.Lasting {
 		delete(books.timed, t)
-		t.bookWork(t.Worked())
+		t.bookWork()
 	}
 }
 
-func (t *task) bookWork(worked int64) {
-	if worked > t.booked {
-		t.site.ownTally().work += worked - t.booked
-		t.booked = worked
+// ownWork returns the CPU time of the goroutine and its child processes.
+func (t *task) ownWork() int64 { return t.Worked() + t.children.work() }
+
+func (t *task) bookWork() {
+	more := t.ownWork() - t.booked
+	if more <= 0 {
+		return
+	}
+
+	t.booked += more
+	t.site.ownTally().work += more
+	if t.job != nil {
+		t.job.site.ownTally().helped += more
 	}
 }
 
 // bookAllWork brings the tallies up to date with the tasks that have not ended.
-func bookAllWork(now int64) {
+func bookAllWork() {
 	for t := range books.timed {
-		t.bookWork(t.WorkedUntil(now))
+		t.bookWork()
 	}
 }
 
@@ -183,24 +195,30 @@ func serviceOnTheWay() {
 }
 
 // beginMoving and endMoving enclose what a goroutine of the program does to move data.
-func beginMoving() (began, worked int64) {
-	began = runtime.DGNow()
+func beginMoving() (watch runtime.DGStopwatch, worked int64) {
 	if t := currentTask(); t != nil {
-		worked = t.WorkedUntil(began)
+		worked = t.Worked()
 	}
-	return began, worked
+	return runtime.DGStartStopwatch(), worked
 }
 
-func endMoving(began, worked int64) {
-	chargeTime(began)
+func endMoving(watch runtime.DGStopwatch, worked int64) {
+	chargeTime(watch.Elapsed())
 	if t := currentTask(); t != nil {
 		t.ResetWork(worked)
 	}
 }
 
-// chargeTime books the time since began, in which this process has sent or handled messages.
-func chargeTime(began int64) {
-	time := runtime.DGNow() - began
+// endSaving is endMoving for a checkpoint. That is no work either, or a goroutine would look the more worth sending
+// the dearer its checkpoints are.
+func endSaving(_ runtime.DGStopwatch, worked int64) {
+	t := currentTask()
+	t.site.ownTally().saving += max(t.Worked()-worked, 0) // without the moving within it
+	t.ResetWork(worked)
+}
+
+// chargeTime books CPU time in which this process has sent or handled messages.
+func chargeTime(time int64) {
 	books.uncharged.moving += time
 	books.uncharged.objects += int64(table.made - books.objectsCharged)
 	books.objectsCharged = table.made
@@ -239,23 +257,23 @@ func reportWork(now int64, commitFollows bool) {
 	}
 
 	if commitFollows {
-		encodeReports(&draft.channels, now)
+		encodeReports(&draft.channels)
 		return
 	}
 
 	// A whole commit would send memory that is yet to be written again.
 	var records protocol.Writer
-	encodeReports(&records, now)
+	encodeReports(&records)
 	if len(records) > 0 {
 		commitRecordsOnly(records, protocol.Home)
 	}
 }
 
-func encodeReports(section *protocol.Writer, now int64) {
-	bookAllWork(now)
+func encodeReports(section *protocol.Writer) {
+	bookAllWork()
 	var busiest *site
 	for _, s := range reports.sites {
-		if busiest == nil || s.here.work > busiest.here.work {
+		if busiest == nil || s.here.work+s.here.helped > busiest.here.work+busiest.here.helped {
 			busiest = s
 		}
 	}
@@ -271,6 +289,7 @@ func encodeReports(section *protocol.Writer, now int64) {
 		w.Uint(uint64(s.code))
 		w.Uint(uint64(s.argument))
 		w.Uint(uint64(s.here.work / microsecond))
+		w.Uint(uint64(s.here.helped / microsecond))
 		w.Uint(uint64(s.TakeForeseen() / microsecond))
 		if settings.explain {
 			w.Uint(uint64(self))
@@ -292,7 +311,7 @@ func encodeReports(section *protocol.Writer, now int64) {
 // applyReport reads one site's part of what encodeReports writes.
 func applyReport(r *protocol.Reader) {
 	key, argument := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, uintptr(r.Uint())
-	work, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
+	work, helped, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
 	var reported tally
 	var from uint32
 	if settings.explain {
@@ -309,7 +328,7 @@ func applyReport(r *protocol.Reader) {
 	}
 	s := siteAt(key.pc, key.code)
 	s.noteArgument(argument)
-	placer.NoteWorkAway(&s.Site, work)
+	placer.NoteWorkAway(&s.Site, work+helped)
 	placer.ForeseeCost(&s.Site, foreseen)
 	if atHome {
 		if settings.explain && !settings.activity { // which would count them a second time
@@ -343,5 +362,7 @@ func applyPlacement(r *protocol.Reader) {
 		applyShare(r)
 	case placementTraffic:
 		traffic.apply(r)
+	case placementVacancy:
+		applyVacancy(r)
 	}
 }

@@ -38,6 +38,9 @@ type task struct {
 
 	booked int64 // the part of its work that is in its site's tally
 
+	teamwork
+	children childTime
+
 	// receiving is the goroutine's next operation, if home has begun that together with its last.
 	receiving *servedOperation
 
@@ -62,8 +65,11 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	lock()
 	defer unlock()
 
+	// A goroutine that joins the family must see the writes of this step. They may all have gone to private neighbours
+	// of shared objects, and a checkpoint would have all the data of a job that is about to start its helpers.
 	if runtime.DGStepIsOpen() {
-		checkpoint() // a goroutine that joins the family must see these writes
+		finishStep()
+		checkpointIfExposed()
 	}
 	if homebound.holds() {
 		return false
@@ -84,6 +90,7 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	}
 
 	t := &task{state: state{run: f, site: s, labels: runtime.DGLabels()}}
+	t.joinJob(currentTask())
 	switch parent := currentFamily(); {
 	case atHome:
 	case parent == nil:
@@ -93,10 +100,14 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	}
 	t.place()
 
+	checkpointIfExposed()
+	return true
+}
+
+func checkpointIfExposed() {
 	if f := currentFamily(); f != nil && f.seen.Load() {
 		checkpoint()
 	}
-	return true
 }
 
 func (t *task) joinFamily(f *family) {
@@ -114,6 +125,7 @@ func (t *task) canStartAgain() bool {
 func (t *task) start(probe bool) {
 	t.watch(probe)
 	t.enlist()
+	t.beginHelping()
 	runtime.DGGo(func() { t.begin()() }, t.site.pc)
 }
 
@@ -186,7 +198,8 @@ func (t *task) end() {
 		t.pooled = pooled{}
 	}
 	t.unwatch()
-	placer.Finished(placementHost{}, &t.site.Site, t.Worked(), leaving || placer.Resting && inMember || t.site.ReturnsGuests)
+	t.endHelping()
+	placer.Finished(placementHost{}, &t.site.Site, t.allWork(), leaving || placer.Resting && inMember || t.site.ReturnsGuests)
 }
 
 // departTo lets the task leave with the next commit, and asks for that commit.
@@ -230,6 +243,7 @@ func admit(g *protocol.Goroutine, arrive arrival) {
 	arrive(t, g)
 
 	saidIdle = false
+	restartVacancy()
 	advanceHorizon()
 	t.placeGuest(holder, protocol.Maker(g.ID))
 }

@@ -1,0 +1,204 @@
+package member
+
+// This file finds what has held a go statement back, for its table. It names a cause only if the measurements show
+// one, and says so if they do not.
+
+import (
+	"internal/abi"
+	"internal/distgear/image"
+	"internal/distgear/placement"
+	"runtime"
+)
+
+const (
+	adviceOnFiles = "use ReadAt or a buffer, or leave the file to one goroutine"
+	adviceOnLocks = "give each goroutine data of its own, and combine the results at the end"
+	adviceOnData  = "let each goroutine reach only its part of the data, and hold that in few objects"
+
+	unknownCause = "DistGear does not know why"
+)
+
+// A go statement with less than one part in minorShare of the program's work is not worth spreading.
+const minorShare = 20
+
+// obstacle returns what has held a site back, and what the user can change. Both are empty if nothing has.
+func (s *site) obstacle() (obstacle, advice string) {
+	switch {
+	case homebound.reason != "":
+		return "no goroutine may travel: " + homebound.reason, ""
+	case s.reason == byConfiguration:
+		return "the setting home names it", ""
+	case s.reason != "":
+		return s.reason, "leave that to a goroutine of another go statement, and pass only data to this one"
+	case s.jobSite != nil && s.jobSite != s && s.jobSite.away.goroutines > 0:
+		return "", "" // its goroutines have travelled with their jobs, whose table has the limit
+	case s.away.goroutines > 0:
+		return s.obstacleAway()
+	case s.isMinor():
+		return "", ""
+	}
+	return s.obstacleOfPlacement()
+}
+
+// isMinor reports whether the site has done little of the program's work, as one that prints progress has.
+func (s *site) isMinor() bool {
+	var all int64
+	for _, each := range sites {
+		all += each.here.work + each.away.work
+	}
+	return s.work() < all/minorShare
+}
+
+// obstacleOfPlacement returns why home sends no goroutines of the site, or no more.
+func (s *site) obstacleOfPlacement() (obstacle, advice string) {
+	if s.whyNoMove != "" {
+		return "its running goroutines could not leave home, since " + s.whyNoMove, "start the members first"
+	}
+
+	switch s.Hindrance() {
+	case placement.TooFew:
+		return "no more of its goroutines ran at once than home has processors",
+			"start one for each of runtime.GOMAXPROCS(0), or use -spread " + s.place
+	case placement.ByVerdict:
+		return s.describeVerdict()
+	case placement.ByDebt:
+		return "those of its goroutines that have travelled have cost more than they have done", adviceOnData
+	case placement.ByData:
+		return "sharing " + s.heaviest + " would take " + duration(s.Lacking()) + " or more, which is too much for its work", adviceOnData
+	case placement.NoIdleness:
+		return "no member was idle while its goroutines waited", ""
+	}
+
+	if s.jobSite != nil {
+		return "its goroutines stay with their jobs, those of " + s.jobSite.name, ""
+	}
+	return "its goroutines have stayed at home; " + unknownCause, ""
+}
+
+func (s *site) describeVerdict() (obstacle, advice string) {
+	verdict, counts := s.Verdict()
+	every := func(n int64) string { return ", once in " + duration(counts.Work/max(n, 1)) + " of work" }
+	switch verdict {
+	case placement.Short:
+		return "its goroutines are short", "give each a millisecond of work or more"
+	case placement.Meeting:
+		return "it uses " + s.describeSample(runtime.DGMeeting) + every(counts.Meetings), "pass work in batches of a millisecond or more"
+	case placement.Calling:
+		return "it uses " + s.describeSample(runtime.DGCalling) + every(counts.Calls), adviceOnFiles
+	}
+	return "it uses " + s.describeSample(runtime.DGLocking) + every(counts.Locks), adviceOnLocks
+}
+
+// obstacleAway is obstacle for a site whose goroutines have travelled.
+func (s *site) obstacleAway() (obstacle, advice string) {
+	here, away := &s.here, &s.away
+	moving, calling := here.moving+away.moving, away.calls*placement.CallCost
+
+	// A wait for a token includes the commits that go before it, so only the rest is the token's fault.
+	waited := here.waited + away.waited - moving
+
+	// The calls of a goroutine are the cause of its commits, if there is about one for each.
+	if 4*away.calls > away.messages {
+		calling, moving = calling+moving, 0
+	}
+
+	switch most := max(moving, waited, calling, away.saving); {
+	case most < (away.work+away.helped)/4 || most < 5*millisecond:
+		return s.obstacleToMore()
+	case most == waited && away.hindrance != "":
+		return "the processes wait for " + away.hindrance, adviceOnLocks
+	case most == waited:
+		return "the processes wait for " + here.hindrance, adviceOnLocks
+	case most == calling:
+		return "it uses files or sockets of another process, " + counted(away.calls, "time"), adviceOnFiles
+	case most == away.saving:
+		return "its checkpoints take long", "synchronise when the goroutine has little data of its own, or set survive: off"
+	}
+	return s.describeMoving()
+}
+
+// obstacleToMore is for a site whose goroutines travel at little cost. Home may still have kept most of the work.
+func (s *site) obstacleToMore() (obstacle, advice string) {
+	own := int64(runtime.DGProcessors())
+	fairShare := s.work() * own / max(int64(beginning.processors), own)
+	if atHome := s.here.work + s.here.helped; s.Spread || s.isMinor() || atHome < fairShare+(s.work()-fairShare)/2 || atHome < 100*millisecond {
+		return "", ""
+	}
+
+	if s.whyNoMove == "" && (s.Hindrance() == placement.Unknown || s.Hindrance() == placement.TooFew) {
+		return "home has done far more than its share; " + unknownCause, ""
+	}
+	return s.obstacleOfPlacement()
+}
+
+// describeMoving says what the time of the site's commits has gone into, going by the estimate that is largest. If all
+// estimates together explain little of that time, the cause is something else.
+func (s *site) describeMoving() (obstacle, advice string) {
+	here, away := &s.here, &s.away
+	objects, bytes, messages := here.objects+away.objects, here.bytes+away.bytes, here.messages+away.messages
+	ofObjects, ofBytes, ofMessages := placement.CostOfSharing(objects, 0), placement.CostOfSharing(0, bytes), messages*placement.CallCost
+
+	switch most := max(ofObjects, ofBytes, ofMessages); {
+	case ofObjects+ofBytes+ofMessages < (here.moving+away.moving)/8:
+		return "moving takes longer than its bytes, objects and messages explain; " + unknownCause, ""
+	case most == ofObjects:
+		return "it passes many small objects between the processes", "pass slices of values instead of pointers"
+	case most == ofBytes:
+		return "it moves much data for its work, a byte for " + duration((away.work+away.helped)/max(bytes, 1)),
+			"do more with the data in one goroutine, and let that reach only its part"
+	}
+	return "it needs a message for " + duration((away.work+away.helped)/max(messages, 1)) + " of work", "pass work in batches of some milliseconds"
+}
+
+// describeSample names what the site's probes have used most often, of one kind.
+func (s *site) describeSample(kind runtime.DGSyncKind) string {
+	var commonest string
+	counts := map[string]int{}
+	s.EachProbe(func(g placement.Goroutine) {
+		for _, sample := range g.(*task).Probe.Syncs[kind].Samples() {
+			var pc uintptr
+			if sample.Callers != nil {
+				pc = image.FirstInProgram(sample.Callers[:])
+			}
+
+			text := [...]string{"", "a channel or condition" + usedAt(pc), "a file" + usedAt(pc)}[kind]
+			if kind == runtime.DGLocking {
+				text = describeWord(sample.Address, pc)
+			}
+			counts[text]++
+			if counts[text] > counts[commonest] {
+				commonest = text
+			}
+		}
+	})
+
+	if commonest == "" {
+		return [...]string{"a lock or atomic word", "a channel, a condition or runtime.Gosched", "a file"}[kind]
+	}
+	return commonest
+}
+
+// describeWord names a lock or atomic word by its variable or the type of its object.
+func describeWord(address, pc uintptr) string {
+	text := "a lock or atomic word"
+	if v := image.VariableAt(image.Pointer(uint64(address))); v != nil && v.HasName() {
+		text += " in the variable " + v.Name
+	} else if _, index, t := runtime.DGDescribeAddress(address); index != 0 && table.at(index).layout != nil {
+		text += " in a " + typeText(table.at(index).layout.typ)
+	} else if t != nil {
+		text += " in a " + typeText(t)
+	}
+	return text + usedAt(pc)
+}
+
+func typeText(t *abi.Type) string {
+	text, _ := runtime.DGTypeName(t)
+	return text
+}
+
+func usedAt(pc uintptr) string {
+	if pc == 0 {
+		return ""
+	}
+	return " at " + image.PlaceOf(image.FrameAt(pc))
+}

@@ -1,0 +1,33 @@
+package placement
+
+// This file tells an explanation why goroutines that could travel have not, as far as the Placer knows.
+
+// A Hindrance is such a reason.
+type Hindrance uint8
+
+// The hindrances.
+const (
+	Unknown    Hindrance = iota
+	TooFew               // no more ran at once than the process has processors
+	ByVerdict            // see Site.Verdict
+	ByData               // see Site.Lacking
+	ByDebt               // those that have travelled have cost more than they have done
+	NoIdleness           // no other process has asked for goroutines while they waited
+)
+
+// Hindrance returns why the goroutines of a site that is not AtHome do not travel now.
+func (s *Site) Hindrance() Hindrance {
+	switch {
+	case !s.Held && !s.wasCrowded:
+		return TooFew
+	case s.verdict.Stays():
+		return ByVerdict
+	case s.isDeepInDebt(0):
+		return ByDebt
+	case s.Lacking() != 0:
+		return ByData
+	case s.Held && !s.sawIdle:
+		return NoIdleness
+	}
+	return Unknown
+}
