@@ -58,6 +58,7 @@ soak:
 		&& DISTGEAR_TESTS=whole go test -count=1 -timeout 30m -run TestCopies_Outages ./internal/programtest/conformance -outage 3m -hang 5m \
 		&& go test -count=1 -timeout 2h -run 'TestSurvival_(Shapes|Examples|Files)' ./internal/programtest/conformance -strikes 1000 \
 		&& go test -count=1 -timeout 2h -run 'Test(Moving|Losing)$$' ./internal/programtest/conformance -runs 10 \
+		&& go run -C bench . -batch -run '^batch-kills-' -kills 100 \
 		&& go test -count=1 -run TestCrash ./internal/runs -whole \
 		&& go test -C internal/durabletest/sql/drivers -v -count=1 -timeout 30m -run TestKills -kills 1000 \
 		&& bash .ci/postgres go test -C internal/durabletest/sql/drivers -v -count=1 -timeout 1h -run TestKills -kills 1000 \

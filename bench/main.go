@@ -28,6 +28,7 @@
 //   - threerows.go: rows of durable work again, with three servers
 //   - trials.go, sharedtrials.go, exectrials.go, programtrials.go: the trials of those rows
 //   - realrows.go, realtrials.go: programs that others wrote, and the figures that sum them up
+//   - batchrows.go, batchtrials.go, batchmembers.go: those that are batch jobs, with members that start separately
 //   - scalerows.go, scaletrials.go, slowlink.go: pools of workers on many processes
 //   - survivalrows.go, survivaltrials.go: programs that lose members, and what checkpoints cost
 //   - heaprows.go, heaptrials.go: what each process of an unchanged program gets and holds
@@ -72,6 +73,9 @@ type options struct {
 	Hub    string   // "own" or "caller": the process that hosts the NATS server
 	Server string   // "plain" or "hub": the server that the plain NATS side talks to
 
+	Batch bool `json:",omitempty"` // the rows of the batch jobs, in place of all others
+	Kills int  `json:"-"`          // for each batch job
+
 	Profile string       `json:"-"` // folder for profiles; empty means none
 	Dir     string       `json:"-"` // folder on a disk, for durable data
 	Program programPaths `json:"-"` // programs of sides that are built already
@@ -93,6 +97,8 @@ func run(args []string, stdout, stderr io.Writer) error {
 		o.Real = append(o.Real, folder)
 		return nil
 	})
+	fs.BoolVar(&o.Batch, "batch", false, "run the rows of the batch jobs, in place of all others")
+	fs.IntVar(&o.Kills, "kills", 20, "`number` of members to kill under each batch job")
 	fs.StringVar(&o.Dir, "dir", os.TempDir(), "`folder` on a disk, for what is to be durable")
 	fs.StringVar(&o.Hub, "hub", "own", "the process that hosts the NATS server, for both sides alike: `own|caller`")
 	fs.StringVar(&o.Server, "server", "plain", "the server of the plain NATS side: `plain|hub`, one with default options or DistGear's hub")
@@ -114,6 +120,9 @@ func run(args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if !o.Batch {
+		listed = append(rows(), listed...)
+	}
 
 	o.programs = &programs{paths: o.Program}
 	defer o.programs.removeAll()
@@ -121,7 +130,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 	start := time.Now()
 	m := thisMachine()
 	var results []rowResult
-	for _, r := range append(rows(), listed...) {
+	for _, r := range listed {
 		if !match.MatchString(r.Name) || !slices.ContainsFunc(r.sides, func(s string) bool { return slices.Contains(o.Sides, s) }) {
 			continue
 		}
@@ -160,6 +169,9 @@ func (o options) check() error {
 	}
 	if o.Server == "hub" && o.Hub == "caller" {
 		return fmt.Errorf("-server hub needs -hub own")
+	}
+	if o.Batch && o.Kills < 1 {
+		return fmt.Errorf("-kills is at least 1")
 	}
 	if o.N < 1 {
 		return fmt.Errorf("-n is at least 1")

@@ -33,10 +33,12 @@ type realProgram struct {
 	ShortArgs    []string
 	Stdin        string
 	MaxCPU       float64
-	Moves        bool
+	MaxBytes     float64
+	Moves, Batch bool
 
-	folder string // of its list
-	digest []byte // of the first output of the plain program; nil before that
+	folder   string  // of its list
+	digest   []byte  // of the first output of the plain program; nil before that
+	plainCPU float64 // of a batch job: the seconds of that run
 }
 
 // readRealPrograms reads the lists in some folders.
@@ -68,19 +70,25 @@ func readRealPrograms(folders ...string) ([]*realProgram, error) {
 	return all, nil
 }
 
-// realRows returns a row for each real program. The programs have no small size, so -quick has no rows.
+// realRows returns the rows of the real programs: with -batch those of the batch jobs, and otherwise
+// the others. The programs have no small size, so -quick has no rows.
 func realRows(o options) ([]row, error) {
 	if o.Quick {
 		return nil, nil
 	}
 	listed, err := readRealPrograms(append([]string{realFolder}, o.Real...)...)
+	listed = slices.DeleteFunc(listed, func(p *realProgram) bool { return p.Batch != o.Batch })
 
 	var all []row
 	for _, p := range listed {
-		all = append(all, p.row())
+		if p.Batch {
+			all = append(all, p.batchRows()...)
+		} else {
+			all = append(all, p.row())
+		}
 	}
 	for _, p := range listed {
-		if p.Moves {
+		if p.Moves && !p.Batch {
 			all = append(all, p.survivalRows()...)
 		}
 	}

@@ -60,10 +60,11 @@ func (p *realProgram) prepare(side string, built *programs) (command []string, s
 
 	errs := []error{err}
 	expand := func(name string) string {
-		path := filepath.Join(built.dir, filepath.Base(p.folder)+"-input-"+name)
-		if name != "output" {
-			errs = append(errs, createOnce(path, p.folder, "go", "run", "./inputs", name, path))
+		if name == "output" {
+			return filepath.Join(built.dir, name)
 		}
+		path, err := p.input(name, built)
+		errs = append(errs, err)
 		return path
 	}
 
@@ -77,6 +78,12 @@ func (p *realProgram) prepare(side string, built *programs) (command []string, s
 	}
 	stdin = os.Expand(p.Stdin, expand)
 	return command, stdin, errors.Join(errs...)
+}
+
+// input returns the path of an input, which it writes once.
+func (p *realProgram) input(name string, built *programs) (string, error) {
+	path := filepath.Join(built.dir, filepath.Base(p.folder)+"-input-"+name)
+	return path, createOnce(path, p.folder, "go", "run", "./inputs", name, path)
 }
 
 // createOnce runs a command in dir, unless the file that it creates exists.

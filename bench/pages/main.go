@@ -15,7 +15,7 @@
 //   - measure.go: the commands of one run
 //   - renew.go: merging new rows into the kept ones, and recording their commit
 //   - results.go: reading the outputs
-//   - page.go, real.go, survival.go: the functions that the templates call
+//   - page.go, real.go, batch.go, survival.go: the functions that the templates call
 //   - origin.go: the commit and the rounds beside each table
 //   - losses.go: the summary of where DistGear is slower
 //   - quantity.go: how figures and ratios are written

@@ -17,6 +17,7 @@ import (
 // The files of a folder of results.
 const (
 	rowsFile       = "rows.json"
+	batchFile      = "batch.json" // the rows of the batch jobs, which may come from another machine
 	growthFile     = "growth.txt"
 	largeMapFile   = "largemap.txt"
 	endedFile      = "ended.txt"
@@ -89,6 +90,13 @@ func (m measurement) steps() []step {
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
 		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},
+	}
+
+	// The batch jobs have no small size.
+	if !m.quick {
+		batch := m.rowsStep("-batch")
+		batch.file = batchFile
+		steps = append(steps, batch)
 	}
 
 	// That server is the code of others, which the user builds.

@@ -74,6 +74,7 @@ func render(r *results, name, source string) (string, error) {
 			"figure": p.figure, "printed": p.printedTable, "text": p.textFigure, "curve": p.curve, "list": list, "number": formatCount,
 			"losses": func() string { return losses }, "origins": p.origins, "versions": p.versions,
 			"realPrograms": p.realPrograms, "realSummary": p.realSummary, "survivalCost": p.survivalCost,
+			"batchOnTwo": p.batchOnTwo, "batchOnMany": p.batchOnMany, "batchMachine": func() string { return r.batchMachine },
 		}).Parse(source)
 		if err != nil {
 			return "", err

@@ -27,6 +27,8 @@ type results struct {
 	}
 	Rows []benchRow
 
+	batchMachine string // on which the rows of batchFile were measured; empty without them
+
 	texts   map[string]textFigures // by file
 	tables  map[string]string      // by file: see tableFiles
 	commits map[string]string      // by row or file
@@ -114,6 +116,10 @@ func readResults(folder fs.FS) (*results, error) {
 	r.commits, err = readPairs(folder, commitsFile)
 	if err != nil {
 		return nil, err
+	}
+
+	if err := r.addBatchRows(folder); err != nil {
+		return nil, fmt.Errorf("%s: %w", batchFile, err)
 	}
 
 	for file, formats := range lineFormats {

@@ -6,6 +6,8 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"image"
+	"image/jpeg"
 	"log"
 	"math/rand/v2"
 	"os"
@@ -24,6 +26,10 @@ func main() {
 		writeFile(path, text(16<<20, " "))
 	case "shorttext":
 		writeFile(path, text(8<<20, " "))
+	case "longtext":
+		writeFile(path, text(128<<20, " "))
+	case "photos":
+		writePhotos(path)
 	case "paths":
 		writeFile(path, text(32<<20, "/"))
 	case "javascript":
@@ -70,6 +76,20 @@ func text(size int, separator string) []byte {
 		b.WriteString(word() + "\n")
 	}
 	return b.Bytes()
+}
+
+// writePhotos writes 64 JPEG files of 2 400 × 1 600 pixels, each another part of one picture.
+func writePhotos(dir string) {
+	const photos, width, height = 64, 2400, 1600
+	whole := workload.Picture(width+photos, height)
+
+	// The picture is opaque, so its pixels are also those of an RGBA, which the encoder reads faster.
+	picture := &image.RGBA{Pix: whole.Pix, Stride: whole.Stride, Rect: whole.Rect}
+	for i := range photos {
+		var b bytes.Buffer
+		workload.Check(jpeg.Encode(&b, picture.SubImage(image.Rect(i, 0, i+width, height)), &jpeg.Options{Quality: 90}))
+		writeFile(filepath.Join(dir, fmt.Sprintf("p%02d.jpg", i)), b.Bytes())
+	}
 }
 
 // writeJavaScript writes 2 000 modules that import each other as a binary tree, from m1.js.
