@@ -143,7 +143,7 @@ func (srv *programServer) locate(query proto.ProgramQuery, stored *ledgerServer,
 	srv.recordMu.Unlock()
 
 	answer.TTL, answer.Level = uint64(h.cfg.TTL.Milliseconds()), h.cfg.level()
-	answer.Store, answer.Status, answer.Heap, answer.Copies = true, true, true, true
+	answer.Store, answer.Status, answer.Heap, answer.Copies, answer.Lobbies = true, true, true, true, true
 	answer.Checkpoints, answer.Roles = query.Checkpoints, query.Roles != ""
 	outlivesHub := h.outlivedBy(stored)
 	switch {

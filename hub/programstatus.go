@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -11,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program/pages"
 	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // compareEvery is how often the record of program runs is compared with the hub's states.
@@ -98,7 +100,9 @@ func rostersOf(state *fsm.State, durable bool) (rosters []status.Roster) {
 		}
 		roster := status.Roster{Program: name, Build: run.Build(), Durable: durable, Sessions: map[uint32]uint64{}}
 		for number, session := range run.Processes() {
-			roster.Sessions[number] = uint64(session)
+			if number == protocol.Home || !strings.Contains(roster.Build, proto.LobbyMark) { // that home reports its members
+				roster.Sessions[number] = uint64(session)
+			}
 		}
 		rosters = append(rosters, roster)
 	}

@@ -37,6 +37,20 @@ func (c *Conn) Position() (Position, bool) {
 	return Position{addrPort(conn.LocalAddr()).Addr().Unmap(), encrypted}, !tunnelled
 }
 
+// ServerAddress returns the address at which the latest connection reaches its server, or the zero value.
+func (c *Conn) ServerAddress() netip.Addr {
+	if c.dialer == nil {
+		return netip.Addr{}
+	}
+
+	c.dialer.mu.Lock()
+	defer c.dialer.mu.Unlock()
+	if conn, _ := c.dialer.handed.(*replayConn); conn != nil {
+		return addrPort(conn.RemoteAddr()).Addr().Unmap()
+	}
+	return netip.Addr{}
+}
+
 // position returns the position of the connections inside this process, and whether the server
 // listens.
 func (s *Server) position() (Position, bool) {

@@ -46,6 +46,8 @@ If a member is lost, its goroutines go on in other processes; SIGTERM makes it h
 
 -workers sends the program to that many machines on which "distgear worker" runs, and begins when they are there. It needs -hub, and the cluster's token or the right upload.
 
+-direct makes workers and other members send their traffic straight to this machine, over TLS, so the hub only brings them together and shows the run. They must reach a port here: a free one, or the address in DISTGEAR_FORWARD. If they reach it under another address, put that into DISTGEAR_ANNOUNCE.
+
 With -hub, other machines can also join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
 A program with roots in distgear.yaml runs as -copies instead, which each run main and share those roots. With -hub they share them with copies on other machines too, and the state stays at the hub.
@@ -60,7 +62,7 @@ What differs from Go, with the message of each refusal and its remedy: https://g
   distgear run -copies 3 . '127.0.0.1:808{copy}'
   distgear run -copies 3 -faults stop,kill,restart -test 'go test ./e2e' . 127.0.0.1:8080
   distgear run -hosts a,b,c ./cmd/render
-  distgear run -hub nats://h1.example:4222 -workers 8 ./cmd/render`,
+  distgear run -hub nats://h1.example:4222 -workers 8 -direct ./cmd/render`,
 	},
 	"build": {
 		short: "Build a program that runs alone or on several machines",
@@ -74,6 +76,7 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_WORKERS  number of standing workers that home sends the program to
   DISTGEAR_NAME     name of the process; by default the host name
   DISTGEAR_DURABLE  true keeps the program run in the ledger
+  DISTGEAR_DIRECT   true makes members connect to home, at DISTGEAR_FORWARD or DISTGEAR_ANNOUNCE if set
   DISTGEAR_MODES    explain, verify, race; by default as built
   DISTGEAR_PAGED    maps that are kept on disk; by default as built
   DISTGEAR_MEMORY   memory of a process, or off; by default as built

@@ -83,7 +83,7 @@ func (b *background) String() string {
 // await waits until the command has printed text.
 func (b *background) await(text string) {
 	b.t.Helper()
-	testkit.Eventually(b.t, fmt.Sprintf("%s prints %q", b.cmd.Args[1], text), func() bool { return strings.Contains(b.String(), text) })
+	testkit.Eventually(b.t, fmt.Sprintf("%s prints %q", b.cmd.Args[:min(len(b.cmd.Args), 2)], text), func() bool { return strings.Contains(b.String(), text) })
 }
 
 // expect ends the command's input, and checks its exit code and that it has printed all the texts.

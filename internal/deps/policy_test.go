@@ -244,6 +244,9 @@ var policy = []importRule{
 	{path: "internal/durabletest/seal", may: ". cluster executor gateway hub lifecycle record schedule shared internal/broker internal/ledger/proto internal/membership internal/nodeapi internal/runner internal/seal internal/transport internal/transport/wire internal/txwork github.com/klauspost/compress/zstd"}, // only tests
 	// Standing workers, and the runs that ask for them.
 	{path: "internal/program/worker", may: "internal/address internal/broker internal/ledger internal/program/launch internal/programhub/pool internal/programhub/ship"},
+	// Runs whose coordinator is beside home, and whose hub keeps only a lobby.
+	{path: "internal/program/bypass", may: "internal/ledger/proto internal/program/host internal/program/launch internal/program/rawsocket internal/program/relay " +
+		"internal/programhub/ship internal/programhub/status internal/transport/direct internal/woven/protocol hub internal/ledger"}, // the last two for tests
 	// Members on other machines, through ssh.
 	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/programhub/ship"},
 	// Calls both go commands, and joins their outputs.
@@ -255,7 +258,7 @@ var policy = []importRule{
 	{path: "internal/cli/command", may: "internal/cli/show " + screen},
 	// Builds, checks and runs programs.
 	{path: "internal/cli/programs", may: ". internal/cli/command internal/cli/show internal/address internal/bytesize internal/durations internal/settings internal/woven/protocol " +
-		"internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
+		"internal/transport/direct internal/program/bypass internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
 		"internal/program/sshhosts internal/program/toolchain internal/program/trial internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
 	// A client of the gateway, which also starts hubs and backs them up.
 	{path: "internal/cli", may: "internal/fault internal/seal internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +

@@ -59,7 +59,8 @@ type Settings struct {
 	// Probe is the address at which the launcher of copies answers probes.
 	Probe string
 
-	// Forward, Announce and Watchdog are for copies with one active copy: see launch.Standby.
+	// Forward, Announce and Watchdog are for copies with one active copy: see launch.Standby. The first two are also for the
+	// home of a direct run.
 	Forward, Announce, Watchdog string
 
 	Warnings []string // set by Fill: settings that are probably mistakes
@@ -86,7 +87,7 @@ var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers",
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "modes", "cache", "state", "lease", "patience", "probe", "forward", "announce", "watchdog"}, namesOfSurvival)
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "direct", "modes", "cache", "state", "lease", "patience", "probe", "forward", "announce", "watchdog"}, namesOfSurvival)
 
 const envPrefix = "DISTGEAR_"
 

@@ -21,6 +21,7 @@ import (
 	"github.com/distgear/distgear/internal/address"
 	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/bundle"
+	"github.com/distgear/distgear/internal/program/bypass"
 	"github.com/distgear/distgear/internal/program/guard"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
@@ -31,17 +32,19 @@ import (
 )
 
 // hubRun holds the flags of a run at a hub, as typed. An empty one is taken from the environment.
-type hubRun struct{ name, role, members, workers, durable string }
+type hubRun struct{ name, role, members, workers, durable, direct string }
 
 // remoteHub attaches processes to a run at a real hub.
 type remoteHub struct {
 	config   relay.Config
-	members  int // elsewhere, to wait for
-	workers  int // to ask for, and to wait for too
-	attached []*relay.Process
+	members  int          // elsewhere, to wait for
+	workers  int          // to ask for, and to wait for too
+	attached []attachment // without the processes of direct.home
+	direct   directRun
 	errs     io.Writer // for warnings
 	hasArgs  bool      // the program was given arguments, which only home uses
 
+	hasSession bool   // the hub has admitted this launcher
 	wantedName string // of the run, before a number was added to make it unique
 	mayRename  bool   // the run has workers, and the user has not named it
 	forWorker  bool   // the process is a worker's member, whose log has the run, and which has no exit code
@@ -100,6 +103,9 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 	if h.config.Durable, err = parseDurable(run.durable); err != nil {
 		faults = append(faults, err)
 	}
+	if h.direct, err = parseDirect(run.direct, s, h.config.Durable && h.config.Role != relay.Member); err != nil {
+		faults = append(faults, err)
+	}
 
 	if err := errors.Join(faults...); err != nil {
 		return nil, command.Errorf(command.Usage, "%w", err)
@@ -139,25 +145,30 @@ func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, err
 	for n := 2; ; n++ {
 		config := h.config
 		config.Load = load
-		attempt := &attemptConn{Conn: conn}
-		link, err := h.attach(ctx, config, attempt)
+		link, err := h.attach(ctx, config, conn)
 		if err == nil {
-			attempt.admitted()
 			number.Store(int64(link.Number()))
-			if h.forWorker {
-				return workerLink{link, attempt}, nil
-			}
 			return link, nil
 		}
-		if !h.mayRename || len(h.attached) > 0 || n > pool.MaxOffers || !strings.Contains(err.Error(), "it is running already") {
+		if !h.mayRename || h.hasSession || n > pool.MaxOffers || !strings.Contains(err.Error(), "it is running already") {
 			return nil, err
 		}
 		h.config.Name = fmt.Sprintf("%s-%d", h.wantedName, n)
 	}
 }
 
-func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Conn) (*relay.Process, error) {
-	p, err := relay.Attach(ctx, config, conn)
+// attach attaches a process of this machine or of a host. After an error conn is still open.
+func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Conn) (launch.Link, error) {
+	if !h.hasSession {
+		if err := h.beginDirectRun(ctx, config); err != nil {
+			return nil, err
+		}
+	}
+	if home := h.direct.home; home != nil {
+		return home.Attach(conn, bypass.Label{Name: config.ProcessName, Host: config.Host, Load: config.Load}), nil
+	}
+
+	p, err := h.attachMember(ctx, config, conn)
 	if errors.Is(err, relay.ErrOtherBuild) {
 		return nil, fmt.Errorf("%w\n\tcopy one file of `distgear build` to all machines; builds in different folders are the same only with -trimpath, and with the same source, flags, Go and distgear", err)
 	}
@@ -165,12 +176,6 @@ func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Co
 		return nil, err
 	}
 
-	if warning := p.Warning(); warning != "" && len(h.attached) == 0 && !h.forWorker {
-		h.notify(warning)
-	}
-	if h.config.Name != h.wantedName && len(h.attached) == 0 {
-		h.notify(fmt.Sprintf("%q is running already, so this run is named %q", h.wantedName, h.config.Name))
-	}
 	if h.config.Role == relay.First && p.Number() != protocol.Home {
 		line := fmt.Sprintf("the run %q has begun already, so this process joins it as a member", h.config.Name)
 		if h.hasArgs {
@@ -180,17 +185,43 @@ func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Co
 	}
 
 	h.attached = append(h.attached, p)
-	h.wills.Store(int(p.Number()), p.Will())
 	h.config.Role = relay.Member // only the first process of a machine may begin a run
 	h.config.Silent = true
-	return p, nil
+	return linkOf(p, h.forWorker), nil
+}
+
+// noteFirstSession follows each admission by the hub. At the first, it prints a warning about the connection unless that
+// is empty, and the name of a run that was renamed.
+func (h *remoteHub) noteFirstSession(warning string) {
+	if h.hasSession {
+		return
+	}
+	h.hasSession = true
+
+	if warning != "" && !h.forWorker {
+		h.notify(warning)
+	}
+	if h.config.Name != h.wantedName {
+		h.notify(fmt.Sprintf("%q is running already, so this run is named %q", h.wantedName, h.config.Name))
+	}
+}
+
+// arrivals returns a function that counts the members which have joined so far. It follows the attachment of home.
+func (h *remoteHub) arrivals() func() int {
+	if h.direct.home != nil {
+		return h.direct.home.Arrivals
+	}
+	return h.attached[0].(relayed).Arrivals
 }
 
 // recordStart is for launch.Options.Started. The run is correct without a guard, so a failure does not end it.
 func (h *remoteHub) recordStart(number int, process *os.Process) {
 	h.pids.Store(number, process.Pid)
 	stored, _ := h.wills.Load(number)
-	will, _ := stored.(relay.Will)
+	will, hasWill := stored.(relay.Will)
+	if !hasWill { // home sees the end of a member's connection itself
+		return
+	}
 
 	var err error
 	if h.guard, err = guard.Add(h.guard, process.Pid, will); err != nil {
@@ -209,13 +240,18 @@ func (h *remoteHub) notify(line string) {
 func (h *remoteHub) close() (cause string) {
 	for _, p := range h.attached {
 		switch err := p.Err(); {
+		case errors.Is(err, bypass.ErrCutOff):
+			cause = err.Error()
 		case !errors.Is(err, relay.ErrFenced):
-		case p.IsPatient(): // such a relay has waited long enough to know more, as of a restore
+		case p.(relayed).IsPatient(): // such a relay has waited long enough to know more, as of a restore
 			cause = err.Error()
 		default:
 			cause = fmt.Sprintf("the hub at %s has ended, the link was cut, or this process stood still for too long", address.Redact(h.config.Hub))
 		}
 		p.Close()
+	}
+	if h.direct.home != nil {
+		h.direct.home.Close()
 	}
 	if h.guard != nil {
 		h.guard.Dismiss()
@@ -270,6 +306,9 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 	options.Started = h.recordStart
 	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused, protocol.ModeWatched)
 	h.errs, h.hasArgs, h.config.Notify = a.Errs, len(options.Args) > 0, h.notify
+	h.direct.newCoordinator = func() launch.InProcess {
+		return launch.NewInProcess(&launch.Options{Memory: options.Memory, Stderr: h.errs})
+	}
 	if m != nil {
 		if err := m.addTo(&options, program); err != nil {
 			return programError(ctx, err)
@@ -407,6 +446,10 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		return err
 	}
 	remote.config.WithoutHeap = program.Version == versionWithoutHeap
+	if remote.direct.isWanted && program.Version != distgear.Version { // its members may have an agent of that release
+		remote.direct.isWanted = false
+		a.warnf("%s was built by distgear %s, which knows no direct runs, so all traffic passes through the hub", args[0], program.Version)
+	}
 	m, err := a.callMachines(ctx, hostFlags{}, remote)
 	if err != nil {
 		return err

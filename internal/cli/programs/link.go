@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
 )
 
@@ -48,18 +49,53 @@ func (c *attemptConn) admitted() {
 	}
 }
 
-// A workerLink is the link of a standing worker's member.
-type workerLink struct {
+// An attachment is the link of a process to a run whose coordinator is elsewhere: at the hub, or in the launcher of a direct run.
+type attachment interface {
+	launch.Link
+
+	HasSpoken() bool // the process has sent something
+
+	// These are as in relay.Process.
+	Err() error
+	Result() (code int, text string)
+	Close()
+}
+
+// relayed is the attachment to a run at the hub.
+type relayed struct {
 	*relay.Process
 
 	conn *attemptConn
 }
 
+// HasSpoken implements attachment.
+func (r relayed) HasSpoken() bool { return r.conn.hasSpoken.Load() }
+
+// linkOf returns what the launcher uses of an attachment. The launcher looks for further methods of a relay, so the link of a
+// worker's member embeds the concrete type.
+func linkOf(p attachment, forWorker bool) launch.Link {
+	if !forWorker {
+		return p
+	}
+	if r, ok := p.(relayed); ok {
+		return relayedWorkerLink{r}
+	}
+	return workerLink{p}
+}
+
+type (
+	relayedWorkerLink struct{ relayed }
+	workerLink        struct{ attachment }
+)
+
+// End implements launch.Link.
+func (l relayedWorkerLink) End(code int, text string) { workerLink{l.relayed}.End(code, text) }
+
 // End implements launch.Link. A process that exits before its runtime has spoken, as for want of a C
 // library, is a fault of this machine and not of the program.
 func (l workerLink) End(code int, text string) {
-	if l.conn.hasSpoken.Load() {
-		l.Process.End(code, text)
+	if l.HasSpoken() {
+		l.attachment.End(code, text)
 	} else {
 		l.Lost()
 	}

@@ -149,7 +149,7 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 // startOffer asks for workers until ctx ends, which it does with the run.
 func (m *machines) startOffer(ctx context.Context, home launch.Link, program *ship.File) {
 	offer := pool.Offer{Name: m.remote.wantedName, Run: m.remote.config.Name, Durable: m.remote.config.Durable, Workers: m.remote.workers}
-	arrivals, awaited := m.remote.attached[0].Arrivals, m.remote.config.Awaited
+	arrivals, awaited := m.remote.arrivals(), m.remote.config.Awaited
 	hasBegun := func() bool { return arrivals() >= awaited }
 
 	ctx, m.withdraw = context.WithCancel(ctx)
@@ -160,7 +160,7 @@ func (m *machines) startOffer(ctx context.Context, home launch.Link, program *sh
 	})
 }
 
-// hubOfHost attaches the member of a host to a real hub. Its relay runs in this process.
+// hubOfHost attaches the member of a host to a run that has a real hub. Unless the run is direct, its relay runs in this process.
 type hubOfHost struct {
 	remote *remoteHub
 	host   *sshhosts.Host

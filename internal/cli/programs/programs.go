@@ -11,7 +11,7 @@
 //   - call.go, goflags.go: what run, build and test share; Go's flags
 //   - run.go, build.go, init.go, check.go, check_state.go, worker.go: the commands
 //   - warnings.go, build_findings.go: what they say about settings and servers that they do not refuse
-//   - hub.go, machines.go, slurm.go: runs at a hub, and their hosts and workers
+//   - hub.go, direct.go, machines.go, slurm.go: runs at a hub, and their hosts and workers
 //   - copies.go, copies_hub.go, deployed.go, probe.go: copies of a server, and built files
 //   - trial.go: the flags of run that test copies behind one address
 //

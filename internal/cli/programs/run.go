@@ -38,6 +38,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
 	f.StringVar(&run.workers, "workers", "", "with a hub: `number` of standing workers to send the program to, and to wait for (default $DISTGEAR_WORKERS or 0)")
 	f.Bool("durable", false, "with a hub: keep the program run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
+	f.Bool("direct", false, "with a hub: members send their traffic straight to this machine, and not through the hub (default $DISTGEAR_DIRECT)")
 	addLocalFlag(c, &p.settings)
 	return c
 }
@@ -119,8 +120,12 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 		if durable := c.Flag("durable"); durable.Changed {
 			run.durable = durable.Value.String()
 		}
+		if direct := c.Flag("direct"); direct.Changed {
+			run.direct = direct.Value.String()
+		}
 		remote, err := newRemoteHub(s, run, "home")
 		if err == nil && len(hosts.list) > 0 {
+			remote.preferDirect()
 			err = remote.requireHome("-hosts")
 		}
 		return remote, err
@@ -142,7 +147,7 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 
 // refuseFlagsOfHub refuses the flags that mean nothing without a hub.
 func refuseFlagsOfHub(c *cobra.Command) error {
-	for _, name := range []string{"cluster", "name", "role", "members", "workers", "durable"} {
+	for _, name := range []string{"cluster", "name", "role", "members", "workers", "durable", "direct"} {
 		if c.Flags().Changed(name) {
 			return usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
 		}

@@ -96,7 +96,7 @@ func (a *app) memberCmd() *cobra.Command {
 			if err := a.fillSettings(&s, ""); err != nil {
 				return err
 			}
-			remote, err := newRemoteHub(&s, hubRun{role: "member", members: "0", workers: "0"}, "")
+			remote, err := newRemoteHub(&s, hubRun{role: "member", members: "0", workers: "0", direct: "false"}, "")
 			if err != nil {
 				return err
 			}

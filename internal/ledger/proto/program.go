@@ -34,6 +34,10 @@ const (
 // ProgramPrefix begins the name of a program's object. The name of the program follows.
 const ProgramPrefix = "distgear.program/"
 
+// LobbyMark follows the build ID of a direct run, of which the hub keeps only a lobby. The sessions there are launchers,
+// and their numbers are not those of the run's processes.
+const LobbyMark = "+direct."
+
 // KindOfState is the ObjectState.Kind of a program's object while it has the state of copies.
 const KindOfState = "state"
 
@@ -80,6 +84,9 @@ type ProgramAnswer struct {
 
 	// Notices says that every hub which may keep the run knows protocol.Notice.
 	Notices bool `json:"notices,omitempty"`
+
+	// Lobbies says that the hub knows LobbyMark.
+	Lobbies bool `json:"lobbies,omitempty"`
 
 	// StateTools says that every hub which may keep the state of a copy has LevelStateTools.
 	StateTools bool `json:"stateTools,omitempty"`

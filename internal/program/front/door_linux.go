@@ -7,7 +7,6 @@ package front
 // fields. After the verdict taken, the connection carries the client's bytes.
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -16,8 +15,6 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -57,20 +54,15 @@ const (
 )
 
 func (f *Front) openDoor(ctx context.Context) (err error) {
-	c := &f.config
-	host, port := splitAddress(c.Listen)
-	announcedHost, announcedPort := splitAddress(c.Announce)
-	if c.Listen == "" && c.Announce == "" {
-		host = c.Local.String()
-	}
-	if f.door, err = new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, cmp.Or(port, announcedPort, "0"))); err != nil {
+	place := direct.Place{Listen: f.config.Listen, Announce: f.config.Announce, Local: f.config.Local}
+	if f.door, err = place.Open(ctx); err != nil {
 		return fmt.Errorf("DISTGEAR_FORWARD: %w; each copy on a machine needs an address of its own", err)
 	}
 
-	announced, err := chooseAnnounced(ctx, f.door.Addr().(*net.TCPAddr).AddrPort(), c.Local, announcedHost, announcedPort)
+	announced, err := place.Announced(ctx, f.door)
 	if err != nil {
 		f.door.Close()
-		return fmt.Errorf("DISTGEAR_ANNOUNCE is %.100q: %w; want an address such as 10.0.0.5 or 10.0.0.5:7946", c.Announce, err)
+		return err
 	}
 
 	// Unlike two nodes, two fronts encrypt on one machine too: the secret of a door is used more than once.
@@ -81,37 +73,6 @@ func (f *Front) openDoor(ctx context.Context) (err error) {
 	f.greeter.Offer.Address = announced
 	f.offer = f.greeter.Offer.Bytes()
 	return nil
-}
-
-// splitAddress also takes a bare host, and a bare port.
-func splitAddress(address string) (host, port string) {
-	if host, port, err := net.SplitHostPort(address); err == nil {
-		return host, port
-	}
-	if _, err := strconv.Atoi(address); err == nil {
-		return "", address
-	}
-	return strings.Trim(address, "[]"), ""
-}
-
-func chooseAnnounced(ctx context.Context, bound netip.AddrPort, local netip.Addr, host, port string) (netip.AddrPort, error) {
-	number, err := strconv.ParseUint(cmp.Or(port, strconv.Itoa(int(bound.Port()))), 10, 16)
-	if err != nil || number == 0 {
-		return netip.AddrPort{}, errors.New("it has no valid port")
-	}
-
-	address := bound.Addr()
-	if host != "" {
-		found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-		if err != nil {
-			return netip.AddrPort{}, err
-		}
-		address = found[0]
-	}
-	if address = address.Unmap(); address.IsUnspecified() {
-		address = local
-	}
-	return netip.AddrPortFrom(address, uint16(number)), nil
 }
 
 func (f *Front) serveDoor() {

@@ -35,6 +35,7 @@ func (p *Process) answerFetches(conn net.Conn) {
 		h.flush()
 		h.mu.Unlock()
 
+		p.received.Add(int64(len(answer)))
 		if _, err := conn.Write(answer); err != nil {
 			return
 		}

@@ -17,6 +17,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
@@ -69,6 +70,8 @@ type Process struct {
 	tryWrite func([]byte) int
 	drained  chan struct{}
 
+	sent, received atomic.Int64 // see Bytes
+
 	// Guarded by host.mu.
 	backlog []byte
 	dirty   bool // it is in host.dirty
@@ -107,6 +110,9 @@ func (h *Host) Attach(conn net.Conn) *Process {
 	defer h.mu.Unlock()
 
 	p := &Process{host: h, number: h.machine.Next(), conn: conn, tryWrite: rawsocket.TryWriter(conn), drained: make(chan struct{})}
+	if encrypted, ok := conn.(interface{ TryWrite([]byte) int }); ok {
+		p.tryWrite = encrypted.TryWrite
+	}
 	h.processes[p.number] = p
 	h.machine.Join()
 	if h.closed {
@@ -200,6 +206,7 @@ func (h *Host) enqueue(to uint32, frame []byte, mayWait bool) {
 		return
 	}
 	p.backlog = append(p.backlog, frame...)
+	p.received.Add(int64(len(frame)))
 	if p.dirty {
 		return
 	}
@@ -256,6 +263,9 @@ func (h *Host) flush() (congested []*Process) {
 
 // Number returns the number of the process in its run.
 func (p *Process) Number() uint32 { return p.number }
+
+// Bytes returns how much the process has sent so far, and how much was sent to it.
+func (p *Process) Bytes() (sent, received int64) { return p.sent.Load(), p.received.Load() }
 
 // Drained is closed when the connection has ended and the machine has all frames read from it. They
 // take effect before a member's Lost or End.
@@ -318,6 +328,7 @@ func (p *Process) read() {
 	buffer := make([]byte, readSize)
 	for {
 		n, err := stream.Read(buffer)
+		p.sent.Add(int64(n))
 
 		h.mu.Lock()
 		if !p.lost {

@@ -90,6 +90,11 @@ type Config struct {
 	// WithoutHeap is for a build of release 0.2, which also runs at hubs that keep no heaps.
 	WithoutHeap bool
 
+	// Bypass, unless nil, makes the run that this process begins the lobby of a direct run. Visits is for the other
+	// processes in a lobby, which send no reports.
+	Bypass Bypass
+	Visits bool
+
 	// TTL is how long the relay may be silent before its process is lost. A cut link is
 	// survived if it is over within two thirds of that. Zero means 3 times the hub's
 	// TTL, and 10 times with Durable: 9 s and 30 s by default. A Copy always has the shorter one: the
@@ -134,6 +139,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	}
 
 	p := newProcess(conn, address.Redact(cfg.Hub))
+	p.build, p.bypass = cfg.Build, cfg.Bypass
 	if p.isCopy = cfg.Role == Copy; p.isCopy {
 		p.echoes = newEchoFilter(conn, &p.watch)
 	}
@@ -172,6 +178,9 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	}
 	if cfg.Durable && !cfg.WithoutHeap {
 		p.goroutines.Go(func() { p.askForRoom(&cfg) })
+	}
+	if cfg.Bypass != nil || cfg.Visits {
+		p.goroutines.Go(func() { p.leaveWithHub(&cfg) })
 	}
 	if p.IsPatient() && !cfg.Silent {
 		p.goroutines.Go(func() { p.watchLease(&cfg) })
@@ -279,6 +288,9 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	}
 	if place.Refusal != "" {
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
+	}
+	if !place.Lobbies && cfg.Bypass != nil {
+		return ErrNoBypass
 	}
 	if !place.Heap && !cfg.WithoutHeap {
 		return fmt.Errorf("%w: the hub at %s is of an earlier release, which cannot keep the shared memory of this build; "+

@@ -22,6 +22,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,8 @@ type Process struct {
 	conn    net.Conn
 	hubName string // for messages
 	isCopy  bool
+	build   string
+	bypass  Bypass // nil but for the home of a lobby
 
 	// Set before Attach returns.
 	hub      *broker.Conn
@@ -354,7 +357,7 @@ func (s *sink) Event(o *proto.Output) {
 		p.number = uint32(o.Num)
 		close(p.admitted)
 	case program.Rejected:
-		p.disconnect(refusal(string(o.Val)))
+		p.disconnect(cmp.Or(asBypassError(string(o.Val), p.build), refusal(string(o.Val))))
 	case program.Ended:
 		p.finish(int(o.Num), string(o.Val), nil)
 	case machine.Gone:

@@ -39,7 +39,7 @@ type reporter struct {
 // startReports begins the reports of a process that has been admitted.
 func (p *Process) startReports(cfg *Config) error {
 	// An older hub would ignore them, but complains about a confined process that sends them.
-	if !p.place.Status && p.hub.Confined() {
+	if !p.place.Status && p.hub.Confined() || cfg.Visits {
 		return nil
 	}
 
@@ -101,7 +101,7 @@ func (r *reporter) sendReport() {
 		report.CPU, report.Memory = cfg.Load()
 	}
 	if p.number == protocol.Home {
-		report.Awaited, report.Waiting = cfg.Awaited, p.arrivals.Load() < int64(cfg.Awaited)
+		report.Awaited, report.Waiting = cfg.Awaited, p.Arrivals() < cfg.Awaited
 		addActivity(&report, r.activity.Load())
 	}
 	if p.isCopy {
@@ -111,6 +111,18 @@ func (r *reporter) sendReport() {
 		r.sentLast = report.State != status.Alive
 	}
 
+	var members []status.Report
+	if p.bypass != nil {
+		members = describeBypass(p.bypass, &report)
+	}
+	r.publish(&report)
+	for i := range members {
+		r.publish(&members[i])
+	}
+}
+
+func (r *reporter) publish(report *status.Report) {
+	p, cfg := r.process, r.config
 	report.Trim()
 	data, _ := json.Marshal(report)                                         // strings and finite numbers
 	_ = p.hub.Publish(ledger.ProgramStatusSubject("dg."+cfg.Cluster), data) // the hub notices a silence

@@ -167,6 +167,10 @@ func (c *storeClient) reportLoop() {
 	var faults [5]uint64
 	for tick := 0; ; tick++ {
 		u, before := c.usage.Load(), faults[tick%len(faults)]
+		if bypass := c.process.bypass; bypass != nil {
+			usage, _ := bypass.LastReport()
+			u = &usage
+		}
 		window := time.Duration(min(max(tick, 1), len(faults))) * reportEvery
 		report, _ := json.Marshal(proto.ProgramReport{Name: c.config.Name, Usage: proto.ProgramUsage{ // strings and finite numbers
 			Objects: u.Objects, Bytes: u.Bytes, PagedMaps: u.PagedMaps, Resident: u.Resident, Evicted: u.Evicted,

@@ -16,9 +16,12 @@ import (
 // quietWait is how long a start may take before the user is told what it waits for.
 const quietWait = 2 * time.Second
 
+// otherBuild begins the hub's reason to refuse a process of another build. The quoted build of the run follows.
+const otherBuild = "it runs build "
+
 // refusal returns the error for a reason of the hub. The hub has no code for it but its words.
 func refusal(reason string) error {
-	if strings.HasPrefix(reason, "it runs build ") {
+	if strings.HasPrefix(reason, otherBuild) {
 		return fmt.Errorf("%w: %s", ErrOtherBuild, reason)
 	}
 	return fmt.Errorf("%w: %s", ErrRefused, reason)
@@ -27,7 +30,7 @@ func refusal(reason string) error {
 // reportRefusal tells the hubs if a would-be member has been refused, so that they can tell home.
 // The run's own state cannot do that: it has to be the same at hubs of earlier releases.
 func (p *Process) reportRefusal(ctx context.Context, cfg *Config, err error) {
-	if !errors.Is(err, ErrRefused) || cfg.Role == Home || cfg.Role == Copy {
+	if !errors.Is(err, ErrRefused) || cfg.Role == Home || cfg.Role == Copy || cfg.Bypass != nil || cfg.Visits {
 		return
 	}
 	reason := strings.TrimPrefix(err.Error(), ErrRefused.Error()+": ")
@@ -50,12 +53,17 @@ func (p *Process) countArrival(kind protocol.Kind) {
 }
 
 // Arrivals returns how many members have joined after this process.
-func (p *Process) Arrivals() int { return int(p.arrivals.Load()) }
+func (p *Process) Arrivals() int {
+	if p.bypass != nil {
+		return p.bypass.Arrivals()
+	}
+	return int(p.arrivals.Load())
+}
 
 // watchArrivals tells the user, at each change, how many of the awaited members have joined.
 func (p *Process) watchArrivals(cfg *Config) {
 	var said, refused string
-	for wait := quietWait; p.arrivals.Load() < int64(cfg.Awaited); wait = reportEvery {
+	for wait := quietWait; p.Arrivals() < cfg.Awaited; wait = reportEvery {
 		select {
 		case <-time.After(wait):
 		case <-p.done:
@@ -68,8 +76,8 @@ func (p *Process) watchArrivals(cfg *Config) {
 		}
 		cancel()
 
-		joined := p.arrivals.Load()
-		if line := fmt.Sprintf("waiting for members: %d of %d%s", joined, cfg.Awaited, refused); line != said && joined < int64(cfg.Awaited) {
+		joined := p.Arrivals()
+		if line := fmt.Sprintf("waiting for members: %d of %d%s", joined, cfg.Awaited, refused); line != said && joined < cfg.Awaited {
 			said = line
 			cfg.Notify(line)
 		}

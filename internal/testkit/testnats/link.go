@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -14,6 +15,7 @@ type Link struct {
 	listener   net.Listener
 	target     string
 	goroutines sync.WaitGroup
+	bytes      atomic.Int64
 
 	mu    sync.Mutex
 	conns []net.Conn
@@ -23,7 +25,13 @@ type Link struct {
 // NewLink starts a link to target (host:port) on a port of loopback. It ends with the test.
 func NewLink(t testing.TB, target string) *Link {
 	t.Helper()
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	return NewLinkAt(t, "127.0.0.1:0", target)
+}
+
+// NewLinkAt is NewLink on a given address.
+func NewLinkAt(t testing.TB, address, target string) *Link {
+	t.Helper()
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,6 +48,9 @@ func NewLink(t testing.TB, target string) *Link {
 
 // Addr returns the address (host:port) to dial instead of the target.
 func (l *Link) Addr() string { return l.listener.Addr().String() }
+
+// Bytes returns how much has passed so far, in both directions.
+func (l *Link) Bytes() int64 { return l.bytes.Load() }
 
 // Cut closes the current connections, and every new one until Heal.
 func (l *Link) Cut() {
@@ -81,13 +92,22 @@ func (l *Link) accept(ctx context.Context) {
 		}
 		l.mu.Unlock()
 
-		l.goroutines.Go(func() { forward(client, server) })
-		l.goroutines.Go(func() { forward(server, client) })
+		l.goroutines.Go(func() { l.forward(client, server) })
+		l.goroutines.Go(func() { l.forward(server, client) })
 	}
 }
 
 // forward copies until either connection is closed, and passes that end on.
-func forward(to, from net.Conn) {
-	_, _ = io.Copy(to, from)
+func (l *Link) forward(to, from net.Conn) {
+	_, _ = io.Copy(to, io.TeeReader(from, (*counter)(l)))
 	_ = to.Close()
+}
+
+// counter is a Link as a writer that counts.
+type counter Link
+
+// Write implements io.Writer.
+func (c *counter) Write(b []byte) (int, error) {
+	c.bytes.Add(int64(len(b)))
+	return len(b), nil
 }

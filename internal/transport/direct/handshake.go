@@ -179,12 +179,16 @@ func (g *Greeter) greet(conn net.Conn) (net.Conn, error) {
 
 // Dial connects to the listener of an offer.
 func Dial(ctx context.Context, o *Offer) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: HandshakeTimeout}
-	tcp, err := dialer.DialContext(ctx, "tcp", o.Address.String())
+	tcp, err := o.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return shakeHands(ctx, tcp, o.answerGreeting)
+}
+
+func (o *Offer) dial(ctx context.Context) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: HandshakeTimeout}
+	return dialer.DialContext(ctx, "tcp", o.Address.String())
 }
 
 // answerGreeting is the dialer's half of the handshake.
