@@ -30,9 +30,6 @@ func TestPlacement_Default(t *testing.T) {
 	}
 }
 
-// stoodStill is what the probe gain says if placement may have taken a stall for work.
-const stoodStill = "a worker has stood still"
-
 // runGain runs the probe gain on two processes.
 func runGain(t *testing.T, number uint64, args ...string) *run {
 	t.Helper()
@@ -93,13 +90,9 @@ func TestPlacement_ByGain(t *testing.T) {
 		t.Run(use, func(t *testing.T) {
 			table := `go statement the function literal in main.runUntil \(main.go:\d+\)\n.* ran +2 at home, 0 in members\n.* work .*\n.* limit +` + limit + `.*\n.* change `
 			r := runGain(t, *from, use)
-			if strings.Contains(r.stderr.String(), stoodStill) {
-				t.Logf("%s, so it may have looked worth sending", stoodStill)
-			} else {
-				r.wantStdout("false\n")
-				r.wantStderr(table)
-				r.wantFileUnsent()
-			}
+			r.wantStdout("false\n")
+			r.wantStderr(table)
+			r.wantFileUnsent()
 			judgeRate(t, use, func(r *run) bool { return regexp.MustCompile(table).MatchString(r.stderr.String()) })
 		})
 	}
@@ -111,9 +104,7 @@ func TestPlacement_LargeResultsStayAtHome(t *testing.T) {
 	isCheap := func(r *run) bool { return r.host.Traffic().In.Bytes < most }
 
 	r := runGain(t, *from, "large results")
-	if strings.Contains(r.stderr.String(), stoodStill) {
-		t.Logf("%s, so its result may have looked worth its cost", stoodStill)
-	} else if !isCheap(r) {
+	if !isCheap(r) {
 		r.fatalf("the hub has received %d bytes, want less than %d", r.host.Traffic().In.Bytes, most)
 	}
 	judgeRate(t, "large results", isCheap)

@@ -18,6 +18,8 @@ const (
 	firstReserve                      = 500 * millisecond
 	earlyCheckpoints, largeCheckpoint = 32, 200 * microsecond
 
+	recallCredit = 100 * millisecond
+
 	// A pause is twice as long as the last, unless that one is long past.
 	firstPause, longestPause = 1000 * millisecond, 32_000 * millisecond
 )
@@ -135,6 +137,11 @@ func (c *Credit) BeginsPause(s Shift) bool {
 
 // PauseUntil begins a pause for no reason of cost, as tests want it.
 func (c *Credit) PauseUntil(end int64) { c.resumeAt = end }
+
+// GrantRecall ends a pause, and pays for the checkpoints with which goroutines go home.
+func (c *Credit) GrantRecall(now int64) {
+	c.balance, c.resumeAt = max(c.balance, recallCredit), min(c.resumeAt, now)
+}
 
 // EndsPause earns for a member that pauses, and reports whether the pause is over.
 func (c *Credit) EndsPause(s Shift) bool {

@@ -2,10 +2,12 @@ package placement
 
 // This file stops the spreading when it does not pay.
 //
-// A goroutine that has travelled cannot come back. But it can rest before it takes its next job or lock,
-// as a slow goroutine might. Then the jobs and the tokens stay at home, which works at full speed. Once
-// home has nothing to do, any work elsewhere is a gain, and the rest ends. So goroutines that hinder
+// A goroutine that has travelled first rests before it takes its next job or lock, as a slow goroutine might.
+// That costs nothing, and works for any goroutine. The jobs and the tokens then stay at home, which works at full
+// speed. Once home has nothing to do, any work elsewhere is a gain, and the rest ends. So goroutines that hinder
 // each other take turns, and no rest can block the program.
+//
+// If rest follows rest, the goroutines are recalled: those that can take a checkpoint come home.
 
 const (
 	// period is the least sum of gain and loss that is judged.
@@ -23,6 +25,9 @@ const (
 	restShare   = 24
 	longestRest = 2000 * millisecond
 
+	// So many rests are a reason for a recall, unless the members have made up for a loss in between.
+	restsToRecall = 3
+
 	// Home is idle for a moment whenever it waits for a token, so it looks again after idleFor.
 	idleFor = 500 * microsecond
 
@@ -38,6 +43,7 @@ type Governor struct {
 	balance int64
 	bad     int // the periods with a loss since the balance was last positive
 
+	rests     int   // since the members last did well, or were recalled
 	restUntil int64 // 0 unless the members rest
 	contended bool  // the rest is more due to waits than to moving data
 	idleSince int64 // 0 unless home was idle at the last look
@@ -67,10 +73,14 @@ func (g *Governor) NoteWork(work, now int64) {
 	switch {
 	case g.balance >= 0:
 		g.bad, g.restUntil = 0, 0
+		if g.balance >= leastLoss {
+			g.rests = 0
+		}
 	case result < 0 && !g.Rests():
 		if g.bad++; g.bad >= badPeriods && g.balance <= -leastLoss {
 			g.restUntil = now + min(restShare*min(-g.balance, -badPeriods*result), longestRest)
 			g.contended, g.idleSince, g.yieldsAt = contended, 0, 0
+			g.rests++
 		}
 	}
 }
@@ -79,7 +89,16 @@ func (g *Governor) NoteWork(work, now int64) {
 func (g *Governor) Rests() bool { return g.restUntil != 0 }
 
 // EndRest gives the members another chance.
-func (g *Governor) EndRest() { *g = Governor{bad: 1} }
+func (g *Governor) EndRest() { *g = Governor{bad: 1, rests: g.rests} }
+
+// Recalls follows the beginning of a rest, and reports whether the goroutines in members are to come home.
+func (g *Governor) Recalls() bool {
+	if g.rests < restsToRecall {
+		return false
+	}
+	g.rests = 0
+	return true
+}
 
 // Review ends a rest that is over. yields counts the program's calls of Gosched at home. While the rest
 // lasts, Review returns the time by which it must be called again, and whether also at the next idle

@@ -1,6 +1,9 @@
 package placement
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // govern lets a member do jobs of 2 ms for ten seconds, and returns how long it has rested.
 func govern(g *Governor, lossOfJob func(job int) int64) (rested int64) {
@@ -88,5 +91,27 @@ func TestWordWaits_LoseOnlyIdleTime(t *testing.T) {
 	}
 	if first, again := w.Claim(), w.Claim(); first != 50 || again != 0 {
 		t.Errorf("the claims are %d and %d, want 50 and 0", first, again)
+	}
+}
+
+func TestGovernor_RecallsAfterRestsInARow(t *testing.T) {
+	var g Governor
+	var recalls []int
+	for rest := range 8 {
+		if rest == 2 {
+			g.NoteWork(leastLoss, 1) // the members have done well for a while
+		}
+		for !g.Rests() {
+			g.NoteMoving(leastLoss)
+			g.NoteWork(0, 1)
+		}
+
+		if g.Recalls() {
+			recalls = append(recalls, rest)
+		}
+		g.EndRest()
+	}
+	if want := []int{4, 7}; !slices.Equal(recalls, want) {
+		t.Errorf("the rests %v have recalled, want %v", recalls, want)
 	}
 }

@@ -118,10 +118,11 @@ type Placer struct {
 	// ones. The process passes that to Governor.EndRest. SetResting clears it.
 	RestIsOutdated bool
 
-	firstAt  int64 // the time of the first Place
-	debt     int64 // the sum of the sites' debts
-	waited   int64 // see NoteWaiting
-	searched int64 // the time of the searches after which nothing was sent
+	firstAt   int64 // the time of the first Place
+	movesFrom int64 // see NoteRecall
+	debt      int64 // the sum of the sites' debts
+	waited    int64 // see NoteWaiting
+	searched  int64 // the time of the searches after which nothing was sent
 
 	// waitingSites has each site with waiting goroutines once. A site whose last one was started by
 	// Finished stays in the list until the next PlaceWaiting.

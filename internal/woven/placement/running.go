@@ -3,7 +3,15 @@ package placement
 // This file places goroutines that have begun: those of a member that is gone, and those for a vacant process.
 
 // Resume starts a goroutine that has begun in another process. It cannot wait, because it may hold a lock.
-func (pl *Placer) Resume(p Process, s *Site, g Goroutine) { s.start(p, g) }
+// It becomes a probe, because its siblings may have done other work when they were measured.
+func (pl *Placer) Resume(p Process, s *Site, g Goroutine) {
+	s.watched = 0
+	s.start(p, g)
+}
+
+// NoteRecall keeps running goroutines from leaving again, for as long as the program has placed goroutines so far.
+// So a program that runs n times as long makes only log n further attempts.
+func (pl *Placer) NoteRecall(now int64) { pl.movesFrom = now + (now - pl.firstAt) }
 
 // Refuge chooses one of some members, which must not be none, for a goroutine that has lost its own. An idle
 // member gets one for each of its processors, and then all take turns.
@@ -39,7 +47,7 @@ func (pl *Placer) surplus(p Process, s *Site, processors, vacant int) int {
 	}
 	if !s.Spread {
 		budget := pl.BudgetOfMove(p, s)
-		if s.verdict.Stays() || pl.Resting || budget == 0 || budget < max(s.lacking, s.lackingToMove) {
+		if s.verdict.Stays() || pl.Resting || p.Now() < pl.movesFrom || budget == 0 || budget < max(s.lacking, s.lackingToMove) {
 			return 0
 		}
 	}

@@ -84,3 +84,20 @@ func TestOffer_APoolSpreadsOnceItHasPaidForItsData(t *testing.T) {
 		t.Errorf("a worker moves after %d ms of work, at attempt %d", worked/millisecond, attempts)
 	}
 }
+
+func TestOffer_WaitsEverLongerAfterARecall(t *testing.T) {
+	const ran = 5000 * millisecond
+	for waited, want := range map[int64]bool{ran - 1: false, ran: true} {
+		p, s := newProcess(1), &Site{Live: 1, account: busy}
+		p.launch(new(Site), 1, heavy)
+		p.now += ran
+		p.NoteRecall(p.now)
+		p.Resume(p, s, &goroutine{measurement: heavy.measurement})
+
+		p.now += waited
+		p.NoteIdle(2, 1)
+		if p.Offer(p, s, []uint32{2}); s.OwesGoroutines() != want {
+			t.Errorf("%d ns after the recall, a goroutine is offered: %v", waited, !want)
+		}
+	}
+}

@@ -1,6 +1,6 @@
 package member
 
-// This file moves running goroutines: out of a member that leaves, and to a process that is vacant.
+// This file moves running goroutines: out of a member that leaves, to a process that is vacant, and back home.
 
 import (
 	"internal/distgear/image"
@@ -27,7 +27,7 @@ var moves mover
 //go:noinline
 func moveIfDue(word unsafe.Pointer) {
 	t := currentTask()
-	if !leaving && !survival.moves && !t.site.MayPayWith(t.checkpoints) {
+	if !leaving && !survival.moves && !t.isRecalled() && !t.site.MayPayWith(t.checkpoints) {
 		return
 	}
 
@@ -36,6 +36,9 @@ func moveIfDue(word unsafe.Pointer) {
 		t.moveTo(anyProcess, t.family.last)
 	} else if survival.moves {
 		t.moveForTest()
+	} else if t.isRecalled() {
+		t.site.ownTally().recalled++
+		t.moveTo(protocol.Home, t.family.last)
 	} else if to := t.site.creditor(); to != 0 {
 		t.site.pay(to)
 		t.moveTo(to, t.family.last)
@@ -175,6 +178,7 @@ func (s *site) creditor() uint32 { return placer.Creditor(placementHost{}, &s.Si
 func (s *site) pay(to uint32) {
 	placer.Pay(&s.Site, to)
 	moves.Forget(to)
+	s.ownTally().moved++
 	explainDeparture(s)
 }
 
@@ -242,8 +246,9 @@ func moveFromHome(to uint32) {
 		if s.whyNoMove = obstacle; obstacle == "" {
 			search.noteHeaviest()
 			placer.BookMove(&s.Site, placement.Shipment{Lacking: search.Cost(), IsExact: !search.isOver()}, budget)
+		} else {
+			moves.NoteVainSearch(runtime.DGNow(), search.SearchTime())
 		}
-		moves.NoteVainSearch(runtime.DGNow(), search.SearchTime())
 		s.CancelDebts()
 		return
 	}

@@ -1,11 +1,12 @@
 package member
 
-// This file lets the members' goroutines rest while spreading does not pay. Home's placement.Governor
-// decides that, from the members' reports and from the time that home loses.
+// This file lets the members' goroutines rest while spreading does not pay, and come home if that lasts. Home's
+// placement.Governor decides that, from the members' reports and from the time that home loses.
 
 import (
 	"internal/distgear/image"
 	"internal/distgear/placement"
+	"internal/distgear/protocol"
 	"runtime"
 )
 
@@ -16,7 +17,14 @@ type restState struct {
 
 	// sleepers has the semaphores of the goroutines that rest. It is empty at home, and unless placer.Resting is set.
 	sleepers []*uint32
+
+	// recalled has the running tasks that are to go home at their next checkpoint, with the number of rests that
+	// each may yet skip in order to get there. It is empty at home.
+	recalled map[*task]int
 }
+
+// mostSkippedRests is for a goroutine that cannot take a checkpoint, and had better rest.
+const mostSkippedRests = 4
 
 var resting restState
 
@@ -42,12 +50,42 @@ func reviewRest(m moment) {
 	}
 
 	if rests := resting.governor.Rests(); rests != placer.Resting {
+		recalls := rests && survival.enabled && resting.governor.Recalls()
+		if recalls {
+			placer.NoteRecall(m.now)
+		}
+
 		setResting(rests)
-		beginNote(ofPlacement, placementRest).Bool(rests)
+		w := beginNote(ofPlacement, placementRest)
+		w.Bool(rests)
+		w.Bool(recalls)
 		endNoteToAll(&draft.channels)
 		commitNow()
 	}
 }
+
+// applyRest reads the note of reviewRest.
+func applyRest(r *protocol.Reader) {
+	setResting(r.Bool())
+	if recalls := r.Bool(); !recalls {
+		return
+	}
+
+	resting.recalled = map[*task]int{}
+	for t := running; t != nil; t = t.next {
+		// One that was lost before may be the cause, and must not kill home too.
+		if t.first && t.obeysRests() && t.family.last.losses == 0 {
+			resting.recalled[t] = mostSkippedRests
+		}
+	}
+	if len(resting.recalled) > 0 {
+		credit.GrantRecall(runtime.DGNow())
+	}
+}
+
+func (t *task) obeysRests() bool { return !t.site.Spread && t.site.pc != 0 }
+
+func (t *task) isRecalled() bool { return len(resting.recalled) > 0 && resting.recalled[t] > 0 }
 
 // setResting begins or ends a rest. In a member it follows home's order.
 func setResting(rests bool) {
@@ -72,7 +110,11 @@ func restIfTold() {
 		return
 	}
 	t := currentTask()
-	if t == nil || t.site.Spread || t.site.pc == 0 {
+	if t == nil || !t.obeysRests() {
+		return
+	}
+	if t.isRecalled() {
+		resting.recalled[t]--
 		return
 	}
 

@@ -31,6 +31,7 @@ const (
 // A tally has times in nanoseconds. All but waited and rested are CPU time.
 type tally struct {
 	goroutines, work        int64
+	moved, recalled         int64 // running goroutines that have gone to a vacant process, and back home
 	helped                  int64 // the work of their helpers, which is in the tallies of other sites too
 	moving, bytes, objects  int64 // the time of commits, and what they carried
 	saving                  int64 // the time of checkpoints
@@ -41,7 +42,7 @@ type tally struct {
 }
 
 func (t *tally) numbers() []*int64 {
-	return []*int64{&t.goroutines, &t.work, &t.helped, &t.saving, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
+	return []*int64{&t.goroutines, &t.work, &t.moved, &t.recalled, &t.helped, &t.saving, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
 }
 
 // take adds another tally, and empties that.
@@ -114,6 +115,7 @@ func (t *task) watch(probe bool) {
 // unwatch follows the end of a task.
 func (t *task) unwatch() {
 	t.endCounting()
+	delete(resting.recalled, t)
 	if t.Lasting {
 		delete(books.timed, t)
 		t.bookWork()
@@ -355,7 +357,7 @@ func applyPlacement(r *protocol.Reader) {
 	case placementReport:
 		applyReport(r)
 	case placementRest:
-		setResting(r.Bool())
+		applyRest(r)
 	case placementApart:
 		anyApart = true
 	case placementShare:

@@ -1,9 +1,8 @@
 // Runs two or more workers in the way that the argument names, and prints whether a member has had any.
 // They compute by the clock, so that a fast machine does not make them short.
 //
-// Placement rests on measured times, which a process that stands still distorts. So with the second argument
-// "persist", the probe starts its workers again and again until one has travelled. And where workers should stay,
-// it reports on standard error whether one has stood still while placement was judging it.
+// A busy machine gives a worker little CPU time in that time. So with the second argument "persist", the probe starts
+// its workers again and again until one has travelled.
 package main
 
 import (
@@ -20,8 +19,6 @@ import (
 const (
 	long     = 200 * time.Millisecond
 	patience = 30 * time.Second // for persisting
-
-	stoodStill = "a worker has stood still"
 )
 
 var (
@@ -63,58 +60,23 @@ func runUntil(isDone func() bool, workers int, work func(worker int)) {
 
 // runChatty runs two workers whose steps are so frequent that the second should wait for the first.
 func runChatty(duration time.Duration, step func(number int)) {
-	// Placement judges a goroutine after 1 ms, and later by its last 10 ms. It allows one step in 100 µs.
-	const firstSteps, firstTime, stepTime, longestGap = 200, 800 * time.Microsecond, 50 * time.Microsecond, 8 * time.Millisecond
-
-	// These are nanoseconds of the wall clock, which all processes share.
-	var began, late [2]int64
-	run(2, func(worker int) {
-		steps, last := 0, time.Now().UnixNano()
-		began[worker] = last
+	run(2, func(int) {
+		steps := 0
 		compute(duration, func() {
 			step(steps)
-			due := last + int64(longestGap)
-			if steps < firstSteps {
-				due = began[worker] + int64(firstTime) + int64(steps)*int64(stepTime)
-			}
-
-			steps, last = steps+1, time.Now().UnixNano()
-			if last > due && late[worker] == 0 {
-				late[worker] = due
-			}
+			steps++
 		})
 	})
-
-	if late[0] != 0 && late[0] < began[1] {
-		fmt.Fprintln(os.Stderr, stoodStill)
-	}
 }
 
 // sendLargeResults starts workers whose results cost far more to move than to compute.
 func sendLargeResults() {
-	type result struct {
-		tree     *node
-		took     time.Duration
-		inMember bool
-	}
-	results := make(chan result)
+	results := make(chan *node)
 	for range 100 {
-		go func() {
-			began := time.Now()
-			tree := grow(15)
-			results <- result{tree, time.Since(began), os.Getpid() != home}
-		}()
+		go func() { results <- grow(15) }()
 	}
-
-	// A member weighs each result against the time that it took.
-	var longest time.Duration
 	for range 100 {
-		if r := <-results; r.inMember {
-			longest = max(longest, r.took)
-		}
-	}
-	if longest > long/10 {
-		fmt.Fprintln(os.Stderr, stoodStill)
+		<-results
 	}
 }
 

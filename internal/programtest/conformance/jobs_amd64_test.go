@@ -1,0 +1,46 @@
+//go:build linux
+
+package conformance
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/testkit"
+)
+
+// runJob runs a job of the probe jobs with the default placement. The probe ends only if that does what it should.
+func runJob(t *testing.T, name string, processes int) *run {
+	t.Helper()
+	r := drawRun(t, buildProbe(t, woven, "jobs"), testkit.Seed(t), *from)
+	r.Args, r.Processes, r.Env, r.Spread = []string{name}, processes, []string{"GOMAXPROCS=1"}, nil
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("done\n")
+	return r
+}
+
+// A worker that has started at home, because its table was too costly then, moves once the pool has paid for that.
+func TestJobs_APoolSpreadsLate(t *testing.T) {
+	runJob(t, "table", 2)
+}
+
+func TestJobs_AWorkerComesHomeIfItDoesNotPay(t *testing.T) {
+	runJob(t, "chatty", 2)
+}
+
+// Forty jobs in members have a picture of 1 MiB each, and helpers for it.
+func TestJobs_HelpersStayWithTheirJob(t *testing.T) {
+	r := runJob(t, "helpers", 3)
+	if traffic := r.host.Traffic(); traffic.In.Bytes+traffic.Out.Bytes > 1<<20 {
+		r.fatalf("%d bytes have passed the hub, which is more than a picture", traffic.In.Bytes+traffic.Out.Bytes)
+	}
+	if strings.Contains(r.stderr.String(), "would not survive") {
+		r.fatalf("a job was exposed")
+	}
+	r.wantStderr(`helpers .* at home, .* in members`)
+}
+
+func TestJobs_WorkIsCPUTime(t *testing.T) {
+	runJob(t, "sleep", 2).wantStderr(`work +([\d.]+ [nµ]s|\d(\.\d)? ms) at home`)
+}
