@@ -122,6 +122,17 @@ func TestSSHD_Hosts(t *testing.T) {
 		l.start(t, "-C "+folder+" distgear run -hosts a,b -spread all .").expect(0, string(expected))
 	})
 
+	// The members' localhost is another than home's, where the servers of this program listen.
+	t.Run("HTTP clients", func(t *testing.T) {
+		const folder = "../programtest/conformance/testdata/programs/httpclients"
+		expected, err := os.ReadFile(folder + "/expected.txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.start(t, "-C "+folder+" distgear run -hosts a,b -spread all .").expect(0, string(expected))
+		l.start(t, "-C "+folder+" distgear run -hosts a -spread all -explain .").expect(0, " calls to home")
+	})
+
 	t.Run("faulty hosts", func(t *testing.T) {
 		faults := []string{
 			"host down: ssh: connect to host 127.0.0.1 port 22: Connection refused", "host stranger: ", "Permission denied (",

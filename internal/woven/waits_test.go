@@ -25,7 +25,7 @@ var briefWaits = strings.Fields(
 		`member.upperHalf.Join copies.(*joinState).join ` +
 
 		// Only home and its members have these.
-		`member.misplaced member.restIfTold member.(*pagingGate).await member.(*lendingState).askHome
+		`member.(*task).startAgainIn member.restIfTold member.(*pagingGate).await member.(*lendingState).askHome
 		member.(*storeRead).wait member.FinishProfile member.AskHome member.CloseDuplicateIn member.BeforeClosingStream
 		member.(*selection).awaitServed member.awaitChangeAtHome`)
 

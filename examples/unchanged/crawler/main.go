@@ -82,8 +82,8 @@ func (c *crawler) visit(ctx context.Context, path string) error {
 	return nil
 }
 
-// fetch returns the body of a page. It closes the response before visit takes a lock, so with
-// -repeat all -survive always the goroutines survive the loss of their process.
+// fetch returns the body of a page. Home makes the request, so the site's address means the same
+// on every machine, and the loss of a member repeats no request.
 func fetch(ctx context.Context, url string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -4,7 +4,7 @@ import "github.com/distgear/distgear/internal/program/patch"
 
 // libraryEdits lists, by package, where the standard library calls what _src adds to it.
 func libraryEdits() map[string][]patch.Edit {
-	return withCgoEdits(withCopyEdits(withFileEdits(map[string][]patch.Edit{
+	return withClientEdits(withCgoEdits(withCopyEdits(withFileEdits(map[string][]patch.Edit{
 		"runtime":               runtimeEdits(),
 		"internal/runtime/maps": mapEdits(),
 		"internal/godebug":      {patch.AtStart("Setting.Value", "dgRefresh()")},
@@ -75,7 +75,6 @@ func libraryEdits() map[string][]patch.Edit {
 		"context":   {patch.Wrap("cancelCtx.Done", "cancelCtx.Err")},
 		"unique":    {patch.Wrap("Make")},
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
-		"net/http":  {patch.AtStart("Transport.roundTrip", "dgBeginRequest(); defer dgEndRequest()")},
 
 		"hash/maphash":            {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
 		"crypto/x509":             {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
@@ -84,7 +83,7 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AtStart("Read", "defer dgNoteDraw($1)"),
 			patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`)),
 		},
-	})))
+	}))))
 }
 
 func mapEdits() []patch.Edit {

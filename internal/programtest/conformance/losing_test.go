@@ -28,7 +28,7 @@ var awaitsFinalizers = regexp.MustCompile(`cleanup|finalizer|^collection$`)
 // All others must survive.
 var mayEnd = strings.Fields("" +
 	" afterfunc contexttree pagedparts returnedstate selectprivate" + // the function of a timer
-	" chdir httpserver lazysyscalls subprocess vectoredreads writeunusual" + // effects outside the program
+	" chdir lazysyscalls subprocess vectoredreads writeunusual" + // effects outside the program
 	" closing goexit served waitgroup" + // deferred calls for a panic or Goexit
 	" frames mapgrowth registered" + // a range over a map
 	" pagedbank pagedkeys pagedlinks pagedmodel" + // a change of a paged map

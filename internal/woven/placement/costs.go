@@ -63,6 +63,15 @@ func CostOfFileCall(bytes int64, isApart bool, processors, goroutines int64) int
 	return cost * max(processors/goroutines, 1)
 }
 
+// CallsOfClient returns for how many calls a request or statement counts. Beside its call a member needs a checkpoint, and
+// shares the arguments and the answer. A context that may be cancelled needs some tokens too.
+func CallsOfClient(mayBeCancelled bool) int {
+	if mayBeCancelled {
+		return 2 * fileCallCost / CallCost
+	}
+	return fileCallCost / CallCost
+}
+
 // A Weight is what a search has found so far behind a goroutine or a value.
 type Weight struct {
 	Objects, Bytes int64 // that would become shared

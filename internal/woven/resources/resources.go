@@ -14,6 +14,9 @@ type Row struct {
 	Anchor    string
 	Immovable bool
 
+	// Client is set if only the home of a run has the private fields of the type, and members call its methods there.
+	Client bool
+
 	// Finding says what the type is, if `distgear check` reports it. The check sees the declared types of
 	// the source, such as net.Conn, where the runtime sees the object behind them, net.netFD.
 	Finding string
@@ -28,7 +31,7 @@ type Row struct {
 	NoSettings bool
 
 	// Resident is set if a value is tied to structures of Go's runtime, so that a paged map cannot evict
-	// it. The same holds for every type with an Anchor.
+	// it. The same holds for every type with an Anchor, and for every Client.
 	Resident bool
 }
 
@@ -54,10 +57,10 @@ const (
 	Socket = "a socket"
 	Timer  = "a timer"
 	Ticker = "a ticker"
+	Pool   = "a pool of connections"
 )
 
 const (
-	pool        = "a pool of connections"
 	logger      = "a logger"
 	mapIterator = "an iterator over a map"
 	ofRuntime   = "a part of Go's runtime"
@@ -85,8 +88,14 @@ var table = []struct {
 	{"crypto/tls.Conn", Row{Finding: Socket}},
 	{"net/http.ResponseWriter", Row{Finding: Socket, Field: Handler}},
 	{"net/http/httptest.Server", Row{Finding: Socket}},
-	{"net/http.Transport", Row{Anchor: "an http.Transport, which keeps sockets", Finding: pool, Service: "an http.Transport", NoSettings: true}},
-	{"database/sql.DB", Row{Anchor: "an sql.DB, which keeps connections", Finding: pool, Service: "an sql.DB", Field: Handler, NoSettings: true}},
+
+	// Clients, and the objects behind which their connections lie.
+	{"net/http.Transport", Row{Client: true, Finding: Pool, Service: "an http.Transport", NoSettings: true}},
+	{"net/http.dgSource", Row{Client: true}},
+	{"net/http.http2clientConnPool", Row{Client: true}},
+	{"net/http/internal/http2.clientConnPool", Row{Client: true}},
+	{"database/sql.DB", Row{Anchor: "an sql.DB, which keeps connections", Finding: Pool, Service: "an sql.DB", Field: Handler, NoSettings: true}},
+	{"database/sql.Stmt", Row{Field: Handler}},
 
 	// Files and processes. An os.File is no anchor, because members can use a regular file.
 	{"os.File", Row{Field: Handler}},
@@ -122,7 +131,6 @@ var table = []struct {
 	{"net/http.Server", Row{Field: Handler}},
 	{"html/template.Template", Row{Field: Handler}},
 	{"text/template.Template", Row{Field: Handler}},
-	{"database/sql.Stmt", Row{Field: Handler}},
 
 	// Values. A sync.Once is none, since in a server it mostly starts or stops something.
 	{"sync.Mutex", Row{Field: Value}},

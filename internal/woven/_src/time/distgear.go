@@ -64,6 +64,7 @@ func AfterFunc(d Duration, f func()) *Timer {
 			f()
 		})
 	}
+	member.BeforeObstacle("set a timer of AfterFunc")
 	if !member.Tracked() {
 		return AfterFuncNative(d, f)
 	}

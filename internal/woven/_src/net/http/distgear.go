@@ -1,15 +1,9 @@
 package http
 
 import (
-	"internal/distgear/member"
 	"runtime"
 	"strings"
 )
-
-// dgBeginRequest precedes each request, whose system calls are made by the goroutines of the transport.
-func dgBeginRequest() { member.BeginEffect("used a socket for an HTTP request") }
-
-func dgEndRequest() { member.EndEffect() }
 
 // dgBeginHandler precedes a handler, whose answer a copy that drains waits for.
 func dgBeginHandler(r *Request) { runtime.DGSetHasRequest(true, r.Method == MethodGet) }

@@ -3,7 +3,7 @@ package member
 // This file searches what a goroutine leads to, before it travels: for what keeps it in its process, and
 // for what it would cost to share all that.
 //
-// An anchor is a socket, a ticker or the like that the closure leads to, or a variable that its code
+// An anchor is a socket, a pipe or the like that the closure leads to, or a variable that its code
 // names. The search may miss one. A socket then works by calls to its process, and for the rest see
 // misplaced. An ordinary file is no anchor, since it is so often only at hand: its use is a cost.
 
@@ -42,6 +42,7 @@ type anchorSearch struct {
 	sawFile bool
 
 	sawContainer bool // a private object into which the program can put others
+	seeksPipes   bool // an io.Pipe counts as a client
 	callsKernel  bool // the code that it has followed may use a descriptor by its number
 
 	placement.Weight
@@ -190,6 +191,9 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	if !isFunction && asksForDescriptors(uintptr(p)) {
 		s.site.usesDescriptors = true
 	}
+	if !isFunction && namesClient(uintptr(p)) {
+		s.site.usesClient = true
+	}
 	if !isFunction && usesHandles(uintptr(p)) {
 		s.noteAnchor("a cgo.Handle")
 	}
@@ -323,6 +327,7 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 		s.anchor = l.anchor
 		return
 	}
+	s.noteLayout(l)
 	s.sawFile = s.sawFile || l.hasFile && !s.weighing
 	if l.isClosure {
 		s.followCode(*(*uintptr)(start))

@@ -133,11 +133,12 @@ func mayCapture() bool {
 	return false
 }
 
-// refuse notes why the calling goroutine has taken no checkpoint.
+// refuse notes why the calling goroutine has taken no checkpoint. It may start again at home instead.
 func (f *family) refuse(why string) {
 	if !f.reported {
 		f.why = why + ", in " + image.DescribeCaller()
 		charge(placement.CheckpointCost)
+		f.startAgainIfRefused()
 	}
 }
 

@@ -199,6 +199,10 @@ func (f *family) report() protocol.Goroutine {
 	untracked.reported++
 	families.markIndispensable(f)
 
+	if f.mustSurvive() {
+		f.keepAtHomeBecause(f.reasonOfExposure())
+	}
+
 	name, s := f.name, f.last.site
 	f.last = state{site: s, ticket: f.last.ticket} // which would keep objects alive for nothing
 	if survival.enabled && (s == nil || s.pc != 0) {
@@ -283,6 +287,7 @@ func (f *family) confirmExposure(why string) {
 // let go of it.
 func (upperHalf) BeforeCoroutine() {
 	lock()
+	returnHome("called iter.Pull")
 	if f := currentFamily(); f != nil {
 		if f.tether == "" {
 			f.tether = "it has called iter.Pull in " + image.DescribeCaller()

@@ -5,7 +5,7 @@ package member
 // objects are never freed, because Go's collector does not follow these addresses.
 //
 // Programs make timers all day, so the stand-in for the channel of one is a channel on the heap,
-// which is collected like any other. refuseStandIn notices its use.
+// which is collected like any other. timer_channels.go has the use of home's timers, and refuseStandIn notices any other.
 
 import (
 	"internal/distgear/image"
@@ -184,7 +184,7 @@ func (upperHalf) Fault(address uintptr) {
 	}
 }
 
-// refuseStandIn returns unless the channel stands in for that of a timer in another process. It
+// refuseStandIn returns unless the channel stands in for that of a timer in a member or in another copy. It
 // releases the lock only if it does not return.
 func refuseStandIn(channel unsafe.Pointer) {
 	if o := table.at(runtime.DGChannelIndex(channel)); o != nil && o.isTimerChannel() {
@@ -199,14 +199,20 @@ func misplaced(owner uint32, what string) {
 	t := currentTask()
 	if t != nil && t.canStartAgain() && lite.Contains(peers.ready, owner) {
 		t.site.keepAtHome("it uses " + what)
-		t.site.Live-- // it will never finish here
-		t.delist()
-		t.endLookup()
-		t.state = t.family.last
-		t.ticket = 0
-		t.departTo(owner)
-		park(new(uint32))
+		t.startAgainIn(owner)
 	}
 
 	fail(image.DescribeCaller() + " uses " + what + " of another process; " + role.adviceOnMisplaced(t))
+}
+
+// startAgainIn sends the state that the hub has of the calling goroutine to a process. Here the goroutine releases the lock,
+// and sleeps for ever.
+func (t *task) startAgainIn(process uint32) {
+	t.site.Live-- // it will never finish here
+	t.delist()
+	t.endLookup()
+	t.state = t.family.last
+	t.ticket = 0
+	t.departTo(process)
+	park(new(uint32))
 }

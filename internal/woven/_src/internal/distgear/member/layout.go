@@ -47,6 +47,7 @@ type layout struct {
 	isClosure    bool // its first word is the address of code
 	hasFile      bool // a descriptor lies somewhere in it
 	hasOwnState  bool // a descriptor, a timer or a connection does, which a process cannot make again from a copy
+	hasClient    bool // a client does, whose private fields only home has: see clients.go
 	isWeakHandle bool // an object of this type is what a weak pointer leads to
 	isOfRuntime  bool // this package declares the type
 	isType       bool // it begins with the description of a type
@@ -138,6 +139,7 @@ func newLayout(t *abi.Type) *layout {
 	l.isWeakHandle = name == "runtime.weakHandleBox" || name == "internal/runtime/atomic.Uintptr"
 	l.isOfRuntime = stringslite.HasPrefix(name, "internal/distgear/member.")
 	l.hasFile = l.hasFile || name == "internal/poll.FD"
+	l.hasClient = l.hasClient || isClient(name)
 	l.hasOwnState = l.hasOwnState || l.hasFile || name == "runtime.timeTimer"
 	if row := resources.OfType(name); row.Anchor != "" {
 		l.anchor, l.immovable = row.Anchor, row.Immovable
@@ -149,10 +151,11 @@ func newLayout(t *abi.Type) *layout {
 func (l *layout) addFields() {
 	l.kind, l.isClosure = kindStruct, typeinfo.IsClosure(l.typ)
 	l.plain = form.HasPlainStructs()
+	ofClient := isClient(typeinfo.QualifiedName(l.typ))
 	for i, f := range l.typ.StructType().Fields {
 		switch {
 		case f.Typ.Size() == 0:
-		case form.IsOwnField(l.typ, i):
+		case form.IsOwnField(l.typ, i), ofClient && isFieldOfHome(l.typ, i):
 			l.plain = false // or the field would be copied with the others
 			l.hasOwnState = l.hasOwnState || runtime.DGIsCopy && runtime.DGClosedFormOf(typeinfo.QualifiedName(l.typ)) != nil
 		default:
@@ -190,6 +193,7 @@ func (l *layout) inherit(part *layout) {
 	l.plain = l.plain && part.plain
 	l.hasCounter = l.hasCounter || part.hasCounter
 	l.hasFile = l.hasFile || part.hasFile
+	l.hasClient = l.hasClient || part.hasClient
 	if l.anchor == "" {
 		l.anchor = part.anchor
 	}

@@ -12,6 +12,7 @@ import (
 
 const (
 	adviceOnFiles = "use ReadAt or a buffer, or leave the file to one goroutine"
+	adviceOnCalls = "do more work for each request or statement"
 	adviceOnLocks = "give each goroutine data of its own, and combine the results at the end"
 	adviceOnData  = "let each goroutine reach only its part of the data, and hold that in few objects"
 
@@ -84,6 +85,9 @@ func (s *site) describeVerdict() (obstacle, advice string) {
 	case placement.Meeting:
 		return "it uses " + s.describeSample(runtime.DGMeeting) + every(counts.Meetings), "pass work in batches of a millisecond or more"
 	case placement.Calling:
+		if s.usesClient {
+			return "it has too little work for its requests, statements and uses of files, each of which would be a call to home", adviceOnCalls
+		}
 		return "it uses " + s.describeSample(runtime.DGCalling) + every(counts.Calls), adviceOnFiles
 	}
 	return "it uses " + s.describeSample(runtime.DGLocking) + every(counts.Locks), adviceOnLocks
@@ -109,6 +113,8 @@ func (s *site) obstacleAway() (obstacle, advice string) {
 		return "the processes wait for " + away.hindrance, adviceOnLocks
 	case most == waited:
 		return "the processes wait for " + here.hindrance, adviceOnLocks
+	case most == calling && s.usesClient:
+		return "it calls home for its requests, statements and files, " + counted(away.calls, "time"), adviceOnCalls
 	case most == calling:
 		return "it uses files or sockets of another process, " + counted(away.calls, "time"), adviceOnFiles
 	case most == away.saving:

@@ -27,12 +27,14 @@ var moves mover
 //go:noinline
 func moveIfDue(word unsafe.Pointer) {
 	t := currentTask()
-	if !leaving && !survival.moves && !t.isRecalled() && !t.site.MayPayWith(t.checkpoints) {
+	if !leaving && !survival.moves && !t.isRecalled() && !t.isDueAtHome() && !t.site.MayPayWith(t.checkpoints) {
 		return
 	}
 
 	runtime.DGWakeAll(word)
-	if leaving {
+	if t.isDueAtHome() {
+		t.moveTo(protocol.Home, t.family.last)
+	} else if leaving {
 		t.moveTo(anyProcess, t.family.last)
 	} else if survival.moves {
 		t.moveForTest()

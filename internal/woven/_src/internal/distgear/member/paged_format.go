@@ -44,7 +44,7 @@ func formatOf(t *abi.Type) *format {
 	s := formats[t]
 	if s == nil {
 		l := layoutOf(t)
-		s = &format{typ: l.typ, size: l.size, pinned: l.anchor != ""}
+		s = &format{typ: l.typ, size: l.size, pinned: l.anchor != "" || l.hasClient}
 		s.addSlots(l.typ, 0)
 		formats[t] = s
 	}

@@ -92,13 +92,14 @@ func pauseCheckpoints() {
 
 // reviewPause is a part of service on a member's link goroutine.
 func reviewPause(now int64) {
+	upkeep.review(now)
 	switch {
 	case !runtime.DGCheckpoints:
 		isOver := credit.EndsPause(takeShift(now))
-		if isOver || leaving {
+		if isOver || leaving || upkeep.isOn {
 			resumeCheckpoints()
 		}
-	case survival.flickers && runtime.DGRandom(8+table.count()/256) == 0:
+	case survival.flickers && !upkeep.isOn && runtime.DGRandom(8+table.count()/256) == 0:
 		credit.PauseUntil(now + int64(runtime.DGRandom(millisecond)))
 		pauseCheckpoints()
 	default:

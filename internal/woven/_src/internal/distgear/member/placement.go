@@ -62,7 +62,7 @@ func (t *task) Measure(int64) placement.Measurement {
 		}
 
 		// A member that is apart needs home even for the files that it opens itself.
-		if !t.site.privateFiles || anyApart {
+		if !t.site.privateFiles || anyApart || t.site.usesClient {
 			m.Counted.Calls = p.Syncs[runtime.DGCalling].Count
 		}
 	}

@@ -238,5 +238,5 @@ func endTicket(hasActed, triedBefore bool) bool {
 	if !runtime.DGCheckpoints {
 		return false
 	}
-	return leaving || hasActed && (survival.moves || t.site.OwesGoroutines() || t.isRecalled() || !triedBefore && t.Seen.Load())
+	return leaving || hasActed && (survival.moves || t.site.OwesGoroutines() || t.isRecalled() || t.isDueAtHome() || !triedBefore && t.Seen.Load())
 }

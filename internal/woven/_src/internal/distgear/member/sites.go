@@ -46,6 +46,8 @@ type site struct {
 	isRecursive bool  // one of its goroutines has executed it
 	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site
 
+	clientUse
+
 	repeats bool // its goroutines' effects outside the program may happen twice
 
 	here, away tally // of its goroutines in this process, and at home of those in the others

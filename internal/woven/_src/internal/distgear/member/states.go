@@ -94,6 +94,7 @@ func (s *site) encode(w *protocol.Writer) {
 	w.Text(s.reason)
 	w.Bool(s.readsMappings)
 	w.Bool(s.Searched)
+	s.clientUse.encode(w)
 	w.Bool(anyApart) // the receiver may have joined after that was announced
 	w.Uint(uint64(beginning.processors))
 	w.Uint(uint64(beginning.cpus))
@@ -108,6 +109,7 @@ func decodeSite(r *protocol.Reader) *site {
 	}
 	s.readsMappings = r.Bool() || s.readsMappings
 	s.Searched = r.Bool() || s.Searched
+	s.clientUse.decode(r)
 	anyApart = r.Bool() || anyApart
 	beginning.processors, beginning.cpus = int(r.Uint()), int(r.Uint())
 	return s

@@ -65,6 +65,8 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	lock()
 	defer unlock()
 
+	beforeHelper(f, pc, caller)
+
 	// A goroutine that joins the family must see the writes of this step. They may all have gone to private neighbours
 	// of shared objects, and a checkpoint would have all the data of a job that is about to start its helpers.
 	if runtime.DGStepIsOpen() {
@@ -260,6 +262,7 @@ func (t *task) arriveInMember(g *protocol.Goroutine) {
 		t.family.tether = "it works for a goroutine of another process"
 		t.family.expose("")
 	}
+	upkeep.noteArrival(t)
 	noteGuest(t, protocol.Maker(g.ID))
 }
 

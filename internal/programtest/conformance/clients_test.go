@@ -1,0 +1,80 @@
+//go:build linux && amd64
+
+package conformance
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/program/launch"
+)
+
+// A pool with a client spreads if its work outweighs its requests, and only then.
+func TestClients_ArePlacedByTheirWork(t *testing.T) {
+	binary := buildProbe(t, woven, "clients")
+	for pool, want := range map[string]string{
+		"heavy": "64 requests; members have their share: true\n",
+		"light": "600 requests; members have their share: false\n",
+	} {
+		t.Run(pool, func(t *testing.T) {
+			repeat(t, binary, 1, func(r *run) {
+				r.Args, r.Processes, r.Spread, r.Env = []string{pool}, 2, nil, []string{"GOMAXPROCS=1"}
+				r.execute()
+				r.wantExit(0)
+				r.wantStdout(want)
+			})
+		})
+	}
+}
+
+// A worker that has left home with a client survives its member, or returns before it would not. Each scene kills the
+// worker's process, unless that is home.
+func TestClients_WorkersStayRecoverable(t *testing.T) {
+	t.Parallel()
+	const (
+		once    = "ends at home: true\n1 requests\n"
+		returns = stayedLater + `: it leads to a client or a timer of home, and would not survive the loss of a member: .*`
+	)
+
+	binary := buildProbe(t, woven, "clients")
+	for scene, want := range map[string]struct{ stdout, stderr string }{
+		"open body": {"answer\n" + once, ranElsewhere},
+		"costly":    {"ends at home: true\n40 requests\n", ranElsewhere},
+		"map":       {once, returns + "ranges over a shared map"},
+		"helper":    {once, returns + "takes part in its requests"},
+		"pipe":      {once, returns + "takes part in its requests"},
+		"socket":    {once, returns + "opened a socket"},
+		"child":     {once, returns + "started a child process"},
+		"timer":     {once, returns + "AfterFunc"},
+		"iterator":  {once, returns + `iter\.Pull`},
+	} {
+		t.Run(scene, func(t *testing.T) {
+			repeat(t, binary, 1, func(r *run) {
+				r.Args, r.Processes, r.Spread, r.Survive = []string{scene}, 2, []string{"main.worker"}, launch.SurviveAuto
+				r.execute()
+				r.wantOutcome(outcome{stdout: want.stdout, stderr: want.stderr})
+				if want.stderr == ranElsewhere && strings.Contains(r.stderr.String(), stayedLater) {
+					r.fatalf("the worker has gone home before its loss")
+				}
+			})
+		})
+	}
+}
+
+// A member makes those requests by itself that would mean something else at home.
+func TestClients_OwnRequestsOfAMember(t *testing.T) {
+	t.Parallel()
+	binary := buildProbe(t, woven, "clients")
+	for scene, stdout := range map[string]string{
+		"own server":      "404 404\nends at home: false\n0 requests\n",
+		"changed default": "ends at home: false\n1 requests\n",
+	} {
+		t.Run(scene, func(t *testing.T) {
+			repeat(t, binary, 1, func(r *run) {
+				r.Args, r.Processes, r.Spread, r.Survive = []string{scene}, 2, []string{"main.worker"}, launch.SurviveOff
+				r.execute()
+				r.wantOutcome(outcome{stdout: stdout, stderr: ranElsewhere})
+			})
+		})
+	}
+}

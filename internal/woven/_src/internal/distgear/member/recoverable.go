@@ -1,0 +1,156 @@
+package member
+
+// This file keeps the goroutines recoverable that have left home although they lead to a client or a timer there.
+//
+// At home such a goroutine would survive every loss, and a program may rely on that. So it may travel only as long as
+// it takes checkpoints:
+//
+//  1. Its member does not pause them. If they cost too much, placement brings the work home.
+//  2. Before it does what no checkpoint can cover, it goes home (returnHome).
+//  3. If a checkpoint fails before it has had an effect, it starts again at home from the last one.
+//  4. If it has become unrecoverable all the same, it goes home at its next checkpoint.
+//
+// In each of the last three cases, the further goroutines of its go statement stay at home.
+
+import (
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+const (
+	// trialCheckpoints is the number of a goroutine's checkpoints after which it is taken to have met its obstacles.
+	trialCheckpoints = 8
+
+	// upkeepReview is the time between two looks at whether the member may pause again.
+	upkeepReview = 1000 * millisecond
+
+	// helperSearchBudget bounds the search behind a goroutine that one of these starts.
+	helperSearchBudget = 20 * millisecond
+)
+
+// A checkpointUpkeep is a member's state for the first rule. While isOn is set, its credit is unlimited.
+type checkpointUpkeep struct {
+	isOn     bool
+	reviewAt int64
+}
+
+var upkeep checkpointUpkeep
+
+// helpersWithClients says of each go statement that was searched whether its goroutines take part in requests.
+var helpersWithClients = map[[3]uintptr]bool{}
+
+// waiveAnchor notes that the search has met a client or a timer, with which the goroutine may leave home.
+func (s *anchorSearch) waiveAnchor() {
+	if atHome && survival.enabled && !s.weighing {
+		s.site.mustSurvive = true
+	}
+}
+
+// mustSurvive reports whether the rules apply to a family, which may be nil.
+func (f *family) mustSurvive() bool { return f != nil && f.last.site != nil && f.last.site.mustSurvive }
+
+// isDueAtHome reports whether the task is to go home at its next checkpoint.
+func (t *task) isDueAtHome() bool {
+	return inMember && t.first && t.site.mustSurvive && t.site.AtHome
+}
+
+// keepAtHomeBecause keeps the goroutines of the family's go statement at home, if they must survive.
+func (f *family) keepAtHomeBecause(reason string) {
+	if s := f.last.site; f.mustSurvive() && !s.AtHome {
+		s.keepAtHome("it leads to a client or a timer of home, and would not survive the loss of a member: " + reason)
+	}
+}
+
+// noteArrival precedes the placement of a goroutine that has come to this member.
+func (u *checkpointUpkeep) noteArrival(t *task) {
+	if t.site.mustSurvive {
+		u.isOn, u.reviewAt, credit.IsUnlimited = true, runtime.DGNow()+upkeepReview, true
+		serviceNow() // which ends a pause
+	}
+}
+
+// review is a part of a member's service.
+func (u *checkpointUpkeep) review(now int64) {
+	if !u.isOn || now < u.reviewAt {
+		return
+	}
+
+	u.reviewAt = now + upkeepReview
+	for f := range families.unreported {
+		if f.mustSurvive() {
+			return
+		}
+	}
+	u.isOn, credit.IsUnlimited = false, survival.always || leaving
+}
+
+// BeforeObstacle precedes a deed after which the caller could take no checkpoint for a while. The deed continues
+// "it has". The caller does not hold the lock, and may be at home afterwards.
+func BeforeObstacle(deed string) {
+	if Survives() {
+		lock()
+		returnHome(deed)
+		unlock()
+	}
+}
+
+// returnHome does nothing for most goroutines. It may go on at home, with the lock held there.
+func returnHome(deed string) {
+	if mustReturnFor(deed) {
+		checkpoint()
+	}
+}
+
+//go:noinline
+func mustReturnFor(deed string) bool {
+	f := currentFamily()
+	if !f.mustSurvive() {
+		return false
+	}
+	f.keepAtHomeBecause(describeDeed(deed))
+	return true
+}
+
+// beforeHelper precedes a go statement in a member. Relatives take no checkpoints, so the goroutine goes home if the new
+// one may make a request, or write the body of one to a pipe. It may go on there, with the lock held.
+func beforeHelper(f func(), pc, caller uintptr) {
+	if takesPartInRequests(f, pc, caller) {
+		returnHome("started a goroutine that takes part in its requests")
+	}
+}
+
+//go:noinline
+func takesPartInRequests(f func(), pc, caller uintptr) bool {
+	parent := currentFamily()
+	if !parent.mustSurvive() || !parent.last.site.usesClient || survival.always {
+		return false
+	}
+
+	key := [3]uintptr{pc, caller, *(*uintptr)(closureOf(f))}
+	does, isKnown := helpersWithClients[key]
+	if !isKnown {
+		search := &anchorSearch{site: new(site), budget: helperSearchBudget, thorough: true, seeksPipes: true, visited: map[uintptr]bool{}}
+		search.follow(closureOf(f))
+		search.visitPending()
+		does = search.site.usesClient
+		helpersWithClients[key] = does
+	}
+	return does
+}
+
+// needsTrialCheckpoint reports whether the goroutine is to try a checkpoint before a call to home. The checkpoint of the
+// call itself would fail too late: the call is an effect.
+//
+//go:noinline
+func needsTrialCheckpoint() bool {
+	t := currentTask()
+	return t != nil && t.family.mustSurvive() && (t.checkpoints < trialCheckpoints || runtime.DGObstacle() != "")
+}
+
+// startAgainIfRefused follows a checkpoint that has failed. It does not return if the goroutine starts again at home.
+func (f *family) startAgainIfRefused() {
+	if t := currentTask(); f.mustSurvive() && t.canStartAgain() {
+		f.keepAtHomeBecause(f.why)
+		t.startAgainIn(protocol.Home)
+	}
+}
