@@ -262,7 +262,7 @@ step_ship() { # go install, an archive, the files in deploy/, and an upgrade fro
 	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -tags release -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/release
 }
 
-step_postgres() { # the outbox on a real PostgreSQL, through database/sql and pgx; then on SQLite. Both with kills
+step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through database/sql and pgx; then the outbox on SQLite. All with kills
 	local flags=(-C "$drivers" -vet=off -count=1 -timeout 20m)
 	need_postgres || give_up "install PostgreSQL, or put its initdb into PATH"
 	if [ "$form" != landing ]; then
@@ -271,7 +271,7 @@ step_postgres() { # the outbox on a real PostgreSQL, through database/sql and pg
 	fi
 
 	export DISTGEAR_TESTS=whole
-	bash .ci/postgres go test "${flags[@]}" 2>&1 | shorten
+	bash .ci/postgres go test "${flags[@]}" -tags postgres 2>&1 | shorten
 	go test "${flags[@]}" 2>&1 | shorten
 }
 

@@ -17,5 +17,29 @@ func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	add("net/http",
 		patch.Wrap("Transport.roundTrip", "setRequestCancel"),
 		patch.Forward("Transport", "$0.dgPlace()", "dgCall", "RoundTrip", "CancelRequest"))
+
+	// The other methods of these types only call the wrapped ones.
+	forward := func(typeName string, wrapped ...string) {
+		add("database/sql", patch.Forward(typeName, "dgPlace()", "dgCall",
+			append([]string{"Ping", "Begin", "Prepare", "Stmt", "Exec", "Query", "QueryRow", "QueryRowContext"}, wrapped...)...))
+		for _, method := range wrapped {
+			add("database/sql", patch.Wrap(typeName+"."+method))
+		}
+	}
+	forward("DB", "PingContext", "Conn", "BeginTx", "PrepareContext", "ExecContext", "QueryContext")
+	forward("Conn", "PingContext", "BeginTx", "PrepareContext", "ExecContext", "QueryContext")
+	forward("Tx", "PrepareContext", "StmtContext", "ExecContext", "QueryContext")
+	forward("Stmt", "ExecContext", "QueryContext")
+
+	add("database/sql",
+		patch.Wrap("Open", "OpenDB"),
+		patch.AddField("Tx", "", "dgRelay *context.DGRelay"),
+		patch.AtStart("Tx.Commit", "$0.dgRelay.CatchUp()"),
+		patch.AtStart("Tx.grabConn", "$0.dgRelay.CatchUp()"),
+
+		patch.AddField("Rows", "", "dgSharedCursor *dgCursor"),
+		patch.Wrap("Rows.Next", "Rows.NextResultSet", "Rows.Scan", "Rows.Err", "Rows.Columns", "Rows.ColumnTypes", "Rows.Close"),
+		patch.Redirect("Rows.Next", "Close", "CloseNative"),
+		patch.Redirect("Rows.NextResultSet", "Close", "CloseNative"))
 	return edits
 }

@@ -94,8 +94,14 @@ var table = []struct {
 	{"net/http.dgSource", Row{Client: true}},
 	{"net/http.http2clientConnPool", Row{Client: true}},
 	{"net/http/internal/http2.clientConnPool", Row{Client: true}},
-	{"database/sql.DB", Row{Anchor: "an sql.DB, which keeps connections", Finding: Pool, Service: "an sql.DB", Field: Handler, NoSettings: true}},
-	{"database/sql.Stmt", Row{Field: Handler}},
+	{"database/sql.DB", Row{Client: true, Finding: Pool, Service: "an sql.DB", Field: Handler, NoSettings: true}},
+	{"database/sql.Conn", Row{Client: true}},
+	{"database/sql.Tx", Row{Client: true}},
+	{"database/sql.Stmt", Row{Client: true, Field: Handler}},
+	{"database/sql.Rows", Row{Client: true}},
+	{"database/sql.dgSource", Row{Client: true}},
+	{"database/sql.dgResult", Row{Client: true}},
+	{"database/sql.driverConn", Row{Anchor: "a connection of an sql.DB, as the result of an Exec at home has"}},
 
 	// Files and processes. An os.File is no anchor, because members can use a regular file.
 	{"os.File", Row{Field: Handler}},

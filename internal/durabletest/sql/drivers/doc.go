@@ -6,4 +6,6 @@
 //	go test -C internal/durabletest/sql/drivers
 //	bash .ci/postgres go test -C internal/durabletest/sql/drivers
 //	go test -C internal/durabletest/sql/drivers -v -run TestKills -kills 1000
+//
+// With the tag postgres, a pool under `distgear run` uses that server too.
 package drivers

@@ -25,7 +25,7 @@ func (upperHalf) UseC() {
 	if inMember {
 		misplaced(protocol.Home, codeOfC)
 	}
-	if s := currentTask().site; !s.AtHome {
+	if s := currentTask().site; !s.AtHome && !isInDriver() {
 		s.keepAtHome("it uses " + codeOfC)
 	}
 	unlock()
