@@ -119,7 +119,7 @@ func TestActivity_SaysWhyGoroutinesStay(t *testing.T) {
 
 	anchored := newWatchedRun(t, binary, 2, "anchor", "behind shared memory")
 	anchored.execute()
-	anchored.wantStatement("the function literal in main.visit", "1:2", "because it uses the channel of a timer or ticker")
+	anchored.wantStatement("the function literal in main.visit", "1:2", "because it uses an os.Root")
 }
 
 // Home reports while its only processor computes, also of a lock and a channel that only members use.

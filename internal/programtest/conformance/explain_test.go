@@ -114,9 +114,9 @@ func TestExplain_Anchors(t *testing.T) {
 	binary := buildProbe(t, woven, "process")
 	const (
 		visitor = `the function literal in main\.visit \(anchor\.go:\d+\) `
-		first   = visitor + stayedHome + `: it uses the channel of a timer or ticker\n`
-		later   = visitor + ranElsewhere + `\n(?s:.*)further goroutines of ` + visitor + stayedLater + `: it uses the channel of a timer or ticker\n`
-		limit   = `(?s:.*) limit +it uses the channel of a timer or ticker\n`
+		first   = visitor + stayedHome + `: it uses an os.Root\n`
+		later   = visitor + ranElsewhere + `\n(?s:.*)further goroutines of ` + visitor + stayedLater + `: it uses an os.Root\n`
+		limit   = `(?s:.*) limit +it uses an os.Root\n`
 	)
 
 	for use, want := range map[string]struct {
@@ -127,7 +127,7 @@ func TestExplain_Anchors(t *testing.T) {
 		"behind shared memory, and sent":              {0, "2\n", first + limit},
 		"new in a later goroutine":                    {0, "1\n2\n", later + limit},
 		"behind shared memory, for a later goroutine": {0, "1\n2\n", later + limit},
-		"behind shared memory, after an effect":       {2, "1\n", `anchor\.go:\d+\) uses the channel of a timer or ticker of another process; .* -home anchor\.go:\d+`},
+		"behind shared memory, after an effect":       {2, "1\n", `anchor\.go:\d+\) uses an os.Root of another process; .* -home anchor\.go:\d+`},
 	} {
 		t.Run(use, func(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {

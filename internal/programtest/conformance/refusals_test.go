@@ -25,11 +25,11 @@ func TestRefusals_NameTheirReason(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {
 				r.spreadAll()
-				r.Args = []string{way}
+				r.Args, r.Processes = []string{way}, max(r.Processes, 3)
 				if hasSurvival() && strings.Contains(reason, "of another process") {
 					// With checkpoints, the goroutine goes on in the right process.
 					resumed := drawRun(t, binary, r.seed, r.number)
-					resumed.Args, resumed.Spread = r.Args, r.Spread
+					resumed.Args, resumed.Spread, resumed.Processes = r.Args, r.Spread, r.Processes
 					resumed.execute()
 					resumed.wantExit(0)
 					resumed.wantStdout("the end\n")

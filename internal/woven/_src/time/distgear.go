@@ -47,6 +47,7 @@ func dgCall(owner uint32, f func()) {
 		return
 	}
 	member.Call(owner, "use of a timer", f)
+	member.NoteResetOfTimer()
 }
 
 func (t *Ticker) dgOwner() uint32 {

@@ -264,6 +264,8 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 	}
 
 	switch {
+	case o.isTimerChannel() && atHome && (private || o.madeHere()):
+		s.waiveAnchor()
 	case o.kind == immovableObject:
 		// Staying here would not help a goroutine that uses an object of another process.
 		if private || o.madeHere() {

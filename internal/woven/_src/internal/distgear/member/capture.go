@@ -289,7 +289,7 @@ func (c *capture) slotFor(p unsafe.Pointer) (kind byte, first, second int) {
 	}
 
 	if o := knownObject(p, found); o != nil {
-		if o.kind == immovableObject && o.madeHere() {
+		if o.kind == immovableObject && o.madeHere() && !(atHome && o.isTimerChannel()) {
 			c.refusal = "it has " + o.detail.(string)
 		}
 		return slotShared, c.list(p), 0

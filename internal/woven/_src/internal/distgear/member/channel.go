@@ -238,6 +238,9 @@ func (upperHalf) Len(p unsafe.Pointer) int {
 	defer unlock()
 
 	refuseStandIn(p)
+	if timerOfHome(p) != nil {
+		return lenOfTimer(p)
+	}
 	c := channelAt(p)
 	if c.hasEndedHere {
 		return 0

@@ -187,7 +187,7 @@ func (upperHalf) Fault(address uintptr) {
 // refuseStandIn returns unless the channel stands in for that of a timer in a member or in another copy. It
 // releases the lock only if it does not return.
 func refuseStandIn(channel unsafe.Pointer) {
-	if o := table.at(runtime.DGChannelIndex(channel)); o != nil && o.isTimerChannel() {
+	if o := table.at(runtime.DGChannelIndex(channel)); o != nil && o.isTimerChannel() && timerOfHome(channel) == nil {
 		misplaced(protocol.Maker(o.id), o.detail.(string))
 	}
 }

@@ -93,6 +93,10 @@ func (s *selection) perform() {
 	for i := 0; immovables.hasChannelStandIns && i < len(s.cases); i++ {
 		refuseStandIn(s.cases[i].Channel)
 	}
+	if immovables.hasChannelStandIns && s.performAtHome() {
+		unlock()
+		return
+	}
 
 	// The operation may have taken place already, and must not be repeated: before the loss from which the goroutine
 	// has resumed, or at home, together with the goroutine's last send.

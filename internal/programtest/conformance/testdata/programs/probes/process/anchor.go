@@ -3,39 +3,43 @@ package main
 import (
 	"fmt"
 	"os"
-	"time"
 
 	"corpus/internal/steps"
 )
 
 type office struct{ desk *desk }
 
-type desk struct{ alarm <-chan time.Time }
+type desk struct{ drawer *os.Root }
 
-// anchor gives goroutines the channel of a timer, in the way that the second argument names.
+func openDrawer() *os.Root {
+	drawer, _ := os.OpenRoot(".")
+	return drawer
+}
+
+// anchor gives goroutines an os.Root, in the way that the second argument names.
 func anchor() {
 	shared := &office{new(desk)}
-	steps.Away(func() { _ = shared.desk.alarm })
-	setAlarm := func() { shared.desk.alarm = time.After(time.Millisecond) }
+	steps.Away(func() { _ = shared.desk.drawer })
+	setDrawer := func() { shared.desk.drawer = openDrawer() }
 
 	switch os.Args[2] {
 	case "new in a later goroutine":
 		visit(shared, false)
-		visit(&office{&desk{time.After(time.Millisecond)}}, false)
+		visit(&office{&desk{openDrawer()}}, false)
 	case "behind shared memory":
-		setAlarm()
+		setDrawer()
 		visit(shared, false)
 	case "behind shared memory, and sent":
-		setAlarm()
+		setDrawer()
 		steps.Away(func() {})
 		visit(shared, false)
 	case "behind shared memory, for a later goroutine":
 		visit(shared, false)
-		setAlarm()
+		setDrawer()
 		visit(shared, false)
 	case "behind shared memory, after an effect":
 		visit(shared, false)
-		setAlarm()
+		setDrawer()
 		visit(shared, true)
 	}
 }
@@ -49,11 +53,8 @@ func visit(o *office, hasEffect bool) {
 			if hasEffect {
 				os.Mkdir("effect", 0o700)
 			}
-			if alarm := o.desk.alarm; alarm != nil {
-				select {
-				case <-alarm:
-				default:
-				}
+			if drawer := o.desk.drawer; drawer != nil && drawer.Name() != "." {
+				panic("another drawer")
 			}
 			done <- os.Getpid() == home
 		}()
