@@ -34,12 +34,45 @@ func runningRelative() hazard {
 
 func socketUse() hazard { return outsideEffect("socket", "a socket") }
 
+// Home makes requests and statements, so these two are hazards only in some goroutines: see withoutCallsToHome.
+func requestUse() hazard  { return outsideEffect("request", "a socket for an HTTP request") }
+func databaseUse() hazard { return hazard{code: "statement"} }
+
+// pendingDeadline is no hazard in a goroutine that makes requests or statements, since home then keeps the timer.
+func pendingDeadline() hazard {
+	return obstacle("deadline", "while the function of a timer is pending")
+}
+
+// withoutCallsToHome removes what home does for a goroutine. One that may repeat its requests makes them by itself.
+func withoutCallsToHome(exposures []exposure, repeats bool) []exposure {
+	has := func(code string) bool {
+		return slices.ContainsFunc(exposures, func(e exposure) bool { return e.code == code })
+	}
+	dropsDeadline := has("statement") || has("request") && !repeats || has("timer")
+
+	var left []exposure
+	for _, e := range exposures {
+		switch {
+		case e.code == "statement", e.code == "request" && !repeats, e.code == "deadline" && dropsDeadline:
+			continue
+		case e.code == "deadline":
+			e.code = "timer"
+		case e.code == "request":
+			e.code = "socket"
+		}
+		left = append(left, e)
+	}
+	return left
+}
+
 // hazardOfFunction judges a function of the standard library by its full name.
 func hazardOfFunction(name string) hazard {
 	name = strings.Replace(name, "golang.org/x/sys/unix.", "syscall.", 1)
 	switch name {
-	case "net/http.Get", "net/http.Head", "net/http.Post", "net/http.PostForm", "net/http.Serve", "net/http.ServeTLS",
-		"net/http.(*Transport).RoundTrip", "net/http.RoundTripper.RoundTrip", "net/http/httputil.(*ReverseProxy).ServeHTTP",
+	case "net/http.Get", "net/http.Head", "net/http.Post", "net/http.PostForm",
+		"net/http.(*Transport).RoundTrip", "net/http.RoundTripper.RoundTrip":
+		return requestUse()
+	case "net/http.Serve", "net/http.ServeTLS", "net/http/httputil.(*ReverseProxy).ServeHTTP",
 		"net/smtp.SendMail", "log/syslog.New", "syscall.Socket", "syscall.Connect":
 		return socketUse()
 	case "os/exec.(*Cmd).Run", "os/exec.(*Cmd).Start", "os/exec.(*Cmd).Output", "os/exec.(*Cmd).CombinedOutput",
@@ -59,7 +92,9 @@ func hazardOfFunction(name string) hazard {
 		return hazard{code: "pull", when: "once it has begun to pull from an iterator"}
 	case "syscall.Syscall", "syscall.Syscall6", "syscall.RawSyscall", "syscall.RawSyscall6":
 		return outsideEffect("system-call", "a raw system call")
-	case "time.AfterFunc", "context.WithTimeout", "context.WithTimeoutCause", "context.WithDeadline", "context.WithDeadlineCause":
+	case "context.WithTimeout", "context.WithTimeoutCause", "context.WithDeadline", "context.WithDeadlineCause":
+		return pendingDeadline()
+	case "time.AfterFunc":
 		return obstacle("timer", "while the function of a timer is pending")
 	case "runtime.LockOSThread":
 		return obstacle("thread", "while it is locked to its thread")
@@ -69,10 +104,16 @@ func hazardOfFunction(name string) hazard {
 		return obstacle("descriptor", "while it holds a descriptor or a mapping of its process")
 	}
 
+	if hasPrefix(name, "net/http.(*Client).") {
+		return requestUse()
+	}
+	if hasPrefix(name, "database/sql.(*DB).", "database/sql.(*Conn).", "database/sql.(*Tx).", "database/sql.(*Stmt).") {
+		return databaseUse()
+	}
 	if hasPrefix(name, "net.Dial", "net.Listen", "net.Lookup", "net.(*Dialer).Dial", "net.(*ListenConfig).Listen", "net.(*Resolver).",
-		"net/http.(*Client).", "net/http.Listen", "net/http.(*Server).Listen", "net/http.(*Server).Serve", "net/http/httptest.NewServer",
+		"net/http.Listen", "net/http.(*Server).Listen", "net/http.(*Server).Serve", "net/http/httptest.NewServer",
 		"crypto/tls.Dial", "crypto/tls.Listen", "crypto/tls.(*Dialer).", "net/rpc.Dial", "net/rpc.(*Client).", "net/rpc/jsonrpc.Dial",
-		"net/smtp.Dial", "net/textproto.Dial", "log/syslog.Dial", "database/sql.(*DB).", "database/sql.(*Tx).", "database/sql.(*Stmt).") {
+		"net/smtp.Dial", "net/textproto.Dial", "log/syslog.Dial") {
 		return socketUse()
 	}
 	return hazard{}

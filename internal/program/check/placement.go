@@ -19,7 +19,9 @@ func (c *checker) checkPlacement(s start, home, spread []string) {
 		return
 	}
 
-	found := cmp.Or(c.newSearch().inUseOfC(&ast.CallExpr{Fun: s.function}), c.newSearch().inExprs(append([]ast.Expr{s.function}, s.args...)))
+	search := c.newSearch()
+	search.ofRun = true
+	found := cmp.Or(c.newSearch().inUseOfC(&ast.CallExpr{Fun: s.function}), search.inExprs(append([]ast.Expr{s.function}, s.args...)))
 	entry, isSpread := c.matchingEntry(s, spread)
 	switch {
 	case found != nil && found.optional:
@@ -28,6 +30,8 @@ func (c *checker) checkPlacement(s start, home, spread []string) {
 		c.report(s.node, rule{kind: Home, code: "resource"}, "%s stays at home: it uses %s", name, found)
 	case isSpread:
 		c.report(s.node, rule{kind: Travels, code: "free"}, "%s, which the setting spread lists as %s", name, entry)
+	case search.atHome != nil:
+		c.report(s.node, rule{kind: Travels, code: "free"}, "%s, which leaves %s at home, and returns there if it can take no checkpoint", name, search.atHome)
 	default:
 		c.report(s.node, rule{kind: Travels, code: "free"}, "%s", name)
 	}

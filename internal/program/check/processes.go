@@ -16,13 +16,13 @@ func (c *reporter) checkImports(pkg *sourcePackage, file *ast.File) {
 	}
 }
 
-// checkSentTimer reports a timer or ticker that is sent over a channel.
+// checkSentTimer reports a timer or ticker that is sent over a channel. Those of home work everywhere.
 func (c *checker) checkSentTimer(send *ast.SendStmt) {
 	search := c.newSearch()
 	search.timersOnly = true
-	if found := search.inExpr(send.Value); found != nil {
+	if found := search.inExpr(send.Value); found != nil && !c.runsOnlyAtHome(send) {
 		c.report(send, rule{Refused, "timer-sent", "send the duration or the deadline, and let the receiver make the timer"},
-			"%s is sent over a channel: the program ends if another process uses it", found)
+			"%s is sent over a channel: the program ends if a member has made it, and another process uses it", found)
 	}
 }
 
@@ -72,7 +72,12 @@ func (c *checker) checkProcessState(assignment *ast.AssignStmt) {
 		}
 
 		switch fullName(root) {
-		case "net/http.DefaultTransport", "net.DefaultResolver":
+		case "net/http.DefaultTransport":
+			if !c.runsOnlyAtHome(assignment) {
+				c.report(target, rule{Differs, "process-state", "make the change in main, or make a value of your own"},
+					"a change of http.DefaultTransport in a member holds only there, and that member then makes its requests by itself")
+			}
+		case "net.DefaultResolver":
 			c.report(target, rule{Differs, "process-state", "make a value of your own in the goroutines that need it"},
 				"each process has its own %s.%s: the others do not see this change", root.Pkg().Name(), root.Name())
 		}

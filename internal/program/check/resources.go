@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"go/ast"
 	"go/constant"
 	"go/types"
@@ -9,7 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/woven/resources"
 )
 
-// The resources that may not even be sent over a channel.
+// The resources that a member must not send over a channel.
 const (
 	aTimer  = resources.Timer
 	aTicker = resources.Ticker
@@ -72,6 +73,8 @@ type search struct {
 	*index
 	visited    map[any]bool // variables, named types and function bodies
 	timersOnly bool         // ignore other resources, and the package variables that code names
+	ofRun      bool         // note the resources that members use by calls to home, and go on
+	atHome     *resource    // the first of those
 	depth      int          // the number of structs that the search is within
 }
 
@@ -87,7 +90,13 @@ func (s *search) found(what, path string) *resource {
 	if what == "" || s.timersOnly && what != aTimer && what != aTicker {
 		return nil
 	}
-	return &resource{what: what, path: path, optional: s.depth > 0}
+
+	r := &resource{what: what, path: path, optional: s.depth > 0}
+	if s.ofRun && (what == aTimer || what == aTicker || what == resources.Pool) {
+		s.atHome = cmp.Or(s.atHome, r)
+		return nil
+	}
+	return r
 }
 
 func (s *search) inExprs(list []ast.Expr) *resource {

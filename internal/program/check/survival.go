@@ -132,7 +132,7 @@ func (j *survivalChecker) complete(finding *Finding, s start, repeats bool) {
 		return
 	}
 
-	exposures, survival := j.exposuresFrom(&first), &Survival{Verdict: Survives}
+	exposures, survival := withoutCallsToHome(j.exposuresFrom(&first), repeats), &Survival{Verdict: Survives}
 	finding.Survival = survival
 	isWaived := func(e exposure) bool { return repeats && e.repeated != "" }
 	if left := slices.DeleteFunc(slices.Clone(exposures), isWaived); len(left) > 0 {

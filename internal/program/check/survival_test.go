@@ -35,7 +35,7 @@ func TestSurvival(t *testing.T) {
 			t.Errorf("got %q for %s", verdicts[i+1], line)
 		}
 	}
-	if !slices.Contains(texts, "would not survive while it uses a socket: http.Get in lib.Client.Fetch (lib.go:7), by way of main.go:22") {
+	if !slices.Contains(texts, "would not survive while it uses a socket: net.Dial in lib.Client.Fetch (lib.go:7), by way of main.go:23") {
 		t.Errorf("no reason leads from the user's code into the library: %q", texts)
 	}
 }

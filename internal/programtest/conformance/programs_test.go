@@ -47,7 +47,7 @@ func TestPrograms(t *testing.T) {
 	names := sampleOfPrograms(t)
 	if *release != "" { // more of what depends on the compiler and the library
 		names = append(names, strings.Fields("accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators"+
-			" homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect")...)
+			" databases httpclients homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect")...)
 	}
 	if *arm64 { // it maps files; see testdata/qemu.sh
 		names[slices.Index(names, "homesfiles")] = "lazycopies"
@@ -69,7 +69,7 @@ type mode struct {
 }
 
 func modes() []mode {
-	const checkpointSample = "condqueue contexts errgroup frames selects words zoo"
+	const checkpointSample = "condqueue contexts databases errgroup frames httpclients selects tickers words zoo"
 	return []mode{
 		{"Verify", "lazyassembly sharedlarge writeslices zoo", checkAfter(inMode(protocol.ModeVerify)), false},
 		{"Steps", "assembly condqueue sharedlate writeslices zoo", checkAfter(inMode(protocol.ModeVerify, protocol.ModeSteps)), false},

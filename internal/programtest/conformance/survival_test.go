@@ -101,7 +101,7 @@ func (l *liveRun) wantRest(text string) {
 	}
 }
 
-// The examples survive under either placement, and with no setting. Only the crawler needs the two that check advises.
+// The examples survive under either placement, and with no setting. Only the crawler needs the one that check advises.
 func TestSurvival_Examples(t *testing.T) {
 	t.Parallel()
 	arguments := map[string][]string{"masterworker": nil, "mandelbrot": {"-depth", "50000"}, "simulation": nil, "crawler": nil}
@@ -118,7 +118,7 @@ func TestSurvival_Examples(t *testing.T) {
 				r := drawRun(t, binary, seed, number)
 				r.Args, r.Modes, r.Lease, r.Env = arguments[name], nil, strikeLease, []string{"GOMAXPROCS=1"}
 				if name == "crawler" {
-					r.Repeat, r.Survive = []string{"all"}, launch.SurviveAlways
+					r.Survive = launch.SurviveAlways
 				}
 
 				began = time.Now()
@@ -158,15 +158,15 @@ func TestSurvival_CheckAgreesOnRelatives(t *testing.T) {
 	}
 }
 
-// The crawler's goroutines start others and go on. With the default placement those share private objects, so
-// repeat alone is not enough. With all that check advises, no member reports an exposure.
+// The crawler's goroutines start others and go on. With the default placement those share private objects. Its requests
+// need no setting. With what check advises, no member reports an exposure.
 func TestSurvival_CheckAgreesOnTheCrawler(t *testing.T) {
 	t.Parallel()
 	advised := followSurvivalAdvice(t, filepath.Join(examples, "crawler"))
 	repeat(t, buildExample(t, woven, "crawler"), 1, func(r *run) {
 		r.Spread, r.Env = nil, []string{"GOMAXPROCS=1"}
 		advised(r)
-		if r.Repeat == nil || r.Survive != launch.SurviveAlways {
+		if r.Repeat != nil || r.Survive != launch.SurviveAlways {
 			t.Errorf("check is content with repeat %v and survive %v", r.Repeat, r.Survive)
 		}
 

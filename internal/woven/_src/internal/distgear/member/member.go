@@ -79,6 +79,7 @@
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
 //   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
+//   - recoverable.go: bringing the users of home's clients and timers back before they would be lost
 //   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a vacant one
 //
 // Copies of a server, of which package copies has the most:
@@ -101,6 +102,7 @@
 //   - streams.go: standard output and error
 //   - surroundings.go, godebug.go, changes.go: explanations and clock; GODEBUG; umask, limits and users
 //   - mappings.go, mapped_keys.go: read-only mappings, which processes have at one address; keys that outlive theirs
+//   - clients.go, timer_channels.go: using home's HTTP transports and databases; receiving from its timers
 //   - paths.go, requests.go: whose file a path means; a member's requests for home's files
 //
 // Go's tools:
