@@ -16,6 +16,7 @@ func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	// CancelRequest finds a request by its address, which home's copy does not have.
 	add("net/http",
 		patch.Wrap("Transport.roundTrip", "setRequestCancel"),
+		patch.AtStart("Transport.CancelRequest", "$0 = $0.dgWithOwnRequests()"),
 		patch.Forward("Transport", "$0.dgPlace()", "dgCall", "RoundTrip", "CancelRequest"))
 
 	// The other methods of these types only call the wrapped ones.

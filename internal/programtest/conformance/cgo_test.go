@@ -54,6 +54,16 @@ func TestCgo_RunsAtHome(t *testing.T) {
 			})
 		})
 	}
+
+	// The driver of a database runs at home anyway, so its C keeps no goroutine there.
+	t.Run("database", func(t *testing.T) {
+		repeat(t, binary, 1, func(r *run) {
+			r.spreadAll()
+			r.Args = []string{"database"}
+			r.execute()
+			program{stdout: "33333333"}.check(r)
+		})
+	})
 }
 
 // Copies share what C writes to their state, and never misread what belongs to the C of another.

@@ -27,6 +27,16 @@ func TestClients_ArePlacedByTheirWork(t *testing.T) {
 	}
 }
 
+func TestClients_RunningWorkersMove(t *testing.T) {
+	repeat(t, buildProbe(t, woven, "clients"), 1, func(r *run) {
+		r.Args, r.Processes, r.Spread, r.Env = []string{"joins"}, 1, nil, []string{"GOMAXPROCS=1"}
+		l := r.goLive()
+		l.readLine()
+		l.addMember()
+		l.wantRest("a worker has moved\n")
+	})
+}
+
 // A worker that has left home with a client survives its member, or returns before it would not. Each scene kills the
 // worker's process, unless that is home.
 func TestClients_WorkersStayRecoverable(t *testing.T) {

@@ -65,7 +65,7 @@ func AfterFunc(d Duration, f func()) *Timer {
 			f()
 		})
 	}
-	member.BeforeObstacle("set a timer of AfterFunc")
+	member.BeforeTimer()
 	if !member.Tracked() {
 		return AfterFuncNative(d, f)
 	}

@@ -124,23 +124,26 @@ func (rs *Rows) Scan(dest ...any) error {
 	if c == nil {
 		return rs.ScanNative(dest...)
 	}
+
+	// A Scanner may ask the rows for their columns, so it runs without the lock.
 	c.mu.Lock()
-	defer c.mu.Unlock()
+	row, names, isClosed, errIfClosed, scansAtHome := c.row, c.heading.names, c.isClosed, c.errorOfClosed(), c.scansAtHome
+	c.mu.Unlock()
 
 	switch {
-	case c.isClosed:
-		return c.errorOfClosed()
-	case c.scansAtHome:
+	case isClosed:
+		return errIfClosed
+	case scansAtHome:
 		return c.source.scanAtHome(slices.Clone(dest))
-	case c.row == nil:
+	case row == nil:
 		return errors.New("sql: Scan called without calling Next")
-	case len(dest) != len(c.row):
-		return fmt.Errorf("sql: expected %d destination arguments in Scan, not %d", len(c.row), len(dest))
+	case len(dest) != len(row):
+		return fmt.Errorf("sql: expected %d destination arguments in Scan, not %d", len(row), len(dest))
 	}
 
-	for i, value := range c.row {
+	for i, value := range row {
 		if err := convertAssign(dest[i], value); err != nil {
-			return fmt.Errorf(`sql: Scan error on column index %d, name %q: %w`, i, c.heading.names[i], err)
+			return fmt.Errorf(`sql: Scan error on column index %d, name %q: %w`, i, names[i], err)
 		}
 	}
 	return nil

@@ -55,12 +55,15 @@ func dgCall(_ uint32, f func()) { athome.Call("use of an http.Transport", f) }
 
 // dgOwnFor returns the transport with which a member makes a request by itself, or nil if home is to make it.
 func (t *Transport) dgOwnFor(req *Request) *Transport {
-	switch {
-	case t.dgIsChangedDefault():
-		return t
-	case !t.dgServesRepeats() && !dgIsForOwnListener(req):
-		return nil
-	case t == dgDefault:
+	if t.dgIsChangedDefault() || t.dgServesRepeats() || dgIsForOwnListener(req) {
+		return t.dgWithOwnRequests()
+	}
+	return nil
+}
+
+// dgWithOwnRequests returns the transport that has the requests which this process has made by itself with t.
+func (t *Transport) dgWithOwnRequests() *Transport {
+	if runtime.DGInMember() && t == dgDefault && !t.dgIsChangedDefault() {
 		return &dgOwnDefault
 	}
 	return t

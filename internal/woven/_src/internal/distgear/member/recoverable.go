@@ -13,6 +13,7 @@ package member
 // In each of the last three cases, the further goroutines of its go statement stay at home.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -92,6 +93,22 @@ func BeforeObstacle(deed string) {
 		returnHome(deed)
 		unlock()
 	}
+}
+
+// BeforeTimer is BeforeObstacle for time.AfterFunc. The standard library stops its own timers before it returns, as
+// crypto/rand does at its first use.
+func BeforeTimer() {
+	if !Survives() {
+		return
+	}
+
+	var caller [1]uintptr
+	runtime.Callers(3, caller[:]) // of package time
+	lock()
+	if image.FirstInProgram(caller[:]) != 0 {
+		returnHome("set a timer of AfterFunc")
+	}
+	unlock()
 }
 
 // returnHome does nothing for most goroutines. It may go on at home, with the lock held there.
