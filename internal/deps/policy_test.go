@@ -258,7 +258,7 @@ var policy = []importRule{
 	{path: "internal/cli/command", may: "internal/cli/show " + screen},
 	// Builds, checks and runs programs.
 	{path: "internal/cli/programs", may: ". internal/cli/command internal/cli/show internal/address internal/bytesize internal/durations internal/settings internal/woven/protocol " +
-		"internal/transport/direct internal/program/bypass internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
+		"internal/transport/direct internal/program/bypass internal/program/rawsocket internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
 		"internal/program/sshhosts internal/program/toolchain internal/program/trial internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
 	// A client of the gateway, which also starts hubs and backs them up.
 	{path: "internal/cli", may: "internal/fault internal/seal internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +

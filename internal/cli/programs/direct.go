@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear/internal/program/bypass"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/rawsocket"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/settings"
 	"github.com/distgear/distgear/internal/transport/direct"
@@ -87,7 +88,7 @@ func (h *remoteHub) beginDirectRun(ctx context.Context, config relay.Config) err
 // attachMember attaches a process to a run at the hub, and follows the hub if that sends it on to home.
 func (h *remoteHub) attachMember(ctx context.Context, config relay.Config, conn net.Conn) (attachment, error) {
 	for build := config.Build; ; config.Build = build {
-		attempt := &attemptConn{Conn: conn}
+		attempt := &attemptConn{Conn: rawsocket.Wrap(conn)} // the relay cannot see the socket within
 		p, err := relay.Attach(ctx, config, attempt)
 		if err == nil {
 			attempt.admitted()

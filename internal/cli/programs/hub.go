@@ -445,7 +445,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if err != nil {
 		return err
 	}
-	remote.config.WithoutHeap = program.Version == versionWithoutHeap
+	remote.config.WithoutHeap, remote.programHash = program.Version == versionWithoutHeap, program.Hash
 	if remote.direct.isWanted && program.Version != distgear.Version { // its members may have an agent of that release
 		remote.direct.isWanted = false
 		a.warnf("%s was built by distgear %s, which knows no direct runs, so all traffic passes through the hub", args[0], program.Version)

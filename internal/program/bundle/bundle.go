@@ -17,7 +17,9 @@
 package bundle
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io"
@@ -49,6 +51,10 @@ type Config struct {
 	Survive string // auto, always or off; empty in a build that cannot take checkpoints
 	Repeat  []string
 	Grace   time.Duration // zero means the default
+
+	// Hash is the SHA-256 of the woven part, in hexadecimal. Write sets it, so that no process need read all of that part
+	// to identify its build. It is empty in the files of earlier releases.
+	Hash string `json:",omitempty"`
 
 	Patience *time.Duration `json:",omitempty"` // nil means the default
 
@@ -92,7 +98,8 @@ type Unpacked struct {
 func Write(w io.Writer, plain, woven, agent io.Reader, config Config) error {
 	var trailer []byte
 	var offset int64
-	for _, part := range []io.Reader{plain, woven, agent} {
+	hash := sha256.New()
+	for _, part := range []io.Reader{plain, io.TeeReader(woven, hash), agent} {
 		n, err := io.Copy(w, part)
 		if err != nil {
 			return err
@@ -101,6 +108,7 @@ func Write(w io.Writer, plain, woven, agent io.Reader, config Config) error {
 		trailer = binary.LittleEndian.AppendUint64(trailer, uint64(offset))
 	}
 
+	config.Hash = hex.EncodeToString(hash.Sum(nil))
 	if err := json.NewEncoder(w).Encode(config); err != nil {
 		return err
 	}

@@ -2,7 +2,9 @@ package bundle
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"reflect"
 	"strings"
@@ -15,6 +17,7 @@ func TestRead(t *testing.T) {
 	if err := Write(&file, strings.NewReader("plain"), strings.NewReader("woven"), strings.NewReader("agent"), want); err != nil {
 		t.Fatal(err)
 	}
+	want.Hash = fmt.Sprintf("%x", sha256.Sum256([]byte("woven")))
 	whole := bytes.NewReader(file.Bytes())
 
 	woven, config, err := Read(whole, whole.Size())

@@ -99,7 +99,7 @@ func (h *Host) scheduleWork() {
 		h.goroutines.Go(h.work)
 	}
 	if h.ticker == nil && !h.ended && h.machine.NeedsTick() {
-		h.ticker = time.AfterFunc(tickAfter, h.tick)
+		h.ticker = time.AfterFunc(h.stretch(tickAfter), h.tick)
 	}
 }
 

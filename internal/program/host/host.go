@@ -30,12 +30,20 @@ const (
 	readSize   = 256 << 10 // bytes
 	maxBacklog = 4 << 20   // bytes that may wait for one process before its senders are paused
 
+	// After a read of largeRead bytes, the reader does a further slice of the machine's work itself. A machine that is
+	// behind copies all that arrives into its queue.
+	largeRead = 64 << 10
+
 	// keptBacklog is the size in bytes of the largest buffer that is kept once its backlog is written.
 	keptBacklog = 1 << 20
 
 	// Frames that a process does not wait for are kept back, up to so many bytes and for so long.
 	maxDeferred = 64 << 10
 	deferFor    = 50 * time.Millisecond
+
+	// Most such frames are for all processes, such as the news that a channel has waiters. So they wait longer in a
+	// run with more than manyProcesses, up to longestStretch times.
+	manyProcesses, longestStretch = 8, 6
 )
 
 // Host connects a coordinator to the sockets of its processes. It is safe for concurrent use.
@@ -219,13 +227,19 @@ func (h *Host) enqueue(to uint32, frame []byte, mayWait bool) {
 	h.dirty = append(h.dirty, p)
 }
 
-// deferBacklog sees to it that the backlog leaves within deferFor.
+// stretch returns how long to wait in this run where a small one waits for the given time. The number of wake-ups that
+// nobody waits for then stays the same as the run grows.
+func (h *Host) stretch(wait time.Duration) time.Duration {
+	return min(max(wait*time.Duration(len(h.processes))/manyProcesses, wait), longestStretch*wait)
+}
+
+// deferBacklog sees to it that the backlog leaves in time.
 func (p *Process) deferBacklog() {
 	if p.deferredAt.IsZero() {
 		p.deferredAt = time.Now()
 	}
 	if p.timer == nil {
-		p.timer = time.AfterFunc(deferFor-time.Since(p.deferredAt), p.sendDeferred)
+		p.timer = time.AfterFunc(p.host.stretch(deferFor)-time.Since(p.deferredAt), p.sendDeferred)
 	}
 }
 
@@ -234,7 +248,7 @@ func (p *Process) sendDeferred() {
 	p.apply(func(*coordinator.Machine) {
 		p.timer = nil
 		if !p.deferredAt.IsZero() {
-			p.host.enqueue(p.number, nil, time.Since(p.deferredAt) < deferFor)
+			p.host.enqueue(p.number, nil, time.Since(p.deferredAt) < p.host.stretch(deferFor))
 		}
 	})
 }
@@ -338,6 +352,10 @@ func (p *Process) read() {
 			p.readWhenFull += n
 		}
 		congested := h.flush()
+		if n >= largeRead && h.machine.Busy() && !h.diskIsFull() {
+			h.machine.Work()
+			congested = append(congested, h.flush()...)
+		}
 		for err == nil && p.mustPause(congested) {
 			h.room.Wait()
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -135,6 +136,49 @@ func TestHost_SenderIsPaused(t *testing.T) {
 					t.Errorf("the sender is still paused after %d commits", sent.Load())
 				}
 			})
+		})
+	}
+}
+
+// A countedConn counts the writes to it, and drops them.
+type countedConn struct {
+	net.Conn
+
+	writes *atomic.Int64
+}
+
+func (c countedConn) Write(b []byte) (int, error) {
+	c.writes.Add(1)
+	return len(b), nil
+}
+
+func TestHost_NewsForAllWakesNoMoreProcessesInALargerRun(t *testing.T) {
+	for _, processes := range []int{manyProcesses, manyProcesses * longestStretch} {
+		synctest.Test(t, func(t *testing.T) {
+			h := New()
+			defer h.Close()
+
+			var writes atomic.Int64
+			home, conn := net.Pipe()
+			h.Attach(countedConn{conn, &writes})
+			for range processes - 1 {
+				_, conn := net.Pipe()
+				greeting := protocol.Message{Kind: protocol.Greeting, Process: h.Attach(countedConn{conn, &writes}).Number()}
+				_, _ = home.Write(greeting.Append(nil))
+			}
+			synctest.Wait()
+
+			const seconds, inASecond = 3, manyProcesses * int64(time.Second/deferFor)
+			writes.Store(0)
+			news := protocol.Message{Kind: protocol.Commit, Body: []byte("news")}
+			news.SetWakes(nil)
+			for range seconds * 1000 {
+				_, _ = home.Write(news.Append(nil))
+				time.Sleep(time.Millisecond)
+			}
+			if got := writes.Load() / seconds; got > inASecond || got < inASecond/2 {
+				t.Errorf("with %d processes there are %d writes in a second, want about %d", processes, got, inASecond)
+			}
 		})
 	}
 }

@@ -133,10 +133,8 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 		cfg.Notify = func(string) {}
 	}
 
-	// The relay of a copy sleeps between small messages.
-	if cfg.Role == Copy {
-		conn = rawsocket.Wrap(conn)
-	}
+	// A relay sleeps between small messages.
+	conn = rawsocket.Wrap(conn)
 
 	p := newProcess(conn, address.Redact(cfg.Hub))
 	p.build, p.bypass = cfg.Build, cfg.Bypass
@@ -239,15 +237,10 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	defer cancel()
 
 	name, secret := proto.ProgramPrefix+cfg.Name, cryptorand.Text()
-	var wrap func(net.Conn) net.Conn
-	if p.isCopy {
-		wrap = rawsocket.Wrap
-	}
-
 	var once sync.Once
 	p.hub, err = broker.Dial(ctx, broker.ConnConfig{
 		URLs: cfg.Hub, Token: cfg.Token, Credentials: cfg.Credentials, Name: "distgear program " + cfg.Name, Logger: cfg.Logger,
-		TLS: cfg.TLS, Claim: name, ClaimSecret: secret, WrapSocket: wrap,
+		TLS: cfg.TLS, Claim: name, ClaimSecret: secret, WrapSocket: rawsocket.Wrap,
 		OnRetry: func(cause error) {
 			once.Do(func() {
 				cfg.Notify(fmt.Sprintf("no hub answers at %s, trying for %v: %v", p.hubName, cfg.ConnectTimeout, cause))

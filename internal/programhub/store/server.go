@@ -46,7 +46,8 @@ type Config struct {
 const Large = 4 << 20
 
 const (
-	readSize = 64 << 10
+	readSize    = 256 << 10 // bytes
+	mostAnswers = 64 << 10  // bytes of answers that are sent together
 
 	// Requests served at once: lookups of a few keys, and all others.
 	maxLookups, maxBulk = 64, 4
@@ -171,7 +172,7 @@ func (s *Server) receive(size int) error {
 		s.start(s.lookups, func() { c.serveTimed(); c.send() })
 	default:
 		c.serveTimed()
-		if s.home.Buffered() == 0 && s.answers == nil || c.large || len(s.answers)+len(c.answer) > readSize {
+		if s.home.Buffered() == 0 && s.answers == nil || c.large || len(s.answers)+len(c.answer) > mostAnswers {
 			c.send()
 		} else {
 			s.answers = append(s.answers, c.answer...)

@@ -9,26 +9,45 @@ func (m *Machine) Feed(from uint32, data []byte) {
 	if p == nil || p.dismissed {
 		return
 	}
-	continued := len(p.partial) > 0
-	if continued {
-		// append grows a large slice by a quarter, and so touches five times the memory.
-		if size := len(p.partial) + len(data); size > cap(p.partial) {
-			p.partial = append(make([]byte, 0, 4*size), p.partial...)
+	data = p.continueFrame(data)
+
+	var unfinished, rest []byte
+	m.accept(func(take func(input)) {
+		if unfinished = m.takeFrames(from, p.partial, take); len(unfinished) == 0 {
+			rest = m.takeFrames(from, data, take)
 		}
-		p.partial = append(p.partial, data...)
-		data = p.partial
-	}
+	})
 
-	var rest []byte
-	m.accept(func(take func(input)) { rest = m.takeFrames(from, data, take) })
-
-	if continued && len(rest) == len(data) {
+	if len(unfinished) > 0 {
 		return
 	}
 	if cap(p.partial) > maxScratch {
 		p.partial = nil
 	}
 	p.partial = append(p.partial[:0], rest...)
+}
+
+// continueFrame moves the bytes that an unfinished frame lacks to partial, and returns the others. The frames behind it
+// need no copy.
+func (p *process) continueFrame(data []byte) (rest []byte) {
+	if len(p.partial) == 0 {
+		return data
+	}
+
+	n := min(max(protocol.HeaderSize-len(p.partial), 0), len(data))
+	p.partial, data = append(p.partial, data[:n]...), data[n:]
+	if len(p.partial) < protocol.HeaderSize {
+		return data
+	}
+
+	// append grows a large slice by a quarter, and so touches five times the memory. The header alone is not trusted.
+	whole := protocol.FrameSize(p.partial)
+	n = int(min(whole-int64(len(p.partial)), int64(len(data))))
+	if size := len(p.partial) + n; size > cap(p.partial) {
+		p.partial = append(make([]byte, 0, min(4*int64(size), max(whole, maxScratch/4))), p.partial...)
+	}
+	p.partial = append(p.partial, data[:n]...)
+	return data[n:]
 }
 
 // takeFrames takes the whole frames at the beginning of data, and returns the rest.

@@ -65,9 +65,7 @@ func DGOpenLink(fd int32) {
 		fatal("distgear: DISTGEAR_WOVEN_LINK is not a socket")
 	}
 	dgLink.poll, dgLink.g = poll, getg()
-	if DGIsCopy {
-		dgIgnoreRoomInLink()
-	}
+	dgIgnoreRoomInLink()
 	sched.ngsys.Add(1) // tests that look for leaked goroutines must not find this one
 	systemstack(func() { newm(dgWatchLink, nil, -1) })
 }
@@ -143,12 +141,14 @@ func dgWatchLink() {
 	const (
 		period                = 20e6     // nanoseconds; in case a signal came just before the wait
 		leastPause, mostPause = 50, 1600 // microseconds
+		mostMisses            = 3        // looks in a row that a preemption may need
 	)
 	lock(&sched.lock)
 	sched.nmsys++
 	unlock(&sched.lock)
 	dgLink.watcher.set(getg().m)
 
+	misses := 0
 	for pause, turn := uint32(leastPause), 0; ; turn++ {
 		dgQuitIfOverdue()
 
@@ -167,6 +167,7 @@ func dgWatchLink() {
 		dgLink.watcherWakesAt.Store(0)
 		deadline, status := dgLink.deadline.Load(), readgstatus(dgLink.g)
 		if !readable && (deadline == 0 || nanotime() < deadline) && status != _Grunnable {
+			misses = 0
 			continue
 		}
 
@@ -189,10 +190,16 @@ func dgWatchLink() {
 			unlock(&allpLock)
 		}
 
-		// A goroutine that runs often without help needs less watching. So does that of a copy which has not run at
-		// all: a copy shares its machine, so a thread probably waits for a core, and each look takes one from it.
 		usleep(pause)
-		if done := dgLink.rounds.Load() - rounds; done > 1+pause/100 || status == _Gsyscall || DGIsCopy && done == 0 {
+		done := dgLink.rounds.Load() - rounds
+		misses++
+		if done > 0 {
+			misses = 0
+		}
+
+		// A goroutine that runs often without help needs less watching. So does one that does not run at all: its thread
+		// probably waits for a core, and each look takes one from it. A copy is known to share its machine.
+		if done > 1+pause/100 || status == _Gsyscall || misses > mostMisses || DGIsCopy && done == 0 {
 			pause = min(2*pause, mostPause)
 		} else {
 			pause = leastPause
