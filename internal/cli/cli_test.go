@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == "demo-worker" || os.Args[1] == "program-test") { // the command starts itself again
+	// The command starts itself again, and a host starts it under the name of its hash.
+	if len(os.Args) > 1 && slices.Contains([]string{"demo-worker", "program-test", "program-guest", "version"}, os.Args[1]) {
 		os.Exit(int(Main(os.Args[1:])))
 	}
 	testkit.SetParallel(6)

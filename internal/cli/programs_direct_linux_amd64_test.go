@@ -66,12 +66,7 @@ func TestDirectRuns(t *testing.T) {
 		})
 	}
 
-	t.Run("workers", func(t *testing.T) {
-		a, _ := startWorker(t, "a"), startWorker(t, "b")
-		p := &poolRun{background: start(t, anna, "", "distgear", "run", "-workers", "2", "-direct", "-spread", "all", freight)}
-		p.work()
-		p.await("processes: 3, ")
-
+	expectLittleAtHub := func(t *testing.T, p *poolRun) {
 		// Four workers are in members, and each gets 2 MiB in a round.
 		const rounds, ofMembers = 5, 4 * 2 << 20
 		before := toHub.Bytes()
@@ -81,6 +76,14 @@ func TestDirectRuns(t *testing.T) {
 		if passed := toHub.Bytes() - before; passed > rounds*ofMembers/20 {
 			t.Errorf("%d bytes have passed the hub while the members got %d", passed, rounds*ofMembers)
 		}
+	}
+
+	t.Run("workers", func(t *testing.T) {
+		a, _ := startWorker(t, "a"), startWorker(t, "b")
+		p := &poolRun{background: start(t, anna, "", "distgear", "run", "-workers", "2", "-direct", "-spread", "all", freight)}
+		p.work()
+		p.await("processes: 3, ")
+		expectLittleAtHub(t, p)
 		p.await("processes: 3, total 6\n")
 		awaitShown(t, `"name":"a"`, `"name":"b"`, `"name":"main.work"`)
 
@@ -131,6 +134,23 @@ func TestDirectRuns(t *testing.T) {
 		fmt.Fprintln(p.stdin, -7)
 		p.expect(7)
 		late.expect(7, "has ended with exit code 7")
+	})
+
+	t.Run("hosts", func(t *testing.T) {
+		// This ssh runs its command here. TestSSHD_Hosts has a real one.
+		bin := t.TempDir()
+		if err := os.WriteFile(filepath.Join(bin, "ssh"), []byte("#!/bin/sh\nexec sh\n"), 0o700); err != nil { //nolint:gosec // it is a command
+			t.Fatal(err)
+		}
+		p := &poolRun{background: start(t, machine, "PATH="+bin+":"+os.Getenv("PATH"),
+			"distgear", "run", "-hosts", "a,b", "-host-dir", filepath.Join(dir, "programs"), "-spread", "all", freight)}
+		p.work()
+		p.await("processes: 3, ")
+		expectLittleAtHub(t, p)
+
+		awaitShown(t, `"name":"a"`, `"name":"b"`)
+		start(t, operator, "", "distgear", "nodes").expect(0, "hosts")
+		p.expect(0)
 	})
 
 	t.Run("stop", func(t *testing.T) {
