@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/bench/proc"
+	"github.com/distgear/distgear/bench/slowlink"
 )
 
 // warmUpTasks is the number of tasks for each process that run before the time begins.
@@ -93,12 +94,12 @@ func (r poolRun) measure(o options) (map[string]float64, error) {
 			return nil, err
 		}
 		if r.delay > 0 {
-			link, err := startSlowLink(address.Host, r.delay)
+			link, err := slowlink.Start(address.Host, r.delay, 0)
 			if err != nil {
 				return nil, err
 			}
-			defer link.close()
-			address.Host = link.listener.Addr().String()
+			defer link.Close()
+			address.Host = link.Addr()
 		}
 		args = append(args, "-hub", address.String())
 	}

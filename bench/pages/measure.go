@@ -33,6 +33,8 @@ const (
 	tenantFile     = "tenant.txt"
 	roundsFile     = "rounds.txt"
 	sweepsFile     = "sweeps.txt"
+	costFile       = "coordinator.txt"
+	modelFile      = "model.txt"
 	countingFile   = "counting.txt"
 	stateFilesFile = "statefiles.txt"
 	hubMemoryFile  = "statememory.txt"
@@ -82,6 +84,8 @@ func (m measurement) steps() []step {
 		{tenantFile, []string{"./limits", "-run", "tenant"}, []string{"-backlog", "1000"}, ""},
 		{roundsFile, []string{"./rounds"}, []string{"-rounds", "2000"}, ""},
 		{sweepsFile, []string{"./sweeps"}, []string{"-sessions", "100"}, ""},
+		{costFile, []string{"./machines", "-run", "cost"}, []string{"-members", "2", "-time", "100ms"}, ""},
+		{modelFile, []string{"./machines", "-run", "model"}, []string{"-members", "2", "-time", "1s"}, ""},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{stateFilesFile, []string{"./largestate", "-run", "files"}, []string{"-sessions", "5000"}, ""},

@@ -79,7 +79,7 @@ var lineFormats = map[string][]string{
 }
 
 // tableFiles are the files whose programs print a Markdown table, which the page shows as it is.
-var tableFiles = []string{hubMemoryFile, churnFile, stateFilesFile, countingFile, outboxFile, searchFile, rateFile, tenantFile, roundsFile, sweepsFile}
+var tableFiles = []string{hubMemoryFile, churnFile, stateFilesFile, countingFile, outboxFile, searchFile, rateFile, tenantFile, roundsFile, sweepsFile, costFile, modelFile}
 
 var heirsFormats = []string{
 	`^active: (\w+), \d+ timers, (\d+) % due: first answer (?P<first>\S+) s; longest wait (?P<longest>\S+) s; all inherited (?P<all>\S+) s; CPU (?P<cpu>\S+) s$`,
