@@ -81,6 +81,9 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_PAGED    maps that are kept on disk; by default as built
   DISTGEAR_MEMORY   memory of a process, or off; by default as built
   DISTGEAR_LOCAL    folders that each machine has for itself; by default as built
+  DISTGEAR_COMMON   folders that all machines mount; by default as built
+  DISTGEAR_COMMANDS programs that may run on any machine; by default as built
+  DISTGEAR_C_ANYWHERE packages whose C may run in any process; by default as built
   DISTGEAR_SURVIVE  auto, always or off; by default as built
   DISTGEAR_REPEAT   goroutines whose outside effects may happen twice; by default as built
   DISTGEAR_GRACE    time for a member to hand over its goroutines; by default as built, or 25s

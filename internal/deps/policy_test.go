@@ -85,6 +85,7 @@ var policy = []importRule{
 	{path: "internal/woven/together", pure: true},
 	{path: "internal/woven/asm", pure: true},
 	{path: "internal/woven/pathmap", pure: true},
+	{path: "internal/woven/commands", pure: true},
 	{path: "internal/woven/resources", pure: true},
 	{path: "internal/woven/spine", pure: true, may: "internal/woven/resources"},
 	{path: "internal/woven/catalogue", pure: true},
@@ -118,7 +119,7 @@ var policy = []importRule{
 	{path: "internal/program/duties", may: "internal/spelling internal/program/duties/inherit"},
 	// Reads source with go/types; its caller supplies the go command.
 	{path: "internal/program/roots", may: "internal/spelling internal/program/duties"},
-	{path: "internal/program/check", may: "internal/program/duties internal/program/roots internal/woven/resources internal/woven/spine"},
+	{path: "internal/program/check", may: "internal/program/duties internal/program/roots internal/woven/placement internal/woven/resources internal/woven/spine"},
 	// TCP between two nodes or launchers. It carries messages without reading them.
 	{path: "internal/transport/direct", may: "internal/binenc"},
 	// Carries the clients of a standby to the active copy.

@@ -150,6 +150,9 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 		}
 
 		name := strings.ToLower(key.Value)
+		if name == "c_anywhere" { // as in its variable, and like the keys of a node
+			name = "c-anywhere"
+		}
 		if before := first[name]; before > 0 {
 			fault("%s is set in line %d already", name, before)
 			continue
@@ -178,6 +181,8 @@ func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
 			var folders string
 			folders, err = readValue(value, true)
 			f.Local = SplitFolders(folders)
+		case slices.Contains(KeysOfMachines, name):
+			err = f.Machines.read(name, value)
 		case slices.Contains(keysOfCopies, name):
 			err = f.Copies.read(name, value)
 		case to == nil:

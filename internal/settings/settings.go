@@ -48,6 +48,9 @@ type Settings struct {
 	// Local lists the folders that each machine of a woven program has for itself.
 	Local []string
 
+	// Machines lets the other machines of a woven program do more by themselves.
+	Machines Machines
+
 	// State and Lease are the name of the state that Copies share at a hub, and how long the hub waits for a silent copy.
 	Copies Copies
 	State  string
@@ -75,6 +78,7 @@ type rawSettings struct {
 	Forward, Announce, Watchdog                                      string
 	Memory, MapMemory, ProgramMemory, RetainBytes                    string
 	Copies                                                           Copies
+	Machines                                                         Machines
 	Survive                                                          Survive
 	Home, Spread, Paged, Local, Repeat                               []string
 }
@@ -84,10 +88,10 @@ type rawSettings struct {
 var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "retain_bytes", "tls", "tls_optional", "rights", "no_direct", "encryption_keys"}
 
 // fileKeys are the keys of the file.
-var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, keysOfCopies)
+var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, KeysOfMachines, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "direct", "modes", "cache", "state", "lease", "patience", "probe", "forward", "announce", "watchdog"}, namesOfSurvival)
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "direct", "modes", "cache", "state", "lease", "patience", "probe", "forward", "announce", "watchdog"}, namesOfSurvival, variablesOfMachines)
 
 const envPrefix = "DISTGEAR_"
 
@@ -173,7 +177,9 @@ func (s *Settings) Fill(file string) error {
 		return err
 	}
 	s.warnContradictions()
-	s.warnOddFolders()
+	s.warnOddFolders("local", s.Local)
+	s.warnOddFolders("common", s.Machines.Common)
+	s.warnOfCommonFolders()
 	return nil
 }
 
@@ -212,7 +218,7 @@ func readEnvironment() (*rawSettings, error) {
 			env.Labels = labels
 		}
 	}
-	return env, env.readSurvivalVariables()
+	return env, errors.Join(env.readSurvivalVariables(), env.Machines.readVariables())
 }
 
 // parseLabels parses a list such as "zone=a, ssd=yes".
@@ -289,6 +295,7 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 	if s.Local == nil {
 		s.Local = f.Local
 	}
+	s.Machines.Fill(f.Machines)
 	if s.Spread == nil {
 		s.Spread = f.Spread
 	}
@@ -373,11 +380,11 @@ func (s *Settings) warnMisspelled(file string) {
 	}
 }
 
-// warnOddFolders warns of entries of Local that are probably not meant as the name of one folder.
-func (s *Settings) warnOddFolders() {
-	for _, folder := range s.Local {
+// warnOddFolders warns of entries that are probably not meant as the name of one folder.
+func (s *Settings) warnOddFolders(key string, folders []string) {
+	for _, folder := range folders {
 		if strings.ContainsAny(folder, "*?$") || strings.Contains(folder, " /") {
-			s.warn("local has %q, which is taken as the name of one folder: separate folders by commas, and use no patterns or variables", folder)
+			s.warn("%s has %q, which is taken as the name of one folder: separate folders by commas, and use no patterns or variables", key, folder)
 		}
 	}
 }

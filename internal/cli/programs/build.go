@@ -17,6 +17,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 		config := bundle.Config{
 			Version: distgear.Version, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread,
 			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local, Patience: p.settings.Patience,
+			Common: p.settings.Machines.Common, Commands: p.settings.Machines.Commands, CAnywhere: p.settings.Machines.CAnywhere,
 		}
 		a.warnOfSettings(c.Context(), p.goArgs, p.rest)
 		if !p.hasCopies() {
@@ -50,7 +51,7 @@ func (a *app) testProgramCmd() *cobra.Command {
 
 		plan := build.TestPlan{
 			Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
-			Survive: p.settings.Survive, Repeat: p.settings.Repeat, Grace: p.settings.Grace,
+			Survive: p.settings.Survive, Repeat: p.settings.Repeat, Grace: p.settings.Grace, CAnywhere: p.settings.Machines.CAnywhere,
 		}
 		return builder.Test(c.Context(), kind, plan, p.rest)
 	})
@@ -71,7 +72,7 @@ func (a *app) testBinaryCmd() *cobra.Command {
 			return a.launchProgram(c.Context(), launch.Options{
 				Binary: args[0], Args: args[1:], Env: env,
 				Processes: plan.Processes, Modes: plan.Modes, Home: plan.Home, Spread: plan.Spread, Paged: plan.Paged, Memory: plan.Memory,
-				Survive: survivalOf(plan.Survive), Repeat: plan.Repeat, Grace: plan.Grace,
+				Survive: survivalOf(plan.Survive), Repeat: plan.Repeat, Grace: plan.Grace, CAnywhere: plan.CAnywhere,
 			})
 		},
 	}

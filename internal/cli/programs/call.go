@@ -76,6 +76,7 @@ func (f foldersFlag) Set(text string) error {
 // addLocalFlag is for the commands whose programs may run on several machines.
 func addLocalFlag(c *cobra.Command, s *settings.Settings) {
 	c.Flags().Var(foldersFlag{(*listFlag)(&s.Local)}, "local", "folders that each machine has for itself; all other paths mean home's files (default $DISTGEAR_LOCAL, or local in distgear.yaml)")
+	addCommonFlags(c, s)
 }
 
 // programCmd returns a command that takes Go's flags. It fills p before it calls do.
@@ -125,6 +126,7 @@ func addPlacementFlags(c *cobra.Command, s *settings.Settings) {
 	f.Var((*listFlag)(&s.Spread), "spread", "goroutines that go to all processes in turn (default spread in distgear.yaml)")
 	f.Var(&s.Survive, "survive", "whether the goroutines of a lost member go on elsewhere: auto, always or off (default $DISTGEAR_SURVIVE, survive in distgear.yaml, or auto)")
 	f.Var(repeatFlag{(*listFlag)(&s.Repeat)}, "repeat", "goroutines whose effects outside the program may happen twice (default $DISTGEAR_REPEAT, or repeat in distgear.yaml)")
+	addCAnywhereFlag(c, s)
 }
 
 // fillSettings completes s from the environment and from the file in dir, and prints the warnings.

@@ -35,6 +35,9 @@ func (a *app) checkCmd() *cobra.Command {
 				return err
 			}
 			a.warnOfSettings(c.Context(), parsed, parsed.rest)
+			for _, warning := range unusableFolders(s.Machines, parsed.dir) {
+				a.warnf("%s", warning)
+			}
 
 			compares, err := wantsComparison(c, &s)
 			if err != nil {
@@ -48,6 +51,7 @@ func (a *app) checkCmd() *cobra.Command {
 			options := check.Options{
 				Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest, Home: s.Home, Spread: s.Spread,
 				Repeat: s.Repeat, SurvivalOff: whySurvivalIsOff(s.Survive, tools), SurviveAlways: s.Survive == settings.SurviveAlways,
+				Commands: s.Machines.Commands, CAnywhere: s.Machines.CAnywhere,
 			}
 			if asCopies || s.Copies.AreMeant() {
 				options.Copies, options.Cache = copiesToCheck(s.Copies), cacheOfFindings(tools)
@@ -66,6 +70,7 @@ func (a *app) checkCmd() *cobra.Command {
 	}
 
 	addPlacementFlags(c, &s)
+	addCommonFlags(c, &s)
 	c.Flags().BoolVar(&asCopies, "as-copies", false, "check a server that has no roots yet, and suggest some")
 	c.Flags().StringVar(&s.Hub, "hub", "", "`URLs` of a hub: also tell whether this build can join the state of copies there")
 	c.Flags().StringVar(&s.Cluster, "cluster", "", "with -hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")

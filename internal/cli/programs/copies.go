@@ -38,7 +38,7 @@ func (p *programCall) hasCopies() bool { return p.settings.Copies.AreMeant() }
 func refuseFlagsOfHome(c *cobra.Command) error {
 	for _, name := range []string{
 		"processes", "hosts", "allow-missing", "host-dir", "role", "members", "workers", "explain", "race", "home", "spread", "paged", "local",
-		"survive", "repeat", "direct",
+		"survive", "repeat", "common", "commands", "c-anywhere", "direct",
 	} {
 		if c.Flags().Changed(name) {
 			return usageErrorf(c, "-%s is not for copies, and %s names roots: use `distgear run -copies N`, or start a built file on each machine",

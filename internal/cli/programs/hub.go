@@ -401,6 +401,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if s.Local == nil {
 		s.Local = program.Local
 	}
+	s.Machines.Fill(settings.Machines{Common: program.Common, Commands: program.Commands, CAnywhere: program.CAnywhere})
 	if s.Spread == nil {
 		s.Spread = program.Spread
 	}
@@ -419,6 +420,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		Binary: program.Woven.Name(), Name: args[0], Args: args[1:], Lease: s.TTL,
 		Env:   []string{"DISTGEAR_WOVEN_EXECUTABLE=" + program.Origin},
 		Modes: modes, Home: s.Home, Spread: s.Spread, Paged: s.Paged, Memory: memory, Local: s.Local,
+		Common: s.Machines.Common, Commands: s.Machines.Commands, CAnywhere: s.Machines.CAnywhere,
 	}
 	if program.Copies != nil {
 		a.warnOfTwoStates()

@@ -56,6 +56,7 @@ func idleKeys(s *settings.Settings) []string {
 		isSet = map[string]bool{
 			"home": len(s.Home) > 0, "spread": len(s.Spread) > 0, "paged": len(s.Paged) > 0, "local": len(s.Local) > 0,
 			"repeat": len(s.Repeat) > 0, "survive": s.Survive != "",
+			"common": len(s.Machines.Common) > 0, "commands": len(s.Machines.Commands) > 0, "c-anywhere": len(s.Machines.CAnywhere) > 0,
 		}
 		format = "%s has roots, and copies ignore %s: remove that, unless it is for `distgear test`"
 	}

@@ -22,7 +22,7 @@ const envTestPlan = "DISTGEAR_WOVEN_TEST"
 type TestPlan struct {
 	Processes           int
 	Modes, Home, Spread []string
-	Paged               []string
+	Paged, CAnywhere    []string
 	Memory              int64 // bytes
 
 	Survive settings.Survive

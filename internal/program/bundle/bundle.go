@@ -48,6 +48,8 @@ type Config struct {
 	Paged, Local        []string
 	Memory              int64 // bytes
 
+	Common, Commands, CAnywhere []string `json:",omitempty"`
+
 	Survive string // auto, always or off; empty in a build that cannot take checkpoints
 	Repeat  []string
 	Grace   time.Duration // zero means the default

@@ -66,7 +66,8 @@ func (s *search) inUseOfC(node ast.Node) *resource {
 	}
 
 	used := s.targets(node)
-	if call, ok := node.(*ast.CallExpr); ok {
+	call, isCall := node.(*ast.CallExpr)
+	if isCall {
 		used = []ast.Expr{call.Fun}
 	}
 	for _, e := range used {
@@ -74,7 +75,7 @@ func (s *search) inUseOfC(node ast.Node) *resource {
 		if !isSelector || notFunctionOfC.MatchString(name.Sel.Name) {
 			continue
 		}
-		if pkg, ok := s.object(name.X).(*types.PkgName); ok && pkg.Imported().Path() == "C" {
+		if pkg, ok := s.object(name.X).(*types.PkgName); ok && pkg.Imported().Path() == "C" && !(isCall && s.callsCAnywhere[pkg.Pkg()]) {
 			return s.found("C."+name.Sel.Name, "")
 		}
 	}

@@ -70,6 +70,8 @@ type Options struct {
 
 	Home, Spread []string // entries as in protocol.EnvHome and protocol.EnvSpread
 	Repeat       []string // entries as in protocol.EnvRepeat
+	Commands     []string // entries as in protocol.EnvCommands
+	CAnywhere    []string // entries as in protocol.EnvCAnywhere
 
 	SurvivalOff   string // unless empty, why members would take no checkpoints
 	SurviveAlways bool   // members would take them at any price
@@ -88,7 +90,7 @@ const (
 	Differs Kind = "differs" // each process has its own value
 	Luck    Kind = "luck"    // right only by luck of scheduling
 	Refused Kind = "refused" // the program is not built, or ends there
-	Unused  Kind = "unused"  // an entry of Home, Spread, Repeat or Accept matches nothing; it has no place
+	Unused  Kind = "unused"  // an entry of a setting matches nothing; it has no place
 )
 
 // The kinds of findings about copies, beside Differs, Luck and Refused. Each root and each field of
@@ -152,6 +154,7 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 	}
 
 	c := &checker{newIndex(loaded, (*sourcePackage).isOwn), &reporter{files: loaded.fset}, o.Home}
+	unusedForMachines := slices.Concat(c.applyCAnywhere(o.CAnywhere), loaded.unusedCommands(o.Commands))
 	for _, pkg := range c.packages {
 		for _, file := range pkg.files {
 			c.checkImports(pkg, file)
@@ -180,7 +183,7 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 	c.addSurvival(placements, o)
 
 	unused := slices.Concat(c.unusedEntries("home", o.Home), c.unusedEntries("spread", o.Spread), c.unusedEntries("repeat", o.Repeat))
-	return append(unused, sortFindings(c.findings)...), nil
+	return slices.Concat(unused, unusedForMachines, sortFindings(c.findings)), nil
 }
 
 // sortFindings sorts by place and drops repetitions: several go statements may lead a rule to the same place.

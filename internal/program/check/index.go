@@ -12,6 +12,8 @@ import (
 // index answers questions about a program's source. It ignores the order of assignments, and
 // treats a field as one variable for all values of its struct.
 type index struct {
+	callsCAnywhere map[*types.Package]bool // the packages that the setting lists
+
 	*program
 	bodies map[types.Object]*ast.BlockStmt // of the functions outside the standard library
 

@@ -58,6 +58,8 @@ type Options struct {
 	Local        []string // see protocol.EnvLocal
 	Memory       int64    // bytes that a process may use; zero means GOMEMLIMIT, or what the machine has
 
+	Common, Commands, CAnywhere []string // see protocol.EnvCommon, EnvCommands and EnvCAnywhere
+
 	Survive Survival      // zero means SurviveAuto
 	Repeat  []string      // see protocol.EnvRepeat
 	Grace   time.Duration // see protocol.EnvGrace; zero means DefaultGrace

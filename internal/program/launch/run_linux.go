@@ -283,6 +283,9 @@ func environment(o *Options, i, processors int) []string {
 		protocol.EnvSpread+"="+strings.Join(o.Spread, ","),
 		protocol.EnvPaged+"="+strings.Join(o.Paged, ","),
 		protocol.EnvLocal+"="+strings.Join(o.Local, ","),
+		protocol.EnvCommon+"="+strings.Join(o.Common, ","),
+		protocol.EnvCommands+"="+strings.Join(o.Commands, ","),
+		protocol.EnvCAnywhere+"="+strings.Join(o.CAnywhere, ","),
 		protocol.EnvMemory+"="+strconv.FormatInt(cmp.Or(o.Memory, goMemoryLimit(env)), 10),
 		protocol.EnvMachineMemory+"="+strconv.FormatInt(memlimit.Read(os.DirFS("/")), 10),
 	)

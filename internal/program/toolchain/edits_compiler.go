@@ -42,7 +42,7 @@ func compilerEdits() map[string][]patch.Edit {
 		"cmd/compile/internal/liveness":    {patch.Wrap("Liveness.markUnsafePoints")},
 		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks"), patch.Optional(useOrigin("escape.call"))},
 		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1); DGFunctionValues.Store($1, nil)")},
-		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign", "walkRange", "walkSend", "walkClosure", "walkMethodValue"), patch.AtStart("Walk", "dgBeforeWalk($1)"), patch.AtStart("walkMakeMap", "dgBeforeMakeMap($1)")},
+		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign", "walkRange", "walkSend", "walkClosure", "walkMethodValue", "dataWordFuncName"), patch.AtStart("Walk", "dgBeforeWalk($1)"), patch.AtStart("walkMakeMap", "dgBeforeMakeMap($1)")},
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},
 		"cmd/compile/internal/noder":       {patch.Wrap("pkgWriter.collectDecls", "writer.funcLit", "reader.funcLit", "reader.curry", "pkgReader.dictNameOf")},
 		"cmd/compile/internal/pkginit":     {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},

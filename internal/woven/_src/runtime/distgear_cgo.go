@@ -3,7 +3,7 @@ package runtime
 // This file guards the program's calls of C, and C's calls of Go. distgear_pins.go has what C may use between calls.
 //
 // C's memory belongs to one process. So each copy of a server calls its own C, and in any other program C runs at home:
-// member/cgo.go keeps goroutines there.
+// member/cgo.go keeps goroutines there. member/c_anywhere.go has the exception.
 //
 // A call of C is an unseen call, as distgear_unseen.go describes it, that may write every object which an argument
 // points into. Those objects are fetched beforehand: C may give them to the kernel or to a thread of its own, and a
@@ -18,15 +18,48 @@ import (
 // DGUsesC is set before the process joins, if a package outside the standard library uses cgo.
 var DGUsesC bool
 
-// DGStandIns is the range of the addresses that stand in for objects of other processes. Start is set first, and once.
-var DGStandIns struct {
+// DGStandIns is the range of the addresses that stand in for objects of other processes, and DGRegions that of the
+// addresses which stand in for the memory of their C.
+var DGStandIns, DGRegions dgGrowingRange
+
+// A dgGrowingRange gets its Start first, and once.
+type dgGrowingRange struct {
 	Start uintptr
 	Size  atomic.Uintptr
 }
 
-func dgIsStandIn(address uintptr) bool {
-	size := DGStandIns.Size.Load()
-	return address-DGStandIns.Start < size
+//go:nosplit
+func (r *dgGrowingRange) has(address uintptr) bool {
+	size := r.Size.Load()
+	return address-r.Start < size
+}
+
+// DGRunsAnywhere is nil without the setting c-anywhere, and is set before the process runs code of the program. It
+// reports whether the C behind one of cgo's functions may run in any process. 0 stands for the C of the caller's package.
+var DGRunsAnywhere func(function uintptr) bool
+
+// dgJudgedCalls has recent answers of DGRunsAnywhere: a function's address, plus 1 if the answer was no.
+var dgJudgedCalls [1021]atomic.Uintptr
+
+//go:nosplit
+func dgJudgedCall(function uintptr) *atomic.Uintptr {
+	return &dgJudgedCalls[function%uintptr(len(dgJudgedCalls))]
+}
+
+// DGRememberCall spares further calls of DGRunsAnywhere for a function. The upper half's lock is held.
+func DGRememberCall(function uintptr, runsAnywhere bool) {
+	dgJudgedCall(function).Store(function + uintptr(bool2int(!runsAnywhere)))
+}
+
+// DGForgetCalls undoes all calls of DGRememberCall.
+func DGForgetCalls() {
+	for i := range dgJudgedCalls {
+		dgJudgedCalls[i].Store(0)
+	}
+}
+
+func dgRunsAnywhere(function uintptr) bool {
+	return DGRunsAnywhere != nil && dgCanBlock() && DGRunsAnywhere(function)
 }
 
 // dgNoteUseOfC looks at the table of a package, whose first reference says whether it uses cgo.
@@ -80,21 +113,27 @@ func (gp *g) dgFirstUseOfC() {
 }
 
 // dgConvertOpaque follows the conversion of a pointer to an incomplete type into one that Go can follow, or back. The
-// first kind is home's address in every process, and the second is a stand-in outside home.
+// first kind is home's address in every process, and the second is a stand-in outside home. With c-anywhere both
+// kinds are stand-ins.
 //
 //go:nosplit
 func dgConvertOpaque(address uintptr) {
-	if DGProcess > 1 && address != 0 {
+	if DGProcess > 1 && address != 0 && DGRunsAnywhere == nil {
 		DGUseC()
 	}
 }
 
-// dgBeginC begins a call of C. The compiler then passes each word of the arguments that may be an address to one of the
-// next two functions, and ends the unseen call. None of the three usually moves the stack, to which numbers may point.
+// dgBeginC begins a call of C by one of cgo's functions. The compiler then passes each word of the arguments that may be
+// an address to one of the next three functions, and ends the unseen call. None of the four usually moves the stack, to
+// which numbers may point.
 //
 //go:nosplit
-func dgBeginC() {
-	DGUseC()
+func dgBeginC(function uintptr) {
+	if DGRunsAnywhere == nil {
+		DGUseC()
+	} else if judged := dgJudgedCall(function).Load(); judged != function && (judged == function+1 || !dgRunsAnywhere(function)) {
+		DGUseC()
+	}
 	DGEndStepOutsideSection() // C has locks of its own, by which it may let another goroutine go on
 	DGBeginUnseen()
 	getg().dgNotePinnedWrites()
@@ -110,21 +149,32 @@ func dgPassNumberToC(address uintptr) {
 		if DGLacksChunks() {
 			dgFetchObject(address)
 		}
-	} else if dgIsStandIn(address) {
+	} else if DGStandIns.has(address) {
 		// In C the access would be a crash without an explanation. Fault does not return, and may panic.
 		DGEndUnseen()
 		DGUpper.Fault(address)
 	}
 }
 
-// dgPassPointerToC is dgPassNumberToC for a pointer, whose object may have further pointers.
+// dgPassOpaqueToC is dgPassNumberToC for an address. The regions are so wide that a mere number may lie in one.
+//
+//go:nosplit
+func dgPassOpaqueToC(address uintptr) {
+	if DGRegions.has(address) {
+		DGEndUnseen()
+		DGUpper.Fault(address)
+	}
+	dgPassNumberToC(address)
+}
+
+// dgPassPointerToC is dgPassOpaqueToC for a pointer, whose object may have further pointers.
 //
 //go:nosplit
 func dgPassPointerToC(p unsafe.Pointer) {
 	if dgAnyHollow {
 		dgFollow(p)
 	}
-	dgPassNumberToC(uintptr(p))
+	dgPassOpaqueToC(uintptr(p))
 
 	gp, address := getg(), uintptr(p)
 	var mayHavePointers bool
@@ -233,7 +283,7 @@ func (c *dgCallback) end() {
 //
 //go:nowritebarrierrec
 func dgExplainFaultOfC(signal uint32, info *siginfo, context unsafe.Pointer) {
-	if c := (&sigctxt{info, context}); signal == _SIGSEGV && getg().m.incgo && !c.sigFromUser() && dgIsStandIn(c.fault()) {
+	if c := (&sigctxt{info, context}); signal == _SIGSEGV && getg().m.incgo && !c.sigFromUser() && (DGStandIns.has(c.fault()) || DGRegions.has(c.fault())) {
 		dgWriteLine("distgear: C has followed a pointer to the memory of another process\n")
 	}
 }

@@ -44,7 +44,9 @@ const (
 	DGReferenceType       // of a closure, without a name; or a local one, with Go's name, "=" and the lasting one
 	DGReferenceConstants  // the package; in place of a name, the text for catalogue.ParseConstants
 
-	DGReferenceC // the package, if it uses cgo; this one comes first, and has no name
+	// This one has no name. It comes first in a package that uses cgo, and first in a function that has a pointer to an
+	// incomplete type of C.
+	DGReferenceC
 )
 
 // IsOfProgram reports whether the package is none of the standard library.

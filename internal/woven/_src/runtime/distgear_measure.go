@@ -109,6 +109,9 @@ func (t *DGTask) IsWorking() bool {
 	if !t.Timed || t.g == nil || t.isIdle {
 		return false
 	}
+	if mp := t.g.m; mp != nil && mp.incgo {
+		return true // to the scheduler a call of C is a system call
+	}
 	return readgstatus(t.g)&^_Gscan != _Gsyscall || nanotime()-t.stretch.at < dgLongCall
 }
 

@@ -29,9 +29,9 @@ var dgPins struct {
 
 func dgPinnerAt(address uintptr) *pinner { return (*pinner)(add(nil, address)) }
 
-// dgBeforePin sends a goroutine home, where the C runs for which it pins.
+// dgBeforePin sends a goroutine home, unless the C for which it pins runs anywhere.
 func dgBeforePin() {
-	if DGUsesC {
+	if DGUsesC && !dgRunsAnywhere(0) {
 		DGUseC()
 	}
 }

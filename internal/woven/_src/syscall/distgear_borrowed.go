@@ -114,6 +114,8 @@ func dgBorrow(object uint64, loan DGLoan) {
 	if len(dgBorrowing.files) == dgMostBorrowed {
 		if oldest := dgBorrowing.files[0]; oldest.own != nil {
 			member.Exclusively(oldest.own.close)
+		} else if oldest.atHome != nil {
+			oldest.atHome.mounted.close()
 		}
 		dgBorrowing.files = dgBorrowing.files[1:]
 	}

@@ -83,6 +83,10 @@ func (d *dgDescriptor) latestView() *dgView {
 
 // readAt reads like pread. If it has to ask for a new part of the file, it asks for ahead bytes more.
 func (d *dgDescriptor) readAt(p []byte, offset, ahead int64) (n int, err Errno) {
+	if n, ok := d.readMounted(p, offset); ok {
+		return n, 0
+	}
+
 	view := d.latestView()
 	for usable := view.isFresh(); n < len(p); usable = true {
 		index := offset / dgBlockSize

@@ -30,6 +30,8 @@ type dgDescriptor struct {
 	keepsPosition bool
 	position      int64
 
+	mounted dgMounted
+
 	mu   sync.Mutex
 	view *dgView
 }
@@ -86,6 +88,7 @@ func (c *dgSyscall) openAtHome(name string) (uintptr, Errno) {
 	kind := status.Mode & S_IFMT
 	d := &dgDescriptor{atHome: int(fd), name: name, ordinary: kind == S_IFREG || kind == S_IFDIR, view: view}
 	d.file, d.birth = dgFileID{status.Dev, status.Ino}, r.Uint()
+	d.mounted.takeOffer(&r)
 
 	// The kernel's own files have the size 0, and may not be read at an offset.
 	d.cached = kind == S_IFREG && status.Size > 0 && flags&(O_ACCMODE|O_DIRECT|onlyPath) == O_RDONLY
@@ -129,6 +132,10 @@ func DGAbandon(fd int) {
 }
 
 func (d *dgDescriptor) unregister() {
+	if d != nil {
+		d.mounted.close()
+	}
+
 	// Home may have given the number out again already.
 	dgDescriptors.Lock()
 	defer dgDescriptors.Unlock()

@@ -50,7 +50,7 @@ func dgDiverts(trap, a1, a2, a3, a5 uintptr) bool {
 
 	rule := dgRules[trap]
 	takesLock := trap == SYS_FCNTL && (a2 == F_SETLK || a2 == F_SETLKW)
-	if rule != nil && rule.traits&dgOfProcess != 0 || takesLock || dgWritesMapping(trap, a2) || dgUsesStream(trap, a1) {
+	if rule != nil && rule.traits&dgOfProcess != 0 || takesLock || dgWritesMapping(trap, a2) || dgUsesStream(trap, a1) || dgMayWriteCommon(trap, a3) {
 		return runtime.DGMayDivert()
 	}
 	if member.FollowsEffects && rule != nil && dgIsFollowed(rule, a2) {
@@ -121,6 +121,9 @@ func (c *dgSyscall) run() (uintptr, Errno) {
 	}
 	if dgUsesStream(c.rule.trap, c.numbers[0]) {
 		return c.useStream()
+	}
+	if dgMayWriteCommon(c.rule.trap, c.numbers[2]) {
+		return c.openToWrite()
 	}
 	if member.FollowsEffects {
 		return c.follow()

@@ -13,6 +13,8 @@ const (
 	dgCallRequest    byte = iota // a system call
 	dgBlockRequest               // see dgDescriptor.fetch
 	dgAbandonRequest             // see DGAbandon
+	dgOfferRequest               // see dgDescriptor.renewView
+	dgFolderRequest              // see DGSeesFolder
 )
 
 // dgIsPipe tells a member that the path is a named pipe, so it must expose its goroutine and ask again. The kernel
@@ -123,6 +125,10 @@ func dgServe(from uint32, request []byte) []byte {
 	case dgAbandonRequest:
 		dgNoteAbandoned(int(r.Uint()), from)
 		return nil
+	case dgOfferRequest:
+		return dgServeOffer(&r)
+	case dgFolderRequest:
+		return dgServeFolder(&r)
 	case dgBlockRequest:
 		return dgServeBlocks(&r) // which changes nothing, even in a file that is no longer the member's
 	}
@@ -175,6 +181,8 @@ func dgServe(from uint32, request []byte) []byte {
 			identity.AddBirth(int(result))
 		}
 		w.Uint(identity.Birth)
+		dgNoteIfWritable(int(result))
+		dgEncodeOffer(&w, int(result))
 		dgNoteOpened(int(result), from)
 	}
 	return w

@@ -1,7 +1,8 @@
 package exec
 
 // A child process sees the files of its machine. So a member that does not share home's files runs
-// its commands at home, unless their working directory lies in a local folder.
+// its commands at home, unless their working directory lies in a local folder. Home may send them on:
+// see os/distgear_commands.go.
 
 import (
 	"internal/distgear/member"
@@ -19,4 +20,4 @@ func (c *Cmd) dgPlace() uint32 {
 	return 0
 }
 
-func dgCall(place uint32, f func()) { member.Call(place, "command", f) }
+func dgCall(place uint32, f func()) { member.CallForCommand(place, f) }

@@ -126,6 +126,9 @@ func captureObjects(t *task, sharesAll bool, budget int64) (captured state, refu
 			c.encode()
 		}
 	}
+	if c.refusal == "" {
+		c.refusal = anywhere.refuseFrames()
+	}
 	if c.refusal == "" && t.family != nil {
 		c.refusal = refuseDescriptors(t.family, c.files.addresses())
 	}

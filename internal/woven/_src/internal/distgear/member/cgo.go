@@ -4,7 +4,7 @@ package member
 // runtime/distgear_cgo.go guards the calls themselves.
 //
 // Members could call C too. But nothing shows whether C keeps state, and a static variable that main has set at home
-// would give them a wrong result without a word.
+// would give them a wrong result without a word. So they do only if the user says so: see c_anywhere.go.
 
 import (
 	"internal/distgear/image"
@@ -50,7 +50,7 @@ func anchorOfC(v *image.Variable) string {
 	}
 
 	_, rest, found := stringslite.Cut(v.Name, "._cgo_")
-	if !found {
+	if !found || anywhere.covers(v.Name) {
 		return ""
 	}
 	if _, name, isFunction := stringslite.Cut(rest, "func_"); isFunction {
@@ -66,7 +66,7 @@ func usesHandles(entry uintptr) bool {
 
 // describeForeign is describePrivate for memory outside Go's heap.
 func describeForeign(p unsafe.Pointer) object {
-	if runtime.DGUsesC && (runtime.DGIsCopy || atHome && immovables.regions.hasRoomFor(p)) {
+	if runtime.DGUsesC && (runtime.DGIsCopy || (atHome || anywhere.isSet()) && immovables.regions.hasRoomFor(p)) {
 		return immovable(p, memoryOfC)
 	}
 	return immovable(p, foreignAnchor)
@@ -94,16 +94,17 @@ const (
 	// The slots lie among the kernel's addresses, where every access faults. A limit on addresses would leave no room
 	// to reserve them.
 	firstRegionSlot = 0xffff_a000_0000_0000
+	mostRegionSlots = (1<<64-firstRegionSlot)/regionSlot - 1
 )
 
-// A regionTable has the parts of home's addresses that C's memory lies in. Each is one immovable object, and a pointer
+// A regionTable has the parts of the processes' addresses that C's memory lies in. Each is one immovable object, and a pointer
 // travels with its distance from the first that was shared. It only grows.
 //
 // An object for each pointer would not do. A member may slice an array of C without touching it, and the new address
 // would be the stand-in for something else.
 type regionTable struct {
-	own      map[uintptr]*object // at home, by number
-	standIns []*object           // in a member, in the order of their slots
+	own      map[uintptr]*object // by number
+	standIns []*object           // in the order of their slots
 }
 
 func (s *shape) isRegion() bool { return !runtime.DGIsCopy && s.detail == any(memoryOfC) }
@@ -113,7 +114,7 @@ func (t *regionTable) hasRoomFor(p unsafe.Pointer) bool {
 	return len(t.own) < mostRegions && uintptr(p) < 1<<48
 }
 
-// around returns, at home, the region with a pointer that leads to no object on the heap, or nil.
+// around returns the region of this process with a pointer that leads to no object on the heap, or nil.
 func (t *regionTable) around(p unsafe.Pointer) *object {
 	if len(t.own) == 0 || isSameEverywhere(p) {
 		return nil
@@ -130,8 +131,13 @@ func (t *regionTable) register(o *object) {
 		return
 	}
 
+	if len(t.standIns) == mostRegionSlots {
+		fail("no addresses are left for the C memory of other processes")
+	}
 	o.address = image.Pointer(firstRegionSlot + uint64(len(t.standIns))*regionSlot + regionSlot/2)
 	t.standIns = append(t.standIns, o)
+	runtime.DGRegions.Start = firstRegionSlot
+	runtime.DGRegions.Size.Add(regionSlot)
 }
 
 // hasStandIn needs no lock, since the list only grows.

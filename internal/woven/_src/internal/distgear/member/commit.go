@@ -123,6 +123,7 @@ func commit() {
 	if guard != nil {
 		guard.Committing()
 	}
+	anywhere.review()
 	encodeDepartures()
 	encodeRecords()
 	activity.encodeShares(beginNote())

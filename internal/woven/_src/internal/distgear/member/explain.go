@@ -96,7 +96,7 @@ func siteTables() []byte {
 	if len(left) > 0 {
 		text += "distgear: go statements with less work: " + lite.Decimal(len(left)) + "\n"
 	}
-	return []byte(text)
+	return []byte(text + otherTables())
 }
 
 // work returns the CPU time of the site's goroutines and their helpers, in all processes.

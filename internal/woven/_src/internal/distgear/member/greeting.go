@@ -19,6 +19,7 @@ func greet(member uint32) {
 	}
 	encodePagingSettings(&w)
 	encodePathSettings(&w)
+	encodeMachineSettings(&w)
 	peers.encodeLabels(&w)
 	encodeProcesses(&w, peers.ready)
 	race.commits.encode(&w)
@@ -38,6 +39,7 @@ func applyGreeting(body []byte) {
 	settings.configure(r.Text(), r.Text(), r.Text(), r.Text())
 	configurePaging(pagingInMember{}, r.Text(), r.Uint())
 	configurePaths(r.Text(), r.Text(), r.Text())
+	configureMachines(&r)
 	peers.decodeLabels(&r)
 	peers.noteReady(protocol.Home)
 	for _, process := range decodeProcesses(&r) {
@@ -49,6 +51,7 @@ func applyGreeting(body []byte) {
 	arriving.conclude(protocol.Home, r.Rest)
 	lazyArrays.askFor(lazyInMember)
 	announceIfApart()
+	announceProcessors()
 }
 
 func encodeProcesses(w *protocol.Writer, processes []uint32) {

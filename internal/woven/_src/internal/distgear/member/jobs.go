@@ -34,7 +34,7 @@ func (t *task) joinJob(parent *task) {
 		t.job = parent.job
 	case parent.site.isRecursive:
 		// A goroutine that divides its work among its likes has no outer statement to leave the spreading to.
-	case parent.site.RunsJobs() || parent.guest && !parent.site.AtHome:
+	case parent.site.RunsJobs() || parent.site.waitsForCommands() || parent.guest && !parent.site.AtHome:
 		t.job = parent
 	}
 
@@ -47,7 +47,7 @@ func (t *task) joinJob(parent *task) {
 // staysWithJob reports whether the task is a helper that starts here without being weighed. It is weighed only if
 // some process has no work, and the job's siblings cannot go there.
 func (t *task) staysWithJob() bool {
-	return t.job != nil && (len(moves.Vacant()) == 0 || t.job.site.CanFillProcesses())
+	return t.job != nil && (len(moves.Vacant()) == 0 || t.job.site.CanFillProcesses() || t.job.site.waitsForCommands())
 }
 
 // beginHelping precedes the start of the task in this process.

@@ -109,7 +109,7 @@ func newLayout(t *abi.Type) *layout {
 		l.kind = kindTickets
 	case name == "weak.Pointer":
 		l.kind = kindWeak
-	case typeinfo.IsNumberOrBool(kind), typeinfo.IsOpaquePointer(t) && !runtime.DGIsCopy: // C runs at home only
+	case typeinfo.IsNumberOrBool(kind), typeinfo.IsOpaquePointer(t) && !runtime.DGIsCopy && !anywhere.isSet(): // C runs at home only
 		l.kind, l.unit, l.plain = kindNumbers, uintptr(t.Align()), true
 	case kind == abi.String:
 		l.kind = kindString

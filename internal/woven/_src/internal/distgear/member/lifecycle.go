@@ -81,6 +81,9 @@ func (upperHalf) Join(packages []*runtime.DGPackage) {
 	table = newTable()
 	go serveLink()
 	runtime.DGPark(&beginning.semaphore)
+	if !runtime.DGIsCopy {
+		prepareMachines()
+	}
 }
 
 // countArrival counts a process that is ready, and lets the program begin after the last awaited one.
@@ -137,7 +140,7 @@ func forgetWaitersOf(process uint32) {
 // leaveIfPossible ends a member that was asked to leave, once all its goroutines have finished or
 // can start again elsewhere.
 func leaveIfPossible() {
-	if !leaving || !isDrained(runtime.DGNow()) {
+	if !leaving || !isDrained(runtime.DGNow()) || children.keepMember(runtime.DGNow()) {
 		return
 	}
 

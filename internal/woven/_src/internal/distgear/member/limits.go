@@ -29,6 +29,8 @@ func (s *site) obstacle() (obstacle, advice string) {
 		return "no goroutine may travel: " + homebound.reason, ""
 	case s.reason == byConfiguration:
 		return "the setting home names it", ""
+	case s.waitsForCommands():
+		return s.reason, "if it also computes much in Go, use -spread " + s.place
 	case s.reason != "":
 		return s.reason, "leave that to a goroutine of another go statement, and pass only data to this one"
 	case s.jobSite != nil && s.jobSite != s && s.jobSite.away.goroutines > 0:

@@ -68,9 +68,10 @@
 //   - placement.go: the link to package placement
 //   - jobs.go, children.go: the helpers of a job; child processes as work
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
-//   - cgo.go: keeping the users of C at home; stand-ins for C's memory
+//   - cgo.go, c_anywhere.go: keeping the users of C at home, and stand-ins for C's memory; C that runs in members
 //   - tally.go, results.go, rest.go: their work and cost; resting while spreading does not pay
 //   - explain.go, limits.go: the user's table; what has held a go statement back
+//   - explain_commands.go: the tables of commands and parallel tests
 //
 // Survival:
 //
@@ -104,6 +105,7 @@
 //   - mappings.go, mapped_keys.go: read-only mappings, which processes have at one address; keys that outlive theirs
 //   - clients.go, timer_channels.go: using home's HTTP transports and databases; receiving from its timers
 //   - paths.go, requests.go: whose file a path means; a member's requests for home's files
+//   - common.go, commands.go: the folders that all machines mount; child processes on other machines
 //
 // Go's tools:
 //

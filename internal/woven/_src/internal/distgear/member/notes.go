@@ -29,6 +29,7 @@ const (
 	ofFarewell
 	ofDirectStream
 	ofLastOutput
+	ofStateOfC
 )
 
 // A noteWriter holds the note that is being written. There is one at a time, and none is open while the lock is free.
@@ -79,6 +80,8 @@ func applyNote(from uint32, body []byte) {
 			applyDirect(int(r.Byte()), r.Bool())
 		case ofLastOutput:
 			streams[r.Byte()].noteLastOutput(from)
+		case ofStateOfC:
+			anywhere.withdraw(r.Text())
 		case ofExplanation:
 			explain(r.Text())
 		case ofDirectory:

@@ -15,6 +15,9 @@ const (
 	noticeStacks
 	noticeRequest
 	noticeAnswer
+	noticeWarning
+	noticeProcessors
+	noticeCommandEnded
 )
 
 // sendNotice sends a notice at once. It is lost if its receiver is gone.
@@ -49,6 +52,12 @@ func handleNotice(from uint32, body []byte) {
 	case noticeAnswer:
 		id := r.Uint()
 		requests.complete(id, r.Rest)
+	case noticeWarning:
+		warn(string(r.Rest))
+	case noticeProcessors:
+		children.noteProcessors(from, &r)
+	case noticeCommandEnded:
+		children.noteReport(&r)
 	}
 }
 

@@ -1,7 +1,7 @@
 package member
 
 // This file carries a member's requests for files to home, and home's answers back. Home uses the same way to
-// have a member close its duplicate of a file. Both requests and answers are notices.
+// have a member close its duplicate of a file, or run a command. Both requests and answers are notices.
 
 import (
 	"internal/distgear/lite"
@@ -110,28 +110,43 @@ func AskHome(request []byte, hasEffect bool) []byte {
 // CloseDuplicateIn runs at home, and returns when a member has run CloseDuplicate or is gone. With Call, the loss
 // of that member would end the program.
 func CloseDuplicateIn(process uint32, object uint64) {
+	request := protocol.Writer{duplicateRequest}
+	request.Uint(object)
+	askMember(process, request)
+}
+
+// The kinds of home's requests to a member.
+const (
+	duplicateRequest byte = iota
+	commandRequest
+)
+
+// askMember returns nil if the member is gone. The caller does not hold the lock.
+func askMember(process uint32, request []byte) (answer []byte) {
 	lock()
 	defer unlock()
 
 	if !lite.Contains(peers.ready, process) {
-		return
+		return nil
 	}
 
-	var request protocol.Writer
-	request.Uint(object)
 	open, body := requests.begin(process, request)
 	sendNotice(process, body)
 	park(&open.answered)
+	return open.answer
 }
 
 // serveRequest runs on a goroutine of its own: a system call may block, and must not hold the lock.
 func serveRequest(from uint32, id uint64, request []byte) {
 	answer := protocol.Writer{noticeAnswer}
 	answer.Uint(id)
-	if atHome {
+	switch {
+	case atHome:
 		answer = append(answer, ServeRequest(from, request)...)
-	} else {
-		CloseDuplicate((&protocol.Reader{Rest: request}).Uint())
+	case request[0] == commandRequest:
+		answer = append(answer, ServeCommand(request[1:])...)
+	default:
+		CloseDuplicate((&protocol.Reader{Rest: request[1:]}).Uint())
 	}
 
 	lock()

@@ -85,8 +85,8 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	}
 
 	// A member needs a task even for a goroutine that stays: the hub must know what would die with it.
-	// Nothing could come of measuring such a goroutine at home, but an explanation.
-	if atHome && (s.AtHome && !settings.explain || s.SkipsWatching()) {
+	// Nothing could come of measuring such a goroutine at home, but an explanation. A command needs to know its site.
+	if atHome && !s.needsTaskForCommands() && (s.AtHome && !settings.explain || s.SkipsWatching()) {
 		s.here.goroutines++
 		return false
 	}

@@ -23,7 +23,7 @@ func reportUnusedMembers() {
 	defer unlock()
 
 	// The variables are shared when the first goroutine travels.
-	if len(peers.ready) == 0 || table.hasVariables || homebound.wasSaid {
+	if len(peers.ready) == 0 || table.hasVariables || homebound.wasSaid || children.haveTravelled {
 		return
 	}
 

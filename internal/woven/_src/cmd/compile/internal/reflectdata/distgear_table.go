@@ -194,6 +194,7 @@ func unseenReferences(table *obj.LSym) (references []reference) {
 func codeReferences() (references []reference) {
 	for _, function := range base.Ctxt.Text {
 		references = append(references, reference{referenceFrom, function})
+		references = append(references, referencesOfOpaque(function)...)
 
 		listed := map[*obj.LSym]bool{}
 		for _, r := range function.R {

@@ -31,7 +31,7 @@ func (s *state) dgAnnounceCall(callee *ir.Name, n *ir.CallExpr) (endCall func())
 	case dgIsSystemCall(sym), sym.Pkg.Path == "internal/bytealg": // the first have a barrier inside, the others only read
 		return nil
 	case callee.Func != nil && callee.Func.Pragma&ir.CgoUnsafeArgs != 0 && !staticdata.DGIsStandard(sym.Pkg.Path):
-		return s.dgAnnounceCallOfC(n) // Go gives these the ABI of assembly
+		return s.dgAnnounceCallOfC(callee, n) // Go gives these the ABI of assembly
 	}
 
 	// Arguments have no side effects here and can be evaluated twice.

@@ -12,8 +12,8 @@ import (
 )
 
 // dgAnnounceCallOfC is dgAnnounceCall for one of the functions by which cgo calls C.
-func (s *state) dgAnnounceCallOfC(n *ir.CallExpr) (endCall func()) {
-	s.dgCall("dgBeginC")
+func (s *state) dgAnnounceCallOfC(callee *ir.Name, n *ir.CallExpr) (endCall func()) {
+	s.dgCall("dgBeginC", s.entryNewValue1A(ssa.OpAddr, s.f.Config.Types.BytePtr, callee.LinksymABI(callee.Func.ABI), s.sb))
 	for _, arg := range n.Args {
 		switch t := arg.Type(); {
 		case !dgMayHoldAddress(t):
@@ -57,7 +57,9 @@ func (s *state) dgPassToC(t *types.Type, value *ssa.Value) {
 		s.dgCall("dgPassPointerToC", s.newValue1(ssa.OpIData, pointer, value))
 	case t.HasPointers():
 		s.dgCall("dgPassPointerToC", value)
-	default: // also a pointer to an incomplete type, which is a number to the collector
+	case t.IsPtr(): // to an incomplete type, so it is a number to the collector
+		s.dgCall("dgPassOpaqueToC", value)
+	default:
 		s.dgCall("dgPassNumberToC", value)
 	}
 }
