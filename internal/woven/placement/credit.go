@@ -148,3 +148,14 @@ func (c *Credit) EndsPause(s Shift) bool {
 	c.earn(s, &pausedShare)
 	return s.Now >= c.resumeAt
 }
+
+// A CheckpointDebt takes the place of a Credit for the goroutines of one site whose checkpoints must not pause. It is
+// what these have lately cost beyond half of the goroutines' work.
+type CheckpointDebt int64
+
+// Add books a checkpoint and the work that has preceded it, and reports whether the goroutines had better stay at home.
+// Earlier work pays for no later checkpoint, but the large ones of a start are tolerated.
+func (d *CheckpointDebt) Add(cost, work int64) (isTooMuch bool) {
+	*d = max(*d+CheckpointDebt(cost-work/2), 0)
+	return *d > firstReserve
+}

@@ -131,3 +131,24 @@ func TestCredit_EarlySharingIsFreeIfACommitIsNeeded(t *testing.T) {
 		t.Errorf("spent %d, want 100", spent)
 	}
 }
+
+func TestCheckpointDebt(t *testing.T) {
+	for name, c := range map[string]struct {
+		earlierWork, cost, work int64
+		tolerated               int // of a thousand checkpoints
+	}{
+		"cheap":             {0, 20 * millisecond, 50 * millisecond, 1000},
+		"costly":            {0, 110 * millisecond, 20 * millisecond, 5},
+		"costly after work": {100_000 * millisecond, 110 * millisecond, 20 * millisecond, 5},
+	} {
+		var debt CheckpointDebt
+		debt.Add(0, c.earlierWork)
+		tolerated := 0
+		for tolerated < 1000 && !debt.Add(c.cost, c.work) {
+			tolerated++
+		}
+		if tolerated != c.tolerated {
+			t.Errorf("%s: %d checkpoints are tolerated, want %d", name, tolerated, c.tolerated)
+		}
+	}
+}

@@ -20,13 +20,14 @@ import (
 	"unsafe"
 )
 
-// clientUse is a part of a site. Its fields are never cleared.
+// clientUse is a part of a site. Its flags are never cleared.
 type clientUse struct {
 	usesClient bool // its goroutines lead to a client, their code names one, or one of them has used one
 	callsHome  bool // one of its goroutines in this member has used a client of home
 
 	// mustSurvive is set if its goroutines have led to a client or a timer at home: see recoverable.go.
-	mustSurvive bool
+	mustSurvive    bool
+	checkpointDebt placement.CheckpointDebt // of those in this member
 }
 
 func (u *clientUse) encode(w *protocol.Writer) {

@@ -30,6 +30,8 @@ type family struct {
 	why    string // it is seen, if that is known
 	tether string // unless empty, why it can take no checkpoint
 
+	workAtCheckpoint int64 // see boundUpkeep
+
 	hasOwnTimer bool // it has set a timer of AfterFunc that it may set again, unlike that of a context
 
 	// entangled is set if other families may reach its private objects: see resumeCheckpoints.

@@ -5,12 +5,12 @@ package member
 // At home such a goroutine would survive every loss, and a program may rely on that. So it may travel only as long as
 // it takes checkpoints:
 //
-//  1. Its member does not pause them. If they cost too much, placement brings the work home.
+//  1. Its member does not pause them. If they cost too much, it goes home.
 //  2. Before it does what no checkpoint can cover, it goes home (returnHome).
 //  3. If a checkpoint fails before it has had an effect, it starts again at home from the last one.
 //  4. If it has become unrecoverable all the same, it goes home at its next checkpoint.
 //
-// In each of the last three cases, the further goroutines of its go statement stay at home.
+// Once one has gone home, the further goroutines of its go statement stay at home.
 
 import (
 	"internal/distgear/image"
@@ -83,6 +83,20 @@ func (u *checkpointUpkeep) review(now int64) {
 		}
 	}
 	u.isOn, credit.IsUnlimited = false, survival.always || leaving
+}
+
+// boundUpkeep follows a capture. The user has decided about a site that is spread, and by survive: always.
+func (t *task) boundUpkeep(cost int64) {
+	f := t.family
+	if !f.mustSurvive() || t.site.Spread || survival.always {
+		return
+	}
+
+	work := t.allWork()
+	if t.site.checkpointDebt.Add(cost, max(work-f.workAtCheckpoint, 0)) {
+		f.keepAtHomeBecause("its checkpoints take too long for its work")
+	}
+	f.workAtCheckpoint = work
 }
 
 // BeforeObstacle precedes a deed after which the caller could take no checkpoint for a while. The deed continues

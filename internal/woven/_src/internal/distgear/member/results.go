@@ -31,6 +31,7 @@ func weighResult(l *layout, value unsafe.Pointer) {
 
 // weighCheckpoint follows a capture of the running goroutine, whether or not that has succeeded.
 func (t *task) weighCheckpoint(cost int64) {
+	t.boundUpkeep(cost)
 	if t.guest && !t.site.Spread && t.site.JudgeCheckpoint(cost, t.allWork()) {
 		t.site.reportAtOnce()
 	}
