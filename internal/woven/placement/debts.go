@@ -23,29 +23,63 @@ var vainSearchShare = pacer.Share{Parts: 64}
 // that waits between two tasks asks for goroutines too, and workers would go back and forth. Its zero value is ready
 // to use.
 type Balancer struct {
-	vacant []uint32 // the processes that have just joined or have said so, and have got no goroutine since
-	lookAt int64
+	vacant    []uint32 // the processes that have just joined or have said so, and have got no goroutine since
+	newcomers []uint32 // those of them that have got none since they joined
+	lookAt    int64
+
+	// wasBusy is the verdict on this process in its last window. The present one began at idleSince, with idleTime.
+	wasBusy             bool
+	idleSince, idleTime int64
 }
 
-// NoteVacancy records a process that has joined, or whose Vacancy has begun.
+// NoteJoined records a process that has joined.
+func (b *Balancer) NoteJoined(process uint32) {
+	b.NoteVacancy(process)
+	b.newcomers = append(b.newcomers, process)
+}
+
+// NoteVacancy records a process whose Vacancy has begun.
 func (b *Balancer) NoteVacancy(process uint32) {
-	b.Forget(process)
-	b.vacant = append(b.vacant, process)
+	b.vacant = append(withoutProcess(b.vacant, process), process)
 }
 
 // Forget ends the vacancy of a process, because it has work or is gone.
 func (b *Balancer) Forget(process uint32) {
-	kept := b.vacant[:0]
-	for _, each := range b.vacant {
+	b.vacant, b.newcomers = withoutProcess(b.vacant, process), withoutProcess(b.newcomers, process)
+}
+
+func withoutProcess(list []uint32, process uint32) []uint32 {
+	kept := list[:0]
+	for _, each := range list {
 		if each != process {
 			kept = append(kept, each)
 		}
 	}
-	b.vacant = kept
+	return kept
+}
+
+// NoteIdleTime records the sum of this process's idle times so far, at each look.
+func (b *Balancer) NoteIdleTime(now, idleTime int64) {
+	window := now - b.idleSince
+	if b.idleSince != 0 && window < vacancyWindow {
+		return
+	}
+	b.wasBusy = b.idleSince != 0 && 4*(idleTime-b.idleTime) < window
+	b.idleSince, b.idleTime = now, idleTime
+}
+
+// TakersOfSpread returns the vacant processes that may get running goroutines of a spread site. Unless this process has
+// been busy for a while, those goroutines mostly wait. The others then look vacant although they have such goroutines
+// too, and all would pass them around for ever. So only newcomers get them. The list is valid until the next change.
+func (b *Balancer) TakersOfSpread() []uint32 {
+	if b.wasBusy {
+		return b.vacant
+	}
+	return b.newcomers
 }
 
 // ForgetAll is for the end of a rest, in which the members were idle on purpose.
-func (b *Balancer) ForgetAll() { b.vacant = nil }
+func (b *Balancer) ForgetAll() { b.vacant, b.newcomers = nil, nil }
 
 // Vacant returns the vacant processes, the longest first. The list is valid until the next change.
 func (b *Balancer) Vacant() []uint32 { return b.vacant }

@@ -39,6 +39,30 @@ func TestBalancer_Vacant(t *testing.T) {
 	}
 }
 
+func TestBalancer_AnIdleProcessGivesOnlyToNewcomers(t *testing.T) {
+	var b Balancer
+	b.NoteJoined(2)
+	b.NoteJoined(3)
+	b.Forget(2) // it gets a worker, which mostly sleeps
+	b.NoteVacancy(2)
+	b.NoteVacancy(3)
+
+	for _, look := range []struct {
+		now, idleTime int64 // ms
+		want          []uint32
+	}{
+		{1000, 0, []uint32{3}},      // nothing is known yet
+		{1200, 190, []uint32{3}},    // idle
+		{1210, 190, []uint32{3}},    // a busy moment says nothing
+		{1400, 200, []uint32{2, 3}}, // busy
+		{1600, 300, []uint32{3}},    // half idle
+	} {
+		if b.NoteIdleTime(look.now*millisecond, look.idleTime*millisecond); !slices.Equal(b.TakersOfSpread(), look.want) {
+			t.Errorf("at %d ms the takers are %v, want %v", look.now, b.TakersOfSpread(), look.want)
+		}
+	}
+}
+
 // indebted returns a site that owes two goroutines to the idle member 2.
 func indebted() (*Placer, *Site) {
 	pl, s := new(Placer), &Site{Live: 6, account: busy}

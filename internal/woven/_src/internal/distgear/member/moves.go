@@ -109,6 +109,7 @@ func balance(m moment) {
 		return
 	}
 
+	moves.NoteIdleTime(m.now, runtime.DGIdleTime())
 	announceVacancy(m.now)
 	hasSeveral := running != nil && running.next != nil
 	if hasSeveral && len(moves.Vacant()) > 0 && homebound.reason == "" && !runtime.DGChoseOneProcessor() {
@@ -151,10 +152,14 @@ func restartVacancy() { moves.vacancy = placement.Vacancy{} }
 // offerRunning decides how many running goroutines the vacant processes are to get.
 func offerRunning(m moment) {
 	for _, s := range sites {
-		if m.someIdle && !s.Spread {
+		takers := moves.Vacant()
+		if s.Spread {
+			takers = moves.TakersOfSpread()
+		}
+		if m.someIdle && !s.Spread || len(takers) == 0 {
 			continue // a move would gain nothing
 		}
-		placer.Offer(placementHost{}, &s.Site, moves.Vacant())
+		placer.Offer(placementHost{}, &s.Site, takers)
 
 		// The verdict may date from a busy start, so the next look needs new counts.
 		if s.Live > runtime.DGProcessors() && !s.AtHome {

@@ -31,7 +31,7 @@ func (homeRole) configure() {
 func (r homeRole) handle(m protocol.Message) {
 	switch m.Kind {
 	case protocol.Joined:
-		moves.NoteVacancy(m.Process)
+		moves.NoteJoined(m.Process)
 		greet(m.Process)
 	case protocol.Idle:
 		// This comes first, because the last awaited member lets the program begin.

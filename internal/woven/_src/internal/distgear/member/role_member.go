@@ -21,7 +21,7 @@ func (r memberRole) handle(m protocol.Message) {
 	case protocol.Greeting:
 		applyGreeting(m.Body)
 	case protocol.Joined:
-		moves.NoteVacancy(m.Process)
+		moves.NoteJoined(m.Process)
 	case protocol.Start:
 		for i := range m.Starts {
 			handleStart(&m.Starts[i], (*task).arriveInMember)
