@@ -43,27 +43,41 @@ func (s shape) leastSeconds(tasks, machines, cores int) (seconds float64, limit 
 	return ofCores, "cores"
 }
 
+// A replay that loads the real machine by more than mostLoad measures that machine. It is repeated with its sleeps and its link
+// slowed down alike, up to mostStretch times.
+const (
+	mostLoad    = 0.7
+	mostStretch = 4
+)
+
 func measureModel(o options) error {
 	o.members, o.cores, o.length = cmp.Or(o.members, 64), cmp.Or(o.cores, 1), cmp.Or(o.length, 30*time.Second)
 
-	fmt.Println("| program | a task; its bytes in; out; common bytes | machines × cores | tasks | bound | set by | took | share of the bound | " +
-		"home's link: in; out | cores in use: coordinator; home | load of the real machine |")
-	fmt.Println("|---|---|---|---|---|---|---|---|---|---|---|")
+	fmt.Println("| program | a task; its bytes in; out; common bytes | machines × cores | tasks | bound | set by | stretch | took | share of the bound | " +
+		"home's link: in; out | cores that coordinator; home need | load of the real machine |")
+	fmt.Println("|---|---|---|---|---|---|---|---|---|---|---|---|")
 
 	var errs []error
 	for _, s := range shapes {
-		if o.only.MatchString(s.name) {
-			errs = append(errs, s.replay(o))
+		for stretch, busy := max(o.stretch, 1), 1.0; o.only.MatchString(s.name) && busy > mostLoad && stretch <= max(mostStretch, o.stretch); stretch *= 2 {
+			var err error
+			if busy, err = s.replay(o, stretch); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", s.name, err))
+			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (s shape) replay(o options) (err error) {
-	site, err := startSite(o, layout{members: o.members, cores: o.cores, common: s.common, isDirect: true, rate: linkRate, delay: linkDelay})
+// replay prints a line, in which times are divided by the stretch. It returns the load of the real machine.
+func (s shape) replay(o options, stretch int) (busy float64, err error) {
+	site, err := startSite(o, layout{
+		members: o.members, cores: o.cores, common: s.common, isDirect: true,
+		rate: linkRate / float64(stretch), delay: linkDelay * time.Duration(stretch),
+	})
 	defer func() { err = errors.Join(err, site.close()) }()
 	if err != nil {
-		return err
+		return 0, err
 	}
 
 	// All workers can get the same number of tasks.
@@ -73,16 +87,16 @@ func (s shape) replay(o options) (err error) {
 		tasks += workers
 	}
 
-	got, err := site.run(load{tasks: tasks, length: s.length, in: s.in, out: s.out})
+	got, err := site.run(load{tasks: tasks, length: s.length * time.Duration(stretch), in: s.in, out: s.out})
 	if err != nil {
-		return fmt.Errorf("%s: %w", s.name, err)
+		return 0, err
 	}
 
 	least, limit := s.leastSeconds(tasks, o.members, o.cores)
-	cores := func(cpu time.Duration) float64 { return cpu.Seconds() / got.seconds }
-	fmt.Printf("| %s | %d ms; %d kB; %d kB; %d kB | %d × %d | %d | %.1f s | %s | %.1f s | **%.0f %%** | %d MB; %d MB | %.2f; %.2f | %.0f %% |\n",
-		s.name, s.length.Milliseconds(), s.in/1e3, s.out/1e3, s.common/1e3, o.members, o.cores, tasks, least, limit, got.seconds, 100*least/got.seconds,
-		got.toHome/1e6, got.fromHome/1e6, cores(got.coordinator), cores(got.home),
-		100*cores(got.coordinator+got.home+got.members+got.link)/float64(runtime.NumCPU()))
-	return nil
+	took := got.seconds / float64(stretch)
+	busy = (got.coordinator + got.home + got.members + got.link).Seconds() / got.seconds / float64(runtime.NumCPU())
+	fmt.Printf("| %s | %d ms; %d kB; %d kB; %d kB | %d × %d | %d | %.1f s | %s | %d × | %.1f s | **%.0f %%** | %d MB; %d MB | %.2f; %.2f | %.0f %% |\n",
+		s.name, s.length.Milliseconds(), s.in/1e3, s.out/1e3, s.common/1e3, o.members, o.cores, tasks, least, limit, stretch, took, 100*least/took,
+		got.toHome/1e6, got.fromHome/1e6, got.coordinator.Seconds()/least, got.home.Seconds()/least, 100*busy)
+	return busy, nil
 }
