@@ -90,6 +90,7 @@ var policy = []importRule{
 	{path: "internal/woven/spine", pure: true, may: "internal/woven/resources"},
 	{path: "internal/woven/catalogue", pure: true},
 	{path: "internal/woven/tenure", pure: true},
+	{path: "internal/woven/narrow", pure: true},
 	// Embeds the source of all that runs inside a woven process.
 	{path: "internal/woven"},
 	{path: "internal/program/patch"},

@@ -33,7 +33,7 @@ var added embed.FS
 //go:embed catalogue/catalogue.go catalogue/dropped.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
 //go:embed catalogue/constants.go catalogue/hiding.go catalogue/notes.go catalogue/sites.go catalogue/widths.go
 //go:embed placement/packages.go commands/line.go commands/machines.go commands/script.go commands/transcript.go protocol/machines.go
-//go:embed keyfilter/keyfilter.go masks/masks.go pathmap/pathmap.go readahead/readahead.go
+//go:embed keyfilter/keyfilter.go masks/masks.go narrow/narrow.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/gathering.go pacer/share.go pacer/sweeps.go
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/running.go placement/site.go placement/statement.go
 //go:embed placement/costs.go placement/credit.go placement/debts.go placement/results.go placement/vacancy.go placement/hindrance.go

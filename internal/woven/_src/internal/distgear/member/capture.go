@@ -9,6 +9,7 @@ import (
 	"internal/abi"
 	"internal/distgear/image"
 	"internal/distgear/lite"
+	"internal/distgear/narrow"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"internal/distgear/typeinfo"
@@ -24,7 +25,7 @@ const largestCheckpoint = 48 << 20
 // The kinds of parts. The frames are part 0, and have none.
 const (
 	partEnd     byte = iota
-	partNumbers      // its zeroes are left out
+	partNumbers      // as package narrow writes them
 	partMemory
 	partFile // memory, and then what saveFile has returned
 	partMap  // the header of one; its tables are memory
@@ -46,7 +47,7 @@ type capture struct {
 	shared       []unsafe.Pointer
 
 	parts   []runtime.DGObject
-	indices map[uintptr]int // of parts, by their starts
+	indices lite.Index // of parts, by their starts
 	size    int64
 	budget  int64
 	files   fileParts
@@ -196,13 +197,8 @@ func (c *capture) encode() {
 	c.bytes = append(append(c.bytes, partEnd), c.slots...)
 	charge(c.cost())
 
-	// To clear a map takes as long as it has ever been large.
-	const smallMap = 64
 	clear(c.parts)
-	if len(c.indices) > smallMap {
-		c.indices = nil
-	}
-	clear(c.indices)
+	c.indices.Reset()
 }
 
 func (c *capture) encodeFrames(f *runtime.DGFrames) {
@@ -337,13 +333,9 @@ func (c *capture) list(p unsafe.Pointer) int {
 
 // add returns the number of a private object's part.
 func (c *capture) add(found runtime.DGObject) int {
-	if part, known := c.indices[uintptr(found.Start)]; known {
+	if part := c.indices.Add(uintptr(found.Start), len(c.parts)); part != len(c.parts) {
 		return part
 	}
-	if c.indices == nil {
-		c.indices = map[uintptr]int{}
-	}
-	c.indices[uintptr(found.Start)] = len(c.parts)
 	c.parts = append(c.parts, found)
 
 	c.size += int64(found.Size)
@@ -376,7 +368,7 @@ func (c *capture) encodePart(part int) {
 	w.Uint(uint64(uintptr(unsafe.Pointer(found.Type))))
 	w.Uint(uint64(size))
 	if kind == partNumbers {
-		encodeValue(w, l, found.Start, size)
+		*w = narrow.Append(*w, lite.BytesAt(found.Start, size))
 		return
 	}
 

@@ -6,6 +6,7 @@ import (
 	"internal/abi"
 	"internal/distgear/image"
 	"internal/distgear/lite"
+	"internal/distgear/narrow"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -116,7 +117,7 @@ func (r *resumption) readPart(kind byte) unsafe.Pointer {
 
 	p := runtime.DGNew(t, size)
 	if kind == partNumbers {
-		decodeValue(&r.Reader, p)
+		r.Rest = narrow.Read(lite.BytesAt(p, size), r.Rest)
 		return p
 	}
 
