@@ -39,7 +39,7 @@ var added embed.FS
 //go:embed placement/costs.go placement/credit.go placement/debts.go placement/results.go placement/vacancy.go placement/hindrance.go
 //go:embed resources/resources.go spine/defaults.go spine/spine.go
 //go:embed protocol/guesses.go together/sweep.go together/together.go
-//go:embed tenure/sum.go tenure/tenure.go
+//go:embed tenure/bundles.go tenure/bursts.go tenure/sum.go tenure/tenure.go
 var copied embed.FS
 
 //go:embed _stub/stub.go

@@ -27,6 +27,7 @@ var briefWaits = strings.Fields(
 		// Only home and its members have these.
 		`member.(*task).startAgainIn member.restIfTold member.(*pagingGate).await member.(*lendingState).askHome
 		member.(*storeRead).wait member.FinishProfile member.AskHome member.askMember member.BeforeClosingStream
+		member.(*token).awaitBursts member.borrowFile member.(*writeBook).confirm member.(*LentFile).endLoans member.(*creationBook).askHome
 		member.(*selection).awaitServed member.awaitChangeAtHome`)
 
 // A pause waits for each goroutine that waits in the upper half, unless stillness_look.go names the function.

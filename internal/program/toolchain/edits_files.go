@@ -39,7 +39,6 @@ func fileEdits() map[string][]patch.Edit {
 			// A file that home has opened for a member may have a duplicate there.
 			patch.AddField("FD", "isFile", "dgForMember bool; dgDuplicatedBy []dgDuplicateID; dgSource *dgSource"),
 			patch.AtStart("FD.Read", "$0 = $0.dgChooseReader()"),
-			patch.AtStart("FD.Pwrite", "$0 = $0.dgChoose(len($1))"),
 			patch.AtStart("FD.Seek", "$0 = $0.dgChoose(0)"),
 			patch.AtStart("FD.Fstat", "$0 = $0.dgChoose(0)"),
 			patch.AtStart("FD.RawControl", "$0 = $0.dgChooseDuplicate()"),
@@ -56,6 +55,10 @@ func fileEdits() map[string][]patch.Edit {
 			// A member that reads a file of home's by itself has to learn of its closing.
 			patch.AddField("FD", "isFile", "dgWasLent bool"),
 			patch.Wrap("FD.destroy"),
+
+			// A member's writes may travel behind, and fail later.
+			patch.AddField("FD", "isFile", "dgLent *dgLentFile"),
+			patch.AtStart("FD.Fsync", "if err := $0.dgLostWrite(); err != nil { return err }"),
 
 			// These use the position in a file, which home may have lent.
 			patch.AddField("FD", "", "dgPosition dgPosition"),

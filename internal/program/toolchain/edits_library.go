@@ -54,10 +54,9 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.Redirect("Syscall6", "RawSyscall6", "RawSyscall6Native"),
 		},
 		"internal/poll": {
-			patch.Forward("FD", "$0.dgPlace()", "dgCall", "Init", "Write", "Pread"),
-			patch.Wrap("FD.Write", "FD.Pread"),
+			patch.Forward("FD", "$0.dgPlace()", "dgCall", "Init", "Write", "Pwrite", "Pread"),
+			patch.Wrap("FD.Write", "FD.Pwrite", "FD.Pread"),
 			patch.AtStart("FD.Read", "$0.dgCountBytes($1)"),
-			patch.AtStart("FD.Pwrite", "$0.dgCountBytes($1)"),
 
 			// These report that they have not handled the copy, and the caller reads and writes.
 			patch.AtStart("SendFile", "if $1.dgOwner() != 0 { return }"),
@@ -143,6 +142,8 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("pidleput", "dgAdvanceIdleClock()"),
 		patch.AtStart("pidleget", "dgAdvanceIdleClock()"),
 		patch.AtStart("Gosched", "dgYield()"),
+		patch.AtStart("timeSleep", "DGCatchUp()"),
+		patch.AtStart("block", "DGCatchUp()"),
 		patch.AtStart("syscall_runtime_BeforeFork", "getg().dg.forks = true"),
 		patch.AtStart("syscall_runtime_AfterFork", "getg().dg.forks = false"),
 		patch.Wrap("gopark", "beforeIdle", "GOMAXPROCS", "NumCPU"),

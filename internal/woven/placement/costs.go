@@ -20,6 +20,8 @@ const (
 	ConfirmationCost = 100 * microsecond // a round trip to the hub before an effect
 	LookupCost       = 150               // taking the runtime's lock twice, which a read lock during a pause does not need
 
+	BurstOperationCost = 200 // of a Lock or Unlock whose checkpoint is put off
+
 	copyObjectCost = 600
 	copyBytesCost  = 150  // of a thousand
 	sendBytesCost  = 4000 // of a thousand, for this process and the hub
@@ -71,6 +73,9 @@ func CallsOfClient(mayBeCancelled bool) int {
 	}
 	return fileCallCost / CallCost
 }
+
+// CostOfWritingBehind returns what a member that shares home's files pays for bytes which it could have written by itself.
+func CostOfWritingBehind(bytes int64) int64 { return bytes * fileBytesCost / 1000 }
 
 // A Weight is what a search has found so far behind a goroutine or a value.
 type Weight struct {

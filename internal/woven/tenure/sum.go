@@ -32,7 +32,8 @@ type Rivals struct {
 // ordinary again when it passes between loads, which could have shared it. Each such setback doubles
 // the evidence that is needed, so a word that is added to and loaded in turns stays ordinary.
 type Sum struct {
-	width uint8 // 0 unless the word is summed
+	width     uint8 // 0 unless the word is summed
+	isLasting bool  // it stays summed
 
 	// The present tenure: from a grant, or the end of the last tenure, to a release.
 	added uint8 // the width of its additions, or 0
@@ -54,6 +55,12 @@ func (s *Sum) Become(width uint8) {
 	}
 	s.width, s.evidence = width, 0
 }
+
+// Last records the writer's decision that a summed word never becomes ordinary again.
+func (s *Sum) Last() { s.isLasting = true }
+
+// IsLasting reports whether Last was called.
+func (s *Sum) IsLasting() bool { return s.isLasting }
 
 // NoteAddition records an addition.
 func (s *Sum) NoteAddition(width uint8) {
@@ -88,7 +95,7 @@ func (s *Sum) EndTenure(rivals Rivals) (width uint8) {
 	switch {
 	case other:
 		s.calm, s.evidence = 0, 0
-		if rivals.Load {
+		if rivals.Load && !s.isLasting {
 			return 0
 		}
 		return s.width

@@ -22,6 +22,10 @@ func dgAtHome(change func() error) (err error) {
 }
 
 func OpenFile(name string, flag int, perm FileMode) (*File, error) {
+	if f := dgCreateTentatively(name, flag, perm); f != nil {
+		return f, nil
+	}
+
 	changes := flag&(syscall.O_ACCMODE|O_CREATE|O_TRUNC) != 0
 	if changes && member.ChangesAtHome(0, name) {
 		return dgOpenAtHome(name, flag, perm)

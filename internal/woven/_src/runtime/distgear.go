@@ -45,6 +45,7 @@ type DGUpperHalf interface {
 	Lock()
 	Unlock()
 	FinishStep()
+	CatchUp() // see DGCatchUp
 	ExposeTurn()
 	BeforeBlocking()
 	EndHold()
@@ -317,6 +318,7 @@ func dgEffect() {
 }
 
 func dgBeforeCoroutine() {
+	DGCatchUp()
 	if DGInMember() {
 		DGUpper.BeforeCoroutine()
 	}

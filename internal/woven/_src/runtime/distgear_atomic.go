@@ -22,6 +22,8 @@ const (
 	DGAddTo32 // an addition whose result is unused
 	DGAddTo64
 	DGCountReader // DGAddTo32 for the readers of a DGRWMutex
+
+	DGGive // DGWrite to unlock a mutex
 )
 
 // DGOp is an operation that changes a word.
@@ -65,7 +67,7 @@ func DGCachedToken(p unsafe.Pointer) (mayLoad, mayChange bool) {
 //go:nosplit
 func dgMayChange(p unsafe.Pointer) bool {
 	state := dgCards[DGCard(p)]
-	return state == dgPrivate || state&getg().dg.stopsAt == 0 && *dgTokenEntry(p) == uintptr(p)
+	return state == dgPrivate || state&getg().dg.stopsAt == 0 && *dgTokenEntry(p) == uintptr(p) && getg().dg.step.burst == nil
 }
 
 // dgAdditionEntry is the entry of dgTokens that allows only additions without a result, to an aligned
@@ -98,14 +100,16 @@ func dgMayAdd(p unsafe.Pointer, width uint8) bool {
 		return true
 	}
 	entry := *dgTokenEntry(p)
-	return state&getg().dg.stopsAt == 0 && (entry == dgAdditionEntry(p, width) || entry == uintptr(p))
+	return state&getg().dg.stopsAt == 0 && (entry == dgAdditionEntry(p, width) || entry == uintptr(p)) && getg().dg.step.burst == nil
 }
 
 // dgMayLoad reports whether a word may be loaded at once, before any call.
 //
 //go:nosplit
 func dgMayLoad(p unsafe.Pointer) bool {
-	return dgCards[DGCard(p)] == dgPrivate || *dgTokenEntry(p)|uintptr(bool2int(getg().dg.stopsAt == dgUnwatched)) == uintptr(p)|1
+	gp := getg()
+	return dgCards[DGCard(p)] == dgPrivate ||
+		*dgTokenEntry(p)|uintptr(bool2int(gp.dg.stopsAt == dgUnwatched)) == uintptr(p)|1 && gp.dg.step.burst == nil
 }
 
 // dgHold is what keeps a word from leaving during one operation.
@@ -131,8 +135,12 @@ func dgAcquire(p unsafe.Pointer, access DGAccess) dgHold {
 		return dgPinned
 	}
 
+	if access == DGRead && dgUseInBurst(p, 0) != nil {
+		return dgPinned
+	}
+
 	hold := dgPinned
-	if dgIsCachedFor(p, access) {
+	if dgIsCachedFor(p, access) && getg().dg.step.burst == nil {
 		DGNoteEffect()
 	} else {
 		releasem(mp)

@@ -36,13 +36,22 @@ func DGAdd32(p unsafe.Pointer, delta uint32) uint32 {
 //
 //go:noinline
 func DGAddOnly32(p unsafe.Pointer, delta uint32) uint32 {
-	DGEndStepOutsideSection()
+	if getg().dg.step.open {
+		if word := dgUseInBurst(p, 4); word != nil {
+			word.Added += uint64(delta)
+			return atomic.Xadd((*uint32)(p), int32(delta))
+		}
+		dgFinishStep(false)
+	}
 	if dgMayAdd(p, 4) || dgIsPrivateWord(p) {
 		return atomic.Xadd((*uint32)(p), int32(delta))
 	}
 
 	hold := dgAcquire(p, DGAddTo32)
 	atomic.Xadd((*uint32)(p), int32(delta))
+	if hold == dgLocked {
+		DGLatestAddition = uint64(delta)
+	}
 	hold.release()
 	return 0
 }
@@ -81,13 +90,22 @@ func DGAdd64(p unsafe.Pointer, delta uint64) uint64 {
 //
 //go:noinline
 func DGAddOnly64(p unsafe.Pointer, delta uint64) uint64 {
-	DGEndStepOutsideSection()
+	if getg().dg.step.open {
+		if word := dgUseInBurst(p, 8); word != nil {
+			word.Added += delta
+			return atomic.Xadd64((*uint64)(p), int64(delta))
+		}
+		dgFinishStep(false)
+	}
 	if dgMayAdd(p, 8) || dgIsPrivateWord(p) {
 		return atomic.Xadd64((*uint64)(p), int64(delta))
 	}
 
 	hold := dgAcquire(p, DGAddTo64)
 	atomic.Xadd64((*uint64)(p), int64(delta))
+	if hold == dgLocked {
+		DGLatestAddition = delta
+	}
 	hold.release()
 	return 0
 }

@@ -71,6 +71,9 @@ func DGJoinAfter() func() {
 
 // dgBeforeChannels precedes an operation on some channels, in a process that takes steps. The sends come first.
 func dgBeforeChannels(cases []scase, sends int, block bool) {
+	if block {
+		dgCatchUpBeforeTimers(cases)
+	}
 	if block && len(cases) == 1 && cases[0].c == nil {
 		dgEndTurn() // the goroutine blocks for ever
 	}

@@ -37,6 +37,10 @@ type dgStep struct {
 	slowWrites [16]uint8  // by a hash of the card
 	cost       uintptr    // what it has yet to add to DGCostOfSteps
 	vague      [3]dgWrite // the latest ranges that it has marked so
+
+	// See distgear_bursts.go.
+	burst *DGBurst
+	sweep dgSweep
 }
 
 // dgMarks has the bytes that a step has written on one card. The card keeps its twin meanwhile. dgHotLock

@@ -44,7 +44,9 @@ func DGLock(mutex *uint32) {
 		return
 	}
 
-	dgCountLock(p)
+	if getg().dg.probe != nil {
+		dgCountMutex(p)
+	}
 	if DGProcess > 1 {
 		dgCountLibraryLock(p, 1)
 	}
@@ -127,7 +129,7 @@ func DGUnlock(mutex *uint32) {
 	var was uint32
 	switch {
 	case !dgMayChange(p) && !dgIsPrivateWord(p):
-		hold := dgAcquire(p, DGWrite)
+		hold := dgAcquire(p, DGGive)
 		was = atomic.Xchg(mutex, 0)
 		hold.release()
 	case dgRunsAlone():
@@ -201,6 +203,7 @@ func (c *DGCounter) Wait() {
 	positive := func() bool { return atomic.Loadint32((*int32)(c)) != 0 }
 	listens := false
 	if positive() {
+		DGCatchUp()
 		dgEndTurn()
 		if DGIsShared(unsafe.Pointer(c)) {
 			listens = DGUpper.Awaiting(noescape(unsafe.Pointer(c)))
@@ -230,6 +233,7 @@ func (t *DGTickets) Draw() uint32 {
 
 // Wait waits until a ticket is called. It needs no token: a commit that changes t calls Wake.
 func (t *DGTickets) Wait(ticket uint32) {
+	DGCatchUp()
 	dgEndTurn()
 
 	// When a copy joins, the stored tickets replace those that it has drawn.

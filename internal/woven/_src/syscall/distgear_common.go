@@ -106,6 +106,9 @@ func (c *dgSyscall) openToWrite() (uintptr, Errno) {
 	return fd, err
 }
 
+// DGNoteCreated follows the creation of a file under the lock of package member, where no call is diverted.
+func DGNoteCreated(fd int) { dgNoteIfWritable(fd) }
+
 // dgNoteIfWritable follows the opening of a file at home.
 func dgNoteIfWritable(fd int) {
 	var status Stat_t

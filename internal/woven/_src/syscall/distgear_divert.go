@@ -34,6 +34,8 @@ type dgSyscall struct {
 	rule     *dgRule
 	numbers  [6]uintptr // 0 where pointers has the argument
 	pointers [6]unsafe.Pointer
+
+	onlyWaits bool // it was held up only for writes that travel behind
 }
 
 // dgDiverts reports whether dgDivert must make a system call. The stack must not move in either.
@@ -44,6 +46,14 @@ func dgDiverts(trap, a1, a2, a3, a5 uintptr) bool {
 	if member.FollowsEffects {
 		runtime.DGTakeRawCall(dgLeavesNothingUnseen(trap, a2))
 	}
+	return dgConcernsOthers(trap, a1, a2, a3, a5) ||
+		member.MayLackWrites.Load() && trap <= dgLastCall && dgRules[trap] != nil && runtime.DGMayDivert()
+}
+
+// dgConcernsOthers reports whether a system call is followed, or may have to be made in another process.
+//
+//go:nosplit
+func dgConcernsOthers(trap, a1, a2, a3, a5 uintptr) bool {
 	if trap > dgLastCall {
 		return trap < dgJudged && member.Apart && runtime.DGMayDivert()
 	}
@@ -82,7 +92,7 @@ func dgDivert(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 	const firstAddress = 4096
 
 	var c dgSyscall
-	c.rule = dgRuleOf(trap, a2)
+	c.rule, c.onlyWaits = dgRuleOf(trap, a2), runtime.DGProcess > 1 && !dgConcernsOthers(trap, a1, a2, a3, a5)
 	c.numbers[0], c.numbers[1], c.numbers[2], c.numbers[3], c.numbers[4], c.numbers[5] = a1, a2, a3, a4, a5, a6
 	for i := range len(c.numbers) {
 		if c.rule.pointers&(1<<uint(i)) != 0 && c.numbers[i] >= firstAddress {
@@ -116,6 +126,10 @@ func dgRuleOf(trap, a2 uintptr) *dgRule {
 
 //go:noinline
 func (c *dgSyscall) run() (uintptr, Errno) {
+	member.AwaitWrites(c.onlyWaits || !member.Apart)
+	if c.onlyWaits {
+		return c.runHere()
+	}
 	if dgWritesMapping(c.rule.trap, uintptr(c.pointers[1])) {
 		member.RequireMapping(c.bytes(1, c.numbers[2]))
 	}
@@ -145,6 +159,7 @@ func (c *dgSyscall) route() (uintptr, Errno) {
 		if place.here && !member.FollowsEffects {
 			member.Effect("used a file")
 		}
+		member.AwaitWrites(true)
 		return c.runHere()
 	case c.rule.traits&dgRefused != 0:
 		return c.refuse()
@@ -303,6 +318,7 @@ func (c *dgSyscall) getDirectory() (uintptr, Errno) {
 // dgBeforePath precedes the system calls of the standard library that take a path. A member that is
 // apart, or that follows effects, decides later, since reading home's files has no effect.
 func dgBeforePath() {
+	member.CatchUpOnWrites()
 	if !member.Apart && !member.FollowsEffects {
 		member.Effect("used a file")
 	}

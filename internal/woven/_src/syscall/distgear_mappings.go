@@ -57,6 +57,11 @@ func (c *dgSyscall) mapMemory() (uintptr, Errno) {
 		fd = -1
 	}
 
+	var status Stat_t
+	if fd >= 0 && !member.Apart && Fstat(fd, &status) == nil {
+		member.BeforeMapping(member.FileID{Device: status.Dev, Inode: status.Ino})
+	}
+
 	switch {
 	case DGIsOfHome(fd):
 		return c.refuse()

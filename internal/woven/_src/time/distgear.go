@@ -59,6 +59,7 @@ func (t *Ticker) dgOwner() uint32 {
 
 // AfterFunc lets a function that has yet to run count like a goroutine of the caller's family.
 func AfterFunc(d Duration, f func()) *Timer {
+	runtime.DGCatchUp()
 	if runtime.DGHasLearntOfSignal() {
 		return AfterFuncNative(d, func() {
 			runtime.DGSetShutsDown(true)

@@ -35,10 +35,19 @@ func (fd *FD) dgOwner() uint32 {
 		copies.NoteUseOfDescriptor(unsafe.Pointer(fd))
 		return 0
 	}
-	if owner == 0 {
-		fd.dgNoteUse()
+	if owner != 0 {
+		return owner
 	}
-	return owner
+
+	// A call would follow the writes that travel behind, and this use does not.
+	if member.CatchUpOnWrites() {
+		return fd.dgOwner()
+	}
+	if !fd.isFile {
+		member.AwaitWrites(true) // package syscall does not follow every way to send
+	}
+	fd.dgNoteUse()
+	return 0
 }
 
 // dgBeforeWrite lets a copy write to a socket only what cannot be lost.
@@ -62,13 +71,16 @@ func (fd *FD) dgCountBytes(p []byte) { runtime.DGCountCalls(unsafe.Pointer(fd), 
 func dgCall(owner uint32, f func()) { member.Call(owner, "use of a file or socket", f) }
 
 func (fd *FD) Write(p []byte) (int, error) {
+	if fd.dgWritesBehind(p, member.AtPosition) {
+		return len(p), nil
+	}
 	if chosen := fd.dgChoose(len(p)); chosen != fd {
 		return chosen.WriteNative(p)
 	}
 
 	// Output travels with the next commit: see member/streams.go.
 	if fd.Sysfd != 1 && fd.Sysfd != 2 {
-		runtime.DGCountCalls(unsafe.Pointer(fd), 1, len(p))
+		fd.dgCountWrite(p)
 	}
 	owner := fd.dgOwner()
 	if owner == 0 {
@@ -82,6 +94,29 @@ func (fd *FD) Write(p []byte) (int, error) {
 	var err error
 	data := append([]byte(nil), p...) // so that p may stay on the caller's stack
 	dgCall(owner, func() { n, err = fd.WriteNative(data) })
+	member.NoteEndOfOperation()
+	return n, err
+}
+
+func (fd *FD) Pwrite(p []byte, offset int64) (int, error) {
+	if offset >= 0 && fd.dgWritesBehind(p, offset) {
+		return len(p), nil
+	}
+	if chosen := fd.dgChoose(len(p)); chosen != fd {
+		return chosen.Pwrite(p, offset)
+	}
+
+	fd.dgCountWrite(p)
+	owner := fd.dgOwner()
+	if owner == 0 {
+		return fd.PwriteNative(p, offset)
+	}
+
+	var n int
+	var err error
+	data := append([]byte(nil), p...) // as in Write
+	dgCall(owner, func() { n, err = fd.PwriteNative(data, offset) })
+	member.NoteEndOfOperation()
 	return n, err
 }
 
@@ -131,7 +166,12 @@ func (fd *FD) destroy() error {
 		syscall.DGEndLoans(fd.Sysfd)
 		defer member.InformAll() // a goroutine may read until that fails, and never synchronise
 	}
-	return fd.destroyNative()
+
+	lostWrite := fd.dgEndLoans()
+	if err := fd.destroyNative(); lostWrite == nil {
+		return err
+	}
+	return lostWrite
 }
 
 // DGAtOwner runs f in the process that has the descriptor open.

@@ -41,6 +41,7 @@ func (fd *FD) dgChoose(bytes int) *FD {
 
 // dgChooseReader is dgChoose for a read. A member reads by itself once it has borrowed the file, so that costs nothing.
 func (fd *FD) dgChooseReader() *FD {
+	member.CatchUpOnWrites()
 	if !fd.dgMayDuplicate() || member.Survives() && !fd.dgHasDuplicate() {
 		return fd
 	}
@@ -148,6 +149,7 @@ func (fd *FD) DGClose(closeFile func() error) error {
 		return ErrFileClosing // the usual deferred Close needs no call, and its owner may be gone
 	}
 	if fd.dgSource != nil {
+		member.CatchUpOnWrites() // a move must not come amid the closing
 		return fd.dgCloseSource(closeFile)
 	}
 

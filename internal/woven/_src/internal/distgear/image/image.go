@@ -18,7 +18,7 @@ type Variable struct {
 
 const variablePage = 1024
 
-// An index is constant after Read, but for functions.
+// An index is constant after Read and Add, but for functions.
 type index struct {
 	packages  []*runtime.DGPackage
 	variables []*Variable
@@ -54,6 +54,9 @@ func Read(all, shared []*runtime.DGPackage) {
 		}
 	})
 }
+
+// Add follows Read, and lets a variable of DistGear's own become shared too.
+func Add(entry *runtime.DGVariable) { program.addVariable(entry) }
 
 func (x *index) addVariable(entry *runtime.DGVariable) {
 	if runtime.DGDropped(entry.Address) || entry.Size == 0 || isCoverCounter(entry.Address) || VariableAt(entry.Address) != nil {

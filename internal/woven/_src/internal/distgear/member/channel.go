@@ -207,6 +207,7 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 	lock()
 	defer unlock()
 
+	catchUp()
 	awaitRelatives()
 	c := channelAt(p)
 	if runtime.DGShutsDown() || c.hasEndedHere {
@@ -237,6 +238,7 @@ func (upperHalf) Len(p unsafe.Pointer) int {
 	lock()
 	defer unlock()
 
+	catchUp()
 	refuseStandIn(p)
 	if timerOfHome(p) != nil {
 		return lenOfTimer(p)

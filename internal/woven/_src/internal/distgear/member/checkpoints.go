@@ -68,6 +68,7 @@ var relativesShare = pacer.Share{Parts: 200, Burst: 2000 * millisecond}
 // awaitRelatives begins an operation that may take a checkpoint, and may release the lock. A helper that has given
 // its answer needs a moment more to end. If that cost the checkpoint, a worker would be exposed for its next task.
 func awaitRelatives() {
+	prepareEndOfBurst()
 	if t := currentTask(); runtime.DGCheckpoints && t != nil {
 		t.awaitRelatives(&t.site.awaitsRelativesFrom)
 	}

@@ -179,7 +179,7 @@ func commit() {
 		guard.Committed()
 	}
 	draft.endKeeping()
-	steps.changes = 0
+	steps.changes, behind.inDraft = 0, false
 	*m = protocol.Message{Finished: m.Finished[:0], Releases: m.Releases[:0]}
 	schedule.commitAt, schedule.commitWhenIdle = 0, false
 
@@ -200,6 +200,7 @@ func commit() {
 // commitOutputOnly is the last commit of a member that ends the program. Should the member be killed
 // before the end is known, what it has printed must not be printed again.
 func commitOutputOnly() {
+	encodeLastWrites()
 	listSeenFamilies()
 	last := protocol.Goroutine{ID: nextGoroutineID(), Name: "a goroutine that was ending the program"}
 	send(&protocol.Message{Kind: protocol.Commit, Seen: append(draft.message.Seen, last)})

@@ -35,6 +35,8 @@ type familyOutside struct {
 	underWay int               // calls of BeginEffect without their EndEffect
 	rawCalls atomic.Int32      // system calls that may have left something in this process
 
+	created []uint64 // the files that home has created tentatively since its record: see creations.go
+
 	hasConfirmed bool // it has waited for the hub before, which it would do only once without checkpoints
 }
 
@@ -45,6 +47,9 @@ var openResources = map[int]*resource{}
 func withFamily(f func(*task, *family)) {
 	if Tracked() {
 		lock()
+		if MayLackWrites.Load() {
+			awaitWrites(true)
+		}
 		t := currentTask()
 		f(t, t.family)
 		unlock()
@@ -125,6 +130,7 @@ func (t *task) exposeUnlessRepeated(deed string) {
 
 // exposeAtHub releases the lock while it waits for the hub.
 func (f *family) exposeAtHub(deed string) {
+	endBurst()
 	if f.confirmed {
 		return
 	}

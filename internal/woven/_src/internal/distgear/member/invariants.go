@@ -57,6 +57,7 @@ func checkInvariants() {
 	require(len(draft.notices) == 0 || schedule.commitAt != 0, "a notice is to follow a commit, and none is due")
 	checkServing()
 	checkSteps()
+	checkBursts()
 	checkFamilies(familiesPerRelease)
 
 	checks.steps = max(checks.steps-stepsPerRelease, 0)
@@ -124,6 +125,11 @@ func (t *token) check() {
 	}
 
 	mayLoad, mayChange := runtime.DGCachedToken(t.word)
+	if t.isBundled() {
+		t.require(!t.cached && !t.isSummed() && !t.isInBursts(), "it is in a bundle, and is used by its own token")
+		t.require(!mayLoad || t.ruling().held == mayWrite, "the fast path is open, and the token of its bundle has left")
+		return
+	}
 	t.require(!t.cached || t.held != noRight, "its token is cached, and not held")
 	t.require(!mayLoad || t.cached, "the fast path is open, and its token is not cached")
 	t.require(!mayChange || t.held == mayWrite, "the fast path lets a reader write")

@@ -55,6 +55,7 @@ func (s *runSettings) configure(modes, home, spread, repeat string) {
 	runtime.DGReportWrites = s.race
 	runtime.DGSteps = lite.Contains(list, protocol.ModeSteps)
 	configureSurvival(list)
+	declareBundles()
 	openRuntime()
 }
 

@@ -18,6 +18,9 @@ var writersBehindLookups []*uint32
 // BeginLookup reports whether the caller may read what a lock guards until EndLookup. Otherwise it must take the lock.
 func BeginLookup(guard *runtime.DGRWMutex) bool {
 	word := guard.WordOfWriters()
+	if runtime.DGCurrentBurst() != nil && runtime.DGIsShared(word) {
+		runtime.DGCatchUp()
+	}
 	if !Survives() || !runtime.DGIsShared(word) {
 		return false
 	}

@@ -56,7 +56,7 @@
 // Synchronisation:
 //
 //   - tokens.go: ownership tokens, for locks, atomic words and channels
-//   - sums.go: words to which several processes add at once
+//   - sums.go, bundles.go: words to which several processes add at once; one token for many mutexes
 //   - channel.go, rendezvous.go: the buffer of a channel; channels without one
 //   - select.go, waiters.go: sends, receives and selects; the goroutines that wait in them
 //   - served.go, served_select.go, served_words.go: operations that home performs for members
@@ -78,6 +78,7 @@
 //   - families.go, timers.go, effects.go: what would be lost with a member; its timers; effects outside the program
 //   - untracked.go: the effects of finalizers, and of other goroutines without a family
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
+//   - bursts.go, haste.go: many small operations with one checkpoint; when a goroutine makes such a burst
 //   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
 //   - recoverable.go: bringing the users of home's clients and timers back before they would be lost
@@ -101,6 +102,7 @@
 // The program's surroundings:
 //
 //   - streams.go: standard output and error
+//   - writes.go, creations.go: small writes to home's files, which travel behind; creating a file without a checkpoint
 //   - surroundings.go, godebug.go, changes.go: explanations and clock; GODEBUG; umask, limits and users
 //   - mappings.go, mapped_keys.go: read-only mappings, which processes have at one address; keys that outlive theirs
 //   - clients.go, timer_channels.go: using home's HTTP transports and databases; receiving from its timers
@@ -199,8 +201,12 @@ func (upperHalf) Lock() { lock() }
 
 // Unlock follows the runtime's operation on a word.
 func (upperHalf) Unlock() {
+	if bursts.addingTo != nil {
+		bursts.noteAddition(runtime.DGLatestAddition)
+	}
 	if steps.wordUnderWay != nil {
 		endChangeOfWord()
 	}
 	unlock()
+	NoteEndOfOperation()
 }

@@ -29,6 +29,8 @@ const (
 	ofFarewell
 	ofDirectStream
 	ofLastOutput
+	ofWrites
+	ofBundle
 	ofStateOfC
 )
 
@@ -82,6 +84,10 @@ func applyNote(from uint32, body []byte) {
 			streams[r.Byte()].noteLastOutput(from)
 		case ofStateOfC:
 			anywhere.withdraw(r.Text())
+		case ofWrites:
+			applyWrites(from, r)
+		case ofBundle:
+			applyCallForBundle(r)
 		case ofExplanation:
 			explain(r.Text())
 		case ofDirectory:

@@ -15,6 +15,7 @@ const (
 	noticeStacks
 	noticeRequest
 	noticeAnswer
+	noticeConfirm
 	noticeWarning
 	noticeProcessors
 	noticeCommandEnded
@@ -49,6 +50,8 @@ func handleNotice(from uint32, body []byte) {
 	case noticeRequest:
 		id := r.Uint()
 		go serveRequest(from, id, append([]byte(nil), r.Rest...))
+	case noticeConfirm:
+		go serveConfirmation(from, r.Uint(), FileID{r.Uint(), r.Uint()})
 	case noticeAnswer:
 		id := r.Uint()
 		requests.complete(id, r.Rest)

@@ -80,7 +80,9 @@ func pauseIfCostly() bool {
 }
 
 func pauseCheckpoints() {
+	bursts.closeFastPaths()
 	runtime.DGSwitchCheckpoints(false)
+	bursts.closeForPause()
 	freed.take()
 	table.each(func(o *object) {
 		if m, ok := o.detail.(*sharedMap); ok && m.step != nil {
@@ -93,6 +95,7 @@ func pauseCheckpoints() {
 // reviewPause is a part of service on a member's link goroutine.
 func reviewPause(now int64) {
 	upkeep.review(now)
+	bursts.review(now)
 	switch {
 	case !runtime.DGCheckpoints:
 		isOver := credit.EndsPause(takeShift(now))

@@ -84,6 +84,10 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	lock()
 	defer unlock()
 
+	if hasEffect {
+		endBurst()
+	}
+
 	var seen []protocol.Goroutine
 	if t := currentTask(); hasEffect && t != nil && !t.family.reported {
 		t.family.expose(describeDeed("changed a file directly"))
@@ -91,8 +95,8 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	}
 	open, body := requests.begin(protocol.Home, request)
 
-	// The file may be standard output, so an effect must not overtake what has been printed.
-	if hasEffect && len(draft.output) > 0 {
+	// The file may be standard output, so an effect must not overtake what has been printed. No request overtakes a write.
+	if hasEffect && len(draft.output) > 0 || behind.inDraft {
 		draft.message.Seen = append(draft.message.Seen, seen...)
 		draft.notices = append(draft.notices, newNotice(protocol.Home, body))
 		commitNow()

@@ -15,6 +15,7 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 	lock()
 	defer unlock()
 
+	catchUp()
 	awaitRelatives()
 	if !isBetterServed(word) {
 		return 0, false
@@ -34,6 +35,9 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 // isBetterServed may release the lock.
 func isBetterServed(word unsafe.Pointer) bool {
 	t := tokenOfWord(word)
+	if t.isBundled() {
+		return false
+	}
 	t.beforeSlowPath()
 
 	// A process that has a right to read is likely to load the word again.
@@ -70,14 +74,19 @@ func (t *token) isOfNumber() (is bool) {
 
 // serveChange runs on the link's goroutine, which must not wait for the token.
 func (op *servedOperation) serveChange() {
-	if op.word.held == mayWrite {
+	if op.word.ruling().held == mayWrite {
 		op.performChange()
 		return
 	}
 
 	go func() {
 		lock()
-		op.word.acquire(mayWrite, protocol.Always)
+		for ruling := op.word.ruling(); ruling.held != mayWrite; ruling = op.word.ruling() {
+			ruling.acquire(mayWrite, protocol.Always)
+			if ruling != op.word || op.word.isBundled() {
+				ruling.noteUse()
+			}
+		}
 		op.performChange()
 		unlock()
 	}()

@@ -146,6 +146,8 @@ func hasWork() bool {
 		return true // it has something to send
 	case !link.inbox.Empty(), store.isBusy():
 		return true // a message has arrived, or an answer that the hub does not count is on its way
+	case bursts.hasDeadline():
+		return true // another goroutine may wait for its end
 	case collection.stage != notCollecting, collection.next.requested:
 		return true // a collection may run finalizers
 	}

@@ -147,6 +147,7 @@ func (f *family) replaceRecord(s state) {
 	if f.isRemote {
 		receiptBook.spent = append(receiptBook.spent, f.last.ticket)
 	}
+	f.keepCreatedFiles()
 	f.record = record{last: s, names: f.names[:0]}
 }
 

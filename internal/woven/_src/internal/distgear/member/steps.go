@@ -64,12 +64,16 @@ func keepPaceWithHub() {
 	}
 }
 
-// finishStep moves the calling goroutine's step, if it has one, into the draft.
+// finishStep moves the calling goroutine's step, if it has one, into the draft. If the step has a burst, it may release
+// the lock first: see finishBurst.
 func finishStep() {
 	if !runtime.DGStepIsOpen() {
 		return
 	}
 	assertLockHeld()
+	if b := currentBurst(); b != nil {
+		finishBurst(b)
+	}
 
 	if guard != nil {
 		if retirement.discardsStep() {

@@ -57,6 +57,7 @@ func Output(fd int, text []byte) (isSent bool) {
 		return false
 	}
 
+	endBurst() // the stream may be the file that it has written
 	noteEffect("")
 	for ; len(text) > pieceSize; text = text[pieceSize:] {
 		encodeOutput(fd, text[:pieceSize])
@@ -102,15 +103,20 @@ func applyOutput(from uint32, fd int, text []byte) {
 		return
 	}
 
-	// The program goes on, as it would if it had ignored the error. The stream may be only its log.
 	s.hasFailed = true
-	runtime.DGFailureCode.Store(protocol.ExitFatal)
 	makeDirect(fd)
 
 	name := "standard output"
 	if fd == errorStream {
 		name = "standard error"
 	}
+	reportLostWrite(name, from, errno)
+}
+
+// reportLostWrite follows the failure of a write that a member has reported as done. The program goes on, as it would if
+// it had ignored the error. The file may be only its log.
+func reportLostWrite(name string, from uint32, errno int) {
+	runtime.DGFailureCode.Store(protocol.ExitFatal)
 	runtime.DGWriteMessage([]byte("distgear: " + name + " lacks what " + describeProcess(from) + " has written: " + DescribeError(errno) +
 		". The program will not exit with 0; remove the cause and run it again\n"))
 }
@@ -181,6 +187,7 @@ func forgetOutputOf(process uint32) {
 	for fd := range streams {
 		streams[fd].noteLastOutput(process)
 	}
+	lentFiles.forgetWriter(process)
 }
 
 // writeCauseOfEnd writes the text with which the program ends. Go's own words, such as the trace of a member's

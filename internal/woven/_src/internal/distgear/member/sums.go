@@ -16,6 +16,9 @@ package member
 // readers needs no such agreement: nothing ever loads it with a shared token, and each process takes
 // it for summed before it first adds to it.
 //
+// A burst adds to its process's copy without a right, and so could not follow a change of the rules. The first one
+// therefore makes the sum last.
+//
 // These invariants hold whenever the lock is free, and token.checkSum tests them:
 //
 //   - A word is in table.sums exactly if it is summed.
@@ -40,6 +43,13 @@ func widthOfAddition(access runtime.DGAccess) uint8 {
 		return 8
 	}
 	return 0
+}
+
+func accessOfAddition(width uint8) runtime.DGAccess {
+	if width == 4 {
+		return runtime.DGAddTo32
+	}
+	return runtime.DGAddTo64
 }
 
 // acquireFor waits until the process may access the word, and counts the use. It may release the lock.
@@ -144,6 +154,56 @@ func (t *token) decideOnSum() {
 	}
 }
 
+// makeSumLast precedes an addition that a burst is to have. Outside a burst it may release the lock.
+func (t *token) makeSumLast(access runtime.DGAccess) {
+	width := widthOfAddition(access)
+	if t.sum.IsLasting() || !t.canBeSummed(width) || t.held != mayWrite && currentBurst() != nil {
+		return
+	}
+	if t.acquire(mayWrite, protocol.Adding) {
+		t.noteUse()
+	}
+
+	fits := !t.isSummed() || t.sum.Width() == width
+	if fits && !t.sum.IsLasting() && !t.isInBursts() && !t.isBundled() && collection.stage != dropping {
+		t.closeFastPath()
+		t.setSummed(width)
+		t.sum.Last()
+		t.encodeFact()
+	}
+}
+
+// encodeFact tells the other processes whether the word is summed or bundled. The program reaches the object.
+func (t *token) encodeFact() {
+	var value protocol.Writer
+	if t.isSummed() || t.isBundled() {
+		value.Byte(t.sum.Width())
+		value.Bool(t.sum.IsLasting())
+		value.Byte(t.bundling.number)
+		value.Uint(uint64(t.bundling.lockedBy))
+	}
+
+	draft.keep(t.object)
+	draft.memory.Fact(t.object.id, t.key().Offset+1, value)
+	commitWithin(mostWorkAtRisk)
+}
+
+// applyFactOfWord reads what encodeFact writes, or only the width. What is missing reads as zeroes.
+func (o *object) applyFactOfWord(address uint64, value *protocol.Reader) {
+	t := o.tokenAt(address)
+	if t == nil {
+		return
+	}
+
+	if width := value.Byte(); width != 0 || t.isSummed() {
+		t.setSummed(width)
+	}
+	if value.Bool() {
+		t.sum.Last()
+	}
+	t.bundling = bundling{number: value.Byte(), lockedBy: uint32(value.Uint())}
+}
+
 // canBeSummed reports whether comparisons can leave the word out. They cannot if package unsafe has
 // made it of a part of a number, or of something else. All processes get the same answer.
 func (t *token) canBeSummed(width uint8) bool {
@@ -195,7 +255,9 @@ func (o *object) compareSums(low, high uintptr) (rest uintptr) {
 		if low < offset {
 			o.compareValues(low, offset)
 		}
-		o.encodeDifference(t.word, t.sum.Width())
+		if !t.hasOpenAdditions() {
+			o.encodeDifference(t.word, t.sum.Width())
+		}
 		low = offset + uintptr(t.sum.Width())
 	}
 	return low
@@ -204,33 +266,36 @@ func (o *object) compareSums(low, high uintptr) (rest uintptr) {
 // encodeDifference encodes what this process has added to a summed word or a counter, and updates its twin.
 // Goroutines go on adding meanwhile.
 func (o *object) encodeDifference(word unsafe.Pointer, width uint8) {
-	code, difference := protocol.ChangeAdd64, uint64(0)
-	keptBefore := draft.keep(o)
 	if twin := runtime.DGTwin(word); width == 4 {
-		narrow := atomic.Load((*uint32)(word)) - *(*uint32)(twin)
-		*(*uint32)(twin) += narrow
-		code, difference = protocol.ChangeAdd32, uint64(narrow)
+		o.encodeAddition(word, width, uint64(atomic.Load((*uint32)(word))-*(*uint32)(twin)))
 	} else {
-		difference = atomic.Load64((*uint64)(word)) - *(*uint64)(twin)
-		*(*uint64)(twin) += difference
-	}
-
-	if difference != 0 {
-		w := &draft.memory
-		w.Record(protocol.RecordMemory, o.id)
-		diff.BeginChange(w, code, form.PlaceOf(o, uintptr(o.offsetOf(word))))
-		w.Uint(difference)
-		w.Byte(protocol.ChangeEnd)
-		latestChange.count++ // the card is worth staying hot
-	} else {
-		draft.undoKeep(keptBefore)
+		o.encodeAddition(word, width, atomic.Load64((*uint64)(word))-*(*uint64)(twin))
 	}
 }
 
-func (o *object) applySummed(address uint64, width uint8) {
-	if t := o.tokenAt(address); t != nil {
-		t.setSummed(width)
+// encodeAddition encodes a part of what this process has added to such a word, and adds that to its twin.
+func (o *object) encodeAddition(word unsafe.Pointer, width uint8, difference uint64) {
+	code := protocol.ChangeAdd64
+	if width == 4 {
+		code, difference = protocol.ChangeAdd32, uint64(uint32(difference))
 	}
+	if difference == 0 {
+		return
+	}
+
+	draft.keep(o)
+	if twin := runtime.DGTwin(word); width == 4 {
+		*(*uint32)(twin) += uint32(difference)
+	} else {
+		*(*uint64)(twin) += difference
+	}
+
+	w := &draft.memory
+	w.Record(protocol.RecordMemory, o.id)
+	diff.BeginChange(w, code, form.PlaceOf(o, uintptr(o.offsetOf(word))))
+	w.Uint(difference)
+	w.Byte(protocol.ChangeEnd)
+	latestChange.count++ // the card is worth staying hot
 }
 
 // applyDifference adds to a word what another process has added, while goroutines here do the same.

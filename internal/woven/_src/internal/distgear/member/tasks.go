@@ -35,6 +35,7 @@ type task struct {
 	looksUp     *token    // between BeginLookup and EndLookup
 	pooled      pooled
 	fileCall    fileCall
+	pace        taskPace
 
 	booked int64 // the part of its work that is in its site's tally
 
@@ -120,7 +121,7 @@ func (t *task) joinFamily(f *family) {
 // canStartAgain reports whether the calling goroutine has had no effect since the state that the hub has of it.
 func (t *task) canStartAgain() bool {
 	finishStep()
-	return t.first && t.family.live == 1 && !t.Seen.Load() && !t.family.isRemote
+	return t.first && t.family.live == 1 && !t.Seen.Load() && !t.family.isRemote && len(t.family.created) == 0
 }
 
 // start runs the task in this process. Only the placer calls it.

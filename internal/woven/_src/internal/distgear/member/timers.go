@@ -17,6 +17,7 @@ func AddTimer(timer unsafe.Pointer) {
 	lock()
 	defer unlock()
 
+	endBurst() // the function must find its operations done
 	f := currentFamily()
 	if f == nil {
 		f = newSeenFamily("a timer of " + image.DescribeCaller())

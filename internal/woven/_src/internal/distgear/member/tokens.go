@@ -65,6 +65,7 @@ const (
 //   - passing is set only for a buffered channel, and never in a reader.
 //   - cached is set only for a word, and only with a right. The runtime's fast path knows the word
 //     only while cached is set, and lets only the writer change it at will.
+//   - The token of a word in a bundle is never cached, and gives no right: see bundles.go.
 //   - inWanted and inRecalled imply that the token is in tokens.wanted or tokens.recalled.
 //
 // The obvious design, to release a token as soon as it is recalled, does not work. A token could
@@ -97,6 +98,11 @@ type token struct {
 	sum      tenure.Sum
 
 	inWanted, inRecalled bool
+
+	// In a program run: see bursts.go, bundles.go and haste.go. The pointers are nil until they are needed.
+	bundling bundling
+	inBursts *tokenInBursts
+	kin      *kinship
 
 	// In a copy. The token of an own word is always held, and the hub never hears of it. For locks see locks.go.
 	wordKind
@@ -221,7 +227,7 @@ func (t *token) meets() protocol.Needs {
 	switch {
 	case t.channel != nil:
 		return protocol.Always | t.channel.meets()
-	case atomic.Load((*uint32)(t.word)) == 0:
+	case t.isBundled(), atomic.Load((*uint32)(t.word)) == 0:
 		return metByWords | protocol.Unlocked
 	}
 	return metByWords
@@ -234,29 +240,56 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	if statistics.find != nil && statistics.acquire(word, access) {
 		return
 	}
-	if access != runtime.DGRead {
+	if access != runtime.DGRead && currentBurst() == nil {
 		awaitRelatives()
 	}
+	mayJoin := prepareBurst(word, access)
+
 	t := tokenOfWord(word)
-	t.beforeSlowPath()
-	t.noteAttempt()
-	t.acquireFor(access)
-	t.awaitLookups(access)
+	if mayJoin {
+		t.ruling().yieldToWokenRivals()
+	}
+	if mayJoin && useOf(access) == adding {
+		t.makeSumLast(access)
+		if t.joinBlindly(access) {
+			bursts.addingTo = t
+			return
+		}
+	}
+
+	ruling := t.acquireRuling(access)
 	advanceHorizon()
 
 	// With checkpoints, the end of the step notes a change.
-	if t.held == mayWrite || access != runtime.DGRead {
+	if ruling.held == mayWrite || access != runtime.DGRead {
 		noteAcquire()
 	}
 
-	if runtime.DGSteps && access != runtime.DGRead && !t.own {
+	hasJoined := mayJoin && t.join(ruling, access)
+	if runtime.DGSteps && access != runtime.DGRead && !t.own && !hasJoined {
 		beginChangeOfWord(word, access)
+	}
+	if t.hasOpenAdditions() {
+		bursts.addingTo = t
 	}
 
 	// The race mode must see every synchronisation, and the fast path would hide them.
-	if t.uses >= cacheAfter && t.recall == 0 && t.lookups == 0 && !settings.race {
+	switch {
+	case ruling != t:
+		t.noteUseInBundle(ruling, access)
+	case t.hasOpenAdditions(), runtime.DGSteps && t.sum.IsLasting():
+	case t.uses >= cacheAfter && t.recall == 0 && t.lookups == 0 && !settings.race:
 		t.cached = true
 		t.openFastPath()
+	}
+}
+
+// closeFastPath returns once no operation on the word is under way without the lock.
+func (t *token) closeFastPath() {
+	if t.cached || t.object.sharedSinceFence() {
+		t.cached = false
+		runtime.DGUncacheToken(t.word)
+		fence()
 	}
 }
 
@@ -347,6 +380,9 @@ func (t *token) granted(write bool, lastWriter uint32) {
 	t.countMove()
 	t.arrivedAt = runtime.DGNow()
 	tokens.pace.NoteGrant(&t.pace, t.arrivedAt, len(t.waiters))
+	if bundle := t.asBundle(); bundle != nil {
+		bundle.NoteArrival(t.arrivedAt)
+	}
 	t.passing = write && lastWriter != self && t.channel != nil && t.channel.capacity > 0
 
 	t.wakeWaiters()
@@ -427,6 +463,7 @@ func (b *tokenBacklog) noteEndOfUse() {
 		b.pace.NoteEndOfUse(&b.timed.pace, runtime.DGNow())
 		b.timed = nil
 	}
+	bundles.noteEndOfUse()
 }
 
 // yieldToRivals releases a channel before the waiters of this process take what those of another
@@ -451,8 +488,8 @@ func (b *tokenBacklog) releaseDue(m moment) {
 	spares.decide(m, true)
 }
 
-// releaseIfDue reports whether the token lingers, which is to stay only for its tenure or for lookups. Any
-// other token that stays is reviewed at its next use.
+// releaseIfDue reports whether the token lingers, which is to stay only for its tenure, for lookups or for a burst.
+// Any other token that stays is reviewed at its next use.
 func (t *token) releaseIfDue(m moment) (lingers bool) {
 	if t.lock != typeinfo.NoLock {
 		return t.releaseLockIfDue(m)
@@ -466,6 +503,10 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	if t.lookups > 0 {
 		return t.recall != 0 // EndLookup has service run
 	}
+	if t.isKept() {
+		t.hurryBursts()
+		return t.recall != 0 // and so has the end of a burst
+	}
 
 	// A channel that processes take turns with goes back unasked, which saves the next one the recall.
 	unasked := t.passing && !tokens.pace.Busy(&t.pace) && t.channel.needs() == 0
@@ -474,7 +515,11 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 		return false
 	}
 
-	if end, stays := tokens.pace.Stays(&t.pace, m.now, m.allIdle); stays {
+	end, stays := tokens.pace.Stays(&t.pace, m.now, m.allIdle)
+	if bundle := t.asBundle(); bundle != nil {
+		end, stays = bundle.Stays(m.now, m.allIdle)
+	}
+	if stays {
 		wakeAt(end)
 		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
 		return true
@@ -483,10 +528,8 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	// Operations without the lock must have ended before meets reads the word. They are those on
 	// the fast path, and those that began while the object was private. If the token stays after
 	// all, because the mutex is locked, its Unlock now takes the slow path and has it reviewed.
-	if t.channel == nil && (t.cached || t.object.sharedSinceFence()) {
-		t.cached = false
-		runtime.DGUncacheToken(t.word)
-		fence()
+	if t.channel == nil {
+		t.closeFastPath()
 	}
 
 	switch {
@@ -500,7 +543,9 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 
 // release gives the token back in the next commit, behind all changes that were made with it.
 func (t *token) release(keepRead bool) {
-	if t.channel == nil && t.lock == typeinfo.NoLock {
+	if bundle := t.asBundle(); bundle != nil {
+		bundle.beforeRelease(t.word)
+	} else if t.channel == nil && t.lock == typeinfo.NoLock && !t.isBundled() {
 		t.decideOnSum()
 	}
 

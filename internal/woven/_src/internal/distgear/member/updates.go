@@ -131,7 +131,7 @@ func concludeRecord(from uint32, r *protocol.Reader) {
 }
 
 // factOfWhole is the key of a channel's buffer, of a map's being paged, and of memory's being hollow. Any
-// other is a process with waiters at a channel, or one more than the address of a summed word.
+// other is a process with waiters at a channel, or one more than the address of a summed or bundled word.
 const factOfWhole = 0
 
 // applyFact applies a fact. A deleted one is empty, and so reads as zeroes.
@@ -149,6 +149,6 @@ func (o *object) applyFact(key uint64, value *protocol.Reader) {
 	case key == factOfWhole:
 		o.applyHollow(value.Bool())
 	default:
-		o.applySummed(key-1, value.Byte())
+		o.applyFactOfWord(key-1, value)
 	}
 }

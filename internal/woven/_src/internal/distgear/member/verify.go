@@ -33,7 +33,7 @@ func verifyBarriers() {
 func (o *object) verifyRange(low, high uintptr) {
 	o.layout.eachLeaf(0, low, high, func(_ *layout, offset, size uintptr) {
 		for end := offset + size; offset < end; offset++ {
-			if p := unsafe.Add(o.address, offset); *(*byte)(p) != *(*byte)(runtime.DGTwin(p)) {
+			if p := unsafe.Add(o.address, offset); *(*byte)(p) != *(*byte)(runtime.DGTwin(p)) && !hasOpenAdditionAt(p) {
 				o.requireBarrier(offset)
 			}
 		}

@@ -1,0 +1,131 @@
+//go:build linux
+
+package conformance
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
+)
+
+// smallScenes are those of the probe small, with the most that the hub may get of each.
+var smallScenes = map[string]struct {
+	stdout        string
+	frames, bytes uint64
+}{
+	"writes":   {"<nil> 7200\n", 600, 5 << 20},    // 3 600 writes in the member, each with 200 kB of private data
+	"pictures": {"map[4000:24]\n", 900, 1 << 20},  // 12 files in the member, each with 4 MiB of private data
+	"counter":  {"0 1200000\n", 900, 1 << 20},     // 600 000 additions in the member
+	"votes":    {"map[24:2000]\n", 1200, 2 << 20}, // 24 000 critical sections in the member
+}
+
+// newSmallRun has one member, and the default setting for survival.
+func newSmallRun(t *testing.T, scene, mishap string) *apartRun {
+	r := newApartRun(t, buildProbe(t, woven, "small"), scene, mishap)
+	r.Processes, r.Modes = 2, []string{protocol.ModeExplain}
+	r.Env, r.Attended = []string{"GOMAXPROCS=1"}, true
+	return r
+}
+
+// eachKindOfMember has a subtest with a member that shares home's files, and one with a member that is apart.
+func eachKindOfMember(t *testing.T, scene, mishap string, judge func(*apartRun)) {
+	for _, kind := range []string{"together", "apart"} {
+		t.Run(strings.TrimSpace(scene+" "+mishap)+"/"+kind, func(t *testing.T) {
+			r := newSmallRun(t, scene, mishap)
+			if kind == "apart" {
+				r.execute()
+			} else {
+				r.run.execute()
+			}
+			judge(r)
+		})
+	}
+}
+
+// Small operations need neither a message nor a checkpoint each, and so no pause.
+func TestSmall_OperationsAreCheap(t *testing.T) {
+	t.Parallel()
+	for scene, want := range smallScenes {
+		eachKindOfMember(t, scene, "", func(r *apartRun) {
+			r.wantExit(0)
+			r.wantStdout(want.stdout + "in a member\n")
+			r.wantStderr("would survive")
+			if strings.Contains(r.stderr.String(), "would not survive") {
+				r.fatalf("a worker was exposed")
+			}
+
+			got := r.host.Traffic().In
+			r.t.Logf("%d messages, %d bytes", got.Frames, got.Bytes)
+			if got.Frames > want.frames || got.Bytes > want.bytes {
+				r.fatalf("the hub got %d messages and %d bytes, want at most %d and %d", got.Frames, got.Bytes, want.frames, want.bytes)
+			}
+		})
+	}
+}
+
+// A loss takes back a whole burst, and a file that was created for it. Each operation counts once.
+func TestSmall_ALossAmidABurst(t *testing.T) {
+	t.Parallel()
+	for scene, want := range smallScenes {
+		eachKindOfMember(t, scene, "loss", func(r *apartRun) {
+			r.wantExit(0)
+			r.wantStdout(want.stdout + "in a member\n")
+			r.wantStderr("was lost; the program goes on")
+		})
+	}
+}
+
+// A write that travels behind may fail at home. The program then does not exit with 0, and gets the error if it asks.
+func TestSmall_ALostWriteIsReported(t *testing.T) {
+	t.Parallel()
+	for call, stdout := range map[string]string{
+		"":      "",
+		"write": "write log: file too large\n",
+		"sync":  "sync log: file too large\n",
+		"close": "close log: file too large\n",
+	} {
+		eachKindOfMember(t, "full disk", call, func(r *apartRun) {
+			r.wantExit(protocol.ExitFatal)
+			r.wantStdout(stdout)
+			r.wantStderr(`distgear: the file log lacks what process \d.* has written: file too large`)
+		})
+	}
+}
+
+// The writes of a goroutine that ends the program are all in the file.
+func TestSmall_WritesPrecedeTheEnd(t *testing.T) {
+	t.Parallel()
+	for mishap, exit := range map[string]int{"exit": 0, "panic": protocol.ExitFatal} {
+		t.Run(mishap, func(t *testing.T) {
+			r := newSmallRun(t, "last writes", mishap)
+			r.execute()
+			r.wantExit(exit)
+
+			log, err := os.ReadFile(filepath.Join(r.homeDir, "log"))
+			if must(t, err); string(log) != strings.Repeat("line\n", 1000) {
+				r.fatalf("the file has %d bytes, want 1000 lines", len(log))
+			}
+		})
+	}
+}
+
+func TestSmall_AMappingShowsEachWrite(t *testing.T) {
+	t.Parallel()
+	r := newSmallRun(t, "mapped", "").run
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("0\n")
+}
+
+// A goroutine that makes no further operation does not keep its last ones from the others.
+func TestSmall_AStalledBurstIsBrokenOff(t *testing.T) {
+	t.Parallel()
+	r := newSmallRun(t, "stall", "")
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("seen\n")
+	r.wantStderr("would not survive")
+}
