@@ -37,6 +37,7 @@ func TestCAnywhere(t *testing.T) {
 		"later variable": {stdout: "1\n7 at home\n", stderr: changed},
 		"setup":          {stdout: "7 in a member\n", stderr: setUp},
 		"once":           {stdout: "7 in a member\n", stderr: setUp},
+		"in a member":    {exit: protocol.ExitFatal, stderr: "the C variable factor has changed in a member"},
 
 		// No process follows a pointer to the memory of another's C.
 		"opaque":   {stdout: "false\nreceived\n7 true\n"},

@@ -90,6 +90,8 @@ func TestCommands_StayAtHomeIfTheyMust(t *testing.T) {
 		"link": {"cat link", "it names link, which lies in no folder", func(r *apartRun) {
 			must(t, os.Symlink("/dev/null", filepath.Join(r.homeDir, "link")))
 		}},
+		"variable":  {":", "its variable OUT may mean something else", func(r *apartRun) { r.Env = append(r.Env, "ADDED=OUT=../new") }},
+		"long":      {script: ": " + strings.Repeat("a:", 2000), message: "its arguments are too long"},
 		"directory": {":", "its working directory / lies in no folder", func(r *apartRun) { r.Env = append(r.Env, "DIR=/") }},
 		"no common": {":", "commands has no effect without common", func(r *apartRun) { r.Common = nil }},
 		"no folder": {":", "common lists .*/nowhere, which is no folder on home's machine", func(r *apartRun) { r.Common = []string{"nowhere"} }},
@@ -100,7 +102,7 @@ func TestCommands_StayAtHomeIfTheyMust(t *testing.T) {
 			write(filepath.Join(r.homeDir, "data"), "new")
 			write(filepath.Join(r.memberDir, "data"), "old")
 		}},
-		"other program": {ownMount + "/tool", "process 3 .* its " + ownMount + "/tool differs from home's", func(r *apartRun) {
+		"other program": {ownMount + "/tool", "(?s)process 3 .* its " + ownMount + "/tool differs from home's.* limit    process . .* differs", func(r *apartRun) {
 			write(filepath.Join(r.homeDir, "tool"), ": 1")
 			write(filepath.Join(r.memberDir, "tool"), ": 2")
 		}},
@@ -137,6 +139,7 @@ func TestCommands_AfterALoss(t *testing.T) {
 		"unlisted":  {script: kill, repeat: "main.pool", exit: protocol.ExitFatal, stderr: "in the setting repeat"},
 		"repeats":   {script: "cat; " + killOnce + "echo end", repeat: "all", stdout: `"input\nend\n" <nil>`, stderr: ran(0, 1)},
 		"at home":   {script: "test $PPID != $HOME_PID && " + kill + "cat", repeat: "all", stdout: `"input\n" <nil>`},
+		"shutdown":  {scene: "feed", script: "mkdir once 2> /dev/null && kill -TERM $PPID $$; wc -c", repeat: "all", stdout: `"1000000\n" <nil>`},
 		"worker":    {scene: "worker", script: killOnce + "cat", repeat: "steps", stdout: `"input\n" <nil>`},
 		"same":      {scene: "converse", script: "echo one; cat; " + killOnce + "echo two", repeat: "all", stdout: `"two\n" <nil>`},
 		"different": {scene: "converse", script: "echo $PPID; cat; " + killOnce, repeat: "all", exit: protocol.ExitFatal, stderr: "its output differs"},

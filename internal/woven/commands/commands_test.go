@@ -80,6 +80,17 @@ func TestMachines_ShareByProcessors(t *testing.T) {
 	if got := start("xz", 2) + start("gzip", 1); got != "132" {
 		t.Errorf("after a refusal, commands run in %s", got)
 	}
+	m.Retire(2)
+	if got := start("gzip", 1); got != "1" || !m.HasRetired(2) || m.HasRetired(3) {
+		t.Errorf("after a member has retired, a command runs in %s", got)
+	}
+}
+
+func TestAddedVariables(t *testing.T) {
+	got := AddedVariables([]string{"HOME=/a", "OUT=/b", "PATH=/c", "PWD=/d"}, []string{"HOME=/a", "OUT=/a"})
+	if fmt.Sprint(got) != "[OUT=/b]" {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestTranscript(t *testing.T) {

@@ -105,6 +105,17 @@ func Paths(word string) (paths []string) {
 	return paths
 }
 
+// AddedVariables returns the variables that a command gets, and that the program does not have itself. They may name
+// files, as arguments do. PATH and PWD are left out, since the executables and the working directory are compared anyway.
+func AddedVariables(ofCommand, ofProgram []string) (added []string) {
+	for _, variable := range ofCommand {
+		if !hasPrefix(variable, "PATH=") && !hasPrefix(variable, "PWD=") && !contains(ofProgram, variable) {
+			added = append(added, variable)
+		}
+	}
+	return added
+}
+
 // MeansOwnMachine reports whether a word has a meaning that depends on the machine or its user.
 func MeansOwnMachine(word string) bool {
 	return hasPrefix(word, "~") || index(word, "localhost") >= 0 || index(word, "127.0.0.1") >= 0 || index(word, "[::1]") >= 0

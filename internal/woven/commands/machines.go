@@ -14,6 +14,7 @@ type machine struct {
 	process             uint32
 	processors, running int
 	refused             map[string]bool // the kinds of command that it cannot run
+	hasRetired          bool
 }
 
 func (m *Machines) find(process uint32) *machine {
@@ -40,12 +41,18 @@ func (m *Machines) HasOthers() bool {
 // Refuse keeps a kind of command from a member.
 func (m *Machines) Refuse(process uint32, kind string) { m.find(process).refused[kind] = true }
 
+// Retire keeps all further commands from a member.
+func (m *Machines) Retire(process uint32) { m.find(process).hasRetired = true }
+
+// HasRetired reports whether Retire was called for a member.
+func (m *Machines) HasRetired(process uint32) bool { return m.find(process).hasRetired }
+
 // Choose returns the process with the fewest commands for each processor, among home and the ready members. Home
 // wins a tie, so commands that run one after the other stay there.
 func (m *Machines) Choose(kind string, ready []uint32) uint32 {
 	best := m.find(Home)
 	for _, each := range m.list {
-		if each.running*best.processors >= best.running*each.processors || each.refused[kind] {
+		if each.running*best.processors >= best.running*each.processors || each.refused[kind] || each.hasRetired {
 			continue
 		}
 		for _, process := range ready {

@@ -42,7 +42,9 @@ func StartProcess(name string, argv []string, attr *ProcAttr) (*Process, error) 
 		if c.startAway(attr) {
 			return newPIDProcess(c.pid), nil
 		}
-		report.Obstacle = c.obstacle
+		if report.Obstacle = c.obstacle; c.obstacle == "" {
+			report.Obstacle = c.refusal
+		}
 	}
 
 	// The command counts while it starts, or the next ones would find home idle too.
@@ -267,6 +269,7 @@ type dgNeeds struct {
 	folders  []int // indices of common folders
 	programs []dgProgram
 	files    []dgNamedFile // each folder precedes the files in it
+	size     int           // of the paths that home has looked at
 }
 
 type dgProgram struct {
@@ -307,6 +310,21 @@ func (c *dgCommand) findNeeds() (n dgNeeds, obstacle string) {
 		if obstacle := n.addPath(dgJoin(c.dir, path), seen); obstacle != "" {
 			return n, "it names " + path + ", which " + obstacle
 		}
+		if n.size > dgLongestPiece { // it grows with the square of a word that is no path, such as JSON
+			return n, "its arguments are too long to look for paths in them"
+		}
+	}
+
+	// A value may be a secret, so no message has it.
+	for _, variable := range commands.AddedVariables(c.env, Environ()) {
+		name, value, _ := stringslite.Cut(variable, "=")
+		differs := commands.MeansOwnMachine(value)
+		for _, path := range commands.Paths(value) {
+			differs = differs || n.size > dgLongestPiece || n.addPath(dgJoin(c.dir, path), seen) != ""
+		}
+		if differs {
+			return n, "its variable " + name + " may mean something else on another machine"
+		}
 	}
 	return n, ""
 }
@@ -317,6 +335,7 @@ func (n *dgNeeds) addPath(path string, seen map[string]bool) (obstacle string) {
 		return ""
 	}
 	seen[path] = true
+	n.size += len(path)
 
 	resolved, status, err := syscall.DGResolve(path)
 	if err != nil {
@@ -325,7 +344,7 @@ func (n *dgNeeds) addPath(path string, seen map[string]bool) (obstacle string) {
 		case syscall.Lstat(path, &status) == nil:
 			return "is a link to no file"
 		case parent != "/" && !syscall.DGStampOf(dgTopOf(path)).Exists():
-			return "" // it is a pattern of sed, the rest of a URL or the like
+			return n.addMissingTop(path)
 		}
 		obstacle = n.addPath(parent, seen)
 		n.files = append(n.files, dgNamedFile{path: path})
@@ -352,6 +371,19 @@ func (n *dgNeeds) addPath(path string, seen map[string]bool) (obstacle string) {
 	if last := len(n.folders) - 1; last < 0 || n.folders[last] != folder.Index {
 		n.folders = append(n.folders, folder.Index)
 	}
+	return ""
+}
+
+// addMissingTop adds a path whose first element does not exist. Most are patterns of sed, the rest of a URL or the like.
+// But a command that may write to / could create it, as mkdir -p does, and would do so on its own machine.
+func (n *dgNeeds) addMissingTop(path string) (obstacle string) {
+	if stringslite.HasPrefix(path, "//") {
+		return ""
+	}
+	if syscall.DGRightsHere("/", syscall.DGMayWrite) != 0 {
+		return "lies in no folder of the setting common"
+	}
+	n.files = append(n.files, dgNamedFile{path: dgTopOf(path)}) // the member may have more rights
 	return ""
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // The kinds of requests. The ID by which the program knows the command follows.
@@ -53,6 +54,7 @@ type dgHosted struct {
 	ends     [3]*File // this process's end of each stream, or nil
 	signaled atomic.Bool
 
+	isDead atomic.Bool // this precedes exited, which may wait for the cause
 	exited chan struct{}
 	status syscall.WaitStatus
 	usage  syscall.Rusage
@@ -285,9 +287,16 @@ func (h *dgHosted) waitForChild() {
 		member.FailForCommand("the end of a command cannot be awaited: " + err.Error())
 	}
 
+	h.isDead.Store(true)
+
 	// The children of a shell that was killed would keep its pipes open, and the command ends only with those.
 	if h.status.Signaled() {
 		syscall.Kill(-h.pid, syscall.SIGKILL)
+	}
+
+	// If the member has got the same signal, it is leaving only once the hub has answered.
+	if h.status.Signal() == syscall.SIGTERM && !h.signaled.Load() {
+		dgHappensWithin(5*time.Second, member.IsLeaving)
 	}
 	for i := 1; i < len(h.ends); i++ {
 		if h.ways[i] == dgFileStream {
@@ -295,6 +304,15 @@ func (h *dgHosted) waitForChild() {
 		}
 	}
 	close(h.exited)
+}
+
+func dgHappensWithin(patience time.Duration, happens func() bool) bool {
+	for deadline := time.Now().Add(patience); !happens(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
 }
 
 // isCutShort follows the exit. A machine that shuts down signals all its processes, and that is no result.
@@ -322,7 +340,13 @@ func (h *dgHosted) describeExit() []byte {
 }
 
 func (h *dgHosted) write(data []byte) (answer byte) {
-	if _, err := h.ends[0].Write(data); err != nil || len(data) == 0 {
+	_, err := h.ends[0].Write(data)
+
+	// A command that has died may start again, and then needs the rest of its input.
+	if err != nil && h.repeats && dgHappensWithin(time.Second, h.isDead.Load) {
+		return dgCommandIsGone
+	}
+	if err != nil || len(data) == 0 {
 		h.ends[0].Close()
 		return dgInputIsClosed
 	}
@@ -375,9 +399,13 @@ func (h *dgHosted) signal(number syscall.Signal, toGroup bool) {
 
 // release lets processes that the command has left behind run until this process ends.
 func (h *dgHosted) release() {
+	<-h.exited
 	h.closeEnds()
-	if syscall.Kill(-h.pid, 0) != nil {
+	if h.status.Signaled() || syscall.Kill(-h.pid, 0) != nil { // a group that was killed may still have zombies
 		h.lifeline.Close()
+	} else {
+		member.Warn("a command has left processes behind on another machine, where they are killed when the program ends; " +
+			"let it wait for them, or remove it from commands")
 	}
 	member.DismissCommand(h.repeats)
 }

@@ -70,6 +70,7 @@ func dgTransfer(transfer func(int, []byte) (int, error), fd int, p []byte) (int,
 type dgInput struct {
 	reading sync.Mutex // held throughout a read, and taken before mu
 	fd      int        // -1 once it is closed
+	isCut   bool       // it was closed because an attempt had closed its end
 	buffer  []byte
 
 	mu      sync.Mutex
@@ -88,7 +89,7 @@ func (c *dgCommand) feed(process uint32) {
 			return
 		}
 		if answer[0] == dgInputIsClosed {
-			c.input.close() // the program's next write fails
+			c.input.close(true) // the program's next write fails
 		}
 		if answer[0] != dgInputIsOpen {
 			return
@@ -107,6 +108,9 @@ func (in *dgInput) piece(i int) []byte {
 		return piece
 	}
 
+	if in.isCut {
+		member.FailForCommand("a command has started again, and the rest of its input is gone; pass the path of a file instead")
+	}
 	if in.buffer == nil {
 		in.buffer = make([]byte, 64<<10) // a pipe holds no more
 	}
@@ -155,10 +159,11 @@ func (in *dgInput) mayDependOnOutput() bool {
 }
 
 // close waits for a read that is under way.
-func (in *dgInput) close() {
+func (in *dgInput) close(cuts bool) {
 	in.reading.Lock()
 	defer in.reading.Unlock()
 
+	in.isCut = cuts
 	if in.fd >= 0 {
 		syscall.DGAbandon(in.fd)
 		in.fd = -1
@@ -309,9 +314,17 @@ func (o *dgOutput) finish() {
 	o.isComplete = true
 }
 
+// awaitWriter follows finish. A child of home can succeed only once its pipe has taken all its output, and the reader
+// may be another program, which would miss the rest if this one ended.
 func (o *dgOutput) awaitWriter() {
-	if !o.isReadByProgram {
+	switch {
+	case !o.isReadByProgram:
 		<-o.written
+	case o.command.state.success():
+		select {
+		case <-o.written:
+		case <-o.command.signaled:
+		}
 	}
 }
 

@@ -41,10 +41,12 @@ type dgCommand struct {
 
 	needs    dgNeeds // of the present attempt
 	obstacle string  // why a member has not got it
+	refusal  string  // why a member runs no command of its kind, of which the user has been warned
 	losses   int
 
-	ended chan struct{}
-	state *ProcessState
+	signaled chan struct{} // closed at the program's first signal
+	ended    chan struct{}
+	state    *ProcessState
 
 	mu         sync.Mutex
 	process    uint32 // of the present attempt; only supervise changes it
@@ -63,7 +65,7 @@ func (c *dgCommand) register() {
 	if dgChildren.remote == nil {
 		dgChildren.remote = map[int]*dgCommand{}
 	}
-	c.pid, c.ended = syscall.DGFirstRemotePid+dgChildren.remotePids, make(chan struct{})
+	c.pid, c.signaled, c.ended = syscall.DGFirstRemotePid+dgChildren.remotePids, make(chan struct{}), make(chan struct{})
 	dgChildren.remotePids++
 	dgChildren.remote[c.pid] = c
 }
@@ -97,11 +99,15 @@ func (c *dgCommand) startInMember(process uint32) bool {
 
 		switch outcome {
 		case dgHostIsGone:
-			c.noteLoss(process) // the command may have begun
+			if !member.HasRetired(process) {
+				c.noteLoss(process) // the command may have begun
+			}
 		case dgNotThisKind:
 			member.RefuseMachine(process, c.kind)
+			c.refusal = member.DescribeProcess(process) + " does not have home's folder, or is leaving"
 			if reason != "" {
-				member.Warn(member.DescribeProcess(process) + " does not run the command " + c.line.Name + ": " + reason)
+				c.refusal = member.DescribeProcess(process) + " does not run the command " + c.line.Name + ": " + reason
+				member.Warn(c.refusal)
 			}
 		default:
 			c.obstacle = "in " + member.DescribeProcess(process) + ", " + reason
@@ -261,7 +267,7 @@ func dgShows(before dgNamedFile, left syscall.DGStamp) bool {
 	case !now.Exists():
 		return !left.IsLaterThan(folder)
 	}
-	return now == left || now.IsLaterThan(left)
+	return now.IsLaterThan(left) || now != before.stamp && !left.IsLaterThan(now) // two changes may fall into one tick
 }
 
 // end lets Wait return.
@@ -269,14 +275,14 @@ func (c *dgCommand) end() {
 	for _, o := range c.outputs {
 		o.finish()
 	}
-	for _, o := range c.outputs {
-		o.awaitWriter()
-	}
-
 	if c.input != nil {
-		member.GoUntracked(c.input.close)
+		member.GoUntracked(func() { c.input.close(false) })
 	} else if input := &c.streams[0]; input.duplicate != 0 {
 		syscall.DGAbandon(input.duplicate)
+	}
+
+	for _, o := range c.outputs {
+		o.awaitWriter()
 	}
 	close(c.ended)
 }
@@ -300,6 +306,9 @@ func dgSignalCommand(pid int, number syscall.Signal) error {
 
 	signal := dgSignal{number, pid < 0}
 	c.mu.Lock()
+	if c.lastSignal.number == 0 {
+		close(c.signaled)
+	}
 	if c.lastSignal.number != syscall.SIGKILL {
 		c.lastSignal = signal
 	}

@@ -4,7 +4,8 @@ package member
 //
 // The user declares that such C keeps no state between tasks. DistGear cannot prove that, but it acts on what it sees:
 //
-//   - A package whose Go code names a variable of C runs at home from the moment that variable changes.
+//   - A package whose Go code names a variable of C runs at home from the moment that variable changes at home. A
+//     change in a member ends the program, since home would never see it.
 //   - A call that looks like a setup gets a warning, since it has run in one process only.
 //   - A pointer to C's memory is a stand-in in every other process, whatever its type, and no checkpoint has one.
 
@@ -22,10 +23,11 @@ type anywhereState struct {
 	entries   []string // constant once the process runs code of the program
 	withdrawn string   // the packages that have proved to keep state, each followed by a comma
 
-	// These are for home.
 	watched []watchedVariable
-	called  map[uintptr]bool // cgo's functions
-	setups  []setupCall      // of which the user has not been warned
+
+	// These are for home.
+	called map[uintptr]bool // cgo's functions
+	setups []setupCall      // of which the user has not been warned
 }
 
 // A watchedVariable is a variable of C that Go names.
@@ -47,6 +49,23 @@ func (a *anywhereState) configure(entries, withdrawn string) {
 	a.entries, a.withdrawn = lite.SplitList(entries), withdrawn
 	if a.isSet() {
 		runtime.DGRunsAnywhere = runsAnywhere
+		a.watchVariables()
+	}
+}
+
+// watchVariables precedes all code of the program in this process, and the values of home's variables. cgo declares a
+// variable of Go for each name of C that it uses.
+func (a *anywhereState) watchVariables() {
+	for _, v := range image.Variables() {
+		_, name, isVariable := stringslite.Cut(v.Name, "._Cvar_")
+		if !isVariable {
+			continue
+		}
+
+		if pkg, target := placement.PackageOf(v.Name), *(*unsafe.Pointer)(v.Address); target != nil && a.entryOf(pkg) != "" {
+			memory := lite.BytesAt(target, v.Type.Elem().Size())
+			a.watched = append(a.watched, watchedVariable{pkg, name, memory, string(memory)})
+		}
 	}
 }
 
@@ -70,7 +89,7 @@ func (a *anywhereState) entryOf(pkg string) string {
 	return ""
 }
 
-// prepare runs at home, before any code of the program. cgo declares a variable of Go for each name of C that it uses.
+// prepare runs at home, before any code of the program.
 func (a *anywhereState) prepare() {
 	if len(a.entries) == 0 {
 		return
@@ -79,17 +98,11 @@ func (a *anywhereState) prepare() {
 	a.called = map[uintptr]bool{}
 	unmatched := append([]string(nil), a.entries...)
 	for _, v := range image.Variables() {
-		_, name, isVariable := stringslite.Cut(v.Name, "._Cvar_")
-		if !isVariable && stringslite.Index(v.Name, "._cgo_") < 0 {
+		if stringslite.Index(v.Name, "._Cvar_") < 0 && stringslite.Index(v.Name, "._cgo_") < 0 {
 			continue
 		}
 		pkg := placement.PackageOf(v.Name)
 		unmatched = lite.Filter(unmatched, func(entry string) bool { return !placement.ListsPackage(entry, pkg) })
-
-		if target := *(*unsafe.Pointer)(v.Address); isVariable && target != nil && a.entryOf(pkg) != "" {
-			memory := lite.BytesAt(target, v.Type.Elem().Size())
-			a.watched = append(a.watched, watchedVariable{pkg, name, memory, string(memory)})
-		}
 	}
 
 	for _, entry := range unmatched {
@@ -171,8 +184,11 @@ func (a *anywhereState) review() {
 // compareVariables withdraws the packages whose variables have changed. Members learn of that with the change's commit.
 func (a *anywhereState) compareVariables() {
 	for _, v := range a.watched {
-		if string(v.memory) == v.initial || a.entryOf(v.pkg) == "" {
+		if atHome && a.entryOf(v.pkg) == "" || string(v.memory) == v.initial {
 			continue
+		}
+		if !atHome {
+			fail("the C variable " + v.name + " has changed in a member, where the rest of the program cannot see that; remove " + v.pkg + " from c-anywhere")
 		}
 
 		warn("the C variable " + v.name + " has changed, so the C of " + v.pkg + " keeps state, and runs at home from now on; remove the package from c-anywhere")

@@ -40,6 +40,7 @@ type commandBook struct {
 
 	// These count the children that a member has for home, and those among them that cannot start again.
 	hosted, indispensable int
+	hasRetired            bool // the member has told home that it takes no more
 }
 
 var children = commandBook{matched: map[string]bool{}, repeated: map[*task]bool{}}
@@ -74,18 +75,33 @@ func (b *commandBook) warnAtExit() {
 // announceProcessors follows the greeting. A member that shares home's files also shares its machine.
 func announceProcessors() {
 	if len(ListedCommands) > 0 {
-		w := protocol.Writer{noticeProcessors}
-		w.Bool(Apart)
-		w.Uint(uint64(runtime.DGProcessors()))
-		sendNotice(protocol.Home, w)
+		sendProcessors(runtime.DGProcessors())
 	}
 }
 
+// sendProcessors says with 0 that the member retires.
+func sendProcessors(processors int) {
+	w := protocol.Writer{noticeProcessors}
+	w.Bool(Apart)
+	w.Uint(uint64(processors))
+	sendNotice(protocol.Home, w)
+}
+
 func (b *commandBook) noteProcessors(from uint32, r *protocol.Reader) {
-	if isApart := r.Bool(); !isApart {
-		from = protocol.Home
+	switch isApart, processors := r.Bool(), int(r.Uint()); {
+	case !isApart:
+		b.machines.AddProcessors(protocol.Home, processors)
+	case processors == 0:
+		b.machines.Retire(from)
+	default:
+		b.machines.AddProcessors(from, processors)
 	}
-	b.machines.AddProcessors(from, int(r.Uint()))
+}
+
+// HasRetired reports whether a member has said that it has no command that cannot start again, and takes none.
+func HasRetired(process uint32) (has bool) {
+	Exclusively(func() { has = children.machines.HasRetired(process) })
+	return has
 }
 
 // FollowsCommands reports whether package os has to tell this package of child processes.
@@ -207,6 +223,12 @@ func (b *commandBook) countHosted(repeats bool, n int) {
 
 // keepMember reports whether a member that was asked to leave has to wait for its children.
 func (b *commandBook) keepMember(now int64) bool {
+	// A start may be on its way, and home must not take the missing answer for the loss of that command.
+	if len(ListedCommands) > 0 && b.indispensable == 0 && !b.hasRetired {
+		b.hasRetired = true
+		sendProcessors(0)
+	}
+
 	keeps := b.indispensable > 0 || b.hosted > 0 && now < moves.graceEndsAt
 	if keeps {
 		wakeAt(now + eventually)
