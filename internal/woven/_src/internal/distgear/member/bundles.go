@@ -106,7 +106,9 @@ func (k *kinship) mayBeBundled() bool {
 // acquireRuling waits until the calling goroutine may access the word, and returns the token by which it may. It may
 // release the lock.
 func (t *token) acquireRuling(access runtime.DGAccess) *token {
-	sweeps := access == runtime.DGTake && !runtime.DGIsCopy && t.noteLock()
+	// A loop around one lock must not pay for the clock.
+	maySweep := useOf(access) == locking && !runtime.DGIsCopy && t.ownKinship().used > 1
+	sweeps := maySweep && access == runtime.DGTake && t.noteLock()
 	for {
 		ruling := t.ruling()
 		if !ruling.admits(access) {
@@ -130,7 +132,7 @@ func (t *token) acquireRuling(access runtime.DGAccess) *token {
 		case sweeps && t.mayRejoin():
 			t.kin.bundleUp([]*token{t})
 		default:
-			if useOf(access) == locking && !runtime.DGIsCopy {
+			if maySweep {
 				bundles.used = t
 			}
 			return ruling

@@ -353,6 +353,7 @@ func (b *burst) add(t, ruling *token, access runtime.DGAccess) {
 	// A loop that does little but lock is much faster during a pause, on the fast path.
 	b.operations++
 	charge(placement.BurstOperationCost)
+	b.task.Discount(placement.BurstOperationCost)
 
 	if use != loading {
 		runtime.DGMarkWord(t.word, access)

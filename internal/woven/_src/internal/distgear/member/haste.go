@@ -145,6 +145,7 @@ type kinship struct {
 	kinshipKey
 	count, stride uintptr // see kinOfMiss
 	sweep         tenure.Sweep
+	used          int // the number of its words that the process has used
 }
 
 type kinshipKey struct {
@@ -164,6 +165,7 @@ func (t *token) ownKinship() *kinship {
 			key.variable = t.object.address
 		}
 		t.kin = kinshipOf(key, k.count, k.stride)
+		t.kin.used++
 	}
 	return t.kin
 }
