@@ -143,7 +143,7 @@ func TestDirectRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &poolRun{background: start(t, machine, "PATH="+bin+":"+os.Getenv("PATH"),
-			"distgear", "run", "-hosts", "a,b", "-host-dir", filepath.Join(dir, "programs"), "-spread", "all", freight)}
+			"distgear", "run", "-direct", "-hosts", "a,b", "-host-dir", filepath.Join(dir, "programs"), "-spread", "all", freight)}
 		p.work()
 		p.await("processes: 3, ")
 		expectLittleAtHub(t, p)

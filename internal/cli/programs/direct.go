@@ -24,7 +24,6 @@ import (
 // A directRun is what a remoteHub has for the setting -direct.
 type directRun struct {
 	isWanted bool // a run that this launcher begins is to be direct
-	isChosen bool // the user has said so, or the opposite
 	place    direct.Place
 
 	newCoordinator func() launch.InProcess
@@ -34,11 +33,7 @@ type directRun struct {
 // parseDirect returns the setting from its flag, or from its variable if the flag is empty.
 func parseDirect(flag string, s *settings.Settings, isDurable bool) (d directRun, err error) {
 	d.place = direct.Place{Listen: s.Forward, Announce: s.Announce}
-	text := cmp.Or(flag, strings.TrimSpace(os.Getenv("DISTGEAR_DIRECT")))
-	if d.isChosen = text != "" || s.NoDirect; text == "" {
-		return d, nil
-	}
-
+	text := cmp.Or(flag, strings.TrimSpace(os.Getenv("DISTGEAR_DIRECT")), "false")
 	if d.isWanted, err = strconv.ParseBool(text); err != nil {
 		return d, fmt.Errorf("DISTGEAR_DIRECT is %q: want true or false", text)
 	}
@@ -46,14 +41,6 @@ func parseDirect(flag string, s *settings.Settings, isDurable bool) (d directRun
 		return d, errors.New("a run cannot be both direct (DISTGEAR_DIRECT) and durable (DISTGEAR_DURABLE): a direct run outlives its hub anyway, so leave out durable")
 	}
 	return d, nil
-}
-
-// preferDirect is for a run with hosts, whose traffic reaches home's machine in any case. Unless it waits for members that
-// may reach only the hub, that traffic need not go on to the hub and back.
-func (h *remoteHub) preferDirect() {
-	if !h.direct.isChosen && h.members == 0 && h.workers == 0 && !h.config.Durable {
-		h.direct.isWanted = true
-	}
 }
 
 // beginDirectRun begins a direct run, if one is wanted. It returns nil without one if the process has to go through the hub.
@@ -75,9 +62,8 @@ func (h *remoteHub) beginDirectRun(ctx context.Context, config relay.Config) err
 	coordinator.Close()
 	switch _, isDirect := errors.AsType[*relay.BypassError](err); {
 	case errors.Is(err, relay.ErrNoBypass):
-		if d.isWanted = false; d.isChosen {
-			h.notify(relay.ErrNoBypass.Error() + ", so all traffic passes through it; upgrade the hubs")
-		}
+		d.isWanted = false
+		h.notify(relay.ErrNoBypass.Error() + ", so all traffic passes through it; upgrade the hubs")
 		return nil
 	case config.Role == relay.First && (isDirect || errors.Is(err, relay.ErrRefused)):
 		return nil // the run has begun elsewhere

@@ -126,7 +126,6 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 		}
 		remote, err := newRemoteHub(s, run, "home")
 		if err == nil && len(hosts.list) > 0 {
-			remote.preferDirect()
 			err = remote.requireHome("-hosts")
 		}
 		return remote, err
