@@ -86,6 +86,9 @@ func TestPlacement_ByGain(t *testing.T) {
 		"small writes": `it uses a file at main.go:\d+, once in `,
 		"descriptor":   `it uses the descriptor of a file`,
 		"large heap":   `sharing the data reachable from its goroutines would take `,
+
+		"large variable":  `sharing the data reachable from the variable main.forest would take `,
+		"unused variable": `sharing the program's variables would take `,
 	} {
 		t.Run(use, func(t *testing.T) {
 			table := `go statement the function literal in main.runUntil \(main.go:\d+\)\n.* ran +2 at home, 0 in members\n.* work .*\n.* limit +` + limit + `.*\n.* change `

@@ -28,3 +28,11 @@ func TestSite_Hindrance(t *testing.T) {
 		}
 	}
 }
+
+func TestSite_Hindrance_BlamesNoMemberThatWasIdle(t *testing.T) {
+	p, s := newProcess(1), new(Site)
+	p.NoteIdle(2, 1)
+	if p.launch(s, 2, heavy); !s.Held || s.Hindrance() == NoIdleness {
+		t.Errorf("before the first look the hindrance is %d, and Held is %v", s.Hindrance(), s.Held)
+	}
+}

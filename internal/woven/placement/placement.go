@@ -201,6 +201,7 @@ func (pl *Placer) deal(p Process, s *Site, g Goroutine, others []uint32) {
 // hold lets a goroutine wait at its site.
 func (pl *Placer) hold(p Process, s *Site, g Goroutine) {
 	s.waiting = append(s.waiting, g)
+	s.sawIdle = s.sawIdle || len(pl.idle) > 0 // a sibling that ends may start it before the next PlaceWaiting
 	if s.Waits {
 		return
 	}

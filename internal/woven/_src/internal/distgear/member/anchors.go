@@ -37,7 +37,7 @@ type anchorSearch struct {
 	thorough bool
 	weighing bool // the search is among variables that the goroutine does not name, where no anchor counts
 
-	through string // the variable that has led to the object at hand, or ""
+	through string // the variable that has led to the object at hand, allVariables, or ""
 	anchor  string // what it has found, or ""
 	sawFile bool
 
@@ -46,7 +46,12 @@ type anchorSearch struct {
 	callsKernel  bool // the code that it has followed may use a descriptor by its number
 
 	placement.Weight
+	costs  map[string]int64 // the parts of the weight's cost, by through
+	booked int64            // their sum
 }
+
+// allVariables takes the place of a variable's name while the search weighs all of them.
+const allVariables = "*"
 
 // A lead is a pointer that the search has yet to follow.
 type lead struct {
@@ -74,7 +79,7 @@ func (s *anchorSearch) isOver() bool { return s.anchor != "" || s.Cost() > s.bud
 // find reports whether a goroutine can travel within the budget. If it has an anchor, its whole site
 // stays from now on.
 func (s *anchorSearch) find(run func()) bool {
-	s.through = ""
+	s.turnTo("")
 	s.follow(closureOf(run))
 	s.visitPending()
 
@@ -92,10 +97,6 @@ func (s *anchorSearch) find(run func()) bool {
 		return false
 	}
 	if s.isOver() {
-		s.site.heaviest = "the data reachable from its goroutines"
-		if s.through != "" {
-			s.site.heaviest = "the data reachable from the variable " + s.through
-		}
 		return false
 	}
 	s.site.Searched = true
@@ -107,7 +108,7 @@ func (s *anchorSearch) find(run func()) bool {
 // weighVariables adds the cost of all variables, which the first goroutine that travels takes with it.
 func (s *anchorSearch) weighVariables() {
 	if !table.hasVariables && len(departures) == 0 && s.budget != placement.Unlimited {
-		s.site.heaviest = "the program's variables"
+		s.turnTo(allVariables)
 		s.weighing = true
 		for _, v := range image.Variables() {
 			s.visitVariable(v)
@@ -121,12 +122,49 @@ func (s *anchorSearch) visitPending() {
 	for len(s.pending) > 0 && !s.isOver() {
 		next := s.pending[len(s.pending)-1]
 		s.pending = s.pending[:len(s.pending)-1]
-		s.through = next.through
+		s.turnTo(next.through)
 		if runtime.DGInImage(next.pointer) {
 			s.visitImage(next.pointer)
 		} else {
 			s.visitHeap(next.pointer)
 		}
+	}
+}
+
+// turnTo sets through, to which the further cost is due.
+func (s *anchorSearch) turnTo(through string) {
+	if through != s.through {
+		s.bookCost()
+		s.through = through
+	}
+}
+
+func (s *anchorSearch) bookCost() {
+	if s.costs == nil {
+		s.costs = map[string]int64{}
+	}
+	s.costs[s.through] += s.Cost() - s.booked
+	s.booked = s.Cost()
+}
+
+// noteHeaviest follows a search that has found too much. A search looks beyond its budget, so what it has visited last
+// may weigh nothing.
+func (s *anchorSearch) noteHeaviest() {
+	s.bookCost()
+	heaviest := ""
+	for through, cost := range s.costs {
+		if cost > s.costs[heaviest] {
+			heaviest = through
+		}
+	}
+
+	switch heaviest {
+	case "":
+		s.site.heaviest = "the data reachable from its goroutines"
+	case allVariables:
+		s.site.heaviest = "the program's variables"
+	default:
+		s.site.heaviest = "the data reachable from the variable " + heaviest
 	}
 }
 
@@ -175,7 +213,7 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 			return
 		}
 		if v.HasName() {
-			s.through = v.Name
+			s.turnTo(v.Name)
 		}
 		s.visitVariable(v)
 		return

@@ -163,6 +163,11 @@ func (s *site) describeCost() string {
 	if away.rested > 0 {
 		text += "; rested for " + duration(away.rested)
 	}
+
+	// The row "ran" counts a goroutine again after each move.
+	if n := here.moved + away.moved + away.recalled; n > 0 {
+		text += "; " + counted(n, "move") + " while running"
+	}
 	return text
 }
 

@@ -55,7 +55,7 @@ func (s *site) isMinor() bool {
 // obstacleOfPlacement returns why home sends no goroutines of the site, or no more.
 func (s *site) obstacleOfPlacement() (obstacle, advice string) {
 	if s.whyNoMove != "" {
-		return "its running goroutines could not leave home, since " + s.whyNoMove, "start the members first"
+		return "its running goroutines could not leave home, since " + s.whyNoMove, s.adviceOnMoves()
 	}
 
 	switch s.Hindrance() {
@@ -76,6 +76,17 @@ func (s *site) obstacleOfPlacement() (obstacle, advice string) {
 		return "its goroutines stay with their jobs, those of " + s.jobSite.name, ""
 	}
 	return "its goroutines have stayed at home; " + unknownCause, ""
+}
+
+// adviceOnMoves says how goroutines that cannot move could travel before they begin.
+func (s *site) adviceOnMoves() string {
+	switch {
+	case beginning.awaited < 0:
+		return "start the members first"
+	case s.Spread:
+		return ""
+	}
+	return "use -spread " + s.place + ", which sends them before they begin"
 }
 
 func (s *site) describeVerdict() (obstacle, advice string) {
@@ -133,6 +144,9 @@ func (s *site) obstacleToMore() (obstacle, advice string) {
 		return "", ""
 	}
 
+	if s.away.recalled > 0 {
+		return "its goroutines were called home, because the members cost home more time than they saved", ""
+	}
 	if s.whyNoMove == "" && (s.Hindrance() == placement.Unknown || s.Hindrance() == placement.TooFew) {
 		return "home has done far more than its share; " + unknownCause, ""
 	}

@@ -159,6 +159,9 @@ func offerRunning(m moment) {
 		if m.someIdle && !s.Spread || len(takers) == 0 {
 			continue // a move would gain nothing
 		}
+		if inMember && s.mayMissMapping() {
+			continue // a member does not search before a move, and the taker may be apart
+		}
 		placer.Offer(placementHost{}, &s.Site, takers)
 
 		// The verdict may date from a busy start, so the next look needs new counts.
@@ -266,7 +269,7 @@ func moveFromHome(to uint32) {
 	shareVariables()
 	commitNow()
 	captured, refusal := captureObjects(t, true, placement.Unlimited)
-	if refusal == "" {
+	if s.whyNoMove = refusal; refusal == "" {
 		s.pay(to)
 		if !s.Spread {
 			books.lastPlaced = s
@@ -274,7 +277,6 @@ func moveFromHome(to uint32) {
 		}
 		t.moveTo(to, captured)
 	}
-	s.whyNoMove = refusal
 	moves.NoteVainSearch(runtime.DGNow(), watch.Elapsed())
 	s.CancelDebts()
 }
@@ -330,12 +332,4 @@ func (s *anchorSearch) obstacleToMove() string {
 		s.weighVariables()
 	}
 	return ""
-}
-
-// noteHeaviest follows a search that has found too much.
-func (s *anchorSearch) noteHeaviest() {
-	s.site.heaviest = "the data reachable from its goroutines"
-	if s.through != "" {
-		s.site.heaviest = "the data reachable from the variable " + s.through
-	}
 }

@@ -105,10 +105,8 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 		complete := search.find(t.run)
 		shipped.Search = search.SearchTime()
 		if !complete || search.Cost() > budget {
-			if complete {
-				search.noteHeaviest()
-			}
 			if !s.AtHome {
+				search.noteHeaviest()
 				shipped.Lacking, shipped.IsExact = search.Cost(), complete
 			}
 			break

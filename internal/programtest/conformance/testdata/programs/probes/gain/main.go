@@ -136,7 +136,10 @@ func (t *tally) add() {
 	t.Unlock()
 }
 
-var shards [4096]tally
+var (
+	shards [4096]tally
+	forest *node
+)
 
 func main() {
 	nothing := func() {}
@@ -186,6 +189,12 @@ func main() {
 	case "large heap":
 		tree := grow(20)
 		run(2, func(int) { compute(long/2, func() { runtime.KeepAlive(tree) }) })
+	case "large variable":
+		forest = grow(20)
+		run(2, func(int) { compute(long/2, func() { runtime.KeepAlive(forest) }) })
+	case "unused variable":
+		forest = grow(20)
+		run(2, func(int) { compute(long/2, nothing) })
 	case "large results":
 		sendLargeResults()
 	case "first collection":
