@@ -9,15 +9,17 @@ func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	add("context", patch.Wrap("WithDeadlineCause"))
 	add("os/exec", patch.AtStart("Cmd.Start", "dgBeforeStart()"))
 	add("net",
-		patch.AtStart("Dialer.DialContext", "dgBeforeDial()"),
+		patch.AtStart("Dialer.DialContext", "dgBeforeSocket()"), // which may leave the socket to other goroutines
+		patch.AtStart("socket", "dgBeforeSocket()"),
 		patch.AtStart("netFD.listenStream", "defer $0.dgNoteListener(true)"),
 		patch.AtStart("TCPListener.close", "$0.fd.dgNoteListener(false)"))
 
 	// CancelRequest finds a request by its address, which home's copy does not have.
 	add("net/http",
-		patch.Wrap("Transport.roundTrip", "setRequestCancel"),
+		patch.Wrap("Transport.roundTrip", "Transport.RegisterProtocol", "setRequestCancel"),
+		patch.Optional(patch.Redirect("http2registerHTTPSProtocol", "RegisterProtocol", "RegisterProtocolNative")), // before Go 1.27
 		patch.AtStart("Transport.CancelRequest", "$0 = $0.dgWithOwnRequests()"),
-		patch.Forward("Transport", "$0.dgPlace()", "dgCall", "RoundTrip", "CancelRequest"))
+		patch.Forward("Transport", "$0.dgPlace()", "dgCall", "RoundTrip", "CancelRequest", "RegisterProtocol"))
 
 	// The other methods of these types only call the wrapped ones.
 	forward := func(typeName string, wrapped ...string) {

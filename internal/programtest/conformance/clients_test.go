@@ -51,6 +51,9 @@ func TestClients_WorkersStayRecoverable(t *testing.T) {
 		"open body": {"answer\n" + once, ranElsewhere},
 		"costly":    {"ends at home: true\n40 requests\n", ranElsewhere},
 		"map":       {once, returns + "ranges over a shared map"},
+		"deadline":  {once, returns + "ranges over a shared map"},
+		"reset":     {once, returns + "ranges over a shared map"},
+		"address":   {once, returns + "opened a socket"},
 		"helper":    {once, returns + "takes part in its requests"},
 		"pipe":      {once, returns + "takes part in its requests"},
 		"socket":    {once, returns + "opened a socket"},
@@ -87,4 +90,17 @@ func TestClients_OwnRequestsOfAMember(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each member sets up HTTP/2 for its own requests. If they did so at home, the second would log an error.
+func TestClients_OwnRequestsOfTwoMembers(t *testing.T) {
+	t.Parallel()
+	repeat(t, buildProbe(t, woven, "clients"), 1, func(r *run) {
+		r.Args, r.Processes, r.Spread, r.Survive = []string{"own servers"}, 3, []string{"main.visitOwnServer"}, launch.SurviveOff
+		r.execute()
+		r.wantExit(0)
+		if strings.Contains(r.stderr.String(), "HTTP/2") {
+			r.fatalf("a member has not set up HTTP/2")
+		}
+	})
 }

@@ -11,5 +11,5 @@ func (fd *netFD) dgNoteListener(isOpen bool) {
 	}
 }
 
-// dgBeforeDial lets a goroutine go home that must not become unrecoverable.
-func dgBeforeDial() { member.BeforeObstacle("opened a socket") }
+// dgBeforeSocket lets a goroutine go home that must not become unrecoverable.
+func dgBeforeSocket() { member.BeforeObstacle("opened a socket") }

@@ -46,7 +46,12 @@ func dgCall(owner uint32, f func()) {
 		copies.WarnOfOtherCopys("timer, which only that copy can stop or reset")
 		return
 	}
-	member.Call(owner, "use of a timer", f)
+
+	if owner == member.HomeIfElsewhere() {
+		member.CallHome("use of a timer", f)
+	} else {
+		member.Call(owner, "use of a timer", f)
+	}
 	member.NoteResetOfTimer()
 }
 

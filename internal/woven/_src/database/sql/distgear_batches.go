@@ -41,6 +41,7 @@ type dgBatch struct {
 	endsSet  bool
 	isClosed bool  // no further set follows; implies endsSet
 	err      error // implies isClosed
+	wasCut   bool  // err is no failure of the driver: the end of a context or of the transaction has closed the rows
 }
 
 func (b *dgBatch) isEmpty() bool { return b.rows == 0 && !b.hasRowAtHome && !b.endsSet }
@@ -205,7 +206,8 @@ func (r *dgReader) readAhead() {
 		if row.rows > 0 {
 			b.rows, b.packed, b.others = b.rows+1, append(b.packed, row.packed...), append(b.others, row.others...)
 		} else {
-			b.hasRowAtHome, b.endsSet, b.isClosed, b.err = row.hasRowAtHome, row.endsSet, row.isClosed, row.err
+			b.hasRowAtHome, b.endsSet, b.isClosed = row.hasRowAtHome, row.endsSet, row.isClosed
+			b.err, b.wasCut = row.err, row.wasCut
 		}
 		goesOn = row.rows > 0 && !r.mustStop && len(b.packed)+b.rows < dgBatchBytes && len(b.others) < dgBatchOthers
 		r.isReading = goesOn
@@ -219,7 +221,9 @@ func (r *dgReader) readRow(packer *dgPacker, dest []any) dgBatch {
 	if !r.rows.NextNative() {
 		_, errIfClosed := r.rows.ColumnsNative()
 		err := r.rows.ErrNative()
-		return dgBatch{endsSet: true, isClosed: errIfClosed != nil || err != nil, err: err}
+
+		// Package sql sets hitEOF if the driver has ended the rows, also by an error.
+		return dgBatch{endsSet: true, isClosed: errIfClosed != nil || err != nil, err: err, wasCut: err != nil && !r.rows.hitEOF}
 	}
 
 	// From Go 1.27 on, a driver may convert its values itself, and must see the program's destinations for that.
@@ -254,7 +258,11 @@ func (r *dgReader) nextSet() (first dgFirstRows, exists bool) {
 	return dgFirstRows{heading: r.describe(), batch: r.take(false)}, true
 }
 
-func (r *dgReader) close() error {
+// close returns the error of closing the rows, or else the one that has ended the reading ahead.
+func (r *dgReader) close() (wasCut bool, err error) {
 	dropped := r.stop()
-	return cmp.Or(r.rows.CloseNative(), dropped.err)
+	if err := r.rows.CloseNative(); err != nil {
+		return false, err
+	}
+	return dropped.wasCut, dropped.err
 }

@@ -221,16 +221,18 @@ func (c *dgCursor) close() error {
 	}
 
 	c.isClosed, c.err = true, c.batch.err
+	wasCut := c.batch.wasCut
 	if !c.batch.isClosed {
+		var cut bool
 		var err error
 		source := c.source
-		athome.Call(dgCallName, func() { err = source.reader.close() })
-		c.err = err
+		athome.Call(dgCallName, func() { cut, err = source.reader.close() })
+		wasCut, c.err = cut, err
 	}
 	c.row, c.batch = nil, dgBatch{}
 
-	// The end of the context has closed the rows, and that has not failed.
-	if errors.Is(c.err, context.Canceled) || errors.Is(c.err, context.DeadlineExceeded) {
+	// The kind of the error does not tell: a driver that a deadline has interrupted returns the context's too.
+	if wasCut {
 		return nil
 	}
 	return c.err

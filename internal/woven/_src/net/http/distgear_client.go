@@ -53,6 +53,15 @@ func (t *Transport) dgServesRepeats() bool {
 
 func dgCall(_ uint32, f func()) { athome.Call("use of an http.Transport", f) }
 
+// RegisterProtocol works at home. The setup of HTTP/2 bypasses it, since that belongs to the process which makes the request.
+func (t *Transport) RegisterProtocol(scheme string, rt RoundTripper) {
+	if place := t.dgPlace(); place != 0 {
+		dgCall(place, func() { t.RegisterProtocolNative(scheme, rt) })
+	} else {
+		t.RegisterProtocolNative(scheme, rt)
+	}
+}
+
 // dgOwnFor returns the transport with which a member makes a request by itself, or nil if home is to make it.
 func (t *Transport) dgOwnFor(req *Request) *Transport {
 	if t.dgIsChangedDefault() || t.dgServesRepeats() || dgIsForOwnListener(req) {

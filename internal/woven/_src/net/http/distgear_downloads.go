@@ -76,7 +76,8 @@ func (b *dgBody) Read(p []byte) (int, error) {
 
 	b.rest.bytes = nil // so that the chunk can be freed
 	if b.rest.trailer != nil {
-		b.response.Trailer, b.rest.trailer = b.rest.trailer.Clone(), nil
+		mergeSetHeader(&b.response.Trailer, b.rest.trailer.Clone()) // the program may have a copy of the response
+		b.rest.trailer = nil
 	}
 	return n, b.rest.err
 }

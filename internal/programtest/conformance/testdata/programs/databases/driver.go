@@ -103,8 +103,17 @@ type cell struct{ n int64 }
 
 func (r *rows) Columns() []string                     { return []string{"number", "bytes", "other"} }
 func (r *rows) ColumnTypeDatabaseTypeName(int) string { return "ANY" }
-func (r *rows) Close() error                          { return nil }
 func (r *rows) HasNextResultSet() bool                { return r.sets > 0 }
+
+// errInterrupted ends a statement that has returned its row, and whose deadline has come before its commit.
+var errInterrupted = fmt.Errorf("interrupted: %w", context.DeadlineExceeded)
+
+func (r *rows) Close() error {
+	if r.query == "interrupt" {
+		return errInterrupted
+	}
+	return nil
+}
 
 func (r *rows) NextResultSet() error {
 	if r.sets == 0 {
@@ -119,6 +128,8 @@ func (r *rows) Next(dest []driver.Value) error {
 	case r.next < r.count:
 	case r.query == "fail":
 		return &violation{22012}
+	case r.query == "interrupt":
+		return errInterrupted
 	default:
 		return io.EOF
 	}

@@ -128,6 +128,7 @@ func StartAtHome(f func()) { startAtHome(f) }
 
 // LeavesDeadlinesToHome reports whether home is to keep the timer of the caller's next context. With a timer of its own
 // the goroutine could take no checkpoint at its requests. Other goroutines keep theirs, since a shared context is slower.
+// The caller does not hold the lock, and may be at home afterwards.
 func LeavesDeadlinesToHome() (leaves bool) {
 	if !Survives() {
 		return false
@@ -137,7 +138,17 @@ func LeavesDeadlinesToHome() (leaves bool) {
 		// A goroutine that makes its own requests must not synchronise meanwhile, as it would with a shared context.
 		leaves = f.tether == "" && (f.mustSurvive() || t.site.callsHome || t.site.usesClient && !t.repeats())
 	})
-	return leaves
+	if !leaves {
+		return false
+	}
+
+	// Starting that timer is an effect, after which the trial before the request would come too late.
+	lock()
+	if needsTrialCheckpoint() {
+		checkpoint()
+	}
+	unlock()
+	return runtime.DGInMember()
 }
 
 // Repeats reports whether the caller is a goroutine of a member, and the setting repeat lists it.
