@@ -3,10 +3,12 @@
 package conformance
 
 import (
+	"math"
 	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // runJob runs a job of the probe jobs with the default placement. The probe ends only if that does what it should.
@@ -39,6 +41,38 @@ func TestJobs_HelpersStayWithTheirJob(t *testing.T) {
 		r.fatalf("a job was exposed")
 	}
 	r.wantStderr(`helpers .* at home, .* in members`)
+}
+
+// prepareSheets lets the workers travel for certain, and leaves their helpers to placement.
+func (r *run) prepareSheets(job string) {
+	r.Args, r.Processes, r.Spread = []string{job}, 3, []string{"main.fillSheets"}
+	r.Modes = append(r.Modes, protocol.ModeVerify, protocol.ModeSurvive)
+}
+
+// A job survives although its helpers add to shared memory, wherever the stream of its member ends.
+func TestJobs_SurviveWithTheWritesOfTheirHelpers(t *testing.T) {
+	repeatSized(t, buildProbe(t, woven, "jobs"), 2, 8, func(r *run) {
+		const victim = 2
+		calm := drawRun(t, r.Binary, r.seed, r.number)
+		calm.prepareSheets("sheets")
+		length := calm.executeUpTo(victim, math.MaxInt64)
+		calm.wantExit(0)
+
+		r.prepareSheets("sheets")
+		r.executeUpTo(victim, 1+r.random.Int64N(length+1))
+		r.wantExit(0)
+		r.wantStdout("done\n")
+	})
+}
+
+// What a helper has written reaches a goroutine at home that another helper lets go on.
+func TestJobs_AHelperPublishesTheWritesOfTheOthers(t *testing.T) {
+	repeatSized(t, buildProbe(t, woven, "jobs"), 2, 8, func(r *run) {
+		r.prepareSheets("sheets by way of a helper")
+		r.execute()
+		r.wantExit(0)
+		r.wantStdout("done\n")
+	})
 }
 
 func TestJobs_WorkIsCPUTime(t *testing.T) {

@@ -17,6 +17,9 @@ type DGTask struct {
 	// Relatives is the number of goroutines and timers in its family, with itself. It is nil if Seen is.
 	Relatives *int
 
+	// Joint is set by JoinsStep. It belongs to the family too, and is nil if Seen is.
+	Joint *atomic.Bool
+
 	// AtRawCall is set if the next system call is one that RawCalls has counted: see DGTakeRawCall.
 	AtRawCall bool
 	RawCalls  *atomic.Int32

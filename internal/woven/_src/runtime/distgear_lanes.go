@@ -95,7 +95,7 @@ func (gp *g) dgMayClaim(card uint32) bool {
 			may = false
 		}
 		for m := dgMarksOn(address); m != nil; m = m.onTwin {
-			for i := 0; i < words && m.writer.ptr() != gp && !m.isExact(); i++ {
+			for i := 0; i < words && m.writer.ptr() != gp && !m.isExact() && !gp.dgHasInherited(m); i++ {
 				may = may && m.bytes[i] == 0
 			}
 		}

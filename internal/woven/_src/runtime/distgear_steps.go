@@ -51,6 +51,7 @@ type dgMarks struct {
 	card               uintptr // its address
 	writer             guintptr
 	origin             uintptr
+	isInherited        bool // a relative of the writer has made them, and has ended
 	nextOfStep, onTwin *dgMarks
 }
 
@@ -199,7 +200,7 @@ func (gp *g) dgMarksLocked(card, origin uintptr) *dgMarks {
 	dgUseTwin(card)
 	step, header := &gp.dg.step, dgHeaderOf(*dgTwinNumber(card))
 	m := header.marks
-	for m != nil && (m.writer.ptr() != gp || m.origin != origin) {
+	for m != nil && (m.writer.ptr() != gp || m.origin != origin || m.isInherited) {
 		m = m.onTwin
 	}
 
@@ -209,7 +210,7 @@ func (gp *g) dgMarksLocked(card, origin uintptr) *dgMarks {
 		} else {
 			m = (*dgMarks)(persistentalloc(unsafe.Sizeof(*m), 8, &memstats.other_sys))
 		}
-		m.bytes, m.card, m.origin = DGMask{}, card, origin
+		m.bytes, m.card, m.origin, m.isInherited = DGMask{}, card, origin, false
 		m.writer.set(gp)
 		step.marked++
 		m.nextOfStep, step.marks = step.marks, m
@@ -356,7 +357,7 @@ func DGEndStepOutsideSection() {
 //go:noinline
 func dgFinishStep(maySplit bool) {
 	gp := getg()
-	if !gp.dg.step.open || gp.dg.task.KeepsStep() || !dgCanBlock() {
+	if !gp.dg.step.open || gp.dg.task.KeepsStep() || !dgCanBlock() || gp.dg.task.JoinsStep() {
 		return
 	}
 	if gp.dgIsInTurn() {

@@ -68,31 +68,14 @@ var relativesShare = pacer.Share{Parts: 200, Burst: 2000 * millisecond}
 // awaitRelatives begins an operation that may take a checkpoint, and may release the lock. A helper that has given
 // its answer needs a moment more to end. If that cost the checkpoint, a worker would be exposed for its next task.
 func awaitRelatives() {
-	prepareEndOfBurst()
-	if t := currentTask(); runtime.DGCheckpoints && t != nil {
-		t.awaitRelatives(&t.site.awaitsRelativesFrom)
-	}
-}
-
-// keepsStepAfterAll precedes the end of a step at what may be a private synchronisation, and may release the lock. It
-// reports whether the goroutine's last relatives have ended meanwhile, so that the step can last until a checkpoint.
-func keepsStepAfterAll() bool {
-	t := currentTask()
-	if !runtime.DGCheckpoints || t == nil || t.Seen.Load() {
-		return false
-	}
-
-	// These waits fail more often, and must not use up the time of those before a checkpoint.
-	t.awaitRelatives(&t.site.awaitsForStepFrom)
-	return t.KeepsStep()
-}
-
-// awaitRelatives does nothing before the time notBefore, and sets that.
-func (t *task) awaitRelatives(notBefore *int64) {
 	const freeYields = 2
 
-	f := t.family
-	if panics, _ := runtime.DGPanicking(); panics || !t.first || f.live == 1 || f.tether != "" || runtime.DGNow() < *notBefore {
+	t := currentTask()
+	if !runtime.DGCheckpoints || t == nil || !t.first {
+		return
+	}
+	f, s := t.family, t.site
+	if panics, _ := runtime.DGPanicking(); panics || f.live == 1 || f.tether != "" || runtime.DGNow() < s.awaitsRelativesFrom {
 		return
 	}
 
@@ -106,7 +89,7 @@ func (t *task) awaitRelatives(notBefore *int64) {
 	// A wait that succeeds within the first yields is free. Any other counts for at most soon, since the processor
 	// has spent the rest on other goroutines.
 	if now := runtime.DGNow(); f.live > 1 || yields > freeYields {
-		*notBefore = relativesShare.Next(*notBefore, now, min(now-began, soon))
+		s.awaitsRelativesFrom = relativesShare.Next(s.awaitsRelativesFrom, now, min(now-began, soon))
 	}
 }
 

@@ -27,6 +27,8 @@ type family struct {
 	reported  bool // as seen, to the hub
 	confirmed bool // the hub has that report
 
+	isJoint atomic.Bool // one of its goroutines may depend on the open step of another: see joint_steps.go
+
 	why    string // it is seen, if that is known
 	tether string // unless empty, why it can take no checkpoint
 

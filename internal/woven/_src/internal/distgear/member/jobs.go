@@ -6,7 +6,10 @@ package member
 // To judge each go statement alone does not work. A library that divides one picture among GOMAXPROCS goroutines
 // would send each job's picture through the hub, to processes that are only between two jobs of their own.
 
-import "internal/distgear/lite"
+import (
+	"internal/distgear/lite"
+	"runtime"
+)
 
 // mostFollowed bounds the running helpers of a job whose work so far counts for it. The others count when they end.
 const mostFollowed = 64
@@ -47,7 +50,13 @@ func (t *task) joinJob(parent *task) {
 // staysWithJob reports whether the task is a helper that starts here without being weighed. It is weighed only if
 // some process has no work, and the job's siblings cannot go there.
 func (t *task) staysWithJob() bool {
-	return t.job != nil && (len(moves.Vacant()) == 0 || t.job.site.CanFillProcesses() || t.job.site.waitsForCommands())
+	if t.job == nil {
+		return false
+	}
+
+	// The departure of a relative would expose the job until all its helpers have ended.
+	isRelative := runtime.DGCheckpoints && !t.first
+	return isRelative || len(moves.Vacant()) == 0 || t.job.site.CanFillProcesses()
 }
 
 // beginHelping precedes the start of the task in this process.

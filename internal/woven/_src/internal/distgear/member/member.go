@@ -76,6 +76,7 @@
 // Survival:
 //
 //   - families.go, timers.go, effects.go: what would be lost with a member; its timers; effects outside the program
+//   - joint_steps.go: keeping the writes of a job's helpers for the job's checkpoint
 //   - untracked.go: the effects of finalizers, and of other goroutines without a family
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
 //   - bursts.go, haste.go: many small operations with one checkpoint; when a goroutine makes such a burst

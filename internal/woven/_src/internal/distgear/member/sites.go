@@ -41,7 +41,7 @@ type site struct {
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach
 	privateFiles    bool   // no sibling can reach the files of its probes
 
-	awaitsRelativesFrom, awaitsForStepFrom int64 // the times before which awaitRelatives and keepsStepAfterAll do not wait
+	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
 
 	isRecursive bool  // one of its goroutines has executed it
 	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site

@@ -43,10 +43,8 @@ type mapsOfStep struct{ maps []*sharedMap }
 // FinishStep ends the step of a goroutine that does not hold the lock.
 func (upperHalf) FinishStep() {
 	lock()
-	if !keepsStepAfterAll() {
-		finishStep()
-		keepPaceWithHub()
-	}
+	finishStep()
+	keepPaceWithHub()
 	unlock()
 }
 
@@ -64,10 +62,10 @@ func keepPaceWithHub() {
 	}
 }
 
-// finishStep moves the calling goroutine's step, if it has one, into the draft. If the step has a burst, it may release
-// the lock first: see finishBurst.
+// finishStep moves the calling goroutine's step, if it has one, into the draft, together with the steps that are joint
+// with it. If the step has a burst, it may release the lock first: see finishBurst.
 func finishStep() {
-	if !runtime.DGStepIsOpen() {
+	if !runtime.DGStepIsOpen() && !mayDependOnRelatives() {
 		return
 	}
 	assertLockHeld()
@@ -92,9 +90,19 @@ func finishStep() {
 	latestChange.object = 0
 	changes, cost := latestChange.count, costOfTable()
 	sweeps := runtime.DGTakeStep(encodeMarked)
+	relatives := takeJointSteps()
+	for _, t := range relatives {
+		t.VisitStep(encodeMarked) // its marks stay, since it may be running
+		sweeps = sweeps || t.Sweeps()
+	}
 	exposeSweepers(changes)
 	if changed != nil {
 		changed.encode()
+	}
+	for _, t := range relatives {
+		if theirs := (*mapsOfStep)(*t.MapsOfStep()); theirs != nil {
+			theirs.encode()
+		}
 	}
 	if runtime.DGCheckpoints && before > 0 { // without steps, a commit would have each byte only once
 		charge(placement.CostOfSending(int64(max(len(draft.memory)+len(draft.maps)-encoded, 0))))

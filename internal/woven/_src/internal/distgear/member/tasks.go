@@ -70,7 +70,9 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 
 	// A goroutine that joins the family must see the writes of this step. They may all have gone to private neighbours
 	// of shared objects, and a checkpoint would have all the data of a job that is about to start its helpers.
-	if runtime.DGStepIsOpen() {
+	hasWrites := runtime.DGStepIsOpen() || mayDependOnRelatives()
+	keepsWrites := hasWrites && keepsStepAtGo()
+	if hasWrites && !keepsWrites {
 		finishStep()
 		checkpointIfExposed()
 	}
@@ -103,6 +105,9 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	}
 	t.place()
 
+	if keepsWrites && running != t {
+		finishStep()
+	}
 	checkpointIfExposed()
 	return true
 }
@@ -114,7 +119,7 @@ func checkpointIfExposed() {
 }
 
 func (t *task) joinFamily(f *family) {
-	t.family, t.Seen, t.Relatives = f, &f.seen, &f.live
+	t.family, t.Seen, t.Joint, t.Relatives = f, &f.seen, &f.isJoint, &f.live
 	f.live++
 }
 
@@ -183,7 +188,9 @@ func (upperHalf) Finished(finished *runtime.DGTask) {
 	t := (*task)(unsafe.Pointer(finished))
 	if !t.done {
 		lock()
-		finishStep()
+		if !t.leavesStepToJob() {
+			finishStep()
+		}
 		t.end()
 		unlock()
 	}
