@@ -27,6 +27,21 @@ func TestClients_ArePlacedByTheirWork(t *testing.T) {
 	}
 }
 
+// Home opens every database, so a goroutine that means a file of its own machine must be at home too.
+func TestClients_ADatabaseInALocalFolder(t *testing.T) {
+	for source, atHome := range map[string]string{
+		"file:scratch/jobs.db?mode=rw": "true",
+		"jobs.db":                      "false",
+		"postgres://db/scratch":        "false",
+	} {
+		r := newApartRun(t, buildProbe(t, woven, "clients"), "database", source)
+		r.Local = []string{"scratch"}
+		r.execute()
+		r.wantExit(0)
+		r.wantStdout("at home: " + atHome + "\n")
+	}
+}
+
 func TestClients_RunningWorkersMove(t *testing.T) {
 	repeat(t, buildProbe(t, woven, "clients"), 1, func(r *run) {
 		r.Args, r.Processes, r.Spread, r.Env = []string{"joins"}, 1, nil, []string{"GOMAXPROCS=1"}

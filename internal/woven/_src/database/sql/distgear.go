@@ -10,6 +10,7 @@ import (
 	"internal/athome"
 	"internal/distgear/member"
 	"runtime"
+	"strings"
 )
 
 const dgCallName = "use of a database"
@@ -21,8 +22,26 @@ func dgCall(_ uint32, f func()) { athome.Call(dgCallName, f) }
 
 // Open opens a database at home.
 func Open(driverName, dataSourceName string) (db *DB, err error) {
+	// Home would look for the file on its own machine, and perhaps create an empty one.
+	if runtime.DGInMember() && dgNamesLocalFile(dataSourceName) {
+		member.RequireHome("a database in a local folder")
+	}
+
 	athome.Call(dgCallName, func() { db, err = OpenNative(driverName, dataSourceName) })
 	return db, err
+}
+
+// dgNamesLocalFile reports whether a data source looks like the path of a file in a local folder. Those of servers have a
+// scheme, a user or pairs of keys and values.
+func dgNamesLocalFile(source string) bool {
+	path, _, _ := strings.Cut(source, "?")
+	path, isFile := strings.CutPrefix(path, "file:")
+	if !member.HasLocalFolders || path == "" || path == ":memory:" || !isFile && strings.ContainsAny(path, ":@=") {
+		return false
+	}
+
+	name, _ := member.Locate("", path)
+	return member.IsInLocalFolder(name)
 }
 
 // OpenDB opens a database at home.
