@@ -331,6 +331,11 @@ func (d *dgDescriptor) renewView() *dgView {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
+	// What one file holds may tell the program that another has changed.
+	if DGStampOfStatus(&view.status) != DGStampOfStatus(&d.view.status) && member.AddNews() == view.news+1 {
+		view.news++
+	}
 	d.view = view
 	return view
 }
