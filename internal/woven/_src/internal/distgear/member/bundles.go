@@ -109,9 +109,14 @@ func (t *token) acquireRuling(access runtime.DGAccess) *token {
 	// A loop around one lock must not pay for the clock.
 	maySweep := useOf(access) == locking && !runtime.DGIsCopy && t.ownKinship().used > 1
 	sweeps := maySweep && access == runtime.DGTake && t.noteLock()
+
+	var contested *tokenInBursts
 	for {
 		ruling := t.ruling()
 		if !ruling.admits(access) {
+			contested.countContender(-1)
+			contested = ruling.inBursts
+			contested.countContender(1)
 			ruling.awaitBursts(access)
 			continue
 		}
@@ -135,6 +140,7 @@ func (t *token) acquireRuling(access runtime.DGAccess) *token {
 			if maySweep {
 				bundles.used = t
 			}
+			contested.countContender(-1)
 			return ruling
 		}
 	}

@@ -96,6 +96,10 @@ type tokenInBursts struct {
 	kept   int       // how many of them are
 	rivals []*uint32 // the semaphores of the goroutines here that wait for them
 	woken  int       // the rivals that were woken, and have not run yet
+
+	// contenders counts the goroutines that have been rivals, until they make their operations. One may have to fetch the
+	// token next, and must not find new bursts then.
+	contenders int
 }
 
 // A burstBook has the bursts of a member.
@@ -157,7 +161,7 @@ func (t *token) useBy(b *burst) *burstUse {
 func (t *token) isInBursts() bool { return t.inBursts != nil && len(t.inBursts.uses) > 0 }
 func (t *token) isKept() bool     { return t.inBursts != nil && t.inBursts.kept > 0 }
 func (t *token) hasRivals() bool {
-	return t.inBursts != nil && len(t.inBursts.rivals)+t.inBursts.woken > 0
+	return t.inBursts != nil && t.inBursts.contenders > 0
 }
 
 // hasOpenAdditions reports whether the word has additions that no commit may carry yet.
@@ -197,6 +201,13 @@ func (t *token) awaitBursts(access runtime.DGAccess) {
 	// Goroutines that could have run side by side take turns, which is a cost of checkpoints.
 	if runtime.DGProcessors() > 1 {
 		charge(min(runtime.DGNow()-began, turn))
+	}
+}
+
+// countContender does nothing for nil.
+func (in *tokenInBursts) countContender(delta int) {
+	if in != nil {
+		in.contenders += delta
 	}
 }
 
@@ -264,7 +275,7 @@ func planOperation(word unsafe.Pointer, access runtime.DGAccess) (mayJoin, mustE
 	}
 
 	// The token may leave while the burst gathers the others.
-	if !b.isOpen || !t.isReadyFor(access) {
+	if !b.isOpen || !t.isReadyFor(access) || b.wouldKeepOverdue(now) {
 		return mayJoin, true
 	}
 	b.gatherRights()
@@ -279,11 +290,25 @@ func planOperation(word unsafe.Pointer, access runtime.DGAccess) (mayJoin, mustE
 		if ruling.hasRivals() {
 			b.hurry(b.beganAt + tenure.TurnOfBurst(b.cost))
 		}
+		if ruling.hasRivals() && ruling.useBy(b) == nil {
+			mayJoin = false // see wouldKeepOverdue
+		}
 	}
 
 	// A change ends the step by itself, and so needs only one checkpoint.
 	mayJoin = mayJoin && !b.isOver(now)
 	return mayJoin, !mayJoin && use == loading
+}
+
+// wouldKeepOverdue reports whether another process has waited long enough for a counter that the burst does not keep yet.
+// The bursts of several goroutines could otherwise overlap, and keep it for ever.
+func (b *burst) wouldKeepOverdue(now int64) bool {
+	for i := 0; !b.keepsAll && i < len(b.uses); i++ {
+		if t := b.uses[i].token; t.recall != 0 && now >= t.turnEnds(b.cost) {
+			return true
+		}
+	}
+	return false
 }
 
 // isReadyFor reports whether an operation would neither wait nor find its mutex locked.
