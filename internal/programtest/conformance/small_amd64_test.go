@@ -78,6 +78,29 @@ func TestSmall_ALossAmidABurst(t *testing.T) {
 	}
 }
 
+// No loss takes back a file that another goroutine has used. The program must not go on as if it had.
+func TestSmall_AUsedFileIsNotTakenBack(t *testing.T) {
+	t.Parallel()
+	for _, use := range []string{"open", "rename"} {
+		t.Run(use, func(t *testing.T) {
+			r := newSmallRun(t, "used file", use)
+			r.execute()
+			r.wantExit(protocol.ExitFatal)
+			r.wantStderr("it has created the file .*picture, which something else has used since")
+		})
+	}
+}
+
+// Neither a new file nor the writes to it keep a job from starting again at home.
+func TestSmall_AJobStartsAgainWithItsFile(t *testing.T) {
+	t.Parallel()
+	r := newSmallRun(t, "sent home", "")
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("2000\nin a member\n")
+	r.wantStderr("it uses the descriptor of a file")
+}
+
 // A write that travels behind may fail at home. The program then does not exit with 0, and gets the error if it asks.
 func TestSmall_ALostWriteIsReported(t *testing.T) {
 	t.Parallel()

@@ -10,7 +10,7 @@ import (
 )
 
 func init() {
-	member.CreateDescriptor, member.WrapDescriptor, member.RemoveIfEmpty = dgCreateDescriptor, dgWrapDescriptor, dgRemoveIfEmpty
+	member.CreateDescriptor, member.WrapDescriptor, member.RemoveIfUnused = dgCreateDescriptor, dgWrapDescriptor, dgRemoveIfUnused
 	poll.DGNameOf = func(fd *poll.FD) string { return (*file)(unsafe.Pointer(fd)).name }
 }
 
@@ -42,9 +42,39 @@ func dgWrapDescriptor(descriptor int, name string, flag int) (file, fd unsafe.Po
 	return unsafe.Pointer(f), unsafe.Pointer(&f.pfd)
 }
 
-func dgRemoveIfEmpty(path string, id member.FileID) {
+// dgRemoveIfUnused takes one descriptor for that of the file's creator. Whoever has another would go on with a file that
+// has no name.
+func dgRemoveIfUnused(path string, id member.FileID) (isGone bool) {
+	descriptors := dgCountDescriptors(id)
+
 	var status syscall.Stat_t
-	if syscall.Lstat(path, &status) == nil && status.Size == 0 && id == (member.FileID{Device: status.Dev, Inode: status.Ino}) {
-		syscall.Unlink(path)
+	if syscall.Lstat(path, &status) != nil || id != (member.FileID{Device: status.Dev, Inode: status.Ino}) {
+		return descriptors == 0 // it was removed, and not renamed
+	}
+	return descriptors <= 1 && status.Size == 0 && status.Nlink == 1 && syscall.Unlink(path) == nil
+}
+
+// dgCountDescriptors returns how often this process has a file open, or 0 if the file has no name any more.
+func dgCountDescriptors(id member.FileID) (count int) {
+	const folder = "/proc/self/fd/"
+	listing, err := syscall.Open(folder, O_RDONLY|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return 0
+	}
+	defer syscall.Close(listing)
+
+	for entries := make([]byte, 4096); ; {
+		n, _ := syscall.ReadDirent(listing, entries)
+		if n <= 0 {
+			return count
+		}
+
+		_, _, names := syscall.ParseDirent(entries[:n], -1, nil)
+		for _, name := range names {
+			var status syscall.Stat_t
+			if syscall.Stat(folder+name, &status) == nil && status.Nlink > 0 && id == (member.FileID{Device: status.Dev, Inode: status.Ino}) {
+				count++
+			}
+		}
 	}
 }

@@ -295,9 +295,9 @@ func planOperation(word unsafe.Pointer, access runtime.DGAccess) (mayJoin, mustE
 		}
 	}
 
-	// A change ends the step by itself, and so needs only one checkpoint.
+	// A change ends the step by itself, and so needs only one checkpoint. During a pause it ends none.
 	mayJoin = mayJoin && !b.isOver(now)
-	return mayJoin, !mayJoin && use == loading
+	return mayJoin, !mayJoin && (use == loading || !runtime.DGSteps)
 }
 
 // wouldKeepOverdue reports whether another process has waited long enough for a counter that the burst does not keep yet.

@@ -4,7 +4,8 @@ package member
 //
 // Home creates the file tentatively. The commit with the family's next checkpoint, or with its end, tells home to keep it.
 // If the member is lost before, home removes the file again, and the goroutine creates it anew where it resumes. Only
-// a file that did not exist is created in this way, since nothing else could be undone.
+// a file that did not exist is created in this way, since nothing else could be undone. Neither can the creation of one
+// that something else has used meanwhile, so that loss ends the program.
 
 import (
 	"internal/distgear/lite"
@@ -21,8 +22,8 @@ var (
 	// WrapDescriptor returns the *os.File for that descriptor, and its poll.FD.
 	WrapDescriptor func(descriptor int, name string, flags int) (file, fd unsafe.Pointer)
 
-	// RemoveIfEmpty removes that file, unless the program has used it since. The caller holds the lock.
-	RemoveIfEmpty func(path string, id FileID)
+	// RemoveIfUnused removes that file, unless something has opened, written or moved it since. The caller holds the lock.
+	RemoveIfUnused func(path string, id FileID) (isGone bool)
 )
 
 // A tentativeFile is home's record of a file that no checkpoint covers yet.
@@ -57,7 +58,9 @@ func CreateTentatively(name string, flags int, mode uint32) (file unsafe.Pointer
 	lock()
 	defer unlock()
 	awaitRelatives()
-	if path == "" || !mayKeepStep() || !isHeavy() {
+
+	// A goroutine that repeats its effects can have a child process fill the file, and still be taken back.
+	if path == "" || !mayKeepStep() || currentTask().repeats() || !isHeavy() {
 		return nil
 	}
 	return creations.askHome(path, name, flags, mode)
@@ -146,8 +149,44 @@ func (f *family) keepCreatedFiles() {
 func (book *creationBook) undoAllOf(member uint32) {
 	for number, file := range book.tentative {
 		if file.member == member {
-			RemoveIfEmpty(file.path, file.id)
-			delete(book.tentative, number)
+			book.undo(number)
 		}
 	}
+}
+
+func (book *creationBook) undo(number uint64) {
+	file := book.tentative[number]
+	delete(book.tentative, number)
+	if !RemoveIfUnused(file.path, file.id) {
+		fail("a goroutine of " + describeProcess(file.member) + " cannot go on from its checkpoint: it has created the file " + file.path +
+			", which something else has used since; keep that goroutine at home, with -home")
+	}
+}
+
+// takesBackFiles is canStartAgain for a goroutine that is to start again at home. It then creates its tentative files
+// anew, and makes the writes of its burst anew, so those are no obstacle. If it reports true, the caller must send it there.
+func (t *task) takesBackFiles() (canStartAgain bool) {
+	var writes unsentWrites
+	if b := currentBurst(); b != nil {
+		b.gatherRights() // no recall of a file must be answered while its writes are in no burst
+		writes, b.writes = b.writes, writes
+	}
+	f := t.family
+	created := f.created
+	f.created = nil
+
+	if canStartAgain = t.canStartAgain(); canStartAgain {
+		for _, number := range created {
+			beginNote(ofWrites, writesUndo).Uint(number)
+			endNoteTo(&draft.output, protocol.Home)
+		}
+	} else {
+		f.created = created
+		for _, w := range writes.list {
+			f.expose("")
+			behind.encode(w)
+		}
+	}
+	behind.answerRecalls()
+	return canStartAgain
 }

@@ -47,34 +47,42 @@ var openResources = map[int]*resource{}
 func withFamily(f func(*task, *family)) {
 	if Tracked() {
 		lock()
-		if MayLackWrites.Load() {
-			awaitWrites(true)
-		}
 		t := currentTask()
 		f(t, t.family)
 		unlock()
 	}
 }
 
+// announceEffect is withFamily before a deed that may reveal what the caller has written to files. A mere question must
+// not wait for those writes, since the end of their burst would expose the family.
+func announceEffect(f func(*task, *family)) {
+	withFamily(func(t *task, caller *family) {
+		if MayLackWrites.Load() {
+			awaitWrites(true)
+		}
+		f(t, caller)
+	})
+}
+
 // Effect precedes what a goroutine does outside the program, with no synchronisation in between. The deed
 // continues "it has". Effect returns once the hub knows that the goroutine must not go on from an earlier point.
 func Effect(deed string) {
 	finalizerEffect(deed)
-	withFamily(func(t *task, _ *family) { t.exposeUnlessRepeated(deed) })
+	announceEffect(func(t *task, _ *family) { t.exposeUnlessRepeated(deed) })
 }
 
 // FileEffect is Effect for a change of home's files, which the setting repeat does not waive. A member that is
 // cut off may run on, and would overwrite what its goroutine has since written elsewhere.
 func FileEffect(deed string) {
 	untrackedFileEffect(deed)
-	withFamily(func(_ *task, f *family) { f.exposeAtHub(deed) })
+	announceEffect(func(_ *task, f *family) { f.exposeAtHub(deed) })
 }
 
 // BeginEffect is Effect for a function that may synchronise first, or that leaves the effect to a goroutine of the
 // standard library. The family takes no checkpoint until EndEffect.
 func BeginEffect(deed string) {
 	finalizerEffect(deed)
-	withFamily(func(t *task, f *family) {
+	announceEffect(func(t *task, f *family) {
 		f.underWay++
 		t.exposeUnlessRepeated(deed)
 	})
@@ -88,7 +96,7 @@ func EndEffect() {
 // LastingEffect is Effect for a deed whose consequences are not followed. The family takes no more checkpoints.
 func LastingEffect(deed string) {
 	finalizerEffect(deed)
-	withFamily(func(t *task, f *family) {
+	announceEffect(func(t *task, f *family) {
 		if f.tether == "" {
 			f.tether = describeDeed(deed)
 		}
@@ -100,7 +108,7 @@ func LastingEffect(deed string) {
 func (upperHalf) Effect() {
 	const deed = "made a raw system call"
 	finalizerEffect(deed)
-	withFamily(func(t *task, f *family) {
+	announceEffect(func(t *task, f *family) {
 		t.exposeUnlessRepeated(deed)
 
 		// A wrapper with the signature of syscall.Syscall announces one call twice.
@@ -211,7 +219,7 @@ func Pin(descriptor int) {
 // UseDescriptor is Effect for a descriptor of this process, which any goroutine may have opened.
 func UseDescriptor(descriptor int) {
 	finalizerEffect("used a file or socket")
-	withFamily(func(t *task, f *family) {
+	announceEffect(func(t *task, f *family) {
 		r := openResources[descriptor]
 		if r == nil {
 			r = &resource{what: "a file or socket"}

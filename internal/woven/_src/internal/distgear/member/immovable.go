@@ -197,7 +197,7 @@ func refuseStandIn(channel unsafe.Pointer) {
 // program ends.
 func misplaced(owner uint32, what string) {
 	t := currentTask()
-	if t != nil && t.canStartAgain() && lite.Contains(peers.ready, owner) {
+	if t != nil && lite.Contains(peers.ready, owner) && (owner == protocol.Home && t.takesBackFiles() || t.canStartAgain()) {
 		t.site.keepAtHome("it uses " + what)
 		t.startAgainIn(owner)
 	}

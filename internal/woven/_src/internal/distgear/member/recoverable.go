@@ -180,7 +180,7 @@ func needsTrialCheckpoint() bool {
 
 // startAgainIfRefused follows a checkpoint that has failed. It does not return if the goroutine starts again at home.
 func (f *family) startAgainIfRefused() {
-	if t := currentTask(); f.mustSurvive() && t.canStartAgain() {
+	if t := currentTask(); f.mustSurvive() && t.takesBackFiles() {
 		f.keepAtHomeBecause(f.why)
 		t.startAgainIn(protocol.Home)
 	}

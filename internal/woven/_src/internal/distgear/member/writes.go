@@ -50,6 +50,7 @@ const (
 	writesCreate               // see creations.go
 	writesCreated
 	writesKeep
+	writesUndo
 )
 
 // These are set by packages internal/poll and os, and run at home.
@@ -157,6 +158,7 @@ func WriteBehind(fd unsafe.Pointer, bytes []byte, offset int64, isOwn bool) (isT
 
 	lock()
 	if currentBurst() == nil {
+		behind.keepPace()
 		awaitRelatives()
 	}
 
@@ -190,7 +192,6 @@ func writeWithCheckpoint(fd unsafe.Pointer, bytes []byte, offset int64) bool {
 	if runtime.DGCheckpoints {
 		checkpoint()
 	}
-	behind.keepPace()
 	return true
 }
 
@@ -435,6 +436,8 @@ func applyWrites(from uint32, r *protocol.Reader) {
 		creations.applyAnswer(r)
 	case writesKeep:
 		delete(creations.tentative, r.Uint())
+	case writesUndo:
+		creations.undo(r.Uint())
 	}
 }
 
