@@ -75,6 +75,16 @@ func TestJobs_AHelperPublishesTheWritesOfTheOthers(t *testing.T) {
 	})
 }
 
+// The step of a helper that waits does not hide what its job writes to the same memory later.
+func TestJobs_AJobOverwritesWhatItsHelperHasWritten(t *testing.T) {
+	repeatSized(t, buildProbe(t, woven, "jobs"), 2, 8, func(r *run) {
+		r.prepareSheets("sheets after a helper")
+		r.execute()
+		r.wantExit(0)
+		r.wantStdout("done\n")
+	})
+}
+
 func TestJobs_WorkIsCPUTime(t *testing.T) {
 	runJob(t, "sleep", 2).wantStderr(`work +([\d.]+ [nµ]s|\d(\.\d)? ms) at home`)
 }

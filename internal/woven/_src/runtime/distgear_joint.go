@@ -32,6 +32,14 @@ func (t *DGTask) VisitStep(visit func(card uintptr, bytes *DGMask, origin uintpt
 	for m := newest; m != nil; m = m.nextOfStep {
 		dgVisitedMask = m.bytes
 		visit(m.card, &dgVisitedMask, m.origin)
+
+		// Others may write these bytes from now on. Exact marks would hide those writes from the step that owns the card,
+		// and would pass them off as this step's.
+		if m.isExact() {
+			lock(&dgHotLock)
+			m.origin = DGVague
+			unlock(&dgHotLock)
+		}
 	}
 }
 

@@ -357,7 +357,9 @@ func DGEndStepOutsideSection() {
 //go:noinline
 func dgFinishStep(maySplit bool) {
 	gp := getg()
-	if !gp.dg.step.open || gp.dg.task.KeepsStep() || !dgCanBlock() || gp.dg.task.JoinsStep() {
+
+	// The last relative may end between the two questions, and then the second keeps the step.
+	if !gp.dg.step.open || !dgCanBlock() || gp.dg.task.JoinsStep() || gp.dg.task.KeepsStep() {
 		return
 	}
 	if gp.dgIsInTurn() {

@@ -70,6 +70,7 @@ var relativesShare = pacer.Share{Parts: 200, Burst: 2000 * millisecond}
 func awaitRelatives() {
 	const freeYields = 2
 
+	prepareEndOfBurst()
 	t := currentTask()
 	if !runtime.DGCheckpoints || t == nil || !t.first {
 		return
