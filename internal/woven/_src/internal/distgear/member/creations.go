@@ -31,6 +31,7 @@ type tentativeFile struct {
 	member uint32
 	path   string
 	id     FileID
+	place  string // of the go statement whose goroutine has asked
 }
 
 // An awaitedFile is a member's record of a request.
@@ -79,6 +80,7 @@ func (book *creationBook) askHome(path, name string, flags int, mode uint32) (fi
 	w.Text(name)
 	w.Uint(uint64(flags))
 	w.Uint(uint64(mode))
+	w.Text(currentTask().site.place)
 	endNoteTo(&draft.output, protocol.Home)
 	wake(protocol.Home)
 	commitNow()
@@ -95,13 +97,14 @@ func (book *creationBook) askHome(path, name string, flags int, mode uint32) (fi
 // serve creates the file on the link's goroutine, so that the news of the member's loss finds it.
 func (book *creationBook) serve(member uint32, r *protocol.Reader) {
 	number, path, name, flags, mode := r.Uint(), r.Text(), r.Text(), int(r.Uint()), uint32(r.Uint())
+	place := r.Text()
 	descriptor, id := CreateDescriptor(path, flags, mode)
 	if descriptor < 0 {
 		answerCreation(member, number, nil)
 		return
 	}
 
-	book.tentative[number] = tentativeFile{member, path, id}
+	book.tentative[number] = tentativeFile{member, path, id, place}
 	go func() {
 		file, fd := WrapDescriptor(descriptor, name, flags)
 		lock()
@@ -159,7 +162,7 @@ func (book *creationBook) undo(number uint64) {
 	delete(book.tentative, number)
 	if !RemoveIfUnused(file.path, file.id) {
 		fail("a goroutine of " + describeProcess(file.member) + " cannot go on from its checkpoint: it has created the file " + file.path +
-			", which something else has used since; keep that goroutine at home, with -home")
+			", which something else has used since; keep this goroutine at home, with -home " + file.place)
 	}
 }
 

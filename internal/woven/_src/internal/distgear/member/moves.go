@@ -4,6 +4,7 @@ package member
 
 import (
 	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"internal/stringslite"
@@ -131,6 +132,16 @@ func announceVacancy(now int64) {
 	w.Uint(uint64(self))
 	w.Bool(moves.vacancy.HasBegun())
 
+	// If a pool's workers here wait for jobs, more of them would only wait too.
+	for key, s := range sites {
+		if s.Live >= runtime.DGProcessors() {
+			w.Bool(true)
+			w.Uint(uint64(key.pc))
+			w.Uint(uint64(key.code))
+		}
+	}
+	w.Bool(false)
+
 	// A whole commit would send memory that is yet to be written again.
 	var records protocol.Writer
 	endNoteToAll(&records)
@@ -138,7 +149,17 @@ func announceVacancy(now int64) {
 }
 
 func applyVacancy(r *protocol.Reader) {
-	if process, hasBegun := uint32(r.Uint()), r.Bool(); hasBegun {
+	process, hasBegun := uint32(r.Uint()), r.Bool()
+	for _, s := range sites {
+		s.fullIn = lite.Without(s.fullIn, process)
+	}
+	for r.Bool() {
+		if s := sites[siteKey{uintptr(r.Uint()), uintptr(r.Uint())}]; s != nil {
+			s.fullIn = append(s.fullIn, process)
+		}
+	}
+
+	if hasBegun {
 		moves.NoteVacancy(process)
 		moves.LookSoon()
 	} else {
@@ -146,7 +167,8 @@ func applyVacancy(r *protocol.Reader) {
 	}
 }
 
-// restartVacancy follows an event at which the other processes forget that this one is vacant.
+// restartVacancy follows an event at which the other processes forget that this one is vacant, or after which it has
+// to tell them anew.
 func restartVacancy() { moves.vacancy = placement.Vacancy{} }
 
 // offerRunning decides how many running goroutines the vacant processes are to get.
@@ -155,6 +177,9 @@ func offerRunning(m moment) {
 		takers := moves.Vacant()
 		if s.Spread {
 			takers = moves.TakersOfSpread()
+		}
+		if len(s.fullIn) > 0 {
+			takers = lite.Filter(append([]uint32(nil), takers...), func(process uint32) bool { return !lite.Contains(s.fullIn, process) })
 		}
 		if m.someIdle && !s.Spread || len(takers) == 0 {
 			continue // a move would gain nothing

@@ -15,6 +15,8 @@ type restState struct {
 	governor placement.Governor // only home uses it
 	waits    placement.WordWaits
 
+	paceOfMembers int64 // home's: the CPU time that the latest member to report has got in fullPace of the wall clock
+
 	// sleepers has the semaphores of the goroutines that rest. It is empty at home, and unless placer.Resting is set.
 	sleepers []*uint32
 
@@ -26,7 +28,9 @@ type restState struct {
 // mostSkippedRests is for a goroutine that cannot take a checkpoint, and had better rest.
 const mostSkippedRests = 4
 
-var resting restState
+const fullPace = 128
+
+var resting = restState{paceOfMembers: fullPace}
 
 // weighWork passes a member's report to the governor. The user has decided about a site that is spread.
 func weighWork(s *site, work int64) {
@@ -164,7 +168,13 @@ func (t *token) await(semaphore *uint32) {
 
 // countWordWaits changes the number of waiting goroutines, and books the time that they have lost so far.
 func countWordWaits(delta int) {
-	lost := runtime.DGWorkIn(resting.waits.Count(delta, runtime.DGNow(), runtime.DGIdleTime()))
+	// Home weighs its waits against the work of members, which a busy machine slows down. So it counts them at their pace.
+	lost := resting.waits.Count(delta, runtime.DGNow(), runtime.DGIdleTime())
+	if atHome {
+		lost = lost * resting.paceOfMembers / fullPace
+	} else {
+		lost = runtime.DGWorkIn(lost)
+	}
 	placer.NoteWaiting(lost)
 	if atHome {
 		resting.governor.NoteWaiting(lost)

@@ -293,6 +293,7 @@ func encodeReports(section *protocol.Writer) {
 		w.Uint(uint64(s.here.work / microsecond))
 		w.Uint(uint64(s.here.helped / microsecond))
 		w.Uint(uint64(s.TakeForeseen() / microsecond))
+		w.Uint(uint64(runtime.DGWorkIn(fullPace)))
 		if settings.explain {
 			w.Uint(uint64(self))
 			for _, n := range s.here.numbers() {
@@ -314,6 +315,7 @@ func encodeReports(section *protocol.Writer) {
 func applyReport(r *protocol.Reader) {
 	key, argument := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, uintptr(r.Uint())
 	work, helped, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
+	resting.paceOfMembers = int64(r.Uint())
 	var reported tally
 	var from uint32
 	if settings.explain {

@@ -209,6 +209,9 @@ func (t *task) end() {
 	}
 	t.unwatch()
 	t.endHelping()
+	if t.site.Live == runtime.DGProcessors() && moves.vacancy.HasBegun() && !t.site.AtHome {
+		restartVacancy() // the others take the site for full here
+	}
 	placer.Finished(placementHost{}, &t.site.Site, t.allWork(), leaving || placer.Resting && inMember || t.site.ReturnsGuests)
 }
 
