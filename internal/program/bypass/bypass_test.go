@@ -121,19 +121,20 @@ type fakeProcess struct {
 	messages chan protocol.Message // closed at the end of the link
 }
 
-func newFakeProcess(t *testing.T) (p *fakeProcess, link net.Conn) {
-	p = &fakeProcess{t: t, messages: make(chan protocol.Message, 100)} // no test sends more
-	p.conn, link = net.Pipe()
+func newFakeProcess(t *testing.T) (*fakeProcess, net.Conn) {
+	conn, link := net.Pipe()
+	p := &fakeProcess{t: t, conn: conn, messages: make(chan protocol.Message, 100)} // no test sends more
 	t.Cleanup(func() { _ = p.conn.Close() })
 
 	go func() {
 		defer close(p.messages)
 		for {
-			frame := make([]byte, protocol.HeaderSize)
-			if _, err := io.ReadFull(p.conn, frame); err != nil {
+			header := make([]byte, protocol.HeaderSize)
+			if _, err := io.ReadFull(p.conn, header); err != nil {
 				return
 			}
-			frame = append(frame, make([]byte, protocol.FrameSize(frame)-protocol.HeaderSize)...)
+			frame := make([]byte, protocol.FrameSize(header))
+			copy(frame, header)
 			var m protocol.Message
 			if _, err := io.ReadFull(p.conn, frame[protocol.HeaderSize:]); err != nil || !m.Parse(frame) {
 				return

@@ -155,18 +155,19 @@ func (s *seat) send(kind protocol.Kind, to uint32, body any) {
 // receive returns the next message, and reports false when the session or the lobby has ended. A message that is too large
 // for any launcher comes as the zero value.
 func (s *seat) receive() (m protocol.Message, ok bool) {
-	frame := make([]byte, protocol.HeaderSize)
-	if _, err := io.ReadFull(s.conn, frame); err != nil {
+	header := make([]byte, protocol.HeaderSize)
+	if _, err := io.ReadFull(s.conn, header); err != nil {
 		return m, false
 	}
 
-	size := protocol.FrameSize(frame) - protocol.HeaderSize
+	size := protocol.FrameSize(header) - protocol.HeaderSize
 	if size > maxMessage {
 		_, err := io.CopyN(io.Discard, s.conn, size)
 		return m, err == nil
 	}
 
-	frame = append(frame, make([]byte, size)...)
+	frame := make([]byte, protocol.HeaderSize+size)
+	copy(frame, header)
 	if _, err := io.ReadFull(s.conn, frame[protocol.HeaderSize:]); err != nil {
 		return m, false
 	}

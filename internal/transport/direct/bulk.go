@@ -70,8 +70,10 @@ func (b *Bulk) Read(buffer []byte) (n int, err error) {
 	}
 
 	b.socket.mustNotWait = true
-	for more := 0; n < len(buffer) && err == nil; n += more {
+	for n < len(buffer) && err == nil {
+		var more int
 		more, err = b.Conn.Read(buffer[n:])
+		n += more
 	}
 	b.socket.mustNotWait = false
 	return n, nil // TLS repeats any other error than a timeout at the next call
