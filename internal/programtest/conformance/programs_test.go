@@ -32,7 +32,7 @@ const (
 )
 
 // explanation matches a line of ModeExplain.
-var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|  |.*(` + ranElsewhere + `|` + stayedHome + `|` + stayedLater + `|` + isPaged + `|would (not )?survive)).*\n`)
+var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|command |  |.*(` + ranElsewhere + `|` + stayedHome + `|` + stayedLater + `|` + isPaged + `|would (not )?survive)).*\n`)
 
 // landing is for the check after a change of the runtime. It is meant to follow a plain go test with the same seed.
 var landing = flag.Bool("landing", false, "let TestEveryProgram run all of the corpus that a plain go test leaves out")

@@ -169,7 +169,7 @@ func recordCapture() bool {
 	f.updateRecord()
 	f.seen.Store(false)
 	f.name, f.why = t.site.name, ""
-	f.reported, f.confirmed, f.entangled = false, false, false
+	f.reported, f.confirmed, f.entangled, f.changesForPause = false, false, false, false
 
 	t.checkpoints++
 	t.pooled.free()

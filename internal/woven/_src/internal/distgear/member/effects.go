@@ -37,6 +37,10 @@ type familyOutside struct {
 
 	created []uint64 // the files that home has created tentatively since its record: see creations.go
 
+	// changesForPause is set if a pause has made it change a file by itself. The pause may be over by the time of the
+	// change, and is the reason for the exposure all the same.
+	changesForPause bool
+
 	hasConfirmed bool // it has waited for the hub before, which it would do only once without checkpoints
 }
 

@@ -220,7 +220,7 @@ func (f *family) reasonOfExposure() string {
 	switch {
 	case f.tether != "":
 		return f.tether
-	case !runtime.DGCheckpoints:
+	case !runtime.DGCheckpoints || f.changesForPause:
 		return tooCostly
 	case f.why != "":
 		return f.why

@@ -67,14 +67,16 @@ func FailForLostFile(name, cause string) {
 // ChangesAtHome reports whether the caller is to leave a change of files to home, and books the cost if so. The
 // caller does not hold the lock.
 func ChangesAtHome(bytes int, paths ...string) bool {
-	if !Survives() {
+	if !FollowsEffects || !Tracked() {
 		return false
 	}
 	lock()
 	defer unlock()
 
 	// The call is of no use to a goroutine that it would expose anyway.
-	if f := currentFamily(); !runtime.DGCheckpoints || f.tether != "" || f.familyOutside.refusal() != "" {
+	f := currentFamily()
+	f.changesForPause = !runtime.DGCheckpoints
+	if f.changesForPause || f.tether != "" || f.familyOutside.refusal() != "" {
 		return false
 	}
 	for _, path := range paths {
