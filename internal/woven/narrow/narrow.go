@@ -13,6 +13,8 @@ const (
 	blockSize = 32 * wordSize
 )
 
+var emptyBlock [blockSize]byte // never written
+
 func wordAt(b []byte) uint64 {
 	_ = b[7]
 	return uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
@@ -20,6 +22,11 @@ func wordAt(b []byte) uint64 {
 }
 
 func widthOf(block *[blockSize]byte) (width int) {
+	// This comparison is several times as fast as the loop, and a large buffer is often still empty.
+	if string(block[:]) == string(emptyBlock[:]) {
+		return 0
+	}
+
 	var all uint64
 	for i := 0; i < blockSize && all>>32 == 0; i += wordSize {
 		all |= wordAt(block[i:])

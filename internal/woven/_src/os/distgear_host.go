@@ -54,7 +54,7 @@ type dgHosted struct {
 	ends     [3]*File // this process's end of each stream, or nil
 	signaled atomic.Bool
 
-	isDead atomic.Bool // this precedes exited, which may wait for the cause
+	dead   chan struct{} // closed before exited, which may wait for the cause
 	exited chan struct{}
 	status syscall.WaitStatus
 	usage  syscall.Rusage
@@ -102,7 +102,7 @@ func dgServeCommand(request []byte) []byte {
 
 // dgHost reads what dgCommand.startIn writes.
 func dgHost(id uint64, r *protocol.Reader) (outcome byte, reason string) {
-	h := &dgHosted{repeats: r.Bool(), exited: make(chan struct{})}
+	h := &dgHosted{repeats: r.Bool(), dead: make(chan struct{}), exited: make(chan struct{})}
 	path, attr := r.Text(), &syscall.ProcAttr{Dir: r.Text()}
 	var argv []string
 	for _, list := range [...]*[]string{&argv, &attr.Env} {
@@ -287,7 +287,7 @@ func (h *dgHosted) waitForChild() {
 		member.FailForCommand("the end of a command cannot be awaited: " + err.Error())
 	}
 
-	h.isDead.Store(true)
+	close(h.dead)
 
 	// The children of a shell that was killed would keep its pipes open, and the command ends only with those.
 	if h.status.Signaled() {
@@ -313,6 +313,17 @@ func dgHappensWithin(patience time.Duration, happens func() bool) bool {
 		}
 	}
 	return true
+}
+
+// hasJustDied follows the end of a stream. A child's streams end a moment before its death can be seen, but it may
+// also have closed one and live on.
+func (h *dgHosted) hasJustDied() bool {
+	select {
+	case <-h.dead:
+		return true
+	case <-time.After(time.Second):
+		return false
+	}
 }
 
 // isCutShort follows the exit. A machine that shuts down signals all its processes, and that is no result.
@@ -343,7 +354,7 @@ func (h *dgHosted) write(data []byte) (answer byte) {
 	_, err := h.ends[0].Write(data)
 
 	// A command that has died may start again, and then needs the rest of its input.
-	if err != nil && h.repeats && dgHappensWithin(time.Second, h.isDead.Load) {
+	if err != nil && h.repeats && h.hasJustDied() {
 		return dgCommandIsGone
 	}
 	if err != nil || len(data) == 0 {
@@ -372,8 +383,9 @@ func (h *dgHosted) read(stream uint64, isRead bool) []byte {
 		return append([]byte{dgOutputGoesOn}, buffer[:n]...)
 	}
 
-	// The program must not take the output of a command that was cut short for the whole.
-	if member.IsLeaving() {
+	// The program must not take the output of a command that was cut short for the whole. The child may die of
+	// a signal before its member knows that it is leaving.
+	if member.IsLeaving() || h.repeats && h.hasJustDied() {
 		<-h.exited
 	}
 	if err != io.EOF || member.IsLeaving() && h.isCutShort() {
