@@ -21,7 +21,7 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// farewells is how often the hubs are told that a process is gone. Reports may be lost.
+// farewells is the number of reports in which home lists a process as gone, since a report may be lost.
 const farewells = 3
 
 // Home is the hub of a direct run, in the launcher of its home. It is safe for concurrent use.

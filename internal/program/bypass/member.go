@@ -74,7 +74,8 @@ type Member struct {
 // Join connects the process at the other end of conn to a direct run, and returns when the process has its number.
 // config.Build is that of a relay.BypassError. ctx ends only this wait.
 //
-// After success the member owns conn, and the caller must call Close. With namesItself, home is told why Join has failed.
+// After success the member owns conn, and the caller must call Close. With namesItself, Join reports the cause of
+// a failure to home.
 func Join(ctx context.Context, config relay.Config, conn net.Conn, namesItself bool) (*Member, error) {
 	config.Role, config.Visits = relay.Member, true
 	if config.Host == "" {

@@ -228,7 +228,7 @@ func (h *Host) enqueue(to uint32, frame []byte, mayWait bool) {
 }
 
 // stretch returns how long to wait in this run where a small one waits for the given time. The number of wake-ups that
-// nobody waits for then stays the same as the run grows.
+// let no goroutine go on then stays the same as the run grows.
 func (h *Host) stretch(wait time.Duration) time.Duration {
 	return min(max(wait*time.Duration(len(h.processes))/manyProcesses, wait), longestStretch*wait)
 }

@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// dgChildren has the child processes that nobody has waited for yet, by their IDs.
+// dgChildren has the child processes that the program has not waited for yet, by their IDs.
 var dgChildren struct {
 	sync.Mutex
 	own        map[int]dgOwnChild
