@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -31,6 +32,19 @@ func TestFinding_RaceNamesBothLines(t *testing.T) {
 		r.wantExit(protocol.ExitFinding)
 		r.wantStderr(places[0], places[1], `in process 1 \(.+\)\n`, `in process [2-4] \(.+\)\n`)
 	})
+}
+
+func TestFinding_ConcurrentMapWritesEndTheProgram(t *testing.T) {
+	binary := filepath.Join(build(t, woven, faulty, "mapwrites"), "mapwrites")
+	for _, change := range []string{"assign", "clear"} {
+		for _, survive := range []launch.Survival{launch.SurviveOff, launch.SurviveAuto} {
+			r := newApartRun(t, binary, change)
+			r.Survive = survive
+			r.execute()
+			r.wantExit(protocol.ExitFatal)
+			r.wantStderr(`concurrent map writes: process \d.* and process \d.* have changed a map\[string\]int without synchronisation`)
+		}
+	}
 }
 
 func TestFinding_VerifyNamesTypeAndField(t *testing.T) {

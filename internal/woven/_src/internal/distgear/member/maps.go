@@ -27,6 +27,8 @@ type sharedMap struct {
 	cleared           bool
 	deleted, assigned *maps.Map
 	step              *mapsOfStep // with steps, this list has the map in place of mapLogs.changed
+
+	version mapVersion // of the log, while the map has one
 }
 
 // A mapBook has the changes of shared maps that are not in the draft yet.
@@ -39,8 +41,8 @@ type mapBook struct {
 		element, logged unsafe.Pointer
 	}
 
-	// scratch is for EncodeMap, and empty between two maps.
-	scratch struct{ key, element, identity, mapType, entries protocol.Writer }
+	// scratch is for EncodeMap and encodeVersion, and empty between two maps.
+	scratch struct{ key, element, identity, mapType, entries, version protocol.Writer }
 
 	unequalKeys uint64 // counts the NaNs in keys, each of which differs from all
 }
@@ -74,7 +76,7 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 	}
 	m := objectAt(unsafe.Pointer(native)).detail.(*sharedMap)
 	if m.assigned == nil {
-		m.typ = t
+		m.typ, m.version = t, mapVersion{m.version.number + 1, self}
 		m.deleted, m.assigned = maps.NewEmptyMap(), maps.NewEmptyMap()
 		if !runtime.DGSteps {
 			mapLogs.changed = append(mapLogs.changed, m)
@@ -147,6 +149,7 @@ func (m *sharedMap) encodeLog() {
 		draft.maps.Record(protocol.RecordClear, m.id)
 	}
 	form.EncodeMap(m.object, m.cleared, m.deleted, m.assigned)
+	m.encodeVersion()
 	m.cleared, m.deleted, m.assigned = false, nil, nil
 }
 

@@ -131,7 +131,7 @@ func concludeRecord(from uint32, r *protocol.Reader) {
 }
 
 // factOfWhole is the key of a channel's buffer, of a map's being paged, and of memory's being hollow. Any
-// other is a process with waiters at a channel, or one more than the address of a summed or bundled word.
+// other is factOfVersion, a process with waiters at a channel, or one more than the address of a summed or bundled word.
 const factOfWhole = 0
 
 // applyFact applies a fact. A deleted one is empty, and so reads as zeroes.
@@ -144,6 +144,8 @@ func (o *object) applyFact(key uint64, value *protocol.Reader) {
 		c.applyBuffer(value)
 	case isChannel:
 		c.applyWaiters(uint32(key), value)
+	case o.kind == mapObject && key == factOfVersion:
+		o.detail.(*sharedMap).applyVersion(value)
 	case o.kind == mapObject:
 		applyPaged((*maps.Map)(o.address), value)
 	case key == factOfWhole:
