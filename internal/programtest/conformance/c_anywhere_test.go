@@ -39,6 +39,12 @@ func TestCAnywhere(t *testing.T) {
 		"once":           {stdout: "7 in a member\n", stderr: setUp},
 		"in a member":    {exit: protocol.ExitFatal, stderr: "the C variable factor has changed in a member"},
 
+		// C uses no file and no stream of a member.
+		"file":               {stdout: "7 at home\n"},
+		"stream":             {stdout: "false\nC prints 7\n7 at home\n"},
+		"file after a write": {exit: protocol.ExitFatal, stderr: "uses C's files or streams of another process; keep this goroutine at home"},
+		"file on a thread":   {exit: protocol.ExitFatal, stderr: "a thread that C has started in a member uses a file"},
+
 		// No process follows a pointer to the memory of another's C.
 		"opaque":   {stdout: "false\nreceived\n7 true\n"},
 		"pointer":  {stdout: "false\nreceived\n7 true\n"},

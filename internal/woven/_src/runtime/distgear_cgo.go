@@ -245,8 +245,16 @@ type dgCallback struct {
 	hasReturned      bool // else a panic or Goexit is ending the call of C too
 }
 
+// DGRefuseThreadOfC is set in a member that calls C, and ends the program. Go lets a callback on one of C's threads wait
+// until all packages are initialised, which in a member they never are.
+var DGRefuseThreadOfC func()
+
 func dgBeginCallback() dgCallback {
 	gp := getg()
+	if gp.m.ncgo == 0 && DGRefuseThreadOfC != nil {
+		DGRefuseThreadOfC()
+	}
+
 	a := &gp.dgArguments
 	if gp.dg.unseenDepth == 0 { // the thread is one of C's
 		a.count = 0

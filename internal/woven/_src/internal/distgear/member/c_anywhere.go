@@ -8,11 +8,13 @@ package member
 //     change in a member ends the program, since home would never see it.
 //   - A call that looks like a setup gets a warning, since it has run in one process only.
 //   - A pointer to C's memory is a stand-in in every other process, whatever its type, and no checkpoint has one.
+//   - C that is about to use a file or a stream in a member sends its goroutine home, or ends the program.
 
 import (
 	"internal/distgear/image"
 	"internal/distgear/lite"
 	"internal/distgear/placement"
+	"internal/distgear/protocol"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
@@ -45,12 +47,49 @@ type setupCall struct {
 
 var anywhere anywhereState
 
+// These are set by package syscall, which each package with cgo imports.
+var (
+	// CanTrapFilesOfC reports whether the C library is a shared one.
+	CanTrapFilesOfC func() bool
+
+	// TrapFilesOfC makes C call UseFileInC in place of each function for files and streams, and reports whether it has succeeded.
+	TrapFilesOfC func() bool
+)
+
 func (a *anywhereState) configure(entries, withdrawn string) {
 	a.entries, a.withdrawn = lite.SplitList(entries), withdrawn
-	if a.isSet() {
-		runtime.DGRunsAnywhere = runsAnywhere
-		a.watchVariables()
+	if !a.isSet() {
+		return
 	}
+
+	if CanTrapFilesOfC == nil || !CanTrapFilesOfC() {
+		if atHome {
+			warn("c-anywhere has no effect: the C library is linked statically, so DistGear cannot see whether C uses files; link it dynamically")
+		}
+		a.entries = nil
+		return
+	}
+
+	runtime.DGRunsAnywhere = runsAnywhere
+	if !atHome {
+		runtime.DGRefuseThreadOfC = refuseThreadOfC
+		if !TrapFilesOfC() {
+			fail("a member cannot watch whether C uses files, since its machine refuses mprotect; remove c-anywhere")
+		}
+	}
+	a.watchVariables()
+}
+
+// UseFileInC takes the place of a function of the C library in a member, and does not return. The caller does not hold
+// the lock.
+func UseFileInC() {
+	lock()
+	misplaced(protocol.Home, "C's files or streams")
+}
+
+func refuseThreadOfC() {
+	lock()
+	fail("a thread that C has started in a member uses a file or a stream, or calls Go; remove its package from c-anywhere")
 }
 
 // watchVariables precedes all code of the program in this process, and the values of home's variables. cgo declares a

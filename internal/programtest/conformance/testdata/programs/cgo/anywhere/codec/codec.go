@@ -17,6 +17,9 @@ void set_factor(int);
 int sum_by_kernel(const unsigned char *, size_t);
 void fill(unsigned char *, size_t);
 int call_back(int);
+int read_number(void);
+int print_number(int);
+int read_on_thread(void);
 */
 import "C"
 
@@ -45,6 +48,10 @@ func Fill(data []byte) {
 	defer pinner.Unpin()
 	C.fill((*C.uchar)(&data[0]), C.size_t(len(data)))
 }
+
+func ReadNumber() int   { return int(C.read_number()) }
+func Print(n int) int   { return int(C.print_number(C.int(n))) }
+func ReadOnThread() int { return int(C.read_on_thread()) }
 
 // OnReport runs within CallBack.
 var OnReport = func() {}
