@@ -74,6 +74,16 @@ func TestCommands_HaveTheProgramsStreams(t *testing.T) {
 	}
 }
 
+// The shell's child writes only after the shell is gone.
+func TestCommands_AFileGetsTheOutputOfDescendants(t *testing.T) {
+	t.Parallel()
+	r := newCommandRun(t, "collect", "echo early; (while kill -0 $$; do sleep 0.01; done; sleep 0.3; echo late) &")
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout(`"early\nlate\n"` + "\n")
+	r.wantStderr(ran(0, 1))
+}
+
 // Each script would give another result on a machine that differs from home's in that way.
 func TestCommands_StayAtHomeIfTheyMust(t *testing.T) {
 	t.Parallel()
@@ -90,6 +100,10 @@ func TestCommands_StayAtHomeIfTheyMust(t *testing.T) {
 		"link": {"cat link", "it names link, which lies in no folder", func(r *apartRun) {
 			must(t, os.Symlink("/dev/null", filepath.Join(r.homeDir, "link")))
 		}},
+		"glued link": {": -Ilink", "it names link, which lies in no folder", func(r *apartRun) {
+			must(t, os.Symlink("/etc", filepath.Join(r.homeDir, "link")))
+		}},
+		"glued":     {script: ": -isystem/etc", message: "it names /etc, which lies in no folder"},
 		"variable":  {":", "its variable OUT may mean something else", func(r *apartRun) { r.Env = append(r.Env, "ADDED=OUT=../new") }},
 		"long":      {script: ": " + strings.Repeat("a:", 2000), message: "its arguments are too long"},
 		"directory": {":", "its working directory / lies in no folder", func(r *apartRun) { r.Env = append(r.Env, "DIR=/") }},

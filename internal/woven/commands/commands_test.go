@@ -49,6 +49,7 @@ func TestPaths(t *testing.T) {
 	for word, want := range map[string]string{
 		"": "", "-q": "", "a/b": "a/b", "my file": "my file", "-I/usr/include": "/usr/include", "-o../a": "../a", "--out=/tmp/a": "/tmp/a",
 		"a,/b": "a,/b|a|/b", "@list": "@list|list", "file:/a": "file:/a|/a", "open('/a')": "open('/a')|/a')",
+		"-Ifoo": "foo|oo|o", "-vo/tmp/x": "o/tmp/x|/tmp/x", "-W,-L/a": "-L/a|/a", "-g -I../a": "../a", "a-b/c": "a-b/c", "--all": "",
 	} {
 		if got := strings.Join(Paths(word), "|"); got != want {
 			t.Errorf("%q: got %q, want %q", word, got, want)

@@ -83,6 +83,9 @@ func entryOf(path string, listed []string) string {
 
 // Paths returns the parts of a word that a program may take for paths, as in --out=/tmp/x, -I/usr/include and
 // a.png,b.png. Most are none, and name no file.
+//
+// Only the program knows where the name of a flag ends, as in -isystem/usr and -xfarchive. So a path may begin behind
+// each of its letters.
 func Paths(word string) (paths []string) {
 	for start := range len(word) {
 		rest := word[start:]
@@ -91,8 +94,9 @@ func Paths(word string) (paths []string) {
 		case start == 0 && rest[0] != '-':
 		case start == 0:
 			continue
-		case isOneOf(word[start-1], "=:,@"):
-		case leavesFolder && (isOneOf(word[start-1], " \t\n;'\"(") || start == 2 && word[0] == '-'):
+		case isOneOf(word[start-1], beforeValues):
+		case leavesFolder && isOneOf(word[start-1], beforeWords):
+		case endsInFlag(word[:start]) && !isOneOf(rest[0], beforeValues+beforeWords):
 		default:
 			continue
 		}
@@ -103,6 +107,25 @@ func Paths(word string) (paths []string) {
 		}
 	}
 	return paths
+}
+
+// These characters precede a value within an argument, and a word within a text.
+const beforeValues, beforeWords = "=:,@", " \t\n;'\"("
+
+// endsInFlag reports whether a text ends with one dash and a name, as -I and -Wl,-L do.
+func endsInFlag(text string) bool {
+	const longestName = 24
+
+	for i := len(text) - 1; i >= max(len(text)-1-longestName, 0); i-- {
+		switch c := text[i]; {
+		case c == '-':
+			return i < len(text)-1 && (i == 0 || isOneOf(text[i-1], beforeValues+beforeWords))
+		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
+		default:
+			return false
+		}
+	}
+	return false
 }
 
 // AddedVariables returns the variables that a command gets, and that the program does not have itself. They may name

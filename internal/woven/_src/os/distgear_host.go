@@ -207,7 +207,7 @@ func (h *dgHosted) start(path string, argv []string, attr *syscall.ProcAttr, str
 			return err
 		}
 		attr.Files = append(attr.Files, uintptr(fd))
-		if s.way != dgFileStream {
+		if i > 0 || s.way != dgFileStream {
 			defer syscall.Close(fd)
 		}
 	}
@@ -236,7 +236,7 @@ func (h *dgHosted) start(path string, argv []string, attr *syscall.ProcAttr, str
 	return <-started
 }
 
-// openStream returns the child's descriptor, and keeps this process's end. For a file they are the same.
+// openStream returns the child's descriptor, and keeps this process's end. For an input file they are the same.
 func (h *dgHosted) openStream(i int, s *dgStream) (fd int, err error) {
 	const setPipeSize = 1031 // F_SETPIPE_SZ
 
@@ -256,13 +256,12 @@ func (h *dgHosted) openStream(i int, s *dgStream) (fd int, err error) {
 		}
 		h.ends[i] = newFile(pipe[0], "|", kindPipe, false)
 		return pipe[1], nil
-	case i == 0:
-		fd, err = syscall.DGOpenHere(s.path, syscall.O_RDONLY)
-	default:
-		fd, err = dgOpenNamelessFile()
+	case i > 0:
+		h.ends[i], fd, err = dgOpenNamelessFile()
+		return fd, err
 	}
 
-	if err == nil {
+	if fd, err = syscall.DGOpenHere(s.path, syscall.O_RDONLY); err == nil {
 		h.ends[i] = newFile(fd, s.path, kindNoPoll, false)
 		_, err = syscall.Seek(fd, s.offset, io.SeekStart)
 	}
@@ -270,15 +269,42 @@ func (h *dgHosted) openStream(i int, s *dgStream) (fd int, err error) {
 }
 
 // dgOpenNamelessFile does not ask for TMPDIR, which is home's.
-func dgOpenNamelessFile() (fd int, err error) {
+func dgOpenNamelessFile() (reader *File, writer int, err error) {
 	for _, folder := range [...]string{"/var/tmp", "/tmp"} {
 		path := folder + "/distgear-output-" + lite.Decimal(Getpid()) + "-" + nextRandom()
-		if fd, err = syscall.DGOpenHere(path, syscall.O_RDWR|syscall.O_CREAT|syscall.O_EXCL); err == nil {
-			syscall.DGUnlinkHere(path)
-			break
+		var fd int
+		if fd, err = syscall.DGOpenHere(path, syscall.O_RDONLY|syscall.O_CREAT|syscall.O_EXCL); err != nil {
+			continue
 		}
+
+		if err = dgTryLease(fd); err == nil { // some file systems have no leases
+			writer, err = syscall.DGOpenHere(path, syscall.O_RDWR)
+		}
+		syscall.DGUnlinkHere(path)
+		if err == nil {
+			return newFile(fd, path, kindNoPoll, false), writer, nil
+		}
+		syscall.Close(fd)
 	}
-	return fd, err
+	return nil, -1, err
+}
+
+// dgTryLease returns EAGAIN while any process has the file open for writing.
+func dgTryLease(fd int) error {
+	if _, _, err := syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_SETLEASE, syscall.F_RDLCK); err != 0 {
+		return err
+	}
+	syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_SETLEASE, syscall.F_UNLCK)
+	return nil
+}
+
+// dgAwaitWriters returns when the descendants of a command have closed its output file, just as a pipe ends only then.
+// To watch the command's group would miss those that have left it, and wait for those that write elsewhere.
+func dgAwaitWriters(f *File) {
+	for !dgHappensWithin(10*time.Second, func() bool { return dgTryLease(f.pfd.Sysfd) != syscall.EAGAIN }) {
+		member.Warn("a command has ended on another machine, but Wait goes on while processes that it has started have its output open; " +
+			"if they are meant to stay, remove it from commands")
+	}
 }
 
 func (h *dgHosted) waitForChild() {
@@ -297,11 +323,6 @@ func (h *dgHosted) waitForChild() {
 	// If the member has got the same signal, it is leaving only once the hub has answered.
 	if h.status.Signal() == syscall.SIGTERM && !h.signaled.Load() {
 		dgHappensWithin(5*time.Second, member.IsLeaving)
-	}
-	for i := 1; i < len(h.ends); i++ {
-		if h.ways[i] == dgFileStream {
-			h.ends[i].Seek(0, io.SeekStart)
-		}
 	}
 	close(h.exited)
 }
@@ -374,6 +395,7 @@ func (h *dgHosted) read(stream uint64, isRead bool) []byte {
 	}
 	if h.ways[stream] == dgFileStream {
 		<-h.exited
+		dgAwaitWriters(f)
 	}
 
 	buffer := dgReadBuffers.Get().(*[dgLongestPiece]byte)
