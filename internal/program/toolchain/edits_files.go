@@ -89,6 +89,10 @@ func fileEdits() map[string][]patch.Edit {
 			patch.AtStart("NewFile", "dgBeforeNewFile($1)"),
 			patch.Wrap("OpenFile", "openDir", "file.close", "WriteFile", "Rename", "Remove", "RemoveAll", "Mkdir",
 				"Link", "Symlink", "Truncate", "Chmod", "Chown", "Lchown", "Chtimes"),
+
+			// A loss must not take back a file that a goroutine has noticed.
+			patch.Wrap("openFileNolog"),
+			patch.AtStart("fillFileStatFromSys", "dgNoteStatus(&$1.sys)"),
 		},
 		"runtime": {patch.AtStart("sigpipe", "if DGProcess > 1 { return }")}, // the streams are home's, and so is the signal
 		"testing": {patch.AtStart("T.Parallel", "dgNoteParallel()")},

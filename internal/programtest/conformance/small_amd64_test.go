@@ -78,13 +78,11 @@ func TestSmall_ALossAmidABurst(t *testing.T) {
 	}
 }
 
-// No loss takes back a file that another goroutine has used. The program must not go on as if it had.
+// No loss takes back a file that another goroutine has used or noticed. The program must not go on as if it had.
 func TestSmall_AUsedFileIsNotTakenBack(t *testing.T) {
 	t.Parallel()
-	for _, use := range []string{"open", "rename"} {
-		t.Run(use, func(t *testing.T) {
-			r := newSmallRun(t, "used file", use)
-			r.execute()
+	for _, use := range []string{"open", "rename", "claim", "stat", "list", "member's open", "member's list"} {
+		eachKindOfMember(t, "used file", use, func(r *apartRun) {
 			r.wantExit(protocol.ExitFatal)
 			r.wantStderr("it has created the file .*picture, which something else has used since")
 		})

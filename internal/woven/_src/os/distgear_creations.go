@@ -1,6 +1,7 @@
 package os
 
-// This file is home's part in creating a file without a checkpoint. member/creations.go explains it.
+// This file has home's part in creating a file without a checkpoint, and reports the files that goroutines notice.
+// member/creations.go and member/sightings.go explain both.
 
 import (
 	"internal/distgear/member"
@@ -44,14 +45,42 @@ func dgWrapDescriptor(descriptor int, name string, flag int) (file, fd unsafe.Po
 
 // dgRemoveIfUnused takes one descriptor for that of the file's creator. Whoever has another would go on with a file that
 // has no name.
-func dgRemoveIfUnused(path string, id member.FileID) (isGone bool) {
+func dgRemoveIfUnused(path string, id member.FileID) (isGone, keepsID bool) {
 	descriptors := dgCountDescriptors(id)
 
 	var status syscall.Stat_t
 	if syscall.Lstat(path, &status) != nil || id != (member.FileID{Device: status.Dev, Inode: status.Ino}) {
-		return descriptors == 0 // it was removed, and not renamed
+		return descriptors == 0, false // it was removed, and not renamed
 	}
-	return descriptors <= 1 && status.Size == 0 && status.Nlink == 1 && syscall.Unlink(path) == nil
+	if descriptors > 1 || status.Size != 0 || status.Nlink != 1 {
+		return false, false
+	}
+
+	// This descriptor is never closed, or the file that the goroutine creates anew would likely get the same inode.
+	const onlyPath = 0x200000 // O_PATH
+	_, err := syscall.Open(path, onlyPath|syscall.O_CLOEXEC, 0)
+	return err == nil && syscall.Unlink(path) == nil, true
+}
+
+// dgNoteStatus leaves out a file that has content, which no loss removes anyway.
+func dgNoteStatus(status *syscall.Stat_t) {
+	if status.Mode&syscall.S_IFMT == syscall.S_IFREG && status.Size == 0 && member.WantsSightings() {
+		member.NoteSightings(member.SightingOfFile(member.FileID{Device: status.Dev, Inode: status.Ino}))
+	}
+}
+
+// openFileNolog notes a file that it has opened, or that was in the way of O_EXCL.
+func openFileNolog(name string, flag int, perm FileMode) (*File, error) {
+	f, err := openFileNologNative(name, flag, perm)
+	if !member.WantsSightings() {
+		return f, err
+	}
+
+	var status syscall.Stat_t
+	if err == nil && syscall.DGStatusAtOpening(f.pfd.Sysfd, &status) || IsExist(err) && syscall.Lstat(name, &status) == nil {
+		dgNoteStatus(&status)
+	}
+	return f, err
 }
 
 // dgCountDescriptors returns how often this process has a file open, or 0 if the file has no name any more.

@@ -74,6 +74,9 @@ func (fd *FD) dgNoteUse() {
 
 func (fd *FD) ReadDirent(buf []byte) (int, error) {
 	n, err := fd.ReadDirentNative(buf)
+	if n > 0 && member.WantsSightings() {
+		syscall.DGNoteEntries(buf[:n])
+	}
 	if n == 0 && err == nil {
 		fd.dgNoteListing(dgListed)
 	} else {

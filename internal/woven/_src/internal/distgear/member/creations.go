@@ -5,7 +5,7 @@ package member
 // Home creates the file tentatively. The commit with the family's next checkpoint, or with its end, tells home to keep it.
 // If the member is lost before, home removes the file again, and the goroutine creates it anew where it resumes. Only
 // a file that did not exist is created in this way, since nothing else could be undone. Neither can the creation of one
-// that something else has used meanwhile, so that loss ends the program.
+// that something else has used or noticed meanwhile, so that loss ends the program. sightings.go finds the latter.
 
 import (
 	"internal/distgear/lite"
@@ -23,15 +23,19 @@ var (
 	WrapDescriptor func(descriptor int, name string, flags int) (file, fd unsafe.Pointer)
 
 	// RemoveIfUnused removes that file, unless something has opened, written or moved it since. The caller holds the lock.
-	RemoveIfUnused func(path string, id FileID) (isGone bool)
+	// keepsID promises that no later file has the same ID.
+	RemoveIfUnused func(path string, id FileID) (isGone, keepsID bool)
 )
 
 // A tentativeFile is home's record of a file that no checkpoint covers yet.
 type tentativeFile struct {
+	number uint64 // of the request
 	member uint32
 	path   string
 	id     FileID
 	place  string // of the go statement whose goroutine has asked
+
+	isNoticed, isRemoved bool
 }
 
 // An awaitedFile is a member's record of a request.
@@ -42,11 +46,15 @@ type awaitedFile struct {
 
 // A creationBook has both kinds of record, by the number of the request.
 type creationBook struct {
-	tentative map[uint64]tentativeFile
+	tentative map[uint64]*tentativeFile
 	awaited   map[uint64]*awaitedFile
+
+	bySighting map[Sighting]*tentativeFile // the tentative files, and those that home has removed
 }
 
-var creations = creationBook{tentative: map[uint64]tentativeFile{}, awaited: map[uint64]*awaitedFile{}}
+var creations = creationBook{
+	tentative: map[uint64]*tentativeFile{}, awaited: map[uint64]*awaitedFile{}, bySighting: map[Sighting]*tentativeFile{},
+}
 
 // CreateTentatively returns the *os.File of a new file. It returns nil if the caller is to make an ordinary call, which
 // also finds any error. The caller does not hold the lock.
@@ -98,13 +106,19 @@ func (book *creationBook) askHome(path, name string, flags int, mode uint32) (fi
 func (book *creationBook) serve(member uint32, r *protocol.Reader) {
 	number, path, name, flags, mode := r.Uint(), r.Text(), r.Text(), int(r.Uint()), uint32(r.Uint())
 	place := r.Text()
+	hasCreatedTentatively.Store(true)
 	descriptor, id := CreateDescriptor(path, flags, mode)
 	if descriptor < 0 {
 		answerCreation(member, number, nil)
 		return
 	}
 
-	book.tentative[number] = tentativeFile{member, path, id, place}
+	record := &tentativeFile{number: number, member: member, path: path, id: id, place: place}
+	book.tentative[number] = record
+	for _, s := range record.sightings() {
+		book.bySighting[s] = record
+	}
+
 	go func() {
 		file, fd := WrapDescriptor(descriptor, name, flags)
 		lock()
@@ -159,11 +173,33 @@ func (book *creationBook) undoAllOf(member uint32) {
 
 func (book *creationBook) undo(number uint64) {
 	file := book.tentative[number]
-	delete(book.tentative, number)
-	if !RemoveIfUnused(file.path, file.id) {
-		fail("a goroutine of " + describeProcess(file.member) + " cannot go on from its checkpoint: it has created the file " + file.path +
-			", which something else has used since; keep this goroutine at home, with -home " + file.place)
+	if file.isNoticed {
+		file.failForUse()
 	}
+
+	switch isGone, keepsID := RemoveIfUnused(file.path, file.id); {
+	case !isGone:
+		file.failForUse()
+	case keepsID:
+		file.isRemoved = true // a sighting may still be under way
+		delete(book.tentative, number)
+	default:
+		book.forget(number)
+	}
+}
+
+func (book *creationBook) forget(number uint64) {
+	if file := book.tentative[number]; file != nil {
+		for _, s := range file.sightings() {
+			delete(book.bySighting, s)
+		}
+		delete(book.tentative, number)
+	}
+}
+
+func (file *tentativeFile) failForUse() {
+	fail("a goroutine of " + describeProcess(file.member) + " cannot go on from its checkpoint: it has created the file " + file.path +
+		", which something else has used since; keep this goroutine at home, with -home " + file.place)
 }
 
 // takesBackFiles is canStartAgain for a goroutine that is to start again at home. It then creates its tentative files

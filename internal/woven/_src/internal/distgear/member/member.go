@@ -49,6 +49,7 @@
 //   - form.go: how records describe objects; the next two lines have the native form
 //   - layout.go, types.go, declarations.go: types as commits need them; sending types; making copies
 //   - twins.go, encode.go, decode.go, maps.go, map_keys.go: finding, encoding and applying changes
+//   - map_versions.go: finding concurrent writes of a map
 //   - lazy.go: large arrays of which the process has only parts
 //   - immovable.go: objects that cannot be copied, and their stand-ins
 //   - collection.go, survey.go, finalizers.go: letting go of shared objects
@@ -104,6 +105,7 @@
 //
 //   - streams.go: standard output and error
 //   - writes.go, creations.go: small writes to home's files, which travel behind; creating a file without a checkpoint
+//   - sightings.go: finding out whether a goroutine has noticed such a file
 //   - surroundings.go, godebug.go, changes.go: explanations and clock; GODEBUG; umask, limits and users
 //   - mappings.go, mapped_keys.go: read-only mappings, which processes have at one address; keys that outlive theirs
 //   - clients.go, timer_channels.go: using home's HTTP transports and databases; receiving from its timers

@@ -51,6 +51,7 @@ const (
 	writesCreated
 	writesKeep
 	writesUndo
+	writesSighted // see sightings.go
 )
 
 // These are set by packages internal/poll and os, and run at home.
@@ -435,9 +436,11 @@ func applyWrites(from uint32, r *protocol.Reader) {
 	case writesCreated:
 		creations.applyAnswer(r)
 	case writesKeep:
-		delete(creations.tentative, r.Uint())
+		creations.forget(r.Uint())
 	case writesUndo:
 		creations.undo(r.Uint())
+	case writesSighted:
+		creations.applySightings(r)
 	}
 }
 
