@@ -117,6 +117,9 @@ func dgFirstLoaded() *dgLoaded {
 		}
 	}
 
+	if program.dynamic == 0 {
+		return nil
+	}
 	if loader := program.value(dgTagLoader); loader != 0 {
 		return *(**dgLoaded)(unsafe.Add(nil, loader+8)) // r_debug.r_map
 	}
@@ -126,7 +129,7 @@ func dgFirstLoaded() *dgLoaded {
 // value returns 0 if the dynamic section lacks the tag.
 func (o *dgLoaded) value(tag uintptr) uintptr {
 	type entry struct{ tag, value uintptr }
-	for e := (*entry)(unsafe.Add(nil, o.dynamic)); e != nil && e.tag != 0; e = (*entry)(unsafe.Add(unsafe.Pointer(e), unsafe.Sizeof(*e))) {
+	for e := (*entry)(unsafe.Add(nil, o.dynamic)); e.tag != 0; e = (*entry)(unsafe.Add(unsafe.Pointer(e), unsafe.Sizeof(*e))) {
 		if e.tag == tag {
 			return e.value
 		}
@@ -186,7 +189,7 @@ func (o *dgLoaded) setTraps(tableTag, sizeTag uintptr) bool {
 // dgTextAt returns a constant string of C, without copying it.
 func dgTextAt(address uintptr) string {
 	p, n := unsafe.Add(nil, address), 0
-	for p != nil && *(*byte)(unsafe.Add(p, n)) != 0 {
+	for address != 0 && *(*byte)(unsafe.Add(p, n)) != 0 {
 		n++
 	}
 	return unsafe.String((*byte)(p), n)
