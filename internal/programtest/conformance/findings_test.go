@@ -47,6 +47,14 @@ func TestFinding_ConcurrentMapWritesEndTheProgram(t *testing.T) {
 	}
 }
 
+// Otherwise nearly every run would end whose workers fill a table at its first use.
+func TestFinding_TheFirstChangeOfAMapTravelsUnasked(t *testing.T) {
+	r := newApartRun(t, filepath.Join(build(t, woven, faulty, "lazytable"), "lazytable"))
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("true\n")
+}
+
 func TestFinding_VerifyNamesTypeAndField(t *testing.T) {
 	repeat(t, filepath.Join(build(t, woven, faulty, "unseen"), "unseen"), 1, func(r *run) {
 		inMode(protocol.ModeVerify)(r)

@@ -23,10 +23,35 @@ type mapVersion struct {
 	process uint32
 }
 
-// encodeVersion follows the entries of a log. Copies have their own guard, and the race mode names both lines.
+// mostHurried is the number of logs that a process hurries for each type of map.
+const mostHurried = 4
+
+// beginVersion accompanies a new log.
+//
+// Some programs fill a small table at its first use, without a lock, and are right because no two workers get there in
+// the same instant. Left to the next commit, that instant would last for a whole job. So the first logs leave soon.
+func (m *sharedMap) beginVersion() {
+	m.version = mapVersion{m.version.number + 1, self}
+	m.isHurried = m.version.number <= mostHurried && hasVersions() && mapLogs.hurried[m.typ] < mostHurried
+	if m.isHurried {
+		mapLogs.hurried[m.typ]++
+		if !runtime.DGSteps { // or the log waits for the end of its step
+			commitWithin(soon)
+		}
+	}
+}
+
+// hasVersions is false in a copy, which has its own guard, and in the race mode, which names both lines.
+func hasVersions() bool { return !runtime.DGIsCopy && !settings.race }
+
+// encodeVersion follows the entries of a log.
 func (m *sharedMap) encodeVersion() {
-	if runtime.DGIsCopy || settings.race {
+	if !hasVersions() {
 		return
+	}
+	if m.isHurried {
+		wakeAll()
+		commitWithin(soon)
 	}
 
 	w := &mapLogs.scratch.version

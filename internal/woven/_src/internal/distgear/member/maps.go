@@ -28,7 +28,8 @@ type sharedMap struct {
 	deleted, assigned *maps.Map
 	step              *mapsOfStep // with steps, this list has the map in place of mapLogs.changed
 
-	version mapVersion // of the log, while the map has one
+	version   mapVersion // of the log, while the map has one
+	isHurried bool       // the log is to reach all holders soon
 }
 
 // A mapBook has the changes of shared maps that are not in the draft yet.
@@ -44,10 +45,12 @@ type mapBook struct {
 	// scratch is for EncodeMap and encodeVersion, and empty between two maps.
 	scratch struct{ key, element, identity, mapType, entries, version protocol.Writer }
 
+	hurried map[*runtime.DGMapType]int // see beginVersion
+
 	unequalKeys uint64 // counts the NaNs in keys, each of which differs from all
 }
 
-var mapLogs mapBook
+var mapLogs = mapBook{hurried: map[*runtime.DGMapType]int{}}
 
 // settledMapType waits until a private map can be read, which it can until DGThawMaps, and returns its
 // type, or nil if nothing was ever assigned. It keeps the lock while it waits.
@@ -76,7 +79,8 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 	}
 	m := objectAt(unsafe.Pointer(native)).detail.(*sharedMap)
 	if m.assigned == nil {
-		m.typ, m.version = t, mapVersion{m.version.number + 1, self}
+		m.typ = t
+		m.beginVersion()
 		m.deleted, m.assigned = maps.NewEmptyMap(), maps.NewEmptyMap()
 		if !runtime.DGSteps {
 			mapLogs.changed = append(mapLogs.changed, m)
