@@ -42,10 +42,11 @@ func dgIsFileFunction(name string) bool {
 
 func init() { member.CanTrapFilesOfC, member.TrapFilesOfC = dgCanTrapFilesOfC, dgTrapFilesOfC }
 
-// dgTrapOfC is called by C. It calls the function at dgTrapHandler as a callback.
+// dgTrapOfC is called by C. It calls the function at DGTrapHandler as a callback.
 func dgTrapOfC()
 
-var dgTrapHandler uintptr
+// DGTrapHandler is the address of dgHandleTrap. Only assembly reads it, which staticcheck allows of an exported name.
+var DGTrapHandler uintptr
 
 func dgHandleTrap(unsafe.Pointer) { member.UseFileInC() }
 
@@ -61,7 +62,7 @@ func dgCanTrapFilesOfC() bool {
 }
 
 func dgTrapFilesOfC() (ok bool) {
-	dgTrapHandler, ok = abi.FuncPCABIInternal(dgHandleTrap), true
+	DGTrapHandler, ok = abi.FuncPCABIInternal(dgHandleTrap), true
 	for o := dgFirstLoaded(); o != nil && ok; o = o.next {
 		ok = o.isOfCLibrary() || o.setTraps(dgTagCalls, dgTagCallsSize) && o.setTraps(dgTagRelocations, dgTagRelocationsSize)
 	}

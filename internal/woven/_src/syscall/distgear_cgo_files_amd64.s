@@ -3,7 +3,7 @@
 // dgTrapOfC does what crosscall2 does. It saves none of C's registers, because it never returns.
 TEXT ·dgTrapOfC(SB),NOSPLIT|NOFRAME,$0-0
 	ADJSP	$24
-	MOVQ	·dgTrapHandler(SB), AX
+	MOVQ	·DGTrapHandler(SB), AX
 	MOVQ	SP, BX
 	MOVQ	AX, 0(BX)
 	MOVQ	$0, 8(BX)

@@ -3,7 +3,7 @@
 // dgTrapOfC does what crosscall2 does. It saves none of C's registers, because it never returns.
 TEXT ·dgTrapOfC(SB),NOSPLIT|NOFRAME,$0-0
 	SUB	$48, RSP
-	MOVD	·dgTrapHandler(SB), R0
+	MOVD	·DGTrapHandler(SB), R0
 	MOVD	RSP, R1
 	MOVD	R0, 8(R1)
 	STP	(ZR, ZR), 16(R1)
