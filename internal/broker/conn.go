@@ -259,6 +259,9 @@ func connect(ctx context.Context, c *Conn, cfg *ConnConfig, id *identity, opts [
 			}
 			if !isTransient(err) {
 				refused = explainRefusal(c, cfg, id, err)
+				if isRefusalOfIdentity(err) {
+					refused = notAdmittedError{refused}
+				}
 				candidates = without(candidates, s.url)
 			}
 		}

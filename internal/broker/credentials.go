@@ -112,8 +112,7 @@ func (id *identity) addTLSOptions(keys, certificates []string) error {
 func (id *identity) explainRefusal(urls string, err error) error {
 	user := strings.Contains(urls, "@")
 	switch {
-	case !errors.Is(err, nats.ErrAuthorization) && !errors.Is(err, nats.ErrAuthExpired) &&
-		!errors.Is(err, nats.ErrAuthRevoked) && !errors.Is(err, nats.ErrAccountAuthExpired):
+	case !isRefusalOfIdentity(err):
 		if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 			return fmt.Errorf("the certificate of NATS at %s is not trusted: the hub uses TLS, so set TLS (DISTGEAR_TLS) here too; for a NATS of others add that of its authority to Credentials (DISTGEAR_CREDENTIALS): %w", urls, err)
 		}
@@ -126,6 +125,20 @@ func (id *identity) explainRefusal(urls string, err error) error {
 		return fmt.Errorf("NATS at %s refused the token, since there is none: set Token (DISTGEAR_TOKEN) to the hub's; for a NATS of others Credentials (DISTGEAR_CREDENTIALS), or nats://user:password@host", urls)
 	}
 	return fmt.Errorf("NATS at %s refused %s: %w", urls, id.description, err)
+}
+
+// ErrNotAdmitted matches the error of Dial if no server admits the client, and the last has refused its identity.
+var ErrNotAdmitted = errors.New("the server does not admit this client")
+
+// A notAdmittedError is an ErrNotAdmitted with the text of its cause.
+type notAdmittedError struct{ error }
+
+func (e notAdmittedError) Unwrap() []error { return []error{e.error, ErrNotAdmitted} }
+
+// isRefusalOfIdentity reports whether a server has refused a token, a user or the name in a certificate.
+func isRefusalOfIdentity(err error) bool {
+	return errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthExpired) ||
+		errors.Is(err, nats.ErrAuthRevoked) || errors.Is(err, nats.ErrAccountAuthExpired)
 }
 
 // isTransient reports whether another attempt to connect may succeed after err.

@@ -13,7 +13,8 @@
 // # Guarantees
 //
 // Only a launcher that the hub has admitted to the run can connect, and only as one process. It stays in the run only
-// while the hub admits it, or no hub admits home. All connections use TLS 1.3.
+// while the hub admits it, or home reaches no hub. The run ends if the hub refuses home for a lease.
+// All connections use TLS 1.3.
 //
 // # Failures
 //

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -35,13 +37,19 @@ type testRun struct {
 	link   launch.Link
 	main   *fakeProcess
 
+	rights, token string // the hub's file, and the access token of the launchers; both may be empty
+
 	mu   sync.Mutex
 	said strings.Builder
 }
 
 func startRun(t *testing.T, lease time.Duration, place direct.Place) *testRun {
-	r := &testRun{t: t}
-	r.config = relay.Config{Hub: testkit.FreeAddrs(t, 1)[0], Name: "render", Build: "one", Role: relay.Home, TTL: lease}
+	return (&testRun{t: t}).start(lease, place)
+}
+
+func (r *testRun) start(lease time.Duration, place direct.Place) *testRun {
+	t := r.t
+	r.config = relay.Config{Hub: testkit.FreeAddrs(t, 1)[0], Name: "render", Build: "one", Role: relay.Home, TTL: lease, Token: r.token}
 	r.startHub()
 	t.Cleanup(func() { r.hub.Close() })
 
@@ -64,7 +72,7 @@ func startRun(t *testing.T, lease time.Duration, place direct.Place) *testRun {
 
 func (r *testRun) startHub() {
 	var err error
-	r.hub, err = hub.Start(r.t.Context(), hub.Config{Listen: r.config.Hub, TTL: testkit.TTL, Logger: slog.New(slog.DiscardHandler)})
+	r.hub, err = hub.Start(r.t.Context(), hub.Config{Listen: r.config.Hub, Rights: r.rights, TTL: testkit.TTL, Logger: slog.New(slog.DiscardHandler)})
 	must.OK(r.t, err)
 }
 
@@ -235,6 +243,20 @@ func TestHome_OutlivesItsHub(t *testing.T) {
 	})
 	r.exchange(m, p)
 	r.exchange(r.join(r.config.Hub))
+}
+
+func TestHome_EndsWhenItsRightIsRevoked(t *testing.T) {
+	t.Parallel()
+	r := &testRun{t: t, rights: filepath.Join(t.TempDir(), "rights.yaml"), token: "the-token-of-the-run"}
+	must.OK(t, os.WriteFile(r.rights, []byte("ann: {may: join, nodes: '*', token: "+r.token+"}"), 0o600))
+	r.start(testkit.ShortTTL, direct.Place{})
+
+	must.OK(t, os.WriteFile(r.rights, []byte("{}"), 0o600))
+	r.main.await(protocol.End)
+	testkit.Receive(t, "the end of the run", r.home.coordinator.Done())
+	if code, text := r.home.coordinator.Result(); code != protocol.ExitFatal || !strings.Contains(text, "no longer admits this run") {
+		t.Fatalf("the run has ended with %d and %q", code, text)
+	}
 }
 
 func TestHome_ATicketServesOneMember(t *testing.T) {

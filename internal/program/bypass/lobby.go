@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/distgear/distgear/internal/program/relay"
@@ -49,8 +50,13 @@ func (h *Home) keepLobby(home *process) {
 
 		h.changeSeat(nil)
 		seat.Close()
-		if seat = retakeSeat(h.life, config); seat != nil {
+
+		// Without its right the run would go on where no operator can see or stop it.
+		var err error
+		if seat, err = retakeSeat(h.life, config, h.lease); err == nil {
 			h.changeSeat(seat)
+		} else if errors.Is(err, relay.ErrNotAdmitted) {
+			home.End(protocol.ExitFatal, fmt.Sprintf("distgear: the hub no longer admits this run: %v\n", err))
 		}
 	}
 }

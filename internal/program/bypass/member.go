@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"sync"
@@ -217,7 +218,7 @@ func (m *Member) stayInLobby(seat *seat) {
 
 		// Most lobbies end with their run, so Close comes during the pause.
 		if seat = nil; pause(m.life) {
-			seat = retakeSeat(m.life, config)
+			seat, _ = retakeSeat(m.life, config, math.MaxInt64) // home decides when the member is out
 		}
 		if seat != nil {
 			m.knock(seat, "")

@@ -134,15 +134,22 @@ func takeSeat(ctx context.Context, config relay.Config) (*seat, error) {
 	return &seat{process, ours}, nil
 }
 
-// retakeSeat tries until a hub admits the launcher. It returns nil if ctx ends first.
-func retakeSeat(ctx context.Context, config relay.Config) *seat {
-	for ctx.Err() == nil {
-		if seat, err := takeSeat(ctx, config); err == nil {
-			return seat
+// retakeSeat tries until a hub admits the launcher, or ctx ends. It gives up with relay.ErrNotAdmitted once hubs have done
+// nothing but refuse its identity for some time. One refusal may come from a rights file that is half written.
+func retakeSeat(ctx context.Context, config relay.Config, patience time.Duration) (*seat, error) {
+	for refusedFor := time.Duration(0); ctx.Err() == nil; pause(ctx) {
+		switch seat, err := takeSeat(ctx, config); {
+		case err == nil:
+			return seat, nil
+		case !errors.Is(err, relay.ErrNotAdmitted):
+			refusedFor = 0
+		case refusedFor >= patience:
+			return nil, err
+		default:
+			refusedFor += retryPause
 		}
-		pause(ctx)
 	}
-	return nil
+	return nil, ctx.Err()
 }
 
 // send does not fail: the next receive tells of a session that has ended.

@@ -36,6 +36,9 @@ const (
 // ErrRefused is the error of Attach when the hub does not admit the process. The run is unchanged.
 var ErrRefused = errors.New("the hub refuses this process")
 
+// ErrNotAdmitted is the error of Attach when the hub refuses the access token or the certificate.
+var ErrNotAdmitted = broker.ErrNotAdmitted
+
 // ErrOtherBuild is an ErrRefused for a process whose binary is not that of the run.
 var ErrOtherBuild = fmt.Errorf("%w", ErrRefused)
 
