@@ -23,7 +23,7 @@ func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 
 	// The other methods of these types only call the wrapped ones.
 	forward := func(typeName string, wrapped ...string) {
-		add("database/sql", patch.Forward(typeName, "dgPlace()", "dgCall",
+		add("database/sql", patch.Forward(typeName, "dgPlace($0)", "dgCall",
 			append([]string{"Ping", "Begin", "Prepare", "Stmt", "Exec", "Query", "QueryRow", "QueryRowContext"}, wrapped...)...))
 		for _, method := range wrapped {
 			add("database/sql", patch.Wrap(typeName+"."+method))
@@ -36,6 +36,7 @@ func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 
 	add("database/sql",
 		patch.Wrap("Open", "OpenDB"),
+		patch.Redirect("Open", "OpenDB", "OpenDBNative"),
 		patch.AddField("Tx", "", "dgRelay *context.DGRelay"),
 		patch.AtStart("Tx.Commit", "$0.dgRelay.CatchUp()"),
 		patch.AtStart("Tx.grabConn", "$0.dgRelay.CatchUp()"),

@@ -27,18 +27,21 @@ func TestClients_ArePlacedByTheirWork(t *testing.T) {
 	}
 }
 
-// Home opens every database, so a goroutine that means a file of its own machine must be at home too.
+// A database in a local folder works in the member that has opened it, also for main. Any other works at home.
 func TestClients_ADatabaseInALocalFolder(t *testing.T) {
 	for source, atHome := range map[string]string{
-		"file:scratch/jobs.db?mode=rw": "true",
-		"jobs.db":                      "false",
-		"postgres://db/scratch":        "false",
+		"file:scratch/jobs.db?mode=rw": "false",
+		"mode=rw;path=scratch/jobs.db": "false",
+		"connector":                    "false",
+		"jobs.db":                      "true",
+		"postgres://db/scratch":        "true",
+		"host=db dbname=scratch":       "true",
 	} {
 		r := newApartRun(t, buildProbe(t, woven, "clients"), "database", source)
 		r.Local = []string{"scratch"}
 		r.execute()
 		r.wantExit(0)
-		r.wantStdout("at home: " + atHome + "\n")
+		r.wantStdout("worker at home: false\n" + strings.Repeat("driver at home: "+atHome+"\n", 2))
 	}
 }
 
@@ -68,6 +71,12 @@ func TestClients_WorkersStayRecoverable(t *testing.T) {
 		"map":       {once, returns + "ranges over a shared map"},
 		"deadline":  {once, returns + "ranges over a shared map"},
 		"reset":     {once, returns + "ranges over a shared map"},
+		"late":      {"ends at home: true\n21 requests\n", returns + "ranges over a shared map"},
+		"written":   {"[first second]\n" + once, returns + "ranges over a shared map"},
+		"lock":      {once, returns + "ranges over a shared map"},
+		"print":     {"locked\n" + once, returns + "locked to its thread"},
+		"signal":    {"[first changed]\n" + once, returns + "sent a signal"},
+		"served":    {"1225\n" + once, returns + "sent a signal"},
 		"address":   {once, returns + "opened a socket"},
 		"helper":    {once, returns + "takes part in its requests"},
 		"pipe":      {once, returns + "takes part in its requests"},

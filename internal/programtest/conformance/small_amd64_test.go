@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -149,4 +150,37 @@ func TestSmall_AStalledBurstIsBrokenOff(t *testing.T) {
 	r.wantExit(0)
 	r.wantStdout("seen\n")
 	r.wantStderr("would not survive")
+}
+
+// A goroutine that needs home amid a burst takes the burst back. Each operation counts once.
+func TestSmall_AGoroutineStartsAgainAmidABurst(t *testing.T) {
+	t.Parallel()
+	for _, scene := range []string{"counter", "votes", "writes"} {
+		t.Run(scene, func(t *testing.T) {
+			r := newSmallRun(t, scene, "misuse")
+			r.execute()
+			r.wantExit(0)
+			r.wantStdout(smallScenes[scene].stdout + "in a member\n")
+			r.wantStderr("it uses the descriptor of a file")
+		})
+	}
+}
+
+func TestSmall_ADeadlockAmidABurstIsReported(t *testing.T) {
+	t.Parallel()
+	r := newSmallRun(t, "deadlock", "")
+	r.execute()
+	r.wantExit(protocol.ExitFatal)
+	r.wantStderr("all goroutines are asleep")
+}
+
+// With survive: always, a goroutine that needs a job's writes does not expose the job.
+func TestSmall_AlwaysBreaksOffNoBurst(t *testing.T) {
+	t.Parallel()
+	r := newSmallRun(t, "mapped amid job", "")
+	r.Survive = launch.SurviveAlways
+	r.execute()
+	r.wantExit(0)
+	r.wantStdout("2000\n")
+	r.wantStderr("was lost; the program goes on")
 }

@@ -92,6 +92,9 @@ func DGObstacle() string {
 	return ""
 }
 
+// DGHoldsLibraryLock reports whether the goroutine holds a lock that dgCountLibraryLock has counted.
+func DGHoldsLibraryLock() bool { return getg().dg.libraryLocks > 0 }
+
 // dgCountLibraryLock counts a lock that lies in a variable which each process has for itself.
 func dgCountLibraryLock(p unsafe.Pointer, delta int32) {
 	if uintptr(p) < firstmoduledata.end {

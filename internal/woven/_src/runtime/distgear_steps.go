@@ -278,6 +278,13 @@ func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps
 	return sweeps
 }
 
+// DGVisitOwnStep visits the marks of the goroutine's step, which goes on. The caller holds the upper half's lock.
+func DGVisitOwnStep(visit func(card uintptr, bytes DGMask, origin uintptr)) {
+	for m := getg().dg.step.marks; m != nil; m = m.nextOfStep {
+		visit(m.card, m.bytes, m.origin)
+	}
+}
+
 // DGUnmarked returns the bytes in a range of one card that differ from its twin, and that no open step has
 // marked. With alsoVague it disregards marks that are not exact, and the bytes under those are an effect of
 // their goroutines.

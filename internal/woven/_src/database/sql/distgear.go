@@ -1,6 +1,8 @@
 package sql
 
-// In a woven program every DB works at home, with its connections, statements and transactions: see member/clients.go.
+// In a woven program a DB works in one process, with its connections, statements and transactions: see member/clients.go.
+// That is home, as the comments here assume, but for the databases of distgear_local.go.
+//
 // This file has the methods that take a context. The toolchain forwards the others as they are.
 
 import (
@@ -9,66 +11,50 @@ import (
 	"database/sql/driver"
 	"internal/athome"
 	"internal/distgear/member"
-	"runtime"
-	"strings"
+	"internal/distgear/protocol"
+	"unsafe"
 )
 
 const dgCallName = "use of a database"
 
-// dgPlace returns the process that has the connections, or 0 for this one.
-func dgPlace() uint32 { return member.HomeIfElsewhere() }
+// dgPlace precedes each use of a database's object. It returns the process that has the connections, or 0 for this one.
+func dgPlace[T any](object *T) uint32 { return member.PlaceOfDatabase(unsafe.Pointer(object)) }
 
-func dgCall(_ uint32, f func()) { athome.Call(dgCallName, f) }
+func dgCall(place uint32, f func()) { athome.CallIn(place, dgCallName, f) }
 
-// Open opens a database at home.
 func Open(driverName, dataSourceName string) (db *DB, err error) {
-	// Home would look for the file on its own machine, and perhaps create an empty one.
-	if runtime.DGInMember() && dgNamesLocalFile(dataSourceName) {
-		member.RequireHome("a database in a local folder")
-	}
-
-	athome.Call(dgCallName, func() { db, err = OpenNative(driverName, dataSourceName) })
+	dgOpen(dataSourceName, func() { db, err = OpenNative(driverName, dataSourceName) })
 	return db, err
 }
 
-// dgNamesLocalFile reports whether a data source looks like the path of a file in a local folder. Those of servers have a
-// scheme, a user or pairs of keys and values.
-func dgNamesLocalFile(source string) bool {
-	path, _, _ := strings.Cut(source, "?")
-	path, isFile := strings.CutPrefix(path, "file:")
-	if !member.HasLocalFolders || path == "" || path == ":memory:" || !isFile && strings.ContainsAny(path, ":@=") {
-		return false
-	}
-
-	name, _ := member.Locate("", path)
-	return member.IsInLocalFolder(name)
-}
-
-// OpenDB opens a database at home.
 func OpenDB(c driver.Connector) (db *DB) {
-	athome.Call(dgCallName, func() { db = OpenDBNative(c) })
+	dgOpen(c, func() { db = OpenDBNative(c) })
 	return db
 }
 
-// dgRun runs an operation at home, with a context that is private there. The operation must stop the relay.
-func dgRun[R any](ctx context.Context, operation func(context.Context, *context.DGRelay) (R, error)) (R, error) {
+// dgRun runs an operation in a place. At home it gets a context that is private there, and must stop the relay.
+func dgRun[R any](ctx context.Context, place uint32, operation func(context.Context, *context.DGRelay) (R, error)) (R, error) {
 	if member.IsHome() {
 		member.CountUseOfClient(ctx.Done() != nil)
 	}
-	if !runtime.DGInMember() && !(member.IsHome() && context.DGIsShared(ctx)) {
+	if place == 0 && !(member.IsHome() && context.DGIsShared(ctx)) {
 		return operation(ctx, nil)
 	}
 
 	var result R
 	var err error
-	sent := context.DGSend(ctx)
-	athome.Call(dgCallName, func() { result, err = operation(sent.Relay()) })
+	if place > protocol.Home {
+		dgCall(place, func() { result, err = operation(ctx, nil) })
+	} else {
+		sent := context.DGSend(ctx)
+		dgCall(protocol.Home, func() { result, err = operation(sent.Relay()) })
+	}
 	return result, err
 }
 
 // dgRunBriefly is dgRun for an operation whose result does not depend on the context any longer.
-func dgRunBriefly[R any](ctx context.Context, operation func(context.Context) (R, error)) (R, error) {
-	return dgRun(ctx, func(ctx context.Context, relay *context.DGRelay) (R, error) {
+func dgRunBriefly[R any](ctx context.Context, place uint32, operation func(context.Context) (R, error)) (R, error) {
+	return dgRun(ctx, place, func(ctx context.Context, relay *context.DGRelay) (R, error) {
 		defer relay.Stop()
 		return operation(ctx)
 	})
@@ -76,8 +62,8 @@ func dgRunBriefly[R any](ctx context.Context, operation func(context.Context) (R
 
 // dgArguments copies a member's arguments, so that its buffers stay private. Valuers become shared and run at home, since
 // a driver may know their types.
-func dgArguments(args []any) []any {
-	if !runtime.DGInMember() {
+func dgArguments(place uint32, args []any) []any {
+	if place == 0 {
 		return args
 	}
 
@@ -91,14 +77,14 @@ func dgArguments(args []any) []any {
 	return copied
 }
 
-func dgPing(ctx context.Context, ping func(context.Context) error) error {
-	_, err := dgRunBriefly(ctx, func(ctx context.Context) (bool, error) { return true, ping(ctx) })
+func dgPing(ctx context.Context, place uint32, ping func(context.Context) error) error {
+	_, err := dgRunBriefly(ctx, place, func(ctx context.Context) (bool, error) { return true, ping(ctx) })
 	return err
 }
 
-func dgExec(ctx context.Context, args []any, exec func(context.Context, ...any) (Result, error)) (Result, error) {
-	forMember, sent := runtime.DGInMember(), dgArguments(args)
-	return dgRunBriefly(ctx, func(ctx context.Context) (Result, error) {
+func dgExec(ctx context.Context, place uint32, args []any, exec func(context.Context, ...any) (Result, error)) (Result, error) {
+	forMember, sent := place != 0, dgArguments(place, args)
+	return dgRunBriefly(ctx, place, func(ctx context.Context) (Result, error) {
 		result, err := exec(ctx, sent...)
 		if !forMember || err != nil {
 			return result, err
@@ -118,17 +104,17 @@ func dgExec(ctx context.Context, args []any, exec func(context.Context, ...any) 
 type dgResult struct{ result Result }
 
 func (r *dgResult) LastInsertId() (id int64, err error) {
-	athome.Call(dgCallName, func() { id, err = r.result.LastInsertId() })
+	dgCall(dgPlace(r), func() { id, err = r.result.LastInsertId() })
 	return id, err
 }
 
 func (r *dgResult) RowsAffected() (n int64, err error) {
-	athome.Call(dgCallName, func() { n, err = r.result.RowsAffected() })
+	dgCall(dgPlace(r), func() { n, err = r.result.RowsAffected() })
 	return n, err
 }
 
-func dgQuery(ctx context.Context, args []any, query func(context.Context, ...any) (*Rows, error)) (*Rows, error) {
-	sent := dgArguments(args)
+func dgQuery(ctx context.Context, place uint32, args []any, query func(context.Context, ...any) (*Rows, error)) (*Rows, error) {
+	sent := dgArguments(place, args)
 	start := func(ctx context.Context, relay *context.DGRelay) (*Rows, error) {
 		rows, err := query(ctx, sent...)
 		if err != nil {
@@ -138,11 +124,11 @@ func dgQuery(ctx context.Context, args []any, query func(context.Context, ...any
 		rows.dgStopAtClose(relay)
 		return rows, nil
 	}
-	if !runtime.DGInMember() {
-		return dgRun(ctx, start)
+	if place == 0 {
+		return dgRun(ctx, place, start)
 	}
 
-	first, err := dgRun(ctx, func(ctx context.Context, relay *context.DGRelay) (dgFirstRows, error) {
+	first, err := dgRun(ctx, place, func(ctx context.Context, relay *context.DGRelay) (dgFirstRows, error) {
 		rows, err := start(ctx, relay)
 		if err != nil {
 			return dgFirstRows{}, err
@@ -176,8 +162,8 @@ func (rs *Rows) dgStopAtClose(relay *context.DGRelay) {
 
 // dgBegin lets the transaction keep its relay. A Commit that follows the end of the context must fail, so it cannot wait
 // for the relay's goroutine.
-func dgBegin(ctx context.Context, opts *TxOptions, begin func(context.Context, *TxOptions) (*Tx, error)) (*Tx, error) {
-	return dgRun(ctx, func(ctx context.Context, relay *context.DGRelay) (*Tx, error) {
+func dgBegin(ctx context.Context, place uint32, opts *TxOptions, begin func(context.Context, *TxOptions) (*Tx, error)) (*Tx, error) {
+	return dgRun(ctx, place, func(ctx context.Context, relay *context.DGRelay) (*Tx, error) {
 		tx, err := begin(ctx, opts)
 		if err != nil {
 			relay.Stop()
@@ -189,77 +175,83 @@ func dgBegin(ctx context.Context, opts *TxOptions, begin func(context.Context, *
 	})
 }
 
-func (db *DB) PingContext(ctx context.Context) error { return dgPing(ctx, db.PingContextNative) }
+func (db *DB) PingContext(ctx context.Context) error {
+	return dgPing(ctx, dgPlace(db), db.PingContextNative)
+}
 
-func (db *DB) Conn(ctx context.Context) (*Conn, error) { return dgRunBriefly(ctx, db.ConnNative) }
+func (db *DB) Conn(ctx context.Context) (*Conn, error) {
+	return dgRunBriefly(ctx, dgPlace(db), db.ConnNative)
+}
 
 func (db *DB) BeginTx(ctx context.Context, opts *TxOptions) (*Tx, error) {
-	return dgBegin(ctx, opts, db.BeginTxNative)
+	return dgBegin(ctx, dgPlace(db), opts, db.BeginTxNative)
 }
 
 func (db *DB) PrepareContext(ctx context.Context, query string) (*Stmt, error) {
-	return dgRunBriefly(ctx, func(ctx context.Context) (*Stmt, error) { return db.PrepareContextNative(ctx, query) })
+	return dgRunBriefly(ctx, dgPlace(db), func(ctx context.Context) (*Stmt, error) { return db.PrepareContextNative(ctx, query) })
 }
 
 func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (Result, error) {
-	return dgExec(ctx, args, func(ctx context.Context, args ...any) (Result, error) {
+	return dgExec(ctx, dgPlace(db), args, func(ctx context.Context, args ...any) (Result, error) {
 		return db.ExecContextNative(ctx, query, args...)
 	})
 }
 
 func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (*Rows, error) {
-	return dgQuery(ctx, args, func(ctx context.Context, args ...any) (*Rows, error) {
+	return dgQuery(ctx, dgPlace(db), args, func(ctx context.Context, args ...any) (*Rows, error) {
 		return db.QueryContextNative(ctx, query, args...)
 	})
 }
 
-func (c *Conn) PingContext(ctx context.Context) error { return dgPing(ctx, c.PingContextNative) }
+func (c *Conn) PingContext(ctx context.Context) error {
+	return dgPing(ctx, dgPlace(c), c.PingContextNative)
+}
 
 func (c *Conn) BeginTx(ctx context.Context, opts *TxOptions) (*Tx, error) {
-	return dgBegin(ctx, opts, c.BeginTxNative)
+	return dgBegin(ctx, dgPlace(c), opts, c.BeginTxNative)
 }
 
 func (c *Conn) PrepareContext(ctx context.Context, query string) (*Stmt, error) {
-	return dgRunBriefly(ctx, func(ctx context.Context) (*Stmt, error) { return c.PrepareContextNative(ctx, query) })
+	return dgRunBriefly(ctx, dgPlace(c), func(ctx context.Context) (*Stmt, error) { return c.PrepareContextNative(ctx, query) })
 }
 
 func (c *Conn) ExecContext(ctx context.Context, query string, args ...any) (Result, error) {
-	return dgExec(ctx, args, func(ctx context.Context, args ...any) (Result, error) {
+	return dgExec(ctx, dgPlace(c), args, func(ctx context.Context, args ...any) (Result, error) {
 		return c.ExecContextNative(ctx, query, args...)
 	})
 }
 
 func (c *Conn) QueryContext(ctx context.Context, query string, args ...any) (*Rows, error) {
-	return dgQuery(ctx, args, func(ctx context.Context, args ...any) (*Rows, error) {
+	return dgQuery(ctx, dgPlace(c), args, func(ctx context.Context, args ...any) (*Rows, error) {
 		return c.QueryContextNative(ctx, query, args...)
 	})
 }
 
 func (tx *Tx) PrepareContext(ctx context.Context, query string) (*Stmt, error) {
-	return dgRunBriefly(ctx, func(ctx context.Context) (*Stmt, error) { return tx.PrepareContextNative(ctx, query) })
+	return dgRunBriefly(ctx, dgPlace(tx), func(ctx context.Context) (*Stmt, error) { return tx.PrepareContextNative(ctx, query) })
 }
 
 func (tx *Tx) StmtContext(ctx context.Context, stmt *Stmt) *Stmt {
-	bound, _ := dgRunBriefly(ctx, func(ctx context.Context) (*Stmt, error) { return tx.StmtContextNative(ctx, stmt), nil })
+	bound, _ := dgRunBriefly(ctx, dgPlace(tx), func(ctx context.Context) (*Stmt, error) { return tx.StmtContextNative(ctx, stmt), nil })
 	return bound
 }
 
 func (tx *Tx) ExecContext(ctx context.Context, query string, args ...any) (Result, error) {
-	return dgExec(ctx, args, func(ctx context.Context, args ...any) (Result, error) {
+	return dgExec(ctx, dgPlace(tx), args, func(ctx context.Context, args ...any) (Result, error) {
 		return tx.ExecContextNative(ctx, query, args...)
 	})
 }
 
 func (tx *Tx) QueryContext(ctx context.Context, query string, args ...any) (*Rows, error) {
-	return dgQuery(ctx, args, func(ctx context.Context, args ...any) (*Rows, error) {
+	return dgQuery(ctx, dgPlace(tx), args, func(ctx context.Context, args ...any) (*Rows, error) {
 		return tx.QueryContextNative(ctx, query, args...)
 	})
 }
 
 func (s *Stmt) ExecContext(ctx context.Context, args ...any) (Result, error) {
-	return dgExec(ctx, args, s.ExecContextNative)
+	return dgExec(ctx, dgPlace(s), args, s.ExecContextNative)
 }
 
 func (s *Stmt) QueryContext(ctx context.Context, args ...any) (*Rows, error) {
-	return dgQuery(ctx, args, s.QueryContextNative)
+	return dgQuery(ctx, dgPlace(s), args, s.QueryContextNative)
 }

@@ -7,8 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"internal/athome"
-	"runtime"
 	"slices"
 	"sync"
 )
@@ -33,8 +31,10 @@ var dgAttaching sync.Mutex
 
 // dgCursor returns nil for rows that only home has used.
 func (rs *Rows) dgCursor() *dgCursor {
-	if rs.dgSharedCursor == nil && runtime.DGInMember() {
-		athome.Call(dgCallName, rs.dgAttachCursor)
+	if rs.dgSharedCursor == nil {
+		if place := dgPlace(rs); place != 0 {
+			dgCall(place, rs.dgAttachCursor)
+		}
 	}
 	return rs.dgSharedCursor
 }
@@ -76,7 +76,7 @@ func (rs *Rows) Next() bool {
 	if c.batch.isEmpty() {
 		var next dgBatch
 		source := c.source
-		athome.Call(dgCallName, func() { next = source.reader.take(true) })
+		dgCall(dgPlace(source), func() { next = source.reader.take(true) })
 		c.batch = next
 	}
 
@@ -109,7 +109,7 @@ func (rs *Rows) NextResultSet() bool {
 		var first dgFirstRows
 		var exists bool
 		source := c.source
-		athome.Call(dgCallName, func() { first, exists = source.reader.nextSet() })
+		dgCall(dgPlace(source), func() { first, exists = source.reader.nextSet() })
 		c.heading, c.batch = first.heading, first.batch
 		if exists {
 			return true
@@ -150,7 +150,7 @@ func (rs *Rows) Scan(dest ...any) error {
 }
 
 func (s *dgSource) scanAtHome(dest []any) (err error) {
-	athome.Call(dgCallName, func() { err = s.reader.rows.ScanNative(dest...) })
+	dgCall(dgPlace(s), func() { err = s.reader.rows.ScanNative(dest...) })
 	return err
 }
 
@@ -226,7 +226,7 @@ func (c *dgCursor) close() error {
 		var cut bool
 		var err error
 		source := c.source
-		athome.Call(dgCallName, func() { cut, err = source.reader.close() })
+		dgCall(dgPlace(source), func() { cut, err = source.reader.close() })
 		wasCut, c.err = cut, err
 	}
 	c.row, c.batch = nil, dgBatch{}

@@ -4,6 +4,7 @@ package athome
 
 import (
 	"internal/distgear/member"
+	"internal/distgear/protocol"
 	"runtime"
 	"sync"
 	"time"
@@ -11,8 +12,11 @@ import (
 
 // Call runs f at home exactly once, and waits for it. If f panics or ends its goroutine, the caller does the same: f may
 // run code of the program, such as a dialer or a Valuer.
-func Call(what string, f func()) {
-	if !runtime.DGInMember() {
+func Call(what string, f func()) { CallIn(protocol.Home, what, f) }
+
+// CallIn is Call for any process, or with 0 for this one.
+func CallIn(process uint32, what string, f func()) {
+	if process == 0 || process == protocol.Home && !runtime.DGInMember() {
 		f()
 		return
 	}
@@ -21,7 +25,7 @@ func Call(what string, f func()) {
 		returned bool
 		panicked any
 	}
-	member.CallHome(what, func() {
+	guarded := func() {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
@@ -30,7 +34,12 @@ func Call(what string, f func()) {
 			outcome.returned = true
 		}()
 		<-ended
-	})
+	}
+	if process == protocol.Home {
+		member.CallHome(what, guarded)
+	} else {
+		member.Call(process, what, guarded)
+	}
 
 	if outcome.panicked != nil {
 		panic(outcome.panicked)

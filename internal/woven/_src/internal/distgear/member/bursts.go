@@ -485,16 +485,9 @@ func (b *burst) close() {
 	if !b.isOpen {
 		return
 	}
-	b.isOpen = false
-	bursts.open = lite.Without(bursts.open, b)
+	b.leaveBook()
 	b.publishWrites()
 
-	for i, u := range b.fast {
-		if u != nil {
-			u.added += b.Words[i].Added
-			b.task.haste().Spend(0, b.Words[i].Uses*b.cost)
-		}
-	}
 	for _, u := range b.uses {
 		if t := u.token; t.inBursts.use == adding {
 			t.object.encodeAddition(t.word, t.sum.Width(), u.added)
@@ -504,7 +497,21 @@ func (b *burst) close() {
 		}
 		u.end()
 	}
-	b.uses, b.fast = nil, [len(b.fast)]*burstUse{}
+	b.uses = nil
+}
+
+// leaveBook marks the burst as closed, and moves the additions of the fast path into its uses.
+func (b *burst) leaveBook() {
+	b.isOpen = false
+	bursts.open = lite.Without(bursts.open, b)
+
+	for i, u := range b.fast {
+		if u != nil {
+			u.added += b.Words[i].Added
+			b.task.haste().Spend(0, b.Words[i].Uses*b.cost)
+		}
+	}
+	clear(b.fast[:])
 }
 
 func (u *burstUse) end() {
@@ -581,7 +588,8 @@ func (b *burst) mustBeBrokenOff(now int64) bool {
 	return overdue.MustBeBrokenOff() || survival.flickers
 }
 
-// breakOff runs on a goroutine of its own. Only a pause can take a step from a goroutine that runs.
+// breakOff runs on a goroutine of its own. Only a pause can take a step from a goroutine that runs. Mere writes to files
+// can leave without their step, which exposes no other family.
 func (b *burst) breakOff() {
 	lock()
 	defer unlock()
@@ -592,7 +600,7 @@ func (b *burst) breakOff() {
 	}
 
 	b.task.haste().GiveUp()
-	if runtime.DGCheckpoints {
+	if runtime.DGCheckpoints && len(b.uses) > 0 {
 		credit.PauseUntil(runtime.DGNow() + soon)
 		pauseCheckpoints()
 	} else {

@@ -209,6 +209,7 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 
 	catchUp()
 	awaitRelatives()
+	rehearseCheckpoint()
 	c := channelAt(p)
 	if runtime.DGShutsDown() || c.hasEndedHere {
 		return c.endHere()

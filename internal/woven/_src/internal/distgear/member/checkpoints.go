@@ -123,7 +123,7 @@ func (f *family) refuse(why string) {
 	if !f.reported {
 		f.why = why + ", in " + image.DescribeCaller()
 		charge(placement.CheckpointCost)
-		f.startAgainIfRefused()
+		f.startAgainAtHome(f.why)
 	}
 }
 

@@ -6,6 +6,8 @@ package member
 // shared, and no search walks them. A member's request or statement is a call to home, which happens exactly once
 // whenever the member is lost. An open body, transaction or result set stays at home too, so the goroutine's successor
 // finds it as it was left. Packages net/http and database/sql make the calls.
+//
+// A database in a local folder is the exception. The member that has opened it takes the place of home.
 
 import (
 	"internal/abi"
@@ -110,17 +112,43 @@ func CallHome(what string, f func()) {
 		if t := currentTask(); t != nil && t.site.pc != 0 {
 			t.site.callsHome = true
 		}
-		if needsTrialCheckpoint() {
-			checkpoint()
-		}
 		unlock()
-	}
 
-	if runtime.DGInMember() {
 		Call(protocol.Home, what, f)
 	} else {
 		f()
 	}
+}
+
+const usedOwnDatabase = "used a database in a local folder"
+
+// BeforeOwnDatabase precedes a member's opening of a database in a local folder. The caller does not hold the lock, and
+// may be at home afterwards.
+func BeforeOwnDatabase() {
+	BeforeObstacle(usedOwnDatabase)
+
+	// A driver in C would send the goroutine home, and by then it could not go.
+	withFamily(func(t *task, _ *family) {
+		if runtime.DGUsesC && !anywhere.isSet() && t.takesBackFiles() {
+			t.site.keepAtHome("it uses a database in a local folder, whose driver may need C")
+			t.startAgainIn(protocol.Home)
+		}
+	})
+	LastingEffect(usedOwnDatabase)
+}
+
+// PlaceOfDatabase precedes the use of an object of package sql. It returns the process that has the object's private
+// fields, or 0 for this one. The caller does not hold the lock.
+func PlaceOfDatabase(p unsafe.Pointer) uint32 {
+	if !HasLocalFolders && !(atHome && runtime.DGIsShared(p) && runtime.DGSetting(protocol.EnvLocal) != "") {
+		return HomeIfElsewhere()
+	}
+
+	place := OwnerIfElsewhere(p)
+	if place == 0 {
+		LastingEffect(usedOwnDatabase) // a checkpoint would lack those fields
+	}
+	return place
 }
 
 // StartAtHome runs f at home, and does not wait for it. The caller is a goroutine of a member, and does not hold the lock.
@@ -128,7 +156,7 @@ func StartAtHome(f func()) { startAtHome(f) }
 
 // LeavesDeadlinesToHome reports whether home is to keep the timer of the caller's next context. With a timer of its own
 // the goroutine could take no checkpoint at its requests. Other goroutines keep theirs, since a shared context is slower.
-// The caller does not hold the lock, and may be at home afterwards.
+// The caller does not hold the lock.
 func LeavesDeadlinesToHome() (leaves bool) {
 	if !Survives() {
 		return false
@@ -138,17 +166,7 @@ func LeavesDeadlinesToHome() (leaves bool) {
 		// A goroutine that makes its own requests must not synchronise meanwhile, as it would with a shared context.
 		leaves = f.tether == "" && (f.mustSurvive() || t.site.callsHome || t.site.usesClient && !t.repeats())
 	})
-	if !leaves {
-		return false
-	}
-
-	// Starting that timer is an effect, after which the trial before the request would come too late.
-	lock()
-	if needsTrialCheckpoint() {
-		checkpoint()
-	}
-	unlock()
-	return runtime.DGInMember()
+	return leaves
 }
 
 // Repeats reports whether the caller is a goroutine of a member, and the setting repeat lists it.

@@ -101,6 +101,7 @@ func EndEffect() {
 func LastingEffect(deed string) {
 	finalizerEffect(deed)
 	announceEffect(func(t *task, f *family) {
+		f.avoidDeed(deed)
 		if f.tether == "" {
 			f.tether = describeDeed(deed)
 		}
@@ -142,6 +143,7 @@ func (t *task) exposeUnlessRepeated(deed string) {
 
 // exposeAtHub releases the lock while it waits for the hub.
 func (f *family) exposeAtHub(deed string) {
+	f.avoidDeed(deed)
 	endBurst()
 	if f.confirmed {
 		return

@@ -41,6 +41,7 @@ func (upperHalf) AddToCounter(counter *runtime.DGCounter, delta int32) int32 {
 	}
 
 	awaitRelatives()
+	rehearseCheckpoint()
 	releaseStep()
 	if runtime.DGShutsDown() {
 		retirement.retire()
@@ -91,6 +92,7 @@ func (o *object) wakeForCounter(delta int32) {
 func (upperHalf) Awaiting(counter unsafe.Pointer) (listens bool) {
 	lock()
 	if t := currentTask(); runtime.DGCheckpoints && t != nil && !t.calls {
+		rehearseForStep()
 		checkpoint() // a member that leaves does not wait for the goroutine, and must not lose its work
 	}
 	listens = !objectAt(counter).madeHere()

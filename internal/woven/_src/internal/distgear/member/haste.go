@@ -78,10 +78,13 @@ func mayKeepStep() bool {
 	return t != nil && t.KeepsStep() && t.site.pc != 0 && t.family.tether == "" && t.looksUp == nil && runtime.DGObstacle() == ""
 }
 
+// mayBreakOff reports whether the run's settings let a burst end without a checkpoint.
+func mayBreakOff() bool { return !survival.always || survival.moves || survival.flickers }
+
 // mayBurst is mayKeepStep for a burst that may have to be broken off, which a member must not do that never pauses. A
 // goroutine that repeats its effects would end a burst at each of them, without a checkpoint.
 func mayBurst() bool {
-	if !mayKeepStep() || survival.always && !survival.moves && !survival.flickers || leaving || upkeep.isOn {
+	if !mayKeepStep() || !mayBreakOff() || leaving || upkeep.isOn {
 		return false
 	}
 	t := currentTask()

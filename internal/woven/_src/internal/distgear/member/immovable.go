@@ -197,12 +197,20 @@ func refuseStandIn(channel unsafe.Pointer) {
 // program ends.
 func misplaced(owner uint32, what string) {
 	t := currentTask()
-	if t != nil && lite.Contains(peers.ready, owner) && (owner == protocol.Home && t.takesBackFiles() || t.canStartAgain()) {
+	if t != nil && lite.Contains(peers.ready, owner) && t.canStartAgainIn(owner) {
 		t.site.keepAtHome("it uses " + what)
 		t.startAgainIn(owner)
 	}
 
 	fail(image.DescribeCaller() + " uses " + what + " of another process; " + role.adviceOnMisplaced(t))
+}
+
+// canStartAgainIn is canStartAgain for one process. Only home can take back files, and has the receipts of a ticket.
+func (t *task) canStartAgainIn(process uint32) bool {
+	if process == protocol.Home {
+		return t.takesBackFiles()
+	}
+	return t.family != nil && !t.family.isRemote && t.canStartAgain()
 }
 
 // startAgainIn sends the state that the hub has of the calling goroutine to a process. Here the goroutine releases the lock,
@@ -212,7 +220,10 @@ func (t *task) startAgainIn(process uint32) {
 	t.delist()
 	t.endLookup()
 	t.state = t.family.last
-	t.ticket = 0
+	if !t.family.isRemote {
+		t.ticket = 0
+	}
+	t.family.isRemote = false // or home would drop the receipts before the goroutine arrives
 	t.departTo(process)
 	park(new(uint32))
 }

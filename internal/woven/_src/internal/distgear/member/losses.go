@@ -63,16 +63,7 @@ func (b *lossBook) placeOrphans() {
 			return true
 		}
 
-		// Both the sender and home may know of an accepted offer.
-		if len(o.receipts) == 0 {
-			o.receipts = receiptBook.kept[o.ticket]
-		}
-		if o.ticket != 0 && len(o.receipts) > 0 {
-			o.losses = 0 // it has got further since it last resumed
-		}
-		delete(receiptBook.kept, o.ticket)
-		o.ticket = 0
-
+		o.redeemTicket()
 		if !o.excused {
 			o.losses++
 		}
@@ -87,6 +78,23 @@ func (b *lossBook) placeOrphans() {
 	if culprits != "" {
 		end(protocol.ExitFatal, culprits)
 	}
+}
+
+// redeemTicket gives a goroutine that has come home the receipts that home has kept for it.
+func (t *task) redeemTicket() {
+	if t.ticket == 0 {
+		return
+	}
+
+	// Both the sender and home may know of an accepted offer.
+	if len(t.receipts) == 0 {
+		t.receipts = receiptBook.kept[t.ticket]
+	}
+	if len(t.receipts) > 0 {
+		t.losses = 0 // it has got further since it last resumed
+	}
+	delete(receiptBook.kept, t.ticket)
+	t.ticket = 0
 }
 
 // findRefuge places a goroutine whose member is gone or leaving. Home comes last, which must not be killed too.

@@ -7,21 +7,20 @@ package member
 //
 //  1. Its member does not pause them. If they cost too much, it goes home.
 //  2. Before it does what no checkpoint can cover, it goes home (returnHome).
-//  3. If a checkpoint fails before it has had an effect, it starts again at home from the last one.
+//  3. Where it cannot move, it takes back its step and starts again at home from its last checkpoint (startAgainAtHome).
+//     It does so before any effect outside the program, and before an operation whose checkpoint would fail.
 //  4. If it has become unrecoverable all the same, it goes home at its next checkpoint.
 //
 // Once one has gone home, the further goroutines of its go statement stay at home.
 
 import (
 	"internal/distgear/image"
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 )
 
 const (
-	// trialCheckpoints is the number of a goroutine's checkpoints after which it is taken to have met its obstacles.
-	trialCheckpoints = 8
-
 	// upkeepReview is the time between two looks at whether the member may pause again.
 	upkeepReview = 1000 * millisecond
 
@@ -169,19 +168,78 @@ func takesPartInRequests(f func(), pc, caller uintptr) bool {
 	return does
 }
 
-// needsTrialCheckpoint reports whether the goroutine is to try a checkpoint before a call to home. The checkpoint of the
-// call itself would fail too late: the call is an effect.
-//
-//go:noinline
-func needsTrialCheckpoint() bool {
-	t := currentTask()
-	return t != nil && t.family.mustSurvive() && (t.checkpoints < trialCheckpoints || runtime.DGObstacle() != "")
+// rehearseCheckpoint precedes an operation, and the end of the step before that. The operation's own checkpoint would fail
+// too late, behind an effect. No pointer to a task or the like may be live in the caller. The function may release the
+// lock, and does not return if the goroutine starts again at home.
+func rehearseCheckpoint() {
+	if needsRehearsal() {
+		if refusal := findRefusal(); refusal != "" {
+			currentFamily().startAgainAtHome(refusal + ", in " + image.DescribeCaller())
+		}
+	}
 }
 
-// startAgainIfRefused follows a checkpoint that has failed. It does not return if the goroutine starts again at home.
-func (f *family) startAgainIfRefused() {
-	if t := currentTask(); f.mustSurvive() && t.takesBackFiles() {
-		f.keepAtHomeBecause(f.why)
+// rehearseForStep is rehearseCheckpoint for an operation that follows its checkpoint, so that only the step is at stake.
+func rehearseForStep() {
+	if runtime.DGStepIsOpen() {
+		rehearseCheckpoint()
+	}
+}
+
+// rehearseCall is rehearseCheckpoint before a function leaves for another process. No checkpoint copies its closure.
+func rehearseCall(f func()) {
+	if needsRehearsal() {
+		shareBehind(closureOf(f))
+		rehearseCheckpoint()
+	}
+}
+
+//go:noinline
+func needsRehearsal() bool {
+	t := currentTask()
+	if t == nil || !t.family.mustSurvive() || !t.KeepsStep() {
+		return false
+	}
+
+	// A panic might not happen again at home.
+	panics, _ := runtime.DGPanicking()
+	return !panics && !t.isRebuilt && t.looksUp == nil && t.receiving == nil && len(t.replays) == 0
+}
+
+// findRefusal returns why the calling goroutine could take no checkpoint now, or "".
+//
+//go:noinline
+func findRefusal() string {
+	if tether := currentFamily().tether; tether != "" {
+		return tether
+	}
+	if obstacle := runtime.DGObstacle(); obstacle != "" {
+		return obstacle
+	}
+
+	runtime.DGCapture()
+	watch, moved := beginMoving()
+	captured, refusal := captureObjects(currentTask(), false, placement.Unlimited)
+	if refusal == "" {
+		recycle(captured)
+	}
+	endSaving(watch, moved)
+	return refusal
+}
+
+// avoidDeed precedes an effect outside the program. The deed continues "it has".
+func (f *family) avoidDeed(deed string) {
+	if f.mustSurvive() && !f.seen.Load() {
+		f.startAgainAtHome(describeDeed(deed))
+	}
+}
+
+// startAgainAtHome is for the caller's family, and returns only if that need not survive or cannot start again. It may
+// release the lock.
+func (f *family) startAgainAtHome(reason string) {
+	// Such a lock would stay locked in this process.
+	if t := currentTask(); f.mustSurvive() && !runtime.DGHoldsLibraryLock() && t.takesBackFiles() {
+		f.keepAtHomeBecause(reason)
 		t.startAgainIn(protocol.Home)
 	}
 }

@@ -85,6 +85,7 @@ func AskHome(request []byte, hasEffect bool) []byte {
 	defer unlock()
 
 	if hasEffect {
+		currentFamily().avoidDeed("changed a file directly")
 		endBurst()
 	}
 

@@ -79,6 +79,7 @@ func (s *selection) perform() {
 	// A goroutine with relatives can take no checkpoint, so it gives them a moment to end. A mere poll does not wait.
 	if s.block || s.sends > 0 {
 		awaitRelatives()
+		rehearseForStep()
 	} else {
 		catchUp() // a poll may take no checkpoint, and must follow the operations of a burst
 	}

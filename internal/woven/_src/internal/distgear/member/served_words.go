@@ -21,6 +21,7 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 		return 0, false
 	}
 
+	rehearseForStep()
 	done, performed := checkpointBefore(false)
 	result = done.result
 	if !performed && mayBeServed() {

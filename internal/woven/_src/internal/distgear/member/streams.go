@@ -52,6 +52,7 @@ func Output(fd int, text []byte) (isSent bool) {
 
 	lock()
 	awaitRelatives()
+	rehearseCheckpoint()
 	if streams[fd].isDirect {
 		unlock()
 		return false

@@ -149,7 +149,7 @@ func (o *object) mustBeKept() bool {
 	case o.kind == mapObject:
 		return paging.side.keeps((*maps.Map)(o.address))
 	case o.kind == memoryObject:
-		return o.layout.hasOwnState || o.layout.hasClient && atHome
+		return o.layout.hasOwnState || o.layout.hasClient && (atHome || HasLocalFolders && o.madeHere())
 	}
 	return o.isTimerChannel() && o.madeHere()
 }

@@ -123,10 +123,20 @@ func (t *task) joinFamily(f *family) {
 	f.live++
 }
 
-// canStartAgain reports whether the calling goroutine has had no effect since the state that the hub has of it.
+// canStartAgain reports whether the calling goroutine has had no effect since the state that the hub has of it. It may
+// take back the goroutine's step, so after true the caller must call startAgainIn.
 func (t *task) canStartAgain() bool {
+	f := t.family
+	isUnseen := func() bool {
+		return t.first && f.live == 1 && !t.Seen.Load() && t.receiving == nil && len(f.created) == 0
+	}
+
+	// Without its burst, the goroutine would have taken a checkpoint at its last operation.
+	if (currentBurst() != nil || f.mustSurvive()) && isUnseen() && undoStep() {
+		return true
+	}
 	finishStep()
-	return t.first && t.family.live == 1 && !t.Seen.Load() && !t.family.isRemote && len(t.family.created) == 0
+	return isUnseen()
 }
 
 // start runs the task in this process. Only the placer calls it.
@@ -281,6 +291,7 @@ func (t *task) arriveInMember(g *protocol.Goroutine) {
 func (t *task) placeGuest(holder, sender uint32) {
 	switch {
 	case holder == self || !survival.enabled:
+		t.redeemTicket()
 		t.place()
 	case holder == anyProcess:
 		losses.leavers = append(lite.Without(losses.leavers, sender), sender)
@@ -298,7 +309,7 @@ func Call(process uint32, what string, f func()) {
 		f        func()
 		isUrgent bool
 	}{1, f, runtime.DGCheckpoints}
-	t := &task{state: state{run: func() {
+	run := func() {
 		done.f()
 		done.Add(-1)
 
@@ -306,14 +317,15 @@ func Call(process uint32, what string, f func()) {
 		if done.isUrgent {
 			Exclusively(commitNow)
 		}
-	}}}
+	}
 
 	lock()
 	awaitRelatives()
+	rehearseCall(run)
 	finishStep()
 	noteEffect("")
 	noteCall()
-	t.site = siteAt(0, 0)
+	t := &task{state: state{run: run, site: siteAt(0, 0)}}
 	t.pinned = "the " + what + " in " + image.DescribeCaller()
 	t.departTo(process)
 	checkpoint()
@@ -336,6 +348,7 @@ func setCalling(calls bool) {
 // startAtHome runs f at home, and does not wait for it.
 func startAtHome(f func()) {
 	lock()
+	rehearseCall(f)
 	finishStep()
 	noteEffect("")
 	sendHome(f)

@@ -243,6 +243,9 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	if access != runtime.DGRead && currentBurst() == nil {
 		awaitRelatives()
 	}
+	if access != runtime.DGRead {
+		rehearseCheckpoint()
+	}
 	mayJoin := prepareBurst(word, access)
 
 	t := tokenOfWord(word)
@@ -505,7 +508,9 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	}
 	if t.isKept() {
 		t.hurryBursts()
-		return t.recall != 0 // and so has the end of a burst
+
+		// The end of the burst has the token reviewed. A locked mutex must not linger: that would hide a deadlock.
+		return t.recall&t.meets() != 0
 	}
 
 	// A channel that processes take turns with goes back unasked, which saves the next one the recall.

@@ -165,7 +165,7 @@ func WriteBehind(fd unsafe.Pointer, bytes []byte, offset int64, isOwn bool) (isT
 
 	// A job may hold much data while it writes its result, and none once it has closed the file.
 	isWanted, expectsMore := noteWriteToFile()
-	isAmidJob := isOwn && mayKeepStep() && (currentBurst() != nil && currentBurst().writes.bytes > 0 || isHeavy())
+	isAmidJob := isOwn && mayKeepStep() && mayBreakOff() && (currentBurst() != nil && currentBurst().writes.bytes > 0 || isHeavy())
 
 	if ticket := borrowFile(fd, isWanted || isAmidJob); ticket != 0 {
 		if isOwn && !Apart {
@@ -180,6 +180,8 @@ func WriteBehind(fd unsafe.Pointer, bytes []byte, offset int64, isOwn bool) (isT
 
 // writeWithCheckpoint puts a write into the draft, and reports whether it could. It may release the lock.
 func writeWithCheckpoint(fd unsafe.Pointer, bytes []byte, offset int64) bool {
+	rehearseCheckpoint()
+
 	// Home may recall the file while the goroutine waits here.
 	prepareEndOfBurst()
 	ticket := borrowFile(fd, false)
