@@ -40,6 +40,7 @@ type Credit struct {
 
 	balance, earnedUntil int64
 	reserve              int64
+	stalled              int64 // see NoteStall
 	sharedEarly          int64 // see ChargeEarlySharing
 	pause, resumeAt      int64 // the length and the end of the latest pause
 }
@@ -59,6 +60,10 @@ func (c *Credit) Open(now int64) {
 
 // Charge books a cost.
 func (c *Credit) Charge(cost int64) { c.balance -= cost }
+
+// NoteStall records time for which a checkpoint has kept processors from any work, in sum. That time earns nothing.
+// Otherwise a loop of checkpoints would pay for itself wherever it is slow or has many idle processors beside it.
+func (c *Credit) NoteStall(time int64) { c.stalled += time }
 
 // ChargeEarlySharing follows a step that has shared objects at some cost. That is free if a commit is needed anyway
 // before the next step. Otherwise the objects might never have left the process. So each call charges the cost
@@ -110,7 +115,8 @@ func (c *Credit) Refund(cost, drawn int64) {
 func EarnedBy(time int64) int64 { return checkpointShare.Of(time) }
 
 func (c *Credit) earn(s Shift, share *pacer.Share) {
-	earned := share.Of((s.Now - c.earnedUntil) * int64(s.Processors))
+	earned := share.Of(max((s.Now-c.earnedUntil)*int64(s.Processors)-c.stalled, 0))
+	c.stalled = 0
 
 	// A member that has long been idle must not spend all that time on its first short task.
 	most := int64(mostCredit)

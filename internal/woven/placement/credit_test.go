@@ -20,6 +20,7 @@ func TestCredit_BeginsPause(t *testing.T) {
 	for _, test := range []struct {
 		name      string
 		charged   int64
+		stalled   int64
 		shift     Shift // Now counts from openedAt
 		unlimited bool
 		pauses    bool
@@ -30,6 +31,8 @@ func TestCredit_BeginsPause(t *testing.T) {
 		{name: "spent without the lock", shift: Shift{Spent: firstCredit + 1}, pauses: true},
 		{name: "a tenth of each processor", charged: firstCredit, shift: Shift{Now: second, Processors: 4}, allowance: 400 * millisecond},
 		{name: "more than that tenth", charged: firstCredit + 401*millisecond, shift: Shift{Now: second, Processors: 4}, pauses: true},
+		{name: "a stall earns nothing", charged: firstCredit + 1, stalled: 4 * second, shift: Shift{Now: second, Processors: 4}, pauses: true},
+		{name: "and costs nothing", stalled: 9 * second, shift: Shift{Now: second, Processors: 4}, allowance: firstCredit},
 		{name: "savings are bounded", shift: Shift{Now: 100 * second, Processors: 4}, allowance: mostCredit},
 		{name: "idle time saves nothing", shift: Shift{Now: second, Processors: 4, IsIdle: true}, allowance: firstCredit},
 		{name: "but pays debts", charged: 2 * firstCredit, shift: Shift{Now: second, Processors: 4, IsIdle: true}, allowance: firstCredit},
@@ -38,6 +41,7 @@ func TestCredit_BeginsPause(t *testing.T) {
 		c := newCredit()
 		c.IsUnlimited = test.unlimited
 		c.Charge(test.charged)
+		c.NoteStall(test.stalled)
 		test.shift.Now += openedAt
 
 		if pauses := c.BeginsPause(test.shift); pauses != test.pauses || c.Allowance() != test.allowance {

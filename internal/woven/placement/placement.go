@@ -53,7 +53,7 @@ const (
 // Goroutine is what a Placer needs to know of a goroutine.
 type Goroutine interface {
 	// Measure returns what was observed so far of a goroutine that was started here.
-	Measure(now int64) Measurement
+	Measure() Measurement
 
 	// HasBegun reports whether the goroutine has had a processor.
 	HasBegun() bool
@@ -252,10 +252,10 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 		return
 	}
 
-	live := s.judge(m.Now)
+	live := s.judge()
 	s.sawIdle = s.sawIdle || len(pl.idle) > 0
 	if len(pl.idle) > 0 && !s.AtHome && pl.inspect(p, s, live, m.Now) {
-		live = s.judge(m.Now)
+		live = s.judge()
 	}
 
 	// A library may run all its loops through one go statement. The loss of the short ones says nothing about

@@ -12,7 +12,7 @@ type goroutine struct {
 	sleeps, guest, anchored, measured bool
 }
 
-func (g *goroutine) Measure(int64) Measurement { return g.measurement }
+func (g *goroutine) Measure() Measurement { return g.measurement }
 func (g *goroutine) HasBegun() bool            { return g.measurement != Measurement{} }
 func (g *goroutine) Sleeps() bool              { return g.sleeps }
 func (g *goroutine) IsGuest() bool             { return g.guest }

@@ -62,7 +62,7 @@ func (pl *Placer) BudgetOfMove(p Process, s *Site) int64 {
 
 	// The goroutine is likely to go on for as long as it has run, or as its siblings did. The site's past work says
 	// nothing about that.
-	live := s.judge(p.Now())
+	live := s.judge()
 	return min(pl.budget(s, live, 1, p.Now()), max(live.worked, s.typical)/pastShare)
 }
 

@@ -173,9 +173,9 @@ func (s *Site) adoptProbe(g Goroutine) bool {
 
 	// The probe that is replaced votes one last time. One that cannot vote yet stays, or a fast loop
 	// would replace every probe before it has begun.
-	s.judge(s.startedAt)
+	s.judge()
 	oldest := &s.probes[s.nextProbe]
-	if oldest.Goroutine != nil && !oldest.Measure(s.startedAt).canVote() {
+	if oldest.Goroutine != nil && !oldest.Measure().canVote() {
 		return false
 	}
 	*oldest = probe{Goroutine: g}
@@ -191,7 +191,7 @@ type sighting struct {
 
 // judge updates the verdict from the work of all probes together, so one heavy goroutine outweighs
 // several tiny ones. Without votes the verdict stays as it is.
-func (s *Site) judge(now int64) (live sighting) {
+func (s *Site) judge() (live sighting) {
 	var sum Counts
 	var votes, ends, running int64
 	for i := range s.probes {
@@ -200,7 +200,7 @@ func (s *Site) judge(now int64) (live sighting) {
 			continue
 		}
 
-		m := p.Measure(now)
+		m := p.Measure()
 		if m.Done {
 			ends++
 		} else {

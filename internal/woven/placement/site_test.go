@@ -42,7 +42,7 @@ func TestSite_Judge(t *testing.T) {
 		for i := range test.probes {
 			s.probes[i].Goroutine = &test.probes[i]
 		}
-		if s.judge(millisecond); s.verdict != test.want {
+		if s.judge(); s.verdict != test.want {
 			t.Errorf("%s: the verdict is %d, want %d", test.name, s.verdict, test.want)
 		}
 	}

@@ -142,8 +142,9 @@ func recordCapture() bool {
 	}
 
 	t := currentTask()
-	f := t.family
+	f, began := t.family, runtime.DGNow()
 	captured, refusal := captureObjects(t, f.entangled, credit.BudgetOfCheckpoint(t.checkpoints))
+	noteStall(began)
 	t.weighCheckpoint(capturing.cost() + captured.costOfSending())
 	if cost := captured.costOfSending(); refusal == "" && cost > credit.BudgetOfCheckpoint(t.checkpoints) {
 		charge(cost) // which begins a pause

@@ -70,6 +70,15 @@ func takeShift(now int64) placement.Shift {
 	return placement.Shift{Now: now, Processors: runtime.DGProcessors(), IsIdle: running == nil, Spent: runtime.DGCostOfSteps.Swap(0)}
 }
 
+// noteStall follows a capture. It has stalled all processors but those for which there are other goroutines.
+func noteStall(began int64) {
+	processors := runtime.DGProcessors()
+	for t := running.next; t != nil && processors > 1; t = t.next {
+		processors--
+	}
+	credit.NoteStall(int64(processors) * (runtime.DGNow() - began))
+}
+
 // pauseIfCostly reports whether it has begun a pause.
 func pauseIfCostly() bool {
 	begins := credit.BeginsPause(takeShift(runtime.DGNow()))

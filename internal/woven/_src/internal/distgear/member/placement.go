@@ -52,7 +52,7 @@ func placeWaitingTasks(m *moment) {
 }
 
 // Measure is a part of placement.Goroutine.
-func (t *task) Measure(int64) placement.Measurement {
+func (t *task) Measure() placement.Measurement {
 	m := placement.Measurement{Worked: t.allWork(), Working: t.needsProcessor(), Done: t.done}
 	if p := t.Probe; p != nil {
 		m.Counted = placement.Counts{
