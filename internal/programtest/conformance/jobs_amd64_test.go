@@ -43,6 +43,14 @@ func TestJobs_HelpersStayWithTheirJob(t *testing.T) {
 	r.wantStderr(`helpers .* at home, .* in members`)
 }
 
+// A job that moves with its output open sends its picture once, and not in a checkpoint for each write.
+func TestJobs_AJobTakesItsFileAlong(t *testing.T) {
+	r := runJob(t, "output", 2)
+	if bytes := r.host.Traffic().In.Bytes; bytes > 3<<19 {
+		r.fatalf("the hub has received %d bytes for a picture of 1 MiB", bytes)
+	}
+}
+
 // prepareSheets lets the workers travel for certain, and leaves their helpers to placement.
 func (r *run) prepareSheets(job string) {
 	r.Args, r.Processes, r.Spread = []string{job}, 3, []string{"main.fillSheets"}

@@ -23,6 +23,7 @@ type dgDuplicateID struct {
 var dgDuplicates map[dgDuplicateID]*FD
 
 func init() {
+	member.MarkOpenedForMember = func(fd unsafe.Pointer) { (*FD)(fd).DGOpenedForMember() }
 	member.CloseDuplicate = func(object uint64) { dgDuplicateID{runtime.DGProcess, object}.close() }
 }
 

@@ -44,7 +44,10 @@ type dgPosition struct {
 
 // DGOpenedByPath notes that no other descriptor has the position of a new FD. A file that can be polled may
 // have deadlines, which a member would not notice.
-func (fd *FD) DGOpenedByPath() { fd.dgPosition.isLendable = fd.Sysfd > 2 && !fd.pd.pollable() }
+func (fd *FD) DGOpenedByPath() {
+	fd.dgPosition.isLendable = fd.Sysfd > 2 && !fd.pd.pollable()
+	member.NoteOpened(unsafe.Pointer(fd))
+}
 
 // DGKeepPosition precedes whatever gives the descriptor away, or closes it.
 func (fd *FD) DGKeepPosition() {

@@ -29,13 +29,15 @@ type anchorSearch struct {
 	site   *site
 	budget int64
 
-	visited map[uintptr]bool // starts of objects, variables and functions
-	pending []lead
+	visited       lite.AddressSet // starts of objects, variables and functions
+	pending       []lead
+	latestMethods *abi.ITab // the table whose methods it has followed last
 
 	// thorough makes the search follow code, variables and shared objects too. All goroutines of a site have the same, so
 	// that is needed once.
-	thorough bool
-	weighing bool // the search is among variables that the goroutine does not name, where no anchor counts
+	thorough    bool
+	skipsShared bool // an earlier search of the site has seen the shared objects, so a thorough one stops at them too
+	weighing    bool // the search is among variables that the goroutine does not name, where no anchor counts
 
 	through string // the variable that has led to the object at hand, allVariables, or ""
 	anchor  string // what it has found, or ""
@@ -60,7 +62,7 @@ type lead struct {
 }
 
 func newSearch(s *site, budget int64) *anchorSearch {
-	search := &anchorSearch{site: s, budget: budget, thorough: !s.Searched || s.mayMeetNewMapping(), visited: map[uintptr]bool{}}
+	search := &anchorSearch{site: s, budget: budget, thorough: !s.Searched || s.mayMeetNewMapping()}
 
 	// The commit that takes a goroutine away also takes all that this process has changed.
 	if len(departures) == 0 {
@@ -174,7 +176,7 @@ func (s *anchorSearch) reaches(address uintptr) bool {
 	if start == 0 {
 		return image.VariableAt(image.Pointer(uint64(address))) != nil
 	}
-	return index != 0 || s.visited[start]
+	return index != 0 || s.visited.Has(start)
 }
 
 func (s *anchorSearch) noteAnchor(what string) {
@@ -199,10 +201,8 @@ func (s *anchorSearch) followCode(entry uintptr) {
 
 // firstVisit marks p as visited, and reports whether it was not before.
 func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
-	before := len(s.visited)
-	s.visited[uintptr(p)] = true
 	s.Visits++
-	return len(s.visited) > before
+	return s.visited.Add(uintptr(p))
 }
 
 // visitImage follows what a variable holds, or what the code of a function names.
@@ -279,6 +279,12 @@ func mayTakeDescriptor(entry uintptr) bool {
 
 // visitHeap looks at the object that p points into, which may also be a stand-in or foreign memory.
 func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
+	// Most pointers lead to the start of an object, and many to one that is known.
+	if s.visited.Has(uintptr(p)) {
+		s.Visits++
+		return
+	}
+
 	found := runtime.DGFind(p)
 	if image.WordLeadingTo(found.Start) != 0 || derivedTypeAt(found) != nil {
 		return // every process has such an object of its own
@@ -309,7 +315,7 @@ func (s *anchorSearch) visitHeap(p unsafe.Pointer) {
 		if private || o.madeHere() {
 			s.noteAnchor(o.detail.(string))
 		}
-	case !private && !s.thorough:
+	case !private && (!s.thorough || s.skipsShared):
 		// Sharing the closure would stop here too.
 	case o.kind == mapObject && private:
 		s.visitMap(settledMapType(o.address), o.address)
@@ -394,6 +400,11 @@ func (s *anchorSearch) visitMemory(l *layout, start unsafe.Pointer, size uintptr
 
 // followMethods follows all methods of an interface, since the goroutine may call any.
 func (s *anchorSearch) followMethods(table *abi.ITab) {
+	if table == s.latestMethods || s.weighing {
+		return
+	}
+
+	s.latestMethods = table
 	for _, method := range unsafe.Slice(&table.Fun[0], len(table.Inter.Methods)) {
 		s.followCode(method)
 	}

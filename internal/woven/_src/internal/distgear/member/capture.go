@@ -159,15 +159,18 @@ func (s *madeTableSet) isMade(address uintptr) bool {
 }
 
 func (c *capture) shareRest(s *site) {
+	// Home captures a goroutine only to move it, and has just searched all of this.
 	search := searchForSurvival(s, c.budget == placement.Unlimited)
-	for _, p := range c.toShare {
-		search.follow(p)
+	if inMember {
+		for _, p := range c.toShare {
+			search.follow(p)
+		}
 	}
 	search.visitPending()
 	charge(search.SearchTime())
 
 	switch {
-	case search.anchor != "" || search.sawFile && inMember:
+	case search.anchor != "" || search.sawFile:
 		c.refusal = "it has a file that other goroutines may use"
 		if search.anchor != "" {
 			c.refusal = "it has " + search.anchor

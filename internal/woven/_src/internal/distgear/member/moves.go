@@ -7,6 +7,7 @@ import (
 	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
+	"internal/distgear/typeinfo"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
@@ -268,7 +269,7 @@ func moveFromHome(to uint32) {
 	s, worked := t.site, t.Worked()
 	budget := placer.BudgetOfMove(placementHost{}, &s.Site)
 	search := newSearch(s, placement.LimitOfSearch(budget))
-	search.thorough = true
+	search.thorough, search.skipsShared = true, s.hasMoved && !s.mayMeetNewMapping()
 	if !search.followCallers() {
 		return
 	}
@@ -291,10 +292,12 @@ func moveFromHome(to uint32) {
 	// The time of sharing is a part of the bet, and no reason for a rest.
 	watch := runtime.DGStartStopwatch()
 	books.departingSite = s
+	t.takeFileAlong(search)
 	shareVariables()
 	commitNow()
 	captured, refusal := captureObjects(t, true, placement.Unlimited)
 	if s.whyNoMove = refusal; refusal == "" {
+		s.hasMoved = true
 		s.pay(to)
 		if !s.Spread {
 			books.lastPlaced = s
@@ -304,6 +307,30 @@ func moveFromHome(to uint32) {
 	}
 	moves.NoteVainSearch(runtime.DGNow(), watch.Elapsed())
 	s.CancelDebts()
+}
+
+// MarkOpenedForMember is set by package internal/poll. It treats a private poll.FD as if home had opened it for a member.
+var MarkOpenedForMember func(fd unsafe.Pointer)
+
+// NoteOpened records the poll.FD of a file that the calling goroutine has opened by its path. It needs no lock.
+func NoteOpened(fd unsafe.Pointer) {
+	if t := currentTask(); t != nil {
+		t.latestFile = uintptr(fd)
+	}
+}
+
+// takeFileAlong precedes a move from home. A job may have created its output already. In a member that would count as a
+// file of all goroutines, and each write would take a checkpoint with the job's data.
+func (t *task) takeFileAlong(search *anchorSearch) {
+	if !search.visited.Has(t.latestFile) {
+		return
+	}
+
+	// The address may belong to another object by now.
+	found := runtime.DGFind(image.Pointer(uint64(t.latestFile)))
+	if found.Index == 0 && found.Type != nil && typeinfo.QualifiedName(found.Type) == "os.file" {
+		MarkOpenedForMember(found.Start)
+	}
 }
 
 // followFrames follows the pointers on a stack, and the methods of its interfaces, which stack maps do not mark.

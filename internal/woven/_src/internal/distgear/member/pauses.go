@@ -53,7 +53,7 @@ func Charge(nanoseconds int64) { runtime.DGCostOfSteps.Add(nanoseconds) }
 
 // searchForSurvival returns a search among objects that are to be shared only for the sake of checkpoints.
 func searchForSurvival(s *site, atAnyPrice bool) *anchorSearch {
-	search := &anchorSearch{site: s, budget: placement.EarlySharingBudget, visited: map[uintptr]bool{}}
+	search := &anchorSearch{site: s, budget: placement.EarlySharingBudget}
 	if atAnyPrice {
 		search.budget = placement.Unlimited
 	}

@@ -159,7 +159,7 @@ func takesPartInRequests(f func(), pc, caller uintptr) bool {
 	key := [3]uintptr{pc, caller, *(*uintptr)(closureOf(f))}
 	does, isKnown := helpersWithClients[key]
 	if !isKnown {
-		search := &anchorSearch{site: new(site), budget: helperSearchBudget, thorough: true, seeksPipes: true, visited: map[uintptr]bool{}}
+		search := &anchorSearch{site: new(site), budget: helperSearchBudget, thorough: true, seeksPipes: true}
 		search.follow(closureOf(f))
 		search.visitPending()
 		does = search.site.usesClient

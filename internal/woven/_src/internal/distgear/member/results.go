@@ -19,7 +19,7 @@ func weighResult(l *layout, value unsafe.Pointer) {
 	}
 
 	work := t.Worked()
-	search := anchorSearch{site: s, budget: placement.BudgetOfWeighing(work), weighing: true, visited: map[uintptr]bool{}}
+	search := anchorSearch{site: s, budget: placement.BudgetOfWeighing(work), weighing: true}
 	search.visitMemory(l, value, l.size)
 	search.visitPending()
 	t.ResetWork(work) // the search is no work of the goroutine

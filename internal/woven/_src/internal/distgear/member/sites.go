@@ -36,6 +36,7 @@ type site struct {
 	// What the searches for anchors have found; see anchors.go.
 	heaviest        string // what was too costly to share
 	whyNoMove       string // why a running goroutine has not gone to a vacant process, or ""
+	hasMoved        bool   // a running goroutine has left home, after a search that found no obstacle
 	usesDescriptors bool   // its code may ask for the descriptor of a file
 	readsMappings   bool   // one of its goroutines has led to a read-only mapping
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach

@@ -33,6 +33,7 @@ type task struct {
 	isRebuilt   bool      // resume has yet to give it its frames
 	replays     []receipt // of its next operations, which were performed before it came here
 	looksUp     *token    // between BeginLookup and EndLookup
+	latestFile  uintptr   // see NoteOpened; only the goroutine uses it, and it keeps nothing alive
 	pooled      pooled
 	fileCall    fileCall
 	pace        taskPace
