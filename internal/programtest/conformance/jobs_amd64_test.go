@@ -29,6 +29,7 @@ func TestJobs_APoolSpreadsLate(t *testing.T) {
 
 func TestJobs_AWorkerComesHomeIfItDoesNotPay(t *testing.T) {
 	runJob(t, "chatty", 2)
+	runJob(t, "one by one", 2)
 }
 
 // Forty jobs in members have a picture of 1 MiB each, and helpers for it.

@@ -51,7 +51,7 @@ type Governor struct {
 	yields, yieldsAt int64 // of an earlier look
 }
 
-// NoteMoving records time that home has spent on making and applying commits.
+// NoteMoving records time that home has spent on making and applying commits, or has lost in waiting for their effect.
 func (g *Governor) NoteMoving(time int64) { g.moving += time }
 
 // NoteWaiting records time that a processor of home has lost in waiting for a token.
@@ -131,9 +131,9 @@ func (g *Governor) Review(m Moment, yields int64) (again int64, whenIdle bool) {
 	return min(g.restUntil, m.Now+timeSlice), !m.SomeIdle
 }
 
-// WordWaits measures for how long processors are idle while goroutines wait for the tokens of locks and atomic
-// words. Its zero value is ready to use.
-type WordWaits struct {
+// Waits measures for how long processors are idle while goroutines wait for something that would be at hand in one
+// process. Its zero value is ready to use.
+type Waits struct {
 	goroutines int
 	since      int64 // when their number last changed
 	idleTime   int64 // of the processors, up to then
@@ -142,7 +142,7 @@ type WordWaits struct {
 
 // Count changes the number of waiting goroutines, and returns the time that was lost since the last change. Each
 // of them could have kept one processor busy. idleTime is the sum of the processors' idle times so far.
-func (w *WordWaits) Count(delta int, now, idleTime int64) (lost int64) {
+func (w *Waits) Count(delta int, now, idleTime int64) (lost int64) {
 	lost = min(int64(w.goroutines)*(now-w.since), idleTime-w.idleTime)
 	w.unclaimed += lost
 	w.goroutines += delta
@@ -151,7 +151,7 @@ func (w *WordWaits) Count(delta int, now, idleTime int64) (lost int64) {
 }
 
 // Claim returns the time that was lost since its last call, for the tally of a goroutine whose wait has ended.
-func (w *WordWaits) Claim() int64 {
+func (w *Waits) Claim() int64 {
 	lost := w.unclaimed
 	w.unclaimed = 0
 	return lost

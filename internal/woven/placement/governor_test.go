@@ -79,8 +79,8 @@ func TestGovernor_ARestEnds(t *testing.T) {
 	}
 }
 
-func TestWordWaits_LoseOnlyIdleTime(t *testing.T) {
-	var w WordWaits
+func TestWaits_LoseOnlyIdleTime(t *testing.T) {
+	var w Waits
 	for i, step := range []struct {
 		delta               int
 		now, idleTime, lost int64

@@ -122,7 +122,7 @@ func captureObjects(t *task, sharesAll bool, budget int64) (captured state, refu
 
 	c.encode()
 	if len(c.toShare) > 0 && c.refusal == "" {
-		c.shareRest(t.site)
+		c.shareRest(t)
 		if c.refusal == "" {
 			c.encode()
 		}
@@ -158,9 +158,14 @@ func (s *madeTableSet) isMade(address uintptr) bool {
 	return s.lowest <= address && address <= s.highest && s.made[address]
 }
 
-func (c *capture) shareRest(s *site) {
+func (c *capture) shareRest(t *task) {
+	// A goroutine that is recalled shares its objects once, and then costs nothing more.
+	search := searchForSurvival(t.site, c.budget == placement.Unlimited)
+	if t.isRecalled() {
+		search.budget = c.budget
+	}
+
 	// Home captures a goroutine only to move it, and has just searched all of this.
-	search := searchForSurvival(s, c.budget == placement.Unlimited)
 	if inMember {
 		for _, p := range c.toShare {
 			search.follow(p)

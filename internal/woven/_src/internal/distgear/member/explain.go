@@ -75,6 +75,11 @@ func reportLastWork() {
 func siteTables() []byte {
 	bookAllWork()
 
+	// Home's costs are charged when a member reports, and none does after its goroutines have come home.
+	if resting.hasRecalled && books.lastPlaced != nil {
+		books.lastPlaced.here.take(&books.uncharged)
+	}
+
 	var left []*site
 	for _, s := range sites {
 		if image.IsOfProgram(s.pc) && s.here.goroutines+s.away.goroutines > 0 {

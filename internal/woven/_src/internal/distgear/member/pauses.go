@@ -62,7 +62,7 @@ func searchForSurvival(s *site, atAnyPrice bool) *anchorSearch {
 
 // isTooMuch follows such a search. Any amount of data may come into a container later, and would be shared too.
 func (s *anchorSearch) isTooMuch() bool {
-	return s.isOver() || s.sawContainer && s.budget != placement.Unlimited
+	return s.isOver() || s.sawContainer && s.budget == placement.EarlySharingBudget
 }
 
 // takeShift describes the member to its credit, and hands over what goroutines have spent without the lock.

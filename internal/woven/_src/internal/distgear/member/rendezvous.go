@@ -209,6 +209,7 @@ func (c *channel) offerToAll() {
 
 			// The value may be received, even if this process dies before the answer.
 			c.offers = append(c.offers, offer{to: to, sender: sender, ticket: sender.waiter.task.handOutTicket(), madeAt: runtime.DGNow()})
+			countOpenOffers(1)
 			c.noteChange()
 			commitNow()
 		}
@@ -408,6 +409,7 @@ func (c *channel) settleOffer(to uint32, accepted bool) {
 	}
 	settled, sender := c.offers[i], c.offers[i].sender
 	c.offers = lite.Without(c.offers, settled)
+	countOpenOffers(-1)
 
 	if accepted {
 		sender.complete(transferred)

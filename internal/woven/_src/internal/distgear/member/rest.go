@@ -13,8 +13,11 @@ import (
 // A restState is what a process keeps for rests.
 type restState struct {
 	governor placement.Governor // only home uses it
-	waits    placement.WordWaits
 
+	waits  placement.Waits // for the tokens of locks and atomic words
+	offers placement.Waits // home's, for the answers to its offers
+
+	hasRecalled   bool  // home's: no goroutine has left since its last recall
 	paceOfMembers int64 // home's: the CPU time that the latest member to report has got in fullPace of the wall clock
 
 	// sleepers has the semaphores of the goroutines that rest. It is empty at home, and unless placer.Resting is set.
@@ -57,6 +60,7 @@ func reviewRest(m moment) {
 		recalls := rests && survival.enabled && resting.governor.Recalls()
 		if recalls {
 			placer.NoteRecall(m.now)
+			resting.hasRecalled = true
 		}
 
 		setResting(rests)
@@ -178,5 +182,14 @@ func countWordWaits(delta int) {
 	placer.NoteWaiting(lost)
 	if atHome {
 		resting.governor.NoteWaiting(lost)
+	}
+}
+
+// countOpenOffers is countWordWaits for the senders at home whose values are on their way to a receiver in a member. A
+// goroutine that feeds many others one by one starves those at home during each such round trip.
+func countOpenOffers(delta int) {
+	if atHome {
+		lost := resting.offers.Count(delta, runtime.DGNow(), runtime.DGIdleTime())
+		resting.governor.NoteMoving(lost * resting.paceOfMembers / fullPace)
 	}
 }

@@ -124,6 +124,9 @@ func postponeCostlyCommit(m moment) {
 	}
 
 	pause := commitShare.Gap(placement.CostOfSharing(0, changedBytes()))
+	if pause > eventually && resting.hasRecalled {
+		pause = commitShare.LongestGap // probably no goroutine is left that could read it
+	}
 	if pause > eventually && m.now < schedule.committedAt+pause {
 		schedule.commitAt, schedule.commitWhenIdle = m.now+eventually, true
 	}
