@@ -162,6 +162,14 @@ func DGNumberSetting(name string) (n int) {
 	return n
 }
 
+// dgMoveArgumentsToHeap lets a goroutine move that has an argument or a flag on its stack. Frames do not tell strings
+// from pointers, and Go leaves the arguments in memory that no other process could have.
+func dgMoveArgumentsToHeap() {
+	for i, argument := range argslice {
+		argslice[i] = stringslite.Clone(argument)
+	}
+}
+
 // dgInit initialises the standard library, joins the other processes, and at home initialises the
 // packages of the program.
 func dgInit(tasks []*initTask) {
@@ -182,6 +190,7 @@ func dgInit(tasks []*initTask) {
 
 	link := int32(DGNumberSetting("DISTGEAR_WOVEN_LINK"))
 	if link != 0 {
+		dgMoveArgumentsToHeap()
 		dgKeepStandardError()
 		exithook.Add(exithook.Hook{F: dgExitIfFailed}) // the first hook runs last
 	}

@@ -20,9 +20,15 @@ func init() {
 	member.WriteDescriptor = dgWriteDescriptor
 }
 
+// dgMayWriteBehind reports whether the file is worth asking home for. In a program that has closed a standard stream, the
+// output of one job after the other gets that number.
+func (fd *FD) dgMayWriteBehind() bool {
+	return fd.dgPosition.isLendable || fd.dgForMember && fd.Sysfd <= 2
+}
+
 // dgWritesBehind reports whether a write is on its way. If not, the caller has to make it.
 func (fd *FD) dgWritesBehind(p []byte, offset int64) bool {
-	return runtime.DGProcess > 1 && fd.dgPosition.isLendable && fd.Sysfd > 2 && member.WriteBehind(unsafe.Pointer(fd), p, offset, fd.dgForMember)
+	return runtime.DGProcess > 1 && fd.dgMayWriteBehind() && fd.Sysfd >= 0 && member.WriteBehind(unsafe.Pointer(fd), p, offset, fd.dgForMember)
 }
 
 // dgCountWrite counts a write for placement. A small one that can travel behind counts as a part of a call, by chance.
@@ -89,7 +95,7 @@ func dgWriteDescriptor(descriptor int, p []byte, offset int64) (errno int) {
 
 // dgLostWrite returns, at home, the error of a write that a member has reported as done.
 func (fd *FD) dgLostWrite() error {
-	if runtime.DGProcess == 1 && fd.dgPosition.isLendable {
+	if runtime.DGProcess == 1 && fd.dgMayWriteBehind() {
 		return dgAsError(member.FailureOf(&fd.dgLent))
 	}
 	return nil
