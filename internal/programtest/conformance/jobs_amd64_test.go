@@ -3,9 +3,12 @@
 package conformance
 
 import (
+	"context"
 	"math"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -14,12 +17,22 @@ import (
 // runJob runs a job of the probe jobs with the default placement. The probe ends only if that does what it should.
 func runJob(t *testing.T, name string, processes int) *run {
 	t.Helper()
+	r := drawJob(t, name, processes)
+	r.finishJob()
+	return r
+}
+
+func drawJob(t *testing.T, name string, processes int) *run {
+	t.Helper()
 	r := drawRun(t, buildProbe(t, woven, "jobs"), testkit.Seed(t), *from)
 	r.Args, r.Processes, r.Env, r.Spread = []string{name}, processes, []string{"GOMAXPROCS=1"}, nil
+	return r
+}
+
+func (r *run) finishJob() {
 	r.execute()
 	r.wantExit(0)
 	r.wantStdout("done\n")
-	return r
 }
 
 // A worker that has started at home, because its table was too costly then, moves once the pool has paid for that.
@@ -29,7 +42,28 @@ func TestJobs_APoolSpreadsLate(t *testing.T) {
 
 func TestJobs_AWorkerComesHomeIfItDoesNotPay(t *testing.T) {
 	runJob(t, "chatty", 2)
-	runJob(t, "one by one", 2)
+}
+
+// Each hand-over costs home little CPU time, but idles it for longer than the job takes.
+func TestJobs_AWorkerComesHomeIfItsFeederWaits(t *testing.T) {
+	r := drawJob(t, "one by one", 2)
+	r.wrap = func(conn net.Conn) net.Conn { return distantConn{conn} }
+	r.finishJob()
+}
+
+// A distantConn delays all that the hub sends.
+type distantConn struct{ net.Conn }
+
+func (c distantConn) Write(p []byte) (int, error) {
+	elapses(context.Background(), 3*time.Millisecond)
+	return c.Conn.Write(p)
+}
+
+func TestJobs_HomeSendsLittleToEmptyMembers(t *testing.T) {
+	r := runJob(t, "finish at home", 2)
+	if bytes := r.host.Traffic().In.Bytes; bytes > 125<<20 {
+		r.fatalf("home has sent its buffer after %d of 500 uses", bytes>>20)
+	}
 }
 
 // Forty jobs in members have a picture of 1 MiB each, and helpers for it.

@@ -75,8 +75,8 @@ func reportLastWork() {
 func siteTables() []byte {
 	bookAllWork()
 
-	// Home's costs are charged when a member reports, and none does after its goroutines have come home.
-	if resting.hasRecalled && books.lastPlaced != nil {
+	// Home's costs are charged when a member reports, and none does after its last goroutine.
+	if moves.membersAreEmpty() && books.lastPlaced != nil {
 		books.lastPlaced.here.take(&books.uncharged)
 	}
 

@@ -18,6 +18,9 @@ type mover struct {
 	placement.Balancer
 	vacancy placement.Vacancy // of this process
 
+	// occupied has the processes that have got a goroutine from this one, until they report that they have none.
+	occupied []uint32
+
 	graceEndsAt int64 // 0 until the member is leaving, and constant from then on
 	forTest     int   // the number of moves in ModeMoves
 }
@@ -132,6 +135,7 @@ func announceVacancy(now int64) {
 	w := beginNote(ofPlacement, placementVacancy)
 	w.Uint(uint64(self))
 	w.Bool(moves.vacancy.HasBegun())
+	w.Bool(running != nil || !moves.vacancy.HasBegun())
 
 	// If a pool's workers here wait for jobs, more of them would only wait too.
 	for key, s := range sites {
@@ -151,6 +155,7 @@ func announceVacancy(now int64) {
 
 func applyVacancy(r *protocol.Reader) {
 	process, hasBegun := uint32(r.Uint()), r.Bool()
+	moves.noteOccupancy(process, r.Bool())
 	for _, s := range sites {
 		s.fullIn = lite.Without(s.fullIn, process)
 	}
@@ -166,6 +171,23 @@ func applyVacancy(r *protocol.Reader) {
 	} else {
 		moves.Forget(process)
 	}
+}
+
+func (m *mover) noteOccupancy(process uint32, hasGoroutines bool) {
+	m.occupied = lite.Without(m.occupied, process)
+	if hasGoroutines {
+		m.occupied = append(m.occupied, process)
+	}
+}
+
+// membersAreEmpty reports whether all goroutines are at home, as far as home has heard.
+func (m *mover) membersAreEmpty() bool {
+	for _, process := range m.occupied {
+		if lite.Contains(peers.ready, process) {
+			return false
+		}
+	}
+	return true
 }
 
 // restartVacancy follows an event at which the other processes forget that this one is vacant, or after which it has

@@ -17,7 +17,6 @@ type restState struct {
 	waits  placement.Waits // for the tokens of locks and atomic words
 	offers placement.Waits // home's, for the answers to its offers
 
-	hasRecalled   bool  // home's: no goroutine has left since its last recall
 	paceOfMembers int64 // home's: the CPU time that the latest member to report has got in fullPace of the wall clock
 
 	// sleepers has the semaphores of the goroutines that rest. It is empty at home, and unless placer.Resting is set.
@@ -60,7 +59,6 @@ func reviewRest(m moment) {
 		recalls := rests && survival.enabled && resting.governor.Recalls()
 		if recalls {
 			placer.NoteRecall(m.now)
-			resting.hasRecalled = true
 		}
 
 		setResting(rests)

@@ -119,15 +119,17 @@ func service(onLink bool) {
 // wait for would send all those writes, again and again, perhaps to members that have no work. So such
 // commits get only a share of home's time.
 func postponeCostlyCommit(m moment) {
-	if books.lastPlaced == nil || schedule.isUrgent() || m.someIdle || !commitIsDue(m) {
+	if books.lastPlaced == nil || schedule.isUrgent() || !commitIsDue(m) {
 		return
 	}
 
 	pause := commitShare.Gap(placement.CostOfSharing(0, changedBytes()))
-	if pause > eventually && resting.hasRecalled {
-		pause = commitShare.LongestGap // probably no goroutine is left that could read it
-	}
-	if pause > eventually && m.now < schedule.committedAt+pause {
+	switch since := m.now - schedule.committedAt; {
+	case pause <= eventually:
+	case since < commitShare.LongestGap && moves.membersAreEmpty() && collection.stage == notCollecting:
+		// Not even an idle moment is worth it. The commit is made at all because that news may be out of date.
+		schedule.commitAt, schedule.commitWhenIdle = m.now+eventually, false
+	case since < pause && !m.someIdle:
 		schedule.commitAt, schedule.commitWhenIdle = m.now+eventually, true
 	}
 }

@@ -156,7 +156,7 @@ func (s *site) ownTally() *tally {
 func noteDeparture(t *task) {
 	if t.site.pc != 0 {
 		books.departingSite = t.site
-		resting.hasRecalled = false
+		moves.noteOccupancy(t.to, true)
 	}
 	if t.site.pc != 0 && !t.site.Spread && !t.guest {
 		books.lastPlaced = t.site

@@ -220,8 +220,9 @@ func (t *task) end() {
 	}
 	t.unwatch()
 	t.endHelping()
-	if t.site.Live == runtime.DGProcessors() && moves.vacancy.HasBegun() && !t.site.AtHome {
-		restartVacancy() // the others take the site for full here
+	wasFull := t.site.Live == runtime.DGProcessors() && !t.site.AtHome
+	if moves.vacancy.HasBegun() && (wasFull || inMember && running == nil) {
+		restartVacancy() // the others take the site for full here, or the member for occupied
 	}
 	placer.Finished(placementHost{}, &t.site.Site, t.allWork(), leaving || placer.Resting && inMember || t.site.ReturnsGuests)
 }
