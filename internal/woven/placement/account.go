@@ -11,12 +11,13 @@ package placement
 const Unlimited = 1 << 62
 
 const (
-	// A site may bet one part in stakeShare of the work that it expects to send. What it has not won back
-	// counts stakeShare times, so a site that keeps losing loses little.
+	// A site may bet one part in stakeShare of the work that it has finished, or expects to send. What it has not
+	// won back counts stakeShare times, so a site that keeps losing loses little.
 	stakeShare = 8
 
-	// Of its past work it may bet one part in pastShare. Home bears less than half of a bet, so a program that ends
-	// at that very moment has lost about a tenth. With a debt of one part in debtShare the site bets no more.
+	// Of the work of goroutines that still run it may bet one part in pastShare. Those go on while the data travels,
+	// whereas a loop of short goroutines stands still until the one that has left is done. With a debt
+	// of one part in debtShare the site bets no more.
 	pastShare = 4
 	debtShare = 16
 
@@ -31,11 +32,6 @@ const (
 
 	// searchShare is how many times as long it takes to share an object as to search it.
 	searchShare = 8
-
-	// Goroutines that are saving up may leave a processor idle for firstIdle, and for one part in idleShare
-	// of their site's work. Their sibling may only be reading its input.
-	firstIdle = 50 * millisecond
-	idleShare = 32
 
 	// A site whose probes use locks tries another process after firstTrial of work. The trial has
 	// succeeded after trialLength of work there, unless this process has waited for tokens for more than
@@ -88,7 +84,6 @@ type account struct {
 	// See Shipment. No attempt to send a waiting goroutine, or to move a running one, is made with a smaller budget.
 	lacking, lackingToMove int64
 
-	idled     int64 // see firstIdle
 	inspectAt int64 // the work from which Process.Inspect is due again
 
 	trial trial
@@ -173,7 +168,7 @@ func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
 	}
 
 	fund := max(firstFund+(now-pl.firstAt)/fundShare-pl.debt-searchShare*pl.searched, 0)
-	earned := max((s.workHere+live.worked)/pastShare-stakeShare*s.debt(), 0)
+	earned := max(s.workHere/stakeShare+live.worked/pastShare-stakeShare*s.debt(), 0)
 
 	// What an earlier bet has cost is gone, and must not keep the site from using the data that it has moved.
 	expected := int64(n) * max(s.typical, live.longest) / stakeShare

@@ -70,20 +70,6 @@ func TestAccount_BetsGoOnOnlyIfTheyAreWonBack(t *testing.T) {
 	}
 }
 
-func TestAccount_SavingLeavesAProcessorIdleOnlyBriefly(t *testing.T) {
-	p := newProcess(1)
-	p.NoteIdle(2, 1)
-	p.launch(new(Site), 2, goroutine{cost: longestSaving})[0].work(probation, 0)
-
-	began := p.now
-	for p.after(probation, Moment{SomeIdle: true}); p.HasWaiting(); {
-		p.after(p.wakeAt-p.now, Moment{SomeIdle: true})
-	}
-	if took := p.now - began; took != probation+firstIdle {
-		t.Errorf("the goroutine has started after %d ns", took)
-	}
-}
-
 func TestAccount_CostsAfterADepartureCount(t *testing.T) {
 	for cost, want := range map[int64]string{firstFund: "here:2 2:2", 10 * firstFund: "here:2 2:1"} {
 		p, s := newProcess(1), new(Site)

@@ -268,7 +268,8 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 	guestHasRoom := m.SomeIdle && s.waiting[0].IsGuest()
 	mayShare, only := pl.mayShare(s, live)
 	if mayShare && !guestHasRoom && !s.AtHome {
-		if s.isTooEarlyToShare(m) {
+		// They may still prove chatty. Probes that get no processor must not hold them for ever.
+		if s.verdict == Undecided && m.Now-s.waitingSince < longestWait {
 			p.WakeAt(m.Now + probation/2)
 			return
 		}
@@ -285,11 +286,7 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 	}
 	if len(s.waiting) > 0 {
 		p.WakeAt(m.Now + lookAgain)
-
-		// A processor that is left idle on purpose would end the wait at once.
-		if !m.SomeIdle {
-			p.WakeWhenIdle()
-		}
+		p.WakeWhenIdle()
 	}
 }
 
@@ -301,9 +298,6 @@ func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, look
 	switch {
 	case s.AtHome:
 		return len(s.waiting), 0
-	case m.SomeIdle && live.longest > 0 && s.lacking != 0 && s.idled < firstIdle+s.workHere/idleShare:
-		s.idled += timeSlice / 2
-		return 0, timeSlice / 2
 	case mayStillTravel && (s.lacking != 0 || pl.Resting) && m.Now-s.startedAt < longestSaving:
 		return 0, timeSlice / 2
 	case mayStillTravel && s.verdict.Stays() && m.Now-s.waitingSince < longestDoubt:
@@ -332,19 +326,6 @@ func (s *Site) patience() int64 {
 		return longestWait
 	}
 	return min(patienceShare*s.typical, longestWait)
-}
-
-// isTooEarlyToShare reports whether the waiting goroutines must not be sent to idle processes yet.
-func (s *Site) isTooEarlyToShare(m *Moment) bool {
-	waited := m.Now - s.waitingSince
-
-	// They may still prove chatty. Probes that get no processor must not hold them for ever.
-	if s.verdict == Undecided && waited < longestWait {
-		return true
-	}
-
-	// The loop that starts them may be running, and the shares depend on their number.
-	return waited < probation && !m.AllIdle
 }
 
 // overdue returns how many waiting goroutines start although no processor is idle.

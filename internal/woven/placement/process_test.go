@@ -13,9 +13,9 @@ type goroutine struct {
 }
 
 func (g *goroutine) Measure() Measurement { return g.measurement }
-func (g *goroutine) HasBegun() bool            { return g.measurement != Measurement{} }
-func (g *goroutine) Sleeps() bool              { return g.sleeps }
-func (g *goroutine) IsGuest() bool             { return g.guest }
+func (g *goroutine) HasBegun() bool       { return g.measurement != Measurement{} }
+func (g *goroutine) Sleeps() bool         { return g.sleeps }
+func (g *goroutine) IsGuest() bool        { return g.guest }
 
 // process is a Process that records what its Placer does.
 type process struct {
