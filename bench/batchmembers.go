@@ -117,7 +117,7 @@ func (m *separateMembers) add(processors int) error {
 // returns their number when it has reached the limit, or when ctx ends.
 func (m *separateMembers) killAndReplace(ctx context.Context, limit int) (killed int, err error) {
 	drawPause := func() float64 { return secondsPerKill * (0.3 + 1.4*rand.Float64()) }
-	used, pause := map[int]float64{}, drawPause()
+	used, pause, killsAll := map[int]float64{}, drawPause(), false
 
 	for killed < limit && err == nil {
 		select {
@@ -139,12 +139,22 @@ func (m *separateMembers) killAndReplace(ctx context.Context, limit int) (killed
 			continue
 		}
 
-		victim := busy[rand.IntN(len(busy))]
-		if m.alive[victim].Kill() == nil { // otherwise the member has exited with the program
-			killed++
+		// Single kills at this rate would soon meet one task three times, which then counts as their cause. So every
+		// second time all members go, and home finishes their tasks.
+		first, count := busy[rand.IntN(len(busy))], 1
+		if killsAll {
+			first, count = 0, min(len(m.alive), limit-killed)
 		}
-		m.alive, pause = slices.Delete(m.alive, victim, victim+1), drawPause()
-		err = m.add(0)
+		for _, victim := range m.alive[first : first+count] {
+			if victim.Kill() == nil { // otherwise the member has exited with the program
+				killed++
+			}
+		}
+
+		m.alive, pause, killsAll = slices.Delete(m.alive, first, first+count), drawPause(), !killsAll
+		for range count {
+			err = errors.Join(err, m.add(0))
+		}
 	}
 	return killed, err
 }
