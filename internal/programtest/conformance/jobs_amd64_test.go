@@ -40,6 +40,10 @@ func TestJobs_APoolSpreadsLate(t *testing.T) {
 	runJob(t, "table", 2)
 }
 
+func TestJobs_PrivateLocksKeepNoRunningWorker(t *testing.T) {
+	runJob(t, "keys", 2)
+}
+
 func TestJobs_AWorkerComesHomeIfItDoesNotPay(t *testing.T) {
 	runJob(t, "chatty", 2)
 }

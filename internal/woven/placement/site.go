@@ -77,6 +77,11 @@ func (s *Site) RunsJobs() bool {
 	return !s.AtHome && (s.Spread || !s.verdict.Stays() && (s.Live+len(s.waiting) > 1 || s.travels))
 }
 
+// HasTravelled reports whether a goroutine of the site has left this process, or the latest one has come from another.
+func (s *Site) HasTravelled() bool {
+	return s.travels || s.lastStarted != nil && s.lastStarted.IsGuest()
+}
+
 // CanFillProcesses reports whether goroutines of the site wait, and can go to any process that has no work.
 func (s *Site) CanFillProcesses() bool { return len(s.waiting) > 0 && s.lacking == 0 }
 

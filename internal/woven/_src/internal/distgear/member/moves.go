@@ -210,6 +210,7 @@ func offerRunning(m moment) {
 		if inMember && s.mayMissMapping() {
 			continue // a member does not search before a move, and the taker may be apart
 		}
+		s.inspectRunning()
 		placer.Offer(placementHost{}, &s.Site, takers)
 
 		// The verdict may date from a busy start, so the next look needs new counts.

@@ -4,6 +4,7 @@ package member
 // gives the placer what it must know, and does what the placer decides. None of it releases the lock.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/lite"
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
@@ -128,13 +129,36 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 	search.thorough = true
 	complete := search.find(t.run)
 
-	// The latest samples of each probe stand for all its uses of locks.
-	var samples, private int64
+	s.privateLocks, s.FewLocks = s.sampleLocks(func(address uintptr) bool { return complete && !search.reaches(address) })
+	s.privateFiles = complete && !search.sawFile
+	return search.SearchTime()
+}
+
+// inspectRunning is Inspect for a site whose goroutines have all begun, so that there is no closure to search. Each process
+// has the standard library's variables for itself. Once a sibling has travelled, all that they have in common is shared.
+func (s *site) inspectRunning() {
+	if verdict, _ := s.Verdict(); verdict != placement.Locking {
+		return
+	}
+
+	private, _ := s.sampleLocks(func(address uintptr) bool {
+		start, index, _ := runtime.DGDescribeAddress(address)
+		if start == 0 {
+			return image.VariableAt(image.Pointer(uint64(address))) == nil
+		}
+		return index == 0 && s.HasTravelled()
+	})
+	s.privateLocks = max(s.privateLocks, private)
+}
+
+// sampleLocks returns values for privateLocks and FewLocks. The latest samples of each probe stand for all its uses of locks.
+func (s *site) sampleLocks(isPrivate func(address uintptr) bool) (private int64, areFew bool) {
+	var samples int64
 	words := map[uintptr]bool{}
 	s.EachProbe(func(g placement.Goroutine) {
 		for _, sample := range g.(*task).Probe.Syncs[runtime.DGLocking].Samples() {
 			samples++
-			if complete && !search.reaches(sample.Address) {
+			if isPrivate(sample.Address) {
 				private++
 			} else {
 				words[sample.Address] = true
@@ -142,10 +166,7 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 		}
 	})
 
-	s.privateLocks = private * runtime.DGSampleCount / max(samples, 1)
-	s.FewLocks = 2*int64(len(words)) <= samples
-	s.privateFiles = complete && !search.sawFile
-	return search.SearchTime()
+	return private * runtime.DGSampleCount / max(samples, 1), 2*int64(len(words)) <= samples
 }
 
 // noteIdle records that a process with so many processors asks for goroutines, or with 0 that it no
