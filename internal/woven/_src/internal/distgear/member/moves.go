@@ -21,11 +21,15 @@ type mover struct {
 	// occupied has the processes that have got a goroutine from this one, until they report that they have none.
 	occupied []uint32
 
+	// fullIn has the vacant processes with a goroutine of a go statement for each processor. A member that has just joined
+	// hears of those before it has the site.
+	fullIn map[siteKey][]uint32
+
 	graceEndsAt int64 // 0 until the member is leaving, and constant from then on
 	forTest     int   // the number of moves in ModeMoves
 }
 
-var moves mover
+var moves = mover{fullIn: map[siteKey][]uint32{}}
 
 // moveIfDue follows a checkpoint, and does not return if the goroutine moves.
 //
@@ -156,13 +160,12 @@ func announceVacancy(now int64) {
 func applyVacancy(r *protocol.Reader) {
 	process, hasBegun := uint32(r.Uint()), r.Bool()
 	moves.noteOccupancy(process, r.Bool())
-	for _, s := range sites {
-		s.fullIn = lite.Without(s.fullIn, process)
+	for key, full := range moves.fullIn {
+		moves.fullIn[key] = lite.Without(full, process)
 	}
 	for r.Bool() {
-		if s := sites[siteKey{uintptr(r.Uint()), uintptr(r.Uint())}]; s != nil {
-			s.fullIn = append(s.fullIn, process)
-		}
+		key := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}
+		moves.fullIn[key] = append(moves.fullIn[key], process)
 	}
 
 	if hasBegun {
@@ -201,8 +204,8 @@ func offerRunning(m moment) {
 		if s.Spread {
 			takers = moves.TakersOfSpread()
 		}
-		if len(s.fullIn) > 0 {
-			takers = lite.Filter(append([]uint32(nil), takers...), func(process uint32) bool { return !lite.Contains(s.fullIn, process) })
+		if full := moves.fullIn[s.siteKey]; len(full) > 0 {
+			takers = lite.Filter(append([]uint32(nil), takers...), func(process uint32) bool { return !lite.Contains(full, process) })
 		}
 		if m.someIdle && !s.Spread || len(takers) == 0 {
 			continue // a move would gain nothing

@@ -44,8 +44,6 @@ type site struct {
 
 	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
 
-	fullIn []uint32 // the vacant processes that have one of its goroutines for each processor
-
 	isRecursive bool  // one of its goroutines has executed it
 	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site
 
