@@ -7,6 +7,7 @@ import (
 	"internal/abi"
 	"internal/distgear/image"
 	"internal/distgear/placement"
+	"internal/stringslite"
 	"runtime"
 )
 
@@ -92,6 +93,12 @@ func (s *site) adviceOnMoves() string {
 func (s *site) describeVerdict() (obstacle, advice string) {
 	verdict, counts := s.Verdict()
 	every := func(n int64) string { return ", once in " + duration(counts.Work/max(n, 1)) + " of work" }
+
+	// The words within a file are not the program's. They count for more than small writes do, if those are slow.
+	if verdict == placement.Locking && counts.Calls > 0 && stringslite.Index(s.describeSample(runtime.DGLocking), " in a os.file") >= 0 {
+		verdict = placement.Calling
+	}
+
 	switch verdict {
 	case placement.Short:
 		return "its goroutines are short", "give each a millisecond of work or more"
