@@ -139,8 +139,8 @@ func (m *separateMembers) killAndReplace(ctx context.Context, limit int) (killed
 			continue
 		}
 
-		// Single kills at this rate would soon meet one task three times, which then counts as their cause. So every
-		// second time all members go, and home finishes their tasks.
+		// Every second time all members go, so that their goroutines come home and have to leave again. Kills at this
+		// rate can still meet one long task three times, which then counts as their cause.
 		first, count := busy[rand.IntN(len(busy))], 1
 		if killsAll {
 			first, count = 0, min(len(m.alive), limit-killed)
