@@ -139,8 +139,7 @@ func (m *separateMembers) killAndReplace(ctx context.Context, limit int) (killed
 			continue
 		}
 
-		// Every second time all members go, so that their goroutines come home and have to leave again. Kills at this
-		// rate can still meet one long task three times, which then counts as their cause.
+		// Every second time all members go, so that their goroutines come home and have to leave again.
 		first, count := busy[rand.IntN(len(busy))], 1
 		if killsAll {
 			first, count = 0, min(len(m.alive), limit-killed)

@@ -314,7 +314,7 @@ func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
 	}
 }
 
-// A goroutine that kills its member ends the program at the third time, and not before.
+// A goroutine that kills its member gets no fourth one. It goes on at home, with a warning.
 func TestSurvival_ThreeLosses(t *testing.T) {
 	t.Parallel()
 	t.Run("two members", func(t *testing.T) {
@@ -325,15 +325,26 @@ func TestSurvival_ThreeLosses(t *testing.T) {
 			if l.finisher() != l.home.Pid {
 				r.fatalf("a member has outlived the task")
 			}
+			if strings.Contains(r.stderr.String(), "at the same point") {
+				r.fatalf("two losses have brought a warning")
+			}
 		})
 	})
 	for _, scene := range []string{"poison", "delegates"} {
-		t.Run("three members/"+scene, func(t *testing.T) {
+		t.Run("four members/"+scene, func(t *testing.T) {
 			playScene(t, scene, func(r *run) {
-				r.Processes, r.Spread = 4, []string{"main.runTasks"}
-				r.execute()
-				r.wantExit(protocol.ExitFatal)
-				r.wantStderr(sceneWorker + ` was lost with its process 3 times`)
+				r.Processes, r.Spread = 5, []string{"main.runTasks"}
+				r.Modes = append(r.Modes, protocol.ModeLosses)
+				l := r.goLive()
+				l.readNumber()
+				if l.finisher() != l.home.Pid {
+					r.fatalf("a member has outlived the task")
+				}
+
+				r.wantStderr(sceneWorker + ` was lost with its process 3 times at the same point, and goes on at home`)
+				if lost := strings.Count(r.stderr.String(), "was lost; the program goes on"); lost != 3 {
+					r.fatalf("%d members were lost, want 3", lost)
+				}
 			})
 		})
 	}

@@ -8,7 +8,7 @@ import (
 	"runtime"
 )
 
-// mostLosses is how often a goroutine is lost in one state until it counts as the cause.
+// mostLosses is how often a goroutine is lost in one state until no further member gets it.
 const mostLosses = 3
 
 // An orphan waits at home until all its receipts are there.
@@ -57,7 +57,6 @@ func (b *lossBook) noteSettled(lost, member uint32) {
 
 // placeOrphans is a part of home's service.
 func (b *lossBook) placeOrphans() {
-	culprits := ""
 	b.orphans = lite.Filter(b.orphans, func(o orphan) bool {
 		if o.ticket != 0 && (serving.servesStill(o.lostWith) || o.mayOffer && b.unsettled[o.lostWith] != nil) {
 			return true
@@ -68,16 +67,20 @@ func (b *lossBook) placeOrphans() {
 			o.losses++
 		}
 		if o.losses >= mostLosses {
-			culprits += "distgear: " + o.site.name + " was lost with its process " + lite.Decimal(o.losses) + " times at the same point, and probably kills it\n"
+			o.takeInAtHome()
 		} else {
 			o.findRefuge()
 		}
 		return false
 	})
+}
 
-	if culprits != "" {
-		end(protocol.ExitFatal, culprits)
-	}
+// takeInAtHome starts a goroutine that may have killed one member after the other, or may only have been unlucky. At home
+// it does what it would in one process. The warning comes first, since a process that runs out of memory cannot say why.
+func (t *task) takeInAtHome() {
+	runtime.DGWriteMessage([]byte("distgear: " + t.site.name + " was lost with its process " + lite.Decimal(t.losses) +
+		" times at the same point, and goes on at home; check whether it exhausts the memory of members\n"))
+	t.place()
 }
 
 // redeemTicket gives a goroutine that has come home the receipts that home has kept for it.

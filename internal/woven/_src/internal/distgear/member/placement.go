@@ -24,7 +24,7 @@ var (
 
 // place starts a task, sends it away, or lets it wait for placeWaitingTasks.
 func (t *task) place() {
-	// A goroutine that has begun cannot wait. One that may kill its process must not, or home could get it.
+	// A goroutine that has begun cannot wait. One that may kill its process must not, or another could get it.
 	if t.run == nil && leaving {
 		t.departTo(anyProcess)
 		return
