@@ -39,6 +39,8 @@ type anchorSearch struct {
 	skipsShared bool // an earlier search of the site has seen the shared objects, so a thorough one stops at them too
 	weighing    bool // the search is among variables that the goroutine does not name, where no anchor counts
 
+	shunsContainers bool // see isTooMuch
+
 	through string // the variable that has led to the object at hand, allVariables, or ""
 	anchor  string // what it has found, or ""
 	sawFile bool

@@ -162,7 +162,7 @@ func (c *capture) shareRest(t *task) {
 	// A goroutine that is recalled shares its objects once, and then costs nothing more.
 	search := searchForSurvival(t.site, c.budget == placement.Unlimited)
 	if t.isRecalled() {
-		search.budget = c.budget
+		search.budget, search.shunsContainers = c.budget, false
 	}
 
 	// Home captures a goroutine only to move it, and has just searched all of this.

@@ -53,16 +53,15 @@ func Charge(nanoseconds int64) { runtime.DGCostOfSteps.Add(nanoseconds) }
 
 // searchForSurvival returns a search among objects that are to be shared only for the sake of checkpoints.
 func searchForSurvival(s *site, atAnyPrice bool) *anchorSearch {
-	search := &anchorSearch{site: s, budget: placement.EarlySharingBudget}
 	if atAnyPrice {
-		search.budget = placement.Unlimited
+		return &anchorSearch{site: s, budget: placement.Unlimited}
 	}
-	return search
+	return &anchorSearch{site: s, budget: placement.EarlySharingBudget, shunsContainers: true}
 }
 
 // isTooMuch follows such a search. Any amount of data may come into a container later, and would be shared too.
 func (s *anchorSearch) isTooMuch() bool {
-	return s.isOver() || s.sawContainer && s.budget == placement.EarlySharingBudget
+	return s.isOver() || s.sawContainer && s.shunsContainers
 }
 
 // takeShift describes the member to its credit, and hands over what goroutines have spent without the lock.
