@@ -19,7 +19,11 @@ const (
 	// whereas a loop of short goroutines stands still until the one that has left is done. With a debt
 	// of one part in debtShare the site bets no more.
 	pastShare = 4
-	debtShare = 16
+	debtShare = 32
+
+	// Work in another process pays back one part in repaidShare of itself. A process measures only its own commits. It
+	// loses as much again by waiting for the hub and the receiver, and by collecting a heap with shared objects.
+	repaidShare = 2
 
 	// The data of a job's helpers is new in each job, so nothing is won by having moved it. Their site bets only
 	// one part in helperShare of the work at hand.
@@ -102,7 +106,7 @@ type trial struct {
 // Lacking returns a lower bound of the cost of the goroutine that last proved too costly, or 0.
 func (a *account) Lacking() int64 { return max(a.lacking, a.lackingToMove) }
 
-func (a *account) debt() int64 { return max(a.spent-a.workAway, 0) }
+func (a *account) debt() int64 { return max(a.spent-a.workAway/repaidShare, 0) }
 
 func (a *account) noteFinished(work int64) {
 	a.workHere += work
@@ -126,8 +130,9 @@ func (a *account) isOutgrownBy(live sighting) bool {
 
 // NoteWorkAway records work that goroutines of a site have done in another process.
 func (pl *Placer) NoteWorkAway(s *Site, work int64) {
-	pl.debt -= min(work, s.debt())
+	before := s.debt()
 	s.workAway += work
+	pl.debt -= before - s.debt()
 }
 
 // NoteCost records time that this process has spent on commits since it has sent goroutines of a site.

@@ -44,10 +44,10 @@ func TestAccount_AHelperTravelsOnlyIfItsDataIsCheapForItsWork(t *testing.T) {
 	}
 }
 
-// Each round has two goroutines of 10 ms, and it costs 10 ms to send one.
+// Each round has two goroutines of 10 ms, and it costs 10 ms to send one. To win back just that gains nothing.
 func TestAccount_BetsGoOnOnlyIfTheyAreWonBack(t *testing.T) {
 	const rounds, work = 1000, 10 * millisecond
-	for wonBack, want := range map[int64][2]int{0: {50, 140}, work: {rounds - 20, rounds}} {
+	for wonBack, want := range map[int64][2]int{0: {50, 70}, work: {100, 140}, 2 * work: {rounds - 20, rounds}} {
 		p, s, model := newProcess(1), new(Site), having(Counts{Work: work})
 		model.measurement.Done, model.cost = true, work
 
