@@ -18,8 +18,11 @@ const (
 	badPeriods = 3
 	leastLoss  = 10 * millisecond
 
-	// mostSaved bounds the gain that makes up for later losses.
-	mostSaved = 50 * millisecond
+	// A gain makes up for later losses: up to fullySaved in full, and beyond that one part in savedShare, up to mostSaved.
+	// Workers with equal tasks all reach their lock at once, and that crowd must not erase the seconds of work before it.
+	fullySaved = 50 * millisecond
+	savedShare = 4
+	mostSaved  = 1000 * millisecond
 
 	// A rest is restShare times as long as the loss, and then the members get another chance.
 	restShare   = 24
@@ -68,7 +71,8 @@ func (g *Governor) NoteWork(work, now int64) {
 
 	result, contended := g.gain-loss, g.waiting > g.moving
 	g.gain, g.moving, g.waiting = 0, 0, 0
-	g.balance = min(g.balance+result, mostSaved)
+	inFull := min(result, max(fullySaved-g.balance, 0))
+	g.balance = min(g.balance+inFull+(result-inFull)/savedShare, mostSaved)
 
 	switch {
 	case g.balance >= 0:

@@ -42,6 +42,24 @@ func TestGovernor_RestsOnlyWhileSpreadingDoesNotPay(t *testing.T) {
 	}
 }
 
+// A phase of contention may use up a part of the gain before it, and no more.
+func TestGovernor_EarlierWorkPaysForACrowdAtALock(t *testing.T) {
+	const wait = 10 * millisecond
+	for work, want := range map[int64]int{0: 3, 2000 * millisecond: 38, 3_600_000 * millisecond: 69} {
+		var g Governor
+		g.NoteWork(work, 1)
+
+		waits := 0
+		for ; !g.Rests(); waits++ {
+			g.NoteWaiting(wait)
+			g.NoteWork(0, 1)
+		}
+		if waits != want {
+			t.Errorf("after %d ms of work the members rest at wait %d, want %d", work/millisecond, waits, want)
+		}
+	}
+}
+
 func TestGovernor_ARestEnds(t *testing.T) {
 	const now = millisecond
 	someIdle, allIdle := Moment{SomeIdle: true}, Moment{SomeIdle: true, AllIdle: true}
