@@ -7,7 +7,7 @@ import (
 	"internal/abi"
 	"internal/distgear/image"
 	"internal/distgear/placement"
-	"internal/stringslite"
+	"internal/distgear/typeinfo"
 	"runtime"
 )
 
@@ -95,7 +95,7 @@ func (s *site) describeVerdict() (obstacle, advice string) {
 	every := func(n int64) string { return ", once in " + duration(counts.Work/max(n, 1)) + " of work" }
 
 	// The words within a file are not the program's. They count for more than small writes do, if those are slow.
-	if verdict == placement.Locking && counts.Calls > 0 && stringslite.Index(s.describeSample(runtime.DGLocking), " in a os.file") >= 0 {
+	if verdict == placement.Locking && counts.Calls > 0 && s.locksMostlyFiles() {
 		verdict = placement.Calling
 	}
 
@@ -212,12 +212,33 @@ func describeWord(address, pc uintptr) string {
 	text := "a lock or atomic word"
 	if v := image.VariableAt(image.Pointer(uint64(address))); v != nil && v.HasName() {
 		text += " in the variable " + v.Name
-	} else if _, index, t := runtime.DGDescribeAddress(address); index != 0 && table.at(index).layout != nil {
-		text += " in a " + typeText(table.at(index).layout.typ)
-	} else if t != nil {
+	} else if t := typeAround(address); t != nil {
 		text += " in a " + typeText(t)
 	}
 	return text + usedAt(pc)
+}
+
+// locksMostlyFiles reports whether at least half of the sampled locks and atomic words lie within files.
+func (s *site) locksMostlyFiles() bool {
+	all, inFiles := 0, 0
+	s.EachProbe(func(g placement.Goroutine) {
+		for _, sample := range g.(*task).Probe.Syncs[runtime.DGLocking].Samples() {
+			all++
+			if t := typeAround(sample.Address); t != nil && typeinfo.QualifiedName(t) == "os.file" {
+				inFiles++
+			}
+		}
+	})
+	return inFiles > 0 && 2*inFiles >= all
+}
+
+// typeAround returns the type of the object that has an address, or nil if that is unknown.
+func typeAround(address uintptr) *abi.Type {
+	_, index, t := runtime.DGDescribeAddress(address)
+	if index != 0 && table.at(index).layout != nil {
+		return table.at(index).layout.typ
+	}
+	return t
 }
 
 func typeText(t *abi.Type) string {
