@@ -164,9 +164,11 @@ func DGNumberSetting(name string) (n int) {
 
 // dgMoveArgumentsToHeap lets a goroutine move that has an argument or a flag on its stack. Frames do not tell strings
 // from pointers, and Go leaves the arguments in memory that no other process could have.
+//
+// The program's name stays there, because a program may overwrite it to set the title of its process.
 func dgMoveArgumentsToHeap() {
-	for i, argument := range argslice {
-		argslice[i] = stringslite.Clone(argument)
+	for i := 1; i < len(argslice); i++ {
+		argslice[i] = stringslite.Clone(argslice[i])
 	}
 }
 
