@@ -68,6 +68,8 @@ func TestClients_WorkersStayRecoverable(t *testing.T) {
 	for scene, want := range map[string]struct{ stdout, stderr string }{
 		"open body": {"answer\n" + once, ranElsewhere},
 		"costly":    {"ends at home: true\n40 requests\n", ranElsewhere},
+		"results":   {"map[/a:true answer:true]\n" + once, ranElsewhere},
+		"wrapper":   {once, ranElsewhere},
 		"map":       {once, returns + "ranges over a shared map"},
 		"deadline":  {once, returns + "ranges over a shared map"},
 		"reset":     {once, returns + "ranges over a shared map"},
@@ -78,8 +80,11 @@ func TestClients_WorkersStayRecoverable(t *testing.T) {
 		"signal":    {"[first changed]\n" + once, returns + "sent a signal"},
 		"served":    {"1225\n" + once, returns + "sent a signal"},
 		"address":   {once, returns + "opened a socket"},
-		"helper":    {once, returns + "takes part in its requests"},
-		"pipe":      {once, returns + "takes part in its requests"},
+		"stored":    {"map[/a:false]\n" + once, returns + "ranges over a shared map"},
+		"helper":    {once, returns + "started a goroutine"},
+		"beside":    {once, returns + "started a goroutine"},
+		"in range":  {"[first changed]\n" + once, returns + "started a goroutine"},
+		"pipe":      {once, returns + "started a goroutine"},
 		"socket":    {once, returns + "opened a socket"},
 		"child":     {once, returns + "started a child process"},
 		"timer":     {once, returns + "AfterFunc"},
@@ -96,6 +101,37 @@ func TestClients_WorkersStayRecoverable(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A worker that starts again at home leaves no trace in a shared map, not even in its member's copy.
+func TestClients_ChangesOfAMapAreTakenBack(t *testing.T) {
+	t.Parallel()
+	const counts = " map[0:[0] a:[1] b:[2 3] nil:[]]\n"
+
+	binary := buildProbe(t, woven, "clients")
+	for _, change := range []string{"assign", "delete", "clear"} {
+		t.Run(change, func(t *testing.T) {
+			repeat(t, binary, 1, func(r *run) {
+				r.Args, r.Processes, r.Survive = []string{"undo", change}, 2, launch.SurviveAuto
+				r.Spread = []string{"main.worker", "main.describeCounts"}
+				r.execute()
+				r.wantOutcome(outcome{
+					stdout: "ends at home: true\nat home: true" + counts + "at home: false" + counts,
+					stderr: stayedLater + ".*ranges over a shared map",
+				})
+			})
+		})
+	}
+}
+
+// A worker that leads only to a timer keeps the helpers in its member that make no requests.
+func TestClients_HelpersOfAWorkerWithATimer(t *testing.T) {
+	t.Parallel()
+	repeat(t, buildProbe(t, woven, "clients"), 1, func(r *run) {
+		r.Args, r.Processes, r.Spread, r.Survive = []string{"ticker"}, 2, []string{"main.workerWithTimer"}, launch.SurviveAuto
+		r.execute()
+		r.wantOutcome(outcome{stdout: "computes at home: false\nends at home: true\n1 requests\n", stderr: "takes part in its requests"})
+	})
 }
 
 // A member makes those requests by itself that would mean something else at home.

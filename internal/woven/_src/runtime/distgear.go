@@ -73,6 +73,7 @@ type DGUpperHalf interface {
 	FillHollow(hollow unsafe.Pointer)         // returns when the object has its content
 
 	// These are called with the lock held, and EndMapChange releases it.
+	BeforeAssigning(t *DGMapType, m *maps.Map, key unsafe.Pointer) // only with checkpoints
 	Assigning(t *DGMapType, m *maps.Map, key, element unsafe.Pointer)
 	Deleting(t *DGMapType, m *maps.Map, key unsafe.Pointer)
 	Clearing(t *DGMapType, m *maps.Map)

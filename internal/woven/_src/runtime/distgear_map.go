@@ -120,6 +120,9 @@ func dgAssignShared(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointe
 	if m.DGIsPaged() {
 		return DGPager.Assign(dgUnescaped(m), noescape(key))
 	}
+	if DGCheckpoints {
+		DGUpper.BeforeAssigning(t, m, noescape(key))
+	}
 	element := mapassign(t, m, noescape(key))
 	DGUpper.Assigning(t, m, noescape(key), element)
 	return element

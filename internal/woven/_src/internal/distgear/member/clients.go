@@ -29,17 +29,20 @@ type clientUse struct {
 
 	// mustSurvive is set if its goroutines have led to a client or a timer at home: see recoverable.go.
 	mustSurvive    bool
+	leadsToClient  bool                     // a client is among the reasons for that
 	checkpointDebt placement.CheckpointDebt // of those in this member
 }
 
 func (u *clientUse) encode(w *protocol.Writer) {
 	w.Bool(u.usesClient)
 	w.Bool(u.mustSurvive)
+	w.Bool(u.leadsToClient)
 }
 
 func (u *clientUse) decode(r *protocol.Reader) {
 	u.usesClient = r.Bool() || u.usesClient
 	u.mustSurvive = r.Bool() || u.mustSurvive
+	u.leadsToClient = r.Bool() || u.leadsToClient
 }
 
 // isClient reports whether only home has the private fields of a type. Each copy of a server is its own home.
@@ -58,6 +61,9 @@ func (s *anchorSearch) noteLayout(l *layout) {
 	if l.hasClient && !s.weighing {
 		s.site.usesClient = true
 		s.waiveAnchor()
+		if atHome {
+			s.site.leadsToClient = s.site.mustSurvive
+		}
 	}
 	if s.seeksPipes && typeinfo.QualifiedName(l.typ) == "io.PipeWriter" {
 		s.site.usesClient = true

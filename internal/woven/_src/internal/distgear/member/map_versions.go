@@ -68,5 +68,5 @@ func (m *sharedMap) applyVersion(r *protocol.Reader) {
 			m.describe(0) + " without synchronisation; run with -race to find both lines, and then guard the map with a lock, " +
 			"or list the goroutines that change it in the setting home")
 	}
-	m.version = next
+	m.version, m.former = next, nil
 }

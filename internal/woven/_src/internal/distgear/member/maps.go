@@ -30,6 +30,8 @@ type sharedMap struct {
 
 	version   mapVersion // of the log, while the map has one
 	isHurried bool       // the log is to reach all holders soon
+
+	former *formerMap // unless nil, the map has a log that one step has made and can take back
 }
 
 // A mapBook has the changes of shared maps that are not in the draft yet.
@@ -80,11 +82,14 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 	m := objectAt(unsafe.Pointer(native)).detail.(*sharedMap)
 	if m.assigned == nil {
 		m.typ = t
+		m.beginFormer()
 		m.beginVersion()
 		m.deleted, m.assigned = maps.NewEmptyMap(), maps.NewEmptyMap()
 		if !runtime.DGSteps {
 			mapLogs.changed = append(mapLogs.changed, m)
 		}
+	} else if m.former != nil && !m.isInOwnStep() {
+		m.former = nil
 	}
 	if runtime.DGSteps {
 		m.addToStep()
@@ -113,6 +118,7 @@ func (upperHalf) Deleting(t *runtime.DGMapType, native *maps.Map, key unsafe.Poi
 	}
 
 	m := changingMap(t, native)
+	m.saveEntry(key)
 	m.assigned.Delete(t, key)
 	runtime.DGMapAssign(t, m.deleted, key)
 	if m.deleted.Used() == mostLogged {
@@ -122,6 +128,7 @@ func (upperHalf) Deleting(t *runtime.DGMapType, native *maps.Map, key unsafe.Poi
 
 func (upperHalf) Clearing(t *runtime.DGMapType, native *maps.Map) {
 	m := changingMap(t, native)
+	m.saveAllEntries()
 	m.cleared = true
 	m.deleted.Clear(t)
 	m.assigned.Clear(t)
@@ -154,7 +161,11 @@ func (m *sharedMap) encodeLog() {
 	}
 	form.EncodeMap(m.object, m.cleared, m.deleted, m.assigned)
 	m.encodeVersion()
-	m.cleared, m.deleted, m.assigned = false, nil, nil
+	m.dropLog()
+}
+
+func (m *sharedMap) dropLog() {
+	m.cleared, m.deleted, m.assigned, m.former = false, nil, nil, nil
 }
 
 // encodeAll encodes the whole of a map that has become shared.

@@ -83,7 +83,7 @@
 //   - bursts.go, haste.go: many small operations with one checkpoint; when a goroutine makes such a burst
 //   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
-//   - undo.go: taking back a step, so that its goroutine can start again elsewhere
+//   - undo.go, undo_maps.go: taking back a step, so that its goroutine can start again elsewhere
 //   - recoverable.go: bringing the users of home's clients and timers back before they would be lost
 //   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a vacant one
 //

@@ -6,7 +6,8 @@ package member
 // it takes checkpoints:
 //
 //  1. Its member does not pause them. If they cost too much, it goes home.
-//  2. Before it does what no checkpoint can cover, it goes home (returnHome).
+//  2. Before it does what no checkpoint can cover, it goes home (returnHome). With a client, that includes the start of
+//     any helper (beforeHelper).
 //  3. Where it cannot move, it takes back its step and starts again at home from its last checkpoint (startAgainAtHome).
 //     It does so before any effect outside the program, and before an operation whose checkpoint would fail.
 //  4. If it has become unrecoverable all the same, it goes home at its next checkpoint.
@@ -127,6 +128,7 @@ func BeforeTimer() {
 // returnHome does nothing for most goroutines. It may go on at home, with the lock held there.
 func returnHome(deed string) {
 	if mustReturnFor(deed) {
+		rehearseForStep()
 		checkpoint()
 	}
 }
@@ -141,12 +143,23 @@ func mustReturnFor(deed string) bool {
 	return true
 }
 
-// beforeHelper precedes a go statement in a member. Relatives take no checkpoints, so the goroutine goes home if the new
-// one may make a request, or write the body of one to a pipe. It may go on there, with the lock held.
+// beforeHelper precedes a go statement in a member. The goroutine may go on at home, with the lock held there.
+//
+// Relatives can neither take a checkpoint nor start again, so this is the last moment at which the goroutine can be sure to
+// get home. One that leads to a client always goes. One that leads only to a timer goes if the helper may make a request,
+// or write the body of one to a pipe: otherwise a progress bar would keep all jobs with helpers at home.
 func beforeHelper(f func(), pc, caller uintptr) {
-	if takesPartInRequests(f, pc, caller) {
+	if helpsUserOfClient(f, pc) {
+		returnHome("started a goroutine")
+	} else if takesPartInRequests(f, pc, caller) {
 		returnHome("started a goroutine that takes part in its requests")
 	}
+}
+
+//go:noinline
+func helpsUserOfClient(f func(), pc uintptr) bool {
+	parent := currentFamily()
+	return parent.mustSurvive() && parent.last.site.leadsToClient && !siteAt(pc, *(*uintptr)(closureOf(f))).housekeeping
 }
 
 //go:noinline

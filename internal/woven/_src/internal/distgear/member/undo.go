@@ -3,7 +3,7 @@ package member
 // This file takes back an open step, so that its goroutine can start again elsewhere from its last checkpoint.
 //
 // No other goroutine has seen the step, and the twins have what it has overwritten. A step cannot be taken back if it has
-// changed a map, whose log lacks the old entries, or if it is in doubt which goroutine has changed a byte.
+// changed a map without saving the old entries (undo_maps.go), or if it is in doubt which goroutine has changed a byte.
 
 import (
 	"internal/distgear/image"
@@ -26,7 +26,8 @@ func undoStep() bool {
 	if !runtime.DGCheckpoints || !runtime.DGStepIsOpen() || b != nil && (!b.isOpen || b.writes.bytes > 0) {
 		return false
 	}
-	if changed := (*mapsOfStep)(*runtime.DGMapsOfStep()); changed != nil && len(changed.maps) > 0 {
+	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
+	if changed != nil && !changed.canUndo() {
 		return false
 	}
 	written, isCertain := findWritesOfStep()
@@ -34,6 +35,9 @@ func undoStep() bool {
 		return false
 	}
 
+	if changed != nil {
+		changed.undo()
+	}
 	if b != nil {
 		b.undoAdditions()
 	}

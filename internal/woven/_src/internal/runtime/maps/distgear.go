@@ -21,3 +21,9 @@ func (m *Map) DGStoredKey(t *abi.MapType, key unsafe.Pointer) unsafe.Pointer {
 	stored, _, _ := m.getWithKey(t, key)
 	return stored
 }
+
+// DGStoredEntry is DGStoredKey, and also returns the place of the element.
+func (m *Map) DGStoredEntry(t *abi.MapType, key unsafe.Pointer) (stored, element unsafe.Pointer) {
+	stored, element, _ = m.getWithKey(t, key)
+	return stored, element
+}
