@@ -126,6 +126,7 @@ func beforeIdle(now, pollUntil int64) (*g, bool) {
 }
 
 func dgReadyLinkIfUrgent() {
+	dgPollNetworkIfUrgent()
 	if dgLink.urgent.Load() {
 		dgLink.urgent.Store(false)
 		if gp := dgUnblockLink(); gp != nil {
@@ -163,10 +164,11 @@ func dgWatchLink() {
 		var limit timespec
 		limit.setNsec(timeout)
 		dgLink.watcherWakesAt.Store(nanotime() + timeout)
-		readable := dgPoll(dgLink.fd, DGReadable, &limit)
+		readable, networkIsReady := dgAwaitLinkOrNetwork(&limit)
 		dgLink.watcherWakesAt.Store(0)
 		deadline, status := dgLink.deadline.Load(), readgstatus(dgLink.g)
-		if !readable && (deadline == 0 || nanotime() < deadline) && status != _Grunnable {
+		linkIsDue := readable || deadline != 0 && nanotime() >= deadline || status == _Grunnable
+		if !linkIsDue && !networkIsReady {
 			misses = 0
 			continue
 		}
@@ -178,7 +180,11 @@ func dgWatchLink() {
 
 		rounds := dgLink.rounds.Load()
 		if sched.npidle.Load() == 0 && (status == _Gwaiting || status == _Grunnable) {
-			dgLink.urgent.Store(true)
+			if linkIsDue {
+				dgLink.urgent.Store(true)
+			} else {
+				dgNetwork.urgent.Store(true)
+			}
 
 			// A preempted goroutine goes to the end of the queue. A program that has chosen one
 			// processor would see its goroutines interleave far more than in Go, so there the link
@@ -207,12 +213,15 @@ func dgWatchLink() {
 	}
 }
 
+// A dgPollRequest is the kernel's pollfd.
+type dgPollRequest struct {
+	fd               int32
+	events, occurred int16
+}
+
 //go:nosplit
 func dgPoll(fd int32, events int16, limit *timespec) bool {
-	request := struct {
-		fd               int32
-		events, occurred int16
-	}{fd: fd, events: events}
+	request := dgPollRequest{fd: fd, events: events}
 	linux.Syscall6(dgSysPpoll, uintptr(unsafe.Pointer(&request)), 1, uintptr(unsafe.Pointer(limit)), 0, 0, 0)
 	return request.occurred != 0
 }

@@ -93,6 +93,7 @@ var anyApart bool
 func (t *task) watch(probe bool) {
 	s := t.site
 	if s.pc == 0 {
+		runtime.DGWatchNetwork() // it is a call, for which another process waits
 		return
 	}
 	if settings.explain {
