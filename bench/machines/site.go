@@ -85,7 +85,7 @@ func startSite(o options, l layout) (s *site, err error) {
 		env = append(env, "DISTGEAR_FORWARD="+door, "DISTGEAR_ANNOUNCE="+s.link.Addr())
 	}
 
-	// Workers go to all processes in turn, and those at home end at once.
+	// Workers go to all processes in turn, and those at home take no task.
 	s.launcher = command(env, o.replay, strconv.Itoa((l.members+1)*l.cores), strconv.Itoa(l.common))
 	var output io.Reader
 	var inErr, outErr error
