@@ -121,7 +121,7 @@ SIGTERM or Ctrl-C ends the worker as soon as its member has handed over its goro
 		short: "Run Go tests as several processes",
 		long: `Runs "go test", with its flags, output and exit code. The tests of each package run as several processes on this machine. Results are not cached. The roots in distgear.yaml are ignored: "distgear run -copies 3 -test COMMAND" tests copies.
 
-Short goroutines usually stay at home; -spread all sends them to other processes too. Go's flags -c, -o, -exec and -fuzz are refused. If a test has a flag with one of the names below, give it after -args.`,
+Short goroutines usually stay at home; -spread all sends them to other processes too. -explain implies -v, without which Go would hide the explanation. Go's flags -c, -o, -exec and -fuzz are refused. If a test has a flag with one of the names below, give it after -args.`,
 		example: `  distgear test -n 3 ./...
   distgear test -n 3 -spread all -run TestQueue -v ./queue`,
 	},

@@ -53,7 +53,13 @@ func (a *app) testProgramCmd() *cobra.Command {
 			Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
 			Survive: p.settings.Survive, Repeat: p.settings.Repeat, Grace: p.settings.Grace, CAnywhere: p.settings.Machines.CAnywhere,
 		}
-		return builder.Test(c.Context(), kind, plan, p.rest)
+
+		// Without -v, Go hides the output of a package that passes. The user's own -v=false comes later, and wins.
+		args := p.rest
+		if p.explain {
+			args = append([]string{"-v"}, args...)
+		}
+		return builder.Test(c.Context(), kind, plan, args)
 	})
 
 	c.Flags().IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes for each package")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -173,6 +174,36 @@ func TestCommands_AfterALoss(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The entry that the message names lets the next run survive, wherever the goroutine runs.
+func TestCommands_ALossNamesTheEntryForRepeat(t *testing.T) {
+	t.Parallel()
+	const script = `mkdir once 2> /dev/null && kill -9 $PPID && exec sleep 1000; cat`
+	advice := regexp.MustCompile(`list (steps\.go:\d+), the go statement of its goroutine, in the setting repeat`)
+
+	for scene, spread := range map[string][]string{"goroutine": nil, "worker": {"all"}} {
+		r := newCommandRun(t, scene, "sh", "-c", script)
+		r.Modes, r.Spread = nil, spread
+		r.execute()
+		r.wantExit(protocol.ExitFatal)
+		r.wantStderr(advice.String())
+
+		next := newCommandRun(t, scene, "sh", "-c", script)
+		next.Spread, next.Repeat = spread, advice.FindStringSubmatch(r.stderr.String())[1:]
+		next.execute()
+		next.wantExit(0)
+		next.wantStdout(`"input\n" <nil>` + "\n")
+	}
+}
+
+func TestExplain_CommandsAtHomeAreNotSaidToTravel(t *testing.T) {
+	t.Parallel()
+	r := newCommandRun(t, "goroutine", "sh", "-c", ": /etc")
+	r.Spread = nil
+	r.execute()
+	r.wantExit(0)
+	r.wantStderr(`limit +it waits for commands, whose machines are chosen separately\n`, `limit +it names /etc`)
 }
 
 func TestCommands_DieWithTheirMember(t *testing.T) {

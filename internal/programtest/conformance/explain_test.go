@@ -148,3 +148,16 @@ func TestExplain_Anchors(t *testing.T) {
 		})
 	}
 }
+
+// No change would make a pool that sleeps faster, or its feeder.
+func TestExplain_SleepersGetNoAdvice(t *testing.T) {
+	t.Parallel()
+	r := newApartRun(t, buildProbe(t, woven, "process"), "sleepers")
+	r.Modes, r.Spread = []string{protocol.ModeExplain}, nil
+	r.execute()
+	r.wantExit(0)
+	r.wantStderr(`ran +6 at home, 0 in members\n.*\n.* limit +it has next to no CPU work`)
+	if strings.Contains(r.stderr.String(), " change ") {
+		r.fatalf("a table has advice")
+	}
+}

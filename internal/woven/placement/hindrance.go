@@ -31,3 +31,19 @@ func (s *Site) Hindrance() Hindrance {
 	}
 	return Unknown
 }
+
+// HardlyWorks reports whether the CPU time that was measured for the site is negligible in a run of that duration. Both
+// are in nanoseconds.
+func (s *Site) HardlyWorks(work, elapsed int64) bool {
+	const (
+		parts = 100
+		least = 5 * millisecond
+		most  = 1000 * millisecond // a server may be idle for hours, and its bursts of work still matter
+	)
+
+	// Only a sample of a flood is measured.
+	if s.started > floodSize {
+		work *= floodSample
+	}
+	return work < min(max(elapsed/parts, least), most)
+}

@@ -36,3 +36,22 @@ func TestSite_Hindrance_BlamesNoMemberThatWasIdle(t *testing.T) {
 		t.Errorf("before the first look the hindrance is %d, and Held is %v", s.Hindrance(), s.Held)
 	}
 }
+
+func TestHardlyWorks(t *testing.T) {
+	for name, test := range map[string]struct {
+		started       int
+		work, elapsed int64 // in milliseconds
+		want          bool
+	}{
+		"short run":     {1, 1, 2, true},
+		"long sleeps":   {6, 40, 60_000, true},
+		"busy":          {6, 40, 100, false},
+		"idle server":   {6, 2000, 3_600_000, false},
+		"sampled flood": {floodSize + 1, 4, 100, false},
+	} {
+		s := Site{started: test.started}
+		if got := s.HardlyWorks(test.work*millisecond, test.elapsed*millisecond); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

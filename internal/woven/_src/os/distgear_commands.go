@@ -110,7 +110,7 @@ func (p *Process) wait() (*ProcessState, error) {
 func dgNewCommand(line commands.Line, path string, argv []string, attr *ProcAttr) *dgCommand {
 	// A repetition needs these after the program may have changed them.
 	line.Words = append([]string(nil), line.Words...)
-	c := &dgCommand{line: line, path: path, argv: append([]string(nil), argv...), repeats: member.BeginCommand(line.Entries)}
+	c := &dgCommand{line: line, path: path, argv: append([]string(nil), argv...), starter: member.BeginCommand(line.Entries)}
 	if c.env = append([]string(nil), attr.Env...); attr.Env == nil {
 		c.env = Environ()
 	}

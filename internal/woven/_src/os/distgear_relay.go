@@ -27,7 +27,7 @@ const (
 // takeStreams follows the start of the first attempt.
 func (c *dgCommand) takeStreams() {
 	if s := &c.streams[0]; s.way == dgPipedStream {
-		c.input = &dgInput{fd: s.duplicate, keeps: c.repeats}
+		c.input = &dgInput{fd: s.duplicate, keeps: c.starter.Repeats}
 	}
 
 	for i := 1; i < len(c.streams); i++ {
@@ -36,7 +36,7 @@ func (c *dgCommand) takeStreams() {
 			continue
 		}
 
-		o := &dgOutput{command: c, stream: i, mayHold: c.repeats, written: make(chan struct{})}
+		o := &dgOutput{command: c, stream: i, mayHold: c.starter.Repeats, written: make(chan struct{})}
 		o.changed.L = &o.mu
 		o.isReadByProgram = s.status.Mode&syscall.S_IFMT == syscall.S_IFIFO && !dgIsStandardStream(&s.status)
 		c.outputs = append(c.outputs, o)
@@ -252,7 +252,7 @@ func (o *dgOutput) failForDifference() {
 
 // release runs under the lock. Standard error has no transcript, because progress and timings differ in each attempt.
 func (o *dgOutput) release() {
-	if o.stream == 1 && o.command.repeats && len(o.held) > 0 {
+	if o.stream == 1 && o.command.starter.Repeats && len(o.held) > 0 {
 		o.transcript.Pass(o.held)
 	}
 	if !o.isBroken {

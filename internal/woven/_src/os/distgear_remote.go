@@ -34,7 +34,7 @@ type dgCommand struct {
 	argv, env []string
 	streams   [3]dgStream
 	hasGroup  bool // the program has asked for a group of processes
-	repeats   bool
+	starter   member.Starter
 
 	input   *dgInput // nil unless home relays one
 	outputs []*dgOutput
@@ -120,7 +120,7 @@ func (c *dgCommand) startInMember(process uint32) bool {
 // startIn writes what dgHost reads.
 func (c *dgCommand) startIn(process uint32) (outcome byte, reason string) {
 	w := c.request(dgStartRequest)
-	w.Bool(c.repeats)
+	w.Bool(c.starter.Repeats)
 	w.Text(c.path)
 	w.Text(c.dir)
 	for _, list := range [...][]string{c.argv, c.env} {
@@ -158,8 +158,8 @@ func (c *dgCommand) startIn(process uint32) (outcome byte, reason string) {
 func (c *dgCommand) noteLoss(process uint32) {
 	c.losses++
 	lost := member.DescribeProcess(process) + " was lost, and with it the command " + c.line.Name
-	if !c.repeats {
-		member.FailForCommand(lost + ", which cannot start again; if it may run twice, list the goroutine that starts it in the setting repeat")
+	if !c.starter.Repeats {
+		member.FailForCommand(lost + ", which cannot start again; if it may run twice, " + c.starter.AdviceOnRepeating())
 	}
 	if c.input != nil && !c.input.isKept() {
 		member.FailForCommand(lost + ", whose input is too long to give it again; pass the path of a file instead")

@@ -211,6 +211,7 @@ func (s *anchorSearch) firstVisit(p unsafe.Pointer) bool {
 func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	if v := image.VariableAt(p); v != nil {
 		if anchor := anchorOfC(v); anchor != "" {
+			s.site.packageOfC = placement.PackageOf(v.Name)
 			s.noteAnchor(anchor)
 			return
 		}

@@ -121,11 +121,15 @@ func (a *anywhereState) covers(symbol string) bool {
 
 func (a *anywhereState) entryOf(pkg string) string {
 	for _, entry := range a.entries {
-		if placement.ListsPackage(entry, pkg) && stringslite.Index(","+a.withdrawn, ","+pkg+",") < 0 {
+		if placement.ListsPackage(entry, pkg) && !a.hasWithdrawn(pkg) {
 			return entry
 		}
 	}
 	return ""
+}
+
+func (a *anywhereState) hasWithdrawn(pkg string) bool {
+	return stringslite.Index(","+a.withdrawn, ","+pkg+",") >= 0
 }
 
 // prepare runs at home, before any code of the program.

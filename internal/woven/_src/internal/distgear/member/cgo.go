@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	codeOfC   = "C code"
-	memoryOfC = "C memory or mapped memory" // nothing tells the two apart
+	codeOfC     = "C code"
+	functionOfC = "the C function "           // its name follows
+	memoryOfC   = "C memory or mapped memory" // nothing tells the two apart
 )
 
 // UseC precedes a goroutine's first use of C. The search for anchors may have missed that.
@@ -54,9 +55,14 @@ func anchorOfC(v *image.Variable) string {
 		return ""
 	}
 	if _, name, isFunction := stringslite.Cut(rest, "func_"); isFunction {
-		return "the C function " + stringslite.TrimPrefix(name, "_C") // as in _Cmalloc
+		return functionOfC + stringslite.TrimPrefix(name, "_C") // as in _Cmalloc
 	}
 	return codeOfC
+}
+
+// lacksCAnywhere reports whether the site stays at home for a call of C that the setting c-anywhere could permit.
+func (s *site) lacksCAnywhere() bool {
+	return stringslite.HasPrefix(s.reason, "it uses "+functionOfC) && s.packageOfC != "" && !anywhere.hasWithdrawn(s.packageOfC)
 }
 
 // usesHandles reports whether a function makes or looks up a cgo.Handle.

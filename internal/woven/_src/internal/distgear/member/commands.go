@@ -29,9 +29,9 @@ var ServeCommand func(request []byte) (answer []byte)
 type commandBook struct {
 	// These are for home.
 	machines commands.Machines
-	away     int             // the commands that members have, and that have not ended
-	matched  map[string]bool // the entries that have covered a command
-	repeated map[*task]bool  // the calls that act for a member's goroutine which the setting repeat lists
+	away     int               // the commands that members have, and that have not ended
+	matched  map[string]bool   // the entries that have covered a command
+	starters map[*task]Starter // for each call that acts for a member's goroutine
 	tallies  []*commandTally
 	local    pathmap.Map // the local folders, which otherwise only members know
 	hasLocal bool
@@ -43,7 +43,7 @@ type commandBook struct {
 	hasRetired            bool // the member has told home that it takes no more
 }
 
-var children = commandBook{matched: map[string]bool{}, repeated: map[*task]bool{}}
+var children = commandBook{matched: map[string]bool{}, starters: map[*task]Starter{}}
 
 func (b *commandBook) prepare() {
 	b.machines.AddProcessors(protocol.Home, runtime.DGProcessors())
@@ -119,7 +119,7 @@ func StaysWithGoroutine(dir string) bool {
 	return paths.IsLocal(name) || children.local.IsLocal(name)
 }
 
-const onlyWaitsForCommands = "it waits for commands, which travel without it"
+const onlyWaitsForCommands = "it waits for commands, whose machines are chosen separately"
 
 // waitsForCommands reports whether the site stays at home for that reason. The helpers of its goroutines stay with them.
 func (s *site) waitsForCommands() bool { return s.reason == onlyWaitsForCommands }
@@ -128,9 +128,23 @@ func (s *site) needsTaskForCommands() bool {
 	return len(ListedCommands) > 0 && (s.repeats || s.waitsForCommands())
 }
 
-// BeginCommand runs at home, before the caller starts a command that some entries cover. It reports whether the
-// command may run twice.
-func BeginCommand(entries []string) (repeats bool) {
+// A Starter describes the goroutine that starts a command.
+type Starter struct {
+	Repeats bool   // the command may run twice
+	place   string // of its go statement; "" for main, and for a goroutine that has no task
+}
+
+// AdviceOnRepeating says how the user can let the command run twice.
+func (s Starter) AdviceOnRepeating() string {
+	if s.place == "" {
+		return "list the goroutine that starts it in the setting repeat, or all if that is the main goroutine"
+	}
+	return "list " + s.place + ", the go statement of its goroutine, in the setting repeat"
+}
+
+// BeginCommand runs at home, before the caller starts a command that some entries cover. It describes the caller, or
+// the goroutine for which the caller acts.
+func BeginCommand(entries []string) Starter {
 	const littleWork = 20 * millisecond
 
 	lock()
@@ -144,24 +158,30 @@ func BeginCommand(entries []string) (repeats bool) {
 	if t != nil && !t.site.AtHome && !t.site.Spread && t.allWork() < littleWork {
 		t.site.keepAtHome(onlyWaitsForCommands)
 	}
-	return lite.Contains(settings.repeat, "all") || t != nil && (t.site.repeats || t.job != nil && t.job.site.repeats || children.repeated[t])
+
+	starter, isLent := children.starters[t]
+	if !isLent && t != nil {
+		starter = Starter{Repeats: t.site.repeats || t.job != nil && t.job.site.repeats, place: t.site.place}
+	}
+	starter.Repeats = starter.Repeats || lite.Contains(settings.repeat, "all")
+	return starter
 }
 
-// CallForCommand is Call for a method of exec.Cmd. It lends the call what the setting repeat says of the caller.
+// CallForCommand is Call for a method of exec.Cmd. It lends the call the caller's Starter.
 func CallForCommand(process uint32, f func()) {
-	repeats := false
+	var starter Starter
 	if len(ListedCommands) > 0 {
-		withFamily(func(t *task, _ *family) { repeats = t.repeats() })
+		withFamily(func(t *task, _ *family) { starter = Starter{Repeats: t.repeats(), place: t.site.place} })
 	}
 
-	if !repeats {
+	if starter == (Starter{}) {
 		Call(process, "command", f)
 		return
 	}
 	Call(process, "command", func() {
-		Exclusively(func() { children.repeated[currentTask()] = true })
+		Exclusively(func() { children.starters[currentTask()] = starter })
 		f()
-		Exclusively(func() { delete(children.repeated, currentTask()) })
+		Exclusively(func() { delete(children.starters, currentTask()) })
 	})
 }
 

@@ -19,6 +19,9 @@ var renewalShare = pacer.Share{Parts: 100, LeastGap: 50 * millisecond}
 // renewAt is when the tables for a signal are out of date.
 var renewAt int64
 
+// explainedSince is when the time began that the tables cover.
+var explainedSince int64
+
 // explainDeparture says at once that a site's goroutines travel, since a server may never end.
 func explainDeparture(s *site) {
 	if settings.explain {
@@ -125,7 +128,7 @@ func (s *site) table() string {
 		row("moving", s.describeCost())
 	}
 
-	obstacle, advice := s.obstacle()
+	obstacle, advice := s.limit()
 	row("limit", obstacle)
 	row("change", advice)
 	return text

@@ -17,11 +17,24 @@ const (
 	adviceOnLocks = "give each goroutine data of its own, and combine the results at the end"
 	adviceOnData  = "let each goroutine reach only its part of the data, and hold that in few objects"
 
+	adviceOnAnchors = "leave that to a goroutine of another go statement, and pass only data to this one"
+
 	unknownCause = "DistGear does not know why"
 )
 
 // A go statement with less than one part in minorShare of the program's work is not worth spreading.
 const minorShare = 20
+
+// limit is obstacle for a table, which has the site's work up to date. If placement has kept goroutines that hardly
+// compute, its reason is beside the point: no remedy for that reason would gain anything.
+func (s *site) limit() (obstacle, advice string) {
+	obstacle, advice = s.obstacle()
+	isKeptByPlacement := obstacle != "" && homebound.reason == "" && s.reason == "" && s.whyNoMove == "" && s.away.goroutines == 0
+	if isKeptByPlacement && s.HardlyWorks(s.work(), runtime.DGNow()-explainedSince) {
+		return "it has next to no CPU work, so more processors would gain nothing", ""
+	}
+	return obstacle, advice
+}
 
 // obstacle returns what has held a site back, and what the user can change. Both are empty if nothing has.
 func (s *site) obstacle() (obstacle, advice string) {
@@ -32,8 +45,10 @@ func (s *site) obstacle() (obstacle, advice string) {
 		return "the setting home names it", ""
 	case s.waitsForCommands():
 		return s.reason, "if it also computes much in Go, use -spread " + s.place
+	case s.lacksCAnywhere():
+		return s.reason, "if its C keeps no state, list " + s.packageOfC + " in the setting c-anywhere; otherwise " + adviceOnAnchors
 	case s.reason != "":
-		return s.reason, "leave that to a goroutine of another go statement, and pass only data to this one"
+		return s.reason, adviceOnAnchors
 	case s.jobSite != nil && s.jobSite != s && s.jobSite.away.goroutines > 0:
 		return "", "" // its goroutines have travelled with their jobs, whose table has the limit
 	case s.away.goroutines > 0:

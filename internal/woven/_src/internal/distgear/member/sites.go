@@ -35,6 +35,7 @@ type site struct {
 
 	// What the searches for anchors have found; see anchors.go.
 	heaviest        string // what was too costly to share
+	packageOfC      string // the package whose use of C was found last, or ""
 	whyNoMove       string // why a running goroutine has not gone to a vacant process, or ""
 	hasMoved        bool   // a running goroutine has left home, after a search that found no obstacle
 	usesDescriptors bool   // its code may ask for the descriptor of a file

@@ -11,6 +11,7 @@ import (
 
 func watchForUnusedMembers(modes string) {
 	if settings.explain {
+		explainedSince = runtime.DGNow()
 		renewLastWords()
 		exithook.Add(exithook.Hook{F: explainAtExit, RunOnFailure: true})
 	} else if lite.Contains(lite.SplitList(modes), protocol.ModeUnused) {

@@ -89,6 +89,7 @@ func main() {
 		"busy":              busy,
 		"iterator":          iterator,
 		"names":             names,
+		"sleepers":          sleepers,
 		"unused":            func() { steps.Together(1, func(int) {}) },
 	}[os.Args[1]]()
 }
