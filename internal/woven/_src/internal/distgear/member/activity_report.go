@@ -121,5 +121,8 @@ func (s *site) why() string {
 	}
 
 	obstacle, _ := s.obstacle()
+	if obstacle == "" {
+		obstacle, _ = s.obstacleOfPlacement() // a table says nothing of a helper or a minor site
+	}
 	return "It stays at home, because " + obstacle + "."
 }
