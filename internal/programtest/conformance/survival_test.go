@@ -314,6 +314,17 @@ func TestSurvival_DescriptorsStayAtHome(t *testing.T) {
 	}
 }
 
+// A question about the terminal neither keeps a running worker at home, nor exposes it in a member.
+func TestSurvival_AWorkerAsksAboutTheTerminal(t *testing.T) {
+	repeat(t, buildProbe(t, woven, "terminal"), 1, func(r *run) {
+		r.Processes, r.Spread, r.Env, r.Survive = 1, nil, []string{"GOMAXPROCS=1"}, launch.SurviveAlways
+		l := r.goLive()
+		l.readLine()
+		l.addMember()
+		l.wantRest("a worker has moved, and survived\n")
+	})
+}
+
 // A goroutine that kills its member gets no fourth one. It goes on at home, with a warning.
 func TestSurvival_ThreeLosses(t *testing.T) {
 	t.Parallel()

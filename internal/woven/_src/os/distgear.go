@@ -8,18 +8,25 @@ import (
 
 // dgStandardFiles makes these objects each process's own, like all that a private variable points
 // to at the start. The variables Stdin, Stdout and Stderr are shared.
-var dgStandardFiles [6]any //nolint:unused // package member finds it among the variables
+var dgStandardFiles [6]any // package member finds it among the variables
 
 func init() {
 	dgStandardFiles = [...]any{Stdin, Stdout, Stderr, Stdin.file, Stdout.file, Stderr.file}
 }
 
+// dgIsStandard reports whether the file is a standard stream, whose number means the same in every process.
+func (f *File) dgIsStandard() bool {
+	return dgStandardFiles[0] == f || dgStandardFiles[1] == f || dgStandardFiles[2] == f
+}
+
 // dgRequireHere precedes Fd. It ends the program if the file's descriptor belongs to another process, unless
 // it can return a duplicate.
 func (f *File) dgRequireHere() (duplicate uintptr, ok bool) {
-	runtime.DGNoteDescriptor()
 	if f == nil {
 		return 0, false
+	}
+	if !f.dgIsStandard() {
+		runtime.DGNoteDescriptor()
 	}
 	if duplicate, ok = f.pfd.DGDuplicateForProgram(); ok {
 		if f.nonblock {

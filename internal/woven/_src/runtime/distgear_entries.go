@@ -7,7 +7,7 @@ func _() {
 	_ = []any{
 		dgAnnounceStore, dgAnnounceLeaf, dgMayWriteNamed, dgMayReadThrough,
 		dgBeforeStore, dgBeforeHashOfAny, dgBeginAssembly, dgBeginArithmetic, dgMayWriteRange, dgMayWriteAt, dgEffect,
-		DGNoteDescriptor, dgBeginC, dgPassNumberToC, dgPassPointerToC, dgConvertOpaque,
+		DGNoteDescriptor, dgBeforeSystemCall, dgBeginC, dgPassNumberToC, dgPassPointerToC, dgConvertOpaque,
 		dgSendBeforeReceive, dg_newproc, dg_nanotime,
 		dg_mapassign_fast32, dg_mapassign_fast32ptr, dg_mapassign_fast64, dg_mapassign_fast64ptr, dg_mapdelete_fast32, dg_mapdelete_fast64,
 		dg_memmove, dg_memclrNoHeapPointers, dg_memclrHasPointers, dg_typedmemmove, dg_typedmemclr, dg_typedslicecopy,

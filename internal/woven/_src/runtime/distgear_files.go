@@ -2,7 +2,11 @@ package runtime
 
 // This file has what package syscall needs to reach home's files.
 
-import "unsafe"
+import (
+	"internal/goarch"
+	"internal/runtime/atomic"
+	"unsafe"
+)
 
 // DGMayDivert reports whether a system call may wait for another process instead. It may not in
 // the upper half, in a child between fork and exec, or once the scheduler has been told of it.
@@ -28,11 +32,29 @@ func DGTakeRawCall(isFollowed bool) {
 	}
 }
 
+// DGAnyHasDescriptor is set once any goroutine has called DGNoteDescriptor.
+var DGAnyHasDescriptor atomic.Bool
+
 // DGNoteDescriptor precedes what may give the number of a descriptor to the program, or take one.
 //
 //go:nosplit
 func DGNoteDescriptor() {
+	if !DGAnyHasDescriptor.Load() {
+		DGAnyHasDescriptor.Store(true)
+	}
 	if task := getg().dg.task; task != nil {
 		task.MayHoldDescriptor = true
+	}
+}
+
+// dgBeforeSystemCall is dgEffect for a raw system call whose first arguments are known. Progress bars and loggers ask
+// about the terminal of a standard stream all the time. That changes nothing, and every process has those descriptors.
+func dgBeforeSystemCall(trap, fd, request uintptr) {
+	const (
+		ioctl                   = 16*goarch.IsAmd64 + 29*goarch.IsArm64
+		getModes, getWindowSize = 0x5401, 0x5413
+	)
+	if asksTerminal := trap == ioctl && fd <= 2 && (request == getModes || request == getWindowSize); !asksTerminal {
+		dgEffect()
 	}
 }

@@ -7,6 +7,7 @@ package syscall
 import (
 	"internal/distgear/member"
 	"internal/stringslite"
+	"runtime"
 )
 
 // dgOpensToChange has the flags with which opening a file is an effect.
@@ -186,6 +187,7 @@ func InotifyInit1(flags int) (fd int, err error) {
 }
 
 func forkExec(argv0 string, argv []string, attr *ProcAttr) (pid int, err error) {
+	runtime.DGNoteDescriptor() // only this process can wait for the child
 	attr = dgBeforeChild(attr)
 	member.Effect("started a child process")
 	if pid, err = forkExecNative(argv0, argv, attr); err == nil {

@@ -231,6 +231,7 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	}
 	if !isFunction && asksForDescriptors(uintptr(p)) {
 		s.site.usesDescriptors = true
+		s.site.startsCommands = s.site.startsCommands || startsCommands(uintptr(p))
 	}
 	if !isFunction && namesClient(uintptr(p)) {
 		s.site.usesClient = true
@@ -266,12 +267,18 @@ func asksForDescriptors(entry uintptr) bool {
 	}
 
 	name := f.Name()
-	for _, prefix := range [...]string{"os.(*File).Fd", "os.(*File).dgRequireHere", "os.StartProcess", "os/exec.", "net.File"} {
+	for _, prefix := range [...]string{"os.(*File).Fd", "os.(*File).dgRequireHere", "net.File"} {
 		if stringslite.HasPrefix(name, prefix) {
 			return true
 		}
 	}
-	return false
+	return startsCommands(entry)
+}
+
+// startsCommands reports whether a function of the standard library is one for child processes.
+func startsCommands(entry uintptr) bool {
+	name := runtime.FuncForPC(entry).Name()
+	return stringslite.HasPrefix(name, "os.StartProcess") || stringslite.HasPrefix(name, "os/exec.")
 }
 
 // mayTakeDescriptor reports whether a function is one of package syscall, but for the likes of Getpid.

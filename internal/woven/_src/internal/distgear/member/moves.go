@@ -398,8 +398,10 @@ func (s *anchorSearch) obstacleToMove() string {
 	switch {
 	case s.anchor != "":
 		return "it uses " + s.anchor
-	case s.callsKernel || s.site.usesDescriptors:
+	case s.site.startsCommands || s.site.usesDescriptors && s.sawFile:
 		return mayHoldDescriptor
+	case (s.callsKernel || s.site.usesDescriptors) && runtime.DGAnyHasDescriptor.Load():
+		return mayHoldDescriptor // another goroutine may have passed it one
 	case s.site.readsMappings:
 		return "it reads mapped memory"
 	case runtime.DGSetting(protocol.EnvLocal) != "":

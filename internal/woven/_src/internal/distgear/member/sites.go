@@ -38,6 +38,7 @@ type site struct {
 	packageOfC      string // the package whose use of C was found last, or ""
 	whyNoMove       string // why a running goroutine has not gone to a vacant process, or ""
 	hasMoved        bool   // a running goroutine has left home, after a search that found no obstacle
+	startsCommands  bool   // its code may start a child process; it implies usesDescriptors
 	usesDescriptors bool   // its code may ask for the descriptor of a file
 	readsMappings   bool   // one of its goroutines has led to a read-only mapping
 	privateLocks    int64  // how many of runtime.DGSampleCount of its probes' locks no sibling can reach

@@ -24,15 +24,12 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		return nil
 	}
 
-	if k == callNormal && !base.Flag.Std && s.dgHasBarriers() && dgMayBeSystemCall(n) {
-		s.dgCall("dgEffect")
+	if k == callNormal && !base.Flag.Std && s.dgHasBarriers() {
+		s.dgBeforeKernel(n)
 	}
 
 	var endCall func()
 	if callee, ok := n.Fun.(*ir.Name); ok && callee.Class == ir.PFUNC && k == callNormal {
-		if !base.Flag.Std && s.dgHasBarriers() && dgMayTakeDescriptor(callee.Sym()) {
-			s.dgCall("DGNoteDescriptor")
-		}
 		s.dgBeforeHash(callee, n)
 		endCall = s.dgAnnounceCall(callee, n)
 	}
@@ -47,6 +44,21 @@ func (s *state) call(n *ir.CallExpr, k callKind, returnResultAddr bool, deferExt
 		endCall()
 	}
 	return result
+}
+
+// dgBeforeKernel tells the runtime of a call by which the program may use the kernel directly.
+func (s *state) dgBeforeKernel(n *ir.CallExpr) {
+	callee, isNamed := n.Fun.(*ir.Name)
+	isNamed = isNamed && callee.Class == ir.PFUNC
+
+	switch {
+	case isNamed && dgIsSystemCall(callee.Sym()) && (callee.Sym().Name == "Syscall" || callee.Sym().Name == "Syscall6"):
+		s.dgCall("dgBeforeSystemCall", s.expr(n.Args[0]), s.expr(n.Args[1]), s.expr(n.Args[2]))
+	case dgMayBeSystemCall(n):
+		s.dgCall("dgEffect")
+	case isNamed && dgMayTakeDescriptor(callee.Sym()):
+		s.dgCall("DGNoteDescriptor")
+	}
 }
 
 // dgBeforeHash shows the runtime a value that the program hashes by linkname.
