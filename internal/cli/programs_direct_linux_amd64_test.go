@@ -142,8 +142,12 @@ func TestDirectRuns(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(bin, "ssh"), []byte("#!/bin/sh\nexec sh\n"), 0o700); err != nil { //nolint:gosec // it is a command
 			t.Fatal(err)
 		}
-		p := &poolRun{background: start(t, machine, "PATH="+bin+":"+os.Getenv("PATH"),
-			"distgear", "run", "-direct", "-hosts", "a,b", "-host-dir", filepath.Join(dir, "programs"), "-spread", "all", freight)}
+		path, programs := "PATH="+bin+":"+os.Getenv("PATH"), filepath.Join(dir, "programs")
+
+		// The agent is this test's binary. With -race, packing it may take longer than the test waits for a line.
+		startBackground(t, []string{path}, "distgear", "run", "-hosts", "a", "-host-dir", programs, freight).expect(0)
+
+		p := &poolRun{background: start(t, machine, path, "distgear", "run", "-direct", "-hosts", "a,b", "-host-dir", programs, "-spread", "all", freight)}
 		p.work()
 		p.await("processes: 3, ")
 		expectLittleAtHub(t, p)
