@@ -298,3 +298,27 @@ func TestUnusedMembers_AreReported(t *testing.T) {
 		r.wantStderr(test.stderr)
 	}
 }
+
+// The number of one of home's descriptors means nothing in a member, so a goroutine that uses it there goes home.
+func TestFiles_NumbersOfDescriptors(t *testing.T) {
+	t.Parallel()
+	binary := buildProbe(t, woven, "numbers")
+	for scene, atHome := range map[string]string{
+		"beside own files": "true", "raw": "true", "wrapped": "true", "socket": "true", "own": "false", "chosen": "false",
+	} {
+		t.Run(scene, func(t *testing.T) {
+			want := `"text", at home: ` + atHome + "\n"
+			repeat(t, binary, 1, func(r *run) {
+				r.Args, r.Spread = []string{scene, t.TempDir()}, []string{"main.worker"}
+				r.execute()
+				r.wantExit(0)
+				r.wantStdout(want)
+			})
+
+			r := newApartRun(t, binary, scene, t.TempDir())
+			r.execute()
+			r.wantExit(0)
+			r.wantStdout(want)
+		})
+	}
+}

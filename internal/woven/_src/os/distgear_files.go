@@ -4,6 +4,7 @@ package os
 
 import (
 	"internal/distgear/member"
+	"runtime"
 	"syscall"
 	"unsafe"
 )
@@ -48,7 +49,12 @@ func dgForgetChild(pid int) {
 }
 
 // dgBeforeNewFile notes that the program knows the number of a descriptor, whatever becomes of its File.
-func dgBeforeNewFile(fd uintptr) { member.Pin(int(fd)) }
+func dgBeforeNewFile(fd uintptr) {
+	if runtime.DGInMember() && runtime.DGCheckDescriptor != nil {
+		runtime.DGCheckDescriptor(syscall.SYS_FCNTL, fd, 0)
+	}
+	member.Pin(int(fd))
+}
 
 // dgBeforeChild lets the message of a loss name the child, and not the first of its pipes. A member that is apart
 // may yet send the goroutine to home.

@@ -47,6 +47,9 @@ func DGNoteDescriptor() {
 	}
 }
 
+// DGCheckDescriptor is set by package syscall, in a member.
+var DGCheckDescriptor func(trap, a1, a2 uintptr)
+
 // dgBeforeSystemCall is dgEffect for a raw system call whose first arguments are known. Progress bars and loggers ask
 // about the terminal of a standard stream all the time. That changes nothing, and every process has those descriptors.
 func dgBeforeSystemCall(trap, fd, request uintptr) {
@@ -54,6 +57,9 @@ func dgBeforeSystemCall(trap, fd, request uintptr) {
 		ioctl                   = 16*goarch.IsAmd64 + 29*goarch.IsArm64
 		getModes, getWindowSize = 0x5401, 0x5413
 	)
+	if DGInMember() && DGCheckDescriptor != nil {
+		DGCheckDescriptor(trap, fd, request)
+	}
 	if asksTerminal := trap == ioctl && fd <= 2 && (request == getModes || request == getWindowSize); !asksTerminal {
 		dgEffect()
 	}

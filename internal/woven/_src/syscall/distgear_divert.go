@@ -46,7 +46,7 @@ func dgDiverts(trap, a1, a2, a3, a5 uintptr) bool {
 	if member.FollowsEffects {
 		runtime.DGTakeRawCall(dgLeavesNothingUnseen(trap, a2))
 	}
-	return dgConcernsOthers(trap, a1, a2, a3, a5) ||
+	return dgConcernsOthers(trap, a1, a2, a3, a5) || dgNamesReserved(trap, a1, a2, a3, a5) && runtime.DGMayDivert() ||
 		member.MayLackWrites.Load() && trap <= dgLastCall && dgRules[trap] != nil && runtime.DGMayDivert()
 }
 
@@ -90,6 +90,10 @@ func dgConcernsOthers(trap, a1, a2, a3, a5 uintptr) bool {
 //go:noinline
 func dgDivert(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
 	const firstAddress = 4096
+
+	if dgNamesReserved(trap, a1, a2, a3, a5) {
+		dgRefuseReserved()
+	}
 
 	var c dgSyscall
 	c.rule, c.onlyWaits = dgRuleOf(trap, a2), runtime.DGProcess > 1 && !dgConcernsOthers(trap, a1, a2, a3, a5)

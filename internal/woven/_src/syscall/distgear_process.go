@@ -65,6 +65,7 @@ func dgApplyChange(c *member.Change) (int, error) {
 	case "Setgroups":
 		return 0, SetgroupsNative(n)
 	case "Setrlimit":
+		defer dgFreeDescriptorsIfScarce()
 		return 0, dgApplyLimit(n[0], Rlimit{Cur: uint64(n[1]), Max: uint64(n[2])})
 	case "Mmap", "Munmap", "Mprotect":
 		dgFollowMapping(c)
@@ -164,6 +165,7 @@ func (c *dgSyscall) replaceDescriptor() (uintptr, Errno) {
 	if DGIsOfHome(int(c.numbers[0])) || DGIsOfHome(int(c.numbers[1])) {
 		return c.refuse()
 	}
+	dgUnreserve(c.numbers[1])
 	return c.runHere()
 }
 

@@ -78,6 +78,7 @@ func init() {
 			dgRules[r.trap] = r
 		}
 	}
+	dgListOpenDescriptors()
 
 	dgFcntlFlags = (&dgRule{name: "fcntl", amd64: 72, arm64: 25, arguments: "f--", traits: dgHarmless}).complete()
 	dgFcntlLock = (&dgRule{name: "fcntl", amd64: 72, arm64: 25, arguments: "f-O", size: unsafe.Sizeof(Flock_t{}), traits: dgPositioned, special: (*dgSyscall).lock}).complete()
