@@ -137,6 +137,7 @@ func runtimeEdits() []patch.Edit {
 		patch.AtStart("newcoro", "dgBeforeCoroutine()"),
 		patch.AtStart("isSystemGoroutine", "if $1 == dgLink.g { return true }"),
 		patch.AtStart("findRunnable", "dgReadyLinkIfUrgent()"),
+		patch.Redirect("schedule", "findRunnable", "dgFindUnhalted"),
 		patch.AtStart("dropg", "dgDescheduled(getg().m.curg)"),
 		patch.AtStart("execute", "dgScheduled($1)"),
 		patch.AtStart("pidleput", "dgAdvanceIdleClock()"),

@@ -3,11 +3,14 @@
 package conformance
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/launch"
 )
+
+const amongHelpers = "it has an effect while a helper runs"
 
 // A pool with a client spreads if its work outweighs its requests, and only then.
 func TestClients_ArePlacedByTheirWork(t *testing.T) {
@@ -81,10 +84,10 @@ func TestClients_WorkersStayRecoverable(t *testing.T) {
 		"served":    {"1225\n" + once, returns + "sent a signal"},
 		"address":   {once, returns + "opened a socket"},
 		"stored":    {"map[/a:false]\n" + once, returns + "ranges over a shared map"},
-		"helper":    {once, returns + "started a goroutine"},
-		"beside":    {once, returns + "started a goroutine"},
-		"in range":  {"[first changed]\n" + once, returns + "started a goroutine"},
-		"pipe":      {once, returns + "started a goroutine"},
+		"helper":    {once, returns + amongHelpers},
+		"beside":    {once, returns + amongHelpers},
+		"in range":  {"[first changed]\n" + once, returns + amongHelpers},
+		"pipe":      {once, returns + amongHelpers},
 		"socket":    {once, returns + "opened a socket"},
 		"child":     {once, returns + "started a child process"},
 		"timer":     {once, returns + "AfterFunc"},
@@ -124,13 +127,53 @@ func TestClients_ChangesOfAMapAreTakenBack(t *testing.T) {
 	}
 }
 
+// A worker with a client keeps helpers that only compute. Before any effect among them, the family starts again at home,
+// and leaves no trace in its member.
+func TestClients_Helpers(t *testing.T) {
+	t.Parallel()
+	const sheet = "4001 map[0:2 1:2] "
+
+	binary := buildProbe(t, woven, "clients")
+	for scene, want := range map[string]struct {
+		atHome   bool
+		requests int
+		stderr   string
+	}{
+		"compute":     {false, 1, ranElsewhere},
+		"slow to end": {false, 1, ranElsewhere},
+		"lost":        {true, 1, ranElsewhere},
+		"request":     {true, 4, amongHelpers},
+		"spin":        {true, 1, amongHelpers},
+		"sleep":       {true, 1, amongHelpers},
+		"queue":       {true, 4, amongHelpers},
+		"not begun":   {true, 200, amongHelpers},
+	} {
+		for _, processors := range []string{"1", "4"} {
+			t.Run(scene+"/"+processors, func(t *testing.T) {
+				repeat(t, binary, 1, func(r *run) {
+					r.Args, r.Processes, r.Survive = []string{"helpers", scene}, 2, launch.SurviveAuto
+					r.Spread, r.Env = []string{"main.worker", "main.describeSheet"}, []string{"GOMAXPROCS=" + processors}
+					r.execute()
+					r.wantOutcome(outcome{
+						stdout: fmt.Sprintf("ends at home: %t\n%s%d requests\n", want.atHome, sheet+sheet, want.requests),
+						stderr: want.stderr,
+					})
+					if strings.Contains(r.stderr.String(), "would not survive the loss of its process") {
+						r.fatalf("the worker was exposed")
+					}
+				})
+			})
+		}
+	}
+}
+
 // A worker that leads only to a timer keeps the helpers in its member that make no requests.
 func TestClients_HelpersOfAWorkerWithATimer(t *testing.T) {
 	t.Parallel()
 	repeat(t, buildProbe(t, woven, "clients"), 1, func(r *run) {
 		r.Args, r.Processes, r.Spread, r.Survive = []string{"ticker"}, 2, []string{"main.workerWithTimer"}, launch.SurviveAuto
 		r.execute()
-		r.wantOutcome(outcome{stdout: "computes at home: false\nends at home: true\n1 requests\n", stderr: "takes part in its requests"})
+		r.wantOutcome(outcome{stdout: "computes at home: false\nends at home: true\n1 requests\n", stderr: amongHelpers})
 	})
 }
 

@@ -28,6 +28,7 @@ type DGTask struct {
 	MayHoldDescriptor bool
 
 	dgMeasurement
+	dgHalt
 
 	g             *g
 	summoned      bool
@@ -96,6 +97,12 @@ func (t *DGTask) AwaitsOthers() bool {
 	return readgstatus(t.g) == _Gwaiting && (reason == waitReasonSyncCondWait || reason == waitReasonSyncWaitGroupWait || reason == waitReasonSelectNoCases)
 }
 
+// WaitsInProgram reports whether the goroutine sleeps, or waits at a private channel, lock or the like.
+func (t *DGTask) WaitsInProgram() bool {
+	gp := t.g
+	return gp != nil && readgstatus(gp) == _Gwaiting && !gp.dg.inside && (gp.waitreason == waitReasonSleep || dgWaitsForGoroutine(gp.waitreason))
+}
+
 // dg_newproc is a go statement outside the runtime.
 func dg_newproc(fn *funcval) {
 	pc := sys.GetCallerPC()
@@ -146,6 +153,9 @@ func DGGo(f func(), pc uintptr) {
 func DGBegin(task *DGTask) {
 	gp := getg()
 	gp.dg.task, task.g = task, gp
+	if task.isHalted {
+		mcall(gosched_m) // the scheduler could not know
+	}
 	task.beginMeasuring()
 }
 

@@ -2,7 +2,10 @@ package runtime
 
 // This file lets the steps of a family's goroutines count as one. member/joint_steps.go has the reasons.
 
-import "unsafe"
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
 
 // JoinsStep reports whether the goroutine's step lasts beyond a synchronisation with its relatives, and if so notes that
 // they may depend on it. t may be nil.
@@ -99,4 +102,19 @@ func (gp *g) dgInherit(m *dgMarks) {
 // dgHasInherited reports whether marks are those of a relative that has ended. They keep no card from the goroutine.
 func (gp *g) dgHasInherited(m *dgMarks) bool {
 	return m.isInherited && gp.dg.task != nil && m.writer.ptr().dg.task.Joint == gp.dg.task.Joint
+}
+
+// StrangersHaveMarked reports whether the step of a goroutine outside the task's family has any of some bytes of a card.
+func (t *DGTask) StrangersHaveMarked(card uintptr, bytes *DGMask) (marked bool) {
+	lock(&dgHotLock)
+	for m := dgMarksOn(card); m != nil; m = m.onTwin {
+		if writer := m.writer.ptr().dg.task; writer != nil && writer.Joint == t.Joint {
+			continue
+		}
+		for i := range bytes {
+			marked = marked || bytes[i]&atomic.Load64(&m.bytes[i]) != 0
+		}
+	}
+	unlock(&dgHotLock)
+	return marked
 }

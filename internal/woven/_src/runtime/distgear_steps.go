@@ -245,10 +245,17 @@ func DGMapsOfStep() *unsafe.Pointer {
 // DGTakeStep ends the goroutine's step, and visits its marks in the order of their making. It reports whether
 // the hot cards may have more of the step. The caller holds the upper half's lock.
 func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps bool) {
-	step := &getg().dg.step
-	getg().dgLeaveLane()
+	return getg().dgTakeStep(visit)
+}
+
+// DiscardStep ends the open step of the caller, or of a goroutine that never runs again.
+func (t *DGTask) DiscardStep() { t.g.dgTakeStep(func(uintptr, *DGMask, uintptr) {}) }
+
+func (gp *g) dgTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps bool) {
+	step := &gp.dg.step
+	gp.dgLeaveLane()
 	if step.marked = 0; DGSteps {
-		getg().dg.stopsAt = dgWatched
+		gp.dg.stopsAt = dgWatched
 	}
 	clear(step.slowWrites[:])
 	clear(step.vague[:])
@@ -278,9 +285,9 @@ func DGTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr)) (sweeps
 	return sweeps
 }
 
-// DGVisitOwnStep visits the marks of the goroutine's step, which goes on. The caller holds the upper half's lock.
-func DGVisitOwnStep(visit func(card uintptr, bytes DGMask, origin uintptr)) {
-	for m := getg().dg.step.marks; m != nil; m = m.nextOfStep {
+// VisitStillStep visits the marks of the caller's open step, or a halted goroutine's. The caller holds the upper half's lock.
+func (t *DGTask) VisitStillStep(visit func(card uintptr, bytes DGMask, origin uintptr)) {
+	for m := t.g.dg.step.marks; m != nil; m = m.nextOfStep {
 		visit(m.card, m.bytes, m.origin)
 	}
 }
@@ -288,7 +295,16 @@ func DGVisitOwnStep(visit func(card uintptr, bytes DGMask, origin uintptr)) {
 // DGUnmarked returns the bytes in a range of one card that differ from its twin, and that no open step has
 // marked. With alsoVague it disregards marks that are not exact, and the bytes under those are an effect of
 // their goroutines.
-func DGUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) (bytes DGMask) {
+func DGUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) DGMask {
+	bytes := DGPeekUnmarked(p, size, alsoVague)
+	if alsoVague && DGCheckpoints {
+		DGOthersHaveMarked(uintptr(p), &bytes, true)
+	}
+	return bytes
+}
+
+// DGPeekUnmarked is DGUnmarked for a caller that encodes nothing, so that no goroutine has an effect.
+func DGPeekUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) (bytes DGMask) {
 	// Memory is read first: a write that is seen here has had its barrier.
 	twin := DGTwin(p)
 	for i := uintptr(0); i < size; i++ {
@@ -307,10 +323,6 @@ func DGUnmarked(p unsafe.Pointer, size uintptr, alsoVague bool) (bytes DGMask) {
 		}
 	}
 	unlock(&dgHotLock)
-
-	if alsoVague && DGCheckpoints {
-		DGOthersHaveMarked(uintptr(p), &bytes, true)
-	}
 	return bytes
 }
 

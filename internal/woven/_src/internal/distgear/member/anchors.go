@@ -46,7 +46,6 @@ type anchorSearch struct {
 	sawFile bool
 
 	sawContainer bool // a private object into which the program can put others
-	seeksPipes   bool // an io.Pipe counts as a client
 	callsKernel  bool // the code that it has followed may use a descriptor by its number
 
 	placement.Weight
@@ -231,7 +230,9 @@ func (s *anchorSearch) visitImage(p unsafe.Pointer) {
 	}
 	if !isFunction && asksForDescriptors(uintptr(p)) {
 		s.site.usesDescriptors = true
-		s.site.startsCommands = s.site.startsCommands || startsCommands(uintptr(p))
+	}
+	if !isFunction && startsCommands(uintptr(p)) {
+		s.site.usesDescriptors, s.site.startsCommands = true, true
 	}
 	if !isFunction && namesClient(uintptr(p)) {
 		s.site.usesClient = true
@@ -272,7 +273,7 @@ func asksForDescriptors(entry uintptr) bool {
 			return true
 		}
 	}
-	return startsCommands(entry)
+	return false
 }
 
 // startsCommands reports whether a function of the standard library is one for child processes.

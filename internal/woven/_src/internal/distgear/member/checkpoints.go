@@ -184,6 +184,9 @@ func recordCapture() bool {
 // foundFamily gives a new goroutine of a member a family of its own, and reports whether it has. For that its closure
 // becomes shared, which is not worth it for a goroutine that is short or chatty, or leads to much.
 func (t *task) foundFamily(parent *family) bool {
+	if parent.mustSurvive() {
+		return false // its rules cover only its own family
+	}
 	if verdict, _ := t.site.Verdict(); !runtime.DGCheckpoints || parent.tether != "" || t.site.AtHome || verdict.Stays() && !survival.always {
 		return false
 	}

@@ -16,7 +16,6 @@ import (
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"internal/distgear/resources"
-	"internal/distgear/typeinfo"
 	"internal/stringslite"
 	"runtime"
 	"unsafe"
@@ -29,20 +28,17 @@ type clientUse struct {
 
 	// mustSurvive is set if its goroutines have led to a client or a timer at home: see recoverable.go.
 	mustSurvive    bool
-	leadsToClient  bool                     // a client is among the reasons for that
 	checkpointDebt placement.CheckpointDebt // of those in this member
 }
 
 func (u *clientUse) encode(w *protocol.Writer) {
 	w.Bool(u.usesClient)
 	w.Bool(u.mustSurvive)
-	w.Bool(u.leadsToClient)
 }
 
 func (u *clientUse) decode(r *protocol.Reader) {
 	u.usesClient = r.Bool() || u.usesClient
 	u.mustSurvive = r.Bool() || u.mustSurvive
-	u.leadsToClient = r.Bool() || u.leadsToClient
 }
 
 // isClient reports whether only home has the private fields of a type. Each copy of a server is its own home.
@@ -61,12 +57,6 @@ func (s *anchorSearch) noteLayout(l *layout) {
 	if l.hasClient && !s.weighing {
 		s.site.usesClient = true
 		s.waiveAnchor()
-		if atHome {
-			s.site.leadsToClient = s.site.mustSurvive
-		}
-	}
-	if s.seeksPipes && typeinfo.QualifiedName(l.typ) == "io.PipeWriter" {
-		s.site.usesClient = true
 	}
 }
 

@@ -205,6 +205,10 @@ func (file *tentativeFile) failForUse() {
 // takesBackFiles is canStartAgain for a goroutine that is to start again at home. It then creates its tentative files
 // anew, and makes the writes of its burst anew, so those are no obstacle. If it reports true, the caller must send it there.
 func (t *task) takesBackFiles() (canStartAgain bool) {
+	if t.hasRelativesToDismiss() {
+		t.dismissRelatives()
+	}
+
 	var writes unsentWrites
 	if b := currentBurst(); b != nil {
 		b.gatherRights() // no recall of a file must be answered while its writes are in no burst

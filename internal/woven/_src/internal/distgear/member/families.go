@@ -41,6 +41,7 @@ type family struct {
 
 	record
 	familyOutside
+	dismissal dismissal
 	inChanged bool
 }
 

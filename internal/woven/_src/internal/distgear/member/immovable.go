@@ -199,6 +199,7 @@ func misplaced(owner uint32, what string) {
 	t := currentTask()
 	if t != nil && lite.Contains(peers.ready, owner) && t.canStartAgainIn(owner) {
 		t.site.keepAtHome("it uses " + what)
+		t.family.keepAtHomeBecause("its helper uses " + what)
 		t.startAgainIn(owner)
 	}
 
@@ -216,9 +217,7 @@ func (t *task) canStartAgainIn(process uint32) bool {
 // startAgainIn sends the state that the hub has of the calling goroutine to a process. Here the goroutine releases the lock,
 // and sleeps for ever.
 func (t *task) startAgainIn(process uint32) {
-	t.site.Live-- // it will never finish here
-	t.delist()
-	t.endLookup()
+	t.giveUp()
 	t.state = t.family.last
 	if !t.family.isRemote {
 		t.ticket = 0
@@ -226,4 +225,12 @@ func (t *task) startAgainIn(process uint32) {
 	t.family.isRemote = false // or home would drop the receipts before the goroutine arrives
 	t.departTo(process)
 	park(new(uint32))
+}
+
+// giveUp notes that a goroutine will never finish in this process.
+func (t *task) giveUp() {
+	t.done = true
+	t.site.Live--
+	t.delist()
+	t.endLookup()
 }

@@ -88,7 +88,7 @@ func changingMap(t *runtime.DGMapType, native *maps.Map) *sharedMap {
 		if !runtime.DGSteps {
 			mapLogs.changed = append(mapLogs.changed, m)
 		}
-	} else if m.former != nil && !m.isInOwnStep() {
+	} else if m.former != nil && (m.step == nil || m.former.family != currentFamily()) {
 		m.former = nil
 	}
 	if runtime.DGSteps {

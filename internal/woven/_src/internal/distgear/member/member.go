@@ -85,6 +85,7 @@
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
 //   - undo.go, undo_maps.go: taking back a step, so that its goroutine can start again elsewhere
 //   - recoverable.go: bringing the users of home's clients and timers back before they would be lost
+//   - dismissal.go: ending the helpers of such a goroutine, so that it can start again
 //   - losses.go, moves.go: where it goes after a loss; draining a member, and work for a vacant one
 //
 // Copies of a server, of which package copies has the most:

@@ -35,6 +35,9 @@ func (t *task) place() {
 	}
 
 	here := placement.Situation{Leaving: leaving, Serial: runtime.DGChoseOneProcessor(), Helps: t.staysWithJob(), Others: peers.ready}
+	if !t.first && t.family.mustSurvive() {
+		here = placement.Situation{Serial: true} // its departure would expose the family
+	}
 	placer.Place(placementHost{}, &t.site.Site, t, here)
 }
 

@@ -165,6 +165,7 @@ func (s *selection) prepare() bool {
 		return false
 	}
 
+	avoidEffectAmongRelatives()
 	done, wasPerformed := checkpointBefore(s.shareValues())
 	s.triedCheckpoint = runtime.DGCheckpoints
 	for _, receive := range s.cases[s.sends:] {

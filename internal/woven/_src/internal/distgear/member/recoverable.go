@@ -6,10 +6,10 @@ package member
 // it takes checkpoints:
 //
 //  1. Its member does not pause them. If they cost too much, it goes home.
-//  2. Before it does what no checkpoint can cover, it goes home (returnHome). With a client, that includes the start of
-//     any helper (beforeHelper).
+//  2. Before it does what no checkpoint can cover, it goes home (returnHome).
 //  3. Where it cannot move, it takes back its step and starts again at home from its last checkpoint (startAgainAtHome).
-//     It does so before any effect outside the program, and before an operation whose checkpoint would fail.
+//     It does so before any effect outside the program, and before an operation whose checkpoint would fail. Its
+//     helpers end then: see dismissal.go.
 //  4. If it has become unrecoverable all the same, it goes home at its next checkpoint.
 //
 // Once one has gone home, the further goroutines of its go statement stay at home.
@@ -21,13 +21,8 @@ import (
 	"runtime"
 )
 
-const (
-	// upkeepReview is the time between two looks at whether the member may pause again.
-	upkeepReview = 1000 * millisecond
-
-	// helperSearchBudget bounds the search behind a goroutine that one of these starts.
-	helperSearchBudget = 20 * millisecond
-)
+// upkeepReview is the time between two looks at whether the member may pause again.
+const upkeepReview = 1000 * millisecond
 
 // A checkpointUpkeep is a member's state for the first rule. While isOn is set, its credit is unlimited.
 type checkpointUpkeep struct {
@@ -36,9 +31,6 @@ type checkpointUpkeep struct {
 }
 
 var upkeep checkpointUpkeep
-
-// helpersWithClients says of each go statement that was searched whether its goroutines take part in requests.
-var helpersWithClients = map[[3]uintptr]bool{}
 
 // waiveAnchor notes that the search has met a client or a timer, with which the goroutine may leave home.
 func (s *anchorSearch) waiveAnchor() {
@@ -143,48 +135,44 @@ func mustReturnFor(deed string) bool {
 	return true
 }
 
-// beforeHelper precedes a go statement in a member. The goroutine may go on at home, with the lock held there.
-//
-// Relatives can neither take a checkpoint nor start again, so this is the last moment at which the goroutine can be sure to
-// get home. One that leads to a client always goes. One that leads only to a timer goes if the helper may make a request,
-// or write the body of one to a pipe: otherwise a progress bar would keep all jobs with helpers at home.
-func beforeHelper(f func(), pc, caller uintptr) {
-	if helpsUserOfClient(f, pc) {
-		returnHome("started a goroutine")
-	} else if takesPartInRequests(f, pc, caller) {
-		returnHome("started a goroutine that takes part in its requests")
-	}
-}
-
-//go:noinline
-func helpsUserOfClient(f func(), pc uintptr) bool {
-	parent := currentFamily()
-	return parent.mustSurvive() && parent.last.site.leadsToClient && !siteAt(pc, *(*uintptr)(closureOf(f))).housekeeping
-}
-
-//go:noinline
-func takesPartInRequests(f func(), pc, caller uintptr) bool {
-	parent := currentFamily()
-	if !parent.mustSurvive() || !parent.last.site.usesClient || survival.always {
+// beforeHelper precedes a go statement, and reports whether the caller's step is to last beyond it. The goroutine may go
+// on at home, with the lock held there.
+func beforeHelper(f func(), pc, caller uintptr) (joinsStep bool) {
+	isHelper, goesHome := judgeHelper(f, pc, caller)
+	switch {
+	case !isHelper:
+		return false
+	case goesHome:
+		returnHome("started a goroutine that is spread")
+		return false
+	case currentBurst() != nil:
+		rehearseCheckpoint() // relatives have no bursts, so this one ends
 		return false
 	}
 
-	key := [3]uintptr{pc, caller, *(*uintptr)(closureOf(f))}
-	does, isKnown := helpersWithClients[key]
-	if !isKnown {
-		search := &anchorSearch{site: new(site), budget: helperSearchBudget, thorough: true, seeksPipes: true}
-		search.follow(closureOf(f))
-		search.visitPending()
-		does = search.site.usesClient
-		helpersWithClients[key] = does
+	// To end the step would need a checkpoint, with all the data that the helpers are about to work on.
+	t := currentTask()
+	if joinsStep = t.KeepsStep() && runtime.DGStepIsOpen(); joinsStep {
+		t.family.isJoint.Store(true)
 	}
-	return does
+	return joinsStep
+}
+
+//go:noinline
+func judgeHelper(f func(), pc, caller uintptr) (isHelper, goesHome bool) {
+	parent := currentFamily()
+	if !parent.mustSurvive() {
+		return false, false
+	}
+	s := siteOfCaller(pc, caller, *(*uintptr)(closureOf(f)))
+	return !s.housekeeping, s.Spread || parent.last.site.AtHome
 }
 
 // rehearseCheckpoint precedes an operation, and the end of the step before that. The operation's own checkpoint would fail
 // too late, behind an effect. No pointer to a task or the like may be live in the caller. The function may release the
 // lock, and does not return if the goroutine starts again at home.
 func rehearseCheckpoint() {
+	avoidEffectAmongRelatives()
 	if needsRehearsal() {
 		if refusal := findRefusal(); refusal != "" {
 			currentFamily().startAgainAtHome(refusal + ", in " + image.DescribeCaller())
@@ -194,6 +182,7 @@ func rehearseCheckpoint() {
 
 // rehearseForStep is rehearseCheckpoint for an operation that follows its checkpoint, so that only the step is at stake.
 func rehearseForStep() {
+	avoidEffectAmongRelatives()
 	if runtime.DGStepIsOpen() {
 		rehearseCheckpoint()
 	}
@@ -201,6 +190,7 @@ func rehearseForStep() {
 
 // rehearseCall is rehearseCheckpoint before a function leaves for another process. No checkpoint copies its closure.
 func rehearseCall(f func()) {
+	avoidEffectAmongRelatives()
 	if needsRehearsal() {
 		shareBehind(closureOf(f))
 		rehearseCheckpoint()

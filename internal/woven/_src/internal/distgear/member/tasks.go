@@ -67,12 +67,12 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	lock()
 	defer unlock()
 
-	beforeHelper(f, pc, caller)
+	joinsStep := beforeHelper(f, pc, caller)
 
 	// A goroutine that joins the family must see the writes of this step. They may all have gone to private neighbours
 	// of shared objects, and a checkpoint would have all the data of a job that is about to start its helpers.
 	hasWrites := runtime.DGStepIsOpen() || mayDependOnRelatives()
-	keepsWrites := hasWrites && keepsStepAtGo()
+	keepsWrites := hasWrites && (joinsStep || keepsStepAtGo())
 	if hasWrites && !keepsWrites {
 		finishStep()
 		checkpointIfExposed()
@@ -133,7 +133,7 @@ func (t *task) canStartAgain() bool {
 	}
 
 	// Without its burst, the goroutine would have taken a checkpoint at its last operation.
-	if (currentBurst() != nil || f.mustSurvive()) && isUnseen() && undoStep() {
+	if (currentBurst() != nil || f.mustSurvive()) && isUnseen() && runtime.DGStepIsOpen() && undoSteps(nil) {
 		return true
 	}
 	finishStep()
@@ -200,6 +200,9 @@ func (upperHalf) Finished(finished *runtime.DGTask) {
 	if !t.done {
 		lock()
 		if !t.leavesStepToJob() {
+			if t.first || runtime.DGStepIsOpen() || mayDependOnRelatives() {
+				avoidEffectAmongRelatives()
+			}
 			finishStep()
 		}
 		t.end()

@@ -7,6 +7,7 @@ package member
 
 import (
 	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/masks"
 	"internal/runtime/atomic"
 	"runtime"
@@ -19,18 +20,29 @@ type writtenCard struct {
 	bytes   masks.Mask
 }
 
-// undoStep takes back the calling goroutine's step with its burst, or reports false and leaves both as they are. The
-// family is not seen, and has no other goroutine. After true the goroutine must not go on here.
-func undoStep() bool {
+// undoSteps takes back the calling goroutine's step with its burst, and the steps of all its relatives, which are halted.
+// The family is not seen. After true none of them must go on here, and after false the caller must finish its step.
+func undoSteps(relatives []*task) bool {
 	b := currentBurst()
-	if !runtime.DGCheckpoints || !runtime.DGStepIsOpen() || b != nil && (!b.isOpen || b.writes.bytes > 0) {
+	if !runtime.DGCheckpoints || b != nil && (!b.isOpen || b.writes.bytes > 0) {
 		return false
 	}
-	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
+
+	// Relatives may have taken turns at one map, which has a single log.
+	place := (**mapsOfStep)(unsafe.Pointer(runtime.DGMapsOfStep()))
+	writers := lite.Filter(relatives, (*task).HasOpenStep)
+	for _, t := range writers {
+		if theirs := (*mapsOfStep)(*t.MapsOfStep()); theirs != nil {
+			theirs.leaveTo(place)
+		}
+	}
+	writers = append(writers, currentTask())
+
+	changed := *place
 	if changed != nil && !changed.canUndo() {
 		return false
 	}
-	written, isCertain := findWritesOfStep()
+	written, isCertain := findWritesOfSteps(writers)
 	if !isCertain {
 		return false
 	}
@@ -44,13 +56,15 @@ func undoStep() bool {
 	for i := range written {
 		eachMarkedRange(written[i].address, &written[i].bytes, (*object).restoreFromTwin)
 	}
-	runtime.DGTakeStep(func(uintptr, *runtime.DGMask, uintptr) {})
+	for _, t := range writers {
+		t.DiscardStep()
+	}
 	return true
 }
 
-func findWritesOfStep() (written []writtenCard, isCertain bool) {
+func findWritesOfSteps(writers []*task) (written []writtenCard, isCertain bool) {
 	isCertain = true
-	runtime.DGVisitOwnStep(func(card uintptr, marked runtime.DGMask, origin uintptr) {
+	noteMarks := func(card uintptr, marked runtime.DGMask, origin uintptr) {
 		if runtime.DGIsAbsent(card) {
 			return
 		}
@@ -58,12 +72,15 @@ func findWritesOfStep() (written []writtenCard, isCertain bool) {
 		// Such marks cover more than the step has written.
 		if origin != runtime.DGGuarded {
 			marked = unmarkedChangesAmong(card, masks.Mask(marked))
-			if origin == runtime.DGVague && marked != (runtime.DGMask{}) || runtime.DGOthersHaveMarked(card, &marked, false) {
+			if origin == runtime.DGVague && marked != (runtime.DGMask{}) || currentTask().StrangersHaveMarked(card, &marked) {
 				isCertain = false
 			}
 		}
 		written = append(written, writtenCard{card, masks.Mask(marked)})
-	})
+	}
+	for _, t := range writers {
+		t.VisitStillStep(noteMarks)
+	}
 
 	// This comes last, since a step may begin to sweep at any time.
 	for t := running; t != nil; t = t.next {
@@ -75,7 +92,7 @@ func findWritesOfStep() (written []writtenCard, isCertain bool) {
 // unmarkedChangesAmong returns those of a card's bytes that are shared, have changed, and have no exact mark.
 func unmarkedChangesAmong(card uintptr, bytes masks.Mask) (changed runtime.DGMask) {
 	eachMarkedRange(card, &bytes, func(o *object, low, high uintptr) {
-		for i, bits := range runtime.DGUnmarked(unsafe.Add(o.address, low), high-low, true) {
+		for i, bits := range runtime.DGPeekUnmarked(unsafe.Add(o.address, low), high-low, true) {
 			changed[i] |= bits
 		}
 	})

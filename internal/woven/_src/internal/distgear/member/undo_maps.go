@@ -13,6 +13,7 @@ import (
 // A formerMap has what a map's log has replaced. The step's goroutine leads to it, so no survey drops an object that only
 // a saved entry points to.
 type formerMap struct {
+	family  *family // whose goroutines alone have written the log
 	version mapVersion
 	entries *maps.Map // those from before the log that it has overwritten, deleted or cleared; nil until the first
 }
@@ -20,13 +21,8 @@ type formerMap struct {
 // beginFormer precedes a new log and its version.
 func (m *sharedMap) beginFormer() {
 	if runtime.DGCheckpoints && currentFamily().mustSurvive() {
-		m.former = &formerMap{version: m.version}
+		m.former = &formerMap{family: currentFamily(), version: m.version}
 	}
-}
-
-// isInOwnStep reports whether the calling goroutine's step has the map's log.
-func (m *sharedMap) isInOwnStep() bool {
-	return m.step != nil && m.step == (*mapsOfStep)(*runtime.DGMapsOfStep())
 }
 
 // BeforeAssigning saves the entry that an assignment is about to change. By the time of Assigning, a new key looks like
