@@ -145,6 +145,7 @@ func TestClients_Helpers(t *testing.T) {
 		"request":     {true, 4, amongHelpers},
 		"spin":        {true, 1, amongHelpers},
 		"sleep":       {true, 1, amongHelpers},
+		"parse":       {true, 1, amongHelpers},
 		"queue":       {true, 4, amongHelpers},
 		"not begun":   {true, 200, amongHelpers},
 	} {
@@ -165,6 +166,16 @@ func TestClients_Helpers(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Without survival there is nothing to protect, so a worker stays in its member whatever its helpers do.
+func TestClients_HelpersWithoutSurvival(t *testing.T) {
+	t.Parallel()
+	repeat(t, buildProbe(t, woven, "clients"), 1, func(r *run) {
+		r.Args, r.Processes, r.Spread, r.Survive = []string{"helpers", "sleep"}, 2, []string{"main.worker"}, launch.SurviveOff
+		r.execute()
+		r.wantOutcome(outcome{stdout: "ends at home: false\n4001 map[0:2 1:2] 4001 map[0:2 1:2] 1 requests\n", stderr: ranElsewhere})
+	})
 }
 
 // A worker that leads only to a timer keeps the helpers in its member that make no requests.

@@ -26,9 +26,10 @@ func dgFindUnhalted() (gp *g, inheritTime, tryWakeP bool) {
 }
 
 // DGHalt halts those of some goroutines that could stay where they are for ever, without holding up any but their
-// relatives. It reports whether all are halted now. isHarmless judges the return addresses of one that computes.
-func DGHalt(tasks []*DGTask, isHarmless func(callers []uintptr) bool) (all bool) {
-	callers := make([]uintptr, 32)
+// relatives. It reports whether all are halted now. isHarmless judges the return addresses of one that computes, or
+// waits for a lock.
+func DGHalt(tasks []*DGTask, isHarmless func(callers []uintptr, awaitsLock bool) bool) (all bool) {
+	callers := make([]uintptr, 128)
 
 	all = true
 	world := stopTheWorld(stwUnknown)
@@ -40,20 +41,18 @@ func DGHalt(tasks []*DGTask, isHarmless func(callers []uintptr) bool) (all bool)
 	return all
 }
 
-func (gp *g) dgMayHalt(callers []uintptr, isHarmless func([]uintptr) bool) bool {
+func (gp *g) dgMayHalt(callers []uintptr, isHarmless func([]uintptr, bool) bool) bool {
 	// A lock of the library counts from before the wait for it.
 	if gp.dg.inside || gp.dg.libraryLocks > 0 || gp.dg.unseenDepth > 0 || gp._panic != nil {
 		return false
 	}
 
-	switch reason := gp.waitreason; readgstatus(gp) {
-	case _Gwaiting:
-		return reason == waitReasonSleep || reason != waitReasonCoroutine && dgWaitsForGoroutine(reason)
-	case _Grunnable:
+	status, reason := readgstatus(gp), gp.waitreason
+	if awaitsLock := status == _Gwaiting && reason.isMutexWait(); awaitsLock || status == _Grunnable {
 		systemstack(func() { callers = callers[:gcallers(gp, 0, callers)] })
-		return isHarmless(callers)
+		return isHarmless(callers, awaitsLock)
 	}
-	return false
+	return status == _Gwaiting && (reason == waitReasonSleep || reason != waitReasonCoroutine && dgWaitsForGoroutine(reason))
 }
 
 // DGEndHalt lets some goroutines go on, if they are halted.

@@ -89,6 +89,9 @@ func dgNamesReserved(trap, a1, a2, a3, a5 uintptr) bool {
 	if reserved == 0 || trap > dgLastCall {
 		return false
 	}
+	if trap == SYS_FCNTL && a2 == F_SETFD && a3 == FD_CLOEXEC {
+		return false // programs do this to all numbers before they start a child
+	}
 
 	suspects := reserved>>a1&1 | reserved>>a2&1<<1 | reserved>>a3&1<<2 | reserved>>a5&1<<4
 	return uint8(suspects)&dgOpenDescriptors[trap] != 0

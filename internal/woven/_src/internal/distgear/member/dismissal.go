@@ -115,7 +115,7 @@ func (t *task) dismissRelatives() {
 	}
 
 	// The caller's step now has the relatives' changes of maps, so it ends before they go on.
-	f.expose(hasRelatives)
+	f.expose("it has an effect while a helper runs that cannot be halted, or whose writes cannot be taken back")
 	finishStep()
 	runtime.DGEndHalt(t.relativesToHalt())
 	for range d.waiting {
@@ -128,7 +128,7 @@ func (t *task) dismissRelatives() {
 func (t *task) haltRelatives() bool {
 	for until := runtime.DGNow() + patienceWithHalts; runtime.DGNow() < until && !t.Seen.Load(); letRelativesRun() {
 		hasTimers := t.family.live > 1+len(t.relatives())
-		if !hasTimers && runtime.DGHalt(t.relativesToHalt(), onlyComputes) {
+		if !hasTimers && runtime.DGHalt(t.relativesToHalt(), isOutsideLibraryLocks) {
 			return !t.Seen.Load()
 		}
 	}
@@ -144,10 +144,26 @@ func (t *task) relativesToHalt() (tasks []*runtime.DGTask) {
 	return tasks
 }
 
-// onlyComputes reports whether a goroutine was interrupted in the program's code, or in a part of the standard library that
-// keeps no locks on the heap. The runtime counts only those in variables.
-func onlyComputes(callers []uintptr) bool {
-	harmless := [...]string{"runtime.asyncPreempt", "runtime.Gosched", "bytes.", "compress/", "crypto/", "hash/", "image", "math", "slices.", "sort.", "strings."}
+var (
+	// computingFrames has the parts of the standard library that lock nothing on the heap, unless by a function of package sync.
+	computingFrames = []string{
+		"bufio.", "bytes.", "compress/", "container/", "crypto/", "encoding/b", "encoding/csv", "encoding/hex", "encoding/json", "encoding/xml",
+		"fmt.", "hash/", "image", "internal/bytealg.", "internal/strconv.", "math", "reflect.", "regexp", "slices.", "sort.", "strconv.",
+		"strings.", "unicode",
+		"runtime.asyncPreempt", "runtime.Gosched", "runtime.growslice", "runtime.makeslice", "runtime.mallocgc", "runtime.newobject",
+	}
+
+	// lockingFrames has what lies between the program and its wait for a lock of its own.
+	lockingFrames = []string{"runtime.", "sync.", "internal/sync.", "io."}
+)
+
+// isOutsideLibraryLocks reports whether a goroutine neither holds nor awaits a lock that the standard library has on the
+// heap, as in its caches. Other families may need such a lock, and a halted waiter would swallow their wake-up.
+func isOutsideLibraryLocks(callers []uintptr, awaitsLock bool) bool {
+	harmless := computingFrames
+	if awaitsLock {
+		harmless = lockingFrames
+	}
 
 	for i, pc := range callers {
 		if image.FirstInProgram(callers[i:i+1]) != 0 {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"sync"
@@ -95,6 +96,7 @@ var helperScenes = map[string]func(){
 	"request": func() { fillSheet(func() { get("/") }, nothing) },
 	"spin":    func() { getWhileHelpersPoll(func() { compute(1, 1000) }) },
 	"sleep":   func() { getWhileHelpersPoll(func() { time.Sleep(time.Millisecond) }) },
+	"parse":   func() { getWhileHelpersPoll(func() { json.Unmarshal([]byte(`[1, {"a": "b"}]`), new(any)) }) },
 	"queue": func() {
 		var mu sync.Mutex
 		fillSheet(func() {

@@ -41,6 +41,9 @@ func worker(scene, path string, fd int, result chan string) {
 	case "socket":
 		syscall.Recvfrom(fd, text, 0)
 	case "own":
+		for number := 3; number < 20; number++ {
+			syscall.CloseOnExec(number)
+		}
 		syscall.Read(must(syscall.Open(path, syscall.O_RDONLY, 0)), text)
 	case "chosen":
 		const chosen = 40
