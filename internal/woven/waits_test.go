@@ -28,7 +28,7 @@ var briefWaits = strings.Fields(
 		`member.(*task).startAgainIn member.restIfTold member.(*pagingGate).await member.(*lendingState).askHome
 		member.(*storeRead).wait member.FinishProfile member.AskHome member.askMember member.BeforeClosingStream
 		member.(*token).awaitBursts member.borrowFile member.(*writeBook).confirm member.(*LentFile).endLoans member.(*creationBook).askHome
-		member.(*selection).awaitServed member.awaitChangeAtHome`)
+		member.(*selection).awaitServed member.awaitChangeAtHome member.(*task).dismissRelatives`)
 
 // A pause waits for each goroutine that waits in the upper half, unless stillness_look.go names the function.
 func TestWaits_AreKnownToPauses(t *testing.T) {
