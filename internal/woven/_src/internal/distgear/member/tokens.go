@@ -508,6 +508,9 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	}
 	if t.isKept() {
 		t.hurryBursts()
+		if t.recall != 0 && t.cached && t.recall&t.meets() == 0 {
+			t.closeFastPath() // as for any token that is recalled and does not linger
+		}
 
 		// The end of the burst has the token reviewed. A locked mutex must not linger: that would hide a deadlock.
 		return t.recall&t.meets() != 0
