@@ -152,6 +152,8 @@ var policy = []importRule{
 
 	// Describes program runs for operators. Relays, hubs, gateways and the command share its types.
 	{path: "internal/programhub/status", may: "internal/bytesize internal/spelling internal/woven/protocol"},
+	// Draws the progress of a run on a terminal, on any system.
+	{path: "internal/program/progress", may: "internal/programhub/status github.com/charmbracelet/x/term golang.org/x/sys/unix"},
 	{path: "internal/program/bundle"},
 	// The files that other machines need for a run, and their cache.
 	{path: "internal/programhub/ship", may: "internal/bytesize github.com/klauspost/compress/zstd"},
@@ -260,11 +262,11 @@ var policy = []importRule{
 	{path: "internal/cli/command", may: "internal/cli/show " + screen},
 	// Builds, checks and runs programs.
 	{path: "internal/cli/programs", may: ". internal/cli/command internal/cli/show internal/address internal/bytesize internal/durations internal/settings internal/woven/protocol " +
-		"internal/transport/direct internal/program/bypass internal/program/rawsocket internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/relay internal/program/roots " +
+		"internal/transport/direct internal/program/bypass internal/program/rawsocket internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/progress internal/program/relay internal/program/roots " +
 		"internal/program/sshhosts internal/program/toolchain internal/program/trial internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
 	// A client of the gateway, which also starts hubs and backs them up.
 	{path: "internal/cli", may: "internal/fault internal/seal internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
-		"internal/address internal/bytesize internal/certs internal/durations internal/program/relay internal/programhub/pool internal/programhub/status internal/rights internal/schedules internal/settings internal/userjson " + cobra + " " + screen},
+		"internal/address internal/bytesize internal/certs internal/durations internal/program/progress internal/program/relay internal/programhub/pool internal/programhub/status internal/rights internal/schedules internal/settings internal/userjson " + cobra + " " + screen},
 	// Only calls the command line.
 	{path: "cmd/distgear", may: "internal/cli"},
 	// Packs the archives. Its tests join clusters of the built program, and read manifests.

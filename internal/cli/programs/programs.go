@@ -22,15 +22,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/internal/cli/command"
+	"github.com/distgear/distgear/internal/program/progress"
 )
 
 // app gives the commands of this package their streams and global flags.
-type app struct{ *command.Env }
+type app struct {
+	*command.Env
+
+	// onProgress, unless nil, gets the progress of a run about once a second, in place of the terminal. Its calls do
+	// not overlap, and the last follows the program's end.
+	onProgress func(progress.Snapshot)
+}
 
 // Commands returns the commands of this package. They read env when they run, after the global
 // flags have been parsed into it.
 func Commands(env *command.Env) []*cobra.Command {
-	a := &app{env}
+	a := &app{Env: env}
 	return []*cobra.Command{
 		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.initCmd(), a.checkCmd(), a.workerCmd(),
 		a.testBinaryCmd(), a.agentCmd(), a.guardCmd(), a.memberCmd(), a.guestCmd(),

@@ -53,7 +53,7 @@ func TestWarnOfSettings(t *testing.T) {
 		}
 
 		var said strings.Builder
-		(&app{&command.Env{Errs: &said}}).warnOfSettings(t.Context(), goArgs{dir: filepath.Join(module, c.dir)}, strings.Fields(c.target))
+		(&app{Env: &command.Env{Errs: &said}}).warnOfSettings(t.Context(), goArgs{dir: filepath.Join(module, c.dir)}, strings.Fields(c.target))
 		if got := filepath.ToSlash(said.String()); !strings.Contains(got, c.want) || strings.Count(got, "\n") != min(len(c.want), 1) {
 			t.Errorf("%+v: got %q", c, got)
 		}
@@ -61,7 +61,7 @@ func TestWarnOfSettings(t *testing.T) {
 		if strings.HasPrefix(c.target, "./") || c.target == "" {
 			said.Reset()
 			args := goArgs{dir: filepath.Join(module, c.dir), rest: strings.Fields("-run Some " + c.target)}
-			(&app{&command.Env{Errs: &said}}).warnOfIgnoredRoots(t.Context(), args)
+			(&app{Env: &command.Env{Errs: &said}}).warnOfIgnoredRoots(t.Context(), args)
 			want := strings.Contains(c.beside, roots) || strings.Contains(c.top, roots) && (c.dir == "" || c.beside == "")
 			if strings.Contains(said.String(), "ignores the roots") != want {
 				t.Errorf("%+v: distgear test says %q", c, &said)
