@@ -42,6 +42,9 @@ func (a *app) buildProgramCmd() *cobra.Command {
 func (a *app) testProgramCmd() *cobra.Command {
 	var p programCall
 	c := a.programCmd("test [flags] [PACKAGES] [flags]", &p, func(c *cobra.Command, builder *build.Builder) error {
+		if err := refuseLocalRun(); err != nil {
+			return err
+		}
 		a.warnOfIgnoredRoots(c.Context(), p.goArgs)
 
 		kind := build.Woven

@@ -16,6 +16,7 @@ package build
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -45,6 +46,7 @@ func (e ExitError) Error() string { return fmt.Sprintf("go exited with code %d",
 // Config says how the go command is called.
 type Config struct {
 	Dir            string    // its working directory; empty means that of this process
+	Arch           string    // builds for linux/Arch, whatever GOOS and GOARCH say; empty means as they say, but Linux on a Mac
 	Flags          []string  // Go's build flags, each as -name or -name=value
 	Stdout, Stderr io.Writer // for its messages; they must be set
 }
@@ -55,24 +57,29 @@ type Builder struct {
 	// Nil approves all.
 	ApproveCopies func(context.Context) error
 
-	config    Config
-	toolchain *toolchain.Toolchain
-	defaults  []string // GOFLAGS
-	work      *os.File // the temporary directory, locked
+	config      Config
+	toolchain   *toolchain.Toolchain
+	defaults    []string // GOFLAGS
+	moduleCache string   // GOMODCACHE
+	work        *os.File // the temporary directory, locked
 }
 
 // New finds the toolchain, and refuses flags with which a program cannot be woven.
 func New(ctx context.Context, config Config) (*Builder, error) {
-	t, err := toolchain.Find(ctx, config.Dir)
+	t, err := toolchain.FindFor(ctx, config.Dir, config.Arch)
 	if err != nil {
 		return nil, err
 	}
 
-	defaults, err := t.Plain(ctx, "env", "GOFLAGS").Output()
+	var env struct{ GOFLAGS, GOMODCACHE string }
+	output, err := t.Plain(ctx, "env", "-json", "GOFLAGS", "GOMODCACHE").Output()
+	if err == nil {
+		err = json.Unmarshal(output, &env)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("go env: %w", err)
 	}
-	b := &Builder{config: config, toolchain: t, defaults: strings.Fields(string(defaults))}
+	b := &Builder{config: config, toolchain: t, defaults: strings.Fields(env.GOFLAGS), moduleCache: env.GOMODCACHE}
 	if err := b.checkFlags(); err != nil {
 		return nil, err
 	}
@@ -179,7 +186,16 @@ func (b *Builder) flagsWithoutDebugInfo() []string {
 	return append([]string{"-ldflags=-s -w"}, b.config.Flags...)
 }
 
-func (b *Builder) outputDir(kind Kind) string { return filepath.Join(b.work.Name(), string(kind)) }
+func (b *Builder) kindDir(kind Kind) string { return filepath.Join(b.work.Name(), string(kind)) }
+
+// outputDir returns the folder of the executables. For another platform it is where `go install`
+// puts them if kindDir is the GOPATH.
+func (b *Builder) outputDir(kind Kind) string {
+	if b.toolchain.IsCross() {
+		return filepath.Join(b.kindDir(kind), "bin", strings.ReplaceAll(b.toolchain.Platform(), "/", "_"))
+	}
+	return b.kindDir(kind)
+}
 
 // buildCommand returns the command that builds into outputDir, where Go chooses the names.
 func (b *Builder) buildCommand(ctx context.Context, kind Kind, flags, targets []string) *exec.Cmd {
@@ -188,7 +204,11 @@ func (b *Builder) buildCommand(ctx context.Context, kind Kind, flags, targets []
 	}
 
 	cmd := b.command(ctx, kind, slices.Concat([]string{"install"}, flags, targets)...)
-	cmd.Env = append(cmd.Env, "GOBIN="+b.outputDir(kind))
+	if b.toolchain.IsCross() { // Go refuses GOBIN then
+		cmd.Env = append(cmd.Env, "GOBIN=", "GOPATH="+b.kindDir(kind), "GOMODCACHE="+b.moduleCache)
+	} else {
+		cmd.Env = append(cmd.Env, "GOBIN="+b.outputDir(kind))
+	}
 	return cmd
 }
 

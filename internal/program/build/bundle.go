@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -20,8 +19,8 @@ import (
 	"github.com/distgear/distgear/internal/settings"
 )
 
-// Bundle builds each program among targets plain and woven, and writes it as a bundle whose agent
-// is this executable. The output is a file or a directory, as for `go build -o`; empty means a
+// Bundle builds each program among targets plain and woven, and writes it as a bundle with the
+// Agent. The output is a file or a directory, as for `go build -o`; empty means a
 // file in the working directory with the program's name.
 func (b *Builder) Bundle(ctx context.Context, targets []string, output string, config bundle.Config) error {
 	weaver := b
@@ -48,13 +47,23 @@ func (b *Builder) Bundle(ctx context.Context, targets []string, output string, c
 		return fmt.Errorf("there are several programs (%s): give -o a directory, such as bin/", strings.Join(names, ", "))
 	}
 
+	// A file without an agent still runs alone, and takes the distgear on its machine's PATH for a run.
+	agent, err := b.agentPath(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		agent = os.DevNull
+		_, _ = fmt.Fprintf(b.config.Stderr, "distgear: the built file can join a program run only where distgear is on the PATH, because %v\n", err)
+	}
+
 	for _, name := range names {
 		path := output
 		if intoDir || output == "" {
 			path = filepath.Join(output, name)
 		}
 		config.Name = name
-		if err := b.writeBundle(b.resolve(path), config); err != nil {
+		if err := b.writeBundle(b.resolve(path), agent, config); err != nil {
 			return err
 		}
 	}
@@ -117,7 +126,7 @@ func (b *Builder) writeOverlay() (string, error) {
 }
 
 // writeBundle replaces the file at path in one step, even while it is running.
-func (b *Builder) writeBundle(path string, config bundle.Config) error {
+func (b *Builder) writeBundle(path, agent string, config bundle.Config) error {
 	if err := checkReplaceable(path); err != nil {
 		return err
 	}
@@ -132,19 +141,14 @@ func (b *Builder) writeBundle(path string, config bundle.Config) error {
 	}
 	defer os.Remove(partial) //nolint:errcheck // it is gone unless a step has failed
 
-	if err := errors.Join(b.writeParts(file, config), file.Close()); err != nil {
+	if err := errors.Join(b.writeParts(file, agent, config), file.Close()); err != nil {
 		return err
 	}
 	return os.Rename(partial, path)
 }
 
 //nolint:errcheck // the files are only read
-func (b *Builder) writeParts(w io.Writer, config bundle.Config) error {
-	agentPath := "/proc/self/exe"
-	if b.toolchain.Arch != runtime.GOARCH {
-		agentPath = os.DevNull
-	}
-
+func (b *Builder) writeParts(w io.Writer, agentPath string, config bundle.Config) error {
 	plain, err := os.Open(filepath.Join(b.outputDir(Plain), config.Name))
 	if err != nil {
 		return err
@@ -177,13 +181,17 @@ func checkReplaceable(path string) error {
 		return err
 	case info.IsDir():
 		return fmt.Errorf("the output %s is a directory: give another name with -o", path)
-	case !info.Mode().IsRegular() || info.Size() > 0 && !isELF(path):
+	case !info.Mode().IsRegular() || info.Size() > 0 && !isCompiled(path):
 		return fmt.Errorf("the output %s exists and is not a compiled program: give another name with -o", path)
 	}
 	return nil
 }
 
-func isELF(path string) bool {
+// isCompiled reports whether a file is an executable of Linux, or of macOS, where `go build` writes
+// one under the same name.
+func isCompiled(path string) bool {
+	const elf, machO = "\x7fELF", "\xcf\xfa\xed\xfe"
+
 	file, err := os.Open(path)
 	if err != nil {
 		return false
@@ -192,5 +200,5 @@ func isELF(path string) bool {
 
 	var start [4]byte
 	_, err = io.ReadFull(file, start[:])
-	return err == nil && string(start[:]) == "\x7fELF"
+	return err == nil && (string(start[:]) == elf || string(start[:]) == machO)
 }

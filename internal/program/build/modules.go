@@ -25,8 +25,8 @@ type module struct{ Path, Version, Dir, GoMod string }
 // leaveModuleCache returns the files of an overlay, of which none lies in the module cache. modules has the module
 // for the folder of each file.
 func (b *Builder) leaveModuleCache(ctx context.Context, files map[string][]byte, modules map[string]*module) (map[string][]byte, error) {
-	var env struct{ GOMODCACHE, GOMOD, GOWORK string }
-	output, err := b.command(ctx, Plain, "env", "-json", "GOMODCACHE", "GOMOD", "GOWORK").Output()
+	var env struct{ GOMOD, GOWORK string }
+	output, err := b.command(ctx, Plain, "env", "-json", "GOMOD", "GOWORK").Output()
 	if err == nil {
 		err = json.Unmarshal(output, &env)
 	}
@@ -35,7 +35,7 @@ func (b *Builder) leaveModuleCache(ctx context.Context, files map[string][]byte,
 	}
 
 	// A link keeps its path, so that Go's build cache knows the packages again.
-	cache := filepath.Clean(env.GOMODCACHE)
+	cache := filepath.Clean(b.moduleCache)
 	links := filepath.Join(b.toolchain.Cache, fmt.Sprintf("modules-%.4x", sha256.Sum256([]byte(cache))))
 	moved, edits := map[string][]byte{}, map[string]bool{}
 	for path, text := range files {

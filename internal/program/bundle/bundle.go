@@ -2,7 +2,7 @@
 //
 //	plain    the ordinary executable, with a stub in package runtime
 //	woven    the woven executable
-//	agent    the distgear command; empty if that is for another architecture
+//	agent    the distgear command for the program's platform; empty if a cross-build could not obtain it
 //	config   a Config, as JSON
 //	trailer  the offsets of woven, agent and config, and a magic string: 8 bytes each
 //

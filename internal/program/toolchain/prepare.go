@@ -73,8 +73,8 @@ func (t *Toolchain) Prepare(ctx context.Context, progress io.Writer) error {
 }
 
 func (t *Toolchain) supported() error {
-	if t.hostOS != "linux" || t.targetOS != "linux" || t.Arch != "amd64" && t.Arch != "arm64" {
-		return fmt.Errorf("a program for many processes is built on Linux, for Linux on amd64 or arm64; this is %s for %s/%s", t.hostOS, t.targetOS, t.Arch)
+	if t.hostOS != "linux" && t.hostOS != "darwin" || t.targetOS != "linux" || t.Arch != "amd64" && t.Arch != "arm64" {
+		return fmt.Errorf("a program for many processes is built on Linux or macOS, for Linux on amd64 or arm64; this is %s for %s/%s", t.hostOS, t.targetOS, t.Arch)
 	}
 	if version.Compare(t.Version, oldestRelease) < 0 {
 		return fmt.Errorf("%s is not supported: DistGear needs %s or later", t.Version, oldestRelease)
@@ -120,6 +120,12 @@ func (t *Toolchain) build(ctx context.Context, cmd *exec.Cmd) error {
 // that has it finds their packages in the build cache.
 const ToolsFlag = "-gcflags=cmd/...=-dwarf=false"
 
+// PortableEnv returns the variables for building an executable that runs on every machine of its
+// platform, whatever processor level or C compiler the user has chosen for programs.
+func PortableEnv() []string {
+	return []string{"CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=", "GOFIPS140=off"}
+}
+
 // wovenTools lists the tools of Go that are built with changes.
 func wovenTools() []string { return []string{"asm", "compile"} }
 
@@ -153,7 +159,8 @@ func (t *Toolchain) buildCompiler(ctx context.Context, changed files) error {
 	}
 
 	// The tools run on this machine and serve all later builds, whatever this one's target is.
-	cmd.Env = append(cmd.Env, "GOARCH="+t.hostArch, "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=", "GOFIPS140=off")
+	// On macOS the linker signs them, so they must not be changed afterwards.
+	cmd.Env = slices.Concat(cmd.Env, []string{"GOOS=" + t.hostOS, "GOARCH=" + t.hostArch}, PortableEnv())
 	if err := t.build(ctx, cmd); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ package toolchain
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -44,7 +45,11 @@ type Toolchain struct {
 }
 
 // Find returns the Go that the go command chooses in dir. An empty dir is the working directory.
-func Find(ctx context.Context, dir string) (*Toolchain, error) {
+// On a system other than Linux, its commands build for Linux unless GOOS names a third system.
+func Find(ctx context.Context, dir string) (*Toolchain, error) { return FindFor(ctx, dir, "") }
+
+// FindFor is Find for the target linux/arch, whatever GOOS and GOARCH say. An empty arch is as in Find.
+func FindFor(ctx context.Context, dir, arch string) (*Toolchain, error) {
 	cmd := exec.CommandContext(ctx, "go", "env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOHOSTOS", "GOHOSTARCH")
 	cmd.Dir = dir
 	out, err := output(cmd)
@@ -60,8 +65,11 @@ func Find(ctx context.Context, dir string) (*Toolchain, error) {
 	}
 
 	t := &Toolchain{
-		Root: env["GOROOT"], Arch: env["GOARCH"],
+		Root: env["GOROOT"], Arch: cmp.Or(arch, env["GOARCH"]),
 		dir: dir, targetOS: env["GOOS"], hostOS: env["GOHOSTOS"], hostArch: env["GOHOSTARCH"],
+	}
+	if arch != "" || t.targetOS == t.hostOS {
+		t.targetOS = "linux"
 	}
 	t.Version, _, _ = strings.Cut(env["GOVERSION"], " ")
 	t.stamps = readStamps(t.Root)
@@ -98,6 +106,12 @@ func (t *Toolchain) makeCache() error {
 	return nil
 }
 
+// Platform returns what programs are built for, such as "linux/amd64".
+func (t *Toolchain) Platform() string { return t.targetOS + "/" + t.Arch }
+
+// IsCross reports whether programs are built for another platform than that of the go command.
+func (t *Toolchain) IsCross() bool { return t.targetOS != t.hostOS || t.Arch != t.hostArch }
+
 // Plain returns the user's ordinary go command, with a build cache of its own.
 func (t *Toolchain) Plain(ctx context.Context, args ...string) *exec.Cmd {
 	return t.command(ctx, t.PlainRoot, filepath.Join(t.Cache, "plain-cache"), args)
@@ -125,7 +139,7 @@ func (t *Toolchain) wovenCache() string { return filepath.Join(t.compilerDir(), 
 func (t *Toolchain) command(ctx context.Context, root, cache string, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(t.Root, "bin", "go"), args...)
 	cmd.Dir = t.dir
-	cmd.Env = append(cmd.Environ(), "GOROOT="+root, "GOCACHE="+cache, "GOCACHEPROG=", "GOTOOLCHAIN=local")
+	cmd.Env = append(cmd.Environ(), "GOROOT="+root, "GOCACHE="+cache, "GOCACHEPROG=", "GOTOOLCHAIN=local", "GOOS="+t.targetOS, "GOARCH="+t.Arch)
 	return cmd
 }
 

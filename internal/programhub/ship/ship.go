@@ -113,14 +113,17 @@ func ReadProgram(path string) (*File, error) {
 
 // ReadAgent returns this executable, without its symbols. A built program has the same bytes as its
 // agent, so the hash is the same in both.
-func ReadAgent() (*File, error) {
-	self, err := os.Open("/proc/self/exe")
+func ReadAgent() (*File, error) { return ReadAgentAt("/proc/self/exe") }
+
+// ReadAgentAt is ReadAgent for the distgear command at path, which is an executable of Linux.
+func ReadAgentAt(path string) (*File, error) {
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer self.Close() //nolint:errcheck // only read
+	defer file.Close() //nolint:errcheck // only read
 
-	loaded := LoadedPart(self)
+	loaded := LoadedPart(file)
 	content := make([]byte, loaded.Size())
 	if _, err := io.ReadFull(loaded, content); err != nil {
 		return nil, err

@@ -1,8 +1,9 @@
+//go:build linux || darwin
+
 package build
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -47,14 +48,4 @@ func lockDir(name string) (*os.File, error) {
 		return nil, &os.PathError{Op: "lock", Path: name, Err: err}
 	}
 	return dir, nil
-}
-
-// endWithParent has cmd killed when this process ends.
-func endWithParent(cmd *exec.Cmd) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-}
-
-// endSelfWithParent has this process killed when its parent ends.
-func endSelfWithParent() {
-	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_PDEATHSIG, uintptr(syscall.SIGKILL), 0)
 }
