@@ -36,6 +36,9 @@ type hubRun struct{ name, role, members, workers, durable, direct string }
 
 // remoteHub attaches processes to a run at a real hub.
 type remoteHub struct {
+	// attaching guards config, attached and hasSession while the program runs, since hosts come back at any time.
+	attaching sync.Mutex
+
 	config   relay.Config
 	members  int          // elsewhere, to wait for
 	workers  int          // to ask for, and to wait for too
@@ -134,6 +137,9 @@ func (h *remoteHub) requireHome(what string) error {
 
 // Attach implements launch.Hub.
 func (h *remoteHub) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
+	h.attaching.Lock()
+	defer h.attaching.Unlock()
+
 	var number atomic.Int64
 	load := func() (time.Duration, int64) {
 		pid, _ := h.pids.Load(int(number.Load()))
@@ -238,6 +244,9 @@ func (h *remoteHub) notify(line string) {
 
 // close ends all sessions. If one of them has lost the hub, it returns the cause.
 func (h *remoteHub) close() (cause string) {
+	h.attaching.Lock()
+	defer h.attaching.Unlock()
+
 	for _, p := range h.attached {
 		switch err := p.Err(); {
 		case errors.Is(err, bypass.ErrCutOff):

@@ -13,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/sshconn"
 	"github.com/distgear/distgear/internal/program/sshhosts"
 	"github.com/distgear/distgear/internal/program/worker"
 	"github.com/distgear/distgear/internal/programhub/pool"
@@ -45,7 +46,7 @@ type machines struct {
 func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteHub) (m *machines, err error) {
 	var hosts []string
 	for _, list := range flags.list {
-		more, err := sshhosts.ParseHosts(list)
+		more, err := sshconn.ParseHosts(list)
 		if err != nil {
 			return nil, command.Errorf(command.Usage, "-hosts: %w", err)
 		}
@@ -115,7 +116,7 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 		program.KeepIn(history)
 	}
 
-	var ready []*sshhosts.Host
+	var ready int
 	if m.hosts != nil {
 		if ready, err = m.hosts.Send(program, name); errors.Is(err, sshhosts.ErrMissing) {
 			return command.Errorf(command.NeverRan, "%w; with -allow-missing the run goes on without", err)
@@ -123,18 +124,22 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 			return err
 		}
 	}
-	options.Members += len(ready)
+	options.Members += ready
 	if m.uploader != nil {
 		options.Members += m.remote.workers
 	}
 
 	hub := options.Hub
+	attach := func(ctx context.Context, member *sshhosts.Member, conn net.Conn) (launch.Link, func(), error) {
+		if m.remote != nil {
+			return m.remote.attachHost(ctx, member, conn)
+		}
+		link, err := hub.Attach(ctx, conn) // calls to a hub within this process may overlap
+		return link, nil, err
+	}
 	options.Hub = launch.AfterHome(hub, func(ctx context.Context, home launch.Link) error {
-		for _, host := range ready {
-			if m.remote != nil {
-				hub = hubOfHost{m.remote, host}
-			}
-			if err := host.Join(ctx, hub); err != nil {
+		if m.hosts != nil {
+			if err := m.hosts.Join(ctx, attach); err != nil {
 				return err
 			}
 		}
@@ -148,6 +153,9 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 
 // startOffer asks for workers until ctx ends, which it does with the run.
 func (m *machines) startOffer(ctx context.Context, home launch.Link, program *ship.File) {
+	m.remote.attaching.Lock()
+	defer m.remote.attaching.Unlock()
+
 	offer := pool.Offer{Name: m.remote.wantedName, Run: m.remote.config.Name, Durable: m.remote.config.Durable, Workers: m.remote.workers}
 	arrivals, awaited := m.remote.arrivals(), m.remote.config.Awaited
 	hasBegun := func() bool { return arrivals() >= awaited }
@@ -160,17 +168,28 @@ func (m *machines) startOffer(ctx context.Context, home launch.Link, program *sh
 	})
 }
 
-// hubOfHost attaches the member of a host to a run that has a real hub. Unless the run is direct, its relay runs in this process.
-type hubOfHost struct {
-	remote *remoteHub
-	host   *sshhosts.Host
-}
+// attachHost attaches the member of a host to a run that has a real hub. Unless the run is direct, its relay runs in this process.
+func (h *remoteHub) attachHost(ctx context.Context, member *sshhosts.Member, conn net.Conn) (link launch.Link, release func(), err error) {
+	h.attaching.Lock()
+	defer h.attaching.Unlock()
+	if ctx.Err() != nil { // the run has ended, and h may be closed
+		return nil, nil, context.Cause(ctx)
+	}
 
-// Attach implements launch.Hub.
-func (h hubOfHost) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
-	config := h.remote.config
-	config.ProcessName, config.Host, config.Load = h.host.Name, h.host.Machine, h.host.Load
-	return h.remote.attach(ctx, config, conn)
+	config := h.config
+	config.ProcessName, config.Host, config.Load = member.Name, member.Machine, member.Load
+	link, err = h.attach(ctx, config, conn)
+
+	// A host may come back a thousand times, and each relay has a connection to the hub.
+	release = func() {
+		h.attaching.Lock()
+		defer h.attaching.Unlock()
+		if i := slices.IndexFunc(h.attached, func(p attachment) bool { return p == link }); i >= 0 && ctx.Err() == nil {
+			h.attached[i].Close()
+			h.attached = slices.Delete(h.attached, i, i+1)
+		}
+	}
+	return link, release, err
 }
 
 // launchOnHosts is launchProgram for a run whose members are on hosts, and which has no real hub.

@@ -1,7 +1,6 @@
 package sshhosts
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -14,28 +13,26 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/sshconn"
 	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
-// GuestCommand is the hidden command that bootstrap.sh executes, with the folder of the cache.
+// GuestCommand is the hidden command that a host executes, with the folder of the cache.
 const GuestCommand = "program-guest"
-
-// guestLease is how long a guest outlives a connection that has fallen silent. It is longer than
-// home's Lease, since a guest cannot tell a cut link from a command that the user has stopped.
-const guestLease = 30 * time.Second
 
 var errHomeGone = errors.New("the connection to home has ended")
 
 // A guest is the agent on a host. It is the launch.Hub of the member that it starts, and that
 // member's launch.Link, and passes all calls on to home's command.
 type guest struct {
-	wire   *wire
+	wire   *sshconn.Wire
 	stdout *stdoutPipe
 	pid    atomic.Int64 // of the member; zero before its start
 
 	chunks atomic.Pointer[net.Conn] // the member's second socket; set before its start
 
-	number  uint32
+	program string // its path
+	start   start
 	drained chan struct{}
 	hangUp  context.CancelCauseFunc
 }
@@ -45,23 +42,23 @@ type guest struct {
 //
 // Goroutines that are blocked in reading or writing may outlive Serve: the caller is to exit.
 func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) error {
-	if _, err := io.WriteString(out, "\n"+answerPrefix+answerServes+"\n"); err != nil {
+	wire, err := sshconn.Accept(in, out)
+	if err != nil {
 		return err
 	}
 
 	connected, hangUp := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer hangUp(nil)
-	g := &guest{wire: &wire{in: bufio.NewReaderSize(in, pieceSize), out: out}, drained: make(chan struct{}), hangUp: hangUp}
-	go g.wire.sendBeats(g.load, connected.Done())
+	g := &guest{wire: wire, drained: make(chan struct{}), hangUp: hangUp}
+	go g.wire.SendBeats(g.load, connected.Done())
 	go func() {
-		if g.wire.awaitSilence(guestLease, connected.Done()) {
+		if g.wire.AwaitSilence(sshconn.AgentLease, connected.Done()) {
 			hangUp(errHomeGone)
 		}
 	}()
 
-	var o offer
 	prepared := make(chan error, 1) // the goroutine may be the last to end
-	go func() { prepared <- g.prepare(cache, &o) }()
+	go func() { prepared <- g.prepare(cache) }()
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -73,13 +70,12 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 		}
 	}
 
-	var err error
 	if g.stdout, err = newStdoutPipe(g.wire); err != nil {
 		return g.fail(err)
 	}
 
-	inUse := []string{cache.Path(o.Program)}
-	if agent := os.Args[0]; filepath.Dir(agent) == filepath.Clean(cache.Dir) { // as bootstrap.sh starts it
+	inUse := []string{g.program}
+	if agent := os.Args[0]; filepath.Dir(agent) == filepath.Clean(cache.Dir) { // as sshconn starts it
 		inUse = append(inUse, agent)
 	}
 	go ship.KeepInUse(connected, inUse...)
@@ -89,12 +85,12 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 	go func() {
 		defer g.stdout.close()
 		_, err := launch.Run(connected, launch.Options{
-			Binary: cache.Path(o.Program), Name: o.Name, ProcessName: o.Process, Hub: g, Signals: true,
-			Stdout: g.stdout.writer, Stderr: (*guestOutput)(g), Grace: o.Grace, Attended: true,
+			Binary: g.program, Name: g.start.Name, ProcessName: g.start.Process, Hub: g, Signals: true,
+			Stdout: g.stdout.writer, Stderr: (*guestOutput)(g), Grace: g.start.Grace, Attended: true,
 			Started: func(_ int, p *os.Process) { g.pid.Store(int64(p.Pid)) },
 		})
 		err = g.fail(err)
-		_ = g.wire.send(kindGone, nil) // a broken wire tells home the same
+		_ = g.wire.Send(kindGone, nil) // a broken wire tells home the same
 		ended <- err
 	}()
 	select {
@@ -105,7 +101,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 
 	select {
 	case <-ended:
-	case <-time.After(closeTimeout):
+	case <-time.After(sshconn.CloseTimeout):
 	}
 	return nil
 }
@@ -115,47 +111,24 @@ func (g *guest) fail(err error) error {
 	if err == nil || errors.Is(err, errHomeGone) {
 		return nil
 	}
-	if errors.Is(err, os.ErrNotExist) && g.number != 0 { // the program is there, so its loader is not
+	if errors.Is(err, os.ErrNotExist) && g.start.Number != 0 { // the program is there, so its loader is not
 		err = errors.New("the program needs a C library that is not there: link it statically, or set CGO_ENABLED=0")
 	}
-	return g.wire.send(kindFails, []byte(err.Error()))
+	return g.wire.Send(sshconn.KindFails, []byte(err.Error()))
 }
 
-// prepare receives the offer and the program, and returns when home has given the process a number.
-func (g *guest) prepare(cache ship.Cache, o *offer) error {
-	var base string
-	var packed []byte
+// prepare receives the program, and returns when home has given the process a number.
+func (g *guest) prepare(cache ship.Cache) (err error) {
+	if g.program, err = sshconn.ReceiveProgram(g.wire, cache); err != nil {
+		return err
+	}
 	for {
-		k, data, err := g.wire.receive()
-		switch {
-		case err != nil:
+		if k, data, err := g.wire.Receive(); err != nil {
 			return errHomeGone
-		case k == kindOffer:
-			if err = json.Unmarshal(data, o); err == nil && cache.Has(o.Program) {
-				err = g.reportReady()
-			} else if err == nil {
-				base = cache.ChooseBase(o.Bases)
-				err = g.wire.send(kindLacks, []byte(base))
-			}
-		case k == kindPiece && len(data) > 0:
-			packed = append(packed, data...)
-		case k == kindPiece:
-			if err = cache.Put(o.Program, base, packed); err == nil {
-				packed, err = nil, g.reportReady()
-			}
-		case k == kindStart:
-			g.number = binary.LittleEndian.Uint32(data)
-			return nil
-		}
-		if err != nil {
-			return err
+		} else if k == kindStart {
+			return json.Unmarshal(data, &g.start)
 		}
 	}
-}
-
-func (g *guest) reportReady() error {
-	host, _ := os.Hostname() // home has a name for a host that has none
-	return g.wire.send(kindReady, []byte(host))
 }
 
 // load returns the content of a beat.
@@ -171,7 +144,7 @@ func (g *guest) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
 	go func() {
 		defer close(g.drained)
 		link.sendFrom(g.stdout.before(conn))
-		_ = g.wire.send(kindDrained, nil) // the other goroutine notices a broken wire
+		_ = g.wire.Send(kindDrained, nil) // the other goroutine notices a broken wire
 	}()
 
 	go func() {
@@ -179,7 +152,7 @@ func (g *guest) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
 		defer g.hangUp(errHomeGone)
 		defer link.end()
 		for {
-			k, data, err := g.wire.receive()
+			k, data, err := g.wire.Receive()
 			if err != nil {
 				return
 			}
@@ -196,11 +169,11 @@ func (g *guest) Attach(_ context.Context, conn net.Conn) (launch.Link, error) {
 // ServeChunks implements launch.Link.
 func (g *guest) ServeChunks(conn net.Conn) {
 	g.chunks.Store(&conn)
-	go g.wire.sendChunks(conn)
+	go sendChunks(g.wire, conn)
 }
 
 // Number implements launch.Link.
-func (g *guest) Number() uint32 { return g.number }
+func (g *guest) Number() uint32 { return g.start.Number }
 
 // Drained implements launch.Link. Home waits for its hub before it acts on the frames that follow.
 func (g *guest) Drained() <-chan struct{} { return g.drained }
@@ -210,14 +183,14 @@ func (g *guest) Drained() <-chan struct{} { return g.drained }
 func (*guest) Lost() {}
 
 // Left implements launch.Link.
-func (g *guest) Left() { _ = g.wire.send(kindLeft, nil) }
+func (g *guest) Left() { _ = g.wire.Send(kindLeft, nil) }
 
 // Leave implements launch.Link.
-func (g *guest) Leave() { _ = g.wire.send(kindLeave, nil) }
+func (g *guest) Leave() { _ = g.wire.Send(kindLeave, nil) }
 
 // End implements launch.Link.
 func (g *guest) End(code int, text string) {
-	_ = g.wire.send(kindEnd, append([]byte{byte(code)}, text[:min(len(text), maxFrame-1)]...))
+	_ = g.wire.Send(kindEnd, append([]byte{byte(code)}, text[:min(len(text), sshconn.MaxFrame-1)]...))
 }
 
 // guestOutput is a guest as the standard error of its launcher.
@@ -226,8 +199,8 @@ type guestOutput guest
 // Write implements io.Writer.
 func (o *guestOutput) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
-		n := min(len(rest), pieceSize)
-		if err := o.wire.send(kindOutput, rest[:n]); err != nil {
+		n := min(len(rest), sshconn.PieceSize)
+		if err := o.wire.Send(kindOutput, rest[:n]); err != nil {
 			return len(b) - len(rest), err
 		}
 		rest = rest[n:]

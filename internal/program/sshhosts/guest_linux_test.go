@@ -1,15 +1,14 @@
 package sshhosts
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/program/sshconn"
 	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -23,11 +22,11 @@ func TestServe_NamesTheCauseBeforeTheLoss(t *testing.T) {
 		home := startMember(t, script)
 
 		var said strings.Builder
-		for k, data, err := home.receive(); k != kindGone; k, data, err = home.receive() {
+		for k, data, err := home.Receive(); k != kindGone; k, data, err = home.Receive() {
 			if err != nil {
 				t.Fatalf("%q: the guest has not reported the loss: %v", script, err)
 			}
-			if k == kindFails || k == kindOutput {
+			if k == sshconn.KindFails || k == kindOutput {
 				said.Write(data)
 			}
 		}
@@ -43,7 +42,7 @@ func TestServe_SendsStandardOutputBeforeLaterMessages(t *testing.T) {
 	home := startMember(t, fmt.Sprintf("#!/bin/sh\nfor i in $(seq %d); do head -c %d /dev/zero; printf m >&$%s; done\n", rounds, size, protocol.EnvLink))
 
 	output, messages := 0, 0
-	for k, data, err := home.receive(); k != kindGone; k, data, err = home.receive() {
+	for k, data, err := home.Receive(); k != kindGone; k, data, err = home.Receive() {
 		switch {
 		case err != nil:
 			t.Fatal(err)
@@ -60,30 +59,31 @@ func TestServe_SendsStandardOutputBeforeLaterMessages(t *testing.T) {
 	}
 }
 
+// TestMain lets this executable be the agent of a host.
+func TestMain(m *testing.M) {
+	if len(os.Args) != 3 || os.Args[1] != GuestCommand {
+		os.Exit(m.Run())
+	}
+	if err := Serve(context.Background(), os.Stdin, os.Stdout, ship.Cache{Dir: os.Args[2]}); err != nil {
+		os.Exit(1)
+	}
+}
+
 // startMember has a guest run a script as its member, and returns home's end of the connection.
-func startMember(t *testing.T, script string) *wire {
+func startMember(t *testing.T, script string) *sshconn.Wire {
 	t.Helper()
-	program, cache := ship.New([]byte(script)), ship.Cache{Dir: t.TempDir()}
-	if err := cache.Put(program.ID, "", program.Packed("")); err != nil {
+	conn, err := sshconn.Dial(t.Context(), sshconn.Here, sshconn.Config{})
+	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { conn.HangUp(sshconn.CloseTimeout) })
 
-	ours, theirs := net.Pipe()
-	home := &wire{in: bufio.NewReader(ours), out: ours}
-	const goroutines = 2
-	ended := make(chan error, goroutines)
-	go func() { ended <- errors.Join(Serve(context.Background(), theirs, theirs, cache), theirs.Close()) }()
-	go func() {
-		ended <- errors.Join(home.sendJSON(kindOffer, offer{Program: program.ID}), home.send(kindStart, []byte{2, 0, 0, 0}))
-	}()
-	t.Cleanup(func() {
-		if err := errors.Join(ours.Close(), <-ended, <-ended); err != nil {
-			t.Error(err)
-		}
-	})
-
-	if _, err := io.CopyN(io.Discard, home.in, int64(len("\n"+answerPrefix+answerServes+"\n"))); err != nil {
+	if err := conn.Execute(fmt.Sprintf("exec %s %s %s", sshconn.Quote(os.Args[0]), GuestCommand, sshconn.Quote(t.TempDir()))); err != nil {
 		t.Fatal(err)
 	}
-	return home
+	_, err = conn.SendProgram(ship.New([]byte(script)))
+	if err := errors.Join(err, conn.SendJSON(kindStart, start{Number: 2})); err != nil {
+		t.Fatal(err)
+	}
+	return conn.Wire
 }

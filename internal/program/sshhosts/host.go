@@ -1,115 +1,73 @@
 package sshhosts
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	_ "embed"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/program/sshconn"
 	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
-//go:embed bootstrap.sh
-var bootstrap string
-
-// The lines with which a host answers until its guest has started. Other lines are from the
-// user's login scripts.
-const (
-	answerPrefix = "distgear-host "
-
-	answerIs     = "is"     // the system and the processor
-	answerLacks  = "lacks"  // the agent; home sends its packed size
-	answerReads  = "reads"  // home sends the packed agent
-	answerFails  = "fails"  // the reason
-	answerServes = "serves" // frames follow
-)
-
-const (
-	// quietWait is how long a host may take to answer before the user is told.
-	quietWait = 2 * time.Second
-
-	// stallTimeout is how long a host that has answered may take for a step of its preparation.
-	stallTimeout = time.Minute
-)
-
-// A Host is one machine of a run, with one member.
-type Host struct {
-	Name    string // as the user wrote it
-	Machine string // what the host calls itself
-
+// A host is one entry of the run's list. It has one member at a time, and gets another when that is lost.
+//
+// One goroutine at a time uses the fields before mu: first the one that prepares the host, and later its keep.
+type host struct {
+	name string // as the user wrote it
 	all  *Hosts
-	conn *connection // nil if ssh did not start
-	err  error       // why it is not ready
-	sent int         // bytes of files
 
-	endTurn func() // lets the next host sign in
+	member  *Member       // nil while it has none
+	release func()        // of the last member that has ended; nil if there is none
+	signIn  time.Duration // how long the host first took to answer; zero if it never has
 
-	cpu, memory atomic.Int64 // of the member, from the last beat
-	hasSpoken   bool         // the member has sent something; only the goroutine that receives uses it
+	wake chan struct{} // ends a pause or an absence; one waiting request stands for all
 
-	closed     chan struct{}
-	closeOnce  sync.Once
-	goroutines sync.WaitGroup
+	mu      sync.Mutex
+	absence error // why the host has no member; nil while it has one
 }
 
-// prepare connects to the host, and sends it the files that it lacks.
-func (h *Host) prepare(ctx context.Context) (err error) {
+func (h *host) setAbsence(err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.absence = err
+}
+
+func (h *host) whyAbsent() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.absence
+}
+
+// dial connects to the host when its turn has come. progress may be nil.
+func (h *host) dial(ctx context.Context, progress *ship.Progress) (*sshconn.Conn, error) {
 	select {
 	case h.all.signingIn <- struct{}{}:
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
-	h.endTurn = sync.OnceFunc(func() { <-h.all.signingIn })
-	defer h.endTurn()
+	endTurn := sync.OnceFunc(func() { <-h.all.signingIn })
+	defer endTurn()
 
-	if h.conn, err = dial(h.Name); err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, func() { h.conn.hangUp(closeTimeout) })()
-
-	if err := h.startGuest(ctx); err != nil {
-		return h.withAdvice(err)
-	}
-	h.goroutines.Go(func() { h.conn.sendBeats(func() []byte { return nil }, h.closed) })
-
-	select {
-	case <-h.all.built:
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	if err := h.sendProgram(); err != nil {
-		return h.withAdvice(err)
+	config := sshconn.Config{Options: h.all.config.SSHOptions, Progress: progress, SignedIn: endTurn}
+	if h.signIn > 0 {
+		// TCP repeats its first packet ever more rarely, so under a long ConnectTimeout a return would be noticed late.
+		config.Patience = max(redialPatience, 3*h.signIn)
 	}
 
-	if h.sent > 0 {
-		h.all.config.Progress.Notify("sent %s to %s", bytesize.Format(int64(h.sent)), h.Name)
+	began := time.Now()
+	conn, err := sshconn.Dial(ctx, h.name, config)
+	if err == nil && h.signIn == 0 {
+		h.signIn = time.Since(began)
 	}
-	return nil
-}
-
-// withAdvice adds to an error what the user can do about it.
-func (h *Host) withAdvice(err error) error {
-	switch text := err.Error(); {
-	case strings.Contains(text, "the folder "):
-		return fmt.Errorf("%w; choose another folder with -host-dir", err)
-	case strings.Contains(text, "Could not resolve") && isFile(h.Name):
-		return fmt.Errorf("%w\n\tfor the hosts in this file, write -hosts \"$(cat %s)\"", err, h.Name)
-	case strings.Contains(text, "Permission denied (") || strings.Contains(text, "Host key verification failed"):
-		return fmt.Errorf("%w\n\t`ssh %s true` must work without asking anything: accept the host's key, and use a key of your own or ssh-agent",
-			err, strings.Replace(strings.Join(destination(h.Name), " "), "-- ", "", 1))
+	if err != nil && strings.Contains(err.Error(), "Could not resolve") && isFile(h.name) {
+		err = fmt.Errorf("%w\n\tfor the hosts in this file, write -hosts \"$(cat %s)\"", err, h.name)
 	}
-	return err
+	return conn, err
 }
 
 func isFile(path string) bool {
@@ -117,143 +75,72 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// startGuest has the host's sh execute the agent.
-func (h *Host) startGuest(ctx context.Context) error {
+// prepare connects to the host, and sends it the files that it lacks. Afterwards the host has a member that can join.
+// progress is nil once the program runs, since a bar would mix with its output.
+func (h *host) prepare(ctx context.Context, progress *ship.Progress) error {
+	conn, err := h.dial(ctx, progress)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { conn.HangUp(sshconn.CloseTimeout) })()
+
+	m := &Member{Name: h.name, all: h.all, conn: conn, ended: make(chan struct{}), closed: make(chan struct{})}
+	if err := h.sendFiles(ctx, m); err != nil {
+		m.close()
+		return err
+	}
+
+	if conn.Sent > 0 && progress != nil {
+		progress.Notify("sent %s to %s", bytesize.Format(conn.Sent), h.name)
+	}
+	h.member = m
+	return nil
+}
+
+func (h *host) sendFiles(ctx context.Context, m *Member) error {
+	conn := m.conn
+	if conn.System != runtime.GOOS || conn.Arch != runtime.GOARCH {
+		return fmt.Errorf("it is %s/%s, and all machines of a run must be %s/%s like home's", conn.System, conn.Arch, runtime.GOOS, runtime.GOARCH)
+	}
+
 	agent, err := h.all.agent()
 	if err != nil {
 		return err
 	}
-	dir := "'" + strings.ReplaceAll(h.all.config.Dir, "'", `'\''`) + "'"
-	h.write(fmt.Appendf(nil, "hash=%s size=%d dir=%s\n%s", agent.Hash, agent.Size, dir, bootstrap))
-
-	for answer, rest, err := h.awaitFirstAnswer(ctx); ; answer, rest, err = h.readAnswer(stallTimeout) {
-		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded):
-			h.conn.hangUp(0)
-			return errors.New("it does not answer; for a slow host, raise ConnectTimeout in your ssh configuration")
-		case err != nil:
-			return h.conn.cause()
-		case answer == answerIs:
-			if err := checkPlatform(rest); err != nil {
-				return err
-			}
-			h.write([]byte("proceed\n"))
-		case answer == answerLacks:
-			h.write(fmt.Appendln(nil, len(agent.Gzipped())))
-		case answer == answerReads:
-			h.sendFile(agent.Gzipped(), func(piece []byte) error { _, err := h.conn.input.Write(piece); return err })
-		case answer == answerFails:
-			return errors.New(rest)
-		case answer == answerServes:
-			return nil
-		}
+	if err := conn.StartAgent(agent, h.all.config.Dir, GuestCommand); err != nil {
+		return err
 	}
+	m.goroutines.Go(func() { conn.SendBeats(func() []byte { return nil }, m.closed) })
+
+	select {
+	case <-h.all.built:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	m.Machine, err = conn.SendProgram(h.all.program)
+	return err
 }
 
-// write sends text to the host's sh. If that has ended, the next read says why.
-func (h *Host) write(text []byte) { _, _ = h.conn.input.Write(text) }
-
-// awaitFirstAnswer is readAnswer for the time in which ssh connects.
-func (h *Host) awaitFirstAnswer(ctx context.Context) (answer, rest string, err error) {
-	answer, rest, err = h.readAnswer(quietWait)
-	h.endTurn() // a host that is down must not hold up the others for long
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		return answer, rest, err
+// joinLate gives the host a member in a run that has begun.
+func (h *host) joinLate(ctx context.Context) error {
+	if err := h.prepare(ctx, nil); err != nil {
+		return err
+	}
+	if h.release != nil {
+		h.release()
+		h.release = nil
 	}
 
-	// With a ConnectTimeout, ssh gives up by itself, and knows more about the cause.
-	timeout, patience := connectTimeout, connectTimeout-quietWait
-	if configured := configuredTimeout(ctx, h.Name); configured > 0 {
-		timeout, patience = configured, configured+connectTimeout
-	}
-	h.all.config.Progress.Notify("host %s has not answered yet; waiting for up to %v", h.Name, timeout)
-	return h.readAnswer(patience)
-}
-
-// readAnswer returns the first word of the host's next answer, and the rest of its line.
-func (h *Host) readAnswer(patience time.Duration) (answer, rest string, err error) {
-	_ = h.conn.output.SetReadDeadline(time.Now().Add(patience)) // a pipe has deadlines
-	defer h.conn.output.SetReadDeadline(time.Time{})            //nolint:errcheck // the same
-
-	for {
-		line, err := h.conn.in.ReadSlice('\n')
-		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-			return "", "", err
-		}
-		if text, ok := strings.CutPrefix(string(line), answerPrefix); ok {
-			answer, rest, _ = strings.Cut(ship.Printable(strings.TrimSpace(text)), " ")
-			return answer, rest, nil
-		}
-	}
-}
-
-// checkPlatform returns an error unless the output of `uname -sm` describes a machine like this one.
-func checkPlatform(uname string) error {
-	system, processor, _ := strings.Cut(strings.ToLower(uname), " ")
-	processor = cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[processor], processor)
-	if system != runtime.GOOS || processor != runtime.GOARCH {
-		return fmt.Errorf("it is %s/%s, and all machines of a run must be %s/%s like this one", system, processor, runtime.GOOS, runtime.GOARCH)
+	if err := h.member.join(ctx); err != nil {
+		h.dropMember()
+		return fmt.Errorf("the run does not admit its member: %w", err)
 	}
 	return nil
 }
 
-// sendFile passes a file to write in pieces. It stops at an error, of which the next read says more.
-func (h *Host) sendFile(packed []byte, write func(piece []byte) error) {
-	progress, rest := h.all.config.Progress, len(packed)
-	progress.Expect(rest)
-	defer func() { progress.Expect(-rest) }()
-	defer h.conn.input.SetWriteDeadline(time.Time{}) //nolint:errcheck // a pipe has deadlines
-
-	for piece := range slices.Chunk(packed, pieceSize) {
-		_ = h.conn.input.SetWriteDeadline(time.Now().Add(stallTimeout))
-		if err := write(piece); err != nil {
-			_ = h.conn.input.Close() // the host must not take a later write for the rest of the file
-			return
-		}
-		progress.Advance(len(piece))
-		h.sent, rest = h.sent+len(piece), rest-len(piece)
+func (h *host) dropMember() {
+	if h.member != nil {
+		h.member.close()
+		h.member, h.release = nil, h.member.release
 	}
-}
-
-// sendProgram offers the program to the guest, and returns when the guest has it.
-func (h *Host) sendProgram() error {
-	program, conn := h.all.program, h.conn
-	defer conn.output.SetReadDeadline(time.Time{}) //nolint:errcheck // a pipe has deadlines
-
-	offered := offer{Program: program.ID, Bases: program.Bases, Name: h.all.programName, Process: h.Name, Grace: h.all.config.Grace}
-	_ = conn.sendJSON(kindOffer, offered) // the read says more
-	for {
-		_ = conn.output.SetReadDeadline(time.Now().Add(Lease))
-		k, data, err := conn.receive()
-		switch {
-		case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-			return conn.cause()
-		case errors.Is(err, os.ErrDeadlineExceeded):
-			conn.hangUp(0)
-			return errSilent
-		case err != nil:
-			return err
-		case k == kindLacks:
-			h.sendFile(program.Packed(string(data)), func(piece []byte) error { return conn.send(kindPiece, piece) })
-			_ = conn.send(kindPiece, nil)
-		case k == kindFails:
-			return errors.New(ship.Printable(string(data)))
-		case k == kindReady:
-			h.Machine = cmp.Or(ship.Printable(string(data)), h.Name)
-			return nil
-		}
-	}
-}
-
-var errSilent = fmt.Errorf("it has been silent for %v", Lease)
-
-// close ends the connection, and waits for the goroutines that use it.
-func (h *Host) close() {
-	h.closeOnce.Do(func() {
-		close(h.closed)
-		if h.conn != nil {
-			h.conn.hangUp(closeTimeout)
-		}
-		h.goroutines.Wait()
-	})
 }

@@ -7,20 +7,51 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/sshconn"
 	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
-// Load returns the CPU time that the host's member has used so far, and its memory in bytes.
-func (h *Host) Load() (cpu time.Duration, memory int64) {
-	return time.Duration(h.cpu.Load()), h.memory.Load()
+// A Member is one process on a host, with the connection that it lives and dies with.
+type Member struct {
+	Name    string // of the host, as the user wrote it
+	Machine string // what the host calls itself
+
+	all       *Hosts
+	conn      *sshconn.Conn
+	isAwaited bool   // the run does not begin without it
+	release   func() // see Attach; set by join
+
+	cpu, memory atomic.Int64 // from the last beat
+
+	// The goroutine that receives writes these, and then closes ended.
+	hasSpoken bool  // the member has sent something
+	hasLeft   bool  // it has exited with code 0
+	linkError error // why the connection has ended before the member, if it has
+	ended     chan struct{}
+
+	closed     chan struct{}
+	goroutines sync.WaitGroup
 }
 
-// Join attaches a member to a run, behind home, and has the host start it.
-func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
+// Load returns the CPU time that the member has used so far, and its memory in bytes.
+func (m *Member) Load() (cpu time.Duration, memory int64) {
+	return time.Duration(m.cpu.Load()), m.memory.Load()
+}
+
+// close ends the connection, and waits for the goroutines that use it.
+func (m *Member) close() {
+	close(m.closed)
+	m.conn.HangUp(sshconn.CloseTimeout)
+	m.goroutines.Wait()
+}
+
+// join attaches the member to the run, behind home, and has the host start it.
+func (m *Member) join(ctx context.Context) error {
 	ours, hubs, err := launch.SocketPair()
 	if err != nil {
 		return err
@@ -29,108 +60,111 @@ func (h *Host) Join(ctx context.Context, hub launch.Hub) error {
 	if err != nil {
 		return errors.Join(err, ours.Close(), hubs.Close())
 	}
-	link, err := hub.Attach(ctx, hubs)
+	link, release, err := m.all.attach(ctx, m, hubs)
 	if err != nil {
-		return errors.Join(err, ours.Close(), chunks.Close(), hubsChunks.Close())
+		return errors.Join(err, ours.Close(), hubs.Close(), chunks.Close(), hubsChunks.Close())
 	}
+	m.release = release
 	link.ServeChunks(hubsChunks)
 
-	_ = h.conn.send(kindStart, binary.LittleEndian.AppendUint32(nil, link.Number())) // the next read says more
+	_ = m.conn.SendJSON(kindStart, start{link.Number(), m.all.programName, m.Name, m.all.config.Grace}) // the next read says more
 
 	var silent atomic.Bool
-	h.goroutines.Go(func() {
-		if h.conn.awaitSilence(Lease, h.conn.exited) {
+	m.goroutines.Go(func() {
+		if m.conn.AwaitSilence(sshconn.Lease, m.conn.Exited()) {
 			silent.Store(true)
-			h.conn.hangUp(0)
+			m.conn.HangUp(0)
 		}
 	})
 
-	toHub := newStream(&h.conn.wire)
-	h.goroutines.Go(func() { h.conn.sendChunks(chunks) })
-	h.goroutines.Go(func() {
+	toHub := newStream(m.conn.Wire)
+	m.goroutines.Go(func() { sendChunks(m.conn.Wire, chunks) })
+	m.goroutines.Go(func() {
 		toHub.deliverTo(ours)
 		_ = ours.CloseWrite()
 	})
-	h.goroutines.Go(func() {
+	m.goroutines.Go(func() {
 		toHub.sendFrom(ours)
 
 		// A hub stops reading from all processes while one of them does not take its output.
 		_, _ = io.Copy(io.Discard, ours)
-		_ = h.conn.input.Close() // the hub has dropped the member, which must end too
+		m.conn.CloseInput() // the hub has dropped the member, which must end too
 	})
-	h.goroutines.Go(func() {
-		<-h.closed
+	m.goroutines.Go(func() {
+		<-m.closed
 		_ = ours.Close()
 		_ = chunks.Close()
 	})
-	h.goroutines.Go(func() {
+	m.goroutines.Go(func() {
+		defer close(m.ended)
 		defer toHub.end()
-		err := h.forwardToHub(toHub, chunks, link)
+		err := m.forwardToHub(toHub, chunks, link)
 		if err == nil {
 			return
 		}
 
 		select {
-		case <-h.closed:
+		case <-m.closed:
 		default:
 			if silent.Load() {
-				err = errSilent
+				err = sshconn.ErrSilent
 			}
-			h.all.config.Progress.Notify("host %s: %v", h.Name, err)
+			m.linkError = err
+			m.all.config.Progress.Notify("host %s: %v", m.Name, err)
 		}
-		h.lose(toHub, link)
+		m.lose(toHub, link)
 	})
 	return nil
 }
 
 // forwardToHub passes on what the guest sends. It returns nil when the guest has reported the end of
 // its member to the hub, and otherwise why it cannot.
-func (h *Host) forwardToHub(hub *stream, chunks net.Conn, link launch.Link) error {
+func (m *Member) forwardToHub(hub *stream, chunks net.Conn, link launch.Link) error {
 	reported := false
 	for {
-		k, data, err := h.conn.receive()
+		k, data, err := m.conn.Receive()
 		switch {
 		case err != nil && reported:
 			return nil
-		case errors.Is(err, errMalformed):
-			h.conn.hangUp(0)
+		case errors.Is(err, sshconn.ErrMalformed):
+			m.conn.HangUp(0)
 			return err
 		case err != nil:
-			return h.conn.cause()
+			return m.conn.Cause()
 		case k == kindStream:
-			h.hasSpoken = true
+			m.hasSpoken = true
 			hub.handleFrame(k, data)
 		case k == kindCredit:
 			hub.handleFrame(k, data)
 		case k == kindChunks:
 			deliverChunks(chunks, data)
-		case k == kindBeat && len(data) == 16:
-			h.cpu.Store(int64(binary.LittleEndian.Uint64(data)))
-			h.memory.Store(int64(binary.LittleEndian.Uint64(data[8:])))
+		case k == sshconn.KindBeat && len(data) == 16:
+			m.cpu.Store(int64(binary.LittleEndian.Uint64(data)))
+			m.memory.Store(int64(binary.LittleEndian.Uint64(data[8:])))
 		case k == kindOutput && !reported: // afterwards the launcher only repeats the trace that home prints
-			_, _ = h.all.config.Stderr.Write(data)
+			_, _ = m.all.config.Stderr.Write(data)
 		case k == kindStdout:
-			_, _ = h.all.config.Stdout.Write(data) // the writer keeps a failure for the exit code
-		case k == kindFails:
-			h.all.config.Progress.Notify("host %s: %s", h.Name, ship.Printable(string(data)))
+			_, _ = m.all.config.Stdout.Write(data) // the writer keeps a failure for the exit code
+		case k == sshconn.KindFails:
+			m.all.config.Progress.Notify("host %s: %s", m.Name, ship.Printable(string(data)))
 		case k == kindDrained:
-			h.drain(hub, link)
+			m.drain(hub, link)
 		case k == kindLeave:
 			link.Leave()
 		case k == kindLeft:
-			reported = true
-			h.drain(hub, link)
+			reported, m.hasLeft = true, true
+			m.drain(hub, link)
 			link.Left()
 		case k == kindGone && !reported:
 			reported = true
-			h.lose(hub, link)
-		case k == kindEnd && len(data) > 0 && !h.hasSpoken:
+			m.lose(hub, link)
+		case k == kindEnd && len(data) > 0 && !m.hasSpoken:
 			// The runtime has not begun, so this is a fault of the machine and not of the program.
 			var said ship.LastWords
 			_, _ = said.Write(data[1:])
-			h.all.config.Progress.Notify("host %s: the program does not start: %s; if it lacks a library, install that there, link it statically, or set CGO_ENABLED=0", h.Name, &said)
+			m.all.config.Progress.Notify("host %s: the program does not start: %s; if it lacks a library, install that there, link it statically, or set CGO_ENABLED=0", m.Name, &said)
 			reported = true
-			h.lose(hub, link)
+			m.lose(hub, link)
 		case k == kindEnd && len(data) > 0:
 			reported = true
 			link.End(int(data[0]), string(data[1:]))
@@ -138,12 +172,11 @@ func (h *Host) forwardToHub(hub *stream, chunks net.Conn, link launch.Link) erro
 	}
 }
 
-// lose reports that the member is gone. If it has never started, home still waits for it, and the run
-// may begin without it only if the user allows that.
-func (h *Host) lose(hub *stream, link launch.Link) {
-	h.drain(hub, link)
-	if !h.hasSpoken && !h.all.config.AllowMissing {
-		link.End(exitNeverRan, fmt.Sprintf("distgear: %v: %s\n", ErrMissing, h.Name))
+// lose reports that the member is gone. If it has never started, and home still waits for it, the run ends.
+func (m *Member) lose(hub *stream, link launch.Link) {
+	m.drain(hub, link)
+	if !m.hasSpoken && m.isAwaited {
+		link.End(exitNeverRan, fmt.Sprintf("distgear: %v: %s\n", ErrMissing, m.Name))
 	}
 	link.Lost()
 }
@@ -152,10 +185,10 @@ func (h *Host) lose(hub *stream, link launch.Link) {
 const exitNeverRan = 3
 
 // drain ends the member's stream, and waits until the hub has applied all of it.
-func (h *Host) drain(hub *stream, link launch.Link) {
+func (m *Member) drain(hub *stream, link launch.Link) {
 	hub.end()
 	select {
 	case <-link.Drained():
-	case <-h.closed:
+	case <-m.closed:
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"github.com/distgear/distgear/internal/program/sshconn"
 )
 
 // largestPipe is the most that Linux lets an ordinary user's pipe hold by default.
@@ -17,7 +19,7 @@ const largestPipe = 1 << 20
 // A goroutine that only copies the pipe would not do: the member's next message could overtake the output of a child
 // that has exited, and the program could end before that output arrives. So the pipe is emptied before each message.
 type stdoutPipe struct {
-	wire           *wire
+	wire           *sshconn.Wire
 	reader, writer *os.File
 	raw            syscall.RawConn // of reader
 
@@ -26,7 +28,7 @@ type stdoutPipe struct {
 }
 
 // newStdoutPipe returns a pipe whose content is sent until close is called.
-func newStdoutPipe(w *wire) (*stdoutPipe, error) {
+func newStdoutPipe(w *sshconn.Wire) (*stdoutPipe, error) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -51,8 +53,8 @@ func (p *stdoutPipe) sendAvailable(fd uintptr) bool {
 	defer p.mu.Unlock()
 
 	n := readAvailable(fd, p.buffer)
-	for piece := range slices.Chunk(p.buffer[:n], pieceSize) {
-		_ = p.wire.send(kindStdout, piece) // the receiver notices a broken wire
+	for piece := range slices.Chunk(p.buffer[:n], sshconn.PieceSize) {
+		_ = p.wire.Send(kindStdout, piece) // the receiver notices a broken wire
 	}
 	return n > 0
 }

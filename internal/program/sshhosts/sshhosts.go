@@ -3,12 +3,11 @@
 //	hosts := sshhosts.Connect(ctx, config) // while the program is being built
 //	defer hosts.Close()
 //	ready, err := hosts.Send(program, name)
-//	err = ready[0].Join(ctx, hub)
+//	err = hosts.Join(ctx, attach)
 //
-// All passes through the standard streams of one ssh for each host. The host's sh first runs
-// bootstrap.sh, which stores the agent and executes it as a guest. The guest stores the program,
-// starts it, and carries its link to home's command, which attaches it to the run's hub as if it were
-// a local process. So no port is opened, and a host never learns a token or the hub's address.
+// Package sshconn starts the agent on each host as a guest. The guest stores the program, starts it, and
+// carries its link to home's command, which attaches it to the run's hub as if it were a local process.
+// So no port is opened, and a host never learns a token or the hub's address.
 //
 // # Guarantees
 //
@@ -18,15 +17,16 @@
 // # Failures
 //
 // A host that fails before the run begins is reported at once. Afterwards its member is lost when the
-// connection ends, or has been silent for Lease.
+// connection ends, or has been silent for sshconn.Lease. A host without a member is dialled again for
+// as long as the run lasts, and gets a new one.
 //
 // # Files
 //
-//   - sshhosts.go, names.go, ranges.go: all hosts of a run; how users write them
-//   - host.go, ssh.go, bootstrap.sh: preparing one host
+//   - sshhosts.go: all hosts of a run
+//   - host.go, redial.go: preparing one host; bringing it back
 //   - member.go: home's side of a running member
 //   - guest.go, output.go: the host's side
-//   - frames.go: what the two sides send
+//   - frames.go, stream.go: what the two sides send
 package sshhosts
 
 import (
@@ -34,15 +34,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/sshconn"
 	"github.com/distgear/distgear/internal/programhub/ship"
 )
-
-// Lease is how long a host may be silent before its member is lost. It is the default at a hub too.
-const Lease = 9 * time.Second
 
 // maxSigningIn is how many connections are being opened at a time. By default sshd drops some from the
 // tenth on, and many hosts may lie behind one jump host.
@@ -53,9 +54,10 @@ var ErrMissing = errors.New("a host cannot take part")
 
 // Config says where the members run.
 type Config struct {
-	Hosts        []string // as ParseHosts returns them; a host gets one member for each time it is named
-	Dir          string   // of the cache on the hosts, where a relative path lies in $HOME; empty means the user's cache folder
+	Hosts        []string // as sshconn.ParseHosts returns them; a host gets one member for each time it is named
+	Dir          string   // of the cache on the hosts, as for sshconn.Conn.StartAgent
 	AllowMissing bool     // the run begins without the hosts that fail
+	SSHOptions   []string // further arguments of ssh
 
 	Grace time.Duration // as in launch.Options
 
@@ -65,11 +67,16 @@ type Config struct {
 	Stdout, Stderr io.Writer
 }
 
-// Hosts are the machines of one run.
+// Attach adds a member to the run, as launch.Hub does, except that calls may overlap. If the host gets another
+// member later, release is called first, unless it is nil.
+type Attach func(ctx context.Context, m *Member, conn net.Conn) (link launch.Link, release func(), err error)
+
+// Hosts are the machines of one run. One goroutine at a time calls Send, Join and Close, in this order. Any may call
+// Add and Absent.
 type Hosts struct {
 	config Config
-	hosts  []*Host
 	agent  func() (*ship.File, error)
+	attach Attach // set by Join
 
 	signingIn chan struct{} // a semaphore of maxSigningIn
 
@@ -78,51 +85,55 @@ type Hosts struct {
 	programName string
 	built       chan struct{}
 
-	ctx       context.Context //nolint:containedctx // it ends the preparation of all hosts
-	cancel    context.CancelCauseFunc
-	preparing sync.WaitGroup
+	preparation    context.Context //nolint:containedctx // it ends the first preparation of all hosts
+	endPreparation context.CancelFunc
+	goroutines     sync.WaitGroup
+
+	mu     sync.Mutex
+	hosts  []*host
+	run    context.Context //nolint:containedctx // it ends all dialling; nil before Join
+	endRun context.CancelFunc
 }
 
 // Connect begins to connect to the hosts and to send them the agent. ctx ends only the preparation.
 func Connect(ctx context.Context, config Config) *Hosts {
 	all := &Hosts{config: config, agent: sync.OnceValues(ship.ReadAgent), built: make(chan struct{}), signingIn: make(chan struct{}, maxSigningIn)}
-	all.ctx, all.cancel = context.WithCancelCause(ctx)
+	all.preparation, all.endPreparation = context.WithCancel(ctx)
+	all.endRun = func() {}
 
 	for _, name := range config.Hosts {
-		h := &Host{Name: name, all: all, closed: make(chan struct{})}
-		all.hosts = append(all.hosts, h)
-		all.preparing.Go(func() { all.prepare(h) })
+		h := all.enter(name)
+		all.goroutines.Go(func() {
+			// The other hosts go on after a failure, so that the user learns of all faults at once.
+			err := h.prepare(all.preparation, config.Progress)
+			if h.setAbsence(err); err != nil && all.preparation.Err() == nil {
+				config.Progress.Notify("host %s: %v", name, err)
+			}
+		})
 	}
 	return all
 }
 
-// prepare makes one host ready, or reports why it is not.
-func (all *Hosts) prepare(h *Host) {
-	// The other hosts go on after a failure, so that the user learns of all faults at once.
-	if h.err = h.prepare(all.ctx); h.err == nil {
-		return
-	}
-	if all.ctx.Err() == nil {
-		all.config.Progress.Notify("host %s: %v", h.Name, h.err)
-	}
-	h.close()
+// enter puts a host on the list. Once the run has begun, the caller holds mu.
+func (all *Hosts) enter(name string) *host {
+	h := &host{name: name, all: all, wake: make(chan struct{}, 1)}
+	all.hosts = append(all.hosts, h)
+	return h
 }
 
-// Send gives the hosts the program, and returns those that are ready to run it.
-func (all *Hosts) Send(program *ship.File, name string) (ready []*Host, err error) {
+// Send gives the hosts the program, and returns how many are ready to run it.
+func (all *Hosts) Send(program *ship.File, name string) (ready int, err error) {
 	all.program, all.programName = program, name
 	close(all.built)
-	all.preparing.Wait()
-	if all.ctx.Err() != nil {
-		return nil, context.Cause(all.ctx)
+	all.goroutines.Wait()
+	if all.preparation.Err() != nil {
+		return 0, context.Cause(all.preparation)
 	}
 
 	var missing []string
 	for _, h := range all.hosts {
-		if h.err == nil {
-			ready = append(ready, h)
-		} else {
-			missing = append(missing, h.Name)
+		if h.member == nil {
+			missing = append(missing, h.name)
 		}
 	}
 
@@ -131,19 +142,120 @@ func (all *Hosts) Send(program *ship.File, name string) (ready []*Host, err erro
 	case all.config.AllowMissing:
 		all.config.Progress.Notify("the run goes on without %s", names)
 	default:
-		return nil, fmt.Errorf("%w: %s", ErrMissing, names)
+		return 0, fmt.Errorf("%w: %s", ErrMissing, names)
 	}
-	return ready, nil
+	return len(all.hosts) - len(missing), nil
+}
+
+// Join starts the members of the hosts that are ready. Until ctx ends, all other hosts and those that are lost later
+// are dialled again.
+func (all *Hosts) Join(ctx context.Context, attach Attach) error {
+	all.attach = attach
+	for _, h := range all.hosts {
+		if m := h.member; m != nil {
+			m.isAwaited = !all.config.AllowMissing
+			if err := m.join(ctx); err != nil {
+				return err
+			}
+		}
+	}
+
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.run, all.endRun = context.WithCancel(ctx)
+	for _, h := range all.hosts {
+		all.goroutines.Go(func() { h.keep(all.run) })
+	}
+	return nil
+}
+
+// Add gives the run more hosts, and returns when their members have joined. The error names those that have failed,
+// which are not tried again. A host that the run has already gets no second member, but is dialled at once if it has none.
+func (all *Hosts) Add(names []string) error {
+	faults := make([]error, len(names))
+	var adding sync.WaitGroup
+	for i, name := range names {
+		adding.Go(func() {
+			if err := <-all.beginAdding(name); err != nil {
+				faults[i] = fmt.Errorf("host %s: %w", name, err)
+			}
+		})
+	}
+	adding.Wait()
+	return errors.Join(faults...)
+}
+
+func (all *Hosts) beginAdding(name string) <-chan error {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+
+	result := make(chan error, 1) // this function may send it
+	switch {
+	case all.run == nil || all.run.Err() != nil:
+		result <- errors.New("the program is not running")
+	case all.wake(name):
+		result <- nil
+	case len(all.hosts) >= sshconn.MaxHosts:
+		result <- fmt.Errorf("a run has at most %d hosts", sshconn.MaxHosts)
+	default:
+		h := all.enter(name)
+		all.goroutines.Go(func() {
+			if err := h.joinLate(all.run); err != nil {
+				all.forget(h)
+				result <- err
+				return
+			}
+
+			result <- nil
+			all.config.Progress.Notify("host %s has joined", name)
+			h.keep(all.run)
+		})
+	}
+	return result
+}
+
+// wake has the absent hosts of a name dialled at once, and reports whether any host has the name. The caller holds mu.
+func (all *Hosts) wake(name string) (isKnown bool) {
+	for _, h := range all.hosts {
+		isKnown = isKnown || h.name == name
+		if h.name == name && h.whyAbsent() != nil && len(h.wake) == 0 {
+			h.wake <- struct{}{}
+		}
+	}
+	return isKnown
+}
+
+func (all *Hosts) forget(h *host) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.hosts = slices.DeleteFunc(all.hosts, func(other *host) bool { return other == h })
+}
+
+// Absent returns the hosts that have no member now, each with the reason.
+func (all *Hosts) Absent() map[string]error {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+
+	absent := map[string]error{}
+	for _, h := range all.hosts {
+		if err := h.whyAbsent(); err != nil {
+			absent[h.name] = err
+		}
+	}
+	return absent
 }
 
 // Close ends all connections, and with them the members. It waits a moment for the hosts to confirm that.
 func (all *Hosts) Close() {
-	all.cancel(nil)
-	all.preparing.Wait()
+	all.endPreparation()
+	all.mu.Lock()
+	all.endRun() // so Add starts no further goroutine
+	all.mu.Unlock()
+	all.goroutines.Wait()
 
 	var closing sync.WaitGroup
 	for _, h := range all.hosts {
-		closing.Go(h.close)
+		closing.Go(h.dropMember)
 	}
 	closing.Wait()
 }

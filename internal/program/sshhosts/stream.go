@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"io"
 	"sync"
+
+	"github.com/distgear/distgear/internal/program/sshconn"
 )
 
 const (
@@ -16,7 +18,7 @@ const (
 // It has a window, so that the wire's receiver never waits for the link's reader. A process that waits
 // for a chunk may not read its link, and then the hub may not either: the chunk must pass both.
 type stream struct {
-	wire *wire
+	wire *sshconn.Wire
 
 	unconfirmed chan struct{} // has an element for each frame under way to the other end
 	arrived     chan []byte   // the window fits in
@@ -24,7 +26,7 @@ type stream struct {
 	endOnce     sync.Once
 }
 
-func newStream(w *wire) *stream {
+func newStream(w *sshconn.Wire) *stream {
 	return &stream{
 		wire:        w,
 		unconfirmed: make(chan struct{}, windowFrames),
@@ -35,7 +37,7 @@ func newStream(w *wire) *stream {
 
 // sendFrom sends what it reads from r, until r ends or the wire breaks.
 func (s *stream) sendFrom(r io.Reader) {
-	s.wire.sendAll(kindStream, r, func() {
+	s.wire.SendAll(kindStream, r, func() {
 		select {
 		case s.unconfirmed <- struct{}{}:
 		case <-s.ended: // no more credit is received
@@ -49,13 +51,13 @@ func (s *stream) deliverTo(w io.Writer) {
 	for data := range s.arrived {
 		_, _ = w.Write(data) // it fails only if the member is gone, which others report
 		if delivered++; delivered%creditFrames == 0 {
-			_ = s.wire.send(kindCredit, nil) // the receiver notices a broken wire
+			_ = s.wire.Send(kindCredit, nil) // the receiver notices a broken wire
 		}
 	}
 }
 
 // handleFrame takes a frame of kindStream or kindCredit. Only the wire's receiver calls it, and end.
-func (s *stream) handleFrame(k kind, data []byte) {
+func (s *stream) handleFrame(k sshconn.Kind, data []byte) {
 	select {
 	case <-s.ended:
 		return

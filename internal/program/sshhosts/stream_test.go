@@ -1,13 +1,14 @@
 package sshhosts
 
 import (
-	"bufio"
 	"bytes"
 	"io"
 	"math/rand/v2"
 	"net"
 	"testing"
 	"testing/synctest"
+
+	"github.com/distgear/distgear/internal/program/sshconn"
 )
 
 func TestStream_ChunksPassALinkThatIsNotRead(t *testing.T) {
@@ -15,10 +16,10 @@ func TestStream_ChunksPassALinkThatIsNotRead(t *testing.T) {
 		chunks := make(chan string)
 		open := func(conn net.Conn) *stream {
 			t.Cleanup(func() { conn.Close() })
-			s := newStream(&wire{in: bufio.NewReader(conn), out: conn})
+			s := newStream(sshconn.NewWire(conn, conn))
 			go func() {
 				defer s.end()
-				for k, data, err := s.wire.receive(); err == nil; k, data, err = s.wire.receive() {
+				for k, data, err := s.wire.Receive(); err == nil; k, data, err = s.wire.Receive() {
 					if k == kindChunks {
 						chunks <- string(data)
 					} else {
@@ -31,14 +32,14 @@ func TestStream_ChunksPassALinkThatIsNotRead(t *testing.T) {
 		ours, theirs := net.Pipe()
 		home, guest := open(ours), open(theirs)
 
-		sent := make([]byte, 2*windowFrames*pieceSize)
+		sent := make([]byte, 2*windowFrames*sshconn.PieceSize)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(sent)
 		process, link := io.Pipe()
 		go home.sendFrom(bytes.NewReader(sent))
 		go guest.deliverTo(link)
 		synctest.Wait()
 
-		go home.wire.sendChunks(bytes.NewBufferString("chunk"))
+		go sendChunks(home.wire, bytes.NewBufferString("chunk"))
 		if chunk, end := <-chunks, <-chunks; chunk != "chunk" || end != "" {
 			t.Errorf("got %q and %q, want the chunk and the end", chunk, end)
 		}

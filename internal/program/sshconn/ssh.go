@@ -1,38 +1,29 @@
-package sshhosts
+package sshconn
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 const (
 	// connectTimeout limits the wait for a host's first answer, unless the user's ssh has a ConnectTimeout.
 	connectTimeout = 10 * time.Second
 
-	// closeTimeout limits the wait for the other side to end by itself.
-	closeTimeout = 2 * time.Second
+	// CloseTimeout limits the wait for the other side to end by itself.
+	CloseTimeout = 2 * time.Second
 )
-
-// A connection is one ssh process, whose standard streams lead to a sh on the host.
-type connection struct {
-	wire
-
-	process       *os.Process
-	input, output *os.File // our ends of its standard streams
-	stderr        ship.LastWords
-	exited        chan struct{}
-}
 
 // sshOptions override what a configuration for interactive use may say. ssh must not ask anything,
 // because many hosts would ask at once, and must not open the ports of the user's other sessions. It uses a
@@ -41,8 +32,8 @@ func sshOptions() []string {
 	return []string{"-T", "-x", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none", "-o", "ControlMaster=no"}
 }
 
-// dial starts ssh. The command is only "sh", which means the same to every login shell.
-func dial(host string) (*connection, error) {
+// startShell starts ssh. The command is only "sh", which means the same to every login shell.
+func startShell(host string, config Config) (*Conn, error) {
 	theirInput, input, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -54,8 +45,11 @@ func dial(host string) (*connection, error) {
 	}
 	defer theirOutput.Close() //nolint:errcheck // ssh has its own copy
 
-	c := &connection{wire: wire{in: bufio.NewReaderSize(output, pieceSize), out: input}, input: input, output: output, exited: make(chan struct{})}
-	cmd := exec.Command("ssh", slices.Concat(sshOptions(), destination(host), []string{"sh"})...) //nolint:noctx,gosec // close ends it; ParseHosts has checked the name
+	c := &Conn{Wire: NewWire(output, input), host: host, config: config, input: input, output: output, exited: make(chan struct{})}
+	cmd := exec.Command("ssh", slices.Concat(sshOptions(), config.Options, destination(host), []string{"sh"})...) //nolint:noctx,gosec // HangUp ends it; ParseHosts has checked the name
+	if host == Here {
+		cmd = exec.Command("sh") //nolint:noctx // the same
+	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirInput, theirOutput, &c.stderr
 	cmd.WaitDelay = 100 * time.Millisecond // the master of a shared connection keeps standard error open
 	launch.Detach(cmd)
@@ -82,9 +76,9 @@ func dial(host string) (*connection, error) {
 	return c, nil
 }
 
-// hangUp ends the input of the host, and gives the host some time to clean up. It returns when ssh
+// HangUp ends the input of the host, and gives the host some time to clean up. It returns when ssh
 // has exited, and makes all reads and writes fail. It may be called several times.
-func (c *connection) hangUp(patience time.Duration) {
+func (c *Conn) HangUp(patience time.Duration) {
 	_ = c.input.Close()
 	select {
 	case <-c.exited:
@@ -95,20 +89,30 @@ func (c *connection) hangUp(patience time.Duration) {
 	_ = c.output.Close()
 }
 
-// cause returns why a connection has ended by itself.
-func (c *connection) cause() error {
-	c.hangUp(closeTimeout)
-	if said := c.stderr.String(); said != "" {
-		return errors.New(said)
+// CloseInput asks the other end to finish, and does not wait.
+func (c *Conn) CloseInput() { _ = c.input.Close() }
+
+// Exited is closed when ssh has exited.
+func (c *Conn) Exited() <-chan struct{} { return c.exited }
+
+// Cause returns why a connection has ended by itself, as a *LinkError.
+func (c *Conn) Cause() error {
+	c.HangUp(CloseTimeout)
+	said := cmp.Or(c.stderr.String(), "the connection has ended")
+
+	isDenied := strings.Contains(said, "Permission denied (") || strings.Contains(said, "Host key verification failed")
+	if isDenied {
+		said += fmt.Sprintf("\n\t`ssh %s true` must work without asking anything: accept the host's key, and use a key of your own or ssh-agent",
+			strings.Replace(strings.Join(destination(c.host), " "), "-- ", "", 1))
 	}
-	return errors.New("the connection has ended")
+	return &LinkError{Text: said, IsDenied: isDenied}
 }
 
 var timeoutSetting = regexp.MustCompile(`(?m)^connecttimeout (\d+)$`)
 
 // configuredTimeout returns the ConnectTimeout that the user's ssh has for a host, or zero.
 func configuredTimeout(ctx context.Context, host string) time.Duration {
-	settings, _ := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, destination(host)...)...).Output() //nolint:gosec // as in dial
+	settings, _ := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, destination(host)...)...).Output() //nolint:gosec // as in startShell
 	match := timeoutSetting.FindSubmatch(settings)
 	if match == nil {
 		return 0

@@ -1,4 +1,4 @@
-package sshhosts
+package sshconn
 
 import (
 	"cmp"
@@ -36,7 +36,7 @@ func expandRanges(entry string) (names []string, err error) {
 			if err != nil {
 				return nil, err
 			}
-			if names = append(names, more...); len(names) > maxHosts {
+			if names = append(names, more...); len(names) > MaxHosts {
 				return nil, errTooManyHosts
 			}
 		}
@@ -53,7 +53,7 @@ func listRange(text string) (values []string, err error) {
 	} else if ends := numbersPattern.FindStringSubmatch(text); ends != nil {
 		first, _ := strconv.Atoi(ends[1]) // the pattern has checked both
 		last, _ := strconv.Atoi(cmp.Or(ends[2], ends[1]))
-		if last-first >= maxHosts {
+		if last-first >= MaxHosts {
 			return nil, errTooManyHosts
 		}
 		for n := first; n <= last; n++ {

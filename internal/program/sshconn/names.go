@@ -1,4 +1,4 @@
-package sshhosts
+package sshconn
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ import (
 
 // The limits keep a slip of the finger from filling this machine with connections.
 const (
-	maxHosts = 1024
+	MaxHosts = 1024
 	maxName  = 255 // bytes
 )
 
@@ -53,7 +53,7 @@ func ParseHosts(list string) (hosts []string, err error) {
 		}
 
 		more, err := parseLine(line)
-		if hosts, faults = append(hosts, more...), append(faults, err); len(hosts) > maxHosts {
+		if hosts, faults = append(hosts, more...), append(faults, err); len(hosts) > MaxHosts {
 			return nil, errTooManyHosts
 		}
 	}
@@ -66,12 +66,12 @@ func ParseHosts(list string) (hosts []string, err error) {
 		return nil, err
 	}
 	if len(hosts) == 0 {
-		return nil, fmt.Errorf("it names 0 hosts: want 1 to %d", maxHosts)
+		return nil, fmt.Errorf("it names 0 hosts: want 1 to %d", MaxHosts)
 	}
 	return hosts, nil
 }
 
-var errTooManyHosts = fmt.Errorf("it names more than %d hosts", maxHosts)
+var errTooManyHosts = fmt.Errorf("it names more than %d hosts", MaxHosts)
 
 // isHeading reports whether a line is a name in brackets, and no address.
 func isHeading(line string) bool {
@@ -106,7 +106,7 @@ func parseLine(line string) (hosts []string, err error) {
 				return nil, fmt.Errorf("%.300q is no name of a host: want [USER@]HOST[:PORT], or a range such as node[1-3]", entry)
 			}
 		}
-		if hosts = append(hosts, names...); len(hosts) > maxHosts {
+		if hosts = append(hosts, names...); len(hosts) > MaxHosts {
 			return nil, errTooManyHosts
 		}
 	}

@@ -1,16 +1,7 @@
-# The sh of a host reads this from ssh's standard input, behind the assignments of hash, size and dir.
+# The sh of a host reads this from ssh's standard input, behind the assignments of hash, size, dir and command.
 # It puts the agent into the cache and executes it. All is one command, so that sh has read all of it
-# before it answers; what home sends after an answer is then left for head, or for the agent.
+# before it answers; what is sent after an answer is then left for head, or for the agent.
 {
-	answer() { printf '\ndistgear-host %s\n' "$*"; }
-	fail() {
-		answer "fails $*"
-		exit 1
-	}
-
-	answer "is $(uname -sm)"
-	read -r proceed && [ "$proceed" = proceed ] || exit 1
-
 	case $dir in
 	'') dir=${DISTGEAR_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/distgear}/programs ;;
 	/*) ;;
@@ -60,5 +51,5 @@
 		trap - EXIT HUP INT PIPE TERM
 	fi
 
-	exec "$agent" program-guest "$dir"
+	exec "$agent" "$command" "$dir"
 }

@@ -1,4 +1,4 @@
-package sshhosts
+package sshconn
 
 import (
 	"bytes"
@@ -48,8 +48,7 @@ func TestBootstrap_KeepsTheAgentOfAnotherHost(t *testing.T) {
 				}
 			}
 		}
-		exchange(fmt.Sprintf("hash=agent size=%d dir='%s'\n%s", len(agent), dir, bootstrap), answerPrefix+answerIs)
-		exchange("proceed\n", answerPrefix+answerLacks)
+		exchange(fmt.Sprintf("%shash=agent size=%d dir='%s'\n%s", prelude, len(agent), dir, bootstrap), answerPrefix+answerLacks)
 		exchange(fmt.Sprintln(packed.Len()), answerPrefix+answerReads)
 		finishers = append(finishers, func() { exchange(packed.String(), "started") })
 	}

@@ -1,4 +1,4 @@
-package sshhosts
+package sshconn
 
 import (
 	"strings"
