@@ -22,7 +22,7 @@ func TestPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"), filepath.Join("testdata", "check", "check_copies.txtar"),
-		filepath.Join("testdata", "check", "init.txtar"))
+		filepath.Join("testdata", "check", "init.txtar"), filepath.Join("testdata", "check", "mac.txtar"))
 	gateway, hub := serve(t)
 
 	testscript.Run(t, testscript.Params{

@@ -19,6 +19,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 			Paged: p.settings.Paged, Memory: p.memory, Local: p.settings.Local, Patience: p.settings.Patience,
 			Common: p.settings.Machines.Common, Commands: p.settings.Machines.Commands, CAnywhere: p.settings.Machines.CAnywhere,
 		}
+		a.announceTarget("building", builder.Toolchain())
 		a.warnOfSettings(c.Context(), p.goArgs, p.rest)
 		if !p.hasCopies() {
 			if err := a.configureSurvival(builder, &p.settings, &config); err != nil {

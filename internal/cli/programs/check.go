@@ -44,7 +44,7 @@ func (a *app) checkCmd() *cobra.Command {
 				return err
 			}
 
-			tools, err := toolchain.Find(c.Context(), parsed.dir)
+			tools, err := a.findToolsToRead(c.Context(), parsed)
 			if err != nil {
 				return programError(c.Context(), err)
 			}

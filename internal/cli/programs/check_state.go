@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -46,6 +47,8 @@ func wantsComparison(c *cobra.Command, s *settings.Settings) (bool, error) {
 		return false, usageErrorf(c, "-hub is empty: give an address, such as nats://host:4222")
 	case !s.Copies.AreMeant():
 		return false, usageErrorf(c, "-hub compares a build with the state of its copies, and %s names no roots", distgear.ConfigFile)
+	case runtime.GOOS != "linux":
+		return false, command.Errorf(command.NeverRan, "-hub starts the program, which needs Linux, and this is %s: check without -hub here, and with it on a Linux machine", runtime.GOOS)
 	}
 	return true, nil
 }

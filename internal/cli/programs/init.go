@@ -19,7 +19,6 @@ import (
 	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
 	"github.com/distgear/distgear/internal/program/check"
-	"github.com/distgear/distgear/internal/program/toolchain"
 )
 
 // lineWidth is the number of columns after which the file's comments and lists go on in the next line.
@@ -48,7 +47,7 @@ func (a *app) initCmd() *cobra.Command {
 				return programError(c.Context(), err)
 			}
 
-			tools, err := toolchain.Find(c.Context(), parsed.dir)
+			tools, err := a.findToolsToRead(c.Context(), parsed)
 			if err != nil {
 				return programError(c.Context(), err)
 			}

@@ -13,6 +13,7 @@
 //   - warnings.go, build_findings.go: what they say about settings and servers that they do not refuse
 //   - hub.go, direct.go, machines.go, slurm.go: runs at a hub, and their hosts and workers
 //   - copies.go, copies_hub.go, deployed.go, probe.go: copies of a server, and built files
+//   - platform.go: what they say on a Mac, or for another architecture
 //   - trial.go: the flags of run that test copies behind one address
 //
 // Every other file has the setting that it is named for.

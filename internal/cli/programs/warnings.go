@@ -174,6 +174,7 @@ func packageFolders(ctx context.Context, args goArgs, targets []string) (folders
 		const format = `{{if eq .Name "main"}}{{.Dir}}{{end}}`
 		list := exec.CommandContext(ctx, "go", slices.Concat([]string{"list", "-e", "-find", "-f", format}, args.flags, []string{"--"}, patterns)...)
 		list.Dir = args.dir
+		list.Env = append(list.Environ(), "GOOS=linux")
 		output, _ := list.Output()
 		folders = append(folders, strings.FieldsFunc(string(output), func(r rune) bool { return r == '\n' })...)
 	}

@@ -158,6 +158,7 @@ func (b *Builder) prepare(ctx context.Context, kind Kind) error {
 
 // Executable builds one program, given as for `go run`. The file exists until Close.
 func (b *Builder) Executable(ctx context.Context, kind Kind, targets []string) (string, error) {
+	b.toolchain.WarnOfCgo(ctx, b.config.Stderr, b.config.Flags, targets)
 	if err := b.prepare(ctx, kind); err != nil {
 		return "", err
 	}
@@ -244,3 +245,6 @@ func (b *Builder) resolve(path string) string {
 
 // Target returns the release of Go that builds, and the architecture that it builds for.
 func (b *Builder) Target() (goVersion, arch string) { return b.toolchain.Version, b.toolchain.Arch }
+
+// Toolchain returns the Go that builds.
+func (b *Builder) Toolchain() *toolchain.Toolchain { return b.toolchain }

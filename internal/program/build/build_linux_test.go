@@ -3,7 +3,6 @@ package build
 import (
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -82,8 +81,8 @@ func TestMakeWorkDir_RemovesAbandoned(t *testing.T) {
 }
 
 func TestCheckReplaceable(t *testing.T) {
-	dir := t.TempDir()
-	for path, want := range map[string]bool{filepath.Join(dir, "new"): true, os.Args[0]: true, dir: false, "build.go": false, os.DevNull: false} {
+	dir := writeFiles(t, map[string]string{"macho": "\xcf\xfa\xed\xfe\x0c\x00\x00\x01"})
+	for path, want := range map[string]bool{dir + "/new": true, dir + "/macho": true, os.Args[0]: true, dir: false, "build.go": false, os.DevNull: false} {
 		if err := checkReplaceable(path); (err == nil) != want {
 			t.Errorf("%s: got %v", path, err)
 		}

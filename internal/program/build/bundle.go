@@ -23,6 +23,8 @@ import (
 // Agent. The output is a file or a directory, as for `go build -o`; empty means a
 // file in the working directory with the program's name.
 func (b *Builder) Bundle(ctx context.Context, targets []string, output string, config bundle.Config) error {
+	b.toolchain.WarnOfCgo(ctx, b.config.Stderr, b.config.Flags, targets)
+
 	weaver := b
 	if config.Copies != nil {
 		var err error

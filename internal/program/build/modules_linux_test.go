@@ -36,7 +36,11 @@ func publishModules(t *testing.T) {
 		files[path+"/@v/v1.2.0.zip"], files[path+"/@v/v1.2.0.mod"] = zipped.String(), "module example.com/store\n"
 		files[path+"/@v/v1.2.0.info"] = `{"Version": "v1.2.0"}`
 	}
+	useProxy(t, files)
+}
 
+// useProxy gives the go command an empty module cache, and a proxy that has only these files.
+func useProxy(t *testing.T, files map[string]string) {
 	t.Setenv("GOPROXY", "file://"+writeFiles(t, files))
 	t.Setenv("GOSUMDB", "off")
 	t.Setenv("GOMODCACHE", t.TempDir())

@@ -53,6 +53,27 @@ func TestPrepare_RefusesOldReleasesAndOtherSystems(t *testing.T) {
 	}
 }
 
+// The usual file system of a Mac takes two such names for one file.
+func TestWovenFiles_DifferInMoreThanCase(t *testing.T) {
+	tools := find(t)
+	all, err := tools.WovenFiles()
+	must(t, err)
+
+	spellings := map[string]string{}
+	add := func(name string) {
+		if other := spellings[strings.ToLower(name)]; other != "" && other != name {
+			t.Errorf("%s and %s", name, other)
+		}
+		spellings[strings.ToLower(name)] = name
+	}
+	for name := range all {
+		add(name)
+		for _, neighbour := range glob(filepath.Join(tools.Root, "src", filepath.Dir(name)), "*") {
+			add(filepath.Join(filepath.Dir(name), filepath.Base(neighbour)))
+		}
+	}
+}
+
 func TestWoven_RefusesPlugins(t *testing.T) {
 	tools := find(t)
 	must(t, tools.Prepare(t.Context(), t.Output()))
