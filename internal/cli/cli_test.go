@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// The command starts itself again, and a host starts it under the name of its hash.
-	if len(os.Args) > 1 && slices.Contains([]string{"demo-worker", "program-test", "program-guest", "version"}, os.Args[1]) {
+	if len(os.Args) > 1 && slices.Contains([]string{"demo-worker", "program-test", "program-guest", "program-clerk", "program-keeper", "version"}, os.Args[1]) {
 		os.Exit(int(Main(os.Args[1:])))
 	}
 	testkit.SetParallel(6)

@@ -27,7 +27,7 @@ Exit codes:
   2  wrong usage
   3  never ran: nothing was done
   4  unknown: it may have run
-  5  the gateway cannot be reached
+  5  the gateway, or the host of a job, cannot be reached
 
 Results are written to standard output, everything else to standard error. Colours are for terminals only; NO_COLOR=1 turns them off, CLICOLOR_FORCE=1 turns them on in pipes, too.`,
 	},
@@ -42,7 +42,9 @@ Flags take one dash or two and come before the package. Go's build flags are pas
 
 If a member is lost, its goroutines go on in other processes; SIGTERM makes it hand them over and exit. Find the members with "pgrep -af distgear-member". The checkpoints for this pause while they cost more than a tenth of a member's time, unless -survive is always. A goroutine that has just used a socket or a child process ends the program with its member, unless -repeat lists it, in the form of -home.
 
--hosts runs a member on each machine of a list, through your own ssh, which must work without asking anything. Nothing is installed there, and no port is opened: the program is sent once for each build, and kept in a cache folder. An entry is [USER@]HOST[:PORT].
+-hosts runs a member on each machine of a list, through your own ssh, which must work without asking anything. Nothing is installed there, and no port is opened: the program is sent once for each build, and kept in a cache folder. An entry is [USER@]HOST[:PORT]. A host that is lost is dialled again.
+
+-at runs home on another machine, as a job that goes on when this command ends, also by Ctrl-C. Paths mean that machine's files, and it dials the hosts itself. The job gets only the variables of -env, and the files of -send. -detach returns as soon as the job runs, and prints its name for "distgear attach" and "distgear jobs".
 
 -workers sends the program to that many machines on which "distgear worker" runs, and begins when they are there. It needs -hub, and the cluster's token or the right upload.
 
@@ -62,6 +64,7 @@ What differs from Go, with the message of each refusal and its remedy: https://g
   distgear run -copies 3 . '127.0.0.1:808{copy}'
   distgear run -copies 3 -faults stop,kill,restart -test 'go test ./e2e' . 127.0.0.1:8080
   distgear run -hosts a,b,c ./cmd/render
+  distgear run -at a -hosts b,c -send scenes -detach ./cmd/render scenes
   distgear run -hub nats://h1.example:4222 -workers 8 -direct ./cmd/render`,
 	},
 	"build": {
@@ -106,6 +109,45 @@ All processes of a program run need the same build. Do not strip or compress the
 		example: `  distgear build -o render ./cmd/render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_ROLE=member ./render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_MEMBERS=1 ./render -size 2000`,
+	},
+	"attach": {
+		short: "Show a job's output, follow it, and return its exit code",
+		long: `Shows what a job has written so far, and follows it to its end. A terminal also gets the progress. JOB is HOST/NAME, as "distgear run -at" has printed it, or NAME for a job on this machine.
+
+The exit code is the program's, also long after its end. It is 4 if the job is lost, or if this command ends before the job does. Ctrl-C ends only this command. If the connection breaks, the command dials again, and goes on where it was.`,
+		example: `  distgear attach a/render
+  distgear attach a/render >result.txt`,
+	},
+	"jobs": {
+		short: "List the jobs that run or have run on your hosts",
+		long:  `Lists your jobs from "distgear run -at" and "distgear run -detach". It asks their hosts through your ssh, and needs no hub. A job is starting, running, waiting for room on its disk, done, failed, stopped or lost. It stays until you remove it.`,
+		example: `  distgear jobs
+  distgear jobs --at a,b`,
+	},
+	"jobs show": {
+		short:   "Show a job's state, folder, progress and absent hosts",
+		example: `  distgear jobs show a/render`,
+	},
+	"jobs add": {
+		short:   "Give a running job more hosts",
+		long:    `Has the job's home dial more hosts, which are written as for "distgear run -hosts". The command returns when they have joined, and names those that cannot. A host that the job has already gets no second member, but is dialled at once if it is absent.`,
+		example: `  distgear jobs add a/render d,e`,
+	},
+	"jobs fetch": {
+		short: "Copy a job's results to this machine",
+		long:  `Copies files and folders from the job's working folder. Without PATHS, it copies all that the job has made or changed. A newer file on this machine is not replaced, and makes the exit code 1. If the job is not done, the files are copied as they are, and the exit code is 4.`,
+		example: `  distgear jobs fetch a/render
+  distgear jobs fetch a/render frames --to ~/Movies`,
+	},
+	"jobs stop": {
+		short:   "End a job",
+		long:    `Sends the job's program SIGTERM, kills it if it stays, and returns when it has ended. The job's output and files are kept.`,
+		example: `  distgear jobs stop a/render`,
+	},
+	"jobs remove": {
+		short:   "Delete a job that has ended, with its output and files",
+		long:    `Deletes the job's folder on its host, and so frees its name. A working folder that was given with -dir stays.`,
+		example: `  distgear jobs remove a/render a/render-2`,
 	},
 	"worker": {
 		short: "Lend this machine to the programs that others run",
@@ -572,7 +614,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Programs", "run build test init check programs state worker"},
+	{"Programs", "run build test init check attach jobs programs state worker"},
 	{"Cluster", "hub console nodes doctor ready backup restore"},
 	{"Events", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},

@@ -30,6 +30,7 @@ var labHosts = []struct{ name, setUp string }{
 	{"a", "true"}, {"b", "true"}, {"c", "true"},
 	{"bare", "mount -t tmpfs none $LAB/loaders"},
 	{"full", "mount -t tmpfs -o size=1m none $DISTGEAR_CACHE"},
+	{"small", "mount -t tmpfs -o size=80m none $DISTGEAR_CACHE"},
 	{"noexec", "mount -t tmpfs -o noexec none $DISTGEAR_CACHE"},
 	{"arm", "printf '#!/bin/sh\\necho Linux riscv64\\n' >$DISTGEAR_CACHE/uname && chmod +x $DISTGEAR_CACHE/uname && mount --bind $DISTGEAR_CACHE/uname $(command -v uname)"},
 }
@@ -41,20 +42,22 @@ func newLab(t *testing.T) *lab {
 		printf '#!/bin/sh\nexec %s -F %s/config "$@"\n' $(command -v ssh) $LAB >$LAB/bin/ssh && chmod +x $LAB/bin/ssh
 		echo "* $(cat $LAB/host.pub)" >$LAB/known; mkdir -p /run/sshd $LAB/loaders`)
 	l.addNamespace("home")
+	l.sh("ip netns exec ${NS}home sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'; cp $LAB/user.pub $LAB/public.pub")
 
-	config := "Host down\n HostName 127.0.0.1\nHost stranger\n HostName 10.77.0.2\n IdentityFile " + l.dir + "/stranger\n"
+	config := "Host down\n HostName 127.0.0.1\nHost stranger\n HostName 10.77.0.2\n IdentityFile " + l.dir + "/stranger\n" +
+		"Host nowhere\n HostName 127.0.0.1\n Port 1\n" +
+		"Host forwarding\n HostName 10.77.0.2\n ForwardAgent yes\n IdentityFile " + l.dir + "/user\n" +
+		"Host byagent\n HostName 10.77.1.2\n IdentityFile " + l.dir + "/public.pub\n"
 	for i, host := range labHosts {
 		l.addNamespace(host.name)
 		l.sh(fmt.Sprintf(`ip -n ${NS}home link add to-%[1]s type veth peer name eth0 netns ${NS}%[1]s
 			ip -n ${NS}home addr add 10.77.%[2]d.1/24 dev to-%[1]s; ip -n ${NS}home link set to-%[1]s up
 			ip -n ${NS}%[1]s addr add 10.77.%[2]d.2/24 dev eth0; ip -n ${NS}%[1]s link set eth0 up
+			ip -n ${NS}%[1]s route add default via 10.77.%[2]d.1
 			mkdir -p $LAB/hosts/%[1]s`, host.name, i))
 		config += fmt.Sprintf("Host %s\n HostName 10.77.%d.2\n IdentityFile %s/user\n", host.name, i, l.dir)
 
-		sshd := startBackground(t, []string{"DISTGEAR_CACHE=" + l.cache(host.name), "LAB=" + l.dir}, "ip", "netns", "exec", l.prefix+host.name, "unshare", "--uts", "sh", "-ec",
-			host.setUp+`; hostname machine-`+host.name+`; exec /usr/sbin/sshd -D -e -f /dev/null -h $LAB/host -o PidFile=none -o StrictModes=no \
-				-o AuthorizedKeysFile=$LAB/user.pub -o SetEnv="DISTGEAR_CACHE=$DISTGEAR_CACHE HOME=$DISTGEAR_CACHE"`)
-		sshd.await("Server listening")
+		l.boot(host.name, host.setUp)
 	}
 
 	config += "Host *\n IdentitiesOnly yes\n UserKnownHostsFile " + l.dir + "/known\n"
@@ -64,9 +67,32 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
+// boot starts the sshd of a host. The hosts reach each other with the same ssh as the command.
+func (l *lab) boot(host, setUp string) {
+	sshd := startBackground(l.t, []string{"DISTGEAR_CACHE=" + l.cache(host), "LAB=" + l.dir}, "ip", "netns", "exec", l.prefix+host, "unshare", "--uts", "sh", "-ec",
+		setUp+`; hostname machine-`+host+`; echo $$ >$LAB/boot$$; mount --bind $LAB/boot$$ /proc/sys/kernel/random/boot_id
+		exec /usr/sbin/sshd -D -e -f /dev/null -h $LAB/host -o PidFile=none -o StrictModes=no -o AuthorizedKeysFile=$LAB/user.pub \
+			$(/usr/sbin/sshd -T -f /dev/null -h $LAB/host | grep -q ^persourcepenalties && echo -o PerSourcePenalties=no) \
+			-o SetEnv="DISTGEAR_CACHE=$DISTGEAR_CACHE HOME=$DISTGEAR_CACHE PATH=$LAB/bin:/usr/bin:/bin"`)
+	sshd.await("Server listening")
+}
+
+// powerOff kills all processes of a host. They are stopped first, so that none sees another end.
+func (l *lab) powerOff(host string) {
+	l.sh(`while pids=$(ip netns pids ${NS}` + host + `); [ "$pids" ]; do kill -STOP $pids || true; kill -KILL $pids || true; done`)
+}
+
+func (l *lab) restart(host string) {
+	l.powerOff(host)
+	l.boot(host, "true")
+}
+
 func (l *lab) addNamespace(name string) {
 	l.sh("ip netns add ${NS}" + name + "; ip -n ${NS}" + name + " link set lo up")
-	l.t.Cleanup(func() { l.sh("ip netns delete ${NS}" + name) })
+	l.t.Cleanup(func() {
+		l.powerOff(name)
+		l.sh("ip netns delete ${NS}" + name)
+	})
 }
 
 func (l *lab) sh(script string) {
@@ -83,7 +109,7 @@ func (l *lab) cache(host string) string { return filepath.Join(l.dir, "hosts", h
 // start runs a command line on home's machine. Its process is the command's own.
 func (l *lab) start(t *testing.T, line string) *background {
 	t.Helper()
-	return startBackground(t, []string{"PATH=" + l.dir + "/bin:" + os.Getenv("PATH")}, "ip", "netns", "exec", l.prefix+"home", "sh", "-c", "exec env "+line)
+	return startBackground(t, []string{"PATH=" + l.dir + "/bin:" + os.Getenv("PATH"), "XDG_STATE_HOME=" + l.dir}, "ip", "netns", "exec", l.prefix+"home", "sh", "-c", "exec env "+line)
 }
 
 func (l *lab) awaitNoProcess(t *testing.T) {
@@ -186,8 +212,12 @@ func TestSSHD_Hosts(t *testing.T) {
 				_ = syscall.Kill(pid, signal)
 			}
 		}
-		l.awaitNoProcess(t)
 		run.await("process 2 (a on machine-a) was lost; the program goes on")
+		run.await("host a is back")
+		run.await("host b: its member was asked to leave")
+		if left := processesFrom(l.cache("b")); len(left) > 0 {
+			t.Errorf("the host whose member has left has the processes %v", left)
+		}
 		if run.expect(0); strings.Count(run.String(), "was lost") != 1 {
 			t.Error("the member that has left counts as lost")
 		}

@@ -253,6 +253,8 @@ var policy = []importRule{
 		"internal/programhub/ship internal/programhub/status internal/transport/direct internal/woven/protocol hub internal/ledger"}, // the last two for tests
 	// Members on other machines, through ssh.
 	{path: "internal/program/sshconn", may: "internal/program/launch internal/programhub/ship"},
+	{path: "internal/program/filetree"},
+	{path: "internal/program/jobs", may: "internal/bytesize internal/program/filetree internal/program/progress internal/program/sshconn internal/programhub/ship"},
 	{path: "internal/program/sshhosts", may: "internal/bytesize internal/program/launch internal/program/sshconn internal/programhub/ship"},
 	// Calls both go commands, and joins their outputs.
 	{path: "internal/program/build", may: "internal/settings internal/program/roots internal/program/bundle internal/programhub/ship internal/program/toolchain internal/woven"},
@@ -264,7 +266,7 @@ var policy = []importRule{
 	// Builds, checks and runs programs.
 	{path: "internal/cli/programs", may: ". internal/cli/command internal/cli/show internal/address internal/bytesize internal/durations internal/settings internal/woven/protocol " +
 		"internal/transport/direct internal/program/bypass internal/program/rawsocket internal/program/build internal/program/bundle internal/program/check internal/program/guard internal/program/launch internal/program/progress internal/program/relay internal/program/roots " +
-		"internal/program/sshconn internal/program/sshhosts internal/program/toolchain internal/program/trial internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
+		"internal/program/filetree internal/program/jobs internal/program/sshconn internal/program/sshhosts internal/program/toolchain internal/program/trial internal/program/worker internal/programhub/pool internal/programhub/ship internal/programhub/status " + cobra + " " + screen},
 	// A client of the gateway, which also starts hubs and backs them up.
 	{path: "internal/cli", may: "internal/fault internal/seal internal/moments . blackboard cluster executor gateway hub lifecycle record schedule shared space internal/cli/command internal/cli/demo internal/cli/programs internal/cli/show " +
 		"internal/address internal/bytesize internal/certs internal/durations internal/program/progress internal/program/relay internal/programhub/pool internal/programhub/status internal/rights internal/schedules internal/settings internal/userjson " + cobra + " " + screen},

@@ -31,6 +31,10 @@ type programCall struct {
 	explain, verify, race bool
 	settings              settings.Settings
 	memory                int64 // settings.Memory, in bytes
+
+	// prepare, unless nil, is called before there is a builder, and may set arch. end is called when the command ends.
+	prepare func(*cobra.Command) (end func(), err error)
+	arch    string // as in build.Config
 }
 
 func (p *programCall) modes() (modes []string) {
@@ -101,7 +105,15 @@ func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *bu
 				return err
 			}
 
-			builder, err := build.New(c.Context(), build.Config{Dir: p.dir, Flags: p.flags, Stdout: a.Out, Stderr: a.Errs})
+			if p.prepare != nil {
+				end, err := p.prepare(c)
+				if err != nil {
+					return programError(c.Context(), err)
+				}
+				defer end()
+			}
+
+			builder, err := build.New(c.Context(), build.Config{Dir: p.dir, Flags: p.flags, Arch: p.arch, Stdout: a.Out, Stderr: a.Errs})
 			if err == nil {
 				defer builder.Close()
 				err = do(c, builder)

@@ -312,7 +312,12 @@ func (a *app) launchAtHub(ctx context.Context, h *remoteHub, m *machines, progra
 
 	options.Env = withoutHub(append(os.Environ(), options.Env...))
 	options.Hub, options.Members, options.ProcessName = h, h.members, h.config.ProcessName
-	options.Started = h.recordStart
+	started := options.Started
+	options.Started = func(number int, p *os.Process) {
+		if h.recordStart(number, p); started != nil {
+			started(number, p)
+		}
+	}
 	options.Modes = append(slices.Clip(options.Modes), protocol.ModeUnused, protocol.ModeWatched)
 	h.errs, h.hasArgs, h.config.Notify = a.Errs, len(options.Args) > 0, h.notify
 	h.direct.newCoordinator = func() launch.InProcess {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/cli/command"
+	"github.com/distgear/distgear/internal/program/jobs"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/sshconn"
 	"github.com/distgear/distgear/internal/program/sshhosts"
@@ -27,13 +28,26 @@ type hostFlags struct {
 	dir          string
 	allowMissing bool
 	grace        time.Duration // from the settings
+	job          *jobs.Work    // nil unless this process is the keeper of a job
+}
+
+func (f hostFlags) parse() (hosts []string, err error) {
+	for _, list := range f.list {
+		more, err := sshconn.ParseHosts(list)
+		if err != nil {
+			return nil, command.Errorf(command.Usage, "-hosts: %w", err)
+		}
+		hosts = append(hosts, more...)
+	}
+	return hosts, nil
 }
 
 // machines brings the members that a run asks for: those on hosts, and standing workers.
 type machines struct {
 	progress *ship.Progress
 	remote   *remoteHub       // nil without a hub
-	hosts    *sshhosts.Hosts  // nil without -hosts
+	hosts    *sshhosts.Hosts  // nil without -hosts, unless the run is a job, which may get some later
+	job      *jobs.Work       // as in hostFlags
 	uploader *worker.Uploader // nil without -workers
 
 	stdout, stderr launch.CopiedOutput // of the members on hosts
@@ -42,15 +56,37 @@ type machines struct {
 	offering sync.WaitGroup
 }
 
+// launchOnMachines is launchProgram for a run with hosts or a real hub. It calls build for the executable while it connects.
+func (a *app) launchOnMachines(ctx context.Context, hosts hostFlags, remote *remoteHub, options launch.Options, build func() (string, error)) (result error) {
+	hosts.grace = options.Grace
+	m, err := a.callMachines(ctx, hosts, remote)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if m.close(); result == nil {
+			result = m.outputError()
+		}
+	}()
+
+	if options.Binary, err = build(); err != nil {
+		return err
+	}
+	if remote == nil {
+		return a.launchOnHosts(ctx, m, options)
+	}
+	return a.launchAtHub(ctx, remote, m, filepath.Base(options.Binary), options)
+}
+
+func (a *app) newTransferProgress() *ship.Progress {
+	return &ship.Progress{To: a.Errs, Terminal: command.IsTerminal(a.Errs) && !command.IsDumbTerminal()}
+}
+
 // callMachines begins to connect, so that this overlaps with the build. The caller must call close.
 func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteHub) (m *machines, err error) {
-	var hosts []string
-	for _, list := range flags.list {
-		more, err := sshconn.ParseHosts(list)
-		if err != nil {
-			return nil, command.Errorf(command.Usage, "-hosts: %w", err)
-		}
-		hosts = append(hosts, more...)
+	hosts, err := flags.parse()
+	if err != nil {
+		return nil, err
 	}
 
 	if _, isFile := a.Errs.(*os.File); !isFile { // the hosts and the workers are reported on while the program writes
@@ -59,7 +95,7 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 	if _, isFile := a.Out.(*os.File); !isFile {
 		a.Out = &syncWriter{to: a.Out}
 	}
-	m = &machines{progress: &ship.Progress{To: a.Errs, Terminal: command.IsTerminal(a.Errs) && !command.IsDumbTerminal()}, remote: remote, withdraw: func() {}}
+	m = &machines{progress: a.newTransferProgress(), job: flags.job, remote: remote, withdraw: func() {}}
 	m.stdout.To, m.stderr.To = a.Out, a.Errs
 
 	if remote != nil && remote.workers > 0 {
@@ -69,10 +105,14 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 			return nil, command.Errorf(command.NeverRan, "%w", err)
 		}
 	}
-	if len(hosts) > 0 {
+	var sshOptions []string
+	if m.job != nil {
+		sshOptions = m.job.SSHOptions
+	}
+	if len(hosts) > 0 || m.job != nil {
 		m.hosts = sshhosts.Connect(ctx, sshhosts.Config{
 			Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Grace: flags.grace, Progress: m.progress,
-			Stdout: &m.stdout, Stderr: &m.stderr,
+			Stdout: &m.stdout, Stderr: &m.stderr, SSHOptions: sshOptions,
 		})
 	}
 	return m, nil
@@ -105,15 +145,12 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 	if m.hosts == nil && m.uploader == nil {
 		return nil
 	}
-	program, err := ship.ReadProgram(options.Binary)
+	program, err := readProgram(options.Binary)
 	if err != nil {
 		return err
 	}
 	if m.remote != nil {
 		m.remote.programHash = program.Hash
-	}
-	if history, err := cacheFolder(ship.HistoryFolder); err == nil { // without one, each build is sent whole
-		program.KeepIn(history)
 	}
 
 	var ready int
@@ -124,6 +161,12 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 			return err
 		}
 	}
+	if m.job != nil {
+		if err := m.job.Ready(m.hosts); err != nil {
+			return err
+		}
+	}
+
 	options.Members += ready
 	if m.uploader != nil {
 		options.Members += m.remote.workers

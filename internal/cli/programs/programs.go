@@ -1,5 +1,5 @@
-// Package programs implements the commands for unchanged programs: run, build, test, init, check
-// and worker, and the hidden commands by which these start themselves again.
+// Package programs implements the commands for unchanged programs: run, build, test, init, check,
+// attach, jobs and worker, and the hidden commands by which these start themselves again.
 //
 //	root.AddCommand(programs.Commands(env)...)
 //
@@ -14,6 +14,7 @@
 //   - hub.go, direct.go, machines.go, slurm.go: runs at a hub, and their hosts and workers
 //   - copies.go, copies_hub.go, deployed.go, probe.go: copies of a server, and built files
 //   - platform.go: what they say on a Mac, or for another architecture
+//   - job_*.go, jobs*.go: runs that outlive the command; the commands attach and jobs
 //   - trial.go: the flags of run that test copies behind one address
 //
 // Every other file has the setting that it is named for.
@@ -40,7 +41,7 @@ type app struct {
 func Commands(env *command.Env) []*cobra.Command {
 	a := &app{Env: env}
 	return []*cobra.Command{
-		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.initCmd(), a.checkCmd(), a.workerCmd(),
-		a.testBinaryCmd(), a.agentCmd(), a.guardCmd(), a.memberCmd(), a.guestCmd(),
+		a.runProgramCmd(), a.buildProgramCmd(), a.testProgramCmd(), a.initCmd(), a.checkCmd(), a.workerCmd(), a.attachCmd(), a.jobsCmd(),
+		a.testBinaryCmd(), a.agentCmd(), a.guardCmd(), a.memberCmd(), a.guestCmd(), a.clerkCmd(), a.keeperCmd(),
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -20,20 +19,25 @@ func (a *app) runProgramCmd() *cobra.Command {
 	var p programCall
 	var run hubRun
 	var hosts hostFlags
+	var job jobStart
+	p.prepare = func(c *cobra.Command) (end func(), err error) {
+		return job.close, a.prepareJob(c, &p, &job, run, hosts)
+	}
 	c := a.programCmd("run [flags] PACKAGE|FILES [ARGUMENTS]", &p, func(c *cobra.Command, builder *build.Builder) error {
-		return a.runProgram(c, builder, &p, run, hosts)
+		return a.runProgram(c, builder, &p, &job, run, hosts)
 	})
 
 	f := c.Flags()
-	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on this machine; 1 with -hosts or -workers")
+	f.IntVarP(&p.processes, "processes", "n", defaultProcesses, "`number` of processes on home's machine; 1 with -at, -hosts or -workers")
 	f.IntVar(&p.copies, "copies", 1, "`number` of copies of a program with roots in distgear.yaml; "+launch.CopyNumber+" in its arguments is the number of each")
 	p.trial.addTo(c)
+	job.addTo(c)
 	f.StringArrayVar(&hosts.list, "hosts", nil, "`machines` that each run a member, through your ssh")
 	f.BoolVar(&hosts.allowMissing, "allow-missing", false, "with -hosts: begin without the hosts that cannot take part")
-	f.StringVar(&hosts.dir, "host-dir", "", "with -hosts: `folder` on the hosts in which programs are kept and executed (default ~/.cache/distgear/programs)")
+	f.StringVar(&hosts.dir, "host-dir", "", "with -hosts or -at: `folder` on the hosts in which programs are kept and executed (default ~/.cache/distgear/programs)")
 	f.StringVar(&p.settings.Hub, "hub", "", "`URLs` of a hub, so that other machines can join (default $DISTGEAR_HUB, or no hub)")
 	f.StringVar(&p.settings.Cluster, "cluster", "", "with a hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	f.StringVar(&run.name, "name", "", "with a hub: `name` of the program run, or of the state of copies (default $DISTGEAR_RUN or $DISTGEAR_STATE, or the program's name)")
+	f.StringVar(&run.name, "name", "", "`name` of the job; with a hub also of the program run, or of the state of copies (default $DISTGEAR_RUN or $DISTGEAR_STATE, or the program's name)")
 	f.StringVar(&run.role, "role", "", "with a hub: the `role` home, member or auto (default $DISTGEAR_ROLE or home)")
 	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
 	f.StringVar(&run.workers, "workers", "", "with a hub: `number` of standing workers to send the program to, and to wait for (default $DISTGEAR_WORKERS or 0)")
@@ -43,7 +47,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 	return c
 }
 
-func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, hosts hostFlags) (result error) {
+func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, job *jobStart, run hubRun, hosts hostFlags) error {
 	ctx := c.Context()
 	targets, args := splitProgram(p.rest)
 	if len(targets) == 0 || targets[0] == "" {
@@ -61,6 +65,9 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 
 	a.warnOfSettings(ctx, p.goArgs, targets)
 	a.warnOfIdleState(&p.settings)
+	if isJob(c) {
+		return a.runJob(c, builder, job, targets, options)
+	}
 	if p.hasCopies() || c.Flags().Changed("copies") {
 		return a.runCopies(c, builder, p, run, targets, options)
 	}
@@ -73,24 +80,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		if !c.Flags().Changed("processes") && (len(hosts.list) > 0 || remote.workers > 0) {
 			options.Processes = 1
 		}
-		hosts.grace = options.Grace
-		m, err := a.callMachines(ctx, hosts, remote)
-		if err != nil {
-			return err
-		}
-		defer func() {
-			if m.close(); result == nil {
-				result = m.outputError()
-			}
-		}()
-
-		if options.Binary, err = builder.Executable(ctx, build.Woven, targets); err != nil {
-			return err
-		}
-		if remote == nil {
-			return a.launchOnHosts(ctx, m, options)
-		}
-		return a.launchAtHub(ctx, remote, m, filepath.Base(options.Binary), options)
+		return a.launchOnMachines(ctx, hosts, remote, options, func() (string, error) { return builder.Executable(ctx, build.Woven, targets) })
 	}
 
 	if p.processes > 1 && !builder.StartsGoroutines(ctx, targets) {
@@ -112,7 +102,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 // chooseHub returns the real hub of a run, or nil. It refuses the flags that do not fit the choice.
 func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, hosts hostFlags) (*remoteHub, error) {
 	for _, name := range []string{"allow-missing", "host-dir"} {
-		if c.Flags().Changed(name) && len(hosts.list) == 0 {
+		if c.Flags().Changed(name) && len(hosts.list) == 0 && (name != "host-dir" || !isJob(c)) {
 			return nil, usageErrorf(c, "-%s needs -hosts", name)
 		}
 	}
@@ -148,7 +138,7 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 // refuseFlagsOfHub refuses the flags that mean nothing without a hub.
 func refuseFlagsOfHub(c *cobra.Command) error {
 	for _, name := range []string{"cluster", "name", "role", "members", "workers", "durable", "direct"} {
-		if c.Flags().Changed(name) {
+		if c.Flags().Changed(name) && (name != "name" || !isJob(c)) {
 			return usageErrorf(c, "-%s needs a hub: start one with `distgear hub`, and give its address with -hub", name)
 		}
 	}

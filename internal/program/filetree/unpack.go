@@ -1,0 +1,101 @@
+package filetree
+
+import (
+	"archive/tar"
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// ErrNewer is the error of Unpack if it has kept files that are newer than those in the stream. It has copied all others.
+var ErrNewer = errors.New("a newer file is not replaced")
+
+// Copied counts the files that Unpack has written.
+type Copied struct{ Files, Bytes int64 }
+
+// Unpack writes the files of a stream into dir, which it makes if necessary. If paths are given, the stream may
+// have only what List finds under them.
+func Unpack(r io.Reader, dir string, paths []string) (copied Copied, err error) {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return copied, err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return copied, err
+	}
+	defer root.Close() //nolint:errcheck // it buffers nothing
+
+	wanted := map[string]bool{".": len(paths) == 0}
+	for _, path := range paths {
+		wanted[NameOf(path)] = true
+	}
+
+	var newer []string
+	for archive := tar.NewReader(r); ; {
+		header, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			return copied, describeNewer(newer)
+		} else if err != nil {
+			return copied, err
+		}
+
+		name := filepath.Clean(filepath.FromSlash(header.Name))
+		if !isWanted(name, wanted) {
+			return copied, fmt.Errorf("the other machine has sent %q, which was not asked for", name)
+		}
+
+		switch present, statErr := root.Stat(name); {
+		case header.Typeflag == tar.TypeDir:
+			err = root.MkdirAll(name, header.FileInfo().Mode().Perm()|0o700)
+		case statErr == nil && present.ModTime().After(header.ModTime):
+			newer = append(newer, filepath.Join(dir, name))
+		default:
+			err = replaceFile(root, name, header, archive)
+			copied.Files, copied.Bytes = copied.Files+1, copied.Bytes+header.Size
+		}
+		if ofDisk, ok := errors.AsType[*fs.PathError](err); ok { // it names the partial file
+			return copied, fmt.Errorf("cannot write %s: %w", filepath.Join(dir, name), ofDisk.Err)
+		} else if err != nil {
+			return copied, err
+		}
+	}
+}
+
+func isWanted(name string, wanted map[string]bool) bool {
+	return filepath.IsLocal(name) && (wanted[name] || name != "." && isWanted(filepath.Dir(name), wanted))
+}
+
+func describeNewer(paths []string) error {
+	switch len(paths) {
+	case 0:
+		return nil
+	case 1:
+		return fmt.Errorf("%w: %s", ErrNewer, paths[0])
+	}
+	return fmt.Errorf("%w: %s and %d more", ErrNewer, paths[0], len(paths)-1)
+}
+
+// replaceFile gives the content its name only when all of it has arrived.
+func replaceFile(root *os.Root, name string, header *tar.Header, content io.Reader) error {
+	if err := root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
+		return err
+	}
+	partial := filepath.Join(filepath.Dir(name), ".distgear-partial-"+rand.Text())
+	file, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, header.FileInfo().Mode().Perm())
+	if err != nil {
+		return err
+	}
+	defer root.Remove(partial) //nolint:errcheck // it is gone unless a step has failed
+
+	_, err = io.Copy(struct{ io.Writer }{file}, content) // the file's ReadFrom would call a broken link a failed write
+	if err := cmp.Or(err, file.Close(), root.Chtimes(partial, time.Time{}, header.ModTime)); err != nil {
+		return err
+	}
+	return root.Rename(partial, name)
+}
