@@ -92,7 +92,7 @@ func Describe(p status.Pool) string {
 	return text + ", " + formatCount(p.Left) + " left, about " + formatSeconds(float64(p.Left)/p.Rate)
 }
 
-// poolLine gives up the name and then the bar, if the figures would not fit otherwise.
+// poolLine gives up the name, then the bar, and then the last figures until the line fits.
 func poolLine(p status.Pool, width int) string {
 	bar, figures := "", Describe(p)
 	if p.Final && p.Done > 0 {
@@ -107,6 +107,9 @@ func poolLine(p status.Pool, width int) string {
 		if columns(head+figures) <= width {
 			return head + figures
 		}
+	}
+	for columns(p.Place+"  "+figures) > width && strings.Contains(figures, ", ") {
+		figures = figures[:strings.LastIndex(figures, ", ")]
 	}
 	return p.Place + "  " + figures
 }

@@ -37,8 +37,8 @@ type terminal interface {
 	look() (window size, isFree bool)
 
 	// guard sees to it that releaseAnywhere is written if this process is suspended or killed before dismiss is
-	// called. After a suspension, released is closed.
-	guard() (released <-chan struct{}, dismiss func(), err error)
+	// called. wasReleased reports whether a suspension has caused that.
+	guard() (wasReleased func() bool, dismiss func(), err error)
 }
 
 type size struct{ rows, columns int }
@@ -56,13 +56,13 @@ type Screen struct {
 	closed   chan struct{}
 	looking  sync.WaitGroup
 
-	mu       sync.Mutex
-	latest   Snapshot
-	isClosed bool
-	height   int // of the reserved rows; the fields below are valid unless it is 0
-	window   size
-	released <-chan struct{}
-	dismiss  func()
+	mu          sync.Mutex
+	latest      Snapshot
+	isClosed    bool
+	height      int // of the reserved rows; the fields below are valid unless it is 0
+	window      size
+	wasReleased func() bool
+	dismiss     func()
 }
 
 // NewScreen returns a Screen that draws on w. It does nothing if w is no terminal, if TERM is dumb or empty, or if
@@ -157,7 +157,7 @@ func (s *Screen) draw() {
 	makeRoom := ""
 	if s.height == 0 {
 		var err error
-		if s.released, s.dismiss, err = s.terminal.guard(); err != nil {
+		if s.wasReleased, s.dismiss, err = s.terminal.guard(); err != nil {
 			return
 		}
 		s.height, s.window = len(lines), window
@@ -178,15 +178,6 @@ func (s *Screen) fillRows(lines []string) string {
 		}
 	}
 	return string(text)
-}
-
-func (s *Screen) wasReleased() bool {
-	select {
-	case <-s.released:
-		return true
-	default:
-		return false
-	}
 }
 
 // release gives back the reserved rows of a terminal that now has the size window.

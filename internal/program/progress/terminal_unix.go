@@ -44,8 +44,8 @@ func (d device) look() (window size, isFree bool) {
 
 // guard starts two shells. The one within this job gets Ctrl-Z, and the one outside survives "kill -9 %1". A handler
 // in this process would not do even for Ctrl-Z: it would race with the launcher's, which stops the process.
-func (d device) guard() (released <-chan struct{}, dismiss func(), err error) {
-	released, dismissInner, err := d.startGuard(false)
+func (d device) guard() (wasReleased func() bool, dismiss func(), err error) {
+	wasReleased, dismissInner, err := d.startGuard(false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,10 +54,10 @@ func (d device) guard() (released <-chan struct{}, dismiss func(), err error) {
 		dismissInner()
 		return nil, nil, err
 	}
-	return released, func() { dismissInner(); dismissOuter() }, nil
+	return wasReleased, func() { dismissInner(); dismissOuter() }, nil
 }
 
-func (d device) startGuard(inOwnGroup bool) (exited <-chan struct{}, dismiss func(), err error) {
+func (d device) startGuard(inOwnGroup bool) (hasExited func() bool, dismiss func(), err error) {
 	cmd := &exec.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", guardScript, "restore-terminal", releaseAnywhere}, Env: []string{},
 		Stderr: d.File, SysProcAttr: &syscall.SysProcAttr{Setpgid: inOwnGroup},
@@ -74,7 +74,11 @@ func (d device) startGuard(inOwnGroup bool) (exited <-chan struct{}, dismiss fun
 	}
 	_, _ = ready.Read(make([]byte, 1)) // after an error the shell has exited, which the caller learns
 
-	done := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(done) }()
-	return done, func() { _ = cmd.Process.Kill(); <-done }, nil
+	// A goroutine in Wait would learn of the exit too late, since it is suspended together with the caller.
+	hasExited = func() bool {
+		output := []unix.PollFd{{Fd: int32(ready.(*os.File).Fd()), Events: unix.POLLIN}}
+		n, _ := unix.Poll(output, 0)
+		return n > 0
+	}
+	return hasExited, func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }, nil
 }
