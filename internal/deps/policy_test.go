@@ -79,6 +79,7 @@ var policy = []importRule{
 	// Compiled into woven programs, below package sync.
 	{path: "internal/woven/pacer", pure: true},
 	{path: "internal/woven/placement", pure: true, may: "internal/woven/pacer"},
+	{path: "internal/woven/meter", pure: true, may: "internal/woven/protocol"},
 	{path: "internal/woven/keyfilter", pure: true},
 	{path: "internal/woven/masks"}, // stores parts of words, which takes unsafe
 	{path: "internal/woven/readahead", pure: true},

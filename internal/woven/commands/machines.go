@@ -64,5 +64,8 @@ func (m *Machines) Choose(kind string, ready []uint32) uint32 {
 	return best.process
 }
 
+// Running returns the number of commands on a machine.
+func (m *Machines) Running(process uint32) int { return m.find(process).running }
+
 // Count notes that a command begins on a machine, or with -1 that one has ended.
 func (m *Machines) Count(process uint32, commands int) { m.find(process).running += commands }

@@ -85,6 +85,9 @@ func (s *Site) HasTravelled() bool {
 // CanFillProcesses reports whether goroutines of the site wait, and can go to any process that has no work.
 func (s *Site) CanFillProcesses() bool { return len(s.waiting) > 0 && s.lacking == 0 }
 
+// Waiting returns the number of goroutines that wait to be placed.
+func (s *Site) Waiting() int { return len(s.waiting) }
+
 // Arrived returns the number of goroutines for which SkipsWatching was called.
 func (s *Site) Arrived() int { return s.arrived }
 

@@ -5,6 +5,7 @@ package protocol
 type Activity struct {
 	Statements []Statement // most work first
 	Locks      []Lock      // most moves first
+	Progress   Progress
 }
 
 // The limits of an Activity. What is beyond them has the least work or the fewest moves.
@@ -61,6 +62,8 @@ func (a *Activity) Append(b []byte) []byte {
 		w.Uint(l.Moves)
 		w.Uint(l.Waited)
 	}
+
+	a.Progress.encode(&w)
 	return w
 }
 
@@ -85,5 +88,6 @@ func ParseReport(body []byte) (u Usage, a Activity, ok bool) {
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
 		a.Locks = append(a.Locks, Lock{Name: r.Text(), Channel: r.Bool(), Moves: r.Uint(), Waited: r.Uint()})
 	}
+	a.Progress.decode(&r)
 	return u, a, !r.Failed
 }

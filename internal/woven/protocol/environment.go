@@ -31,7 +31,7 @@ const (
 	// program. A member counts once it is ready for goroutines, or has left.
 	EnvMembers = "DISTGEAR_WOVEN_MEMBERS"
 
-	// EnvModes lists modes, separated by commas: ModeExplain, ModeVerify, ModeRace, ModeUnused, ModeWatched.
+	// EnvModes lists modes, separated by commas: ModeExplain, ModeVerify, ModeRace, ModeUnused, ModeWatched, ModeProgress.
 	EnvModes = "DISTGEAR_WOVEN_MODES"
 
 	// EnvHome and EnvSpread list, separated by commas, the goroutines that stay where they are
@@ -59,7 +59,9 @@ const (
 	ModeUnused  = "unused"  // say at the end if no member has had any work, and why
 	ModeSteps   = "steps"   // for tests: commit only finished steps, as copies do
 	ModeWatched = "watched" // report an Activity, which costs a little for each goroutine and each wait
-	ModeNotices = "notices" // all hubs that may keep the run know the message Notice
+
+	ModeProgress = "progress" // report only the Progress of an Activity, which costs far less
+	ModeNotices  = "notices"  // all hubs that may keep the run know the message Notice
 )
 
 // Exit codes that are not the program's own.

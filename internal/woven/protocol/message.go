@@ -86,7 +86,7 @@ const (
 	// store.go. Answers are outside the one order, and Stuck does not count them.
 	Store
 
-	// Report carries home's Usage and, with ModeWatched, its Activity: about once a second while
+	// Report carries home's Usage and, with ModeWatched or ModeProgress, its Activity: about once a second while
 	// those change, and an Activity also at the program's end.
 	Report
 

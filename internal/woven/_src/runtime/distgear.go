@@ -120,6 +120,8 @@ type dgGoroutine struct {
 	work    dgWork
 	hold    dgCommitHold
 	locks   dgLockNotes
+
+	progress DGProgress
 }
 
 var (

@@ -20,6 +20,7 @@ func makechan(t *chantype, size int) *hchan {
 	c := makechanNative(t, size)
 	*dgTagAt(uintptr(unsafe.Pointer(c))) = dgTagFor(DGChannelType())
 	dgNoteMaker(c)
+	getg().dg.progress.MadeChannel = true
 	if DGOwnsShutdown && dgIsOfExchange(sys.GetCallerPC()) {
 		c.dgKind = dgOfExchange
 	}
@@ -159,6 +160,7 @@ func dgSelectShared(cases *scase, n, sends int, block bool) (chosen int, receive
 
 // dgSendBeforeReceive is a send after which the goroutine does nothing but receive from next.
 func dgSendBeforeReceive(c *hchan, ep unsafe.Pointer, next *hchan) {
+	getg().dg.progress.beforeReceive(next) // the checkpoint before the send may be the only one
 	if DGProcess < 2 || !c.dgIsShared() || !next.dgIsShared() {
 		chansend(c, ep, true, sys.GetCallerPC())
 		return
@@ -200,6 +202,7 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 }
 
 func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {
+	getg().dg.progress.beforeReceive(c)
 	if DGSteps {
 		dgBeforeChannels([]scase{{c: c}}, 0, block)
 	}
@@ -238,6 +241,12 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 		dgAfterChannels(c, received)
 	}
 	if received {
+		// A function for this would be too large to be inlined.
+		if p := &getg().dg.progress; p.source == c {
+			p.Holds = true
+		} else if p.Pool != nil && p.source == nil {
+			p.seekSource(c)
+		}
 		dgCountMeeting(unsafe.Pointer(c))
 	}
 	return selected, received
@@ -276,6 +285,9 @@ func chanlen(c *hchan) int {
 
 func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, block bool) (chosen int, received bool) {
 	cases := unsafe.Slice(cas0, nsends+nrecvs)
+	for i := nsends; i < len(cases) && getg().dg.progress.Holds; i++ {
+		getg().dg.progress.beforeReceive(cases[i].c)
+	}
 	if DGSteps {
 		dgBeforeChannels(cases, nsends, block)
 	}
@@ -302,6 +314,13 @@ func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, blo
 		dgAfterChannels(cases[chosen].c, received)
 	} else if DGSteps {
 		dgAfterChannels(nil, false)
+	}
+	if chosen >= nsends && received {
+		if p := &getg().dg.progress; p.source == cases[chosen].c {
+			p.Holds = true
+		} else if p.Pool != nil && p.source == nil {
+			p.seekSource(cases[chosen].c)
+		}
 	}
 	if chosen >= 0 {
 		dgCountMeeting(unsafe.Pointer(cases[chosen].c))

@@ -109,3 +109,20 @@ func DGWorkIn(time int64) int64 {
 	}
 	return time
 }
+
+// DGCPUOfProcess returns the CPU time of this process, and that of its children which have ended, in nanoseconds.
+func DGCPUOfProcess() (own, ofChildren int64) {
+	const self, children = 0, ^uintptr(0)
+	return dgUsedCPU(self), dgUsedCPU(children)
+}
+
+// dgUsedCPU returns 0 if the kernel refuses.
+func dgUsedCPU(who uintptr) int64 {
+	const sysGetrusage = 98*goarch.IsAmd64 + 165*goarch.IsArm64
+	var usage struct {
+		user, system timeval
+		_            [14]int64
+	}
+	linux.Syscall6(sysGetrusage, who, uintptr(noescape(unsafe.Pointer(&usage))), 0, 0, 0, 0)
+	return (usage.user.tv_sec+usage.system.tv_sec)*1e9 + (usage.user.tv_usec+usage.system.tv_usec)*1e3
+}

@@ -249,6 +249,7 @@ func dgInstallFrames(gp *g) {
 
 // DGVanish ends a goroutine that goes on elsewhere, without its deferred calls.
 func DGVanish() {
+	getg().dg.progress.leavePool(false)
 	getg()._defer = nil
 	goexit1()
 }

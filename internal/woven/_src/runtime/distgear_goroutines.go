@@ -107,6 +107,7 @@ func (t *DGTask) WaitsInProgram() bool {
 func dg_newproc(fn *funcval) {
 	pc := sys.GetCallerPC()
 	f := *(*func())(unsafe.Pointer(&fn))
+	getg().dg.progress.Starts = nil
 	dgEndStep()
 	if DGAwaitsJoin.Load() && dgCanBlock() {
 		DGCopies.AtGoStatement(pc)
@@ -115,7 +116,7 @@ func dg_newproc(fn *funcval) {
 		if !DGCheckpoints { // with those, each effect of a goroutine that is not tracked exposes all others
 			DGNoteEffect()
 		}
-		DGGo(f, pc)
+		dgGoInPool(f, pc, getg().dg.progress.Starts)
 	}
 }
 
@@ -133,11 +134,14 @@ func dgCallersCaller() uintptr {
 }
 
 // DGGo starts a goroutine in this process, as the go statement at pc would.
-func DGGo(f func(), pc uintptr) {
+func DGGo(f func(), pc uintptr) { dgGoInPool(f, pc, nil) }
+
+func dgGoInPool(f func(), pc uintptr, pool *DGPool) {
 	gp := getg()
 	systemstack(func() {
 		started := newproc1(*(**funcval)(unsafe.Pointer(&f)), gp, pc, false, waitReasonZero)
 		started.dg.origin = gp.dgOriginOfChild()
+		started.dg.progress.Pool = pool
 		if DGOwnsShutdown {
 			dgNoteStart(gp, started, pc)
 		}
@@ -174,6 +178,7 @@ func dgEndWorkOfGoroutine() {
 }
 
 func dgGoexit() {
+	getg().dg.progress.leavePool(true)
 	getg().dgKeepLockNotes()
 	dgEndWorkOfGoroutine()
 	if task := getg().dg.task; task != nil {

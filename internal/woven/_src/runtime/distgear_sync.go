@@ -164,6 +164,7 @@ type DGCounter int32
 func (c *DGCounter) Add(delta int32) (count int32) {
 	p := unsafe.Pointer(c)
 	atomic.Load8((*byte)(p)) // a bad address must panic before anything is held
+	getg().dg.progress.noteAddition(uintptr(p), delta)
 	if delta < 0 {
 		dgEndStep()
 	}
@@ -213,8 +214,11 @@ func (c *DGCounter) Wait() {
 		if getg().bubble != nil {
 			reason = waitReasonSynctestWaitGroupWait
 		}
+		getg().dg.progress.Awaits = uintptr(unsafe.Pointer(c))
 		dgSleep(unsafe.Pointer(c), dgSleeper{}, reason, positive)
+		getg().dg.progress.Awaits = 0
 	}
+	getg().dg.progress.Waits++
 	if DGIsShared(unsafe.Pointer(c)) {
 		DGUpper.Synchronised(listens)
 	}

@@ -16,8 +16,15 @@ type statementRow struct {
 }
 
 func currentActivity(now int64) *protocol.Activity {
-	activity.countAllWork()
-	return &protocol.Activity{Statements: busiestStatements(), Locks: busiestLocks()}
+	a := new(protocol.Activity)
+	if beginning.awaited <= 0 {
+		a.Progress = protocol.Progress{Pools: progress.report(now), Machines: loads.report(now)}
+	}
+	if settings.activity {
+		activity.countAllWork()
+		a.Statements, a.Locks = busiestStatements(), busiestLocks()
+	}
+	return a
 }
 
 func busiestStatements() (statements []protocol.Statement) {

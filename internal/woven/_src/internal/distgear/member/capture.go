@@ -140,7 +140,7 @@ func captureObjects(t *task, sharesAll bool, budget int64) (captured state, refu
 		c.files = nil
 		return captured, c.refusal
 	}
-	captured = state{site: t.site, labels: runtime.DGLabels(), frames: c.bytes, shared: c.shared}
+	captured = state{site: t.site, labels: runtime.DGLabels(), taking: ownTaking(), frames: c.bytes, shared: c.shared}
 	c.bytes, c.shared = nil, nil
 	return captured, ""
 }

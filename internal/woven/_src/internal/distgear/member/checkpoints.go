@@ -164,6 +164,8 @@ func recordCapture() bool {
 	}
 	recycle(f.last)
 	f.replaceRecord(captured)
+	countReturns()
+	f.releaseCounts()
 	f.prepaid = captured.costOfSending()
 	charge(f.prepaid)
 	f.drawn = min(credit.DrawOnReserve(capturing.cost()+f.prepaid, t.checkpoints), f.prepaid)

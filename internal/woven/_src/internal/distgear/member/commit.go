@@ -126,7 +126,9 @@ func commit() {
 	anywhere.review()
 	encodeDepartures()
 	encodeRecords()
-	activity.encodeShares(beginNote())
+	counts := beginNote()
+	activity.encodeShares(counts)
+	progress.encodeCounts(counts)
 	endNoteTo(&draft.channels, protocol.Home)
 
 	// Each pointer that is encoded may share further objects, and some of those call for another

@@ -29,6 +29,8 @@ type family struct {
 
 	isJoint atomic.Bool // one of its goroutines may depend on the open step of another: see joint_steps.go
 
+	counted []heldCount // see progress.go
+
 	why    string // it is seen, if that is known
 	tether string // unless empty, why it can take no checkpoint
 
@@ -109,6 +111,7 @@ func currentFamily() *family {
 
 // leave notes that a goroutine of the family has ended, or has gone to another process.
 func (f *family) leave() {
+	f.releaseCountsIfSeen()
 	f.live--
 	if f.live > 0 {
 		return

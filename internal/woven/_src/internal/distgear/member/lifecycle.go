@@ -31,6 +31,7 @@ type runSettings struct {
 	text                  [4]string // the arguments of settings.configure, for greetings
 	explain, verify, race bool
 	activity              bool // somebody may watch the run: see activity.go
+	progress              bool // see progress.go; activity implies it
 	losses                bool // see farewell.go
 	notices               bool // the hub knows protocol.Notice
 	home, spread, repeat  []string
@@ -50,6 +51,7 @@ func (s *runSettings) configure(modes, home, spread, repeat string) {
 	s.losses = lite.Contains(list, protocol.ModeLosses)
 	s.notices = lite.Contains(list, protocol.ModeNotices)
 	s.activity = lite.Contains(list, protocol.ModeWatched)
+	s.progress = s.activity || lite.Contains(list, protocol.ModeProgress)
 	s.home, s.spread, s.repeat = lite.SplitList(home), lite.SplitList(spread), lite.SplitList(repeat)
 
 	runtime.DGReportWrites = s.race

@@ -125,6 +125,7 @@
 //   - invariants.go, survival_invariants.go: broken invariants of the lock, tokens and channels; of families and steps
 //   - usage.go, unused.go: how much memory is where; members that had no work
 //   - activity.go, activity_traffic.go, activity_report.go: where goroutines run; what moves; home's report of both
+//   - progress.go, progress_load.go, progress_report.go: the tasks of each pool; how busy each process is; their report
 package member
 
 import "runtime"

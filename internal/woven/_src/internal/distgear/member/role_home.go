@@ -23,6 +23,7 @@ func (homeRole) configure() {
 	rememberUmask()
 	watchForUnusedMembers(modes)
 	usage.reportAtExit()
+	loads.measure(runtime.DGNow())
 
 	beginning.awaited = runtime.DGNumberSetting(protocol.EnvMembers) + 1
 	beginning.countArrival()

@@ -75,6 +75,7 @@ func (memberRole) serve(m moment, onLink bool) {
 	if commits {
 		commit()
 	}
+	loads.sendIfDue(m.now)
 
 	tokens.request()
 	if onLink {

@@ -84,6 +84,7 @@ func (s *selection) perform() {
 		catchUp() // a poll may take no checkpoint, and must follow the operations of a burst
 	}
 	steps.hasSynchronised = true
+	countReturns()
 
 	// The select may release the goroutine's writes. With checkpoints its step ends later, together with the
 	// checkpoint, and not at all for a poll that finds nothing.

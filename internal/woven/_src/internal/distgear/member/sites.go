@@ -55,6 +55,7 @@ type site struct {
 
 	here, away tally // of its goroutines in this process, and at home of those in the others
 	activity   siteActivity
+	pool       *taskPool // nil unless its goroutines are counted; constant
 }
 
 const byConfiguration = "the configuration says so"
@@ -115,6 +116,7 @@ func newSite(key siteKey) *site {
 	s.forCaller = stringslite.HasSuffix(frame.Function, ").Go") || stringslite.HasSuffix(frame.Function, ").TryGo")
 
 	s.statement = placement.Statement{Starter: frame.Function, Started: started, Position: frame.File + ":" + lite.Decimal(frame.Line)}
+	s.pool = progress.poolOf(s)
 	if !s.forCaller && !image.IsOfProgram(key.pc) {
 		// The standard library keeps its state in each process.
 		s.AtHome = true

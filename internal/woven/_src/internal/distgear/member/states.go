@@ -5,13 +5,15 @@ package member
 import (
 	"internal/distgear/placement"
 	"internal/distgear/protocol"
+	"runtime"
 	"unsafe"
 )
 
 // A state is all that a goroutine can start or go on from.
 type state struct {
 	site   *site
-	labels unsafe.Pointer // for profiles
+	labels unsafe.Pointer   // for profiles
+	taking runtime.DGTaking // see progress.go
 
 	// A goroutine that has not begun is a closure. Any other is what capture.go makes of it.
 	run    func()
@@ -42,6 +44,9 @@ func (s *state) encode(w *protocol.Writer, holder uint32) {
 	s.site.encode(w)
 	encodePointer(w, closureOf(s.run))
 	encodePointer(w, s.labels)
+	w.Uint(uint64(s.taking.Kind))
+	w.Bool(s.taking.Holds)
+	w.Bool(s.taking.MadeChannel)
 
 	w.Bytes(s.frames)
 	w.Uint(uint64(len(s.shared)))
@@ -67,6 +72,7 @@ func decodeState(r *protocol.Reader) (s state, holder uint32) {
 	holder, s.site = uint32(r.Uint()), decodeSite(r)
 	*(*unsafe.Pointer)(unsafe.Pointer(&s.run)) = decodePointer(r)
 	s.labels = decodePointer(r)
+	s.taking = runtime.DGTaking{Kind: uint32(r.Uint()), Holds: r.Bool(), MadeChannel: r.Bool()}
 
 	s.frames = append(s.frames, r.Bytes()...)
 	for range r.Uint() {

@@ -26,6 +26,8 @@ const (
 	placementShare
 	placementTraffic
 	placementVacancy
+	placementCounts
+	placementLoad
 )
 
 // A tally has times in nanoseconds. All but waited and rested are CPU time.
@@ -370,5 +372,9 @@ func applyPlacement(r *protocol.Reader) {
 		traffic.apply(r)
 	case placementVacancy:
 		applyVacancy(r)
+	case placementCounts:
+		applyCounts(r)
+	case placementLoad:
+		loads.apply(r)
 	}
 }

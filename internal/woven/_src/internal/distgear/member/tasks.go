@@ -87,6 +87,7 @@ func (upperHalf) Go(f func(), pc, caller uintptr) bool {
 	if s.passesFunction {
 		s.noteArgument(capturedCode(closureOf(f)))
 	}
+	s.pool.countStart()
 
 	// A member needs a task even for a goroutine that stays: the hub must know what would die with it.
 	// Nothing could come of measuring such a goroutine at home, but an explanation. A command needs to know its site.
@@ -152,6 +153,7 @@ func (t *task) start(probe bool) {
 func (t *task) begin() func() {
 	runtime.DGBegin(&t.DGTask)
 	runtime.DGSetLabels(t.labels)
+	t.joinPool()
 
 	// The site may keep the task, and must not keep the program's objects.
 	from := t.state
@@ -205,6 +207,7 @@ func (upperHalf) Finished(finished *runtime.DGTask) {
 			}
 			finishStep()
 		}
+		t.countEnd()
 		t.end()
 		unlock()
 	}

@@ -42,7 +42,7 @@ func (u *usageReporter) next(now int64) *protocol.Message {
 	}
 
 	body := u.latest.Append(nil)
-	if settings.activity {
+	if settings.progress {
 		body = currentActivity(now).Append(body)
 	} else if u.reported == "" && u.latest == (protocol.Usage{}) {
 		return nil
@@ -58,13 +58,14 @@ func (u *usageReporter) next(now int64) *protocol.Message {
 // reportAtExit sees to it that even a short run has an Activity, when main returns or os.Exit is called
 // at home.
 func (u *usageReporter) reportAtExit() {
-	if !settings.activity {
+	if !settings.progress {
 		return
 	}
 
 	exithook.Add(exithook.Hook{RunOnFailure: true, F: func() {
 		runtime.DGStopIfDying()
 		lock()
+		progress.lookAt = 0
 		if report := u.next(runtime.DGNow()); report != nil {
 			send(report)
 			write()
@@ -77,9 +78,10 @@ func (u *usageReporter) reportAtExit() {
 // reportAtEnd does the same when the hub has ended the program. It does not wait for room in the link,
 // which may not be read any more.
 func (u *usageReporter) reportAtEnd() {
-	if !settings.activity || link.broken {
+	if !settings.progress || link.broken {
 		return
 	}
+	progress.lookAt = 0
 	if report := u.next(runtime.DGNow()); report != nil {
 		runtime.DGWriteLink(report.Append(nil))
 	}
