@@ -22,6 +22,7 @@ func newRecordedPrograms() *recordedPrograms {
 	b.AddReport(time.Now(), &status.Report{
 		Program: "a/b", Session: 9, Number: 1, Name: "north", Host: "h1", State: status.Alive, Age: time.Second, CPU: time.Second / 2,
 		Statements: []status.Statement{{Name: "main.work", Ran: []status.Share{{Process: 1, Goroutines: 3}}}}, Locks: []status.Lock{{Name: "main.mu"}},
+		Pools: []status.Pool{{Name: "main.work", Done: 5, Rate: 2, Left: 3}},
 	})
 	return b
 }
@@ -54,6 +55,7 @@ func TestPrograms_ShowAndStop(t *testing.T) {
 		}{
 			{"GET", "?limit=1", "", 200, `"sent":0,"received":0}]}],"workers":[],"more":true`},
 			{"GET", "/a%2Fb", "", 200, `"cpu":0.5,"memory":0,"sent_per_second":0`},
+			{"GET", "/a%2Fb", "", 200, `"unit":"tasks","done":5,"per_second":2,"left":3,"final":false`},
 			{"GET", "/old", "", 200, `"statements":[],"locks":[],"events":[{`},
 			{"GET", "/a%2Fb?limit=1", "", 400, "bad-request"},
 			{"POST", "/a%2Fb/stop", `{"why":"x"}`, 400, "bad-request"},

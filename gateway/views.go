@@ -71,7 +71,7 @@ func viewOfPrograms() *view {
 		parameters: "prefix limit",
 		members: "programs workers more detail name id state build durable reports began ended exit_code awaited_members " +
 			"processes number host home joined gone cpu cpu_ms memory sent received samples at sent_per_second received_per_second " +
-			"statements place why ran process goroutines work_ms locks kind moves waited_ms events text patterns run since",
+			"pools unit done per_second left final statements place why ran process goroutines work_ms locks kind moves waited_ms events text patterns run since",
 		trim: func(event map[string]any) {
 			if kind, _ := event["kind"].(string); event["text"] != nil && !slices.Contains(aboutProcesses, kind) {
 				event["text"] = kind + ": " + fault.Withheld

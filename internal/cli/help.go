@@ -248,7 +248,7 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
   distgear programs stop render --reason "wrong input"`,
 	},
 	"programs show": {
-		short: "Show a program run: its processes, go statements, locks and timeline",
+		short: "Show a program run: its progress, processes, go statements, locks and timeline",
 		long:  `Shows the present program run of this name, or else the last one. --json adds the load of the last minutes, and the goroutines of each go statement by process.`,
 	},
 	"programs stop": {

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/bytesize"
 	"github.com/distgear/distgear/internal/cli/command"
 	"github.com/distgear/distgear/internal/cli/show"
+	"github.com/distgear/distgear/internal/program/progress"
 	"github.com/distgear/distgear/internal/programhub/status"
 )
 
@@ -112,7 +113,7 @@ func (a *app) printProgramRun(raw json.RawMessage) error {
 	if err := a.decode(raw, &run); err != nil {
 		return err
 	}
-	return a.PrintTable(appendTables(runHeadRows(&run), processRows(&run), statementRows(&run), movedLockRows(&run), timelineRows(&run)))
+	return a.PrintTable(appendTables(runHeadRows(&run), poolRows(&run), processRows(&run), statementRows(&run), movedLockRows(&run), timelineRows(&run)))
 }
 
 // appendTables appends the tables that have more than a heading, each behind an empty row.
@@ -190,6 +191,14 @@ func processRows(run *status.Run) [][]string {
 			totals = []string{"-", "-", "-"}
 		}
 		rows = append(rows, slices.Concat(row, loadCells(&p), totals))
+	}
+	return rows
+}
+
+func poolRows(run *status.Run) [][]string {
+	rows := [][]string{{"POOL", "PLACE", "PROGRESS"}}
+	for _, p := range run.Pools {
+		rows = append(rows, []string{p.Name, p.Place, progress.Describe(p)})
 	}
 	return rows
 }

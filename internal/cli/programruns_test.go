@@ -29,6 +29,7 @@ func TestProgramRuns_ListShowAndStop(t *testing.T) {
 	activity := protocol.Activity{
 		Statements: []protocol.Statement{{Name: "main.work", Place: "main.go:21", Why: "It pays.", Ran: []protocol.Share{{Process: 1, Goroutines: 2, Work: 1e6}, {Process: 2, Goroutines: 5, Work: 3e6}}}},
 		Locks:      []protocol.Lock{{Name: "main.mu", Moves: 7, Waited: 2e9}},
+		Progress:   protocol.Progress{Pools: []protocol.Pool{{Name: "main.work\x1b", Place: "main.go:21", Workers: true, Done: 30, Left: 10, Final: true, Recent: 4, Window: 2e9}}},
 	}
 	peer.Send(protocol.Message{Kind: protocol.Report, Body: activity.Append(new(protocol.Usage).Append(nil))})
 
@@ -51,6 +52,7 @@ func TestProgramRuns_ListShowAndStop(t *testing.T) {
 		{"programs b", command.OK, `^NAME .*\n$`},
 		{"programs --json", command.OK, `^\{"name":"a/b\\u001b",.*\}\n$`},
 		{"programs show a/b\x1b", command.OK, `(?s)\n1 \(home\) north \[2J h1 alive .* 1.5s .*\nmain.work main.go:21 2 5 4ms It pays.\n.*\nmain.mu lock 7 2s\n.* began the run\n$`},
+		{"programs show a/b\x1b", command.OK, `\nmain.work main.go:21 30 tasks done, 2.0/s, 10 left, about 5 s\n`},
 		{"nodes", command.OK, `(?s)^NAME STATE .*\n\nPROGRAM RUN .*\na/b\S+ 1 \(home\) north \[2J h1 alive `},
 		{"nodes hub", command.OK, `^NAME .*\nhub .*\n$`},
 		{"nodes north --json", command.OK, `^$`},

@@ -34,6 +34,9 @@ type app struct {
 	// onProgress, unless nil, gets the progress of a run about once a second, in place of the terminal. Its calls do
 	// not overlap, and the last follows the program's end.
 	onProgress func(progress.Snapshot)
+
+	// drawsProgress is set by `distgear run`. A built program and a test leave the terminal alone.
+	drawsProgress bool
 }
 
 // Commands returns the commands of this package. They read env when they run, after the global

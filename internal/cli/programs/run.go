@@ -24,6 +24,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 		return job.close, a.prepareJob(c, &p, &job, run, hosts)
 	}
 	c := a.programCmd("run [flags] PACKAGE|FILES [ARGUMENTS]", &p, func(c *cobra.Command, builder *build.Builder) error {
+		a.drawsProgress = true
 		return a.runProgram(c, builder, &p, &job, run, hosts)
 	})
 
@@ -148,7 +149,7 @@ func refuseFlagsOfHub(c *cobra.Command) error {
 // launchProgram runs a program with the command's streams and signals. The error has its exit code.
 func (a *app) launchProgram(ctx context.Context, options launch.Options) error {
 	options.Attended = true
-	return a.launchWith(ctx, options, launch.Run)
+	return a.launchWith(ctx, options, a.runWithProgress)
 }
 
 func (a *app) launchWith(ctx context.Context, options launch.Options, run func(context.Context, launch.Options) (int, error)) error {

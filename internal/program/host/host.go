@@ -278,6 +278,9 @@ func (h *Host) flush() (congested []*Process) {
 // Number returns the number of the process in its run.
 func (p *Process) Number() uint32 { return p.number }
 
+// Progress returns that part of home's last Report. The caller must not change it.
+func (p *Process) Progress() protocol.Progress { return p.host.Activity().Progress }
+
 // Bytes returns how much the process has sent so far, and how much was sent to it.
 func (p *Process) Bytes() (sent, received int64) { return p.sent.Load(), p.received.Load() }
 

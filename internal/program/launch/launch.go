@@ -21,6 +21,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // DefaultLease is the lease of a member if Options has none.
@@ -81,6 +83,9 @@ type Options struct {
 	// Started, unless nil, is called on Run's goroutine with each process and its number.
 	Started func(process int, p *os.Process)
 
+	// Watch, unless nil, is called likewise with home's link, if home is on this machine and that is a Reporter.
+	Watch func(home Reporter)
+
 	// Tried, unless nil, puts copies under trial. It is called likewise before each starts, and takes over the
 	// launcher's end of the socket of protocol.EnvTrial.
 	Tried func(reports net.Conn)
@@ -96,6 +101,11 @@ type Hub interface {
 	// Attach adds the process at the other end of conn to the run. The hub reads and closes conn.
 	// Attach may wait until ctx ends. Calls do not overlap.
 	Attach(ctx context.Context, conn net.Conn) (Link, error)
+}
+
+// A Reporter is a Link that keeps what home has last reported. Any goroutine may call it, also after the run.
+type Reporter interface {
+	Progress() protocol.Progress
 }
 
 // A Link is the hub's side of one process.

@@ -150,6 +150,9 @@ func (s *supervisor) start(p *process) error {
 	s.running = append(s.running, p)
 	if p.number == protocol.Home {
 		s.home = p
+		if home, reports := p.link.(Reporter); reports && s.Watch != nil {
+			s.Watch(home)
+		}
 	}
 	s.goroutines.Go(func() {
 		p.wait(s.killed)

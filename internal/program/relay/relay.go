@@ -68,7 +68,8 @@ type Process struct {
 	session  machine.Session
 	number   uint32
 	place    proto.ProgramAnswer
-	reporter *reporter // nil if the hub takes no reports
+	reporter *reporter                         // nil if the hub takes no reports
+	activity atomic.Pointer[protocol.Activity] // home's latest
 	will     Will
 	patience time.Duration
 	echoes   *echoFilter // nil but for a copy

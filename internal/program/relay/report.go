@@ -28,9 +28,8 @@ type reporter struct {
 	config   *Config
 	admitted time.Time
 
-	activity atomic.Pointer[protocol.Activity] // home's latest
-	stopText atomic.Pointer[string]            // nil unless a hub has ordered a stop
-	closes   atomic.Bool                       // Close has been called
+	stopText atomic.Pointer[string] // nil unless a hub has ordered a stop
+	closes   atomic.Bool            // Close has been called
 
 	mu       sync.Mutex // held while a report is made and sent, which keeps them in order
 	sentLast bool
@@ -102,7 +101,7 @@ func (r *reporter) sendReport() {
 	}
 	if p.number == protocol.Home {
 		report.Awaited, report.Waiting = cfg.Awaited, p.Arrivals() < cfg.Awaited
-		addActivity(&report, r.activity.Load())
+		addActivity(&report, p.activity.Load())
 	}
 	if p.isCopy {
 		r.sentLast = r.addCopy(&report)
@@ -147,11 +146,20 @@ func (r *reporter) addState(report *status.Report) {
 	}
 }
 
+// Progress returns that part of the last report, if the process is home. The caller must not change it.
+func (p *Process) Progress() protocol.Progress {
+	if activity := p.activity.Load(); activity != nil {
+		return activity.Progress
+	}
+	return protocol.Progress{}
+}
+
 func addActivity(report *status.Report, activity *protocol.Activity) {
 	if activity == nil {
 		return
 	}
 	milliseconds := func(nanoseconds uint64) float64 { return float64(nanoseconds/1e3) / 1e3 }
+	report.Pools, _ = status.DescribeProgress(activity.Progress) // the hub has the load of each process
 
 	for _, s := range activity.Statements {
 		statement := status.Statement{Name: s.Name, Place: s.Place, Why: s.Why}

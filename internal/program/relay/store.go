@@ -153,9 +153,7 @@ func (c *storeClient) recordReport(report []byte) {
 	}
 
 	c.usage.Store(&usage)
-	if r := c.process.reporter; r != nil {
-		r.activity.Store(&activity)
-	}
+	c.process.activity.Store(&activity)
 }
 
 // reportLoop repeats the last usage to all hubs, so that one that starts or takes over knows it too.

@@ -51,6 +51,12 @@ func (rec *Record) Find(name string) (Run, bool) {
 
 	found, last := r.summary(), &r.processes[home].last
 	found.Statements, found.Locks = firstOf(last.Statements, maxStatements), firstOf(last.Locks, maxLocks)
+	found.Pools = trimPools(last.Pools)
+	if found.State == Ended {
+		for i := range found.Pools {
+			found.Pools[i].Rate = 0
+		}
+	}
 	found.Events = r.timeline(&found)
 	for i := range found.Processes {
 		p := &found.Processes[i]

@@ -42,6 +42,7 @@ type Report struct {
 	Waiting    bool        `json:"waiting,omitempty"` // fewer have joined
 	Statements []Statement `json:"statements,omitempty"`
 	Locks      []Lock      `json:"locks,omitempty"`
+	Pools      []Pool      `json:"pools,omitempty"`
 
 	// State is Alive in all reports but the last. With Ended, the other fields are the run's result.
 	State    string `json:"state"`
@@ -64,6 +65,7 @@ func (r *Report) Trim() {
 	}
 
 	// The copies let go of what is cut off, and are not nil.
+	r.Pools = trimPools(r.Pools)
 	r.Statements = firstOf(r.Statements, maxStatements)
 	shares := maxShares
 	for i := range r.Statements {

@@ -47,7 +47,7 @@ type List struct {
 	More     bool     `json:"more,omitempty"` // runs were left out
 }
 
-// Run is the present or last run of a name. In a list of several it has no Statements, Locks and
+// Run is the present or last run of a name. In a list of several it has no Pools, Statements, Locks and
 // Events, and its processes have no Samples.
 type Run struct {
 	Name           string    `json:"name"`
@@ -62,7 +62,8 @@ type Run struct {
 	Cause          string    `json:"cause,omitempty"`
 	AwaitedMembers int       `json:"awaited_members"`
 
-	Processes  []Process   `json:"processes"` // by number
+	Processes  []Process   `json:"processes"`      // by number
+	Pools      []Pool      `json:"pools,omitzero"` // the most telling first
 	Statements []Statement `json:"statements,omitzero"`
 	Locks      []Lock      `json:"locks,omitzero"`
 	Events     []Event     `json:"events,omitzero"` // oldest first

@@ -293,6 +293,7 @@ describe("console", () => {
       await see(".statements li", "main.renderTile", /main\.go:\d+/, "72 goroutines", name);
     }
     await see(".statements li:has-text('main.renderTile') p", /\w+ \w+/);
+    await see(".pools li", "main.renderTile", "72 goroutines done");
     await see(".moves li", "histogram", "lock", /[1-9]\d* moves/);
     await see(".chart:has(canvas)", "Memory", /[1-9][\d.]* MiB/);
     await see(".card", "Shared memory", "Objects");

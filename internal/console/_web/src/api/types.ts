@@ -244,7 +244,7 @@ export interface Programs {
   more?: boolean;
 }
 
-/** A run of an unchanged program. A list of runs has no samples, statements, locks or events. */
+/** A run of an unchanged program. A list of runs has no samples, pools, statements, locks or events. */
 export interface ProgramRun {
   name: string;
   state: string;
@@ -258,6 +258,7 @@ export interface ProgramRun {
   cause?: string;
   awaited_members?: number;
   processes: Process[];
+  pools?: Pool[];
   statements?: Statement[];
   locks?: MovingLock[];
   events?: ProgramEvent[];
@@ -298,6 +299,17 @@ export interface Share {
   process: number;
   goroutines: number;
   work_ms: number;
+}
+
+export interface Pool {
+  name: string;
+  place: string;
+  unit: "tasks" | "goroutines";
+  done: number;
+  per_second: number;
+  left: number;
+  /** No more than `left` are to come. */
+  final: boolean;
 }
 
 export interface MovingLock {

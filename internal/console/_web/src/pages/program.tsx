@@ -7,6 +7,7 @@ import { census, describeProcess, isAlive, outcomeOf, plural } from "../program/
 import { LoadCharts } from "../program/load";
 import { MovingLocks } from "../program/locks";
 import { SharedMemory } from "../program/memory";
+import { Pools } from "../program/pools";
 import { Processes } from "../program/processes";
 import { Statements } from "../program/statements";
 import { Timeline } from "../program/timeline";
@@ -55,6 +56,7 @@ function Run({ run }: { run: ProgramRun }) {
       )}
       <Summary run={run} />
 
+      <Pools run={run} />
       {selected && (
         <Notice
           tone="busy"
