@@ -20,7 +20,7 @@ func makechan(t *chantype, size int) *hchan {
 	c := makechanNative(t, size)
 	*dgTagAt(uintptr(unsafe.Pointer(c))) = dgTagFor(DGChannelType())
 	dgNoteMaker(c)
-	getg().dg.progress.MadeChannel = true
+	getg().dg.progress.noteMade(c)
 	if DGOwnsShutdown && dgIsOfExchange(sys.GetCallerPC()) {
 		c.dgKind = dgOfExchange
 	}

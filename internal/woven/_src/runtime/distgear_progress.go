@@ -21,9 +21,9 @@ type DGPool struct {
 
 // DGTaking is the part of a DGProgress that travels with the goroutine.
 type DGTaking struct {
-	Kind        uint32 // of the source, by which another process recognises that; 0: it has none
-	Holds       bool   // it has a task
-	MadeChannel bool
+	Kind      uint32 // of the source, by which another process recognises that; 0: it has none
+	Holds     bool   // it has a task
+	MadeKinds uint64 // has a bit for the kind of each channel that it has made before it had a source
 }
 
 // A DGProgress is a part of each g. Only that goroutine writes it.
@@ -32,6 +32,10 @@ type DGProgress struct {
 	DGTaking
 	source  *hchan
 	Returns uint64
+
+	// The addresses of the first such channels in this process, and their number.
+	made      [4]uintptr
+	madeCount int
 
 	// Wait groups are known by their addresses, which keep nothing alive.
 	AddedTo, Awaits, Released uintptr
@@ -69,13 +73,27 @@ func (p *DGProgress) seekSource(c *hchan) {
 	}
 }
 
+func (c *hchan) dgBitOfKind() uint64 { return 1 << (c.dgKindOfSource() >> 1 % 64) }
+
+// noteMade follows the making of a channel.
+func (p *DGProgress) noteMade(c *hchan) {
+	if p.Pool == nil || p.Kind != 0 || c.elemsize == 0 {
+		return
+	}
+	if p.madeCount < len(p.made) {
+		p.made[p.madeCount] = uintptr(unsafe.Pointer(c))
+	}
+	p.madeCount++
+	p.MadeKinds |= c.dgBitOfKind()
+}
+
+// mayHaveMade goes by the kind of the channel if the goroutine has moved, or has made many.
 func (p *DGProgress) mayHaveMade(c *hchan) bool {
-	task := getg().dg.task
-	if task == nil || task.madeChannels == 0 || int(task.madeChannels) > len(task.ownChannels) {
-		return p.MadeChannel
+	if p.madeCount == 0 || p.madeCount > len(p.made) {
+		return p.MadeKinds&c.dgBitOfKind() != 0
 	}
 
-	for _, own := range &task.ownChannels {
+	for _, own := range &p.made {
 		if own == uintptr(unsafe.Pointer(c)) {
 			return true
 		}

@@ -46,7 +46,7 @@ func (s *state) encode(w *protocol.Writer, holder uint32) {
 	encodePointer(w, s.labels)
 	w.Uint(uint64(s.taking.Kind))
 	w.Bool(s.taking.Holds)
-	w.Bool(s.taking.MadeChannel)
+	w.Uint(s.taking.MadeKinds)
 
 	w.Bytes(s.frames)
 	w.Uint(uint64(len(s.shared)))
@@ -72,7 +72,7 @@ func decodeState(r *protocol.Reader) (s state, holder uint32) {
 	holder, s.site = uint32(r.Uint()), decodeSite(r)
 	*(*unsafe.Pointer)(unsafe.Pointer(&s.run)) = decodePointer(r)
 	s.labels = decodePointer(r)
-	s.taking = runtime.DGTaking{Kind: uint32(r.Uint()), Holds: r.Bool(), MadeChannel: r.Bool()}
+	s.taking = runtime.DGTaking{Kind: uint32(r.Uint()), Holds: r.Bool(), MadeKinds: r.Uint()}
 
 	s.frames = append(s.frames, r.Bytes()...)
 	for range r.Uint() {
