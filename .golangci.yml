@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 10m
-  build-tags: [postgres, promtool, release, sshd]
+  build-tags: [cross, postgres, promtool, release, sshd]
 
 linters:
   default: none

@@ -235,6 +235,17 @@ step_arm64() { # a sample of the corpus under qemu, where a run takes ten times 
 	fi
 }
 
+step_cross() { # building for another platform; no compiler runs under qemu
+	local packages=(./internal/program/toolchain)
+	if need_qemu; then packages+=(./internal/cli); else not_checked "builds for another architecture" "there is no qemu-aarch64-static"; fi
+	GOGC=400 go_test -count=1 -timeout 30m -tags cross -run '^TestCross_' "${packages[@]}"
+}
+
+step_darwin() { # nothing of this can run here
+	GOGC=400 GOOS=darwin GOARCH=arm64 go build -ldflags=-s -o /dev/null ./cmd/distgear
+	GOGC=400 GOOS=darwin GOARCH=arm64 go vet ./...
+}
+
 # ── Deployment and operation
 
 step_console() { # in a browser, with a real cluster

@@ -105,7 +105,7 @@ With "active: one" it also reads:
   DISTGEAR_ANNOUNCE address that standbys dial for that, if it is another
   DISTGEAR_WATCHDOG URL of the server; the active copy is killed if it hangs there
 
-All processes of a program run need the same build. Do not strip or compress the file. A file that was built for another GOARCH can join a program run only if distgear, in the same or a later version, is on the PATH of its machine.`,
+All processes of a program run need the same build. Do not strip or compress the file. The file is for Linux, also on a Mac, and GOARCH chooses amd64 or arm64. The first build for another platform also compiles distgear for it, which takes minutes.`,
 		example: `  distgear build -o render ./cmd/render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_ROLE=member ./render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_MEMBERS=1 ./render -size 2000`,

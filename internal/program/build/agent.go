@@ -98,7 +98,7 @@ func (b *Builder) buildAgent(ctx context.Context, self origin, path string) (err
 		return err
 	}
 
-	_, _ = fmt.Fprintf(b.config.Stderr, "distgear: building distgear for %s; this happens once and takes a minute or two\n", tools.Platform())
+	_, _ = fmt.Fprintf(b.config.Stderr, "distgear: building distgear for %s; this happens once and takes a few minutes\n", tools.Platform())
 	if _, err := goCommand(ctx, "build", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", path, commandPath); err != nil {
 		return err
 	}
