@@ -26,7 +26,7 @@ func TestSSHD_Jobs(t *testing.T) {
 	t.Run("arguments, variables, input and results", func(t *testing.T) {
 		dir := t.TempDir()
 		l.sh("cp " + chores + "/main.go $LAB/finish " + dir + "; cd " + dir + "; go mod init chores; echo input >input")
-		l.start(t, "-C "+dir+` NAMED='$x y' UNNAMED=secret distgear run -at a -hosts b -env NAMED -send finish -fetch result . 'a  b' "it's" '"$(false)";*' '' "$(printf '\377')" <`+dir+"/input").
+		l.start(t, "-C "+dir+` NAMED='$x y' size=secret distgear run -at a -hosts b -env NAMED -send finish -fetch result . 'a  b' "it's" '"$(false)";*' '' "$(printf '\377')" <`+dir+"/input").
 			expect(0, "job a/chores runs on machine-a, in "+workDir("chores"), `["a  b" "it's" "\"$(false)\";*" "" "\xff"] "input\n" "$x y"`+"\n", "fetched 1 file,")
 		l.sh("grep -qx 'all done' " + dir + "/result")
 
@@ -34,6 +34,15 @@ func TestSSHD_Jobs(t *testing.T) {
 		l.start(t, "distgear jobs").expect(0, "a/chores  done   0")
 		l.start(t, "distgear jobs remove a/chores").expect(0)
 		l.start(t, "distgear attach a/chores").expect(3, "host a: it has no job named chores")
+	})
+
+	t.Run("on this machine", func(t *testing.T) {
+		dir := t.TempDir()
+		l.sh("cp " + chores + "/main.go $LAB/finish " + dir + "; cd " + dir + "; go mod init chores")
+		l.start(t, "-C "+dir+" size=mine distgear run -detach . 0>/dev/null").expect(0, ", in "+dir+"\n") // the input is as under nohup
+		l.start(t, "distgear attach chores").expect(0, `[] "" "mine"`)
+		l.start(t, "distgear jobs remove chores").expect(0)
+		l.sh("grep -qx 'all done' " + dir + "/result")
 	})
 
 	t.Run("home needs credentials of its own", func(t *testing.T) {

@@ -228,6 +228,8 @@ func TestSSHD_Hosts(t *testing.T) {
 		l.sh(`ln -s $(ls /lib*/ld-linux*.so.* | head -1) $LAB/loaders/ld.so`)
 		line := " -tags dynamic -ldflags='-s -I " + l.dir + "/loaders/ld.so' -hosts a,bare -spread all " + stay
 		l.start(t, "distgear run"+line).expect(3, "host bare: ", "a host cannot take part: bare")
+		l.start(t, "distgear run -at b -detach"+line).expect(3, "host bare: ", "the job has not started")
+		l.start(t, "distgear run -at bare -detach"+line).expect(3, "CGO_ENABLED=0", "the job has not started")
 		l.start(t, "distgear run -allow-missing"+line).expect(0, "host bare: ", "processes: 2\n")
 	})
 

@@ -64,6 +64,8 @@ func (a *app) followJob(ctx context.Context, job jobAddress, f *jobs.Follower) e
 		return command.Errorf(command.Unknown, "%w; `distgear jobs show %s` says how the job is", onHost(ctx, job.host, err), quoted)
 	case err != nil:
 		return jobError(ctx, job.host, err)
+	case s.State == jobs.Unknown:
+		return command.Errorf(command.Unknown, "%s", describeJob(job, s))
 	case s.Exit == nil:
 		return command.Errorf(command.Unknown, "%s; a lost job is not resumed, so start it again", describeJob(job, s))
 	case s.Cause != "":
@@ -79,6 +81,9 @@ func describeJob(job jobAddress, s *jobs.Status) string {
 	verb := " is "
 	if s.State == jobs.Failed {
 		verb = " has "
+	}
+	if s.State == jobs.Unknown {
+		return "the state of job " + job.String() + " is unknown: " + s.Cause
 	}
 	return strings.TrimSuffix("job "+job.String()+verb+string(s.State)+": "+s.Cause, ": ")
 }

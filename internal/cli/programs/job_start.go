@@ -9,6 +9,7 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -106,13 +107,16 @@ func (a *app) prepareJob(c *cobra.Command, p *programCall, j *jobStart, run hubR
 	if j.parcel.Env, err = parseVariables(j.env); err != nil {
 		return usageErrorf(c, "-env: %w", err)
 	}
+	if j.at == sshconn.Here { // the job inherits these through a sh, which has variables of its own
+		j.parcel.Env = os.Environ()
+	}
 	if j.parcel.Inputs, err = filetree.List(p.dir, j.send); err != nil {
 		return usageErrorf(c, "-send: %w", err)
 	}
 	for _, note := range j.parcel.Inputs.LeftOut {
 		a.PrintNote("distgear: %s", note)
 	}
-	if !command.IsTerminal(a.In) {
+	if !isDevice(a.In) {
 		j.parcel.Stdin = a.In
 	}
 	if j.plan, err = a.planJob(c, &p.settings, run, hosts); err != nil {
@@ -124,6 +128,16 @@ func (a *app) prepareJob(c *cobra.Command, p *programCall, j *jobStart, run hubR
 	}
 	p.arch = j.starter.Arch()
 	return nil
+}
+
+// isDevice reports whether standard input is a terminal, or the unreadable /dev/null that nohup puts in its place.
+func isDevice(stdin io.Reader) bool {
+	file, ok := stdin.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
 // parseVariables returns NAME=VALUE for each value of -env.
@@ -199,6 +213,10 @@ func (a *app) runJob(c *cobra.Command, builder *build.Builder, j *jobStart, targ
 	job := jobAddress{j.at, f.Status.Name}
 	a.PrintNote("distgear: job %s runs on %s, in %s", job, f.Status.Machine, f.Status.Dir)
 	if j.detach {
+		// Some hosts end all processes of a login with it. If the host does not answer, the start is the latest news.
+		if s, err := f.Host.Status(ctx, job.name); err == nil && (s.State == jobs.Stopped || s.State == jobs.Lost) {
+			return command.Errorf(command.Failed, "%s", describeJob(job, &s))
+		}
 		a.PrintNote("distgear: `distgear attach %s` shows its output", show.ShellQuote(job.String()))
 		return a.PrintResult(job.String())
 	}

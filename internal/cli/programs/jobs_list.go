@@ -142,7 +142,7 @@ func (j *listedJob) timeCell() string {
 	switch {
 	case j.Exit != nil:
 		return j.Ended.Sub(j.Started).Round(time.Second).String()
-	case j.State == jobs.Lost:
+	case j.IsOver():
 		return "-"
 	}
 	return max(time.Since(j.Started), 0).Round(time.Second).String() // the host's clock may be ahead

@@ -9,7 +9,8 @@
 //
 // # Guarantees
 //
-// A file arrives whole or not at all, and never replaces a newer one. Unpack writes nothing outside its folder.
+// A file arrives whole or not at all, and never replaces a newer one. Unpack leaves its folder only through links
+// that are there already.
 package filetree
 
 import (
@@ -37,7 +38,7 @@ type Entry struct {
 	Info fs.FileInfo
 }
 
-// NameOf returns the path that a file gets on the other machine. One within the folder keeps its relative path, so
+// NameOf returns the path that a file gets on the other machine. A relative path within the folder stays the same, so
 // that a program's arguments mean the same there. Any other keeps its last element.
 func NameOf(path string) string {
 	for _, name := range []string{filepath.Clean(path), filepath.Base(path)} {

@@ -104,3 +104,19 @@ func TestUnpack_WritesNothingPartialOrUnasked(t *testing.T) {
 	}
 	expectFiles(t, to, nil)
 }
+
+// A link stands in for a file system that ignores case.
+func TestUnpack_RefusesTwoNamesOfOneFile(t *testing.T) {
+	from, to, disk := makeFolder(t, "a", "b"), t.TempDir(), t.TempDir()
+	must(t, os.Symlink(disk, to+"/out"))
+	_ = os.Symlink(disk, to+"/OUT") // on a Mac it exists already
+
+	tree, stream := pack(t, from, "a", "b")
+	stream.Reset()
+	tree.Entries[0].Name, tree.Entries[1].Name = "out/x", "OUT/x"
+	must(t, tree.Write(stream))
+	if _, err := Unpack(stream, to, nil); err == nil || !strings.Contains(err.Error(), "ignores case") {
+		t.Errorf("the error is %v", err)
+	}
+	expectFiles(t, disk, map[string]string{"x": "a"})
+}

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -25,11 +26,6 @@ func Unpack(r io.Reader, dir string, paths []string) (copied Copied, err error) 
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return copied, err
 	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return copied, err
-	}
-	defer root.Close() //nolint:errcheck // it buffers nothing
 
 	wanted := map[string]bool{".": len(paths) == 0}
 	for _, path := range paths {
@@ -37,6 +33,7 @@ func Unpack(r io.Reader, dir string, paths []string) (copied Copied, err error) 
 	}
 
 	var newer []string
+	written := map[string]string{} // paths, by their names in lower case
 	for archive := tar.NewReader(r); ; {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
@@ -50,21 +47,30 @@ func Unpack(r io.Reader, dir string, paths []string) (copied Copied, err error) 
 			return copied, fmt.Errorf("the other machine has sent %q, which was not asked for", name)
 		}
 
-		switch present, statErr := root.Stat(name); {
+		// The stream makes no links, so one on the way is the user's own, as to a larger disk.
+		path, folded := filepath.Join(dir, name), strings.ToLower(name)
+		switch present, statErr := os.Stat(path); {
 		case header.Typeflag == tar.TypeDir:
-			err = root.MkdirAll(name, header.FileInfo().Mode().Perm()|0o700)
+			err = os.MkdirAll(path, header.FileInfo().Mode().Perm()|0o700)
+		case statErr == nil && isAt(present, written[folded]):
+			err = fmt.Errorf("%s and %s are one file here, since the file system ignores case", written[folded], path)
 		case statErr == nil && present.ModTime().After(header.ModTime):
-			newer = append(newer, filepath.Join(dir, name))
+			newer = append(newer, path)
 		default:
-			err = replaceFile(root, name, header, archive)
+			written[folded], err = path, replaceFile(path, header, archive)
 			copied.Files, copied.Bytes = copied.Files+1, copied.Bytes+header.Size
 		}
 		if ofDisk, ok := errors.AsType[*fs.PathError](err); ok { // it names the partial file
-			return copied, fmt.Errorf("cannot write %s: %w", filepath.Join(dir, name), ofDisk.Err)
+			return copied, fmt.Errorf("cannot write %s: %w", path, ofDisk.Err)
 		} else if err != nil {
 			return copied, err
 		}
 	}
+}
+
+func isAt(file fs.FileInfo, path string) bool {
+	other, err := os.Stat(path)
+	return err == nil && os.SameFile(file, other)
 }
 
 func isWanted(name string, wanted map[string]bool) bool {
@@ -82,20 +88,20 @@ func describeNewer(paths []string) error {
 }
 
 // replaceFile gives the content its name only when all of it has arrived.
-func replaceFile(root *os.Root, name string, header *tar.Header, content io.Reader) error {
-	if err := root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
+func replaceFile(name string, header *tar.Header, content io.Reader) error {
+	if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 		return err
 	}
 	partial := filepath.Join(filepath.Dir(name), ".distgear-partial-"+rand.Text())
-	file, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, header.FileInfo().Mode().Perm())
+	file, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, header.FileInfo().Mode().Perm())
 	if err != nil {
 		return err
 	}
-	defer root.Remove(partial) //nolint:errcheck // it is gone unless a step has failed
+	defer os.Remove(partial) //nolint:errcheck // it is gone unless a step has failed
 
 	_, err = io.Copy(struct{ io.Writer }{file}, content) // the file's ReadFrom would call a broken link a failed write
-	if err := cmp.Or(err, file.Close(), root.Chtimes(partial, time.Time{}, header.ModTime)); err != nil {
+	if err := cmp.Or(err, file.Close(), os.Chtimes(partial, time.Time{}, header.ModTime)); err != nil {
 		return err
 	}
-	return root.Rename(partial, name)
+	return os.Rename(partial, name)
 }

@@ -85,6 +85,12 @@ func (c *clerk) serve(ctx context.Context, cache ship.Cache) error {
 	}
 
 	f := folder(filepath.Join(c.root, r.Name))
+	if r.Op == opStop || r.Op == opAdd || r.Op == opRemove {
+		if status := f.status(); status.State == Unknown {
+			return fmt.Errorf("the job %s may be running: %s", r.Name, status.Cause)
+		}
+	}
+
 	switch r.Op { //nolint:exhaustive // the others are above
 	case opStatus:
 		return c.sendStatus(f)

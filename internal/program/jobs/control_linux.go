@@ -79,8 +79,6 @@ func (f folder) askKeeper(r request) (got reply, err error) {
 	switch here, _ := os.Hostname(); {
 	case errors.Is(err, os.ErrNotExist):
 		return got, fmt.Errorf("the job is only starting: its socket %w", os.ErrNotExist)
-	case err != nil && f.record().Machine != here:
-		return got, fmt.Errorf("the job runs on %s, and %s only shares its folder", f.record().Machine, here)
 	case err != nil:
 		return got, fmt.Errorf("the job's process on %s does not answer", here)
 	case got.Error != "":

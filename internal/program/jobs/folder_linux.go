@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -148,6 +149,19 @@ func syncFile(path string) error {
 	return cmp.Or(file.Sync(), file.Close())
 }
 
+// syncFileSystem waits until all that was written to the file system of a folder is on the disk. Its errors may be
+// those of other programs' files, and are ignored.
+func syncFileSystem(dir string) {
+	syncfs, isKnown := map[string]uintptr{"amd64": 306, "arm64": 267}[runtime.GOARCH]
+	if !isKnown {
+		return
+	}
+	if file, err := os.Open(dir); err == nil {
+		_, _, _ = syscall.Syscall(syncfs, file.Fd(), 0, 0)
+		_ = file.Close()
+	}
+}
+
 // causeOf returns an error without the operation and the path, for a message that has a better name for the file.
 func causeOf(err error) error {
 	if ofFile, ok := errors.AsType[*fs.PathError](err); ok {
@@ -179,12 +193,14 @@ func (f folder) lock(how int) (*os.File, error) {
 
 // isAlive reports whether the job's keeper, or the clerk that starts it, still exists. A process ID would not do: the
 // system gives it to another process, above all after a restart.
-func (f folder) isAlive() bool {
+func (f folder) isAlive() bool { return errors.Is(f.tryLock(), syscall.EWOULDBLOCK) }
+
+func (f folder) tryLock() error {
 	file, err := f.lock(syscall.LOCK_SH)
-	if err == nil {
-		_ = file.Close()
+	if err != nil {
+		return err
 	}
-	return errors.Is(err, syscall.EWOULDBLOCK)
+	return file.Close()
 }
 
 func (f folder) readJSON(name string, value any) error {
@@ -210,8 +226,12 @@ func (f folder) result() (r result, ok bool) {
 
 // status finds out how the job is.
 func (f folder) status() Status {
+	// A shared file system may keep locks apart for each machine, or keep those of one that has crashed.
 	r := f.record()
-	if f.isAlive() {
+	machine, _ := os.Hostname()
+	isElsewhere := r.ID != "" && r.Machine != machine && r.Boot != bootID()
+
+	if !isElsewhere && f.isAlive() {
 		reply, err := f.askKeeper(request{Op: opStatus})
 		switch r.Condition = reply.Condition; {
 		case errors.Is(err, fs.ErrNotExist):
@@ -224,9 +244,15 @@ func (f folder) status() Status {
 		}
 	}
 
-	if ended, ok := f.result(); ok {
+	lockErr := f.tryLock()
+	switch ended, ok := f.result(); {
+	case ok:
 		r.Condition = ended.Condition
-	} else {
+	case isElsewhere:
+		r.Condition = Condition{State: Unknown, Cause: fmt.Sprintf("it was started on %s, and this is %s: ask that machine, or delete %s if it is gone", r.Machine, machine, f)}
+	case lockErr != nil && !errors.Is(lockErr, fs.ErrNotExist):
+		r.Condition = Condition{State: Unknown, Cause: fmt.Sprintf("%s cannot test its lock: %v", machine, lockErr)}
+	default:
 		r.Condition = Condition{State: Lost, Cause: f.whyLost(&r)}
 	}
 	return r.Status
@@ -241,12 +267,10 @@ func (f folder) whyLost(r *record) string {
 	switch {
 	case r.ID == "":
 		return "its folder on " + machine + " is damaged"
-	case r.Machine != machine:
-		return fmt.Sprintf("it was started on %s, and %s finds no process of it", r.Machine, machine)
 	case r.Boot != bootID():
 		return machine + " was restarted while the job ran"
 	}
-	return "its processes on " + machine + " were killed, as by kill -9, the end of a container, or a lack of memory"
+	return "its processes on " + r.Machine + " were killed, as by kill -9, the end of a container, or a lack of memory"
 }
 
 // writeResult overwrites the blanks that were set aside.

@@ -172,6 +172,7 @@ func (h Host) Fetch(ctx context.Context, name string, paths []string, dir string
 	}
 	defer c.close()
 
+	c.Lease = time.Minute // another try would begin with the first file again
 	if s, err = onlyOne(c.awaitStatuses()); err != nil {
 		return s, copied, err
 	}

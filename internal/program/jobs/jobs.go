@@ -57,6 +57,7 @@ const (
 	Failed   State = "failed"
 	Stopped  State = "stopped"
 	Lost     State = "lost"
+	Unknown  State = "unknown" // the host that was asked cannot tell
 )
 
 // Status describes a job. It is stored, and travels between releases, so fields may only be added.
@@ -75,7 +76,7 @@ type Status struct {
 // Condition is the part of a Status that changes.
 type Condition struct {
 	State State     `json:"state,omitempty"`
-	Cause string    `json:"cause,omitempty"` // why it waits, was stopped or is lost
+	Cause string    `json:"cause,omitempty"` // why it waits, was stopped, or is lost or unknown
 	Exit  *int      `json:"exit,omitempty"`  // nil before the end, and for a lost job
 	Ended time.Time `json:"ended,omitzero"`
 
@@ -83,8 +84,8 @@ type Condition struct {
 	Absent   map[string]string  `json:"absent,omitempty"` // the hosts without a member, each with the reason
 }
 
-// IsOver reports whether the job has ended or is lost.
-func (c *Condition) IsOver() bool { return c.Exit != nil || c.State == Lost }
+// IsOver reports whether the host has no more to say: the job has ended, is lost, or cannot be seen from there.
+func (c *Condition) IsOver() bool { return c.Exit != nil || c.State == Lost || c.State == Unknown }
 
 // A Spec says what a job is to do. Only the job's own agent reads it, and it is never stored.
 type Spec struct {

@@ -40,10 +40,15 @@ func TestMain(m *testing.M) {
 	syscall.Exit(0) // the race detector would linger for a second
 }
 
+type noHosts struct{ Members }
+
+func (noHosts) AwaitStart() bool         { return true }
+func (noHosts) Absent() map[string]error { return nil }
+
 func runScript(_ context.Context, w *Work) int {
 	cmd := exec.Command(w.Program, w.Command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = w.Stdin, w.Stdout, w.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if w.Ready(nil) != nil || cmd.Start() != nil {
+	if w.Ready(noHosts{}) != nil || cmd.Start() != nil {
 		return 3
 	}
 	w.Started(cmd.Process)
@@ -106,7 +111,7 @@ func (s *site) follow(name string, want State, exit int) string {
 	var stdout strings.Builder
 	f := &Follower{Host: s.Host, Status: Status{Name: name}, Stdout: &stdout, Stderr: io.Discard}
 	s.must(f.Follow(s.t.Context()))
-	if got := f.Status; got.State != want || (got.Exit == nil) != (want == Lost) || got.Exit != nil && *got.Exit != exit {
+	if got := f.Status; got.State != want || (got.Exit == nil) != (want == Lost || want == Unknown) || got.Exit != nil && *got.Exit != exit {
 		s.t.Errorf("the job ends as %+v, want %s with code %d", got.Condition, want, exit)
 	}
 	return stdout.String()
@@ -176,6 +181,12 @@ func TestJob_IsLostAlthoughAChildLives(t *testing.T) {
 
 	s.must(syscall.Kill(keeper, syscall.SIGKILL))
 	s.follow("app", Lost, 0)
+
+	// Another machine that shares the folder must not trust the free lock.
+	s.must(os.WriteFile(filepath.Join(s.Folder, "app", recordFile), []byte(`{"id": "1", "machine": "other", "boot": "other"}`), 0o600))
+	s.follow("app", Unknown, 0)
+	_, err := s.Remove(t.Context(), "app")
+	s.expectError(err, "may be running: it was started on other")
 }
 
 func TestJob_EndsAlthoughAChildHasItsOutput(t *testing.T) {

@@ -58,7 +58,7 @@ func Keep(ctx context.Context, in io.Reader, out io.Writer, dir string, run RunF
 		return fmt.Errorf("%s is called by `distgear run` only: %w", KeeperCommand, err)
 	}
 
-	storing, giveUpOutput := context.WithCancel(context.WithoutCancel(ctx))
+	storing, giveUpOutput := context.WithCancel(ctx)
 	defer giveUpOutput()
 	starting, abandonStart := context.WithCancelCause(ctx)
 	defer abandonStart(nil)
@@ -85,7 +85,7 @@ func (k *keeper) prepareWork(w *Work) (err error) {
 	// These are set only now, so that GOMAXPROCS and its kin apply to the program alone.
 	for _, variable := range append(w.Env, "PWD="+w.Dir) {
 		name, value, _ := strings.Cut(variable, "=")
-		if err := os.Setenv(name, value); err != nil {
+		if err := os.Setenv(name, value); err != nil && name != "" {
 			return err
 		}
 	}
@@ -124,7 +124,11 @@ func (k *keeper) connectToClerk(starting context.Context, w *Work, fromClerk io.
 				_ = home.Kill() // it was stopped just before it existed
 			}
 		})
-		_, _ = toClerk.Write([]byte{0}) // the job no longer needs the clerk
+
+		// Otherwise the run ends before main has begun, and the clerk removes the job.
+		if k.members.AwaitStart() {
+			_, _ = toClerk.Write([]byte{0}) // the job no longer needs the clerk
+		}
 	}
 	w.Progress = func(s progress.Snapshot) { k.change(func() { k.progress = &s }) }
 }
@@ -141,12 +145,12 @@ func (k *keeper) watchSignals() (end func()) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // of a clerk that has gone; the program would inherit Ignore
 
 	signals := make(chan os.Signal, 1) // the first counts
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		if received, ok := <-signals; ok {
 			machine, _ := os.Hostname()
-			cause := fmt.Sprintf("it got the signal %q on %s, as at a shutdown, or at a logout without `loginctl enable-linger`", received, machine)
+			cause := fmt.Sprintf("it got the signal %q on %s, as at a shutdown, or at a logout where systemd has KillUserProcesses=yes", received, machine)
 			k.change(func() { k.stoppedBy = cmp.Or(k.stoppedBy, cause) })
 			k.giveUpOutput()
 		}
@@ -223,9 +227,10 @@ func (k *keeper) finish(storing context.Context, exit int) error {
 		r.State, exit = Failed, cmp.Or(exit, exitWithoutOutput)
 	default:
 		r.State = Done
+		syncFileSystem(".") // or a loss of power could leave a job that is done, with results that are cut short
 	}
 	if logErr != nil {
-		r.Cause = strings.TrimPrefix(fmt.Sprintf("%s; its last output is lost, because %v", r.Cause, logErr), "; ")
+		r.Cause = strings.TrimPrefix(fmt.Sprintf("%s; some of its output is lost, because %v", r.Cause, logErr), "; ")
 	}
 	r.Exit, r.Ended, r.Output = &exit, time.Now().UTC(), sizes
 

@@ -160,5 +160,10 @@ func (l *logWriter) finish() (position, error) {
 			err = cmp.Or(err, describeLogFailure(syncErr))
 		}
 	}
+	for s, file := range l.files[:streams] {
+		if size, _ := file.Seek(0, io.SeekEnd); size != l.written[s] {
+			err = cmp.Or(err, fmt.Errorf("%s has %d bytes in place of %d", file.Name(), size, l.written[s]))
+		}
+	}
 	return l.written, err
 }

@@ -28,6 +28,7 @@ type Work struct {
 
 // Members are the hosts of a job, as in package sshhosts.
 type Members interface {
+	AwaitStart() bool
 	Add(hosts []string) error
 	Absent() map[string]error
 }

@@ -45,7 +45,8 @@ func startShell(host string, config Config) (*Conn, error) {
 	}
 	defer theirOutput.Close() //nolint:errcheck // ssh has its own copy
 
-	c := &Conn{Wire: NewWire(output, input), host: host, config: config, input: input, output: output, exited: make(chan struct{})}
+	c := &Conn{Lease: Lease, host: host, config: config, input: input, output: output, exited: make(chan struct{})}
+	c.Wire = NewWire((*timedOutput)(c), input)
 	cmd := exec.Command("ssh", slices.Concat(sshOptions(), config.Options, destination(host), []string{"sh"})...) //nolint:noctx,gosec // HangUp ends it; ParseHosts has checked the name
 	if host == Here {
 		cmd = exec.Command("sh") //nolint:noctx // the same
@@ -95,12 +96,15 @@ func (c *Conn) CloseInput() { _ = c.input.Close() }
 // Exited is closed when ssh has exited.
 func (c *Conn) Exited() <-chan struct{} { return c.exited }
 
+// denial matches what ssh says of a host that is there, and does not let the user in.
+var denial = regexp.MustCompile(`(?i)permission denied \(|host key verification failed|authentication failures|access denied|has expired|unable to negotiate`)
+
 // Cause returns why a connection has ended by itself, as a *LinkError.
 func (c *Conn) Cause() error {
 	c.HangUp(CloseTimeout)
 	said := cmp.Or(c.stderr.String(), "the connection has ended")
 
-	isDenied := strings.Contains(said, "Permission denied (") || strings.Contains(said, "Host key verification failed")
+	isDenied := denial.MatchString(said)
 	if isDenied {
 		said += fmt.Sprintf("\n\t`ssh %s true` must work without asking anything: accept the host's key, and use a key of your own or ssh-agent",
 			strings.Replace(strings.Join(destination(c.host), " "), "-- ", "", 1))

@@ -62,19 +62,24 @@ const prelude = `answer() { printf '\n` + answerPrefix + `%s\n' "$*"; }
 fail() { answer "fails $*"; exit 1; }
 `
 
-const askPlatform = `answer "is $(uname -sm)"` + "\n"
+// askPlatform also asks for the kernel's boot, and for the start of process 1, which is that of a container.
+const askPlatform = `answer "is $(uname -sm) $({ cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat; } 2>/dev/null | tr -d '\n')"` + "\n"
 
 // A LinkError means that a connection could not be made, has ended, or has fallen silent.
 type LinkError struct {
 	Text     string
-	IsDenied bool // one side has refused the other's key, so another try is unlikely to help
+	IsDenied bool // the login was refused, so another try is unlikely to help
 }
 
 // Error implements error.
 func (e *LinkError) Error() string { return e.Text }
 
 // ErrSilent is the LinkError of an agent that has sent no beat.
-var ErrSilent error = &LinkError{Text: fmt.Sprintf("it has been silent for %v", Lease)}
+var ErrSilent = silentFor(Lease)
+
+func silentFor(d time.Duration) error {
+	return &LinkError{Text: fmt.Sprintf("it has been silent for %v", d)}
+}
 
 // Config says how a host is dialled.
 type Config struct {
@@ -93,11 +98,14 @@ type Config struct {
 type Conn struct {
 	*Wire
 
-	System, Arch string // of the host, as GOOS and GOARCH
-	Sent         int64  // bytes of the agent and the program
+	System, Arch string        // of the host, as GOOS and GOARCH
+	Sent         int64         // bytes of the agent and the program
+	Boot         string        // changes when the host restarts
+	Lease        time.Duration // how long Next waits for a byte; the constant Lease at first
 
-	host   string
-	config Config
+	isInNext bool
+	host     string
+	config   Config
 
 	process       *os.Process
 	input, output *os.File // our ends of its standard streams
@@ -121,6 +129,7 @@ func Dial(ctx context.Context, host string, config Config) (*Conn, error) {
 	}
 
 	c.System, c.Arch, _ = strings.Cut(strings.ToLower(uname), " ")
+	c.Arch, c.Boot, _ = strings.Cut(c.Arch, " ")
 	c.Arch = cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[c.Arch], c.Arch)
 	return c, nil
 }
@@ -150,13 +159,14 @@ func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\'
 // Next returns the agent's next frame that is no beat. A frame of KindFails becomes an error.
 func (c *Conn) Next() (Kind, []byte, error) {
 	defer c.output.SetReadDeadline(time.Time{}) //nolint:errcheck // a pipe has deadlines
+	c.isInNext = true
+	defer func() { c.isInNext = false }()
 
 	for {
-		_ = c.output.SetReadDeadline(time.Now().Add(Lease))
 		switch k, data, err := c.Receive(); {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			c.HangUp(0)
-			return 0, nil, ErrSilent
+			return 0, nil, silentFor(c.Lease)
 		case errors.Is(err, ErrMalformed):
 			return 0, nil, err
 		case err != nil:
@@ -167,6 +177,18 @@ func (c *Conn) Next() (Kind, []byte, error) {
 			return k, data, nil
 		}
 	}
+}
+
+// timedOutput is a Conn as the source of its Wire. The lease counts from the last byte, since a whole frame may take
+// longer on a poor link.
+type timedOutput Conn
+
+// Read implements io.Reader.
+func (c *timedOutput) Read(b []byte) (int, error) {
+	if c.isInNext {
+		_ = c.output.SetReadDeadline(time.Now().Add(c.Lease)) // a pipe has deadlines
+	}
+	return c.output.Read(b)
 }
 
 // write sends text to the host's sh. If that has ended, the next read says why.

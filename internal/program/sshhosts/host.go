@@ -23,6 +23,7 @@ type host struct {
 
 	member  *Member       // nil while it has none
 	release func()        // of the last member that has ended; nil if there is none
+	boot    string        // as in sshconn.Conn, when it last got a member
 	signIn  time.Duration // how long the host first took to answer; zero if it never has
 
 	wake chan struct{} // ends a pause or an absence; one waiting request stands for all
@@ -84,7 +85,7 @@ func (h *host) prepare(ctx context.Context, progress *ship.Progress) error {
 	}
 	defer context.AfterFunc(ctx, func() { conn.HangUp(sshconn.CloseTimeout) })()
 
-	m := &Member{Name: h.name, all: h.all, conn: conn, ended: make(chan struct{}), closed: make(chan struct{})}
+	m := &Member{Name: h.name, all: h.all, conn: conn, spoken: make(chan struct{}), ended: make(chan struct{}), closed: make(chan struct{})}
 	if err := h.sendFiles(ctx, m); err != nil {
 		m.close()
 		return err
@@ -93,7 +94,7 @@ func (h *host) prepare(ctx context.Context, progress *ship.Progress) error {
 	if conn.Sent > 0 && progress != nil {
 		progress.Notify("sent %s to %s", bytesize.Format(conn.Sent), h.name)
 	}
-	h.member = m
+	h.member, h.boot = m, conn.Boot
 	return nil
 }
 

@@ -34,6 +34,7 @@ type Member struct {
 	linkError error // why the connection has ended before the member, if it has
 	ended     chan struct{}
 
+	spoken     chan struct{} // closed when hasSpoken is set
 	closed     chan struct{}
 	goroutines sync.WaitGroup
 }
@@ -132,7 +133,10 @@ func (m *Member) forwardToHub(hub *stream, chunks net.Conn, link launch.Link) er
 		case err != nil:
 			return m.conn.Cause()
 		case k == kindStream:
-			m.hasSpoken = true
+			if !m.hasSpoken {
+				m.hasSpoken = true
+				close(m.spoken)
+			}
 			hub.handleFrame(k, data)
 		case k == kindCredit:
 			hub.handleFrame(k, data)

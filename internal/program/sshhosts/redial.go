@@ -5,6 +5,7 @@ package sshhosts
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/distgear/distgear/internal/program/sshconn"
@@ -93,26 +94,31 @@ func (m *Member) whyEnded() error {
 	return errMemberLost
 }
 
-// awaitRestart returns when a host whose member has left can no longer be reached, or is added again.
+// awaitRestart returns when a host whose member has left has been restarted, or is added again.
 //
 // SIGTERM comes from a shutdown, after which the host is to work again, or from a person who wants the machine for
-// something else. Only the first also ends an idle connection.
+// something else. An idle connection notices a restart without filling the host's log with logins.
 func (h *host) awaitRestart(ctx context.Context) {
-	// All members leave at the end of a run, which is no reason to sign in again.
-	if !h.sleep(ctx, shortestPause/4) {
-		return
-	}
+	notify := sync.OnceFunc(func() {
+		h.all.config.Progress.Notify("host %s: %v, so it works again only after a restart", h.name, errLeft)
+	})
 
-	conn, err := h.dial(ctx, nil)
-	if err != nil {
-		return
-	}
-	defer conn.HangUp(0)
-	defer context.AfterFunc(ctx, func() { conn.HangUp(0) })()
-
-	h.all.config.Progress.Notify("host %s: %v, so it works again only after a restart", h.name, errLeft)
-	for isThere := true; isThere; {
-		isThere = h.sleep(ctx, shortestPause) && conn.Ping() == nil
+	// The first pause is for the end of the run, at which all members leave.
+	for pause := shortestPause; h.sleep(ctx, pause); {
+		conn, err := h.dial(ctx, nil)
+		if err == nil {
+			unbind := context.AfterFunc(ctx, func() { conn.HangUp(0) })
+			for err == nil && conn.Boot == h.boot && h.sleep(ctx, shortestPause) {
+				notify()
+				err = conn.Ping()
+			}
+			unbind()
+			conn.HangUp(0)
+		}
+		if err == nil {
+			return
+		}
+		pause = nextPause(pause, err)
 	}
 }
 

@@ -74,9 +74,10 @@ type Attach func(ctx context.Context, m *Member, conn net.Conn) (link launch.Lin
 // Hosts are the machines of one run. One goroutine at a time calls Send, Join and Close, in this order. Any may call
 // Add and Absent.
 type Hosts struct {
-	config Config
-	agent  func() (*ship.File, error)
-	attach Attach // set by Join
+	config  Config
+	agent   func() (*ship.File, error)
+	attach  Attach    // set by Join
+	awaited []*Member // likewise
 
 	signingIn chan struct{} // a semaphore of maxSigningIn
 
@@ -153,7 +154,9 @@ func (all *Hosts) Join(ctx context.Context, attach Attach) error {
 	all.attach = attach
 	for _, h := range all.hosts {
 		if m := h.member; m != nil {
-			m.isAwaited = !all.config.AllowMissing
+			if m.isAwaited = !all.config.AllowMissing; m.isAwaited {
+				all.awaited = append(all.awaited, m)
+			}
 			if err := m.join(ctx); err != nil {
 				return err
 			}
@@ -167,6 +170,24 @@ func (all *Hosts) Join(ctx context.Context, attach Attach) error {
 		all.goroutines.Go(func() { h.keep(all.run) })
 	}
 	return nil
+}
+
+// AwaitStart follows Join, and waits until the program has started on the hosts. It reports false if it has failed on one
+// that the run needs, so that the run ends before main begins.
+func (all *Hosts) AwaitStart() bool {
+	timeout := time.After(sshconn.AgentLease)
+	for _, m := range all.awaited {
+		select {
+		case <-m.spoken:
+		case <-m.ended:
+			if !m.hasSpoken {
+				return false
+			}
+		case <-timeout:
+			return true
+		}
+	}
+	return true
 }
 
 // Add gives the run more hosts, and returns when their members have joined. The error names those that have failed,

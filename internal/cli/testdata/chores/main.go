@@ -28,7 +28,7 @@ func work(tasks <-chan int, results chan<- result) {
 
 func main() {
 	input, _ := io.ReadAll(os.Stdin)
-	fmt.Printf("%q %q %q\n", os.Args[1:], input, os.Getenv("NAMED")+os.Getenv("UNNAMED"))
+	fmt.Printf("%q %q %q\n", os.Args[1:], input, os.Getenv("NAMED")+os.Getenv("size"))
 
 	tasks, results := make(chan int, 2*workers), make(chan result, 2*workers)
 	for range workers {
