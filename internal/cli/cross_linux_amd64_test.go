@@ -35,6 +35,23 @@ func TestCross_Architectures(t *testing.T) {
 		member.expect(0)
 	})
 
+	t.Run("a job has its host's platform", func(t *testing.T) {
+		// This ssh gives each host a shell on this machine, and a home folder of its own.
+		const ssh = `#!/bin/sh
+[ "$1" != -G ] || exit 0
+while [ "$1" != -- ]; do shift; done
+mkdir -p "$0-$2" && cd "$0-$2" && exec env -i HOME="$PWD" PATH="${0%/*}:/usr/bin:/bin" sh
+`
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(ssh), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		env := []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "XDG_STATE_HOME=" + dir, "DISTGEAR_JOBS=", "GOOS=darwin", "GOARCH=arm64"}
+
+		startBackground(t, env, qemu, laptop, "run", "-at", "a.invalid", "-hosts", "b.invalid", "-name", "far", "-detach", "-spread", "all", stay).expect(0)
+		startBackground(t, env, qemu, laptop, "attach", "a.invalid/far").expect(0, "processes: 2\n")
+	})
+
 	t.Run("a build goes on without an agent", func(t *testing.T) {
 		laptop, file := extractAgent(t, forARM), filepath.Join(t.TempDir(), "stay")
 		if err := os.Symlink("/bin/sh", laptop+"-linux-amd64"); err != nil {
