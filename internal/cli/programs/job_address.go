@@ -69,6 +69,9 @@ func jobError(ctx context.Context, host string, err error) error {
 	if _, isCut := errors.AsType[*sshconn.LinkError](err); isCut {
 		return command.Errorf(command.Unreachable, "%w", onHost(ctx, host, err))
 	}
+	if host == sshconn.Here && strings.Contains(err.Error(), "no job named") {
+		err = fmt.Errorf("%w; write HOST/NAME for a job on another machine", err)
+	}
 	return command.Errorf(command.NeverRan, "%w", onHost(ctx, host, err))
 }
 

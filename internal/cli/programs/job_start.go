@@ -214,8 +214,10 @@ func (a *app) runJob(c *cobra.Command, builder *build.Builder, j *jobStart, targ
 	a.PrintNote("distgear: job %s runs on %s, in %s", job, f.Status.Machine, f.Status.Dir)
 	if j.detach {
 		// Some hosts end all processes of a login with it. If the host does not answer, the start is the latest news.
-		if s, err := f.Host.Status(ctx, job.name); err == nil && (s.State == jobs.Stopped || s.State == jobs.Lost) {
+		if s, _ := f.Host.Status(ctx, job.name); s.State == jobs.Stopped || s.State == jobs.Lost {
 			return command.Errorf(command.Failed, "%s", describeJob(job, &s))
+		} else if s.State == jobs.Failed {
+			a.PrintNote("distgear: %s", describeJob(job, &s))
 		}
 		a.PrintNote("distgear: `distgear attach %s` shows its output", show.ShellQuote(job.String()))
 		return a.PrintResult(job.String())

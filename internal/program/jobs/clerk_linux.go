@@ -190,7 +190,7 @@ func (c *clerk) stop(ctx context.Context, f folder, r request) error {
 
 func (c *clerk) add(f folder, r request) error {
 	if _, err := f.askKeeper(r); !f.isAlive() {
-		return fmt.Errorf("the job %s is %s, so it needs no hosts", r.Name, f.status().State)
+		return fmt.Errorf("the job %s is over, so it needs no hosts", r.Name)
 	} else if err != nil {
 		return err
 	}
