@@ -90,6 +90,7 @@ Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
   DISTGEAR_SURVIVE  auto, always or off; by default as built
   DISTGEAR_REPEAT   goroutines whose outside effects may happen twice; by default as built
   DISTGEAR_GRACE    time for a member to hand over its goroutines; by default as built, or 25s
+  DISTGEAR_LOSSES   members that a goroutine may lose at one point; by default as built, or 3
   DISTGEAR_PATIENCE how long a durable program run waits for its hub; by default as built, or 10m
 
 With roots in distgear.yaml, the file is instead one copy of a server. Each copy runs main, and gets its own signals. They share a state at the hub, which outlives them, and may be of different builds. Beside DISTGEAR_MEMORY, DISTGEAR_MODES and DISTGEAR_PATIENCE, a copy reads:

@@ -127,7 +127,7 @@ var policy = []importRule{
 	// Carries the clients of a standby to the active copy.
 	{path: "internal/program/front", may: "internal/transport/direct internal/woven/protocol"},
 	// Starts the processes of a run, by default with a host of their own.
-	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/front internal/program/host internal/woven/protocol"},
+	{path: "internal/program/launch", may: "internal/bytesize internal/memlimit internal/program/front internal/program/host internal/program/rawsocket internal/woven/protocol"},
 	// Runs a command against copies, behind a front and under faults.
 	{path: "internal/program/trial", may: "internal/program/launch internal/woven/protocol"},
 
@@ -315,7 +315,7 @@ var policy = []importRule{
 	// Runs a shop through the public API, and again linked with shrunk bounds.
 	{path: "internal/shopweek", may: ". executor hub schedule shared space internal/bounds"},
 	// Builds ordinary programs, runs them as several processes, and cuts their links.
-	{path: "internal/programtest/conformance", may: ". gateway internal/machine/program/coordinator internal/programhub/statedump hub internal/compat internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol internal/ledger internal/programhub/status"},
+	{path: "internal/programtest/conformance", may: ". gateway internal/machine/program/coordinator internal/programhub/statedump hub internal/compat internal/memlimit internal/settings internal/program/build internal/program/roots internal/program/check internal/program/relay internal/program/host internal/program/launch internal/program/toolchain internal/woven/protocol internal/ledger internal/programhub/status"},
 	// Gives the woven runtime an editor, linters and coverage.
 	{path: "internal/programtest/workbench", may: "internal/program/toolchain internal/woven"},
 	// Runs the tests of Go and of other modules as woven programs.

@@ -49,3 +49,49 @@ func Read(root fs.FS) int64 {
 	}
 	return slices.Min(limits)
 }
+
+// Capacity is Read for a process in the same control group, and also counts its limits on data and address space.
+func Capacity(root fs.FS, pid int) int64 {
+	least := Read(root)
+	for _, name := range []string{"Max data size", "Max address space"} {
+		if limit, ok := readNumber(root, path.Join("proc", strconv.Itoa(pid), "limits"), name); ok && (least == 0 || limit < least) {
+			least = limit
+		}
+	}
+	return least
+}
+
+// Kills returns how many processes the kernel has killed for lack of memory: in this process's control group if that
+// keeps a count, and otherwise on the whole machine.
+func Kills(root fs.FS) int64 {
+	var files []string
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
+	for line := range strings.Lines(string(groups)) {
+		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
+		if controllers, group, _ := strings.Cut(line, ":"); controllers == "" {
+			files = append(files, path.Join("sys/fs/cgroup", group, "memory.events"))
+		} else if slices.Contains(strings.Split(controllers, ","), "memory") {
+			files = append(files, path.Join("sys/fs/cgroup/memory", group, "memory.oom_control"))
+		}
+	}
+
+	for _, file := range append(files, "proc/vmstat") {
+		if kills, ok := readNumber(root, file, "oom_kill"); ok {
+			return kills
+		}
+	}
+	return 0
+}
+
+// readNumber returns the number that follows a name at the start of a line.
+func readNumber(root fs.FS, file, name string) (number int64, ok bool) {
+	data, _ := fs.ReadFile(root, file)
+	for line := range strings.Lines(string(data)) {
+		if rest, found := strings.CutPrefix(line, name+" "); found {
+			digits, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+			number, err := strconv.ParseInt(digits, 10, 64)
+			return number, err == nil
+		}
+	}
+	return 0, false
+}

@@ -26,3 +26,31 @@ func TestRead(t *testing.T) {
 		}
 	}
 }
+
+func TestCapacity(t *testing.T) {
+	for limits, want := range map[string]int64{
+		"": 8192,
+		"Max data size   unlimited   unlimited   bytes\nMax address space   9000   9000   bytes\n": 8192,
+		"Max data size   5000   unlimited   bytes\nMax address space   6000   6000   bytes\n":      5000,
+		"Max stack size   10   10   bytes\nMax address space   6000   7000   bytes\n":              6000,
+	} {
+		root := fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal: 8 kB\n")}, "proc/7/limits": {Data: []byte(limits)}}
+		if got := Capacity(root, 7); got != want {
+			t.Errorf("%q: got %d, want %d", limits, got, want)
+		}
+	}
+}
+
+func TestKills(t *testing.T) {
+	for groups, want := range map[string]int64{"0::/a\n": 2, "4:memory:/a\n0::/\n": 3, "0::/b\n": 9} {
+		got := Kills(fstest.MapFS{
+			"proc/self/cgroup":                          {Data: []byte(groups)},
+			"proc/vmstat":                               {Data: []byte("pgfault 1\noom_kill 9\n")},
+			"sys/fs/cgroup/a/memory.events":             {Data: []byte("oom 7\noom_kill 2\n")},
+			"sys/fs/cgroup/memory/a/memory.oom_control": {Data: []byte("oom_kill_disable 0\noom_kill 3\n")},
+		})
+		if got != want {
+			t.Errorf("%q: got %d, want %d", groups, got, want)
+		}
+	}
+}

@@ -35,10 +35,11 @@ type Settings struct {
 	// DISTGEAR_HOME reads like the name of a directory.
 	Home, Spread []string
 
-	// Survive, Repeat and Grace say what becomes of the goroutines of a member that is lost or leaves: see survival.go.
+	// Survive, Repeat, Grace and Losses say what becomes of the goroutines of a member that is lost or leaves: see survival.go.
 	Survive Survive
 	Repeat  []string
 	Grace   time.Duration
+	Losses  int
 
 	// Paged and Memory say which maps of a woven program are paged, and how much memory it has.
 	// Memory is as the user wrote it.
@@ -74,7 +75,7 @@ type rawSettings struct {
 	Cluster, Name, Hub, Serve, Route, Peers, Dir, Token, Credentials string
 	TLS, TLSOptional, Rights, NoDirect, EncryptionKeys               string
 	Labels                                                           map[string]string
-	TTL, State, Lease, Grace, Patience, Probe                        string
+	TTL, State, Lease, Grace, Losses, Patience, Probe                string
 	Forward, Announce, Watchdog                                      string
 	Memory, MapMemory, ProgramMemory, RetainBytes                    string
 	Copies                                                           Copies
@@ -145,6 +146,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.Patience
 	case "grace":
 		return &f.Grace
+	case "losses":
+		return &f.Losses
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 )
 
 // namesOfSurvival are both keys and variables.
-var namesOfSurvival = []string{"survive", "repeat", "grace"}
+var namesOfSurvival = []string{"survive", "repeat", "grace", "losses"}
 
 // Survive says whether the members of a woven program take checkpoints. It is empty if it is not set.
 type Survive string
@@ -66,7 +67,7 @@ func CheckRepeat(entries []string) error {
 }
 
 func (f *rawSettings) readSurvivalVariables() error {
-	f.Grace = os.Getenv(envPrefix + "GRACE")
+	f.Grace, f.Losses = os.Getenv(envPrefix+"GRACE"), os.Getenv(envPrefix+"LOSSES")
 	if repeat := os.Getenv(envPrefix + "REPEAT"); repeat != "" {
 		f.Repeat = SplitList(repeat)
 	}
@@ -81,6 +82,9 @@ func (f *rawSettings) readSurvivalVariables() error {
 	if _, err := parseGrace(f.Grace); err != nil {
 		faults = append(faults, fmt.Errorf("%sGRACE: %w", envPrefix, err))
 	}
+	if _, err := parseLosses(f.Losses); err != nil {
+		faults = append(faults, fmt.Errorf("%sLOSSES: %w", envPrefix, err))
+	}
 	return errors.Join(faults...)
 }
 
@@ -89,8 +93,12 @@ func (s *Settings) mergeSurvival(f *rawSettings, from string) error {
 	if err != nil {
 		return fmt.Errorf("grace in %s: %w", from, err)
 	}
+	losses, err := parseLosses(f.Losses)
+	if err != nil {
+		return fmt.Errorf("losses in %s: %w", from, err)
+	}
 
-	s.Survive, s.Grace = cmp.Or(s.Survive, f.Survive), cmp.Or(s.Grace, grace)
+	s.Survive, s.Grace, s.Losses = cmp.Or(s.Survive, f.Survive), cmp.Or(s.Grace, grace), cmp.Or(s.Losses, losses)
 	if s.Repeat == nil {
 		s.Repeat = f.Repeat
 	}
@@ -107,4 +115,16 @@ func parseGrace(text string) (time.Duration, error) {
 		return 0, err
 	}
 	return max(grace, time.Millisecond), durations.Check("the time", grace, durations.Max32)
+}
+
+// parseLosses returns zero, which stands for the default, only for an empty text.
+func parseLosses(text string) (int, error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return 0, nil
+	}
+	losses, err := strconv.Atoi(text)
+	if err != nil || losses < 1 {
+		return 0, fmt.Errorf("want a whole number of 1 or more, not %q", text)
+	}
+	return losses, nil
 }

@@ -15,6 +15,10 @@ func TestFill_Survival(t *testing.T) {
 		{all, "", `"always" [main.fetch main.go:31] 2m0s`},
 		{all, "SURVIVE=OFF REPEAT=a,b GRACE=5", `"off" [a b] 5s`},
 		{all, "GRACE=0", " 1ms"},
+		{"losses: 10", "", "0s 10"},
+		{"losses: 10", "LOSSES=2", "0s 2"},
+		{"losses: 0", "", `distgear.yaml: want a whole number of 1 or more, not "0"`},
+		{"", "LOSSES=many", "DISTGEAR_LOSSES: want a whole number"},
 		{"survive: off", "", `"off"`},
 		{"survive: false", "", `"off"`},
 		{"\nsurvive: true", "", `line 2: survive: want auto, always or off, not "true"`},
@@ -38,7 +42,7 @@ func TestFill_Survival(t *testing.T) {
 
 			var s Settings
 			err := s.Fill(file)
-			got := fmt.Sprintf("%q %v %v", s.Survive, s.Repeat, s.Grace)
+			got := fmt.Sprintf("%q %v %v %d", s.Survive, s.Repeat, s.Grace, s.Losses)
 			if err != nil {
 				got = err.Error()
 			}

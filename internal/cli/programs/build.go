@@ -55,7 +55,7 @@ func (a *app) testProgramCmd() *cobra.Command {
 
 		plan := build.TestPlan{
 			Processes: p.processes, Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
-			Survive: p.settings.Survive, Repeat: p.settings.Repeat, Grace: p.settings.Grace, CAnywhere: p.settings.Machines.CAnywhere,
+			Survive: p.settings.Survive, Repeat: p.settings.Repeat, Grace: p.settings.Grace, Losses: p.settings.Losses, CAnywhere: p.settings.Machines.CAnywhere,
 		}
 
 		// Without -v, Go hides the output of a package that passes. The user's own -v=false comes later, and wins.
@@ -82,7 +82,7 @@ func (a *app) testBinaryCmd() *cobra.Command {
 			return a.launchProgram(c.Context(), launch.Options{
 				Binary: args[0], Args: args[1:], Env: env,
 				Processes: plan.Processes, Modes: plan.Modes, Home: plan.Home, Spread: plan.Spread, Paged: plan.Paged, Memory: plan.Memory,
-				Survive: survivalOf(plan.Survive), Repeat: plan.Repeat, Grace: plan.Grace, CAnywhere: plan.CAnywhere,
+				Survive: survivalOf(plan.Survive), Repeat: plan.Repeat, Grace: plan.Grace, Losses: plan.Losses, CAnywhere: plan.CAnywhere,
 			})
 		},
 	}

@@ -60,7 +60,7 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 	options := launch.Options{
 		Args: args, Dir: p.dir, Processes: p.processes, ProcessName: p.settings.Name, Lease: p.settings.TTL,
 		Modes: p.modes(), Home: p.settings.Home, Spread: p.settings.Spread, Paged: p.settings.Paged, Memory: p.memory,
-		Local: p.settings.Local, Survive: survivalOf(p.settings.Survive), Repeat: p.settings.Repeat, Grace: p.settings.Grace,
+		Local: p.settings.Local, Survive: survivalOf(p.settings.Survive), Repeat: p.settings.Repeat, Grace: p.settings.Grace, Losses: p.settings.Losses,
 		Common: p.settings.Machines.Common, Commands: p.settings.Machines.Commands, CAnywhere: p.settings.Machines.CAnywhere,
 	}
 

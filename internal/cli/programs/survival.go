@@ -39,6 +39,7 @@ func survivalOf(setting settings.Survive) launch.Survival {
 // configureSurvival writes the settings into a build, and says already now if it cannot take checkpoints.
 func (a *app) configureSurvival(builder *build.Builder, s *settings.Settings, config *bundle.Config) error {
 	config.Survive, config.Repeat, config.Grace = string(cmp.Or(s.Survive, settings.SurviveAuto)), s.Repeat, s.Grace
+	config.Losses = s.Losses
 
 	goVersion, arch := builder.Target()
 	line, err := survivalOf(s.Survive).Without(launch.WhyNoSurvival(goVersion, arch, config.Modes))
@@ -50,6 +51,7 @@ func (a *app) configureSurvival(builder *build.Builder, s *settings.Settings, co
 func (a *app) applySurvival(options *launch.Options, s *settings.Settings, built *bundle.Config) error {
 	options.Survive = survivalOf(cmp.Or(s.Survive, settings.Survive(built.Survive), settings.SurviveOff))
 	options.Repeat, options.Grace = s.Repeat, cmp.Or(s.Grace, built.Grace)
+	options.Losses = cmp.Or(s.Losses, built.Losses)
 	if s.Repeat == nil {
 		options.Repeat = built.Repeat
 	}

@@ -28,6 +28,7 @@ type TestPlan struct {
 	Survive settings.Survive
 	Repeat  []string
 	Grace   time.Duration
+	Losses  int
 
 	// Restore is set by Test. It has the user's values of the variables that select our toolchain,
 	// empty if they were unset: tests that call the go command must get the ordinary one.

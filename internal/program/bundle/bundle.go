@@ -53,6 +53,7 @@ type Config struct {
 	Survive string // auto, always or off; empty in a build that cannot take checkpoints
 	Repeat  []string
 	Grace   time.Duration // zero means the default
+	Losses  int           // likewise
 
 	// Hash is the SHA-256 of the woven part, in hexadecimal. Write sets it, so that no process need read all of that part
 	// to identify its build. It is empty in the files of earlier releases.

@@ -148,7 +148,7 @@ func (s *copySupervisor) prepare(ctx context.Context, c *copyProcess, signals <-
 	defer cancel()
 	prepared := make(chan preparation)
 	s.goroutines.Go(func() {
-		p, err := prepareWithStreams(ctx, &o, environment(&o, number-1, runtime.GOMAXPROCS(0)))
+		p, err := prepareCopyProcess(ctx, &o, environment(&o, number-1, runtime.GOMAXPROCS(0)))
 		if err == nil {
 			o.addModesOfCopy(p)
 		}

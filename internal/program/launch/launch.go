@@ -10,8 +10,8 @@
 //
 // # Failures
 //
-// A member that is killed by a signal, or is stopped for longer than the lease, is reported to the
-// hub as lost. A member that exits with a code other than 0, as after a panic, ends the program
+// A member that is killed by a signal, runs out of memory, or is stopped for longer than the lease, is
+// reported to the hub as lost. Any other that exits with a code other than 0, as after a panic, ends the program
 // with that code and the last of its standard error.
 package launch
 
@@ -65,6 +65,7 @@ type Options struct {
 	Survive Survival      // zero means SurviveAuto
 	Repeat  []string      // see protocol.EnvRepeat
 	Grace   time.Duration // see protocol.EnvGrace; zero means DefaultGrace
+	Losses  int           // see protocol.EnvLosses; zero means protocol.DefaultLosses
 
 	Hub     Hub           // nil means a hub within this process
 	Members int           // how many members home waits for, besides those that Run starts

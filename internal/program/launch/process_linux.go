@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/distgear/distgear/internal/memlimit"
+	"github.com/distgear/distgear/internal/program/rawsocket"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -35,6 +37,7 @@ type process struct {
 	label  string // see protocol.Label
 	cmd    *exec.Cmd
 	conn   *net.UnixConn // the hub's end of the socket
+	stream *memberStream // what the hub reads of conn
 	link   Link          // nil if the process runs alone
 	stderr *heldOutput   // nil for home
 	warden *leaseWarden  // nil before the start, and unless the link is patient
@@ -45,6 +48,9 @@ type process struct {
 	status syscall.WaitStatus
 	trace  string // the last words of a member that has ended the program
 	fenced bool   // the warden has killed the process
+
+	shortage protocol.Shortage
+	capacity int64 // bytes, at its end
 }
 
 // prepareProcess returns a process that is attached to the hub, if there is one, but not started.
@@ -64,6 +70,7 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 		return p, nil
 	}
 
+	p.stream.endWith(nil)
 	modes, err := o.modesOfHome(p.link)
 	if err != nil {
 		p.link.End(protocol.ExitRefused, "distgear: "+err.Error()+"\n") // for the members that have waited
@@ -74,7 +81,16 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 	return p, nil
 }
 
-// prepareWithStreams is prepareProcess for home or a copy, which have the caller's streams and process group.
+// prepareCopyProcess is prepareProcess for a copy, which gets no obituary.
+func prepareCopyProcess(ctx context.Context, o *Options, env []string) (*process, error) {
+	p, err := prepareWithStreams(ctx, o, env)
+	if err == nil && p.link != nil {
+		p.stream.endWith(nil)
+	}
+	return p, err
+}
+
+// prepareWithStreams returns a process with the caller's streams and process group, as home and copies have them.
 func prepareWithStreams(ctx context.Context, o *Options, env []string) (*process, error) {
 	cmd := &exec.Cmd{
 		Path: o.Binary, Args: append([]string{cmp.Or(o.Name, o.Binary)}, o.Args...), Env: env, Dir: o.Dir,
@@ -132,7 +148,8 @@ func (p *process) attach(ctx context.Context, hub Hub) error {
 		return err
 	}
 
-	if p.link, err = hub.Attach(ctx, conn); err != nil {
+	p.stream = newMemberStream(rawsocket.Wrap(conn))
+	if p.link, err = hub.Attach(ctx, rawsocket.Filter(conn, p.stream)); err != nil {
 		conn.Close()
 		chunks.Close()
 		return err
@@ -183,14 +200,22 @@ func inheritedFiles(first int) (files []*os.File) {
 
 // wait waits for the process to exit and reports its end to the hub, behind its last message.
 // killed is closed when all processes have been killed.
-func (p *process) wait(killed <-chan struct{}) {
+func (p *process) wait(killed <-chan struct{}, kernel *killWatch) {
 	if p.number != protocol.Home && endsBySignal(p.cmd.Process.Pid) {
 		p.cmd.WaitDelay = outputDelayOfKilled
 	}
+	p.capacity = memlimit.Capacity(os.DirFS("/"), p.cmd.Process.Pid) // a member has exited, and keeps its limits until it is reaped
 	p.awaitExit()
+	p.shortage = p.findShortage(kernel)
 	if p.link == nil {
 		return
 	}
+
+	var obituary []byte
+	if p.shortage != protocol.NoShortage && p.number != protocol.Home {
+		obituary = protocol.Obituary(p.label, p.capacity, p.shortage)
+	}
+	p.stream.endWith(obituary)
 	if p.fenced { // the process could not say so itself
 		_, _ = fmt.Fprintln(p.cmd.Stderr, "distgear: the connection to the hub is lost")
 	}
@@ -210,6 +235,9 @@ func (p *process) wait(killed <-chan struct{}) {
 	case code == 0:
 		p.stderr.passAll()
 		p.link.Left()
+	case p.shortage == protocol.MemoryRefused:
+		p.stderr.passAllButTrace() // which would read as the end of the program
+		p.link.Lost()
 	case code == protocol.ExitRefused || p.status.Signaled():
 		p.stderr.passAll()
 		p.link.Lost()
@@ -217,6 +245,18 @@ func (p *process) wait(killed <-chan struct{}) {
 		p.trace = cmp.Or(p.stderr.take(), fmt.Sprintf("distgear: %v exited with code %d\n", p, code))
 		p.link.End(code, p.trace)
 	}
+}
+
+// findShortage returns how a process that has exited ran out of memory. At home, Go's fatal error speaks for itself.
+func (p *process) findShortage(kernel *killWatch) protocol.Shortage {
+	isFatal := p.exitCode() == protocol.ExitFatal || p.status.Signal() == syscall.SIGABRT // as with GOTRACEBACK=crash
+	switch {
+	case p.status.Signal() == syscall.SIGKILL && kernel.claim(time.Now()):
+		return protocol.KilledByKernel
+	case isFatal && !p.fenced && p.stderr != nil && p.stderr.endsOutOfMemory():
+		return protocol.MemoryRefused
+	}
+	return protocol.NoShortage
 }
 
 func (p *process) awaitExit() {

@@ -36,6 +36,7 @@ type supervisor struct {
 	exited     chan *process
 	killed     chan struct{} // closed by the first killAll
 	killOnce   sync.Once
+	kernel     *killWatch
 
 	home    *process   // nil if home is on another machine
 	running []*process // not yet received from exited
@@ -97,7 +98,7 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	defer runtime.UnlockOSThread()
 
 	s := &supervisor{Options: o, prepared: make(chan preparation), exited: make(chan *process, o.Processes)} // each exits once
-	s.killed = make(chan struct{})
+	s.killed, s.kernel = make(chan struct{}), newKillWatch(os.DirFS("/"))
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.goroutines.Wait()
 	defer cancel()
@@ -155,7 +156,7 @@ func (s *supervisor) start(p *process) error {
 		}
 	}
 	s.goroutines.Go(func() {
-		p.wait(s.killed)
+		p.wait(s.killed, s.kernel)
 		s.exited <- p
 	})
 
@@ -202,6 +203,7 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 				return 0, err
 			}
 		case <-checks.C:
+			s.kernel.look(time.Now())
 			s.checkMembers()
 			s.reportOverdue()
 			s.endIfInterruptedWithoutRoom()
@@ -227,6 +229,9 @@ func (s *supervisor) printCause(p *process) {
 		if p != s.home { // the line may be shown on another machine
 			cause = fmt.Sprintf("distgear: %v: %s", p, cause)
 		}
+	}
+	if p.shortage != protocol.NoShortage {
+		cause = fmt.Sprintf("distgear: %v %s\n", p, p.shortage.Describe(p.capacity))
 	}
 	if cause != "" && cause != s.lastCause {
 		s.lastCause = cause
@@ -282,6 +287,8 @@ func environment(o *Options, i, processors int) []string {
 		protocol.EnvModes+"="+strings.Join(o.Modes, ","),
 		protocol.EnvRepeat+"="+strings.Join(o.Repeat, ","),
 		protocol.EnvGrace+"="+strconv.FormatInt(max(o.Grace.Milliseconds(), 1), 10),
+		protocol.EnvLosses+"="+strconv.Itoa(max(o.Losses, 0)),
+		protocol.EnvCapacity+"="+strconv.FormatInt(memlimit.Capacity(os.DirFS("/"), os.Getpid()), 10),
 		protocol.EnvHome+"="+strings.Join(o.Home, ","),
 		protocol.EnvSpread+"="+strings.Join(o.Spread, ","),
 		protocol.EnvPaged+"="+strings.Join(o.Paged, ","),

@@ -35,6 +35,9 @@ func transfer(call, fd uintptr, data []byte) (int, syscall.Errno) {
 // TryWriter returns a function that writes as much as conn takes without blocking, and returns
 // the number of bytes. It leaves errors for a blocking write to find. Calls must not overlap.
 func TryWriter(conn net.Conn) func([]byte) int {
+	if f, ok := conn.(*filtered); ok {
+		conn = f.socket
+	}
 	raw := rawConnOf(conn)
 	if raw == nil {
 		return writeNothing
@@ -66,6 +69,22 @@ func Wrap(conn net.Conn) net.Conn {
 	s.in.attempt, s.out.attempt = s.in.read, s.out.write
 	return s
 }
+
+// Filter is Wrap for a connection whose input comes from a reader, which in turn reads the socket. A further Wrap does
+// not bypass that reader, and TryWriter still finds the socket.
+func Filter(socket net.Conn, input io.Reader) net.Conn {
+	return &filtered{Conn: Wrap(socket), socket: socket, input: input}
+}
+
+type filtered struct {
+	net.Conn
+
+	socket net.Conn
+	input  io.Reader
+}
+
+// Read implements io.Reader.
+func (f *filtered) Read(buffer []byte) (int, error) { return f.input.Read(buffer) }
 
 type socket struct {
 	net.Conn

@@ -352,7 +352,7 @@ func TestSurvival_ThreeLosses(t *testing.T) {
 					r.fatalf("a member has outlived the task")
 				}
 
-				r.wantStderr(sceneWorker + ` was lost with its process 3 times at the same point, and goes on at home`)
+				r.wantStderr(sceneWorker + ` goes on at home, since it has lost as many members at the same point as the setting losses allows: 3`)
 				if lost := strings.Count(r.stderr.String(), "was lost; the program goes on"); lost != 3 {
 					r.fatalf("%d members were lost, want 3", lost)
 				}

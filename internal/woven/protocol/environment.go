@@ -1,8 +1,8 @@
 package protocol
 
 // The environment variables by which a launcher sets up a woven process. The process removes them
-// before the program can see them. Members read only EnvLink, EnvChunks, EnvLauncher, EnvLabel and
-// EnvGrace, and get the rest from home.
+// before the program can see them. Members read only EnvLink, EnvChunks, EnvLauncher, EnvLabel,
+// EnvGrace and EnvCapacity, and get the rest from home.
 const (
 	// EnvLink is the number of an inherited stream socket that leads to the hub. Without it the
 	// program runs alone.

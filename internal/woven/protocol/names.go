@@ -19,14 +19,17 @@ func Label(name, host string) string {
 
 // DescribeProcess returns "process 3 (LABEL)", or "process 3" if the label is empty.
 func DescribeProcess(number uint32, label string) string {
-	digits := ""
+	if label == "" {
+		return "process " + decimal(uint64(number))
+	}
+	return "process " + decimal(uint64(number)) + " (" + label + ")"
+}
+
+func decimal(number uint64) (digits string) {
 	for rest := number; rest > 0 || digits == ""; rest /= 10 {
 		digits = string('0'+rune(rest%10)) + digits
 	}
-	if label == "" {
-		return "process " + digits
-	}
-	return "process " + digits + " (" + label + ")"
+	return digits
 }
 
 // AddLabel puts a label into the text of an End that begins with the bare number of a process, as

@@ -13,10 +13,6 @@ import (
 )
 
 const (
-	// dgMostLosses is how often a command is lost with its member until it runs at home. It may be the cause, and on
-	// one machine it would harm the program as much.
-	dgMostLosses = 3
-
 	// dgLongestLag is how long home waits for its mount to show a command's files. NFS caches for up to a minute.
 	dgLongestLag = 90 * time.Second
 )
@@ -190,7 +186,8 @@ func (c *dgCommand) supervise() {
 }
 
 func (c *dgCommand) startAgain() {
-	if c.losses < dgMostLosses && c.startInMember(member.TakeMachine(c.kind)) {
+	// The command may be the cause of its losses, and on one machine it would harm the program as much.
+	if c.losses < member.LossLimit() && c.startInMember(member.TakeMachine(c.kind)) {
 		return
 	}
 

@@ -45,11 +45,9 @@ func checkpointAndWake(word unsafe.Pointer) {
 // checkpointBefore precedes an operation for which a receipt may follow. It returns the receipt if the goroutine has
 // resumed here, and the operation was performed before its loss.
 func checkpointBefore(mayOffer bool) (done receipt, wasPerformed bool) {
-	for losses := 0; mayCapture(); losses = lossesSoFar() {
+	for hasResumed := false; mayCapture(); hasResumed = true {
 		if !runtime.DGCapture() {
-			if recordCapture() {
-				issueTicket(mayOffer, losses)
-			}
+			recordWithTicket(mayOffer, hasResumed)
 			break
 		}
 
@@ -156,7 +154,7 @@ func recordCapture() bool {
 		return false
 	}
 
-	if f.reported || f.last.losses > 0 {
+	if f.reported || f.last.losses.Count > 0 {
 		commitWithin(soon) // until then a loss could end the program
 	}
 	if f.reported {

@@ -50,8 +50,7 @@ func collectFeatures(ahead *lookAhead) {
 			return
 		}
 		if isFeatures(m) && runtime.DGCanHideFeatures {
-			r := protocol.Reader{Rest: m.Body}
-			runFeatures &= runtime.DGFeatures(r.Uint())
+			runFeatures &= runtime.DGFeatures(protocol.ParseIntroduction(m.Body).Features)
 		}
 		if (isFeatures(m) || m.Kind == protocol.Left) && !lite.Contains(arrived, m.Process) {
 			arrived = append(arrived, m.Process)
@@ -61,10 +60,8 @@ func collectFeatures(ahead *lookAhead) {
 
 func adoptFeatures(ahead *lookAhead, process uint32) {
 	own := runFeatures
-	var body protocol.Writer
-	body.Uint(uint64(own))
-	body.Text(ownLabel())
-	runtime.DGWriteLink((&protocol.Message{Kind: protocol.Commit, Body: body}).Append(nil)) // the socket is empty, so it fits
+	introduction := protocol.Introduction{Features: uint64(own), Label: ownLabel(), Capacity: ownCapacity()}
+	runtime.DGWriteLink(introduction.Frame()) // the socket is empty, so it fits
 
 	greeting := ahead.next()
 	if greeting == nil {
@@ -91,11 +88,13 @@ func adoptFeatures(ahead *lookAhead, process uint32) {
 // isFeatures reports whether a message has features, the only thing that the hub passes to all unread.
 func isFeatures(m *protocol.Message) bool { return m.Kind == protocol.Commit }
 
-// noteLabel takes the label of a member from the commit with its features.
-func (p *roster) noteLabel(m *protocol.Message) {
-	r := protocol.Reader{Rest: m.Body}
-	r.Uint()
-	p.labels[m.Process] = r.Text()
+// noteIntroduction handles the commit with a member's features, or its obituary.
+func (p *roster) noteIntroduction(m *protocol.Message) {
+	member := protocol.ParseIntroduction(m.Body)
+	p.labels[m.Process], p.capacities[m.Process] = member.Label, member.Capacity
+	if member.Shortage != protocol.NoShortage && atHome {
+		losses.noteShortage(m.Process, member)
+	}
 }
 
 func listFeatures(features runtime.DGFeatures, prefix, suffix, separator string) (list string) {

@@ -17,12 +17,16 @@ type roster struct {
 	// since a message may name them.
 	labels map[uint32]string
 
+	capacities map[uint32]int64 // the protocol.EnvCapacity of each process, until it is gone
+
 	farewells []uint32 // at home: the members that are exiting because they were asked to
 }
 
-var peers = roster{labels: map[uint32]string{}}
+var peers = roster{labels: map[uint32]string{}, capacities: map[uint32]int64{}}
 
 func ownLabel() string { return runtime.DGSetting(protocol.EnvLabel) }
+
+func ownCapacity() int64 { return int64(runtime.DGNumberSetting(protocol.EnvCapacity)) }
 
 func (p *roster) labelOf(process uint32) string { return p.labels[process] }
 
@@ -57,6 +61,7 @@ func (p *roster) encodeLabels(w *protocol.Writer) {
 	for process, label := range p.labels {
 		w.Uint(uint64(process))
 		w.Text(label)
+		w.Uint(uint64(p.capacities[process]))
 	}
 }
 
@@ -64,5 +69,8 @@ func (p *roster) decodeLabels(r *protocol.Reader) {
 	for range r.Uint() {
 		process := uint32(r.Uint())
 		p.labels[process] = r.Text()
+		if capacity := int64(r.Uint()); capacity > 0 {
+			p.capacities[process] = capacity
+		}
 	}
 }

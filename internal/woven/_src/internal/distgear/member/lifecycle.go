@@ -125,6 +125,7 @@ func (p *roster) noteReady(process uint32) {
 func noteLeft(process uint32) {
 	noteIdle(process, 0)
 	peers.ready = lite.Without(peers.ready, process)
+	delete(peers.capacities, process)
 	reports.senders = lite.Without(reports.senders, process)
 	dropFromProfile(process)
 	requests.abandon(process)

@@ -4,12 +4,10 @@ package member
 
 import (
 	"internal/distgear/lite"
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 )
-
-// mostLosses is how often a goroutine is lost in one state until no further member gets it.
-const mostLosses = 3
 
 // An orphan waits at home until all its receipts are there.
 type orphan struct {
@@ -26,10 +24,37 @@ type lossBook struct {
 
 	leavers []uint32 // the members that are known to be leaving
 
+	// exhausted has the capacity of each member that has run out of memory. A goroutine that was on its way there may
+	// come home at any later time.
+	exhausted map[uint32]int64
+
+	lastWarning string // the goroutines of a pool are lost together, and one line does for all
+
 	suspects []*task // the goroutines that were lost before, until they get further
 }
 
-var losses = lossBook{unsettled: map[uint32][]uint32{}}
+var losses = lossBook{unsettled: map[uint32][]uint32{}, exhausted: map[uint32]int64{}}
+
+// LossLimit returns the setting losses. Only home may ask.
+func LossLimit() int {
+	if limit := runtime.DGNumberSetting(protocol.EnvLosses); limit > 0 {
+		return limit
+	}
+	return protocol.DefaultLosses
+}
+
+// noteShortage handles an obituary at home. It reports the cause at once, since the loss may end the program.
+func (b *lossBook) noteShortage(process uint32, obituary protocol.Introduction) {
+	b.exhausted[process] = obituary.Capacity
+	b.warn(describeProcess(process) + " " + obituary.Shortage.Describe(obituary.Capacity))
+}
+
+func (b *lossBook) warn(line string) {
+	if line != b.lastWarning {
+		b.lastWarning = line
+		runtime.DGWriteMessage([]byte("distgear: " + line + "\n"))
+	}
+}
 
 // reportSettlement follows the end of another process. It tells home that this member will accept no further offer of it.
 func reportSettlement(process uint32) {
@@ -62,25 +87,13 @@ func (b *lossBook) placeOrphans() {
 			return true
 		}
 
+		loss := placement.Loss{IsExcused: o.excused}
+		loss.Memory, loss.OutOfMemory = b.exhausted[o.lostWith]
 		o.redeemTicket()
-		if !o.excused {
-			o.losses++
-		}
-		if o.losses >= mostLosses {
-			o.takeInAtHome()
-		} else {
-			o.findRefuge()
-		}
+		o.losses.Note(loss)
+		o.findRefuge(o.lostWith, loss)
 		return false
 	})
-}
-
-// takeInAtHome starts a goroutine that may have killed one member after the other, or may only have been unlucky. At home
-// it does what it would in one process. The warning comes first, since a process that runs out of memory cannot say why.
-func (t *task) takeInAtHome() {
-	runtime.DGWriteMessage([]byte("distgear: " + t.site.name + " was lost with its process " + lite.Decimal(t.losses) +
-		" times at the same point, and goes on at home; check whether it exhausts the memory of members\n"))
-	t.place()
 }
 
 // redeemTicket gives a goroutine that has come home the receipts that home has kept for it.
@@ -94,28 +107,67 @@ func (t *task) redeemTicket() {
 		t.receipts = receiptBook.kept[t.ticket]
 	}
 	if len(t.receipts) > 0 {
-		t.losses = 0 // it has got further since it last resumed
+		t.losses = placement.Losses{} // it has got further since it last resumed
 	}
 	delete(receiptBook.kept, t.ticket)
 	t.ticket = 0
 }
 
-// findRefuge places a goroutine whose member is gone or leaving. Home comes last, which must not be killed too.
-func (t *task) findRefuge() {
-	t.excused = t.losses > 0 // until it has begun there
+// findRefuge places a goroutine whose member is gone or leaving, or ends the program. A warning precedes a start at
+// home, since a process that is killed cannot say why.
+func (t *task) findRefuge(from uint32, loss placement.Loss) {
+	t.excused = t.losses.Count > 0 // until it has begun there
 
-	members := lite.Filter(append([]uint32(nil), peers.ready...), func(member uint32) bool { return !lite.Contains(losses.leavers, member) })
-	for _, member := range moves.Vacant() {
-		if lite.Contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
-			members = []uint32{member} // the others may only be between two tasks
+	switch fate, members := t.losses.Decide(loss, LossLimit(), ownCapacity(), t.listRooms()); fate {
+	case placement.ToMember:
+		t.departTo(placer.Refuge(preferVacant(members)))
+	case placement.ToHome:
+		t.place()
+	case placement.KeptAtHome:
+		losses.warn(t.site.name + " goes on at home, since it has lost as many members at the same point as the setting losses allows: " +
+			lite.Decimal(LossLimit()))
+		t.keepAtHome()
+	case placement.LastTryAtHome:
+		losses.warn(t.describeShortage(from) + "; it gets a last try at home")
+		t.place()
+	case placement.NoRoom:
+		fail(t.describeShortage(from) + "; add a larger machine, raise the limit on memory, or run fewer or smaller tasks at once")
+	}
+}
+
+// keepAtHome starts the goroutine at once, because a member could get one that waits.
+func (t *task) keepAtHome() { placer.Resume(placementHost{}, &t.site.Site, t) }
+
+func (t *task) describeShortage(in uint32) string {
+	return t.site.name + " was in " + describeProcess(in) + " when that ran out of memory, and no process has more"
+}
+
+// listRooms returns the members that could take the goroutine.
+func (t *task) listRooms() (rooms []placement.Room) {
+	if t.site.readsMappings || t.site.AtHome && t.run != nil {
+		return nil
+	}
+	for _, member := range peers.ready {
+		if _, isDead := losses.exhausted[member]; !isDead && !lite.Contains(losses.leavers, member) {
+			rooms = append(rooms, placement.Room{Process: member, Memory: peers.capacities[member]})
 		}
 	}
+	return rooms
+}
 
-	if len(members) == 0 || t.site.readsMappings || t.site.AtHome && t.run != nil {
-		t.place()
-	} else {
-		t.departTo(placer.Refuge(members))
+// preferVacant narrows a choice to a vacant member, if it has one. The others may only be between two tasks.
+func preferVacant(members []uint32) []uint32 {
+	for _, member := range moves.Vacant() {
+		if lite.Contains(members, member) && placer.IdleProcessorsOf(member) > 0 {
+			return []uint32{member}
+		}
 	}
+	return members
+}
+
+// needsMemoryHere reports whether a waiting goroutine has come for this process's memory, which another process lacks.
+func (t *task) needsMemoryHere(other uint32) bool {
+	return !leaving && !t.losses.Fits(peers.capacities[other]) && t.losses.Fits(peers.capacities[self])
 }
 
 // beginAsSuspect precedes the first instruction of a goroutine that was lost before. It lets the next loss count, and
@@ -132,12 +184,12 @@ func (t *task) beginAsSuspect() {
 func (b *lossBook) acquitSuspects() {
 	b.suspects = lite.Filter(b.suspects, func(t *task) bool {
 		last := &t.family.last
-		if !t.done && last.losses > 0 && t.awaitsOthers() && t.family.relativesWait() {
-			last.losses = 0
+		if !t.done && last.losses.Count > 0 && t.awaitsOthers() && t.family.relativesWait() {
+			last.losses = placement.Losses{}
 			t.family.updateRecord()
 			commitNow()
 		}
-		return !t.done && last.losses > 0
+		return !t.done && last.losses.Count > 0
 	})
 	if len(b.suspects) > 0 {
 		wakeAt(runtime.DGNow() + eventually)
@@ -160,12 +212,4 @@ func (f *family) relativesWait() bool {
 		}
 	}
 	return waiting == f.live
-}
-
-//go:noinline
-func lossesSoFar() int {
-	if f := currentFamily(); f != nil {
-		return f.last.losses
-	}
-	return 0
 }

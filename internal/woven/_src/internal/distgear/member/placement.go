@@ -29,7 +29,7 @@ func (t *task) place() {
 		t.departTo(anyProcess)
 		return
 	}
-	if t.run == nil || t.losses > 1 && !leaving {
+	if t.run == nil || t.losses.Count > 1 && !leaving {
 		placer.Resume(placementHost{}, &t.site.Site, t)
 		return
 	}
@@ -106,6 +106,10 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 	search := newSearch(s, placement.LimitOfSearch(budget))
 	for _, g := range goroutines {
 		t := g.(*task)
+		if t.needsMemoryHere(to) {
+			break
+		}
+
 		complete := search.find(t.run)
 		shipped.Search = search.SearchTime()
 		if !complete || search.Cost() > budget {

@@ -12,6 +12,7 @@ package member
 // A goroutine that resumes with a receipt takes the outcome from it. Without one it performs the operation again.
 
 import (
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
@@ -63,11 +64,20 @@ func decodeReceipt(r *protocol.Reader) (decoded receipt) {
 	return decoded
 }
 
-// issueTicket completes the checkpoint that the goroutine has just taken.
+// recordWithTicket is recordCapture before an operation. A goroutine that has resumed there has made no progress, and
+// so keeps its losses.
 //
 //go:noinline
-func issueTicket(mayOffer bool, losses int) {
+func recordWithTicket(mayOffer, hasResumed bool) {
 	t := currentTask()
+	var losses placement.Losses
+	if hasResumed {
+		losses = t.family.last.losses
+	}
+	if !recordCapture() {
+		return
+	}
+
 	t.hasTicket = true
 	last := &t.family.last
 	last.ticket, last.mayOffer, last.losses = nextGoroutineID(), mayOffer, losses

@@ -80,7 +80,7 @@ func applyRest(r *protocol.Reader) {
 	resting.recalled = map[*task]int{}
 	for t := running; t != nil; t = t.next {
 		// One that was lost before may be the cause, and must not kill home too.
-		if t.first && t.obeysRests() && t.family.last.losses == 0 {
+		if t.first && t.obeysRests() && t.family.last.losses.Count == 0 {
 			resting.recalled[t] = mostSkippedRests
 		}
 	}

@@ -58,6 +58,7 @@ var atHome, inMember bool
 // welcome takes the number that the hub has given this process.
 func welcome(process uint32) {
 	self, peers.labels[process] = process, ownLabel()
+	peers.capacities[process] = ownCapacity()
 	if process == protocol.Home { // the hub gives that number to no copy
 		role = homeRole{}
 	}
@@ -75,7 +76,7 @@ func (partOfRun) sharesSurroundings() bool { return true }
 func (partOfRun) handle(m *protocol.Message) {
 	switch m.Kind {
 	case protocol.Commit:
-		peers.noteLabel(m)
+		peers.noteIntroduction(m)
 	case protocol.Idle:
 		noteIdle(m.Process, int(m.Count))
 	case protocol.Notice:

@@ -25,8 +25,8 @@ type state struct {
 	mayOffer bool // the operation may send on a channel without a buffer
 	receipts []receipt
 
-	losses  int  // how often it was lost in this state
-	excused bool // the loss of its present process would not count
+	losses  placement.Losses // in this state
+	excused bool             // the loss of its present process would not count
 }
 
 // anyProcess is the holder of a goroutine for which home is to find a process.
@@ -64,8 +64,23 @@ func (s *state) encodeAdditions(w *protocol.Writer, receiptsSent int) {
 		each.encode(w)
 	}
 	w.Byte(addedLosses)
-	w.Uint(uint64(s.losses))
 	w.Bool(s.excused)
+
+	wasLost := s.losses != placement.Losses{}
+	w.Bool(wasLost)
+	if wasLost {
+		w.Uint(uint64(s.losses.Count))
+		w.Uint(uint64(s.losses.Excused))
+		w.Uint(uint64(s.losses.Shortages))
+		w.Uint(uint64(s.losses.Lacked))
+	}
+}
+
+func decodeLosses(r *protocol.Reader) placement.Losses {
+	if wasLost := r.Bool(); !wasLost {
+		return placement.Losses{}
+	}
+	return placement.Losses{Count: int(r.Uint()), Excused: int(r.Uint()), Shortages: int(r.Uint()), Lacked: int64(r.Uint())}
 }
 
 func decodeState(r *protocol.Reader) (s state, holder uint32) {
@@ -84,7 +99,7 @@ func decodeState(r *protocol.Reader) (s state, holder uint32) {
 		if r.Byte() == addedReceipt {
 			s.receipts = append(s.receipts, decodeReceipt(r))
 		} else {
-			s.losses, s.excused = int(r.Uint()), r.Bool()
+			s.excused, s.losses = r.Bool(), decodeLosses(r)
 		}
 	}
 	require(!r.Failed, "the state of a goroutine is malformed")

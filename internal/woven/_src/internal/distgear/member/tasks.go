@@ -6,6 +6,7 @@ package member
 import (
 	"internal/distgear/image"
 	"internal/distgear/lite"
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 	"unsafe"
@@ -158,12 +159,12 @@ func (t *task) begin() func() {
 	// The site may keep the task, and must not keep the program's objects.
 	from := t.state
 	t.run, t.labels, t.frames, t.shared, t.receipts = nil, nil, nil, nil, nil
-	if from.run != nil && from.losses == 0 && !survival.moves {
+	if from.run != nil && from.losses.Count == 0 && !survival.moves {
 		return from.run
 	}
 
 	lock()
-	if from.losses > 0 && t.family != nil {
+	if from.losses.Count > 0 && t.family != nil {
 		t.beginAsSuspect()
 	}
 	if from.run == nil {
@@ -303,7 +304,7 @@ func (t *task) placeGuest(holder, sender uint32) {
 		t.place()
 	case holder == anyProcess:
 		losses.leavers = append(lite.Without(losses.leavers, sender), sender)
-		t.findRefuge()
+		t.findRefuge(sender, placement.Loss{IsExcused: true})
 	default:
 		losses.orphans = append(losses.orphans, orphan{t, holder})
 	}

@@ -34,6 +34,8 @@ var scenes = map[string]func(){
 	"large step":  largeStep,
 	"recycles":    func() { oneTask(recycleDuringPause) },
 	"descriptors": poolWithDescriptors,
+	"allocates":   allocatingTask,
+	"cries wolf":  func() { oneTask(cryWolf) },
 	"joins":       growingPool,
 }
 
@@ -186,7 +188,7 @@ func deadlyTask(kill func()) {
 	fmt.Println("finished in", <-finished)
 }
 
-// killMember stands for a task that needs more memory than a machine has.
+// killMember stands for a task that takes its machine down.
 func killMember() {
 	if os.Getpid() != home {
 		syscall.Kill(os.Getpid(), syscall.SIGKILL)
@@ -203,6 +205,37 @@ func killMemberByHelper() {
 		}
 	})
 	helper.Wait()
+}
+
+// allocatingTask reads a number, and has its task allocate so many bytes, which it does not touch.
+func allocatingTask() {
+	sizes := make(chan int, 1)
+	finished := startTask(func() {
+		announce()
+		size := <-sizes
+		counter.Add(1) // as in deadlyTask
+		for counter.Load() < 2 {
+			compute(time.Millisecond)
+		}
+		runtime.KeepAlive(make([]byte, size))
+	})
+
+	input.Scan()
+	size, _ := strconv.Atoi(input.Text())
+	sizes <- size
+	for counter.Load() == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	counter.Add(1)
+	fmt.Println("finished in", <-finished)
+}
+
+// cryWolf panics only in a member, so the program would succeed if that counted as a loss.
+func cryWolf() {
+	if os.Getpid() != home {
+		println("fatal error: runtime: out of memory")
+		panic("out of memory\nfatal error: runtime: out of memory")
+	}
 }
 
 // largeStep writes more than fits into one message just before its process first receives from a channel.
