@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	"github.com/distgear/distgear/internal/memlimit"
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -84,6 +86,37 @@ func TestSurvival_TheLimitOfLossesIsASetting(t *testing.T) {
 			if lost := strings.Count(r.stderr.String(), "was lost; the program goes on"); lost != limit {
 				r.fatalf("%d members were lost, want %d", lost, limit)
 			}
+		})
+	}
+}
+
+// One member or both are replaced, again and again, and each time all processes work afterwards.
+func TestSurvival_SuccessorsGetWork(t *testing.T) {
+	t.Parallel()
+	for scene, processes := range map[string]int{"pool": 3, "tasks": 1} {
+		t.Run(scene, func(t *testing.T) {
+			playScene(t, scene, func(r *run) {
+				r.Processes, r.Spread, r.Env, r.Survive = processes, nil, []string{"GOMAXPROCS=1"}, launch.SurviveAlways
+				l := r.goLive()
+				awaitWork := func(p liveProcess) {
+					fmt.Fprintln(l.input, p.Pid)
+					l.readNumber()
+				}
+
+				for round := range testkit.Sized(3, 8) {
+					awaitWork(l.home)
+					for len(l.members) < 2 {
+						l.addMember()
+					}
+					for _, p := range l.members {
+						awaitWork(p)
+					}
+					for range 1 + round%2 {
+						l.strike(pick(l.random, killed, cut, left), l.members[0].Pid)
+					}
+				}
+				l.wantRest("")
+			})
 		})
 	}
 }

@@ -160,6 +160,21 @@ func (pl *Placer) spend(s *Site, time int64) {
 	pl.debt += s.debt() - before
 }
 
+// NoteLeft follows the end of another process, for each site. That process has taken its unreported work with it, and
+// may have been silent for seconds while others waited for its tokens. Neither says anything about the site, so the
+// next member gets a fresh chance.
+func (pl *Placer) NoteLeft(s *Site, process uint32) {
+	pl.spend(s, -s.debt())
+	pl.movesFrom = 0
+	s.keepDebts(func(d goroutineDebt) bool { return d.to != process })
+
+	if t := &s.trial; t.process == 0 || t.process == process {
+		*t = trial{}
+	} else {
+		t.waited, t.rests = pl.waited, pl.rests
+	}
+}
+
 // NoteWaiting records time that a processor of this process has lost in waiting for a token.
 func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 

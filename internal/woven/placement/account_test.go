@@ -130,3 +130,34 @@ func TestAccount_OthersFollowOnlyATrialThatHasSucceeded(t *testing.T) {
 		wantPlaces(t, p, want)
 	}
 }
+
+func TestNoteLeft_ASuccessorGetsATrial(t *testing.T) {
+	for _, silence := range []int64{0, 9000 * millisecond} {
+		p, s := newProcess(1), &Site{FewLocks: true}
+		p.NoteIdle(2, 1)
+		p.launch(s, 3, goroutine{})[0].work(firstTrial, 1e6)
+		p.after(firstTrial, Moment{})
+		wantPlaces(t, p, "here:1 2:1")
+
+		p.NoteWaiting(silence)
+		p.NoteLeft(s, 2)
+		p.NoteIdle(3, 1)
+		p.after(millisecond, Moment{})
+		wantPlaces(t, p, "here:1 2:1 3:1")
+	}
+}
+
+func TestNoteLeft_ALossIsNoLostBet(t *testing.T) {
+	p, s := newProcess(1), &Site{Live: 2, account: busy}
+	p.NoteCost(s, busy.workHere, false)
+	p.NoteIdle(3, 1)
+	if p.Offer(p, s, []uint32{3}); s.OwesGoroutines() {
+		t.Fatal("a site that is deep in debt offers a goroutine")
+	}
+
+	p.NoteRecall(p.now)
+	p.NoteLeft(s, 2)
+	if p.Offer(p, s, []uint32{3}); !s.OwesGoroutines() || p.debt != 0 {
+		t.Errorf("after the loss: offers %v, with a debt of %d", s.OwesGoroutines(), p.debt)
+	}
+}

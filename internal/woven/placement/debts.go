@@ -156,6 +156,7 @@ func (pl *Placer) Pay(s *Site, member uint32) {
 	}
 	pl.NoteIdle(member, 0)
 	s.travels, s.lackingToMove = true, 0
+	s.displaced = max(s.displaced-1, 0)
 }
 
 // CancelDebts is for a site whose goroutines cannot move.

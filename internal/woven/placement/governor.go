@@ -95,6 +95,9 @@ func (g *Governor) Rests() bool { return g.restUntil != 0 }
 // EndRest gives the members another chance.
 func (g *Governor) EndRest() { *g = Governor{bad: 1, rests: g.rests} }
 
+// NoteLeft follows the end of a member. It forgets home's losses, which may come from waiting for a dead machine.
+func (g *Governor) NoteLeft() { *g = Governor{balance: max(g.balance, 0)} }
+
 // Recalls follows the beginning of a rest, and reports whether the goroutines in members are to come home.
 func (g *Governor) Recalls() bool {
 	if g.rests < restsToRecall {

@@ -133,3 +133,20 @@ func TestGovernor_RecallsAfterRestsInARow(t *testing.T) {
 		t.Errorf("the rests %v have recalled, want %v", recalls, want)
 	}
 }
+
+func TestGovernor_ForgetsTheWaitForALostMember(t *testing.T) {
+	var g Governor
+	for range badPeriods {
+		g.NoteWaiting(3000 * millisecond)
+		g.NoteWork(period, 1)
+	}
+	if !g.Rests() {
+		t.Fatal("the waits have begun no rest")
+	}
+
+	g.NoteWaiting(1000 * millisecond)
+	g.NoteLeft()
+	if g.NoteWork(period, 2); g.Rests() || g.balance <= 0 {
+		t.Errorf("after the loss: %+v", g)
+	}
+}

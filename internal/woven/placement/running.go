@@ -9,6 +9,22 @@ func (pl *Placer) Resume(p Process, s *Site, g Goroutine) {
 	s.start(p, g)
 }
 
+// NoteDisplaced records a goroutine that is here only because its member is gone. One goroutine of the site may then leave
+// although its probes use many locks or files. An inspection or a trial has cleared those before, and both need a
+// goroutine that has not begun.
+func (s *Site) NoteDisplaced() { s.displaced++ }
+
+// movable returns how many running goroutines the verdict lets go.
+func (s *Site) movable() int {
+	switch {
+	case s.Spread || !s.verdict.Stays():
+		return s.Live
+	case s.verdict == Locking || s.verdict == Calling:
+		return s.displaced
+	}
+	return 0
+}
+
 // NoteRecall keeps running goroutines from leaving again, for as long as the program has placed goroutines so far.
 // So a program that runs n times as long makes only log n further attempts.
 func (pl *Placer) NoteRecall(now int64) { pl.movesFrom = now + (now - pl.firstAt) }
@@ -47,11 +63,11 @@ func (pl *Placer) surplus(p Process, s *Site, processors, vacant int) int {
 	}
 	if !s.Spread {
 		budget := pl.BudgetOfMove(p, s)
-		if s.verdict.Stays() || pl.Resting || p.Now() < pl.movesFrom || budget == 0 || budget < max(s.lacking, s.lackingToMove) {
+		if pl.Resting || p.Now() < pl.movesFrom || budget == 0 || budget < max(s.lacking, s.lackingToMove) {
 			return 0
 		}
 	}
-	return min(s.Live-own, max(s.Live*processors/(own+vacant), 1))
+	return min(s.Live-own, s.movable(), max(s.Live*processors/(own+vacant), 1))
 }
 
 // BudgetOfMove returns what it may cost to share all that a running goroutine leads to.

@@ -42,6 +42,8 @@ func TestSurplus(t *testing.T) {
 		"none to spare":        {Site{Live: 2, account: busy}, 2, 2, 0},
 		"anchored":             {Site{Live: 12, account: busy, AtHome: true}, 2, 2, 0},
 		"synchronising":        {Site{Live: 12, account: busy, verdict: Locking}, 2, 2, 0},
+		"displaced":            {Site{Live: 12, account: busy, verdict: Locking, displaced: 2}, 2, 2, 2},
+		"displaced and chatty": {Site{Live: 12, account: busy, verdict: Meeting, displaced: 2}, 2, 2, 0},
 		"some have not begun":  {Site{Live: 12, account: busy, waiting: make([]Goroutine, 2)}, 2, 2, 0},
 		"has not worked yet":   {Site{Live: 12}, 2, 2, 0},
 		"still saves for data": {Site{Live: 12, account: saving}, 2, 2, 0},

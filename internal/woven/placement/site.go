@@ -61,6 +61,8 @@ type Site struct {
 	verdict   Verdict
 	counts    Counts // on which the verdict rests
 
+	displaced int // see NoteDisplaced
+
 	account
 	results results
 	owed    []goroutineDebt // at most one for each member

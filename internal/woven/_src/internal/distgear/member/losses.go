@@ -118,7 +118,12 @@ func (t *task) redeemTicket() {
 func (t *task) findRefuge(from uint32, loss placement.Loss) {
 	t.excused = t.losses.Count > 0 // until it has begun there
 
-	switch fate, members := t.losses.Decide(loss, LossLimit(), ownCapacity(), t.listRooms()); fate {
+	fate, members := t.losses.Decide(loss, LossLimit(), ownCapacity(), t.listRooms())
+	if fate != placement.ToMember {
+		t.site.NoteDisplaced()
+	}
+
+	switch fate {
 	case placement.ToMember:
 		t.departTo(placer.Refuge(preferVacant(members)))
 	case placement.ToHome:

@@ -160,9 +160,7 @@ func announceVacancy(now int64) {
 func applyVacancy(r *protocol.Reader) {
 	process, hasBegun := uint32(r.Uint()), r.Bool()
 	moves.noteOccupancy(process, r.Bool())
-	for key, full := range moves.fullIn {
-		moves.fullIn[key] = lite.Without(full, process)
-	}
+	moves.forgetFullSites(process)
 	for r.Bool() {
 		key := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}
 		moves.fullIn[key] = append(moves.fullIn[key], process)
@@ -173,6 +171,20 @@ func applyVacancy(r *protocol.Reader) {
 		moves.LookSoon()
 	} else {
 		moves.Forget(process)
+	}
+}
+
+func (m *mover) forgetFullSites(process uint32) {
+	for key, full := range m.fullIn {
+		m.fullIn[key] = lite.Without(full, process)
+	}
+}
+
+// welcome handles a Joined. The new member may get more goroutines than it can run, and must learn who is vacant.
+func (m *mover) welcome(process uint32) {
+	m.NoteJoined(process)
+	if m.vacancy.HasBegun() {
+		restartVacancy()
 	}
 }
 

@@ -86,6 +86,7 @@ func handleStart(g *protocol.Goroutine, arrive arrival) {
 
 	// The hub takes every Start for work, and returns to home what was meant for a member that is gone.
 	saidIdle = false
+	restartVacancy()
 	r := protocol.Reader{Rest: g.Body}
 	to := uint32(r.Uint())
 	if to == self {

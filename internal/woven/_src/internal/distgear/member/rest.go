@@ -73,6 +73,7 @@ func reviewRest(m moment) {
 // applyRest reads the note of reviewRest.
 func applyRest(r *protocol.Reader) {
 	setResting(r.Bool())
+	restartVacancy() // also in a member that has joined during the rest, and knows nothing of it
 	if recalls := r.Bool(); !recalls {
 		return
 	}
@@ -165,6 +166,18 @@ func (t *token) await(semaphore *uint32) {
 		if int64(runtime.DGRandom(1<<20))*(tally.waited>>10) <= waited<<10 {
 			tally.hindrance = describeWord(uintptr(t.word), image.Caller())
 		}
+	}
+}
+
+// excuseCostsOfLoss follows the end of another process, so that its successor gets work.
+func excuseCostsOfLoss(process uint32) {
+	// The waits for that process are about to end, and would be booked then.
+	countWordWaits(0)
+	countOpenOffers(0)
+
+	resting.governor.NoteLeft()
+	for _, s := range sites {
+		placer.NoteLeft(&s.Site, process)
 	}
 }
 

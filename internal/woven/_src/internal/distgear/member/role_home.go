@@ -32,7 +32,7 @@ func (homeRole) configure() {
 func (r homeRole) handle(m protocol.Message) {
 	switch m.Kind {
 	case protocol.Joined:
-		moves.NoteJoined(m.Process)
+		moves.welcome(m.Process)
 		greet(m.Process)
 	case protocol.Idle:
 		// This comes first, because the last awaited member lets the program begin.

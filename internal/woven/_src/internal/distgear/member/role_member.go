@@ -27,7 +27,7 @@ func (r memberRole) handle(m protocol.Message) {
 	case protocol.Greeting:
 		applyGreeting(m.Body)
 	case protocol.Joined:
-		moves.NoteJoined(m.Process)
+		moves.welcome(m.Process)
 	case protocol.Start:
 		for i := range m.Starts {
 			handleStart(&m.Starts[i], (*task).arriveInMember)

@@ -292,6 +292,9 @@ func (t *task) arriveInMember(g *protocol.Goroutine) {
 		t.family.tether = "it works for a goroutine of another process"
 		t.family.expose("")
 	}
+	if t.losses.Count > 0 {
+		t.site.NoteDisplaced()
+	}
 	upkeep.noteArrival(t)
 	noteGuest(t, protocol.Maker(g.ID))
 }

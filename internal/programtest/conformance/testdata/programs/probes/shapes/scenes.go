@@ -36,6 +36,8 @@ var scenes = map[string]func(){
 	"descriptors": poolWithDescriptors,
 	"allocates":   allocatingTask,
 	"cries wolf":  func() { oneTask(cryWolf) },
+	"pool":        func() { followJoiners(feedPool) },
+	"tasks":       func() { followJoiners(startTasks) },
 	"joins":       growingPool,
 }
 
@@ -327,4 +329,43 @@ func growingPool() {
 		}
 	}
 	fmt.Println("the new member works")
+}
+
+// followJoiners reads ids of processes, and repeats each when that process has done a task.
+func followJoiners(work func(places chan<- int)) {
+	places := make(chan int)
+	go work(places)
+	for input.Scan() {
+		joiner, _ := strconv.Atoi(input.Text())
+		for <-places != joiner {
+		}
+		fmt.Println(joiner)
+	}
+}
+
+// feedPool has no worker to spare.
+func feedPool(places chan<- int) {
+	queue := make(chan time.Duration)
+	for range runtime.GOMAXPROCS(0) {
+		go func() {
+			for length := range queue {
+				compute(length)
+				places <- os.Getpid()
+			}
+		}()
+	}
+	for {
+		queue <- 20 * time.Millisecond
+	}
+}
+
+func startTasks(places chan<- int) {
+	for slots := make(chan bool, 6); ; {
+		slots <- true
+		go func() {
+			compute(20 * time.Millisecond)
+			places <- os.Getpid()
+			<-slots
+		}()
+	}
 }
