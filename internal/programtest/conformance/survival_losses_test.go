@@ -33,13 +33,13 @@ func TestSurvival_OutOfMemory(t *testing.T) {
 				r.Processes, r.Losses = processes, 1
 				l := r.goLive()
 				small := l.readNumber()
-				l.limitData(small, 128<<20)
-				fmt.Fprintln(l.input, 256<<20)
+				l.limitData(small, 512<<20)
+				fmt.Fprintln(l.input, 512<<20)
 
 				if finisher := l.finisher(); finisher == small || (finisher == l.home.Pid) != (processes == 2) {
 					r.fatalf("the task has finished in %d; home is %d, and the small member %d", finisher, l.home.Pid, small)
 				}
-				r.wantStderr(`process \d \(.+\) ran out of memory \(it may use 128 MiB\)`)
+				r.wantStderr(`process \d \(.+\) ran out of memory \(it may use 512 MiB\)`)
 			})
 		})
 	}

@@ -209,7 +209,7 @@ func killMemberByHelper() {
 	helper.Wait()
 }
 
-// allocatingTask reads a number, and has its task allocate so many bytes, which it does not touch.
+// allocatingTask reads a number, and has its task allocate so many bytes twice, which it does not touch.
 func allocatingTask() {
 	sizes := make(chan int, 1)
 	finished := startTask(func() {
@@ -219,7 +219,9 @@ func allocatingTask() {
 		for counter.Load() < 2 {
 			compute(time.Millisecond)
 		}
-		runtime.KeepAlive(make([]byte, size))
+
+		// Linux may grant the request that crosses RLIMIT_DATA, and refuse only the next.
+		runtime.KeepAlive([][]byte{make([]byte, size), make([]byte, size)})
 	})
 
 	input.Scan()
