@@ -126,8 +126,9 @@ func (pl *Placer) Offer(p Process, s *Site, vacant []uint32) {
 func (s *Site) OwesGoroutines() bool { return len(s.owed) > 0 }
 
 // MayPayWith reports whether a member is to ask for the Creditor of a goroutine that has taken so many checkpoints.
+// After a loss the first one will do, or the successor would stay idle for several tasks.
 func (s *Site) MayPayWith(checkpoints int) bool {
-	return s.OwesGoroutines() && checkpoints >= poolCheckpoints
+	return s.OwesGoroutines() && (checkpoints >= poolCheckpoints || s.displaced > 0)
 }
 
 // Creditor counts an attempt to move, and returns the member that is to get a goroutine of the site now, or 0.

@@ -123,3 +123,13 @@ func TestSite_PaysOnlyWithWorkersOfAPool(t *testing.T) {
 		t.Errorf("pays with a young goroutine: %v; with an old one: %v; without a debt: %v", young, old, withoutDebt)
 	}
 }
+
+func TestMayPayWith_ADisplacedWorkerLeavesAtItsFirstCheckpoint(t *testing.T) {
+	s := &Site{owed: []goroutineDebt{{to: 2, goroutines: 2}}}
+	if s.NoteDisplaced(); !s.MayPayWith(1) {
+		t.Error("the displaced worker has to wait")
+	}
+	if new(Placer).Pay(s, 2); s.MayPayWith(1) {
+		t.Error("a second worker need not wait")
+	}
+}
