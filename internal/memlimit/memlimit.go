@@ -50,9 +50,17 @@ func Read(root fs.FS) int64 {
 	return slices.Min(limits)
 }
 
-// Capacity is Read for a process in the same control group, and also counts its limits on data and address space.
+// Capacity is Read for a process in the same control group, and also counts its Rlimit.
 func Capacity(root fs.FS, pid int) int64 {
-	least := Read(root)
+	ofGroup, ofProcess := Read(root), Rlimit(root, pid)
+	if ofGroup == 0 || ofProcess == 0 {
+		return max(ofGroup, ofProcess)
+	}
+	return min(ofGroup, ofProcess)
+}
+
+// Rlimit returns the lesser of a process's limits on data and address space, in bytes, or zero if it has neither.
+func Rlimit(root fs.FS, pid int) (least int64) {
 	for _, name := range []string{"Max data size", "Max address space"} {
 		if limit, ok := readNumber(root, path.Join("proc", strconv.Itoa(pid), "limits"), name); ok && (least == 0 || limit < least) {
 			least = limit

@@ -37,12 +37,14 @@ func TestFindShortage_ReadsTheLastWords(t *testing.T) {
 	const fatal = "fatal error: runtime: out of memory\n\ngoroutine 1:\n"
 	for words, want := range map[string]protocol.Shortage{
 		fatal: protocol.MemoryRefused,
-		"fatal error: runtime: cannot allocate memory\n": protocol.MemoryRefused,
-		"panic: of a child\n" + fatal:                    protocol.MemoryRefused,
-		fatal + "panic: the child has failed\n":          protocol.NoShortage,
-		"panic: " + fatal:                                protocol.NoShortage,
-		"panic: two lines\n\t" + fatal:                   protocol.NoShortage,
-		"fatal error: concurrent map writes\n":           protocol.NoShortage,
+		"fatal error: runtime: cannot allocate memory\n":          protocol.MemoryRefused,
+		"SIGSEGV: x\n" + uncheckedAllocation + ")\n\ta.go\n":      protocol.MemoryRefused,
+		"SIGSEGV: x\nf()\n\ta.go\n" + uncheckedAllocation + ")\n": protocol.NoShortage,
+		"panic: of a child\n" + fatal:                             protocol.MemoryRefused,
+		fatal + "panic: the child has failed\n":                   protocol.NoShortage,
+		"panic: " + fatal:                                         protocol.NoShortage,
+		"panic: two lines\n\t" + fatal:                            protocol.NoShortage,
+		"fatal error: concurrent map writes\n":                    protocol.NoShortage,
 	} {
 		p := &process{status: protocol.ExitFatal << 8, stderr: &heldOutput{to: io.Discard}}
 		for piece := range slices.Chunk([]byte(words), 7) {
@@ -74,4 +76,16 @@ func TestFindShortage_CountsTheKillsOfTheKernel(t *testing.T) {
 	setKills(7)
 	kernel.look(time.Now().Add(-2 * killedWithin))
 	expect("an old kill", syscall.SIGKILL, protocol.NoShortage)
+}
+
+func TestFindShortage_AThreadCountsOnlyUnderALimit(t *testing.T) {
+	for hasRlimit, want := range map[bool]protocol.Shortage{true: protocol.MemoryRefused, false: protocol.NoShortage} {
+		var passed bytes.Buffer
+		p := &process{status: protocol.ExitFatal << 8, stderr: &heldOutput{to: &passed}, hasRlimit: hasRlimit}
+		_, _ = io.WriteString(p.stderr, "earlier\nruntime/cgo: pthread_create failed: Resource temporarily unavailable\nSIGABRT: abort\n")
+		p.stderr.passAllButTrace()
+		if got := p.findShortage(nil); got != want || passed.String() != "earlier\n" {
+			t.Errorf("limit %v: shortage %d and output %q, want %d", hasRlimit, got, &passed, want)
+		}
+	}
 }

@@ -1,24 +1,12 @@
 package launch
 
 import (
-	"bytes"
 	"io"
-	"regexp"
 	"sync"
 )
 
 // maxHeld is the most that a heldOutput holds back, in bytes.
 const maxHeld = 256 << 10
-
-// maxHeadline is the number of bytes of a line that show whether it is a headline.
-const maxHeadline = 100
-
-// A headline begins the last words of a process. Go indents all further lines of a panic's text, so the program's own
-// words make none. A child process may print one, but then the member's own comes later.
-var (
-	headline         = regexp.MustCompile(`^(panic|fatal error|SIG[A-Z]+|distgear): `)
-	headlineOfMemory = regexp.MustCompile(`^fatal error: .*(out of memory|cannot allocate memory|failed to reserve page summary memory)`)
-)
 
 // heldOutput is the real standard error of a member. The program's own output goes through home;
 // what arrives here is from Go's runtime or from a child process. It is held back for a moment,
@@ -30,8 +18,7 @@ type heldOutput struct {
 	held []byte
 	old  int // how many bytes of held the last passOld has seen
 
-	line        []byte // the beginning of the present line
-	outOfMemory bool   // the latest headline says so
+	words lastWords
 }
 
 // Write implements io.Writer.
@@ -39,38 +26,25 @@ func (h *heldOutput) Write(b []byte) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	h.readHeadlinesLocked(b)
+	h.words.read(b)
 	h.held = append(h.held, b...)
 	h.passLocked(len(h.held) - maxHeld)
 	return len(b), nil
 }
 
-func (h *heldOutput) readHeadlinesLocked(b []byte) {
-	for part := range bytes.Lines(b) {
-		h.line = append(h.line, part[:min(len(part), maxHeadline-len(h.line))]...)
-		if part[len(part)-1] != '\n' {
-			return
-		}
-		if headline.Match(h.line) {
-			h.outOfMemory = headlineOfMemory.Match(h.line)
-		}
-		h.line = h.line[:0]
-	}
-}
-
-// endsOutOfMemory reports whether the last words are those of Go's runtime when it gets no more memory.
-func (h *heldOutput) endsOutOfMemory() bool {
+// reasonOfEnd returns what the output says about the end of the process.
+func (h *heldOutput) reasonOfEnd() endReason {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.outOfMemory
+	return h.words.reason
 }
 
-// passAllButTrace passes on what precedes a fatal error, and drops the rest.
+// passAllButTrace passes on what precedes the last words, and drops those.
 func (h *heldOutput) passAllButTrace() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	h.passLocked(bytes.LastIndex(h.held, []byte("fatal error: ")))
+	h.passLocked(len(h.held) - h.words.length)
 	h.held, h.old = nil, 0
 }
 

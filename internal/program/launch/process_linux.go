@@ -49,8 +49,9 @@ type process struct {
 	trace  string // the last words of a member that has ended the program
 	fenced bool   // the warden has killed the process
 
-	shortage protocol.Shortage
-	capacity int64 // bytes, at its end
+	shortage  protocol.Shortage
+	capacity  int64 // bytes, at its end
+	hasRlimit bool  // on memory
 }
 
 // prepareProcess returns a process that is attached to the hub, if there is one, but not started.
@@ -204,7 +205,10 @@ func (p *process) wait(killed <-chan struct{}, kernel *killWatch) {
 	if p.number != protocol.Home && endsBySignal(p.cmd.Process.Pid) {
 		p.cmd.WaitDelay = outputDelayOfKilled
 	}
-	p.capacity = memlimit.Capacity(os.DirFS("/"), p.cmd.Process.Pid) // a member has exited, and keeps its limits until it is reaped
+
+	// A member has exited by now, and keeps its limits until it is reaped.
+	root, pid := os.DirFS("/"), p.cmd.Process.Pid
+	p.capacity, p.hasRlimit = memlimit.Capacity(root, pid), memlimit.Rlimit(root, pid) > 0
 	p.awaitExit()
 	p.shortage = p.findShortage(kernel)
 	if p.link == nil {
@@ -253,8 +257,10 @@ func (p *process) findShortage(kernel *killWatch) protocol.Shortage {
 	switch {
 	case p.status.Signal() == syscall.SIGKILL && kernel.claim(time.Now()):
 		return protocol.KilledByKernel
-	case isFatal && !p.fenced && p.stderr != nil && p.stderr.endsOutOfMemory():
-		return protocol.MemoryRefused
+	case isFatal && !p.fenced && p.stderr != nil:
+		if reason := p.stderr.reasonOfEnd(); reason == noMemory || reason == noResource && p.hasRlimit {
+			return protocol.MemoryRefused
+		}
 	}
 	return protocol.NoShortage
 }
