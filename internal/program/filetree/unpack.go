@@ -74,7 +74,13 @@ func isAt(file fs.FileInfo, path string) bool {
 }
 
 func isWanted(name string, wanted map[string]bool) bool {
-	return filepath.IsLocal(name) && (wanted[name] || name != "." && isWanted(filepath.Dir(name), wanted))
+	if !filepath.IsLocal(name) {
+		return false
+	}
+	for !wanted[name] && name != "." {
+		name = filepath.Dir(name)
+	}
+	return wanted[name]
 }
 
 func describeNewer(paths []string) error {

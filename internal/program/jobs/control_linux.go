@@ -65,7 +65,7 @@ func (f folder) askKeeper(r request) (got reply, err error) {
 		if err != nil {
 			return err
 		}
-		defer conn.Close() //nolint:errcheck // the reply has arrived, or its error is returned
+		defer conn.Close()
 
 		if r.Op != opAdd { // which takes as long as the hosts do
 			_ = conn.SetDeadline(time.Now().Add(replyTimeout))

@@ -31,7 +31,7 @@ func isForwarded(socket string) bool {
 	if err != nil {
 		return false
 	}
-	defer conn.Close() //nolint:errcheck // nothing was sent
+	defer conn.Close()
 
 	var name []byte
 	if raw, err := conn.SyscallConn(); err == nil {

@@ -177,7 +177,7 @@ func TestJob_Names(t *testing.T) {
 func TestJob_IsLostAlthoughAChildLives(t *testing.T) {
 	s := newSite(t)
 	keeper := s.awaitPID(s.start("sleep 600 & echo $PPID; wait", Parcel{}))
-	defer syscall.Kill(-keeper, syscall.SIGKILL)
+	defer func() { s.must(syscall.Kill(-keeper, syscall.SIGKILL)) }()
 
 	s.must(syscall.Kill(keeper, syscall.SIGKILL))
 	s.follow("app", Lost, 0)
@@ -191,7 +191,8 @@ func TestJob_IsLostAlthoughAChildLives(t *testing.T) {
 
 func TestJob_EndsAlthoughAChildHasItsOutput(t *testing.T) {
 	s := newSite(t)
-	defer syscall.Kill(s.awaitPID(s.start("sleep 600 & echo $!", Parcel{})), syscall.SIGKILL)
+	child := s.awaitPID(s.start("sleep 600 & echo $!", Parcel{}))
+	defer func() { s.must(syscall.Kill(child, syscall.SIGKILL)) }()
 	s.follow("app", Done, 0)
 }
 
