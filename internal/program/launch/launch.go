@@ -79,6 +79,9 @@ type Options struct {
 	// the settings and for each member that is lost, and the command line of a member ends in MemberTag.
 	Attended bool
 
+	// StderrIsHomes is for members whose Stderr is shown with that of a home elsewhere. Run then leaves out what home reports.
+	StderrIsHomes bool
+
 	Standby Standby // for copies with one active copy
 
 	// Started, unless nil, is called on Run's goroutine with each process and its number.

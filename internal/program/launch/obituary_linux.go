@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/memlimit"
@@ -31,6 +32,8 @@ type memberStream struct {
 
 	err  error  // with which the socket has ended
 	rest []byte // of the obituary
+
+	hasObituary atomic.Bool // the hub gets one; any goroutine may ask
 }
 
 func newMemberStream(socket io.Reader) *memberStream {
@@ -85,6 +88,7 @@ func (s *memberStream) awaitObituary() {
 	}
 	select {
 	case s.rest = <-s.obituary:
+		s.hasObituary.Store(len(s.rest) > 0)
 	case <-time.After(obituaryDelay):
 	}
 }

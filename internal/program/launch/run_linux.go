@@ -230,6 +230,9 @@ func (s *supervisor) printCause(p *process) {
 			cause = fmt.Sprintf("distgear: %v: %s", p, cause)
 		}
 	}
+	if s.StderrIsHomes && p.stream.hasObituary.Load() {
+		return
+	}
 	if p.shortage != protocol.NoShortage {
 		cause = fmt.Sprintf("distgear: %v %s\n", p, p.shortage.Describe(p.capacity))
 	}

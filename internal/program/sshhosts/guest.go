@@ -86,7 +86,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, cache ship.Cache) e
 		defer g.stdout.close()
 		_, err := launch.Run(connected, launch.Options{
 			Binary: g.program, Name: g.start.Name, ProcessName: g.start.Process, Hub: g, Signals: true,
-			Stdout: g.stdout.writer, Stderr: (*guestOutput)(g), Grace: g.start.Grace, Attended: true,
+			Stdout: g.stdout.writer, Stderr: (*guestOutput)(g), Grace: g.start.Grace, Attended: true, StderrIsHomes: true,
 			Started: func(_ int, p *os.Process) { g.pid.Store(int64(p.Pid)) },
 		})
 		err = g.fail(err)
