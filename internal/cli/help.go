@@ -44,11 +44,11 @@ If a member is lost, its goroutines go on in other processes; SIGTERM makes it h
 
 -hosts runs a member on each machine of a list, through your own ssh, which must work without asking anything. Nothing is installed there, and no port is opened: the program is sent once for each build, and kept in a cache folder. An entry is [USER@]HOST[:PORT]. A host that is lost is dialled again.
 
--at runs home on another machine, as a job that goes on when this command ends, also by Ctrl-C. Paths mean that machine's files, and it dials the hosts itself. The job gets only the variables of -env, and the files of -send. -detach returns as soon as the job runs, and prints its name for "distgear attach" and "distgear jobs".
+-at runs home on another machine, as a job that goes on when this command ends, also by Ctrl-C. Paths mean that machine's files, and it dials the hosts itself. Of your variables and files, the job gets only those of -env and -send. -detach returns as soon as the job runs, and prints its name for "distgear attach" and "distgear jobs".
 
 -workers sends the program to that many machines on which "distgear worker" runs, and begins when they are there. It needs -hub, and the cluster's token or the right upload.
 
--direct makes workers and other members send their traffic straight to this machine, over TLS, so the hub only brings them together and shows the run. They must reach a port here: a free one, or the address in DISTGEAR_FORWARD. If they reach it under another address, put that into DISTGEAR_ANNOUNCE.
+-direct makes workers and other members send their traffic straight to home's machine, over TLS, so the hub only brings them together and shows the run. They must reach a port there: a free one, or the address in DISTGEAR_FORWARD. If they reach it under another address, put that into DISTGEAR_ANNOUNCE. With -at it is the default.
 
 With -hub, other machines can also join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
 
@@ -56,7 +56,7 @@ A program with roots in distgear.yaml runs as -copies instead, which each run ma
 
 -test runs your end-to-end tests against one address that leads to all copies, and returns their exit code. That front also takes the server's own TCP ports, so it needs no {copy}. Meanwhile -faults ends copies and starts them again: stop with SIGTERM, kill with SIGKILL, and restart all in turn. These wait until their copy has no request or connection, or take another, whereas cut kills one in the middle of a request. The exit code is 1 if a copy ends by itself or does not come back, and 4 if the tests pass without a fault or at one copy alone.
 
-The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Linux only: amd64, and arm64, which is tested only under qemu.
+The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Programs run on Linux only: amd64, and arm64, which is tested only under qemu. On a Mac, use -at.
 
 What differs from Go, with the message of each refusal and its remedy: https://github.com/distgear/distgear/blob/main/docs/reference/differences.md`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000

@@ -43,7 +43,7 @@ func (a *app) runProgramCmd() *cobra.Command {
 	f.StringVar(&run.members, "members", "", "with a hub: `number` of members elsewhere to wait for (default $DISTGEAR_MEMBERS or 0)")
 	f.StringVar(&run.workers, "workers", "", "with a hub: `number` of standing workers to send the program to, and to wait for (default $DISTGEAR_WORKERS or 0)")
 	f.Bool("durable", false, "with a hub: keep the program run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
-	f.Bool("direct", false, "with a hub: members send their traffic straight to this machine, and not through the hub (default $DISTGEAR_DIRECT)")
+	f.Bool("direct", false, "with a hub: members send their traffic straight to home's machine, and not through the hub (default $DISTGEAR_DIRECT)")
 	addLocalFlag(c, &p.settings)
 	return c
 }

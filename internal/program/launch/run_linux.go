@@ -209,7 +209,7 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 			s.endIfInterruptedWithoutRoom()
 		case p := <-s.exited:
 			s.running = slices.DeleteFunc(s.running, func(q *process) bool { return q == p })
-			if p == s.home || s.home == nil {
+			if p == s.home || s.home == nil || p.shortage != protocol.NoShortage && !p.stream.hasObituary.Load() {
 				s.printCause(p)
 			}
 			if p == s.home {

@@ -53,6 +53,10 @@ func isMore(memory, than int64) bool { return memory > than+than/sameMemoryShare
 // Fits reports whether a process has more memory than all those that ran out of it with the goroutine.
 func (l *Losses) Fits(memory int64) bool { return l.Lacked == 0 || isMore(memory, l.Lacked) }
 
+// Shuns reports whether the goroutine should stay in a process with the memory here, rather than go to one with the
+// memory there.
+func (l *Losses) Shuns(there, here int64) bool { return !l.Fits(there) && isMore(here, there) }
+
 // Note records a loss.
 func (l *Losses) Note(loss Loss) {
 	if loss.OutOfMemory {
@@ -83,8 +87,14 @@ func (l *Losses) Decide(latest Loss, limit int, home int64, members []Room) (Fat
 		}
 	}
 
+	// A home that is known to be too small settles nothing, so larger members get more tries.
+	mostUnexplained := limit
+	if len(larger) > 0 && !l.Fits(home) {
+		mostUnexplained = max(limit, limit*excusesPerLoss)
+	}
+
 	switch {
-	case l.Count-l.Shortages >= limit:
+	case l.Count-l.Shortages >= mostUnexplained:
 		return KeptAtHome, nil
 	case len(larger) > 0:
 		return ToMember, larger // this needs no limit, since Lacked rises with each shortage

@@ -24,6 +24,7 @@ func TestLosses_Decide(t *testing.T) {
 		"no member":              {[]Loss{taken}, 3, small, nil, ToHome, nil},
 		"a larger member":        {[]Loss{short}, 1, large, all, ToMember, []uint32{4}},
 		"the need is remembered": {[]Loss{short, taken}, 3, large, all, ToMember, []uint32{4}},
+		"home is too small":      {[]Loss{short, taken}, 1, small, all, ToMember, []uint32{4}},
 		"a larger home":          {[]Loss{short}, 3, large, all[:2], ToHome, nil},
 		"an equal member":        {[]Loss{short}, 3, medium, all[:2], ToMember, []uint32{3}},
 		"an equal home":          {[]Loss{short}, 3, medium, all[:1], LastTryAtHome, nil},
@@ -56,6 +57,15 @@ func TestLosses_ExcusesRunOut(t *testing.T) {
 		}
 		if fate != want {
 			t.Errorf("fate %d, want %d", fate, want)
+		}
+	}
+}
+
+func TestLosses_Shuns(t *testing.T) {
+	l := Losses{Lacked: 2000}
+	for move, want := range map[[2]int64]bool{{2000, 1000}: true, {4000, 2000}: true, {2000, 2000}: false, {8000, 4000}: false, {1000, 2000}: false} {
+		if l.Shuns(move[1], move[0]) != want || new(Losses).Shuns(move[1], move[0]) {
+			t.Errorf("from %d to %d: want %v, and false without a loss", move[0], move[1], want)
 		}
 	}
 }

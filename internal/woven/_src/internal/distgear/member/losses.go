@@ -134,7 +134,7 @@ func (t *task) findRefuge(from uint32, loss placement.Loss) {
 		t.keepAtHome()
 	case placement.LastTryAtHome:
 		losses.warn(t.describeShortage(from) + "; it gets a last try at home")
-		t.place()
+		t.keepAtHome()
 	case placement.NoRoom:
 		fail(t.describeShortage(from) + "; add a larger machine, raise the limit on memory, or run fewer or smaller tasks at once")
 	}
@@ -170,9 +170,9 @@ func preferVacant(members []uint32) []uint32 {
 	return members
 }
 
-// needsMemoryHere reports whether a waiting goroutine has come for this process's memory, which another process lacks.
+// needsMemoryHere reports whether a goroutine has come for this process's memory, which another process lacks.
 func (t *task) needsMemoryHere(other uint32) bool {
-	return !leaving && !t.losses.Fits(peers.capacities[other]) && t.losses.Fits(peers.capacities[self])
+	return !leaving && t.losses.Shuns(peers.capacities[other], peers.capacities[self])
 }
 
 // beginAsSuspect precedes the first instruction of a goroutine that was lost before. It lets the next loss count, and

@@ -277,7 +277,7 @@ func destinationFromHome() uint32 {
 	}
 
 	// A job is between two pieces of work when it has no helpers, and has the least data then.
-	if to == 0 || len(t.replays) > 0 || homebound.reason != "" || t.helpers > 0 && !t.site.Spread {
+	if to == 0 || t.needsMemoryHere(to) || len(t.replays) > 0 || homebound.reason != "" || t.helpers > 0 && !t.site.Spread {
 		return 0
 	}
 
