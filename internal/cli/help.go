@@ -27,7 +27,7 @@ Exit codes:
   2  wrong usage
   3  never ran: nothing was done
   4  unknown: it may have run
-  5  the gateway, or the host of a job, cannot be reached
+  5  the gateway cannot be reached, or the host of a job
 
 Results are written to standard output, everything else to standard error. Colours are for terminals only; NO_COLOR=1 turns them off, CLICOLOR_FORCE=1 turns them on in pipes, too.`,
 	},
