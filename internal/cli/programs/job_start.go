@@ -81,9 +81,10 @@ func (j *jobStart) checkFlags(c *cobra.Command, p *programCall) (err error) {
 	return nil
 }
 
-// isJob reports whether the flags of the command run ask for a job.
+// isJob reports whether the flags of a command ask for a job.
 func isJob(c *cobra.Command) bool {
-	return c.Flags().Changed("at") || c.Flag("detach").Value.String() == "true"
+	detach, _ := c.Flags().GetBool("detach") // only the command run has it
+	return c.Flags().Changed("at") || detach
 }
 
 // prepareJob comes before the build of every run. For a job it checks all that it can, and then asks the host for its architecture.
