@@ -196,8 +196,8 @@ func (x *Executor) extendKey(key string) bool {
 	return strings.HasPrefix(key, keySignalID) && x.extendSignal(key)
 }
 
-// extendSignal keeps the ID of a signal for another period if the signal is pending or a caller waits for its
-// reply, and reports whether it has. Otherwise no caller can name the signal any more.
+// extendSignal keeps the ID of a signal for another period if its first was too short, the signal is pending, or a
+// caller waits for its reply. It reports whether it has. Otherwise no caller can name the signal any more.
 func (x *Executor) extendSignal(key string) bool {
 	value, _ := x.table.Get(key)
 	numbers := binenc.NewReader([]byte(value))
@@ -206,8 +206,12 @@ func (x *Executor) extendSignal(key string) bool {
 		return false
 	}
 
+	// The period of an ID is fixed when its signal arrives, and no node may have declared the event's Retain by then.
+	// A run that is younger than its Retain has no ID that is old enough to go.
+	isEarly := x.queue.Now()-t.Submitted < x.retentions[t.Kind()].For(taskqueue.OK)
+
 	r := x.ensureRun(t)
-	if !r.IsPending(signal) && !slices.ContainsFunc(r.Askers(), func(a runlog.Asker) bool { return a.Signal == signal }) {
+	if !isEarly && !r.IsPending(signal) && !slices.ContainsFunc(r.Askers(), func(a runlog.Asker) bool { return a.Signal == signal }) {
 		r.CloseReply(signal)
 		return false
 	}
