@@ -75,7 +75,7 @@ func settingOf(info *debug.BuildInfo, key string) string {
 	return ""
 }
 
-// companion returns where a user who has no source puts the command from the archive for linux/arch.
+// companion returns the path at which a ready-made command for linux/arch may lie, so that no source is needed.
 func (o origin) companion(arch string) string {
 	return filepath.Join(filepath.Dir(o.executable), "distgear-linux-"+arch)
 }

@@ -60,7 +60,7 @@ func TestLog_KeepsTheOrderFromAnyPosition(t *testing.T) {
 }
 
 func TestLog_ReadsOnlyTheTailOfAHugeOutput(t *testing.T) {
-	const size = 1 << 40 // a hole, which nobody could read through in time
+	const size = 1 << 40 // a sparse file, too large to be read before the test times out
 	w, r := newLog(t)
 	if err := w.files[0].Truncate(size); err != nil {
 		t.Fatal(err)

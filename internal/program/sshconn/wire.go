@@ -134,7 +134,7 @@ func (w *Wire) Receive() (Kind, []byte, error) {
 }
 
 // AwaitSilence reports true when the other end has been silent for the lease, and false when done is
-// closed. It counts ticks and not time, so that a process which was stopped blames nobody else.
+// closed. It counts ticks and not time, so that a pause of this process is not taken for silence.
 func (w *Wire) AwaitSilence(lease time.Duration, done <-chan struct{}) bool {
 	ticker := time.NewTicker(beatEvery)
 	defer ticker.Stop()

@@ -180,7 +180,7 @@ func (m *mover) forgetFullSites(process uint32) {
 	}
 }
 
-// welcome handles a Joined. The new member may get more goroutines than it can run, and must learn who is vacant.
+// welcome handles a Joined. The new member may get more goroutines than it can run, and must learn which processes are vacant.
 func (m *mover) welcome(process uint32) {
 	m.NoteJoined(process)
 	if m.vacancy.HasBegun() {
