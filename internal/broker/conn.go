@@ -134,6 +134,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 		nats.SetCustomDialer(c.dialer),
 		nats.SkipHostLookup(),
 		nats.ReconnectToServer(c.dialer.nextServer),
+		nats.DiscoveredServersHandler(c.dialer.rememberAdvertised),
 	)
 	if err := connect(ctx, c, &cfg, id, opts); err != nil {
 		c.dialer.close()

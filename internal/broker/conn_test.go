@@ -96,22 +96,55 @@ func pair(t *testing.T, token string, tier Tier) []*Server {
 // hashLike is a token that the server would take for a hash.
 const hashLike = "$2a$11$abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0"
 
-// Who was given the address of one server of a cluster finds the others.
+// awaitAdvertised waits until a connection knows of another server.
+func awaitAdvertised(t *testing.T, c *Conn) {
+	t.Helper()
+	testkit.Eventually(t, "the server announces the other one", func() bool {
+		c.dialer.mu.Lock()
+		defer c.dialer.mu.Unlock()
+		return len(c.dialer.advertised) > 0
+	})
+}
+
+// Who was given the address of one server of a cluster finds the others, even one that the first had lost by its end.
 func TestDial_OneAddressOfACluster(t *testing.T) {
 	t.Parallel()
-	all := pair(t, hashLike, None)
-	up := make(chan struct{}, 1)
-	c, err := Dial(t.Context(), ConnConfig{URLs: all[0].URL(), Token: hashLike, Logger: quiet(), OnUp: func() { up <- struct{}{} }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	testkit.Eventually(t, "the server announces the other one", func() bool { return len(c.nc.DiscoveredServers()) > 0 })
+	for name, isWithdrawn := range map[string]bool{"advertised": false, "withdrawn": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 
-	began := time.Now()
-	all[0].Close()
-	testkit.Receive(t, "the connection to the other server", up)
-	t.Logf("connected to the other after %v", time.Since(began))
+			// Only the second server dials. If both did, they might drop their first routes as duplicates.
+			addresses := testkit.FreeAddrs(t, 4)
+			clients, routes := addresses[:2], addresses[2:]
+			startServer := func(i int) *Server {
+				cluster := &Cluster{Server: fmt.Sprint("s", i), Listen: routes[i], Routes: routes[:i+1]}
+				return start(t, ServerConfig{Listen: clients[i], Token: hashLike, Tier: None, Cluster: cluster})
+			}
+
+			first, up := startServer(0), make(chan struct{}, 1)
+			c, err := Dial(t.Context(), ConnConfig{URLs: first.URL(), Token: hashLike, Logger: quiet(), OnUp: func() { up <- struct{}{} }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(c.Close)
+			second := startServer(1)
+			awaitAdvertised(t, c)
+
+			if isWithdrawn {
+				second.Close()
+				testkit.Eventually(t, "the server withdraws the other one", func() bool { return len(c.nc.DiscoveredServers()) == 0 })
+			}
+			first.Close()
+			if isWithdrawn {
+				startServer(1)
+			}
+
+			testkit.Receive(t, "the connection to the other server", up)
+			if got := c.nc.ConnectedAddr(); got != clients[1] {
+				t.Errorf("connected to %s, want %s", got, clients[1])
+			}
+		})
+	}
 }
 
 // A context ends the wait for a server that says nothing.

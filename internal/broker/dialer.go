@@ -84,6 +84,8 @@ type dialer struct {
 	handedAt  time.Time // when it did
 	lastHost  string    // host:port of that connection; the next search tries it last
 
+	advertised []*url.URL // see rememberAdvertised
+
 	refusals            int // consecutive reconnections that a server has refused
 	refusedAt, warnedAt time.Time
 }
@@ -92,6 +94,8 @@ type dialer struct {
 type serverConn struct {
 	url  *url.URL
 	conn net.Conn
+
+	standIn string // host:port by which the client asks for the connection, if it no longer knows url
 }
 
 func newDialer(configured []*url.URL, log *slog.Logger) *dialer {
@@ -110,11 +114,6 @@ func (d *dialer) close() {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.dropReady()
-}
-
-// dropReady closes the connection that the client did not take. It is called with mu held.
-func (d *dialer) dropReady() {
 	if d.ready != nil {
 		_ = d.ready.conn.Close() // nothing was sent
 		d.ready = nil
@@ -149,7 +148,25 @@ func (d *dialer) newClient(s *serverConn, opts []nats.Option) (*nats.Conn, error
 			return nil, err
 		}
 	}
+	d.rememberAdvertised(nc)
 	return nc, nil
+}
+
+// rememberAdvertised keeps the addresses of the other servers as they were when the last one joined. A server withdraws
+// those that it cannot reach, and the client forgets them. If that server then ends, they are the only way to the cluster.
+func (d *dialer) rememberAdvertised(nc *nats.Conn) {
+	var advertised []*url.URL
+	for _, address := range nc.DiscoveredServers() {
+		if u, err := url.Parse(address); err == nil {
+			advertised = append(advertised, u)
+		}
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(advertised) > 0 {
+		d.advertised = advertised
+	}
 }
 
 // errSearching is Dial's answer while no server has been found.
@@ -160,10 +177,10 @@ func (d *dialer) Dial(_, address string) (net.Conn, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := d.ready
-	if s == nil || s.url.Host != address {
+	if s == nil || cmp.Or(s.standIn, s.url.Host) != address {
 		return nil, errSearching
 	}
-	d.ready, d.handed, d.handedAt, d.lastHost = nil, s.conn, time.Now(), address
+	d.ready, d.handed, d.handedAt, d.lastHost = nil, s.conn, time.Now(), s.url.Host
 	return s.conn, nil
 }
 
@@ -178,20 +195,34 @@ func (d *dialer) nextServer(pool []nats.Server, info nats.ServerInfo) (*nats.Ser
 				return &pool[i], 0
 			}
 		}
-		d.dropReady()
+
+		// The client accepts only a server of its pool, and signs in to all in the same way.
+		d.ready.standIn = pool[0].URL.Host
+		return &pool[0], 0
 	}
 
 	if !d.searching && d.ctx.Err() == nil {
 		d.searching = true
-		var discovered []*url.URL
-		for _, s := range pool {
-			if !slices.ContainsFunc(d.configured, func(u *url.URL) bool { return u.Host == s.URL.Host }) {
-				discovered = append(discovered, s.URL)
-			}
-		}
+		discovered := d.discovered(pool)
 		d.wg.Go(func() { d.search(discovered, info.Cluster) })
 	}
 	return &pool[0], pollInterval
+}
+
+// discovered returns the known addresses that the user has not configured. It is called with mu held.
+func (d *dialer) discovered(pool []nats.Server) (found []*url.URL) {
+	var known []*url.URL
+	for _, s := range pool {
+		known = append(known, s.URL)
+	}
+
+	for _, u := range append(known, d.advertised...) {
+		isSame := func(other *url.URL) bool { return other.Host == u.Host }
+		if !slices.ContainsFunc(d.configured, isSame) && !slices.ContainsFunc(found, isSame) {
+			found = append(found, u)
+		}
+	}
+	return found
 }
 
 // search dials until a server answers or the dialer is closed, and stores the connection in ready.
@@ -286,7 +317,7 @@ func (d *dialer) dialAny(ctx context.Context, servers []*url.URL, cluster string
 	if err != nil {
 		return nil, err
 	}
-	return &serverConn{servers[i], conn}, nil
+	return &serverConn{url: servers[i], conn: conn}, nil
 }
 
 func without(all []*url.URL, one *url.URL) []*url.URL {
