@@ -139,6 +139,27 @@ func TestAnIDIsKeptForRetainAndWhileItsSignalIsPending(t *testing.T) {
 	})
 }
 
+func TestAnIDIsKeptForARetainThatIsDeclaredLater(t *testing.T) {
+	const day = 24 * time.Hour
+	synctest.Test(t, func(t *testing.T) {
+		e := counter()
+		e.Retain = 3 * day
+		n := geartest.Alone(t, testcluster.Handling()).Here()
+		f := raise(t, n, e, 0)
+		must.OK(t, n.TellRun(t.Context(), "r", add(1, "a")))
+
+		must.OK(t, n.Handle(e))
+		time.Sleep(time.Hour)
+		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.Result(t, f)
+
+		time.Sleep(2 * day)
+		must.Equal(t, "reply within Retain", ask(t, n, add(1, "a")), 1)
+		time.Sleep(day - time.Hour/2)
+		must.Fail(t, n.TellRun(t.Context(), "r", add(1, "a")), distgear.ErrInvalid)
+	})
+}
+
 func TestACallerIsNeverLeftWaiting(t *testing.T) {
 	e := &event{Name: "deaf", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
 		return 0, errors.Join(r.Signal(ctx, "plain", nil), r.Signal(ctx, "never", nil))

@@ -21,7 +21,7 @@ import (
 const (
 	keySignalID     = "Zi" // + number of the run + hash of the ID: numbers of the run and the signal, hash of the name
 	keyReply        = "Zr" // + number of the run + number of the signal: the report
-	keySignalExpiry = "Zx" // + time + one of the keys above: empty
+	keySignalExpiry = "Zx" // + time + one of the keys above: the start of its period and the event, or empty
 	keyReplyCount   = "Zk" // + ID of an encryption key: how many replies need it
 )
 
@@ -150,12 +150,25 @@ func (x *Executor) rememberSignal(c *Call, t *task, r *runlog.Run, m *runlog.Mes
 
 // expireLater has a key of a run deleted when the Retain of its event has passed.
 func (x *Executor) expireLater(t *task, key string) {
-	x.expireAt(x.queue.Now()+x.retentions[t.Kind()].For(taskqueue.OK), key)
+	period := string(binary.AppendUvarint(nil, uint64(x.queue.Now()))) + t.Kind()
+	x.putExpiry(x.periodEnd(period), key, period)
+}
+
+// periodEnd returns when a period of expireLater ends by the event's current Retain, or 0 for an empty one.
+func (x *Executor) periodEnd(period string) int64 {
+	if period == "" {
+		return 0
+	}
+	r := binenc.NewReader([]byte(period))
+	start := r.Int()
+	return start + x.retentions[string(r.Rest())].For(taskqueue.OK)
 }
 
 // expireAt has a key deleted at a time, in ms, unless it is still needed then.
-func (x *Executor) expireAt(due int64, key string) {
-	x.table.Put(keySignalExpiry+table.NumberKey(uint64(due))+key, "")
+func (x *Executor) expireAt(due int64, key string) { x.putExpiry(due, key, "") }
+
+func (x *Executor) putExpiry(due int64, key, period string) {
+	x.table.Put(keySignalExpiry+table.NumberKey(uint64(due))+key, period)
 	if x.signalsDue == 0 || due < x.signalsDue {
 		x.signalsDue = due
 	}
@@ -176,8 +189,14 @@ func (x *Executor) firstExpiry() (key string, due int64) {
 func (x *Executor) expireSignals(most int) {
 	for ; most > 0 && x.signalsDue != 0 && x.signalsDue <= x.queue.Now(); most-- {
 		expiry, _ := x.firstExpiry()
+		period, _ := x.table.Get(expiry)
 		x.table.Delete(expiry)
-		if key := expiry[len(keySignalExpiry)+8:]; !x.extendKey(key) {
+
+		// A deploy may have raised the event's Retain since the period began, or declared it for the first time.
+		key := expiry[len(keySignalExpiry)+8:]
+		if end := x.periodEnd(period); end > x.queue.Now() {
+			x.putExpiry(end, key, period)
+		} else if !x.extendKey(key) {
 			if strings.HasPrefix(key, keyReply) {
 				report, _ := x.table.Get(key)
 				x.countReply(sealed.KeyWithin(report), -1)
@@ -206,8 +225,8 @@ func (x *Executor) extendSignal(key string) bool {
 		return false
 	}
 
-	// The period of an ID is fixed when its signal arrives, and no node may have declared the event's Retain by then.
-	// A run that is younger than its Retain has no ID that is old enough to go.
+	// An older directory does not say when a period began, but a run that is younger than its Retain has no ID that
+	// is old enough to go.
 	isEarly := x.queue.Now()-t.Submitted < x.retentions[t.Kind()].For(taskqueue.OK)
 
 	r := x.ensureRun(t)
