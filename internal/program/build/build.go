@@ -71,8 +71,8 @@ func New(ctx context.Context, config Config) (*Builder, error) {
 		return nil, err
 	}
 
-	var env struct{ GOFLAGS, GOMODCACHE string }
-	output, err := t.Plain(ctx, "env", "-json", "GOFLAGS", "GOMODCACHE").Output()
+	var env struct{ GOFLAGS, GOMODCACHE, GOENV string }
+	output, err := t.Plain(ctx, "env", "-json", "GOFLAGS", "GOMODCACHE", "GOENV").Output()
 	if err == nil {
 		err = json.Unmarshal(output, &env)
 	}
@@ -87,7 +87,22 @@ func New(ctx context.Context, config Config) (*Builder, error) {
 	if b.work, err = makeWorkDir(filepath.Join(t.Cache, "work")); err != nil {
 		return nil, err
 	}
+	if t.IsCross() {
+		if err := copySettingsWithoutGOBIN(env.GOENV, b.crossSettings()); err != nil {
+			b.Close()
+			return nil, err
+		}
+	}
 	return b, nil
+}
+
+// crossSettings returns the file that replaces that of `go env -w` when Go installs for another platform.
+func (b *Builder) crossSettings() string { return filepath.Join(b.work.Name(), "go.env") }
+
+// copySettingsWithoutGOBIN copies the file of `go env -w`. An empty variable does not override a line of that file.
+func copySettingsWithoutGOBIN(from, to string) error {
+	settings, _ := os.ReadFile(from) // Go also does without a file that it cannot read
+	return os.WriteFile(to, append(settings, "\nGOBIN=\n"...), 0o600)
 }
 
 // Close removes the temporary directory, unless the flag -work asks to keep it.
@@ -206,7 +221,7 @@ func (b *Builder) buildCommand(ctx context.Context, kind Kind, flags, targets []
 
 	cmd := b.command(ctx, kind, slices.Concat([]string{"install"}, flags, targets)...)
 	if b.toolchain.IsCross() { // Go refuses GOBIN then
-		cmd.Env = append(cmd.Env, "GOBIN=", "GOPATH="+b.kindDir(kind), "GOMODCACHE="+b.moduleCache)
+		cmd.Env = append(cmd.Env, "GOBIN=", "GOENV="+b.crossSettings(), "GOPATH="+b.kindDir(kind), "GOMODCACHE="+b.moduleCache)
 	} else {
 		cmd.Env = append(cmd.Env, "GOBIN="+b.outputDir(kind))
 	}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -111,5 +112,22 @@ func TestWithRoots_AddsTheSafeTagOfGinsCodec(t *testing.T) {
 	}
 	if got := marking.flag("tags"); got != "a,b,codec.safe" {
 		t.Errorf("the tags are %q", got)
+	}
+}
+
+func TestCrossInstallIgnoresAWrittenGOBIN(t *testing.T) {
+	dir := writeFiles(t, map[string]string{"env": "GOBIN=/opt/bin\nGOVCS=*:off"})
+	t.Setenv("GOENV", dir+"/env")
+	other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
+	b, err := New(t.Context(), Config{Dir: dir, Arch: other})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+
+	cmd := b.buildCommand(t.Context(), Plain, nil, []string{"example.com/tool@v1.0.0"})
+	cmd.Args = []string{"go", "env", "GOBIN", "GOVCS"}
+	if got, err := cmd.Output(); err != nil || string(got) != "\n*:off\n" {
+		t.Errorf("go install would have the settings %q: %v", got, err)
 	}
 }
