@@ -77,7 +77,7 @@ type Action[In, Out any] struct {
 	// calls or tasks, and as retries. An attempt counts for Concurrency until its function returns, or is abandoned.
 	//
 	// A step or a call waits where it is made, and a durable run that only waits so is on no node. The wait does not
-	// count for Timeout, and for Queue only if that is set. A task waits in the slot of its worker.
+	// count for Timeout, and for Queue only if that is set. A waiting task normally takes no slot of a worker.
 	Limits Limits
 
 	codecs codec.Pair[In, Out]
