@@ -138,6 +138,7 @@ func (d *dialer) newClient(s *serverConn, opts []nats.Option) (*nats.Conn, error
 		return nil, err
 	}
 
+	d.rememberAdvertised(nc) // before SetServerPool drops them
 	if len(d.configured) > 1 {
 		all := make([]string, len(d.configured))
 		for i, u := range d.configured {
@@ -148,7 +149,6 @@ func (d *dialer) newClient(s *serverConn, opts []nats.Option) (*nats.Conn, error
 			return nil, err
 		}
 	}
-	d.rememberAdvertised(nc)
 	return nc, nil
 }
 
