@@ -192,7 +192,12 @@ func (n *Node) awaitLeave(ctx context.Context, call *callState, kind string, que
 	if call.ticket = wire.NewTicket("", key); err != nil || !n.isLimited(kind) {
 		return nil, err
 	}
+	return n.queueForLeave(ctx, call, kind, key, queue)
+}
 
+// queueForLeave is awaitLeave for an action that has limits. Its large frame would double the stack of each handler
+// that calls any action.
+func (n *Node) queueForLeave(ctx context.Context, call *callState, kind, key string, queue time.Duration) (_ *limits.Wait, err error) {
 	var late <-chan time.Time
 	if queue > 0 {
 		t := time.NewTimer(queue)

@@ -22,8 +22,8 @@ import (
 // serveInbound serves a command from another node and sends the report.
 //
 // Keep rarely used code out of this function and of Event.Serve. An event that waits needs about
-// 3 000 B of stack with their frames, and above 3 168 B Go doubles the stack of each to 8 KiB. Only
-// the row "memory" of bench shows that.
+// 3 000 B of stack with their frames, and above 3 168 B Go doubles the stack of each to 8 KiB.
+// TestAWaitingEventHasASmallStack of bench shows that.
 func (n *Node) serveInbound(in *transport.Inbound) {
 	if isBuiltin(in.Kind) { // not counted in n.active: Leave does not wait for watchers
 		n.serveInboundBuiltin(in)

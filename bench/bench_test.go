@@ -79,6 +79,22 @@ func leftOut(row, side string) string {
 	return ""
 }
 
+// A few more bytes in a frame on the way of an event double the stack of each that waits.
+func TestAWaitingEventHasASmallStack(t *testing.T) {
+	all := rows()
+	r := all[slices.IndexFunc(all, func(r row) bool { return r.Name == "memory" })]
+	sp := r.size(true)
+	sp.Row, sp.Side, sp.Count = r.Name, "distgear", 10_000
+
+	v, err := r.trial(sp, options{Quick: true, Hub: "own", Server: "plain"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stack := v["stacks"]; stack < 2<<10 || stack > 6<<10 {
+		t.Errorf("a waiting event has %.0f B of stack, want about 4 KiB", stack)
+	}
+}
+
 func TestBar(t *testing.T) {
 	for _, c := range []struct {
 		b         bar
