@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/distgear/distgear/internal/testkit"
@@ -51,5 +52,27 @@ func TestInheriting_ABacklogGoesInBatches(t *testing.T) {
 	t.Logf("%d messages", frames)
 	if frames > timers/2 {
 		t.Errorf("the heir has sent %d messages for %d timers", frames, timers)
+	}
+}
+
+// While a lock stalls an heir's jobs, it starts only the smallest batches. A request would queue behind all of them.
+func TestInheriting_AStallPilesUpFewJobs(t *testing.T) {
+	t.Parallel()
+	const timers, mostInASecond = 8000, 4000
+	s := buildCopies(t, "testdata/copies/duties").withNewState(t)
+	s.sharing.Active = "one"
+
+	c := s.start(t)
+	c.expect(t, fmt.Sprint("webhooks ", timers), "ok")
+	c.kill(t)
+
+	heir := s.withEnv("FAULT=stall").start(t)
+	heir.awaitAnswer(t, "counts", fmt.Sprint(0, timers))
+	client := heir.dial(t)
+	client.send("seats")
+	started, err := strconv.Atoi(client.answer())
+	t.Logf("%d jobs", started)
+	if err != nil || started == 0 || started > mostInASecond {
+		t.Errorf("the heir has started %d jobs in a stall of a second: %v", started, err)
 	}
 }

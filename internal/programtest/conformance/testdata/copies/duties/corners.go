@@ -78,8 +78,23 @@ func issueWithWebhook(name string) {
 		if fault == "" {
 			awaitDeath()
 		}
+		if fault == "stall" {
+			stallOnce()
+		}
 		expire(name)
 	})
+}
+
+// stallOnce lets its first caller keep a lock for a second. That one leaves in seats how many have come in a second.
+func stallOnce() {
+	waiting.Add(1)
+	state.seatsMu.Lock()
+	defer state.seatsMu.Unlock()
+	if state.seats == 0 {
+		began := time.Now()
+		time.Sleep(time.Second)
+		state.seats = 1 + int(float64(waiting.Load())/time.Since(began).Seconds())
+	}
 }
 
 func issueDeferring(name string, life time.Duration) {

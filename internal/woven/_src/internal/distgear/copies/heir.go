@@ -35,6 +35,7 @@ type heirState struct {
 
 	running  *int  // counts the jobs that were started since the last awaitQuiet, until they block or end
 	patience int64 // of the next awaitQuiet
+	stopped  int   // all jobs that have blocked or ended, with those that awaitQuiet had given up
 
 	unfinished int // the jobs that were started, and that end soon
 	backlog    int // the duties that are due, and have not been started

@@ -69,7 +69,7 @@ func (h *heirState) start(jobs []*job) {
 	atOnce := 2 * fewestJobsAtOnce
 	for h.backlog = len(jobs); len(jobs) > 0; h.backlog = len(jobs) {
 		n := min(len(jobs), atOnce)
-		if took := h.startTogether(jobs[:n]); took < quickBatch {
+		if h.startTogether(jobs[:n]) {
 			atOnce = min(2*atOnce, mostJobsAtOnce)
 		} else {
 			atOnce = max(atOnce/2, fewestJobsAtOnce)
@@ -122,11 +122,11 @@ func (h *heirState) startOneByOne(jobs []*job) {
 	}
 }
 
-// startTogether releases the lock, and returns for how long the jobs have run.
-func (h *heirState) startTogether(jobs []*job) (took int64) {
+// startTogether releases the lock, and reports whether all jobs have ended or blocked within quickBatch.
+func (h *heirState) startTogether(jobs []*job) (wasQuick bool) {
 	// The next heir would take a job for a suspect that was never started.
 	if h.mustStop() {
-		return 0
+		return false
 	}
 	for _, j := range jobs {
 		d := j.duties[0]
@@ -140,16 +140,16 @@ func (h *heirState) startTogether(jobs []*job) (took int64) {
 	awaitTrials()
 
 	var latest int64
-	began := runtime.DGNow()
+	began, isQuiet := runtime.DGNow(), true
 	for _, j := range jobs {
 		d := j.duties[0]
 		isDue := d.kind() != runtime.DGLooper && d.Due <= readClock()
 		if isDue && d.Due > latest+sameMoment {
-			h.awaitQuiet()
+			isQuiet = h.awaitQuiet() && isQuiet
 			latest = d.Due
 		}
 		if h.mustStop() {
-			return 0
+			return false
 		}
 
 		j.isOfHeir, j.running = true, h.running
@@ -159,19 +159,26 @@ func (h *heirState) startTogether(jobs []*job) (took int64) {
 		}
 		go j.run()
 	}
-	h.awaitQuiet()
-	return runtime.DGNow() - began
+	return h.awaitQuiet() && isQuiet && runtime.DGNow()-began < quickBatch
 }
 
 // awaitQuiet releases the lock until the jobs that were started have ended or blocked, or until none does for a while.
 // Those are waited for only once, and halve the patience with the next.
-func (h *heirState) awaitQuiet() {
-	for before := *h.running; before > 0; before = *h.running {
+func (h *heirState) awaitQuiet() (isQuiet bool) {
+	for *h.running > 0 {
+		running, stopped := *h.running, h.stopped
 		h.await(h.patience, func() bool { return *h.running == 0 })
-		if *h.running == before {
+
+		switch {
+		case h.stopped == stopped:
 			h.running, h.patience = new(int), max(h.patience/2, sameMoment)
+			return false
+		case *h.running == running:
+			// These jobs stand behind earlier ones, in a queue that moves. More of them would only make it longer.
+			h.patience = min(2*h.patience, jobPatience)
 		}
 	}
+	return true
 }
 
 // run is the function of a job's goroutine, which does not hold the lock.
@@ -299,6 +306,9 @@ func (j *job) stopRunning() {
 	}
 
 	*j.running--
+	if j.isOfHeir {
+		heir.stopped++
+	}
 	switch isQuiet := *j.running == 0; {
 	case isQuiet && j.isOfHeir:
 		heir.wake()
