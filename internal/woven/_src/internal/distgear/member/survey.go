@@ -8,6 +8,7 @@ package member
 // hub must get the result before any change that the process has made since: see encodeDrop.
 
 import (
+	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -98,6 +99,8 @@ func (s *surveyState) encodeDrop() {
 	if runtime.DGIsCopy {
 		locked = lockedObjects()
 	}
+
+	var toSort []uint64
 	for i, record := range s.records {
 		// If the record is another, the hub has freed objects meanwhile, and is going to ignore the result.
 		if s.reached[i] || table.byIndex[i] != record {
@@ -105,13 +108,19 @@ func (s *surveyState) encodeDrop() {
 		}
 		if o := record.get(); o.mustBeKept() || locked[o] {
 			o.prepareFinalizer()
-			w.Record(protocol.RecordKept, o.id)
+			addToDrop(protocol.RecordKept, o.id)
+		} else if runtime.DGIsCopy {
+			toSort = append(toSort, o.id)
 		} else {
-			w.Record(protocol.RecordUnreached, o.id)
+			addToDrop(protocol.RecordUnreached, o.id)
 		}
-		if len(*w) >= pieceSize {
-			sendFullSections()
-		}
+	}
+
+	// The hub packs the objects of a state in groups of neighbouring IDs, and a copy gets them in the order of hashes. In
+	// that order each would cost the hub the unpacking of a whole group, while the commits of all copies wait.
+	lite.SortBy(toSort, func(a, b uint64) bool { return a < b })
+	for _, id := range toSort {
+		addToDrop(protocol.RecordUnreached, id)
 	}
 
 	w.Byte(protocol.RecordDrop)
@@ -124,6 +133,13 @@ func (s *surveyState) encodeDrop() {
 		w.Byte(protocol.DropPlain)
 	}
 	c.stage, s.records, s.reached = dropping, nil, nil
+}
+
+func addToDrop(kind byte, id uint64) {
+	draft.drop.Record(kind, id)
+	if len(draft.drop) >= pieceSize {
+		sendFullSections()
+	}
 }
 
 func (o *object) prepareFinalizer() {
