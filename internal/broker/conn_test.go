@@ -96,6 +96,24 @@ func pair(t *testing.T, token string, tier Tier) []*Server {
 // hashLike is a token that the server would take for a hash.
 const hashLike = "$2a$11$abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0"
 
+// Who was given the address of one server of a cluster finds the others.
+func TestDial_OneAddressOfACluster(t *testing.T) {
+	t.Parallel()
+	all := pair(t, hashLike, None)
+	up := make(chan struct{}, 1)
+	c, err := Dial(t.Context(), ConnConfig{URLs: all[0].URL(), Token: hashLike, Logger: quiet(), OnUp: func() { up <- struct{}{} }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	testkit.Eventually(t, "the server announces the other one", func() bool { return len(c.nc.DiscoveredServers()) > 0 })
+
+	began := time.Now()
+	all[0].Close()
+	testkit.Receive(t, "the connection to the other server", up)
+	t.Logf("connected to the other after %v", time.Since(began))
+}
+
 // awaitAdvertised waits until a connection knows of another server.
 func awaitAdvertised(t *testing.T, c *Conn) {
 	t.Helper()
@@ -106,8 +124,8 @@ func awaitAdvertised(t *testing.T, c *Conn) {
 	})
 }
 
-// Who was given the address of one server of a cluster finds the others, even one that the first had lost by its end.
-func TestDial_OneAddressOfACluster(t *testing.T) {
+// A client also finds a server that has joined after it, even if its own server has withdrawn that address again.
+func TestDial_AServerThatJoinsLater(t *testing.T) {
 	t.Parallel()
 	for name, isWithdrawn := range map[string]bool{"advertised": false, "withdrawn": true} {
 		t.Run(name, func(t *testing.T) {
