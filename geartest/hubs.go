@@ -36,11 +36,13 @@ type HubProcesses struct {
 	cfg  []hub.Config
 
 	mu        sync.Mutex
-	processes []*Process
+	processes []*Process // the most recent one of each hub
+	started   []*Process // all that there have been
 	frozen    []bool
 }
 
-// StartHubs starts hubs and returns when nodes can join them. They are killed when the test ends.
+// StartHubs starts hubs and returns when nodes can join them. They are killed when the test ends,
+// after the cleanups that the test registers later. That also holds for a hub that was started again.
 func StartHubs(t testing.TB, what Hubs) *HubProcesses {
 	t.Helper()
 	what.Count, what.TTL = cmp.Or(what.Count, 3), cmp.Or(what.TTL, fastTTL)
@@ -62,18 +64,15 @@ func StartHubs(t testing.TB, what Hubs) *HubProcesses {
 		h.cfg = append(h.cfg, cfg)
 	}
 
+	t.Cleanup(h.cleanup)
+
 	// Start all hubs before waiting for any: none is ready until two of three run.
 	var wg sync.WaitGroup
 	for i := range what.Count {
 		wg.Go(func() {
-			p, err := startProcess(t, h.child(i))
-			if err != nil {
+			if err := h.spawn(i); err != nil {
 				t.Errorf("starting hub %d: %v", i, err)
-				return
 			}
-			h.mu.Lock()
-			h.processes[i] = p
-			h.mu.Unlock()
 		})
 	}
 	wg.Wait()
@@ -100,6 +99,28 @@ func (h *HubProcesses) child(i int) Child {
 		h.t.Errorf("hub %d: %v", i, err) // a Config is plain data
 	}
 	return Child{Role: h.spec.Role, Args: []string{string(args)}}
+}
+
+// spawn starts hub i without waiting for it. The process gets no cleanup of its own. Cleanups run in reverse order,
+// so a restarted hub would be killed before the nodes that joined earlier have left, and those may wait for it.
+func (h *HubProcesses) spawn(i int) error {
+	p, err := spawn(h.t, h.child(i))
+	if err != nil {
+		return err
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.processes[i], h.started = p, append(h.started, p)
+	return nil
+}
+
+func (h *HubProcesses) cleanup() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, p := range h.started {
+		p.cleanup()
+	}
 }
 
 // awaitReady waits until hub i reports that nodes can join it.
@@ -186,14 +207,9 @@ func (h *HubProcesses) Kill(i int) {
 // join it.
 func (h *HubProcesses) Start(i int) {
 	h.t.Helper()
-	p, err := startProcess(h.t, h.child(i))
-	if err != nil {
+	if err := h.spawn(i); err != nil {
 		h.t.Fatalf("starting hub %d again: %v", i, err)
 	}
-
-	h.mu.Lock()
-	h.processes[i] = p
-	h.mu.Unlock()
 	h.awaitReady(i)
 }
 

@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 		"fails":  func(context.Context, []string) error { return errors.New("as it was told") },
 		"silent": func(ctx context.Context, _ []string) error { <-ctx.Done(); return nil },
 		"parent": parent,
+		"hubs":   HubsRole,
 		"node":   NodeRole(handlers),
 		"calls": ScenarioRole(calls(nil), func() Scenario {
 			return Scenario{Name: "modes", Run: func(context.Context, *Part) error { return nil }}

@@ -79,8 +79,17 @@ func (c Child) name() string {
 	return "child"
 }
 
-// startProcess starts a child without waiting for it to be ready.
+// startProcess starts a child without waiting for it to be ready. It is killed when the test ends.
 func startProcess(t testing.TB, c Child) (*Process, error) {
+	p, err := spawn(t, c)
+	if err == nil {
+		t.Cleanup(p.cleanup)
+	}
+	return p, err
+}
+
+// spawn is startProcess for a caller that calls Process.cleanup itself.
+func spawn(t testing.TB, c Child) (*Process, error) {
 	if _, child := os.LookupEnv(roleEnv); child {
 		return nil, errors.New("this is a child itself: TestMain must call geartest.Main")
 	}
@@ -127,7 +136,6 @@ func startProcess(t testing.TB, c Child) (*Process, error) {
 		_ = w.Close()
 		return nil, err
 	}
-	t.Cleanup(p.cleanup)
 	return p, nil
 }
 
