@@ -40,6 +40,7 @@
 //
 //	endpoint.go     Endpoint: the API and the background goroutines
 //	link.go         the sending side for one peer: buffers, slots, credits, timeouts
+//	table.go        the list that holds the slots of either side
 //	inbox.go        the receiving side for one peer: running commands and their outcomes
 //	receive.go      dispatch of the frames of an incoming message
 //	undelivered.go  messages that had no subscriber

@@ -242,7 +242,7 @@ func (e *Endpoint) Start(to ID, c *wire.Command, timeout time.Duration, r Receiv
 
 	l.reserveLocked(size)
 	if e.tracksDelivery(to, c) {
-		l.slots[ref.slot].message = l.trackLocked()
+		l.slots.at(ref.slot).message = l.trackLocked()
 	}
 	n := len(l.buf)
 	l.buf = wire.AppendCommand(l.buf, ref.slot, ref.gen, c)

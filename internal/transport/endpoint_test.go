@@ -178,7 +178,7 @@ func TestLostReportsAreAskedFor(t *testing.T) {
 	b := n.open("b", func(in *Inbound) {
 		if string(in.Input) == "lose" { // done, and its report vanishes
 			in.box.mu.Lock()
-			s := &in.box.slots[in.ref.slot]
+			s := in.box.slots.at(in.ref.slot)
 			s.state, s.in, s.doneAt = slotDone, nil, in.box.endpoint.now()
 			s.rep = wire.Report{Outcome: wire.OK, Payload: []byte("found")}
 			in.box.mu.Unlock()

@@ -49,7 +49,7 @@ type inbox struct {
 	link     *link // carries reports and credits back to the peer
 
 	mu            *sync.Mutex // link.mu, so that Reply stores and sends a report under one lock
-	slots         []inSlot
+	slots         table[inSlot]
 	running       int    // commands that were admitted and have not replied
 	sendsStarted  uint64 // the highest number of a send that has started
 	sendsCredited uint64 // sendsStarted as last sent to the peer
@@ -108,7 +108,7 @@ func (in *Inbound) Reply(r wire.Report) {
 
 	b.mu.Lock()
 	b.running--
-	s := &b.slots[in.ref.slot]
+	s := b.slots.at(in.ref.slot)
 	if s.gen != in.ref.gen || s.state != slotRunning {
 		b.mu.Unlock()
 		return // the source gave up waiting long ago and has used the slot again
@@ -188,10 +188,10 @@ func (b *inbox) slot(i uint32) *inSlot {
 	if i >= Slots {
 		return nil
 	}
-	for int(i) >= len(b.slots) {
-		b.slots = append(b.slots, inSlot{})
+	for i >= b.slots.length {
+		b.slots.add()
 	}
-	return &b.slots[i]
+	return b.slots.at(i)
 }
 
 // handleAsk answers a request for a command's outcome. It sends nothing while the command runs, and
@@ -254,8 +254,8 @@ func (b *inbox) handleCancel(f *wire.Frame) {
 func (b *inbox) cancelRunning(pick func(*Inbound) bool) {
 	b.mu.Lock()
 	var ctxs []*runner.Context
-	for i := range b.slots {
-		if s := &b.slots[i]; s.state == slotRunning && pick(s.in) {
+	for i := range b.slots.length {
+		if s := b.slots.at(i); s.state == slotRunning && pick(s.in) {
 			ctxs = append(ctxs, s.in.Context)
 		}
 	}
@@ -269,8 +269,8 @@ func (b *inbox) cancelRunning(pick func(*Inbound) bool) {
 // sweep drops expired outcomes. By then the source has received them or has stopped asking.
 func (b *inbox) sweep(now int64) {
 	b.mu.Lock()
-	for i := range b.slots {
-		s := &b.slots[i]
+	for i := range b.slots.length {
+		s := b.slots.at(i)
 		if s.state != slotDone {
 			continue
 		}

@@ -87,7 +87,7 @@ type link struct {
 	bytes       int        // of the frames in buf and full
 	queued      bool       // a flush is scheduled
 
-	slots   []slot
+	slots   table[slot]
 	free    []uint32 // last in, first out: few slots, used often
 	used    int
 	endedAt int64 // when the peer's session ended, in ns since 1970; 0: it has not
@@ -274,11 +274,11 @@ func (l *link) occupyLocked(r Receiver, now, deadline int64, reserve, size int) 
 		i = l.free[n-1]
 		l.free = l.free[:n-1]
 	} else {
-		i = uint32(len(l.slots))
-		l.slots = append(l.slots, slot{})
+		i = l.slots.length
+		l.slots.add()
 	}
 
-	s := &l.slots[i]
+	s := l.slots.at(i)
 	*s = slot{gen: s.gen + 1, receiver: r, sentAt: now, deadline: deadline, inUse: true}
 	l.used++
 	l.load.Store(int64(l.used))
@@ -298,7 +298,7 @@ func (l *link) releaseLocked(ref Ref) (to Receiver, late bool) {
 }
 
 func (l *link) freeLocked(i uint32) {
-	s := &l.slots[i]
+	s := l.slots.at(i)
 	s.inUse, s.receiver = false, nil
 	l.free = append(l.free, i)
 	l.used--
@@ -307,10 +307,10 @@ func (l *link) freeLocked(i uint32) {
 
 // findLocked returns the slot of a command, or nil if the command is no longer in flight.
 func (l *link) findLocked(ref Ref) *slot {
-	if int(ref.slot) >= len(l.slots) {
+	if ref.slot >= l.slots.length {
 		return nil
 	}
-	if s := &l.slots[ref.slot]; s.inUse && s.gen == ref.gen {
+	if s := l.slots.at(ref.slot); s.inUse && s.gen == ref.gen {
 		return s
 	}
 	return nil
@@ -333,11 +333,12 @@ func (l *link) cancel(ref Ref, now int64) {
 // the slots of a peer whose session ended long ago. With askAll, every outstanding outcome is overdue.
 func (l *link) sweep(now int64, askAll bool) {
 	var timedOut, over []Receiver
-	var asks, cancels []Ref
+	var asks table[Ref]
+	var cancels []Ref
 	l.mu.Lock()
 	if l.used > 0 {
-		for i := range l.slots {
-			s := &l.slots[i]
+		for i := range l.slots.length {
+			s := l.slots.at(i)
 			if !s.inUse {
 				continue
 			}
@@ -350,7 +351,7 @@ func (l *link) sweep(now int64, askAll bool) {
 					}
 				}
 				if now-l.endedAt > int64(slotRetention) {
-					l.freeLocked(uint32(i))
+					l.freeLocked(i)
 				}
 				continue
 			}
@@ -367,9 +368,9 @@ func (l *link) sweep(now int64, askAll bool) {
 				if s.asks < 200 {
 					s.asks++
 				}
-				asks = append(asks, Ref{uint32(i), s.gen})
+				*asks.add() = Ref{i, s.gen}
 				if s.cancelled {
-					cancels = append(cancels, Ref{uint32(i), s.gen})
+					cancels = append(cancels, Ref{i, s.gen})
 				}
 			}
 		}
@@ -379,7 +380,8 @@ func (l *link) sweep(now int64, askAll bool) {
 	for _, r := range cancels {
 		l.sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TCancel, r.slot, r.gen) })
 	}
-	for _, r := range asks {
+	for i := range asks.length {
+		r := asks.at(i)
 		l.sendControl(32, func(b []byte) []byte { return wire.AppendSlot(b, wire.TAsk, r.slot, r.gen) })
 	}
 	for _, r := range timedOut {
@@ -412,8 +414,8 @@ func (l *link) endSession(now int64) {
 	l.doubtedAt.Store(now) // for callers whose view still lists the peer
 	l.spare = nil          // the peer may never come back
 
-	for i := range l.slots {
-		if s := &l.slots[i]; s.inUse && !s.reportedOver {
+	for i := range l.slots.length {
+		if s := l.slots.at(i); s.inUse && !s.reportedOver {
 			s.deadline, s.reportedUnknown, s.reportedOver = 0, true, true
 			if s.receiver != nil {
 				receivers = append(receivers, s.receiver)

@@ -74,13 +74,13 @@ func (l *link) reportUndelivered(number uint32, now int64) {
 
 	var deliveries []delivery
 	l.mu.Lock()
-	for i := range l.slots {
-		if s := &l.slots[i]; s.inUse && s.message == number {
+	for i := range l.slots.length {
+		if s := l.slots.at(i); s.inUse && s.message == number {
 			if s.receiver != nil {
 				e := cause // each receiver may keep its copy
 				deliveries = append(deliveries, delivery{s.receiver, wire.Report{Outcome: wire.NeverRan, Over: true, Late: s.reportedUnknown, Error: &e}})
 			}
-			l.freeLocked(uint32(i))
+			l.freeLocked(i)
 		}
 	}
 	l.mu.Unlock()
