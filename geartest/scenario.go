@@ -147,7 +147,6 @@ func scenariosFor(mode Mode, makes []func() Scenario) []Scenario {
 // run runs scenarios in one placement and mode.
 func (m *Matrix) run(t *testing.T, placement Placement, mode Mode, all []Scenario) {
 	bed := newTestbed(t, m, placement, mode)
-	defer bed.leaveAll()
 	ctx, cancel := context.WithTimeout(t.Context(), scenarioTimeout+m.Least+time.Duration(m.Faults)*(m.Every+10*time.Second))
 	defer cancel()
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -28,7 +27,6 @@ type testbed struct {
 	log       *testLog
 
 	localHub *distgear.Node // the hub, if it is in this process
-	leave    []func()       // one for each node that was started
 	hubs     *HubProcesses  // the hubs, if they are child processes
 	hubCount int            // number of those
 	links    []*Proxy
@@ -103,15 +101,13 @@ func (bed *testbed) startNode(cfg distgear.Config) *distgear.Node {
 		bed.t.Fatalf("node %s: %v", cfg.Name, err)
 	}
 
-	leave := func() {
+	bed.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), defaultTimeout)
 		defer cancel()
 		if err := n.Leave(ctx); err != nil {
 			bed.t.Errorf("node %s: leaving: %v", cfg.Name, err)
 		}
-	}
-	bed.leave = append(bed.leave, leave)
-	bed.t.Cleanup(leave)
+	})
 	return n
 }
 
@@ -125,14 +121,6 @@ func (bed *testbed) join(name cluster.NodeName) *distgear.Node {
 		hub = "nats://" + link.Addr()
 	}
 	return bed.startNode(distgear.Config{Name: name, Hub: hub})
-}
-
-// leaveAll makes all nodes leave while the hubs still run. The test's cleanups cannot do that: they
-// would kill a restarted hub before the nodes leave.
-func (bed *testbed) leaveAll() {
-	for _, leave := range slices.Backward(bed.leave) {
-		leave()
-	}
 }
 
 // sleep waits for d, or until the test ends.
