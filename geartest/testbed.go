@@ -69,16 +69,11 @@ func newTestbed(t testing.TB, m *Matrix, placement Placement, mode Mode) *testbe
 
 // ttl returns the time-to-live of the nodes' sessions. Their ledger sessions last three times that.
 func (bed *testbed) ttl() time.Duration {
-	switch bed.mode {
-	case Absences, Isolations:
+	if bed.mode == Absences || bed.mode == Isolations {
 		// Sessions must end soon here, but that of Setup or Verify must survive a stall of a second.
 		return 500 * time.Millisecond
-	case Calm, Tiny:
-		// These promise that no session is lost, also on a machine that other tests stall for seconds.
-		return 5 * time.Second
-	default:
-		return fastTTL
 	}
+	return fastTTL
 }
 
 func (bed *testbed) hubURL() string {
