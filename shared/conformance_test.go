@@ -68,8 +68,10 @@ func conformanceRoles() geartest.Roles {
 }
 
 // The random histories while nodes leave in order. That is no excuse for an unknown outcome.
+//
+// It is not parallel, because it allows no lost session. In a process that other tests keep busy, Go runs timers
+// well before the goroutines that the network has woken. With -race those have waited for longer than a session lasts.
 func TestConformance_Deploys(t *testing.T) {
-	t.Parallel()
 	testcluster.RunWithDeploys(t, max(testkit.Sized(time.Second, 5*time.Second), *conformanceSoak), histories()...)
 }
 

@@ -235,8 +235,8 @@ func TestDoctor_StuckWithoutHandler(t *testing.T) {
 }
 
 // A node whose slots are full withholds an event, which has a handler all the same.
+// It is not parallel: its ten thousand runs never wait for the network, and would starve the connections of other tests.
 func TestDoctor_WithheldEventIsHandled(t *testing.T) {
-	t.Parallel()
 	ctx, release := t.Context(), make(chan struct{})
 	defer close(release)
 	hang := func(context.Context, *distgear.Run, int) (int, error) { <-release; return 0, nil }

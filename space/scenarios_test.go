@@ -28,8 +28,8 @@ func TestScenarios(t *testing.T) {
 }
 
 // The random histories while nodes leave in order. That is no excuse for an unknown outcome.
+// It is not parallel: it allows no lost session, and the other scenarios can starve the connections of this process.
 func TestScenarios_Deploys(t *testing.T) {
-	t.Parallel()
 	testcluster.RunWithDeploys(t, testkit.Sized(time.Second/2, 3*time.Second), randomHistories)
 }
 
