@@ -82,7 +82,7 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000                       # internal/deps checks package comments, also of packages that do not compile yet
+        - -ST1000                       # internal/test/deps checks package comments, also of packages that do not compile yet
         - -ST1003                       # revive's naming rules are enough: it wants IDs where the wire says Id
         - -QF1010                       # it converts where a method prints better
         - -QF1001                       # !(a && b) is often how the sentence reads
@@ -98,7 +98,7 @@ linters:
         text: Close|Leave|Fprint|Members|Watch          # in a test what matters is checked before the clean-up
       - path: _test\.go
         linters: [unparam, noctx]         # helpers keep their shape when one test uses them; loopback needs no context
-      - path: internal/codec/sendable_test\.go
+      - path: internal/base/codec/sendable_test\.go
         linters: [unused]
         text: ^field                      # fields that do not travel are what it is about
       - path: _test\.go

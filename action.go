@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/backoff"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/heartbeat"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/base/backoff"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/heartbeat"
 )
 
 // The defaults of Action.Timeout and Action.Queue.

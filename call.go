@@ -8,16 +8,16 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/distgear/distgear/internal/backoff"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/heartbeat"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/plan"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/base/backoff"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/heartbeat"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/plan"
 )
 
 // Call runs the action on the target and waits for its result.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/transport/wire"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
 // kindCheckInput asks a node whether an event accepts an input. The request is the event's name, a

@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/transport/wire"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/record"
 )
 

@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 )
 
 // childCommand is the command of a step that is a durable event, or of its undo. It only waits for the ledger,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/settings"
+	"github.com/distgear/distgear/internal/config/settings"
 )
 
 // Config configures a node for [Join]. The zero value is a node that is alone: it listens on no

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 )
 
 // Debounce is a [RaiseOption] that turns a burst of raises of a durable event into one run.

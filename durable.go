@@ -10,12 +10,12 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/transport/wire"
-	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/durable"
+	"github.com/distgear/distgear/internal/node/txwork"
 )
 
 // durableKindPrefix, followed by an event's name, is the kind by which a node announces that it

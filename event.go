@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/runs"
 )
 
 // An Event is a named occurrence that is raised once and handled by one node. The same value is the

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs/journal"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
 // A Handler serves the commands of one kind. [*Action] and [*Event] are Handlers.

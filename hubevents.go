@@ -3,8 +3,8 @@ package distgear
 import (
 	"fmt"
 
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/transport"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport"
 )
 
 // Handlers of NodeJoin and NodeLost trust their input, so a confined node must not raise these

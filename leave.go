@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/transport"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // The times of Leave. docs/reference/hubs.md states them.

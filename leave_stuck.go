@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/net/runner"
 )
 
 const (

@@ -10,14 +10,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/limits"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/limits"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // Limits bound the runs of an [Event], or the attempts of an [Action], over all nodes of a cluster. Zero means no

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/base/observe"
 )
 
 // Logger returns the [Config.Logger] of the node whose handler got ctx. Its lines carry those of

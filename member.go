@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/transport"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/transport"
 )
 
 // NodeName is the name of a node, unique in its cluster. It is an alias, so that a program need not

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // fit is what hubs take as a node's name.

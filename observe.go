@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/base/observe"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 )
 
 // The functions of this file are separate from their callers, whose stack frames are retained while

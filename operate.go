@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/durable"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/record"
 )
 

@@ -6,12 +6,12 @@ import (
 	"math"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/backoff"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/base/backoff"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 )
 
 // A Plan is a graph of steps that [Run.Do] executes as a unit. [Action.Step] and [Event.Step] add

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/transport"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
 // Progress reports how far the action that runs with ctx has come, in a step, a call or a task. The report is a

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/runs"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/record"
 )
 

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/txwork"
 	"github.com/distgear/distgear/record"
 )
 

@@ -3,7 +3,7 @@ package distgear
 import (
 	"errors"
 
-	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 )
 
 // scheduledRun implements durable.Config.ScheduledRun.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/runs"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/record"
 )
 

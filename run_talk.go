@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/durable"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
 // SetStatus publishes v as the run's status: [Node.FindRun] and [Node.WatchRun] return it as JSON, also while no

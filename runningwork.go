@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/base/observe"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // Running work is what Leave waits for: the handlers, actions and tasks that run on a node. It may

@@ -12,11 +12,11 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/transport/wire"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/record"
 )
 

@@ -5,11 +5,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/transport"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs"
 )
 
 // startCommand sends a command to a node, and has its report delivered to r. An error means that it

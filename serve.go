@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/transport"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/record"
 )
 

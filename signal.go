@@ -7,13 +7,13 @@ import (
 	"reflect"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/ids"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/durable"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/record"
 )
 

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // newExecution returns this node's interface for package tasks.

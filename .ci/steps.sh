@@ -2,12 +2,12 @@
 # The steps of the check. Each step_NAME runs in a subshell, in the root of the mirror, and fails at its
 # first failing command. $form is landing, full or release; docs/internals/ci.md lists the differences.
 
-conformance=./internal/programtest/conformance
-drivers=internal/durabletest/sql/drivers # a module of its own
-machines=(./internal/machine/... ./internal/ledger/fsm ./internal/objects/lockcache ./internal/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
+conformance=./internal/test/programs/conformance
+drivers=internal/test/library/sql/drivers # a module of its own
+machines=(./internal/machine/... ./internal/ledger/fsm ./internal/node/objects/lockcache ./internal/node/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
 
 # These only compute, or wait for the go command. They start no goroutine, so -race would only slow them down.
-sequential=(./geartest/history ./internal/{deps,membership/members,userjson,woven/readahead,program/check} ./internal/programtest/{survey,workbench})
+sequential=(./geartest/history ./internal/{test/deps,net/membership/members,base/userjson,woven/readahead,program/check} ./internal/test/programs/{survey,workbench})
 
 # At whole length these move hundreds of megabytes, which takes minutes with -race.
 bulky=(./hub ./examples/wordcount)
@@ -46,7 +46,7 @@ go_test() { # go_test ARGUMENTS…: without vet, which the linter has run
 affected() { # prints the import paths of the packages that the changes since this step last passed can affect
 	local base folders=./...
 	if [ "$form" = landing ] && base=$(last_passed "$step"); then
-		folders=$(go run ./internal/testkit/quick -list -base "$base") || return
+		folders=$(go run ./internal/test/testkit/quick -list -base "$base") || return
 	fi
 	xargs go list <<<"$folders"
 }
@@ -95,18 +95,18 @@ step_lint() {
 
 step_runtime() { # vet and staticcheck for what compiles only within the woven Go
 	need_linter
-	GOGC=300 go run ./internal/programtest/workbench lint "$linter"
+	GOGC=300 go run ./internal/test/programs/workbench lint "$linter"
 }
 
 step_types() { # of the console; and its embedded files are what its sources give
 	need_npm || give_up "the console needs Node.js 20 or later, with npm"
-	cd internal/console/_web || exit
+	cd internal/ops/console/_web || exit
 	npm ci --no-audit --no-fund --prefer-offline
 	npm run check
 
 	rm -rf "$bin/console"
 	node build.js "$bin/console"
-	diff -rq "$bin/console" ../dist || give_up "internal/console/dist is not up to date: run make console"
+	diff -rq "$bin/console" ../dist || give_up "internal/ops/console/dist is not up to date: run make console"
 }
 
 step_weave() { # makes the Go that builds woven programs, so that those minutes count against no other test's timeout
@@ -124,8 +124,8 @@ step_whole() { # every interleaving of the state machines, without -race
 	local packages
 	affected >"$logs/affected.whole"
 	mapfile -t packages < <(among "${machines[@]}" "${sequential[@]}" <"$logs/affected.whole")
-	DISTGEAR_TESTS=whole go_test -timeout 1h "${packages[@]}" # internal/deps is always among them
-	if is_release; then go_test -timeout 1h ./internal/cron -all; fi # every clock change of every time zone
+	DISTGEAR_TESTS=whole go_test -timeout 1h "${packages[@]}" # internal/test/deps is always among them
+	if is_release; then go_test -timeout 1h ./internal/base/cron -all; fi # every clock change of every time zone
 }
 
 step_race() { # also the fuzz seeds
@@ -135,7 +135,7 @@ step_race() { # also the fuzz seeds
 }
 
 race_all() {
-	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/cli "${machines[@]}") whole plain=("${machines[@]}") status=0
+	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/ops/cli "${machines[@]}") whole plain=("${machines[@]}") status=0
 	if ! is_release; then
 		flags+=(-skip "$bulky_stored") # with this flag the long tests do not take turns, but all run
 		elsewhere+=("${sequential[@]}" "${bulky[@]}")
@@ -150,7 +150,7 @@ race_all() {
 
 race_affected() { # at plain length: the changed packages, and then their importers, nearest first, while there is time
 	local useful packages batch=4
-	mapfile -t useful < <(with_goroutines "${machines[@]}" && go list ./... | except $conformance ./internal/compat "${machines[@]}" "${sequential[@]}")
+	mapfile -t useful < <(with_goroutines "${machines[@]}" && go list ./... | except $conformance ./internal/test/compat "${machines[@]}" "${sequential[@]}")
 	affected >"$logs/affected"
 	mapfile -t packages < <(among "${useful[@]}" <"$logs/affected")
 
@@ -195,7 +195,7 @@ step_programs() { # the corpus; by itself, because it keeps every processor busy
 step_commands() { # at whole length, the command line's tests build and run woven programs
 	local flags=(-count=1 -timeout 20m)
 	if [ "$form" != landing ]; then flags+=("${race[@]}"); fi
-	DISTGEAR_TESTS=whole go_test "${flags[@]}" ./internal/cli
+	DISTGEAR_TESTS=whole go_test "${flags[@]}" ./internal/ops/cli
 }
 
 step_machines() { # run -hosts with a real sshd, in network namespaces; and built files with privileges
@@ -204,7 +204,7 @@ step_machines() { # run -hosts with a real sshd, in network namespaces; and buil
 	elif ! need_sshd || ! need_c_compiler; then
 		not_checked "hosts over ssh" "there is no sshd, ssh, ip or C compiler"
 	else
-		go_test "${race[@]}" -count=1 -timeout 20m -tags sshd -run '^Test(SSHD|Root)_' ./internal/cli
+		go_test "${race[@]}" -count=1 -timeout 20m -tags sshd -run '^Test(SSHD|Root)_' ./internal/ops/cli
 	fi
 }
 
@@ -220,7 +220,7 @@ step_releases() { # a sample of the corpus with other supported releases of Go
 		fi
 
 		echo "$release:"
-		go_test -run '^TestRelease_' ./internal/programtest/survey -goroot "$goroot"
+		go_test -run '^TestRelease_' ./internal/test/programs/survey -goroot "$goroot"
 		go_test -timeout 20m -run "^Test($sample|Placement_.*|Barriers_.*)\$" $conformance -release "$goroot"
 		# Survival is on only for releases with which the whole corpus moves.
 		go_test -timeout 20m -run "^TestMoving\$$(for_release /.)" $conformance -release "$goroot"
@@ -237,7 +237,7 @@ step_arm64() { # a sample of the corpus under qemu, where a run takes ten times 
 
 step_cross() { # building for another platform; no compiler runs under qemu
 	local packages=(./internal/program/toolchain)
-	if need_qemu; then packages+=(./internal/cli); else not_checked "builds for another architecture" "there is no qemu-aarch64-static"; fi
+	if need_qemu; then packages+=(./internal/ops/cli); else not_checked "builds for another architecture" "there is no qemu-aarch64-static"; fi
 	GOGC=400 go_test -count=1 -timeout 30m -tags cross -run '^TestCross_' "${packages[@]}"
 }
 
@@ -251,14 +251,14 @@ step_darwin() { # nothing of this can run here
 step_console() { # in a browser, with a real cluster
 	need_npm || give_up "the console needs Node.js 20 or later, with npm"
 	need_chromium || give_up "the console's tests need Chromium: install it, or name it in CHROMIUM"
-	cd internal/console/_web || exit
+	cd internal/ops/console/_web || exit
 	npm ci --no-audit --no-fund --prefer-offline
 	npm test
 }
 
 step_ship() { # go install, an archive, the files in deploy/, and an upgrade from the release before
 	local skip='^$'
-	if ! git cat-file -e "$(cat internal/release/testdata/previous.txt)^{tree}" 2>/dev/null; then
+	if ! git cat-file -e "$(cat internal/ops/release/testdata/previous.txt)^{tree}" 2>/dev/null; then
 		not_checked upgrade "this clone lacks the release before (git fetch --unshallow)"
 		skip+='|TestUpgrade'
 	fi
@@ -270,7 +270,7 @@ step_ship() { # go install, an archive, the files in deploy/, and an upgrade fro
 		not_checked "Kubernetes manifest" "micromamba could not install kube-apiserver and etcd"
 		skip+='|TestKubernetes_Valid'
 	fi
-	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -tags release -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/release
+	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -tags release -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/ops/release
 }
 
 step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through database/sql and pgx; then the outbox on SQLite. All with kills
@@ -288,7 +288,7 @@ step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through da
 
 step_monitoring() { # promtool reads a real scrape, the alerts and the dashboard's queries
 	need_promtool || give_up "install promtool, which comes with Prometheus"
-	go_test -count=1 -tags promtool -run '^TestPromtool_' ./internal/scrape ./hub
+	go_test -count=1 -tags promtool -run '^TestPromtool_' ./internal/ops/scrape ./hub
 }
 
 step_vuln() { # a finding fails; a vulnerability database that cannot be reached does not
@@ -309,8 +309,8 @@ step_vuln() { # a finding fails; a vulnerability database that cannot be reached
 
 step_chaos() { # masters, workers, submitters and hubs are killed and frozen
 	need_c_compiler || give_up "-race needs a C compiler: install gcc"
-	go_test "${race[@]}" -count=1 -timeout 10m -run '^TestDurable_Chaos$' . -chaos "$(for_release 60s 15s)"
-	go_test -count=1 -timeout 10m -run '^TestChaos$' ./internal/tasks -soak "$(for_release 60s 15s)"
+	go_test "${race[@]}" -count=1 -timeout 10m -run '^TestDurable_Chaos$' ./internal/test/library/core -chaos "$(for_release 60s 15s)"
+	go_test -count=1 -timeout 10m -run '^TestChaos$' ./internal/node/tasks -soak "$(for_release 60s 15s)"
 }
 
 step_bulk() { # at whole length without -race: the tests of the bulky packages, from each file that asks for the length
@@ -319,8 +319,8 @@ step_bulk() { # at whole length without -race: the tests of the bulky packages, 
 		tests=$(grep -lE 'testkit\.(Sized|Whole|InTurn)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
 		DISTGEAR_TESTS=whole go_test -run "^($tests)\$" "$package"
 	done
-	DISTGEAR_TESTS=whole go_test -run "$bulky_stored" ./internal/compat
-	DISTGEAR_TESTS=whole go_test -p 1 -timeout 20m -run "$bulky_values" ./internal/durabletest/{long,seal} # one at a time: each takes gigabytes
+	DISTGEAR_TESTS=whole go_test -run "$bulky_stored" ./internal/test/compat
+	DISTGEAR_TESTS=whole go_test -p 1 -timeout 20m -run "$bulky_values" ./internal/test/library/{long,seal} # one at a time: each takes gigabytes
 }
 
 step_fuzz() { # five targets that the seed chooses, or for a release all. Each gets 10 000 inputs: a bound in seconds fails now and then when it is over

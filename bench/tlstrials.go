@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/distgear/distgear/internal/certs"
+	"github.com/distgear/distgear/internal/net/certs"
 )
 
 // tlsTrial measures commands-string through the hub: in the clear, with TLS, and with TLS between

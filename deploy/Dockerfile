@@ -5,7 +5,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETARCH
-RUN CGO_ENABLED=0 GOFLAGS=-trimpath go run ./internal/release -draft -o /out linux/$TARGETARCH \
+RUN CGO_ENABLED=0 GOFLAGS=-trimpath go run ./internal/ops/release -draft -o /out linux/$TARGETARCH \
  && tar -xf /out/*.tar.gz -C /out --strip-components=1 \
  && mkdir /out/empty
 

@@ -59,12 +59,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/ids"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // Errors that executors return.
@@ -135,7 +135,7 @@ const (
 type Executor struct{ *core }
 
 // core is the state that the Executors of one name share on a node. It validates and encodes; the
-// queues and workers of internal/tasks do the scheduling. It has no lock: the first group of
+// queues and workers of internal/node/tasks do the scheduling. It has no lock: the first group of
 // fields does not change after construction, and the others synchronize themselves.
 type core struct {
 	node      *distgear.Node

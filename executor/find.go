@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // foundTask is the tasks.Body behind a future from Find. It has no input and only receives a result.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // TaskID identifies a task. It is the value of the [ID] option, or else a generated unique name.

@@ -3,7 +3,7 @@ package executor
 import (
 	"time"
 
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // LimitInfo describes the [distgear.Limits] in force for an event or an action, and the work under them.

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // defaultAhead is the default of the option Ahead.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/seal"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/net/seal"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // Schedules yields the schedules of durable executors whose EXECUTOR/NAME begins with prefix,

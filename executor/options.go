@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/ids"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // TaskOption is an option of a task: [ID], [Delay], [Priority], [Key], [Deadline], [Labels],

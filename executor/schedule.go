@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/ids"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // ScheduleID names a schedule of an executor, in at most 100 bytes without blanks.

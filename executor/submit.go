@@ -11,12 +11,12 @@ import (
 	"unsafe"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/backoff"
-	"github.com/distgear/distgear/internal/codec"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/heartbeat"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/base/backoff"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/node/heartbeat"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // defaultTimeout limits an attempt of an action that has neither Timeout nor Heartbeat.

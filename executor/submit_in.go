@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/tasks"
-	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/internal/node/tasks"
+	"github.com/distgear/distgear/internal/node/txwork"
 )
 
 // SubmitIn submits a task to a durable executor as part of a transaction, and returns its ID. If the transaction

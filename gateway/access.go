@@ -6,7 +6,7 @@ package gateway
 import (
 	"net/http"
 
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/config/rights"
 )
 
 // An access says who may use a route, and what the audit keeps of that.

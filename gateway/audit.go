@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/config/rights"
 	"github.com/distgear/distgear/shared"
 )
 

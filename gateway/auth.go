@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/config/rights"
 )
 
 // A client is who has sent a request.

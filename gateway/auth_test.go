@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // Who has no token is told so at once, and not when the body that is never read has come.

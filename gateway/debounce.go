@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/base/durations"
 )
 
 // debounceParams returns the Debounce in the query of a raise, or nil if it has none. The raise checks the values.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/base/durations"
 )
 
 // These errors end the wait for a result. The run or task continues.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // Operations on a task or an executor; see backend.operate.

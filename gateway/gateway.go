@@ -14,9 +14,9 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/console"
-	"github.com/distgear/distgear/internal/rights"
-	"github.com/distgear/distgear/internal/schedules"
+	"github.com/distgear/distgear/internal/config/rights"
+	"github.com/distgear/distgear/internal/ops/console"
+	"github.com/distgear/distgear/internal/ops/schedules"
 )
 
 // DefaultAddr is the address on which a gateway listens by default.

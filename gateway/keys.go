@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/runs/durable"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
 

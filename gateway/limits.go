@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/config/rights"
 )
 
 // The limits of a client for which the rights file sets none.

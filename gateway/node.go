@@ -9,7 +9,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/record"
 )
 

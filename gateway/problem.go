@@ -12,7 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // recordedPrograms is a programBackend with the runs "a/b", which follows an order to stop, "deaf",

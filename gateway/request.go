@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/base/userjson"
 )
 
 // parseQuery parses the request's query and refuses parameters other than names, so that a

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/moments"
+	"github.com/distgear/distgear/internal/base/moments"
 	"github.com/distgear/distgear/record"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/schedules"
+	"github.com/distgear/distgear/internal/ops/schedules"
 	"github.com/distgear/distgear/record"
 )
 

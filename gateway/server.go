@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/certs"
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/config/rights"
+	"github.com/distgear/distgear/internal/net/certs"
 )
 
 // A Server is a gateway with its own listener. Create one with [Listen]; the zero value is not

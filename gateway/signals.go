@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/durations"
-	"github.com/distgear/distgear/internal/ids"
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/ids"
+	"github.com/distgear/distgear/internal/config/rights"
 	"github.com/distgear/distgear/record"
 )
 

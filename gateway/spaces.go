@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"

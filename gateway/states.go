@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // stateBackend is the part of a backend for the states of copies.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/shared"
 )
 

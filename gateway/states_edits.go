@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/net/membership"
 )
 
 // editTimeout outlasts the hub's attempts to pause the copies.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // editedStates is a stateBackend whose hub falls silent where the name of the state says.

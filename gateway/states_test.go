@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // statesByName is a stateBackend that fails as the name of a state says. The value of any other is the request.

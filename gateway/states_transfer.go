@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // forgetfulHub is a transferBackend that takes or gives one chunk, and then knows the transfer no more.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/config/rights"
 	"github.com/distgear/distgear/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/base/observe"
 )
 
 // withTrace puts the W3C trace context of a request into its context. Events and tasks pass it on

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/hub/pool"
 )
 
 // auditUploads adds to the audit the programs that the hub in this process passes to workers. They do

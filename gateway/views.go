@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/net/fault"
 )
 
 // withheldHeader marks an answer that has passed a view.

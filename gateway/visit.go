@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"github.com/distgear/distgear/audit"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/config/rights"
+	"github.com/distgear/distgear/internal/net/fault"
 )
 
 // A visit is the state of one authenticated request. Only the request's goroutine uses it.

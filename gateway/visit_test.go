@@ -17,7 +17,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/certs"
+	"github.com/distgear/distgear/internal/net/certs"
 )
 
 const someRights = `

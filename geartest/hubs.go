@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // Hubs configures hubs that run in child processes: a single one, or three replicas.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // echoServer serves an echo until the test is over.

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/transport"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // Every request is answered when more of them wait than the loop handles in one batch.

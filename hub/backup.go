@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/distgear/distgear/internal/address"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/hubdir"
+	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/ledger/replica"
+	"github.com/distgear/distgear/internal/net/address"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // backupDialTimeout is how long Backup waits for a hub to answer.

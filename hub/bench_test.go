@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // BenchmarkStore stores 100 B in a map of the hub's ledger, 256 at a time.

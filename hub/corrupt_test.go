@@ -9,7 +9,7 @@ import (
 
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // A log that was changed on disk: the hub does not go on with a part of it as if nothing was, and says which folder it is about.

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/hubdir"
+	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // recordEndEvery is how often a single hub records how far its store has come.

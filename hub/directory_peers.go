@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/hubdir"
+	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 const (

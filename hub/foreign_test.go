@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/testkit/testnats"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/testnats"
 )
 
 // notes is a log that a test reads.

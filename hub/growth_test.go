@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // crowd is a cluster that is too large for each node to hear of each other one's load and leave.

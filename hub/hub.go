@@ -49,12 +49,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/address"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/hubdir"
+	"github.com/distgear/distgear/internal/config/rights"
+	"github.com/distgear/distgear/internal/hub/hubdir"
+	"github.com/distgear/distgear/internal/hub/stateview"
 	"github.com/distgear/distgear/internal/ledger/replica"
-	"github.com/distgear/distgear/internal/programhub/stateview"
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/net/address"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // probeTimeout is how long a hub that starts on an external NATS waits for another hub to answer.

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/replica"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/membership/members"
 )
 
 // inspectTimeout is how long a query of the ledger may take.

@@ -9,14 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/gcpace"
+	"github.com/distgear/distgear/internal/base/gcpace"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // ledgerServer connects the sessions of nodes to this hub's replica of the ledger. While the hub

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // counter is a node's handle for a counter of the hub's ledger.

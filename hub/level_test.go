@@ -12,9 +12,9 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 )
 

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // threeHubs starts three hubs that are one.

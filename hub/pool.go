@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/pool"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // poolServer connects a pool.State to the standing workers and the uploaders. All hubs receive

@@ -3,10 +3,10 @@ package hub
 import (
 	"testing"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/config/rights"
+	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/pool"
-	"github.com/distgear/distgear/internal/rights"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 func TestPolicy_OnlyUploadersOffer(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // Sizes in bytes.

@@ -8,13 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/gcpace"
+	"github.com/distgear/distgear/internal/base/gcpace"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/statefile"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // programServer tells the relays of woven programs where their runs are kept, and keeps those that

@@ -13,8 +13,8 @@ import (
 
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/testkit/testnats"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )

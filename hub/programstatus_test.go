@@ -9,10 +9,10 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/programhub/status"
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/testkit/testnats"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

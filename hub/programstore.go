@@ -3,10 +3,10 @@ package hub
 import (
 	"sync"
 
+	"github.com/distgear/distgear/internal/hub/store"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/pages"
-	"github.com/distgear/distgear/internal/programhub/store"
 )
 
 const (

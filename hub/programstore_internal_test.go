@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/distgear/distgear/internal/hub/store"
 	"github.com/distgear/distgear/internal/machine/program/pages"
-	"github.com/distgear/distgear/internal/programhub/store"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )

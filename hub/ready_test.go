@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestReady_NeedsAMajority(t *testing.T) {

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/testkit/testnats"
-	"github.com/distgear/distgear/internal/transport"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/testnats"
 )
 
 // S18: a node whose hub was restarted rejoins by itself, with a new

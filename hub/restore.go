@@ -14,8 +14,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/hubdir"
+	"github.com/distgear/distgear/internal/hub/hubdir"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // BackupInfo describes a backup, or the directory of a single hub that has stopped.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/stateview"
 	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
-	"github.com/distgear/distgear/internal/programhub/stateview"
-	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/stateview"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
-	"github.com/distgear/distgear/internal/programhub/stateview"
-	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // The transport repeats a request at the hub that takes over, which has not issued its ticket.

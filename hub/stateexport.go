@@ -9,11 +9,11 @@ import (
 	"iter"
 	"time"
 
-	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/base/bytesize"
+	"github.com/distgear/distgear/internal/hub/statedump"
 	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
-	"github.com/distgear/distgear/internal/programhub/statedump"
-	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 const (

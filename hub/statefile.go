@@ -9,10 +9,10 @@ import (
 
 	"github.com/shirou/gopsutil/v4/mem"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/base/memlimit"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/statefile"
-	"github.com/distgear/distgear/internal/memlimit"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // mapMemoryShare is the part of its memory that a hub gives to maps by default. The garbage collector

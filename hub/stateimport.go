@@ -14,13 +14,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/statedump"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program"
-	"github.com/distgear/distgear/internal/programhub/statedump"
-	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

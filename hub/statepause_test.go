@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program"
-	"github.com/distgear/distgear/internal/programhub/status"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/stateview"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
-	"github.com/distgear/distgear/internal/programhub/stateview"
-	"github.com/distgear/distgear/internal/programhub/status"
 )
 
 // maxListedStates keeps a list within one message.

@@ -7,9 +7,9 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/programhub/status"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func askAboutState(t *testing.T, n *distgear.Node, verb, name string) (answer status.StateAnswer) {

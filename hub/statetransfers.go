@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 const (

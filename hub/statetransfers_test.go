@@ -12,9 +12,9 @@ import (
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/programhub/status"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func lastLineOfNotes(count int) string { return fmt.Sprintf(`{"end":true,"lines":%d}`+"\n", count+4) }

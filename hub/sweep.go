@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/net/membership/members"
 )
 
 // A hub that has taken over loses a silent member within two TTLs, but not while that member may

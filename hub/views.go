@@ -4,10 +4,10 @@ import (
 	"maps"
 	"time"
 
-	"github.com/distgear/distgear/internal/membership"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/transport"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
 // maxViewsInFlight is how many nodes get their first view at the same time. If a fleet got them all

@@ -22,7 +22,7 @@ import (
 	"net/http"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/scrape"
+	"github.com/distgear/distgear/internal/ops/scrape"
 )
 
 // Config selects metrics. The zero value suits a worker.

@@ -10,7 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/internal/node/txwork"
 )
 
 const (

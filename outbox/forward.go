@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/nodeapi"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/internal/node/txwork"
 	"github.com/distgear/distgear/shared"
 )
 

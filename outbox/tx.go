@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/txwork"
 )
 
 // SQLTx is a *sql.Tx, or a type that wraps one. Rollback is never called: it keeps a *sql.DB from being passed by

@@ -44,10 +44,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/seal"
+	"github.com/distgear/distgear/internal/net/seal"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 

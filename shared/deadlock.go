@@ -8,7 +8,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A Cycle is a deadlock: goroutines that wait for each other's locks. Each waits for a

@@ -8,9 +8,9 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // MaxSkew is the difference between the clocks of a node and the hub above which Doctor

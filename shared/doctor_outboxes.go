@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/txwork"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/txwork"
 )
 
 // checkOutboxes adds findings about what the forwarders of package outbox have reported.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // An Election selects one leader among its candidates. Create it with NewElection.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // The errors of shared objects. Unless a method says otherwise, an operation

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/fault"
-	"github.com/distgear/distgear/internal/nodeapi"
-	"github.com/distgear/distgear/internal/seal/sealed"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/base/sealed"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // This file has the findings about encryption keys.

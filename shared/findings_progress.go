@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // This file has the findings about work that was accepted and does not advance, or that is refused.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 func TestHealth_Progress(t *testing.T) {

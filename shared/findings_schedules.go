@@ -3,7 +3,7 @@ package shared
 import (
 	"fmt"
 
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // checkBlockedSchedules reports the schedules that hold back their times for an earlier run or task. That is a

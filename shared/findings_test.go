@@ -7,7 +7,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/tasks"
+	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // TestHealth_Findings checks the findings and notes for answers of the hub.

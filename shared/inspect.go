@@ -13,7 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A LockInfo describes a lock as the hub knows it: a Mutex, an RWMutex, the mutex of a key of

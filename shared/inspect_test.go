@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 

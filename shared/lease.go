@@ -3,8 +3,8 @@ package shared
 import (
 	"context"
 
-	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/objects/lockcache"
+	"github.com/distgear/distgear/internal/node/objects"
+	"github.com/distgear/distgear/internal/node/objects/lockcache"
 )
 
 // A Lease is a Mutex or RWMutex that is held. The zero Lease holds nothing. A

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/node/objects"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 )
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A Map is a map that all nodes share. Create it with NewMap. It is safe for

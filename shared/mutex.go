@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/objects/lockcache"
+	"github.com/distgear/distgear/internal/node/objects"
+	"github.com/distgear/distgear/internal/node/objects/lockcache"
 )
 
 // A Mutex is a mutual exclusion lock: at most one goroutine in the whole cluster

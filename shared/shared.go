@@ -81,7 +81,7 @@ package shared
 
 import (
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A Token is the number of a grant. Of two grants of one object, the later one

@@ -7,9 +7,9 @@ import (
 	"iter"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A Topic sends messages to all its subscribers, in the same order to each of them. Create it

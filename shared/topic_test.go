@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A Tx is a transaction, for as long as the function that got it runs. Pass it to the method In of

@@ -9,10 +9,10 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // The limits of CommitJSON. The second bounds the answer, since each value may have 700 KiB.

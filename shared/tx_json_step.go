@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/match"
-	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/node/match"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A jsonStep is a step of CommitJSON. A member that was not given is nil.

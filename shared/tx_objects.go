@@ -1,6 +1,6 @@
 package shared
 
-import "github.com/distgear/distgear/internal/objects"
+import "github.com/distgear/distgear/internal/node/objects"
 
 // A MapTx is a map as a transaction sees it.
 type MapTx[K comparable, V any] struct {

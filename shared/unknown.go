@@ -1,6 +1,6 @@
 package shared
 
-import "github.com/distgear/distgear/internal/codec"
+import "github.com/distgear/distgear/internal/base/codec"
 
 // Unknown keeps the fields of a value that a struct does not have, because another version of
 // the program wrote it. Embed it in the struct, and a value that is loaded and stored again loses

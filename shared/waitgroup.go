@@ -7,7 +7,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // A WaitGroup is a counter, typically of goroutines or processes, which can be

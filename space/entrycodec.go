@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/shared"
 )

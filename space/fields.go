@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/userjson"
 )
 
 // A field is a place in the entries of a space.

@@ -6,9 +6,9 @@ import (
 	"reflect"
 	"unicode/utf8"
 
+	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/objects"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/node/objects"
 )
 
 // newLane returns the lane of a space, by which a process that is alone writes and takes without JSON. Only

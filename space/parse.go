@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/match"
-	"github.com/distgear/distgear/internal/userjson"
+	"github.com/distgear/distgear/internal/node/match"
 	"github.com/distgear/distgear/shared"
 )
 

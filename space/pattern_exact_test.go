@@ -16,7 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/userjson"
 )
 
 // A termBuilder turns patterns into the terms that the hub checks. The hub compares only single values, so a

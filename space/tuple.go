@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/shared"
 )
 

@@ -2,7 +2,7 @@ package space
 
 import (
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/objects"
+	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/shared"
 )
 

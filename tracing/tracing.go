@@ -33,7 +33,7 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/base/observe"
 )
 
 // New returns a tracer for [distgear.Config.Tracer]. Several nodes may share it. For a nil provider

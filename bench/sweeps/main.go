@@ -27,7 +27,7 @@ import (
 	"github.com/distgear/distgear/bench/proc"
 )
 
-const serverFolder = "../internal/programtest/conformance/testdata/copies/sweeps"
+const serverFolder = "../internal/test/programs/conformance/testdata/copies/sweeps"
 
 func main() {
 	sessions := flag.Int("sessions", 1000, "the smaller `number` of sessions, at least 100")

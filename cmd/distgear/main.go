@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/distgear/distgear/internal/cli"
+	"github.com/distgear/distgear/internal/ops/cli"
 )
 
 func main() {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/testkit/testcluster"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
 
 func Example() {

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs/journal"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
 // owner is the holder of one lease of the run. It implements journal.Journal.

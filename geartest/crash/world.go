@@ -13,13 +13,13 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/codec"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/runs"
-	"github.com/distgear/distgear/internal/runs/durable"
-	"github.com/distgear/distgear/internal/runs/journal"
-	"github.com/distgear/distgear/internal/transport/wire"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/durable"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/record"
 )
 

@@ -22,7 +22,7 @@ import (
 // start operations. mu is not held meanwhile.
 //
 // Of its objects only executors and tuple spaces depend on the time, so only their operations advance it. Maps
-// and queues of a process that is alone have their own state, in internal/objects.
+// and queues of a process that is alone have their own state, in internal/node/objects.
 type alone struct {
 	mu         sync.Mutex
 	state      stateMachine

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // Config configures a Client. Conn, Prefix, Name and TTL are required.

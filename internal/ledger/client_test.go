@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestClient_EachOperationIsAppliedOnceInOrder(t *testing.T) {

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/cron"
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/base/cron"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/runner"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
 )
 
 // reopenDelay is the pause before an executor that could not be opened is tried again.

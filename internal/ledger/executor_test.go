@@ -9,8 +9,8 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/runner"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // executorOwner records the callbacks of an Executor.

@@ -1,9 +1,9 @@
 package ledger
 
 import (
+	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/observe"
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // The kinds of command by which nodes ask a hub. Input and result are JSON. The

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // slowSink handles the loss of its session slowly.

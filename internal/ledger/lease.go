@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // A Lease is the time for which the hub will not end a session.

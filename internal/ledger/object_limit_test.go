@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/fault"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/net/fault"
 )
 
 func TestObject_TooManyNamesTheLimit(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // TestObject_Close: operations on a closed object are refused, the ledger has forgotten its handle, and 1024 other objects are closed before

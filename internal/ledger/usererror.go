@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/net/fault"
 )
 
 // Wording says how UserError describes a failed operation.

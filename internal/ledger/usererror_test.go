@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/fault"
+	"github.com/distgear/distgear/internal/net/fault"
 )
 
 func TestUserError(t *testing.T) {

@@ -3,7 +3,7 @@ package machine
 import (
 	"encoding/binary"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 const counterVersion = 1

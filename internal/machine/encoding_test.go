@@ -6,7 +6,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 

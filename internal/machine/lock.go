@@ -79,7 +79,7 @@ type condWaiter struct {
 //	l.Release(&out, who, at, token, 0)         // Granted to the next session
 //
 // A lock is granted to sessions, not to goroutines. A session keeps its grant until it releases it,
-// and receives a Recall when another session waits. internal/objects/lockcache is the node's side.
+// and receives a Recall when another session waits. internal/node/objects/lockcache is the node's side.
 //
 // A session has at most one place in the queue; its other goroutines wait at the node. If some are
 // still waiting when it releases the grant (Release with again), it goes to the end of the queue.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // A model says the rules as they are written: a want is granted if it agrees

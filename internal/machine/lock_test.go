@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit/transcript"
+	"github.com/distgear/distgear/internal/test/testkit/transcript"
 )
 
 // told plays a script and returns what it told, without the operations.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit/transcript"
+	"github.com/distgear/distgear/internal/test/testkit/transcript"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expectations in testdata")

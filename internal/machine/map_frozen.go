@@ -3,7 +3,7 @@ package machine
 import (
 	"encoding/binary"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // FrozenMap encodes a map as it was when Freeze was called, in parts, while the map keeps changing.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 const mapVersion = 1

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // Thaw restores one part that a FrozenMap wrote. Call it on a zero Map with each part in order, and

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // FrozenQueue encodes a queue as it was when Freeze was called, in parts, while the queue keeps

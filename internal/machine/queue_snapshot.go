@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 const queueVersion = 1

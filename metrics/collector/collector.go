@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/scrape"
+	"github.com/distgear/distgear/internal/ops/scrape"
 	"github.com/distgear/distgear/metrics"
 )
 

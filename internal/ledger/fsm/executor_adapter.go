@@ -77,7 +77,7 @@ func (c *call) Publish(event *LifecycleEvent) {
 	t.flushEffects()
 }
 
-// codecJSON is the prefix of a value that is encoded as JSON (internal/codec).
+// codecJSON is the prefix of a value that is encoded as JSON (internal/base/codec).
 const codecJSON = "j"
 
 // Table implements Ledger.

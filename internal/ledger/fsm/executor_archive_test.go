@@ -12,8 +12,8 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/table/tabletest"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/membership/members"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 const day = runlog.DefaultRetain

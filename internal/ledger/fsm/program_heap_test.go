@@ -13,7 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/machine/program/pages"
 	"github.com/distgear/distgear/internal/machine/table/tabletest"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
-	"github.com/distgear/distgear/internal/bounds"
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/base/bounds"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/net/membership/members"
 )
 
 // The ledger stores the membership. The authority of the writer's hub decides by its own clock,

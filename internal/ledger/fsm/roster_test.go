@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/net/membership/members"
 )
 
 // decisions is the entry that a node joined.

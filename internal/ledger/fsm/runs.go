@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // A task whose worker keeps a journal is the run of a durable event (docs/adr/0007). The rest of a

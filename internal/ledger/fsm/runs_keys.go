@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // The ledger has no keys, but it leases a run only to nodes that can open all its values (docs/adr/encryption.md).

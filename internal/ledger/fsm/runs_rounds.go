@@ -3,10 +3,10 @@ package fsm
 import (
 	"slices"
 
+	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // A run keeps its task from round to round (docs/adr/talking-to-runs.md). So its number, its watchers and the

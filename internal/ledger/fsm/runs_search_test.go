@@ -8,7 +8,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // searchAll reads all pages of a search, and counts their runs and their slices. The archive takes one slice.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // manyEntries makes up an entry that gives a map and a queue more than maxWhole elements, if the session has them open.

@@ -54,7 +54,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/membership/members"
+	"github.com/distgear/distgear/internal/net/membership/members"
 )
 
 // Config configures a State.

@@ -1,6 +1,6 @@
 package proto
 
-import "github.com/distgear/distgear/internal/binenc"
+import "github.com/distgear/distgear/internal/base/binenc"
 
 // A Level is a feature level: it says what a hub understands, or what all hubs of a cluster do. Each
 // level includes those below it. Zero means that it is not known. See docs/adr/feature-level.md.

@@ -3,7 +3,7 @@ package proto
 import (
 	"encoding/binary"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // callers is a State that wakes the caller whose number an entry begins with.

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"math"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // Check reads a log as a replica does when it starts, but applies and appends nothing. It returns

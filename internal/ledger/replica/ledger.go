@@ -51,8 +51,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/observe"
+	"github.com/distgear/distgear/internal/base/observe"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // Errors of Submit. Each means that the entry was not accepted.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // list is a State that keeps all entries.

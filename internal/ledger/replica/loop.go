@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // loopState is the state that the state goroutine owns. chain and next describe what is known to

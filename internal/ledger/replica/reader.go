@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // Reader maintains a State that has exactly what the log holds. The writer's own State is ahead by

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // TestReader: a Reader that has caught up has every entry that was released before. It has none that the log refused, though the writer's

@@ -12,8 +12,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // bounds asks what the log holds.

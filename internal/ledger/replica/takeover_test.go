@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // freeze stops a ledger's goroutine, and after stall its beats, as SIGSTOP would.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // writerState is the part of loopState that only the writer uses.

@@ -20,7 +20,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/distgear/distgear/internal/disk"
+	"github.com/distgear/distgear/internal/base/disk"
 	"github.com/distgear/distgear/internal/machine/table"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/distgear/distgear/internal/disk"
+	"github.com/distgear/distgear/internal/base/disk"
 	"github.com/distgear/distgear/internal/machine/table"
 )
 

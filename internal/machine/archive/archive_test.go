@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine/table"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func newArchive() *Archive { return Open(table.NewPool(nil).NewMap(), &Codec{}) }

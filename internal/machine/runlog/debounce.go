@@ -1,7 +1,7 @@
 package runlog
 
 import (
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 

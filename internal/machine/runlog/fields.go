@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // The tags of a run's extension, which is part of its snapshot. The first two also precede its leases.

@@ -5,8 +5,8 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
-	"github.com/distgear/distgear/internal/seal/sealed"
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/base/sealed"
 )
 
 // InputSum returns a checksum of a run's input and, for a fork, its journal.

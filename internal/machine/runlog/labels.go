@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // The labels of a run are one string: lines "name=value", sorted by name. A name has no equals sign, and

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 

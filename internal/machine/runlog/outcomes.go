@@ -3,7 +3,7 @@ package runlog
 import (
 	"encoding/binary"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // Attempt names one attempt of a step, or of its undo, at the node that it was sent to.

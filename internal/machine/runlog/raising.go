@@ -1,6 +1,6 @@
 package runlog
 
-import "github.com/distgear/distgear/internal/binenc"
+import "github.com/distgear/distgear/internal/base/binenc"
 
 // Raising is what a raise says about its run beyond a taskqueue.Spec. The zero value says nothing. Any other
 // needs proto.LevelWorkflows.

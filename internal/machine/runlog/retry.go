@@ -3,7 +3,7 @@ package runlog
 import (
 	"encoding/binary"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // RetryVerb is the Verb of the note that an operator has made an ended run go on.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // A run lives in rounds. Each has an input and a journal of its own. A round ends when the handler continues

@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
-	"github.com/distgear/distgear/internal/bounds"
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/base/bounds"
+	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // talk is the state of a run that has a status, rounds or signals with IDs. The IDs themselves and the

@@ -1,6 +1,6 @@
 package runlog
 
-import "github.com/distgear/distgear/internal/binenc"
+import "github.com/distgear/distgear/internal/base/binenc"
 
 // A Message is a signal with an ID, or a request that concerns the reply to one.
 type Message struct {

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // LimitedPrefix begins the kind by which a node announces that it handles an action with limits. The action's name

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // A suspended run waits for signals by their names, and for all else by names that begin with NUL, as those

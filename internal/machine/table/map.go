@@ -4,7 +4,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // Map is an ordered map that is part of a replicated state. Methods that Table has too do the same.

@@ -8,7 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// benchJob has its task in it, as the jobs of internal/tasks do.
+// benchJob has its task in it, as the jobs of internal/node/tasks do.
 type benchJob struct{ task Task[*benchJob] }
 
 // BenchmarkPlain submits, leases and ends a task without options, while others are leased.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // gatedMachine is a machine with one worker and one kind.

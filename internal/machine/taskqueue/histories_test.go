@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 var (

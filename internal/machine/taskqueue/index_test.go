@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestNumberIndex_YieldsInOrderFromAnyNumber(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/distgear/distgear/internal/seal/sealed"
+	"github.com/distgear/distgear/internal/base/sealed"
 )
 
 // The keys that the values of a task need are among its labels (package sealed), so only workers with those keys

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // The model of TestRandom knows neither gates nor tasks that are set aside. The histories of this file have them,

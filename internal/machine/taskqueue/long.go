@@ -3,8 +3,8 @@ package taskqueue
 import (
 	"encoding/binary"
 
-	"github.com/distgear/distgear/internal/backoff"
-	"github.com/distgear/distgear/internal/durations"
+	"github.com/distgear/distgear/internal/base/backoff"
+	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/machine"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/backoff"
+	"github.com/distgear/distgear/internal/base/backoff"
 	"github.com/distgear/distgear/internal/machine"
 )
 

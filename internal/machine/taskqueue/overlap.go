@@ -3,7 +3,7 @@ package taskqueue
 import (
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // A schedule is blocked while any of its tasks is open, which means that the task has not ended. The IDs tell which

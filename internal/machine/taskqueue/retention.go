@@ -1,6 +1,6 @@
 package taskqueue
 
-import "github.com/distgear/distgear/internal/bounds"
+import "github.com/distgear/distgear/internal/base/bounds"
 
 // An ended task with an ID is kept for its time. What happens when there are many depends on the machine:
 //

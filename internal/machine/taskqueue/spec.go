@@ -1,6 +1,6 @@
 package taskqueue
 
-import "github.com/distgear/distgear/internal/backoff"
+import "github.com/distgear/distgear/internal/base/backoff"
 
 // MaxTime bounds all times, in ms. It is beyond the year 30000.
 const MaxTime = 1 << 50

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/seal/sealed"
 )
 
 // State is where a task stands; the package comment has the transitions. A task that waits for room

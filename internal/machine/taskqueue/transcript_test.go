@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit/transcript"
+	"github.com/distgear/distgear/internal/test/testkit/transcript"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expectations in testdata")

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/distgear/distgear/internal/backoff"
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/backoff"
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 

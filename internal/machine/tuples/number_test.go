@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func exactKey(t *testing.T, number string) []byte {

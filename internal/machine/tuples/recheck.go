@@ -3,7 +3,7 @@ package tuples
 import (
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // A query that waits, in the space or in a transaction, is asked again by the operations of other

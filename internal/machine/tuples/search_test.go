@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // randomSearch returns a query with any of the parts that a search must respect.

@@ -22,7 +22,7 @@ package tuples
 import (
 	"slices"
 
-	"github.com/distgear/distgear/internal/binenc"
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 

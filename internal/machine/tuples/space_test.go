@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // The model is a space as a list that is searched from end to end. It shares no code with Space: its

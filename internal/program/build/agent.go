@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/toolchain"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // keptAgents is the number of cross-built agents that stay in the cache. Each has tens of megabytes.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/programhub/ship"
+	"github.com/distgear/distgear/internal/hub/ship"
 )
 
 // These tests obtain the agent of a tiny stand-in for DistGear, and for this machine, so that they can run it.

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/distgear/distgear/internal/config/settings"
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/bundle"
-	"github.com/distgear/distgear/internal/programhub/ship"
-	"github.com/distgear/distgear/internal/settings"
 )
 
 // Bundle builds each program among targets plain and woven, and writes it as a bundle with the

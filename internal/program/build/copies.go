@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/distgear/distgear/internal/config/settings"
 	"github.com/distgear/distgear/internal/program/roots"
-	"github.com/distgear/distgear/internal/settings"
 )
 
 // ExecutableOfCopies is Executable for a woven program that tells its runtime where its roots are.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/settings"
+	"github.com/distgear/distgear/internal/config/settings"
 )
 
 // TestCommand is the hidden command that `go test` calls with each test binary and its arguments.

@@ -15,16 +15,16 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/transport/direct"
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/testkit/must"
-	"github.com/distgear/distgear/internal/testkit/testnats"
-	"github.com/distgear/distgear/internal/transport/direct"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

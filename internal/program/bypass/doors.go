@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"sync"
 
-	"github.com/distgear/distgear/internal/transport/direct"
+	"github.com/distgear/distgear/internal/net/transport/direct"
 )
 
 // maxHandshakes bounds what strangers can cost.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/transport/direct"
+	"github.com/distgear/distgear/internal/net/transport/direct"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/net/transport/direct"
 	"github.com/distgear/distgear/internal/program/host"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/programhub/status"
-	"github.com/distgear/distgear/internal/transport/direct"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

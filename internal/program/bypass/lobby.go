@@ -9,8 +9,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/distgear/distgear/internal/net/transport/direct"
 	"github.com/distgear/distgear/internal/program/rawsocket"
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/transport/direct"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -9,7 +9,7 @@
 // An entry that means no statement is an error, which lists the nearest words. So is one whose statement cannot be marked.
 package duties
 
-import "github.com/distgear/distgear/internal/program/duties/inherit"
+import "github.com/distgear/distgear/internal/config/inherit"
 
 // An Entry is KIND [WORD] [since WORD] in FUNCTION.
 type Entry = inherit.Entry

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/distgear/distgear/internal/spelling"
+	"github.com/distgear/distgear/internal/base/spelling"
 )
 
 // A Site is a statement or a call that an entry means.

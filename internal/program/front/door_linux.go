@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/distgear/distgear/internal/transport/direct"
+	"github.com/distgear/distgear/internal/net/transport/direct"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear/internal/testkit"
-	"github.com/distgear/distgear/internal/transport/direct"
+	"github.com/distgear/distgear/internal/net/transport/direct"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

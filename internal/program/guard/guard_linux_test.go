@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/relay"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestGuard_SparesTheSessionOfALiveCopy(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/distgear/distgear/internal/disk"
-	"github.com/distgear/distgear/internal/gcpace"
+	"github.com/distgear/distgear/internal/base/disk"
+	"github.com/distgear/distgear/internal/base/gcpace"
 	"github.com/distgear/distgear/internal/ledger/statefile"
 	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/machine/table"

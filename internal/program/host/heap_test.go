@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/distgear/distgear/internal/disk"
+	"github.com/distgear/distgear/internal/base/disk"
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"

@@ -20,9 +20,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/store"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/program/rawsocket"
-	"github.com/distgear/distgear/internal/programhub/store"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

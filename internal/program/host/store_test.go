@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/distgear/distgear/internal/programhub/store"
+	"github.com/distgear/distgear/internal/hub/store"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
 )

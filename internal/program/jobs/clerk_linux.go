@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/distgear/distgear/internal/programhub/ship"
+	"github.com/distgear/distgear/internal/hub/ship"
 )
 
 // Serve fails: the host of a job needs Linux.

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // start makes a job, and returns when its program runs. If the program cannot start, the job is removed again.

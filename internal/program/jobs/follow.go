@@ -8,9 +8,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/base/bytesize"
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"io"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/filetree"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // A Host is a machine with jobs, as the user's command sees it. Each method makes a connection of its own.

@@ -17,9 +17,9 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/filetree"
-	"github.com/distgear/distgear/internal/programhub/ship"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // TestMain lets this executable be the agent, whose programs are shell scripts.

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/base/bytesize"
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/filetree"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // ErrMayHaveStarted marks an error of Start that has come after the host had all that the job needs.

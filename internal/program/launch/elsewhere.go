@@ -6,7 +6,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/distgear/distgear/internal/memlimit"
+	"github.com/distgear/distgear/internal/base/memlimit"
 	"github.com/distgear/distgear/internal/program/host"
 )
 

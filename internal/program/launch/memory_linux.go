@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/base/bytesize"
 )
 
 // goMemoryLimit returns the GOMEMLIMIT in env, or zero. Go accepts any limit, so one below MinMemory

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/memlimit"
+	"github.com/distgear/distgear/internal/base/memlimit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

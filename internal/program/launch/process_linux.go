@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/distgear/distgear/internal/memlimit"
+	"github.com/distgear/distgear/internal/base/memlimit"
 	"github.com/distgear/distgear/internal/program/rawsocket"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )

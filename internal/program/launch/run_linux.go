@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/distgear/distgear/internal/memlimit"
+	"github.com/distgear/distgear/internal/base/memlimit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/host"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 const (

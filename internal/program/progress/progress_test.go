@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 // Later releases must go on reading this.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 )
 
 type fakeTerminal struct {

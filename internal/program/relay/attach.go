@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/address"
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
+	"github.com/distgear/distgear/internal/net/address"
+	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/program/rawsocket"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )

@@ -10,10 +10,10 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/programhub/status"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/pages"
-	"github.com/distgear/distgear/internal/programhub/status"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

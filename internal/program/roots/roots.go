@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distgear/distgear/internal/spelling"
+	"github.com/distgear/distgear/internal/base/spelling"
 )
 
 // A Package is a package of the program, outside the standard library, as `go list` describes it.

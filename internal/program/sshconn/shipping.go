@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/programhub/ship"
+	"github.com/distgear/distgear/internal/hub/ship"
 )
 
 //go:embed bootstrap.sh

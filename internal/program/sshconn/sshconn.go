@@ -31,7 +31,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/programhub/ship"
+	"github.com/distgear/distgear/internal/hub/ship"
 )
 
 // Here is the host that stands for this machine, which needs no ssh.

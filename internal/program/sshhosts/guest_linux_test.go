@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/bytesize"
+	"github.com/distgear/distgear/internal/base/bytesize"
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // A host is one entry of the run's list. It has one member at a time, and gets another when that is lost.

@@ -40,9 +40,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/launch"
 	"github.com/distgear/distgear/internal/program/sshconn"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // maxSigningIn is how many connections are being opened at a time. By default sshd drops some from the

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // A bench runs a trial whose clients are the test itself. Its command waits for the exit code that the test gives it.

@@ -27,10 +27,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distgear/distgear/internal/address"
-	"github.com/distgear/distgear/internal/broker"
+	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/programhub/pool"
+	"github.com/distgear/distgear/internal/net/address"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 const platform = runtime.GOOS + "/" + runtime.GOARCH

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/pool"
+	"github.com/distgear/distgear/internal/hub/ship"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/programhub/pool"
-	"github.com/distgear/distgear/internal/programhub/ship"
 )
 
 // MemberCommand is the hidden command with which a worker starts a run's agent:

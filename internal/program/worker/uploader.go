@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/programhub/pool"
-	"github.com/distgear/distgear/internal/programhub/ship"
+	"github.com/distgear/distgear/internal/hub/pool"
+	"github.com/distgear/distgear/internal/hub/ship"
 )
 
 // quietWait is how long workers may take to come before the user is told.

@@ -9,9 +9,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/distgear/distgear/internal/broker"
-	"github.com/distgear/distgear/internal/programhub/pool"
-	"github.com/distgear/distgear/internal/programhub/ship"
+	"github.com/distgear/distgear/internal/hub/pool"
+	"github.com/distgear/distgear/internal/hub/ship"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // Config describes a standing worker. Only Name may be empty.

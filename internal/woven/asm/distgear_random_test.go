@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // Whatever a random function writes, with whatever arguments, lies within its verdict.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func withTypes(t *testing.T, definitions ...Definition) *Catalogue {

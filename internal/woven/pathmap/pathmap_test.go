@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // newMap returns the Map of a member that was started in /srv/node, while home was in /home/app.

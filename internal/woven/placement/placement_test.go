@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func wantPlaces(t *testing.T, p *process, want string) {

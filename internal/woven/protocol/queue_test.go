@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 const testBlock = 64

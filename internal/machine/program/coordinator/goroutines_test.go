@@ -9,7 +9,7 @@ import (
 
 	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
-	"github.com/distgear/distgear/internal/testkit"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 

@@ -1,0 +1,267 @@
+// Package codec turns values into the payload bytes of commands and results, and back.
+//
+// A payload is one tag byte and data:
+//
+//	'j'  JSON, as encoding/json writes it
+//	'r'  raw: the bytes of a string or of a []byte
+//	'b'  binary: what MarshalBinary or AppendBinary of the type returned
+//
+// An empty payload is the zero value: struct{}, or a nil pointer, slice, map or interface.
+//
+//	b, err := codec.Append(nil, order)    // b[0] == 'j'
+//	var o Order
+//	err = codec.Decode(b, &o)
+//
+// The first rule that matches a type selects its format:
+//
+//   - json.RawMessage is JSON, unchanged.
+//   - A type that marshals itself to JSON or text is JSON.
+//   - A type that marshals itself only to binary is binary.
+//   - Other types of kind string and []byte are raw.
+//   - Everything else is JSON.
+//
+// Marshalling methods with a pointer receiver are used even if the value is not passed by pointer,
+// so that every encoded value can be decoded.
+//
+// Every value of a user that is stored, sent or compared is encoded here, so that all packages refuse
+// the same values. A test in internal/test/deps keeps the others from calling encoding/json for them.
+//
+// # Guarantees
+//
+// Decode keeps no reference to its input. Two libraries read JSON (docs/adr/0002-codec.md), but the
+// behaviour is always that of encoding/json. Types that marshal themselves, arrays, interfaces and
+// recursive types always go to encoding/json. Strings, []byte and binary types (in base64) also
+// decode from JSON, because the HTTP gateway sends nothing else. All functions are safe for
+// concurrent use, but do not synchronize access to their arguments.
+//
+// # Failures
+//
+// Append returns dst unchanged and an error if the value has no JSON (functions, channels, NaN,
+// cycles) or its own methods fail. Decode returns an error and leaves the zero value if the data do
+// not fit the type. A panic in a type's method becomes an error. Both functions refuse types that
+// would arrive empty or lose exported fields; see [Of.DecodeFault]. Errors name the Go type.
+// Append also refuses a value of which a non-zero part would arrive empty. Nothing is retried.
+//
+// # Files
+//
+//   - codec.go, json.go, pair.go, show.go: the entry points
+//   - typeinfo.go: the choice of an encoding for each type
+//   - append.go, decode.go: encoding and decoding
+//   - fields.go: the fast path for structs of scalars
+//   - sendable.go, loss.go: the detection of types and values that cannot be sent
+//   - exact.go: the detection of values that cannot be compared by their JSON
+//   - unknown.go: the fields that another version of a program wrote
+//   - identity.go: bytes that stand for a value in all versions of a program
+//   - clone.go: copies for a process that is alone
+package codec
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"unsafe"
+)
+
+// The first byte of a payload.
+const (
+	TagJSON   = 'j'
+	TagRaw    = 'r'
+	TagBinary = 'b'
+)
+
+// Of is the codec of the type T. One returned by For saves the type lookup that the package's
+// functions do on each call. The zero value works too, but does that lookup.
+type Of[T any] struct{ info *typeInfo }
+
+// For returns the codec of T.
+func For[T any]() Of[T] { return Of[T]{typeInfoOf(reflect.TypeFor[T]())} }
+
+// ForRoundTrip returns the codec for values that will be decoded into T again. Its Append also
+// refuses a part that is a non-nil interface with methods. The codec of For allows such a part,
+// because an HTTP client or a receiver with another type can read it.
+func ForRoundTrip[T any]() Of[T] {
+	o := For[T]()
+	if o.info.loss == nil {
+		return o
+	}
+
+	ti := *o.info
+	ti.planLossCheck(true)
+	return Of[T]{&ti}
+}
+
+func (o Of[T]) lookup() *typeInfo {
+	if o.info != nil {
+		return o.info
+	}
+	return typeInfoOf(reflect.TypeFor[T]())
+}
+
+// Append appends the payload of v to dst.
+func (o Of[T]) Append(dst []byte, v T) ([]byte, error) {
+	ti := o.lookup()
+	if ti.op.isFlat() {
+		// appendFlat does not retain &v, so v stays on the stack: strings, bytes and numbers are
+		// encoded without an allocation.
+		return ti.appendFlat(dst, unsafe.Pointer(&v))
+	}
+	if ti.fields != nil {
+		if b, ok := appendFields(append(dst, TagJSON), ti.fields, unsafe.Pointer(&v)); ok {
+			return b, nil
+		}
+	}
+	return appendHeap(dst, ti, v)
+}
+
+// appendHeap is separate from Append so that only its own copy of v escapes to the heap.
+//
+//go:noinline
+func appendHeap[T any](dst []byte, ti *typeInfo, v T) ([]byte, error) { return ti.appendDeep(dst, &v) }
+
+// Decode decodes a payload into *v. It zeroes *v first, so that no part of an earlier value
+// remains, and again after an error. If T is an interface type and *v holds a non-nil pointer,
+// Decode decodes into the pointer's target, as DecodeAny does.
+func (o Of[T]) Decode(data []byte, v *T) error {
+	ti := o.lookup()
+	if ti.op == opInterface {
+		if p := reflect.ValueOf(*v); p.Kind() == reflect.Pointer && !p.IsNil() {
+			return DecodeAny(data, p.Interface())
+		}
+	}
+
+	var zero T
+	*v = zero
+	if len(data) == 0 {
+		return nil
+	}
+
+	done, err := ti.decodeFlat(data, unsafe.Pointer(v))
+	if !done {
+		*v = zero
+		err = ti.decodeDeep(data, v)
+	}
+	if err != nil {
+		*v = zero
+	}
+	return err
+}
+
+// New decodes a payload and returns the value, which stays on the stack if the type allows.
+func (o Of[T]) New(data []byte) (T, error) {
+	var v, zero T
+	if len(data) == 0 {
+		return zero, nil
+	}
+
+	ti := o.lookup()
+	done, err := ti.decodeFlat(data, unsafe.Pointer(&v))
+	if !done {
+		return newHeap[T](data, ti)
+	}
+	if err != nil {
+		return zero, err
+	}
+	return v, nil
+}
+
+// newHeap is separate from New so that only its own variable escapes to the heap.
+//
+//go:noinline
+func newHeap[T any](data []byte, ti *typeInfo) (v T, err error) {
+	if err = ti.decodeDeep(data, &v); err != nil {
+		var zero T
+		return zero, err
+	}
+	return v, nil
+}
+
+// Copies is the method form of the function Copies.
+func (o Of[T]) Copies() bool { return o.lookup().copies }
+
+// Append appends the payload of v to dst. With an error it returns dst unchanged. An interface is
+// encoded as its dynamic value.
+func Append[T any](dst []byte, v T) ([]byte, error) { return Of[T]{}.Append(dst, v) }
+
+// Decode decodes a payload into *v; see [Of.Decode].
+func Decode[T any](data []byte, v *T) error { return Of[T]{}.Decode(data, v) }
+
+// Copies reports whether assignment makes an independent copy of a T, so that a value can be passed
+// to another goroutine without encoding. That holds for booleans, numbers, strings and time.Time,
+// and for structs and arrays of them. It does not hold for a type that contains a slice, map,
+// pointer, interface, function or channel.
+func Copies[T any]() bool { return Of[T]{}.Copies() }
+
+// CopiesAny is Copies for the type of v, which must not be nil.
+func CopiesAny(v any) bool { return Of[any]{typeInfoOf(reflect.TypeOf(v))}.Copies() }
+
+// AppendAny is Append for a type that is known only at run time. It costs one more allocation.
+func AppendAny(dst []byte, v any) ([]byte, error) {
+	if v == nil {
+		return dst, nil
+	}
+
+	rv := reflect.ValueOf(v)
+	p := reflect.New(rv.Type()) // an addressable copy, so that pointer methods apply as in Append
+	p.Elem().Set(rv)
+
+	ti := typeInfoOf(rv.Type())
+	if ti.op.isFlat() {
+		return ti.appendFlat(dst, p.UnsafePointer())
+	}
+	if ti.fields != nil {
+		if b, ok := appendFields(append(dst, TagJSON), ti.fields, p.UnsafePointer()); ok {
+			return b, nil
+		}
+	}
+	return ti.appendDeep(dst, p.Interface())
+}
+
+// DecodeAny is Decode for a type that is known only at run time. v must be a non-nil pointer.
+func DecodeAny(data []byte, v any) error {
+	p := reflect.ValueOf(v)
+	if p.Kind() != reflect.Pointer || p.IsNil() {
+		return fmt.Errorf("codec: cannot decode into %s: pass a non-nil pointer", typeName(reflect.TypeOf(v)))
+	}
+
+	ti := typeInfoOf(p.Type().Elem())
+	if ti.op == opInterface {
+		if e := p.Elem().Elem(); e.Kind() == reflect.Pointer && !e.IsNil() && e.UnsafePointer() != p.UnsafePointer() {
+			return DecodeAny(data, e.Interface())
+		}
+	}
+
+	p.Elem().SetZero()
+	if len(data) == 0 {
+		return nil
+	}
+
+	done, err := ti.decodeFlat(data, p.UnsafePointer())
+	if !done {
+		p.Elem().SetZero()
+		err = ti.decodeDeep(data, v)
+	}
+	if err != nil {
+		p.Elem().SetZero()
+	}
+	return err
+}
+
+// ToJSON converts a payload to JSON, for display and for clients that speak only JSON. JSON stays
+// unchanged. Raw data become a string if they are valid UTF-8; other raw data and binary data
+// become base64. An empty payload becomes null.
+//
+// A []byte that happens to be UTF-8 thus looks like text. A caller that must distinguish the two
+// should decode into the type instead.
+func ToJSON(data []byte) (json.RawMessage, error) {
+	if len(data) == 0 {
+		return json.RawMessage("null"), nil
+	}
+	return payloadToJSON(data)
+}
+
+func typeName(t reflect.Type) string {
+	if t == nil {
+		return "nil"
+	}
+	return t.String()
+}

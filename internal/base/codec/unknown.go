@@ -1,0 +1,217 @@
+package codec
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+	"strings"
+
+	fast "github.com/segmentio/encoding/json"
+
+	"github.com/distgear/distgear/internal/base/userjson"
+)
+
+// UnknownFields is the part of a value's JSON that its Go type lacks, because another version of the
+// program wrote it. It is empty, or a JSON object. A member that is a struct in Go is there too if it
+// has unknown members itself.
+//
+// A struct keeps that part if it embeds a struct whose only field has this type: decoding sets the
+// field, and encoding adds its members again.
+type UnknownFields string
+
+var unknownFieldsType = reflect.TypeFor[UnknownFields]()
+
+// unknownIndex returns the index of the UnknownFields that the struct t embeds, or nil.
+func unknownIndex(t reflect.Type) []int {
+	for f := range t.Fields() {
+		switch {
+		case !f.Anonymous || f.Type.Kind() != reflect.Struct:
+		case f.Type.NumField() == 1 && f.Type.Field(0).Type == unknownFieldsType:
+			return []int{f.Index[0], 0}
+		default:
+			if inner := unknownIndex(f.Type); inner != nil {
+				return append([]int{f.Index[0]}, inner...)
+			}
+		}
+	}
+	return nil
+}
+
+// planUnknown sets ti.known and ti.unknownAt, if the type is a struct or points to one.
+func (ti *typeInfo) planUnknown() {
+	if ti.known = knownFieldsOf(ti.typ, map[reflect.Type]knownFields{}); ti.known != nil {
+		ti.unknownAt = unknownIndex(pointerTo(ti.typ).Elem())
+	}
+}
+
+// unknownField returns where *p keeps its unknown part, or nil if it keeps none.
+func (ti *typeInfo) unknownField(p any) *UnknownFields {
+	if ti.unknownAt == nil {
+		return nil
+	}
+
+	v := reflect.Indirect(reflect.ValueOf(p).Elem())
+	if !v.IsValid() {
+		return nil
+	}
+	return (*UnknownFields)(v.FieldByIndex(ti.unknownAt).Addr().UnsafePointer())
+}
+
+// noteUnknown sets the unknown part of *p, which was decoded from data.
+func (ti *typeInfo) noteUnknown(p any, data []byte) {
+	if field := ti.unknownField(p); field != nil {
+		*field = ti.known.unknownIn(data)
+	}
+}
+
+// marshalWithUnknown returns the JSON of *p with the unknown part that it keeps.
+func (ti *typeInfo) marshalWithUnknown(p any) ([]byte, error) {
+	data, err := json.Marshal(p)
+	if field := ti.unknownField(p); field != nil && err == nil {
+		data = ti.known.merge(data, []byte(*field))
+	}
+	return data, err
+}
+
+// KeepsUnknown reports whether values of T keep their unknown part.
+func (o Of[T]) KeepsUnknown() bool { return o.lookup().unknownAt != nil }
+
+// DropsUnknown reports whether T is a struct that does not keep its unknown part.
+func (o Of[T]) DropsUnknown() bool { return o.lookup().known != nil && !o.KeepsUnknown() }
+
+// UnknownIn returns the part of a value's JSON that T lacks.
+func (o Of[T]) UnknownIn(data []byte) UnknownFields {
+	known := o.lookup().known
+	if known == nil || !isShallow(data) {
+		return ""
+	}
+	return known.unknownIn(data)
+}
+
+// WithUnknown adds the unknown part of an earlier value to data, the JSON of v. It returns data itself
+// if v has an unknown part of its own. It is not inlined, so that only its own copy of v escapes to
+// the heap.
+//
+//go:noinline
+func (o Of[T]) WithUnknown(data []byte, v T, earlier UnknownFields) []byte {
+	ti := o.lookup()
+	if own := ti.unknownField(&v); own != nil && *own != "" {
+		return data
+	}
+	return ti.known.merge(data, []byte(earlier))
+}
+
+// knownFields has the members of a struct by their JSON names, each with its own if it is a struct.
+type knownFields map[string]knownFields
+
+func knownFieldsOf(t reflect.Type, seen map[reflect.Type]knownFields) knownFields {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if known := seen[t]; known != nil || !IsObject(t) {
+		return known
+	}
+
+	known := knownFields{}
+	seen[t] = known
+	fields, _ := userjson.Fields(t)
+	for _, f := range fields {
+		known[f.Name] = knownFieldsOf(f.Type, seen)
+	}
+	return known
+}
+
+// IsObject reports whether the JSON of a type is an object of its fields.
+func IsObject(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && !marshals(reflect.PointerTo(t))
+}
+
+// member looks a name up as encoding/json does.
+func (k knownFields) member(name string) (inner knownFields, ok bool) {
+	if inner, ok := k[name]; ok {
+		return inner, true
+	}
+	for known, inner := range k {
+		if strings.EqualFold(known, name) {
+			return inner, true
+		}
+	}
+	return nil, false
+}
+
+// unknownIn returns the unknown part of a JSON object.
+func (k knownFields) unknownIn(object []byte) UnknownFields {
+	var unknown []byte
+	eachMember(object, func(name string, value []byte) {
+		if inner, ok := k.member(name); ok {
+			if inner == nil {
+				return
+			}
+			value = []byte(inner.unknownIn(value))
+		}
+		if len(value) > 0 {
+			unknown = appendMember(unknown, name, value)
+		}
+	})
+
+	if unknown == nil {
+		return ""
+	}
+	return UnknownFields(append(unknown, '}'))
+}
+
+// merge returns a JSON object with an unknown part added.
+func (k knownFields) merge(object, unknown []byte) []byte {
+	if len(unknown) == 0 || len(object) == 0 || object[0] != '{' {
+		return object
+	}
+
+	var merged []byte
+	eachMember(object, func(name string, value []byte) {
+		eachMember(unknown, func(unknownName string, inner []byte) {
+			if k[name] != nil && strings.EqualFold(name, unknownName) {
+				value = k[name].merge(value, inner)
+			}
+		})
+		merged = appendMember(merged, name, value)
+	})
+	eachMember(unknown, func(name string, value []byte) {
+		if _, ok := k.member(name); !ok {
+			merged = appendMember(merged, name, value)
+		}
+	})
+
+	if merged == nil {
+		return object
+	}
+	return append(merged, '}')
+}
+
+// appendMember appends a member to an object that is not closed yet, or begins one.
+func appendMember(object []byte, name string, value []byte) []byte {
+	separator := byte(',')
+	if len(object) == 0 {
+		separator = '{'
+	}
+	object = fast.AppendEscape(append(object, separator), name, fast.EscapeHTML)
+	return append(append(object, ':'), value...)
+}
+
+// eachMember calls f for the members of a JSON object, in their order. It ignores other values, and
+// stops at what is malformed. The names and values share the memory of object.
+func eachMember(object []byte, f func(name string, value []byte)) {
+	var name string
+	var value json.RawMessage
+
+	rest := bytes.TrimSpace(object)
+	for before := byte('{'); len(rest) > 0 && rest[0] == before; before = ',' {
+		var err error
+		if rest, err = fast.Parse(rest[1:], &name, fast.DontCopyString); err != nil || len(rest) == 0 || rest[0] != ':' {
+			return
+		}
+		if rest, err = fast.Parse(rest[1:], &value, fast.DontCopyRawMessage); err != nil {
+			return
+		}
+		f(name, value)
+	}
+}

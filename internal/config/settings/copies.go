@@ -1,0 +1,227 @@
+package settings
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/config/inherit"
+)
+
+// Copies says what the copies of a server share. It belongs to the program's source, so only the file sets it.
+type Copies struct {
+	Roots, Own, Shared []string
+	Join               string
+	Unlocked           string // "allow" or empty
+
+	Active   string   // "one", "all", or empty, which means all
+	Shutdown string   // "own", "shared", or empty, which means own with one active copy and shared otherwise
+	Settings []string // the fields that follow the deployment
+	Inherit  []string // the statements whose work another copy does if theirs ends first
+	Accept   []string // the findings of `distgear check` that the user accepts
+
+	Hidden []string // the fields, types and roots that no view shows
+	Shown  []string // those that an earlier build has hidden, and that views may show again
+
+	Statistics []string // the fields, structs and roots whose counters are committed late
+
+	// These say how the build differs from the stored state. An entry of the last is old=new.
+	Dropped, Added, Renamed []string
+}
+
+var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "hidden", "shown", "statistics", "dropped", "added", "renamed"}
+
+// AreMeant reports whether the program is to run as copies. With one active copy it needs no roots: a chat may keep
+// nothing but its connections.
+func (c Copies) AreMeant() bool { return len(c.Roots) > 0 || c.Active == "one" }
+
+// HiddenInSource returns the entries of Hidden that the program must declare. What it has dropped, only the state has.
+func (c Copies) HiddenInSource() []string {
+	return slices.DeleteFunc(slices.Clone(c.Hidden), func(name string) bool { return slices.Contains(c.Dropped, name) })
+}
+
+// read sets one of keysOfCopies.
+func (c *Copies) read(key string, value *yaml.Node) error {
+	if key == "renamed" {
+		value = flattenPairs(value)
+	}
+	text, err := readValue(value, !slices.Contains([]string{"join", "unlocked", "active", "shutdown"}, key))
+	if err != nil {
+		return err
+	}
+
+	switch text = strings.TrimSpace(text); key {
+	case "roots":
+		c.Roots = SplitList(text)
+	case "own":
+		c.Own = SplitList(text)
+	case "shared":
+		c.Shared = SplitList(text)
+	case "hidden":
+		c.Hidden, err = parseStoredNames(text)
+	case "shown":
+		c.Shown, err = parseStoredNames(text)
+	case "dropped":
+		c.Dropped, err = parseStoredNames(text)
+	case "added":
+		c.Added, err = parseStoredNames(text)
+	case "renamed":
+		c.Renamed, err = parseRenamings(text)
+	case "join":
+		c.Join = text
+	case "settings":
+		c.Settings = SplitList(text)
+	case "statistics":
+		c.Statistics, err = parseStoredNames(text)
+	case "inherit":
+		c.Inherit, err = parseInherited(text)
+	case "accept":
+		c.Accept = SplitList(text)
+	case "active":
+		if text == "1" {
+			text = "one"
+		}
+		c.Active, err = parseChoice(text, "one", "all")
+	case "shutdown":
+		c.Shutdown, err = parseChoice(text, "own", "shared")
+	default:
+		c.Unlocked, err = parseChoice(text, "allow")
+	}
+	return err
+}
+
+// parseChoice returns one of some words in lower case, or "" for an empty text.
+func parseChoice(text string, words ...string) (string, error) {
+	if word := strings.ToLower(text); word == "" || slices.Contains(words, word) {
+		return word, nil
+	}
+	return "", fmt.Errorf("want %s, not %.40q", strings.Join(words, " or "), text)
+}
+
+// parseInherited returns the entries of inherit, each in the form that inherit.Entry.String gives it.
+func parseInherited(text string) (texts []string, err error) {
+	entries, err := inherit.ParseList(text)
+	for _, entry := range entries {
+		texts = append(texts, entry.String())
+	}
+	return texts, err
+}
+
+// flattenPairs turns a mapping, or a list with mappings, into a list of texts "key=value".
+func flattenPairs(n *yaml.Node) *yaml.Node {
+	list := &yaml.Node{Kind: yaml.SequenceNode}
+	switch n.Kind {
+	case yaml.MappingNode:
+		for pair := range slices.Chunk(n.Content, 2) {
+			list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: pair[0].Value + "=" + pair[1].Value})
+		}
+	case yaml.SequenceNode:
+		for _, item := range n.Content {
+			list.Content = append(list.Content, flattenPairs(item).Content...)
+		}
+	default:
+		list.Content = append(list.Content, n)
+	}
+	return list
+}
+
+var (
+	// storedName matches a package's path, and names behind it. These may have type arguments, or be a receiver. An @
+	// binds a name to a build, and a # precedes a constant's value or a type's digest.
+	storedName = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+(\.([\pL\d_·@#-]+(\[[^=]+\])?|\(\*[\pL\d_]+(\[[^=]+\])?\)))+$`)
+
+	// packagePath matches a path that cannot be taken for a storedName.
+	packagePath = regexp.MustCompile(`^([\pL\d_.~%+-]+/)*[\pL\d_~%+-]+$`)
+
+	renamingSign = regexp.MustCompile(`\s*(=>|->|→|=)\s*`)
+)
+
+func checkStoredName(name string) error {
+	if !storedName.MatchString(name) {
+		return fmt.Errorf("%.100q is no full name of a type, field, root or function: want one such as main.Cart or main.Cart.sum", name)
+	}
+	return nil
+}
+
+// parseStoredNames checks only the form of names. They may be those of an earlier build.
+func parseStoredNames(text string) (names []string, err error) {
+	for _, name := range SplitList(text) {
+		if err := checkStoredName(name); err != nil {
+			return nil, err
+		}
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+// parseRenamings returns entries old=new, without spaces.
+func parseRenamings(text string) (entries []string, err error) {
+	newNames := map[string]string{}
+	for _, entry := range SplitList(renamingSign.ReplaceAllString(text, "=")) {
+		from, to, _ := strings.Cut(entry, "=")
+		if from == "" || to == "" || strings.Contains(to, "=") {
+			return nil, fmt.Errorf("%.200q: want the old name, = and the new one, such as main.Cart.sum=main.Cart.total", entry)
+		}
+
+		// Beside a full name, a bare word is more likely a field without its type than a package.
+		arePackages := packagePath.MatchString(from) && packagePath.MatchString(to)
+		for _, name := range []string{from, to} {
+			isPackage := arePackages || packagePath.MatchString(name) && strings.Contains(name, "/")
+			if err := checkStoredName(name); err != nil && !isPackage {
+				return nil, err
+			}
+		}
+
+		switch earlier := newNames[from]; {
+		case from == to:
+			return nil, fmt.Errorf("%s is renamed to itself", from)
+		case earlier == "":
+			newNames[from], entries = to, append(entries, entry)
+		case earlier != to:
+			return nil, fmt.Errorf("%s has two new names, %s and %s", from, earlier, to)
+		}
+	}
+	return entries, nil
+}
+
+// checkUpgrade refuses keys that contradict each other.
+func (c *Copies) checkUpgrade() error {
+	for _, name := range c.Shown {
+		if slices.Contains(c.Hidden, name) {
+			return fmt.Errorf("%s is both hidden and shown: remove one of the two", name)
+		}
+	}
+	for _, entry := range c.Renamed {
+		if from, _, _ := strings.Cut(entry, "="); slices.Contains(c.Dropped, from) {
+			return fmt.Errorf("%s is both renamed and dropped: remove one of the two", from)
+		}
+	}
+	return nil
+}
+
+// The limits of a lease. A hub waits a day at most, and a copy must never count on more than its hub grants.
+const (
+	shortestLease = 200 * time.Millisecond
+	longestLease  = time.Hour
+)
+
+// mergeLease sets a lease that is still zero from the text of a setting.
+func (s *Settings) mergeLease(text, from string) (err error) {
+	if s.Lease != 0 || strings.TrimSpace(text) == "" {
+		return nil
+	}
+	if s.Lease, err = durations.Parse(text); err != nil {
+		return fmt.Errorf("lease in %s: %w", from, err)
+	}
+	if s.Lease < shortestLease || s.Lease > longestLease {
+		return fmt.Errorf("lease in %s is %v: want %v to %v", from, s.Lease, shortestLease, longestLease)
+	}
+	return nil
+}

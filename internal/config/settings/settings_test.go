@@ -1,0 +1,256 @@
+package settings
+
+import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf16"
+)
+
+// What the program says counts first, then the environment, then the file; hub and
+// serve are taken from one of them together.
+func TestFill_WhatCountsFirst(t *testing.T) {
+	file := write(t, "hub: nats://file:4222\ncluster: file\ndir: /file\nttl: 5s\nlabels: {zone: a}\n")
+	t.Setenv("DISTGEAR_SERVE", "127.0.0.1:0")
+	t.Setenv("DISTGEAR_CLUSTER", "environment")
+	t.Setenv("DISTGEAR_DIR", "/environment")
+	s := Settings{Dir: "/program"}
+	if err := s.Fill(file); err != nil {
+		t.Fatal(err)
+	}
+	if s.Dir != "/program" || s.Cluster != "environment" || s.Serve != "127.0.0.1:0" || s.Hub != "" || s.TTL != 5*time.Second || s.Labels["zone"] != "a" {
+		t.Fatalf("filled %+v", s)
+	}
+}
+
+func TestFill_Placement(t *testing.T) {
+	t.Setenv("DISTGEAR_HOME", "/opt/distgear")
+	for _, text := range []string{
+		"home: main.(*Pool).run, main.go:31\nspread: all\n",
+		"Home: main.(*Pool).run main.go:31\nspread: all\n",
+		"home: [main.(*Pool).run, main.go:31]\nspread: [all]\n",
+		"home:\n  - main.(*Pool).run\n  - main.go:31\nspread:\n- all\n",
+	} {
+		s := Settings{Spread: []string{"main.worker"}}
+		err := s.Fill(write(t, text))
+		if err != nil || !slices.Equal(s.Home, []string{"main.(*Pool).run", "main.go:31"}) || s.Spread[0] != "main.worker" || s.Warnings != nil {
+			t.Errorf("%q: filled %+v, %v", text, s, err)
+		}
+	}
+}
+
+func TestFill_Local(t *testing.T) {
+	t.Setenv("HOME", "/home/u")
+	t.Setenv("USERPROFILE", "/home/u")
+	file := write(t, "local: [/mnt/my data, ~/.cache]\n")
+	expect := func(s Settings, warnings int, local ...string) {
+		t.Helper()
+		if err := s.Fill(file); err != nil || !slices.Equal(s.Local, local) || len(s.Warnings) != warnings {
+			t.Errorf("filled %+v, %v; want %q and %d warnings", s, err, local, warnings)
+		}
+	}
+	expect(Settings{}, 0, "/mnt/my data", "/home/u/.cache")
+
+	t.Setenv("DISTGEAR_LOCAL", " /tmp:scratch, all,")
+	expect(Settings{}, 0, "/tmp", "scratch", "/")
+	expect(Settings{Local: []string{}}, 0)
+
+	t.Setenv("DISTGEAR_LOCAL", "/a /b,/data/*")
+	expect(Settings{}, 2, "/a /b", "/data/*")
+}
+
+func TestFill_Paging(t *testing.T) {
+	file := write(t, "paged: [main.a, main.B]\nmemory: 1 GB\n")
+	expect := func(s Settings, memory string, paged ...string) {
+		t.Helper()
+		if err := s.Fill(file); err != nil || s.Memory != memory || !slices.Equal(s.Paged, paged) || s.Warnings != nil {
+			t.Errorf("filled %+v, %v; want %s, %v", s, err, memory, paged)
+		}
+	}
+	expect(Settings{}, "1 GB", "main.a", "main.B")
+
+	t.Setenv("DISTGEAR_PAGED", "main.c, main.d")
+	t.Setenv("DISTGEAR_MEMORY", "2G")
+	expect(Settings{}, "2G", "main.c", "main.d")
+	expect(Settings{Memory: "off", Paged: []string{}}, "off")
+}
+
+func TestFill_Bad(t *testing.T) {
+	for _, c := range []struct{ env, value, file, want string }{
+		{"DISTGEAR_MAP_MEMORY", "much", "", `map_memory in environment: "much" is no size`},
+		{"DISTGEAR_RETAIN_BYTES", "much", "", `retain_bytes in environment: "much" is no size`},
+		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is no duration`},
+		{"DISTGEAR_LABELS", "a", "", `DISTGEAR_LABELS: label "a": want key=value`},
+		{"DISTGEAR_LABELS", "a=1, a=2", "", "twice"},
+		{"", "", "hub: x\nhubb: y\n", "line 2: field hubb is none of cluster, name, hub, serve"},
+		{"", "", "spreads: all\n", "is spread meant?"},
+		{"", "", "home:\n- main.go: 31\n", "line 1: home: want a list of values"},
+		{"", "", "hbu: x\n", "is hub meant?"},
+		{"", "", "hub: x\nttl: 1s\nHub: y\n", "line 3: hub is set in line 1 already"},
+		{"", "", "hub: [1,2\n", "distgear.yaml"},
+		{"", "", "ttl: soon\n", "ttl in "},
+		{"", "", "hub:nats://a:4222\n", "line 1: \"hub:nats://a:4222\": want a setting, a colon and a blank"},
+		{"", "", "cluster: a\nhub=nats://a:4222\n", "line 2: \"hub=nats://a:4222\": want a setting"},
+		{"", "", "labels:\n\tzone: a\n", `line 2: there is a tab before "zone: a": replace it by spaces`},
+		{"", "", "# ok\nname: b\xfcro\n", "line 2: "},
+		{"", "", "name: b\xfcro\n", "is not in UTF-8: save the file in that encoding"},
+		{"", "", "hub: {a: b}\n", "line 1: hub: want one value"},
+		{"", "", "- hub\n", "line 1: want settings"},
+		{"", "", "token: @x\n", "quotes"},
+		{"", "", "x: 1\ny: 2\n", "line 2: field y"}, // all at once
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			if c.env != "" {
+				t.Setenv(c.env, c.value)
+			}
+			var s Settings
+			if err := s.Fill(write(t, c.file)); err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("error %v, want one with %q", err, c.want)
+			}
+		})
+	}
+	if err := new(Settings).Fill(filepath.Join(t.TempDir(), "distgear.yaml")); err != nil {
+		t.Errorf("a file that is not there: %v", err)
+	}
+}
+
+// A file is read as people save it.
+func TestFill_FilesAsPeopleSaveThem(t *testing.T) {
+	const plain = "hub: nats://a:4222\nttl: 5s\nlabels:\n  zone: a\n"
+	wide := func(order binary.AppendByteOrder, mark bool) string {
+		var b []byte
+		if mark {
+			b = order.AppendUint16(b, 0xfeff)
+		}
+		for _, u := range utf16.Encode([]rune(plain)) {
+			b = order.AppendUint16(b, u)
+		}
+		return string(b)
+	}
+	for name, text := range map[string]string{
+		"plain":                 plain,
+		"byte-order mark":       "\ufeff" + plain,
+		"UTF-16":                wide(binary.LittleEndian, true),
+		"UTF-16, big":           wide(binary.BigEndian, true),
+		"UTF-16 without a mark": wide(binary.LittleEndian, false),
+		"CRLF":                  strings.ReplaceAll(plain, "\n", "\r\n"),
+		"other case":            "Hub: nats://a:4222\nTTL: 5s\nLabels: {zone: a}\n",
+		"tabs that do no harm":  "hub:\tnats://a:4222\t\n\t\n\t# more\nttl: 5s\nlabels: {zone: a}\n",
+		"a code page, in notes": "# b\xfcro\nhub: nats://a:4222 # gr\xfcn\nttl: 5s\nlabels: {zone: a}\n",
+		"a number":              "hub: nats://a:4222\nttl: 5\nlabels: zone=a\n",
+		"a blank, a list":       "---\nhub: [nats://a:4222]\nttl: 5 s\nlabels: [zone=a]\n",
+		"words":                 "hub: ' nats://a:4222 '\nttl: 5 seconds\nlabels: {zone: a}\nname: ~\n",
+	} {
+		var s Settings
+		if err := s.Fill(write(t, text)); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if s.Hub != "nats://a:4222" || s.TTL != 5*time.Second || len(s.Labels) != 1 || s.Labels["zone"] != "a" || s.Name != "" || s.Warnings != nil {
+			t.Errorf("%s: %+v", name, s)
+		}
+	}
+
+	for _, text := range []string{"", "\n", "# hub: nats://a:4222\n", "---\n", "\ufeff", "\t\r\n"} {
+		var s Settings
+		if err := s.Fill(write(t, text)); err != nil || s.Hub != "" {
+			t.Errorf("%q, which says nothing: %+v, %v", text, s, err)
+		}
+	}
+
+	var s Settings
+	if err := s.Fill(write(t, "name: 007\nlabels: {ssd: yes, rack: 7}\ndir: C:\\data\n")); err != nil || s.Name != "007" || s.Labels["ssd"] != "yes" || s.Labels["rack"] != "7" || s.Dir != `C:\data` {
+		t.Errorf("values are not as they are written: %+v, %v", s, err)
+	}
+}
+
+// What contradicts itself, or has no effect, is told: a node stood in a cluster of its
+// own, and nothing said so.
+func TestFill_Warnings(t *testing.T) {
+	const hub, own = "nats://a:4222", "127.0.0.1:5222"
+	for _, c := range []struct {
+		s          Settings
+		env, value string
+		file, want string
+		ymlToo     bool
+	}{
+		{s: Settings{Hub: hub, Serve: own}, want: "Serve and Hub are both set"},
+		{file: "hub: " + hub + "\nserve: " + own + "\n", want: "Serve and Hub are both set"},
+		{s: Settings{Hub: hub, Serve: ":4222"}}, // all processes have the same settings
+		{s: Settings{Serve: own, Route: "127.0.0.1:6222"}, want: "Route is set and Peers is not"},
+		{s: Settings{Serve: own}, env: "DISTGEAR_HUB", value: hub, want: "DISTGEAR_HUB and DISTGEAR_SERVE are not used"},
+		{s: Settings{Serve: ":4222"}, env: "DISTGEAR_HUB", value: hub},
+		{env: "DISTGEAR_SERVE", value: own, file: "hub: " + hub + "\n"}, // the environment wins, as it is meant to
+		{s: Settings{Dir: "/data"}, want: "Dir has no effect: this process hosts no hub"},
+		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
+		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
+		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},
+		{s: Settings{Serve: own}, env: "DISTGEAR_MAP_MEMORY", value: "1G", want: "MapMemory has no effect"},
+		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: is DISTGEAR_HUB meant?"},
+		{env: "distgear_hub", value: hub, want: "is DISTGEAR_HUB meant?"},
+		{env: "DISTGEAR_PAGE", value: "main.m", want: "is DISTGEAR_PAGED meant?"},
+		{env: "DISTGEAR_MEMROY", value: "1G", want: "is DISTGEAR_MEMORY meant?"},
+		{env: "DISTGEAR_PAGE_DIR", value: "/data"},
+		{env: "DISTGEAR_SERVICE_HOST", value: "10.0.0.1"}, // of Kubernetes, for a service called distgear
+		{ymlToo: true, want: "distgear.yml is not read"},
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			if c.env != "" {
+				t.Setenv(c.env, c.value)
+			}
+			file := write(t, c.file)
+			if c.ymlToo {
+				if err := os.Rename(file, strings.TrimSuffix(file, "yaml")+"yml"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := c.s.Fill(file); err != nil {
+				t.Fatal(err)
+			}
+			all := strings.Join(c.s.Warnings, "\n")
+			if c.want == "" && all != "" || !strings.Contains(all, c.want) || len(c.s.Warnings) > 1 {
+				t.Errorf("warnings %q, want one with %q", c.s.Warnings, c.want)
+			}
+		})
+	}
+}
+
+func write(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "distgear.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// docs/reference/configuration.md has a row for each setting, and its distgear.yaml is one.
+func TestPage(t *testing.T) {
+	text, err := os.ReadFile("../../../docs/reference/configuration.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := string(text)
+
+	rows := regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\| `DISTGEAR_([A-Z_]+)` \\| `([a-z_]+)` \\|").FindAllStringSubmatch(page, -1)
+	var got []string
+	for _, row := range rows {
+		if got = append(got, row[3]); !strings.EqualFold(row[1], strings.ReplaceAll(row[3], "_", "")) || !strings.EqualFold(row[2], row[3]) {
+			t.Errorf("a row of several settings: %q", row[0])
+		}
+	}
+	if !slices.Equal(got, settingNames) {
+		t.Errorf("the page has rows for %v, and the settings are %v", got, settingNames)
+	}
+
+	_, example, _ := strings.Cut(page, "```yaml\n")
+	example, _, _ = strings.Cut(example, "```")
+	var s Settings
+	if err := s.Fill(write(t, example)); err != nil || s.Cluster != "production" || s.Labels["ssd"] != "yes" || len(s.Warnings) > 0 {
+		t.Errorf("its distgear.yaml: %+v, %v", s, err)
+	}
+}

@@ -1,0 +1,199 @@
+package hubdir
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/net/broker"
+)
+
+// ErrIncomplete means that a directory lacks something that it had.
+var ErrIncomplete = errors.New("it is incomplete or damaged")
+
+const (
+	incompleteAdvice = "Copy it again, into an empty directory, or restore a backup. A hub of three can also start with an empty directory, and gets its data from the others"
+	acceptAdvice     = ". To go on with what is left, and without the rest, write {} into " + RecordName
+
+	toThreeAdvice  = "to move its data to three hubs, run `distgear restore DIR NEW --hubs NAME,NAME,NAME`, and start each hub on its folder in NEW"
+	toOneAdvice    = "to go on with one hub, run `distgear backup` while two of the three run, and start the hub on that backup. " + lastCopyAdvice
+	lastCopyAdvice = "If the other two are gone for good, `distgear restore DIR NEW --one-of-three` takes what this directory has"
+)
+
+var errNoRecord = errors.New(RecordName + " is missing")
+
+// Incomplete returns an ErrIncomplete with its cause and with advice. If the record is the witness, the user can overrule it.
+func (d *Dir) Incomplete(cause error) error {
+	advice := incompleteAdvice
+	if d.found.Cluster != "" || errors.Is(cause, errNoRecord) {
+		advice += acceptAdvice
+	}
+	return fmt.Errorf("%w: %w. %s", ErrIncomplete, cause, advice)
+}
+
+// check returns an error if the directory is incomplete, or not the owner's.
+func (d *Dir) check() error {
+	if err := d.checkWhole(); err != nil {
+		return err
+	}
+
+	log, owner := d.log(), d.owner
+	if !log.HasData && len(log.Groups) == 0 {
+		if others := clusters(d.stored); len(others) > 0 {
+			return fmt.Errorf("it has the data of the cluster %q, and none of %q: start the hub with --cluster %s, or give it another directory", others[0], owner.Cluster, others[0])
+		}
+		if log.Replicas != 1 || owner.Hubs == 1 {
+			return nil
+		}
+	}
+
+	switch hubs := hubsOf(log); {
+	case hubs > 1 && owner.Hubs == 1:
+		return errors.New("it belongs to one of three hubs, which would become a second cluster if it ran alone: start it with its --name, --route and --peers; " + toOneAdvice)
+	case hubs == 1 && owner.Hubs > 1:
+		return errors.New("it belongs to a single hub, and three hubs would start without its data: start it without --peers; " + toThreeAdvice)
+	case hubs > 1 && d.found.Hub != owner.Hub && d.stored.Voters() >= owner.Hubs && !d.stored.Votes(owner.Hub):
+		return fmt.Errorf("none of its cluster's hubs is named %q, and a fourth name would take part in their votes: start the hub with the --name that it had%s", owner.Hub, d.recordedName())
+	}
+	return nil
+}
+
+func (d *Dir) recordedName() string {
+	if d.found.Hub == "" {
+		return ""
+	}
+	return fmt.Sprintf(", %q", d.found.Hub)
+}
+
+// hubsOf returns the number of hubs that a log was last kept by.
+func hubsOf(log broker.StoredStream) int {
+	if log.Replicas > 1 || log.Replicas == 0 && len(log.Groups) > 0 {
+		return 3
+	}
+	return 1
+}
+
+// checkWhole returns an error if the files show that something is missing.
+func (d *Dir) checkWhole() error {
+	if len(d.found.Files) > 0 {
+		difference, err := compareFiles(d.path, d.found.Files)
+		if difference != nil {
+			return d.Incomplete(difference)
+		}
+		return err
+	}
+
+	name, log := ledger.LogName(d.owner.Cluster), d.log()
+	values := d.stored.Streams[broker.ObjectStream(name)]
+	switch {
+	case !d.recorded && (d.state != stateUnknown || log.Replicas == 1 && log.Description == Recorded):
+		return d.Incomplete(errNoRecord)
+	case d.owner.Hubs > 1 || hubsOf(log) > 1 || values.Replicas > 1:
+		return nil // a replica that was killed while it was being filled may lack anything
+	case !log.HasData && (values.HasData || d.found.Cluster == d.owner.Cluster && d.found.Record > 0):
+		return d.Incomplete(fmt.Errorf("the log %s is missing", name))
+	case log.HasData && log.Replicas == 0:
+		return d.Incomplete(fmt.Errorf("the log %s lacks its configuration", name))
+	case values.HasData && values.Replicas == 0:
+		return d.Incomplete(errors.New("the store of the large values lacks its configuration"))
+	}
+	return d.checkFilesEnd()
+}
+
+// checkFilesEnd returns an error if a single hub's files end before the record or their index says.
+func (d *Dir) checkFilesEnd() error {
+	name := ledger.LogName(d.owner.Cluster)
+	var end, indexed End
+	var logErr, valuesErr error
+	end.Record, indexed.Record, logErr = broker.StoredEnd(d.path, name)
+	end.Values, indexed.Values, valuesErr = broker.StoredEnd(d.path, broker.ObjectStream(name))
+	if err := errors.Join(logErr, valuesErr); err != nil {
+		return err
+	}
+
+	if cause := d.shortfall(end, indexed); cause != nil {
+		return fmt.Errorf("%w: %w. %s%s, and remove the files index.db", ErrIncomplete, cause, incompleteAdvice, acceptAdvice)
+	}
+	return d.CheckEnd(end)
+}
+
+// CheckEnd returns an error if a single hub's store ends before the recorded end. It is called again
+// when the store is open: NATS cuts a file at a record whose checksum is wrong.
+func (d *Dir) CheckEnd(end End) error {
+	if cause := d.shortfall(end, d.found.End); cause != nil && d.found.Cluster == d.owner.Cluster {
+		return d.Incomplete(cause)
+	}
+	return nil
+}
+
+func (d *Dir) shortfall(end, was End) error {
+	switch {
+	case end.Record < was.Record:
+		return fmt.Errorf("the log %s ends at record %d, but had come to %d", ledger.LogName(d.owner.Cluster), end.Record, was.Record)
+	case end.Values < was.Values:
+		return fmt.Errorf("large values are missing: their store ends at part %d, but had come to %d", end.Values, was.Values)
+	}
+	return nil
+}
+
+// clusters returns the names of the clusters whose logs have data.
+func clusters(stored broker.Stored) (names []string) {
+	for _, stream := range slices.Sorted(maps.Keys(stored.Streams)) {
+		if name, ok := strings.CutPrefix(stream, ledger.LogName("")); ok && stored.Streams[stream].HasData {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// HasLog reports whether the directory at path has records of a cluster. It does not lock the directory.
+func HasLog(path, cluster string) bool {
+	stored, _ := broker.ReadStored(path) // what cannot be read is not hidden by this start
+	return stored.Streams[ledger.LogName(cluster)].HasData
+}
+
+// Nested returns a folder of this directory that is a hub's directory itself, if this one has no
+// data. `cp` makes such a folder when its target exists. Otherwise Nested returns "".
+func (d *Dir) Nested() string {
+	if d.log().HasData {
+		return ""
+	}
+
+	entries, _ := os.ReadDir(d.path) // Open has read it
+	for _, e := range entries {
+		if path := filepath.Join(d.path, e.Name()); e.IsDir() && HasLog(path, d.owner.Cluster) {
+			return path
+		}
+	}
+	return ""
+}
+
+// Problems returns what is wrong with a directory that is in use. Releases that refused no start
+// have left such states, and their hubs must go on serving.
+func (d *Dir) Problems() (problems []ledger.DirectoryProblem) {
+	stored, err := broker.ReadStored(d.path)
+	if err != nil {
+		return nil // the store fails too, and that is reported
+	}
+	add := func(what, do string) {
+		problems = append(problems, ledger.DirectoryProblem{Hub: d.owner.Hub, What: what, Do: do})
+	}
+
+	for _, other := range clusters(stored) {
+		if other != d.owner.Cluster {
+			add(fmt.Sprintf("also has data of the cluster %q, which nobody serves", other),
+				fmt.Sprintf("stop the hub, and start it on the result of `distgear restore DIR NEW --cluster %s`. With --cluster %s, that command saves the other data", d.owner.Cluster, other))
+		}
+	}
+
+	if d.owner.Hubs > 1 && stored.Voters() > d.owner.Hubs {
+		add(fmt.Sprintf("counts the votes of %d hubs, since a hub has changed its name: the cluster may stop when one more is away", stored.Voters()),
+			"make a backup, and move to new directories with `distgear restore BACKUP NEW --hubs NAME,NAME,NAME`")
+	}
+	return problems
+}

@@ -1,0 +1,217 @@
+package objects
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/fault"
+)
+
+// A QueueCore is the part of a Queue that does not depend on the type of its items, and so is compiled only
+// once. It performs the operations of a cluster, on encoded items.
+type QueueCore struct {
+	*Base
+	bound machine.Bound
+}
+
+// newQueueCore returns the core of a queue. typeFault is the result of codec.Of.EncodeFault for its items.
+func newQueueCore(b *Base, bound machine.Bound, typeFault error) *QueueCore {
+	if bound.Capacity < 0 || bound.Capacity > bound.Limit {
+		b.Err = fmt.Errorf("%w: the capacity of queue %q is 0 to %d, not %d", ErrInvalid, b.Name, bound.Limit, bound.Capacity)
+	}
+	if b.Err == nil {
+		b.Err = b.checkFault(typeFault, "the items")
+	}
+	return &QueueCore{b, bound}
+}
+
+// put adds an encoded item at the end. If there is no room, it waits or returns false.
+func (q *QueueCore) put(ctx context.Context, item []byte, wait bool) (ok bool, err error) {
+	op := proto.Op{Verb: proto.VerbQueuePut, Val: item}
+	var a ledger.Answer
+	if wait {
+		a, err = q.object().Wait(ctx, op)
+	} else {
+		op.B = 1
+		a, err = q.object().Do(ctx, op, false)
+	}
+	if err != nil {
+		return false, q.userError("put", err)
+	}
+	return q.putResult(a.Code, wait)
+}
+
+// putResult returns the result of a Put for the answer of the ledger.
+func (q *QueueCore) putResult(code machine.Code, wait bool) (bool, error) {
+	switch {
+	case code == machine.OK:
+		return true, nil
+	case code == machine.Refused && wait: // a queue without a capacity does not let anybody wait
+		return false, q.fullError()
+	case code == machine.Refused:
+		return false, nil
+	}
+	return false, fmt.Errorf("%w: put into queue %q", ErrInvalid, q.Name)
+}
+
+// fullError is the error of a queue that has no capacity, and as many items as a queue may have.
+func (q *QueueCore) fullError() error {
+	return fmt.Errorf("%w: queue %q has %d items", fault.ErrOverloaded, q.Name, q.bound.Limit)
+}
+
+// An itemTaker collects an answer with one item at most.
+type itemTaker struct {
+	code machine.Code
+	item []byte
+}
+
+// Collect implements ledger.Collector.
+func (t *itemTaker) Collect(_ machine.Session, o *proto.Output) (done bool) {
+	t.code, t.item = o.Code, append(t.item[:0], o.Val...)
+	return true
+}
+
+// take removes the first item and returns it. If there is none, it waits or returns false.
+func (q *QueueCore) take(ctx context.Context, wait bool) (item []byte, ok bool, err error) {
+	op := proto.Op{Verb: proto.VerbQueueTake, A: 1}
+	if !wait {
+		op.B = 1
+	}
+	return q.askItem(ctx, "take", op, wait)
+}
+
+// askItem sends an operation that is answered with an item, or with Refused if there is none.
+func (q *QueueCore) askItem(ctx context.Context, what string, op proto.Op, wait bool) (item []byte, ok bool, err error) {
+	t := &itemTaker{}
+	if wait {
+		err = q.object().WaitInto(ctx, op, t)
+	} else {
+		readsOnly := op.Verb == proto.VerbQueuePeek
+		err = q.object().DoInto(ctx, op, t, readsOnly)
+	}
+	if err != nil {
+		return nil, false, q.userError(what, err)
+	}
+
+	switch t.code {
+	case machine.OK:
+		return t.item, true, nil
+	case machine.Refused:
+		return nil, false, nil
+	}
+	return nil, false, fmt.Errorf("%w: %s of queue %q", ErrInvalid, what, q.Name)
+}
+
+func (q *QueueCore) len(ctx context.Context) (int, error) { //nolint:unparam // generic code uses the result, which the linter misses
+	a, err := q.Do(ctx, "len", proto.Op{Verb: proto.VerbQueueLen}, true)
+	return int(a.Num), err
+}
+
+// An itemsTaker collects an answer with several items.
+type itemsTaker struct {
+	mu   sync.Mutex // outputs may still come when the context has ended
+	code machine.Code
+	data []byte
+	ends []int // of each item in data
+}
+
+// Collect implements ledger.Collector.
+func (t *itemsTaker) Collect(_ machine.Session, o *proto.Output) (done bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.code = o.Code
+	if o.Code != machine.OK {
+		return true
+	}
+	t.data = append(t.data, o.Val...)
+	t.ends = append(t.ends, len(t.data))
+	isLast := o.Aux == 0
+	return isLast
+}
+
+// takeSome is Queue.TakeSome. It returns the items one after the other in data, and where each ends.
+func (q *QueueCore) takeSome(ctx context.Context, verb proto.Verb, limit int, wait bool) (data []byte, ends []int, err error) {
+	t := &itemsTaker{}
+	op := proto.Op{Verb: verb, A: uint64(limit)}
+	if wait {
+		err = q.object().WaitInto(ctx, op, t)
+	} else {
+		err = q.object().DoInto(ctx, op, t, false)
+	}
+	if err != nil {
+		err = q.userError("take", err)
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err == nil && t.code != machine.OK && t.code != machine.Refused {
+		return nil, nil, fmt.Errorf("%w: take of queue %q", ErrInvalid, q.Name)
+	}
+	return t.data, t.ends, err // a later output only appends to them
+}
+
+// transfer is Queue.Transfer.
+func (q *QueueCore) transfer(ctx context.Context, to *QueueCore) ([]byte, error) {
+	for {
+		item, err := q.transferInSession(ctx, to)
+		if !errors.Is(err, errTryAgain) {
+			return item, err
+		}
+	}
+}
+
+// transferInSession asks the hub for a Transfer. It returns errTryAgain if the operation was not sent, or if
+// the hub has answered that it may be possible now.
+func (q *QueueCore) transferInSession(ctx context.Context, to *QueueCore) ([]byte, error) {
+	from, into := q.object(), to.object()
+	session, err := from.Open(ctx)
+	if err != nil {
+		return nil, q.userError("transfer", err)
+	}
+	intoSession, err := into.Open(ctx)
+	if err != nil {
+		return nil, to.userError("transfer", err)
+	}
+	if session != intoSession {
+		return nil, errTryAgain
+	}
+
+	t := &itemTaker{}
+	err = from.WaitInSession(ctx, session, proto.Op{Verb: proto.VerbQueueTransfer, A: into.Handle(), Local: into}, t)
+	switch {
+	case ledger.NotSent(err):
+		return nil, errTryAgain
+	case errors.Is(err, ledger.ErrGone):
+		return nil, q.transferGone(ctx, to)
+	case err != nil:
+		return nil, q.userError("transfer", err)
+	}
+
+	switch t.code {
+	case machine.OK:
+		return t.item, nil
+	case machine.Refused:
+		return nil, to.fullError()
+	case machine.Wake:
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		return nil, errTryAgain
+	}
+	return nil, fmt.Errorf("%w: transfer from queue %q to %q", ErrInvalid, q.Name, to.Name)
+}
+
+// transferGone returns the error of a Transfer between two queues of which one was destroyed. len notices
+// which one it was and closes its handle, so that the next operation creates the queue again.
+func (q *QueueCore) transferGone(ctx context.Context, to *QueueCore) error {
+	err := q.userError("transfer", ledger.ErrGone)
+	_, _ = q.len(ctx)
+	_, _ = to.len(ctx)
+	return err
+}

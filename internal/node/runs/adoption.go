@@ -1,0 +1,152 @@
+package runs
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// A call without a name that differs from the journal's next record may be that call changed, or a new one before it.
+// Only the handler's later calls show which, and the handler makes them only once this one has returned. So:
+//
+//   - A plan that has no action in common with the recorded one is new. The adoption passes the recorded plan over,
+//     and the handler may still reach it.
+//   - Any other plan, and a raise, is taken for the recorded one. If the handler then makes the recorded call too, the
+//     pair was wrong. The owner gives each call a record of its own and parks the run, because the handler has seen
+//     the result of the wrong call.
+//
+// Taking every such call for a new one would instead repeat a charge whose input has only gained a field.
+
+// planPair is a recorded plan that this owner has taken for a different plan of the handler.
+type planPair struct {
+	recorded journal.PlanHistory // as it was before
+	current  *journal.Plan
+	intact   bool // the journal still has all of the recorded plan, and nothing of the current one
+}
+
+// passOver reports whether an adoption takes m for a new plan rather than for x, and journals that.
+func (ds *durableState) passOver(x *journal.PlanHistory, m *journal.CurrentPlan) bool {
+	shared := slices.ContainsFunc(m.Plan.Steps, func(cur journal.Step) bool {
+		return slices.ContainsFunc(x.Shape.Steps, func(rec journal.Step) bool { return rec.Kind == cur.Kind })
+	})
+
+	// A plan that is under way must not be left without an owner. One that a retry repeats has not begun again.
+	rests := isDone(x) || len(x.Records) == 0 && ds.hasRetryKey(x)
+	if !ds.Adopt || ds.run.cancelled || shared || !rests {
+		return false
+	}
+
+	ds.unit.Add(x.SetPassedOver(true))
+	return true
+}
+
+// resumePassedOverPlans adds the finished plans that were passed over to a run that ends. So its record shows them, and
+// a rollback undoes them in their turn. One that a retry has left to repeat stays out, because its steps would be sent.
+func (r *Run) resumePassedOverPlans() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, x := range r.durable.past.Plans {
+		if isLeftOut(x) && allStepsOK(x) && r.durable.stopErr == nil {
+			_, _ = r.resumeFromJournal(x) // the error is stopErr
+		}
+	}
+}
+
+// isLeftOut reports whether a recorded plan was passed over, and is not among the run's plans.
+func isLeftOut(x *journal.PlanHistory) bool { return x.PassedOver && !x.Claimed }
+
+// isDone reports whether all steps of a recorded plan are OK, and nothing has cancelled or undone it.
+func isDone(x *journal.PlanHistory) bool {
+	return allStepsOK(x) && !slices.ContainsFunc(x.Records, func(r journal.TimedRecord) bool {
+		return r.Undo || r.Kind == journal.Cancelled || r.Kind == journal.Unwound
+	})
+}
+
+// allStepsOK reports whether each step of a recorded plan has succeeded, even if it was undone since.
+func allStepsOK(x *journal.PlanHistory) bool {
+	return !slices.ContainsFunc(x.Facts(), func(f journal.StepFacts) bool { return !f.OK })
+}
+
+// hasRetryKey reports whether a retry has decided on the key of one of a plan's steps.
+func (ds *durableState) hasRetryKey(x *journal.PlanHistory) bool {
+	return slices.ContainsFunc(x.Shape.Steps, func(s journal.Step) bool { return ds.past.RetryKey(x.Shape.Name, s.Name) != "" })
+}
+
+// notePair remembers that m is taken for x, if m thereby gets the result or the key of a step with another input, or
+// drops a step that was sent. Otherwise no step is repeated if the pair is wrong. notePair may unlock the run.
+func (ds *durableState) notePair(x *journal.PlanHistory, m *journal.CurrentPlan) {
+	f := ds.match(x, m, true)
+	doubtful := len(f.SentChanged) > 0 || f.UnsentChanged && ds.hasRetryKey(x)
+	for i, step := range x.Facts() {
+		doubtful = doubtful || step.Sent && !slices.Contains(f.JournalStep, i)
+	}
+	if !doubtful {
+		return
+	}
+
+	current := *m.Plan
+	current.Steps = slices.Clone(current.Steps)
+	for i := range current.Steps {
+		current.Steps[i].Input = bytes.Clone(current.Steps[i].Input)
+	}
+	ds.planPairs = append(ds.planPairs, &planPair{recorded: *x, current: &current, intact: f.Complete && isDone(x)})
+}
+
+// checkPlanPairs parks the run if m, which has no record left, equals a recorded plan that was taken for another one.
+// It may unlock the run.
+func (ds *durableState) checkPlanPairs(m *journal.CurrentPlan) error {
+	for _, pair := range ds.planPairs {
+		if len(pair.recorded.Shape.Steps) != len(m.Plan.Steps) {
+			continue
+		}
+		if f := ds.match(&pair.recorded, m, false); !f.Same() || f.UnsentChanged {
+			continue
+		}
+
+		what := fmt.Sprintf("plan %q", pair.recorded.Shape.Name)
+		if !pair.intact {
+			return ds.parkForWrongPair(what, "adopting the run again may repeat steps of that plan, so consider terminating it")
+		}
+
+		pair.current.Name = ds.nextPlanName()
+		if ds.stopErr == nil && !ds.run.cancelled {
+			ds.unit.Add(&journal.Record{Kind: journal.Planned, Plan: ds.planCount, Shape: pair.current})
+			ds.planCount++
+		}
+		return ds.parkForWrongPair(what, adoptAgain)
+	}
+	return ds.stopErr
+}
+
+// checkRaisePairs is checkPlanPairs for a raise. These pairs are in the journal, so a later owner finds them too.
+func (ds *durableState) checkRaisePairs(x *Raise) error {
+	for _, call := range ds.past.AdoptedRaises(x.Event) {
+		original := call.Original
+		if !call.Claimed || original == nil || !ds.isSameRaise(x, original) {
+			continue
+		}
+
+		inserted := &journal.RaiseCall{Token: string(x.NewToken()), Options: call.Options, Input: call.Input}
+		if ds.stopErr == nil && !ds.run.cancelled {
+			ds.unit.Add(original.Record(x.Event))
+			ds.unit.Add(inserted.Record(x.Event))
+		}
+		return ds.parkForWrongPair("a raise of "+x.Event, adoptAgain)
+	}
+	return ds.stopErr
+}
+
+const adoptAgain = "check what the handler has done with that, and adopt the run again, which makes the new call"
+
+// parkForWrongPair parks the run, unless it is cancelled. Another version of the handler would not help.
+func (ds *durableState) parkForWrongPair(what, remedy string) error {
+	if ds.run.cancelled && ds.stopErr == nil {
+		return fmt.Errorf("%w: a new call was taken for a change of %s", fault.ErrCancelled, what)
+	}
+	return ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fmt.Sprintf(
+		"run %s has taken a new call for a change of %s, but its handler makes both, and the new call may have got the other's result: %s", ds.run.id, what, remedy)})
+}

@@ -1,0 +1,67 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// ErrChanged means that a run is no longer in the state for which an operation was meant.
+var ErrChanged = errors.New("it has changed meanwhile")
+
+// CheckRetry returns an error if the cluster cannot retry the ended runs of an event.
+func (c *Client) CheckRetry(ctx context.Context, kind string) error {
+	if err := c.cfg.CheckRaise(kind); err != nil {
+		return err
+	}
+	return c.node.RequireLevel(ctx, proto.LevelWorkflows, "the retry of an ended run")
+}
+
+// Retry makes a failed run go on with the journal units. v is the view from which they were made. Retry returns
+// ErrChanged if the run has had an owner since.
+func (c *Client) Retry(ctx context.Context, id string, v *runlog.View, units [][]byte, why string) error {
+	if c.hasOlderPeers(v.Kind) {
+		return fmt.Errorf("%w: a node of an earlier release handles %s, and cannot go on with a retry: upgrade it", fault.ErrInvalid, v.Kind)
+	}
+
+	// Older nodes know no bundles, so one that joins later leaves the run alone. It would use the wrong keys.
+	retrial := runlog.Retrial{Epoch: v.Epoch, Reason: why}
+	if len(units) > 0 {
+		unit, err := c.storeUnit(ctx, c.node.Keys.Find(v.SealedBy), id, journal.Bundle(units))
+		if err != nil {
+			return fmt.Errorf("%w: run %s was not retried: %w", fault.ErrNoNode, id, err)
+		}
+		retrial.Journal = binenc.AppendBytes(nil, unit)
+	}
+
+	return c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunRetry, Val: runlog.AppendRetrial(nil, &retrial)})
+}
+
+// Resume adopts a parked run, of which v is a view, and waits for the effect as OperateAndWait does.
+func (c *Client) Resume(ctx context.Context, id string, v *runlog.View, why string) error {
+	if !c.awaitHandler(ctx, v.Kind) {
+		return fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, v.Kind, id)
+	}
+	if err := c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: Adopt, Val: []byte(why)}); err != nil {
+		return err
+	}
+	return c.awaitResumed(ctx, id, Adopt, v)
+}
+
+// operateIfUnchanged is doAudited, but returns ErrChanged if the run's state does not allow the operation.
+func (c *Client) operateIfUnchanged(ctx context.Context, id string, op proto.Op) error {
+	err := c.doAudited(ctx, id, op)
+	if errors.Is(err, errWrongState) {
+		return ErrChanged
+	}
+	return err
+}
+
+// errWrongState is in the error for taskqueue.ErrNotRetried.
+var errWrongState = errors.New("is not in the state for that")

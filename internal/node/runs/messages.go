@@ -1,0 +1,183 @@
+package runs
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// SignalQuery describes a wait for a signal.
+type SignalQuery struct {
+	Names   []string // at least one; the wait's deadline and failure are journaled under the first
+	Replies bool     // the handler can reply to the signal
+
+	// If Limited is set, the wait ends with ErrNoMessage after Within.
+	Limited bool
+	Within  time.Duration
+}
+
+// ErrNoMessage ends a wait whose SignalQuery.Within has passed.
+var ErrNoMessage = errors.New(journal.NoMessage)
+
+// Message is a signal that a run has taken.
+type Message struct {
+	Name  string
+	Value []byte
+	ref   journal.MessageRef // zero unless SignalQuery.Replies was set
+}
+
+// AwaitSignal waits for a signal of that name and returns its value. Each signal is taken once.
+// AwaitSignal returns errors as Sleep does.
+func (r *Run) AwaitSignal(ctx context.Context, name string) ([]byte, error) {
+	m, err := r.AwaitMessage(ctx, SignalQuery{Names: []string{name}})
+	return m.Value, err
+}
+
+// AwaitMessage waits for the oldest signal that has one of several names. It returns errors as Sleep does.
+func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) {
+	ds := r.durable
+	if ds == nil {
+		return Message{}, fmt.Errorf("%w: run %s is not durable: only those have signals and approvals", fault.ErrInvalid, r.id)
+	}
+
+	r.mu.Lock()
+	if ds.stopErr != nil {
+		r.mu.Unlock()
+		return Message{}, ds.cancelIfStopped()
+	}
+
+	ds.notifyProgress()
+	ds.lastActive = time.Now() // the call may not block: see removeWaiter
+	limit, givesUp := ds.callDeadline(ctx, journal.SignalValue+q.Names[0]), ds.giveUpTime(&q)
+	if m, over, err := ds.pollMessage(ctx, &q, limit, givesUp); over {
+		ds.flush(time.Now())
+		r.mu.Unlock()
+		return m, err
+	}
+
+	w := &waiter{ready: make(chan struct{}), replies: q.Replies, deadline: limit, givesUp: givesUp}
+	w.names = append(w.nameSpace[:0], q.Names...)
+	ds.addWaiter(w)
+	ds.flush(time.Now())
+	r.mu.Unlock()
+	err := ds.await(ctx, w, journal.NoSignal+q.Names[0])
+	return w.message, err
+}
+
+// giveUpTime returns when SignalQuery.Within is over, by the hub's clock. That is the same instant for every
+// owner. It is zero for a wait without a limit, or one that does not wait at all.
+//
+// A call that does not wait has a record too, without a time. A handler may compute Within from the clock, so that it is positive
+// only in the first call. A replay that skipped the record would give it to the next wait.
+func (ds *durableState) giveUpTime(q *SignalQuery) time.Time {
+	if !q.Limited {
+		return time.Time{}
+	}
+
+	name := journal.DeadlineValue + "message " + q.Names[0]
+	v, recorded := ds.past.Value(name)
+	if !recorded {
+		if q.Within > 0 {
+			v = binary.AppendVarint(nil, durations.UnixNanos(ds.run.host.Clock().Add(q.Within)))
+		}
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: v})
+	}
+
+	if len(v) == 0 {
+		return time.Time{}
+	}
+	ns, _ := binary.Varint(v)
+	return time.Unix(0, ns)
+}
+
+// pollMessage returns the result of a wait that need not block, and reports whether there is one.
+func (ds *durableState) pollMessage(ctx context.Context, q *SignalQuery, limit, givesUp time.Time) (m Message, over bool, err error) {
+	// The journal may have the result of this call.
+	switch was := ds.past.FirstSignal(q.Names, func(w *journal.SignalWait) bool {
+		return w.IsEmpty() && q.Limited || !w.IsEmpty() && ds.couldHaveFailed(ctx, limit, w.Err)
+	}); {
+	case was == nil:
+	case was.IsEmpty():
+		return m, true, ErrNoMessage
+	case was.Err != nil:
+		return m, true, parseWaitError(was.Err)
+	default:
+		return Message{Name: was.Name, Value: was.Value, ref: was.Ref}, true, nil
+	}
+
+	if ds.rollbackBegun {
+		return m, true, errRollbackBegun
+	}
+
+	// The signal may have arrived before the call.
+	if i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return slices.Contains(q.Names, s.Name) }); i >= 0 {
+		s := ds.Signals[i]
+		ds.Signals = slices.Delete(ds.Signals, i, i+1)
+		return ds.takeSignal(&s, q.Replies), true, nil
+	}
+
+	switch now := ds.run.host.Clock(); {
+	case q.Limited && !givesUp.After(now) && (limit.IsZero() || !limit.Before(givesUp)):
+		err = ErrNoMessage
+	case !limit.IsZero() && !limit.After(now):
+		err = context.DeadlineExceeded
+	default:
+		return m, false, nil
+	}
+	return m, true, ds.journalWaitError(journal.NoSignal+q.Names[0], err)
+}
+
+// takeSignal journals that a signal was taken. The hub drops the signal when it stores the entry. The caller flushes.
+func (ds *durableState) takeSignal(s *journal.Signal, replies bool) Message {
+	m := Message{Name: s.Name, Value: s.Value}
+	if replies {
+		m.ref = journal.MessageRef{Run: ds.RunNumber, Signal: s.Number}
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.MessageValue, Input: m.ref.Bytes()})
+		talk := ds.ensureTalk()
+		talk.Received = append(talk.Received, s.Number)
+	}
+
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.SignalValue + s.Name, Input: s.Value})
+	ds.takenSignals = append(ds.takenSignals, s.Number)
+	return m
+}
+
+// Reply sends the answer to a message with the next entry, so that no caller sees a reply whose causes a later
+// owner does not know. A message keeps its first reply.
+func (r *Run) Reply(m *Message, value []byte, failure error) error {
+	report := wire.Report{Outcome: wire.OK, Over: true, Payload: value}
+	if failure != nil {
+		report = fault.Report(failure)
+	}
+
+	ds := r.durable
+	r.mu.Lock()
+	if ds.stopErr == nil && !ds.released && m.ref.Signal != 0 && m.ref.Run == ds.RunNumber && !ds.past.HasReply(m.ref) {
+		ds.past.AddReply(m.ref)
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.ReplyValue + m.Name, Input: m.ref.Bytes()})
+		talk := ds.ensureTalk()
+		talk.Replies = append(talk.Replies, journal.Reply{Signal: m.ref.Signal, Report: report})
+		ds.flush(time.Now())
+	}
+	r.mu.Unlock()
+	return ds.cancelIfStopped()
+}
+
+// ensureTalk returns the Talk of the next entry.
+func (ds *durableState) ensureTalk() *journal.Talk {
+	if ds.talk == nil {
+		ds.talk = &journal.Talk{}
+	}
+	return ds.talk
+}
+
+// Stopped returns why this node no longer works on a durable run, or nil.
+func (r *Run) Stopped() error { return r.durable.cancelIfStopped() }

@@ -1,0 +1,351 @@
+package runs
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// waiter is a blocked call of Sleep or AwaitSignal.
+type waiter struct {
+	until     time.Time     // when Sleep ends; zero for AwaitSignal
+	names     []string      // of the signals
+	nameSpace [1]string     // initial storage of names
+	replies   bool          // see SignalQuery
+	givesUp   time.Time     // see giveUpTime
+	deadline  time.Time     // of the call; zero if it has none but the run's
+	ready     chan struct{} // closed when message is set, or this node has stopped
+	message   Message
+}
+
+// Sleep waits for d, counted from when the run first reached this call. It returns
+// fault.ErrSuspended if the run continues later, possibly on another node, and the error of ctx if
+// that ends first. In a durable run the deadline of ctx stays the same instant for every owner.
+func (r *Run) Sleep(ctx context.Context, d time.Duration) error {
+	ds := r.durable
+	if ds == nil {
+		t := time.NewTimer(d)
+		defer t.Stop()
+		select {
+		case <-t.C:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+
+	r.mu.Lock()
+	call, err := ds.claimSleep(d)
+	if err != nil {
+		r.mu.Unlock()
+		_ = ds.cancelIfStopped()
+		return err
+	}
+	if call.Err != nil {
+		r.mu.Unlock()
+		return parseWaitError(call.Err)
+	}
+
+	w := &waiter{ready: make(chan struct{}), until: time.Unix(0, call.Until)}
+	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number))
+	ds.flush(time.Now())
+
+	now := r.host.Clock()
+	if end := w.end(); !end.After(now) { // a sleep that is over ignores a later cancellation
+		if !end.Equal(w.until) {
+			err = ds.journalWaitError(call.ErrName(), context.DeadlineExceeded)
+		}
+		r.mu.Unlock()
+		return err
+	}
+
+	ds.addWaiter(w)
+	r.mu.Unlock()
+	return ds.await(ctx, w, call.ErrName())
+}
+
+// claimSleep finds the journal's record of this call of Sleep, or records a new one. It may unlock
+// the run temporarily.
+func (ds *durableState) claimSleep(d time.Duration) (*journal.SleepCall, error) {
+	ds.notifyProgress()
+	ds.seekers++
+	ds.busy++
+	defer func() {
+		ds.seekers--
+		ds.busy--
+		ds.updateSuspendTimer()
+	}()
+	ds.updateSuspendTimer()
+
+	for quiet := 0; ds.stopErr == nil; {
+		now := ds.run.host.Clock()
+		if n := ds.past.SleepFor(d); n != nil {
+			return n, nil
+		}
+		if quiet == seekRounds/2 { // by now the calls with matching durations have claimed theirs
+			if n := ds.past.SleepUntil(now.Add(d)); n != nil {
+				return n, nil
+			}
+		}
+
+		switch {
+		case ds.past.NextSleep(false) == nil:
+			if ds.rollbackBegun {
+				return nil, errRollbackBegun
+			}
+			n := ds.past.AddSleep(now, now.Add(d))
+			ds.unit.Add(&journal.Record{Kind: journal.Slept, Until: n.Until})
+			ds.flush(time.Now())
+			return n, nil
+		case quiet == seekRounds: // no other goroutine claims it: the duration has changed
+			n := ds.past.NextSleep(true)
+			n.Until = n.EndAfter(d)
+			return n, nil
+		}
+
+		if quiet++; ds.awaitProgress() {
+			quiet = 0
+		}
+	}
+	return nil, ds.stopErr
+}
+
+// end returns when the wait ends if no signal arrives. Zero means never.
+func (w *waiter) end() time.Time {
+	if !w.givesUp.IsZero() && (w.deadline.IsZero() || !w.deadline.Before(w.givesUp)) {
+		return w.givesUp
+	}
+	if w.until.IsZero() || !w.deadline.IsZero() && w.deadline.Before(w.until) {
+		return w.deadline
+	}
+	return w.until
+}
+
+// callDeadline returns the deadline that ctx gives a call, by the hub's clock, or zero if ctx has
+// none but the run's. The deadline is journaled with the next entry, because a handler that is
+// called again derives a context with a later one. The deadline journaled for one call applies to
+// all calls with the same context.
+func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time {
+	at, ok := ctx.Deadline()
+	if ds.run.ctx != nil {
+		if own, limited := ds.run.ctx.Deadline(); limited && !own.After(at) {
+			ok = false
+		}
+	}
+	if !ok {
+		return time.Time{}
+	}
+
+	name := journal.DeadlineValue + call
+	if ds.deadlines == nil {
+		ds.deadlines = map[int64]knownDeadline{}
+	}
+	if v, ok := ds.past.Value(name); ok {
+		ns, _ := binary.Varint(v)
+		ds.deadlines[at.UnixNano()] = knownDeadline{time.Unix(0, ns), ctx.Done(), time.Now()}
+		return time.Unix(0, ns)
+	}
+
+	known, ok := ds.deadlines[at.UnixNano()]
+	if !ok || known.isOfEarlierContext(ctx) {
+		known = knownDeadline{ds.run.host.Clock().Add(time.Until(at)), ctx.Done(), time.Now()}
+		ds.deadlines[at.UnixNano()] = known
+	}
+	until := known.until
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, durations.UnixNanos(until))})
+	return until
+}
+
+// knownDeadline is the journaled deadline of a context.
+type knownDeadline struct {
+	until time.Time
+	done  <-chan struct{} // of the context
+	seen  time.Time       // when the context was passed
+}
+
+// isOfEarlierContext reports whether ctx only happens to have the same deadline. In a test's fake time a replay
+// takes no time, so all contexts that a loop makes with one timeout have.
+func (k *knownDeadline) isOfEarlierContext(ctx context.Context) bool {
+	select {
+	case <-k.done:
+		return k.done != ctx.Done() && k.seen.Equal(time.Now())
+	default:
+		return false
+	}
+}
+
+// deadlineLead returns how long before the deadline of ctx the hub's clock reaches limit. It
+// returns 0 if the lead is at most nodeClockSkew.
+func (ds *durableState) deadlineLead(ctx context.Context, limit time.Time) time.Duration {
+	at, ok := ctx.Deadline()
+	if limit.IsZero() || !ok {
+		return 0
+	}
+	if d := time.Until(at) - limit.Sub(ds.run.host.Clock()); d > nodeClockSkew {
+		return d
+	}
+	return 0
+}
+
+// nodeClockSkew is how far two nodes' estimates of the hub's clock may differ.
+const nodeClockSkew = 100 * time.Millisecond
+
+// await blocks until w is due, its signal arrives, ctx ends or the node stops. If the wait fails,
+// the error is journaled under name. It is called without Run.mu.
+func (ds *durableState) await(ctx context.Context, w *waiter, name string) error {
+	until := w.until
+	if ds.deadlineLead(ctx, w.deadline) > 0 || !w.givesUp.IsZero() {
+		until = w.end()
+	}
+	var due <-chan time.Time
+	if !until.IsZero() {
+		t := time.NewTimer(until.Sub(ds.run.host.Clock()))
+		defer t.Stop()
+		due = t.C
+	}
+
+	var err error
+	select {
+	case <-due:
+		if until.Equal(w.givesUp) {
+			err = ErrNoMessage
+		} else if !until.Equal(w.until) {
+			err = context.DeadlineExceeded
+		}
+	case <-w.ready:
+	case <-ctx.Done():
+		err = contextError(ctx)
+	}
+
+	ds.run.mu.Lock()
+	if ds.stopErr != nil {
+		ds.run.mu.Unlock()
+		return ds.cancelIfStopped()
+	}
+	defer ds.run.mu.Unlock()
+
+	if i := slices.Index(ds.waiters, w); i >= 0 {
+		ds.removeWaiter(i)
+	} else if w.until.IsZero() {
+		return nil // DeliverSignal has set w.message
+	}
+	if err != nil {
+		err = ds.journalWaitError(name, err)
+	}
+	ds.updateSuspendTimer()
+	return err
+}
+
+// journalWaitError records the error with which a wait ended, and returns it.
+func (ds *durableState) journalWaitError(name string, err error) error {
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: appendWaitError(nil, err)})
+	ds.flush(time.Now())
+	return err
+}
+
+// causeError is the error of a context that was ended with a cause.
+type causeError struct {
+	error // the cause
+
+	err error // the context's Err
+}
+
+// Unwrap returns the cause and the context's error.
+func (e *causeError) Unwrap() []error { return []error{e.error, e.err} }
+
+// contextError returns why ctx has ended, including its cause.
+func contextError(ctx context.Context) error {
+	err, cause := ctx.Err(), context.Cause(ctx)
+	if cause == nil || cause == err { //nolint:errorlint // a cause that wraps err says more
+		return err
+	}
+	return &causeError{cause, err}
+}
+
+// appendWaitError encodes the error of a wait for the journal.
+func appendWaitError(b []byte, err error) []byte {
+	e, ok := err.(*causeError) //nolint:errorlint // contextError does not wrap it
+	if !ok {
+		return append(b, err.Error()...)
+	}
+	b = append(append(b, e.err.Error()...), 0)
+	return wire.AppendError(b, fault.Report(err).Error)
+}
+
+// parseWaitError is the inverse of appendWaitError.
+func parseWaitError(b []byte) error {
+	what, more, ok := bytes.Cut(b, []byte{0})
+	if ok {
+		if e, err := wire.ParseError(more); err == nil {
+			return fault.FromWire(e)
+		}
+	}
+	if string(what) == context.DeadlineExceeded.Error() {
+		return context.DeadlineExceeded
+	}
+	return context.Canceled
+}
+
+// couldHaveFailed reports whether a call with ctx can be the one that ended with a journaled error.
+// Several goroutines may wait for the same signal with different deadlines.
+func (ds *durableState) couldHaveFailed(ctx context.Context, limit time.Time, encodedErr []byte) bool {
+	if ctx.Err() != nil {
+		return true
+	}
+	if errors.Is(parseWaitError(encodedErr), context.DeadlineExceeded) {
+		return !limit.IsZero()
+	}
+	_, ours := ctx.(*runner.Context)
+	return !ours
+}
+
+// DeliverSignal passes a signal to a call that waits for it, or keeps it for a later call. It
+// ignores duplicates.
+func (r *Run) DeliverSignal(s journal.Signal) {
+	if r.durable == nil {
+		return
+	}
+
+	ds := r.durable
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if ds.stopErr != nil || ds.released || s.Number <= ds.lastSignal {
+		return
+	}
+	ds.lastSignal = s.Number
+
+	i := slices.IndexFunc(ds.waiters, func(w *waiter) bool { return slices.Contains(w.names, s.Name) })
+	if i < 0 {
+		ds.Signals = append(ds.Signals, s)
+		ds.flush(time.Now())
+		return
+	}
+
+	w := ds.waiters[i]
+	ds.removeWaiter(i)
+	w.message = ds.takeSignal(&s, w.replies)
+	ds.flush(time.Now())
+	close(w.ready)
+}
+
+// addWaiter registers a blocked call.
+func (ds *durableState) addWaiter(w *waiter) {
+	ds.waiters = append(ds.waiters, w)
+	ds.updateSuspendTimer()
+}
+
+// removeWaiter ends a blocked call, and gives its goroutine time to reach the next one. If the run were suspended
+// meanwhile, only the waits of its other goroutines would wake it.
+func (ds *durableState) removeWaiter(i int) {
+	ds.waiters, ds.lastActive = slices.Delete(ds.waiters, i, i+1), time.Now()
+}

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/config/settings"
+	"github.com/distgear/distgear/internal/ops/cli/command"
+)
+
+// backupCmd returns the command "backup". It connects to the hub itself, not to a gateway.
+func (a *app) backupCmd() *cobra.Command {
+	var urls, clusterName string
+	var verify bool
+	c := &cobra.Command{
+		Use: "backup DIR", Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if verify {
+				return a.verifyBackup(c.Context(), args[0])
+			}
+			if c.Flags().Changed("gateway") {
+				return command.Errorf(command.Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
+			}
+
+			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.Token, TLS: a.TLS}
+			if err := s.Fill(distgear.ConfigFile); err != nil {
+				return command.Errorf(command.NeverRan, "%w", err)
+			}
+			if s.Hub == "" && s.Serve != "" {
+				return command.Errorf(command.Usage, "the settings host a hub instead of joining one: give --hub the address that nodes join")
+			}
+
+			err := hub.Backup(c.Context(), args[0], hub.BackupConfig{
+				URLs:        cmp.Or(s.Hub, "nats://127.0.0.1:4222"),
+				Cluster:     s.Cluster,
+				Token:       s.Token,
+				Credentials: s.Credentials,
+				TLS:         s.TLS,
+				Logger:      slog.New(slog.NewTextHandler(a.Errs, &slog.HandlerOptions{Level: slog.LevelWarn})),
+			})
+			if err != nil {
+				return command.Errorf(command.NeverRan, "%w", err)
+			}
+
+			if a.JSON {
+				b, _ := json.Marshal(map[string]string{"dir": args[0]}) // strings cannot fail
+				return a.PrintResult(string(b))
+			}
+			return a.PrintResult(args[0])
+		},
+	}
+
+	c.Flags().StringVar(&urls, "hub", "", "`URLs` that nodes join (default $DISTGEAR_HUB or nats://127.0.0.1:4222)")
+	c.Flags().StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
+	c.Flags().BoolVar(&verify, "verify", false, "make no backup, but check that the one in DIR is whole")
+	c.MarkFlagsMutuallyExclusive("verify", "hub")
+	c.MarkFlagsMutuallyExclusive("verify", "cluster")
+	return c
+}
+
+func (a *app) verifyBackup(ctx context.Context, dir string) error {
+	info, err := hub.VerifyBackup(ctx, dir)
+	if err != nil {
+		return command.Errorf(command.Failed, "%w", err)
+	}
+	a.noteUnlisted(info)
+
+	if a.JSON {
+		b, _ := json.Marshal(info) // plain data cannot fail
+		return a.PrintResult(string(b))
+	}
+	text := fmt.Sprintf("cluster %s, up to record %d", info.Cluster, info.LastRecord)
+	if !info.Made.IsZero() {
+		text += ", made " + info.Made.Format(time.RFC3339)
+	}
+	if info.Complete {
+		return a.PrintResult("whole: " + text)
+	}
+	return a.PrintResult("readable: " + text)
+}
+
+// noteUnlisted says what could not be verified.
+func (a *app) noteUnlisted(info hub.BackupInfo) {
+	if !info.Complete {
+		a.PrintNote("it has no list of its files, since an earlier release wrote it or its hub was killed: it can be read up to record %d, but later records may be missing", info.LastRecord)
+	}
+}

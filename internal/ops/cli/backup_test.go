@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/ops/cli/command"
+)
+
+// The settings in distgear.yaml hold for the hub, its gateway, the gateway's clients and backup.
+func TestConfigFile_TokenAndBackup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("distgear.yaml", []byte("token: secret\ncluster: shop\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, stopHub := context.WithCancel(t.Context())
+	printed, out := io.Pipe()
+	go func() {
+		Run(ctx, []string{"hub", "--json", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"}, nil, out, io.Discard)
+		out.Close()
+	}()
+	defer func() {
+		stopHub()
+		_, _ = io.Copy(io.Discard, printed) // until the hub has ended
+	}()
+	var urls struct{ Hub, Gateway string }
+	if err := json.NewDecoder(printed).Decode(&urls); err != nil {
+		t.Fatal(err)
+	}
+
+	answer, err := http.Get(urls.Gateway + "/v1/members")
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer.Body.Close()
+	if answer.StatusCode != http.StatusUnauthorized {
+		t.Errorf("without the token: %s", answer.Status)
+	}
+
+	for _, c := range []struct {
+		args string
+		code command.Exit
+		want string
+	}{
+		{"nodes --gateway " + urls.Gateway, command.OK, "alive"},
+		{"backup copy --json --hub " + urls.Hub, command.OK, `{"dir":"copy"}`},
+		{"backup copy --hub " + urls.Hub, command.NeverRan, "name a new directory"},
+		{"backup copy --verify", command.OK, "whole: cluster shop, up to record "},
+		{"backup . --verify", command.Failed, "neither a backup"},
+		{"backup copy --verify --hub " + urls.Hub, command.Usage, "verify"},
+		{"restore copy restored --json", command.OK, `"complete":true,"dirs":["restored"]}`},
+		{"restore copy restored", command.NeverRan, "name a new directory"},
+		{"restore copy two --hubs a,b", command.NeverRan, "not three"},
+		{"backup other --gateway " + urls.Gateway, command.Usage, "--hub"},
+	} {
+		var stdout, stderr bytes.Buffer
+		code := Run(ctx, strings.Fields(c.args), nil, &stdout, &stderr)
+		if got := stdout.String() + stderr.String(); code != c.code || !strings.Contains(got, c.want) {
+			t.Errorf("distgear %s: exit code %d\n%s", c.args, code, got)
+		}
+	}
+}

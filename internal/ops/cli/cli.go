@@ -1,0 +1,143 @@
+// Package cli implements the distgear command. It runs a demo, starts a hub, and operates a
+// cluster through its gateway. The commands for unchanged programs are in package programs, whose
+// tests of whole commands are here, since they need the whole command line.
+//
+//	os.Exit(int(cli.Main(os.Args[1:])))
+//
+// # Guarantees
+//
+// Results go to standard output, everything else to standard error. With --json, every line of
+// standard output is a JSON value. The exit codes are the constants of type command.Exit.
+//
+// # Files
+//
+//   - cli.go: the root command
+//   - help.go, usage.go, complete.go: help texts, usage errors, shell completion
+//   - client.go, watch.go: requests to the gateway; watches that reconnect
+//   - age.go, escape.go: ages in tables; escaping of users' text
+//   - inspect.go: the commands locks, objects and queues, and the list code that others share
+//   - durable.go, signal.go: the subcommands of runs that apply only to durable runs
+//   - runs_filter.go, repair.go: the flags that select runs, and the subcommands that change many
+//   - programruns.go: the command programs
+//
+// Every other file has the command that it is named for.
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/config/settings"
+	"github.com/distgear/distgear/internal/ops/cli/command"
+	"github.com/distgear/distgear/internal/ops/cli/programs"
+	"github.com/distgear/distgear/internal/ops/cli/show"
+)
+
+// Main runs the command with the given arguments and returns its exit code. The first interrupt
+// stops the command gracefully, the second immediately.
+func Main(args []string) command.Exit {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop)
+	return Run(ctx, args, os.Stdin, os.Stdout, os.Stderr)
+}
+
+// Run is like Main, but uses the given context and standard streams.
+func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) command.Exit {
+	root := newRoot(&app{Env: command.Env{In: in, Out: out, Errs: errs}})
+	root.SetArgs(args)
+	root.SetIn(in)
+	root.SetOut(out)
+	root.SetErr(errs)
+	makeHelpStrict(root)
+	addHelp(root)
+
+	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		return command.OK
+	}
+
+	exitErr, hasCode := errors.AsType[*command.Error](err)
+	if !hasCode { // cobra refused the arguments
+		err = fmt.Errorf("%w%s\nusage: %s", err, suggestSubcommands(cmd), usageLines(cmd))
+	}
+	if text := show.Escape(err.Error()); text != "" {
+		fmt.Fprintf(errs, "distgear: %s\n", strings.TrimPrefix(text, "distgear: ")) //nolint:errcheck // a write error cannot be reported
+	}
+
+	if hasCode {
+		return exitErr.Code
+	}
+	return command.Usage
+}
+
+// app gives the commands of this package their streams and global flags.
+type app struct {
+	command.Env
+	gateway string
+
+	lacksValues atomic.Bool // a gateway has left values out of an answer
+}
+
+func newRoot(a *app) *cobra.Command {
+	root := &cobra.Command{
+		Use:          "distgear",
+		SilenceUsage: true, SilenceErrors: true, PersistentPreRunE: requireNonEmptyArgs,
+	}
+
+	f := root.PersistentFlags()
+	f.BoolVar(&a.JSON, "json", false, "write JSON, one value per line")
+	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
+	f.StringVar(&a.Token, "token", "", "access token: the cluster's, or one from its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
+	f.StringVar(&a.TLS, "tls", "", "`folder` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
+
+	root.AddCommand(programs.Commands(&a.Env)...)
+	root.AddCommand(
+		a.programRunsCmd(), a.stateCmd(),
+		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(), a.keysCmd(),
+		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
+		a.executorsCmd(), a.tasksCmd(), a.boardsCmd(),
+		a.loginCmd(), a.logoutCmd(), a.whoamiCmd(), a.tokenCmd(), a.auditCmd(),
+		a.objectsCmd(), a.locksCmd(), a.queuesCmd(), a.spacesCmd(),
+		a.demoCmd(), a.demoWorkerCmd(), a.versionCmd(),
+	)
+	a.addCompletion(root)
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		return command.Errorf(command.Usage, "%w\nsee %s --help", command.FlagError(err), c.CommandPath())
+	})
+	return root
+}
+
+// requireNonEmptyArgs refuses an empty string, typically an unset shell variable, for a required
+// name. Required names are the upper-case words without brackets in the usage line.
+func requireNonEmptyArgs(c *cobra.Command, args []string) error {
+	for i, what := range strings.Fields(c.Use)[1:] {
+		if i < len(args) && args[i] == "" && what == strings.ToUpper(what) && !strings.HasPrefix(what, "[") {
+			return command.Errorf(command.Usage, "%s is empty\nusage: %s", what, c.UseLine())
+		}
+	}
+	return nil
+}
+
+// resolveToken returns the token from the --token flag, the environment or distgear.yaml.
+func (a *app) resolveToken() string {
+	return strings.TrimSpace(a.resolveSettings().Token) // a secret written by echo ends with a newline
+}
+
+// resolveSettings returns the settings from the global flags, the environment and distgear.yaml.
+func (a *app) resolveSettings() settings.Settings {
+	s := settings.Settings{Token: cmp.Or(a.Token, os.Getenv("DISTGEAR_TOKEN")), TLS: cmp.Or(a.TLS, os.Getenv("DISTGEAR_TLS"))}
+	_ = s.Fill(distgear.ConfigFile) // a faulty file stops a hub, in Join, but not a gateway's client
+	return s
+}

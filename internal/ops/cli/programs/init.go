@@ -1,0 +1,302 @@
+package programs
+
+// This file is `distgear init`. Package check chooses the settings, and this file words them.
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/ops/cli/command"
+	"github.com/distgear/distgear/internal/ops/cli/show"
+	"github.com/distgear/distgear/internal/program/check"
+)
+
+// lineWidth is the number of columns after which the file's comments and lists go on in the next line.
+const lineWidth = 120
+
+func (a *app) initCmd() *cobra.Command {
+	var force, onlyPrint bool
+	c := &cobra.Command{
+		Use: "init [flags] [PACKAGE|FILES]", DisableFlagParsing: true, DisableFlagsInUseLine: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			parsed, err := parseSourceArgs(c, args)
+			switch {
+			case err != nil:
+				return err
+			case c.Flags().Changed("help"):
+				return c.Help()
+			case force && onlyPrint:
+				return usageErrorf(c, "give either -force or -print")
+			}
+
+			file := filepath.Join(parsed.dir, distgear.ConfigFile)
+			earlier, err := os.ReadFile(file)
+			if err == nil && !force && !onlyPrint {
+				return errFileExists(file)
+			} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return programError(c.Context(), err)
+			}
+
+			tools, err := a.findToolsToRead(c.Context(), parsed)
+			if err != nil {
+				return programError(c.Context(), err)
+			}
+			plan, err := check.Choose(c.Context(), check.Options{Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest})
+			if err != nil {
+				return programError(c.Context(), err)
+			}
+
+			text := formatPlan(plan, parsed.dir, earlier)
+			if onlyPrint {
+				_, err = fmt.Fprint(a.Out, text)
+			} else {
+				err = writeSettings(file, text, force)
+			}
+			if err != nil {
+				return programError(c.Context(), err)
+			}
+			return a.summarizePlan(plan, file, onlyPrint)
+		},
+	}
+
+	c.Flags().BoolVar(&force, "force", false, "replace the keys that init chooses in an existing distgear.yaml, and keep the others")
+	c.Flags().BoolVar(&onlyPrint, "print", false, "print the settings, and write no file")
+	return c
+}
+
+func errFileExists(file string) error {
+	return command.Errorf(command.Usage, "%s exists: see what init would write with -print, or replace it with -force", file)
+}
+
+// writeSettings refuses a file that has appeared during the analysis, unless force is set.
+func writeSettings(file, text string, force bool) error {
+	mode := os.O_EXCL
+	if force {
+		mode = os.O_TRUNC
+	}
+
+	out, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|mode, 0o666) //nolint:gosec // a source file, which the umask restricts
+	if errors.Is(err, fs.ErrExist) {
+		return errFileExists(file)
+	} else if err != nil {
+		return err
+	}
+	_, err = out.WriteString(text)
+	return errors.Join(err, out.Close())
+}
+
+// remainders returns the findings that the user has to know of.
+func remainders(plan *check.Plan) []check.Finding {
+	return slices.DeleteFunc(slices.Clone(plan.Findings), func(f check.Finding) bool {
+		return !f.IsFault() && f.Code != "last-flush" && f.Code != "private-queue"
+	})
+}
+
+// summarizePlan says what the settings leave. It returns an error if that is more than what the end of a copy loses.
+func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error {
+	left, graver := remainders(plan), 0
+	for _, f := range left {
+		_, _ = fmt.Fprintln(a.Errs, describeFinding(f))
+		if f.IsFault() && f.Kind != check.Lost {
+			graver++
+		}
+	}
+
+	mode := "all copies serve"
+	if len(plan.WhyOneActive) > 0 {
+		mode = "one copy serves, and the others stand by"
+	}
+	if !plan.Accepts {
+		a.warnf("found no place at which %s accepts clients: make sure that it is the server, and name the moment at which it begins to serve with join", plan.Package)
+	}
+	if !onlyPrint {
+		a.PrintNote("wrote %s: %s", file, mode)
+	}
+	if slices.ContainsFunc(left, check.Finding.RefusesBuild) {
+		return a.faultsFound("`distgear build` refuses these settings until you change the source, or take out the entries that are not safe")
+	}
+	if slices.ContainsFunc(left, check.Finding.IsFault) {
+		a.PrintNote("no setting mends the findings above: `distgear check` fails and `distgear build` warns until you change the source, or accept them")
+	}
+
+	if graver > 0 {
+		return a.faultsFound("faults that show while all copies live: %d", graver)
+	}
+	return nil
+}
+
+// chosenKey matches a line that begins one of the keys that init chooses.
+var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|inherit|join|active|shutdown|unlocked)["']?\s*:`)
+
+// These match the keys that init proposes only if the file lacks them.
+var (
+	keyOfHiding     = regexp.MustCompile(`(?m)^["']?(hidden|shown)["']?\s*:`)
+	keyOfStatistics = regexp.MustCompile(`(?m)^["']?statistics["']?\s*:`)
+)
+
+// formatPlan returns the file for a plan. earlier is the file that it replaces, or nil.
+func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
+	var text strings.Builder
+	writeComment(&text, "", "The settings for copies of "+plan.Package+", as `distgear init` chose them. Keep this file with the source: a hub stores the state under the names of its roots.")
+
+	// A state that has been deployed under the default name must keep it.
+	if name := stateName(plan); name != "" && earlier == nil {
+		fmt.Fprintf(&text, "\nstate: %s  # other programs at the same hub may be called %s too\n", name, path.Base(plan.Package))
+	}
+
+	text.WriteString("\n")
+	if len(plan.WhyOneActive) == 0 {
+		text.WriteString("active: all  # nothing was found that needs a single process\n")
+	} else {
+		text.WriteString("# One copy serves, and the others stand by, because:\n")
+		for _, why := range plan.WhyOneActive {
+			writeComment(&text, "- ", why)
+		}
+		text.WriteString("active: one\n")
+	}
+	text.WriteString("shutdown: own  # a copy finishes its requests before it ends, and its shutdown code leaves the state alone\n")
+	if plan.Join.Name != "" {
+		if strings.Contains(plan.Join.Name, ":") {
+			text.WriteString("# Keep this number on its statement when lines move, or call an empty function there and name that.\n")
+		}
+		fmt.Fprintf(&text, "join: %s  # %s\n", plan.Join.Name, plan.Join.Why)
+	}
+
+	writeList(&text, "roots", "What the copies share, with all that it leads to.", plan.Roots)
+	writeList(&text, "shared", "Fields that each copy would otherwise have for itself.", plan.Shared)
+	writeList(&text, "own", "What each copy has for itself. It begins anew in a successor.", plan.Own)
+	writeList(&text, "settings", "Fields that follow the deployment, and are not stored.", plan.Settings)
+	writeInherited(&text, plan.Inherit)
+
+	// The user's own choices of what to hide, and of what a kill may lose, stay.
+	kept := otherKeys(string(earlier))
+	if !keyOfHiding.MatchString(kept) {
+		writeList(&text, "hidden", "What `distgear state show` and the console show to nobody. The copies share it all the same.", plan.Hidden)
+	}
+	if !keyOfStatistics.MatchString(kept) {
+		const meaning = "Counters that no answer waits for. A killed copy loses its last second of them, so take out any that must be exact."
+		writeList(&text, "statistics", meaning, plan.Statistics)
+	}
+	if kept != "" {
+		text.WriteString("\n" + kept)
+	}
+	writeRemainders(&text, remainders(plan), dir)
+	return text.String()
+}
+
+// stateName returns a name for the state if that of the program is one that many have, and otherwise "".
+func stateName(plan *check.Plan) string {
+	program := path.Base(plan.Package)
+	if !slices.Contains([]string{"api", "app", "backend", "cmd", "daemon", "http", "main", "server", "service", "src", "web"}, program) {
+		return ""
+	}
+
+	project := path.Base(regexp.MustCompile(`/v\d+$`).ReplaceAllString(plan.Module, ""))
+	if project == program || project == "." {
+		return ""
+	}
+	return regexp.MustCompile(`[^A-Za-z0-9_-]+`).ReplaceAllString(project, "-") + "-" + program
+}
+
+// otherKeys returns the lines of a file whose keys init does not choose, without the comments between the keys.
+func otherKeys(file string) string {
+	var kept strings.Builder
+	isKept := false
+	for line := range strings.Lines(file) {
+		if strings.TrimSpace(line) == "" || hasAnyPrefix(line, "#", "---") {
+			continue
+		}
+		if !hasAnyPrefix(line, " ", "\t", "-", "]", "}") {
+			isKept = !chosenKey.MatchString(line) && !strings.HasPrefix(line, "{")
+		}
+		if isKept {
+			kept.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+		}
+	}
+	return kept.String()
+}
+
+func hasAnyPrefix(text string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+}
+
+// writeList writes a key with its entries. Neighbours with the same reason share lines.
+func writeList(text *strings.Builder, key, meaning string, choices []check.Choice) {
+	if len(choices) == 0 {
+		return
+	}
+	fmt.Fprintf(text, "\n# %s\n%s:\n", meaning, key)
+
+	line := ""
+	for i, choice := range choices {
+		line = strings.TrimPrefix(line+", "+choice.Name, ", ")
+		if next := i + 1; next == len(choices) || choices[next].Why != choice.Why || len(line+choices[next].Name+choice.Why) > lineWidth-10 {
+			fmt.Fprintf(text, "  - %s  # %s\n", line, show.OneLine(choice.Why))
+			line = ""
+		}
+	}
+}
+
+// writeInherited gives each entry a line, since an entry has several words.
+func writeInherited(text *strings.Builder, choices []check.Choice) {
+	if len(choices) > 0 {
+		text.WriteString("\n# What another copy does for one that ends first.\ninherit:\n")
+	}
+	for _, choice := range choices {
+		fmt.Fprintf(text, "  - %s  # %s\n", choice.Name, show.OneLine(choice.Why))
+	}
+}
+
+func writeRemainders(text *strings.Builder, findings []check.Finding, dir string) {
+	if len(findings) == 0 {
+		return
+	}
+
+	text.WriteString("\n# What no setting mends:\n")
+	var entries []string
+	for _, f := range findings {
+		writeComment(text, "- ", fmt.Sprintf("%s:%d: %s. To mend it, %s.", shortPath(f.File, dir), f.Line, f.What, f.Do))
+		if entry := entryFor(f); f.IsFault() && !slices.Contains(entries, entry) {
+			entries = append(entries, entry)
+		}
+	}
+	if len(entries) > 0 {
+		text.WriteString("# If you can live with that, accept it:\n# accept: " + strings.Join(entries, ", ") + "\n")
+	}
+}
+
+// entryFor returns the entry of the setting accept that names a finding.
+func entryFor(f check.Finding) string { return strings.TrimSuffix(f.Code+":"+f.Name, ":") }
+
+// shortPath returns a file's path from dir. Of a file elsewhere, it leaves out the part that differs among machines.
+func shortPath(file, dir string) string {
+	if dir, err := filepath.Abs(dir); err == nil {
+		if relative, err := filepath.Rel(dir, file); err == nil && filepath.IsLocal(relative) {
+			return filepath.ToSlash(relative)
+		}
+	}
+	return filepath.Base(filepath.Dir(file)) + "/" + filepath.Base(file)
+}
+
+// writeComment writes a sentence as a comment, in as many lines as it needs.
+func writeComment(text *strings.Builder, bullet, sentence string) {
+	line, isEmpty := "# "+bullet, true
+	for word := range strings.FieldsSeq(show.OneLine(sentence)) {
+		if !isEmpty && len(line+word) > lineWidth {
+			text.WriteString(strings.TrimSuffix(line, " ") + "\n")
+			line = "# " + strings.Repeat(" ", len(bullet))
+		}
+		line, isEmpty = line+word+" ", false
+	}
+	text.WriteString(strings.TrimSuffix(line, " ") + "\n")
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/distgear/distgear/internal/ops/cli/command"
+)
+
+const readyInterval = 250 * time.Millisecond
+
+// errNotReady begins the message for the gateway's problem "not-ready".
+var errNotReady = errors.New("not ready")
+
+func (a *app) readyCmd() *cobra.Command {
+	var wait time.Duration
+	c := &cobra.Command{
+		Use: "ready", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			cl, err := a.newClient()
+			if err != nil {
+				return err
+			}
+
+			answer, err := cl.awaitReady(c.Context(), time.Now().Add(wait))
+			if err != nil {
+				return err
+			}
+			if a.JSON {
+				return a.PrintResult(string(answer))
+			}
+			return a.PrintResult("ready")
+		},
+	}
+	c.Flags().Var((*durationFlag)(&wait), "wait", "keep asking for this `time`, also while the hub is starting")
+	return c
+}
+
+// awaitReady asks at least once, and until the deadline while the hub is unreachable or not ready.
+func (c *client) awaitReady(ctx context.Context, deadline time.Time) (json.RawMessage, error) {
+	for {
+		var answer json.RawMessage
+		err := c.call(ctx, "GET", "/readyz", nil, &answer)
+		exit, ok := errors.AsType[*command.Error](err)
+		temporary := ok && exit.Code == command.Unreachable || errors.Is(err, errNotReady)
+		if !temporary || time.Now().After(deadline) {
+			return answer, err
+		}
+
+		select {
+		case <-time.After(readyInterval):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}

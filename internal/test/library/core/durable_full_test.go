@@ -1,0 +1,112 @@
+package core_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/record"
+)
+
+// A run that is parked with a full journal can be cancelled: its current plan is undone, and it ends. A journal
+// fills in a cluster that is too old to fold it, and in a process that is alone at 131 MiB.
+func TestDurable_FullJournalIsCancelled(t *testing.T) {
+	t.Parallel()
+	for _, load := range testkit.InTurn(t, []journalLoad{
+		{plans: 60, steps: 1, in: 30_000, out: 30_000},
+		{plans: 60, steps: 1, in: 30_000, out: 30_000, rollback: true},
+		{plans: 60, steps: 1, in: 60_000, rollback: true},  // a plan is refused
+		{plans: 1, steps: 90, out: 60_000, rollback: true}, // 2 MB of results are outstanding
+		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
+	}...) {
+		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, withoutFolding) })
+	}
+}
+
+func withoutFolding(t testing.TB, nodes geartest.Nodes) *geartest.Cluster {
+	nodes.Configure = func(c *distgear.Config) {
+		if c.Serve != "" {
+			c.MaxLevel = 6 // before retention
+		}
+	}
+	return testcluster.New(t, nodes)
+}
+
+// journalLoad describes a run that fills its journal.
+type journalLoad struct {
+	plans, steps int
+	in, out      int // bytes of each step
+	rollback     bool
+	impatient    bool // the handler cancels each plan at once, and goes on
+}
+
+func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest.Nodes) *geartest.Cluster) {
+	type item struct {
+		Plan, Step int
+		Padding    string
+	}
+	var billed, completed sync.Map // by item, by plan
+	bill := &distgear.Action[item, string]{
+		Name: "bill",
+		Do: func(_ context.Context, in item) (string, error) {
+			billed.Store(in, true)
+			return strings.Repeat("x", l.out), nil
+		},
+		Undo: func(_ context.Context, did distgear.Did[item, string]) error {
+			billed.Delete(did.In)
+			return nil
+		},
+	}
+	fill := &distgear.Event[int, int]{Name: "fill", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+		planCtx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		if l.impatient {
+			cancel()
+		}
+
+		for i := range l.plans {
+			p := distgear.Plan{Rollback: l.rollback}
+			for j := range l.steps {
+				bill.Step(&p, distgear.Any(), item{i, j, strings.Repeat("x", l.in)})
+			}
+			if err := r.Do(planCtx, &p); err != nil && (!l.impatient || ctx.Err() != nil) {
+				return 0, err
+			}
+			completed.Store(i, true)
+		}
+		return 0, ctx.Err()
+	}}
+	n := start(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{bill, fill} }}).Here()
+
+	f, err := fill.Raise(t.Context(), n, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	await := func(state record.RunState) {
+		t.Helper()
+		testkit.Eventually(t, "the run is "+string(state), func() bool {
+			for rec, err := range n.Runs(t.Context()) { // FindRun would read the journal each time
+				return err == nil && rec.State == state
+			}
+			return false
+		})
+	}
+	await(record.Parked)
+	if err := n.CancelRun(t.Context(), f.ID()); err != nil {
+		t.Fatal(err)
+	}
+	await(record.Cancelled)
+
+	for key := range billed.Range {
+		in, _ := key.(item)
+		if _, ok := completed.Load(in.Plan); l.rollback && !ok {
+			t.Errorf("step %d of plan %d was not undone", in.Step, in.Plan)
+		}
+	}
+}
