@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite api.txt instead of comparing")
+var rewrite = flag.Bool("rewrite", false, "rewrite the generated files instead of comparing")
 
 // TestAPI compares api.txt with what the public packages export, so that a change of it is a line in the diff.
 func TestAPI(t *testing.T) {

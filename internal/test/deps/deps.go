@@ -1,7 +1,10 @@
-// Package deps has no code: its tests hold what the tree promises about itself: who may import whom, what is exported (api.txt),
-// which test holds which sentence of docs/reference/guarantees.md, which constant has each limit of docs/reference/limits.md,
-// and why each dependency is there (docs/adr/dependencies.md).
+// Package deps tests the repository's imports, exported API and documentation.
 //
-//	go test ./internal/test/deps                          compares
-//	go test ./internal/test/deps -run TestAPI -rewrite    rewrites api.txt
+// Its tests check the import policy, the exported names in api.txt, the tests that
+// docs/reference/guarantees.md cites, the constants behind docs/reference/limits.md, and that
+// docs/adr/dependencies.md gives a reason for each dependency.
+//
+//	go test ./internal/test/deps                                   compares
+//	go test ./internal/test/deps -run TestAPI -rewrite             rewrites api.txt
+//	go test ./internal/test/deps -run TestPackagesPage -rewrite    rewrites docs/internals/packages.md
 package deps

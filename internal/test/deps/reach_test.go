@@ -11,7 +11,7 @@ import (
 const wovenSource = "internal/woven"
 
 // mayReachWovenSource lists the packages that build woven programs, in their code or in their tests.
-const mayReachWovenSource = "internal/woven internal/program/toolchain internal/program/build internal/test/programs/... " +
+const mayReachWovenSource packageSet = "internal/woven internal/program/toolchain internal/program/build internal/test/programs/... " +
 	"internal/ops/cli internal/ops/cli/programs cmd/distgear"
 
 // TestWovenSourceStaysOutOfTheLibrary: a user's program does not carry the runtime's source, and an
@@ -19,7 +19,7 @@ const mayReachWovenSource = "internal/woven internal/program/toolchain internal/
 func TestWovenSourceStaysOutOfTheLibrary(t *testing.T) {
 	tr := load(t)
 	for pkg := range tr.packages {
-		if own(pkg) || allowed(mayReachWovenSource, pkg) {
+		if own(pkg) || mayReachWovenSource.contains(pkg) {
 			continue
 		}
 		if chain := tr.importChain(pkg, wovenSource); chain != nil {

@@ -82,7 +82,7 @@ func wovenDeclarations(t *testing.T) map[string]map[string]bool {
 		return err
 	}
 
-	for _, folder := range []string{"internal/woven", "internal/program", "internal/hub", "internal/test/programs", "internal/machine/program"} {
+	for _, folder := range []string{"internal/woven", "internal/program", "internal/hub", "internal/ledger/status", "internal/test/programs", "internal/machine/program"} {
 		if err := filepath.WalkDir(filepath.Join(root, folder), visit); err != nil {
 			t.Fatal(err)
 		}
