@@ -12,7 +12,8 @@
 // # Files
 //
 //   - cli.go: the root command
-//   - help.go, usage.go, complete.go: help texts, usage errors, shell completion
+//   - help.go, help_flags.go: help texts; flags grouped by purpose
+//   - usage.go, complete.go: usage errors, shell completion
 //   - client.go, watch.go: requests to the gateway; watches that reconnect
 //   - age.go, escape.go: ages in tables; escaping of users' text
 //   - inspect.go: the commands locks, objects and queues, and the list code that others share
@@ -100,7 +101,7 @@ func newRoot(a *app) *cobra.Command {
 	f.BoolVar(&a.JSON, "json", false, "write JSON, one value per line")
 	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
 	f.StringVar(&a.Token, "token", "", "access token: the cluster's, or one from its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
-	f.StringVar(&a.TLS, "tls", "", "`folder` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
+	f.StringVar(&a.TLS, "tls", "", "`directory` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
 
 	root.AddCommand(programs.Commands(&a.Env)...)
 	root.AddCommand(

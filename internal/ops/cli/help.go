@@ -11,54 +11,62 @@ type helpText struct {
 	short   string // a verb and its object
 	long    string // optional: the full description
 	example string
+
+	flagGroups []flagGroup // optional: replaces the alphabetical list of flags
 }
 
 // helpTexts has the text of each command, by its path without "distgear".
 var helpTexts = map[string]helpText{
 	"": {
-		short: "Run functions, plans and tasks on the nodes of a cluster",
-		long: `DistGear runs functions, plans and tasks on the nodes of a cluster.
+		short: "Run Go programs, servers and workflows on many machines",
+		long: `DistGear runs Go programs on many machines. You can use it in three ways:
 
-Try it with "distgear demo". Start a cluster with "distgear hub"; the other commands talk to its gateway.
+  Unchanged programs   "distgear run" spreads a program's goroutines over processes and machines.
+  Copies of a server   "distgear init" and "distgear run -copies" let several instances of an
+                       unchanged server share its in-memory state.
+  The library          Go packages provide workflows, tasks and shared objects that survive
+                       crashes. "distgear demo" shows an example.
+
+"distgear hub" starts a hub, which connects the processes of a cluster and stores their data. Commands that inspect or manage a cluster, such as nodes, runs and state, use the hub's HTTP gateway. You do not need a hub or a gateway for run, build, test, init, check or demo.
 
 Exit codes:
-  0  done
-  1  failed: it ran
-  2  wrong usage
-  3  never ran: nothing was done
-  4  unknown: it may have run
-  5  the gateway cannot be reached, or the host of a job
+  0  success
+  1  the operation ran and failed
+  2  usage error
+  3  the operation never ran; nothing was done
+  4  the outcome is unknown; the operation may have run
+  5  the gateway cannot be reached, or a job's host cannot be reached
 
-Results are written to standard output, everything else to standard error. Colours are for terminals only; NO_COLOR=1 turns them off, CLICOLOR_FORCE=1 turns them on in pipes, too.`,
+Results are written to standard output, and everything else to standard error. By default, color is used only on terminals. Set NO_COLOR=1 to disable it, or CLICOLOR_FORCE=1 to enable it in pipes.`,
 	},
 
 	"run": {
-		short: "Run an unchanged Go program as several processes",
-		long: `Builds and runs a program as "go run" does, and spreads its goroutines over several processes, which share its variables, channels and locks. The first process, home, runs main; the others are members. Standard input, output, signals and the exit code are the program's.
+		short: "Run an unchanged Go program as several processes, or a server as copies",
+		long: `Builds and runs a program as "go run" does, and spreads its goroutines over several processes that share its variables, channels and locks. The home process ("home") runs main; the other processes are members. Standard input, output, signals and the exit code belong to the program.
 
-Flags take one dash or two and come before the package. Go's build flags are passed on, except -n and -race, which have the meanings below. Unless GOMAXPROCS is set, the processes divide the machine's processors.
+Flags take one or two dashes and must precede the package. Go's build flags are passed through, except -n and -race, which have the meanings below. The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Programs run only on Linux, on amd64 or arm64; arm64 is tested only under QEMU. On macOS, use -at.
 
--home and -spread take lists, separated by commas, of functions (main.worker), packages, places (main.go:31), or "all". -paged takes a list of package-level maps (main.customers), or of the types that their values point to (main.Customer).
+Local runs: Unless GOMAXPROCS is set, the processes divide the machine's cores among themselves. Without -hub, -paged or -memory, the program runs as plain Go if -n is 1 or if it starts no goroutines.
 
-If a member is lost, its goroutines go on in other processes; SIGTERM makes it hand them over and exit. Find the members with "pgrep -af distgear-member". The checkpoints for this pause while they cost more than a tenth of a member's time, unless -survive is always. A goroutine that has just used a socket or a child process ends the program with its member, unless -repeat lists it, in the form of -home.
+-home, -spread and -repeat take comma-separated lists of functions (main.worker), packages, source positions (main.go:31), or "all". -paged takes a list of package-level maps (main.customers), or of the types that their values point to (main.Customer).
 
--hosts runs a member on each machine of a list, through your own ssh, which must work without asking anything. Nothing is installed there, and no port is opened: the program is sent once for each build, and kept in a cache folder. An entry is [USER@]HOST[:PORT]. A host that is lost is dialled again.
+If a member dies, its goroutines resume from checkpoints in other processes. On SIGTERM, a member hands its goroutines over and exits. To list the members, run "pgrep -af distgear-member". Checkpointing pauses while it costs more than a tenth of a member's time, unless -survive is always. If a member dies just after a goroutine has used a socket or a child process, the program exits, unless -repeat lists that goroutine.
 
--at runs home on another machine, as a job that goes on when this command ends, also by Ctrl-C. Paths mean that machine's files, and it dials the hosts itself. Of your variables and files, the job gets only those of -env and -send. -detach returns as soon as the job runs, and prints its name for "distgear attach" and "distgear jobs".
+Machines: -hosts runs a member on each listed machine, given as [USER@]HOST[:PORT]. It uses your ssh command, which must connect without a prompt. Nothing is installed on the hosts, and no port is opened: each build is sent once and cached. If a host is lost, DistGear reconnects to it.
 
--workers sends the program to that many machines on which "distgear worker" runs, and begins when they are there. It needs -hub, and the cluster's token or the right upload.
+-workers sends the program to that many machines running "distgear worker", and waits for them before it starts. It requires -hub, and either the cluster's access token or the "upload" right.
 
--direct makes workers and other members send their traffic straight to home's machine, over TLS, so the hub only brings them together and shows the run. They must reach a port there: a free one, or the address in DISTGEAR_FORWARD. If they reach it under another address, put that into DISTGEAR_ANNOUNCE. With -at it is the default.
+-direct makes workers and other members send their traffic directly to home's machine over TLS. The hub is then used only for discovery and monitoring. Members must be able to reach home on a free port that it chooses, or at the address in DISTGEAR_FORWARD. If they must dial a different address, set DISTGEAR_ANNOUNCE. With -at, -direct is the default.
 
-With -hub, other machines can also join with the same program from "distgear build"; if they build it themselves, all need -trimpath. A path means home's file on every machine, except in the folders of -local. Without -hub, -paged and -memory, -n 1 runs the plain program, and so does a program that starts no goroutine.
+With -hub, other machines can also join by running the same executable from "distgear build". If each machine builds its own, all must use -trimpath. On every machine, paths refer to home's files, except within the directories listed in -local.
 
-A program with roots in distgear.yaml runs as -copies instead, which each run main and share those roots. With -hub they share them with copies on other machines too, and the state stays at the hub.
+Jobs: -at runs home on another machine, as a job that continues after this command exits or is interrupted. That machine connects to the hosts, and paths refer to its files. The job receives only the environment variables and files that you list in -env and -send. -detach returns as soon as the job has started, and prints its name for use with "distgear attach" and "distgear jobs".
 
--test runs your end-to-end tests against one address that leads to all copies, and returns their exit code. That front also takes the server's own TCP ports, so it needs no {copy}. Meanwhile -faults ends copies and starts them again: stop with SIGTERM, kill with SIGKILL, and restart all in turn. These wait until their copy has no request or connection, or take another, whereas cut kills one in the middle of a request. The exit code is 1 if a copy ends by itself or does not come back, and 4 if the tests pass without a fault or at one copy alone.
+Copies: If distgear.yaml lists roots, the program runs as copies instead. Each copy runs main, and all share the roots. With -hub, the hub stores the state, and copies on other machines can share it too.
 
-The first use of a Go release prepares a toolchain in DistGear's cache, which takes minutes. Programs run on Linux only: amd64, and arm64, which is tested only under qemu. On a Mac, use -at.
+Tests: -test runs your end-to-end tests against the front, a proxy for all copies, and returns their exit code. The front also listens on the server's own TCP ports, so the arguments need no {copy}. During the tests, -faults terminates and restarts copies: stop sends SIGTERM, kill sends SIGKILL, and restart restarts every copy in turn. These faults wait until their copy has no request or connection, or choose another copy; cut kills a copy in the middle of a request. The exit code is 1 if a copy exits on its own or fails to restart, and 4 if the tests pass but no fault was injected or only one copy was used.
 
-What differs from Go, with the message of each refusal and its remedy: https://github.com/distgear/distgear/blob/main/docs/reference/differences.md`,
+For the differences from Go, with each error message and its remedy, see https://github.com/distgear/distgear/blob/main/docs/reference/differences.md`,
 		example: `  distgear run -n 4 ./cmd/render -size 2000
   distgear run -n 3 -explain -spread main.worker main.go
   distgear run -copies 3 . '127.0.0.1:808{copy}'
@@ -66,9 +74,16 @@ What differs from Go, with the message of each refusal and its remedy: https://g
   distgear run -hosts a,b,c ./cmd/render
   distgear run -at a -hosts b,c -send scenes -detach ./cmd/render scenes
   distgear run -hub nats://h1.example:4222 -workers 8 -direct ./cmd/render`,
+		flagGroups: []flagGroup{
+			{"Flags for local runs (these also apply to machines and jobs)", "processes explain home spread survive repeat c-anywhere paged memory"},
+			{"Flags for machines", "hosts allow-missing host-dir hub cluster name workers members role direct durable local common commands"},
+			{"Flags for jobs", "at detach dir env send fetch"},
+			{"Flags for copies", "copies front"},
+			{"Flags for tests", "test timeout faults seed race verify"},
+		},
 	},
 	"build": {
-		short: "Build a program that runs alone or on several machines",
+		short: "Build an executable that runs alone, on several machines, or as a copy",
 		long: `Builds a program as "go build" does, with the same flags. Without a hub, the file runs as the plain program, unless paged or memory is set. With DISTGEAR_HUB set, it is one process of a program run at that hub. The first process to start is home and runs main; the others are members. SIGTERM or Ctrl-C asks a member to leave; a second one kills it.
 
 Besides DISTGEAR_TOKEN, DISTGEAR_TLS and DISTGEAR_CLUSTER, the file reads:
@@ -112,7 +127,7 @@ All processes of a program run need the same build. Do not strip or compress the
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_MEMBERS=1 ./render -size 2000`,
 	},
 	"attach": {
-		short: "Show a job's output, follow it, and return its exit code",
+		short: "Follow a job's output and return its exit code",
 		long: `Shows what a job has written so far, and follows it to its end. A terminal also gets the progress. JOB is HOST/NAME, as "distgear run -at" has printed it, or NAME for a job on this machine.
 
 The exit code is the program's, also long after its end. It is 4 if the job is lost, or if this command ends before the job does. Ctrl-C ends only this command. If the connection breaks, the command dials again, and goes on where it was.`,
@@ -120,7 +135,7 @@ The exit code is the program's, also long after its end. It is 4 if the job is l
   distgear attach a/render >result.txt`,
 	},
 	"jobs": {
-		short: "List the jobs that run or have run on your hosts",
+		short: "List and manage the jobs on your hosts",
 		long:  `Lists your jobs from "distgear run -at" and "distgear run -detach". It asks their hosts through your ssh, and needs no hub. A job is starting, running, waiting for room on its disk, done, failed, stopped or lost. It stays until you remove it.`,
 		example: `  distgear jobs
   distgear jobs --at a,b`,
@@ -151,7 +166,7 @@ The exit code is the program's, also long after its end. It is 4 if the job is l
 		example: `  distgear jobs remove a/render a/render-2`,
 	},
 	"worker": {
-		short: "Lend this machine to the programs that others run",
+		short: "Run programs that are sent to this machine through a hub",
 		long: `Waits at a hub for a program run whose name matches --run, and that asks for workers with "distgear run -workers". The worker fetches the program from the hub, checks its hash, runs it as a member, and waits again. It serves one run at a time, with all processors of the machine.
 
 A program runs as the worker's user, and can do all that this user can. So everybody who has the cluster's token or the right upload can use this account. The worker itself needs the token or the right join.
@@ -169,7 +184,7 @@ Short goroutines usually stay at home; -spread all sends them to other processes
   distgear test -n 3 -spread all -run TestQueue -v ./queue`,
 	},
 	"init": {
-		short: "Write the settings with which a server runs as copies",
+		short: "Generate the settings for running a server as copies",
 		long: `Reads a server without running it, and writes distgear.yaml in the working directory, with a reason beside each line. It takes Go's build flags. It chooses:
 
   roots     the variables that serving changes, their locks, and generated keys
@@ -188,7 +203,7 @@ The exit code is 0 if all that remains is lost only when a copy is killed or ano
   distgear init -print -tags postgres ./cmd/server`,
 	},
 	"check": {
-		short: "Tell how a Go program will behave as several processes",
+		short: "Report how a Go program will behave as several processes or copies",
 		long: `Reads packages, and what they import from their module, without running them. Of other modules it reports plugins, and the go statements that the packages can reach. It takes Go's build flags and leaves out test files. Each finding has a place and one of these kinds:
 
   may travel  goroutines for which it finds no reason to stay at home; "travels" in JSON
@@ -222,7 +237,7 @@ The exit code is 1 after a finding of the kinds luck, wrong, lost, refused or in
 	},
 
 	"demo": {
-		short: "Show a deploy, a rollback and a killed process on this machine",
+		short: "Demonstrate a deployment, a rollback and a crash on this machine",
 		long: `Starts a hub and three worker processes on this machine, for 15 seconds. Shows a deploy that works, one that is rolled back, and what happens to plans when a process is killed.
 
 With --durable it kills the process that owns a durable event, once in the middle of a plan and once during a rollback. Another process continues.
@@ -257,7 +272,7 @@ To use a NATS cluster that is already running, give its nats:// URLs to --listen
 		long:  `Ends all processes of a program run at once, with exit code 2. Deferred calls and signal handlers do not run. Home prints who has stopped the run, and the reason.`,
 	},
 	"state": {
-		short: "List, show, mend, export and drop the states that copies of servers share",
+		short: "List, show, edit, export and delete the state that copies share",
 		long:  `A state is all that is reachable from the roots of a server. It stays at the hub when all copies have ended. Without a subcommand, this lists the states.`,
 		example: `  distgear state list
   distgear state show shop 'srv.sessions[anna]'
@@ -361,7 +376,7 @@ Further tables have the processes of program runs and the standing workers, if t
   distgear nodes --handles deploy --watch`,
 	},
 	"certs": {
-		short: "Make TLS certificates for hubs, nodes and people",
+		short: "Create TLS certificates for hubs, nodes and users",
 		long: `Makes an authority in DIR/ca, a folder DIR/hub for all hubs and gateways, and a folder for each name of --node, and prints the folders. Give a process its folder with --tls or DISTGEAR_TLS. The hubs' certificate is also valid for localhost.
 
 Call it again to add nodes or hosts, or to renew. A folder that exists keeps its key and its hosts. The authority is never replaced. Running processes use changed files without a restart.`,
@@ -370,7 +385,7 @@ Call it again to add nodes or hosts, or to renew. A folder that exists keeps its
   distgear certs certs --renew`,
 	},
 	"backup": {
-		short: "Copy the data of a running cluster into a new directory",
+		short: "Back up a running cluster to a new directory",
 		long: `Copies shared objects, durable runs, tasks and schedules as they are at one moment, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway.
 
 The command reads the copy back and records its checksums. --verify checks a backup against them, and exits with code 1 if the backup is incomplete or damaged. "distgear restore" turns a backup into the directories of one hub or of three.`,
@@ -378,7 +393,7 @@ The command reads the copy back and records its checksums. --verify checks a bac
   distgear backup /backups/monday --verify`,
 	},
 	"restore": {
-		short: "Make the directories of one hub or of three from a backup",
+		short: "Restore the data directories of one or three hubs from a backup",
 		long: `Verifies the backup FROM, copies it into the new directory DIR, and prints the directories to start hubs on. FROM may also be the directory of a single hub that has stopped: that is how one hub becomes three. FROM is not changed, and no hub has to run.
 
 With --hubs, DIR gets a folder for each hub. Move each to its machine, and start the hub on it under that name, with any --route and --peers.`,
@@ -386,7 +401,7 @@ With --hubs, DIR gets a folder for each hub. Move each to its machine, and start
   distgear restore /var/lib/distgear three --hubs h1,h2,h3`,
 	},
 	"ready": {
-		short: "Check that a hub has caught up",
+		short: "Check that a hub or a copy is ready",
 		long: `Succeeds if the hub behind the gateway has an up-to-date copy of the ledger, and one of the hubs writes. Of three hubs, stop one only while both others are ready.
 
 The exit code is 1 if the hub is not ready, and 5 if its gateway does not answer.`,
@@ -414,10 +429,10 @@ The command fails if it finds a problem.`,
 Later commands use the login for this gateway only, unless flags or the environment give other credentials. A login does not choose the gateway: set DISTGEAR_GATEWAY.`,
 		example: `  distgear login --gateway https://h1.example:8422 --tls certs/anna`,
 	},
-	"logout": {short: "Forget the login for a gateway"},
+	"logout": {short: "Remove the saved login for a gateway"},
 	"whoami": {short: "Show your name and rights at a gateway"},
 	"keys": {
-		short: "List the encryption keys by their IDs, and what needs each",
+		short: "List encryption key IDs and the data that depends on each key",
 		long:  `Lists which nodes have each key, and how many unfinished runs and tasks, schedules, and ended runs and tasks need it. Stored replies count as ended. "none" is what is not sealed. The command reads all that the hub retains, and needs no key.`,
 	},
 	"keys new": {
@@ -430,17 +445,17 @@ Later commands use the login for this gateway only, unless flags or the environm
 		long:  `Moves unfinished durable runs from other keys, or from none, to the first key of the gateway's node, which must have both. No run is woken. The command can be interrupted and repeated.`,
 	},
 	"token": {
-		short:   "Make an access token and its entry for the rights file",
+		short:   "Create an access token and its entry for the rights file",
 		long:    `Writes the entry, which has only a hash, to standard output, and the token to standard error.`,
 		example: `  distgear token anna --may operate >> rights.yaml`,
 	},
 	"audit": {
-		short: "List what operators have done, newest first",
+		short: "List operator actions, newest first",
 		long:  `With --reads, it lists who has read the values of which state, object, run or task. A gateway records a client's reads of one of these once in ten minutes, and never a key or a value.`,
 	},
 
 	"raise": {
-		short: "Raise an event and wait for its result",
+		short: "Raise an event to start a workflow, and wait for its result",
 		long: `Raises an event with the given input, or with standard input for "-". Progress is written to standard error, the result to standard output. An interrupt or --timeout ends the waiting, not the run.
 
 Input with a field that the event does not have is refused, as is missing input unless the event takes none. Use --lenient if the event is of another version, and null for the zero value.`,
@@ -449,7 +464,7 @@ Input with a field that the event does not have is refused, as is missing input 
   distgear raise reindex '"page-7"' --async --debounce page-7 --quiet-for 5s`,
 	},
 	"runs": {
-		short: "List, show and operate runs",
+		short: "List, show and manage workflow runs",
 		long:  `Lists the newest runs: durable ones, and those that nodes remember. The subcommands search runs, show one, and operate one or many.`,
 	},
 	"runs list": {
@@ -524,7 +539,7 @@ The new run has the input of the earlier one unless JSON is given.`,
 	},
 
 	"schedules": {
-		short: "List and operate schedules",
+		short: "List and manage schedules",
 		long: `Lists the schedules whose names begin with PREFIX: event or action, due times, the policy for missed times, and the run or task that blocks a schedule which allows no overlap.
 
 Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
@@ -539,7 +554,7 @@ Schedules of durable events are called NAME, those of executors EXECUTOR/NAME.`,
 	},
 
 	"boards": {
-		short: "List and operate blackboards",
+		short: "List and manage blackboards",
 		long:  `Lists the blackboards whose names begin with PREFIX: state, finished steps, hypotheses, offers, workers, and the node that is the controller.`,
 	},
 	"boards show": {short: "Show a board: its best hypotheses, its agenda, and the end of its trace"},
@@ -567,7 +582,7 @@ A second table has the events and actions with limits: the limits in force, how 
 	"executors pause":  {short: "Pause an executor; running tasks continue"},
 	"executors resume": {short: "Resume a paused executor"},
 	"tasks": {
-		short: "List and operate the tasks of an executor",
+		short: "List and manage the tasks of an executor",
 		long:  `Lists the tasks of an executor, the newest first. The subcommands show and operate a single task.`,
 	},
 	"tasks list": {
@@ -609,15 +624,15 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 	},
 
 	"version":    {short: "Print the version"},
-	"completion": {short: "Write a completion script for a shell"},
-	"help":       {short: "Show the help of a command"},
+	"completion": {short: "Generate a shell completion script"},
+	"help":       {short: "Show help for a command"},
 }
 
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
-	{"Programs", "run build test init check attach jobs programs state worker"},
+	{"Unchanged programs and copies of servers", "run build test init check attach jobs programs state worker"},
 	{"Cluster", "hub console nodes doctor ready backup restore"},
-	{"Events", "raise runs schedules"},
+	{"Workflows", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},
 	{"Shared objects", "objects locks queues spaces"},
 	{"Security", "certs keys token login logout whoami audit"},
@@ -637,16 +652,24 @@ func addHelp(root *cobra.Command) {
 		}
 	}
 
-	addHelpTexts(root, root.Name())
+	addHelpTexts(root)
 }
 
-func addHelpTexts(c *cobra.Command, root string) {
-	path := strings.TrimPrefix(strings.TrimPrefix(c.CommandPath(), root), " ")
-	if t, ok := helpTexts[path]; ok {
+// helpPath returns the key of a command in helpTexts.
+func helpPath(c *cobra.Command) string {
+	_, path, _ := strings.Cut(c.CommandPath(), " ")
+	return path
+}
+
+func addHelpTexts(c *cobra.Command) {
+	if t, ok := helpTexts[helpPath(c)]; ok {
 		c.Short, c.Long, c.Example = t.short, wrapText(t.long), t.example
+		if len(t.flagGroups) > 0 {
+			c.SetUsageFunc(func(c *cobra.Command) error { return writeGroupedUsage(c, t.flagGroups) })
+		}
 	}
 	for _, sub := range c.Commands() {
-		addHelpTexts(sub, root)
+		addHelpTexts(sub)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestHelpTexts(t *testing.T) {
 		left[path] = true
 	}
 	eachCommand(root, func(c *cobra.Command) {
-		path := strings.TrimSpace(strings.TrimPrefix(c.CommandPath(), root.Name()))
+		path := helpPath(c)
 		if !left[path] && !strings.HasPrefix(path, "completion ") {
 			t.Errorf("%q has no help text", path)
 		}
@@ -77,10 +77,10 @@ func reference(root *cobra.Command) string {
 		if c.Example != "" {
 			fmt.Fprintf(&b, "\n```sh\n%s\n```\n", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
 		}
-		b.WriteString(flagTable(c) + "\n")
+		b.WriteString(flagTables(c) + "\n")
 	}
 
-	b.WriteString(asMarkdown(root.Long) + "\n\nThese flags are for all commands:\n" + flagTable(root) + "\n")
+	b.WriteString(asMarkdown(root.Long) + "\n\nThese flags are for all commands:\n" + flagTables(root) + "\n")
 	for _, g := range root.Groups() {
 		for _, top := range root.Commands() {
 			if top.GroupID == g.ID && top.Name() != "help" {
@@ -105,10 +105,24 @@ func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// flagTable returns the flags of a command as a table, or nothing if it has none.
-func flagTable(c *cobra.Command) string {
+// flagTables returns the flags of a command as one table, or as a table for each of its flag groups.
+func flagTables(c *cobra.Command) string {
+	groups := helpTexts[helpPath(c)].flagGroups
+	if len(groups) == 0 {
+		return flagTable(c.LocalFlags())
+	}
+
 	var b strings.Builder
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+	for _, g := range groups {
+		fmt.Fprintf(&b, "\n%s:\n%s", g.title, flagTable(g.flagSet(c)))
+	}
+	return b.String()
+}
+
+// flagTable returns the flags as a table, or nothing if there are none.
+func flagTable(flags *pflag.FlagSet) string {
+	var b strings.Builder
+	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
 			return
 		}

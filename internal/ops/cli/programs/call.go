@@ -79,7 +79,7 @@ func (f foldersFlag) Set(text string) error {
 
 // addLocalFlag is for the commands whose programs may run on several machines.
 func addLocalFlag(c *cobra.Command, s *settings.Settings) {
-	c.Flags().Var(foldersFlag{(*listFlag)(&s.Local)}, "local", "folders that each machine has for itself; all other paths mean home's files (default $DISTGEAR_LOCAL, or local in distgear.yaml)")
+	c.Flags().Var(foldersFlag{(*listFlag)(&s.Local)}, "local", "directories that are local to each machine; all other paths refer to home's files (default $DISTGEAR_LOCAL, or local in distgear.yaml)")
 	addCommonFlags(c, s)
 }
 
@@ -123,20 +123,20 @@ func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *bu
 	}
 
 	f := c.Flags()
-	f.BoolVar(&p.explain, "explain", false, "say which goroutines travel, and why others stay at home")
-	f.BoolVar(&p.verify, "verify", false, "end the program at a change of shared memory that DistGear has missed")
-	f.BoolVar(&p.race, "race", false, "end the program at unsynchronised changes in different processes")
+	f.BoolVar(&p.explain, "explain", false, "report which goroutines migrate, and why others stay at home")
+	f.BoolVar(&p.verify, "verify", false, "exit if DistGear has missed a write to shared memory")
+	f.BoolVar(&p.race, "race", false, "exit if different processes write to the same memory without synchronization")
 	f.Var((*listFlag)(&p.settings.Paged), "paged", "maps whose entries are kept on disk (default $DISTGEAR_PAGED, or paged in distgear.yaml)")
-	f.StringVar(&p.settings.Memory, "memory", "", "`size` of memory that a process stays within by paging maps, such as 256MiB (default $DISTGEAR_MEMORY, or memory in distgear.yaml)")
+	f.StringVar(&p.settings.Memory, "memory", "", "memory `size`, such as 256MiB, that each process stays within by paging maps to disk (default $DISTGEAR_MEMORY, or memory in distgear.yaml)")
 	addPlacementFlags(c, &p.settings)
 	return c
 }
 
 func addPlacementFlags(c *cobra.Command, s *settings.Settings) {
 	f := c.Flags()
-	f.Var((*listFlag)(&s.Home), "home", "goroutines that stay where they are started (default home in distgear.yaml)")
-	f.Var((*listFlag)(&s.Spread), "spread", "goroutines that go to all processes in turn (default spread in distgear.yaml)")
-	f.Var(&s.Survive, "survive", "whether the goroutines of a lost member go on elsewhere: auto, always or off (default $DISTGEAR_SURVIVE, survive in distgear.yaml, or auto)")
+	f.Var((*listFlag)(&s.Home), "home", "goroutines that stay in the process that starts them (default home in distgear.yaml)")
+	f.Var((*listFlag)(&s.Spread), "spread", "goroutines to distribute round-robin over all processes (default spread in distgear.yaml)")
+	f.Var(&s.Survive, "survive", "whether the goroutines of a lost member resume elsewhere: auto, always or off (default $DISTGEAR_SURVIVE, survive in distgear.yaml, or auto)")
 	f.Var(repeatFlag{(*listFlag)(&s.Repeat)}, "repeat", "goroutines whose effects outside the program may happen twice (default $DISTGEAR_REPEAT, or repeat in distgear.yaml)")
 	addCAnywhereFlag(c, s)
 }

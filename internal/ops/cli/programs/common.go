@@ -31,12 +31,12 @@ func (f machinesFlag) Type() string { return "list" }
 // addCommonFlags is for the commands whose programs may run on several machines.
 func addCommonFlags(c *cobra.Command, s *settings.Settings) {
 	f := c.Flags()
-	f.Var(machinesFlag{&s.Machines, "common"}, "common", "folders that all machines mount, and that members read by themselves (default $DISTGEAR_COMMON, or common in distgear.yaml)")
-	f.Var(machinesFlag{&s.Machines, "commands"}, "commands", "programs that may run on any machine if their files lie in common folders (default $DISTGEAR_COMMANDS, or commands in distgear.yaml)")
+	f.Var(machinesFlag{&s.Machines, "common"}, "common", "directories that all machines mount, and that members read directly (default $DISTGEAR_COMMON, or common in distgear.yaml)")
+	f.Var(machinesFlag{&s.Machines, "commands"}, "commands", "programs that may run on any machine if their files are in common directories (default $DISTGEAR_COMMANDS, or commands in distgear.yaml)")
 }
 
 func addCAnywhereFlag(c *cobra.Command, s *settings.Settings) {
-	c.Flags().Var(machinesFlag{&s.Machines, "c-anywhere"}, "c-anywhere", "packages whose C keeps no state, and may run in any process (default $DISTGEAR_C_ANYWHERE, or c-anywhere in distgear.yaml)")
+	c.Flags().Var(machinesFlag{&s.Machines, "c-anywhere"}, "c-anywhere", "packages whose C code is stateless and may run in any process (default $DISTGEAR_C_ANYWHERE, or c-anywhere in distgear.yaml)")
 }
 
 // unusableFolders is for `distgear check`. A run prints the same when it starts, on the machine that counts.

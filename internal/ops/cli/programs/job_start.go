@@ -43,11 +43,11 @@ type jobStart struct {
 func (j *jobStart) addTo(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&j.at, "at", "", "`machine` on which home runs, as a job that outlives this command")
-	f.BoolVar(&j.detach, "detach", false, "return as soon as the job runs; without -at, it runs on this machine")
-	f.StringVar(&j.dir, "dir", "", "with -at: the program's working `folder` there (default: a new one in the job's folder)")
-	f.StringArrayVar(&j.env, "env", nil, "with -at: a `variable` to pass, as NAME or NAME=VALUE")
-	f.StringArrayVar(&j.send, "send", nil, "with -at: `path` of a file or folder to copy into the working folder")
-	f.StringArrayVar(&j.fetch, "fetch", nil, "with -at: `path` of a file or folder to copy back if the job succeeds")
+	f.BoolVar(&j.detach, "detach", false, "return as soon as the job has started; without -at, it runs on this machine")
+	f.StringVar(&j.dir, "dir", "", "with -at: the program's working `directory` on that machine (default a new one in the job's directory)")
+	f.StringArrayVar(&j.env, "env", nil, "with -at: environment `variable` to pass, as NAME or NAME=VALUE")
+	f.StringArrayVar(&j.send, "send", nil, "with -at: `path` of a file or directory to copy into the working directory")
+	f.StringArrayVar(&j.fetch, "fetch", nil, "with -at: `path` of a file or directory to copy back if the job succeeds")
 }
 
 func (j *jobStart) close() {

@@ -37,11 +37,11 @@ type trialFlags struct {
 
 func (t *trialFlags) addTo(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&t.test, "test", "", "with -copies: a shell `command` that tests the copies through the address in $"+trial.EnvFront+", and gives the exit code")
-	f.StringVar(&t.front, "front", "", "with -copies: one `address` that leads to all copies (default with -test: a free port)")
-	f.Var(&t.faults, "faults", "with -test or -front: what happens to the copies meanwhile: stop, kill, restart, cut")
-	f.StringVar(&t.seed, "seed", "", "with -faults: the `number` that chooses them (default a new one)")
-	f.StringVar(&t.timeout, "timeout", "", "with -test: the `time` after which the command is ended, or 0 for none (default 10m)")
+	f.StringVar(&t.test, "test", "", "with -copies: a shell `command` that tests the copies through the address in $"+trial.EnvFront+", and determines the exit code")
+	f.StringVar(&t.front, "front", "", "with -copies: `address` of a proxy for all copies (default with -test: a free port)")
+	f.Var(&t.faults, "faults", "with -test or -front: faults to inject into the copies: stop, kill, restart, cut")
+	f.StringVar(&t.seed, "seed", "", "with -faults: `number` that seeds the choice of faults (default a new one)")
+	f.StringVar(&t.timeout, "timeout", "", "with -test: `time` limit for the command, or 0 for none (default 10m)")
 }
 
 // refuseIdleTrialFlags refuses each flag of a trial that lacks the one which it depends on.
