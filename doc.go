@@ -1,5 +1,15 @@
-// Package distgear lets a program that is written for one process run on many. Handlers of events
-// run plans of commands on other nodes, with dependencies, timeouts, retries and rollback.
+// Package distgear runs workflows and remote calls on a cluster of Go processes, with dependencies,
+// timeouts, retries and rollback. A durable workflow survives the crash of the process that runs it.
+//
+// This package is the core of DistGear's library of workflows, tasks and shared objects. The
+// distgear command offers two other ways to use DistGear, for code that does not import the library:
+//
+//   - "distgear run" spreads the goroutines of an unchanged program over several processes and
+//     machines. See docs/start/program.md in the repository.
+//   - "distgear run -copies" and "distgear build" turn an unchanged server into copies that share
+//     its in-memory state. See docs/start/server.md.
+//
+// The following code defines an action and calls it on any node that handles it:
 //
 //	var Greet = &distgear.Action[string, string]{
 //		Name: "greet",
@@ -14,55 +24,59 @@
 //
 // # Overview
 //
-// [Join] makes the process a [Node]. Its [Config] decides whether the node is alone, hosts the hub
-// of a cluster, or connects to a hub. The rest of the program is the same in each case.
+// [Join] makes the process a [Node]. The [Config] determines whether the node runs alone, hosts a
+// hub, or connects to one. A hub connects the nodes of a cluster and stores their shared data. The
+// rest of the program is the same in each case.
 //
-// An [Action] is a named function with an optional inverse. A node offers it with [Node.Handle],
-// and any node can call it on a [Target]. One request to run an action or event is a [Command].
+// An [Action] is a named function with an optional undo function. A node registers it with
+// [Node.Handle], and any node can then call it on a [Target].
 //
-// An [Event] is raised on any node and handled by one; [Event.Raise] returns a [Future] of the
-// result. Each execution of the handler is a [Run]. The handler builds a [Plan], a graph of steps,
-// and executes it with [Run.Do]. The run of a durable event is journaled at the hub, and continues
-// on another node if its own is lost.
+// An [Event] defines a workflow. Any node can start the workflow with [Event.Raise], which returns a
+// [Future] for the result, and one node runs the event's handler. Each execution is a [Run]. The
+// handler builds a [Plan], which is a graph of steps, and executes it with [Run.Do]. A request to
+// run an action or an event is a [Command].
 //
-// A durable event can be raised in a transaction ([Event.RaiseIn]), with a [Debounce], and under
-// [Limits]. Its runs answer a [Signal], are found by a [Label], and can be retried ([Node.RetryRun]).
-// An action that takes long has a [Backoff] and reports its [Progress].
+// The hub keeps a journal for each run of a durable event, so that another node can resume the run
+// after a crash. A durable event can be raised in a transaction ([Event.RaiseIn]), debounced
+// ([Debounce]) and throttled ([Limits]). Its runs can respond to a [Signal], be found by [Label], and
+// be retried with [Node.RetryRun]. A long-running action can set a [Backoff] and report [Progress].
 //
-// Other packages build on a Node: [github.com/distgear/distgear/shared] has locks, maps and queues,
-// [github.com/distgear/distgear/executor] runs tasks on workers,
-// [github.com/distgear/distgear/schedule] raises events by the clock,
-// [github.com/distgear/distgear/outbox] raises them in SQL transactions, and
-// [github.com/distgear/distgear/geartest] starts clusters in tests.
+// The other packages of the library build on a Node:
+//
+//   - [github.com/distgear/distgear/executor] runs tasks on workers.
+//   - [github.com/distgear/distgear/shared] provides shared objects, such as locks, maps and queues.
+//   - [github.com/distgear/distgear/schedule] raises events on a schedule.
+//   - [github.com/distgear/distgear/outbox] raises events in SQL transactions.
+//   - [github.com/distgear/distgear/geartest] starts clusters in tests.
 //
 // # Values
 //
-// Inputs, results, signals and the contents of shared objects are encoded as JSON, by the rules of
-// [encoding/json]. Strings, []byte and types with a binary form of their own are sent as their
-// bytes. Unexported fields and fields tagged `json:"-"` are not sent, so a mutex or a cache beside
-// exported fields does no harm.
+// Inputs, results, signals and the contents of shared objects are encoded as JSON, following the
+// rules of [encoding/json]. Strings, byte slices and types that define a binary encoding are sent as
+// raw bytes. Unexported fields and fields tagged `json:"-"` are omitted, so a struct may hold a mutex
+// or a cache in addition to its exported fields.
 //
-// Two kinds of types are refused with an error that names them, even within one process:
+// Two kinds of type are rejected, even within one process, with an error that names the type:
 //
-//   - types of which nothing would arrive: channels, functions, structs with only unexported fields;
-//   - structs with fields beside an embedded type that encodes itself, such as [time.Time], because
-//     the encoding of the embedded type would replace that of the struct.
+//   - types with nothing to encode: channels, functions, and structs with only unexported fields;
+//   - structs that embed a type with its own encoding, such as [time.Time], and have other fields,
+//     because the encoding of the embedded type would replace that of the struct.
 //
-// A value is refused when it is encoded if an exported field or an element, at any depth, is a
-// non-zero struct with only unexported fields. The error gives its path. Maps, queues and topics
-// also refuse a non-nil field of an interface type with methods, such as error; in an input or a
-// result, such a field may fail only when it is decoded. The unexported fields of an embedded struct
-// count as those of the outer struct, and stay behind.
+// Encoding a value fails if an exported field or an element, at any depth, is a non-zero struct with
+// only unexported fields. The error includes the path to that struct. Maps, queues and topics also
+// reject a non-nil field whose type is an interface with methods, such as error; in an input or a
+// result, such a field may not cause an error until it is decoded. The unexported fields of an
+// embedded struct are treated as fields of the outer struct, and are omitted.
 //
-// Within a process some values are passed without being encoded. [Config.EncodeAll] encodes these
-// too, so that tests in one process see the values that a cluster would deliver.
+// Within a process, some values are passed without being encoded. Set [Config.EncodeAll] to encode
+// these too, so that a single-process test sees the values that a cluster would deliver.
 //
 // # Guarantees
 //
-// A command runs at most once per attempt, and a step never has two attempts at once. When a plan
-// with [Plan.Rollback] fails, every step that was done, or may have been, is undone in reverse
-// order of dependence. docs/reference/guarantees.md lists all guarantees with their tests; comments refer to
-// them by number, such as S9.
+// A command runs at most once per attempt, and two attempts of a step never run concurrently. When a
+// plan with [Plan.Rollback] fails, every step that took effect, or may have, is undone in reverse
+// dependency order. docs/reference/guarantees.md lists all guarantees and their tests. Comments refer
+// to the guarantees by number, such as S9.
 //
 // # Failures
 //
@@ -70,6 +84,8 @@
 //
 //   - It succeeded: the error is nil.
 //   - It ran and failed: the error is a [*RemoteError].
-//   - It never ran: [ErrNoNode], [ErrLeft], [ErrOverloaded], [ErrQueueTimeout] or [ErrInvalid].
-//   - No node confirmed an outcome, and it may have run: [ErrUnknown], whatever else the error wraps.
+//   - It never ran: the error matches [ErrNoNode], [ErrLeft], [ErrOverloaded], [ErrQueueTimeout] or
+//     [ErrInvalid].
+//   - It may have run, but no node confirmed an outcome: the error matches [ErrUnknown]. This case
+//     takes precedence over any other error that is wrapped.
 package distgear
