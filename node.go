@@ -68,7 +68,7 @@ const (
 	unreachableHubTimeout = 200 * time.Millisecond
 )
 
-// hostedHub is a *hub.Hub. As an interface it hides that type from the compiler: see TestNode_HidesGenericTypes.
+// hostedHub is a *hub.Hub. As an interface it hides that type from the compiler: see TestPublicTypes_HideGenericTypes.
 type hostedHub interface {
 	Ready(ctx context.Context) error
 	Close()

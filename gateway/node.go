@@ -18,7 +18,10 @@ import (
 // over loopback; see the package comment. A browser finds the console at "/".
 //
 // The handler does no background work, needs no closing and is safe for concurrent use.
+//
+//go:noinline
 func New(n *distgear.Node, cfg Config) http.Handler {
+	// If this were inlined, each caller would compile the generic types of blackboards again, which takes seconds.
 	b := nodeBackend{n}
 	b.auditUploads(cfg)
 	return newHandler(b, cfg, nil)

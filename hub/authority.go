@@ -115,7 +115,7 @@ type nodeReport struct {
 }
 
 // startAuthority starts the authority for a term. Nodes can join when it returns.
-func (h *Hub) startAuthority(ctx context.Context, t *term) (_ *authority, err error) {
+func (h *instance) startAuthority(ctx context.Context, t *term) (_ *authority, err error) {
 	now, noLedger := time.Now(), t.server == nil
 	a := &authority{
 		cfg: &h.cfg, term: t, prefix: h.prefix, log: h.log, conn: h.conn, formerNode: h.formerNode, noLedger: noLedger,

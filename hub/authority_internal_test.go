@@ -17,7 +17,7 @@ func TestAuthority_AnswersMoreThanABatch(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	h, err := Start(ctx, Config{})
+	h, err := startInstance(ctx, Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

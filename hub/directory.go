@@ -16,7 +16,7 @@ import (
 const recordEndEvery = 10 * time.Second
 
 // openDirectory locks the hub's directory, and returns nil if the server of sc may open it.
-func (h *Hub) openDirectory(ctx context.Context, sc broker.ServerConfig) (err error) {
+func (h *instance) openDirectory(ctx context.Context, sc broker.ServerConfig) (err error) {
 	cfg := &h.cfg
 	if h.dir, err = hubdir.Open(cfg.Dir, hubdir.Owner{Cluster: cfg.Cluster, Hubs: max(len(cfg.Peers), 1), Hub: cfg.Name}); err != nil {
 		return err
@@ -48,7 +48,7 @@ func storeEnd(server *broker.Server, log string) (end hubdir.End) {
 
 // checkStoreEnd returns an error if a single hub's store lacks its end. To the ledger, a log that is
 // cut looks like an earlier moment.
-func (h *Hub) checkStoreEnd(ctx context.Context) error {
+func (h *instance) checkStoreEnd(ctx context.Context) error {
 	cfg := logConfig(h.cfg.Cluster)
 	cfg.Description = h.dir.LogDescription()
 	log, err := broker.OpenLog(ctx, h.conn, cfg)
@@ -72,7 +72,7 @@ func (h *Hub) checkStoreEnd(ctx context.Context) error {
 }
 
 // recordEndLoop records the end of a single hub's store until the hub ends.
-func (h *Hub) recordEndLoop() {
+func (h *instance) recordEndLoop() {
 	t := time.NewTicker(recordEndEvery)
 	defer t.Stop()
 
@@ -95,7 +95,7 @@ func (h *Hub) recordEndLoop() {
 	}
 }
 
-func (h *Hub) recordEnd(end hubdir.End) {
+func (h *instance) recordEnd(end hubdir.End) {
 	if err := h.dir.Advance(end); err != nil {
 		h.log.Debug("the end of the log is not recorded", "err", err) // the store reports a full disk
 	}
@@ -103,7 +103,7 @@ func (h *Hub) recordEnd(end hubdir.End) {
 
 // closeDirectory unlocks the directory, after the server has stopped. It seals the directory of a
 // hub that has served: a refused one must be refused again.
-func (h *Hub) closeDirectory() {
+func (h *instance) closeDirectory() {
 	if h.started {
 		if err := h.dir.Seal(); err != nil {
 			h.log.Warn("the directory's files are not listed: a copy that lacks some may go unnoticed", "dir", h.cfg.Dir, "err", err)
@@ -114,7 +114,7 @@ func (h *Hub) closeDirectory() {
 
 // checkNothingHidden returns an error if a hub on an external NATS would begin an empty ledger
 // while its directory has the log from the time when it ran its own server.
-func (h *Hub) checkNothingHidden(ctx context.Context) error {
+func (h *instance) checkNothingHidden(ctx context.Context) error {
 	if h.cfg.Dir == "" || !hubdir.HasLog(h.cfg.Dir, h.cfg.Cluster) {
 		return nil
 	}

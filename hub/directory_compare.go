@@ -135,13 +135,13 @@ func (p *peerDirectories) askChecksums(ctx context.Context, r recordRange) (sums
 	return sums
 }
 
-func (h *Hub) divergedError() error {
+func (h *instance) divergedError() error {
 	return fmt.Errorf("directory %s: it %s: %s", h.cfg.Dir, divergedWhat, divergedAdvice)
 }
 
 // watchPeers exchanges reports with the other hubs until the hub ends. It calls fail if the hub's
 // copy of the log differs from theirs.
-func (h *Hub) watchPeers(fail func(error)) (err error) {
+func (h *instance) watchPeers(fail func(error)) (err error) {
 	if h.peers, err = h.listenToPeers(h.server, h.conn); err != nil {
 		return err
 	}

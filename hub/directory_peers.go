@@ -36,7 +36,7 @@ type directoryReport struct {
 
 // peerDirectories exchanges reports with the other two hubs. Its methods are safe for concurrent use.
 type peerDirectories struct {
-	hub     *Hub
+	hub     *instance
 	server  *broker.Server // the scout, or the hub's own
 	conn    *broker.Conn
 	subject string
@@ -49,7 +49,7 @@ type peerDirectories struct {
 }
 
 // listenToPeers begins to collect the reports of the other hubs. The caller runs answerLoop.
-func (h *Hub) listenToPeers(server *broker.Server, conn *broker.Conn) (*peerDirectories, error) {
+func (h *instance) listenToPeers(server *broker.Server, conn *broker.Conn) (*peerDirectories, error) {
 	p := &peerDirectories{
 		hub: h, server: server, conn: conn, subject: h.prefix + ".directories",
 		asks: make(chan directoryReport, 8), reports: map[string]directoryReport{}, sums: map[string]rangeSum{},
@@ -128,7 +128,7 @@ func (p *peerDirectories) ownProblems() []ledger.DirectoryProblem {
 }
 
 // directoryProblems returns what is wrong with the directories of all hubs.
-func (h *Hub) directoryProblems() []ledger.DirectoryProblem {
+func (h *instance) directoryProblems() []ledger.DirectoryProblem {
 	switch {
 	case h.dir == nil:
 		return nil
@@ -145,7 +145,7 @@ func (h *Hub) directoryProblems() []ledger.DirectoryProblem {
 
 // awaitAdmission asks the other hubs about their directories, until this hub's own may join them or
 // is refused. The hub could not serve without one of them anyway.
-func (h *Hub) awaitAdmission(ctx context.Context, sc broker.ServerConfig) error {
+func (h *instance) awaitAdmission(ctx context.Context, sc broker.ServerConfig) error {
 	scout, err := broker.StartScout(sc)
 	if err != nil {
 		return err

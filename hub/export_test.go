@@ -7,12 +7,14 @@ import (
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 )
 
+func instanceOf(h *Hub) *instance { return h.running.(*instance) }
+
 // ProgramsInMemory returns the number of sessions, objects and stores that the hub keeps for programs.
 func (h *Hub) ProgramsInMemory() int {
-	h.programs.mu.Lock()
-	defer h.programs.mu.Unlock()
-	sessions, objects := h.programs.state.Totals()
-	return sessions + objects + len(h.programs.sessions) + len(h.programs.stores)
+	instanceOf(h).programs.mu.Lock()
+	defer instanceOf(h).programs.mu.Unlock()
+	sessions, objects := instanceOf(h).programs.state.Totals()
+	return sessions + objects + len(instanceOf(h).programs.sessions) + len(instanceOf(h).programs.stores)
 }
 
 // SetProgramDiskFull makes the file for the heaps of runs that are not durable refuse all writes, or none.
@@ -21,12 +23,12 @@ func (h *Hub) SetProgramDiskFull(full bool) {
 	if full {
 		quota = 1
 	}
-	h.programs.file.SetQuota(quota)
+	instanceOf(h).programs.file.SetQuota(quota)
 }
 
 // SetDiskNearlyFull makes the disk count as too full for large durable program runs, or as it is.
 func (h *Hub) SetDiskNearlyFull(full bool) {
-	h.programs.extraReserve.Store(map[bool]int64{true: 1 << 60}[full])
+	instanceOf(h).programs.extraReserve.Store(map[bool]int64{true: 1 << 60}[full])
 }
 
 // HoldLedger keeps the goroutine that applies the ledger's entries busy while f runs.
@@ -34,7 +36,7 @@ func (h *Hub) HoldLedger(ctx context.Context, f func()) error {
 	held, released := make(chan error, 2), make(chan struct{}) // held has room for both senders
 	defer close(released)
 	go func() {
-		held <- h.ledgerServer.ledger.Do(ctx, func() {
+		held <- instanceOf(h).ledgerServer.ledger.Do(ctx, func() {
 			held <- nil
 			<-released
 		})
@@ -48,15 +50,15 @@ func (h *Hub) HoldLedger(ctx context.Context, f func()) error {
 }
 
 // PendingInLedger returns the bytes of the entries that the ledger has accepted, and not yet applied.
-func (h *Hub) PendingInLedger() int { return h.ledgerServer.ledger.Stats().Pending }
+func (h *Hub) PendingInLedger() int { return instanceOf(h).ledgerServer.ledger.Stats().Pending }
 
 // CollectionsForLedger returns how many garbage collections the hub has started for the heaps in its ledger.
-func (h *Hub) CollectionsForLedger() int { return h.ledgerServer.garbage.Started() }
+func (h *Hub) CollectionsForLedger() int { return instanceOf(h).ledgerServer.garbage.Started() }
 
 // RoundsAndEntries returns how many rounds the ledger has applied, and how many entries all its objects have at
 // that moment. Expired entries count until they are removed.
 func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err error) {
-	srv := h.ledgerServer
+	srv := instanceOf(h).ledgerServer
 	err = srv.ledger.Do(ctx, func() {
 		stats := srv.ledger.Stats()
 		rounds = int(stats.Last) + stats.InFlight
@@ -70,11 +72,13 @@ func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err er
 }
 
 // MayHaveProgram reports whether a query about this name waits for the ledger.
-func (h *Hub) MayHaveProgram(name string) bool { return h.ledgerServer.mayHaveProgram(name) }
+func (h *Hub) MayHaveProgram(name string) bool {
+	return instanceOf(h).ledgerServer.mayHaveProgram(name)
+}
 
 // ChangeState applies records to a state while its copies stand still.
 func (h *Hub) ChangeState(ctx context.Context, name string, records []byte) error {
-	return h.changeState(ctx, name, nil, func(*coordinator.Inspection, uint64) (*stateChange, error) {
+	return instanceOf(h).changeState(ctx, name, nil, func(*coordinator.Inspection, uint64) (*stateChange, error) {
 		return &stateChange{records: records}, nil
 	})
 }

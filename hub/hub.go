@@ -153,8 +153,8 @@ type Config struct {
 	MaxLevel int
 }
 
-// Hub is a running hub. It is safe for concurrent use.
-type Hub struct {
+// An instance is the state of a running [Hub].
+type instance struct {
 	cfg        Config // its URLs are redacted, for messages
 	urls       string // with passwords
 	prefix     string
@@ -207,13 +207,8 @@ func CheckCluster(cluster string) error {
 	return nil
 }
 
-// Start starts a hub and returns when nodes can connect to it.
-//
-// With Peers, or on an external NATS, Start first waits until a majority of the servers is up and
-// the hub has read the ledger. With Peers it also waits up to 20 s for the hub's own copy of the
-// ledger, so that hubs can be restarted one after the other. A node's Join waits until one of the
-// hubs is the writer.
-func Start(ctx context.Context, cfg Config) (*Hub, error) {
+// startInstance implements [Start].
+func startInstance(ctx context.Context, cfg Config) (*instance, error) {
 	cfg.Cluster = cmp.Or(cfg.Cluster, "default")
 	cfg.TTL = cmp.Or(cfg.TTL, 3*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
@@ -230,7 +225,7 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 
 	urls := cfg.URLs
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
-	h := &Hub{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
+	h := &instance{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
 	h.programs, h.pool = newProgramServer(h), &poolServer{hub: h}
 	if err = h.start(ctx); err == nil {
@@ -245,7 +240,7 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 }
 
 // start connects to NATS and opens the ledger. After an error the caller must call release.
-func (h *Hub) start(ctx context.Context) (err error) {
+func (h *instance) start(ctx context.Context) (err error) {
 	cfg := &h.cfg
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -342,7 +337,7 @@ func (h *Hub) start(ctx context.Context) (err error) {
 }
 
 // openLedger opens the ledger. The hub that is its writer becomes the authority.
-func (h *Hub) openLedger(ctx context.Context, cfg replica.Config) error {
+func (h *instance) openLedger(ctx context.Context, cfg replica.Config) error {
 	failed := func() bool { return h.server != nil && h.server.StoreFailed() }
 	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, h.cfg.stateConfig(), h.newHubLevels(), failed, h.lead)
 	if err == nil {
@@ -360,7 +355,7 @@ const ownCopyTimeout = 20 * time.Second
 
 // awaitOwnCopy waits until this hub has its own copy of the ledger, so that a rolling restart may
 // stop the next hub. The wait is limited, since two complete copies of three are enough to work.
-func (h *Hub) awaitOwnCopy(ctx context.Context, log string) error {
+func (h *instance) awaitOwnCopy(ctx context.Context, log string) error {
 	late := time.NewTimer(ownCopyTimeout)
 	defer late.Stop()
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -381,7 +376,7 @@ func (h *Hub) awaitOwnCopy(ctx context.Context, log string) error {
 
 // awaitFirstTerm waits until nodes can join. The wait is short, since the log may be unable to
 // store now.
-func (h *Hub) awaitFirstTerm(ctx context.Context) {
+func (h *instance) awaitFirstTerm(ctx context.Context) {
 	t := time.NewTimer(time.Second)
 	defer t.Stop()
 	select {
@@ -394,7 +389,7 @@ func (h *Hub) awaitFirstTerm(ctx context.Context) {
 
 // reopenStoreLoop reopens the server's store when it could not be written, or when the disk has
 // more room than the store may use. The servers of other hubs, if any, go on meanwhile.
-func (h *Hub) reopenStoreLoop() {
+func (h *instance) reopenStoreLoop() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 
@@ -429,7 +424,7 @@ func (h *Hub) reopenStoreLoop() {
 }
 
 // watchAuthority ends a hub without a ledger when its authority ends by itself.
-func (h *Hub) watchAuthority() {
+func (h *instance) watchAuthority() {
 	a := h.authority
 	select {
 	case <-a.done:
@@ -442,7 +437,7 @@ func (h *Hub) watchAuthority() {
 
 // lead stops the current authority and, unless t is nil, starts one for t. The ledgerServer calls
 // it when this hub's role changes, one call at a time.
-func (h *Hub) lead(t *term) error {
+func (h *instance) lead(t *term) error {
 	h.mu.Lock()
 	old := h.authority
 	h.authority = nil
@@ -467,7 +462,7 @@ func (h *Hub) lead(t *term) error {
 
 // reconnected makes up for what may have been missed while the connection was
 // down.
-func (h *Hub) reconnected() {
+func (h *instance) reconnected() {
 	h.mu.Lock()
 	a := h.authority
 	h.mu.Unlock()
@@ -545,36 +540,32 @@ func (cfg *Config) routeAmongPeers() bool {
 	})
 }
 
-// URL returns the address at which nodes connect, or "" if the hub serves this process only.
-func (h *Hub) URL() string {
+// URL implements [Hub.URL].
+func (h *instance) URL() string {
 	if h.server == nil {
 		return h.urls
 	}
 	return h.server.URL()
 }
 
-// Server returns the embedded NATS server, for nodes in this process. It returns nil if
-// [Config.URLs] was set.
-func (h *Hub) Server() *broker.Server { return h.server }
+// Server implements [Hub.Server].
+func (h *instance) Server() *broker.Server { return h.server }
 
-// Prefix returns the prefix of the NATS subjects of the hub's cluster.
-func (h *Hub) Prefix() string { return h.prefix }
+// Prefix implements [Hub.Prefix].
+func (h *instance) Prefix() string { return h.prefix }
 
-// Done returns a channel that is closed when the hub has ended, either by [Hub.Close], or because
-// it found an earlier hub of its cluster, or a feature level above its own.
-func (h *Hub) Done() <-chan struct{} { return h.done }
+// Done implements [Hub.Done].
+func (h *instance) Done() <-chan struct{} { return h.done }
 
-// Err returns the reason why the hub ended by itself. It returns nil while the hub runs, and if
-// [Hub.Close] ended it.
-func (h *Hub) Err() error {
+// Err implements [Hub.Err].
+func (h *instance) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.err
 }
 
-// Close stops the hub and waits for its goroutines. Another hub, if there is one, takes over at
-// once; otherwise nodes go on with what they know until their leases lapse.
-func (h *Hub) Close() {
+// Close implements [Hub.Close].
+func (h *instance) Close() {
 	h.closeOnce.Do(func() {
 		h.cancel(errors.New("hub: closed"))
 		h.release()
@@ -583,7 +574,7 @@ func (h *Hub) Close() {
 }
 
 // release frees what start acquired, in reverse order.
-func (h *Hub) release() {
+func (h *instance) release() {
 	h.cancel(nil)
 	h.wg.Wait()
 
@@ -604,8 +595,8 @@ func (h *Hub) release() {
 	}
 }
 
-// Writer reports whether this hub is the ledger's writer now, as far as it knows.
-func (h *Hub) Writer() bool {
+// Writer implements [Hub.Writer].
+func (h *instance) Writer() bool {
 	h.mu.Lock()
 	srv := h.ledgerServer
 	h.mu.Unlock()

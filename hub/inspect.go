@@ -68,7 +68,7 @@ func (a *authority) nodeStatuses() []ledger.NodeStatus {
 
 // inspectLedger answers a query about the ledger. Queries run one at a time, each followed by a
 // rest: see endInspection.
-func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspection) {
+func (h *instance) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspection) {
 	h.mu.Lock()
 	srv := h.ledgerServer
 	h.mu.Unlock()
@@ -114,7 +114,7 @@ func (h *Hub) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.Inspe
 }
 
 // endInspection lets the next query begin after a rest, so that queries take about a tenth of the ledger's time.
-func (h *Hub) endInspection(took time.Duration) {
+func (h *instance) endInspection(took time.Duration) {
 	// took includes the time in which the process stood still. Without the bound, a stall of a third of a second
 	// would make the next query miss its deadline.
 	time.AfterFunc(min(9*took, inspectTimeout/2), func() { <-h.inspecting })
@@ -163,7 +163,7 @@ func (srv *ledgerServer) sampleLoop() {
 }
 
 // status returns the status of the hub and its ledger. srv may be nil.
-func (h *Hub) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
+func (h *instance) status(ctx context.Context, srv *ledgerServer) *ledger.HubStatus {
 	st := &ledger.HubStatus{
 		Name: cmp.Or(h.cfg.Name, replica.Unnamed), Cluster: h.cfg.Cluster, Version: h.cfg.Version, Protocol: membership.Protocol,
 		Engine: h.conn.ServerVersion(), Time: time.Now().UnixNano(), Peers: len(h.cfg.Peers), Foreign: h.server == nil, Dir: h.cfg.Dir,

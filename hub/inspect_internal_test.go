@@ -12,7 +12,7 @@ func TestEndInspection_RestsInProportionButNotPastTheNextDeadline(t *testing.T) 
 		time.Minute:      inspectTimeout / 2, // the process has stood still
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := &Hub{inspecting: make(chan struct{}, 1)}
+			h := &instance{inspecting: make(chan struct{}, 1)}
 			h.inspecting <- struct{}{}
 			began := time.Now()
 			h.endInspection(took)

@@ -27,7 +27,7 @@ const (
 )
 
 // newHubLevels returns what a hub knows before it has heard another.
-func (h *Hub) newHubLevels() *hubLevels {
+func (h *instance) newHubLevels() *hubLevels {
 	x := &hubLevels{name: cmp.Or(h.cfg.Name, replica.Unnamed), own: h.cfg.level(), others: map[string]*otherHub{}}
 	if h.server != nil {
 		x.configured = max(len(h.cfg.Peers), 1)
@@ -48,7 +48,7 @@ func (cfg *Config) checkMaxLevel() error {
 
 // levelLoop surveys the levels of the other hubs, until this hub is closed. It ends the hub if the
 // cluster's level rises above its own.
-func (h *Hub) levelLoop(srv *ledgerServer) {
+func (h *instance) levelLoop(srv *ledgerServer) {
 	if !srv.multiHub {
 		return
 	}
@@ -83,7 +83,7 @@ func (h *Hub) levelLoop(srv *ledgerServer) {
 }
 
 // end ends the hub by itself; see Hub.Done.
-func (h *Hub) end(err error) {
+func (h *instance) end(err error) {
 	h.mu.Lock()
 	h.err = err
 	h.mu.Unlock()
@@ -92,7 +92,7 @@ func (h *Hub) end(err error) {
 }
 
 // lookForSigns returns a function that finds the signs for hubLevels.observe.
-func (h *Hub) lookForSigns() (look func([]replica.Peer) map[string]bool, stop func()) {
+func (h *instance) lookForSigns() (look func([]replica.Peer) map[string]bool, stop func()) {
 	queries := ledger.ProgramQuerySubject(h.prefix)
 	if h.server != nil {
 		return func([]replica.Peer) map[string]bool { return h.server.PeersListening(queries) }, func() {}

@@ -17,7 +17,7 @@ import (
 //
 // Answers are published with mu held, which keeps them in order.
 type poolServer struct {
-	hub *Hub
+	hub *instance
 
 	mu     sync.Mutex
 	state  pool.State
@@ -25,16 +25,15 @@ type poolServer struct {
 	closed bool              // no further goroutine may start
 }
 
-// AuditUploads makes the hub call record before it passes a program to workers. It is for the gateway
-// in the hub's process, and replaces an earlier function.
-func (h *Hub) AuditUploads(record func(pool.Upload)) {
+// AuditUploads implements [Hub.AuditUploads].
+func (h *instance) AuditUploads(record func(pool.Upload)) {
 	h.pool.mu.Lock()
 	defer h.pool.mu.Unlock()
 	h.pool.audit = record
 }
 
 // servePool starts the poolServer, which ends with the hub's goroutines and its connection.
-func (h *Hub) servePool() error {
+func (h *instance) servePool() error {
 	if _, err := h.conn.Subscribe(pool.Subject(h.prefix), h.pool.handleRequest); err != nil {
 		return err
 	}

@@ -103,14 +103,14 @@ func (srv *programServer) answerLedgerQueries() {
 }
 
 // programLedger returns the hub's ledger or nil, and reports whether this hub decides now.
-func (h *Hub) programLedger() (stored *ledgerServer, decides bool) {
+func (h *instance) programLedger() (stored *ledgerServer, decides bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.ledgerServer, h.authority != nil
 }
 
 // outlivedBy reports whether what a ledger keeps outlives this hub. stored may be nil.
-func (h *Hub) outlivedBy(stored *ledgerServer) bool {
+func (h *instance) outlivedBy(stored *ledgerServer) bool {
 	return stored != nil && (stored.multiHub || h.cfg.Dir != "")
 }
 

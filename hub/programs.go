@@ -28,7 +28,7 @@ import (
 // The connection's goroutines call handleEntry and queueQuery, and workLoop does what takes more than
 // one slice. Frames are published with mu held, which keeps them in order.
 type programServer struct {
-	hub     *Hub
+	hub     *instance
 	prefix  string
 	started time.Time
 	arrived entryQueue
@@ -59,7 +59,7 @@ type programServer struct {
 	sizes    status.SizeHistory
 }
 
-func newProgramServer(h *Hub) *programServer {
+func newProgramServer(h *instance) *programServer {
 	srv := &programServer{
 		hub: h, prefix: fmt.Sprintf("%s.memory.%x", h.prefix, rand.Uint64()), started: time.Now(),
 		queries: make(chan []byte, maxProgramQueries), ledgerQueries: make(chan proto.ProgramQuery, maxProgramQueries),
@@ -73,7 +73,7 @@ func newProgramServer(h *Hub) *programServer {
 }
 
 // servePrograms starts the programServer, which ends with the hub's goroutines and its connection.
-func (h *Hub) servePrograms() error {
+func (h *instance) servePrograms() error {
 	srv := h.programs
 	if err := errors.Join(srv.serveStores(srv.prefix, srv.answerFromFile), srv.serveStores(h.prefix, srv.answerFromLedger), srv.serveStatus()); err != nil {
 		return err

@@ -14,12 +14,8 @@ import (
 // enough: under load a healthy standby is nearly always a few records behind.
 const readyWindow = time.Second
 
-// Ready returns nil if this hub can stand in for another one: a writer is alive, and this hub has
-// stored and applied what that writer had announced. Otherwise it returns the reason, after at
-// most a second.
-//
-// Two hubs stay ready while the third is away. A hub may be stopped when both others are ready.
-func (h *Hub) Ready(ctx context.Context) error {
+// Ready implements [Hub.Ready].
+func (h *instance) Ready(ctx context.Context) error {
 	h.mu.Lock()
 	srv := h.ledgerServer
 	h.mu.Unlock()
@@ -53,7 +49,7 @@ func (h *Hub) Ready(ctx context.Context) error {
 }
 
 // checkCopy returns nil if this hub's copy of the ledger is current, and applied up to record goal.
-func (h *Hub) checkCopy(stats replica.Stats, goal uint64) error {
+func (h *instance) checkCopy(stats replica.Stats, goal uint64) error {
 	switch {
 	case h.server != nil && h.server.StoreFailed():
 		return errors.New("this hub cannot store the ledger: its disk may be full")
@@ -67,4 +63,4 @@ func (h *Hub) checkCopy(stats replica.Stats, goal uint64) error {
 	return nil
 }
 
-func (h *Hub) logName() string { return ledger.LogName(h.cfg.Cluster) }
+func (h *instance) logName() string { return ledger.LogName(h.cfg.Cluster) }

@@ -69,7 +69,7 @@ func roleOf(m *program.Machine, c program.AttachedCopy) string {
 }
 
 // logCopyEvents is silent unless this hub decides, so that the logs of all hubs together have each event once.
-func (h *Hub) logCopyEvents(events []status.CopyEvent) {
+func (h *instance) logCopyEvents(events []status.CopyEvent) {
 	if len(events) == 0 {
 		return
 	}
@@ -95,7 +95,7 @@ func (h *Hub) logCopyEvents(events []status.CopyEvent) {
 }
 
 // describeCopies also answers for a name without a state, if copies have ended under it.
-func (h *Hub) describeCopies(ctx context.Context, name string) (*status.StateCopies, error) {
+func (h *instance) describeCopies(ctx context.Context, name string) (*status.StateCopies, error) {
 	list, err := h.collectCopies(ctx, func(other string) bool { return other == name })
 	if err != nil {
 		return nil, err
@@ -107,12 +107,12 @@ func (h *Hub) describeCopies(ctx context.Context, name string) (*status.StateCop
 }
 
 // listCopies describes the copies of all states whose names begin with a prefix, by those names.
-func (h *Hub) listCopies(ctx context.Context, prefix string) ([]status.StateCopies, error) {
+func (h *instance) listCopies(ctx context.Context, prefix string) ([]status.StateCopies, error) {
 	return h.collectCopies(ctx, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // listCopiesInOneMessage is listCopies for another process.
-func (h *Hub) listCopiesInOneMessage(ctx context.Context, prefix string, limit int) (*status.AllCopies, error) {
+func (h *instance) listCopiesInOneMessage(ctx context.Context, prefix string, limit int) (*status.AllCopies, error) {
 	states, err := h.listCopies(ctx, prefix)
 	list, size := &status.AllCopies{States: []status.StateCopies{}}, 0
 	for _, s := range states {
@@ -126,7 +126,7 @@ func (h *Hub) listCopiesInOneMessage(ctx context.Context, prefix string, limit i
 	return list, err
 }
 
-func (h *Hub) collectCopies(ctx context.Context, isWanted func(name string) bool) ([]status.StateCopies, error) {
+func (h *instance) collectCopies(ctx context.Context, isWanted func(name string) bool) ([]status.StateCopies, error) {
 	rosters := map[string]status.CopyRoster{}
 	err := h.visitLedgers(ctx, func(s *fsm.State, _ bool) {
 		for name, m := range s.RunningPrograms() {
@@ -169,7 +169,7 @@ func (h *Hub) collectCopies(ctx context.Context, isWanted func(name string) bool
 }
 
 // findLockFacts returns as much as it can find out. It looks for names only until the context naming ends.
-func (h *Hub) findLockFacts(ctx, naming context.Context, state string, keys []protocol.Key) map[protocol.Key]status.LockFacts {
+func (h *instance) findLockFacts(ctx, naming context.Context, state string, keys []protocol.Key) map[protocol.Key]status.LockFacts {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (h *Hub) findLockFacts(ctx, naming context.Context, state string, keys []pr
 }
 
 // listLocks answers status.StateLocks.
-func (h *Hub) listLocks(ctx context.Context, name string, limit int) (locks *status.MovingLocks, err error) {
+func (h *instance) listLocks(ctx context.Context, name string, limit int) (locks *status.MovingLocks, err error) {
 	copies, err := h.describeCopies(ctx, name)
 	if err != nil {
 		return nil, err

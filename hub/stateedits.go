@@ -56,7 +56,7 @@ func (t *editTickets) redeem(ticket string) bool {
 }
 
 // answerEdit rehearses an edit, or with a ticket makes it. A rehearsal stops no copy, so a wrong path costs them nothing.
-func (h *Hub) answerEdit(ctx context.Context, q status.StateRequest) (edited *status.EditedValue, ticket string, err error) {
+func (h *instance) answerEdit(ctx context.Context, q status.StateRequest) (edited *status.EditedValue, ticket string, err error) {
 	var plan *stateview.Plan
 	var fault *status.StateError
 	if q.Edit == nil {

@@ -30,7 +30,7 @@ const (
 )
 
 type stateExport struct {
-	hub      *Hub
+	hub      *instance
 	name     string
 	durable  bool
 	snapshot *coordinator.Snapshot
@@ -46,7 +46,7 @@ type stateExport struct {
 	err     error
 }
 
-func (h *Hub) beginExport(ctx context.Context, name string) (mover, error) {
+func (h *instance) beginExport(ctx context.Context, name string) (mover, error) {
 	state, err := h.findState(ctx, name)
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (x *stateExport) freeze(ctx context.Context) (refusal error) {
 }
 
 // visitLedger is visitLedgers for one of the two.
-func (h *Hub) visitLedger(ctx context.Context, durable bool, visit func(*fsm.State)) error {
+func (h *instance) visitLedger(ctx context.Context, durable bool, visit func(*fsm.State)) error {
 	if stored, _ := h.programLedger(); durable {
 		return stored.ledger.Do(ctx, func() { visit(stored.state) })
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/status"
 )
 
-func (h *Hub) inspectStates(ctx context.Context) ledger.Inspection {
+func (h *instance) inspectStates(ctx context.Context) ledger.Inspection {
 	all, err := h.listCopies(ctx, "")
 	if err != nil {
 		return ledger.Inspection{Error: "the copies: " + err.Error()}

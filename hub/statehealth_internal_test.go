@@ -7,7 +7,7 @@ import (
 
 // SampleSizesAt adds the present sizes of the states to their history, under a time in the future.
 func (h *Hub) SampleSizesAt(ctx context.Context, at time.Time) (isSampled bool) {
-	srv := h.programs
+	srv := instanceOf(h).programs
 	srv.sampleSizes(ctx, at)
 
 	srv.recordMu.Lock()

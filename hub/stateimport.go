@@ -50,7 +50,7 @@ type stateImport struct {
 	err      error
 }
 
-func (h *Hub) beginImport(ctx context.Context, name string, isEdited bool) (mover, error) {
+func (h *instance) beginImport(ctx context.Context, name string, isEdited bool) (mover, error) {
 	w := &importWriter{hub: h, ctx: ctx, name: name, isEdited: isEdited, credit: importWindow, changed: make(chan struct{}, 1)}
 	if err := w.locate(); err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (r *chunkReader) Read(b []byte) (int, error) {
 
 // An importWriter is the session of an import. It implements statedump.Destination for the import's goroutine, and ledger.Sink.
 type importWriter struct {
-	hub      *Hub
+	hub      *instance
 	ctx      context.Context
 	name     string
 	durable  bool

@@ -50,7 +50,7 @@ type changePlan func(in *coordinator.Inspection, firstID uint64) (*stateChange, 
 //
 // With nil, the log has the change, and every later load in every copy sees it. With an error of the plan, and with each
 // status.StateError but OutcomeUnknown, nothing is changed. It takes changeTimeout at most.
-func (h *Hub) changeState(ctx context.Context, name string, harmless []string, plan changePlan) error {
+func (h *instance) changeState(ctx context.Context, name string, harmless []string, plan changePlan) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 
@@ -81,7 +81,7 @@ func (h *Hub) changeState(ctx context.Context, name string, harmless []string, p
 
 // A changer is one call of changeState.
 type changer struct {
-	hub      *Hub
+	hub      *instance
 	name     string
 	plan     changePlan
 	harmless protocol.Writer

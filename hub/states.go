@@ -24,7 +24,7 @@ import (
 const maxListedStates = 1000
 
 // answerStateRequest answers a ledger.KindState.
-func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a status.StateAnswer) {
+func (h *instance) answerStateRequest(ctx context.Context, q status.StateRequest) (a status.StateAnswer) {
 	untimed := ctx
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
@@ -69,7 +69,7 @@ func (h *Hub) answerStateRequest(ctx context.Context, q status.StateRequest) (a 
 }
 
 // visitLedgers calls visit with the state of the ledger, and with that of the programs that are not durable.
-func (h *Hub) visitLedgers(ctx context.Context, visit func(s *fsm.State, durable bool)) error {
+func (h *instance) visitLedgers(ctx context.Context, visit func(s *fsm.State, durable bool)) error {
 	h.mu.Lock()
 	stored := h.ledgerServer
 	h.mu.Unlock()
@@ -116,7 +116,7 @@ func noSuchState(name string) error {
 }
 
 // suggestState returns the end of the message of noSuchState.
-func (h *Hub) suggestState(ctx context.Context, name string) string {
+func (h *instance) suggestState(ctx context.Context, name string) string {
 	var names []string
 	list, _ := h.listStates(ctx, "", maxListedStates) // a failure only costs the suggestion
 	for _, s := range list.States {
@@ -125,7 +125,7 @@ func (h *Hub) suggestState(ctx context.Context, name string) string {
 	return status.SuggestNames(name, names)
 }
 
-func (h *Hub) listStates(ctx context.Context, prefix string, limit int) (*status.StateList, error) {
+func (h *instance) listStates(ctx context.Context, prefix string, limit int) (*status.StateList, error) {
 	states := []status.State{}
 	err := h.visitLedgers(ctx, func(s *fsm.State, durable bool) {
 		for name, m := range s.RunningPrograms() {
@@ -141,7 +141,7 @@ func (h *Hub) listStates(ctx context.Context, prefix string, limit int) (*status
 
 // readState calls read once, between two commits of a state. The copies wait meanwhile, so it takes its turn with the
 // queries of inspectLedger.
-func (h *Hub) readState(ctx context.Context, name string, read func(*coordinator.Inspection)) error {
+func (h *instance) readState(ctx context.Context, name string, read func(*coordinator.Inspection)) error {
 	select {
 	case h.inspecting <- struct{}{}:
 	case <-ctx.Done():
@@ -181,7 +181,7 @@ func (h *Hub) readState(ctx context.Context, name string, read func(*coordinator
 }
 
 // findState returns an error if the hub has no state with that name.
-func (h *Hub) findState(ctx context.Context, name string) (state *status.State, err error) {
+func (h *instance) findState(ctx context.Context, name string) (state *status.State, err error) {
 	err = h.visitLedgers(ctx, func(s *fsm.State, durable bool) { state = cmp.Or(state, describeState(s, name, durable)) })
 	if state == nil {
 		return nil, cmp.Or(err, noSuchState(name))
@@ -190,7 +190,7 @@ func (h *Hub) findState(ctx context.Context, name string) (state *status.State, 
 }
 
 // operateOnState applies a verb to a state. action is what messages call that.
-func (h *Hub) operateOnState(ctx context.Context, state *status.State, verb proto.Verb, action string) (code machine.Code, number uint64, err error) {
+func (h *instance) operateOnState(ctx context.Context, state *status.State, verb proto.Verb, action string) (code machine.Code, number uint64, err error) {
 	// A session orders the verb with the copies' attachments, and has its answer only when the log has the verb.
 	prefix := h.programs.prefix
 	if state.Durable {
@@ -215,7 +215,7 @@ func (h *Hub) operateOnState(ctx context.Context, state *status.State, verb prot
 }
 
 // dropState deletes a state, and returns what it was.
-func (h *Hub) dropState(ctx context.Context, name string) (*status.State, error) {
+func (h *instance) dropState(ctx context.Context, name string) (*status.State, error) {
 	state, err := h.findState(ctx, name)
 	if err != nil {
 		return nil, err
@@ -244,7 +244,7 @@ func (h *Hub) dropState(ctx context.Context, name string) (*status.State, error)
 }
 
 // handOver asks the active copy of a state to give up its role, and returns the state as it was.
-func (h *Hub) handOver(ctx context.Context, name string) (*status.State, error) {
+func (h *instance) handOver(ctx context.Context, name string) (*status.State, error) {
 	state, err := h.findState(ctx, name)
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ type sweeper struct {
 }
 
 // sweepLoop sweeps periodically until the hub ends.
-func (h *Hub) sweepLoop(srv *ledgerServer) {
+func (h *instance) sweepLoop(srv *ledgerServer) {
 	s := &sweeper{server: srv, store: h.conn.Objects(ledger.LogName(h.cfg.Cluster)), known: map[string]bool{}}
 	t := time.NewTicker(sweepEvery)
 	defer t.Stop()

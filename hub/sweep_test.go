@@ -17,7 +17,7 @@ import (
 // TestSweep: what a task refers to stays; what none does goes, when it is old enough.
 func TestSweep(t *testing.T) {
 	t.Parallel()
-	h, err := Start(t.Context(), Config{})
+	h, err := startInstance(t.Context(), Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

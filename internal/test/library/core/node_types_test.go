@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/hub"
 )
 
 // The compiler compiles all methods of a generic type again in each package that reaches the type, even
 // through the private fields of another package. For the hub's state machines and NATS's queues that
-// takes seconds, in every package that uses a node: ours and our users'.
-func TestNode_HidesGenericTypes(t *testing.T) {
+// takes seconds, in every package that uses a node or a hub: ours and our users'.
+func TestPublicTypes_HideGenericTypes(t *testing.T) {
 	t.Parallel()
 	seen := map[reflect.Type]bool{}
 
@@ -40,4 +41,5 @@ func TestNode_HidesGenericTypes(t *testing.T) {
 		}
 	}
 	visit(reflect.TypeFor[distgear.Node](), "Node")
+	visit(reflect.TypeFor[hub.Hub](), "Hub")
 }
