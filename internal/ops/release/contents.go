@@ -13,7 +13,7 @@ import (
 
 // readDocuments returns the files of the repository that every archive has.
 func readDocuments(ctx context.Context, source string) ([]file, error) {
-	names, err := output(ctx, source, nil, "git", "ls-files", "-z", "LICENSE", "README.md", "CHANGELOG.md", "docs", "deploy", ":!*.go")
+	names, err := output(ctx, source, nil, "git", "ls-files", "-z", "LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md", "docs", "deploy", ":!*.go")
 	if err != nil {
 		return nil, err
 	}
