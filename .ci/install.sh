@@ -53,6 +53,8 @@ need_promtool() { unpack_program promtool promtool prometheus; } # the latter up
 
 need_shellcheck() { unpack_program shellcheck shellcheck; }
 
+need_actionlint() { has actionlint || { conda_install "$cache/actionlint" bin/actionlint actionlint && PATH=$PATH:$cache/actionlint/bin; }; }
+
 need_qemu() { unpack_program qemu-aarch64-static qemu-user-static; }
 
 need_kubernetes() { conda_install "$kubernetes" bin/kube-apiserver kubernetes-server=1.34 etcd; }

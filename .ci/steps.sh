@@ -3,6 +3,7 @@
 # first failing command. $form is landing, full or release; docs/internals/ci.md lists the differences.
 
 conformance=./internal/test/programs/conformance
+core=./internal/test/library/core
 drivers=internal/test/library/sql/drivers # a module of its own
 machines=(./internal/machine/... ./internal/ledger/fsm ./internal/node/objects/lockcache ./internal/node/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
 
@@ -30,7 +31,8 @@ for_release() { # for_release LONG USUAL: prints the first in the check of a rel
 	if is_release; then echo "$1"; else echo "${2:-}"; fi
 }
 
-not_checked() { # not_checked WHAT REASON: reports what cannot run here; the verdict repeats it
+not_checked() { # not_checked WHAT REASON: reports what cannot run here; the verdict repeats it, and the step stays due
+	touch "$logs/$step.incomplete"
 	echo "NOT CHECKED: $1: $2" | tee -a "$logs/left"
 }
 
@@ -40,7 +42,7 @@ shorten() { tee -a "$logs/$step.tests" | awk -f "$root/.ci/compact.awk"; } # the
 
 go_test() { # go_test ARGUMENTS…: without vet, which the linter has run
 	# go test compiles and links one package while it runs another. The running one has leases, and so comes first.
-	go test -vet=off -toolexec 'env GOGC=400 nice -n 10' "$@" 2>&1 | shorten
+	go test -vet=off ${DISTGEAR_VERBOSE:+-v} -toolexec 'env GOGC=400 nice -n 10' "$@" 2>&1 | shorten
 }
 
 affected() { # prints the import paths of the packages that the changes since this step last passed can affect
@@ -83,7 +85,8 @@ step_build() { # the linter and the tests start together, and would both compile
 
 step_lint() {
 	local module
-	if need_shellcheck; then shellcheck -x .ci/run .ci/mirror .ci/postgres .ci/*.sh; else not_checked "the scripts in .ci" "there is no shellcheck"; fi
+	if need_shellcheck; then shellcheck -x .ci/run .ci/mirror .ci/postgres .ci/soak .ci/*.sh; else not_checked "the scripts in .ci" "there is no shellcheck"; fi
+	if need_actionlint; then actionlint; else not_checked "the GitHub workflows" "there is no actionlint"; fi
 
 	need_linter
 	for module in . bench "$drivers"; do
@@ -137,46 +140,67 @@ step_race() { # also the fuzz seeds
 race_all() {
 	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/ops/cli "${machines[@]}") whole plain=("${machines[@]}") status=0
 	if ! is_release; then
-		flags+=(-skip "$bulky_stored") # with this flag the long tests do not take turns, but all run
+		flags+=(-skip "$bulky_stored")
 		elsewhere+=("${sequential[@]}" "${bulky[@]}")
 		mapfile -t plain < <(go list "${bulky[@]}" && with_goroutines "${machines[@]}")
 	fi
 	mapfile -t whole < <(go list ./... | except "${elsewhere[@]}")
 
 	DISTGEAR_TESTS=whole go_test "${flags[@]}" "${whole[@]}" || status=1
-	go_test "${flags[@]}" -parallel 4 "${plain[@]}" || status=1 # more would only compete for the processors
+	go_test "${flags[@]}" -parallel 4 -run . "${plain[@]}" || status=1 # -run selects the long tests too
+	if [ $status = 0 ]; then : >"$backlog"; fi
 	return $status
 }
 
-race_affected() { # at plain length: the changed packages, and then their importers, nearest first, while there is time
-	local useful packages batch=4
-	mapfile -t useful < <(with_goroutines "${machines[@]}" && go list ./... | except $conformance ./internal/test/compat "${machines[@]}" "${sequential[@]}")
-	affected >"$logs/affected"
-	mapfile -t packages < <(among "${useful[@]}" <"$logs/affected")
+race_candidates() { # prints the packages in which -race can find something, and which no other step runs with it
+	with_goroutines "${machines[@]}"
+	go list ./... | except $conformance ./internal/test/compat "${machines[@]}" "${sequential[@]}"
+}
 
-	# The time is looked at between batches, because an interrupted test would leave its processes behind.
-	if ! last_passed race >/dev/null; then batch=${#packages[@]}; fi
-	while [ ${#packages[@]} -gt 0 ]; do
-		go_test "${race[@]}" -timeout 20m -parallel 4 -run . "${packages[@]:0:batch}" # with -run, long tests do not take turns
-		packages=("${packages[@]:batch}")
-		if ((${#packages[@]} > 0 && SECONDS > limit - 180)) && ! is_changed "${packages[0]}"; then
-			echo "DEFERRED to make check-full: -race for ${packages[*]#"$(go list -m)/"}" >>"$logs/left"
-			return
-		fi
+race_affected() { # at plain length: the changed packages; then, while there is time, the backlog and the importers, nearest first
+	local package required=() optional=() batch=4
+	race_candidates >"$logs/candidates"
+	affected >"$logs/affected"
+	while read -r package; do
+		if is_changed "$package"; then required+=("$package"); else optional+=("$package"); fi
+	done < <(grep -hxFf "$logs/candidates" "$backlog" "$logs/affected" | awk '!seen[$0]++')
+
+	# The first batch runs whatever the time, so that the backlog cannot starve. The time is checked
+	# only between batches, because an interrupted test would leave its processes behind.
+	race_plain "${required[@]}" "${optional[@]:0:batch}"
+	optional=("${optional[@]:batch}")
+	while ((${#optional[@]} > 0 && SECONDS < limit - 180)); do
+		race_plain "${optional[@]:0:batch}"
+		optional=("${optional[@]:batch}")
 	done
+
+	printf '%s\n' "${optional[@]}" >"$backlog"
+	if [ ${#optional[@]} -gt 0 ]; then
+		echo "DEFERRED to the next landing: -race for ${optional[*]#"$(go list -m)/"}" >>"$logs/left"
+	fi
+}
+
+race_plain() { # race_plain PACKAGE…: also their long tests, which -run selects
+	if [ $# -gt 0 ]; then go_test "${race[@]}" -timeout 20m -parallel 4 -run . "$@"; fi
 }
 
 is_changed() { # is_changed PACKAGE: reports whether its own source has changed since the step race last passed
-	! git -C "$(go list -f '{{.Dir}}' "$1")" diff --quiet "$(last_passed race)" HEAD -- ':(glob)*.go'
+	local base dir
+	base=$(last_passed race) || return 0
+	dir=.${1#"$(go list -m)"}
+
+	local sources=(":(glob)$dir/*.go")
+	if [ "$dir" = $core ]; then sources+=(':(glob)*.go'); fi # it has the tests of the root package
+	! git diff --quiet "$base" HEAD -- "${sources[@]}"
 }
 
 # ── Unchanged programs
 
 step_programs() { # the corpus; by itself, because it keeps every processor busy
-	local run=(-count=1 -timeout 20m "$conformance")
+	local run=(-count=1 -timeout 30m -parallel 4 "$conformance")
 	if [ "$form" = landing ]; then
 		need_c_compiler || not_checked "programs with cgo" "there is no C compiler"
-		go_test "${run[@]}" -run . -landing # also the tests whose turn it was not
+		go_test "${run[@]}" -run . -landing # -run selects the long tests too
 		return
 	fi
 
@@ -204,7 +228,7 @@ step_machines() { # run -hosts with a real sshd, in network namespaces; and buil
 	elif ! need_sshd || ! need_c_compiler; then
 		not_checked "hosts over ssh" "there is no sshd, ssh, ip or C compiler"
 	else
-		go_test "${race[@]}" -count=1 -timeout 20m -tags sshd -run '^Test(SSHD|Root)_' ./internal/ops/cli
+		go_test "${race[@]}" -count=1 -timeout 20m -run '^Test(SSHD|Root)_' ./internal/ops/cli
 	fi
 }
 
@@ -238,7 +262,7 @@ step_arm64() { # a sample of the corpus under qemu, where a run takes ten times 
 step_cross() { # building for another platform; no compiler runs under qemu
 	local packages=(./internal/program/toolchain)
 	if need_qemu; then packages+=(./internal/ops/cli); else not_checked "builds for another architecture" "there is no qemu-aarch64-static"; fi
-	GOGC=400 go_test -count=1 -timeout 30m -tags cross -run '^TestCross_' "${packages[@]}"
+	GOGC=400 go_test -count=1 -timeout 30m -run '^TestCross_' "${packages[@]}"
 }
 
 step_darwin() { # nothing of this can run here
@@ -270,7 +294,7 @@ step_ship() { # go install, an archive, the files in deploy/, and an upgrade fro
 		not_checked "Kubernetes manifest" "micromamba could not install kube-apiserver and etcd"
 		skip+='|TestKubernetes_Valid'
 	fi
-	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -tags release -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/ops/release
+	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/ops/release
 }
 
 step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through database/sql and pgx; then the outbox on SQLite. All with kills
@@ -282,13 +306,13 @@ step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through da
 	fi
 
 	export DISTGEAR_TESTS=whole
-	bash .ci/postgres go test "${flags[@]}" -tags postgres 2>&1 | shorten
-	go test "${flags[@]}" 2>&1 | shorten
+	bash .ci/postgres go test "${flags[@]}" 2>&1 | shorten
+	DISTGEAR_STEP='' go test "${flags[@]}" 2>&1 | shorten # without the tests that need the server
 }
 
 step_monitoring() { # promtool reads a real scrape, the alerts and the dashboard's queries
 	need_promtool || give_up "install promtool, which comes with Prometheus"
-	go_test -count=1 -tags promtool -run '^TestPromtool_' ./internal/ops/scrape ./hub
+	go_test -count=1 -run '^TestPromtool_' ./internal/ops/scrape ./hub
 }
 
 step_vuln() { # a finding fails; a vulnerability database that cannot be reached does not
@@ -309,17 +333,17 @@ step_vuln() { # a finding fails; a vulnerability database that cannot be reached
 
 step_chaos() { # masters, workers, submitters and hubs are killed and frozen
 	need_c_compiler || give_up "-race needs a C compiler: install gcc"
-	go_test "${race[@]}" -count=1 -timeout 10m -run '^TestDurable_Chaos$' ./internal/test/library/core -chaos "$(for_release 60s 15s)"
+	go_test "${race[@]}" -count=1 -timeout 10m -run '^TestDurable_Chaos$' $core -chaos "$(for_release 60s 15s)"
 	go_test -count=1 -timeout 10m -run '^TestChaos$' ./internal/node/tasks -soak "$(for_release 60s 15s)"
 }
 
 step_bulk() { # at whole length without -race: the tests of the bulky packages, from each file that asks for the length
 	local package tests
 	for package in "${bulky[@]}"; do
-		tests=$(grep -lE 'testkit\.(Sized|Whole|InTurn)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
+		tests=$(grep -lE 'testkit\.(Sized|Whole)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
 		DISTGEAR_TESTS=whole go_test -run "^($tests)\$" "$package"
 	done
-	DISTGEAR_TESTS=whole go_test -run "$bulky_stored" ./internal/test/compat
+	DISTGEAR_TESTS=whole go_test -run "$bulky_stored|^TestDurable_FullJournalIsCancelled_Alone\$" ./internal/test/compat $core
 	DISTGEAR_TESTS=whole go_test -p 1 -timeout 20m -run "$bulky_values" ./internal/test/library/{long,seal} # one at a time: each takes gigabytes
 }
 

@@ -16,7 +16,24 @@ type checkedTree struct {
 	t          *testing.T
 	dir, cache string
 	steps      []string // all, sorted
+	env        []string // added to that of each command
 }
+
+const standInFunctions = `
+chrt() { true; } # at the lowest priority, steps would wait for all other tests
+
+stand_in() {
+	echo "$step" >>"$cache/ran"
+	if [ "$step" = "$FAILING" ]; then false; fi # what follows hides this failure unless it ends the step
+	if [ "$step" = "${INCOMPLETE:-}" ]; then not_checked "a part" "a tool is missing"; fi
+	if [ "$step" = race ] && [ -v AFFECTED ]; then limit=0 && race_affected; fi
+}
+
+imported_by() { echo "${@: -1}"; }
+race_candidates() { printf 'example/%s\n' {a..j} "${core#./}"; }
+affected() { for name in $AFFECTED; do echo "example/$name"; done; }
+race_plain() { echo "raced: [${*#example/}]"; }
+`
 
 func newCheckedTree(t *testing.T) *checkedTree {
 	c := &checkedTree{t: t, dir: t.TempDir(), cache: t.TempDir()}
@@ -29,13 +46,14 @@ func newCheckedTree(t *testing.T) *checkedTree {
 		t.Fatal(err)
 	}
 
+	// The stand-ins replace the functions of the same names.
 	var standIns strings.Builder
-	standIns.WriteString("chrt() { true; }\n") // at the lowest priority, steps would wait for all other tests
+	standIns.Write(source)
+	standIns.WriteString(standInFunctions)
 
-	// The command after false is reached only if a failing command does not end its step.
 	for _, match := range regexp.MustCompile(`(?m)^step_(\w+)\(\)`).FindAllSubmatch(source, -1) {
 		c.steps = append(c.steps, string(match[1]))
-		standIns.WriteString(string(match[0]) + ` { echo "$step" >>"$cache/ran"; if [ "$step" = "$FAILING" ]; then false; fi; true; }` + "\n")
+		standIns.WriteString(string(match[0]) + " { stand_in; }\n")
 	}
 	slices.Sort(c.steps)
 	c.write(".ci/steps.sh", standIns.String())
@@ -52,6 +70,7 @@ func (c *checkedTree) command(name string, args ...string) *exec.Cmd {
 	// A Git hook that runs the tests exports variables that lead to the user's repository.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "GIT_") })
 	cmd.Env = append(cmd.Env, "GIT_CONFIG_GLOBAL=/dev/null", "DISTGEAR_CACHE="+c.cache)
+	cmd.Env = append(cmd.Env, c.env...)
 	return cmd
 }
 
@@ -151,7 +170,7 @@ func TestCheck_FailsWithAnyStep(t *testing.T) {
 	t.Parallel()
 	c := newCheckedTree(t)
 	c.check("")
-	c.write("internal/ops/console/page.ts", "one")
+	c.write("gateway/openapi.json", "one")
 
 	// The check starts these in three ways: among the due ones, in the background, and with the time that is left.
 	// The console comes twice, since a step that has failed stays due.
@@ -162,22 +181,95 @@ func TestCheck_FailsWithAnyStep(t *testing.T) {
 	}
 }
 
+func TestCheck_RepeatsAnIncompleteStep(t *testing.T) {
+	t.Parallel()
+	c := newCheckedTree(t)
+	c.env = []string{"INCOMPLETE=machines"}
+	if _, output := c.check(""); !strings.Contains(output, "NOT CHECKED: a part") {
+		t.Errorf("the verdict does not name the missing part:\n%s", output)
+	}
+
+	c.env = nil
+	for _, want := range []string{"due: machines\n", "due: no slower step\n"} {
+		if _, output := c.check(""); !strings.Contains(output, want) {
+			t.Errorf("the output lacks %q:\n%s", want, output)
+		}
+	}
+}
+
+// The landings of this test have no time left, so each runs only the changed packages and one batch.
+func TestCheck_CatchesUpOnDeferredPackages(t *testing.T) {
+	t.Parallel()
+	c := newCheckedTree(t)
+	c.write("go.mod", "module example")
+	c.check("", "race")
+
+	const core = "internal/test/library/core"
+	for _, landing := range []struct{ changed, affected, want string }{
+		{"a/a.go", "a b c d e f g h i j", "a b c d e"},
+		{"node.go", "b " + core, core + " f g h i"},
+		{"README.md", "", "j b"},
+		{"LICENSE", "", ""},
+	} {
+		c.write(landing.changed, "changed")
+		c.env = []string{"AFFECTED=" + landing.affected}
+		if _, output := c.check("", "race"); !strings.Contains(output, "raced: ["+landing.want+"]") {
+			t.Errorf("after a change of %s, -race must run for %q:\n%s", landing.changed, landing.want, output)
+		}
+	}
+}
+
+func TestCheck_FollowsImports(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "bash", "-o", "pipefail", "-c", "source .ci/due.sh && files_of commands")
+	cmd.Dir, cmd.Stderr = root, t.Output()
+	output, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	files := strings.Fields(string(output))
+	for dir, want := range map[string]bool{
+		"./internal/program/trial": true, "./internal/program/bypass": true, "./internal/program/launch": true,
+		"./internal/woven": true, ".": false, "./outbox": false,
+	} {
+		if got := slices.Contains(files, dir); got != want {
+			t.Errorf("a change in %s makes the step commands due: %v, want %v", dir, got, want)
+		}
+	}
+}
+
+func TestSoak_ContinuesAfterAFailure(t *testing.T) {
+	t.Parallel()
+	c := newCheckedTree(t)
+	const script = `go() { echo "go $*"; [[ $* != *./space* ]]; } && export -f go && SOAK=0s bash .ci/soak spaces blackboard`
+	output, err := c.command("bash", "-c", script).CombinedOutput()
+	if err == nil {
+		t.Error("the soak passes although a step has failed")
+	}
+	for _, want := range []string{"./blackboard", `make soak STEPS="spaces"`} {
+		if !strings.Contains(string(output), want) {
+			t.Errorf("the output lacks %q:\n%s", want, output)
+		}
+	}
+}
+
 // A step whose files have moved would never be due again.
 func TestCheck_WatchesFilesThatExist(t *testing.T) {
 	t.Parallel()
-	script, err := os.ReadFile("../../../.ci/run")
+	script, err := os.ReadFile("../../../.ci/due.sh")
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	rows := regexp.MustCompile(`(?m)^\t\[(\w+)\]='(.*)'$`).FindAllStringSubmatch(string(script), -1)
 	if len(rows) == 0 {
-		t.Fatal(".ci/run has no table of watched files")
+		t.Fatal(".ci/due.sh has no table of watched files")
 	}
 	for _, row := range rows {
 		for pattern := range strings.FieldsSeq(row[2]) {
 			// For Git, a leading star also stands for folders, so no move can escape such a pattern.
-			if found, _ := filepath.Glob("../../../" + pattern); len(found) == 0 && pattern[0] != '*' {
+			if found, _ := filepath.Glob("../../../" + strings.TrimSuffix(pattern, "/...")); len(found) == 0 && pattern[0] != '*' {
 				t.Errorf("the step %s watches %s, which matches no file", row[1], pattern)
 			}
 		}
