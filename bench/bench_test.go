@@ -26,11 +26,10 @@ func BenchmarkRow(b *testing.B) {
 	defer o.programs.removeAll()
 	for _, r := range rows() {
 		for _, side := range r.sides {
-			if why := leftOut(r.Name, side); why != "" {
-				b.Logf("%s/%s is left out: %s", r.Name, side, why)
-				continue
-			}
 			b.Run(r.Name+"/"+side, func(b *testing.B) {
+				if why := leftOut(r.Name, side); why != "" {
+					b.Skip(why)
+				}
 				var v map[string]float64
 				for b.Loop() {
 					sp := r.size(true)

@@ -357,6 +357,7 @@ func victim(ctx context.Context, _ []string) error {
 }
 
 func TestBoard_SurvivesItsController(t *testing.T) {
+	testkit.Long(t, "it waits for leases to expire")
 	t.Parallel()
 	c := testcluster.NewWithTTL(t, testkit.ShortTTL, geartest.Nodes{Count: 1})
 	b := New(c.Here(), "test")

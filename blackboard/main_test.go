@@ -14,7 +14,6 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(6) // the tests with faults mostly wait
-	testkit.TakeTurns(2, "TestBoard_SurvivesItsController", "TestBoard_DestroyFreesItsObjects")
 	geartest.Main(m, geartest.Roles{"relay": geartest.ScenarioRole(relay), "hubs": geartest.HubsRole, "victim": victim})
 }
 

@@ -371,6 +371,7 @@ func TestServe_EndsWhenItsNodeLeaves(t *testing.T) {
 }
 
 func TestBoard_DestroyFreesItsObjects(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	everywhere(t, func(t *testing.T, b, other *Board) {
 		for i := range 100 { // of 17 objects each
 			used := New(other.node, fmt.Sprint("board-", i))

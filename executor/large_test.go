@@ -37,6 +37,7 @@ func stored(t *testing.T, n *distgear.Node) (count int) {
 // TestLarge: inputs and results above MaxPayload travel by the object store, and are
 // gone from there when their tasks have ended.
 func TestLarge(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	t.Parallel()
 	placements(t, executor.Config{}, func(t *testing.T, p *pool) {
 		ctx := t.Context()

@@ -24,7 +24,6 @@ func TestMain(m *testing.M) {
 		return geartest.NodeRole(func(n *distgear.Node) []distgear.Handler { return workAt(n, cfg) })
 	}
 	testkit.SetParallel(6)
-	testkit.TakeTurns(2, "TestLarge", "TestNested_Backlog") // each takes seconds of a processor
 	geartest.Main(m, geartest.Roles{"hub": geartest.HubsRole, "worker": role(executor.Config{}), "durable": role(executor.Config{Durable: true}), "submitter": geartest.NodeRole(submitAt)})
 }
 

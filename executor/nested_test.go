@@ -178,6 +178,7 @@ func (b backlog) run(t *testing.T, s site, parents int, timeout time.Duration) {
 }
 
 func TestNested_Backlog(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	for name, b := range map[string]backlog{
 		"InvokeAll":      {wait: byInvokeAll, most: 16},
 		"Map":            {wait: byMap, most: 16},

@@ -69,6 +69,7 @@ func editAnswers(n *distgear.Node, edit func(q ledger.Query, in *ledger.Inspecti
 
 // A few runs lie in the archive or wait behind many others. A list by state or event finds them, and reads no others.
 func TestListRuns_AmongMany(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	t.Parallel()
 	ctx := t.Context()
 	durable := func(name string, on func(context.Context, *distgear.Run, int) (int, error)) *distgear.Event[int, int] {
@@ -203,6 +204,7 @@ func TestListRuns_AmongMany(t *testing.T) {
 
 // The pages of a list of tasks lead through the archive, also when tasks enter it meanwhile.
 func TestListTasks_Archived(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	t.Parallel()
 	ctx := t.Context()
 	n, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL})

@@ -10,6 +10,5 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(8) // the longest tests wait for timeouts
-	testkit.TakeTurns(2, "TestListRuns_AmongMany", "TestListTasks_Archived")
 	goleak.VerifyTestMain(m)
 }

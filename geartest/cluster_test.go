@@ -87,6 +87,7 @@ func TestPlacements(t *testing.T) {
 }
 
 func TestClusterCut(t *testing.T) {
+	testkit.Long(t, "it waits for leases to expire")
 	Leaks(t)
 	c := StartCluster(t, Nodes{Count: 2, Handlers: handlers, Proxied: true, Configure: losing})
 	c.Cut("node-1")

@@ -12,12 +12,9 @@ import (
 	"strconv"
 	"testing"
 	"time"
-
-	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {
-	testkit.TakeTurns(3, "TestClusterCut", "TestClusterKill", "TestRunScenarios_PlacementsAndModes") // each waits out leases
 	Main(m, Roles{
 		"echo":   echo,
 		"dial":   dial,

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestNetwork(t *testing.T) { testNetwork(t, NewNetwork(t)) }
@@ -69,7 +71,7 @@ func TestNetworkIsGone(t *testing.T) {
 		t.Errorf("left: %v, %v", left, err)
 	}
 	if !n.Namespaces() {
-		return
+		t.Skip("the rest needs network namespaces; install iproute2, and run as root:", testkit.Command(t))
 	}
 	// No process has an id above the kernel's 1<<22; ours added, so that test processes beside this one do not sweep it first.
 	dead := fmt.Sprintf("geartest-%d-1-switch", 1<<22+os.Getpid())

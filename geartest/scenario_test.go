@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // calls is a scenario for the runner's own test: each part calls an action of the next.
@@ -56,6 +57,7 @@ func calls(done *atomic.Int64) func() Scenario {
 
 // Package shared runs its scenarios in the other modes too.
 func TestRunScenarios_PlacementsAndModes(t *testing.T) {
+	testkit.Long(t, "it waits for leases to expire")
 	t.Parallel()
 	var done atomic.Int64
 	m := Matrix{Role: "calls", Faults: 1, Every: 100 * time.Millisecond, Least: 50 * time.Millisecond, Seed: 7, Modes: []Mode{Calm, Tiny, Cuts, Restarts}}

@@ -344,6 +344,7 @@ func restoreToThree(t *testing.T, from string) (dirs []string) {
 
 // One hub becomes three. Each wrong start of h1 is refused while the other two serve.
 func TestDirectory_ThreeHubs(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	stopped, _, backup := sampleDirectories(t)
 	configs := threeConfigs(t, restoreToThree(t, stopped)...)
@@ -453,6 +454,7 @@ func anotherStamp(record []byte) []byte {
 
 // One hub, and three, are restored from the directory of one hub of three.
 func TestDirectory_OnlyOneIsLeft(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	configs := threeConfigs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	hubs := startTogether(t, configs...)

@@ -95,6 +95,7 @@ func TestDiskFull_DurableProgramLeavesAReserve(t *testing.T) {
 }
 
 func TestDiskFull_DurableProgramWaits(t *testing.T) {
+	testkit.Long(t, "it runs for seconds on the real clock")
 	t.Parallel()
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: testkit.TTL})
 	expectWaitForRoom(t, relay.Config{Hub: hubs.URLs(), Name: "render", Build: "one", Durable: true}, func(full bool) {

@@ -107,6 +107,7 @@ func signalTo(t *testing.T, hubs *geartest.HubProcesses, s syscall.Signal) {
 
 // Of three hubs one has a full disk: the others go on, and when there is room that one is whole again without a restart.
 func TestDiskFull_OneOfThree(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 3, Disk: true, TTL: testkit.TTL})
 	n, err := distgear.Join(t.Context(), distgear.Config{Name: "a", Hub: hubs.URLs(), TTL: testkit.TTL, Logger: quiet()})

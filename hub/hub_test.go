@@ -26,16 +26,6 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(testkit.Sized(12, 8))
-
-	// These take more than a second of a processor, or wait for ten. A plain run has one column.
-	testkit.TakeTurns(4,
-		"TestChaos_ThreeHubs", "TestChaos_OneHubOnDisk", "TestChaos_LinksAreCut", "TestTakeover_PlacesAreKept",
-		"TestTakeover", "TestTakeover_NoMajority", "TestMapOnDisk_KillAndBackup", "TestDirectory_OnlyOneIsLeft",
-		"TestDirectory_ThreeHubs", "TestProgramHeap_OutlivesARestart", "TestProgramHeap_GoesToDisk", "TestProgramHeap_OutlivesATakeOver",
-		"TestProgramHeap_IsInABackup", "TestPrograms_DurableRunOutlivesATakeOver", "TestProgramCheckpoints_OutliveATakeOver", "TestOverload_WatchesAreSentLater",
-		"TestRights_ThreeHubsAndTheirNodes", "TestRights_WovenPrograms", "TestMembership_WhatWasMissedIsTold", "TestMembership_OneSequence",
-		"TestMembership_DiesDuringATakeover", "TestDiskFull_LocksAreKept", "TestDiskFull_DurableProgramWaits", "TestDiskFull_OneOfThree",
-	)
 	geartest.Main(m, roles)
 }
 

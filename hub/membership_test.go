@@ -59,6 +59,7 @@ func mark(a *node, all []*node, kind string) {
 // One sequence of views: the writer is killed, and frozen and thawed, while nodes join, leave and change. Every node sees every change, in the same order;
 // the numbers go on; nobody is lost, and nobody joins again.
 func TestMembership_OneSequence(t *testing.T) {
+	testkit.Long(t, "it runs for seconds on the real clock")
 	t.Parallel()
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Disk: true, TTL: testkit.TTL})
 	nodes := make([]*node, 4)
@@ -118,6 +119,7 @@ func TestMembership_OneSequence(t *testing.T) {
 // A node that dies with the writer is lost after another hub has taken over, and not before one time-to-live.
 // TestTerm_SilentMemberIsLostWithinTwoTTLs has the upper bound.
 func TestMembership_DiesDuringATakeover(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", TTL: steadyTTL})
 	a, b := join(t, hubs.URLs(), "a"), join(t, hubs.URLs(), "b")
@@ -215,6 +217,7 @@ func TestMembership_NobodyElseDecides(t *testing.T) {
 
 // Of what a node missed it is told all, and in order.
 func TestMembership_WhatWasMissedIsTold(t *testing.T) {
+	testkit.Long(t, "it runs for seconds on the real clock")
 	t.Parallel()
 	h := startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	link := testnats.NewLink(t, strings.TrimPrefix(h.URL(), "nats://"))

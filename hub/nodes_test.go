@@ -127,6 +127,7 @@ func TestNode_NotifiedIsGone(t *testing.T) {
 
 // Waiters keep their places when another hub takes over, and locks their holders; who waits on a condition, and who was notified and has not run, too.
 func TestTakeover_PlacesAreKept(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	for _, freeze := range []bool{false, true} {
 		t.Run(map[bool]string{true: "frozen", false: "killed"}[freeze], func(t *testing.T) {
@@ -190,6 +191,7 @@ func TestTakeover_PlacesAreKept(t *testing.T) {
 
 // With one hub of three nothing is acknowledged, and nothing is lost when another is back.
 func TestTakeover_NoMajority(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	s := newStage(t, geartest.Hubs{Disk: true, TTL: testkit.TTL})
 	n := s.watcher()

@@ -16,6 +16,7 @@ import (
 // Waits for tasks and batches that begin while a node has too much unconfirmed are sent when the
 // hub has caught up.
 func TestOverload_WatchesAreSentLater(t *testing.T) {
+	testkit.Long(t, "it runs for seconds on the real clock")
 	t.Parallel()
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, TTL: testkit.TTL})
 	n := joinHub(t, hubs.URLs())

@@ -221,6 +221,7 @@ func TestRights_OnlyTheHubReportsLossesDurably(t *testing.T) {
 
 // Three hubs admit each other by their certificate. Two confined nodes and a free one work together.
 func TestRights_ThreeHubsAndTheirNodes(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	h, routes := newSecuredHub(t), testkit.FreeAddrs(t, 3)
 	hubs, errs := make([]*hub.Hub, 3), make([]error, 3)
@@ -270,6 +271,7 @@ func TestRights_ThreeHubsAndTheirNodes(t *testing.T) {
 }
 
 func TestRights_WovenPrograms(t *testing.T) {
+	testkit.Long(t, "it runs for seconds on the real clock")
 	t.Parallel()
 	h := newSecuredHub(t)
 	h.cfg.Dir = t.TempDir()

@@ -49,6 +49,7 @@ func TestProgramCheckpoints_OutliveARestart(t *testing.T) {
 }
 
 func TestProgramCheckpoints_OutliveATakeOver(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	hubs := threeHubs(t)
 	run := relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL(), Name: "render", Build: "one", Durable: true, TTL: 3 * testkit.TTL}

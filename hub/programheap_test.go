@@ -54,6 +54,7 @@ func exerciseHeap(t *testing.T, home, member relayed, lazySize int, disturb func
 }
 
 func TestProgramHeap_GoesToDisk(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	t.Parallel()
 	inMemoryAndDurable(t, func(t *testing.T, h *programHub) {
 		h.Close()
@@ -78,6 +79,7 @@ func TestProgramHeap_GoesToDisk(t *testing.T) {
 
 // At full length the ledger takes a snapshot in the middle of the first commit.
 func TestProgramHeap_OutlivesARestart(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	t.Parallel()
 	h := newProgramHub(t, true)
 	home, member := attachPair(t, h.run, h.run)
@@ -85,6 +87,7 @@ func TestProgramHeap_OutlivesARestart(t *testing.T) {
 }
 
 func TestProgramHeap_OutlivesATakeOver(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	hubs := threeHubs(t)
 	run := relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL(), Name: "render", Build: "one", Durable: true, TTL: 3 * testkit.TTL}
@@ -94,6 +97,7 @@ func TestProgramHeap_OutlivesATakeOver(t *testing.T) {
 
 // A session that knows more than the backup would end, so the processes are cut off before it.
 func TestProgramHeap_IsInABackup(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	t.Parallel()
 	h := newProgramHub(t, true)
 	link := testnats.NewLink(t, h.cfg.Listen)

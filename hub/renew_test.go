@@ -18,6 +18,7 @@ import (
 // TestDiskFull_LocksAreKept: a disk that is full for longer than a session lasts takes no lock from a node that is well: nobody else can
 // be given it meanwhile.
 func TestDiskFull_LocksAreKept(t *testing.T) {
+	testkit.Long(t, "it runs for seconds on the real clock")
 	t.Parallel()
 	const ttl = testkit.ShortTTL / 2 // the lock depends on the session, which lasts three times as long
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "small hub", Count: 1, Disk: true, TTL: ttl})

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // C01, C02: the only hub is killed and started again, time after time, under load: nothing that was acknowledged is lost, nothing is done twice, and
 // sessions go on.
 func TestChaos_OneHubOnDisk(t *testing.T) {
+	testkit.Long(t, "it injects faults under load for seconds")
 	t.Parallel()
 	d := startDay(t, geartest.Hubs{Count: 1, Disk: true}, false)
 	d.sees(3)
@@ -28,6 +30,7 @@ func TestChaos_OneHubOnDisk(t *testing.T) {
 
 // Links are cut for a moment again and again under load, and broken.
 func TestChaos_LinksAreCut(t *testing.T) {
+	testkit.Long(t, "it injects faults under load for seconds")
 	t.Parallel()
 	d := &day{t: t}
 	d.begin(geartest.Hubs{Count: 1, Disk: true})

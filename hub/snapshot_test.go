@@ -18,8 +18,8 @@ import (
 
 // The ledger is written anew, as a snapshot, and its log cut short, while it is used; then the writer is killed, and each hub in turn reads what is left.
 func TestChaos_Snapshot(t *testing.T) {
-	if *chaos == 1 { // it writes 225 MB for each time
-		return
+	if *chaos == 1 {
+		t.Skip("it writes 225 MB for each round; run it with:", testkit.Command(t), "-chaos 2")
 	}
 	t.Parallel()
 	d := startDay(t, geartest.Hubs{Disk: true}, false)

@@ -59,6 +59,7 @@ func checkPaged(t *testing.T, n *distgear.Node, entries int) {
 }
 
 func TestMapOnDisk_KillAndBackup(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	t.Parallel()
 	entries := testkit.Sized(20, 180)
 	hubs := geartest.StartHubs(t, geartest.Hubs{Role: "paging hub", Count: 1, Disk: true, TTL: testkit.TTL})

@@ -1,5 +1,3 @@
-//go:build promtool
-
 package hub_test
 
 import (
@@ -12,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // These tests give the scrapes of a real hub to the real alerts. They need promtool in the PATH: bash .ci/run monitoring.
@@ -78,6 +78,7 @@ func withoutChanceDelays(scrapes ...string) (steady []string) {
 }
 
 func TestPromtool_TroublesFireTheirAlerts(t *testing.T) {
+	testkit.InStep(t, "monitoring", "it needs promtool")
 	t.Parallel()
 	_, before, after := playTroubles(t)
 	expectAlerts(t, withoutChanceDelays(before, after), "m", 20, 15, map[string]string{
@@ -87,6 +88,7 @@ func TestPromtool_TroublesFireTheirAlerts(t *testing.T) {
 }
 
 func TestPromtool_GrowthFiresItsAlert(t *testing.T) {
+	testkit.InStep(t, "monitoring", "it needs promtool")
 	t.Parallel()
 	_, days := playGrowth(t)
 	expectAlerts(t, withoutChanceDelays(days...), "h", 24, 3, map[string]string{"leaking": "DistGearStateOnlyGrows"})

@@ -3,8 +3,6 @@ package hub_test
 import (
 	"crypto/rand"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -125,7 +123,7 @@ func awaitNoState(t *testing.T, n *distgear.Node, name string) {
 
 func TestTransfers_AnImportCountsOnlyWhenItIsComplete(t *testing.T) {
 	t.Parallel()
-	for _, dir := range testkit.InTurn(t, t.TempDir(), "") {
+	for _, dir := range []string{t.TempDir(), ""} {
 		h := startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir, ProgramMemory: 1 << 20})
 		run := relay.Config{Hub: h.URL(), Name: "notes", Build: "any"}
 		n := joinAsOperator(t, run)
@@ -166,12 +164,13 @@ func TestTransfers_AnImportCountsOnlyWhenItIsComplete(t *testing.T) {
 }
 
 func TestTransfers_WhenAHubFails(t *testing.T) {
+	testkit.Long(t, "it waits for a lease and an election")
 	t.Parallel()
 	tests := map[string]func(*testing.T){"restart": transfersEndWithTheirHub, "full disk": anImportGivesUpWithoutRoom, "take-over": anImportIsAtAllThreeHubs}
-	for _, name := range testkit.InTurn(t, slices.Sorted(maps.Keys(tests))...) {
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			tests[name](t)
+			test(t)
 		})
 	}
 }
@@ -196,9 +195,7 @@ func transfersEndWithTheirHub(t *testing.T) {
 		t.Errorf("the import: %v", err)
 	}
 	expectNotes(t, n, "whole", 1000)
-	if testkit.Whole() { // the lease takes seconds
-		awaitNoState(t, n, "half")
-	}
+	awaitNoState(t, n, "half")
 }
 
 func anImportGivesUpWithoutRoom(t *testing.T) {

@@ -54,7 +54,10 @@ func TestObjects_C05_MutateKillValidate(t *testing.T) {
 	t.Parallel()
 	for what, hubs := range map[string]int{"one hub on disk": 1, "three hubs": 3} {
 		t.Run(what, func(t *testing.T) {
-			t.Parallel() // mostly it waits for elections
+			if hubs > 1 {
+				testkit.Long(t, "it waits for elections")
+			}
+			t.Parallel()
 			const each = 120
 			h, nodes := hubsAndNodes(t, hubs, "m0", "m1", "m2")
 			ctx := t.Context()

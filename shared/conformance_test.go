@@ -37,13 +37,19 @@ func TestConformance(t *testing.T) {
 	m := conformanceMatrix(t)
 	m.Placements = []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}
 	m.Modes = []geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Restarts}
-	if testkit.Whole() || *conformanceSoak > 0 { // these outlast a session
-		m.Modes = append(m.Modes, geartest.Isolations, geartest.Absences)
-	}
+	geartest.RunScenarios(t, m, conformance()...)
+}
+
+func TestConformance_LostSessions(t *testing.T) {
+	testkit.Long(t, "each fault outlasts a session")
+	t.Parallel()
+	m := conformanceMatrix(t)
+	m.Placements, m.Modes = []geartest.Placement{geartest.OnNodes}, []geartest.Mode{geartest.Isolations, geartest.Absences}
 	geartest.RunScenarios(t, m, conformance()...)
 }
 
 func TestConformance_Failovers(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel() // mostly it waits for elections
 	m := conformanceMatrix(t)
 	m.Faults = max(1, m.Faults/2)

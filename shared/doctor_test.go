@@ -70,6 +70,7 @@ func TestDoctor_OneHub(t *testing.T) {
 
 // TestDoctor_ThreeHubs: all is well, and not when one is away.
 func TestDoctor_ThreeHubs(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	routes := testkit.FreeAddrs(t, 3)
 	hubs := make([]*distgear.Node, 3)

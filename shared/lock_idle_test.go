@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/node/objects"
@@ -87,19 +89,17 @@ func TestMutex_TidyWhileInUse(t *testing.T) {
 				}
 			})
 		}
-		var inside sync.Mutex
+		var holders [2]atomic.Int32 // of each lock
 		for i := range 6 {
 			users.Go(func() {
 				for k := range 25 {
 					m := shared.NewMutex(nodes[i%3], fmt.Sprint("m", k%2))
 					err := m.Do(t.Context(), func(context.Context, shared.Token) error {
-						if k%2 == 0 {
-							if !inside.TryLock() {
-								t.Error("two inside")
-								return nil
-							}
-							inside.Unlock()
+						defer holders[k%2].Add(-1)
+						if holders[k%2].Add(1) > 1 {
+							t.Error("the lock has two holders")
 						}
+						testkit.Elapse(time.Millisecond) // a wrong grant needs time to reach another node
 						return nil
 					})
 					if err != nil {

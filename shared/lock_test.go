@@ -18,7 +18,6 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(8)
-	testkit.TakeTurns(3, "TestDoctor_ThreeHubs", "TestConformance_Failovers", "TestObjects_C05_MutateKillValidate/three_hubs")
 	geartest.Main(m, conformanceRoles())
 }
 

@@ -23,8 +23,14 @@ import (
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	m := geartest.Matrix{Placements: []geartest.Placement{geartest.OnOneNode, geartest.OnNodes}, Seed: testkit.Seed(t), Faults: testkit.Sized(1, 2), Every: 300 * time.Millisecond}
-	m.Modes = testkit.Sized([]geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Restarts}, nil)
+	m.Modes = []geartest.Mode{geartest.Calm, geartest.Tiny, geartest.Cuts, geartest.Restarts}
 	geartest.RunScenarios(t, m, randomHistories, bagOfTasks)
+
+	t.Run("outages", func(t *testing.T) {
+		testkit.Long(t, "each fault outlasts a session or an election")
+		m.Modes = []geartest.Mode{geartest.Isolations, geartest.Absences, geartest.Failovers}
+		geartest.RunScenarios(t, m, randomHistories, bagOfTasks)
+	})
 }
 
 // The random histories while nodes leave in order. That is no excuse for an unknown outcome.
@@ -34,9 +40,9 @@ func TestScenarios_Deploys(t *testing.T) {
 }
 
 func TestScenarios_Processes(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	m := geartest.Matrix{Role: "scenarios", Placements: []geartest.Placement{geartest.InProcesses}, Seed: testkit.Seed(t), Faults: 1, Every: 300 * time.Millisecond}
-	m.Modes = testkit.Sized([]geartest.Mode{geartest.Failovers}, nil)
 	geartest.RunScenarios(t, m, bagOfTasks)
 }
 

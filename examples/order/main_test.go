@@ -338,10 +338,8 @@ func TestProcesses(t *testing.T) {
 		sent = append(sent, "desk-5")
 		again()
 	})
-	if !testkit.Whole() { // each kill is waited for
-		return
-	}
 	part("the master is killed in the rollback", func(s *street) {
+		testkit.Long(s.t, "it waits for a lease to expire")
 		open := s.hold("/refunds lamp-6")
 		f := s.raise("lamp-6@Atlantis")
 		s.until("/refunds lamp-6", 1)
@@ -357,6 +355,7 @@ func TestProcesses(t *testing.T) {
 		again()
 	})
 	part("the worker is killed while it pays", func(s *street) {
+		testkit.Long(s.t, "it waits for a lease to expire")
 		open := s.hold("/charges lamp-7")
 		f := s.raise("lamp-7")
 		s.until("/charges lamp-7", 1)

@@ -11,7 +11,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.TakeTurns(2, "TestCluster", "TestAlone") // the first waits for a lease and for the rollout's pauses
 	geartest.Main(m, geartest.Roles{
 		"hub":      geartest.HubsRole,
 		"tutorial": func(context.Context, []string) error { main(); return nil },
@@ -40,6 +39,7 @@ func TestAlone(t *testing.T) {
 
 // TestCluster: with a hub the processes share their work and what they count, and a rollout survives the death of one.
 func TestCluster(t *testing.T) {
+	testkit.Long(t, "it waits for a lease and for the rollout's pauses")
 	t.Parallel()
 	hub := geartest.StartHubs(t, geartest.Hubs{Role: "hub", Count: 1, Disk: true, TTL: testkit.ShortTTL}).URLs()
 	first := tutorial(t, "serve", hub, "serves as")

@@ -7,24 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 var errInjected = errors.New("injected")
-
-// turns counts the calls of some.
-var turns atomic.Int64
-
-// some returns one of the values, another one at each call, or all of them where DISTGEAR_TESTS=whole.
-func some(all ...string) []string {
-	if testkit.Whole() {
-		return all
-	}
-	return all[turns.Add(1)%int64(len(all)):][:1]
-}
 
 // fail makes a point go wrong: once, or until the function that it returns is called.
 func (w *place) fail(point string, always bool) (stop func()) {
@@ -61,14 +49,15 @@ func (w *place) stopped(what string, ws Workspace) {
 // TestFaults_Start fails every step of workspace.start, before and after its effect, and then an undo once: what had started is gone, the files stay, and
 // the next start works.
 func TestFaults_Start(t *testing.T) {
-	for _, name := range some("alone", "cluster") {
+	testkit.Long(t, "it starts processes for each of many faults")
+	for _, name := range []string{"alone", "cluster"} {
 		t.Run(name, func(t *testing.T) {
 			w := placements[name](t)
 			ws := w.must("create", 2)
 			w.must("stop", 0)
 			for _, op := range []string{"worker-0", "worker-1", "route", "record"} {
 				for _, when := range []string{"before", "after"} {
-					for _, undo := range some("", "worker-0", "route", "record") {
+					for _, undo := range []string{"", "worker-0", "route", "record"} {
 						what := fmt.Sprintf("start, %s %s, undo of %q failing once", op, when, undo)
 						ends := []func(){w.fail(op+":"+when, false)}
 						if undo != "" {
@@ -99,7 +88,8 @@ func TestFaults_Start(t *testing.T) {
 // TestFaults_Down fails every step of workspace.stop and workspace.destroy, before and after its effect, once and every time: once is made up for by
 // another attempt; every time is an error, and the same event again finishes the work. Nothing is left.
 func TestFaults_Down(t *testing.T) {
-	for _, name := range some("alone", "cluster") {
+	testkit.Long(t, "it starts processes for each of many faults")
+	for _, name := range []string{"alone", "cluster"} {
 		t.Run(name, func(t *testing.T) {
 			w := placements[name](t)
 			for event, ops := range map[string][]string{
@@ -107,7 +97,7 @@ func TestFaults_Down(t *testing.T) {
 				"destroy": {"route.stop", "worker.stop-0", "worker.stop-1", "remove"},
 			} {
 				for _, op := range ops {
-					for _, when := range some("before", "after") {
+					for _, when := range []string{"before", "after"} {
 						for _, always := range []bool{false, true} {
 							w.down(event, op, when, always)
 						}

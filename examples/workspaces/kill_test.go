@@ -41,6 +41,7 @@ func (w *place) gone() {
 
 // TestKillWorkerNode kills -9 the process of the node that holds all workers of a workspace.
 func TestKillWorkerNode(t *testing.T) {
+	testkit.Long(t, "it waits for leases to expire")
 	w := newPlace(t)
 	w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", TTL: testkit.ShortTTL, Name: "storage"}, w.dir, w.faults, "storage")
 	join(t, distgear.Config{Hub: w.n.HubURL(), Name: "proxy"}, "", w.faults, "proxy")
@@ -79,7 +80,8 @@ func (w *place) eventuallyHandles(name cluster.NodeName, kind string) {
 
 // TestKillInCreate kills -9 a worker node's process in the midst of workspace.create, before and after its worker process started: all is rolled back.
 func TestKillInCreate(t *testing.T) {
-	for _, die := range some("worker-0:after", "worker-0:before") {
+	testkit.Long(t, "it waits for leases to expire")
+	for _, die := range []string{"worker-0:after", "worker-0:before"} {
 		t.Run(die, func(t *testing.T) {
 			w := newPlace(t)
 			w.n = join(t, distgear.Config{Serve: "127.0.0.1:0", TTL: testkit.ShortTTL, Name: "storage"}, w.dir, w.faults, "storage")
@@ -101,7 +103,8 @@ func TestKillInCreate(t *testing.T) {
 // TestKillStorageNode kills -9 the storage node's process at points of workspace.create: the others stop what they hold for it, and when it is back
 // there is either nothing, or a workspace that is stopped.
 func TestKillStorageNode(t *testing.T) {
-	for _, die := range some("makedirs:after", "secret:after", "record:before", "record:after") {
+	testkit.Long(t, "it waits for leases to expire")
+	for _, die := range []string{"makedirs:after", "secret:after", "record:before", "record:after"} {
 		made := die == "record:after"
 		t.Run(die, func(t *testing.T) {
 			w := newPlace(t)

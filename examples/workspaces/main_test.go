@@ -33,7 +33,6 @@ func TestMain(m *testing.M) {
 	}
 
 	// These cannot be parallel, because they count the sockets of the whole process.
-	testkit.TakeTurns(4, "TestFaults_Down", "TestKillWorkerNode", "TestKillInCreate", "TestKillStorageNode")
 	geartest.Main(m, geartest.Roles{"node": child1})
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 var placements = map[string]func(*testing.T) *place{"alone": alone, "cluster": clustered}
@@ -54,13 +56,14 @@ func TestLife(t *testing.T) {
 // TestFaults fails every step of workspace.create, before and after its effect, and checks that the operating system has nothing of it; the last of the
 // undos fails once, too.
 func TestFaults(t *testing.T) {
+	testkit.Long(t, "it starts processes for each of many faults")
 	fault := errors.New("injected")
-	for _, name := range some("alone", "cluster") {
+	for _, name := range []string{"alone", "cluster"} {
 		t.Run(name, func(t *testing.T) {
 			w := placements[name](t)
 			for _, op := range []string{"makedirs", "secret", "worker-0", "worker-1", "worker-2", "route", "record"} {
 				for _, when := range []string{"before", "after"} {
-					for _, undo := range some("", "makedirs", "secret", "worker-1") {
+					for _, undo := range []string{"", "makedirs", "secret", "worker-1"} {
 						hits := 0
 						w.faults.Set(op+":"+when, func() error { hits++; return fault })
 						if undo != "" {

@@ -14,12 +14,10 @@ import (
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/runs/journal"
-	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 )
 
 func TestMain(m *testing.M) {
-	testkit.TakeTurns(2, "TestCrash_Pairs", "TestCrash_EachPoint") // each takes seconds of a processor
 	goleak.VerifyTestMain(m)
 }
 

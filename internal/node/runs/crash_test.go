@@ -153,6 +153,7 @@ func TestCrash_EachPoint(t *testing.T) {
 // Crashes at pairs of points, the second one also while the first is recovered
 // from.
 func TestCrash_Pairs(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	seed := testkit.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for _, s := range scenarios {

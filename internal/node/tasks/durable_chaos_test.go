@@ -159,6 +159,7 @@ func chaosID(i int) string { return fmt.Sprint("t-", i) }
 // accepted ends once: idempotent ones OK, others OK or parked as unknown, and those ran
 // once at most.
 func TestChaos(t *testing.T) {
+	testkit.Long(t, "it kills processes under load for seconds")
 	t.Parallel()
 	for _, hubs := range []int{1, 3} {
 		t.Run(fmt.Sprint(hubs, " hubs"), func(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(testkit.Sized(8, 4))
-	testkit.TakeTurns(2, "TestChaos/3_hubs", "TestChaos/1_hubs")
 	geartest.Main(m, geartest.Roles{"hubs": geartest.HubsRole, "worker": chaosWorker, "submitter": chaosSubmitter, "sleeper": sleeper})
 }
 

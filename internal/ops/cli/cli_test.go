@@ -33,7 +33,6 @@ func TestMain(m *testing.M) {
 		os.Exit(int(Main(os.Args[1:])))
 	}
 	testkit.SetParallel(6)
-	testkit.TakeTurns(3, "TestDemoPlain", "TestDemoJSON", "TestDemoDurable", "TestProgramsTutorial", "TestServerTutorial", "TestWebSocketTutorial", "TestWatchRuns")
 	testscript.Main(m, map[string]func(){"distgear": func() { os.Exit(int(Main(os.Args[1:]))) }})
 }
 
@@ -239,6 +238,7 @@ func TestDemoPlain(t *testing.T) {
 }
 
 func TestDemoJSON(t *testing.T) {
+	testkit.Long(t, "it runs the demo once more, in real time")
 	t.Parallel()
 	var out, errs bytes.Buffer
 	if code := Run(t.Context(), []string{"demo", "--json"}, strings.NewReader(""), &out, &errs); code != command.OK {
@@ -262,6 +262,7 @@ func TestDemoJSON(t *testing.T) {
 }
 
 func TestDemoDurable(t *testing.T) {
+	testkit.Long(t, "it runs the demo once more, in real time")
 	t.Parallel()
 	var out, errs bytes.Buffer
 	if code := Run(t.Context(), []string{"demo", "--durable", "--plain"}, strings.NewReader(""), &out, &errs); code != command.OK {

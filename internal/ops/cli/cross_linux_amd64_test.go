@@ -1,5 +1,3 @@
-//go:build cross
-
 package cli
 
 import (
@@ -7,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 const qemu = "qemu-aarch64-static"
@@ -14,6 +14,7 @@ const qemu = "qemu-aarch64-static"
 // TestCross_Architectures builds on amd64 for arm64, and with the agent of that file for amd64 again.
 // Only distgear is emulated: the go command that it starts is this machine's.
 func TestCross_Architectures(t *testing.T) {
+	testkit.InStep(t, "cross", "it needs qemu")
 	forARM := filepath.Join(t.TempDir(), "stay")
 	startBackground(t, []string{"GOARCH=arm64"}, "distgear", "build", "-o", forARM, stay).expect(0, "building for linux/arm64\n")
 	startBackground(t, nil, qemu, forARM).expect(0, "processes: 1\n")

@@ -132,9 +132,9 @@ func warmUp(t *testing.T, distgear string) {
 	startBackground(t, nil, distgear, "run", "-spread", "all", stay).expect(0, "processes: 2\n")
 }
 
-// TestWorkers has a hub with a rights file, and standing workers. What needs a woven toolchain is part
-// of the whole length.
+// TestWorkers has a hub with a rights file, and standing workers.
 func TestWorkers(t *testing.T) {
+	testkit.Long(t, "it builds a program and sends it to workers")
 	t.Parallel()
 	dir := t.TempDir()
 	const anna, viewer, machine = "anna-0123456789abcdef", "viewer-0123456789abcdef", "machine-0123456789abcdef"
@@ -160,11 +160,6 @@ func TestWorkers(t *testing.T) {
 
 	w1 := startWorker(machine, "w1")
 	w1.await("waiting for runs")
-	if testkit.Sized(true, false) {
-		_ = w1.cmd.Process.Signal(syscall.SIGTERM)
-		w1.expect(0)
-		return
-	}
 
 	// The second worker cannot store the program, and the third takes its place.
 	warmUp(t, "distgear")

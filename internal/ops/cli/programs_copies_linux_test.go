@@ -16,18 +16,18 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-// TestBuiltCopies needs a woven toolchain, so its cases are part of the whole length.
+// fastCompiler trades memory for time. In a fresh clone, the first build also prepares the woven Go.
+const fastCompiler = "GOGC=400"
+
+// TestBuiltCopies runs and kills copies of a file from `distgear build`. Every `go test` must include it.
 func TestBuiltCopies(t *testing.T) {
-	cases := testkit.Sized(nil, map[string]func(*testing.T, string){
+	cases := map[string]func(*testing.T, string){
 		"alone": builtCopyRunsAlone, "names": builtCopiesFindTheirState, "kills": killedCopiesFreeTheirLocks, "no hub": waitingCopyTakesSignals,
-	})
-	if len(cases) == 0 {
-		return
 	}
 
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "counter-v2")
-	startBackground(t, []string{"DISTGEAR_STATE=staging"}, "distgear", "build", "-C", "testdata/counter", "-buildvcs=false", "-o", file).expect(0)
+	startBackground(t, []string{"DISTGEAR_STATE=staging", fastCompiler}, "distgear", "build", "-C", "testdata/counter", "-buildvcs=false", "-o", file).expect(0)
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -13,21 +13,23 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit/testnats"
 )
 
-// TestDirectRuns has a hub with a rights file, so all launchers are confined. What needs a woven toolchain is part of the
-// whole length. Package bypass tests the other failures of connections.
-func TestDirectRuns(t *testing.T) {
-	t.Parallel()
-	addresses := testkit.FreeAddrs(t, 4)
-	listen, gateway, door, nowhere := addresses[0], addresses[1], addresses[2], addresses[3]
+const freight = "./testdata/freight"
 
-	const freight = "./testdata/freight"
-	anyHub := "DISTGEAR_HUB=" + nowhere
+func TestDirectRuns_Usage(t *testing.T) {
+	t.Parallel()
+	anyHub := "DISTGEAR_HUB=" + testkit.FreeAddrs(t, 1)[0]
 	startBackground(t, nil, "distgear", "run", "-direct", freight).expect(2, "-direct needs a hub")
 	startBackground(t, []string{anyHub}, "distgear", "run", "-direct", "-durable", freight).expect(2, "cannot be both direct")
 	startBackground(t, []string{anyHub, "DISTGEAR_DIRECT=straight"}, "distgear", "run", freight).expect(2, `DISTGEAR_DIRECT is "straight"`)
-	if !testkit.Whole() {
-		return
-	}
+}
+
+// TestDirectRuns has a hub with a rights file, so all launchers are confined. Package bypass tests the other
+// failures of connections.
+func TestDirectRuns(t *testing.T) {
+	testkit.Long(t, "it builds a program and sends it to workers and hosts")
+	t.Parallel()
+	addresses := testkit.FreeAddrs(t, 4)
+	listen, gateway, door, nowhere := addresses[0], addresses[1], addresses[2], addresses[3]
 
 	dir := t.TempDir()
 	const anna, operator, machine = "anna-0123456789abcdef", "operator-0123456789abcdef", "machine-0123456789abcdef"

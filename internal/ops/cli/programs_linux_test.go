@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -13,16 +14,30 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-// TestPrograms runs the scripts for run, build, test and check. Those that need a woven toolchain, which
-// takes minutes to prepare, are part of the whole length.
+// TestPrograms runs the scripts for run, build, test, check and init.
 func TestPrograms(t *testing.T) {
 	t.Parallel()
-	scripts, err := filepath.Glob(filepath.Join("testdata", "programs", testkit.Sized("plain", "*")+".txtar"))
+	scripts, err := filepath.Glob("testdata/check/*.txtar")
 	if err != nil {
 		t.Fatal(err)
 	}
-	scripts = append(scripts, filepath.Join("testdata", "check", "check.txtar"), filepath.Join("testdata", "check", "check_copies.txtar"),
-		filepath.Join("testdata", "check", "init.txtar"), filepath.Join("testdata", "check", "mac.txtar"))
+	runProgramScripts(t, append(scripts, plainScript))
+}
+
+// plainScript is the one script in its directory that builds no woven program.
+const plainScript = "testdata/programs/plain.txtar"
+
+func TestPrograms_Woven(t *testing.T) {
+	testkit.Long(t, "its scripts build dozens of programs")
+	t.Parallel()
+	scripts, err := filepath.Glob("testdata/programs/*.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	runProgramScripts(t, slices.DeleteFunc(scripts, func(script string) bool { return script == plainScript }))
+}
+
+func runProgramScripts(t *testing.T, scripts []string) {
 	gateway, hub := serve(t)
 
 	testscript.Run(t, testscript.Params{

@@ -1,5 +1,3 @@
-//go:build sshd
-
 package cli
 
 // These tests need root, like the others with this tag.
@@ -8,9 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestRoot_BuiltFile(t *testing.T) {
+	testkit.InStep(t, "machines", "it needs root")
 	file := filepath.Join(t.TempDir(), "counter")
 	startBackground(t, nil, "distgear", "build", "-C", "testdata/counter", "-buildvcs=false", "-o", file).expect(0)
 	env := startHubOfCopies(t)

@@ -79,17 +79,14 @@ func (b *background) process(text string) (pid int) {
 	return pid
 }
 
-// TestSurvival kills and drains members in each form that they have. What needs a woven toolchain is part of the
-// whole length.
+// TestSurvival kills and drains members in each form that they have. Every `go test` must include it,
+// as the proof that `distgear run` works.
 func TestSurvival(t *testing.T) {
 	t.Parallel()
 	startBackground(t, []string{"DISTGEAR_GRACE=soon"}, "distgear", "worker").expect(3, `DISTGEAR_GRACE: "soon" is no duration`)
-	if !testkit.Whole() {
-		return
-	}
 
 	built := filepath.Join(t.TempDir(), "pool")
-	startBackground(t, nil, "distgear", "build", "-spread", "all", "-ldflags=-s -w", "-o", built, "./testdata/pool").expect(0)
+	startBackground(t, []string{fastCompiler}, "distgear", "build", "-spread", "all", "-ldflags=-s -w", "-o", built, "./testdata/pool").expect(0)
 
 	// Leases and graces are so long that a test fails if it waits for one.
 	hub := startBackground(t, nil, "distgear", "hub", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--ttl", "10m")

@@ -1,5 +1,3 @@
-//go:build sshd
-
 package cli
 
 import (
@@ -18,6 +16,7 @@ import (
 const chores = "./testdata/chores"
 
 func TestSSHD_Jobs(t *testing.T) {
+	testkit.InStep(t, "machines", "it needs root and sshd")
 	l := newLab(t)
 	warmUp(t, filepath.Join(l.dir, "bin", "distgear"))
 	workDir := func(name string) string { return l.cache("a") + "/.local/state/distgear/jobs/" + name + "/work" }

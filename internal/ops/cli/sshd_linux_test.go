@@ -1,5 +1,3 @@
-//go:build sshd
-
 package cli
 
 import (
@@ -118,6 +116,7 @@ func (l *lab) awaitNoProcess(t *testing.T) {
 }
 
 func TestSSHD_Hosts(t *testing.T) {
+	testkit.InStep(t, "machines", "it needs root and sshd")
 	l := newLab(t)
 	warmUp(t, filepath.Join(l.dir, "bin", "distgear"))
 

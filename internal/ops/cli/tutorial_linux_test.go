@@ -11,12 +11,12 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-// TestProgramsTutorial: commands of docs/start/program.md print what the page shows. Those that
-// need a woven toolchain are part of the whole length.
+// TestProgramsTutorial: commands of docs/start/program.md print what the page shows.
 //
 // The page also shows that the goroutines of the first version wait for a lock. That verdict comes from
 // measured times, which a stalled machine changes, so it is not checked here.
 func TestProgramsTutorial(t *testing.T) {
+	testkit.Long(t, "it builds and runs the tutorial's program")
 	t.Parallel()
 	root := filepath.Join("..", "..", "..")
 	page, err := os.ReadFile(filepath.Join(root, "docs", "start", "program.md"))
@@ -26,7 +26,7 @@ func TestProgramsTutorial(t *testing.T) {
 
 	for version, commands := range map[string][]string{
 		"locking": {"distgear check .", "go run ."},
-		"mended":  testkit.Sized([]string{"go run ."}, []string{"distgear run -n 2 -explain ."}),
+		"mended":  {"go run .", "distgear run -n 2 -explain ."},
 	} {
 		dir := t.TempDir()
 		if err := os.CopyFS(dir, os.DirFS(filepath.Join(root, "examples", "unchanged", "collatz", version))); err != nil {

@@ -19,9 +19,9 @@ import (
 )
 
 // TestServerTutorial runs the commands of docs/start/server.md in their order, and compares their output
-// with the page. Most of them need a build or a woven toolchain, so a plain run has only the two that
-// write the roots and check them.
+// with the page.
 func TestServerTutorial(t *testing.T) {
+	testkit.Long(t, "it builds and runs the tutorial's program")
 	t.Parallel()
 	root := filepath.Join("..", "..", "..")
 	page, err := os.ReadFile(filepath.Join(root, "docs", "start", "server.md"))
@@ -49,7 +49,7 @@ func TestServerTutorial(t *testing.T) {
 	sh.writeFile("main.go", string(source))
 	runIn(t, sh.dir, "go mod init shop")
 
-	for _, c := range testkit.Sized(commands[check-1:check+1], commands) {
+	for _, c := range commands {
 		t.Log("$", c.line)
 		sh.run(c)
 	}

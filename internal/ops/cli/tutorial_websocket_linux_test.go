@@ -18,9 +18,10 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-// TestWebSocketTutorial is TestServerTutorial for docs/start/websocket.md. A plain run ends before the first woven
-// build. It has a stand-in for HAProxy: TestHandover_Wall in package conformance runs the real one.
+// TestWebSocketTutorial is TestServerTutorial for docs/start/websocket.md.
+// It has a stand-in for HAProxy: TestHandover_Wall in package conformance runs the real one.
 func TestWebSocketTutorial(t *testing.T) {
+	testkit.Long(t, "it builds and runs the tutorial's program")
 	t.Parallel()
 	root := filepath.Join("..", "..", "..")
 	page, err := os.ReadFile(filepath.Join(root, "docs", "start", "websocket.md"))
@@ -51,7 +52,7 @@ func TestWebSocketTutorial(t *testing.T) {
 	}
 	runIn(t, sh.dir, "go mod init wall")
 
-	for _, c := range testkit.Sized(commands[build-1:build], commands) {
+	for _, c := range commands {
 		t.Log("$", c.line)
 		sh.run(c)
 	}

@@ -1,4 +1,4 @@
-//go:build release
+//go:build linux
 
 package main
 
@@ -142,6 +142,7 @@ func imageCommand(t *testing.T, instruction string) (command []string) {
 }
 
 func TestImage_Runs(t *testing.T) {
+	testkit.InStep(t, "ship", "it builds the command and runs a deployment")
 	t.Parallel()
 	s := newSite(t, "container")
 	h := &s.hosts[0]
@@ -156,6 +157,7 @@ func TestImage_Runs(t *testing.T) {
 }
 
 func TestSystemd_Runs(t *testing.T) {
+	testkit.InStep(t, "ship", "it builds the command and runs a deployment")
 	t.Parallel()
 	s := newSite(t, "h1.example", "h2.example", "h3.example")
 	unit, env := readPairs(t, "systemd/distgear-hub.service", "="), readPairs(t, "systemd/hub.env", "=")
@@ -192,6 +194,7 @@ func TestSystemd_Runs(t *testing.T) {
 }
 
 func TestSystemd_Valid(t *testing.T) {
+	testkit.InStep(t, "ship", "it needs systemd-analyze")
 	for _, name := range []string{"distgear-hub.service", "distgear-worker.service", "distgear-copy.service"} {
 		unit := filepath.Join(t.TempDir(), name)
 		writeFile(t, unit, regexp.MustCompile(`/usr/local/bin/\w+`).ReplaceAll(readFile(t, root, "deploy/systemd", name), []byte("/bin/true")))

@@ -1,4 +1,4 @@
-//go:build release
+//go:build linux
 
 package main
 
@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 const module = "github.com/distgear/distgear"
@@ -18,6 +20,7 @@ const module = "github.com/distgear/distgear"
 // TestInstall installs from a module's zip, which leaves out nested modules, links and vendor
 // folders, and refuses some file names.
 func TestInstall(t *testing.T) {
+	testkit.InStep(t, "ship", "it needs Git")
 	t.Parallel()
 	version := fmt.Sprint("v0.0.0-test.", time.Now().UnixNano())
 	proxy := publish(t, version)

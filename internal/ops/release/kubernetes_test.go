@@ -1,4 +1,4 @@
-//go:build release
+//go:build linux
 
 package main
 
@@ -97,6 +97,7 @@ func readManifest(t *testing.T, name string) (objects []object, workload object)
 
 // TestKubernetes_Runs does with the manifests what a kubelet would, with processes for containers.
 func TestKubernetes_Runs(t *testing.T) {
+	testkit.InStep(t, "ship", "it builds the command and runs a deployment")
 	t.Parallel()
 	_, set := readManifest(t, "hubs.yaml")
 	var names []string
@@ -202,6 +203,7 @@ func TestKubernetes_References(t *testing.T) {
 
 // TestKubernetes_Valid creates the objects at a real API server, which must not even warn.
 func TestKubernetes_Valid(t *testing.T) {
+	testkit.InStep(t, "ship", "it needs kube-apiserver and etcd")
 	t.Parallel()
 	server, admin := startAPIServer(t)
 	create := func(o object) error {

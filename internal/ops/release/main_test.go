@@ -1,4 +1,4 @@
-//go:build release
+//go:build linux
 
 package main
 
@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestArchive(t *testing.T) {
+	testkit.InStep(t, "ship", "it needs Git")
 	t.Parallel()
 	first, second := t.TempDir(), t.TempDir()
 	for _, out := range []string{first, second} {
@@ -59,6 +61,7 @@ func TestArchive_Zip(t *testing.T) {
 }
 
 func TestArchive_Version(t *testing.T) {
+	testkit.InStep(t, "ship", "it needs Git")
 	r := release{source: t.TempDir()}
 	writeFile(t, filepath.Join(r.source, "file"), nil)
 	git(t, r.source, "init")

@@ -1,4 +1,4 @@
-//go:build release
+//go:build linux
 
 package main
 
@@ -36,6 +36,7 @@ const (
 // succeed, and have its effect once. A copy of a server that the release before has built runs
 // throughout, and a new one beside it.
 func TestUpgrade(t *testing.T) {
+	testkit.InStep(t, "ship", "it builds the previous release from Git")
 	t.Parallel()
 	u := newUpgrade(t)
 	u.startCopy("old")
@@ -186,7 +187,7 @@ func (u *upgrade) checkOldHubRefuses() {
 	u.commit()
 }
 
-// awaitHub waits as docs/operating/backup.md#upgrades says.
+// awaitHub waits as docs/operating/upgrading.md#procedure says.
 func (u *upgrade) awaitHub(i int, release string) {
 	env := []string{"DISTGEAR_TOKEN=" + token, "DISTGEAR_GATEWAY=" + u.gateways[i]}
 	program := filepath.Join(u.dir, "new", "distgear")

@@ -1,4 +1,4 @@
-//go:build release
+//go:build linux
 
 package main
 
@@ -52,6 +52,7 @@ func (s *site) checkWorkers(home *host, workers ...*host) {
 
 // TestSlurm_Runs runs the script for sbatch, with a stand-in for srun that sets Slurm's variables.
 func TestSlurm_Runs(t *testing.T) {
+	testkit.InStep(t, "ship", "it builds the command and runs a deployment")
 	t.Parallel()
 	s, dir := newSite(t, "localhost"), t.TempDir()
 	tools, err := filepath.Abs("testdata/slurm")

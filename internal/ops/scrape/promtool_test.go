@@ -1,5 +1,3 @@
-//go:build promtool
-
 package scrape
 
 import (
@@ -11,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // These tests need promtool in the PATH: bash .ci/run monitoring.
@@ -25,15 +25,18 @@ func promtool(t *testing.T, input []byte, args ...string) {
 }
 
 func TestPromtool_Scrape(t *testing.T) {
+	testkit.InStep(t, "monitoring", "it needs promtool")
 	promtool(t, busyScrape(t).AppendText(nil), "check", "metrics")
 }
 
 func TestPromtool_Alerts(t *testing.T) {
+	testkit.InStep(t, "monitoring", "it needs promtool")
 	promtool(t, nil, "check", "rules", "--lint-fatal", "../../../deploy/prometheus/alerts.yml")
 	promtool(t, nil, "test", "rules", "../../../deploy/prometheus/alerts_test.yml", "../../../deploy/prometheus/growth_test.yml")
 }
 
 func TestPromtool_DashboardQueries(t *testing.T) {
+	testkit.InStep(t, "monitoring", "it needs promtool")
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}

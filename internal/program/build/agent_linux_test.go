@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/hub/ship"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // These tests obtain the agent of a tiny stand-in for DistGear, and for this machine, so that they can run it.
@@ -104,6 +105,7 @@ func TestAgent_NativeIsThisExecutable(t *testing.T) {
 }
 
 func TestAgent_OfAnInstalledVersion(t *testing.T) {
+	testkit.Long(t, "it compiles the runtime for another architecture")
 	publishStandIns(t)
 	self := install(t, "", "v1.0.0")
 	wantAgent(t, newAgentBuilder(t), self, "v1.0.0")
@@ -115,6 +117,7 @@ func TestAgent_OfAnInstalledVersion(t *testing.T) {
 }
 
 func TestAgent_OfAnArchive(t *testing.T) {
+	testkit.Long(t, "it compiles the runtime for another architecture")
 	publishStandIns(t)
 	otherArch := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
 	same, later, foreign := install(t, "", "v1.0.0"), install(t, "", "v1.1.0"), install(t, otherArch, "v1.0.0")

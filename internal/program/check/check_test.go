@@ -19,7 +19,6 @@ import (
 // Each check reads its imports from source, and so makes much garbage. The tests collect that less often.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
-	testkit.TakeTurns(2, "TestCopies_DurationsSinceAnOwnMoment", "TestChoose", "TestRules", "TestCopies_Rules", "TestSettings") // each loads much of the standard library
 	m.Run()
 }
 
@@ -60,6 +59,7 @@ func checkArchive(t *testing.T, archive *txtar.Archive, o Options) ([]Finding, e
 // TestRules compares the findings in each archive with its comments "// want CODE: part of the text".
 // A line without one has no finding, except that its goroutine may travel, if it is outside lib/.
 func TestRules(t *testing.T) {
+	testkit.Long(t, "it type-checks much of the standard library")
 	for _, name := range []string{"placement", "libraries", "processes", "ordering", "races"} {
 		t.Run(name, func(t *testing.T) {
 			archive, err := txtar.ParseFile(filepath.Join("testdata", name+".txtar"))
@@ -103,6 +103,7 @@ func compareWithComments(t *testing.T, archive *txtar.Archive, o Options) {
 }
 
 func TestSettings(t *testing.T) {
+	testkit.Long(t, "it type-checks much of the standard library")
 	const source = `-- main.go --
 package main
 type Pool struct{}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func findingsWithCode(t *testing.T, server, code string, change func(*Copies)) []Finding {
@@ -30,6 +32,7 @@ func TestCopies_SettingsOfEveryType(t *testing.T) {
 
 // Package conformance runs a server whose moment is a root.
 func TestCopies_DurationsSinceAnOwnMoment(t *testing.T) {
+	testkit.Long(t, "it type-checks much of the standard library")
 	var advised []string
 	for _, f := range findingsWithCode(t, "meaning", "private-clock", func(*Copies) {}) {
 		remedy, _, _ := strings.Cut(f.Do, ";")

@@ -1,4 +1,4 @@
-//go:build cross && linux && amd64
+//go:build linux && amd64
 
 package toolchain
 
@@ -8,10 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // The tools of a Mac cannot run here, so this test ends before Prepare would use them.
 func TestCross_ToolsOfAMac(t *testing.T) {
+	testkit.InStep(t, "cross", "it builds a compiler for macOS")
 	tools := find(t)
 	tools.hostOS, tools.hostArch = "darwin", "arm64"
 	must(t, tools.supported())

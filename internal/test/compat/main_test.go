@@ -8,6 +8,5 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(4) // the tests mostly wait for hubs
-	testkit.TakeTurns(2, "TestStored_MovesToThreeAndBack", "TestStored")
 	m.Run()
 }

@@ -14,6 +14,7 @@ import (
 // A directory from before there were records goes from one hub to three and back. It has a snapshot,
 // a large value and the stores of programs, and all of it arrives.
 func TestStored_MovesToThreeAndBack(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	t.Parallel()
 	quiet, root := slog.New(slog.DiscardHandler), t.TempDir()
 	single, three, backup := t.TempDir(), filepath.Join(root, "three"), filepath.Join(root, "backup")

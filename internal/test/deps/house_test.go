@@ -32,8 +32,8 @@ func TestPackageNames(t *testing.T) {
 	}
 }
 
-// TestNoSleepNoSkip: tests wait on a signal, and run everywhere. A sleep inside a synctest bubble costs no time and is how the bubble tells time, so it may stay.
-func TestNoSleepNoSkip(t *testing.T) {
+// TestNoSleep: tests wait on a signal. A sleep inside a synctest bubble costs no time and is how the bubble tells time, so it may stay.
+func TestNoSleep(t *testing.T) {
 	tr := load(t)
 	tr.each(func(_ string, f *file) {
 		if !f.test {
@@ -45,12 +45,8 @@ func TestNoSleepNoSkip(t *testing.T) {
 				return false
 			}
 
-			receiver, method, _ := strings.Cut(called, ".")
 			if called == "time.Sleep" || sleepsOnChannel(n) {
 				t.Errorf("%s: a test sleeps: wait for what you wait for (testkit.Eventually, a channel, synctest)", tr.fset.Position(n.Pos()))
-			}
-			if slices.Contains([]string{"t", "b", "f", "tb"}, receiver) && slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, method) {
-				t.Errorf("%s: a test that skips itself says nothing: use a build tag, or another way where this one is missing", tr.fset.Position(n.Pos()))
 			}
 			return true
 		})

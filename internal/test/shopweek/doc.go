@@ -2,7 +2,6 @@
 // what is normal in production. It has only tests, which use the public API. The main one is a seeded
 // scenario, a week of a shop, in real processes.
 //
-//	go test ./internal/test/shopweek                                      # one of the days with an outage
 //	DISTGEAR_TESTS=whole go test ./internal/test/shopweek                 # one hub, 12 deploys
 //	go test -v -timeout 1h ./internal/test/shopweek -run Week -long       # three hubs, 102 deploys
 //
@@ -53,8 +52,7 @@
 //
 // The week also runs in a test binary that is linked with the flag of package bounds, and
 // ends there with a sale that exhausts the hubs' RetainBytes. A refusal is right in that run, and
-// what was refused must have no effect. The rest of the judge is the same. In a plain run the two weeks
-// take turns.
+// what was refused must have no effect. The rest of the judge is the same.
 //
 // # Deploys under load
 //

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -25,9 +24,6 @@ var (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(3)
-	if !slices.Contains(os.Args, "-long") {
-		testkit.TakeTurns(2, "TestWeek_ShrunkBounds", "TestWeek")
-	}
 	geartest.Main(m, geartest.Roles{
 		"program":        programRole,
 		"hub":            geartest.HubsRole,
@@ -37,6 +33,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestWeek(t *testing.T) {
+	testkit.Long(t, "it waits out three outages in real time")
 	t.Parallel()
 	if *wantShrunk && !shrunk() {
 		t.Fatal("the linker has not shrunk the bounds")
@@ -45,8 +42,6 @@ func TestWeek(t *testing.T) {
 	size := shortWeek()
 	if *long {
 		size = longWeek()
-	} else {
-		size.hardDays = testkit.InTurn(t, size.hardDays...)
 	}
 	w := openShop(t, size)
 	w.live()
@@ -56,6 +51,7 @@ func TestWeek(t *testing.T) {
 // TestWeek_ShrunkBounds links this package's tests again and runs TestWeek in that binary. So the
 // hubs, the programs and the node that receives the webhooks all have the shrunk bounds.
 func TestWeek_ShrunkBounds(t *testing.T) {
+	testkit.Long(t, "it links these tests again, and repeats the week")
 	t.Parallel()
 	binary := filepath.Join(t.TempDir(), "shrunk.test")
 	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w "+bounds.LinkerFlag, "-o", binary, ".")

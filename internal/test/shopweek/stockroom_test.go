@@ -240,7 +240,7 @@ func (w *week) judgeStockroom() {
 		light = append(light, fmt.Sprint(taken, " items were taken"))
 	}
 	for object, least := range map[string]int{till: 1, manager: 4 * w.size.rounds} {
-		if n := w.stockroom.holders.state(object).cancelled; n < least && w.size.has(time.Tuesday) {
+		if n := w.stockroom.holders.state(object).cancelled; n < least {
 			light = append(light, fmt.Sprintf("%d holders of the %s were stopped", n, object))
 		}
 	}

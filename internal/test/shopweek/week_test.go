@@ -26,7 +26,6 @@ import (
 
 // A size says how much happens in a week. The numbers of orders do not depend on the machine's speed.
 type size struct {
-	hardDays        []time.Weekday // those of Tuesday to Thursday that the week has
 	hubs            int
 	rounds          int // of ten deploys each
 	ordersPerDeploy int
@@ -41,24 +40,16 @@ type size struct {
 	retainBytes  int64
 }
 
-// hardDays returns the days with an outage. None of them depends on another.
-func hardDays() []time.Weekday { return []time.Weekday{time.Tuesday, time.Wednesday, time.Thursday} }
-
-// has reports whether the week has a day.
-func (s size) has(day time.Weekday) bool {
-	return slices.Contains(s.hardDays, day) || !slices.Contains(hardDays(), day)
-}
-
 func shortWeek() size {
 	return size{
-		hardDays: hardDays(), hubs: 1, rounds: 1, ordersPerDeploy: 6, backlog: 20, visits: 100, workersAway: 7 * time.Second, ordersAway: 4 * time.Second,
+		hubs: 1, rounds: 1, ordersPerDeploy: 6, backlog: 20, visits: 100, workersAway: 7 * time.Second, ordersAway: 4 * time.Second,
 		smallHubRole: "short week hub", retainBytes: 4 << 20,
 	}
 }
 
 func longWeek() size {
 	return size{
-		hardDays: hardDays(), hubs: 3, rounds: 10, ordersPerDeploy: 12, backlog: 300, visits: 12_000, workersAway: time.Minute, ordersAway: time.Minute,
+		hubs: 3, rounds: 10, ordersPerDeploy: 12, backlog: 300, visits: 12_000, workersAway: time.Minute, ordersAway: time.Minute,
 		smallHubRole: "long week hub", retainBytes: 64 << 20,
 	}
 }
@@ -183,9 +174,6 @@ func (w *week) live() {
 	} {
 		if w.ctx.Err() != nil {
 			return
-		}
-		if !w.size.has(day.weekday) {
-			continue
 		}
 
 		w.t.Logf("%5.1f s  %v: %s", time.Since(began).Seconds(), day.weekday, day.name)

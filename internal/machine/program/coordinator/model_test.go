@@ -39,15 +39,17 @@ func TestModel(t *testing.T) {
 		{programs: []string{"r", "s", "l"}, maker: 2, late: 1, deaths: 1, unasked: 1},
 		{programs: []string{"s", "rr"}, maker: 1, late: 1, deaths: 1, stuck: true},
 	}
-	if testkit.Whole() {
-		scenarios = append(scenarios,
-			scenario{programs: []string{"sl", "rl", "sr"}, maker: 2, deaths: 1, unasked: 1},
-			scenario{programs: []string{"s", "r", "l", "s"}, maker: 2, late: 1, deaths: 1},
-			scenario{programs: []string{"s", "r", "r"}, maker: 1, deaths: 1, stuck: true},
-		)
-	}
-	for _, s := range scenarios {
+	firstLong := len(scenarios)
+	scenarios = append(scenarios,
+		scenario{programs: []string{"sl", "rl", "sr"}, maker: 2, deaths: 1, unasked: 1},
+		scenario{programs: []string{"s", "r", "l", "s"}, maker: 2, late: 1, deaths: 1},
+		scenario{programs: []string{"s", "r", "r"}, maker: 1, deaths: 1, stuck: true},
+	)
+	for i, s := range scenarios {
 		t.Run(strings.Join(s.programs, "-"), func(t *testing.T) {
+			if i >= firstLong {
+				testkit.Long(t, "it explores many more states")
+			}
 			e := &explorer{scenario: s, t: t, seed: maphash.MakeSeed(), visited: map[uint64]bool{}}
 			e.key.Object = protocol.ID(s.maker, 1)
 			e.visit(e.initial())

@@ -179,14 +179,14 @@ func TestPlan_Exhaustive(t *testing.T) {
 		{"four: stuck", []int{4}, false, true, alphabet{[]Outcome{OK, Dirty}, nil, []Resolution{RetryUndo, SkipUndo}, false, false}},
 		{"five: order", []int{5}, false, false, alphabet{[]Outcome{OK, NeverRan}, nil, nil, false, false}},
 	}
-	if !testkit.Whole() { // half a minute of a processor
-		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 2 && tt.name != "three: failures, pivots, cancel" })
-	}
-	if testkit.RaceDetector { // a minute, and nothing to find in one goroutine: go test without -race runs them
-		tests = slices.DeleteFunc(tests, func(tt row) bool { return slices.Max(tt.sizes) > 3 })
-	}
 	for _, tt := range tests {
 		t.Run(strings.ReplaceAll(tt.name, " ", "_"), func(t *testing.T) {
+			if slices.Max(tt.sizes) > 2 && tt.name != "three: failures, pivots, cancel" {
+				testkit.Long(t, "it explores many more states")
+			}
+			if slices.Max(tt.sizes) > 3 && testkit.RaceDetector {
+				t.Skip("too slow with -race, and it has one goroutine; run it with:", testkit.Command(t))
+			}
 			t.Parallel()
 			x := &explorer{t: t, a: tt.a}
 			for _, n := range tt.sizes {

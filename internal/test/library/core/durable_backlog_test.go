@@ -60,6 +60,7 @@ func countdown() *distgear.Event[int, int] {
 
 // Parents and children are of one event, so the parents that take all slots have to give them up.
 func TestBacklog_ParentsDoNotFillTheNode(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	synctest.Test(t, func(t *testing.T) {
 		n, event := aloneWith(t), countdown()
 		backlog := raiseMany(t, n, event, slots+100, 1)
@@ -73,6 +74,7 @@ func TestBacklog_ParentsDoNotFillTheNode(t *testing.T) {
 }
 
 func TestBacklog_DeepNesting(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	t.Parallel()
 	event := countdown()
 	n := testcluster.New(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }}).Here()
@@ -87,6 +89,7 @@ func TestBacklog_DeepNesting(t *testing.T) {
 }
 
 func TestBacklog_OneEventStarvesNoOther(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	for name, trouble := range map[string]func(ctx context.Context) error{
 		"retries in an hour": func(context.Context) error { return distgear.RetryAfter(errors.New("503"), time.Hour) },
 		"hangs":              func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },

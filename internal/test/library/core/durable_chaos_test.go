@@ -197,6 +197,7 @@ type stormy struct {
 // random, while runs are raised. What was accepted ends, once (I6, I7); its effects are all there, or none is (I1); what
 // was OK does not run again (I2); undoing keeps its order and does not overlap doing (I3, I4).
 func TestDurable_Chaos(t *testing.T) {
+	testkit.Long(t, "it kills processes under load for seconds")
 	t.Parallel()
 	seed := testkit.Seed(t)
 	ctx, cancel := context.WithTimeout(t.Context(), *chaosTime+3*time.Minute)

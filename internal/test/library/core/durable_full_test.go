@@ -17,14 +17,15 @@ import (
 // A run that is parked with a full journal can be cancelled: its current plan is undone, and it ends. A journal
 // fills in a cluster that is too old to fold it, and in a process that is alone at 131 MiB.
 func TestDurable_FullJournalIsCancelled(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	t.Parallel()
-	for _, load := range testkit.InTurn(t, []journalLoad{
+	for _, load := range []journalLoad{
 		{plans: 60, steps: 1, in: 30_000, out: 30_000},
 		{plans: 60, steps: 1, in: 30_000, out: 30_000, rollback: true},
 		{plans: 60, steps: 1, in: 60_000, rollback: true},  // a plan is refused
 		{plans: 1, steps: 90, out: 60_000, rollback: true}, // 2 MB of results are outstanding
 		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
-	}...) {
+	} {
 		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, withoutFolding) })
 	}
 }

@@ -16,6 +16,7 @@ import (
 // Inputs, results and what the journal has of steps may be as large as commands may
 // carry: the ledger has references to them, and another owner goes on with them.
 func TestDurable_D10_LargeValues(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	t.Parallel()
 	const large = 600_000
 	in := strings.Repeat("in", large/2)

@@ -135,6 +135,7 @@ func TestRetention_AnEventSaysHowLong(t *testing.T) {
 }
 
 func TestRetention_ATaskOutlastsOtherTasks(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	t.Parallel()
 	for _, durable := range []bool{false, true} {
 		var invoices atomic.Int64

@@ -18,6 +18,7 @@ import (
 // The journal is several times what the ledger takes in one piece. The plan is rolled back by another owner,
 // which has to read all of it.
 func TestDurable_WidePlan(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	t.Parallel()
 	steps := testkit.Sized(12_000, 50_000)
 	receipt := strings.Repeat("r", testkit.Sized(400, 40))

@@ -22,15 +22,6 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(testkit.Sized(12, 8))
-	testkit.TakeTurns(5, // each takes seconds of a processor
-		"TestDurable_FullJournalIsCancelled_Alone", "TestSlowConsumer", "TestBacklog_ParentsDoNotFillTheNode",
-		"TestBacklog_OneEventStarvesNoOther", "TestBacklog_DeepNesting",
-	)
-	testkit.TakeTurns(3, // each takes a second or two of a processor
-		"TestDurable_WidePlan", "TestRetention_OutlastsOtherRunsAndARestart", "TestDurable_FullJournalIsCancelled",
-		"TestRetention_ATaskOutlastsOtherTasks", "TestDurable_D10_LargeValues", "TestPlan_S04_Retry",
-	)
-	testkit.TakeTurns(2, "TestDurable_Chaos", "TestWatch_Sequence", "TestDirect_NotPastAProxy", "TestNodeJoin_RunsAPlanThere") // each waits for seconds
 	geartest.Main(m, geartest.Roles{"worker": geartest.NodeRole(workerHandlers), "hub": hubRole, "slow": geartest.NodeRole(slowHandlers), "jobs": geartest.NodeRole(jobHandlers), "hubs": geartest.HubsRole, "storm": stormRole})
 }
 

@@ -57,6 +57,7 @@ func slowHandlers(*distgear.Node) []distgear.Handler {
 // A node that is stopped while others send to it, and goes on later: every caller has an answer by its context, the memory of who sends is bounded, and what
 // callers were told is what happened.
 func TestSlowConsumer(t *testing.T) {
+	testkit.Long(t, "it computes for seconds")
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("lost %v", lost), func(t *testing.T) {
 			ttl, waitFor := neverLost, testkit.Sized(time.Second, 3*time.Second)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
 
@@ -51,11 +50,11 @@ func TestBackoff_WhatEndsTheAttempts(t *testing.T) {
 		err            error
 		retries, wants int
 	}
-	for _, c := range testkit.InTurn(t,
-		ending{"Retries", errDown, 2, 3},
-		ending{"Permanent", distgear.Permanent(errDown), 0, 1},
-		ending{"RetryAfter beyond Total", distgear.RetryAfter(errDown, 2*time.Second), 100, 3},
-	) {
+	for _, c := range []ending{
+		{"Retries", errDown, 2, 3},
+		{"Permanent", distgear.Permanent(errDown), 0, 1},
+		{"RetryAfter beyond Total", distgear.RetryAfter(errDown, 2*time.Second), 100, 3},
+	} {
 		t.Run(c.name, func(t *testing.T) {
 			everyWayInBubble(t, func(t *testing.T, run func(*action) (int, error)) {
 				var times notes[time.Time]

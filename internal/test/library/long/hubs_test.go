@@ -16,13 +16,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.TakeTurns(3, "TestLong_ThreeHubs", "TestProgress_AdvanceForgivesLostNodes", "TestLarge_StepsChildrenAndUndos")
 	geartest.Main(m, geartest.Roles{"hubs": geartest.HubsRole})
 }
 
 // A step and a task with large values go on from their progress. At whole length the writing hub is killed
 // meanwhile: an election takes seconds.
 func TestLong_ThreeHubs(t *testing.T) {
+	testkit.Long(t, "it waits for elections among three hubs")
 	hubs, quiet := testcluster.Hubs(t, geartest.Hubs{Role: "hubs"}), testcluster.Quiet()
 	resumed, goOn := make(chan struct{}), make(chan struct{})
 	var seen sync.Map // the keys of those that have gone on from their progress once
@@ -64,9 +64,7 @@ func TestLong_ThreeHubs(t *testing.T) {
 
 	testkit.Receive(t, "an attempt that goes on", resumed)
 	testkit.Receive(t, "the other one", resumed)
-	if testkit.Whole() {
-		hubs.Kill(hubs.Writer())
-	}
+	hubs.Kill(hubs.Writer())
 	close(goOn)
 
 	for name, wait := range map[string]func(context.Context) ([]byte, error){"step": run.Wait, "task": task.Wait} {

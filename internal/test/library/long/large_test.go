@@ -62,6 +62,7 @@ func (p *pipeline) run(t *testing.T, n *distgear.Node, in []byte, opts ...distge
 }
 
 func TestLarge_StepsChildrenAndUndos(t *testing.T) {
+	testkit.Long(t, "it stores many megabytes")
 	size := testkit.Sized(1<<20, 3<<20)
 	if testkit.Whole() && !testkit.RaceDetector { // with the detector, 64 MiB take more memory than a machine may have
 		size = 64<<20 - 1

@@ -150,6 +150,7 @@ func TestProgress_WorkerLeavesOrIsLost(t *testing.T) {
 
 // Each attempt reports one row, or repeats the first, and then loses its node. The fifth would succeed.
 func TestProgress_AdvanceForgivesLostNodes(t *testing.T) {
+	testkit.Long(t, "it loses four nodes in each case")
 	loseFourNodes := func(t *testing.T, how way, advances, ownerToo bool) (attempts int, err error) {
 		inClusterBubble(t, func(t *testing.T, w *world) {
 			var starts notes[int]
@@ -206,7 +207,7 @@ func TestProgress_AdvanceForgivesLostNodes(t *testing.T) {
 	}
 
 	onOwner := way{name: "durable step on its owner", durable: true}
-	for _, how := range append(slices.Clone(testkit.InTurn(t, ways...)), onOwner) {
+	for _, how := range append(slices.Clone(ways), onOwner) {
 		t.Run(how.name, func(t *testing.T) {
 			if attempts, err := loseFourNodes(t, how, true, how == onOwner); attempts != 5 || err != nil {
 				t.Errorf("%d attempts that advance: %v", attempts, err)

@@ -33,8 +33,12 @@ type deploy struct {
 
 // deployed raises the run "r" with a script, and calls body when that run waits or has ended.
 func deployed(t *testing.T, script string, body func(d *deploy)) {
-	inBubbles := testkit.Sized(testcluster.AloneInBubble, testcluster.InEachBubble)
-	inBubbles(t, func(t *testing.T, start testcluster.Starter) { body(newDeploy(t, start, script)) })
+	play := func(t *testing.T, start testcluster.Starter) { body(newDeploy(t, start, script)) }
+	t.Run("alone", func(t *testing.T) { testcluster.AloneInBubble(t, play) })
+	t.Run("cluster", func(t *testing.T) {
+		testkit.Long(t, "it starts a cluster for each of many scripts")
+		testcluster.ClusterInBubble(t, play)
+	})
 }
 
 func newDeploy(t *testing.T, start testcluster.Starter, script string) *deploy {

@@ -12,8 +12,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/crash"
-	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -226,20 +226,25 @@ func TestStepsOnOneHost(t *testing.T) {
 		}}
 		return []distgear.Handler{fetch, encode, convert}
 	}
-	c := geartest.StartCluster(t, geartest.Nodes{Count: 2, Handlers: handlers})
-	f := must.Raise(t, c.Here(), &distgear.Event[string, string]{Name: "convert"}, "film.mov")
 
-	host, other := c.Name(0), c.Name(1)
-	if awaitStatus[distgear.NodeName](t, c.Here(), f.ID()) == other {
-		host, other = other, host
+	for _, hostLeaves := range []bool{false, true} {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+			c := network.New(geartest.Nodes{Count: 2, Handlers: handlers})
+			f := must.Raise(t, c.Here(), &distgear.Event[string, string]{Name: "convert"}, "film.mov")
+
+			host, other := c.Name(0), c.Name(1)
+			if awaitStatus[distgear.NodeName](t, c.Here(), f.ID()) == other {
+				host, other = other, host
+			}
+			if hostLeaves {
+				must.OK(t, c.Node(host).Leave(t.Context()))
+				must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
+				host = other
+			}
+			must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
+			wantResult(t, f, string(host))
+		})
 	}
-	if testkit.Sized(false, true) { // a step waits five seconds for a node that is gone
-		must.OK(t, c.Node(host).Leave(t.Context()))
-		must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
-		host = other
-	}
-	must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
-	wantResult(t, f, string(host))
 }
 
 // A run that spreads tasks over a queue of bounded concurrency, as in the samples of DBOS. Others see how far it is.

@@ -5,10 +5,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // TestDrivers runs the tests of package outbox, with SQLite.
 func TestDrivers(t *testing.T) {
+	testkit.Long(t, "it downloads and compiles SQLite and the PostgreSQL drivers")
 	t.Parallel()
 	goInDrivers := func(args ...string) string {
 		out, err := exec.CommandContext(t.Context(), "go", append([]string{"-C", "drivers"}, args...)...).CombinedOutput()

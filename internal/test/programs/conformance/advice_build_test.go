@@ -13,10 +13,13 @@ import (
 	"testing/fstest"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // A root in the module cache needs no remedy.
 func TestAdvice_ForTheGoCommand(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	const (
 		tallyMod    = "module example.com/tally\ngo 1.25\n"
 		tallySource = "package tally\nimport \"sync/atomic\"\nvar Hits atomic.Int64\n"
@@ -28,7 +31,9 @@ require example.com/tally v1.0.0
 roots: tally.Hits
 -- tally.go --
 package main
-import "example.com/tally"
+import (
+	"example.com/tally"
+)
 func init() { scenes["tally"] = scene{answer: func(_, _ string) any { return tally.Hits.Add(1) }} }
 `
 	)

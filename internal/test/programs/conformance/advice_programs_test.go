@@ -10,11 +10,13 @@ import (
 
 	"github.com/distgear/distgear/internal/program/check"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // TestAdvice_Programs is TestAdvice_Copies for programs with a home. Their members stand for other machines.
 func TestAdvice_Programs(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	binary, dir := buildProbe(t, woven, "advice"), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS(filepath.Join(probes, "advice"))))

@@ -28,6 +28,7 @@ import (
 // built with the settings of all, once before the advice and once after. A copy runs with the settings of its scene
 // alone, and ignores the other roots.
 func TestAdvice_Copies(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 
 	// Scenes of one program may interact. So the whole check tries each of the groups from which a plain run draws one.
@@ -45,7 +46,7 @@ func TestAdvice_Copies(t *testing.T) {
 	}
 
 	for name, cases := range sampleOfMap(t, 1, groups) {
-		t.Run(name, func(t *testing.T) { tryAdvice(t, slices.Concat(cases, sample(t, 1, modes[name]))) })
+		t.Run(name, func(t *testing.T) { tryAdvice(t, slices.Concat(cases, modes[name])) })
 	}
 }
 

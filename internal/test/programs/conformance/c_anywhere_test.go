@@ -11,10 +11,12 @@ import (
 
 	"github.com/distgear/distgear/internal/program/check"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 func TestCAnywhere(t *testing.T) {
+	testkit.Long(t, "it builds with the C compiler")
 	t.Parallel()
 	binary := filepath.Join(build(t, woven, corpus+"/cgo", "anywhere"), "anywhere")
 
@@ -71,6 +73,7 @@ func TestCAnywhere(t *testing.T) {
 }
 
 func TestCAnywhere_CheckAgrees(t *testing.T) {
+	testkit.Long(t, "it builds with the C compiler")
 	t.Parallel()
 	for entries, want := range map[string]string{"": "home", "main codec": "travels", "main coded": "unused travels"} {
 		findings, err := check.Run(t.Context(), check.Options{Go: goCommand, Dir: corpus + "/cgo/anywhere", CAnywhere: strings.Fields(entries)})

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/check"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
 // A program with cgo gives what it gives alone, although its goroutines in pure Go travel.
 func TestCgo_RunsAtHome(t *testing.T) {
+	testkit.Long(t, "it builds with the C compiler")
 	t.Parallel()
 	binary := filepath.Join(build(t, woven, corpus+"/cgo", "work"), "work")
 
@@ -69,6 +71,7 @@ func TestCgo_RunsAtHome(t *testing.T) {
 
 // Copies share what C writes to their state, and never misread what belongs to the C of another.
 func TestCgo_Copies(t *testing.T) {
+	testkit.Long(t, "it builds with the C compiler")
 	t.Parallel()
 	server := buildCopies(t, "testdata/copies/cgo")
 	for name, test := range map[string]func(*testing.T, copiedServer){

@@ -19,6 +19,7 @@ import (
 // A program that makes and drops shared objects has constant memory in every process and at the
 // hub. With -v the test prints the curves.
 func TestCollection_MemoryIsFlat(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	const processes, parcels = 3, 200
 	waves := testkit.Sized(8, 32)
 

@@ -30,16 +30,17 @@ const killsPerRound = 20
 // read. Each round kills copies and makes one other disturbance. It ends with a read of all accounts, so a
 // linearizable history also shows that the sum holds, and that each answered transfer has happened once.
 func TestCopies_Chaos(t *testing.T) {
+	testkit.Long(t, "it waits for leases to expire")
 	t.Parallel()
 	tool, bank := buildBank(t)
 
 	// A copy that is cut off from three hubs may find the addresses that they advertise. With one, the cut lasts.
 	few, sizes := map[int][]string{1: {"cut", "freeze"}, 3: {"kill the writer"}}, []int{1, 3}
 	if *kills == 0 {
-		sizes = sample(t, 1, sizes)
+		sizes = sampleNamed(t, 1, sizes, nameOfHubCount)
 	}
 	for _, hubs := range sizes {
-		t.Run(fmt.Sprint("hubs=", hubs), func(t *testing.T) {
+		t.Run(nameOfHubCount(hubs), func(t *testing.T) {
 			t.Parallel()
 			c := newChaos(t, startHubProcesses(t, tool, hubs), bank, testkit.TTL)
 			disturbances := c.disturbances()
@@ -58,6 +59,8 @@ func TestCopies_Chaos(t *testing.T) {
 		})
 	}
 }
+
+func nameOfHubCount(hubs int) string { return fmt.Sprint("hubs=", hubs) }
 
 // buildBank returns the command distgear, and the file that it builds of testdata/copies/bank.
 func buildBank(t *testing.T) (tool, bank string) { return buildFile(t, "testdata/copies/bank") }

@@ -26,6 +26,7 @@ import (
 )
 
 func TestEdits_CopiesReadWhatWasSet(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	g := &sampler{Rand: rand.New(rand.NewPCG(testkit.Seed(t), 0))}
 	model := g.zero(g.newStruct("data", 24, 3))

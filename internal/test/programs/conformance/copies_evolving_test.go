@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/config/settings"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -18,6 +19,7 @@ import (
 type releases struct{ first, widened, renumbered copiedServer }
 
 func TestCopies_UpgradesKeepMeanings(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	const dir = "testdata/copies/evolving"
 	first := buildCopies(t, dir)

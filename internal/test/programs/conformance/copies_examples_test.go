@@ -25,6 +25,7 @@ var haproxy = flag.String("haproxy", "", "the `path` of HAProxy, to test the sho
 
 // The example servers behave the same as one ordinary process and as three copies, of which one is killed.
 func TestCopies_Examples(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	for name, test := range sampleOfMap(t, 1, map[string]func(*testing.T, site){
 		"shop":      shopSellsEachItemOnce,
@@ -42,9 +43,12 @@ func TestCopies_Examples(t *testing.T) {
 			t.Run("copies", func(t *testing.T) { test(t, startSite(t, server)) })
 			if name == "shop" {
 				t.Run("guesses", func(t *testing.T) { shopMakesNoGuess(t, server) })
-			}
-			if name == "shop" && *haproxy != "" {
-				t.Run("haproxy", func(t *testing.T) { test(t, startSite(t, server).behindHAProxy(t)) })
+				t.Run("haproxy", func(t *testing.T) {
+					if *haproxy == "" {
+						t.Skip("it needs HAProxy; run it with:", testkit.Command(t), "-haproxy haproxy")
+					}
+					test(t, startSite(t, server).behindHAProxy(t))
+				})
 			}
 		})
 	}

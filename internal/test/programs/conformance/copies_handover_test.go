@@ -94,6 +94,7 @@ func askOnce(address, line string) (int, error) {
 }
 
 func TestHandover(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	d := newDeployment(t, "testdata/copies/standby")
 	d.start(0)
@@ -167,6 +168,7 @@ func TestHandover(t *testing.T) {
 // The wall's own configuration of HAProxy carries its clients through a kill and a handover. The tutorial's test has a
 // stand-in for HAProxy.
 func TestHandover_Wall(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	dir := filepath.Join(examples, "wall")
 	d, poster := newDeployment(t, dir), filepath.Join(build(t, plain, dir, "client"), "client")

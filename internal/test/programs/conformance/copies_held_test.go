@@ -149,11 +149,9 @@ func holdersAreNamed(t *testing.T, s *watchedState) {
 	}
 
 	// A hub that starts anew has all that again.
-	if testkit.Whole() {
-		s.at.Close()
-		s.at.start(t)
-		s.await(t, summarizeLocks, stuck...)
-	}
+	s.at.Close()
+	s.at.start(t)
+	s.await(t, summarizeLocks, stuck...)
 
 	a.kill(t)
 	s.await(t, summarizeCopies, "a/1 ended: signal: killed, orderly: false", fmt.Sprint("b/1 ", b.process.Pid, " serving"))

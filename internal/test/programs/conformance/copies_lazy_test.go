@@ -12,6 +12,7 @@ import (
 )
 
 func TestLazyMapsOfCopies(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	built := buildCopies(t, "testdata/copies/lazymaps")
 

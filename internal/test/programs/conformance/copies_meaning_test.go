@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/test/compat"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestCopies_StoredValuesMeanTheSame(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	s := buildCopies(t, "testdata/copies/meaning")
 

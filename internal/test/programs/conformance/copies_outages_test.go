@@ -27,11 +27,12 @@ const outageLease = 3 * testkit.ShortTTL
 // TestCopies_Outages takes the hubs away from the copies of TestCopies_Chaos, for longer than their lease. A copy
 // that exits fails the test, and so does a history that is not linearizable.
 func TestCopies_Outages(t *testing.T) {
+	testkit.Long(t, "it waits for leases to expire")
 	t.Parallel()
 	tool, bank := buildBank(t)
 
-	for _, hubs := range sample(t, 1, []int{1, 3}) {
-		t.Run(fmt.Sprint("hubs=", hubs), func(t *testing.T) {
+	for _, hubs := range sampleNamed(t, 1, []int{1, 3}, nameOfHubCount) {
+		t.Run(nameOfHubCount(hubs), func(t *testing.T) {
 			t.Parallel()
 			c := newChaos(t, startHubProcesses(t, tool, hubs), bank, outageLease)
 			during := func(outage func()) func() { return func() { c.runRound(0, outage) } }
@@ -39,7 +40,7 @@ func TestCopies_Outages(t *testing.T) {
 			if hubs > 1 {
 				outages = slices.Insert(outages, 0, during(c.deposeWriter))
 			}
-			for _, play := range sample(t, 1, outages) {
+			for _, play := range outages {
 				play()
 			}
 		})

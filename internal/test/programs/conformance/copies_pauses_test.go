@@ -22,6 +22,7 @@ import (
 )
 
 func TestPauses(t *testing.T) {
+	testkit.Long(t, "it builds the command, to run hubs as processes")
 	t.Parallel()
 	tool := filepath.Join(build(t, plain, "../../../../cmd", "distgear"), "distgear")
 	server := buildCopies(t, "testdata/copies/mended")

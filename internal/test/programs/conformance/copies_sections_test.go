@@ -15,6 +15,7 @@ import (
 // A copy exits within a section, after a deed. What the standard library does for its own ends leaves nothing of
 // the section. What may tell others of the earlier changes has them stored first.
 func TestCopies_WhatSplitsASection(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	server := buildCopies(t, "testdata/copies/sections")
 	server.options.Lease = testkit.TTL
@@ -46,6 +47,7 @@ func TestCopies_WhatSplitsASection(t *testing.T) {
 }
 
 func TestCopies_MessagesStayOutOfFiles(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	server, path := buildCopies(t, "testdata/copies/sections"), filepath.Join(t.TempDir(), "result")
 	server.options.Lease = testkit.TTL

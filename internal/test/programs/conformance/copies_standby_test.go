@@ -116,6 +116,7 @@ func TestStandby_AStateChangesItsMode(t *testing.T) {
 }
 
 func TestStandby_EndsWhenItsBuildCouldNotTakeOver(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	withRoot := buildCopies(t, "testdata/copies/standby").withNewState(t)
 	first, other := withRoot, withRoot
@@ -154,6 +155,7 @@ func TestStandby_EndsWhenItsRootsHoldOtherKindsOfObjects(t *testing.T) {
 }
 
 func TestStandby_IsNotReadyIfItsBuildHasDiedOnTakingOver(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	old := buildCopies(t, "testdata/copies/standby").withNewState(t)
 	faulty := old

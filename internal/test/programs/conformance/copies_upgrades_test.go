@@ -20,6 +20,7 @@ import (
 type builds struct{ first, second, wrong copiedServer }
 
 func TestCopies_Upgrades(t *testing.T) {
+	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
 	const dir = "testdata/copies/upgrades"
 	first, second, wrong := buildCopies(t, dir), buildCopies(t, dir, "-tags=second"), buildCopies(t, dir, "-tags=wrong")

@@ -58,8 +58,9 @@ func TestDeaths(t *testing.T) {
 	names := sample(t, 1, []string{"death", "waves"})
 	binaries := build(t, woven, corpus, names...)
 	for _, name := range names {
-		for _, what := range append([]mishap{killed}, sample(t, 1, []mishap{stopped, cut, paused, left})...) {
-			t.Run(name+"/"+string(what), func(t *testing.T) {
+		subtest := func(what mishap) string { return name + "/" + string(what) }
+		for _, what := range append([]mishap{killed}, sampleNamed(t, 1, []mishap{stopped, cut, paused, left}, subtest)...) {
+			t.Run(subtest(what), func(t *testing.T) {
 				t.Parallel()
 				testMishap(t, filepath.Join(binaries, name), loadProgram(t, name).stdout, what)
 			})
@@ -132,6 +133,7 @@ func (r *run) wantLossByChoice() {
 // Goroutines that have only computed start again elsewhere. The program is given the id of the
 // victim, in which its goroutines never finish.
 func TestRestart(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	binary := filepath.Join(build(t, woven, corpus, "death"), "death")
 	for _, what := range []mishap{killed, stopped, cut, left} {

@@ -8,8 +8,8 @@
 //	go test ./internal/test/programs/conformance -run TestPrograms -arm64       # under qemu-aarch64-static
 //	go test ./internal/test/programs/conformance -run Survival -strikes 100     # take many members away
 //
-// The seed chooses the sample. A test runs all its cases with DISTGEAR_TESTS=whole or -runs, and
-// -run can name any subtest.
+// The sample is the same for every seed, and the other cases are skipped. A test runs all its cases
+// with DISTGEAR_TESTS=whole or -runs, and -run can name any subtest.
 //
 // Each run draws the number of processes, GOMAXPROCS, GOGC and the placement from the seed and its
 // number. A failure prints the command that draws them again; the order of goroutines is not

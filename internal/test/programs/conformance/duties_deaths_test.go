@@ -64,9 +64,10 @@ func TestInheriting_Deaths(t *testing.T) {
 
 // The chat's settings are those of `distgear init`.
 func TestInheriting_ChatHasTheSettingsOfInit(t *testing.T) {
+	testkit.Long(t, "it type-checks much of the standard library")
 	t.Parallel()
 	tool := filepath.Join(build(t, plain, "../../../../cmd", "distgear"), "distgear")
-	for _, mode := range sample(t, 1, []string{"all", "one"}) {
+	for _, mode := range []string{"all", "one"} {
 		cmd := exec.CommandContext(t.Context(), tool, "init", "-print", "-tags="+chatTags[mode], ".")
 		cmd.Dir, cmd.Stderr = chatFolder, t.Output()
 		text, err := cmd.Output()

@@ -69,6 +69,7 @@ func aSplitRemovalIsReportedAndNotRepeated(t *testing.T, s copiedServer) {
 
 // While the hub is away nothing can be stored, so a registration that waits for it has no reason to give up.
 func TestInheriting_ARegistrationOutlastsTheHub(t *testing.T) {
+	testkit.Long(t, "it builds the command, to run hubs as processes")
 	t.Parallel()
 	hubs := startHubProcesses(t, filepath.Join(build(t, plain, "../../../../cmd", "distgear"), "distgear"), 1)
 	config := relay.Config{Hub: hubs.addresses[0], Name: "duties", Build: "one", Durable: true, TTL: testkit.TTL, Patience: time.Hour}

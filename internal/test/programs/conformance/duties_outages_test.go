@@ -27,6 +27,7 @@ const (
 )
 
 func TestInheriting_TheHubIsKilled(t *testing.T) {
+	testkit.Long(t, "it builds the command, to run hubs as processes")
 	t.Parallel()
 	tool := filepath.Join(build(t, plain, "../../../../cmd", "distgear"), "distgear")
 	server := buildCopies(t, "testdata/copies/duties")
@@ -69,10 +70,9 @@ func TestInheriting_TheHubIsKilled(t *testing.T) {
 
 // The test continues a frozen heir, and lets it run closures that its successor has inherited. None may count twice.
 func TestInheriting_AFrozenHeirIsReplaced(t *testing.T) {
+	testkit.Long(t, "it waits for leases to expire")
 	t.Parallel()
-
-	// A case builds a file and waits for a lease to run out, so a plain run has none.
-	for _, mode := range sample(t, 0, []string{"all", "one"}) {
+	for _, mode := range sample(t, 1, []string{"all", "one"}) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			tool, file := buildFile(t, dutiesInMode(t, mode))

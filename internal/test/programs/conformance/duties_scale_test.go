@@ -14,7 +14,7 @@ import (
 // confirmation. bench/servers measures the CPU time, and how long it takes to inherit much.
 func TestInheriting_CostsNoMessage(t *testing.T) {
 	t.Parallel()
-	for _, mode := range sampleFor(t, "TestInheriting_Deaths", 1, []string{"all", "one"}) {
+	for _, mode := range sample(t, 1, []string{"all", "one"}) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			s := buildChat(t, mode, "first").withNewState(t)

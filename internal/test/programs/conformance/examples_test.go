@@ -18,15 +18,17 @@ func buildExample(t *testing.T, kind buildKind, name string) string {
 
 // The examples print the same as four processes as they do alone, under either placement.
 func TestExamples(t *testing.T) {
-	for _, example := range sample(t, 1, []struct {
+	type exampleCase struct {
 		name, excerpt string
 		computes      bool // the default placement must spread it
-	}{
+	}
+	cases := []exampleCase{
 		{"masterworker", "41538 primes below 500000\n", true},
 		{"mandelbrot", strings.Repeat("@", 60), true},
 		{"crawler", "/22: 404 Not Found, linked from [/30 /5 /55 /80]\n", false},
 		{"simulation", "step 15  radius 0.", true},
-	}) {
+	}
+	for _, example := range sampleNamed(t, 1, cases, func(c exampleCase) string { return c.name }) {
 		t.Run(example.name, func(t *testing.T) {
 			reference := drawRun(t, buildExample(t, plain, example.name), testkit.Seed(t), *from)
 			alone(reference)

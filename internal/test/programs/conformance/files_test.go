@@ -123,6 +123,7 @@ func buildProbe(t *testing.T, kind buildKind, name string) string {
 
 // A program that uses files in members prints what the ordinary toolchain makes it print.
 func TestFiles_AreHomes(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	binary, reference := buildProbe(t, woven, "files"), buildProbe(t, plain, "files")
 	for _, use := range []string{"paths", "descriptors", "changes", "changes at offsets", "positions", "commands"} {

@@ -134,6 +134,7 @@ func TestLazy_RefusalOvertakesTheEnd(t *testing.T) {
 
 // A process that gets no chunk never goes on with zeroes.
 func TestLazy_RefusalEndsTheProgram(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel() // the member first waits for an end
 	repeatLazy(t, func(r *run) {
 		r.wrapChunks = func(conn net.Conn) net.Conn { return refusingConn{conn, func() {}} }

@@ -6,6 +6,7 @@ package conformance
 
 import (
 	"flag"
+	"fmt"
 	"hash/crc32"
 	"maps"
 	"math/rand/v2"
@@ -28,27 +29,44 @@ func takesAll() bool {
 	return testkit.Whole() || strings.Contains(selection(), "/") || *runs > 0 || *release != "" || *arm64
 }
 
-// sample returns count of the cases in their order, or all of them if takesAll says so. The seed chooses them.
+// sample returns count of the cases in their order, or all of them if takesAll says so. Each case must print as
+// the name of its subtest: the others are reported as skipped under those names.
 func sample[T any](t *testing.T, count int, cases []T) []T {
-	return sampleFor(t, t.Name(), count, cases)
+	t.Helper()
+	return sampleNamed(t, count, cases, func(c T) string { return fmt.Sprint(c) })
 }
 
-// sampleFor returns the sample that another test takes.
-func sampleFor[T any](t *testing.T, test string, count int, cases []T) []T {
+// sampleNamed is sample with a function that returns the name of a case's subtest.
+func sampleNamed[T any](t *testing.T, count int, cases []T, name func(T) string) []T {
+	t.Helper()
 	if takesAll() {
 		return cases
 	}
 
+	// A plain run has the same cases for every seed. Landings vary them, so that CI sees all in time.
+	seed := uint64(1)
+	if *landing {
+		seed = testkit.Seed(t)
+	}
+
 	// Each list has a draw of its own. Otherwise two samples in one test would always meet in the same pairs.
-	list := uint64(len(cases))<<32 | uint64(crc32.ChecksumIEEE([]byte(test)))
-	order := rand.New(rand.NewPCG(testkit.Seed(t), list)).Perm(len(cases))
+	list := uint64(len(cases))<<32 | uint64(crc32.ChecksumIEEE([]byte(t.Name())))
+	order := rand.New(rand.NewPCG(seed, list)).Perm(len(cases))
 	var chosen []T
 	for i, c := range cases {
 		if order[i] < count {
 			chosen = append(chosen, c)
+		} else {
+			reportSkipped(t, name(c))
 		}
 	}
 	return chosen
+}
+
+// reportSkipped adds a skipped subtest for a case that is not in the sample.
+func reportSkipped(t *testing.T, name string) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { t.Skip("not in the sample; run it with:", testkit.Command(t)) })
 }
 
 // sampleOfMap is sample for named cases.

@@ -27,9 +27,10 @@ func (r *run) keepLargeMaps(way string, megabytes int) {
 
 // Maps are paged when memory is short, and what they no longer lead to leaves the disk.
 func TestPaged_LargerThanMemory(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	binary := filepath.Join(build(t, woven, probes, "large"), "large")
 	ways := []string{"flat", "list", "churn", "dropped", "owned", "sessions", "members"}
-	for _, way := range ways[:testkit.Sized(1, len(ways))] {
+	for _, way := range sample(t, 1, ways) {
 		t.Run(way, func(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {
 				r.keepLargeMaps(way, testkit.Sized(110, 300))
@@ -62,6 +63,7 @@ func TestPaged_FullDisk(t *testing.T) {
 
 // Random graphs in paged maps agree with a model. The memory is so small that the store is swept.
 func TestPaged_Model(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	repeatSized(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, 8, func(r *run) {
 		r.Args, r.Paged, r.Memory = []string{fmt.Sprint(r.seed + r.number), testkit.Sized("20", "60")}, loadProgram(t, "pagedmodel").paged, 1<<20
@@ -73,6 +75,7 @@ func TestPaged_Model(t *testing.T) {
 
 // The loss of a member that uses a paged map is survived or named, and never hangs the others.
 func TestPaged_Deaths(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	p := loadProgram(t, "pagedmodel")
 	repeatSized(t, filepath.Join(build(t, woven, corpus, "pagedmodel"), "pagedmodel"), 1, 12, func(r *run) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/toolchain"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // A goroutine that is preempted between its barrier and its store could write to a card that was armed
@@ -59,6 +60,7 @@ func TestBarriers_NoPreemptionBeforeTheStore(t *testing.T) {
 
 // Outside package runtime, a goroutine may change threads between reading g.m and using it. That too is rare.
 func TestThreads_AreHandledOnlyInTheRuntime(t *testing.T) {
+	testkit.Long(t, "it compiles the runtime again")
 	t.Parallel()
 	tools, err := toolchain.Find(t.Context(), probes)
 	must(t, err)

@@ -34,17 +34,23 @@ const (
 // explanation matches a line of ModeExplain.
 var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|command |  |.*(` + ranElsewhere + `|` + stayedHome + `|` + stayedLater + `|` + isPaged + `|would (not )?survive)).*\n`)
 
-// landing is for the check after a change of the runtime. It is meant to follow a plain go test with the same seed.
-var landing = flag.Bool("landing", false, "let TestEveryProgram run all of the corpus that a plain go test leaves out")
+// landing is for the check after a change of the runtime. It is meant to follow a plain go test.
+var landing = flag.Bool("landing", false, "run TestEveryProgram, and let the seed choose the samples")
 
-// mainPrograms are those from which TestPrograms takes its sample. Their binaries are soon all in the cache.
+// plainPrograms are those that TestPrograms runs in a plain go test.
+const plainPrograms = "assembly condqueue contexts databases errgroup frames httpclients panics selects sharedlate tickers words writeslices zoo"
+
+// mainPrograms are those that it runs with another release of Go, and on arm64.
 const mainPrograms = "assembly atomics cleanups condqueue contexts deadlock errgroup filehome homesfiles lazyfaults lazysyscalls panics" +
 	" returnedmaps returnedsync selects served sharedlate sums twins words writearrays writeslices zoo"
 
 // Every program does on several processes what it does alone.
 func TestPrograms(t *testing.T) {
 	t.Parallel()
-	names := sampleOfPrograms(t)
+	names := strings.Fields(plainPrograms)
+	if takesAll() {
+		names = strings.Fields(mainPrograms)
+	}
 	if *release != "" { // more of what depends on the compiler and the library
 		names = append(names, strings.Fields("accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators"+
 			" databases httpclients homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect")...)
@@ -53,10 +59,6 @@ func TestPrograms(t *testing.T) {
 		names[slices.Index(names, "homesfiles")] = "lazycopies"
 	}
 	eachProgram(t, woven, programNames(t, names), placementCycle, checkAfter(func(*run) {}))
-}
-
-func sampleOfPrograms(t *testing.T) []string {
-	return sampleFor(t, "TestPrograms", 6, strings.Fields(mainPrograms))
 }
 
 // A mode is a further way to run any program of the corpus. Each has a test of its name.
@@ -100,23 +102,16 @@ func TestPlain(t *testing.T) {
 	testCorpus(t, plain, "panics words", 1, alone)
 }
 
-// TestEveryProgram runs programs twice: spread, and in a mode that the seed chooses. It takes two programs, and with
-// -landing all the others. It leaves out what the tests above do at plain length.
+// TestEveryProgram runs each program twice: spread, and in a mode that the seed chooses. It leaves out what the tests
+// above do at plain length.
 func TestEveryProgram(t *testing.T) {
-	t.Parallel()
-	all := allPrograms(t)
-	names := sample(t, 2, all)
-	switch {
-	case strings.Contains(selection(), "/"):
-	case takesAll() && !*landing:
-		names = names[:2] // the tests above have every program in every mode
-	case !takesAll() && *landing:
-		done := names
-		names = slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(done, name) })
+	if !*landing && !strings.Contains(selection(), "/") {
+		t.Skip("it is CI's short form of the other tests' whole length; run it with:", testkit.Command(t), "-landing")
 	}
+	t.Parallel()
 
-	spreadAlready := sampleOfPrograms(t)
-	eachProgram(t, woven, names, 1, func(r *run, p program) {
+	all, spreadAlready := allPrograms(t), strings.Fields(plainPrograms)
+	eachProgram(t, woven, all, 1, func(r *run, p program) {
 		name := filepath.Base(r.Binary)
 		if takesAll() || !slices.Contains(spreadAlready, name) {
 			spread := drawRun(r.t, r.Binary, r.seed, r.number)
@@ -187,12 +182,20 @@ func eachProgram(t *testing.T, kind buildKind, names []string, count int, body f
 }
 
 // programNames returns all programs at whole length, with -runs unless qemu runs them, or if -run
-// names subtests, and otherwise the few.
+// names subtests, and otherwise the few. It reports the others as skipped.
 func programNames(t *testing.T, few []string) []string {
-	if !testkit.Whole() && (*runs == 0 || *arm64) && !strings.Contains(selection(), "/") {
-		return few
+	all := allPrograms(t)
+	isSeries := *runs > 0 && !*arm64
+	if testkit.Whole() || isSeries || strings.Contains(selection(), "/") {
+		return all
 	}
-	return allPrograms(t)
+
+	for _, name := range all {
+		if !slices.Contains(few, name) {
+			reportSkipped(t, name)
+		}
+	}
+	return few
 }
 
 func allPrograms(t *testing.T) []string { return programsIn(t, corpus) }

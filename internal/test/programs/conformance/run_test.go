@@ -54,18 +54,6 @@ func TestMain(m *testing.M) {
 		testkit.SetParallel(plainParallel)
 		debug.SetGCPercent(400) // this process is the hub and the checker, and its data is small at this length
 	}
-
-	// These take seconds of a processor. A plain run has one column; after a change of the runtime, CI runs all.
-	testkit.TakeTurns(4,
-		"TestAdvice_Copies", "TestCopies_StoredValuesMeanTheSame", "TestLazyMapsOfCopies", "TestSurvival_CheckAgreesOnTheCrawler",
-		"TestCopies_Outages", "TestCopies_Upgrades", "TestCopies_UpgradesKeepMeanings", "TestPaged_LargerThanMemory",
-		"TestPaged_Deaths", "TestPaged_Model", "TestCopies_Chaos", "TestCollection_MemoryIsFlat",
-		"TestFiles_AreHomes", "TestSurvival_Effects", "TestCopies_WhatSplitsASection", "TestCopies_Examples",
-		"TestSurvival_AJoinerGetsWorkers", "TestLazy_RefusalEndsTheProgram", "TestAdvice_Programs", "TestSurvival_CheckAgreesOnRelatives",
-		"TestAdvice_ForTheGoCommand", "TestRestart", "TestRegistries_FirstUseInAMember", "TestCopies_MessagesStayOutOfFiles",
-		"TestCgo_RunsAtHome", "TestCgo_Copies", "TestHandover", "TestHandover_Wall", "TestStandby_EndsWhenItsBuildCouldNotTakeOver",
-		"TestStandby_IsNotReadyIfItsBuildHasDiedOnTakingOver", "TestEdits_CopiesReadWhatWasSet",
-	)
 	flag.Parse()
 	if err := selectRelease(*release); err != nil {
 		log.Fatal(err)

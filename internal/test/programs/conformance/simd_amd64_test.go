@@ -1,14 +1,21 @@
-//go:build linux && simd
+//go:build linux
 
 package conformance
 
 import (
+	"flag"
 	"path/filepath"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-// The experiment compiles the standard library anew, so only `make corpus` has this test.
+var simd = flag.Bool("simd", false, "run TestVectorStores")
+
 func TestVectorStores(t *testing.T) {
+	if !*simd {
+		t.Skip("the experiment compiles the standard library again; run it with:", testkit.Command(t), "-simd")
+	}
 	t.Setenv("GOEXPERIMENT", "simd")
 	repeat(t, filepath.Join(build(t, woven, probes, "simd"), "simd"), 1, func(r *run) {
 		r.spreadAll()

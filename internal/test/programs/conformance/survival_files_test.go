@@ -112,17 +112,19 @@ func TestSurvival_LateRequests(t *testing.T) {
 
 // In each scene the goroutine kills its members at one point, and goes on at home or ends the program.
 func TestSurvival_Effects(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	const (
 		lost = `was lost(?s:.*)main\.actor \(scenes\.go:\d+\).*`
 		line = `.* in main\.\S+ \(scenes\.go:\d+\)`
 	)
 	binary := buildProbe(t, woven, "batch")
-	for _, c := range sample(t, 16, []struct {
+	type effect struct {
 		scene, only    string
 		repeats        bool
 		stdout, stderr string // the program ends with exit code 2 unless stderr is empty
-	}{
+	}
+	cases := []effect{
 		{scene: "reader", stdout: "def\n"},
 		{scene: "empty at first", stdout: "def\n"},
 		{scene: "sought data", stdout: "def\n"},
@@ -173,7 +175,8 @@ func TestSurvival_Effects(t *testing.T) {
 		{scene: "child", only: "apart", stdout: "text\n"},
 		{scene: "child", repeats: true, stdout: "text\n"},
 		{scene: "earlier child"},
-	}) {
+	}
+	for _, c := range sampleNamed(t, 16, cases, func(c effect) string { return c.scene }) {
 		for members := range strings.FieldsSeq(cmp.Or(c.only, "together apart")) {
 			t.Run(c.scene+"/"+members, func(t *testing.T) {
 				r := newApartRun(t, binary, c.scene)

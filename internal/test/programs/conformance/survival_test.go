@@ -135,6 +135,7 @@ func TestSurvival_Examples(t *testing.T) {
 
 // The verdict of check is what a member reports, for a goroutine that goes on beside one that it has started.
 func TestSurvival_CheckAgreesOnRelatives(t *testing.T) {
+	testkit.Long(t, "it type-checks much of the standard library")
 	t.Parallel()
 	for survive, want := range map[launch.Survival]check.Verdict{launch.SurviveAuto: check.Exposed, launch.SurviveAlways: check.Survives} {
 		options := check.Options{Go: goCommand, Dir: filepath.Join(probes, "relatives"), SurviveAlways: survive == launch.SurviveAlways}
@@ -161,6 +162,7 @@ func TestSurvival_CheckAgreesOnRelatives(t *testing.T) {
 // The crawler's goroutines start others and go on. With the default placement those share private objects. Its requests
 // need no setting. With what check advises, no member reports an exposure.
 func TestSurvival_CheckAgreesOnTheCrawler(t *testing.T) {
+	testkit.Long(t, "it type-checks much of the standard library")
 	t.Parallel()
 	advised := followSurvivalAdvice(t, filepath.Join(examples, "crawler"))
 	repeat(t, buildExample(t, woven, "crawler"), 1, func(r *run) {
@@ -268,6 +270,7 @@ func TestSurvival_DrainAfterAFinalizer(t *testing.T) {
 }
 
 func TestSurvival_AJoinerGetsWorkers(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
 	t.Parallel()
 	for name, processes := range map[string]int{"alone": 1, "with a member": 2} {
 		t.Run(name, func(t *testing.T) {

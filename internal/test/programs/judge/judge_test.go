@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func judgeOne(t *testing.T, target, tests string, except exceptions) (tally, string) {
@@ -23,6 +25,7 @@ func judgeOne(t *testing.T, target, tests string, except exceptions) (tally, str
 // Calls run where the judge says, hand back their results, panics and exits, and each failure gets
 // its own verdict.
 func TestVerdicts(t *testing.T) {
+	testkit.Long(t, "it builds the tests of a module")
 	t.Chdir("testdata/sample")
 	except, err := parseExceptions("# a comment\nsample TestExc* compares process IDs\n" +
 		"sample TestParts/one compares process IDs\nother TestOneProcess of another package\n")

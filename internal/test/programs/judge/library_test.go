@@ -12,11 +12,12 @@ import (
 // Go's own tests pass with objects that one member makes and another uses. `make judge` runs all.
 // These packages fill a table in a constructor, or compute in assembly.
 func TestStandardLibrary(t *testing.T) {
-	sample := map[string]string{"compress/zlib": "^(TestDecompressor|TestWriterDictIsUsed|ExampleNewReader|ExampleNewWriter)$"}
-	if testkit.Whole() {
-		sample["crypto/des"] = "^Test(DESEncryptBlock|DESDecryptBlock|EncryptTripleDES)$"
-		sample["hash/crc32"] = "^Test(Golden|GoldenMarshal)$"
-		sample["crypto/cipher"] = "^(TestCFBVectors|TestOFB|ExampleNewGCM_decrypt|ExampleStreamReader)$"
+	testkit.Long(t, "it builds the tests of four of Go's packages")
+	sample := map[string]string{
+		"compress/zlib": "^(TestDecompressor|TestWriterDictIsUsed|ExampleNewReader|ExampleNewWriter)$",
+		"crypto/des":    "^Test(DESEncryptBlock|DESDecryptBlock|EncryptTripleDES)$",
+		"hash/crc32":    "^Test(Golden|GoldenMarshal)$",
+		"crypto/cipher": "^(TestCFBVectors|TestOFB|ExampleNewGCM_decrypt|ExampleStreamReader)$",
 	}
 
 	for pkg, tests := range sample {

@@ -14,10 +14,12 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/program/toolchain"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // The subtests share one GOROOT, because making it copies Go's source.
 func TestEditorRoot(t *testing.T) {
+	testkit.Long(t, "it copies the standard library")
 	repository, root := t.TempDir(), t.TempDir()
 	must(t, os.CopyFS(filepath.Join(repository, wovenDir), os.DirFS("../../../woven")))
 	tools, err := toolchain.Find(t.Context(), "")

@@ -58,13 +58,11 @@ func WithEachNumberOfHubs(t *testing.T, body func(t *testing.T, n *distgear.Node
 	t.Helper()
 	t.Run("alone", func(t *testing.T) { body(t, Join(t, distgear.Config{Handlers: handlers})) })
 	t.Run("one hub", func(t *testing.T) { body(t, Join(t, distgear.Config{Serve: "127.0.0.1:0", Handlers: handlers})) })
-
-	if testkit.Whole() {
-		t.Run("three hubs", func(t *testing.T) {
-			hubs := Hubs(t, geartest.Hubs{Role: "hubs"})
-			body(t, Join(t, distgear.Config{Hub: hubs.URLs(), Handlers: handlers}))
-		})
-	}
+	t.Run("three hubs", func(t *testing.T) {
+		testkit.Long(t, "it waits for an election")
+		hubs := Hubs(t, geartest.Hubs{Role: "hubs"})
+		body(t, Join(t, distgear.Config{Hub: hubs.URLs(), Handlers: handlers}))
+	})
 }
 
 // StartAlone starts a quiet node that is alone.

@@ -32,6 +32,8 @@ func eachDriver(t *testing.T, body func(t *testing.T, d *database)) {
 	server, drivers := os.Getenv("TEST_POSTGRES"), []string{sqlite}
 	if server != "" {
 		drivers = []string{pgxSQL, nativePgx, pq}
+	} else {
+		t.Run("postgres", func(t *testing.T) { t.Skip("it needs PostgreSQL; run it with: make check STEPS=postgres") })
 	}
 
 	for _, name := range drivers {

@@ -7,5 +7,5 @@
 //	bash .ci/postgres go test -C internal/test/library/sql/drivers
 //	go test -C internal/test/library/sql/drivers -v -run TestKills -kills 1000
 //
-// With the tag postgres, a pool under `distgear run` uses that server too.
+// In the step postgres of .ci/run, a pool under `distgear run` uses that server too.
 package drivers

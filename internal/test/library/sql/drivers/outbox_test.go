@@ -32,15 +32,16 @@ func everywhere(t *testing.T, body func(t *testing.T, d *database, cfg distgear.
 		"alone":     func(*testing.T) distgear.Config { return distgear.Config{} },
 		"in memory": func(*testing.T) distgear.Config { return distgear.Config{Serve: "127.0.0.1:0"} },
 		"on disk":   onDisk,
-	}
-	if testkit.Whole() {
-		ledgers["three hubs"] = func(t *testing.T) distgear.Config {
+		"three hubs": func(t *testing.T) distgear.Config {
 			return distgear.Config{Hub: testcluster.Hubs(t, geartest.Hubs{Role: "hub", Disk: true}).URLs()}
-		}
+		},
 	}
 
 	for name, config := range ledgers {
 		t.Run(name, func(t *testing.T) {
+			if name == "three hubs" {
+				testkit.Long(t, "it waits for an election")
+			}
 			eachDriver(t, func(t *testing.T, d *database) { body(t, d, config(t)) })
 		})
 	}

@@ -1,4 +1,4 @@
-//go:build postgres && linux && amd64
+//go:build linux && amd64
 
 package drivers
 
@@ -9,11 +9,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // Workers under `distgear run` use main's database from members, three of which die amid their statements. PostgreSQL
 // gets each statement once, and no transaction is left open.
 func TestWovenPool(t *testing.T) {
+	testkit.InStep(t, "postgres", "it needs PostgreSQL")
 	const want = "36 rows, 36 jobs, 36 attempts, total 14581800\n0 connections in use; kills: true true true\n"
 
 	command := filepath.Join(t.TempDir(), "distgear")
