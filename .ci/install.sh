@@ -8,13 +8,15 @@ PATH=$PATH:/usr/sbin:$bin
 
 has() { command -v "$1" >/dev/null; }
 
+apt_get() { flock "$logs/apt.lock" apt-get "$@"; } # apt fails if a step in the other lane is using it
+
 apt_update() { # once in a check
-	[ -e "$logs/apt-updated" ] || { apt-get update -qq && touch "$logs/apt-updated"; }
+	[ -e "$logs/apt-updated" ] || { apt_get update -qq && touch "$logs/apt-updated"; }
 }
 
 apt_install() { # apt_install PACKAGE…
 	[ "$(id -u)" = 0 ] && has apt-get && apt_update &&
-		DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+		DEBIAN_FRONTEND=noninteractive apt_get install -y -qq --no-install-recommends "$@" >/dev/null
 }
 
 conda_install() { # conda_install FOLDER PROGRAM PACKAGE…: unless FOLDER/PROGRAM is there

@@ -15,10 +15,17 @@ bulky=(./hub ./examples/wordcount)
 bulky_stored='^TestStored_MovesToThreeAndBack$' # it has no smaller size
 # These pass values of 64 MiB at whole length. With -race they choose a smaller size themselves, so the step race runs them too.
 bulky_values='^Test(Large_StepsChildrenAndUndos|Seal_LimitsStay)$'
-# The last six repeat TestPrograms in other modes of the woven runtime, which -race does not see.
-bulky_programs='^Test(Paged_LargerThanMemory|Paged_Model|Moves_ABufferTakesAtMostTwiceItsSize|Collection_MemoryIsFlat|LazyMapsOfCopies|Verify|Verify_WithCheckpoints|Steps|Race|Moving|Losing)$'
+# In the first two the hubs are processes without -race. The last six repeat TestPrograms in other modes of the woven runtime, which -race does not see.
+bulky_programs='^Test(Pauses|Edits_CopiesReadWhatWasSet|Paged_LargerThanMemory|Paged_Model|Moves_ABufferTakesAtMostTwiceItsSize|Collection_MemoryIsFlat|LazyMapsOfCopies|Verify|Verify_WithCheckpoints|Steps|Race|Moving|Losing)$'
 
 race=(-race -gcflags=all=-dwarf=false) # debug information takes a tenth of the compiler's time
+
+# The type checker and the compressor only compute on their caller's data, and are several times slower with -race.
+if [ "$form" != release ]; then
+	for pattern in go/... github.com/distgear/distgear/internal/program/check github.com/klauspost/compress/{zstd/...,huff0,fse}; do
+		race+=("-gcflags=$pattern=-race=false -dwarf=false")
+	done
+fi
 
 # By default the race detector delays the exit of each test binary, and of each process that one starts, by a second.
 export GORACE=${GORACE:-atexit_sleep_ms=10}
@@ -80,7 +87,6 @@ step_modules() {
 
 step_build() { # the linter and the tests start together, and would both compile what neither has finished
 	GOGC=400 go list -export -test ./... >/dev/null
-	GOGC=400 go -C "$drivers" list -export -test . >/dev/null
 }
 
 step_lint() {
@@ -138,7 +144,7 @@ step_race() { # also the fuzz seeds
 }
 
 race_all() {
-	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/ops/cli "${machines[@]}") whole plain=("${machines[@]}") status=0
+	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/ops/cli "./${drivers%/*}" "${machines[@]}") whole plain=("${machines[@]}") status=0
 	if ! is_release; then
 		flags+=(-skip "$bulky_stored")
 		elsewhere+=("${sequential[@]}" "${bulky[@]}")
@@ -146,7 +152,8 @@ race_all() {
 	fi
 	mapfile -t whole < <(go list ./... | except "${elsewhere[@]}")
 
-	DISTGEAR_TESTS=whole go_test "${flags[@]}" "${whole[@]}" || status=1
+	# A third package uses the time in which the others wait for leases and elections.
+	DISTGEAR_TESTS=whole go_test "${flags[@]}" -p 3 "${whole[@]}" || status=1
 	go_test "${flags[@]}" -parallel 4 -run . "${plain[@]}" || status=1 # -run selects the long tests too
 	if [ $status = 0 ]; then : >"$backlog"; fi
 	return $status

@@ -4,13 +4,11 @@ package main
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distgear/distgear/internal/test/testkit"
 )
@@ -22,21 +20,26 @@ const module = "github.com/distgear/distgear"
 func TestInstall(t *testing.T) {
 	testkit.InStep(t, "ship", "it needs Git")
 	t.Parallel()
-	version := fmt.Sprint("v0.0.0-test.", time.Now().UnixNano())
+
+	// The build cache knows a package by its directory, which has the version in its name.
+	const version = "v0.0.0-test"
 	proxy := publish(t, version)
 
 	// In a module cache of its own, all dependencies would be compiled again.
 	cache := run(t, root, nil, "go", "env", "GOMODCACHE")
-	t.Cleanup(func() {
+	removeVersion := func() {
 		downloads, _ := filepath.Glob(filepath.Join(cache, "cache/download", module, "@v", version+".*"))
 		for _, path := range append(downloads, filepath.Join(cache, module+"@"+version)) {
 			must(t, os.RemoveAll(path))
 		}
-	})
+	}
+	removeVersion() // an interrupted run may have left it
+	t.Cleanup(removeVersion)
 
 	bin := t.TempDir()
 	run(t, root, nil, "go", "mod", "download")
 	env := []string{"GOBIN=" + bin, "GOSUMDB=off", "GONOPROXY=none", "GOPROXY=" + proxy + ",file://" + cache + "/cache/download"}
+	env = append(env, "GODEBUG=goindex=0") // the index assumes that the files of a version never change
 	run(t, bin, env, "go", "install", "-modcacherw", module+"/cmd/distgear@latest")
 
 	program := filepath.Join(bin, "distgear")

@@ -181,6 +181,16 @@ func TestCheck_FailsWithAnyStep(t *testing.T) {
 	}
 }
 
+func TestCheck_FailsWithEitherLane(t *testing.T) {
+	t.Parallel()
+	c := newCheckedTree(t)
+	for _, step := range []string{"ship", "arm64"} {
+		if _, output := c.check(step, "--full"); !strings.Contains(output, " s: "+step+";") {
+			t.Errorf("the verdict does not name the step %s:\n%s", step, output)
+		}
+	}
+}
+
 func TestCheck_RepeatsAnIncompleteStep(t *testing.T) {
 	t.Parallel()
 	c := newCheckedTree(t)
