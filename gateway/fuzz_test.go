@@ -13,11 +13,12 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/ops/console"
 	"github.com/distgear/distgear/record"
 )
 
 // FuzzGateway: no method, path, query, header or body makes a panic or a 5xx of
-// the gateway's own, and every answer is documented.
+// the gateway's own, and every response of the API is documented.
 func FuzzGateway(f *testing.F) {
 	for _, seed := range [][5]string{
 		{"POST", "/", "", "", `{"event":"e","parameters":[1]}`}, {"POST", "/", "", "", `{`}, {"POST", "/", "", "", `[]`},
@@ -29,6 +30,7 @@ func FuzzGateway(f *testing.F) {
 		{"POST", "/v1/executors/x/tasks", "", "", `{"action":7}`}, {"GET", "/v1/executors/x/tasks/a%2Fb", "", "", ""}, {"POST", "/v1/executors/x/tasks/t/park", "", "", `{"reason":"r"}`},
 		{"POST", "/v1/executors/x/tasks/t/retry", "", "", "{}"}, {"POST", "/v1/executors/x/pause", "", "", `{"reason":"lunch"}`}, {"POST", "/v1/executors/x/resume", "", "", ""},
 		{"GET", "/v1/members", "", "text/event-stream;q=1,*/*", ""}, {"HEAD", "/healthz", "", "", ""}, {"GET", "/v1/openapi.json", "", "", ""},
+		{"GET", "/", "event=deploy", "", ""}, {"GET", "/console/icon.svg", "", "", ""}, {"GET", "/console/missing", "", "", ""},
 		{"CONNECT", "/v1/runs", "", "", ""}, {"OPTIONS", "//v1/../%2e%2e/", "%zz", "", "\xff"}, {"", "", "", "", ""},
 	} {
 		f.Add(seed[0], seed[1], seed[2], seed[3], []byte(seed[4]))
@@ -95,7 +97,9 @@ func FuzzGateway(f *testing.F) {
 			if w.Code >= 500 {
 				t.Errorf("%s %q %q: %d %s", method, requestURI, body, w.Code, w.Body)
 			}
-			if w.Code != http.StatusTemporaryRedirect {
+
+			isConsoleFile := console.Has(r) && w.Code == http.StatusOK // not a part of the API
+			if w.Code != http.StatusTemporaryRedirect && !isConsoleFile {
 				documented(t, r, answer{w.Code, w.Result().Header, w.Body.String()})
 			}
 		}
