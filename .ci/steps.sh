@@ -8,11 +8,12 @@ drivers=internal/test/library/sql/drivers # a module of its own
 machines=(./internal/machine/... ./internal/ledger/fsm ./internal/node/objects/lockcache ./internal/node/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
 
 # These only compute, or wait for the go command. They start no goroutine, so -race would only slow them down.
-sequential=(./geartest/history ./internal/{test/deps,net/membership/members,base/userjson,woven/readahead,program/check} ./internal/test/programs/{survey,workbench})
+sequential=(./geartest/history ./internal/{test/deps,net/membership/members,base/userjson,hub/statedump,woven/readahead,program/check} ./internal/test/programs/{survey,workbench})
 
 # At whole length these move hundreds of megabytes, which takes minutes with -race.
 bulky=(./hub ./examples/wordcount)
 bulky_stored='^TestStored_MovesToThreeAndBack$' # it has no smaller size
+bulky_runs='^Test(Durable_WidePlan|Compact_ReplaysAlike)$'
 # These pass values of 64 MiB at whole length. With -race they choose a smaller size themselves, so the step race runs them too.
 bulky_values='^Test(Large_StepsChildrenAndUndos|Seal_LimitsStay)$'
 # In the first two the hubs are processes without -race. The last six repeat TestPrograms in other modes of the woven runtime, which -race does not see.
@@ -27,8 +28,9 @@ if [ "$form" != release ]; then
 	done
 fi
 
-# By default the race detector delays the exit of each test binary, and of each process that one starts, by a second.
-export GORACE=${GORACE:-atexit_sleep_ms=10}
+# By default the race detector delays the exit of each process by a second. It also maps the shadow memory of
+# each allocation above 32 KiB again, and the page faults then take a fifth of a hub's time.
+export GORACE=${GORACE:-atexit_sleep_ms=10 clear_shadow_mmap_threshold=16777216}
 
 # ── What steps are written with
 
@@ -146,7 +148,8 @@ step_race() { # also the fuzz seeds
 race_all() {
 	local flags=("${race[@]}" -timeout 20m) elsewhere=("$conformance" ./internal/ops/cli "./${drivers%/*}" "${machines[@]}") whole plain=("${machines[@]}") status=0
 	if ! is_release; then
-		flags+=(-skip "$bulky_stored")
+		go_test "${flags[@]}" -run "$bulky_runs" $core ./internal/node/runs || status=1
+		flags+=(-skip "$bulky_stored|$bulky_runs")
 		elsewhere+=("${sequential[@]}" "${bulky[@]}")
 		mapfile -t plain < <(go list "${bulky[@]}" && with_goroutines "${machines[@]}")
 	fi
@@ -350,7 +353,7 @@ step_bulk() { # at whole length without -race: the tests of the bulky packages, 
 		tests=$(grep -lE 'testkit\.(Sized|Whole)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
 		DISTGEAR_TESTS=whole go_test -run "^($tests)\$" "$package"
 	done
-	DISTGEAR_TESTS=whole go_test -run "$bulky_stored|^TestDurable_FullJournalIsCancelled_Alone\$" ./internal/test/compat $core
+	DISTGEAR_TESTS=whole go_test -run "$bulky_stored|$bulky_runs|^TestDurable_FullJournalIsCancelled_Alone\$" ./internal/test/compat $core ./internal/node/runs
 	DISTGEAR_TESTS=whole go_test -p 1 -timeout 20m -run "$bulky_values" ./internal/test/library/{long,seal} # one at a time: each takes gigabytes
 }
 

@@ -50,7 +50,7 @@ func TestStored_MovesToThreeAndBack(t *testing.T) {
 		return
 	}
 
-	checkPrograms(t, backup, "in the snapshot", "in the log")
+	checkStoredPrograms(t, backup, 5)
 	w := open(t, backup, false)
 	checkStores(t, w.node, 2)
 	checkSpace(t, w.node, "space in the snapshot")

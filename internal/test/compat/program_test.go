@@ -71,10 +71,23 @@ func checkStores(t *testing.T, n *distgear.Node, want int) {
 	}
 }
 
-// checkPrograms joins the programs that fillProgram has stored.
-func checkPrograms(t *testing.T, dir string, names ...string) {
+// checkStoredPrograms checks the woven programs of a directory with the given format. The checks share one hub,
+// because each start reads the whole log.
+func checkStoredPrograms(t *testing.T, dir string, format int) {
 	h := startHub(t, dir)
 	defer h.Close()
+
+	checkPrograms(t, h, "in the snapshot", "in the log")
+	if format >= 7 {
+		checkHeaps(t, h, "heap in the snapshot", "heap in the log")
+	}
+	if format >= 8 {
+		checkCheckpoints(t, h, dir, "checkpoint in the snapshot", "checkpoint in the log")
+	}
+}
+
+// checkPrograms joins the programs that fillProgram has stored.
+func checkPrograms(t *testing.T, h *hub.Hub, names ...string) {
 	for _, name := range names {
 		_, p := attach(t, h, name)
 		if p.Number() != 3 {
@@ -100,9 +113,7 @@ func fillHeap(t *testing.T, dir, name string) {
 
 // checkHeaps reads the arrays that fillHeap has stored. No home greets new members, so their links stay
 // silent. But one can name the array to another, which fetches it.
-func checkHeaps(t *testing.T, dir string, names ...string) {
-	h := startHub(t, dir)
-	defer h.Close()
+func checkHeaps(t *testing.T, h *hub.Hub, names ...string) {
 	for _, name := range names {
 		commit := func(records heaptest.Records) *relay.Process {
 			peer, p := attach(t, h, name)
@@ -146,9 +157,7 @@ func fillCheckpoint(t *testing.T, dir, name string) {
 }
 
 // checkCheckpoints loses the members that fillCheckpoint has stored. Their programs must go on.
-func checkCheckpoints(t *testing.T, dir string, names ...string) {
-	h := startHub(t, dir)
-	defer h.Close()
+func checkCheckpoints(t *testing.T, h *hub.Hub, dir string, names ...string) {
 	for _, name := range names {
 		var will relay.Will
 		if stored, err := os.ReadFile(filepath.Join(dir, name)); err != nil || json.Unmarshal(stored, &will) != nil {

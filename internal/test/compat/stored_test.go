@@ -78,13 +78,7 @@ func TestStored(t *testing.T) {
 			}
 
 			if format >= 3 {
-				checkPrograms(t, dir, "in the snapshot", "in the log")
-			}
-			if format >= 7 {
-				checkHeaps(t, dir, "heap in the snapshot", "heap in the log")
-			}
-			if format >= 8 {
-				checkCheckpoints(t, dir, "checkpoint in the snapshot", "checkpoint in the log")
+				checkStoredPrograms(t, dir, format)
 			}
 			w := open(t, dir, false)
 			if format >= 4 {
