@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 
 // serve starts a hub whose node handles the events of the scripts, and its
 // gateway.
-func serve(t *testing.T) (url, hub string) {
+func serve(t testing.TB) (url, hub string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	n, err := distgear.Join(ctx, distgear.Config{

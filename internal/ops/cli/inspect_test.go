@@ -19,7 +19,7 @@ import (
 
 // share makes what the scripts look at: a lock that is held, a queue with an
 // item, and two goroutines that wait for each other until the test ends.
-func share(ctx context.Context, t *testing.T, n *distgear.Node) {
+func share(ctx context.Context, t testing.TB, n *distgear.Node) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(ctx)
 	if _, err := shared.NewMutex(n, "accounts").Lock(ctx); err != nil {
@@ -55,7 +55,7 @@ func share(ctx context.Context, t *testing.T, n *distgear.Node) {
 
 // work makes an executor with tasks of all kinds: of a durable one, and of one in
 // this process.
-func work(ctx context.Context, t *testing.T, n *distgear.Node) {
+func work(ctx context.Context, t testing.TB, n *distgear.Node) {
 	t.Helper()
 	flip := &distgear.Action[string, string]{Name: "flip", Do: func(ctx context.Context, s string) (string, error) {
 		switch s {

@@ -38,14 +38,16 @@ func TestPrograms_Woven(t *testing.T) {
 }
 
 func runProgramScripts(t *testing.T, scripts []string) {
-	gateway, hub := serve(t)
-
 	testscript.Run(t, testscript.Params{
 		Files: scripts,
 		Setup: func(e *testscript.Env) error {
 			for _, name := range []string{"HOME", "XDG_CACHE_HOME", "DISTGEAR_CACHE", "GOFLAGS"} {
 				e.Setenv(name, os.Getenv(name))
 			}
+
+			// A hub limits the time that it spends on queries. If the scripts shared one, their
+			// queries would crowd each other out on a busy machine.
+			gateway, hub := serve(e.T().(testing.TB))
 			e.Setenv("HUB", hub)
 			e.Setenv("DISTGEAR_GATEWAY", gateway)
 			return nil
