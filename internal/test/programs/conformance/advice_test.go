@@ -46,7 +46,10 @@ func TestAdvice_Copies(t *testing.T) {
 	}
 
 	for name, cases := range sampleOfMap(t, 1, groups) {
-		t.Run(name, func(t *testing.T) { tryAdvice(t, slices.Concat(cases, modes[name])) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tryAdvice(t, slices.Concat(cases, modes[name]))
+		})
 	}
 }
 
