@@ -45,7 +45,12 @@ func (w *worker[V]) lends() bool {
 func (d *dispatcher[V]) chooseDrained() {
 	d.nextSuspect, d.drained = nil, nil
 	for _, c := range d.activeClasses {
-		if l := c.queue.first(); c.Suspect && len(c.groups) > 0 && (d.nextSuspect == nil || l.before(d.nextSuspect)) {
+		if !c.Suspect || len(c.groups) == 0 {
+			continue
+		}
+
+		// A suspect that its gate holds back must not reserve a session: the admitted tasks may need it.
+		if l := c.queue.first(); d.passesGate(l) && (d.nextSuspect == nil || l.before(d.nextSuspect)) {
 			d.nextSuspect = l
 		}
 	}
