@@ -63,6 +63,9 @@ func openDatabases(pid int) (paths []string) {
 		if !filepath.IsAbs(path) || strings.HasSuffix(path, " (deleted)") { // a socket or pipe; a temporary file
 			continue
 		}
+		if isInherited(descriptor.Name(), path) {
+			continue
+		}
 
 		details, _ := os.ReadFile(filepath.Join(process, "fdinfo", descriptor.Name()))
 		if isDatabase(link, details) {
@@ -72,22 +75,37 @@ func openDatabases(pid int) (paths []string) {
 	return paths
 }
 
+// isInherited reports whether the launcher passes this descriptor on to its children. A copy has not opened such a
+// file: it is, for example, the lock of a flock command that started the launcher.
+func isInherited(descriptor, path string) bool {
+	if own, _ := os.Readlink(filepath.Join("/proc/self/fd", descriptor)); own != path {
+		return false
+	}
+
+	details, _ := os.ReadFile(filepath.Join("/proc/self/fdinfo", descriptor))
+	return openFlags(details)&syscall.O_CLOEXEC == 0
+}
+
 // These match lines of a file in /proc/PID/fdinfo.
 var (
 	lineOfFlags = regexp.MustCompile(`(?m)^flags:\s+([0-7]+)$`)
 	lineOfLock  = regexp.MustCompile(`(?m)^lock:.* (READ|WRITE) `)
 )
 
+// openFlags returns the flags of a descriptor, given its file in /proc/PID/fdinfo.
+func openFlags(details []byte) (flags int64) {
+	if line := lineOfFlags.FindSubmatch(details); line != nil {
+		flags, _ = strconv.ParseInt(string(line[1]), 8, 64)
+	}
+	return flags
+}
+
 // isDatabase reports whether a descriptor has a lock under which the process may write. Embedded databases keep other
 // processes out with one. Only SQLite gives its locks back between transactions, and is known by its first bytes.
 func isDatabase(link string, details []byte) bool {
 	const headerOfSQLite = "SQLite format 3\x00"
 
-	var flags int64
-	if line := lineOfFlags.FindSubmatch(details); line != nil {
-		flags, _ = strconv.ParseInt(string(line[1]), 8, 64)
-	}
-	mayWrite := flags&syscall.O_ACCMODE == syscall.O_RDWR
+	mayWrite := openFlags(details)&syscall.O_ACCMODE == syscall.O_RDWR
 	if lock := lineOfLock.FindSubmatch(details); lock != nil {
 		return mayWrite || string(lock[1]) == "WRITE"
 	}

@@ -20,6 +20,12 @@ func TestOpenDatabases(t *testing.T) {
 		}
 	}
 	nothing := func(*os.File) error { return nil }
+	inheritedLock := func(f *os.File) error {
+		if _, _, errno := syscall.Syscall(syscall.SYS_FCNTL, f.Fd(), syscall.F_SETFD, 0); errno != 0 {
+			return errno
+		}
+		return flock(syscall.LOCK_EX)(f)
+	}
 
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -39,6 +45,7 @@ func TestOpenDatabases(t *testing.T) {
 		{"log", "a line that is long enough\n", os.O_RDWR, nothing},
 		{"bolt for reading", "", os.O_RDONLY, flock(syscall.LOCK_SH)},
 		{"sqlite for reading", sqlite, os.O_RDONLY, nothing},
+		{"lock of the flock command", "", os.O_RDONLY, inheritedLock},
 		{"temporary", sqlite, os.O_RDWR, func(f *os.File) error { return os.Remove(f.Name()) }},
 	} {
 		path := filepath.Join(dir, file.name)
