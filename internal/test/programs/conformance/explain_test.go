@@ -149,15 +149,30 @@ func TestExplain_Anchors(t *testing.T) {
 	}
 }
 
-// No change would make a pool that sleeps faster, or its feeder.
+// No change would make a pool that sleeps faster, or its feeder. Placement judges the pool by the CPU time of its
+// first worker, so with members the workers may run anywhere. With some set-up they usually migrate.
 func TestExplain_SleepersGetNoAdvice(t *testing.T) {
 	t.Parallel()
-	r := newApartRun(t, buildProbe(t, woven, "process"), "sleepers")
-	r.Modes, r.Spread = []string{protocol.ModeExplain}, nil
-	r.execute()
-	r.wantExit(0)
-	r.wantStderr(`ran +6 at home, 0 in members\n.*\n.* limit +it has next to no CPU work`)
-	if strings.Contains(r.stderr.String(), " change ") {
-		r.fatalf("a table has advice")
+	binary := buildProbe(t, woven, "process")
+	for name, test := range map[string]struct {
+		scene     string
+		processes int
+		stderr    string
+	}{
+		"without members": {"sleepers", 1, `ran +6 at home, 0 in members\n.*\n.* limit +it has next to no CPU work`},
+		"with members":    {"sleepers, set up", 3, `go statement .*steps.Together.*\n.* ran +\d at home, \d in members\n`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newApartRun(t, binary, test.scene)
+			r.Modes, r.Spread, r.Processes = []string{protocol.ModeExplain}, nil, test.processes
+			r.Env = append(r.Env, "GOMAXPROCS=1") // so that workers wait to be placed
+			r.execute()
+			r.wantExit(0)
+			r.wantStderr(test.stderr)
+			if strings.Contains(r.stderr.String(), " change ") {
+				r.fatalf("a table has advice")
+			}
+		})
 	}
 }

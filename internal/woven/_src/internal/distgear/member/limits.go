@@ -25,15 +25,24 @@ const (
 // A go statement with less than one part in minorShare of the program's work is not worth spreading.
 const minorShare = 20
 
-// limit is obstacle for a table, which has the site's work up to date. If placement has kept goroutines that hardly
-// compute, its reason is beside the point: no remedy for that reason would gain anything.
+// limit is obstacle for a table, which has the site's work up to date. If goroutines hardly compute, it is beside the
+// point where placement has put them: no remedy for that obstacle would gain anything.
 func (s *site) limit() (obstacle, advice string) {
 	obstacle, advice = s.obstacle()
-	isKeptByPlacement := obstacle != "" && homebound.reason == "" && s.reason == "" && s.whyNoMove == "" && s.away.goroutines == 0
-	if isKeptByPlacement && s.HardlyWorks(s.work(), runtime.DGNow()-explainedSince) {
+	elapsed := runtime.DGNow() - explainedSince
+	isLeftToPlacement := obstacle != "" && homebound.reason == "" && s.reason == "" && s.whyNoMove == ""
+	if isLeftToPlacement && s.HardlyWorks(s.work(), elapsed) && !s.hasNotableMigration(elapsed) {
 		return "it has next to no CPU work, so more processors would gain nothing", ""
 	}
 	return obstacle, advice
+}
+
+// hasNotableMigration reports whether the site's goroutines have migrated because the user asked for it, or at a cost
+// that may have prolonged a run of the given duration.
+func (s *site) hasNotableMigration(elapsed int64) bool {
+	here, away := &s.here, &s.away
+	cost := here.moving + away.moving + here.waited + away.waited + away.saving + away.calls*placement.CallCost
+	return away.goroutines > 0 && (s.Spread || cost >= elapsed/minorShare)
 }
 
 // obstacle returns what has held a site back, and what the user can change. Both are empty if nothing has.

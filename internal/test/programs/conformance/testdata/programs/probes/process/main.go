@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"syscall"
+	"time"
 
 	"corpus/internal/steps"
 )
@@ -89,7 +90,8 @@ func main() {
 		"busy":              busy,
 		"iterator":          iterator,
 		"names":             names,
-		"sleepers":          sleepers,
+		"sleepers":          func() { sleepers(0) },
+		"sleepers, set up":  func() { sleepers(500 * time.Microsecond) },
 		"unused":            func() { steps.Together(1, func(int) {}) },
 	}[os.Args[1]]()
 }
