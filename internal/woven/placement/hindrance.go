@@ -47,3 +47,10 @@ func (s *Site) HardlyWorks(work, elapsed int64) bool {
 	}
 	return work < min(max(elapsed/parts, least), most)
 }
+
+// MigrationMatters reports whether the cost of the site's migrated goroutines needs explaining even if they hardly work:
+// the user has spread them, or the cost may have prolonged the run. Both times are in nanoseconds.
+func (s *Site) MigrationMatters(cost, elapsed int64) bool {
+	const parts = 20
+	return s.Spread || cost >= elapsed/parts
+}

@@ -55,3 +55,20 @@ func TestHardlyWorks(t *testing.T) {
 		}
 	}
 }
+
+func TestMigrationMatters(t *testing.T) {
+	for name, test := range map[string]struct {
+		spread        bool
+		cost, elapsed int64 // in milliseconds
+		want          bool
+	}{
+		"cheap":              {false, 20, 3000, false},
+		"much of the run":    {false, 300, 3000, true},
+		"spread by the user": {true, 20, 3000, true},
+	} {
+		s := Site{Spread: test.spread}
+		if got := s.MigrationMatters(test.cost*millisecond, test.elapsed*millisecond); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

@@ -25,24 +25,23 @@ const (
 // A go statement with less than one part in minorShare of the program's work is not worth spreading.
 const minorShare = 20
 
-// limit is obstacle for a table, which has the site's work up to date. If goroutines hardly compute, it is beside the
-// point where placement has put them: no remedy for that obstacle would gain anything.
+// limit returns the obstacle and the advice for a site's table. Goroutines that hardly compute get no advice about
+// their placement, because following it would not make the program faster. The site's work must be up to date.
 func (s *site) limit() (obstacle, advice string) {
 	obstacle, advice = s.obstacle()
 	elapsed := runtime.DGNow() - explainedSince
 	isLeftToPlacement := obstacle != "" && homebound.reason == "" && s.reason == "" && s.whyNoMove == ""
-	if isLeftToPlacement && s.HardlyWorks(s.work(), elapsed) && !s.hasNotableMigration(elapsed) {
+	migrationMatters := s.away.goroutines > 0 && s.MigrationMatters(s.costOfMigration(), elapsed)
+	if isLeftToPlacement && !migrationMatters && s.HardlyWorks(s.work(), elapsed) {
 		return "it has next to no CPU work, so more processors would gain nothing", ""
 	}
 	return obstacle, advice
 }
 
-// hasNotableMigration reports whether the site's goroutines have migrated because the user asked for it, or at a cost
-// that may have prolonged a run of the given duration.
-func (s *site) hasNotableMigration(elapsed int64) bool {
+// costOfMigration returns the time that the site has spent on commits, waits for tokens, checkpoints and calls to home.
+func (s *site) costOfMigration() int64 {
 	here, away := &s.here, &s.away
-	cost := here.moving + away.moving + here.waited + away.waited + away.saving + away.calls*placement.CallCost
-	return away.goroutines > 0 && (s.Spread || cost >= elapsed/minorShare)
+	return here.moving + away.moving + here.waited + away.waited + away.saving + away.calls*placement.CallCost
 }
 
 // obstacle returns what has held a site back, and what the user can change. Both are empty if nothing has.
