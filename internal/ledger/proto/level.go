@@ -33,9 +33,11 @@ const (
 	LevelWorkflows
 	// LevelStateTools adds what operators do with the state of copies: changes by path, imports, and the reports of copies.
 	LevelStateTools
+	// LevelChecks adds the digests that replicas compare, quarantines, and bounds in bytes on open work.
+	LevelChecks
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelStateTools
+	MaxLevel = LevelChecks
 )
 
 // Level returns the level from which hubs know a kind.

@@ -547,31 +547,6 @@ func (l *Ledger) canResendFirst() bool {
 // ticksNow counts ticks by the clock, since l.ticks stands still during a recovery.
 func (l *Ledger) ticksNow() uint64 { return uint64(time.Since(l.began) / tickEvery) }
 
-// checkLogExists returns broker.ErrGone if the log has been deleted. It ignores other errors.
-func (l *Ledger) checkLogExists() error {
-	ask := func() error {
-		ctx, cancel := context.WithTimeout(l.ctx, openTimeout)
-		defer cancel()
-		_, err := l.log.Bounds(ctx)
-		return err
-	}
-
-	for range 2 { // a server that is opening its store does not know the log for a moment
-		if err := ask(); !errors.Is(err, broker.ErrGone) {
-			return nil
-		}
-		select {
-		case <-l.ctx.Done():
-			return nil
-		case <-time.After(openTimeout):
-		}
-	}
-	if err := ask(); errors.Is(err, broker.ErrGone) {
-		return fmt.Errorf("%w: what it held is lost; start the hubs again to begin a new one", err)
-	}
-	return nil
-}
-
 // isFatal reports whether retrying after err is useless.
 func isFatal(err error) bool {
 	return errors.Is(err, errRecord) || errors.Is(err, ErrLevel) || errors.Is(err, broker.ErrDamaged) || errors.Is(err, broker.ErrGone)
