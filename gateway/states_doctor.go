@@ -42,10 +42,10 @@ func (b nodeBackend) checkStates(ctx context.Context, h *shared.Health) {
 	}
 
 	for _, f := range answer.States.Findings {
-		h.Findings = append(h.Findings, shared.Finding(f))
+		h.Findings = append(h.Findings, shared.Finding{Code: f.Code, What: f.What, Do: f.Do})
 	}
 	for _, f := range answer.States.Notes {
-		h.Notes = append(h.Notes, shared.Finding(f))
+		h.Notes = append(h.Notes, shared.Finding{Code: f.Code, What: f.What, Do: f.Do})
 	}
 	if answer.States.More {
 		h.Notes = append(h.Notes, shared.Finding{

@@ -21,7 +21,7 @@ const MaxSkew = 500 * time.Millisecond
 type Health struct {
 	Well     bool             `json:"well"`            // there are no findings
 	Findings []Finding        `json:"findings"`        // what is wrong, the worst first
-	Notes    []Finding        `json:"notes,omitempty"` // properties that may be intended, such as a cluster with one hub; and waits that have only just begun
+	Notes    []Finding        `json:"notes,omitempty"` // properties that may be intended, such as a cluster with one hub; waits that have only just begun; and early warnings
 	Node     cluster.NodeName `json:"node"`            // the node that asked the hub
 	Alone    bool             `json:"alone,omitempty"` // the node has no hub
 	Hub      HubInfo          `json:"hub,omitzero"`    // zero if the node is alone, or if no hub answers
@@ -33,9 +33,11 @@ type Health struct {
 // A Finding is something that is wrong, and what to do about it. Among Notes, it is a property
 // of the cluster, and how to change it.
 type Finding struct {
-	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-room, hung, failed, no-key, no-worker, backlog, stuck, board, parked, alone, stuck-lock, crashing, no-copy, lone-copy, slow, growing
+	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-room, hung, failed, no-key, no-worker, backlog, stuck, board, parked, alone, stuck-lock, crashing, no-copy, lone-copy, slow, growing, damage, divergence, quarantine, low-memory, disk, certificate
 	What string `json:"what"`
 	Do   string `json:"do"`
+
+	Detail string `json:"detail,omitempty"` // may have several lines, such as a stack trace
 }
 
 // HubInfo describes the hub that decides now.
@@ -105,6 +107,7 @@ func Doctor(ctx context.Context, n *distgear.Node) (Health, error) {
 	if err != nil {
 		return h, err
 	}
+	h.checkProblems(ctx, in.Hub)
 	h.setStatus(in.Hub)
 
 	// From here on, a hub that has just gone away only makes the report shorter.
@@ -210,9 +213,9 @@ func (h *Health) setStatus(s *ledger.HubStatus) {
 }
 
 func (h *Health) addFinding(code, what, do string) {
-	h.Findings = append(h.Findings, Finding{code, what, do})
+	h.Findings = append(h.Findings, Finding{Code: code, What: what, Do: do})
 }
 
 func (h *Health) addNote(code, what, do string) {
-	h.Notes = append(h.Notes, Finding{code, what, do})
+	h.Notes = append(h.Notes, Finding{Code: code, What: what, Do: do})
 }

@@ -48,6 +48,20 @@ groups:
         annotations:
           summary: "A hub does not keep up with the ledger. Check its disk and network."
 
+      - alert: DistGearHubProblem
+        expr: max by (job, hub, kind) (distgear_hub_problems{severity="critical"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Hub {{ $labels.hub }} has a problem of the kind {{ $labels.kind }}. distgear doctor says what to do."
+
+      - alert: DistGearHubWarning
+        expr: max by (job, hub, kind) (distgear_hub_problems{severity="warning"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Hub {{ $labels.hub }} has a warning of the kind {{ $labels.kind }}. distgear doctor says what to do."
+
       - alert: DistGearLedgerSlow
         expr: max by (job) (rate(distgear_ledger_sync_duration_seconds_sum[5m]) / rate(distgear_ledger_sync_duration_seconds_count[5m])) > 0.1
         for: 10m

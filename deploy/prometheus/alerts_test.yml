@@ -362,3 +362,23 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: warning, state: x}
             exp_annotations: {summary: "Changes of x wait 250 ms or more for the hub. Check the hubs' disks; distgear doctor names the copy."}
+
+  # The hubs of "good" were short of memory for a moment.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_hub_problems{job="bad",instance="a",hub="h2",kind="damage",severity="critical"}', values: '_x18 1 1 1'}
+      - {series: 'distgear_hub_problems{job="bad",instance="b",hub="h2",kind="damage",severity="critical"}', values: '_x18 1 1 1'}
+      - {series: 'distgear_hub_problems{job="bad",hub="h3",kind="disk",severity="warning"}', values: '1+0x20'}
+      - {series: 'distgear_hub_problems{job="good",hub="h1",kind="memory",severity="warning"}', values: '_x17 1 1 1 1'}
+      - {series: 'distgear_hub_problems{job="good",hub="h1",kind="memory",severity="critical"}', values: '_x15 1 stale'}
+    alert_rule_test:
+      - alertname: DistGearHubProblem
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical, hub: h2, kind: damage}
+            exp_annotations: {summary: "Hub h2 has a problem of the kind damage. distgear doctor says what to do."}
+      - alertname: DistGearHubWarning
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, hub: h3, kind: disk}
+            exp_annotations: {summary: "Hub h3 has a warning of the kind disk. distgear doctor says what to do."}

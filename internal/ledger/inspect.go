@@ -59,7 +59,7 @@ type HubStatus struct {
 	Ledger   LedgerStatus `json:"ledger"`
 
 	Directories []DirectoryProblem `json:"directories,omitempty"` // of all hubs
-	Problems    []Problem          `json:"problems,omitempty"`
+	Problems    []Problem          `json:"problems,omitempty"`    // the same
 
 	ProgramsWait string `json:"programsWait,omitempty"` // why large program runs wait for room
 }

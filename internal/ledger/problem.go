@@ -1,6 +1,8 @@
 package ledger
 
 // A Problem is a condition that a hub has detected in itself, and that an operator should know of.
+//
+// Clients that may not see users' values get all fields but Detail, so only Detail may quote such a value.
 type Problem struct {
 	Hub     string `json:"hub"`
 	Kind    string `json:"kind"`              // one word, such as "damage" or "memory"; a label of metrics

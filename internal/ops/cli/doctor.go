@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear/internal/ops/cli/command"
+	"github.com/distgear/distgear/internal/ops/cli/show"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -96,13 +97,23 @@ func describeHealth(h *shared.Health) string {
 	}
 
 	for _, f := range h.Findings {
-		fmt.Fprintf(&b, "✗ %-10s %s\n  %-10s do: %s\n", f.Code, f.What, "", f.Do)
+		b.WriteString(describeFinding("✗", f))
 	}
 	for _, f := range h.Notes {
-		fmt.Fprintf(&b, "· %-10s %s\n  %-10s do: %s\n", f.Code, f.What, "", f.Do)
+		b.WriteString(describeFinding("·", f))
 	}
 	if h.Well {
 		b.WriteString("✓ all is well\n")
+	}
+	return b.String()
+}
+
+// describeFinding formats a finding or a note, which mark tells apart.
+func describeFinding(mark string, f shared.Finding) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s %-10s %s\n  %-10s do: %s\n", mark, f.Code, show.Escape(f.What), "", show.Escape(f.Do))
+	for line := range strings.Lines(show.Escape(f.Detail)) {
+		fmt.Fprintf(&b, "  %-10s | %s\n", "", strings.TrimSuffix(line, "\n"))
 	}
 	return b.String()
 }
