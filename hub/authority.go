@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/programhub"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/net/broker"
@@ -92,7 +93,7 @@ type authority struct {
 	inspectLedger func(context.Context, ledger.Query) ledger.Inspection
 	stopProgram   func(status.StopRequest) bool
 	answerState   func(context.Context, status.StateRequest) status.StateAnswer
-	transfers     transfers
+	transfers     *programhub.Transfers
 
 	postMu sync.Mutex
 	posts  []func()      // for the loop
@@ -129,9 +130,8 @@ func (h *instance) startAuthority(ctx context.Context, t *term) (_ *authority, e
 		reports:       make(map[uint64]nodeReport),
 		views:         firstViews{inFlight: make(map[uint64]time.Time)},
 		inspectLedger: h.inspectLedger,
-		stopProgram:   h.programs.stopRun,
-		answerState:   h.answerStateRequest,
-		transfers:     transfers{beginExport: h.beginExport, beginImport: h.beginImport},
+		stopProgram:   h.programs.StopRun,
+		answerState:   h.programs.AnswerState,
 		done:          make(chan struct{}),
 	}
 	a.storedVersion.Store(a.machine.Version())
@@ -141,6 +141,7 @@ func (h *instance) startAuthority(ctx context.Context, t *term) (_ *authority, e
 	}
 
 	a.ctx, a.cancel = context.WithCancelCause(context.Background())
+	a.transfers = h.programs.NewTransfers(a.ctx, &a.background)
 	defer func() {
 		if err != nil {
 			a.release()
@@ -441,7 +442,7 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 			a.background.Go(func() { reply(a.answerState(a.ctx, q)) })
 		}
 	case ledger.KindTransfer:
-		a.background.Go(func() { in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: a.answerTransferStep(in.Input)}) })
+		a.background.Go(func() { in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: a.transfers.AnswerStep(in.Input)}) })
 	case ledger.KindWaits:
 		var q ledger.WaitsReport
 		if decode(&q) {

@@ -2,20 +2,15 @@ package hub
 
 import (
 	"context"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine/program/coordinator"
 )
 
 func instanceOf(h *Hub) *instance { return h.running.(*instance) }
 
 // ProgramsInMemory returns the number of sessions, objects and stores that the hub keeps for programs.
-func (h *Hub) ProgramsInMemory() int {
-	instanceOf(h).programs.mu.Lock()
-	defer instanceOf(h).programs.mu.Unlock()
-	sessions, objects := instanceOf(h).programs.state.Totals()
-	return sessions + objects + len(instanceOf(h).programs.sessions) + len(instanceOf(h).programs.stores)
-}
+func (h *Hub) ProgramsInMemory() int { return instanceOf(h).programs.CountHeld() }
 
 // SetProgramDiskFull makes the file for the heaps of runs that are not durable refuse all writes, or none.
 func (h *Hub) SetProgramDiskFull(full bool) {
@@ -23,12 +18,12 @@ func (h *Hub) SetProgramDiskFull(full bool) {
 	if full {
 		quota = 1
 	}
-	instanceOf(h).programs.file.SetQuota(quota)
+	instanceOf(h).programs.SetFileQuota(quota)
 }
 
 // SetDiskNearlyFull makes the disk count as too full for large durable program runs, or as it is.
 func (h *Hub) SetDiskNearlyFull(full bool) {
-	instanceOf(h).programs.extraReserve.Store(map[bool]int64{true: 1 << 60}[full])
+	instanceOf(h).programs.SetExtraReserve(map[bool]int64{true: 1 << 60}[full])
 }
 
 // HoldLedger keeps the goroutine that applies the ledger's entries busy while f runs.
@@ -73,12 +68,15 @@ func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err er
 
 // MayHaveProgram reports whether a query about this name waits for the ledger.
 func (h *Hub) MayHaveProgram(name string) bool {
-	return instanceOf(h).ledgerServer.mayHaveProgram(name)
+	return programLedger{srv: instanceOf(h).ledgerServer}.MayHaveProgram(name)
 }
 
 // ChangeState applies records to a state while its copies stand still.
 func (h *Hub) ChangeState(ctx context.Context, name string, records []byte) error {
-	return instanceOf(h).changeState(ctx, name, nil, func(*coordinator.Inspection, uint64) (*stateChange, error) {
-		return &stateChange{records: records}, nil
-	})
+	return instanceOf(h).programs.ApplyRecords(ctx, name, records)
+}
+
+// SampleSizesAt adds the present sizes of the states to their history, under a time in the future.
+func (h *Hub) SampleSizesAt(ctx context.Context, at time.Time) (isSampled bool) {
+	return instanceOf(h).programs.SampleSizesAt(ctx, at)
 }

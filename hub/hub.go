@@ -181,9 +181,9 @@ func startInstance(ctx context.Context, cfg Config) (*instance, error) {
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
 	h := &instance{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
-	h.programs, h.pool = newProgramServer(h), &poolServer{hub: h}
+	h.programs = h.newProgramServer()
 	if err = h.start(ctx); err == nil {
-		err = errors.Join(h.servePrograms(), h.servePool())
+		err = h.programs.Serve()
 	}
 	if err != nil {
 		h.release()

@@ -7,13 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/programhub"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/membership/members"
 )
 
 // inspectTimeout is how long a query of the ledger may take.
-const inspectTimeout = 3 * time.Second
+const inspectTimeout = programhub.QueryTimeout
 
 // inspect answers a query. It reads the loop's state at once, and the ledger on another goroutine.
 func (a *authority) inspect(q ledger.Query, reply func(any)) {
@@ -78,19 +79,17 @@ func (h *instance) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.
 		return r
 	}
 	if q.What == ledger.Programs {
-		r.Programs = h.programs.inspect(ctx, q)
+		r.Programs = h.programs.InspectPrograms(ctx, q)
 		return r
 	}
 	if q.What == ledger.StateHealth {
-		return h.inspectStates(ctx)
+		return h.programs.InspectStates(ctx)
 	}
 	if srv == nil {
 		return ledger.Inspection{Error: "the hub has no ledger, or it is not open yet"}
 	}
 
-	select {
-	case h.inspecting <- struct{}{}:
-	case <-ctx.Done():
+	if !h.beginInspection(ctx) {
 		return ledger.Inspection{Error: "too many look at the ledger: " + context.Cause(ctx).Error()}
 	}
 
@@ -105,9 +104,19 @@ func (h *instance) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.
 		return ledger.Inspection{Error: "there are no " + q.What}
 	}
 	if q.What == proto.QueryObjects || q.What == proto.QuerySummary {
-		h.programs.addPrograms(&r.Page, q)
+		h.programs.AddPrograms(&r.Page, q)
 	}
 	return r
+}
+
+// beginInspection waits for a query's turn. It reports false if ctx has ended first.
+func (h *instance) beginInspection(ctx context.Context) bool {
+	select {
+	case h.inspecting <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // endInspection lets the next query begin after a rest, so that queries take about a tenth of the ledger's time.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/hub/hubdir"
-	"github.com/distgear/distgear/internal/hub/stateview"
+	"github.com/distgear/distgear/internal/hub/programhub"
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
@@ -20,8 +20,7 @@ type instance struct {
 
 	server   *broker.Server // nil with Config.URLs
 	conn     *broker.Conn
-	programs *programServer
-	pool     *poolServer
+	programs *programhub.Server
 	dir      *hubdir.Dir      // nil unless the server stores in Config.Dir
 	peers    *peerDirectories // nil unless that is one of three
 	problems problemSet
@@ -34,11 +33,8 @@ type instance struct {
 	doneOnce   sync.Once
 	closeOnce  sync.Once
 	leadOnce   sync.Once
-	inspecting chan struct{}   // size 1: a semaphore for inspectLedger
-	walks      stateview.Walks // the searches through states that are under way
-
-	editTickets editTickets
-	led         chan struct{} // closed when this hub first becomes the authority
+	inspecting chan struct{} // size 1: a semaphore for inspectLedger
+	led        chan struct{} // closed when this hub first becomes the authority
 
 	mu           sync.Mutex    // a leaf lock
 	ledgerServer *ledgerServer // nil while there is no ledger

@@ -1,176 +1,82 @@
 package hub
 
+// This file connects the hub to package programhub.
+
 import (
-	"errors"
-	"fmt"
-	"math/rand/v2"
-	"sync"
-	"sync/atomic"
+	"context"
 	"time"
 
-	"github.com/distgear/distgear/internal/base/gcpace"
-	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/hub/pool"
+	"github.com/distgear/distgear/internal/hub/programhub"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/ledger/statefile"
-	"github.com/distgear/distgear/internal/ledger/status"
-	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
-// programServer tells the relays of woven programs where their runs are kept, and keeps those that
-// are not durable. For these it has a ledger's state without a log: sessions work as with the
-// ledger, but each entry is answered at once, and everything ends with this hub.
-//
-// The subjects of that state belong to this life of this hub. With common subjects, two hubs that
-// both believe that they decide would answer one session from two states, and there is no log to
-// refuse one of them.
-//
-// The connection's goroutines call handleEntry and queueQuery, and workLoop does what takes more than
-// one slice. Frames are published with mu held, which keeps them in order.
-type programServer struct {
-	hub     *instance
-	prefix  string
-	started time.Time
-	arrived entryQueue
-	garbage gcpace.Pacer
-
-	queries       chan []byte             // for answerQueries
-	ledgerQueries chan proto.ProgramQuery // for answerLedgerQueries
-
-	extraReserve atomic.Int64 // bytes of the disk that durable runs must leave in addition; only tests set it
-
-	mu       sync.Mutex
-	state    *fsm.State
-	sessions map[machine.Session]*liveness
-	stores   map[machine.Session]*runStore // by home
-	reports  map[string]usageReport        // by program
-	refusals map[string]refusalReport      // by program
-	shortage shortage
-	closed   bool
-
-	file      *statefile.File // has the heaps beyond Config.ProgramMemory
-	fileTried time.Time       // when a full disk was last tried; zero while there is room
-	workTimer *time.Timer
-	workAt    int64 // the time of the state for which workTimer is set; 0: none
-
-	recordMu sync.Mutex // not mu, so that operators do not delay the runs
-	record   status.Record
-	copies   status.CopyRecord
-	sizes    status.SizeHistory
+func (h *instance) newProgramServer() *programhub.Server {
+	return programhub.New(h.ctx, &h.wg, programHost{h}, programhub.Config{
+		Prefix: h.prefix, Dir: h.cfg.Dir, TTL: h.cfg.TTL, Level: h.cfg.level(), Logger: h.log,
+		ProgramMemory: h.cfg.programMemory(), MemoryLimit: memoryLimit, EmbeddedLog: h.cfg.URLs == "",
+	})
 }
 
-func newProgramServer(h *instance) *programServer {
-	srv := &programServer{
-		hub: h, prefix: fmt.Sprintf("%s.memory.%x", h.prefix, rand.Uint64()), started: time.Now(),
-		queries: make(chan []byte, maxProgramQueries), ledgerQueries: make(chan proto.ProgramQuery, maxProgramQueries),
-		sessions: map[machine.Session]*liveness{}, stores: map[machine.Session]*runStore{},
-		reports: map[string]usageReport{}, refusals: map[string]refusalReport{},
-		file: statefile.New(h.cfg.Dir), workTimer: time.NewTimer(0),
+// AuditUploads implements [Hub.AuditUploads].
+func (h *instance) AuditUploads(record func(pool.Upload)) { h.programs.AuditUploads(record) }
+
+// programHost implements programhub.Host.
+type programHost struct{ h *instance }
+
+func (p programHost) Conn() *broker.Conn                       { return p.h.conn }
+func (p programHost) BeginInspection(ctx context.Context) bool { return p.h.beginInspection(ctx) }
+func (p programHost) EndInspection(took time.Duration)         { p.h.endInspection(took) }
+
+func (p programHost) Ledger() (stored programhub.Ledger, decides bool) {
+	h := p.h
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	if h.ledgerServer != nil {
+		stored = programLedger{srv: h.ledgerServer, hasDir: h.cfg.Dir != ""}
 	}
-	srv.state = fsm.New(fsm.Config{Send: srv.sendFrame, Volatile: true, Engine: srv.file, ProgramMemory: h.cfg.programMemory()})
-	srv.state.Lead(1)
-	return srv
+	return stored, h.authority != nil
 }
 
-// servePrograms starts the programServer, which ends with the hub's goroutines and its connection.
-func (h *instance) servePrograms() error {
-	srv := h.programs
-	if err := errors.Join(srv.serveStores(srv.prefix, srv.answerFromFile), srv.serveStores(h.prefix, srv.answerFromLedger), srv.serveStatus()); err != nil {
-		return err
-	}
-	if _, err := h.conn.Subscribe(ledger.ProgramReportSubject(h.prefix), srv.handleReport); err != nil {
-		return err
-	}
-	if _, err := h.conn.Subscribe(ledger.EntrySubject(srv.prefix), srv.handleEntry); err != nil {
-		return err
-	}
-	if _, err := h.conn.Subscribe(ledger.ProgramQuerySubject(h.prefix), srv.queueQuery); err != nil {
-		return err
-	}
-
-	h.wg.Go(srv.answerQueries)
-	h.wg.Go(srv.answerLedgerQueries)
-	h.wg.Go(srv.expireLoop)
-	h.wg.Go(srv.workLoop)
-	return nil
+// programLedger implements programhub.Ledger.
+type programLedger struct {
+	srv    *ledgerServer
+	hasDir bool
 }
 
-func (srv *programServer) handleEntry(entry []byte) {
-	if srv.arrived.add(entry) {
-		return
-	}
+func (l programLedger) Writer() bool       { return l.srv.ledger.Writer() }
+func (l programLedger) OutlivesHub() bool  { return l.srv.multiHub || l.hasDir }
+func (l programLedger) Level() proto.Level { return proto.Level(l.srv.appliedLevel.Load()) }
 
-	srv.mu.Lock()
-	defer srv.mu.Unlock()
-	srv.applyEntry(entry)
+func (l programLedger) Visit(ctx context.Context, visit func(*fsm.State)) error {
+	return l.srv.ledger.Do(ctx, func() { visit(l.srv.state) })
 }
 
-// applyEntry applies an entry of a session. It is called with mu held.
-func (srv *programServer) applyEntry(entry []byte) {
-	e, err := proto.ParseEntry(entry)
-	if srv.closed || err != nil || e.Type >= proto.EntryMembers { // sessions do not send these types
-		return
-	}
-
-	now := time.Now()
-	switch session := srv.sessions[e.Session]; {
-	case e.Type == proto.EntryExpire:
-		delete(srv.sessions, e.Session)
-	case session != nil:
-		session.lastHeard = now
-	case e.Type == proto.EntryOpen:
-		srv.sessions[e.Session] = &liveness{node: string(e.Name), lastHeard: now, ttl: proto.TTL(e.TTL)}
-	}
-	srv.apply(now, entry)
+func (l programLedger) CheckLevel(needed proto.Level, what string) (refusal string, decided bool) {
+	return l.srv.checkLevel(needed, what)
 }
 
-// apply applies an entry, or a tick for nil, and sends the frames. It is called with mu held.
-func (srv *programServer) apply(now time.Time, entry []byte) {
-	srv.state.Apply(now.Sub(srv.started).Milliseconds(), entry)
-	if frames := srv.state.Cut(); frames != nil {
-		frames.Release()
+func (l programLedger) FileBytes() int64 {
+	if l.srv.file == nil {
+		return 0
 	}
-	srv.scheduleWork()
-	srv.garbage.Check(srv.state.HeapMemory())
+	return l.srv.file.Used()
 }
 
-func (srv *programServer) sendFrame(to machine.Session, frame []byte) {
-	_ = srv.hub.conn.Publish(ledger.FrameSubject(srv.prefix, to), frame) // the session asks for lost frames
+func (l programLedger) MayHaveProgram(name string) bool {
+	// A hub that has just ceased to be the writer may be reloading its state, and lacks names meanwhile.
+	_, exists := l.srv.programNames.Load(name)
+	return exists || !l.Writer()
 }
 
-// expireLoop ends the sessions that were silent for their time-to-live, sends delayed
-// confirmations, and removes what runs have left behind.
-func (srv *programServer) expireLoop() {
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	defer srv.closeStores()
-	defer srv.closeFile()
-
-	for last := time.Now(); ; {
-		select {
-		case <-ticker.C:
-		case <-srv.hub.ctx.Done():
-			return
-		}
-
-		srv.mu.Lock()
-		now := time.Now()
-		paused := now.Sub(last) > time.Second // this process stood still, and has not read what was sent meanwhile
-		last = now
-		for id, session := range srv.sessions {
-			if paused {
-				session.lastHeard = now
-			} else if now.Sub(session.lastHeard) > session.ttl {
-				srv.hub.log.Info("a process of a program was silent for its time-to-live", "program", session.node)
-				delete(srv.sessions, id)
-				srv.apply(now, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: id}))
-			}
-		}
-		srv.forgetReports(now)
-		srv.tendFile(now)
-		srv.apply(now, nil)
-		srv.mu.Unlock()
-
-		srv.closeStores()
+// setProgram is the state's ProgramChanged.
+func (srv *ledgerServer) setProgram(name string, exists bool) {
+	if exists {
+		srv.programNames.Store(name, nil)
+	} else {
+		srv.programNames.Delete(name)
 	}
 }

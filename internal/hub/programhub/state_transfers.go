@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file keeps the exports and imports that are under way. They belong to one term of this hub: a hub that takes over
 // knows none of them, and so their next step fails.
@@ -42,22 +42,28 @@ type transfer struct {
 	mover mover      // nil if it has not begun, or is closed
 }
 
-// transfers has them by their IDs.
-type transfers struct {
-	beginExport func(ctx context.Context, name string) (mover, error)
-	beginImport func(ctx context.Context, name string, isEdited bool) (mover, error)
+// Transfers are the exports and imports of one term.
+type Transfers struct {
+	srv *Server
+	ctx context.Context
+	wg  *sync.WaitGroup
 
 	mu   sync.Mutex
 	byID map[string]*transfer
 }
 
-// answerTransferStep answers a ledger.KindTransfer.
-func (a *authority) answerTransferStep(encoded []byte) []byte {
+// NewTransfers returns the transfers of a term that ends with ctx. They start their goroutines in wg.
+func (srv *Server) NewTransfers(ctx context.Context, wg *sync.WaitGroup) *Transfers {
+	return &Transfers{srv: srv, ctx: ctx, wg: wg}
+}
+
+// AnswerStep answers a ledger.KindTransfer.
+func (all *Transfers) AnswerStep(encoded []byte) []byte {
 	step, data, err := status.DecodeTransfer[status.TransferStep](encoded)
 
 	var answer status.TransferAnswer
 	if err == nil {
-		answer, data, err = a.takeTransferStep(step, data)
+		answer, data, err = all.takeTransferStep(step, data)
 	}
 	if err == nil {
 		return status.EncodeTransfer(answer, data)
@@ -69,8 +75,8 @@ func (a *authority) answerTransferStep(encoded []byte) []byte {
 	return status.EncodeTransfer(answer, nil)
 }
 
-func (a *authority) takeTransferStep(step status.TransferStep, data []byte) (answer status.TransferAnswer, _ []byte, err error) {
-	t, err := a.findTransfer(step)
+func (all *Transfers) takeTransferStep(step status.TransferStep, data []byte) (answer status.TransferAnswer, _ []byte, err error) {
+	t, err := all.findTransfer(step)
 	if err != nil {
 		return answer, nil, err
 	}
@@ -94,9 +100,9 @@ func (a *authority) takeTransferStep(step status.TransferStep, data []byte) (ans
 		return t.mover.move(t.ctx, step, data)
 	case t.mover != nil: // the beginning is repeated
 	case step.Verb == status.BeginExport:
-		t.mover, err = a.transfers.beginExport(t.ctx, step.Name)
+		t.mover, err = all.srv.beginExport(t.ctx, step.Name)
 	case step.Verb == status.BeginImport:
-		t.mover, err = a.transfers.beginImport(t.ctx, step.Name, step.IsEdited)
+		t.mover, err = all.srv.beginImport(t.ctx, step.Name, step.IsEdited)
 	default:
 		err = status.StateErrorf(status.BadRequest, "a transfer cannot begin with the step %.50q", step.Verb)
 	}
@@ -104,8 +110,7 @@ func (a *authority) takeTransferStep(step status.TransferStep, data []byte) (ans
 }
 
 // findTransfer makes the transfer of a step that begins one.
-func (a *authority) findTransfer(step status.TransferStep) (*transfer, error) {
-	all := &a.transfers
+func (all *Transfers) findTransfer(step status.TransferStep) (*transfer, error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
@@ -119,14 +124,14 @@ func (a *authority) findTransfer(step status.TransferStep) (*transfer, error) {
 	}
 
 	t := &transfer{closed: make(chan struct{})}
-	t.ctx, t.cancel = context.WithCancelCause(a.ctx)
+	t.ctx, t.cancel = context.WithCancelCause(all.ctx)
 	t.idle = time.AfterFunc(status.TransferPatience, func() { t.cancel(errTransferEnded) })
 	if all.byID == nil {
 		all.byID = map[string]*transfer{}
 	}
 	all.byID[step.ID] = t
 
-	a.background.Go(func() {
+	all.wg.Go(func() {
 		<-t.ctx.Done()
 		t.close()
 

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 import (
 	"cmp"
@@ -19,25 +19,24 @@ import (
 const compareEvery = time.Second
 
 // serveStatus keeps the record of program runs. Every hub does, so that one that takes over has it.
-func (srv *programServer) serveStatus() error {
-	h := srv.hub
+func (srv *Server) serveStatus() error {
 	srv.recordMu.Lock()
 	srv.copies.Compare(time.Now(), nil) // the copies that start from now on are new
 	srv.recordMu.Unlock()
 
-	if _, err := h.conn.Subscribe(ledger.ProgramStatusSubject(h.prefix), srv.handleStatus); err != nil {
+	if _, err := srv.host.Conn().Subscribe(ledger.ProgramStatusSubject(srv.prefix), srv.handleStatus); err != nil {
 		return err
 	}
 
-	h.wg.Go(func() {
+	srv.wg.Go(func() {
 		ticker := time.NewTicker(compareEvery)
 		defer ticker.Stop()
 		for {
 			select {
 			case <-ticker.C:
-				srv.compareRecord(h.ctx)
-				srv.sampleSizes(h.ctx, time.Now())
-			case <-h.ctx.Done():
+				srv.compareRecord(srv.ctx)
+				srv.sampleSizes(srv.ctx, time.Now())
+			case <-srv.ctx.Done():
 				return
 			}
 		}
@@ -45,7 +44,7 @@ func (srv *programServer) serveStatus() error {
 	return nil
 }
 
-func (srv *programServer) handleStatus(data []byte) {
+func (srv *Server) handleStatus(data []byte) {
 	var report status.Report
 	if len(data) > status.MaxReport || json.Unmarshal(data, &report) != nil {
 		return
@@ -59,22 +58,19 @@ func (srv *programServer) handleStatus(data []byte) {
 		srv.record.AddReport(time.Now(), &report)
 	}
 	srv.recordMu.Unlock()
-	srv.hub.logCopyEvents(events)
+	srv.logCopyEvents(events)
 }
 
 // compareRecord tells the record which processes there are, and repeats the orders to stop.
-func (srv *programServer) compareRecord(ctx context.Context) {
-	h := srv.hub
-	h.mu.Lock()
-	stored := h.ledgerServer
-	h.mu.Unlock()
+func (srv *Server) compareRecord(ctx context.Context) {
+	stored, _ := srv.host.Ledger()
 
 	var rosters []status.Roster
 	var ofCopies []status.CopyRoster
 	if stored != nil {
 		ctx, cancel := context.WithTimeout(ctx, compareEvery)
 		defer cancel()
-		if stored.ledger.Do(ctx, func() { rosters, ofCopies = rostersOf(stored.state, true), copyRostersOf(stored.state) }) != nil {
+		if stored.Visit(ctx, func(s *fsm.State) { rosters, ofCopies = rostersOf(s, true), copyRostersOf(s) }) != nil {
 			return // without the ledger's runs, their processes would count as gone
 		}
 	}
@@ -90,7 +86,7 @@ func (srv *programServer) compareRecord(ctx context.Context) {
 		srv.sendStopOrder(roster.Program)
 	}
 	srv.recordMu.Unlock()
-	h.logCopyEvents(events)
+	srv.logCopyEvents(events)
 }
 
 func rostersOf(state *fsm.State, durable bool) (rosters []status.Roster) {
@@ -109,8 +105,8 @@ func rostersOf(state *fsm.State, durable bool) (rosters []status.Roster) {
 	return rosters
 }
 
-// inspect answers the query ledger.Programs.
-func (srv *programServer) inspect(ctx context.Context, q ledger.Query) *status.List {
+// InspectPrograms answers the query ledger.Programs.
+func (srv *Server) InspectPrograms(ctx context.Context, q ledger.Query) *status.List {
 	if q.ID != "" {
 		return &status.List{Programs: srv.findRun(ctx, q.ID)}
 	}
@@ -119,12 +115,12 @@ func (srv *programServer) inspect(ctx context.Context, q ledger.Query) *status.L
 	list := srv.record.List(q.Prefix, cmp.Or(q.Limit, proto.MaxSummarized))
 	srv.recordMu.Unlock()
 
-	list.Workers = append(list.Workers, srv.hub.pool.workers()...)
+	list.Workers = append(list.Workers, srv.pool.workers()...)
 	return &list
 }
 
 // findRun returns the present or last run of a name, or nothing.
-func (srv *programServer) findRun(ctx context.Context, name string) []status.Run {
+func (srv *Server) findRun(ctx context.Context, name string) []status.Run {
 	find := func() (status.Run, bool) {
 		srv.recordMu.Lock()
 		defer srv.recordMu.Unlock()
@@ -142,26 +138,25 @@ func (srv *programServer) findRun(ctx context.Context, name string) []status.Run
 	return []status.Run{run}
 }
 
-// stopRun orders the relays of a run to end it, and reports whether it has.
-func (srv *programServer) stopRun(q status.StopRequest) bool {
+// StopRun orders the relays of a run to end it, and reports whether it has.
+func (srv *Server) StopRun(q status.StopRequest) bool {
 	srv.recordMu.Lock()
 	defer srv.recordMu.Unlock()
 	if !srv.record.Stop(time.Now(), q) {
 		return false
 	}
 
-	srv.hub.log.Info("a program run is being stopped", "program", q.Name, "why", srv.sendStopOrder(q.Name))
+	srv.log.Info("a program run is being stopped", "program", q.Name, "why", srv.sendStopOrder(q.Name))
 	return true
 }
 
 // sendStopOrder sends the order to stop a run, if there is one, and returns its text. It goes to all
 // relays, because home's may be dead. It is called with recordMu held.
-func (srv *programServer) sendStopOrder(name string) string {
-	h := srv.hub
+func (srv *Server) sendStopOrder(name string) string {
 	text, sessions := srv.record.StopOrder(name)
 	for _, session := range sessions {
 		order := pages.Envelope{ID: proto.ProgramStopID, Session: session, Body: []byte(text)}
-		_ = h.conn.Publish(ledger.ProgramAnswerSubject(h.prefix, session), order.Encode()) // compareRecord repeats it
+		_ = srv.host.Conn().Publish(ledger.ProgramAnswerSubject(srv.prefix, session), order.Encode()) // compareRecord repeats it
 	}
 	return text
 }

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file lists, shows and drops the states of copies, and hands their roles over.
 
@@ -23,38 +23,38 @@ import (
 // maxListedStates keeps a list within one message.
 const maxListedStates = 1000
 
-// answerStateRequest answers a ledger.KindState.
-func (h *instance) answerStateRequest(ctx context.Context, q status.StateRequest) (a status.StateAnswer) {
+// AnswerState answers a ledger.KindState.
+func (srv *Server) AnswerState(ctx context.Context, q status.StateRequest) (a status.StateAnswer) {
 	untimed := ctx
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 
 	var err error
 	switch q.Limit = max(q.Limit, 1); q.Verb {
 	case status.SetValue, status.DeleteValue:
-		a.Edited, a.Ticket, err = h.answerEdit(untimed, q)
+		a.Edited, a.Ticket, err = srv.answerEdit(untimed, q)
 	case status.ListStates:
-		a.List, err = h.listStates(ctx, q.Name, min(q.Limit, maxListedStates))
+		a.List, err = srv.listStates(ctx, q.Name, min(q.Limit, maxListedStates))
 	case status.ShowState:
-		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Show(in, q) })
+		err = srv.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Show(in, q) })
 	case status.ShowShape:
-		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Shape(in, q) })
+		err = srv.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Value, a.Error = stateview.Shape(in, q) })
 	case status.ShowTree:
-		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Tree, a.Error = stateview.Tree(in, q) })
+		err = srv.readState(ctx, q.Name, func(in *coordinator.Inspection) { a.Tree, a.Error = stateview.Tree(in, q) })
 	case status.SampleSizes:
-		a.Sizes, err = stateview.Sizes(q, func(read func(*coordinator.Inspection)) error { return h.readState(ctx, q.Name, read) })
+		a.Sizes, err = stateview.Sizes(q, func(read func(*coordinator.Inspection)) error { return srv.readState(ctx, q.Name, read) })
 	case status.SearchState, status.CountSizes:
-		err = h.readState(ctx, q.Name, func(in *coordinator.Inspection) { a = h.walks.Step(in, q) })
+		err = srv.readState(ctx, q.Name, func(in *coordinator.Inspection) { a = srv.walks.Step(in, q) })
 	case status.StateLocks:
-		a.Locks, err = h.listLocks(ctx, q.Name, q.Limit)
+		a.Locks, err = srv.listLocks(ctx, q.Name, q.Limit)
 	case status.ListCopies:
-		a.Copies, err = h.describeCopies(ctx, q.Name)
+		a.Copies, err = srv.describeCopies(ctx, q.Name)
 	case status.ListAllCopies:
-		a.AllCopies, err = h.listCopiesInOneMessage(ctx, q.Name, q.Limit)
+		a.AllCopies, err = srv.listCopiesInOneMessage(ctx, q.Name, q.Limit)
 	case status.DropState:
-		a.Dropped, err = h.dropState(ctx, q.Name)
+		a.Dropped, err = srv.dropState(ctx, q.Name)
 	case status.HandOver:
-		a.HandsOver, err = h.handOver(ctx, q.Name)
+		a.HandsOver, err = srv.handOver(ctx, q.Name)
 	default:
 		err = status.StateErrorf(status.BadRequest, "this hub cannot %.50q a state", q.Verb)
 	}
@@ -63,26 +63,24 @@ func (h *instance) answerStateRequest(ctx context.Context, q status.StateRequest
 		a.Error = status.StateErrorf(status.Unavailable, "the hub cannot answer: %v", err)
 	}
 	if a.Error != nil && a.Error.Text == noSuchState(q.Name).Error() {
-		a.Error.Text += h.suggestState(ctx, q.Name)
+		a.Error.Text += srv.suggestState(ctx, q.Name)
 	}
 	return a
 }
 
 // visitLedgers calls visit with the state of the ledger, and with that of the programs that are not durable.
-func (h *instance) visitLedgers(ctx context.Context, visit func(s *fsm.State, durable bool)) error {
-	h.mu.Lock()
-	stored := h.ledgerServer
-	h.mu.Unlock()
+func (srv *Server) visitLedgers(ctx context.Context, visit func(s *fsm.State, durable bool)) error {
+	stored, _ := srv.host.Ledger()
 
 	if stored != nil {
-		if err := stored.ledger.Do(ctx, func() { visit(stored.state, true) }); err != nil {
+		if err := stored.Visit(ctx, func(s *fsm.State) { visit(s, true) }); err != nil {
 			return err
 		}
 	}
 
-	h.programs.mu.Lock()
-	defer h.programs.mu.Unlock()
-	visit(h.programs.state, false)
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	visit(srv.state, false)
 	return nil
 }
 
@@ -116,18 +114,18 @@ func noSuchState(name string) error {
 }
 
 // suggestState returns the end of the message of noSuchState.
-func (h *instance) suggestState(ctx context.Context, name string) string {
+func (srv *Server) suggestState(ctx context.Context, name string) string {
 	var names []string
-	list, _ := h.listStates(ctx, "", maxListedStates) // a failure only costs the suggestion
+	list, _ := srv.listStates(ctx, "", maxListedStates) // a failure only costs the suggestion
 	for _, s := range list.States {
 		names = append(names, s.Name)
 	}
 	return status.SuggestNames(name, names)
 }
 
-func (h *instance) listStates(ctx context.Context, prefix string, limit int) (*status.StateList, error) {
+func (srv *Server) listStates(ctx context.Context, prefix string, limit int) (*status.StateList, error) {
 	states := []status.State{}
-	err := h.visitLedgers(ctx, func(s *fsm.State, durable bool) {
+	err := srv.visitLedgers(ctx, func(s *fsm.State, durable bool) {
 		for name, m := range s.RunningPrograms() {
 			if m.IsState() && strings.HasPrefix(name, prefix) {
 				states = append(states, *describeState(s, name, durable))
@@ -140,19 +138,17 @@ func (h *instance) listStates(ctx context.Context, prefix string, limit int) (*s
 }
 
 // readState calls read once, between two commits of a state. The copies wait meanwhile, so it takes its turn with the
-// queries of inspectLedger.
-func (h *instance) readState(ctx context.Context, name string, read func(*coordinator.Inspection)) error {
-	select {
-	case h.inspecting <- struct{}{}:
-	case <-ctx.Done():
+// hub's other queries.
+func (srv *Server) readState(ctx context.Context, name string, read func(*coordinator.Inspection)) error {
+	if !srv.host.BeginInspection(ctx) {
 		return errors.New("too many look at the ledger")
 	}
 	var took time.Duration
-	defer func() { h.endInspection(took) }()
+	defer func() { srv.host.EndInspection(took) }()
 
 	for {
 		var exists, done bool
-		err := h.visitLedgers(ctx, func(s *fsm.State, _ bool) {
+		err := srv.visitLedgers(ctx, func(s *fsm.State, _ bool) {
 			m, _, _ := s.StateOfCopies(name)
 			if m == nil || exists {
 				return
@@ -181,8 +177,8 @@ func (h *instance) readState(ctx context.Context, name string, read func(*coordi
 }
 
 // findState returns an error if the hub has no state with that name.
-func (h *instance) findState(ctx context.Context, name string) (state *status.State, err error) {
-	err = h.visitLedgers(ctx, func(s *fsm.State, durable bool) { state = cmp.Or(state, describeState(s, name, durable)) })
+func (srv *Server) findState(ctx context.Context, name string) (state *status.State, err error) {
+	err = srv.visitLedgers(ctx, func(s *fsm.State, durable bool) { state = cmp.Or(state, describeState(s, name, durable)) })
 	if state == nil {
 		return nil, cmp.Or(err, noSuchState(name))
 	}
@@ -190,13 +186,13 @@ func (h *instance) findState(ctx context.Context, name string) (state *status.St
 }
 
 // operateOnState applies a verb to a state. action is what messages call that.
-func (h *instance) operateOnState(ctx context.Context, state *status.State, verb proto.Verb, action string) (code machine.Code, number uint64, err error) {
+func (srv *Server) operateOnState(ctx context.Context, state *status.State, verb proto.Verb, action string) (code machine.Code, number uint64, err error) {
 	// A session orders the verb with the copies' attachments, and has its answer only when the log has the verb.
-	prefix := h.programs.prefix
+	prefix := srv.memoryPrefix
 	if state.Durable {
-		prefix = h.prefix
+		prefix = srv.prefix
 	}
-	client := ledger.New(ledger.Config{Conn: h.conn, Prefix: prefix, Name: "distgear state " + action, TTL: 2 * inspectTimeout, Logger: h.log})
+	client := ledger.New(ledger.Config{Conn: srv.host.Conn(), Prefix: prefix, Name: "distgear state " + action, TTL: 2 * QueryTimeout, Logger: srv.log})
 	defer client.Close()
 
 	object, op := client.Object(proto.KindProgram, proto.ProgramPrefix+state.Name, 0, nil), proto.Op{Verb: verb}
@@ -215,8 +211,8 @@ func (h *instance) operateOnState(ctx context.Context, state *status.State, verb
 }
 
 // dropState deletes a state, and returns what it was.
-func (h *instance) dropState(ctx context.Context, name string) (*status.State, error) {
-	state, err := h.findState(ctx, name)
+func (srv *Server) dropState(ctx context.Context, name string) (*status.State, error) {
+	state, err := srv.findState(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +221,7 @@ func (h *instance) dropState(ctx context.Context, name string) (*status.State, e
 		return nil, status.StateErrorf(status.Conflict, "an import is making the state %q; end that command, and it leaves nothing behind", name)
 	}
 
-	switch code, copies, err := h.operateOnState(ctx, state, proto.VerbProgramDrop, "drop"); {
+	switch code, copies, err := srv.operateOnState(ctx, state, proto.VerbProgramDrop, "drop"); {
 	case err != nil:
 		return nil, err
 	case code == machine.Refused:
@@ -234,18 +230,18 @@ func (h *instance) dropState(ctx context.Context, name string) (*status.State, e
 		return nil, noSuchState(name)
 	}
 
-	h.programs.recordMu.Lock()
-	h.programs.copies.Forget(name)
-	h.programs.recordMu.Unlock()
+	srv.recordMu.Lock()
+	srv.copies.Forget(name)
+	srv.recordMu.Unlock()
 
-	h.walks.Forget(name)
-	h.log.Info("a state was dropped", "state", name)
+	srv.walks.Forget(name)
+	srv.log.Info("a state was dropped", "state", name)
 	return state, nil
 }
 
 // handOver asks the active copy of a state to give up its role, and returns the state as it was.
-func (h *instance) handOver(ctx context.Context, name string) (*status.State, error) {
-	state, err := h.findState(ctx, name)
+func (srv *Server) handOver(ctx context.Context, name string) (*status.State, error) {
+	state, err := srv.findState(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +250,7 @@ func (h *instance) handOver(ctx context.Context, name string) (*status.State, er
 		return nil, noActiveCopy
 	}
 
-	switch code, _, err := h.operateOnState(ctx, state, proto.VerbProgramHandOver, "handover"); {
+	switch code, _, err := srv.operateOnState(ctx, state, proto.VerbProgramHandOver, "handover"); {
 	case err != nil:
 		return nil, err
 	case code == machine.Refused:
@@ -263,6 +259,6 @@ func (h *instance) handOver(ctx context.Context, name string) (*status.State, er
 		return nil, noActiveCopy
 	}
 
-	h.log.Info("the active copy of a state was asked to hand over", "state", name, "copy", state.Active.Name)
+	srv.log.Info("the active copy of a state was asked to hand over", "state", name, "copy", state.Active.Name)
 	return state, nil
 }

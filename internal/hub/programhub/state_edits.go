@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file answers `distgear state set` and `distgear state delete`.
 
@@ -56,7 +56,7 @@ func (t *editTickets) redeem(ticket string) bool {
 }
 
 // answerEdit rehearses an edit, or with a ticket makes it. A rehearsal stops no copy, so a wrong path costs them nothing.
-func (h *instance) answerEdit(ctx context.Context, q status.StateRequest) (edited *status.EditedValue, ticket string, err error) {
+func (srv *Server) answerEdit(ctx context.Context, q status.StateRequest) (edited *status.EditedValue, ticket string, err error) {
 	var plan *stateview.Plan
 	var fault *status.StateError
 	if q.Edit == nil {
@@ -64,12 +64,12 @@ func (h *instance) answerEdit(ctx context.Context, q status.StateRequest) (edite
 	}
 
 	if q.Edit.Ticket == "" {
-		ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+		ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 		defer cancel()
 
 		// No copy has a number above this maker's, and the records are thrown away.
 		firstID := protocol.ID(coordinator.MaxProcess, 0)
-		if err := h.readState(ctx, q.Name, func(in *coordinator.Inspection) { plan, fault = stateview.Edit(in, q, firstID) }); err != nil {
+		if err := srv.readState(ctx, q.Name, func(in *coordinator.Inspection) { plan, fault = stateview.Edit(in, q, firstID) }); err != nil {
 			return nil, "", err
 		}
 		if fault != nil {
@@ -77,17 +77,17 @@ func (h *instance) answerEdit(ctx context.Context, q status.StateRequest) (edite
 		}
 
 		if !q.Edit.DryRun {
-			if ticket = h.editTickets.issue(time.Now()); ticket == "" {
+			if ticket = srv.editTickets.issue(time.Now()); ticket == "" {
 				return nil, "", status.StateErrorf(status.Unavailable, "too many changes of states are under way; try again")
 			}
 		}
 		return &plan.EditedValue, ticket, nil
 	}
 
-	if wasOpen := h.editTickets.redeem(q.Edit.Ticket); !wasOpen {
+	if wasOpen := srv.editTickets.redeem(q.Edit.Ticket); !wasOpen {
 		return nil, "", status.StateErrorf(status.OutcomeUnknown, "another hub has taken over during the change; `distgear state show` tells whether it has happened")
 	}
-	err = h.changeState(ctx, q.Name, q.Edit.Despite, func(in *coordinator.Inspection, firstID uint64) (*stateChange, error) {
+	err = srv.changeState(ctx, q.Name, q.Edit.Despite, func(in *coordinator.Inspection, firstID uint64) (*stateChange, error) {
 		if plan, fault = stateview.Edit(in, q, firstID); fault != nil {
 			return nil, fault
 		}
@@ -100,6 +100,6 @@ func (h *instance) answerEdit(ctx context.Context, q status.StateRequest) (edite
 		return nil, "", err
 	}
 
-	h.log.Info("an operator has edited a state", "state", q.Name, "verb", q.Verb, "differs", plan.Differs)
+	srv.log.Info("an operator has edited a state", "state", q.Name, "verb", q.Verb, "differs", plan.Differs)
 	return &plan.EditedValue, "", nil
 }

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 import (
 	"bytes"

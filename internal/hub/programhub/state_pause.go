@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file changes the state of copies at a moment at which they all stand still. docs/adr/pauses.md has the reasons.
 
@@ -50,11 +50,11 @@ type changePlan func(in *coordinator.Inspection, firstID uint64) (*stateChange, 
 //
 // With nil, the log has the change, and every later load in every copy sees it. With an error of the plan, and with each
 // status.StateError but OutcomeUnknown, nothing is changed. It takes changeTimeout at most.
-func (h *instance) changeState(ctx context.Context, name string, harmless []string, plan changePlan) error {
+func (srv *Server) changeState(ctx context.Context, name string, harmless []string, plan changePlan) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 
-	c := &changer{hub: h, name: name, plan: plan, prefix: h.programs.prefix}
+	c := &changer{srv: srv, name: name, plan: plan, prefix: srv.memoryPrefix}
 	if len(harmless) > mostHarmless || len(strings.Join(harmless, "")) > mostHarmless*protocol.MaxObstacle {
 		return status.StateErrorf(status.BadRequest, "a change can be made despite %d locks or functions at most, each of %d bytes", mostHarmless, protocol.MaxObstacle)
 	}
@@ -66,7 +66,7 @@ func (h *instance) changeState(ctx context.Context, name string, harmless []stri
 	}
 
 	// The reservation ends with the session, also if this hub dies.
-	client := ledger.New(ledger.Config{Conn: h.conn, Prefix: c.prefix, Name: "distgear state change", TTL: 2 * inspectTimeout, Logger: h.log})
+	client := ledger.New(ledger.Config{Conn: srv.host.Conn(), Prefix: c.prefix, Name: "distgear state change", TTL: 2 * QueryTimeout, Logger: srv.log})
 	defer client.Close()
 	c.object = client.Object(proto.KindProgram, proto.ProgramPrefix+name, 0, nil)
 
@@ -81,7 +81,7 @@ func (h *instance) changeState(ctx context.Context, name string, harmless []stri
 
 // A changer is one call of changeState.
 type changer struct {
-	hub      *instance
+	srv      *Server
 	name     string
 	plan     changePlan
 	harmless protocol.Writer
@@ -92,14 +92,14 @@ type changer struct {
 }
 
 func (c *changer) findLedger(ctx context.Context) error {
-	state, err := c.hub.findState(ctx, c.name)
+	state, err := c.srv.findState(ctx, c.name)
 	if err != nil || !state.Durable {
 		return err
 	}
 
-	c.prefix = c.hub.prefix
-	stored, _ := c.hub.programLedger()
-	switch refusal, isDecided := stored.checkLevel(proto.LevelStateTools, "a change of a state"); {
+	c.prefix = c.srv.prefix
+	stored, _ := c.srv.host.Ledger()
+	switch refusal, isDecided := stored.CheckLevel(proto.LevelStateTools, "a change of a state"); {
 	case refusal != "":
 		return status.StateErrorf(status.Conflict, "%s", refusal)
 	case !isDecided:
@@ -139,7 +139,7 @@ func (c *changer) step(ctx context.Context, step proto.ChangeStep, number uint64
 func (c *changer) await(ctx context.Context, suffices func(run *coordinator.Machine) bool) error {
 	for gap := 200 * time.Microsecond; ; gap = min(gap+gap/4, 10*time.Millisecond) {
 		exists, isDone := false, false
-		err := c.hub.visitLedgers(ctx, func(s *fsm.State, _ bool) {
+		err := c.srv.visitLedgers(ctx, func(s *fsm.State, _ bool) {
 			if m, _, _ := s.StateOfCopies(c.name); m != nil && !exists {
 				exists, isDone = true, suffices(m.Coordinator())
 			}
@@ -220,7 +220,7 @@ func (c *changer) attemptAll(ctx, storing context.Context) error {
 		if failed.Obstacle.Text == "" || pause.Obstacle.Text != "" {
 			failed = pause
 		}
-		c.hub.log.Info("the copies of a state have not paused for a change", "state", c.name, "attempt", c.attempt,
+		c.srv.log.Info("the copies of a state have not paused for a change", "state", c.name, "attempt", c.attempt,
 			"awaited", pause.Awaited, "obstacle", pause.Obstacle.Text)
 		if deadline, _ := ctx.Deadline(); c.attempt == pauseAttempts || time.Until(deadline) < 2*gap+pauseMargin {
 			return c.explain(failed)
@@ -316,7 +316,7 @@ func (c *changer) explain(pause coordinator.Pause) error {
 }
 
 func (c *changer) nameCopies(numbers []uint32) string {
-	srv := c.hub.programs
+	srv := c.srv
 	srv.recordMu.Lock()
 	defer srv.recordMu.Unlock()
 

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file gives the runs that are not durable their slices of work, and room on disk for their heaps.
 
@@ -7,8 +7,11 @@ import (
 	"time"
 )
 
+// retryDiskEvery is the pause between attempts to write to a full disk.
+const retryDiskEvery = 500 * time.Millisecond
+
 // entryQueue collects the entries that arrive during a slice of work, so that all of them are applied
-// before the next slice. If each waited for programServer.mu, each would wait for a slice of its own.
+// before the next slice. If each waited for Server.mu, each would wait for a slice of its own.
 type entryQueue struct {
 	mu      sync.Mutex
 	open    bool
@@ -35,7 +38,7 @@ func (q *entryQueue) setOpen(open bool) (entries [][]byte) {
 }
 
 // scheduleWork sets the timer of workLoop. It is called with mu held.
-func (srv *programServer) scheduleWork() {
+func (srv *Server) scheduleWork() {
 	if due := srv.state.ObjectsDue(); due != 0 && (srv.workAt == 0 || due < srv.workAt) {
 		srv.workAt = due
 		srv.workTimer.Reset(time.Until(srv.started.Add(time.Duration(due) * time.Millisecond)))
@@ -43,18 +46,18 @@ func (srv *programServer) scheduleWork() {
 }
 
 // workLoop ticks the state when a run is due.
-func (srv *programServer) workLoop() {
+func (srv *Server) workLoop() {
 	for {
 		select {
 		case <-srv.workTimer.C:
 			srv.workOneSlice()
-		case <-srv.hub.ctx.Done():
+		case <-srv.ctx.Done():
 			return
 		}
 	}
 }
 
-func (srv *programServer) workOneSlice() {
+func (srv *Server) workOneSlice() {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 
@@ -68,24 +71,24 @@ func (srv *programServer) workOneSlice() {
 }
 
 // tendFile frees the room of runs that have ended, and tries a full disk again. It is called with mu held.
-func (srv *programServer) tendFile(now time.Time) {
+func (srv *Server) tendFile(now time.Time) {
 	pool := srv.state.Pool()
 	pool.Sweep()
-	if pool.Err() == nil || now.Sub(srv.fileTried) < retryFileEvery {
+	if pool.Err() == nil || now.Sub(srv.fileTried) < retryDiskEvery {
 		return
 	}
 
 	srv.recordShortage(now, "its memory for programs (--program-memory) is used up, and its disk takes no more: "+pool.Err().Error())
 	srv.fileTried = now
 	if pool.Flush(); pool.Err() == nil {
-		srv.hub.log.Info("the disk has room for programs again")
+		srv.log.Info("the disk has room for programs again")
 		srv.fileTried = time.Time{}
 		srv.state.ResumePrograms()
 	}
 }
 
 // closeFile removes the file of the heaps. No entry is applied afterwards.
-func (srv *programServer) closeFile() {
+func (srv *Server) closeFile() {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file lists the copies of states and the locks that they hold long, and logs their arrivals and ends. It reads the
 // ledger and the reports of relays, and writes nothing to the log.
@@ -69,16 +69,16 @@ func roleOf(m *program.Machine, c program.AttachedCopy) string {
 }
 
 // logCopyEvents is silent unless this hub decides, so that the logs of all hubs together have each event once.
-func (h *instance) logCopyEvents(events []status.CopyEvent) {
+func (srv *Server) logCopyEvents(events []status.CopyEvent) {
 	if len(events) == 0 {
 		return
 	}
-	if _, decides := h.programLedger(); !decides {
+	if _, decides := srv.host.Ledger(); !decides {
 		return
 	}
 
 	for _, e := range events {
-		log := h.log.With("state", e.State, "copy", e.Copy.Name, "process", e.Copy.Process, "build", e.Copy.Build)
+		log := srv.log.With("state", e.State, "copy", e.Copy.Name, "process", e.Copy.Process, "build", e.Copy.Build)
 		if e.Copy.Host != "" {
 			log = log.With("host", e.Copy.Host, "pid", e.Copy.PID, "version", e.Copy.Version)
 		}
@@ -95,8 +95,8 @@ func (h *instance) logCopyEvents(events []status.CopyEvent) {
 }
 
 // describeCopies also answers for a name without a state, if copies have ended under it.
-func (h *instance) describeCopies(ctx context.Context, name string) (*status.StateCopies, error) {
-	list, err := h.collectCopies(ctx, func(other string) bool { return other == name })
+func (srv *Server) describeCopies(ctx context.Context, name string) (*status.StateCopies, error) {
+	list, err := srv.collectCopies(ctx, func(other string) bool { return other == name })
 	if err != nil {
 		return nil, err
 	}
@@ -107,13 +107,13 @@ func (h *instance) describeCopies(ctx context.Context, name string) (*status.Sta
 }
 
 // listCopies describes the copies of all states whose names begin with a prefix, by those names.
-func (h *instance) listCopies(ctx context.Context, prefix string) ([]status.StateCopies, error) {
-	return h.collectCopies(ctx, func(name string) bool { return strings.HasPrefix(name, prefix) })
+func (srv *Server) listCopies(ctx context.Context, prefix string) ([]status.StateCopies, error) {
+	return srv.collectCopies(ctx, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // listCopiesInOneMessage is listCopies for another process.
-func (h *instance) listCopiesInOneMessage(ctx context.Context, prefix string, limit int) (*status.AllCopies, error) {
-	states, err := h.listCopies(ctx, prefix)
+func (srv *Server) listCopiesInOneMessage(ctx context.Context, prefix string, limit int) (*status.AllCopies, error) {
+	states, err := srv.listCopies(ctx, prefix)
 	list, size := &status.AllCopies{States: []status.StateCopies{}}, 0
 	for _, s := range states {
 		encoded, _ := json.Marshal(s) // strings and finite numbers
@@ -126,9 +126,9 @@ func (h *instance) listCopiesInOneMessage(ctx context.Context, prefix string, li
 	return list, err
 }
 
-func (h *instance) collectCopies(ctx context.Context, isWanted func(name string) bool) ([]status.StateCopies, error) {
+func (srv *Server) collectCopies(ctx context.Context, isWanted func(name string) bool) ([]status.StateCopies, error) {
 	rosters := map[string]status.CopyRoster{}
-	err := h.visitLedgers(ctx, func(s *fsm.State, _ bool) {
+	err := srv.visitLedgers(ctx, func(s *fsm.State, _ bool) {
 		for name, m := range s.RunningPrograms() {
 			if m.IsState() && isWanted(name) {
 				rosters[name] = copyRosterOf(name, m, true)
@@ -139,7 +139,6 @@ func (h *instance) collectCopies(ctx context.Context, isWanted func(name string)
 		return nil, err
 	}
 
-	srv := h.programs
 	srv.recordMu.Lock()
 	names := slices.AppendSeq(srv.copies.Names(), maps.Keys(rosters))
 	srv.recordMu.Unlock()
@@ -161,7 +160,7 @@ func (h *instance) collectCopies(ctx context.Context, isWanted func(name string)
 		srv.recordMu.Unlock()
 
 		if described.Exists = exists; exists || len(described.Ends) > 0 {
-			described.AddLocks(reports, h.findLockFacts(ctx, naming, name, reports.Keys()))
+			described.AddLocks(reports, srv.findLockFacts(ctx, naming, name, reports.Keys()))
 			list = append(list, *described)
 		}
 	}
@@ -169,13 +168,13 @@ func (h *instance) collectCopies(ctx context.Context, isWanted func(name string)
 }
 
 // findLockFacts returns as much as it can find out. It looks for names only until the context naming ends.
-func (h *instance) findLockFacts(ctx, naming context.Context, state string, keys []protocol.Key) map[protocol.Key]status.LockFacts {
+func (srv *Server) findLockFacts(ctx, naming context.Context, state string, keys []protocol.Key) map[protocol.Key]status.LockFacts {
 	if len(keys) == 0 {
 		return nil
 	}
 
 	facts := map[protocol.Key]status.LockFacts{}
-	err := h.visitLedgers(ctx, func(s *fsm.State, _ bool) {
+	err := srv.visitLedgers(ctx, func(s *fsm.State, _ bool) {
 		if m, _, _ := s.StateOfCopies(state); m != nil {
 			for _, key := range keys {
 				keepers, askers := m.TokenUsers(key)
@@ -187,7 +186,7 @@ func (h *instance) findLockFacts(ctx, naming context.Context, state string, keys
 		return nil
 	}
 
-	_ = h.readState(naming, state, func(in *coordinator.Inspection) {
+	_ = srv.readState(naming, state, func(in *coordinator.Inspection) {
 		_ = stateview.NameLocks(in, keys[:min(len(keys), maxNamedLocks)], func(key protocol.Key, name, typ string) {
 			known := facts[key]
 			known.Name, known.Type = name, typ
@@ -198,14 +197,14 @@ func (h *instance) findLockFacts(ctx, naming context.Context, state string, keys
 }
 
 // listLocks answers status.StateLocks.
-func (h *instance) listLocks(ctx context.Context, name string, limit int) (locks *status.MovingLocks, err error) {
-	copies, err := h.describeCopies(ctx, name)
+func (srv *Server) listLocks(ctx context.Context, name string, limit int) (locks *status.MovingLocks, err error) {
+	copies, err := srv.describeCopies(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 
 	var failure *status.StateError
-	if err := h.readState(ctx, name, func(in *coordinator.Inspection) { locks, failure = stateview.Locks(in, limit) }); err != nil {
+	if err := srv.readState(ctx, name, func(in *coordinator.Inspection) { locks, failure = stateview.Locks(in, limit) }); err != nil {
 		return nil, err
 	}
 	if failure != nil {

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file answers the query ledger.StateHealth, and samples the sizes of states for it. It writes nothing to the log.
 
@@ -12,12 +12,12 @@ import (
 	"github.com/distgear/distgear/internal/ledger/status"
 )
 
-func (h *instance) inspectStates(ctx context.Context) ledger.Inspection {
-	all, err := h.listCopies(ctx, "")
+func (srv *Server) InspectStates(ctx context.Context) ledger.Inspection {
+	all, err := srv.listCopies(ctx, "")
 	if err != nil {
 		return ledger.Inspection{Error: "the copies: " + err.Error()}
 	}
-	list, err := h.listStates(ctx, "", math.MaxInt)
+	list, err := srv.listStates(ctx, "", math.MaxInt)
 	if err != nil {
 		return ledger.Inspection{Error: "the states: " + err.Error()}
 	}
@@ -27,7 +27,7 @@ func (h *instance) inspectStates(ctx context.Context) ledger.Inspection {
 		states[s.Name] = s
 	}
 
-	srv, health := h.programs, new(status.Health)
+	srv, health := srv, new(status.Health)
 	for _, copies := range all {
 		srv.recordMu.Lock()
 		grownFrom := srv.sizes.GrownFrom(copies.Name)
@@ -38,7 +38,7 @@ func (h *instance) inspectStates(ctx context.Context) ledger.Inspection {
 }
 
 // sampleSizes adds to the history of sizes when that is due. Every hub does, so that one that takes over has the history.
-func (srv *programServer) sampleSizes(ctx context.Context, now time.Time) {
+func (srv *Server) sampleSizes(ctx context.Context, now time.Time) {
 	srv.recordMu.Lock()
 	isDue := srv.sizes.IsDue(now)
 	srv.recordMu.Unlock()
@@ -50,7 +50,7 @@ func (srv *programServer) sampleSizes(ctx context.Context, now time.Time) {
 	defer cancel()
 
 	sizes := map[string]int64{}
-	err := srv.hub.visitLedgers(ctx, func(s *fsm.State, durable bool) {
+	err := srv.visitLedgers(ctx, func(s *fsm.State, durable bool) {
 		for name := range s.RunningPrograms() {
 			if state := describeState(s, name, durable); state != nil {
 				sizes[name] = state.Size()

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file exports a state. The export is a coroutine, which runs in short slices where the state may be read. It writes only
 // as much as the gateway asks for, so a slow reader costs the hub nothing but what the frozen heap keeps.
@@ -30,7 +30,7 @@ const (
 )
 
 type stateExport struct {
-	hub      *instance
+	srv      *Server
 	name     string
 	durable  bool
 	snapshot *coordinator.Snapshot
@@ -46,13 +46,13 @@ type stateExport struct {
 	err     error
 }
 
-func (h *instance) beginExport(ctx context.Context, name string) (mover, error) {
-	state, err := h.findState(ctx, name)
+func (srv *Server) beginExport(ctx context.Context, name string) (mover, error) {
+	state, err := srv.findState(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 
-	x := &stateExport{hub: h, name: name, durable: state.Durable, room: max(h.cfg.programMemory()/frozenShare, leastFrozen)}
+	x := &stateExport{srv: srv, name: name, durable: state.Durable, room: max(srv.cfg.ProgramMemory/frozenShare, leastFrozen)}
 	if err := x.awaitAdditions(ctx); err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (h *instance) beginExport(ctx context.Context, name string) (mover, error) 
 // or an older copy prevents one, and an operator needs an export most of all then.
 func (x *stateExport) awaitAdditions(ctx context.Context) error {
 	mayLack := false
-	err := x.hub.visitLedger(ctx, x.durable, func(s *fsm.State) {
+	err := x.srv.visitLedger(ctx, x.durable, func(s *fsm.State) {
 		m, _, _ := s.StateOfCopies(x.name)
 		mayLack = m != nil && m.HasRoots() && m.Coordinator().MayLackAdditions()
 	})
@@ -89,11 +89,11 @@ func (x *stateExport) awaitAdditions(ctx context.Context) error {
 
 // freeze waits for the end of a large commit.
 func (x *stateExport) freeze(ctx context.Context) (refusal error) {
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 
 	for {
-		err := x.hub.visitLedger(ctx, x.durable, func(s *fsm.State) {
+		err := x.srv.visitLedger(ctx, x.durable, func(s *fsm.State) {
 			if m, _, _ := s.StateOfCopies(x.name); m == nil {
 				refusal = noSuchState(x.name)
 			} else if !m.HasRoots() {
@@ -115,14 +115,14 @@ func (x *stateExport) freeze(ctx context.Context) (refusal error) {
 }
 
 // visitLedger is visitLedgers for one of the two.
-func (h *instance) visitLedger(ctx context.Context, durable bool, visit func(*fsm.State)) error {
-	if stored, _ := h.programLedger(); durable {
-		return stored.ledger.Do(ctx, func() { visit(stored.state) })
+func (srv *Server) visitLedger(ctx context.Context, durable bool, visit func(*fsm.State)) error {
+	if stored, _ := srv.host.Ledger(); durable {
+		return stored.Visit(ctx, visit)
 	}
 
-	h.programs.mu.Lock()
-	defer h.programs.mu.Unlock()
-	visit(h.programs.state)
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	visit(srv.state)
 	return nil
 }
 
@@ -142,7 +142,7 @@ func (x *stateExport) move(ctx context.Context, step status.TransferStep, _ []by
 	}
 
 	for began := time.Now(); len(x.pending) < status.TransferChunk && !x.isWhole && x.err == nil && time.Since(began) < stepTime; {
-		if err := x.hub.visitLedger(ctx, x.durable, x.runSlice); err != nil {
+		if err := x.srv.visitLedger(ctx, x.durable, x.runSlice); err != nil {
 			return answer, nil, err
 		}
 	}
@@ -167,7 +167,7 @@ func (x *stateExport) runSlice(s *fsm.State) {
 			x.snapshot.Heap.Close()
 		}
 		if !x.durable { // a durable ledger paces the collections itself
-			x.hub.programs.garbage.Check(s.HeapMemory())
+			x.srv.garbage.Check(s.HeapMemory())
 		}
 	}
 }
@@ -177,6 +177,6 @@ func (x *stateExport) close() {
 	x.stop() // the coroutine does not read the heap on its way out
 
 	// If the ledger has closed, the heap is gone with it.
-	_ = x.hub.visitLedger(x.hub.ctx, x.durable, func(*fsm.State) { x.snapshot.Heap.Close() })
-	x.hub.log.Info("the export of a state has ended", "state", x.name, "bytes", x.offset+int64(len(x.pending)), "whole", x.isWhole, "err", failure)
+	_ = x.srv.visitLedger(x.srv.ctx, x.durable, func(*fsm.State) { x.snapshot.Heap.Close() })
+	x.srv.log.Info("the export of a state has ended", "state", x.name, "bytes", x.offset+int64(len(x.pending)), "whole", x.isWhole, "err", failure)
 }

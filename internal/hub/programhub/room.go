@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file holds large durable program runs back before they use up the hub's disk or memory.
 //
@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
@@ -37,11 +38,9 @@ type durableLoad struct {
 }
 
 // measureLoad runs on the ledger's goroutine.
-func (srv *ledgerServer) measureLoad(program string) (load durableLoad) {
-	if srv.file != nil {
-		load.file = srv.file.Used()
-	}
-	for name, run := range srv.state.RunningPrograms() {
+func measureLoad(stored Ledger, s *fsm.State, program string) (load durableLoad) {
+	load.file = stored.FileBytes()
+	for name, run := range s.RunningPrograms() {
 		usage := run.HeapUsage()
 		size := max(usage.Bytes+bytesBesideObject*usage.Objects, usage.InMemory)
 		if load.all += size; name == program {
@@ -55,28 +54,27 @@ func (srv *ledgerServer) measureLoad(program string) (load durableLoad) {
 }
 
 // lackOfRoom returns why a durable run must wait, or "".
-func (srv *programServer) lackOfRoom(load durableLoad) string {
-	h := srv.hub
+func (srv *Server) lackOfRoom(load durableLoad) string {
 	if load.own < leastHeldHeap {
 		return ""
 	}
 
-	if h.cfg.Dir == "" {
+	if srv.cfg.Dir == "" {
 		needed := load.all * memoryWithoutLog
-		if h.server != nil {
+		if srv.cfg.EmbeddedLog {
 			needed = load.all * memoryWithLog
 		}
-		if limit := memoryLimit(); needed > limit {
+		if limit := srv.cfg.MemoryLimit(); needed > limit {
 			return fmt.Sprintf("without a directory (--dir), durable runs take up to %d MiB of its memory, and it has %d MiB", needed>>20, limit>>20)
 		}
 		return ""
 	}
 
 	needed := diskReserve + reservePerProcess*load.processes + load.growth + srv.extraReserve.Load()
-	if h.server != nil {
+	if srv.cfg.EmbeddedLog {
 		needed += load.file + load.growth
 	}
-	if free, known := broker.FreeBytes(h.cfg.Dir); known && free < needed {
+	if free, known := broker.FreeBytes(srv.cfg.Dir); known && free < needed {
 		return fmt.Sprintf("its disk has %d MiB free, and it keeps %d MiB for its next snapshot and its other users", free>>20, needed>>20)
 	}
 	return ""
@@ -87,23 +85,23 @@ const shortageLasts = 2 * time.Second
 
 const logShortageEvery = 10 * time.Second
 
-// shortage is the latest reason for which a program run has had to wait. programServer.mu guards it.
+// shortage is the latest reason for which a program run has had to wait. Server.mu guards it.
 type shortage struct {
 	reason       string
 	seen, logged time.Time
 }
 
 // recordShortage keeps a reason for the doctor, and logs it at times. It is called with mu held.
-func (srv *programServer) recordShortage(now time.Time, reason string) {
+func (srv *Server) recordShortage(now time.Time, reason string) {
 	s := &srv.shortage
 	if s.reason, s.seen = reason, now; now.Sub(s.logged) >= logShortageEvery {
 		s.logged = now
-		srv.hub.log.Error("large programs wait until this hub has room", "reason", reason)
+		srv.log.Error("large programs wait until this hub has room", "reason", reason)
 	}
 }
 
-// presentShortage returns why a program run waits, or "".
-func (srv *programServer) presentShortage() string {
+// Shortage returns why a program run waits, or "".
+func (srv *Server) Shortage() string {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	if time.Since(srv.shortage.seen) > shortageLasts {

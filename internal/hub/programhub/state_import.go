@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 // This file imports a state. A goroutine reads the file as the gateway brings it, and sends the frames through a session of
 // its own, as the relay of a copy would. So they pass the log and the heap's check, within a copy's window.
@@ -50,8 +50,8 @@ type stateImport struct {
 	err      error
 }
 
-func (h *instance) beginImport(ctx context.Context, name string, isEdited bool) (mover, error) {
-	w := &importWriter{hub: h, ctx: ctx, name: name, isEdited: isEdited, credit: importWindow, changed: make(chan struct{}, 1)}
+func (srv *Server) beginImport(ctx context.Context, name string, isEdited bool) (mover, error) {
+	w := &importWriter{srv: srv, ctx: ctx, name: name, isEdited: isEdited, credit: importWindow, changed: make(chan struct{}, 1)}
 	if err := w.locate(); err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (h *instance) beginImport(ctx context.Context, name string, isEdited bool) 
 	go func() {
 		defer close(x.done)
 		x.imported, x.err = w.run(&chunkReader{ctx: ctx, chunks: x.chunks})
-		h.log.Info("the import of a state has ended", "state", name, "complete", x.err == nil)
+		srv.log.Info("the import of a state has ended", "state", name, "complete", x.err == nil)
 	}()
 	return x, nil
 }
@@ -127,7 +127,7 @@ func (r *chunkReader) Read(b []byte) (int, error) {
 
 // An importWriter is the session of an import. It implements statedump.Destination for the import's goroutine, and ledger.Sink.
 type importWriter struct {
-	hub      *instance
+	srv      *Server
 	ctx      context.Context
 	name     string
 	durable  bool
@@ -152,21 +152,21 @@ type importWriter struct {
 
 // locate decides where the state is to be kept, as the start of a copy does, and refuses a name that is in use.
 func (w *importWriter) locate() error {
-	h := w.hub
+	srv := w.srv
 	if w.name == "" || len(w.name) > maxStateName {
 		return status.StateErrorf(status.BadRequest, "the name of a state has 1 to %d bytes", maxStateName)
 	}
-	ctx, cancel := context.WithTimeout(w.ctx, inspectTimeout)
+	ctx, cancel := context.WithTimeout(w.ctx, QueryTimeout)
 	defer cancel()
 
 	var refusal error
-	if err := h.visitLedgers(ctx, func(s *fsm.State, _ bool) { refusal = cmp.Or(refusal, refuseName(s, w.name)) }); err != nil || refusal != nil {
+	if err := srv.visitLedgers(ctx, func(s *fsm.State, _ bool) { refusal = cmp.Or(refusal, refuseName(s, w.name)) }); err != nil || refusal != nil {
 		return cmp.Or(err, refusal)
 	}
 
-	stored, _ := h.programLedger()
-	for w.durable = h.outlivedBy(stored); w.durable; {
-		if reason, decided := stored.checkLevel(proto.LevelStateTools, "the import of a state"); reason != "" {
+	stored, _ := srv.host.Ledger()
+	for w.durable = isDurable(stored); w.durable; {
+		if reason, decided := stored.CheckLevel(proto.LevelStateTools, "the import of a state"); reason != "" {
 			return status.StateErrorf(status.Conflict, "%s", reason)
 		} else if decided {
 			break
@@ -225,11 +225,11 @@ func (w *importWriter) run(file io.Reader) (*status.ImportedState, error) {
 
 // Begin implements statedump.Destination.
 func (w *importWriter) Begin(lastCopy uint32) (process uint32, err error) {
-	h, prefix := w.hub, w.hub.programs.prefix
+	srv, prefix := w.srv, w.srv.memoryPrefix
 	if w.durable {
-		prefix = h.prefix
+		prefix = srv.prefix
 	}
-	w.client = ledger.New(ledger.Config{Conn: h.conn, Prefix: prefix, Name: "distgear state import", TTL: importTTLs * h.cfg.TTL, Logger: h.log})
+	w.client = ledger.New(ledger.Config{Conn: srv.host.Conn(), Prefix: prefix, Name: "distgear state import", TTL: importTTLs * srv.cfg.TTL, Logger: srv.log})
 	w.object = w.client.Object(proto.KindProgram, proto.ProgramPrefix+w.name, 0, w)
 
 	// As a drop, the beginning is refused while the disk is full.
@@ -279,17 +279,17 @@ func (w *importWriter) Send(frame []byte) error {
 
 // checkRoom gives up where a copy would wait. That frees the room again, which the hub's other users need.
 func (w *importWriter) checkRoom() error {
-	stored, _ := w.hub.programLedger()
+	stored, _ := w.srv.host.Ledger()
 	if !w.durable {
 		return nil
 	}
 
 	var load durableLoad
-	if err := stored.ledger.Do(w.ctx, func() { load = stored.measureLoad(w.name) }); err != nil {
+	if err := stored.Visit(w.ctx, func(s *fsm.State) { load = measureLoad(stored, s, w.name) }); err != nil {
 		return err
 	}
 
-	if reason := w.hub.programs.lackOfRoom(load); reason != "" {
+	if reason := w.srv.lackOfRoom(load); reason != "" {
 		return fmt.Errorf("the hub has no room for this state: %s", reason)
 	}
 	return nil
@@ -357,7 +357,7 @@ func (w *importWriter) closeSession() {
 	defer w.client.Close()
 
 	if w.session != 0 && w.client.LeaseValid(w.session) {
-		ctx, cancel := context.WithTimeout(w.hub.ctx, stepTime)
+		ctx, cancel := context.WithTimeout(w.srv.ctx, stepTime)
 		defer cancel()
 		_, _ = w.object.Do(ctx, proto.Op{Verb: proto.VerbClose}, false) // Close and the lease end the session too
 	}

@@ -1,4 +1,4 @@
-package hub
+package programhub
 
 import (
 	"cmp"
@@ -29,7 +29,7 @@ type refusalReport struct {
 	received time.Time
 }
 
-func (srv *programServer) handleReport(data []byte) {
+func (srv *Server) handleReport(data []byte) {
 	var report proto.ProgramReport
 	if json.Unmarshal(data, &report) != nil {
 		return
@@ -50,18 +50,18 @@ func (srv *programServer) handleReport(data []byte) {
 		return ' '
 	}, report.Refused[:min(len(report.Refused), maxRefusal)])
 	srv.refusals[report.Name] = refusalReport{reason, time.Now()}
-	srv.hub.log.Warn("a process of a program was refused", "program", report.Name, "reason", reason)
+	srv.log.Warn("a process of a program was refused", "program", report.Name, "reason", reason)
 }
 
 // forgetReports is called with mu held.
-func (srv *programServer) forgetReports(now time.Time) {
+func (srv *Server) forgetReports(now time.Time) {
 	maps.DeleteFunc(srv.reports, func(_ string, r usageReport) bool { return now.Sub(r.received) > reportLife })
 	maps.DeleteFunc(srv.refusals, func(_ string, r refusalReport) bool { return now.Sub(r.received) > reportLife })
 }
 
-// addPrograms completes a page of the ledger's objects with what the ledger does not know: the runs
+// AddPrograms completes a page of the ledger's objects with what the ledger does not know: the runs
 // that are not durable, and the usage of all.
-func (srv *programServer) addPrograms(page *proto.Page, q proto.Query) {
+func (srv *Server) AddPrograms(page *proto.Page, q proto.Query) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 

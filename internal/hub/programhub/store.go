@@ -1,10 +1,11 @@
-package hub
+package programhub
 
 import (
 	"sync"
 
 	"github.com/distgear/distgear/internal/hub/store"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/pages"
 )
@@ -26,13 +27,12 @@ type runStore struct {
 
 // serveStores answers the requests on the subjects below prefix. If answer returns nil, the relay
 // asks again. The workers start with the first request, since most hubs never get one.
-func (srv *programServer) serveStores(prefix string, answer func(pages.Envelope) []byte) error {
-	h := srv.hub
+func (srv *Server) serveStores(prefix string, answer func(pages.Envelope) []byte) error {
 	requests := make(chan []byte, maxStoreRequests)
 	serve := func(data []byte) {
 		if e, ok := pages.ParseEnvelope(data); ok {
 			if body := answer(e); body != nil {
-				_ = h.conn.Publish(ledger.ProgramAnswerSubject(prefix, e.Session), pages.Envelope{ID: e.ID, Body: body}.Encode())
+				_ = srv.host.Conn().Publish(ledger.ProgramAnswerSubject(prefix, e.Session), pages.Envelope{ID: e.ID, Body: body}.Encode())
 			}
 		}
 	}
@@ -43,17 +43,17 @@ func (srv *programServer) serveStores(prefix string, answer func(pages.Envelope)
 			select {
 			case data := <-requests:
 				for ; others > 0; others-- {
-					h.wg.Go(func() { work(0) })
+					srv.wg.Go(func() { work(0) })
 				}
 				serve(data)
-			case <-h.ctx.Done():
+			case <-srv.ctx.Done():
 				return
 			}
 		}
 	}
-	h.wg.Go(func() { work(storeWorkers - 1) })
+	srv.wg.Go(func() { work(storeWorkers - 1) })
 
-	_, err := h.conn.Subscribe(ledger.ProgramStoreSubject(prefix), func(data []byte) {
+	_, err := srv.host.Conn().Subscribe(ledger.ProgramStoreSubject(prefix), func(data []byte) {
 		select {
 		case requests <- data:
 		default:
@@ -63,20 +63,17 @@ func (srv *programServer) serveStores(prefix string, answer func(pages.Envelope)
 }
 
 // answerFromLedger answers a read of a durable run, if this hub is the writer.
-func (srv *programServer) answerFromLedger(e pages.Envelope) (answer []byte) {
-	h := srv.hub
-	h.mu.Lock()
-	stored := h.ledgerServer
-	h.mu.Unlock()
+func (srv *Server) answerFromLedger(e pages.Envelope) (answer []byte) {
+	stored, _ := srv.host.Ledger()
 
-	if stored != nil && stored.ledger.Writer() {
-		_ = stored.ledger.Do(h.ctx, func() { answer = stored.state.ReadProgramStore(e) })
+	if stored != nil && stored.Writer() {
+		_ = stored.Visit(srv.ctx, func(s *fsm.State) { answer = s.ReadProgramStore(e) })
 	}
 	return answer
 }
 
 // answerFromFile answers a request of a run that is not durable.
-func (srv *programServer) answerFromFile(e pages.Envelope) []byte {
+func (srv *Server) answerFromFile(e pages.Envelope) []byte {
 	s := srv.storeOf(e.Program, machine.Session(e.Session))
 	if s == nil {
 		return nil
@@ -106,7 +103,7 @@ func (s *runStore) answer(e pages.Envelope) []byte {
 }
 
 // storeOf returns the store of a run, or nil unless the session is its home.
-func (srv *programServer) storeOf(program string, home machine.Session) *runStore {
+func (srv *Server) storeOf(program string, home machine.Session) *runStore {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 
@@ -114,25 +111,25 @@ func (srv *programServer) storeOf(program string, home machine.Session) *runStor
 		return nil
 	}
 	if srv.stores[home] == nil {
-		srv.stores[home] = &runStore{program: program, file: store.NewFile(srv.hub.cfg.Dir)}
+		srv.stores[home] = &runStore{program: program, file: store.NewFile(srv.cfg.Dir)}
 	}
 	return srv.stores[home]
 }
 
 // isRunning is called with mu held.
-func (srv *programServer) isRunning(program string, home machine.Session) bool {
-	return srv.hub.ctx.Err() == nil && srv.state.IsProgramHome(program, home)
+func (srv *Server) isRunning(program string, home machine.Session) bool {
+	return srv.ctx.Err() == nil && srv.state.IsProgramHome(program, home)
 }
 
 // closeStores removes the stores of runs that have ended, or all if the hub has.
-func (srv *programServer) closeStores() {
+func (srv *Server) closeStores() {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 
 	for home, s := range srv.stores {
 		if !srv.isRunning(s.program, home) {
 			delete(srv.stores, home)
-			srv.hub.wg.Go(s.file.Close) // takes seconds for a large file
+			srv.wg.Go(s.file.Close) // takes seconds for a large file
 		}
 	}
 }

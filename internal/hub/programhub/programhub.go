@@ -1,0 +1,81 @@
+// Package programhub is the part of a hub that serves woven programs: their runs, the states that
+// copies of a server share, and standing workers.
+//
+//	srv := programhub.New(ctx, &wg, host, cfg)
+//	err := srv.Serve()
+//
+// The ledger keeps durable runs and states. The [Server] keeps all others in memory, and they end
+// with it. It also answers operators, who list and stop runs, and read, edit, export and import states.
+//
+// Every hub of a cluster has a Server. Only that of the hub which decides answers programs and workers.
+package programhub
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/net/broker"
+)
+
+// QueryTimeout is how long an operator's query may take.
+const QueryTimeout = 3 * time.Second
+
+// Config configures a Server.
+type Config struct {
+	Prefix string        // of the cluster's subjects
+	Dir    string        // the hub's directory; empty if it has none
+	TTL    time.Duration // of sessions
+	Level  proto.Level   // the highest feature level that the hub understands
+	Logger *slog.Logger
+
+	ProgramMemory int64        // bytes of the programs' heaps that stay in memory
+	MemoryLimit   func() int64 // bytes that the hub's process may use
+	EmbeddedLog   bool         // the ledger's log takes this hub's disk or memory
+}
+
+// A Host is the hub in which a Server runs.
+type Host interface {
+	// Conn returns the hub's connection.
+	Conn() *broker.Conn
+
+	// Ledger returns the hub's ledger, or nil if it has none, and reports whether this hub decides now.
+	Ledger() (stored Ledger, decides bool)
+
+	// BeginInspection waits until a query may occupy the ledger. It reports false if ctx has ended first.
+	BeginInspection(ctx context.Context) bool
+
+	// EndInspection ends a query that has occupied the ledger for the given time.
+	EndInspection(took time.Duration)
+}
+
+// A Ledger is a hub's replica of the ledger.
+type Ledger interface {
+	// Visit calls visit on the goroutine that owns the state, between two rounds.
+	Visit(ctx context.Context, visit func(*fsm.State)) error
+
+	// Writer reports whether this replica is the writer.
+	Writer() bool
+
+	// OutlivesHub reports whether the ledger remains when this hub's process ends.
+	OutlivesHub() bool
+
+	// MayHaveProgram reports false only if the ledger is known to have no program of this name.
+	// Unlike Visit, it does not wait while the ledger is busy.
+	MayHaveProgram(name string) bool
+
+	// Level returns the cluster's feature level.
+	Level() proto.Level
+
+	// CheckLevel returns why the cluster's level rules out what, or "" if it does not. It reports
+	// false while the level is about to change.
+	CheckLevel(needed proto.Level, what string) (refusal string, decided bool)
+
+	// FileBytes returns the size of the state's file. It may be called only within Visit.
+	FileBytes() int64
+}
+
+// isDurable reports whether there is a ledger that outlives this hub.
+func isDurable(stored Ledger) bool { return stored != nil && stored.OutlivesHub() }
