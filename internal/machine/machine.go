@@ -21,6 +21,7 @@
 //
 //	machine.go     sessions, requests and effects
 //	encoding.go    encoding helpers that all machines share
+//	digest.go      reporting elements to a sink that hashes them
 //	*_snapshot.go  encoding and restoring a whole state at once
 //	*_frozen.go    encoding a state in parts while it keeps changing
 //	lock_op.go     lock operations as values

@@ -110,6 +110,13 @@ func (f *FrozenMap[V]) saveCachers(slot uint32) {
 }
 
 func (f *FrozenMap[V]) appendSlot(b []byte, slot uint32) []byte {
+	begin := len(b)
+	b = f.encodeSlot(b, slot)
+	ReportElement(f.sink, 0, b[begin:])
+	return b
+}
+
+func (f *FrozenMap[V]) encodeSlot(b []byte, slot uint32) []byte {
 	e := f.slots.at(slot)
 	if e.rev == 0 {
 		b = binary.AppendUvarint(append(b, slotFree), uint64(slot))
@@ -136,10 +143,12 @@ func (f *FrozenMap[V]) appendCachers(b []byte, slot uint32) []byte {
 		return b
 	}
 
+	begin := len(b)
 	b = binary.AppendUvarint(append(b, slotCachers), uint64(slot))
 	b = binary.AppendUvarint(b, uint64(len(ks)))
 	for _, k := range ks {
 		b = binary.AppendUvarint(b, uint64(k))
 	}
+	ReportElement(f.sink, 0, b[begin:])
 	return b
 }

@@ -46,13 +46,21 @@ func (f *FrozenQueue[T]) append(b []byte, v T) []byte {
 	return binenc.AppendBytes(b, f.scratch)
 }
 
+// appendNext appends v, which is the first of the remaining items.
+func (f *FrozenQueue[T]) appendNext(b []byte, v T) []byte {
+	begin := len(b)
+	b = f.append(b, v)
+	ReportElement(f.sink, uint64(f.remaining), b[begin:])
+	f.remaining--
+	return b
+}
+
 // Next writes a part of about size bytes, and reports whether it was the last one.
 func (f *FrozenQueue[T]) Next(size int) (last bool) {
 	b := append(f.sink.Begin(), queuePartItems)
 	for limit := len(b) + size; f.remaining > 0 && len(b) < limit; {
-		b = f.append(b, *f.items.At(f.written))
+		b = f.appendNext(b, *f.items.At(f.written))
 		f.written++
-		f.remaining--
 	}
 	f.sink.End(b)
 
@@ -76,8 +84,7 @@ func (f *FrozenQueue[T]) saveFirst() {
 	case f.written > 0:
 		f.written--
 	case f.remaining > 0:
-		f.remaining--
-		f.sink.End(f.append(append(f.sink.Begin(), queuePartItems), *f.items.At(0)))
+		f.sink.End(f.appendNext(append(f.sink.Begin(), queuePartItems), *f.items.At(0)))
 	}
 }
 

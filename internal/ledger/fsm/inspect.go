@@ -70,6 +70,10 @@ func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok
 		s.pageSessions(&p, q)
 		return p, true
 	}
+	if q.What == proto.QueryQuarantines {
+		s.pageQuarantines(&p, q)
+		return p, true
+	}
 	if q.What == proto.QueryValues {
 		s.pageValues(&p, q)
 		return p, true

@@ -69,6 +69,7 @@ type snapshot struct {
 	out     []byte
 	taken   int     // bytes of out that next has returned
 	backlog backlog // precedes the rest of out
+	digest  *digest // if it is set, the records go there, and out is only scratch
 
 	sessions    uint64
 	outboxes    []heldOutbox
@@ -91,6 +92,12 @@ type heldOutbox struct {
 
 // Snapshot begins a snapshot of the current state; see replica.State. It stops an earlier one.
 func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop func()) {
+	x := s.beginSnapshot(nil)
+	return x.next, x.stop
+}
+
+// beginSnapshot begins a snapshot, which computes d if that is not nil.
+func (s *State) beginSnapshot(d *digest) *snapshot {
 	if s.activeSnapshot != nil {
 		s.activeSnapshot.stop()
 	}
@@ -99,16 +106,28 @@ func (s *State) Snapshot() (next func(size int) (part []byte, last bool), stop f
 	s.endPreparation()
 
 	s.gen++
-	x := &snapshot{State: s, out: []byte{snapshotVersion}, bulk: s.bulkBytes(), savesLevel: s.level != 0}
+	x := &snapshot{State: s, digest: d, bulk: s.bulkBytes(), savesLevel: s.level != 0}
+	if d == nil {
+		x.out = []byte{snapshotVersion}
+	}
 	x.nextObject, x.stopObjects = iter.Pull(maps.Values(s.names)) // a map may change while it is walked
 	s.activeSnapshot = x
 	s.pool.Pin()
 
 	x.writeHead()
+	x.writeQuarantines()
+	x.enterSection(sectionSessions)
 	for _, ses := range s.sessions {
 		x.writeSession(ses)
 	}
-	return x.next, x.stop
+	return x
+}
+
+// enterSection names the section of a digest to which the next records belong.
+func (x *snapshot) enterSection(section int) {
+	if x.digest != nil {
+		x.digest.section = section
+	}
 }
 
 // maxStepsPerPart limits the work of one call of next. A step writes nothing if its object is
@@ -162,9 +181,13 @@ func (x *snapshot) writeNext(size int) {
 			return
 		}
 
+		x.ended = true
+		if x.digest != nil {
+			return
+		}
 		b := binary.AppendUvarint(x.begin(recEnd), x.sessions)
 		x.end(binary.AppendUvarint(b, x.objects))
-		x.ended, x.peakBytes, x.levelSaved = true, x.bulk, x.savesLevel
+		x.peakBytes, x.levelSaved = x.bulk, x.savesLevel
 	}
 }
 
@@ -191,6 +214,12 @@ func (x *snapshot) begin(rec byte) []byte { return append(x.out, 0, 0, 0, 0, rec
 
 func (x *snapshot) end(b []byte) {
 	at := len(x.out)
+	if x.digest != nil {
+		x.digest.addRecord(b[at:])
+		x.out = b[:at]
+		return
+	}
+
 	binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-4))
 	x.out = b
 
@@ -234,7 +263,7 @@ func (x *snapshot) writeSession(ses *session) {
 		b = binary.AppendUvarint(b, v)
 	}
 
-	for h := range ses.unlisted {
+	for _, h := range slices.Sorted(maps.Keys(ses.unlisted)) {
 		o := ses.handles[h-1]
 		b = binary.AppendUvarint(b, h)
 		if o.gone {
@@ -245,6 +274,9 @@ func (x *snapshot) writeSession(ses *session) {
 	}
 	x.end(b)
 
+	if x.digest != nil {
+		return // see digestOutput
+	}
 	if chunks := ses.out.hold(); len(chunks) > 0 {
 		x.outboxes = append(x.outboxes, heldOutbox{ses: ses, chunks: chunks})
 	}
@@ -271,6 +303,7 @@ func (x *snapshot) writeOutputs() {
 // those of this term. It must be called before the object changes; saveForSnapshot is enough if no
 // read can see the change.
 func (s *State) beforeChange(o *object) {
+	s.inHand.object = o
 	if s.undo != nil {
 		s.remember(o)
 	}
@@ -305,11 +338,12 @@ func (s *State) beforeExecutorsChange(ses *session) {
 
 func (x *snapshot) writeObject(o *object) {
 	x.objects++
+	x.enterSection(int(o.kind))
 	if run, ok := o.stateMachine.(*wovenProgram); ok {
 		run.Save()
 	}
 	if tbl := x.tables[o]; tbl != nil && tbl.Len() > 0 {
-		x.frozen = append(x.frozen, tbl.Freeze(&tableSink{x, o.name}))
+		x.frozen = append(x.frozen, tbl.Freeze(x.sinkOfTable(o)))
 	}
 
 	l, big := o.stateMachine.(freezable)
@@ -322,10 +356,7 @@ func (x *snapshot) writeObject(o *object) {
 	b = append(b, byte(o.kind))
 	b = binary.AppendUvarint(b, o.param)
 	b = binary.AppendUvarint(b, uint64(o.numOpeners()))
-	o.eachOpener(func(ses *session, handle uint64) {
-		b = binary.AppendUvarint(b, uint64(ses.id))
-		b = binary.AppendUvarint(b, handle)
-	})
+	b = x.appendOpeners(b, o)
 
 	if !big {
 		x.end(o.AppendBinary(b))
@@ -333,8 +364,38 @@ func (x *snapshot) writeObject(o *object) {
 	}
 
 	x.end(b)
-	x.frozen = append(x.frozen, l.freeze(&partSink{x, x.numLarge}))
+	x.frozen = append(x.frozen, l.freeze(x.sinkOfParts(o)))
 	x.numLarge++
+}
+
+// appendOpeners appends the sessions that have an object open, with their handles. They come in any order, so a
+// digest gets the sum of their hashes instead.
+func (x *snapshot) appendOpeners(b []byte, o *object) []byte {
+	if x.digest != nil {
+		var sum uint64
+		o.eachOpener(func(ses *session, handle uint64) { sum += mix(mix(uint64(ses.id)) + handle) })
+		return binary.AppendUvarint(b, sum)
+	}
+
+	o.eachOpener(func(ses *session, handle uint64) {
+		b = binary.AppendUvarint(b, uint64(ses.id))
+		b = binary.AppendUvarint(b, handle)
+	})
+	return b
+}
+
+func (x *snapshot) sinkOfParts(o *object) machine.Sink {
+	if x.digest != nil {
+		return x.newDigestSink(o)
+	}
+	return &partSink{x, x.numLarge}
+}
+
+func (x *snapshot) sinkOfTable(o *object) table.Sink {
+	if x.digest != nil {
+		return tableDigestSink{x.newDigestSink(o)}
+	}
+	return &tableSink{x, o.name}
 }
 
 // partSink is the machine.Sink of one frozen object.
@@ -373,7 +434,7 @@ func (s *State) Restore(parts iter.Seq[[]byte]) error {
 	if err != nil {
 		s.reset()
 	}
-	s.peakBytes = s.bulkBytes()
+	s.peakBytes, s.lacksOutput = s.bulkBytes(), true
 	return err
 }
 
@@ -457,6 +518,9 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 	case recFields:
 		if sizes, ok := binenc.Field(body, proto.TagSizes); ok {
 			return x.readSizes(sizes)
+		}
+		if quarantines, ok := binenc.Field(body, proto.TagQuarantines); ok {
+			return x.readQuarantines(quarantines)
 		}
 		x.applyCluster(body)
 		return nil
@@ -612,6 +676,7 @@ func (x *restorer) finish() error {
 		x.completeExecutor(o)
 	}
 	x.updateNeeds()
+	x.inHand.object = nil
 
 	for _, s := range x.secondHandles {
 		o := x.names[s.name]
@@ -627,7 +692,7 @@ func (x *restorer) finish() error {
 		if ses.isWorker() {
 			x.workers[id] = true
 		}
-		if ses.isEnding() {
+		if ses.isEnding() && !slices.Contains(x.lingering, id) {
 			x.queueEnding(ses)
 		}
 	}

@@ -43,6 +43,8 @@
 //   - roster.go: the membership, and the kinds that it has known
 //   - history.go: the feature level, and numbers that stay unique after a restore
 //   - inspect.go, summary.go, read.go, undo.go: queries and reads that bypass the log
+//   - check.go, digest.go: comparing the states of replicas
+//   - culprit.go, quarantine.go, freeze.go: what is set aside after a panic
 //   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots
 package fsm
 
@@ -91,6 +93,9 @@ type Config struct {
 	// and programs pause while the Engine refuses their heaps.
 	Volatile bool
 
+	// Compared says that there may be other replicas, with which checks compare this one.
+	Compared bool
+
 	// UndoRounds is how many rounds ReadBefore can look back at a writer that uses its Engine.
 	UndoRounds int
 }
@@ -135,6 +140,8 @@ type State struct {
 	heapsState
 	undoState
 	admission
+	checkState
+	quarantineState
 
 	aloneSession  *session                  // see Do
 	aloneCall     call                      // reused by Do, so that it does not allocate
@@ -253,6 +260,10 @@ func (s *State) Do(op *proto.Op) {
 func (s *State) Apply(now int64, entry []byte) {
 	s.applyEntry(now, entry)
 
+	if ses := s.evicted; ses != nil {
+		s.evicted = nil
+		s.endSession(ses)
+	}
 	for len(s.overflowed) > 0 {
 		ses := s.overflowed[0]
 		s.overflowed = s.overflowed[1:]
@@ -261,6 +272,7 @@ func (s *State) Apply(now int64, entry []byte) {
 		}
 	}
 	s.overflowed = nil
+	s.inHand.object = nil
 }
 
 func (s *State) applyEntry(now int64, entry []byte) {
@@ -309,6 +321,7 @@ func (s *State) applyEntry(now int64, entry []byte) {
 		s.setClock(e.Stamp)
 	case proto.EntryCluster:
 		s.applyCluster(e.Extension())
+		s.applyCheckFields(e.Extension())
 	case proto.EntryOps, proto.EntryResend:
 		if ses == nil {
 			s.notifyOver(e.Session)
@@ -372,8 +385,23 @@ func (s *State) notifyOver(id machine.Session) {
 	}
 }
 
-// apply applies c.op to the object that its handle names.
+// apply applies c.op, unless it is quarantined.
 func (c *call) apply() {
+	if c.ses == c.evicted {
+		return // the operation may depend on the one that was dropped
+	}
+
+	c.beginOperation()
+	if q := c.quarantineOfOperation(); q != nil {
+		c.refuse(q)
+	} else {
+		c.applyToObject()
+	}
+	c.endOperation()
+}
+
+// applyToObject applies c.op to the object that its handle names.
+func (c *call) applyToObject() {
 	if c.op.Verb == proto.VerbOpen {
 		c.open()
 		return
@@ -550,6 +578,10 @@ func (s *State) removeObject(o *object) {
 // endSession ends a session and frees what it held.
 func (s *State) endSession(ses *session) {
 	s.notifyOver(ses.id)
+	if s.hasFrozenOpen(ses) {
+		s.linger(ses)
+		return
+	}
 	if len(ses.handles) > closedPerTick && s.sweeps() {
 		s.beginEnding(ses)
 		return
@@ -625,6 +657,10 @@ func (s *State) scheduleTick(o *object) {
 
 // dueOf returns the ledger time in ms at which an object needs a tick, or 0 for never.
 func (s *State) dueOf(o *object) int64 {
+	if s.isFrozen(o) {
+		return 0
+	}
+
 	d := o.due()
 	if o.kind == proto.KindExecutor && d != 0 {
 		d = max(d-s.drift, 1)
@@ -634,11 +670,12 @@ func (s *State) dueOf(o *object) int64 {
 
 // tick ticks the objects that are due, in the order of their names.
 func (s *State) tick() {
+	s.lingerInsteadOfEnding()
 	s.continueEnding()
 
 	var ready []*object
 	for o := range s.timed {
-		if s.dueOf(o) <= s.now {
+		if s.mayCall(o) && s.dueOf(o) <= s.now {
 			ready = append(ready, o)
 		}
 	}
@@ -647,8 +684,7 @@ func (s *State) tick() {
 	for _, o := range ready {
 		s.beforeChange(o)
 		c := call{State: s, obj: o, share: sweepShare(len(ready))}
-		o.tick(&c)
-		c.flushEffects()
+		c.tickObject()
 	}
 
 	s.scheduleAllTicks()
@@ -660,8 +696,10 @@ func (s *State) scheduleAllTicks() {
 		s.due = max(s.now, 1)
 	}
 	for o := range s.timed {
+		s.inHand.object = o
 		s.scheduleTick(o)
 	}
+	s.inHand.object = nil
 }
 
 // Due returns the ledger time in ms at which the state needs its next tick, or 0 for never.
@@ -692,6 +730,7 @@ func (s *State) Lead(epoch uint64) {
 // LeadSilently is Lead for a writer that cannot hear the sessions yet. It calls Greet when it can.
 func (s *State) LeadSilently(epoch uint64) {
 	s.epoch = epoch
+	s.dropCheck()
 	s.beginUndoRound()
 }
 

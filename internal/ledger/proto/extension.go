@@ -19,14 +19,19 @@ import (
 
 // The tags of all extensions.
 const (
-	TagLevel     = 1 + iota // EntryCluster, snapshots: the cluster's Level
-	TagTermBegan            // EntryCluster, snapshots: when the writer's term began, in ms since 1970
-	TagStored               // entries of a session: the highest Stamp that the session knows to be in the log
-	TagRefused              // frames: a request that is answered Invalid because it is above the cluster's level
-	TagReason               // frames: the reason for that, for people
-	TagRoom                 // EntryCluster, snapshots: a Room
-	TagKinds                // snapshots: the kinds that members have ever handled, each with its length
-	TagSizes                // snapshots: an object's name, and the sessions that have asked for less than its size, each with its size
+	TagLevel       = 1 + iota // EntryCluster, snapshots: the cluster's Level
+	TagTermBegan              // EntryCluster, snapshots: when the writer's term began, in ms since 1970
+	TagStored                 // entries of a session: the highest Stamp that the session knows to be in the log
+	TagRefused                // frames: a request that is answered Invalid because it is above the cluster's level
+	TagReason                 // frames: the reason for that, for people
+	TagRoom                   // EntryCluster, snapshots: a Room
+	TagKinds                  // snapshots: the kinds that members have ever handled, each with its length
+	TagSizes                  // snapshots: an object's name, and the sessions that have asked for less than its size, each with its size
+	TagCheck                  // EntryCluster: a Check
+	TagPanic                  // EntryCluster: a Panic
+	TagPark                   // EntryCluster: the quarantine whose task is to be parked
+	TagLift                   // EntryCluster: the quarantine that an operator lifts
+	TagQuarantines            // snapshots: the quarantines, and the sessions that wait for frozen objects
 )
 
 var trailerMark = []byte{0xff, 0, 0, 0, 0}

@@ -73,6 +73,8 @@ type Page struct {
 	Tasks     []TaskState     `json:"tasks,omitempty"`
 	Schedules []ScheduleState `json:"schedules,omitempty"`
 
+	Quarantines []QuarantineState `json:"quarantines,omitempty"`
+
 	// Searched says that the hub has heeded Query.Runs. The times of Tasks are then in ms since 1970.
 	Searched bool `json:"searched,omitempty"`
 

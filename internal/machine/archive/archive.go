@@ -24,6 +24,7 @@
 //
 //	archive.go  adding, finding, listing and expiring records
 //	block.go    blocks and their descriptions as bytes
+//	digest.go   what replicas can compare
 //	index.go    from the hash of an ID, or of a term, to blocks
 //	select.go   the blocks that a search has to read
 package archive

@@ -141,7 +141,7 @@ func (f *Frozen) Next(size int) (last bool) {
 
 		before := len(b)
 		if _, skip := f.changed[it.id]; !skip {
-			b = it.entry.appendBinary(b)
+			b = f.appendEntry(b, it.entry)
 		}
 		f.next, size = it.id+1, size-max(len(b)-before, 1)
 		return true
@@ -152,6 +152,13 @@ func (f *Frozen) Next(size int) (last bool) {
 		f.Close()
 	}
 	return last
+}
+
+func (f *Frozen) appendEntry(b []byte, e *entry) []byte {
+	begin := len(b)
+	b = e.appendBinary(b)
+	machine.ReportElement(f.sink, 0, b[begin:])
+	return b
 }
 
 // Close detaches f from its space.
@@ -174,7 +181,7 @@ func (f *Frozen) markChanged(id uint64) bool {
 // save writes an entry that is about to leave, if the snapshot still needs it. f may be nil.
 func (f *Frozen) save(e *entry) {
 	if f.markChanged(e.id) {
-		f.sink.End(e.appendBinary(append(f.sink.Begin(), partEntries)))
+		f.sink.End(f.appendEntry(append(f.sink.Begin(), partEntries), e))
 	}
 }
 

@@ -26,7 +26,7 @@ const exemptFromPurity packageSet = "internal/woven internal/woven/masks"
 const compressor = "github.com/klauspost/compress/zstd"
 
 // pureStd lists the standard packages that pure packages may import.
-var pureStd = strings.Fields("bytes cmp crypto/sha256 embed encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
+var pureStd = strings.Fields("bytes cmp crypto/sha256 embed encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash/crc32 hash/fnv hash/maphash iter maps math math/bits math/rand/v2 " +
 	"reflect slices sort strconv strings time unicode unicode/utf8")
 
 // impure lists the names in pureStd that use the clock, global randomness or I/O.
