@@ -117,6 +117,9 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 		levels: levels, started: time.Now(),
 	}
 	state.Send, state.WorkerChanged, state.ProgramChanged = srv.sendFrame, srv.setWorker, srv.setProgram
+	state.SessionEvicted = func(id machine.Session, node, reason string) {
+		srv.log.Warn("the hub ends a session: "+reason, "node", node, "session", uint64(id))
+	}
 	if !srv.multiHub {
 		state.UndoRounds = ledgerWindow
 	}

@@ -173,6 +173,7 @@ func (ses *session) canResume() bool { return ses.held.ready && !ses.quiet }
 // Resume returns entries with the held operations that are ready, and with a new verdict on the room for
 // ended tasks. The writer must pass them to Admit before any other entry.
 func (s *State) Resume() (entries [][]byte) {
+	entries = s.endStalledReaders()
 	if verdict := s.judgeRoom(); verdict != 0 {
 		entries = append(entries, proto.AppendRoom(nil, verdict))
 	}

@@ -74,8 +74,6 @@ func (c *call) emit(to machine.Who, o *proto.Output, key string) {
 	}
 
 	ses.out.add(o)
-	if ses.out.size > maxOutbox {
-		c.overflowed = append(c.overflowed, ses)
-	}
+	c.notePressure(ses)
 	c.markDirty(ses)
 }

@@ -48,6 +48,7 @@ type Executor struct {
 	limitState
 	talkState
 	debounceState
+	flowState
 }
 
 // Ledger is what an Executor needs from the state that contains it.
@@ -64,6 +65,9 @@ type Ledger interface {
 
 	// Node returns the name of a session's node, or "" if the session ended before this call.
 	Node(of machine.Session) string
+
+	// Unacknowledged returns how many bytes of outputs a session has not acknowledged.
+	Unacknowledged(of machine.Session) int
 
 	// Level returns the cluster's feature level.
 	Level() proto.Level
@@ -96,6 +100,8 @@ type Call struct {
 	KeepsAll  bool // proto.LevelRetention applies
 	Deploys   bool // proto.LevelDeploys applies
 	Workflows bool // proto.LevelWorkflows applies
+	Checks    bool // proto.LevelChecks applies
+	Evicted   bool // in Expire: the hub has ended the session for its outbox
 	NoRoom    bool // the ledger cannot keep further tasks after their end
 	OfRuns    bool // the executor is proto.RunsExecutor
 	OfTickets bool // it is proto.LimitsExecutor, and Workflows is set
@@ -190,6 +196,7 @@ func (x *Executor) advance(c *Call) {
 	x.queue.Advance(c.Now)
 	x.queue.ObserveMoves(c.Observed)
 	x.queue.SetSweeping(c.Sweeps)
+	x.useFlowControl(c)
 	x.datesRuns = c.Workflows
 	if c.KeepsAll && !x.keepsAll() && !c.Op.ReadOnly() { // a read may bypass the log
 		x.beginKeeping(c)
@@ -528,7 +535,7 @@ func (x *Executor) flushEffects(c *Call) {
 
 	x.out.Reset()
 	x.endState, x.untaken = "", nil
-	if x.settleEnded(c) {
+	if x.endReservations() || x.settleEnded(c) {
 		x.flushEffects(c)
 		return
 	}
@@ -558,7 +565,11 @@ func (x *Executor) Expire(c *Call) {
 	if x.tickets != nil {
 		x.endTicketsOf(c.By)
 	}
-	x.queue.ExpireSession(&x.out, c.By, c.Ledger.Node(c.By))
+	if c.Evicted {
+		x.queue.EvictSession(&x.out, c.By, c.Ledger.Node(c.By))
+	} else {
+		x.queue.ExpireSession(&x.out, c.By, c.Ledger.Node(c.By))
+	}
 	x.out.Effects = slices.DeleteFunc(x.out.Effects, func(e taskqueue.Effect[string]) bool { return e.Code == taskqueue.AskNextTime })
 	x.queue.AskNextTimes(&x.out)
 	x.flushEffects(c)

@@ -29,6 +29,7 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 func (c *call) executorCall() Call {
 	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
 	x.Deploys, x.Workflows = c.level >= proto.LevelDeploys, c.hasWorkflows()
+	x.Checks = c.level >= proto.LevelChecks || c.cfg.Deliver != nil // a process that is alone has no older replicas
 	x.OfTickets = x.Workflows && c.obj.name == proto.LimitsExecutor
 	if c.ses != nil {
 		x.By = c.ses.id
@@ -162,6 +163,7 @@ func (x *executor) abandon(c *call, who machine.Who) {
 
 func (x *executor) expire(c *call) {
 	xc := c.executorCall()
+	xc.Evicted = c.isEvicted(c.ses)
 	x.Expire(&xc)
 	x.notifyOtherExecutor(c)
 	c.updateWorker(c.ses.id)

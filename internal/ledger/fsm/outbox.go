@@ -1,17 +1,25 @@
 package fsm
 
-import "github.com/distgear/distgear/internal/ledger/proto"
+import (
+	"slices"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+)
 
 // outbox holds the numbered outputs of one session until the session acknowledges them.
+//
+// Where chunks end differs between replicas, because the writer seals one in each round, and a snapshot does too.
+// So ack drops single outputs, and size is the same at every replica.
 type outbox struct {
 	chunks   []chunk // full ones, oldest first
 	cur      chunk   // being filled
 	last     uint64  // number of the last output ever appended
-	size     int     // bytes kept
+	size     int     // bytes of the unacknowledged outputs
 	next     int     // index of the first chunk that Cut has not taken
 	inFlight int     // bytes of the chunks before next
 	chunkCap int     // capacity of a new chunk: a bit more than the last one had
 	held     bool    // a snapshot refers to chunks, so ack must not clear them
+	pressure
 }
 
 // chunk holds the encoded outputs first … first+n-1.
@@ -28,8 +36,15 @@ func (c *chunk) end() uint64 { return c.first + c.n - 1 }
 const (
 	maxChunk    = 48 << 10 // bytes of outputs at which a frame is full; the last output may exceed it
 	maxInFlight = 8 << 20  // bytes in flight to a session: far below where NATS closes a slow connection
-	maxBehind   = 32 << 20 // unacknowledged bytes above which watchers and subscriptions are cut off
-	maxOutbox   = 64 << 20 // unacknowledged bytes above which the session ends: twice replica's MaxPending
+)
+
+// The bounds of an outbox, in unacknowledged bytes. outbox_pressure.go says what happens at each.
+const (
+	leaseWindow = 4 << 20  // well above the 1 MiB after which a node acknowledges
+	maxAnswers  = 16 << 20 // above leaseWindow and the largest lease together
+	maxBehind   = 32 << 20
+	maxBacklog  = 48 << 20
+	maxOutbox   = 64 << 20 // below proto.LevelChecks, the session ends
 )
 
 func (o *outbox) add(out *proto.Output) {
@@ -57,8 +72,18 @@ func (o *outbox) seal() {
 	}
 }
 
-// ack drops the chunks whose outputs are all numbered n or lower.
+// ack drops the outputs that are numbered n or lower.
 func (o *outbox) ack(n uint64) {
+	before := o.size
+	o.dropChunks(n)
+	o.trimFirstChunk(n)
+	if o.size < before {
+		o.stalledSince = 0
+	}
+}
+
+// dropChunks drops the chunks whose outputs are all numbered n or lower.
+func (o *outbox) dropChunks(n uint64) {
 	i := 0
 	for i < len(o.chunks) && o.chunks[i].end() <= n {
 		o.size -= len(o.chunks[i].bytes)
@@ -83,6 +108,40 @@ func (o *outbox) ack(n uint64) {
 	if len(o.chunks) == 0 {
 		o.chunks = nil
 	}
+}
+
+// trimFirstChunk drops the outputs up to the number n from the first chunk, which also has later ones.
+func (o *outbox) trimFirstChunk(n uint64) {
+	if len(o.chunks) == 0 {
+		o.size -= o.cur.trim(n)
+		return
+	}
+	if o.chunks[0].first > n {
+		return
+	}
+
+	if o.held {
+		o.chunks, o.held = slices.Clone(o.chunks), false
+	}
+	dropped := o.chunks[0].trim(n)
+	o.size -= dropped
+	if o.next > 0 {
+		o.inFlight -= dropped
+	}
+}
+
+// trim drops the outputs up to the number n, which is below the chunk's end, and returns their size.
+func (c *chunk) trim(n uint64) (dropped int) {
+	if c.n == 0 || c.first > n {
+		return 0
+	}
+
+	count := n + 1 - c.first
+	rest := proto.SkipOutputs(c.bytes, count)
+	dropped = len(c.bytes) - len(rest)
+	c.first, c.n, c.bytes = n+1, c.n-count, rest
+	c.deferred = min(c.deferred, c.n)
+	return dropped
 }
 
 // hold returns the current chunks for a snapshot. They stay unchanged until release.

@@ -10,6 +10,10 @@ import (
 // isReady reports whether the writer may apply c.op now: whether that is quick, and sees no entry that
 // has expired. If not, isReady may have done a slice of the work that the operation needs.
 func (c *call) isReady() bool {
+	if c.waitsForReader(c.ses) {
+		return false
+	}
+
 	o := c.ses.object(c.op.Handle)
 	if o == nil || o.gone || c.op.Verb.Kind() != o.kind {
 		return true

@@ -174,6 +174,8 @@ func (x *Executor) handleRunsRequest(c *Call) {
 		x.changeLabels(c)
 	case proto.RunsStarted:
 		x.handleStarted(c)
+	case proto.RunsConfirmStarts:
+		x.confirmStarts(c)
 	case proto.RunsNeedKey:
 		x.handleNeedKey(c)
 	case proto.RunsReseal:

@@ -19,7 +19,7 @@
 // # Failures
 //
 // A session that leaves 32 MiB unacknowledged loses its topic subscriptions and map watches, and is
-// notified of that. One that leaves 64 MiB is expired.
+// notified of that. One that leaves 48 MiB and then acknowledges nothing for 3 s is expired.
 //
 // # Files
 //
@@ -28,6 +28,7 @@
 //   - admission.go, readiness.go: operations that the writer holds back until they are quick
 //   - sweep.go, ending.go: expiry and the ends of sessions, in slices
 //   - emit.go, outbox.go, cut.go: outputs on their way to sessions
+//   - outbox_pressure.go, executor_flow.go: operations and leases that wait for room in an outbox
 //   - kinds.go: the interface of an object's machine
 //   - lock.go, election.go, sync.go, collections.go, values.go, tuples.go, executor_adapter.go: its adapters
 //   - transaction.go, transaction_waits.go: several operations as one, and waits for a change
@@ -71,6 +72,9 @@ type Config struct {
 	// WorkerChanged is called at the writer when a session starts or stops working for executors.
 	// A new writer gets the current set from Workers. It may be nil.
 	WorkerChanged func(of machine.Session, works bool)
+
+	// SessionEvicted is called at the writer when it ends a session because of its outbox. It may be nil.
+	SessionEvicted func(id machine.Session, node, reason string)
 
 	// ProgramChanged is called at every replica when the object of a woven program appears or disappears, also
 	// in Restore. It may be nil.
@@ -264,14 +268,7 @@ func (s *State) Apply(now int64, entry []byte) {
 		s.evicted = nil
 		s.endSession(ses)
 	}
-	for len(s.overflowed) > 0 {
-		ses := s.overflowed[0]
-		s.overflowed = s.overflowed[1:]
-		if s.sessions[ses.id] == ses && !ses.isEnding() {
-			s.endSession(ses)
-		}
-	}
-	s.overflowed = nil
+	s.endOverflowed()
 	s.inHand.object = nil
 }
 
@@ -338,7 +335,7 @@ func (s *State) applyEntry(now int64, entry []byte) {
 // applyOps applies the acknowledgement and the new operations of an entry.
 func (s *State) applyOps(ses *session, e *proto.Entry) {
 	ses.stamp = max(ses.stamp, e.Stamp)
-	ses.out.ack(min(e.Ack, ses.out.last))
+	s.acknowledge(ses, e.Ack)
 	if e.Type == proto.EntryResend {
 		ses.out.rewind()
 		ses.confirmNow = true

@@ -35,6 +35,10 @@ const LeasesHaveLeave = 2
 // number B. Only a run with a key or a rate needs it, from LevelWorkflows on. It has no answer.
 const RunsStarted = 85
 
+// RunsConfirmStarts is A of the VerbTaskOperate by which an owner confirms that it has begun to work on the leases
+// in Val: see taskqueue.StartWindow. It has no answer, and below LevelChecks no effect.
+const RunsConfirmStarts = 87
+
 // AuxTicket is Aux of the output that gives a ticket leave. Num is the session's number of the ticket. Val is a
 // uvarint: how many ms its attempt must still wait. An empty Val answers a TicketTry whose ticket has no leave yet.
 const AuxTicket = 80

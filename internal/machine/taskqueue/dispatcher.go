@@ -89,6 +89,8 @@ type dispatcher[V any] struct {
 	overbooked  int          // workers in the heaps group.overbooked
 	openRecalls int          // recalls that were not answered
 
+	flowControl[V]
+
 	frozen *Frozen[V] // as Machine.frozen
 }
 
@@ -112,6 +114,7 @@ const (
 	recallOpen                          // the worker has not answered
 	notRecalled                         // the worker was asked to stop the task, so the lease ends soon anyway
 	unheard                             // see small_keys.go
+	unconfirmed                         // see flow.go
 )
 
 func newDispatcher[V any]() *dispatcher[V] {
@@ -264,7 +267,7 @@ func (d *dispatcher[V]) leaseNext() (*Task[V], machine.Session) {
 		return nil, 0
 	}
 
-	l, w := d.pick()
+	l, w := d.pickWithRoom()
 	if l == nil {
 		return nil, 0
 	}
@@ -387,6 +390,7 @@ func (d *dispatcher[V]) lease(l *lane[V], w *worker[V]) *Task[V] {
 	l.class.moved = d.now
 	t.Epoch++
 	t.expectStart(w)
+	d.beginDelivery(t, w)
 	d.assign(t, w)
 	d.leases++
 	w.lastLease = d.leases
@@ -422,6 +426,7 @@ func (d *dispatcher[V]) assign(t *Task[V], w *worker[V]) {
 	t.lane.flow.key.running++
 	d.countCondition(t, +1) // a restored task may have one
 	d.countUnheard(t, +1)
+	t.countUnconfirmed(+1)
 	if t.lane.class.Suspect {
 		d.suspects++
 		w.main.suspects = append(w.main.suspects, t)
@@ -438,6 +443,7 @@ func (d *dispatcher[V]) release(t *Task[V]) {
 	d.endRecall(t)
 	d.countCondition(t, -1)
 	d.countUnheard(t, -1)
+	t.countUnconfirmed(-1)
 	if t.lane.class.Suspect {
 		d.suspects--
 		w.main.suspects = slices.DeleteFunc(w.main.suspects, func(o *Task[V]) bool { return o == t })
@@ -500,7 +506,7 @@ func (d *dispatcher[V]) findRecallable(w *worker[V]) *Task[V] {
 			continue
 		}
 		for _, g := range c.groups {
-			if len(g.byCredit) > 0 && g.byCredit[0].freeSlots() > 0 {
+			if len(g.byCredit) > 0 && g.byCredit[0].freeSlots() > 0 && d.hasRoom(g.byCredit[0].worker) {
 				return t
 			}
 		}

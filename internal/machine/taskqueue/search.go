@@ -104,7 +104,7 @@ func (d *dispatcher[V]) bestFit(among map[machine.Session]*worker[V], l *lane[V]
 // fitOf returns how a worker with so many slots, which can run the tasks of a lane, can take the first one.
 func (d *dispatcher[V]) fitOf(w *worker[V], l *lane[V], slots int) fit {
 	switch {
-	case !d.suspectsAllow(w.main, l):
+	case w.mustWait(), !d.suspectsAllow(w.main, l):
 		return noFit
 	case w.leased < slots:
 		return fitsFreeSlot

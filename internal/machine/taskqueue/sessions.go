@@ -68,16 +68,20 @@ func (m *Machine[V]) clearQuiet(worker machine.Session) bool {
 		return false
 	}
 
+	m.forgiveLosses(taken)
+	delete(m.quiet, worker)
+	m.dispatch.setQuiet(worker, false)
+	m.releaseSchedules()
+	return true
+}
+
+// forgiveLosses takes back one loss of each of the tasks that were taken from a quiet worker.
+func (m *Machine[V]) forgiveLosses(taken []uint64) {
 	for _, number := range taken {
 		if t := m.FindNumber(number); t != nil && t.State < Parked && t.losses > 0 {
 			t.losses--
 		}
 	}
-
-	delete(m.quiet, worker)
-	m.dispatch.setQuiet(worker, false)
-	m.releaseSchedules()
-	return true
 }
 
 // RemoveWorker removes a worker that stops working and has returned what it had not started. The
@@ -91,13 +95,23 @@ func (m *Machine[V]) RemoveWorker(out *Out[V], worker machine.Session, node stri
 // for room are dropped, and it watches no batch any more. node is its node, for the history of the
 // tasks.
 func (m *Machine[V]) ExpireSession(out *Out[V], s machine.Session, node string) {
+	// A worker that has taken back its offer was stopping in order, so no task has killed it.
+	m.endSession(out, s, !m.keepsAll || !m.dispatch.isStopping(s), node)
+}
+
+// EvictSession is ExpireSession for a session that the host has ended for a reason of its own. That does not count
+// for MaxLosses.
+func (m *Machine[V]) EvictSession(out *Out[V], s machine.Session, node string) {
+	m.forgiveLosses(m.quiet[s])
+	m.endSession(out, s, false, node)
+}
+
+func (m *Machine[V]) endSession(out *Out[V], s machine.Session, died bool, node string) {
 	m.dropSubmissionsOf(out, s)
 	m.unwatchBatchesOf(s)
 	m.endWish(s)
 	m.EndDeclarations(s)
-
-	// A worker that has taken back its offer was stopping in order, so no task has killed it.
-	m.removeWorker(out, s, !m.keepsAll || !m.dispatch.isStopping(s), node)
+	m.removeWorker(out, s, died, node)
 }
 
 // removeWorker removes a worker, if the session is one. died says that one of its tasks may have

@@ -413,7 +413,7 @@ func (r *restorer[V]) task() *Task[V] {
 
 	l := pick(&r.reader, r.lanes)
 	t.Epoch, t.Size = r.Uint32(), r.Uint32()
-	t.recall = recallFlags(r.Flags(byte(recalled | recallOpen | notRecalled | unheard)))
+	t.recall = recallFlags(r.Flags(byte(recalled | recallOpen | notRecalled | unheard | unconfirmed)))
 	if r.Bad() {
 		return t
 	}

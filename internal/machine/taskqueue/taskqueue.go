@@ -61,6 +61,7 @@
 //	long.go                 a task's backoff and its checkpoint
 //	reports.go              workers' reports, and retries
 //	sessions.go             workers that go quiet or are lost
+//	flow.go                 leases that wait until their worker can receive and start them
 //	fresh_leases.go         leases that a worker got when it was silent already
 //	operate.go, inspect.go  operators' commands and queries
 //	watch.go, batches.go    watchers of tasks and of batches
@@ -250,6 +251,7 @@ func (m *Machine[V]) leaseReady(out *Out[V]) {
 	for t := m.dispatch.recallNext(); t != nil; t = m.dispatch.recallNext() {
 		out.add(RecallLease, t.Worker(), t)
 	}
+	m.dispatch.forgetSkipped()
 }
 
 // makeReady queues a task that is in no list: behind others of its key, priority and kind, or in

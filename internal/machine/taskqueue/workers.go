@@ -43,6 +43,10 @@ type worker[V any] struct {
 	parts    []*worker[V] // of the main worker, by number
 	suspects []*Task[V]   // of the main worker: the tasks that run alone in its session
 
+	confirmsStarts bool // its offer has StartsLabel
+	unconfirmed    int  // tasks
+	noRoom         bool // scratch: see pickWithRoom
+
 	openRecalls  int // tasks that it was asked to return and has not answered for
 	countedSlots int // its part of dispatcher.freeSlots
 
@@ -101,7 +105,7 @@ const defaultBytes = 1 << 20
 
 // hasCredit reports whether the worker may get another task.
 func (w *worker[V]) hasCredit() bool {
-	if w.quiet || w.offer.Slots <= 0 || w.leased >= w.offer.Slots+w.offer.Prefetch {
+	if w.quiet || w.mustWait() || w.offer.Slots <= 0 || w.leased >= w.offer.Slots+w.offer.Prefetch {
 		return false
 	}
 	if w.freeSlots() > 0 {
@@ -311,6 +315,7 @@ func (d *dispatcher[V]) applyOffer(w *worker[V], o Offer) {
 	d.slots += o.Slots - w.offer.Slots
 	d.nestedSlots += o.NestedSlots - w.offer.NestedSlots
 	w.offer, w.quiet = o, false
+	_, w.confirmsStarts = o.Labels[StartsLabel]
 
 	if otherTasks {
 		w.kinds = setOf(o.Kinds)

@@ -29,6 +29,7 @@
 //   - raise.go: raising runs and watching for their outcomes
 //   - ownership.go: leased runs, and appending to their journals
 //   - slots.go: how the events share the number of runs that a node owns
+//   - starts.go: taking runs only as fast as the node starts them
 //   - fold.go: keeping a journal small
 //   - deposit.go: outcomes of commands that their node cannot keep
 //   - kinds.go: which actions the cluster has known
@@ -139,6 +140,7 @@ type Client struct {
 	awaited      map[string]awaitedRun // by run ID; only runs that have watches
 	leases       map[uint64]*ownedRun  // by task number
 	use          slotUse
+	starts       startList
 	retentions   []byte // of kinds, as the offer has them, after their limits
 	limitsSize   int    // of those limits, in bytes
 	keepsAll     bool   // the ledger has said in this session that it is at proto.LevelRetention

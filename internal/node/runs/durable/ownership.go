@@ -57,7 +57,7 @@ func (c *Client) OfferEvents(events []runlog.Retention, limits ...taskqueue.Kind
 
 // sendOffer sends the ledger the events that this node takes now. It is called with mu held.
 func (c *Client) sendOffer() {
-	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Labels: map[string]string{runlog.RoundsLabel: "1"}}
+	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Labels: map[string]string{runlog.RoundsLabel: "1", taskqueue.StartsLabel: "1"}}
 	switch {
 	case len(c.kept) > 0:
 		o.Kinds = c.kept
@@ -221,6 +221,8 @@ func (c *Client) localTime(at time.Time) time.Time {
 // Run implements runner.Task. It calls the handler, and releases the run if the handler does not.
 func (r *ownedRun) Run() {
 	defer r.client.node.Release()
+	r.client.confirmStart(r.lease)
+
 	r.CommandKey = r.granted.ID
 	if err := r.openLease(); errors.Is(err, broker.ErrNoObject) || errors.Is(err, fault.ErrInvalid) {
 		r.park(err.Error())

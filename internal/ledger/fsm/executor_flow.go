@@ -1,0 +1,127 @@
+package fsm
+
+import (
+	"hash/fnv"
+	"strconv"
+
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// From proto.LevelChecks on, a session gets no lease while its outbox has leaseWindow bytes. Every replica decides
+// that for itself, from outbox.size, which follows from the log alone.
+
+// flowState is the part of an Executor that makes leases wait for room. It lasts for one call.
+type flowState struct {
+	ledger   Ledger
+	reserved map[machine.Session]int // estimated bytes of the leases that flushEffects has yet to emit
+	guessed  bool                    // such an estimate has made a lease wait
+}
+
+// leaseRoom is an Executor as the taskqueue.Outboxes of its queue.
+type leaseRoom Executor
+
+// HasRoom implements taskqueue.Outboxes.
+func (x *leaseRoom) HasRoom(s machine.Session) bool {
+	size := x.ledger.Unacknowledged(s)
+	if size >= leaseWindow {
+		return false
+	}
+
+	fits := size+x.reserved[s] < leaseWindow
+	x.guessed = x.guessed || !fits
+	return fits
+}
+
+// Reserve implements taskqueue.Outboxes.
+func (x *leaseRoom) Reserve(s machine.Session, t *task) {
+	const heads = 64 // of the output and the grant, roughly
+	size := heads + len(t.ID) + len(t.Kind()) + len(t.Key()) + len(t.Trace()) + len(t.Val) + len(t.Checkpoint())
+	if r := x.runs[t.Number]; r != nil {
+		size += len(r.Units()) + len(r.Input()) + len(r.LeaseExtension())
+		for _, signal := range r.Signals() {
+			size += len(signal.Name) + len(signal.Value)
+		}
+	}
+
+	if x.reserved == nil {
+		x.reserved = map[machine.Session]int{}
+	}
+	x.reserved[s] += size
+}
+
+// useFlowControl prepares the queue's flow control for a call.
+func (x *Executor) useFlowControl(c *Call) {
+	x.queue.SetStartWindow(c.Checks && c.OfRuns)
+	if !c.Checks || c.OfTickets { // the lease of a ticket is not sent
+		x.queue.SetOutboxes(nil)
+		return
+	}
+
+	x.ledger = c.Ledger
+	x.queue.SetOutboxes((*leaseRoom)(x))
+}
+
+// endReservations is called when all leases are in their outboxes. It reports whether the queue has new effects.
+func (x *Executor) endReservations() bool {
+	clear(x.reserved)
+	if !x.guessed {
+		return false
+	}
+
+	// An estimate may have been too high. The outbox is not full then, so no acknowledgement would resume the leasing.
+	x.guessed = false
+	x.queue.LeaseReady(&x.out)
+	return len(x.out.Effects) > 0
+}
+
+// confirmStarts handles proto.RunsConfirmStarts.
+func (x *Executor) confirmStarts(c *Call) {
+	leases, err := taskqueue.ParseLeases(c.Op.Val)
+	if err != nil || !c.Checks {
+		x.invalid(c)
+		return
+	}
+	x.queue.ConfirmStarts(&x.out, c.By, leases)
+}
+
+// resumeLeasing leases what has waited for room in an outbox.
+func (x *Executor) resumeLeasing(c *Call) {
+	x.advance(c)
+	x.queue.LeaseReady(&x.out)
+	x.flushEffects(c)
+}
+
+// Unacknowledged implements Ledger.
+func (c *call) Unacknowledged(of machine.Session) int {
+	if ses := c.sessions[of]; ses != nil {
+		return ses.out.size
+	}
+	return 0
+}
+
+// acknowledge drops a session's outputs up to the number n. If that makes room for leases, its executors continue.
+func (s *State) acknowledge(ses *session, n uint64) {
+	wasFull := ses.out.size >= leaseWindow
+	ses.out.ack(min(n, ses.out.last))
+	if !wasFull || ses.out.size >= leaseWindow || s.level < proto.LevelChecks || !s.workers[ses.id] {
+		return
+	}
+
+	var names []string
+	for i, o := range ses.handles {
+		if o != nil && o.kind == proto.KindExecutor && !o.gone && o.handleOf(ses) == uint64(i+1) {
+			names = append(names, o.name)
+		}
+	}
+
+	// The first executor may take all the room, so each must be the first now and then. The number is hashed because
+	// it may grow by the same amount each time.
+	hash := fnv.New32a()
+	_, _ = hash.Write(strconv.AppendUint(nil, n, 10)) // it cannot fail
+	first := int(hash.Sum32() >> 8)
+	for i := range names {
+		s.callExecutor(names[(first+i)%len(names)], (*executor).resumeLeasing)
+	}
+}
