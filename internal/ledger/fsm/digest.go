@@ -111,8 +111,8 @@ func (p tableDigestSink) End(part []byte) {
 	p.digestSink.End(part)
 }
 
-// digestOutput adds the latest output of a session to those that the next check compares. Outboxes cannot be compared,
-// because each replica frees them in other chunks.
+// digestOutput adds the latest output of a session to those that the next check compares. Most outputs have left
+// their outboxes by then.
 func (s *State) digestOutput(ses *session, encoded []byte) {
 	if s.cfg.Compared && ses.id != proto.NoSession { // a read that bypasses the log has no session
 		s.outputSum += hashBytes(mix(uint64(ses.id))+ses.out.last, encoded)

@@ -73,7 +73,7 @@ func (c *call) emit(to machine.Who, o *proto.Output, key string) {
 		return
 	}
 
-	ses.out.add(o)
+	c.digestOutput(ses, ses.out.add(o))
 	c.notePressure(ses)
 	c.markDirty(ses)
 }

@@ -118,6 +118,7 @@ func (s *State) thaw(name string) {
 			x.quiet(&call{State: s, ses: ses, obj: o}, ses.quiet)
 		}
 		s.updateNeeds()
+		s.callExecutor(name, (*executor).resumeLeasing)
 	}
 	s.scheduleTick(o)
 }

@@ -47,7 +47,8 @@ const (
 	maxOutbox   = 64 << 20 // below proto.LevelChecks, the session ends
 )
 
-func (o *outbox) add(out *proto.Output) {
+// add adds an output, and returns its encoding.
+func (o *outbox) add(out *proto.Output) (encoded []byte) {
 	o.last++
 	if o.cur.n == 0 {
 		o.cur.first = o.last
@@ -58,9 +59,11 @@ func (o *outbox) add(out *proto.Output) {
 	o.cur.bytes = proto.AppendOutput(o.cur.bytes, out)
 	o.cur.n++
 	o.size += len(o.cur.bytes) - n
+	encoded = o.cur.bytes[n:]
 	if len(o.cur.bytes) >= maxChunk {
 		o.seal()
 	}
+	return encoded
 }
 
 // seal ends the chunk that is being filled: its bytes are not touched again.
