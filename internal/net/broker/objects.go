@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"sync"
@@ -132,8 +131,12 @@ func (o *Objects) Delete(ctx context.Context, name string) error {
 		return err
 	}
 
-	err := o.withRetry(ctx, "delete", name, false, func(ctx context.Context, s jetstream.ObjectStore) error {
-		return s.Delete(ctx, name)
+	var stored string
+	err := o.withRetry(ctx, "delete", name, false, func(ctx context.Context, s jetstream.ObjectStore) (err error) {
+		if stored, err = o.storedName(ctx, name); err != nil {
+			return err
+		}
+		return s.Delete(ctx, stored)
 	})
 	if errors.Is(err, ErrNoObject) {
 		return nil
@@ -145,7 +148,7 @@ func (o *Objects) Delete(ctx context.Context, name string) error {
 	// Purge the deletion marker, which would otherwise stay for ever.
 	stream, err := o.js.Stream(ctx, ObjectStream(o.log))
 	if err == nil {
-		err = stream.Purge(ctx, jetstream.WithPurgeSubject("$O."+o.log+".M."+base64.URLEncoding.EncodeToString([]byte(name))))
+		err = stream.Purge(ctx, jetstream.WithPurgeSubject(o.metaSubject(stored)))
 	}
 	return o.wrapError("delete", name, err)
 }
@@ -175,7 +178,7 @@ func (o *Objects) List(ctx context.Context) (all []ObjectInfo, err error) {
 				if i == nil { // the end of the list
 					return nil
 				}
-				all = append(all, ObjectInfo{i.Name, i.Size, i.ModTime})
+				all = append(all, ObjectInfo{givenName(i), i.Size, i.ModTime})
 				stuck.Reset(listStallTimeout)
 			case <-stuck.C:
 				return errNotSeenYet
@@ -270,7 +273,7 @@ func (o *Objects) wrapError(op, name string, err error) error {
 	if name == "" {
 		return fmt.Errorf("objects of %s: %s: %w", o.log, op, err)
 	}
-	return fmt.Errorf("object %s of %s: %s: %w", name, o.log, op, err)
+	return fmt.Errorf("object %s of %s: %s: %w", shortName(name), o.log, op, err)
 }
 
 // openBucket returns the bucket, which it looks up once. If create is set, it creates a missing one.
@@ -312,8 +315,8 @@ func (o *Objects) openBucket(ctx context.Context, create bool) (jetstream.Object
 	if err != nil {
 		return nil, err
 	}
-	o.bucket, o.replicaCount = s, st.Replicas()
-	return s, nil
+	o.bucket, o.replicaCount = longNames{s, o}, st.Replicas()
+	return o.bucket, nil
 }
 
 func (o *Objects) replicas() int {

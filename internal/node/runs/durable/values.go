@@ -126,11 +126,14 @@ type valueCache struct {
 // fetchValue returns the value that val refers to, or val itself if it is no reference.
 func (c *Client) fetchValue(ctx context.Context, val []byte) ([]byte, error) {
 	s := c.node.Ledger.ValueStore()
-	if len(val) > maxInline || s == nil {
+	if s == nil {
 		return val, nil
 	}
 	if len(val) > 0 && val[0] == tagParts {
 		return c.fetchParts(ctx, val)
+	}
+	if !wire.IsRef(val) { // not by its size: a reference has the run's ID, and may exceed maxInline
+		return val, nil
 	}
 	ref, ok := wire.ParseRef(string(val))
 	if !ok {
