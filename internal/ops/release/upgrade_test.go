@@ -28,7 +28,7 @@ var (
 
 const (
 	token         = "secret of the test"
-	previousLevel = 6 // the feature level of the release before
+	previousLevel = 10 // the feature level of the release before
 )
 
 // TestUpgrade takes three hubs and two nodes from the release before to this one and back, one
