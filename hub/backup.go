@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/hub/hubdir"
@@ -30,7 +32,7 @@ type BackupConfig struct {
 	TLS         string       // folder of certificates, as a node has it; zero: none
 }
 
-// Backup copies everything that a running cluster stores into dir, which must not exist. [Restore]
+// Backup copies everything that a running cluster stores into dir, a local path that must not exist. [Restore]
 // makes the directories of one hub or of three from it. A single hub of the same cluster name also
 // starts on a copy of dir.
 //
@@ -38,8 +40,23 @@ type BackupConfig struct {
 // keep serving, and may run on another machine. If it returns nil, the copy has been read through,
 // has checksums for [VerifyBackup], and is on disk. An incomplete copy never has the name dir.
 func Backup(ctx context.Context, dir string, cfg BackupConfig) error {
+	if err := checkLocal(dir); err != nil {
+		return err
+	}
 	if err := backup(ctx, filepath.Clean(dir), cfg); err != nil {
 		return fmt.Errorf("backup to %q: %w", dir, err)
+	}
+	return nil
+}
+
+// remotePath matches what other tools take for a stream or a remote place: "-", a URL, and host:/path.
+// A single letter before the colon is a drive of Windows.
+var remotePath = regexp.MustCompile(`^(-$|[[:alpha:]][\w+.@-]+:/)`)
+
+// checkLocal refuses a path that would become a local directory, although the user means another place.
+func checkLocal(path string) error {
+	if remotePath.MatchString(strings.TrimSpace(path)) {
+		return fmt.Errorf("%q is not a local directory: backups are read and written only on this machine, so copy them with another tool; for a directory of that name, put ./ before it", address.Redact(path))
 	}
 	return nil
 }

@@ -58,6 +58,10 @@ func TestConfigFile_TokenAndBackup(t *testing.T) {
 		{"restore copy restored --json", command.OK, `"complete":true,"dirs":["restored"]}`},
 		{"restore copy restored", command.NeverRan, "name a new directory"},
 		{"restore copy two --hubs a,b", command.NeverRan, "not three"},
+		{"backup s3://bucket/monday --hub " + urls.Hub, command.NeverRan, "not a local directory"},
+		{"backup anna@host:/backups --hub " + urls.Hub, command.NeverRan, "not a local directory"},
+		{"backup - --hub " + urls.Hub, command.NeverRan, "not a local directory"},
+		{"backup T2027-01-03T14:00:00 --hub " + urls.Hub, command.OK, "14:00"},
 		{"backup other --gateway " + urls.Gateway, command.Usage, "--hub"},
 	} {
 		var stdout, stderr bytes.Buffer
