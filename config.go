@@ -51,8 +51,12 @@ type Config struct {
 	// that the hosted hub is the only one.
 	Peers string
 
-	// Dir is the directory in which a hosted hub keeps the ledger. A change is on disk before it is
-	// acknowledged. Empty means that the ledger is in memory.
+	// Dir is the directory in which this process keeps durable runs, durable tasks and shared objects.
+	// A change is on disk before it is acknowledged. Empty means that they are in memory. Dir has no
+	// effect in a node that joins another process's hub.
+	//
+	// Without Hub and Serve, the process opens no port, and `distgear --dir` operates it through a
+	// socket in Dir. Only one process at a time can use a directory.
 	Dir string
 
 	// Token is the cluster's shared secret, or this node's own from the hub's rights file. To listen

@@ -217,7 +217,7 @@ func (n *Node) checkHandlerTypes(h Handler) error {
 	}
 
 	err := v.checkTypes()
-	if err != nil && n.cfg.Hub == "" && n.cfg.Serve == "" && !n.cfg.EncodeAll {
+	if err != nil && n.cfg.isAlone() && !n.cfg.EncodeAll {
 		n.cfg.Logger.Warn("this works only while the process is alone, if at all", "handler", h.Kind(), "err", err)
 		return nil
 	}
@@ -244,6 +244,9 @@ func (n *Node) offeredKinds() []string {
 
 	ks := append(make([]string, 0, len(m)), keys...)
 	for k, o := range m {
+		if isHubEvent(k) && n.cfg.isAlone() && n.cfg.Dir != "" { // only the distgear command joins and leaves
+			continue
+		}
 		ks = append(ks, k)
 		if o.durable {
 			ks = append(ks, durableKindPrefix+k)

@@ -138,7 +138,9 @@ func (n *Node) handleMemberChange(m *members.Member) {
 		}
 	}
 
-	n.watchers.Notify(m)
+	if id == n.id || !n.cfg.isAlone() {
+		n.watchers.Notify(m)
+	}
 }
 
 // handleMemberBatch follows changes that came together. It wakes what looks at all members.
@@ -202,7 +204,7 @@ func (n *Node) newPlacement() *membership.Placer {
 				s.NotePlacement()
 			}
 		},
-		Anyone: n.cfg.Serve == "" && n.cfg.Hub == "",
+		Anyone: n.cfg.isAlone(),
 	}
 	if n.api.Keys != nil {
 		p.HasKey = n.api.MaySendTo

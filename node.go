@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/base/observe"
+	"github.com/distgear/distgear/internal/hub/dirsocket"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
@@ -68,12 +68,6 @@ const (
 	unreachableHubTimeout = 200 * time.Millisecond
 )
 
-// hostedHub is a *hub.Hub. As an interface it hides that type from the compiler: see TestPublicTypes_HideGenericTypes.
-type hostedHub interface {
-	Ready(ctx context.Context) error
-	Close()
-}
-
 // A Node is a process's membership of a cluster, or a process that is alone. [Join] creates it and
 // [Node.Leave] ends it. It is safe for concurrent use.
 type Node struct {
@@ -97,10 +91,10 @@ type Node struct {
 	api         nodeapi.Node                       // this node as objects, tasks and durable runs see it
 	hub         hostedHub                          // nil unless this process hosts it
 	hostedURL   string                             // the address of that hub
-	conn        *broker.Conn                       // nil when alone
-	endpoint    *transport.Endpoint                // nil when alone
-	session     atomic.Pointer[membership.Session] // nil when alone, and while joining
-	asker       membership.Asker                   // unused when alone
+	conn        *broker.Conn                       // nil without a hub, which a node that is alone has only with Dir
+	endpoint    *transport.Endpoint                // nil without a hub
+	session     atomic.Pointer[membership.Session] // nil without a hub, and while joining
+	asker       membership.Asker                   // unused without a hub
 	meter       membership.Meter
 	runs        *runs.Registry
 	durableRuns *durable.Client
@@ -130,13 +124,17 @@ type Node struct {
 }
 
 // Join makes this process a node. The node hosts a hub if cfg.Serve is set, joins the hub at
-// cfg.Hub if that is set, and is otherwise alone.
+// cfg.Hub if that is set, and is otherwise alone. A node that is alone keeps its data in cfg.Dir,
+// or in memory if that is empty.
 //
 // Join returns once the node is a member. If the hub is not up yet, Join waits for it until ctx
 // ends. It returns [ErrRefused] if the hub or a handler of [NodeJoin] refuses the node.
 func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.fill(); err != nil {
 		return nil, err
+	}
+	if _, isCommand := broker.NetworkOf(ctx).(*dirsocket.Network); isCommand || cfg.isAlone() {
+		cfg.dropNetworkSettings()
 	}
 
 	n := &Node{
@@ -178,8 +176,8 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	n.api.Name, n.api.Logger, n.api.Execution = string(n.name), cfg.Logger, n.newExecution()
 	n.api.Tracer, n.api.TaskScope, n.api.RunStates = cfg.Tracer, n.newScope(observe.Task), n.runs.CountStates
 	n.api.CountStuck = func(ctx context.Context) int { return n.finder().CountStuck(ctx) }
-	n.api.ListRuns = n.listRunsAfter
-	if cfg.Serve == "" && cfg.Hub == "" {
+	n.api.ListRuns, n.api.IsAlone = n.listRunsAfter, cfg.isAlone()
+	if cfg.isAlone() && cfg.Dir == "" {
 		n.api.Ledger = ledger.NewAlone()
 		n.initDurableRuns()
 		n.offerToLedger()
@@ -215,42 +213,9 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		OnDenied:    fail,
 	}
 
-	if n.cfg.Serve != "" {
-		h := hub.Config{
-			Cluster: n.cfg.Cluster,
-			Listen:  n.cfg.Serve,
-			Token:   n.cfg.Token,
-			TTL:     n.cfg.TTL,
-			Logger:  n.cfg.Logger,
-			Name:    string(n.name),
-			Route:   n.cfg.Route,
-			Dir:     n.cfg.Dir,
-			Version: Version,
-			Node:    uint64(n.id),
-
-			MapMemory:     n.cfg.MapMemory,
-			ProgramMemory: n.cfg.ProgramMemory,
-			RetainBytes:   n.cfg.RetainBytes,
-			TLS:           n.cfg.TLS,
-			TLSOptional:   n.cfg.TLSOptional,
-			Rights:        n.cfg.Rights,
-			MaxLevel:      n.cfg.MaxLevel,
-		}
-		if n.cfg.Peers != "" {
-			h.Peers = strings.Split(n.cfg.Peers, ",")
-		}
-		if strings.Contains(h.Listen, "://") { // a NATS cluster that exists already
-			h.URLs, h.Listen, conn.URLs = h.Listen, "", h.Listen
-			h.Credentials = n.cfg.Credentials
-		}
-		started, err := hub.Start(ctx, h)
-		if err != nil {
+	if n.cfg.Serve != "" || n.cfg.isAlone() {
+		if err := n.hostHub(ctx, &conn); err != nil {
 			return err
-		}
-		n.hub, n.hostedURL, conn.Server = started, n.cfg.Serve, started.Server()
-		n.api.AuditUploads = started.AuditUploads
-		if conn.Server != nil {
-			n.hostedURL = started.URL()
 		}
 	}
 

@@ -145,6 +145,7 @@ type core struct {
 	configErr error            // if not nil, every operation returns it, and the queues may be nil
 	fast      *tasks.FastQueue // the queue in this process
 	queue     tasks.Queue      // where tasks are submitted: fast, or the durable queue
+	own       *ownWorkers      // nil unless queue is durable and the process is alone
 
 	lastAction atomic.Pointer[cachedAction] // saves the lookup in actions
 	actions    sync.Map                     // *distgear.Action → *preparedAction
@@ -193,6 +194,9 @@ func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core 
 	e.queue = e.fast
 	if c.Durable && !api.Ledger.Alone() {
 		e.queue = tasks.NewDurableQueue(api, name, limits, c.Refuse)
+		if api.IsAlone {
+			e.own = new(ownWorkers)
+		}
 	}
 	return e
 }
@@ -219,6 +223,9 @@ func (c Config) validate(name string) error {
 	faultIf(c.Retain < 0 || c.Grace < 0, "Retain and Grace must not be negative")
 	return errors.Join(faults...)
 }
+
+// detachTimeout is how long a worker that has stopped waits for the ledger to confirm its reports.
+const detachTimeout = time.Second
 
 // Name returns the executor's name.
 func (e *Executor) Name() string { return e.name }
@@ -268,6 +275,10 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 		concurrency = runtime.GOMAXPROCS(0)
 	}
 
+	if e.own != nil {
+		defer e.own.giveWay()()
+	}
+
 	// The worker serves the queues of other nodes, that of this process, and the durable one.
 	w := tasks.NewWorker(e.api, concurrency, handlers, false)
 	defer w.Enlist()()
@@ -288,7 +299,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 		err = fmt.Errorf("executor %q: %d tasks were cancelled and run all the same after %v: their actions do not heed their context", e.name, running, e.cfg.grace())
 	}
 
-	detachCtx, cancel := context.WithTimeout(context.Background(), time.Second)
+	detachCtx, cancel := context.WithTimeout(context.Background(), detachTimeout)
 	defer cancel()
 	for _, detach := range detachers {
 		detach(detachCtx)

@@ -220,7 +220,7 @@ func (e *core) durableQueue(feature string) (*tasks.DurableQueue, error) {
 		return d, nil
 	}
 
-	why := "alone nothing outlives the process"
+	why := "set Config.Dir or Config.Hub, since nothing else outlives the process"
 	if !e.cfg.Durable {
 		why = "set Durable in its Config"
 	}

@@ -42,8 +42,17 @@ const reliableReturns = 64
 // cachedAction pairs a *distgear.Action with its *preparedAction.
 type cachedAction struct{ action, prepared any }
 
-// prepareAction returns the preparedAction of a, and creates it on first use.
+// prepareAction returns the preparedAction of a for a submission. A process that is alone also gets a worker for it.
 func prepareAction[In, Out any](e *core, a *distgear.Action[In, Out]) *preparedAction[In, Out] {
+	p := findPrepared(e, a)
+	if e.own != nil && p.err == nil {
+		e.own.serve(e, a.Name, a)
+	}
+	return p
+}
+
+// findPrepared returns the preparedAction of a, and creates it on first use.
+func findPrepared[In, Out any](e *core, a *distgear.Action[In, Out]) *preparedAction[In, Out] {
 	if l := e.lastAction.Load(); l != nil && l.action == any(a) {
 		return l.prepared.(*preparedAction[In, Out]) //nolint:forcetypeassert // stored below
 	}

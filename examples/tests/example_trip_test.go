@@ -25,7 +25,8 @@ var reserve = &distgear.Action[string, string]{
 }
 
 var trip = &distgear.Event[string, string]{
-	Name: "trip",
+	Name:    "trip",
+	Durable: true, // resumes after a crash
 	On: func(ctx context.Context, r *distgear.Run, city string) (string, error) {
 		p := distgear.Plan{Rollback: true}
 		flight := reserve.Step(&p, distgear.Any(), "flight to "+city)
@@ -36,7 +37,7 @@ var trip = &distgear.Event[string, string]{
 
 func Example_trip() {
 	ctx := context.Background()
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{reserve, trip}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: "data", Handlers: []distgear.Handler{reserve, trip}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -420,6 +420,9 @@ func (s *Settings) warnContradictions() {
 		why = "the ledger is kept by the NATS at " + address.Redact(s.Serve)
 	}
 	for _, x := range []struct{ name, v string }{{"Dir", s.Dir}, {"Route", s.Route}, {"Peers", s.Peers}} {
+		if x.name == "Dir" && s.Serve == "" && s.Hub == "" { // a process that is alone keeps its data there
+			continue
+		}
 		if externalNATS && x.name == "Dir" && x.v != "" {
 			if s.MapMemory == 0 {
 				s.warn("Dir holds only what does not fit into memory: %s", why)

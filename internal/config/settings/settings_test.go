@@ -185,7 +185,8 @@ func TestFill_Warnings(t *testing.T) {
 		{s: Settings{Serve: own}, env: "DISTGEAR_HUB", value: hub, want: "DISTGEAR_HUB and DISTGEAR_SERVE are not used"},
 		{s: Settings{Serve: ":4222"}, env: "DISTGEAR_HUB", value: hub},
 		{env: "DISTGEAR_SERVE", value: own, file: "hub: " + hub + "\n"}, // the environment wins, as it is meant to
-		{s: Settings{Dir: "/data"}, want: "Dir has no effect: this process hosts no hub"},
+		{s: Settings{Dir: "/data", Hub: "nats://h:4222"}, want: "Dir has no effect: this process hosts no hub"},
+		{s: Settings{Dir: "/data"}},
 		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
 		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},

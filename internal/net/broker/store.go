@@ -73,6 +73,9 @@ var errLocked = errors.New("taken")
 // LockName is the file that LockDir locks.
 const LockName = "distgear.lock"
 
+// ErrDirInUse is the error of LockDir for a directory that is locked already.
+var ErrDirInUse = errors.New("used by another process")
+
 // LockDir creates a store directory and locks it. NATS itself lets two servers open one directory,
 // and both would acknowledge writes.
 func LockDir(dir string) (*os.File, error) {
@@ -83,7 +86,7 @@ func LockDir(dir string) (*os.File, error) {
 	f, err := flock(filepath.Join(dir, LockName))
 	switch {
 	case errors.Is(err, errLocked):
-		return nil, fmt.Errorf("store directory %s is used by another process: a hub runs on it already; stop that one or give this one a directory of its own", dir)
+		return nil, fmt.Errorf("store directory %s is %w: a hub runs on it already; stop that one or give this one a directory of its own", dir, ErrDirInUse)
 	case err != nil:
 		return nil, fmt.Errorf("store directory %s: %w", dir, err)
 	}

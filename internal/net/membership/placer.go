@@ -34,14 +34,15 @@ type Placer struct {
 	HasKey func(*members.Member) bool
 
 	// Anyone lets a node that is alone match every target, whatever its name and labels, so that a
-	// program written for a cluster runs in one process.
+	// program written for a cluster runs in one process. Such a node lists no other members: they can
+	// only be commands of operators.
 	Anyone bool
 }
 
 // Members returns the known members, sorted by name.
 func (p *Placer) Members() []*members.Member {
 	v := p.View()
-	if v == nil {
+	if v == nil || p.Anyone {
 		return []*members.Member{p.Self()}
 	}
 	return v.All()
@@ -62,7 +63,7 @@ func (p *Placer) Places() []Place {
 // not admitted yet. avoid is the life that was just tried.
 func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	v := p.View()
-	if p.Anyone && v == nil {
+	if p.Anyone {
 		if t.Name != "" {
 			return p.Here, nil
 		}
@@ -120,7 +121,7 @@ func (p *Placer) noHandlerError(v PlaceView, kind, with string) error {
 // A leaving node finishes that work, so it runs these commands itself if no other node can.
 func (p *Placer) FindStep(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	at, err := p.Find(t, kind, joining, avoid)
-	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.Anyone && p.View() == nil) {
+	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.Anyone) {
 		return p.Here, nil
 	}
 	return at, err

@@ -54,6 +54,13 @@ type Node struct {
 	// AuditUploads is that of the hub in this process, or nil if there is none.
 	AuditUploads func(record func(pool.Upload))
 
+	// IsAlone says that no other process takes part in this one's work. Unlike Ledger.Alone, it also holds for
+	// a process that has a hub only to keep its data in a directory.
+	IsAlone bool
+
+	// ShortLived is set by the distgear command, before it uses the node. Such a node must not hold work back.
+	ShortLived bool
+
 	Execution
 
 	Meters    observe.Meters

@@ -129,6 +129,8 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace 
 		node.SetRawHandler(KindProgress+name, f.handleProgress)
 	} else {
 		f.origin = rand.Uint64()
+	}
+	if node.Links == nil || node.IsAlone {
 		f.builtin = f.addLocalWorker(NewWorker(node, runtime.GOMAXPROCS(0), nil, true))
 		f.updateOfferLocked(f.builtin)
 		f.builtin.local.OnOfferChange(func() { f.updateOffer(f.builtin) })

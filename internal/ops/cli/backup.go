@@ -13,6 +13,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/config/settings"
+	"github.com/distgear/distgear/internal/hub/dirsocket"
+	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 )
 
@@ -30,15 +32,29 @@ func (a *app) backupCmd() *cobra.Command {
 				return command.Errorf(command.Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
 			}
 
+			if a.dir != "" && urls != "" {
+				return command.Errorf(command.Usage, "give either --dir or --hub")
+			}
+
 			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.Token, TLS: a.TLS}
 			if err := s.Fill(distgear.ConfigFile); err != nil {
 				return command.Errorf(command.NeverRan, "%w", err)
 			}
-			if s.Hub == "" && s.Serve != "" {
+			if s.Hub == "" && s.Serve != "" && a.dir == "" {
 				return command.Errorf(command.Usage, "the settings host a hub instead of joining one: give --hub the address that nodes join")
 			}
 
-			err := hub.Backup(c.Context(), args[0], hub.BackupConfig{
+			ctx := c.Context()
+			program, err := a.findProgram(ctx, s.Hub)
+			if err != nil {
+				return err
+			}
+			if program != nil {
+				ctx = broker.WithNetwork(ctx, program)
+				s = settings.Settings{Hub: dirsocket.Address, Cluster: program.Cluster()}
+			}
+
+			err = hub.Backup(ctx, args[0], hub.BackupConfig{
 				URLs:        cmp.Or(s.Hub, "nats://127.0.0.1:4222"),
 				Cluster:     s.Cluster,
 				Token:       s.Token,

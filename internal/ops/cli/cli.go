@@ -15,6 +15,7 @@
 //   - help.go, help_flags.go: help texts; flags grouped by purpose
 //   - usage.go, complete.go: usage errors, shell completion
 //   - client.go, watch.go: requests to the gateway; watches that reconnect
+//   - client_failover.go, client_directory.go: several gateways; a program without one
 //   - age.go, escape.go: ages in tables; escaping of users' text
 //   - inspect.go: the commands locks, objects and queues, and the list code that others share
 //   - durable.go, signal.go: the subcommands of runs that apply only to durable runs
@@ -32,6 +33,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -56,7 +58,10 @@ func Main(args []string) command.Exit {
 
 // Run is like Main, but uses the given context and standard streams.
 func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) command.Exit {
-	root := newRoot(&app{Env: command.Env{In: in, Out: out, Errs: errs}})
+	a := &app{Env: command.Env{In: in, Out: out, Errs: errs}, ctx: ctx}
+	defer a.cleanUp()
+
+	root := newRoot(a)
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -86,9 +91,18 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 // app gives the commands of this package their streams and global flags.
 type app struct {
 	command.Env
-	gateway string
+	gateway, dir string
+
+	ctx      context.Context // of the command
+	cleanups []func()        // called in reverse order when the command has ended
 
 	lacksValues atomic.Bool // a gateway has left values out of an answer
+}
+
+func (a *app) cleanUp() {
+	for _, cleanup := range slices.Backward(a.cleanups) {
+		cleanup()
+	}
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -99,7 +113,8 @@ func newRoot(a *app) *cobra.Command {
 
 	f := root.PersistentFlags()
 	f.BoolVar(&a.JSON, "json", false, "write JSON, one value per line")
-	f.StringVar(&a.gateway, "gateway", "", "URL of a gateway (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
+	f.StringVar(&a.gateway, "gateway", "", "`URLs` of gateways, separated by commas; the first that is ready is used (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
+	f.StringVar(&a.dir, "dir", "", "`directory` of a running program that has Config.Dir and no hub; replaces --gateway (default $DISTGEAR_DIR, or dir in distgear.yaml)")
 	f.StringVar(&a.Token, "token", "", "access token: the cluster's, or one from its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
 	f.StringVar(&a.TLS, "tls", "", "`directory` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
 

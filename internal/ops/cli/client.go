@@ -42,11 +42,33 @@ type client struct {
 	certs       *certs.Set   // nil: the system's authorities, and no certificate
 	sawNATS     *atomic.Bool // the server sent the greeting of NATS
 	onWithheld  func()       // if set, it is called for each answer whose values the gateway has left out
+	ownGateway  bool         // the gateway runs in this command, for a program's directory
+
+	// alternatives has a client for each gateway, if the user has named several. This client then only
+	// passes requests on, and its base is their list.
+	alternatives []*client
 }
 
-// gatewayURL returns the URL of the gateway that the flags or the environment name.
-func (a *app) gatewayURL() (string, error) {
-	base := cmp.Or(a.gateway, os.Getenv("DISTGEAR_GATEWAY"), gateway.DefaultAddr)
+// gatewayURLs returns the URLs of the gateways that the flags or the environment name.
+func (a *app) gatewayURLs() (urls []string, err error) {
+	named := cmp.Or(a.namedGateways(), gateway.DefaultAddr)
+	for _, address := range settings.SplitList(named) {
+		base, err := a.gatewayURL(address)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(urls, base) {
+			urls = append(urls, base)
+		}
+	}
+	if len(urls) == 0 {
+		return nil, command.Errorf(command.Usage, "%q is no URL of a gateway, such as %s", named, defaultGateway)
+	}
+	return urls, nil
+}
+
+// gatewayURL returns the URL for the address of one gateway.
+func (a *app) gatewayURL(base string) (string, error) {
 	switch {
 	case strings.Contains(base, "://"):
 	case a.wantsTLS() || readLogin("https://"+strings.TrimRight(base, "/")) != login{}:
@@ -81,34 +103,68 @@ func (a *app) wantsTLS() bool {
 	return a.resolveSettings().TLS != ""
 }
 
-// newClient returns a client for that gateway. Its credentials are from the flags, the
-// environment, the login or distgear.yaml, in this order.
+// newClient returns a client for the gateways or the program that the user has named.
 func (a *app) newClient() (*client, error) {
-	base, err := a.gatewayURL()
+	if a.dir != "" && a.gateway != "" {
+		return nil, command.Errorf(command.Usage, "give either --dir or --gateway")
+	}
+	program, err := a.findProgram(a.ctx, a.namedGateways())
 	if err != nil {
 		return nil, err
 	}
+	if program != nil {
+		return a.newProgramClient(program)
+	}
 
+	urls, err := a.gatewayURLs()
+	if err != nil {
+		return nil, err
+	}
+	all := make([]*client, len(urls))
+	for i, base := range urls {
+		if all[i], err = a.newGatewayClient(base); err != nil {
+			return nil, err
+		}
+	}
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	return &client{base: strings.Join(urls, ","), getTimeout: defaultGetTimeout, verbatim: a.JSON, alternatives: all}, nil
+}
+
+// newGatewayClient returns a client for one gateway. Its credentials are from the flags, the
+// environment, the login or distgear.yaml, in this order.
+func (a *app) newGatewayClient(base string) (_ *client, err error) {
 	fallback := readLogin(base)
 	if s := a.resolveSettings(); fallback == (login{}) {
 		fallback = login{s.Token, s.TLS}
 	}
-	c := &client{base: base, getTimeout: defaultGetTimeout, verbatim: a.JSON, sawNATS: new(atomic.Bool)}
+
+	var set *certs.Set
+	if dir := cmp.Or(a.TLS, os.Getenv("DISTGEAR_TLS"), fallback.TLS); dir != "" {
+		if set, err = certs.Open(dir, slog.New(slog.NewTextHandler(a.Errs, nil))); err != nil {
+			return nil, command.Errorf(command.Usage, "%w", err)
+		}
+	}
+
+	c := a.newPlainClient(base, set)
+	c.token = strings.TrimSpace(cmp.Or(a.Token, os.Getenv("DISTGEAR_TOKEN"), fallback.Token))
+	return c, nil
+}
+
+// newPlainClient returns a client without a token. set may be nil.
+func (a *app) newPlainClient(base string, set *certs.Set) *client {
+	c := &client{base: base, getTimeout: defaultGetTimeout, verbatim: a.JSON, certs: set, sawNATS: new(atomic.Bool)}
 	c.onWithheld = func() {
 		if !a.lacksValues.Swap(true) {
 			a.PrintNote("values are left out: you may observe, but not look")
 		}
 	}
-	c.token = strings.TrimSpace(cmp.Or(a.Token, os.Getenv("DISTGEAR_TOKEN"), fallback.Token))
 
 	var secure *tls.Config
-	if dir := cmp.Or(a.TLS, os.Getenv("DISTGEAR_TLS"), fallback.TLS); dir != "" {
-		if c.certs, err = certs.Open(dir, slog.New(slog.NewTextHandler(a.Errs, nil))); err != nil {
-			return nil, command.Errorf(command.Usage, "%w", err)
-		}
-		secure = c.certs.Client()
+	if set != nil {
+		secure = set.Client()
 	}
-
 	c.http = &http.Client{Transport: &http.Transport{
 		TLSClientConfig: secure,
 		Proxy:           http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
@@ -121,7 +177,7 @@ func (a *app) newClient() (*client, error) {
 			return &natsDetectingConn{Conn: conn, sawNATS: c.sawNATS}, nil
 		},
 	}}
-	return c, nil
+	return c
 }
 
 // natsDetectingConn detects that the user gave a hub's NATS address as the gateway's URL. A NATS
@@ -234,6 +290,11 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, accep
 // send is do for a request that may have a file in place of its body. A file cannot be sent twice, so the path must then
 // be one that no proxy changes: see moveSlashesToQuery.
 func (c *client) send(ctx context.Context, method, path string, body []byte, file io.Reader, accept string) (*http.Response, error) {
+	c, err := c.choose(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	req, err := http.NewRequestWithContext(ctx, method, c.base+path, cmp.Or[io.Reader](file, bytes.NewReader(body)))
 	if err != nil {
 		return nil, command.Errorf(command.Usage, "%w", err)

@@ -23,6 +23,9 @@ func (a *app) consoleCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if cl, err = cl.choose(c.Context()); err != nil {
+				return err
+			}
 			if err := cl.findConsole(c.Context()); err != nil {
 				return err
 			}
@@ -33,12 +36,18 @@ func (a *app) consoleCmd() *cobra.Command {
 			if a.JSON {
 				text = fmt.Sprintf(`{"url":%q}`, address)
 			}
-			if err := a.PrintResult(text); err != nil || noOpen {
+			if err := a.PrintResult(text); err != nil {
 				return err
 			}
 
-			if err := openBrowser(address); err != nil {
-				c.PrintErrf("no browser starts (%v): open the address yourself\n", err)
+			if !noOpen {
+				if err := openBrowser(address); err != nil {
+					c.PrintErrf("no browser starts (%v): open the address yourself\n", err)
+				}
+			}
+			if cl.ownGateway {
+				a.PrintNote("sign in with the token %s; the console works until you interrupt this command", cl.token)
+				<-c.Context().Done()
 			}
 			return nil
 		},

@@ -27,7 +27,7 @@ var helpTexts = map[string]helpText{
   The library          Go packages provide workflows, tasks and shared objects that survive
                        crashes. "distgear demo" shows an example.
 
-"distgear hub" starts a hub, which connects the processes of a cluster and stores their data. Commands that inspect or manage a cluster, such as nodes, runs and state, use the hub's HTTP gateway. You do not need a hub or a gateway for run, build, test, init, check or demo.
+"distgear hub" starts a hub, which connects the processes of a cluster and stores their data. Commands that inspect or manage a cluster, such as nodes, runs and state, use the hub's HTTP gateway. With --dir they operate a program that has Config.Dir and no hub. You do not need a hub or a gateway for run, build, test, init, check or demo.
 
 Exit codes:
   0  success
@@ -386,7 +386,9 @@ Call it again to add nodes or hosts, or to renew. A folder that exists keeps its
 	},
 	"backup": {
 		short: "Back up a running cluster to a new directory",
-		long: `Copies shared objects, durable runs, tasks and schedules as they are at one moment, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway.
+		long: `Copies shared objects, durable runs, tasks and schedules as they are at one moment, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway. With --dir it backs up a program that has Config.Dir and no hub.
+
+DIR must be a local directory. The command refuses a URL such as s3://bucket, so upload the directory afterwards.
 
 The command reads the copy back and records its checksums. --verify checks a backup against them, and exits with code 1 if the backup is incomplete or damaged. "distgear restore" turns a backup into the directories of one hub or of three.`,
 		example: `  distgear backup /backups/monday --hub nats://h1.example:4222
@@ -402,14 +404,16 @@ With --hubs, DIR gets a folder for each hub. Move each to its machine, and start
 	},
 	"ready": {
 		short: "Check that a hub or a copy is ready",
-		long: `Succeeds if the hub behind the gateway has an up-to-date copy of the ledger, and one of the hubs writes. Of three hubs, stop one only while both others are ready.
+		long: `Succeeds if the hub behind the gateway has an up-to-date copy of the ledger, and one of the hubs writes. Of three hubs, stop one only while both others are ready. With several gateways, it succeeds only if all are ready.
 
 The exit code is 1 if the hub is not ready, and 5 if its gateway does not answer.`,
 		example: `  distgear ready --wait 10m --gateway https://h1.example:8422`,
 	},
 	"console": {
 		short: "Open the web console in a browser",
-		long:  `Prints the address of the gateway's console, and opens it with the program $BROWSER or the default browser. If the gateway needs a token, the page asks for it.`,
+		long: `Prints the address of the gateway's console, and opens it with the program $BROWSER or the default browser. If the gateway needs a token, the page asks for it.
+
+With --dir, the command serves the console itself until you interrupt it, and prints the token to sign in with.`,
 	},
 	"doctor": {
 		short: "Check the hub, its ledger, the nodes and their work",

@@ -65,24 +65,34 @@ func (a *app) loginCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if cl.token = strings.TrimSpace(a.Token); cl.token == "" {
-				if cl.token, err = a.askForToken(c.Context(), cl.base); err != nil {
+			if cl.ownGateway {
+				return command.Errorf(command.Usage, "a program's directory needs no login; to sign in to a gateway, give --gateway")
+			}
+
+			token := strings.TrimSpace(a.Token)
+			if token == "" {
+				if token, err = a.askForToken(c.Context(), cl.base); err != nil {
 					return command.Errorf(command.NeverRan, "no token was read: %w", err)
 				}
+			}
+			for _, one := range cl.each() {
+				one.token = token
 			}
 			if err := a.printIdentity(c.Context(), cl); err != nil {
 				return err
 			}
 
-			l := login{Token: cl.token}
-			if cl.certs != nil {
-				l.TLS = cl.certs.Dir()
+			for _, one := range cl.each() {
+				l := login{Token: token}
+				if one.certs != nil {
+					l.TLS = one.certs.Dir()
+				}
+				path, err := l.save(one.base)
+				if err != nil {
+					return command.Errorf(command.Failed, "the login cannot be kept: %w", err)
+				}
+				a.PrintNote("commands for %s now use this login, which is kept in %s", one.base, path)
 			}
-			path, err := l.save(cl.base)
-			if err != nil {
-				return command.Errorf(command.Failed, "the login cannot be kept: %w", err)
-			}
-			a.PrintNote("commands for %s now use this login, which is kept in %s", cl.base, path)
 			return nil
 		},
 	}
@@ -121,19 +131,21 @@ func (a *app) logoutCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "logout", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			base, err := a.gatewayURL()
+			urls, err := a.gatewayURLs()
 			if err != nil {
 				return err
 			}
 
-			path, err := loginPath(base)
-			if err == nil {
-				err = os.Remove(path)
-			}
-			if errors.Is(err, os.ErrNotExist) {
-				a.PrintNote("there is no login for %s", base)
-			} else if err != nil {
-				return command.Errorf(command.Failed, "%w", err)
+			for _, base := range urls {
+				path, err := loginPath(base)
+				if err == nil {
+					err = os.Remove(path)
+				}
+				if errors.Is(err, os.ErrNotExist) {
+					a.PrintNote("there is no login for %s", base)
+				} else if err != nil {
+					return command.Errorf(command.Failed, "%w", err)
+				}
 			}
 			return nil
 		},

@@ -70,7 +70,7 @@ func TestGatewayURL_NeverInTheClearWithTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		for given, want := range map[string]string{"h.example:1": "https://h.example:1", "http://h.example:1": "", "http://[::1]:1": "http://[::1]:1"} {
-			if got, err := (&app{gateway: given}).gatewayURL(); got != want {
+			if got, err := new(app).gatewayURL(given); got != want {
 				t.Errorf("%s with %q: %q, %v", given, text, got, err)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,12 +28,22 @@ func (a *app) readyCmd() *cobra.Command {
 				return err
 			}
 
-			answer, err := cl.awaitReady(c.Context(), time.Now().Add(wait))
-			if err != nil {
-				return err
+			// The question is about each hub itself, so no gateway stands in for another.
+			var answers []string
+			deadline := time.Now().Add(wait)
+			for _, one := range cl.each() {
+				answer, err := one.awaitReady(c.Context(), deadline)
+				if errors.Is(err, errNotReady) && one != cl {
+					return fmt.Errorf("%s: %w", one.base, err)
+				}
+				if err != nil {
+					return err
+				}
+				answers = append(answers, string(answer))
 			}
+
 			if a.JSON {
-				return a.PrintResult(string(answer))
+				return a.PrintResult(strings.Join(answers, "\n"))
 			}
 			return a.PrintResult("ready")
 		},
