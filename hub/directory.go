@@ -5,15 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/net/broker"
 )
-
-// recordEndEvery is how often a single hub records how far its store has come.
-const recordEndEvery = 10 * time.Second
 
 // openDirectory locks the hub's directory, and returns nil if the server of sc may open it.
 func (h *instance) openDirectory(ctx context.Context, sc broker.ServerConfig) (err error) {
@@ -24,8 +20,13 @@ func (h *instance) openDirectory(ctx context.Context, sc broker.ServerConfig) (e
 	if nested := h.dir.Nested(); nested != "" {
 		h.log.Warn("the hub's directory is empty, but a folder in it has data of this cluster: if that is what the hub should have, start it on that folder", "dir", cfg.Dir, "folder", nested)
 	}
-	if h.dir.NeedsPeers() && sc.Listen != "" { // the server refuses the other case
+	if h.dir.NeedsPeers() || h.dir.Damage() != nil {
 		if err := h.awaitAdmission(ctx, sc); err != nil {
+			return err
+		}
+	}
+	if h.dir.WantsSalvage() {
+		if err := h.salvage(); err != nil {
 			return err
 		}
 	}
@@ -46,9 +47,8 @@ func storeEnd(server *broker.Server, log string) (end hubdir.End) {
 	return end
 }
 
-// checkStoreEnd returns an error if a single hub's store lacks its end. To the ledger, a log that is
-// cut looks like an earlier moment.
-func (h *instance) checkStoreEnd(ctx context.Context) error {
+// openSingleStore opens the log of a single hub, and records where the store ends.
+func (h *instance) openSingleStore(ctx context.Context) error {
 	cfg := logConfig(h.cfg.Cluster)
 	cfg.Description = h.dir.LogDescription()
 	log, err := broker.OpenLog(ctx, h.conn, cfg)
@@ -56,8 +56,15 @@ func (h *instance) checkStoreEnd(ctx context.Context) error {
 		return err
 	}
 
+	if h.dir.ValuesLackConfig() {
+		if err := h.conn.Objects(cfg.Name).Create(ctx); err != nil {
+			return err
+		}
+	}
+	h.server.Mark()
+
 	if err = log.CheckEnd(ctx); errors.Is(err, broker.ErrDamaged) {
-		return fmt.Errorf("directory %s: %w", h.cfg.Dir, h.dir.Incomplete(err))
+		return fmt.Errorf("directory %s: %w", h.cfg.Dir, hubdir.Incomplete(err))
 	}
 	if err != nil || h.server.StoreFailed() { // a stream may be closed then, and tell nothing
 		return err
@@ -67,44 +74,16 @@ func (h *instance) checkStoreEnd(ctx context.Context) error {
 	if err := h.dir.CheckEnd(end); err != nil {
 		return fmt.Errorf("directory %s: %w", h.cfg.Dir, err)
 	}
-	h.recordEnd(end)
-	return nil
-}
-
-// recordEndLoop records the end of a single hub's store until the hub ends.
-func (h *instance) recordEndLoop() {
-	t := time.NewTicker(recordEndEvery)
-	defer t.Stop()
-
-	var before hubdir.End
-	for {
-		select {
-		case <-t.C:
-		case <-h.ctx.Done():
-			return
-		}
-
-		// Only what the store had at the previous tick, and still has, is recorded. So the record is
-		// not ahead of a store that was reopened, or that was copied a moment before the record.
-		now := storeEnd(h.server, h.logName())
-		if h.server.StoreFailed() {
-			now = hubdir.End{}
-		}
-		h.recordEnd(hubdir.End{Record: min(before.Record, now.Record), Values: min(before.Values, now.Values)})
-		before = now
-	}
-}
-
-func (h *instance) recordEnd(end hubdir.End) {
 	if err := h.dir.Advance(end); err != nil {
 		h.log.Debug("the end of the log is not recorded", "err", err) // the store reports a full disk
 	}
+	return nil
 }
 
 // closeDirectory unlocks the directory, after the server has stopped. It seals the directory of a
 // hub that has served: a refused one must be refused again.
 func (h *instance) closeDirectory() {
-	if h.started {
+	if h.started && h.damage.current() == nil {
 		if err := h.dir.Seal(); err != nil {
 			h.log.Warn("the directory's files are not listed: a copy that lacks some may go unnoticed", "dir", h.cfg.Dir, "err", err)
 		}

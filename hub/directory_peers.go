@@ -31,6 +31,11 @@ type directoryReport struct {
 	Compare *recordRange `json:"compare,omitempty"` // with Ask: and with their checksums of these records
 	Sum     *rangeSum    `json:"sum,omitempty"`     // that answer
 
+	// Of a hub whose store is open and intact: see broker.Server.Positions.
+	Positions map[string]broker.RaftPosition `json:"positions,omitempty"`
+	Settled   bool                           `json:"settled,omitempty"`
+	Refill    uint64                         `json:"refill,omitempty"` // the question of a damaged hub, which its answer repeats
+
 	received time.Time
 }
 
@@ -42,10 +47,11 @@ type peerDirectories struct {
 	subject string
 	asks    chan directoryReport // a hub repeats a question that is dropped
 
-	mu       sync.Mutex
-	reports  map[string]directoryReport // the latest of each other hub
-	sums     map[string]rangeSum        // the same
-	diverged bool                       // see compareCopies
+	mu        sync.Mutex
+	reports   map[string]directoryReport // the latest of each other hub
+	sums      map[string]rangeSum        // the same
+	witnesses map[string]directoryReport // the latest answer of each other hub to this one's Refill
+	refill    uint64                     // that question; 0: none
 }
 
 // listenToPeers begins to collect the reports of the other hubs. The caller runs answerLoop.
@@ -67,6 +73,9 @@ func (p *peerDirectories) handleReport(data []byte) {
 
 	p.mu.Lock()
 	p.reports[r.Hub] = r
+	if r.Refill != 0 && r.Refill == p.refill && !r.Ask {
+		p.witnesses[r.Hub] = r
+	}
 	if r.Sum != nil && r.Sum.For == p.hub.cfg.Name {
 		p.sums[r.Hub] = *r.Sum
 	}
@@ -89,7 +98,11 @@ func (p *peerDirectories) answerLoop(ctx context.Context) {
 	for {
 		select {
 		case ask := <-p.asks:
-			p.send(directoryReport{Sum: p.checksum(ask.Hub, ask.Compare)})
+			answer := directoryReport{Sum: p.checksum(ask.Hub, ask.Compare), Refill: ask.Refill}
+			if ask.Refill != 0 && p.hub.damage.current() == nil {
+				answer.Positions, answer.Settled = p.server.Positions()
+			}
+			p.send(answer)
 		case <-t.C:
 			if len(p.ownProblems()) > 0 {
 				p.send(directoryReport{})
@@ -121,8 +134,8 @@ func (p *peerDirectories) recent() (all []directoryReport) {
 
 func (p *peerDirectories) ownProblems() []ledger.DirectoryProblem {
 	problems := p.hub.dir.Problems()
-	if p.hasDiverged() {
-		problems = append(problems, ledger.DirectoryProblem{Hub: p.hub.cfg.Name, What: divergedWhat, Do: divergedAdvice})
+	if err := p.hub.damage.current(); err != nil {
+		problems = append(problems, ledger.DirectoryProblem{Hub: p.hub.cfg.Name, What: "is damaged: " + err.Error(), Do: refillAdvice})
 	}
 	return problems
 }
@@ -144,8 +157,11 @@ func (h *instance) directoryProblems() []ledger.DirectoryProblem {
 }
 
 // awaitAdmission asks the other hubs about their directories, until this hub's own may join them or
-// is refused. The hub could not serve without one of them anyway.
+// is refused. The hub could not serve without one of them anyway. It sets damaged files aside.
 func (h *instance) awaitAdmission(ctx context.Context, sc broker.ServerConfig) error {
+	if sc.Listen == "" {
+		return nil // the server refuses that
+	}
 	scout, err := broker.StartScout(sc)
 	if err != nil {
 		return err
@@ -168,7 +184,34 @@ func (h *instance) awaitAdmission(ctx context.Context, sc broker.ServerConfig) e
 	defer cancel()
 	answering.Go(func() { p.answerLoop(ctx) })
 
-	return p.askUntilJudged(ctx)
+	damage := h.dir.Damage()
+	if damage != nil {
+		h.reportDamage(damage)
+	}
+	if h.dir.NeedsPeers() {
+		if err := p.askUntilJudged(ctx); err != nil {
+			return err
+		}
+	}
+	if damage == nil {
+		return nil
+	}
+	if err := p.awaitWitnesses(ctx); err != nil {
+		return fmt.Errorf("directory %s: it is damaged: %w: %w", h.cfg.Dir, damage, err)
+	}
+
+	// The answers read what SetAside changes.
+	cancel()
+	answering.Wait()
+	return h.setAside()
+}
+
+// watchPeers exchanges reports with the other hubs until the hub ends.
+func (h *instance) watchPeers() (err error) {
+	if h.peers, err = h.listenToPeers(h.server, h.conn); err == nil {
+		h.wg.Go(func() { h.peers.answerLoop(h.ctx) })
+	}
+	return err
 }
 
 func (p *peerDirectories) askUntilJudged(ctx context.Context) error {

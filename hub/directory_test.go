@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
+	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -84,6 +85,17 @@ func checkSample(t *testing.T, urls string) {
 			t.Errorf("the task with the large input: %d, %v; want %d", got, err, sampleInput)
 		}
 	})
+}
+
+// countEntries returns how many entries of the sample are there.
+func countEntries(t *testing.T, urls string) (count int) {
+	t.Helper()
+	visit(t, urls, func(n *distgear.Node) {
+		var err error
+		count, err = shared.NewMap[int, string](n, "m").Len(within(t))
+		must(t, err)
+	})
+	return count
 }
 
 // directoryFindings returns what doctor says of directories.
@@ -213,10 +225,10 @@ func TestDirectory_SingleHub(t *testing.T) {
 			"stopped, log cut":           {copyOf(t, stopped, halved(logBlock)), "1.blk has"},
 			"killed, log cut":            {copyOf(t, killed, halved(logBlock)), "ends at record"},
 			"killed, no log":             {copyOf(t, killed, without(logFolder)), "the log distgear-default is missing"},
-			"killed, no large values":    {copyOf(t, killed, without(filepath.Dir(filepath.Dir(valueBlock)))), "large values are missing"},
+			"killed, no large values":    {copyOf(t, killed, without(filepath.Dir(filepath.Dir(valueBlock)))), "OBJ_distgear-default ends at record 0"},
 			"unrecorded, only values":    {copyOf(t, stopped, unrecorded, without(logFolder)), "the log distgear-default is missing"},
 			"unrecorded, log cut":        {copyOf(t, stopped, unrecorded, halved(logBlock)), "ends at record"},
-			"unrecorded, value cut":      {copyOf(t, stopped, unrecorded, halved(valueBlock)), "large values are missing"},
+			"unrecorded, value cut":      {copyOf(t, stopped, unrecorded, halved(valueBlock)), "OBJ_distgear-default ends at record"},
 			"written by a later release": {copyOf(t, stopped, with(recordFile, `{"format": 2}`)), "later release"},
 		} {
 			t.Run(name, func(t *testing.T) {
@@ -267,13 +279,78 @@ func TestDirectory_SingleHub(t *testing.T) {
 	t.Run("overruled", func(t *testing.T) {
 		t.Parallel()
 		dir := copyOf(t, killed, halved(logBlock))
-		wantRefusal(t, hub.Config{Dir: dir}, "write {} into distgear.json")
-		with(recordFile, "{}\n")(t, dir)
-		visit(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir}).URL(), func(n *distgear.Node) {
-			if got, err := shared.NewMap[int, string](n, "m").Len(within(t)); got == 0 || got >= sampleEntries || err != nil {
-				t.Errorf("entries in half of the log: %d, %v", got, err)
-			}
-		})
+		wantRefusal(t, hub.Config{Dir: dir}, "ends at record")
+		with(recordFile, "{}\n")(t, dir) // as earlier releases advise
+		if got := countEntries(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir}).URL()); got == 0 || got >= sampleEntries {
+			t.Errorf("%d entries in half of the log", got)
+		}
+	})
+
+	t.Run("salvaged", func(t *testing.T) {
+		t.Parallel()
+		for name, c := range map[string]struct {
+			damage change
+			whole  bool
+		}{
+			"log":                     {flipped(logBlock), false},
+			"configuration of log":    {flipped(logFolder + "/meta.inf"), true},
+			"configuration of values": {without(path.Dir(path.Dir(valueBlock)) + "/meta.sum"), true},
+			"record":                  {flipped(recordFile), true},
+			"marks":                   {halved("distgear.marks"), true},
+		} {
+			t.Run(name, func(t *testing.T) {
+				dir := copyOf(t, killed, c.damage)
+				before := contents(t, dir)
+				wantRefusal(t, hub.Config{Dir: dir}, `write {"salvage": true} into distgear.json`)
+				if contents(t, dir) != before {
+					t.Error("a refused start has changed the directory")
+				}
+
+				damaged := contents(t, filepath.Join(dir, "jetstream"))
+				with(recordFile, `{"salvage": true}`)(t, dir)
+				restored := filepath.Join(t.TempDir(), "restored")
+				_, err := hub.Restore(t.Context(), dir, restored, hub.RestoreConfig{Logger: quiet()})
+				must(t, err)
+				startHub(t, hub.Config{Dir: dir}).Close()
+				if contents(t, filepath.Join(dir, "damaged", "jetstream")) != damaged {
+					t.Error("the damaged files are not kept")
+				}
+
+				for _, dir := range []string{dir, restored} {
+					url := startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: dir}).URL()
+					if c.whole {
+						checkSample(t, url)
+					} else if got := countEntries(t, url); got == 0 || got >= sampleEntries {
+						t.Errorf("%d entries before the damage", got)
+					}
+				}
+			})
+		}
+	})
+
+	t.Run("scrubbed", func(t *testing.T) {
+		t.Parallel()
+		for name, damage := range map[string]change{
+			"bit flipped": flipped(logBlock), "value cut": halved(valueBlock), "no log": without(logBlock),
+		} {
+			t.Run(name, func(t *testing.T) {
+				dir := copyOf(t, stopped)
+				h := startHub(t, hub.Config{Dir: dir})
+				for _, own := range []change{without("distgear.marks"), flipped(recordFile)} {
+					own(t, dir)
+					h.Scrub()
+					must(t, h.Err())
+				}
+
+				damage(t, dir)
+				h.Scrub()
+				if err := h.Err(); err == nil || !strings.Contains(err.Error(), "salvage") {
+					t.Errorf("the hub has ended with %v", err)
+				}
+				h.Close()
+				wantRefusal(t, hub.Config{Dir: dir}, "default") // the name of a stream, so the own files are repaired
+			})
+		}
 	})
 
 	t.Run("two clusters", func(t *testing.T) {
@@ -365,7 +442,6 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 			t.Error("a refused start has changed the directory")
 		}
 	}
-	wantRefusal(t, on(copyOf(t, h1.Dir, without(logFolder+"/msgs"))), "incomplete")
 	wantRefusal(t, on(copyOf(t, dirOfH2, edited(recordFile, anotherStamp))), `belongs to the hub "h2"`)
 
 	foreign := restoreToThree(t, backup)[0]
@@ -377,13 +453,27 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 	// Its own directory lags by now, and an older release has used it.
 	usedByOlderRelease(t, h1.Dir)
 	first := startTogether(t, h1)[0]
-	testkit.Eventually(t, "the copies are compared", func() bool { return isCompared(h1.Dir) })
+	first.Scrub()
+	if isSetAside(h1.Dir) {
+		t.Error("an intact directory is set aside")
+	}
 	if got := directoryFindings(t, others); got != "" {
 		t.Errorf("doctor: %s", got)
 	}
+
+	// It is damaged while the hub runs.
+	blocks, err := fs.Glob(os.DirFS(h1.Dir), logFolder+"/msgs/*.blk")
+	must(t, err)
+	halved(blocks[0])(t, h1.Dir)
+	first.Scrub()
+	testkit.Eventually(t, "h1 is ready again", func() bool { return first.Ready(t.Context()) == nil })
+	first.Scrub()
+	if !isSetAside(h1.Dir) || first.Err() != nil {
+		t.Errorf("the damaged files are not set aside: %v", first.Err())
+	}
 	first.Close()
 
-	wantNoSilentDivergence(t, on(ranAlone), others)
+	wantNoSilentDivergence(t, on(ranAlone))
 
 	// An empty directory is filled, and then stands in for another hub.
 	first = startTogether(t, on(t.TempDir()))[0]
@@ -398,11 +488,11 @@ func TestDirectory_ThreeHubs(t *testing.T) {
 }
 
 // wantNoSilentDivergence lets h1 run alone, and then starts it as one of three. The records that it has
-// written alone must be found out, during the start or soon after it, unless NATS drops them.
+// written alone must be found out by a scrub, unless NATS drops them.
 //
 // NATS does that if h1's Raft log had entries behind its last snapshot: it cuts the copy back to the
 // snapshot, and replays them. Whether a server stops with such entries is a race within its shutdown.
-func wantNoSilentDivergence(t *testing.T, cfg hub.Config, others string) {
+func wantNoSilentDivergence(t *testing.T, cfg hub.Config) {
 	t.Helper()
 	records := func() (all string) {
 		blocks, err := fs.Glob(os.DirFS(cfg.Dir), logFolder+"/msgs/*.blk")
@@ -422,33 +512,22 @@ func wantNoSilentDivergence(t *testing.T, cfg hub.Config, others string) {
 	}
 	firstOwn := own[:min(len(own), 32)] // its length, number and time
 
-	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil)) // shown only after a failure
-	diverged, err := hub.Start(t.Context(), cfg)
-	if err != nil {
-		if !strings.Contains(err.Error(), "has other records") {
-			t.Error(err)
-		}
-		return
-	}
+	diverged := startTogether(t, cfg)[0]
 	defer diverged.Close()
-
-	named := false
-	testkit.Eventually(t, "doctor names h1, or its own records are gone", func() bool {
-		named = strings.Contains(directoryFindings(t, others), "h1 has other records")
-		return named || isCompared(cfg.Dir) && !strings.Contains(records(), firstOwn)
+	testkit.Eventually(t, "the own records of h1 are gone", func() bool {
+		diverged.Scrub()
+		return !strings.Contains(records(), firstOwn) && diverged.Ready(t.Context()) == nil
 	})
-	if named && diverged.Ready(t.Context()) == nil {
-		t.Error("a hub with other records is ready")
-	}
 }
 
-func isCompared(dir string) bool {
-	record, err := os.ReadFile(filepath.Join(dir, recordFile))
-	return err == nil && !strings.Contains(string(record), "uncompared")
+func isSetAside(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "damaged"))
+	return err == nil
 }
 
-// anotherStamp makes a record one that its hub has written at another time.
+// anotherStamp makes a record one that its hub has written at another time, in a release without checksums.
 func anotherStamp(record []byte) []byte {
+	record = regexp.MustCompile(`,\s*"checksum": "\w+"`).ReplaceAll(record, nil)
 	return []byte(strings.Replace(string(record), `"stamp": "`, `"stamp": "later`, 1))
 }
 

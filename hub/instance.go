@@ -24,6 +24,7 @@ type instance struct {
 	dir      *hubdir.Dir      // nil unless the server stores in Config.Dir
 	peers    *peerDirectories // nil unless that is one of three
 	problems problemSet
+	damage   damageState
 	started  bool // Start has succeeded
 
 	ctx        context.Context // of the hub's goroutines

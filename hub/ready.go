@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -21,6 +22,10 @@ func (h *instance) Ready(ctx context.Context) error {
 	h.mu.Unlock()
 	if err := context.Cause(h.ctx); err != nil || srv == nil {
 		return err
+	}
+
+	if err := h.damage.current(); err != nil {
+		return fmt.Errorf("this hub's copy of the ledger is damaged: %w", err)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, readyWindow)
@@ -53,12 +58,12 @@ func (h *instance) checkCopy(stats replica.Stats, goal uint64) error {
 	switch {
 	case h.server != nil && h.server.StoreFailed():
 		return errors.New("this hub cannot store the ledger: its disk may be full")
-	case h.peers != nil && h.peers.hasDiverged():
-		return h.divergedError()
 	case stats.Writer && stats.Trouble != "":
 		return errors.New("the ledger stores nothing now: " + stats.Trouble)
 	case stats.Last < goal, len(h.cfg.Peers) > 0 && !h.server.Full(h.logName()):
 		return errors.New("this hub's copy of the ledger is not up to date")
+	case h.damage.refilling.Load() && h.awaitsValues():
+		return errors.New("this hub still copies the large values")
 	}
 	return nil
 }

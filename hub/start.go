@@ -48,6 +48,7 @@ func (h *instance) start(ctx context.Context) (err error) {
 			if err = h.openDirectory(ctx, sc); err != nil {
 				return err
 			}
+			sc.Marks = h.dir.Marks()
 		}
 		if h.server, err = broker.StartServer(sc); err != nil {
 			return err
@@ -57,6 +58,7 @@ func (h *instance) start(ctx context.Context) (err error) {
 	if h.conn, err = broker.Dial(ctx, conn); err != nil {
 		return err
 	}
+	h.wg.Go(func() { h.reportLoop(h.ctx, h.conn) })
 
 	lc := replica.Config{Name: h.logName(), Hub: cmp.Or(cfg.Name, replica.Unnamed), Logger: cfg.Logger}
 	switch {
@@ -64,10 +66,11 @@ func (h *instance) start(ctx context.Context) (err error) {
 		lc.Memory, lc.Replicas = cfg.Dir == "", len(cfg.Peers)
 		lc.LeadsLog = func() bool { return h.server.Leads(h.logName()) }
 		if cfg.Dir != "" {
-			h.wg.Go(h.reopenStoreLoop)
-			if err = h.watchPeers(fail); err != nil {
+			if err = h.watchPeers(); err != nil {
 				return err
 			}
+			h.wg.Go(h.reopenStoreLoop)
+			h.wg.Go(h.scrubLoop)
 		}
 		if err = h.openLedger(ctx, lc); err != nil {
 			return err
@@ -77,10 +80,10 @@ func (h *instance) start(ctx context.Context) (err error) {
 		lc.Memory, lc.Eager = cfg.Dir == "", true
 		if cfg.Dir != "" {
 			h.wg.Go(h.reopenStoreLoop)
-			if err = h.checkStoreEnd(ctx); err != nil {
+			if err = h.openSingleStore(ctx); err != nil {
 				return err
 			}
-			h.wg.Go(h.recordEndLoop)
+			h.wg.Go(h.scrubLoop)
 		}
 		if err = h.openLedger(ctx, lc); err == nil {
 			h.awaitFirstTerm(ctx)
@@ -189,6 +192,11 @@ func (h *instance) reopenStoreLoop() {
 					h.log.Error("the ledger's store cannot be opened yet", "err", err)
 				}
 			}
+			continue
+		}
+
+		// A damaged block also makes a write fail, and NATS would cut it when it opens the store.
+		if tries == 0 && h.verifyStore() {
 			continue
 		}
 

@@ -62,13 +62,16 @@ func OpenSource(path, cluster string, oneOfThree bool) (_ *Dir, err error) {
 		return nil, fmt.Errorf("it has the clusters %q: name one", all)
 	}
 	d.owner = Owner{Cluster: cmp.Or(cluster, strings.Join(all, ""), d.found.Cluster), Hubs: 1}
-	if err := d.checkWhole(); err != nil {
-		return nil, err
+	if !d.found.Salvage {
+		if err := d.checkWhole(); err != nil {
+			return nil, err
+		}
 	}
 
 	switch log := d.log(); {
 	case hubsOf(log) > 1 && !oneOfThree:
 		return nil, errors.New("it belongs to one of three hubs, and may lack their last changes: run `distgear backup` while two of the three run. " + lastCopyAdvice)
+	case d.found.Salvage && log.HasData:
 	case log.Replicas == 0 && len(all) > 0:
 		return nil, fmt.Errorf("it has the cluster %q, not %q", all[0], cluster)
 	case log.Replicas == 0:
@@ -105,11 +108,16 @@ func (d *Dir) Source() Source {
 	return s
 }
 
-// CopyStore copies the store into the directory to, and compares the copy with the record.
+// CopyStore copies the store into the directory to, and compares the copy with the record. If the
+// operator has asked for a salvage, it copies what can be used.
 func (d *Dir) CopyStore(to string) error {
-	const store = "jetstream"
+	if d.found.Salvage {
+		_, err := d.verification().Salvage(to)
+		return err
+	}
+
 	from := os.DirFS(d.path)
-	err := fs.WalkDir(from, store, func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(from, broker.StoreFolder, func(name string, entry fs.DirEntry, err error) error {
 		target := filepath.Join(to, filepath.FromSlash(name))
 		switch {
 		case err != nil:

@@ -17,8 +17,8 @@ import (
 var ErrIncomplete = errors.New("it is incomplete or damaged")
 
 const (
-	incompleteAdvice = "Copy it again, into an empty directory, or restore a backup. A hub of three can also start with an empty directory, and gets its data from the others"
-	acceptAdvice     = ". To go on with what is left, and without the rest, write {} into " + RecordName
+	incompleteAdvice = "If it is a copy, copy it again, into an empty directory. Otherwise restore a backup. " +
+		`To keep what is intact, and lose all changes from the first damaged one on, write {"salvage": true} into ` + RecordName + ", and try again"
 
 	toThreeAdvice  = "to move its data to three hubs, run `distgear restore DIR NEW --hubs NAME,NAME,NAME`, and start each hub on its folder in NEW"
 	toOneAdvice    = "to go on with one hub, run `distgear backup` while two of the three run, and start the hub on that backup. " + lastCopyAdvice
@@ -27,21 +27,55 @@ const (
 
 var errNoRecord = errors.New(RecordName + " is missing")
 
-// Incomplete returns an ErrIncomplete with its cause and with advice. If the record is the witness, the user can overrule it.
-func (d *Dir) Incomplete(cause error) error {
-	advice := incompleteAdvice
-	if d.found.Cluster != "" || errors.Is(cause, errNoRecord) {
-		advice += acceptAdvice
-	}
-	return fmt.Errorf("%w: %w. %s", ErrIncomplete, cause, advice)
+// An incompleteError is an ErrIncomplete with its cause and with advice.
+type incompleteError struct{ cause error }
+
+func (e incompleteError) Error() string {
+	return fmt.Sprintf("%v: %v. %s", ErrIncomplete, e.cause, incompleteAdvice)
 }
 
-// check returns an error if the directory is incomplete, or not the owner's.
-func (d *Dir) check() error {
-	if err := d.checkWhole(); err != nil {
+func (e incompleteError) Unwrap() []error { return []error{ErrIncomplete, e.cause} }
+
+// Incomplete returns an ErrIncomplete with its cause, and with advice for a hub that has no other to copy from.
+func Incomplete(cause error) error { return incompleteError{cause} }
+
+// check returns an error if the directory is not the owner's, or is a single hub's and incomplete.
+// loadErr is the error of load.
+func (d *Dir) check(loadErr error) error {
+	err := loadErr
+	if err == nil && !d.WantsSalvage() {
+		err = d.checkWhole()
+	}
+	found, isDamage := errors.AsType[incompleteError](err)
+	switch {
+	case err == nil:
+		return d.checkOwner()
+	case !isDamage:
+		return err
+	case d.owner.Hubs == 1 && d.found.Hubs > 1:
+		return errOneOfThree
+	case d.owner.Hubs == 1:
 		return err
 	}
 
+	// The record has a checksum. The files that tell the owner may be the damaged ones.
+	d.damage = found.cause
+	if (Owner{d.found.Cluster, d.found.Hubs, d.found.Hub}) == d.owner {
+		return nil
+	}
+	if d.found.Hubs == 1 {
+		return errSingle
+	}
+	return d.checkOwner()
+}
+
+var (
+	errOneOfThree = errors.New("it belongs to one of three hubs, which would become a second cluster if it ran alone: start it with its --name, --route and --peers; " + toOneAdvice)
+	errSingle     = errors.New("it belongs to a single hub, and three hubs would start without its data: start it without --peers; " + toThreeAdvice)
+)
+
+// checkOwner returns an error if the files show that the directory is not the owner's.
+func (d *Dir) checkOwner() error {
 	log, owner := d.log(), d.owner
 	if !log.HasData && len(log.Groups) == 0 {
 		if others := clusters(d.stored); len(others) > 0 {
@@ -54,9 +88,9 @@ func (d *Dir) check() error {
 
 	switch hubs := hubsOf(log); {
 	case hubs > 1 && owner.Hubs == 1:
-		return errors.New("it belongs to one of three hubs, which would become a second cluster if it ran alone: start it with its --name, --route and --peers; " + toOneAdvice)
+		return errOneOfThree
 	case hubs == 1 && owner.Hubs > 1:
-		return errors.New("it belongs to a single hub, and three hubs would start without its data: start it without --peers; " + toThreeAdvice)
+		return errSingle
 	case hubs > 1 && d.found.Hub != owner.Hub && d.stored.Voters() >= owner.Hubs && !d.stored.Votes(owner.Hub):
 		return fmt.Errorf("none of its cluster's hubs is named %q, and a fourth name would take part in their votes: start the hub with the --name that it had%s", owner.Hub, d.recordedName())
 	}
@@ -83,60 +117,39 @@ func (d *Dir) checkWhole() error {
 	if len(d.found.Files) > 0 {
 		difference, err := compareFiles(d.path, d.found.Files)
 		if difference != nil {
-			return d.Incomplete(difference)
+			return Incomplete(difference)
 		}
-		return err
+		if err != nil || d.found.Files[0].SHA256 != "" {
+			return err
+		}
+		return d.verifyFiles()
 	}
 
 	name, log := ledger.LogName(d.owner.Cluster), d.log()
 	values := d.stored.Streams[broker.ObjectStream(name)]
 	switch {
 	case !d.recorded && (d.state != stateUnknown || log.Replicas == 1 && log.Description == Recorded):
-		return d.Incomplete(errNoRecord)
+		return Incomplete(errNoRecord)
 	case d.owner.Hubs > 1 || hubsOf(log) > 1 || values.Replicas > 1:
-		return nil // a replica that was killed while it was being filled may lack anything
+		// A replica that was killed while it was being filled may lack any of the following.
 	case !log.HasData && (values.HasData || d.found.Cluster == d.owner.Cluster && d.found.Record > 0):
-		return d.Incomplete(fmt.Errorf("the log %s is missing", name))
+		return Incomplete(fmt.Errorf("the log %s is missing", name))
 	case log.HasData && log.Replicas == 0:
-		return d.Incomplete(fmt.Errorf("the log %s lacks its configuration", name))
+		return Incomplete(fmt.Errorf("the log %s lacks its configuration", name))
 	case values.HasData && values.Replicas == 0:
-		return d.Incomplete(errors.New("the store of the large values lacks its configuration"))
+		return Incomplete(errors.New("the store of the large values lacks its configuration"))
 	}
-	return d.checkFilesEnd()
+	return d.verifyFiles()
 }
 
-// checkFilesEnd returns an error if a single hub's files end before the record or their index says.
-func (d *Dir) checkFilesEnd() error {
-	name := ledger.LogName(d.owner.Cluster)
-	var end, indexed End
-	var logErr, valuesErr error
-	end.Record, indexed.Record, logErr = broker.StoredEnd(d.path, name)
-	end.Values, indexed.Values, valuesErr = broker.StoredEnd(d.path, broker.ObjectStream(name))
-	if err := errors.Join(logErr, valuesErr); err != nil {
-		return err
-	}
-
-	if cause := d.shortfall(end, indexed); cause != nil {
-		return fmt.Errorf("%w: %w. %s%s, and remove the files index.db", ErrIncomplete, cause, incompleteAdvice, acceptAdvice)
-	}
-	return d.CheckEnd(end)
-}
-
-// CheckEnd returns an error if a single hub's store ends before the recorded end. It is called again
-// when the store is open: NATS cuts a file at a record whose checksum is wrong.
+// CheckEnd returns an error if a single hub's open store ends before the recorded end.
 func (d *Dir) CheckEnd(end End) error {
-	if cause := d.shortfall(end, d.found.End); cause != nil && d.found.Cluster == d.owner.Cluster {
-		return d.Incomplete(cause)
-	}
-	return nil
-}
-
-func (d *Dir) shortfall(end, was End) error {
-	switch {
+	switch was := d.found.End; {
+	case d.found.Cluster != d.owner.Cluster:
 	case end.Record < was.Record:
-		return fmt.Errorf("the log %s ends at record %d, but had come to %d", ledger.LogName(d.owner.Cluster), end.Record, was.Record)
+		return Incomplete(fmt.Errorf("the log %s ends at record %d, but had come to %d", ledger.LogName(d.owner.Cluster), end.Record, was.Record))
 	case end.Values < was.Values:
-		return fmt.Errorf("large values are missing: their store ends at part %d, but had come to %d", end.Values, was.Values)
+		return Incomplete(fmt.Errorf("large values are missing: their store ends at part %d, but had come to %d", end.Values, was.Values))
 	}
 	return nil
 }
@@ -166,7 +179,7 @@ func (d *Dir) Nested() string {
 
 	entries, _ := os.ReadDir(d.path) // Open has read it
 	for _, e := range entries {
-		if path := filepath.Join(d.path, e.Name()); e.IsDir() && HasLog(path, d.owner.Cluster) {
+		if path := filepath.Join(d.path, e.Name()); e.IsDir() && e.Name() != AsideName && HasLog(path, d.owner.Cluster) {
 			return path
 		}
 	}

@@ -1,16 +1,17 @@
 // Package hubdir knows whose a hub's directory is, and refuses a start that would hide, split or
 // lose its data. docs/adr/hub-directories.md has the reasons.
 //
-//	d, err := hubdir.Open(path, owner) // locks and judges it; changes nothing that is stored
+//	d, err := hubdir.Open(path, owner) // locks and verifies it; changes nothing that is stored
 //	v, err := d.Judge(others)          // a hub of three: until the others' directories admit it
-//	err = d.Begin(node)                // now a NATS server may open it
-//	err = d.Advance(end)               // from time to time
+//	err = d.SetAside()                 // a hub of three, if d.Damage() is not nil
+//	err = d.Begin(node)                // now a NATS server may open it, with d.Marks()
+//	err = d.Scrub(pace)                // from time to time
 //	err = d.Seal()                     // when the server has stopped
 //	d.Close()
 //
 // # What is known of a directory
 //
-// Three sources tell of a directory, in the order in which they are trusted:
+// Four sources tell of a directory, in the order in which they are trusted:
 //
 //   - The files of JetStream name the cluster, the number of hubs, the identity of a replicated log
 //     and the hubs that vote. Every release has written them.
@@ -18,6 +19,7 @@
 //     no record erase the note, so without one the record may be out of date.
 //   - The record, distgear.json, names the hub and says how far the log had come. That of a sealed
 //     directory also lists the files, and that of a backup has their checksums.
+//   - The marks, distgear.marks, say how far each log had come when the hub last acknowledged a record.
 //
 // The record never runs ahead of the store, so a hub that is killed at any moment starts again. A
 // record that cannot be written, as on a full disk, stops nothing.
@@ -54,7 +56,7 @@ type Owner struct {
 	Hub     string // its name; it counts only among three, since a single hub's is often that of its host
 }
 
-// Dir is a hub's directory. It is not safe for concurrent use, except for Describe and Problems.
+// Dir is a hub's directory. It is not safe for concurrent use, except for Describe, Problems and Scrub.
 type Dir struct {
 	path  string
 	owner Owner
@@ -64,9 +66,11 @@ type Dir struct {
 	found  Record        // as found, without what may be out of date
 	state  string
 	former string // see Former
+	damage error  // see Damage
 
-	record   Record // as it is written
-	recorded bool   // the record exists
+	marks    *broker.Marks // nil before Begin
+	record   Record        // as it is written
+	recorded bool          // the record exists
 	node     string
 }
 
@@ -88,17 +92,14 @@ func Open(path string, owner Owner) (*Dir, error) {
 	if lockWasMissing && d.state != stateUnknown {
 		_ = d.writeNote(d.state) // or the next start would take the new lock file for an older release's
 	}
-	if err == nil {
-		err = d.check()
-	}
-	if err != nil {
+	if err = d.check(err); err != nil {
 		d.Close()
 		return nil, fmt.Errorf("directory %s: %w", path, err)
 	}
 	return d, nil
 }
 
-// load reads the three sources.
+// load reads the sources, except for the marks.
 func (d *Dir) load(note string, lockMissing bool) (err error) {
 	d.former, d.state, _ = strings.Cut(note, "\n")
 	if d.stored, err = broker.ReadStored(d.path); err != nil {
@@ -120,7 +121,7 @@ func (d *Dir) load(note string, lockMissing bool) (err error) {
 
 	// An older release may have run under another name, or begun another log. It cannot have
 	// shortened this one.
-	if d.state == stateUnknown {
+	if d.state == stateUnknown && !d.found.Salvage {
 		was := d.found
 		d.found = Record{}
 		if log := d.stored.Streams[ledger.LogName(was.Cluster)]; log.Replicas == 1 && was.Log == identity(log) {
@@ -144,31 +145,29 @@ func (d *Dir) Begin(node string) error {
 	d.record = Record{Cluster: d.owner.Cluster, Hubs: d.owner.Hubs}
 	if d.owner.Hubs > 1 {
 		d.record.Hub = d.owner.Hub
-		d.record.Uncompared = d.found.Uncompared || d.state == stateUnknown && d.log().HasData
 	} else if d.found.Cluster == d.owner.Cluster {
 		d.record.End = d.found.End
 	}
 
-	// The note comes last: it vouches for the record.
-	if err := d.eraseNote(); err != nil {
-		return fmt.Errorf("directory %s: %w", d.path, err)
+	// A note vouches for the record. If one did, it is not erased: a kill would then void the marks.
+	if d.state == stateUnknown || d.writeNote(stateOpen) != nil {
+		d.state = stateUnknown
+		if err := d.eraseNote(); err != nil {
+			return fmt.Errorf("directory %s: %w", d.path, err)
+		}
 	}
-	if d.writeRecord() == nil {
-		_ = d.writeNote(stateOpen) // without it the next start only checks less
-	} else {
+
+	var err error
+	d.marks, err = broker.OpenMarks(d.path, ledger.LogName(d.owner.Cluster), d.found.Marked)
+	d.record.Marked = err == nil
+	switch {
+	case d.writeRecord() != nil:
+		_ = d.eraseNote()                      // the record may be out of date
 		_, _ = d.lock.WriteAt([]byte(node), 0) // as older releases do
+	case d.state == stateUnknown:
+		_ = d.writeNote(stateOpen) // without it the next start only checks less
 	}
 	return nil
-}
-
-// Uncompared reports whether an older release has used the directory of a hub of three, and its log
-// has not been compared with those of the others since.
-func (d *Dir) Uncompared() bool { return d.record.Uncompared }
-
-// MarkCompared records that the log is the same as those of the other hubs.
-func (d *Dir) MarkCompared() error {
-	d.record.Uncompared = false
-	return d.writeRecord()
 }
 
 // LogDescription returns the description for a log that a single hub creates in this directory. It
@@ -206,6 +205,9 @@ func (d *Dir) seal(checksums bool) (err error) {
 
 // Close unlocks the directory.
 func (d *Dir) Close() {
+	if d.marks != nil {
+		d.marks.Close()
+	}
 	if d.lock != nil {
 		broker.UnlockDir(d.lock)
 	}
@@ -233,11 +235,13 @@ func (d *Dir) eraseNote() error {
 	return d.lock.Sync()
 }
 
+// writeNote overwrites the note, so that the file is never empty.
 func (d *Dir) writeNote(state string) error {
-	if err := d.lock.Truncate(0); err != nil {
+	note := d.node + "\n" + state
+	if _, err := d.lock.WriteAt([]byte(note), 0); err != nil {
 		return err
 	}
-	if _, err := d.lock.WriteAt([]byte(d.node+"\n"+state), 0); err != nil {
+	if err := d.lock.Truncate(int64(len(note))); err != nil {
 		return err
 	}
 	return d.lock.Sync()

@@ -1,9 +1,11 @@
 package hubdir
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -32,11 +34,36 @@ type Record struct {
 	Log     string `json:"log,omitempty"` // see identity
 	End            // of a single hub. The copy of a hub of three may lag, and is repaired by the others
 
-	Uncompared bool `json:"uncompared,omitempty"` // see Dir.Uncompared
+	// Marked says that the directory has valid broker.Marks. A release that does not update them drops
+	// this field, as it does all that it does not know.
+	Marked bool `json:"marked,omitempty"`
+
+	Salvage bool `json:"salvage,omitempty"` // only an operator writes it: see Dir.WantsSalvage
 
 	Stamp  string    `json:"stamp"`           // drawn at each write: directories with the same one are copies of each other
 	Backup time.Time `json:"backup,omitzero"` // when the backup was made, if this is one
 	Files  []File    `json:"files,omitempty"` // of a sealed directory
+
+	// Checksum is the CRC-32 of the file, with noChecksum in this place. Older releases write none.
+	Checksum string `json:"checksum,omitempty"`
+}
+
+const noChecksum = "00000000"
+
+// withChecksum returns the text of a record with another value of its checksum.
+func withChecksum(text []byte, from, to string) []byte {
+	return bytes.Replace(text, []byte(`"checksum": "`+from), []byte(`"checksum": "`+to), 1)
+}
+
+func checksumOf(text []byte) string {
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(bytes.TrimSpace(text)))
+}
+
+// encode returns the text of the file.
+func (r Record) encode() []byte {
+	r.Checksum = noChecksum
+	text, _ := json.MarshalIndent(r, "", "  ") // strings, numbers and the time of a backup cannot fail
+	return append(withChecksum(text, noChecksum, checksumOf(text)), '\n')
 }
 
 // End says how far a store has come.
@@ -62,8 +89,14 @@ func readRecord(dir string) (r Record, exists bool, err error) {
 		return r, false, err
 	}
 
-	if err := json.Unmarshal(data, &r); err != nil {
-		return Record{}, false, fmt.Errorf("%w: %s cannot be read (%w). %s", ErrIncomplete, RecordName, err, incompleteAdvice+acceptAdvice)
+	err = json.Unmarshal(data, &r)
+	switch {
+	case err != nil:
+		return Record{}, false, Incomplete(fmt.Errorf("%s cannot be read (%w)", RecordName, err))
+	case r.Salvage:
+		return Record{Salvage: true}, true, nil
+	case r.Checksum != "" && r.Checksum != checksumOf(withChecksum(data, r.Checksum, noChecksum)):
+		return Record{}, false, Incomplete(fmt.Errorf("%s has a wrong checksum", RecordName))
 	}
 	if r.Format > format {
 		return Record{}, false, fmt.Errorf("a later release has written it (%s has format %d): run that release", RecordName, r.Format)
@@ -73,14 +106,9 @@ func readRecord(dir string) (r Record, exists bool, err error) {
 
 // write replaces the record in one step.
 func (r *Record) write(dir string) error {
-	data, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return err
-	}
-
 	path := filepath.Join(dir, RecordName)
 	temp := path + ".new"
-	if err := os.WriteFile(temp, append(data, '\n'), 0o600); err != nil {
+	if err := os.WriteFile(temp, r.encode(), 0o600); err != nil {
 		return errors.Join(err, os.RemoveAll(temp))
 	}
 	if err := Sync(temp); err != nil {

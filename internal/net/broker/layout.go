@@ -17,14 +17,17 @@ import (
 // the others do not know. Whether a store may be opened is therefore judged from its files. These
 // are their places in the pinned version of NATS; package hub tests them with real servers.
 const (
-	streamsDir = "jetstream/$G/streams"
-	groupsDir  = "jetstream/$SYS/_js_" // one folder for each Raft group
-	metaGroup  = "_meta_"              // the group of all servers
-	configFile = "meta.inf"
-	peersFile  = "peers.idx"
-	blocksDir  = "msgs"
-	blockExt   = ".blk"
+	streamsDir    = "jetstream/$G/streams"
+	groupsDir     = "jetstream/$SYS/_js_" // one folder for each Raft group
+	configFile    = "meta.inf"
+	configSumFile = "meta.sum"
+	peersFile     = "peers.idx"
+	blocksDir     = "msgs"
+	blockExt      = ".blk"
 )
+
+// MetaGroup is the Raft group of all servers, which keeps the list of streams.
+const MetaGroup = "_meta_"
 
 // Stored describes the files of a store directory.
 type Stored struct {
@@ -100,7 +103,7 @@ func voterID(server string) string {
 // readVoters reads the size of the cluster, the number of IDs, and the IDs.
 func readVoters(root fs.FS) (ids []string, err error) {
 	const header = 8
-	b, err := fs.ReadFile(root, path.Join(groupsDir, metaGroup, peersFile))
+	b, err := fs.ReadFile(root, path.Join(groupsDir, MetaGroup, peersFile))
 	if err != nil || len(b) < header {
 		return nil, ignoreAbsent(err)
 	}
@@ -154,7 +157,7 @@ func StoredFiles(dir string) (files []string, err error) {
 		}
 
 		for _, name := range names {
-			if parent == groupsDir && strings.HasPrefix(name, "C-") {
+			if parent == groupsDir && strings.HasPrefix(name, consumerGroupPrefix) {
 				continue
 			}
 			for _, folder := range []string{path.Join(parent, name), path.Join(parent, name, blocksDir)} {
@@ -163,7 +166,7 @@ func StoredFiles(dir string) (files []string, err error) {
 					return nil, err
 				}
 				for _, e := range entries {
-					if n := e.Name(); n == configFile || n == "meta.sum" || n == peersFile || path.Ext(n) == blockExt {
+					if n := e.Name(); n == configFile || n == configSumFile || n == peersFile || path.Ext(n) == blockExt {
 						files = append(files, path.Join(folder, n))
 					}
 				}

@@ -11,6 +11,7 @@ func StartScout(cfg ServerConfig) (*Server, error) {
 	cluster := *cfg.Cluster
 	cluster.Server += scoutSuffix
 	cfg.Cluster, cfg.Tier, cfg.Dir, cfg.scout = &cluster, None, "", true
+	cfg.Marks = nil
 	cfg.Listen = "127.0.0.1:0" // NATS opens routes only after it has begun to listen for clients
 	return StartServer(cfg)
 }

@@ -54,6 +54,7 @@ type ServerConfig struct {
 	Tier     Tier     // where logs are kept; zero keeps none, and costs nothing
 	Dir      string   // the store directory, exclusive to this server; needed by File and Sync
 	Locked   bool     // the caller holds LockDir of Dir until the server is closed
+	Marks    *Marks   // of Dir, for the server to keep up to date; may be nil
 	MaxStore int64    // bytes of all logs on disk; zero: three quarters of what is free
 	Cluster  *Cluster // nil: a standalone server
 	OnTwin   func()   // called when another server of the cluster has this one's name, maybe often; must not block
@@ -78,7 +79,8 @@ type Server struct {
 	storeConfig *server.JetStreamConfig // as at the start, for Revive; nil without a store
 	fixedLimit  bool                    // the user has set MaxStore
 
-	stopTrimming func() // nil if no log is on disk
+	stopTrimming func()  // nil if no log is on disk
+	marker       *marker // nil without Marks
 
 	networkAddress string // where it listens on a Network; empty with TCP
 	stopListening  func() // nil with TCP
@@ -87,6 +89,7 @@ type Server struct {
 	// it when the store is opened, so Leads and Full must not ask meanwhile.
 	reopening sync.RWMutex
 	openedAt  time.Time // when the store was last opened, or that was tried
+	suspended bool      // see Suspend
 }
 
 // StartServer starts a server and waits until it accepts connections.
@@ -148,7 +151,7 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 		srv.token = srv.admission.ownToken
 	}
 
-	ns, err := server.NewServer(opts)
+	ns, err := newNATS(opts, cfg.scout)
 	if err != nil {
 		srv.releaseStore()
 		return nil, fmt.Errorf("embedded NATS server: %w", err)
@@ -163,6 +166,9 @@ func StartServer(cfg ServerConfig) (*Server, error) {
 			srv.storeConfig, srv.openedAt = ns.JetStreamConfig(), time.Now()
 			if cfg.Tier >= File {
 				srv.stopTrimming = startTrimming(ns.GlobalAccount())
+			}
+			if cfg.Marks != nil {
+				srv.marker = startMarker(cfg.Marks, ns)
 			}
 			if srv.admission != nil {
 				if err = srv.admission.start(srv); err != nil {
@@ -216,6 +222,9 @@ func (s *Server) Close() {
 	}
 	s.nats.Shutdown()
 	s.nats.WaitForShutdown()
+	if s.marker != nil {
+		s.marker.close()
+	}
 	s.releaseStore()
 }
 

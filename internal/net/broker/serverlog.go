@@ -19,11 +19,12 @@ const (
 // messages. It also detects failures that the server reports only in its log.
 type serverLogger struct {
 	log          *slog.Logger
-	fatal        chan error  // buffer of 1: only the first error is reported
-	storeFailed  atomic.Bool // a store could not be written
-	limitReached atomic.Bool // the store has reached the server's limit
-	onTwin       func()      // ServerConfig.OnTwin; may be nil
-	hasAdmission bool        // an admission logs refusals, with their reasons
+	fatal        chan error    // buffer of 1: only the first error is reported
+	suspicions   chan struct{} // buffer of 1: one verification answers all
+	storeFailed  atomic.Bool   // a store could not be written
+	limitReached atomic.Bool   // the store has reached the server's limit
+	onTwin       func()        // ServerConfig.OnTwin; may be nil
+	hasAdmission bool          // an admission logs refusals, with their reasons
 
 	mu     sync.Mutex
 	recent map[string]loggedMessage // by messageKey
@@ -36,7 +37,7 @@ type loggedMessage struct {
 }
 
 func newServerLogger(l *slog.Logger, onTwin func()) *serverLogger {
-	return &serverLogger{log: l, fatal: make(chan error, 1), onTwin: onTwin, recent: map[string]loggedMessage{}}
+	return &serverLogger{log: l, fatal: make(chan error, 1), suspicions: make(chan struct{}, 1), onTwin: onTwin, recent: map[string]loggedMessage{}}
 }
 
 // routeRightAdvice is for both sides of a route that a server with a Policy has refused.
@@ -95,6 +96,13 @@ func (l *serverLogger) logThrottled(log func(string, ...any), msg string) {
 	}
 	l.recent[key] = loggedMessage{at: now}
 	l.mu.Unlock()
+
+	if strings.Contains(msg, "checksum") || strings.Contains(msg, "corrupt") {
+		select {
+		case l.suspicions <- struct{}{}:
+		default:
+		}
+	}
 
 	var attrs []any
 	if s.repeats > 0 {

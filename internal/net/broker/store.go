@@ -265,6 +265,9 @@ func (s *Server) releaseStore() {
 // not try again even when space is freed: see Revive.
 func (s *Server) StoreFailed() bool { return s.logger.storeFailed.Load() }
 
+// Suspicions returns a channel that receives when NATS has logged that a file of its store may be damaged.
+func (s *Server) Suspicions() <-chan struct{} { return s.logger.suspicions }
+
 // smallStoreLimit is the store limit, in bytes, up to which the disk counts as nearly full.
 const smallStoreLimit = 1 << 30
 
@@ -306,9 +309,36 @@ func (s *Server) Revive() error {
 
 	s.reopening.Lock()
 	defer s.reopening.Unlock()
+	if s.suspended {
+		return nil
+	}
 
+	if err := s.closeStore(); err != nil {
+		return err
+	}
+	return s.openStore()
+}
+
+// Suspend closes the store until Resume, so that the server neither votes nor answers for its logs.
+// It still passes messages on.
+func (s *Server) Suspend() error {
+	s.reopening.Lock()
+	defer s.reopening.Unlock()
+	s.suspended = true
+	return s.closeStore()
+}
+
+// Resume opens the store after Suspend. After an error, StoreFailed reports true.
+func (s *Server) Resume() error {
+	s.reopening.Lock()
+	defer s.reopening.Unlock()
+	s.suspended = false
+	return s.openStore()
+}
+
+// closeStore is called with reopening held.
+func (s *Server) closeStore() error {
 	time.Sleep(time.Until(s.openedAt.Add(workerStartTime)))
-	defer func() { s.openedAt = time.Now() }()
 
 	removeDispatcher(s.nats)
 	if err := s.nats.ShutdownJetStream(); err != nil {
@@ -316,6 +346,12 @@ func (s *Server) Revive() error {
 	}
 	syncWithDispatcher(s.nats)
 	endWorkers(s.nats)
+	return nil
+}
+
+// openStore is called with reopening held.
+func (s *Server) openStore() error {
+	defer func() { s.openedAt = time.Now() }()
 
 	s.logger.storeFailed.Store(false)
 	s.logger.limitReached.Store(false)
@@ -328,6 +364,9 @@ func (s *Server) Revive() error {
 	if err := s.nats.EnableJetStream(&cfg); err != nil {
 		s.logger.storeFailed.Store(true)
 		return fmt.Errorf("embedded NATS server: opening the store again: %w", err)
+	}
+	if s.marker != nil {
+		s.marker.reopened()
 	}
 	return nil
 }

@@ -110,6 +110,10 @@ var moduleRules = []moduleRule{
 		reason: "package broker hides NATS from the rest of the product",
 	},
 	{
+		imports: "github.com/minio/highwayhash", users: "internal/net/broker",
+		reason: "it is the checksum in the files of NATS",
+	},
+	{
 		imports: "go.etcd.io/bbolt/...", users: "internal/base/disk",
 		reason: "package disk hides the storage engine",
 	},

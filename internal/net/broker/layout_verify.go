@@ -1,0 +1,367 @@
+package broker
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// Damage is an error that says what is wrong with a file of a store.
+type Damage struct {
+	File string // a file or a folder, as a path with slashes from the store directory
+	What string // continues File; it stays the same while a server appends
+
+	reached uint64 // the number of the record that the store once had, if its end is missing
+}
+
+func (d *Damage) Error() string {
+	if d.reached > 0 {
+		return fmt.Sprintf("%s %s, but had come to %d", d.File, d.What, d.reached)
+	}
+	return d.File + " " + d.What
+}
+
+// Same reports whether two verifications have found the same damage.
+func (d *Damage) Same(other *Damage) bool { return d.File == other.File && d.What == other.What }
+
+func damaged(file, format string, v ...any) error {
+	return &Damage{File: file, What: fmt.Sprintf(format, v...)}
+}
+
+// A Verification describes the files of one log in a store directory: the log, its objects, and the
+// Raft groups that replicate them.
+type Verification struct {
+	Dir string
+	Log LogConfig // only its Name and Subject are used
+
+	// SnapshotAt reports whether a record completes a snapshot, which replaces the records up to at.
+	SnapshotAt func(record []byte) (at uint64, ok bool)
+
+	Marked             bool   // the directory has valid Marks
+	LogEnd, ObjectsEnd uint64 // numbers that streams without replicas are known to have reached
+
+	// Running is set if a server has the directory open. Its writes can look like damage, so only a
+	// result that repeats is certain.
+	Running *Marks
+
+	// Pace is called with the size of each block that has been read. Its error ends the work. It may be nil.
+	Pace func(bytes int) error
+}
+
+// Verify reads all files once, and returns a *Damage if one has changed, or if records are missing.
+// It changes nothing. What a kill or a power loss leaves behind is not damage.
+//
+// NATS cannot be asked instead: it cuts a block at a wrong checksum when it opens the store, and
+// goes on without those records.
+func (v Verification) Verify() error {
+	r := v.newReader()
+	err := r.verify()
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, syscall.EIO) {
+		return damaged(failed.Path, "cannot be read: %v", failed.Err)
+	}
+	return err
+}
+
+// A storeReader is the state of one Verify or Salvage.
+type storeReader struct {
+	Verification
+	root   fs.FS
+	marks  map[string]mark // by folder
+	buffer bytes.Buffer    // for one block
+}
+
+func (v Verification) newReader() *storeReader {
+	return &storeReader{Verification: v, root: os.DirFS(v.Dir)}
+}
+
+func (r *storeReader) verify() (err error) {
+	// The marks are taken first, so that the files are not behind them.
+	switch {
+	case r.Running != nil:
+		r.marks = r.Running.current()
+	case r.Marked:
+		if r.marks, err = readMarks(r.root); err != nil {
+			return err
+		}
+	}
+
+	snapshots, err := r.verifyGroups()
+	if err != nil {
+		return err
+	}
+	if err := r.verifyLog(snapshots); err != nil {
+		return err
+	}
+	return r.verifyObjects(snapshots)
+}
+
+// verifyGroups verifies the Raft groups. For each replicated stream, it returns the number of the last
+// record that the group's snapshot covers.
+func (r *storeReader) verifyGroups() (snapshots map[string]uint64, err error) {
+	groups, err := folders(r.root, groupsDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range slices.Sorted(maps.Keys(r.marks)) {
+		if path.Dir(folder) == groupsDir && r.marks[folder].Last > 0 && !slices.Contains(groups, path.Base(folder)) {
+			return nil, damaged(folder, "is missing")
+		}
+	}
+
+	snapshots = map[string]uint64{}
+	for _, group := range groups {
+		if strings.HasPrefix(group, consumerGroupPrefix) {
+			continue
+		}
+		folder := path.Join(groupsDir, group)
+		cfg, err := r.verifyConfig(folder)
+		if err != nil {
+			return nil, err
+		}
+		if !replicates(r.Log.Name, group, cfg) {
+			continue
+		}
+
+		covered, err := r.verifyGroup(folder)
+		if err != nil {
+			return nil, err
+		}
+		snapshots[cfg.Metadata["stream"]] = covered
+	}
+	return snapshots, nil
+}
+
+// replicates reports whether a log depends on a Raft group.
+func replicates(log, group string, cfg storedConfig) bool {
+	stream := cfg.Metadata["stream"]
+	return group == MetaGroup || cfg.Metadata["type"] == "stream" && (stream == log || stream == ObjectStream(log))
+}
+
+// verifyConfig returns the configuration of a store. A store without records may have none yet.
+func (r *storeReader) verifyConfig(folder string) (cfg storedConfig, err error) {
+	stored, err := readStream(r.root, folder)
+	if err != nil {
+		return cfg, err
+	}
+	config, err := fs.ReadFile(r.root, path.Join(folder, configFile))
+	if ignoreAbsent(err) != nil {
+		return cfg, err
+	}
+	want, err := fs.ReadFile(r.root, path.Join(folder, configSumFile))
+	if ignoreAbsent(err) != nil {
+		return cfg, err
+	}
+
+	// A kill can leave a new group without the second file, and NATS neither reads nor adds it then.
+	sum := newChecksum(path.Base(folder))
+	sum.Write(config)
+	matches := hex.EncodeToString(sum.Sum(nil)) == string(want) || err != nil && path.Dir(folder) == groupsDir
+
+	if (json.Unmarshal(config, &cfg) != nil || !matches) && stored.HasData {
+		return storedConfig{}, damaged(path.Join(folder, configFile), "is missing, or does not match %s", configSumFile)
+	}
+	return cfg, nil
+}
+
+// A scan describes one pass over the blocks of a store.
+type scan struct {
+	folder     string
+	subjectLen int    // see blockParser
+	end        uint64 // the number that the store must reach
+	endTime    int64  // the time of that record; 0: unknown
+
+	// synced is the last record that is safe from a power loss. Later ones may be incomplete in any
+	// way, since NATS removes them and replays its Raft log.
+	synced uint64
+
+	visit func(e entry) error // an error means that e is out of place
+
+	last       uint64 // the highest number so far
+	incomplete bool   // entries were left out
+}
+
+// newScan returns a scan of a store that syncs each record.
+func (r *storeReader) newScan(folder string, subjectLen int, end uint64) (*scan, error) {
+	index, err := fs.ReadFile(r.root, path.Join(folder, blocksDir, indexFile))
+	m := r.marks[folder]
+	s := &scan{folder: folder, subjectLen: subjectLen, end: max(end, m.Last, indexedLast(path.Base(folder), index)), synced: math.MaxUint64}
+	if s.end == m.Last {
+		s.endTime = m.Time
+	}
+	return s, ignoreAbsent(err)
+}
+
+// newStreamScan verifies the configuration of a stream, and returns a scan of it.
+func (r *storeReader) newStreamScan(stream string, subjectLen int, end uint64, snapshots map[string]uint64) (*scan, error) {
+	folder := path.Join(streamsDir, stream)
+	cfg, err := r.verifyConfig(folder)
+	if err != nil {
+		return nil, err
+	}
+
+	covered, replicated := snapshots[stream]
+	switch {
+	case !replicated && cfg.Replicas <= 1:
+		return r.newScan(folder, subjectLen, end)
+	case r.Running != nil:
+		return &scan{folder: folder, subjectLen: subjectLen, end: r.marks[folder].Last, synced: math.MaxUint64}, nil
+	}
+
+	// A replica that is being filled has a snapshot that is ahead of its records.
+	return &scan{folder: folder, subjectLen: subjectLen, end: min(covered, r.marks[folder].Last), synced: covered}, nil
+}
+
+// run passes the entries of a store to s.visit.
+func (r *storeReader) run(s *scan) error {
+	folder, blocks, err := listBlocks(r.root, s.folder)
+	if err != nil {
+		return err
+	}
+
+	var torn error // forgiven if no entry follows
+	for _, number := range blocks {
+		name := blockName(folder, number)
+		block, err := r.readBlock(name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist): // a running server has purged it
+			s.incomplete = true
+			continue
+		case err != nil:
+			return err
+		case torn != nil && len(block) > 0:
+			return s.forgiveUnsynced(torn)
+		}
+
+		parser := newBlockParser(path.Base(s.folder), number, s.subjectLen)
+		for at := 0; at < len(block); {
+			e, ok := parser.parse(block[at:])
+			if !ok && !parser.isTorn(block, at) {
+				return damaged(name, "has a wrong checksum at byte %d, after record %d", at, s.last)
+			}
+			if !ok {
+				torn = damaged(name, "is cut at byte %d, after record %d", at, s.last)
+				if parser.resync(block[at:]) < len(block)-at {
+					return s.forgiveUnsynced(torn)
+				}
+				break
+			}
+
+			if e.seq == s.end && s.endTime != 0 && e.time != s.endTime && !e.tombstone {
+				return damaged(name, "is an older copy: it has another record %d", e.seq)
+			}
+			if err := s.visit(e); err != nil && !s.incomplete {
+				return s.forgiveUnsynced(err)
+			}
+			s.last, at = max(s.last, e.seq), at+e.size
+		}
+	}
+
+	if s.last < s.end && !s.incomplete {
+		return &Damage{File: s.folder, What: fmt.Sprintf("ends at record %d", s.last), reached: s.end}
+	}
+	return nil
+}
+
+// forgiveUnsynced returns damage, unless the scan has passed all records that count.
+func (s *scan) forgiveUnsynced(damage error) error {
+	if s.last < s.synced {
+		return damage
+	}
+	s.incomplete = true
+	return nil
+}
+
+// readBlock returns the content of a block, which is valid until the next call.
+func (r *storeReader) readBlock(name string) ([]byte, error) {
+	f, err := r.root.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+
+	r.buffer.Reset()
+	if info, err := f.Stat(); err == nil {
+		r.buffer.Grow(int(info.Size()) + bytes.MinRead)
+	}
+	if _, err = r.buffer.ReadFrom(f); err == nil && r.Pace != nil {
+		err = r.Pace(r.buffer.Len())
+	}
+	return r.buffer.Bytes(), err
+}
+
+// verifyLog verifies that the log has no gap, and that it begins with its first record or with a snapshot.
+func (r *storeReader) verifyLog(snapshots map[string]uint64) error {
+	s, err := r.newStreamScan(r.Log.Name, len(r.Log.Subject), r.LogEnd, snapshots)
+	if err != nil {
+		return err
+	}
+
+	var first, last, purged, replaced uint64
+	s.visit = func(e entry) error {
+		switch {
+		case e.tombstone: // a log is purged only from its beginning
+			purged = max(purged, e.seq)
+			return nil
+		case e.erased:
+			return nil
+		case last > purged && e.seq != last+1:
+			return damaged(s.folder, "lacks record %d", last+1)
+		case last <= purged:
+			first = e.seq
+		}
+
+		last = e.seq
+		if at, ok := r.SnapshotAt(e.data); ok {
+			replaced = max(replaced, at)
+		}
+		return nil
+	}
+	if err := r.run(s); err != nil || s.incomplete || last <= purged {
+		return err
+	}
+
+	// A purge that a kill has interrupted leaves the log shorter than its mark, but not without a snapshot.
+	m, marked := r.marks[s.folder]
+	if first = max(first, purged+1); marked && first > max(m.First, replaced+1) {
+		return damaged(s.folder, "lacks the records before %d", first)
+	}
+	return nil
+}
+
+// verifyObjects verifies that no more is missing of the objects than was deleted.
+func (r *storeReader) verifyObjects(snapshots map[string]uint64) error {
+	s, err := r.newStreamScan(ObjectStream(r.Log.Name), chunkSubjectLen(r.Log.Name), r.ObjectsEnd, snapshots)
+	if err != nil {
+		return err
+	}
+	objects := objectCensus{}
+	s.visit = objects.add
+	if err := r.run(s); err != nil || s.incomplete {
+		return err
+	}
+
+	m := r.marks[s.folder]
+	if s.last < m.Last || uint64(len(objects)) >= m.Records+(s.last-m.Last) {
+		return nil
+	}
+
+	// One purge may have been ahead of the mark. It removes one subject, which no object needs.
+	subjects, broken := objects.count()
+	switch {
+	case len(broken) > 0:
+		return damaged(s.folder, "lacks parts of the large value %s", objects[broken[0]].object.Name)
+	case uint64(subjects)+1 < m.Subjects:
+		return damaged(s.folder, "lacks large values")
+	}
+	return nil
+}
