@@ -166,6 +166,7 @@ func (x *Executor) applyToTickets(c *Call) {
 	case c.Op.A == proto.TicketStarted:
 		x.queue.MarkStarted(&x.out, t)
 	default:
+		x.wakeRunOf(c, t)
 		x.endTicket(t, c.Op.A == proto.TicketFinished)
 		x.queue.LeaseReady(&x.out)
 	}
@@ -225,6 +226,10 @@ func (x *Executor) askForTicket(c *Call) error {
 	}
 
 	t := x.tickets.byName[asked.Name]
+	if c.Checks && t != nil && k.epoch != 0 && k.epoch < ticketOf(t).epoch {
+		return taskqueue.ErrNoTask // a former owner of the run has asked, and would take the ticket from the present one
+	}
+
 	same := t != nil && t.Kind() == asked.Kind && t.Key() == asked.Key
 	if same && (t.State == taskqueue.Leased || !k.claimed) {
 		old := ticketOf(t)
@@ -242,6 +247,7 @@ func (x *Executor) askForTicket(c *Call) error {
 		return nil
 	}
 	if t != nil && !k.claimed { // a deploy has changed the step
+		x.wakeRunOf(c, t)
 		x.endTicket(t, false)
 	}
 
@@ -286,6 +292,14 @@ func (x *Executor) endTicket(t *task, mayHaveStarted bool) {
 		x.queue.Finish(&x.out, t)
 	} else {
 		x.queue.Withdraw(&x.out, t)
+	}
+}
+
+// wakeRunOf wakes the run of a ticket that a session is about to end, because no leave will do that any more. The
+// run asks again if it still needs a ticket.
+func (x *Executor) wakeRunOf(c *Call, t *task) {
+	if run := ticketOf(t).run; run != 0 && c.Checks {
+		x.tickets.runsToWake = append(x.tickets.runsToWake, run)
 	}
 }
 

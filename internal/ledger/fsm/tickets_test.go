@@ -67,6 +67,38 @@ func TestTickets_LeaveNeedsADeclaration_AndLapsesWithoutAClaim(t *testing.T) {
 	l.wantLeased(true, "r")
 }
 
+func TestTickets_AFormerOwnerDoesNotLeaveItsRunWaiting(t *testing.T) {
+	const blocker, present, former = 1, 2, 3
+	waitingRun := func(t *testing.T) (l *runsLedger, run uint64) {
+		l = newLimitsLedger(t)
+		l.apply(proto.AppendCluster(nil, proto.LevelChecks, 0))
+		l.declare(taskqueue.Gate{Running: 1})
+		l.askForTicket(blocker, runlog.Ticket{Claimed: true})
+
+		run = l.raise("r", "order", 0).Aux
+		l.suspend("r", runlog.WaitLimit("pay")) // without a ticket it is leased again, under the epoch 2
+		l.askForTicket(present, runlog.Ticket{Name: "step", Run: run, Epoch: 2})
+		l.suspend("r", runlog.WaitLimit("pay"))
+		l.wantLeased(false, "r")
+		return l, run
+	}
+
+	t.Run("a late request takes nothing", func(t *testing.T) {
+		l, run := waitingRun(t)
+		l.askForTicket(former, runlog.Ticket{Name: "step", Run: run, Epoch: 1})
+		l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketWithdrawn, B: former})
+		if leaves := l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketFinished, B: blocker}); !slices.Equal(leaves, []uint64{present}) {
+			t.Errorf("%v have leave", leaves)
+		}
+		l.wantLeased(true, "r")
+	})
+	t.Run("a late withdrawal wakes the run", func(t *testing.T) {
+		l, _ := waitingRun(t)
+		l.toTickets(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TicketWithdrawn, B: present})
+		l.wantLeased(true, "r")
+	})
+}
+
 // An operator who lists the tasks of all executors also lists the tickets, which have no IDs.
 func TestTickets_CanBeListed(t *testing.T) {
 	l := newLimitsLedger(t)
