@@ -133,6 +133,9 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.fill(); err != nil {
 		return nil, err
 	}
+	if cfg.isAlone() && nodeapi.IsForTest(ctx) {
+		cfg.Dir = ""
+	}
 	if _, isCommand := broker.NetworkOf(ctx).(*dirsocket.Network); isCommand || cfg.isAlone() {
 		cfg.dropNetworkSettings()
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // Handlers returns the handlers of one node. It receives the node for handlers that raise events
@@ -161,7 +162,7 @@ func (c *Cluster) join(cfg distgear.Config, handlers Handlers) *distgear.Node {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), defaultTimeout)
 	defer cancel()
-	n, err := distgear.Join(ctx, c.nodeConfig(cfg))
+	n, err := distgear.Join(nodeapi.ForTest(ctx), c.nodeConfig(cfg))
 	if err != nil {
 		c.t.Fatalf("node %s: %v", cfg.Name, err)
 	}

@@ -65,6 +65,9 @@ func (p *Program) run(t testing.TB, count int, hub, serve string) string {
 	all := make([]*Process, count)
 	for i := range all {
 		c := Child{Role: p.Role, Dir: t.TempDir(), Env: []string{"DISTGEAR_HUB=" + hub, "DISTGEAR_SERVE=" + serve}, keepStdout: true}
+		if hub == "" && serve == "" {
+			c.Env = append(c.Env, "DISTGEAR_DIR=") // see nodeapi.ForTest
+		}
 		if count > 1 {
 			c.Env = append(c.Env, fmt.Sprint("DISTGEAR_NAME=p", i))
 		}

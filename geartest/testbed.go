@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // builtinHubRole is the role of the hubs that this package starts. Main knows it without an entry
@@ -91,7 +92,7 @@ func (bed *testbed) startNode(cfg distgear.Config) *distgear.Node {
 
 	cfg.TTL = bed.ttl()
 	cfg.Logger = slog.New(slog.NewTextHandler(bed.log, nil)).With("at", cfg.Name)
-	n, err := distgear.Join(ctx, cfg)
+	n, err := distgear.Join(nodeapi.ForTest(ctx), cfg)
 	if err != nil {
 		bed.t.Fatalf("node %s: %v", cfg.Name, err)
 	}

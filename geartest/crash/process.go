@@ -12,6 +12,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
@@ -64,7 +65,7 @@ type process struct {
 func (w *world) startProcess() *process {
 	p := &process{world: w, gone: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(w.t.Context()))
-	n, err := distgear.Join(p.ctx, distgear.Config{
+	n, err := distgear.Join(nodeapi.ForTest(p.ctx), distgear.Config{
 		Name: cmp.Or(w.spec.name, "node-1"), Labels: w.spec.labels, Logger: slog.New(slog.NewTextHandler(w.t.Output(), nil)), Wrap: p.wrap,
 		Handlers: append([]distgear.Handler{w.spec.event}, w.spec.steps...),
 	})

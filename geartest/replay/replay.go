@@ -43,6 +43,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/record"
@@ -135,7 +136,7 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 		return fmt.Errorf("%w: the journal of run %s: %w", distgear.ErrInvalid, j.Run, err)
 	}
 
-	n, err := distgear.Join(ctx, distgear.Config{Hub: "", Logger: slog.New(slog.DiscardHandler), Handlers: withStubSteps(hs, past)})
+	n, err := distgear.Join(nodeapi.ForTest(ctx), distgear.Config{Hub: "", Logger: slog.New(slog.DiscardHandler), Handlers: withStubSteps(hs, past)})
 	if err != nil {
 		return err
 	}
