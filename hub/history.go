@@ -33,7 +33,9 @@ func (srv *ledgerServer) beginHistory(base int64) (level proto.Level, began int6
 }
 
 // firstEntries implements replica.Config.FirstEntries.
-func (srv *ledgerServer) firstEntries() [][]byte { return [][]byte{srv.termEntry, clockEntry()} }
+func (srv *ledgerServer) firstEntries() [][]byte {
+	return append([][]byte{srv.termEntry, clockEntry()}, srv.state.ParkEntries()...)
+}
 
 // hasOutlivedHistory reports whether a session knows of entries that this hub's log does not have. The
 // hub ignores such a session until it expires, so that its node has time to stop using what it holds.

@@ -30,6 +30,7 @@ import (
 //   - The connection's goroutine calls handleEntry.
 //   - expireLoop checks the sessions and the disk.
 //   - Hub.levelLoop surveys the feature levels of the other hubs (levelsurvey.go).
+//   - checkLoop compares the state with those of the other hubs (checks.go).
 //   - answerReads serves reads while the disk is full (diskfull.go).
 //
 // Entries are submitted with mu held, so the log has a session's entries and its expiry in the
@@ -55,6 +56,8 @@ type ledgerServer struct {
 	appliedLevel atomic.Uint32 // a copy of the state's level
 	greet        atomic.Bool   // see showWriter
 	warnOfTraces sync.Once
+	faults       faults
+	stopRenewing func() // see Follow; nil while the hub does not renew leases by itself
 
 	started  time.Time
 	provedAt atomic.Int64 // when the last stored round was cut, in ns after started; see lastProof
@@ -123,6 +126,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	if !srv.multiHub {
 		state.UndoRounds = ledgerWindow
 	}
+	state.Compared = srv.multiHub
 	srv.state = fsm.New(state)
 	srv.file, _ = state.Engine.(*statefile.File)
 	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendState, srv.state.Shrinkage
@@ -131,7 +135,8 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }
 	cfg.FirstEntries, cfg.NeedsSnapshot = srv.firstEntries, srv.state.NeedsSnapshot
 	cfg.ReplayIsTooLong, cfg.ArchivedBytes = srv.replayIsTooLong, srv.state.ArchivedBytes
-	cfg.PrepareSnapshot = srv.state.PrepareSnapshot
+	cfg.PrepareSnapshot = srv.prepareSnapshot
+	cfg.Panicked, cfg.Difference, cfg.Unfit = srv.handlePanic, srv.state.Difference, srv.handleUnfit
 	srv.lead, srv.storeFailed = lead, failed
 	srv.wg.Go(srv.roleLoop)
 
@@ -142,6 +147,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	if err != nil {
 		close(srv.quit)
 		srv.wg.Wait()
+		srv.endRenewing()
 		srv.dropState()
 		return nil, err
 	}
@@ -162,7 +168,16 @@ func (srv *ledgerServer) close() {
 	srv.ledger.Leave(ctx)
 	close(srv.quit)
 	srv.wg.Wait()
+	srv.endRenewing()
 	srv.dropState()
+}
+
+// endRenewing ends the renewals that Follow has begun. It runs on the state goroutine, or after its end.
+func (srv *ledgerServer) endRenewing() {
+	if srv.stopRenewing != nil {
+		srv.stopRenewing()
+		srv.stopRenewing = nil
+	}
 }
 
 // replicaState adapts fsm.State to replica.State, and notifies the server of rounds and roles.
@@ -197,6 +212,7 @@ func (s replicaState) Cut() replica.Release {
 
 // Lead implements replica.State.
 func (s replicaState) Lead(epoch uint64, base int64) {
+	s.server.endRenewing()
 	s.server.lastCut = time.Now()
 	s.server.greet.Store(false)
 	s.server.appliedLevel.Store(uint32(s.Level()))
@@ -209,6 +225,11 @@ func (s replicaState) Lead(epoch uint64, base int64) {
 func (s replicaState) Follow() {
 	s.State.Follow()
 	s.server.setRole(nil)
+
+	// A single hub stops being the writer only to load its log again, after a panic.
+	if !s.server.multiHub && s.server.stopRenewing == nil {
+		s.server.stopRenewing = s.server.renewWhileLoading()
+	}
 }
 
 // setRole passes the hub's new role to roleLoop. It replaces a role that was not received yet.

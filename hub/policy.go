@@ -161,7 +161,7 @@ func isOwnRequest(s *broker.Sender, kind string, input []byte) bool {
 		var q membership.KindsRequest
 		return json.Unmarshal(input, &q) == nil && q.Life == s.Life
 	case membership.KindView, membership.KindProbe, ledger.KindInspect, ledger.KindWaits, ledger.KindStopProgram, ledger.KindState,
-		ledger.KindTransfer:
+		ledger.KindTransfer, ledger.KindLift:
 		return true
 	}
 	return false

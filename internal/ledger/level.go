@@ -1,8 +1,6 @@
 package ledger
 
 import (
-	"math"
-
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -13,14 +11,14 @@ import (
 // MaxLevel is the highest feature level that this program understands.
 const MaxLevel = uint8(proto.MaxLevel)
 
-// LevelError is the error of an operation that not all hubs understand yet. Nothing was done.
+// LevelError is the error of an operation that not all hubs understand yet, or that is quarantined. Nothing was done.
 type LevelError struct{ Reason string }
 
-// Error says which hub to upgrade.
+// Error returns the hub's reason.
 func (e *LevelError) Error() string { return e.Reason }
 
-// auxAboveLevel is Aux of an Invalid output whose Key has the hub's reason. No hub sends it.
-const auxAboveLevel = math.MaxUint64
+// auxAboveLevel is Aux of an Invalid output whose Key has the hub's reason. The hub sends it for a quarantine.
+const auxAboveLevel = proto.AuxReason
 
 func isAboveLevel(code machine.Code, aux uint64) bool {
 	return code == machine.Invalid && aux == auxAboveLevel

@@ -17,7 +17,8 @@ import (
 // checkState is the part of a State that concerns checks. It is not replicated.
 type checkState struct {
 	release     uint64 // 0: this replica takes no part
-	check       *check // the latest, or nil
+	lastCheck   uint64 // the ID of the latest check that has begun
+	check       *check // that check, or nil if this replica takes no part in it
 	difference  error
 	outputSum   uint64 // of the outputs since the latest check began
 	lacksOutput bool   // the state was restored from a snapshot since then
@@ -56,7 +57,7 @@ func (s *State) beginCheck(c *proto.Check) {
 	if s.lacksOutput {
 		outputs = 0
 	}
-	s.outputSum, s.lacksOutput = 0, false
+	s.lastCheck, s.outputSum, s.lacksOutput = c.ID, 0, false
 
 	s.finishCheck() // a standby that lags must not skip a check
 	s.dropCheck()
@@ -76,6 +77,9 @@ func (s *State) dropCheck() {
 	}
 	s.check = nil
 }
+
+// LastCheck returns the ID of the latest check that has begun.
+func (s *State) LastCheck() uint64 { return s.lastCheck }
 
 // IsChecking reports whether a digest is being computed. A snapshot that begins now would end it.
 func (s *State) IsChecking() bool { return s.check != nil && s.check.pass == s.activeSnapshot }
@@ -134,7 +138,7 @@ func (s *State) compareDigests() {
 		}
 	}
 	if len(different) > 0 {
-		s.difference = fmt.Errorf("its state differs from the writer's in %s", strings.Join(different, ", "))
+		s.difference = fmt.Errorf("its state differed from the writer's in %s", strings.Join(different, ", "))
 	}
 }
 

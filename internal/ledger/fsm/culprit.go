@@ -44,6 +44,10 @@ func (s *State) mayCall(o *object) bool {
 
 // tickObject ticks an object that is due.
 func (c *call) tickObject() {
+	if x, ok := c.obj.stateMachine.(*executor); ok {
+		x.queue.TakeLastFound()
+	}
+
 	c.inHand.ticked = c.obj
 	c.obj.tick(c)
 	c.flushEffects()
@@ -72,6 +76,11 @@ func (s *State) Culprit() (culprit proto.Culprit, description string) {
 		return culprit, fmt.Sprintf("an operation (verb %d, key %s) of node %s on %s", op.Verb, quote(string(op.Key)), quote(h.call.ses.name), quote(culprit.Object))
 
 	case h.ticked != nil:
+		if x, ok := h.ticked.stateMachine.(*executor); ok {
+			if t := x.queue.TakeLastFound(); t != nil {
+				return proto.Culprit{Object: h.ticked.name, Task: t.Number}, describeTask(h.ticked.name, t.ID)
+			}
+		}
 		return proto.Culprit{Object: h.ticked.name}, describeObject(h.ticked.name)
 
 	case h.object != nil:

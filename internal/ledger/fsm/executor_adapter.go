@@ -215,7 +215,7 @@ func (s *State) setQuiet(ses *session, quiet bool) {
 		if o == nil || o.gone || o.handleOf(ses) == 0 {
 			continue
 		}
-		if x, ok := o.stateMachine.(*executor); ok {
+		if x, ok := o.stateMachine.(*executor); ok && s.mayCall(o) {
 			x.quiet(&call{State: s, ses: ses, obj: o}, quiet)
 			s.scheduleTick(o)
 		}

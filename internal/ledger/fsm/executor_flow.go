@@ -111,7 +111,7 @@ func (s *State) acknowledge(ses *session, n uint64) {
 
 	var names []string
 	for i, o := range ses.handles {
-		if o != nil && o.kind == proto.KindExecutor && !o.gone && o.handleOf(ses) == uint64(i+1) {
+		if o != nil && o.kind == proto.KindExecutor && !o.gone && o.handleOf(ses) == uint64(i+1) && !s.isFrozen(o) {
 			names = append(names, o.name)
 		}
 	}

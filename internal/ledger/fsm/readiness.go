@@ -19,6 +19,12 @@ func (c *call) isReady() bool {
 		return true
 	}
 
+	c.beginOperation()
+	defer c.endOperation()
+	if c.quarantineOfOperation() != nil {
+		return true // apply refuses it
+	}
+
 	switch x := o.stateMachine.(type) {
 	case *sharedMap: // an operation on one key sweeps that key itself
 		whole := c.op.Verb == proto.VerbMapLen || c.op.Verb == proto.VerbMapRange || c.op.Verb == proto.VerbMapClear

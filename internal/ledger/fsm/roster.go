@@ -45,7 +45,7 @@ func (s *State) applyDecisions(decisions []byte) {
 
 // updateNeeds lets the runs wake whose workers are among the members now.
 func (s *State) updateNeeds() {
-	if x := s.executor(proto.RunsExecutor); x != nil && x.keepsAll() {
+	if x := s.executor(proto.RunsExecutor); x != nil && x.keepsAll() && s.mayCall(s.names[proto.RunsExecutor]) {
 		x.UpdateNeeds(s.roster.Serves)
 		s.scheduleTick(s.names[proto.RunsExecutor])
 	}

@@ -56,6 +56,9 @@ const peerTimeout = 3 * time.Second
 
 // handleBeat records another replica's beat. It runs on the connection's goroutine.
 func (l *Ledger) handleBeat(data []byte) {
+	if l.handleSnapshotRequest(data) {
+		return
+	}
 	b, ok := parseBeat(data)
 	if !ok || b.life == l.life {
 		return

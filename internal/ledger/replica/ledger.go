@@ -24,6 +24,9 @@
 // must find out from what is released, and submit it again. A writer that cannot store refuses
 // entries and keeps trying.
 //
+// A State that panics is discarded and loaded again, and its replica stops being the writer. A stored
+// record that panics is never skipped.
+//
 // # Files
 //
 //   - ledger.go: the API
@@ -34,6 +37,8 @@
 //   - level.go: feature levels in records and beats
 //   - gate.go: entries of which the writer puts off a part
 //   - room.go: waiting for a State whose disk is full
+//   - panic.go: surviving a panic of the State
+//   - unfit.go: a standby that differs from the writer, or cannot apply the log
 //   - beat.go: heartbeats between replicas
 //   - reader.go: a second State that has only what is stored
 package replica
@@ -187,6 +192,18 @@ type Config struct {
 	// Gate is usually the State itself. Nil means that the writer applies every entry at once.
 	Gate Gate
 
+	// Panicked is called on the State's goroutine after a panic, before the State is discarded. inRound says that the
+	// writer has panicked in its own work, not in a function of Do or Work, nor for Damage. The entry that Panicked may then return
+	// is appended after the last good round. Nobody has applied it by then, so it must never panic. Nil means none.
+	Panicked func(p *PanicError, inRound bool) (entry []byte)
+
+	// Difference is called like a method of the State at a standby, and with finish before it takes over. An error says
+	// that the State differs from the writer's, and makes the standby unfit. Nil means that it never does.
+	Difference func(finish bool) error
+
+	// Unfit is called with the reason when this standby becomes unfit, and with nil when that ends. It may be nil.
+	Unfit func(why error)
+
 	stall     time.Duration // how long the goroutine may stand still before its beats stop; zero: 5 s
 	purgeStep int           // zero: the constant
 }
@@ -262,6 +279,7 @@ type Ledger struct {
 	progress      atomic.Uint64         // grows while the loop makes progress
 	recoveryTicks atomic.Uint64         // how long the current recovery has taken; 0 if there is none
 	stalled       atomic.Bool           // see Stalled
+	wantedAfter   atomic.Uint64         // see handleSnapshotRequest
 
 	submitMu     sync.Mutex
 	pending      []*pendingRound
@@ -346,10 +364,10 @@ func (l *Ledger) open(ctx context.Context) (err error) {
 	}
 
 	if err := l.load(ctx); err != nil {
-		return err
+		return l.containAtStart(err, ctx.Done())
 	}
 	if l.cfg.Eager {
-		return l.takeOver(ctx)
+		return l.contain(guard(func() error { return l.takeOver(ctx) }))
 	}
 	return nil
 }
@@ -406,19 +424,26 @@ func (l *Ledger) wake() {
 }
 
 // Do runs f on the State's goroutine, between entries, and waits for it. f sees all applied
-// entries, the last of which may not be stored yet. An error means that f did not run, and will not.
-func (l *Ledger) Do(ctx context.Context, f func()) error {
-	var once sync.Once // f runs, or is given up
-	ran := make(chan struct{})
+// entries, the last of which may not be stored yet, and must not change the State. A *PanicError means
+// that f has panicked. Any other error means that f did not run, and will not.
+func (l *Ledger) Do(ctx context.Context, f func()) error { return l.do(ctx, f, true) }
+
+// Work is Do for a function that changes what the State does not replicate. Each of its panics
+// discards the State.
+func (l *Ledger) Work(ctx context.Context, f func()) error { return l.do(ctx, f, false) }
+
+func (l *Ledger) do(ctx context.Context, f func(), isQuery bool) error {
+	var once sync.Once         // f runs, or is given up
+	ran := make(chan error, 1) // the caller may be gone
 	l.mu.Lock()
-	l.funcs = append(l.funcs, func() { once.Do(func() { f(); close(ran) }) })
+	l.funcs = append(l.funcs, func() { once.Do(func() { ran <- l.runFunc(f, isQuery) }) })
 	l.mu.Unlock()
 	l.wake()
 
 	var err error
 	select {
-	case <-ran:
-		return nil
+	case err := <-ran:
+		return err
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	case <-l.done:
@@ -427,8 +452,8 @@ func (l *Ledger) Do(ctx context.Context, f func()) error {
 
 	once.Do(func() {})
 	select {
-	case <-ran:
-		return nil
+	case err := <-ran:
+		return err
 	default:
 		return err
 	}

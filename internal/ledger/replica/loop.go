@@ -36,6 +36,7 @@ type loopState struct {
 	failedTakeovers int // in a row
 
 	writerState
+	faultState
 	rate
 	releases   chan storedRound
 	unreleased atomic.Int64 // stored rounds whose Release has not returned
@@ -105,18 +106,23 @@ func (l *Ledger) loop(tick *time.Ticker) error {
 		}
 
 		l.progress.Add(1)
-		l.runFuncs()
-		var err error
-		if l.leading.Load() {
-			err = l.stepWriter(ticked)
-		} else {
-			err = l.stepStandby(ticked)
-		}
-		if err != nil {
+		if err := l.contain(guard(func() error { return l.step(ticked) })); err != nil {
 			return err
 		}
 		l.updateStats(ticked)
 	}
+}
+
+// step runs the functions of Do, and then does the work of this replica's role.
+func (l *Ledger) step(ticked bool) error {
+	l.runFuncs()
+	switch {
+	case l.pendingPanic != nil:
+		return l.pendingPanic
+	case l.leading.Load():
+		return l.stepWriter(ticked)
+	}
+	return l.stepStandby(ticked)
 }
 
 func (l *Ledger) runFuncs() {
@@ -312,7 +318,7 @@ func (l *Ledger) load(ctx context.Context) error {
 // replayed in full. Of a purged log it restores the first usable snapshot and replays the rest.
 func (l *Ledger) loadOnce(ctx context.Context) error {
 	l.chain, l.next, l.pieces, l.bytes, l.snapBytes, l.snapSize = chain{}, 0, pieceTracker{}, 0, 0, 0
-	l.purgePoints = purgePoints{}
+	l.purgePoints, l.loadedAt = purgePoints{}, 0
 
 	var last record
 	var restore *snapshotReader // the snapshot being restored; nil if none has begun
@@ -386,11 +392,11 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 		return fmt.Errorf("log %s: %w", l.cfg.Name, errNoSnapshot)
 	default:
 		h, size := l.pieces.head, l.pieces.size
-		l.pieces = pieceTracker{}
 		err := restore.end()
 		if restore = nil; err != nil {
 			return l.restoreError(cmp.Or(context.Cause(ctx), err))
 		}
+		l.pieces, l.loadedAt = pieceTracker{}, h.at
 		l.chain = chain{last.epoch, last.nonce, h.index, last.now}
 		l.base, l.next, l.snapSize = h.base, h.at+1, size
 		l.snapshotDone(0)
@@ -427,7 +433,12 @@ func (l *Ledger) replay(r *record) error {
 	if r.kind == kindGenesis {
 		l.base = r.now
 	}
-	return l.replayRound(r)
+
+	err := guard(func() error { return l.replayRound(r) })
+	if p, ok := errors.AsType[*PanicError](err); ok {
+		p.Record = l.next
+	}
+	return err
 }
 
 // catchUp applies the log's new records. An unavailable log is not an error: the next step retries.
@@ -454,6 +465,9 @@ func (l *Ledger) stepStandby(ticked bool) error {
 	if leaving {
 		return errLeft
 	}
+	if l.unfit != nil {
+		return l.stepUnfit()
+	}
 	if err := l.awaitRoom(l.ctx); err != nil {
 		return err
 	}
@@ -473,6 +487,10 @@ func (l *Ledger) stepStandby(ticked bool) error {
 		} else { // time spent on an unanswered read counts as silence too
 			l.silentTicks += min(int(time.Since(began)/tickEvery), l.patience/2)
 		}
+	}
+
+	if err := l.checkDifference(false); err != nil {
+		return err
 	}
 
 	if beats != l.seenBeats && w.epoch >= l.chain.epoch {

@@ -57,7 +57,7 @@ func (l *Ledger) snapshotDue() bool {
 		return false
 	}
 
-	if l.cfg.NeedsSnapshot != nil && l.cfg.NeedsSnapshot() {
+	if l.isSnapshotWanted() || l.cfg.NeedsSnapshot != nil && l.cfg.NeedsSnapshot() {
 		return true
 	}
 
@@ -153,6 +153,7 @@ func (l *Ledger) pieceStored(t *snapshotWriter) {
 
 	l.snapshotDone(t.bytes)
 	l.snapSize, l.purgeBefore, l.purgeAt = t.size, t.head.at, l.ticks
+	l.wroteAt = t.head.at
 	l.dropSnapshot()
 	l.purge()
 }
@@ -262,13 +263,14 @@ func (l *Ledger) startRestore(ctx context.Context) *snapshotReader {
 	go func() { // end waits for it
 		defer close(r.done)
 		var waitErr error
-		err := l.cfg.State.Restore(func(yield func([]byte) bool) {
+		parts := func(yield func([]byte) bool) {
 			for part := range r.parts {
 				if waitErr = l.awaitRoom(ctx); waitErr != nil || !yield(part) {
 					return
 				}
 			}
-		})
+		}
+		err := guard(func() error { return l.cfg.State.Restore(parts) })
 		r.err = cmp.Or(waitErr, err)
 	}()
 	return r

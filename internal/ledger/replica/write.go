@@ -33,6 +33,7 @@ type writerState struct {
 	snapshot        *snapshotWriter // the snapshot that is being written
 	nextSnapshotAt  uint64          // no snapshot begins before this tick
 	roundSincePiece bool
+	wroteAt         uint64 // position of the last snapshot that this replica has completed
 	purgeBefore     uint64 // sequence number; 0: nothing to purge
 	purging         bool
 	purgeAt         uint64 // no purge begins before this tick
@@ -73,6 +74,9 @@ func (l *Ledger) takeOver(ctx context.Context) error {
 		return nil
 	}
 
+	if err := l.checkDifference(true); err != nil {
+		return err
+	}
 	if err := l.openPipe(); err != nil {
 		return nil //nolint:nilerr // the connection is down: it is tried again
 	}
@@ -607,14 +611,25 @@ func (l *Ledger) resume(seq uint64) bool {
 
 // stepDown makes this process a standby.
 func (l *Ledger) stepDown() error {
+	ahead := len(l.inFlight)
+	l.resign()
+	l.logger.Warn("another hub is the writer", "epoch", l.epoch, "dropped", ahead)
+	if ahead > 0 {
+		return l.load(l.ctx) // the state ran ahead of the log
+	}
+	return nil
+}
+
+// resign ends this process's role as the writer, and drops what it has not stored.
+func (l *Ledger) resign() {
 	l.setRefusal(ErrNotWriter)
 	l.submitMu.Lock()
 	l.pending, l.pendingBytes = nil, 0
 	l.submitMu.Unlock()
 
 	l.leading.Store(false)
+	l.wantedAfter.Store(0)
 	l.closePipe()
-	ahead := len(l.inFlight)
 	l.dropSnapshot()
 	l.inFlight, l.sendErr, l.silentTicks = nil, nil, 0
 	l.recoveryTicks.Store(0)
@@ -623,9 +638,4 @@ func (l *Ledger) stepDown() error {
 
 	l.cfg.State.Follow()
 	l.updateStats(false)
-	l.logger.Warn("another hub is the writer", "epoch", l.epoch, "dropped", ahead)
-	if ahead > 0 {
-		return l.load(l.ctx) // the state ran ahead of the log
-	}
-	return nil
 }

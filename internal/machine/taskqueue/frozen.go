@@ -39,6 +39,7 @@ const (
 // at a time.
 func (m *Machine[V]) Freeze(sink machine.Sink, appendVal func([]byte, V) []byte, appendExtra func(b []byte, t *Task[V]) []byte) *Frozen[V] {
 	w := &writer[V]{b: append(sink.Begin(), partHead), appendVal: appendVal, inParts: true}
+	_, w.forDigest = sink.(machine.DigestSink)
 	w.head(m)
 	w.waitingLine(&m.waiting)
 	w.schedules(m)
@@ -124,9 +125,12 @@ func (f *Frozen[V]) isWritten(chunk, slot uint64) bool { return f.written[chunk]
 
 func (f *Frozen[V]) task(t *Task[V]) {
 	w := f.w
+	begin := len(w.b)
 	w.uint(t.Number)
 	w.task(t)
-	w.int(t.position)
+	if !w.forDigest { // a restore numbers the positions anew
+		w.int(t.position)
+	}
 	if t.worker == nil {
 		w.uint(0)
 	} else {
@@ -134,6 +138,7 @@ func (f *Frozen[V]) task(t *Task[V]) {
 	}
 	w.scratch = f.appendExtra(w.scratch[:0], t)
 	w.bytes(w.scratch)
+	machine.ReportElement(f.sink, 0, w.b[begin:])
 }
 
 // thawing is a snapshot in parts that is being read. Its tasks get into their lists when all of

@@ -18,7 +18,19 @@ func (m *Machine[V]) Find(id string) *Task[V] {
 func (m *Machine[V]) FindNumber(n uint64) *Task[V] {
 	t := m.byNumber.find(n)
 	m.frozen.keep(t)
+	m.lastFound = n
 	return t
+}
+
+// TakeLastFound returns the task that FindNumber has found last since the previous call, or nil. After a panic,
+// that is the likely cause.
+func (m *Machine[V]) TakeLastFound() *Task[V] {
+	n := m.lastFound
+	if n == 0 {
+		return nil
+	}
+	m.lastFound = 0
+	return m.byNumber.find(n)
 }
 
 // FindLeased returns the task that a session has under a lease; nil: the lease is stale.

@@ -50,6 +50,7 @@ type writer[V any] struct {
 	gated       bool                // likewise
 	omitsIDs    bool                // an archive has the ID beside the task
 	inParts     bool                // the snapshot is one of Freeze
+	forDigest   bool                // that snapshot is compared with those of other replicas, and never restored
 	lanes       map[*lane[V]]uint64 // the numbers of the lanes, unless inParts
 	laneOrder   []*lane[V]
 }
@@ -108,7 +109,11 @@ func (w *writer[V]) head(m *Machine[V]) {
 	w.uint(m.lastNumber, m.totalEnded, uint64(m.now))
 
 	if w.inParts {
-		w.dispatcher(m.dispatch, m.dispatch.keyOrder)
+		keys := m.dispatch.keyOrder
+		if w.forDigest {
+			keys = m.dispatch.sortedKeys()
+		}
+		w.dispatcher(m.dispatch, keys)
 		for _, l := range w.laneOrder {
 			w.uint(l.turn)
 		}

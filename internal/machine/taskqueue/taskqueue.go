@@ -158,7 +158,8 @@ type Machine[V any] struct {
 	scheduleTime int64 // when fireSchedules is wanted next; 0: never
 	overlapState[V]
 
-	observed bool // see ObserveMoves
+	observed  bool   // see ObserveMoves
+	lastFound uint64 // see TakeLastFound; snapshots do not have it
 	sweeping
 
 	frozen  *Frozen[V]  // the snapshot that is being written; nil: none
