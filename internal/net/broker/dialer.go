@@ -431,7 +431,10 @@ func (c *replayConn) Read(b []byte) (int, error) {
 			}
 		}
 	}
-	return n, err
+	if err != nil {
+		return n, err
+	}
+	return c.hideLongLineError(b[:n])
 }
 
 // dialAddress connects to an address, waits for the server's INFO line and checks it. Connecting

@@ -27,10 +27,11 @@ const (
 	transferSubject = "_transfer"
 	chunkSize       = 1 << 20
 
-	maxTransfers        = 32    // at once, of all identities; each may hold MaxObject bytes
-	maxTransfersEach    = 8     // at once, of one identity
-	maxWaitingTransfers = 16384 // of one identity
-	maxTransferRequest  = 8 << 10
+	maxTransfers        = 32        // at once, of all identities; each may hold MaxObject bytes
+	maxTransfersEach    = 8         // at once, of one identity
+	maxWaitingTransfers = 16384     // of one identity
+	requestUnit         = 8 << 10   // a request counts as one more waiting transfer for so many bytes
+	maxTransferRequest  = 256 << 10 // the longest ID of a run fits, even if JSON escapes all its characters
 )
 
 type transferRequest struct {
@@ -191,9 +192,10 @@ func (a *admission) queueTransfer(c *client, request []byte) error {
 		return errors.New("its identity waits for too many large values")
 	}
 
-	c.account.waitingTransfers.Add(1)
+	weight := int32(1 + len(request)/requestUnit)
+	c.account.waitingTransfers.Add(weight)
 	a.wg.Go(func() {
-		defer c.account.waitingTransfers.Add(-1)
+		defer c.account.waitingTransfers.Add(-weight)
 		ctx, cancel := context.WithTimeout(a.ctx, objectTimeout)
 		defer cancel()
 
