@@ -4,9 +4,10 @@
 //	err = db.Update(func(tx *disk.Tx) error { return tx.Put(key, value) })
 //	err = db.View(func(tx *disk.Tx) error { value, ok = tx.Get(key); return nil })
 //
-// It wraps bbolt, and adds three things. Keys and values may have any length, zero included. On
+// It wraps bbolt, and adds four things. Keys and values may have any length, zero included. On
 // Linux, the mapped pages of the file that count as the process's memory are bounded. And a full
-// disk is ErrFull: the update has no effect, and reads and deletions go on.
+// disk is ErrFull: the update has no effect, and reads and deletions go on. Keys and values
+// have checksums: a transaction that reads a damaged one fails with ErrDamaged.
 //
 // bbolt holds the keys and the small values. Larger ones are in a second file; slabs says why.
 //

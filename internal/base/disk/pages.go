@@ -76,7 +76,7 @@ func (tx *Tx) read(p *page, id int64) bool {
 	p.data = p.data[:pageSize]
 	_, err := tx.readAt(tx.db.file, p.data, id*pageSize)
 	if err == nil && (int64(binary.NativeEndian.Uint64(p.data)) != id || p.flags() != branchFlag && p.flags() != leafFlag) {
-		err = fmt.Errorf("page %d of %s is damaged", id, tx.db.file.Name())
+		err = fmt.Errorf("page %d of %s is damaged: %w", id, tx.db.file.Name(), ErrDamaged)
 	}
 	if more := p.number(12) * pageSize; err == nil && more > 0 {
 		p.data = slices.Grow(p.data, more)[:pageSize+more]
@@ -114,7 +114,7 @@ func (tx *Tx) lookUp(stored []byte) []byte {
 	id := int64(tx.bucket.Root()) // zero while the tree is too small for a page of its own
 	if id == 0 || tx.bolt.Writable() || tx.bolt.Size() <= tx.db.maxMapped {
 		tx.touch()
-		return tx.bucket.Get(stored)
+		return tx.seekMapped(stored)
 	}
 
 	buffer := tx.db.pages.Get().(*page)
@@ -129,7 +129,7 @@ func (tx *Tx) lookUp(stored []byte) []byte {
 			continue
 		}
 
-		i, found := p.seek(stored)
+		i, found := tx.seekInLeaf(p, stored)
 		if !found {
 			return nil
 		}
@@ -147,7 +147,7 @@ func (tx *Tx) each(from []byte, yield func(stored, record []byte) bool) {
 
 	tx.touch()
 	cursor := tx.bucket.Cursor()
-	for stored, record := cursor.Seek(from); stored != nil && yield(stored, record); stored, record = cursor.Next() {
+	for stored, record := cursor.Seek(from); stored != nil && tx.verifyEntry(stored, record) && yield(stored, record); stored, record = cursor.Next() {
 		tx.touch()
 	}
 }
@@ -168,8 +168,8 @@ func (tx *Tx) walk(id int64, from []byte, waited func(size int), yield func(stor
 
 	if p.flags() == leafFlag {
 		asked := false
-		for i, _ := p.seek(from); i < p.count(); i++ {
-			if !yield(p.leaf(i)) {
+		for i, _ := tx.seekInLeaf(p, from); i < p.count(); i++ {
+			if !tx.verifyEntry(p.leaf(i)) || !yield(p.leaf(i)) {
 				return false
 			}
 			if tx.valueWaited && !asked {

@@ -127,12 +127,12 @@ func (tx *Tx) Put(key, value []byte) error {
 		rest := key[OrderedPrefix:]
 		value = slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(len(rest))), rest, value)
 	}
-	record, err := tx.storeValue(value)
+	stored := entryKey(key)
+	record, err := tx.storeValue(stored, value)
 	if err != nil {
 		return err
 	}
 
-	stored := entryKey(key)
 	tx.freeValue(tx.lookUp(stored))
 	tx.changed = true
 	tx.puts++

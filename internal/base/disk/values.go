@@ -3,6 +3,7 @@ package disk
 import (
 	"cmp"
 	"encoding/binary"
+	"hash/crc32"
 	"iter"
 	"slices"
 	"time"
@@ -11,7 +12,9 @@ import (
 // The tree holds a value as one of the records
 //
 //	inline  value
-//	outside length offset…    varints; a slot in the file of values for each maxSlot bytes
+//	outside length offset… sum   varints, a slot in the file of values for each maxSlot bytes, and the value's CRC-32C
+//
+// Each is followed by the CRC-32C of the stored key and the record.
 const (
 	inline, outside = 0, 1
 
@@ -43,13 +46,14 @@ type piece struct {
 	size   int // of the slot
 }
 
-// storeValue returns the record of a value.
-func (tx *Tx) storeValue(value []byte) ([]byte, error) {
+// storeValue returns the record of a value under a stored key.
+func (tx *Tx) storeValue(stored, value []byte) ([]byte, error) {
 	if len(value) <= maxInline {
-		return slices.Concat([]byte{inline}, value), nil
+		record := append(append(make([]byte, 0, 1+len(value)+crc32.Size), inline), value...)
+		return binary.LittleEndian.AppendUint32(record, entrySum(stored, record)), nil
 	}
 
-	record := binary.AppendUvarint(append(make([]byte, 0, 16), outside), uint64(len(value)))
+	record := binary.AppendUvarint(append(make([]byte, 0, 24), outside), uint64(len(value)))
 	for data := range slices.Chunk(value, maxSlot) {
 		size := slotSize(max(len(data), maxInline))
 		offset, err := tx.db.values.allocate(size)
@@ -59,7 +63,8 @@ func (tx *Tx) storeValue(value []byte) ([]byte, error) {
 		tx.allocated, tx.unwritten = append(tx.allocated, offset), append(tx.unwritten, piece{offset, data, size})
 		record = binary.AppendUvarint(record, uint64(offset))
 	}
-	return record, nil
+	record = binary.LittleEndian.AppendUint32(record, crc32.Checksum(value, castagnoli))
+	return binary.LittleEndian.AppendUint32(record, entrySum(stored, record)), nil
 }
 
 // writeValues writes the new pieces, with one call for slots that follow each other.
@@ -91,8 +96,9 @@ type valueReader struct {
 	offset int64  // of window
 }
 
-// read sets tx.err if it fails.
+// read returns the value of a record that is verified. It sets tx.err if it fails.
 func (r *valueReader) read(record []byte) (value []byte) {
+	record = record[:len(record)-crc32.Size]
 	if record[0] == inline {
 		return record[1:]
 	}
@@ -103,9 +109,13 @@ func (r *valueReader) read(record []byte) (value []byte) {
 	total, _ := binary.Uvarint(record[1:])
 	for offset, length := range slotsOf(record) {
 		if total <= maxSlot {
-			return r.readSlot(offset, length)
+			value = r.readSlot(offset, length)
+			break
 		}
 		value = append(slices.Grow(value, int(total)-len(value)), r.readSlot(offset, length)...)
+	}
+	if crc32.Checksum(value, castagnoli) != binary.LittleEndian.Uint32(record[len(record)-crc32.Size:]) {
+		r.tx.err = cmp.Or(r.tx.err, ErrDamaged)
 	}
 	return value
 }

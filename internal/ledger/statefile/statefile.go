@@ -12,10 +12,8 @@ package statefile
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -30,11 +28,6 @@ const (
 	deleteStep  = 32
 	deleteBatch = 2048
 	deleteBytes = 8 << 20
-)
-
-var (
-	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
-	errChecksum = errors.New("a checksum is wrong")
 )
 
 // File implements table.Engine. Its owner calls Close in the end.
@@ -66,7 +59,7 @@ func (f *File) Get(key string) (value string, ok bool) {
 	f.view(func(tx *disk.Tx) {
 		var record []byte
 		if record, ok = tx.Get([]byte(key)); ok {
-			value = f.decode([]byte(key), record)
+			value = string(record)
 		}
 	})
 	return value, ok
@@ -77,7 +70,7 @@ func (f *File) From(key string) iter.Seq2[string, string] {
 	return func(yield func(key, value string) bool) {
 		f.view(func(tx *disk.Tx) {
 			for key, record := range tx.Range([]byte(key), nil) {
-				if !yield(string(key), f.decode(key, record)) {
+				if !yield(string(key), string(record)) {
 					return
 				}
 			}
@@ -106,12 +99,12 @@ func (f *File) Write(changes []table.Change) (err error) {
 	}
 
 	f.db.SetQuota(f.quota.Load())
-	return f.db.Update(func(tx *disk.Tx) (err error) {
+	return f.update(func(tx *disk.Tx) (err error) {
 		for _, c := range changes {
 			if key := []byte(c.Key); c.Deleted {
 				err = tx.Delete(key)
 			} else {
-				err = tx.Put(key, encode(key, c.Value))
+				err = tx.Put(key, []byte(c.Value))
 			}
 			if err != nil {
 				return err
@@ -127,7 +120,7 @@ func (f *File) DeletePrefix(prefix string) (done bool) {
 		return true
 	}
 
-	err := f.db.Update(func(tx *disk.Tx) error {
+	err := f.update(func(tx *disk.Tx) error {
 		for keys := 0; !done && keys < deleteBatch && tx.Freed() < deleteBytes; keys += deleteStep {
 			deleted, err := tx.DeletePrefix([]byte(prefix), deleteStep)
 			if err != nil {
@@ -155,24 +148,23 @@ func (f *File) Close() {
 	f.removing.Wait()
 }
 
-// encode returns a value followed by its checksum.
-func encode(key []byte, value string) []byte {
-	record := append(make([]byte, 0, len(value)+crc32.Size), value...)
-	return binary.LittleEndian.AppendUint32(record, checksum(key, record))
-}
+// damageError is the value of the panic for a file that cannot be read.
+type damageError struct{ error }
 
-func (f *File) decode(key, record []byte) string {
-	end := len(record) - crc32.Size
-	if end < 0 || binary.LittleEndian.Uint32(record[end:]) != checksum(key, record[:end]) {
-		panic(f.damaged(errChecksum))
-	}
-	return string(record[:end])
-}
+// StateDamaged tells a caller that recovers that the operation in hand is not at fault.
+func (damageError) StateDamaged() bool { return true }
 
-func checksum(key, value []byte) uint32 {
-	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value)
-}
+func (e damageError) Unwrap() error { return e.error }
 
 func (f *File) damaged(err error) error {
-	return fmt.Errorf("the hub cannot read its state in %s: %w: check the disk and start the hub again, which rebuilds the state from the log", cmp.Or(f.dir, "a temporary file"), err)
+	return damageError{fmt.Errorf("the hub cannot read its state in %s: %w: check the disk and start the hub again, which rebuilds the state from the log", cmp.Or(f.dir, "a temporary file"), err)}
+}
+
+// update is disk.DB.Update. Damage must not pass for a full disk, which the callers wait out.
+func (f *File) update(change func(*disk.Tx) error) error {
+	err := f.db.Update(change)
+	if errors.Is(err, disk.ErrDamaged) {
+		panic(f.damaged(err))
+	}
+	return err
 }

@@ -1,8 +1,13 @@
 package statefile
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"maps"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/base/disk"
@@ -29,18 +34,35 @@ func TestFile(t *testing.T) {
 
 func TestFile_DamageIsNotReturned(t *testing.T) {
 	f := New(t.TempDir())
-	defer f.Reset()
-	if err := f.Write(nil); err != nil {
-		t.Fatal(err)
-	}
-	record := encode([]byte("k"), "value")
-	record[0]++
-	if err := f.db.Update(func(tx *disk.Tx) error { return tx.Put([]byte("k"), record) }); err != nil {
+	defer f.Close()
+	if err := f.Write([]table.Change{{Key: "k", Value: "the value"}}); err != nil {
 		t.Fatal(err)
 	}
 
+	// The files have no names, but are open.
+	descriptors, _ := filepath.Glob("/proc/self/fd/*")
+	if len(descriptors) == 0 {
+		t.Skip("it needs Linux: run `go test ./internal/ledger/statefile` there")
+	}
+	for _, descriptor := range descriptors {
+		if target, _ := os.Readlink(descriptor); !strings.HasPrefix(target, f.dir) {
+			continue
+		}
+		file, err := os.OpenFile(descriptor, os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		content, err := io.ReadAll(io.LimitReader(file, 1<<20))
+		if at := bytes.Index(content, []byte("the value")); at >= 0 {
+			_, err = file.WriteAt([]byte("T"), int64(at))
+		}
+		if err := errors.Join(err, file.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+
 	defer func() {
-		if err, _ := recover().(error); !errors.Is(err, errChecksum) {
+		if err, _ := recover().(error); !errors.Is(err, disk.ErrDamaged) {
 			t.Errorf("recovered %v", err)
 		}
 	}()
