@@ -13,11 +13,6 @@ import (
 const (
 	scrubPause = time.Minute // between two scrubs
 	scrubRate  = 8 << 20     // bytes a second
-
-	// A server that writes can make its files look damaged for a moment. Damage counts if so many
-	// verifications in a row find the same.
-	confirmations = 3
-	confirmPause  = 100 * time.Millisecond
 )
 
 // scrubLoop scrubs until the hub ends.
@@ -56,7 +51,7 @@ func (h *instance) pace(bytes int) error {
 // scrub makes one scrub. It takes and returns the number of the last record that has been compared.
 func (h *instance) scrub(compared uint64, pace func(bytes int) error) uint64 {
 	h.repairOwnFiles()
-	err := h.dir.Scrub(pace)
+	err := h.dir.Scrub(pace).Verify()
 	if err == nil && h.peers != nil {
 		compared, err = h.peers.compareLogs(h.ctx, compared, pace)
 	}
@@ -89,23 +84,16 @@ func (h *instance) verifyStore() bool {
 	h.damage.handling.Lock()
 	defer h.damage.handling.Unlock()
 
-	var found *broker.Damage
-	for range confirmations {
-		if found != nil {
-			time.Sleep(confirmPause)
-		}
-		err := h.dir.Scrub(func(int) error { return context.Cause(h.ctx) })
-		damage, ok := errors.AsType[*broker.Damage](err)
-		if err != nil && !ok && h.ctx.Err() == nil {
-			h.log.Warn("the directory cannot be verified", "dir", h.cfg.Dir, "err", err)
-		}
-		if !ok || found != nil && !found.Same(damage) || h.ctx.Err() != nil {
-			return false
-		}
-		found = damage
+	err := h.dir.Scrub(func(int) error { return context.Cause(h.ctx) }).Confirm()
+	if err == nil || h.ctx.Err() != nil {
+		return false
+	}
+	if _, ok := errors.AsType[*broker.Damage](err); !ok {
+		h.log.Warn("the directory cannot be verified", "dir", h.cfg.Dir, "err", err)
+		return false
 	}
 
-	h.handleDamage(found)
+	h.handleDamage(err)
 	return true
 }
 

@@ -46,12 +46,11 @@ func (d *Dir) Damage() error { return d.damage }
 // Marks returns the marks for the server, after Begin.
 func (d *Dir) Marks() *broker.Marks { return d.marks }
 
-// Scrub verifies the store while a server has it open: see broker.Verification for pace, and for what
-// a *broker.Damage means then. It is safe for concurrent use.
-func (d *Dir) Scrub(pace func(bytes int) error) error {
+// Scrub returns the verification of the store while a server has it open. It is safe for concurrent use.
+func (d *Dir) Scrub(pace func(bytes int) error) broker.Verification {
 	v := d.verification()
 	v.Running, v.Pace = d.marks, pace
-	return v.Verify()
+	return v
 }
 
 // RepairOwnFiles writes the record and the marks again if they are not as this process has left

@@ -5,7 +5,7 @@
 //	v, err := d.Judge(others)          // a hub of three: until the others' directories admit it
 //	err = d.SetAside()                 // a hub of three, if d.Damage() is not nil
 //	err = d.Begin(node)                // now a NATS server may open it, with d.Marks()
-//	err = d.Scrub(pace)                // from time to time
+//	err = d.Scrub(pace).Confirm()      // from time to time
 //	err = d.Seal()                     // when the server has stopped
 //	d.Close()
 //

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // Damage is an error that says what is wrong with a file of a store.
@@ -31,9 +32,6 @@ func (d *Damage) Error() string {
 	return d.File + " " + d.What
 }
 
-// Same reports whether two verifications have found the same damage.
-func (d *Damage) Same(other *Damage) bool { return d.File == other.File && d.What == other.What }
-
 func damaged(file, format string, v ...any) error {
 	return &Damage{File: file, What: fmt.Sprintf(format, v...)}
 }
@@ -50,8 +48,7 @@ type Verification struct {
 	Marked             bool   // the directory has valid Marks
 	LogEnd, ObjectsEnd uint64 // numbers that streams without replicas are known to have reached
 
-	// Running is set if a server has the directory open. Its writes can look like damage, so only a
-	// result that repeats is certain.
+	// Running is set if a server has the directory open. Its writes can look like damage: see Confirm.
 	Running *Marks
 
 	// Pace is called with the size of each block that has been read. Its error ends the work. It may be nil.
@@ -70,6 +67,29 @@ func (v Verification) Verify() error {
 		return damaged(failed.Path, "cannot be read: %v", failed.Err)
 	}
 	return err
+}
+
+// Confirm is Verify for a store that a server has open. It returns a *Damage only if three passes in a
+// row find the same.
+func (v Verification) Confirm() error {
+	const passes, pause = 3, 100 * time.Millisecond
+
+	var found *Damage
+	for range passes {
+		if found != nil {
+			time.Sleep(pause)
+		}
+		err := v.Verify()
+		damage, ok := errors.AsType[*Damage](err)
+		if !ok {
+			return err
+		}
+		if found != nil && (damage.File != found.File || damage.What != found.What) {
+			return nil
+		}
+		found = damage
+	}
+	return found
 }
 
 // A storeReader is the state of one Verify or Salvage.

@@ -1,0 +1,191 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/internal/test/testkit"
+)
+
+// The tests in this file fail if a version of NATS changes its files, or the fields that a marker uses.
+
+var verifiedLog = LogConfig{Name: "verified", Subject: "verified"}
+
+func verificationOf(dir string) Verification {
+	return Verification{Dir: dir, Log: verifiedLog, Marked: true, SnapshotAt: func([]byte) (uint64, bool) { return 0, false }}
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fillMarked runs servers with marks, stores records and an object, and returns the directory of the
+// first server after it has stopped.
+func fillMarked(t *testing.T, count int) string {
+	routes, quiet := testkit.FreeAddrs(t, count), slog.New(slog.DiscardHandler)
+	var servers []*Server
+	var dirs []string
+	for i := range count {
+		cfg := ServerConfig{Listen: "127.0.0.1:0", Tier: Sync, Dir: t.TempDir(), Logger: quiet}
+		if count > 1 {
+			cfg.Cluster = &Cluster{Server: fmt.Sprint("h", i), Listen: routes[i], Routes: routes}
+		}
+		var err error
+		cfg.Marks, err = OpenMarks(cfg.Dir, verifiedLog.Name, false)
+		noError(t, err)
+		defer cfg.Marks.Close() //nolint:revive // all run until the function returns
+		s, err := StartServer(cfg)
+		noError(t, err)
+		defer s.Close() //nolint:revive // the same
+		servers, dirs = append(servers, s), append(dirs, cfg.Dir)
+	}
+
+	conn, err := Dial(t.Context(), ConnConfig{Server: servers[0], Logger: quiet})
+	noError(t, err)
+	defer conn.Close()
+	cfg := verifiedLog
+	cfg.Replicas = count
+	log, err := OpenLog(t.Context(), conn, cfg)
+	noError(t, err)
+	noError(t, conn.Objects(cfg.Name).Put(t.Context(), "object", []byte("content")))
+	testkit.Eventually(t, "the first server has all records", func() bool {
+		_, _ = log.js.Publish(t.Context(), cfg.Subject, []byte("record")) // it fails during an election
+		_, records, _ := servers[0].OwnBounds(cfg.Name)
+		_, parts, _ := servers[0].OwnBounds(ObjectStream(cfg.Name))
+		return records >= 3 && parts >= 2
+	})
+
+	servers[0].Mark()
+	if ends, _ := servers[0].Positions(); count > 1 && len(ends) != 3 {
+		t.Errorf("the positions are %v, want those of three groups", ends)
+	}
+	return dirs[0]
+}
+
+// checkEachFile damages each file of a store in several ways, and expects Verify to find each.
+func checkEachFile(t *testing.T, dir string, kinds ...string) {
+	v := verificationOf(dir)
+	noError(t, v.Verify())
+
+	var seen []string
+	noError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		kind := entry.Name()
+		switch {
+		case path.Ext(kind) == blockExt:
+			kind = blockExt
+		case strings.HasPrefix(kind, "snap."):
+			kind = "snap"
+		case kind == indexFile:
+			checkIndex(t, dir, name)
+			return nil
+		case kind == LockName, kind == "commit.idx": // NATS verifies the latter, and can do without
+			return nil
+		}
+		seen = append(seen, kind)
+		checkFile(t, v, name)
+		return nil
+	}))
+
+	slices.Sort(seen)
+	slices.Sort(kinds)
+	if seen = slices.Compact(seen); !slices.Equal(seen, kinds) {
+		t.Errorf("the store has the files %q, want %q", seen, kinds)
+	}
+}
+
+func checkIndex(t *testing.T, dir, name string) {
+	marks, err := readMarks(os.DirFS(dir))
+	noError(t, err)
+	index, err := fs.ReadFile(os.DirFS(dir), name)
+	noError(t, err)
+
+	store := path.Dir(path.Dir(name))
+	if got, want := indexedLast(path.Base(store), index), marks[store].Last; got != want || want == 0 {
+		t.Errorf("%s ends at %d, and its mark at %d", name, got, want)
+	}
+}
+
+func checkFile(t *testing.T, v Verification, name string) {
+	file := filepath.Join(v.Dir, filepath.FromSlash(name))
+	intact, err := os.ReadFile(file)
+	noError(t, err)
+	defer func() { noError(t, os.WriteFile(file, intact, 0o600)) }()
+	found := func(content []byte) bool {
+		noError(t, os.WriteFile(file, content, 0o600))
+		_, ok := errors.AsType[*Damage](v.Verify())
+		return ok
+	}
+
+	// What a snapshot has replaced of a Raft log is not needed, nor what follows it in a replica.
+	isBlock := path.Ext(name) == blockExt
+	stored, err := ReadStored(v.Dir)
+	noError(t, err)
+	if mayBeCut := isBlock && stored.Voters() > 0; !mayBeCut && !found(intact[:len(intact)/2]) {
+		t.Errorf("half of %s passes", name)
+	}
+
+	from, to, step := 0, len(intact), 1+len(intact)/64
+	switch {
+	case path.Base(name) == voteFile: // a slightly higher term, or a vote that is not yet marked, is harmless
+		from, to = 3, 8
+	case isBlock && strings.HasPrefix(name, streamsDir):
+		step = 1 + len(intact)/1024
+	}
+	for at := from; at < to; at += step {
+		content := slices.Clone(intact)
+		if content[at] ^= 1 << (at % 8); !found(content) {
+			t.Errorf("%s passes with a wrong bit in byte %d of %d", name, at, len(intact))
+		}
+	}
+}
+
+func TestVerify_Single(t *testing.T) {
+	t.Parallel()
+	dir := fillMarked(t, 1)
+	checkEachFile(t, dir, blockExt, MarksName, configFile, configSumFile)
+
+	folder := filepath.Join(dir, filepath.FromSlash(streamsDir), verifiedLog.Name, blocksDir)
+	noError(t, os.Remove(filepath.Join(folder, indexFile)))
+	block, err := os.ReadFile(filepath.Join(folder, "1.blk"))
+	noError(t, err)
+	record := block[:len(block)/3]
+
+	for name, c := range map[string]struct {
+		content []byte
+		damaged bool
+	}{
+		"killed within a header":   {slices.Concat(block, record[:10]), false},
+		"killed within a record":   {slices.Concat(block, record[:len(record)-1]), false},
+		"power lost, zeros follow": {slices.Concat(block, make([]byte, 1000)), false},
+		"cut between records":      {block[:2*len(record)], true},
+		"last record torn":         {block[:len(block)-1], true},
+		"last record zeroed":       {slices.Concat(block[:2*len(record)], make([]byte, len(record))), true},
+		"first record missing":     {block[len(record):], true},
+		"second record missing":    {slices.Concat(record, block[2*len(record):]), true},
+	} {
+		noError(t, os.WriteFile(filepath.Join(folder, "1.blk"), c.content, 0o600))
+		err := verificationOf(dir).Verify()
+		if _, found := errors.AsType[*Damage](err); found != c.damaged || err != nil && !found {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestVerify_Cluster(t *testing.T) {
+	t.Parallel()
+	checkEachFile(t, fillMarked(t, 3), blockExt, MarksName, configFile, configSumFile, peersFile, voteFile, "snap")
+}
