@@ -127,6 +127,8 @@ func (h *instance) openLedger(ctx context.Context, cfg replica.Config) error {
 		h.mu.Unlock()
 		h.wg.Go(func() { h.sweepLoop(srv) })
 		h.wg.Go(func() { h.levelLoop(srv) })
+		h.wg.Go(func() { h.faultsLoop(srv) })
+		h.wg.Go(func() { srv.checkLoop(h.ctx) })
 	}
 	return err
 }
