@@ -25,6 +25,7 @@ type instance struct {
 	peers    *peerDirectories // nil unless that is one of three
 	problems problemSet
 	damage   damageState
+	memory   memoryStatus
 	started  bool // Start has succeeded
 
 	ctx        context.Context // of the hub's goroutines

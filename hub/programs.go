@@ -16,7 +16,7 @@ import (
 func (h *instance) newProgramServer() *programhub.Server {
 	return programhub.New(h.ctx, &h.wg, programHost{h}, programhub.Config{
 		Prefix: h.prefix, Dir: h.cfg.Dir, TTL: h.cfg.TTL, Level: h.cfg.level(), Logger: h.log,
-		ProgramMemory: h.cfg.programMemory(), MemoryLimit: memoryLimit, EmbeddedLog: h.cfg.URLs == "",
+		ProgramMemory: h.cfg.programMemory(), MemoryLimit: memoryLimit, LacksMemory: h.lacksMemory, EmbeddedLog: h.cfg.URLs == "",
 	})
 }
 

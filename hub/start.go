@@ -119,6 +119,10 @@ func (h *instance) start(ctx context.Context) (err error) {
 
 // openLedger opens the ledger. The hub that is its writer becomes the authority.
 func (h *instance) openLedger(ctx context.Context, cfg replica.Config) error {
+	if err := h.guardMemory(&cfg); err != nil {
+		return err
+	}
+
 	failed := func() bool { return h.server != nil && h.server.StoreFailed() }
 	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, h.cfg.stateConfig(), h.newHubLevels(), failed, h.lead)
 	if err == nil {

@@ -82,7 +82,10 @@ func (cfg *Config) roomForEnded() func() int64 {
 const leastRoomForEnded = 1 << 20
 
 // memoryLimit returns the least of the machine's memory, its control groups' limits and GOMEMLIMIT, in bytes.
-func memoryLimit() int64 {
+func memoryLimit() int64 { return min(systemMemory(), debug.SetMemoryLimit(-1)) }
+
+// systemMemory is memoryLimit without GOMEMLIMIT.
+func systemMemory() int64 {
 	limit := int64(4 << 30) // if the system does not tell
 	if machine, err := mem.VirtualMemory(); err == nil {
 		limit = int64(machine.Total)
@@ -91,7 +94,7 @@ func memoryLimit() int64 {
 	if allowed := memlimit.Read(os.DirFS("/")); allowed > 0 {
 		limit = min(limit, allowed)
 	}
-	return min(limit, debug.SetMemoryLimit(-1))
+	return limit
 }
 
 // tendState implements replica.Config.Room, which is called between rounds in every role, and at a start.

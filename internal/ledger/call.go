@@ -165,6 +165,16 @@ func (o *Object) do(ctx context.Context, op proto.Op, mode callMode, into Collec
 // that.
 func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode callMode, into Collector, diskFull <-chan struct{}) (Answer, error) {
 	op.Handle = o.handle
+	a, err := o.exchange(ctx, of, op, mode, into, diskFull)
+	if err != nil && mayUseReserve(ctx, err) {
+		op.Handle += proto.ByWork
+		return o.exchange(ctx, of, op, mode, into, diskFull)
+	}
+	return a, err
+}
+
+// exchange is one attempt of doIn, for an operation that has its handle.
+func (o *Object) exchange(ctx context.Context, of machine.Session, op proto.Op, mode callMode, into Collector, diskFull <-chan struct{}) (Answer, error) {
 	w := o.c.newCall()
 	w.o, w.verb, w.into, w.of = o, op.Verb, into, of
 	w.mode, w.movesItems, w.transferTo = mode, movesItems(&op, mode), 0
@@ -214,6 +224,9 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 	case isAboveLevel(a.Code, a.Aux):
 		if op.Verb == proto.VerbOpen {
 			o.forgetOpen(of)
+		}
+		if pressure := proto.RefusedUnder(a.Code, a.Num, a.Aux); pressure != proto.MemoryAmple {
+			return Answer{}, &NoMemoryError{ErrOverloaded, pressure}
 		}
 		return Answer{}, &LevelError{a.Key}
 	case cancelled && a.Code == machine.Refused: // it was abandoned before anything was done
@@ -362,7 +375,7 @@ func (w *call) returnItems(o *proto.Output) (done bool) {
 	if w.verb != proto.VerbQueueTake && w.verb != proto.VerbQueueDrain || o.Code != machine.OK {
 		return true
 	}
-	put := proto.Op{Verb: proto.VerbQueuePut, Handle: w.o.handle, Val: bytes.Clone(o.Val)}
+	put := proto.Op{Verb: proto.VerbQueuePut, Handle: w.o.handle, A: proto.PutReturns, Val: bytes.Clone(o.Val)}
 	_, _ = w.o.c.startFor(w.o, w.of, itemReturn{}, []proto.Op{put}) // an error means that the session is lost, and the item with it
 	return o.Aux == 0
 }

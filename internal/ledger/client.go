@@ -56,6 +56,8 @@ type Client struct {
 	settling atomic.Bool  // see Settle; set with mu held
 	takers   atomic.Int64 // see BeginTake
 
+	uploadCredit atomic.Int64 // bytes; see CheckUpload
+
 	deliverMu sync.Mutex // held while objects and receivers are called
 
 	mu         sync.Mutex

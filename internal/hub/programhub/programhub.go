@@ -33,6 +33,7 @@ type Config struct {
 
 	ProgramMemory int64        // bytes of the programs' heaps that stay in memory
 	MemoryLimit   func() int64 // bytes that the hub's process may use
+	LacksMemory   func() bool  // reports whether the hubs refuse all growth; nil means never
 	EmbeddedLog   bool         // the ledger's log takes this hub's disk or memory
 }
 

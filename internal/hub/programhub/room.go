@@ -58,6 +58,9 @@ func (srv *Server) lackOfRoom(load durableLoad) string {
 	if load.own < leastHeldHeap {
 		return ""
 	}
+	if srv.cfg.LacksMemory != nil && srv.cfg.LacksMemory() {
+		return "a hub is near its memory limit (see distgear doctor)"
+	}
 
 	if srv.cfg.Dir == "" {
 		needed := load.all * memoryWithoutLog

@@ -170,13 +170,14 @@ func (s *State) Prepare() (more bool) {
 // that a quiet session is back.
 func (ses *session) canResume() bool { return ses.held.ready && !ses.quiet }
 
-// Resume returns entries with the held operations that are ready, and with a new verdict on the room for
+// Resume returns entries with the held operations that are ready, and with new verdicts on memory and on the room for
 // ended tasks. The writer must pass them to Admit before any other entry.
 func (s *State) Resume() (entries [][]byte) {
 	entries = s.endStalledReaders()
 	if verdict := s.judgeRoom(); verdict != 0 {
 		entries = append(entries, proto.AppendRoom(nil, verdict))
 	}
+	entries = s.appendPressureVerdict(entries)
 
 	room := maxResumed
 	for _, ses := range s.holding {

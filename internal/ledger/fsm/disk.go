@@ -183,6 +183,10 @@ type backlog struct {
 const (
 	maxUntaken   = 4 << 20   // bytes of a snapshot that wait in memory
 	backlogBlock = 256 << 10 // bytes of an element of a backlog
+
+	// maxUntakenWithoutFile replaces maxUntaken while the state has not used its Engine, which costs a file. A large
+	// queue that is drained during a snapshot gets there.
+	maxUntakenWithoutFile = 16 << 20
 )
 
 func (b *backlog) empty() bool { return b.first == b.end }

@@ -102,7 +102,8 @@ type Call struct {
 	Workflows bool // proto.LevelWorkflows applies
 	Checks    bool // proto.LevelChecks applies
 	Evicted   bool // in Expire: the hub has ended the session for its outbox
-	NoRoom    bool // the ledger cannot keep further tasks after their end
+	NoRoom    bool // the ledger cannot keep further tasks
+	NoMemory  bool // the reason for NoRoom is the hubs' memory, and not the size of the archives
 	OfRuns    bool // the executor is proto.RunsExecutor
 	OfTickets bool // it is proto.LimitsExecutor, and Workflows is set
 }
@@ -323,7 +324,7 @@ func (x *Executor) submit(c *Call) {
 		x.beginRuns(c)
 		x.answerSubmission(c, n)
 	case n == len(admitted):
-		x.replyWith(c, &proto.Output{Code: machine.Refused, Num: uint64(n), Aux: taskqueue.ErrorNumber(taskqueue.ErrFull), Val: []byte(noRoomReason)})
+		x.replyWith(c, &proto.Output{Code: machine.Refused, Num: uint64(n), Aux: taskqueue.ErrorNumber(taskqueue.ErrFull), Val: c.noRoomReason()})
 	default:
 		x.reply(c, machine.Refused, uint64(n), taskqueue.ErrorNumber(taskqueue.ErrFull))
 	}
@@ -332,6 +333,14 @@ func (x *Executor) submit(c *Call) {
 // noRoomReason explains the refusal of a new ID.
 const noRoomReason = "the hub has no room to keep further runs and tasks for their time after they have ended: " +
 	"give it more disk, or memory if it has no directory, or raise its --retain-size if that is set; a shorter Retain prevents this"
+
+// noRoomReason returns why an executor refuses a new ID.
+func (c *Call) noRoomReason() []byte {
+	if c.NoMemory {
+		return []byte(proto.NoMemoryReason)
+	}
+	return []byte(noRoomReason)
+}
 
 // countAdmitted returns how many of the submitted tasks come before the first that is refused for lack of room.
 // Tasks that are known need no room, and a child is part of a run that was accepted.

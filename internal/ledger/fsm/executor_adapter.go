@@ -28,6 +28,9 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 // executorCall converts c to the Call that an Executor takes.
 func (c *call) executorCall() Call {
 	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
+	if c.refusesIDs {
+		x.NoRoom, x.NoMemory = true, true
+	}
 	x.Deploys, x.Workflows = c.level >= proto.LevelDeploys, c.hasWorkflows()
 	x.Checks = c.level >= proto.LevelChecks || c.cfg.Deliver != nil // a process that is alone has no older replicas
 	x.OfTickets = x.Workflows && c.obj.name == proto.LimitsExecutor

@@ -23,7 +23,7 @@ func (x *Executor) setSchedule(c *Call) {
 func (x *Executor) operateSchedule(c *Call) {
 	switch name, runs := string(c.Op.Key), c.Op.A == proto.ScheduleRun && c.Workflows; {
 	case runs && c.NoRoom:
-		x.replyWith(c, &proto.Output{Code: machine.Refused, Aux: taskqueue.ErrorNumber(taskqueue.ErrFull), Val: []byte(noRoomReason)})
+		x.replyWith(c, &proto.Output{Code: machine.Refused, Aux: taskqueue.ErrorNumber(taskqueue.ErrFull), Val: c.noRoomReason()})
 	case runs:
 		x.answer(c, x.queue.RunSchedule(&x.out, name, int64(c.Op.B)))
 	case c.Op.A != 0:

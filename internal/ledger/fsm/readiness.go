@@ -14,6 +14,10 @@ func (c *call) isReady() bool {
 		return false
 	}
 
+	if c.removeWorkFlag() {
+		defer func() { c.op.Handle += proto.ByWork }() // apply needs it
+	}
+
 	o := c.ses.object(c.op.Handle)
 	if o == nil || o.gone || c.op.Verb.Kind() != o.kind {
 		return true

@@ -11,11 +11,13 @@ import (
 // ones. How much room there is differs between replicas, and so does the size of their archives. So the
 // writer judges, and logs its verdict as an entry.
 
-// roomState is the part of a State that concerns the room for ended runs and tasks.
+// roomState is the part of a State that concerns the room for ended runs and tasks, and the hubs' memory.
 type roomState struct {
 	full bool // executors refuse new IDs
 
 	judgedAt int64 // ledger ms of the last verdict; not replicated
+
+	pressureState
 }
 
 // shedPerEntry is how many blocks of each archive one proto.RoomShed drops: more than a round can add.

@@ -89,6 +89,7 @@ func (s *State) appendRetentionFields(extension []byte) []byte {
 	if s.full {
 		extension = binenc.AppendUintField(extension, proto.TagRoom, uint64(proto.RoomFull))
 	}
+	extension = s.appendPressureField(extension)
 
 	var kinds []byte
 	for _, kind := range slices.Sorted(maps.Keys(s.knownKinds)) {
@@ -110,6 +111,7 @@ func (s *State) applyRetentionFields(extension []byte) {
 		s.rememberKinds([]string{r.Text()})
 	}
 	s.applyRoom(proto.Room(binenc.UintField(extension, proto.TagRoom)))
+	s.applyPressureField(extension)
 }
 
 // RosterVersion returns the number of the last change of membership.

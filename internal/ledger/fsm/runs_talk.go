@@ -131,7 +131,7 @@ func (x *Executor) findSignal(c *Call, t *task, m *runlog.Message) (number uint6
 // refuseSignal answers with an error of findSignal or storeSignal.
 func (x *Executor) refuseSignal(c *Call, err error) {
 	if errors.Is(err, taskqueue.ErrFull) {
-		x.replyWith(c, &proto.Output{Code: machine.Refused, Aux: taskqueue.ErrorNumber(err), Val: []byte(noRoomReason)})
+		x.replyWith(c, &proto.Output{Code: machine.Refused, Aux: taskqueue.ErrorNumber(err), Val: c.noRoomReason()})
 		return
 	}
 	x.answer(c, err)

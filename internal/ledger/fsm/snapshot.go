@@ -223,7 +223,7 @@ func (x *snapshot) end(b []byte) {
 	binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-4))
 	x.out = b
 
-	if len(b)-x.taken > maxUntaken && x.pool.UsesEngine() {
+	if untaken := len(b) - x.taken; untaken > maxUntaken && x.pool.UsesEngine() || untaken > maxUntakenWithoutFile && x.cfg.Engine != nil {
 		x.backlog.push(x.pool, b[x.taken:])
 		x.out = b[:x.taken]
 	}

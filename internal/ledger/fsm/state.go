@@ -382,16 +382,17 @@ func (s *State) notifyOver(id machine.Session) {
 	}
 }
 
-// apply applies c.op, unless it is quarantined.
+// apply applies c.op, unless it is quarantined, or the hubs lack the memory.
 func (c *call) apply() {
 	if c.ses == c.evicted {
 		return // the operation may depend on the one that was dropped
 	}
 
+	byWork := c.removeWorkFlag()
 	c.beginOperation()
 	if q := c.quarantineOfOperation(); q != nil {
 		c.refuse(q)
-	} else {
+	} else if !c.refuseGrowth(byWork) {
 		c.applyToObject()
 	}
 	c.endOperation()

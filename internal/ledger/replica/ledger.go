@@ -154,6 +154,10 @@ type Config struct {
 	// Nil means that there is always room.
 	Room func() error
 
+	// LacksMemory is called like a method of the State, and reports whether memory is getting short. Rounds then
+	// yield to the snapshots of a log in memory. Nil means never.
+	LacksMemory func() bool
+
 	// Shrinkage is called like a method of the State, after the writer's rounds. It returns by how many
 	// bytes the State has shrunk since its last snapshot. Nil means none.
 	Shrinkage func() int64

@@ -81,3 +81,13 @@ func (l *Ledger) Unstored() (rounds int) {
 	}
 	return rounds
 }
+
+// roundsOutrunSnapshot reports whether rounds must wait for the next piece of the snapshot. Nothing is purged before
+// a snapshot is complete, so a flood of entries would otherwise fill a log in memory, which could then never store one.
+func (l *Ledger) roundsOutrunSnapshot() bool {
+	t := l.snapshot
+	if t == nil || t.isPreparing() || t.last || !l.cfg.Memory || l.cfg.LacksMemory == nil || !l.cfg.LacksMemory() {
+		return false
+	}
+	return l.bytes > t.bytes+t.size/4
+}

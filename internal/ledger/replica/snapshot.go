@@ -126,7 +126,7 @@ func (l *Ledger) pieceDue() bool {
 
 	// A transfer has gaps in which it waits for its receiver. Pieces in each of them would halve its rate.
 	busy := l.roundDue() || l.cfg.BusyUntil != nil && l.beganNow+time.Since(l.began).Milliseconds() < l.cfg.BusyUntil()
-	return !busy || l.roundSincePiece && time.Since(t.began) >= t.took+min(piecePause*t.took, pieceEvery)
+	return !busy || l.roundsOutrunSnapshot() || l.roundSincePiece && time.Since(t.began) >= t.took+min(piecePause*t.took, pieceEvery)
 }
 
 // sendPiece sends the next piece of a snapshot.
@@ -233,7 +233,7 @@ func (l *Ledger) purgeSteps(seqs []uint64) error {
 	}
 
 	for i, seq := range seqs {
-		if i > 0 {
+		if i > 0 && !l.cfg.Memory { // a purge in memory is quick, and must keep up with the rounds
 			select {
 			case <-l.ctx.Done():
 				return context.Cause(l.ctx)

@@ -348,6 +348,9 @@ func (l *Ledger) sendNext() bool {
 		l.prepareSnapshot()
 		l.wake()
 	}
+	if l.roundsOutrunSnapshot() {
+		return false // a piece is in flight, and its ack wakes the loop
+	}
 
 	now := max(l.lastNow, l.beganNow+time.Since(l.began).Milliseconds())
 	due := l.nextDue()

@@ -20,6 +20,30 @@ const (
 
 // putSome is Queue.PutSome for so many items. appendItem appends the encoded item with index i to dst.
 func (q *QueueCore) putSome(ctx context.Context, count int, appendItem func(dst []byte, i int) ([]byte, error)) (int, error) {
+	n, err := q.putTogether(ctx, count, appendItem)
+	if !errors.Is(err, errPutAlone) {
+		return n, err
+	}
+
+	// A single put may use the hub's reserve of memory, or else returns the hub's reason.
+	item, err := appendItem(nil, n)
+	if err != nil {
+		return n, fmt.Errorf("%w: item: %w", ErrInvalid, err)
+	}
+	if _, err := q.put(ctx, item, true); err != nil {
+		return n, err
+	}
+	return n + 1, nil
+}
+
+// errPutAlone means that the hub has refused the rest of a batch for lack of memory.
+var errPutAlone = errors.New("the hub has refused the rest of the batch")
+
+// codeNoMemory stands for that refusal among the answers of a putBatch. The ledger has no such code.
+const codeNoMemory = ^machine.Code(0)
+
+// putTogether sends one batch of items, and returns how many were put.
+func (q *QueueCore) putTogether(ctx context.Context, count int, appendItem func(dst []byte, i int) ([]byte, error)) (int, error) {
 	obj := q.object()
 	session, err := obj.OpenFor(ctx, proto.Op{Verb: proto.VerbQueuePut})
 	if err != nil {
@@ -72,7 +96,12 @@ func (q *QueueCore) sendPuts(b *putBatch, obj *ledger.Object, session machine.Se
 			return nil
 		}
 
-		request, err := obj.Start(session, &b.receivers[i], proto.Op{Verb: proto.VerbQueuePut, Val: buf})
+		put := proto.Op{Verb: proto.VerbQueuePut, Val: buf}
+		if i > 0 {
+			put.A = proto.PutAfter(b.requests[0])
+		}
+
+		request, err := obj.Start(session, &b.receivers[i], put)
 		switch {
 		case err == nil:
 			b.requests = append(b.requests, request)
@@ -98,6 +127,8 @@ func (q *QueueCore) putSomeResult(ctx context.Context, codes []machine.Code, sen
 			return i, q.userError("put", ledger.ErrLost)
 		case machine.Gone:
 			return i, q.userError("put", ledger.ErrGone)
+		case codeNoMemory:
+			return i, errPutAlone
 		default:
 		}
 
@@ -177,7 +208,11 @@ type putReceiver struct {
 
 // Output implements ledger.Receiver.
 func (r *putReceiver) Output(o *proto.Output) (done bool) {
-	r.batch.setAnswer(r.index, o.Code)
+	code := o.Code
+	if proto.RefusedUnder(o.Code, o.Num, o.Aux) != proto.MemoryAmple {
+		code = codeNoMemory
+	}
+	r.batch.setAnswer(r.index, code)
 	return true
 }
 

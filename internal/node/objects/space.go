@@ -56,7 +56,7 @@ func (c *spaceCall) Return(o *proto.Output) (ops []proto.Op) {
 	switch {
 	case o.Code != machine.OK || len(o.Val) == 0:
 	case c.mode == tuples.Take:
-		ops = append(ops, proto.Op{Verb: proto.VerbSpaceWrite, Val: bytes.Clone(o.Val)})
+		ops = append(ops, proto.Op{Verb: proto.VerbSpaceWrite, A: proto.PutReturns, Val: bytes.Clone(o.Val)})
 	case c.mode == tuples.Claim:
 		for _, r := range parseRecords(o.Val) {
 			ops = append(ops, proto.Op{Verb: proto.VerbSpaceRelease, A: r.ID, B: r.Revision})

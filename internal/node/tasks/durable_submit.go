@@ -243,6 +243,11 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*dura
 	if err != nil {
 		return nil, err
 	}
+	if len(in) > maxInline {
+		if err := d.q.node.Ledger.CheckUpload(ctx, d.q.name, j.ID(), len(in)); err != nil {
+			return nil, &noRoomError{executor: d.q.name, reason: proto.NoMemoryReason}
+		}
+	}
 	if in, err = storeIfLarge(ctx, d.q.node, d.q.name, j.ID(), "in", in); err != nil {
 		return nil, err
 	}
@@ -477,7 +482,7 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 
 			n := len(b.entries)
 			alone := e.refuse && (e.sub == nil || e.sub.stream == nil) // keeps the accepted tasks a prefix
-			if n > 0 && (e.refuse != refuse || e.how != b.entries[0].how) || alone && len(lane.inFlight) > 0 {
+			if n > 0 && (e.refuse != refuse || e.how != b.entries[0].how || e.job.byWork != b.entries[0].job.byWork) || alone && len(lane.inFlight) > 0 {
 				lane.unsent.pushFront(e)
 				break
 			}
@@ -513,6 +518,9 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 		}
 		if b.entries[0].how.sharesKey {
 			op.A |= proto.SubmitSharesKey
+		}
+		if b.entries[0].job.byWork {
+			op.A |= proto.SubmitByWork
 		}
 		if !refuse {
 			op.A |= proto.SubmitWaits

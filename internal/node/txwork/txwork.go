@@ -148,6 +148,10 @@ func (w *Work) Prepare(ctx context.Context, node *nodeapi.Node, age time.Duratio
 	op, spec, input := w.Op, w.SpecAfter(age), w.Input
 
 	if store := node.Ledger.ValueStore(); store != nil && len(input) > maxInline {
+		if err := node.Ledger.CheckUpload(ctx, w.Executor, spec.ID, len(input)); err != nil {
+			return op, fmt.Errorf("%s: %w", w, err)
+		}
+
 		// A plain raise gives the same input the same name, so that the ledger recognizes a repeated one.
 		sum := sha256.Sum256(input)
 		ref := wire.Ref{Name: wire.TaskObject(w.Executor, spec.ID, hex.EncodeToString(sum[:16])), Size: uint64(len(input))}

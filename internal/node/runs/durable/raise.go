@@ -38,6 +38,8 @@ type RunSpec struct {
 
 	runlog.Raising
 
+	byWork bool // an action, a handler or a task raises it
+
 	// These are set by Client.Seal.
 	isFinal  bool // the input is not sealed again
 	sealedBy sealed.KeyID
@@ -199,6 +201,9 @@ func (w *runWatch) send() {
 	if w.spec != nil {
 		op = w.spec.Submission()
 		op.A |= proto.SubmitWatches
+		if w.spec.byWork {
+			op.A |= proto.SubmitByWork
+		}
 		if w.spec.Generated && !w.wasSent {
 			op.A |= proto.SubmitFresh
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/base/sealed"
+	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -97,6 +98,13 @@ func (c *Client) prepare(ctx context.Context, r *RunSpec) error {
 	}
 	if err := c.requireLevel(ctx, r); err != nil {
 		return err
+	}
+
+	r.byWork = ledger.IsWork(ctx)
+	if len(r.Input) > maxInline && !isNested(r.ID) {
+		if err := c.node.Ledger.CheckUpload(ctx, ExecutorName, r.ID, len(r.Input)); err != nil {
+			return noRoomError(r.ID, []byte(proto.NoMemoryReason))
+		}
 	}
 
 	input, err := c.storeIfLarge(ctx, r.ID, r.Input)

@@ -1,0 +1,86 @@
+package fsm
+
+import "github.com/distgear/distgear/internal/ledger/proto"
+
+// What the parts of a state take in memory beside their keys and values, in bytes.
+const (
+	objectFootprint    = 300
+	entryFootprint     = 100 // of a map, wherever its value is
+	itemFootprint      = 48
+	tupleFootprint     = 200
+	taskFootprint      = 400
+	heapIndexFootprint = 100 // of an object of a program's heap
+)
+
+// How many elements stand for all. The largest item takes as much as 14 000 small ones, and the largest task as 160.
+const (
+	sampledItems = 16 << 10
+	sampledTasks = 1 << 10
+)
+
+// Footprint estimates how many bytes of memory the state takes. It visits each object, but only a sample of
+// their elements. The result may differ between replicas, and between calls.
+func (s *State) Footprint() (bytes int64) {
+	bytes = int64(len(s.names))*objectFootprint + s.heapMemory
+	for _, ses := range s.sessions {
+		bytes += int64(ses.out.size + len(ses.held.encoded))
+	}
+	if s.cfg.Engine == nil {
+		for _, tbl := range s.tables {
+			bytes += tbl.Bytes()
+		}
+	}
+
+	for _, o := range s.names {
+		if o.kind >= proto.KindMap { // the kinds before it have no values
+			bytes += footprintOf(o.stateMachine)
+		}
+	}
+	return bytes
+}
+
+func footprintOf(m stateMachine) int64 {
+	switch x := m.(type) {
+	case *sharedMap:
+		return x.Evictable() + int64(x.Slots())*entryFootprint
+	case *queue:
+		return x.footprint()
+	case *tupleSpace:
+		info := x.Info()
+		return info.Bytes + int64(info.Entries+info.Claimed)*tupleFootprint
+	case *executor:
+		return x.footprint()
+	case *wovenProgram:
+		return x.HeapUsage().Objects * heapIndexFootprint
+	}
+	return 0
+}
+
+func (x *queue) footprint() int64 {
+	// A prime above maxItems visits no position twice, and does not keep step with items whose sizes alternate.
+	const stride = 1_000_000_007
+
+	length := int64(x.Length())
+	samples := min(length, sampledItems)
+
+	var sum int64
+	for i := range samples {
+		item, _ := x.At(int(i * stride % length))
+		sum += itemFootprint + int64(len(item.S))
+	}
+	return sum * length / max(samples, 1)
+}
+
+func (x *executor) footprint() int64 {
+	var sum, samples int64
+	for t := range x.queue.InAnyOrder() {
+		sum += taskFootprint + int64(len(t.ID)+len(t.Val)+len(t.Checkpoint()))
+		if r := x.runs[t.Number]; r != nil {
+			sum += int64(r.Size())
+		}
+		if samples++; samples == sampledTasks {
+			break
+		}
+	}
+	return sum * int64(x.queue.Known()) / max(samples, 1)
+}
