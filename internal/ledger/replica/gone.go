@@ -29,7 +29,8 @@ func (l *Ledger) checkLogExists() error {
 		}
 	}
 	if err := ask(); errors.Is(err, broker.ErrGone) {
-		return fmt.Errorf("%w: what it held is lost; start the hubs again to begin a new one", err)
+		return fmt.Errorf("%w: it was deleted, or kept in the memory of servers that have ended. Keep the hubs' directories, and restart all hubs: "+
+			"they begin an empty log only if none of them has this one", err)
 	}
 	return nil
 }

@@ -215,7 +215,17 @@ func (l *Log) open(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return again, err
 	}
-	return false, l.checkStream(s.CachedInfo())
+	if err := l.checkStream(s.CachedInfo()); err != nil {
+		return false, err
+	}
+
+	// A hub must be able to start on servers that refuse updates, or cannot store one.
+	ctx, cancel := context.WithTimeout(ctx, createTimeout)
+	defer cancel()
+	if err := revokePreferredLeader(ctx, l.js, s.CachedInfo()); err != nil {
+		l.conn.log.Debug("the log keeps its preferred leader until the servers take snapshots", "log", l.cfg.Name, "err", err)
+	}
+	return false, nil
 }
 
 // ensureStream finds or creates the stream. again reports whether a retry may succeed.
