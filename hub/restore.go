@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -52,6 +53,9 @@ func VerifyBackup(ctx context.Context, dir string) (BackupInfo, error) {
 }
 
 func verifyBackup(ctx context.Context, dir string) (_ BackupInfo, err error) {
+	if err := checkLocal(dir); err != nil {
+		return BackupInfo{}, err
+	}
 	source, err := hubdir.OpenSource(dir, "", false)
 	if err != nil {
 		return BackupInfo{}, err
@@ -88,7 +92,7 @@ func backupInfo(s hubdir.Source, end hubdir.End) BackupInfo {
 // room for one copy more than there are hubs. If it returns nil, the result has been read through
 // and is on disk. An incomplete result never has the name dir.
 func Restore(ctx context.Context, from, dir string, cfg RestoreConfig) (BackupInfo, error) {
-	info, err := restore(ctx, from, filepath.Clean(dir), cfg)
+	info, err := restore(ctx, from, dir, cfg)
 	if err != nil {
 		return BackupInfo{}, fmt.Errorf("restore of %q to %q: %w", from, dir, err)
 	}
@@ -96,6 +100,11 @@ func Restore(ctx context.Context, from, dir string, cfg RestoreConfig) (BackupIn
 }
 
 func restore(ctx context.Context, from, dir string, cfg RestoreConfig) (info BackupInfo, err error) {
+	if err := cmp.Or(checkLocal(from), checkLocal(dir)); err != nil {
+		return info, err
+	}
+	dir = filepath.Clean(dir)
+
 	if cfg.Hubs, err = checkHubNames(cfg.Hubs); err != nil {
 		return info, err
 	}

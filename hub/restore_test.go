@@ -54,6 +54,7 @@ func TestRestore(t *testing.T) {
 		"unrecorded, value changed": {copyOf(t, backup, unrecorded, flipped(valueBlock)), "incomplete or damaged"},
 		"unrecorded, value cut":     {copyOf(t, backup, unrecorded, halved(valueBlock)), "incomplete or damaged"},
 		"empty":                     {t.TempDir(), "neither a backup"},
+		"URL":                       {"s3://bucket/monday", "local"},
 		"in use":                    {running, "a hub runs on it"},
 	} {
 		t.Run(name, func(t *testing.T) {
