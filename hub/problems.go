@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/ledger"
 )
@@ -21,7 +22,8 @@ const (
 // A problemSet holds the current problems of one hub, and what the other hubs have reported. The zero
 // value is empty.
 type problemSet struct {
-	others peerReports
+	others   peerReports
+	measured atomic.Pointer[ledger.Supplies] // by supplyLoop
 
 	mu     sync.Mutex // a leaf lock
 	byKind map[string][]ledger.Problem

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
@@ -29,6 +28,7 @@ const (
 type hubReport struct {
 	Sender   string           `json:"sender"` // the hub's name, or a random text if it has none
 	Problems []ledger.Problem `json:"problems,omitempty"`
+	Supplies ledger.Supplies  `json:"supplies"`
 
 	received time.Time
 }
@@ -62,8 +62,12 @@ func (p *peerReports) recent() []hubReport {
 
 func (r hubReport) expired() bool { return time.Since(r.received) > hubReportLifetime }
 
-// reportLoop exchanges reports with the other hubs over conn, until ctx ends.
+// reportLoop measures the hub's supplies, and exchanges reports with the other hubs over conn, until ctx ends.
 func (h *instance) reportLoop(ctx context.Context, conn *broker.Conn) {
+	var measuring sync.WaitGroup
+	defer measuring.Wait()
+	measuring.Go(func() { h.supplyLoop(ctx) })
+
 	if h.cfg.URLs == "" && len(h.cfg.Peers) == 0 { // no other hub is possible
 		return
 	}
@@ -93,7 +97,8 @@ func (h *instance) reportLoop(ctx context.Context, conn *broker.Conn) {
 			_, err := conn.Subscribe(subject, handleReport) // ends with the connection
 			subscribed = err == nil
 		}
-		report := hubReport{Sender: sender, Problems: h.problems.list(cmp.Or(h.cfg.Name, replica.Unnamed))}
+		supplies := h.ownSupplies()
+		report := hubReport{Sender: sender, Problems: h.problems.list(supplies.Hub), Supplies: supplies}
 		data, _ := json.Marshal(report) // strings and numbers cannot fail
 		_ = conn.Publish(subject, data) // the next tick repeats it
 	}

@@ -19,7 +19,7 @@ func (h *instance) status(ctx context.Context, srv *ledgerServer) *ledger.HubSta
 		Engine: h.conn.ServerVersion(), Time: time.Now().UnixNano(), Peers: len(h.cfg.Peers), Foreign: h.server == nil, Dir: h.cfg.Dir,
 	}
 	st.ProgramsWait = h.programs.Shortage()
-	st.Problems = h.problems.ofAllHubs(st.Name)
+	st.Problems, st.Supplies = h.problems.ofAllHubs(st.Name), h.suppliesOfAllHubs()
 	if srv == nil {
 		return st
 	}

@@ -3,8 +3,10 @@ package shared
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/net/fault"
@@ -40,6 +42,25 @@ func (h *Health) checkProblems(ctx context.Context, s *ledger.HubStatus) {
 		} else {
 			h.Findings = append(h.Findings, f)
 		}
+	}
+	h.checkNodeCertificates(s)
+}
+
+// checkNodeCertificates adds the certificates of nodes and gateways that are due for renewal.
+func (h *Health) checkNodeCertificates(s *ledger.HubStatus) {
+	now := time.Unix(0, s.Time)
+	nodes, more := s.NodesWithDueCertificates()
+	for _, n := range nodes {
+		add := h.addNote
+		if n.Certificate.Urgent(now) {
+			add = h.addFinding
+		}
+		text, remedy := n.Certificate.Describe(now)
+		add("certificate", "node "+n.Name+": "+text, remedy)
+	}
+
+	if more > 0 {
+		h.addNote("certificate", fmt.Sprintf("the TLS certificates of %d more nodes are due for renewal", more), "renew them too")
 	}
 }
 

@@ -62,6 +62,13 @@ groups:
         annotations:
           summary: "Hub {{ $labels.hub }} has a warning of the kind {{ $labels.kind }}. distgear doctor says what to do."
 
+      - alert: DistGearNodeCertificateDue
+        # The series exists only while the certificate is due, and has the alert's severity.
+        expr: max by (job, node, severity) (distgear_node_certificate_due_timestamp_seconds)
+        for: 1m
+        annotations:
+          summary: "A TLS certificate of {{ $labels.node }} is about to expire. Renew it; distgear doctor says which."
+
       - alert: DistGearLedgerSlow
         expr: max by (job) (rate(distgear_ledger_sync_duration_seconds_sum[5m]) / rate(distgear_ledger_sync_duration_seconds_count[5m])) > 0.1
         for: 10m

@@ -382,3 +382,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: warning, hub: h3, kind: disk}
             exp_annotations: {summary: "Hub h3 has a warning of the kind disk. distgear doctor says what to do."}
+
+  # The node of "good" got its new certificate a moment late.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_node_certificate_due_timestamp_seconds{job="bad",node="a",of="own",severity="warning"}', values: '9000+0x20'}
+      - {series: 'distgear_node_certificate_due_timestamp_seconds{job="bad",node="b",of="authority",severity="critical"}', values: '1500+0x20'}
+      - {series: 'distgear_node_certificate_due_timestamp_seconds{job="good",node="a",of="own",severity="warning"}', values: '_x18 1500 stale'}
+    alert_rule_test:
+      - alertname: DistGearNodeCertificateDue
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning, node: a}
+            exp_annotations: {summary: "A TLS certificate of a is about to expire. Renew it; distgear doctor says which."}
+          - exp_labels: {job: bad, severity: critical, node: b}
+            exp_annotations: {summary: "A TLS certificate of b is about to expire. Renew it; distgear doctor says which."}

@@ -4,6 +4,7 @@ import (
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/net/certs"
 )
 
 // The kinds of command by which nodes ask a hub. Input and result are JSON. The
@@ -60,6 +61,7 @@ type HubStatus struct {
 
 	Directories []DirectoryProblem `json:"directories,omitempty"` // of all hubs
 	Problems    []Problem          `json:"problems,omitempty"`    // the same
+	Supplies    []Supplies         `json:"supplies,omitempty"`    // the same
 
 	ProgramsWait string `json:"programsWait,omitempty"` // why large program runs wait for room
 }
@@ -72,6 +74,8 @@ type NodeStatus struct {
 	Skew    *int64 `json:"skew,omitempty"` // ns that its clock is ahead of the hub's; nil: not known
 
 	Level proto.Level `json:"level,omitempty"` // the highest that it understands; 0: it does not say
+
+	Certificate *certs.Validity `json:"certificate,omitempty"` // nil unless one is due for renewal
 }
 
 // LedgerStatus is the state of the ledger, as the hub that answers sees it.

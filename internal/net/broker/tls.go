@@ -110,3 +110,11 @@ func (c *Conn) ExposesToken() bool {
 	}
 	return slices.ContainsFunc(c.dialer.configured, func(u *url.URL) bool { return !Loopback(u.Hostname()) })
 }
+
+// Certificates returns the TLS folder with which the connection is made, or nil if there is none.
+func (c *Conn) Certificates() *certs.Set {
+	if c.dialer == nil {
+		return nil
+	}
+	return c.dialer.certs
+}

@@ -65,6 +65,7 @@ type contents struct {
 	authorities *x509.CertPool
 	own         *tls.Certificate // nil if the folder has only authorities
 	serverOnly  bool             // own does not allow client authentication
+	validities  []Validity
 }
 
 // Open reads the folder dir. A nil log means slog.Default().
@@ -101,6 +102,7 @@ func readFolder(dir string, previous *contents) (*contents, error) {
 	case !c.authorities.AppendCertsFromPEM([]byte(authorities)):
 		return nil, errors.New("ca.crt holds no certificate in PEM")
 	case certificate == "" && key == "" && (previous == nil || previous.own == nil):
+		c.validities = findValidities(nil, []byte(authorities))
 		return c, nil
 	case certificate == "" || key == "":
 		return nil, errors.New("tls.crt or tls.key is missing or empty: want both")
@@ -114,6 +116,7 @@ func readFolder(dir string, previous *contents) (*contents, error) {
 		return nil, fmt.Errorf("tls.crt and tls.key: %w", err)
 	}
 	c.own, c.serverOnly = &pair, slices.ContainsFunc(pair.Certificate, excludesClients)
+	c.validities = findValidities(c.own, []byte(authorities))
 	return c, nil
 }
 
@@ -137,9 +140,9 @@ func (s *Set) current() *contents {
 		s.reloadLocked()
 	}
 	if own := s.contents.own; own != nil && time.Since(s.warnedAt) >= expiryWarningInterval {
-		if leaf := own.Leaf; time.Until(leaf.NotAfter) < leaf.NotAfter.Sub(leaf.NotBefore)/10 {
+		if v := s.contents.validities[0]; v.Due(time.Now()) {
 			s.warnedAt = time.Now()
-			s.log.Warn("the TLS certificate is at the end of its validity: renew it (distgear certs --renew)", "dir", s.dir, "until", leaf.NotAfter)
+			s.log.Warn("the TLS certificate is at the end of its validity: renew it (distgear certs --renew)", "dir", s.dir, "until", v.NotAfter)
 		}
 	}
 	return s.contents

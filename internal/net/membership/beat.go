@@ -113,6 +113,7 @@ func (b *beater) sendNext() time.Duration {
 		now := time.Now()
 		skew := now.UnixNano() - s.HubTime(now).UnixNano()
 		q := BeatRequest{Life: s.life(), Incarnation: b.incarnation, Load: s.currentLoad(), Skew: skew, Loads: b.loadQuery(now), Level: s.cfg.Level}
+		q.Certificate = s.certificates.first()
 		q.Resumable = s.Valid(now) && s.currentStatus().admitted
 		b.sendRequest(KindBeat, q, &request{incarnation: b.incarnation, loads: q.Loads, viewVersion: s.viewVersion.Load()})
 		if b.unanswered > maxUnanswered {

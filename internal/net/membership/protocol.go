@@ -3,6 +3,7 @@ package membership
 import (
 	"time"
 
+	"github.com/distgear/distgear/internal/net/certs"
 	"github.com/distgear/distgear/internal/net/membership/members"
 )
 
@@ -70,6 +71,8 @@ type BeatRequest struct {
 	Loads       *LoadQuery   `json:"loads,omitempty"`
 	Resumable   bool         `json:"resumable,omitempty"` // its lease is valid, so a join now could bring its view
 	Level       uint8        `json:"level,omitempty"`     // see Config.Level
+
+	Certificate *certs.Validity `json:"certificate,omitempty"` // the first to end, of those that are due for renewal
 }
 
 // LoadQuery asks for the loads that have changed since an earlier answer.

@@ -58,7 +58,7 @@ var ErrClosed = errors.New("session: closed")
 
 // Session is a node's session with the hub. It is safe for concurrent use.
 //
-// Open starts four goroutines, and Close waits for them:
+// Open starts four goroutines, and with TLS one for WatchCertificates. Close waits for them:
 //   - beatLoop joins, beats, renews the lease and calls OnTTL.
 //   - leaseLoop calls OnLapse and OnRenew.
 //   - followLoop maintains the View and calls OnGone.
@@ -91,6 +91,7 @@ type Session struct {
 	viewInputs   *mailbox[viewInput] // to followLoop
 	changes      *mailbox[notice]    // to notifyLoop
 	warned       sync.Once
+	certificates dueCertificates
 
 	ttlKnown bool // OnTTL was called; belongs to beatLoop
 
@@ -133,6 +134,9 @@ func Open(ctx context.Context, cfg Config) (*Session, error) {
 	s.wg.Go(s.followLoop)
 	s.wg.Go(s.notifyLoop)
 	s.wg.Go(s.leaseLoop)
+	if set := cfg.Conn.Certificates(); set != nil {
+		s.wg.Go(func() { s.WatchCertificates(s.ctx, set) })
+	}
 
 	warning := time.AfterFunc(joinWarnAfter, func() { s.cfg.Logger.Warn("still waiting to join", "err", s.notAdmittedError()) })
 	defer warning.Stop()

@@ -33,7 +33,7 @@ func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector, handled func
 	}
 	s.addMembers(status.Hub)
 	s.addLedger(&status.Hub.Ledger)
-	s.addProblems(status.Hub.Problems)
+	s.addHubs(status.Hub)
 	s.addProcesses(ctx, inspect)
 	s.addStateHealth(ctx, inspect)
 

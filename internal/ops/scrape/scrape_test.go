@@ -105,7 +105,7 @@ func busyScrape(t *testing.T) *Scrape {
 	s.addObjects(largeObjects(), nil)
 	s.addMissingWorkers([]proto.MissingWorker{{Kind: "ship", Labels: "zone=a", Runs: 1}}, 0)
 	s.addProcesses(ctx, inspectProgramRun)
-	s.addProblems(sampleProblems)
+	s.addHubs(troubledHubs())
 	s.addStateHealth(ctx, inspectTroubledState)
 	return s
 }

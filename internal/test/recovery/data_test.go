@@ -52,11 +52,12 @@ const attemptTime = 20 * time.Second
 // visit tries again after an error. f must therefore report wrong data to the test itself.
 func (c *cluster) visit(what string, f func(context.Context, *distgear.Node) error) {
 	c.t.Helper()
+	log := slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	testkit.Eventually(c.t, what, func() bool {
 		ctx, cancel := context.WithTimeout(c.t.Context(), attemptTime)
 		defer cancel()
 
-		n, err := distgear.Join(ctx, distgear.Config{Hub: c.urls(), Token: token, TLS: c.clientTLS, Logger: slog.New(slog.DiscardHandler)})
+		n, err := distgear.Join(ctx, distgear.Config{Hub: c.urls(), Token: token, TLS: c.clientTLS, Logger: log})
 		if err == nil {
 			defer func() { _ = n.Leave(ctx) }() // the hub ends the session anyway
 			err = f(ctx, n)
