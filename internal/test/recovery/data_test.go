@@ -126,7 +126,8 @@ func (c *cluster) checkTasks() {
 			}
 			sum, err := task.Wait(ctx)
 			if err != nil {
-				return err
+				shown, _ := c.try("tasks", "show", "tasks", taskID(batch), "--gateway", c.hubs[len(c.hubs)-1].gateway())
+				return fmt.Errorf("%w\n%.1000s", err, shown)
 			}
 			if sum != crc32.ChecksumIEEE([]byte(largeInput(batch))) {
 				c.t.Fatalf("the task of batch %d has got another input", batch)
