@@ -27,6 +27,8 @@ type Server struct {
 	endStreams func()                  // first step of stopping
 	endWaits   context.CancelCauseFunc // second step: requests stop waiting for results
 
+	stopWatching func() // ends watchCertificates; may be nil
+
 	mu      sync.Mutex // guards the fields below
 	started bool
 	closed  bool
@@ -50,7 +52,11 @@ func Serve(ctx context.Context, n *distgear.Node, addr string, cfg Config) error
 func Listen(n *distgear.Node, addr string, cfg Config) (*Server, error) {
 	b := nodeBackend{n}
 	b.auditUploads(cfg)
-	return listen(b, addr, cfg)
+	s, err := listen(b, addr, cfg)
+	if err == nil {
+		s.watchCertificates(n)
+	}
+	return s, err
 }
 
 func listen(b backend, addr string, cfg Config) (*Server, error) {
@@ -193,6 +199,9 @@ func (s *Server) Close() error {
 	_ = s.ln.Close() // s.http does not know the listener before Serve
 
 	s.active.Wait()
+	if s.stopWatching != nil {
+		s.stopWatching()
+	}
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/certs"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/net/runner"
@@ -113,6 +114,8 @@ type authority struct {
 type nodeReport struct {
 	skew  int64 // how far its clock is ahead, in ns
 	level uint8 // the highest feature level that it understands; 0: it does not say
+
+	certificate *certs.Validity // nil unless one is due for renewal
 }
 
 // startAuthority starts the authority for a term. Nodes can join when it returns.
@@ -386,7 +389,7 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 			return
 		}
 
-		a.reports[q.Life] = nodeReport{skew: q.Skew, level: q.Level}
+		a.reports[q.Life] = nodeReport{skew: q.Skew, level: q.Level, certificate: q.Certificate}
 		delete(a.views.inFlight, q.Life)
 		a.deferred = append(a.deferred, deferredAction{in: in, at: now, renews: true, do: func() {
 			if k, ok := a.roster.Member(q.Life); ok && k.Incarnation == q.Incarnation {

@@ -55,7 +55,7 @@ func (a *authority) nodeStatuses() []ledger.NodeStatus {
 		}
 		n := ledger.NodeStatus{Name: m.Name, State: m.State.String(), Version: m.Version}
 		if report, ok := a.reports[m.Life]; ok && m.State.Live() {
-			n.Skew, n.Level = &report.skew, proto.Level(report.level)
+			n.Skew, n.Level, n.Certificate = &report.skew, proto.Level(report.level), report.certificate
 		}
 		all = append(all, n)
 	}

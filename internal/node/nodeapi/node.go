@@ -28,6 +28,7 @@ import (
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/net/certs"
 	"github.com/distgear/distgear/internal/net/seal"
 	"github.com/distgear/distgear/record"
 )
@@ -50,6 +51,9 @@ type Node struct {
 	// Level returns the cluster's feature level as of the last beat, or 0 if the hub does not say. Level is nil
 	// if the node is alone.
 	Level func() uint8
+
+	// WatchCertificates is that of the node's membership.Session, or nil if the node is alone.
+	WatchCertificates func(context.Context, *certs.Set)
 
 	// AuditUploads is that of the hub in this process, or nil if there is none.
 	AuditUploads func(record func(pool.Upload))
