@@ -11,7 +11,8 @@ import (
 
 // A scrub verifies a hub's files while it runs, and then compares its log with those of the other hubs.
 const (
-	scrubPause = time.Minute // between two scrubs
+	scrubPause = time.Minute // between two scrubs, at least
+	scrubIdle  = 3           // the pause after a long scrub, as a multiple of its duration
 	scrubRate  = 8 << 20     // bytes a second
 )
 
@@ -23,8 +24,9 @@ func (h *instance) scrubLoop() {
 	for compared := uint64(0); ; {
 		select {
 		case <-t.C:
+			began := time.Now()
 			compared = h.scrub(compared, h.pace)
-			t.Reset(scrubPause)
+			t.Reset(max(scrubPause, scrubIdle*time.Since(began)))
 		case <-h.server.Suspicions():
 			h.verifyStore()
 		case <-h.ctx.Done():
@@ -85,7 +87,7 @@ func (h *instance) verifyStore() bool {
 	defer h.damage.handling.Unlock()
 
 	err := h.dir.Scrub(func(int) error { return context.Cause(h.ctx) }).Confirm()
-	if err == nil || h.ctx.Err() != nil {
+	if err == nil || h.ctx.Err() != nil || h.server.CatchingUp() {
 		return false
 	}
 	if _, ok := errors.AsType[*broker.Damage](err); !ok {

@@ -119,7 +119,8 @@ func (d *Dir) checkWhole() error {
 		if difference != nil {
 			return Incomplete(difference)
 		}
-		if err != nil || d.found.Files[0].SHA256 != "" {
+		// The checksums of a backup cover all that is needed. The list lacks Raft's snapshots.
+		if err != nil || d.found.Files[0].SHA256 != "" && d.found.Hubs == 1 {
 			return err
 		}
 		return d.verifyFiles()

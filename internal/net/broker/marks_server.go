@@ -224,6 +224,18 @@ func readGroup(group server.RaftNode, f func(private)) {
 	}
 }
 
+// CatchingUp reports whether the server is copying a stream from another one. Its copy has a gap then
+// if a purge overtakes the copying.
+func (s *Server) CatchingUp() bool {
+	all := s.nats.Raftz(&server.RaftzOptions{AccountFilter: server.DEFAULT_GLOBAL_ACCOUNT})
+	for _, group := range (*all)[server.DEFAULT_GLOBAL_ACCOUNT] {
+		if group.Paused {
+			return true
+		}
+	}
+	return false
+}
+
 // A RaftPosition is the end of a server's Raft log.
 type RaftPosition struct {
 	Term  uint64 `json:"term"`
