@@ -23,8 +23,8 @@ var (
 	ErrLeft = fault.ErrLeft
 
 	// ErrOverloaded means that too many commands are in flight to the target, that the hub's disk
-	// is full, or that the hub has no room to keep another durable run or task after its end. The
-	// command never ran; try again later.
+	// is full, that a hub is near its memory limit, or that the hub has no room to keep another durable
+	// run or task after its end. The command never ran; try again later.
 	ErrOverloaded = fault.ErrOverloaded
 
 	// ErrInvalid means that a plan, input or option is not valid. The command never ran.
