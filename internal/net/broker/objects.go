@@ -303,6 +303,9 @@ func (o *Objects) openBucket(ctx context.Context, create bool) (jetstream.Object
 		s, err = o.js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{
 			Bucket: o.log, Description: "what is too large for the log " + o.log, Storage: logCfg.Storage, Replicas: logCfg.Replicas,
 		})
+		if err == nil {
+			_ = revokePreferredLeaderOf(ctx, o.js, ObjectStream(o.log)) // or else the servers' next snapshots do
+		}
 		if errors.Is(err, jetstream.ErrBucketExists) { // another process created it meanwhile
 			s, err = o.js.ObjectStore(ctx, o.log)
 		}
