@@ -57,6 +57,10 @@ func expectProblemsTravel(t *testing.T, hubs []*instance) {
 		h.problems.set("planted", ledger.Problem{Text: "wrong", Detail: "a\nb"})
 	}
 	testkit.Eventually(t, "each hub knows the problems of all", reportedByAll(len(hubs)))
+	if supplies := hubs[0].status(t.Context(), nil).Supplies; len(supplies) != len(hubs) {
+		t.Errorf("a hub knows the supplies %+v", supplies)
+	}
+
 	hubs[0].problems.set("planted")
 	testkit.Eventually(t, "no hub reports the problem that has ended", reportedByAll(len(hubs)-1))
 }

@@ -69,6 +69,7 @@ func (h *instance) ownSupplies() (s ledger.Supplies) {
 		s = *measured
 	}
 	s.Hub = cmp.Or(h.cfg.Name, replica.Unnamed)
+	s.MemoryUsed, s.MemoryLimit = h.memoryUse()
 	return s
 }
 

@@ -1,6 +1,8 @@
 package scrape
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -9,7 +11,12 @@ import (
 
 // addHubs adds what each hub has reported of itself, and the certificates of nodes that are due for renewal.
 func (s *Scrape) addHubs(status *ledger.HubStatus) {
-	s.addProblems(status.Problems)
+	problems := slices.Clone(status.Problems)
+	for _, p := range status.Directories {
+		problems = append(problems, ledger.Problem{Hub: cmp.Or(p.Hub, status.Name), Kind: "directory"})
+	}
+	s.addProblems(problems)
+
 	for _, hub := range status.Supplies {
 		s.addSupplies(hub)
 	}

@@ -19,6 +19,7 @@ func troubledHubs() *ledger.HubStatus {
 			{Hub: "h1", Kind: "damage", Text: "another file"},
 			{Hub: "h2", Kind: "memory", Warning: true},
 		},
+		Directories: []ledger.DirectoryProblem{{Hub: "h3"}},
 		Supplies: []ledger.Supplies{
 			{Hub: "h1", MemoryUsed: 1, MemoryLimit: 2, Disk: &ledger.DiskUse{Used: 3, Free: 4}, Certificates: []certs.Validity{ending}},
 			{Hub: "h2", Certificates: []certs.Validity{{Authority: true, NotAfter: time.Unix(5000, 0)}}},
@@ -36,6 +37,7 @@ func TestScrape_Hubs(t *testing.T) {
 	expectLines(t, &s, `
 distgear_hub_problems{hub="h1",kind="damage",severity="critical"} 2
 distgear_hub_problems{hub="h2",kind="memory",severity="warning"} 1
+distgear_hub_problems{hub="h3",kind="directory",severity="critical"} 1
 distgear_hub_memory_used_bytes{hub="h1"} 1
 distgear_hub_memory_limit_bytes{hub="h1"} 2
 distgear_hub_disk_used_bytes{hub="h1"} 3

@@ -4,6 +4,7 @@ package recovery
 
 import (
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -125,6 +126,9 @@ func TestRecover_TwoLostToOne(t *testing.T) {
 		c := newFilledCluster(t, 3)
 		c.end(signal, c.hubs...)
 
+		if _, err := c.try("restore", "h1", "one"); err == nil || !strings.Contains(err.Error(), "--one-of-three") {
+			t.Fatalf("a restore that may lose changes, without the flag: %v", err)
+		}
 		c.restore("h1", "one", "--one-of-three")
 		c.startIn(together)
 		c.judge()
