@@ -22,13 +22,16 @@ func TestMemoryGauge_Stages(t *testing.T) {
 		{300, ownMemory{state: 200}, memoryFine},
 		{0, ownMemory{state: 400}, memoryWarned}, // growth counts before the next collection
 		{0, ownMemory{state: 500}, memoryShort},
-		{700, ownMemory{state: 500}, memoryExhausted},
-		{670, ownMemory{state: 500}, memoryExhausted}, // within the margin
-		{650, ownMemory{state: 500}, memoryShort},
+		{800, ownMemory{state: 500}, memoryShort}, // buffers do not stop accepted work
+		{860, ownMemory{state: 500}, memoryExhausted},
+		{700, ownMemory{state: 500}, memoryShort},
+		{750, ownMemory{state: 700}, memoryExhausted},
+		{0, ownMemory{state: 670}, memoryExhausted}, // within the margin
+		{0, ownMemory{state: 650}, memoryShort},
 		{0, ownMemory{state: 300}, memoryFine},
 		{450, ownMemory{state: 200, log: 200}, memoryShort}, // the log will double
 		{650, ownMemory{state: 10, log: 600}, memoryFine},   // only further changes purge the log
-		{700, ownMemory{state: 10, log: 10, objects: 600}, memoryExhausted},
+		{750, ownMemory{state: 10, log: 10, objects: 700}, memoryExhausted},
 	} {
 		heap := memlimit.Heap{Live: step.live, Cycles: g.cycles}
 		if step.live != 0 {

@@ -19,6 +19,13 @@ const (
 // collector, snapshots, the log's caches, messages in transit, and the replay at a restart.
 var stageBegins = [...]int64{memoryWarned: 50, memoryShort: 60, memoryExhausted: 70}
 
+// Draining a backlog fills buffers for some seconds, which must not fail the work that drains it. So they count for
+// memoryExhausted only from this percentage on, or as they last.
+const exhaustedWithBuffers = 85
+
+// settleSteps is in how many measurements the lasting part of the unexplained memory can rise by the whole limit.
+const settleSteps = 4000
+
 // stageMargin is how many percent below its beginning a stage ends, so that it does not change with each operation.
 const stageMargin = 4
 
@@ -68,6 +75,7 @@ type memoryGauge struct {
 
 	cycles      uint64 // of the collection that unexplained is from
 	unexplained int64  // bytes: buffers, the program around the hub, and the error of the estimate
+	settled     int64  // follows unexplained down immediately, and up slowly
 }
 
 // update takes a measurement. limit is in bytes.
@@ -75,21 +83,27 @@ func (g *memoryGauge) update(heap memlimit.Heap, own ownMemory, limit int64) {
 	if heap.Cycles != g.cycles {
 		g.cycles, g.unexplained = heap.Cycles, heap.Live-own.present()
 	}
-	g.used = max(g.unexplained+max(own.present(), own.lasting()), 0)
+	g.settled = min(g.settled+limit/settleSteps, g.unexplained)
 
-	before := g.stage
-	g.stage = memoryFine
-	if own.lasting() < limit/ownShare {
-		return
-	}
-
-	for stage := memoryWarned; stage <= memoryExhausted; stage++ {
-		percent := stageBegins[stage]
-		if stage <= before {
+	data := max(own.present(), own.lasting())
+	g.used = max(g.unexplained+data, 0)
+	reaches := func(bytes, percent int64, stage memoryStage) bool {
+		if g.stage >= stage {
 			percent -= stageMargin
 		}
-		if g.used >= limit/100*percent {
-			g.stage = stage
-		}
+		return bytes >= limit/100*percent
+	}
+
+	switch {
+	case own.lasting() < limit/ownShare:
+		g.stage = memoryFine
+	case reaches(g.settled+own.lasting(), stageBegins[memoryExhausted], memoryExhausted), reaches(g.used, exhaustedWithBuffers, memoryExhausted):
+		g.stage = memoryExhausted
+	case reaches(g.used, stageBegins[memoryShort], memoryShort):
+		g.stage = memoryShort
+	case reaches(g.used, stageBegins[memoryWarned], memoryWarned):
+		g.stage = memoryWarned
+	default:
+		g.stage = memoryFine
 	}
 }

@@ -166,9 +166,13 @@ func (o *Object) do(ctx context.Context, op proto.Op, mode callMode, into Collec
 func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode callMode, into Collector, diskFull <-chan struct{}) (Answer, error) {
 	op.Handle = o.handle
 	a, err := o.exchange(ctx, of, op, mode, into, diskFull)
-	if err != nil && mayUseReserve(ctx, err) {
-		op.Handle += proto.ByWork
-		return o.exchange(ctx, of, op, mode, into, diskFull)
+	if !isNoMemory(err) || !IsWork(ctx) {
+		return a, err
+	}
+
+	op.Handle += proto.ByWork
+	for pause := time.Duration(0); isNoMemory(err) && o.c.pauseForMemory(ctx, &pause); {
+		a, err = o.exchange(ctx, of, op, mode, into, diskFull)
 	}
 	return a, err
 }
@@ -225,8 +229,8 @@ func (o *Object) exchange(ctx context.Context, of machine.Session, op proto.Op, 
 		if op.Verb == proto.VerbOpen {
 			o.forgetOpen(of)
 		}
-		if pressure := proto.RefusedUnder(a.Code, a.Num, a.Aux); pressure != proto.MemoryAmple {
-			return Answer{}, &NoMemoryError{ErrOverloaded, pressure}
+		if proto.RefusedUnder(a.Code, a.Num, a.Aux) != proto.MemoryAmple {
+			return Answer{}, &NoMemoryError{ErrOverloaded}
 		}
 		return Answer{}, &LevelError{a.Key}
 	case cancelled && a.Code == machine.Refused: // it was abandoned before anything was done

@@ -3,6 +3,7 @@ package ledger
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/runner"
@@ -14,7 +15,6 @@ import (
 // NoMemoryError is ErrOverloaded because a hub is near its memory limit. Nothing was done.
 type NoMemoryError struct {
 	sentinel error // ErrOverloaded, or fault.ErrOverloaded after UserError
-	pressure proto.Pressure
 }
 
 // Error says what to do.
@@ -26,10 +26,33 @@ func (e *NoMemoryError) Unwrap() error { return e.sentinel }
 // IsWork reports whether ctx is that of an action, a handler or a task, which may use the hub's reserve.
 func IsWork(ctx context.Context) bool { return ctx.Value(runner.Key{}) != nil }
 
-// mayUseReserve reports whether an operation that has failed with err should be sent again with proto.ByWork.
-func mayUseReserve(ctx context.Context, err error) bool {
-	refusal, ok := errors.AsType[*NoMemoryError](err)
-	return ok && refusal.pressure == proto.MemoryShort && IsWork(ctx)
+func isNoMemory(err error) bool {
+	_, refused := errors.AsType[*NoMemoryError](err)
+	return refused
+}
+
+// The pauses between the tries of accepted work double. Together they last about half a minute, so that a step does
+// not fail while other steps free memory.
+const (
+	firstMemoryPause = 125 * time.Millisecond
+	lastMemoryPause  = 16 * time.Second
+)
+
+// pauseForMemory waits for *pause, and sets it to the next one. It reports false if the caller should give up.
+func (c *Client) pauseForMemory(ctx context.Context, pause *time.Duration) (again bool) {
+	if *pause > lastMemoryPause || ctx.Err() != nil {
+		return false
+	}
+	over := time.After(*pause)
+	*pause = max(*pause*2, firstMemoryPause)
+
+	select {
+	case <-over:
+		return true
+	case <-ctx.Done():
+	case <-c.quit:
+	}
+	return false
 }
 
 // uploadsPerQuestion is how many bytes of large inputs a node stores before it asks the hub for memory again.
@@ -50,7 +73,7 @@ func (c *Client) CheckUpload(ctx context.Context, executor, id string, size int)
 		_, err = withoutHandle.doIn(ctx, session, proto.AskForMemory(executor, id), once, nil, diskFull)
 	}
 
-	if _, refused := errors.AsType[*NoMemoryError](err); refused {
+	if isNoMemory(err) {
 		c.uploadCredit.Store(0)
 		return UserError(err, Wording{Subject: "the input was not stored"})
 	}

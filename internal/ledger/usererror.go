@@ -61,8 +61,8 @@ func UserError(err error, w Wording) error {
 		if _, full := errors.AsType[*DiskFullError](err); full {
 			return fmt.Errorf("%s: %w", w.Subject, &DiskFullError{fault.ErrOverloaded})
 		}
-		if refusal, ok := errors.AsType[*NoMemoryError](err); ok {
-			return fmt.Errorf("%s: %w", w.Subject, &NoMemoryError{fault.ErrOverloaded, refusal.pressure})
+		if isNoMemory(err) {
+			return fmt.Errorf("%s: %w", w.Subject, &NoMemoryError{fault.ErrOverloaded})
 		}
 		return fmt.Errorf("%s: %w: %w", w.Subject, fault.ErrOverloaded, err)
 	}

@@ -44,8 +44,8 @@ func RefusedUnder(code machine.Code, num, aux uint64) Pressure {
 	return Pressure(min(num, uint64(MemoryExhausted)))
 }
 
-// ByWork is added to the Handle of an operation that accepted work sends again after it was refused under
-// MemoryShort. Older hubs would not find the object, but they never refuse in that way.
+// ByWork is added to the Handle of an operation that accepted work sends again after it was refused for lack of
+// memory. Older hubs would not find the object, but they never refuse in that way.
 const ByWork = 1 << 32
 
 // SubmitByWork is a flag in A of VerbTaskSubmit, which says that accepted work submits. Older hubs ignore it.

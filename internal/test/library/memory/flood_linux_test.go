@@ -106,6 +106,8 @@ type load struct {
 
 	// drain removes what was stored, and returns how many values that were. It stops after want.
 	drain func(t *testing.T, n *distgear.Node, want int) int
+
+	lingers bool // the hub frees the values only with its sweep, minutes later
 }
 
 func one(err error) (int, error) {
@@ -196,7 +198,7 @@ func taskLoad(size, batch int) load {
 		return executor.Config{Durable: true, Capacity: 10_000_000, Retain: time.Second}.New(n, "tasks")
 	}
 	return load{
-		size: size * batch,
+		size: size * batch, lingers: size > 64<<10,
 		add: func(ctx context.Context, n *distgear.Node, value string) (count int, err error) {
 			for ; count < batch; count++ {
 				if _, err := executor.Submit(ctx, tasks(n), counting(n), value[:size]); err != nil {
@@ -282,6 +284,9 @@ func drainAndRefill(t *testing.T, url string, l load, accepted int) {
 	n := join(t, url)
 	defer leave(n)
 	must.Equal(t, "values drained", l.drain(t, n, accepted), accepted)
+	if l.lingers {
+		return
+	}
 
 	testkit.Eventually(t, "the refusal ends", func() bool {
 		_, err := l.add(t.Context(), n, strings.Repeat("x", l.size))

@@ -167,6 +167,26 @@ func TestRefusal_SparesAcceptedWork(t *testing.T) {
 	must.Equal(t, "result", must.Result(t, accepted), "done")
 }
 
+func TestRefusal_AcceptedWorkWaitsForMemory(t *testing.T) {
+	t.Parallel()
+	p := startPressedHub(t)
+	queue := shared.NewQueue[int](p.node, "queue", 0)
+	put := &distgear.Action[int, bool]{Name: "put", Do: func(ctx context.Context, item int) (bool, error) {
+		brief, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+		defer cancel()
+		if queue.Put(brief, item) == nil {
+			return false, errors.New("the hub has accepted an item")
+		}
+
+		time.AfterFunc(100*time.Millisecond, func() { p.pressure.Store(uint32(proto.MemoryShort)) })
+		return true, queue.Put(ctx, item)
+	}}
+	must.OK(t, p.node.Handle(put))
+
+	p.press(proto.MemoryExhausted)
+	must.OK(t, errorOf(put.Call(t.Context(), p.node, distgear.Any(), 1)))
+}
+
 func TestRefusal_IsServiceUnavailable(t *testing.T) {
 	t.Parallel()
 	p := startPressedHub(t)
