@@ -24,9 +24,8 @@ const refillAdvice = "start both other hubs: this one then copies their data. If
 
 // damageState is what a hub knows of damage to its store. The zero value knows of none.
 type damageState struct {
-	handling  sync.Mutex // held from the confirmation of damage until the store is open again
-	cause     atomic.Pointer[error]
-	refilling atomic.Bool // the store was set aside, and the large values may not be back yet
+	handling sync.Mutex // held from the confirmation of damage until the store is open again
+	cause    atomic.Pointer[error]
 }
 
 // current returns why the store is closed, or nil.
@@ -85,7 +84,6 @@ func (h *instance) setAside() error {
 	}
 
 	cause, aside := h.damage.current(), filepath.Join(h.cfg.Dir, hubdir.AsideName)
-	h.damage.refilling.Store(true)
 	h.damage.cause.Store(nil)
 	h.log.Warn("the damaged files are set aside, and this hub copies the data of the others", "folder", aside)
 	h.problems.set(problemDamage, ledger.Problem{
@@ -93,16 +91,6 @@ func (h *instance) setAside() error {
 		Remedy: "check its disk, and delete " + aside, Warning: true,
 	})
 	return nil
-}
-
-// awaitsValues reports whether a hub that has set its files aside still lacks large values. Its copy of
-// the log must be up to date: the hub then knows whether there are any.
-func (h *instance) awaitsValues() bool {
-	values := broker.ObjectStream(h.logName())
-	if _, _, exist := h.server.OwnBounds(values); !exist || h.server.Full(values) {
-		h.damage.refilling.Store(false)
-	}
-	return h.damage.refilling.Load()
 }
 
 // salvage replaces the damaged store of a single hub by what can be used of it.

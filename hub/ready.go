@@ -62,8 +62,6 @@ func (h *instance) checkCopy(stats replica.Stats, goal uint64) error {
 		return errors.New("the ledger stores nothing now: " + stats.Trouble)
 	case stats.Last < goal, len(h.cfg.Peers) > 0 && !h.server.Full(h.logName()):
 		return errors.New("this hub's copy of the ledger is not up to date")
-	case h.damage.refilling.Load() && h.awaitsValues():
-		return errors.New("this hub still copies the large values")
 	}
 	return nil
 }

@@ -383,7 +383,7 @@ func (s *Server) Leads(log string) bool {
 	return s.nats.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, log)
 }
 
-// Full reports whether this server's copies of a log and of the list of logs hold everything that
+// Full reports whether this server's copies of a log, of its objects and of the list of logs hold everything that
 // was acknowledged when it last heard from a leader. A server that restarted empty cannot help to
 // elect a leader until then. Without a cluster, Full is true. During Revive it is false.
 func (s *Server) Full(log string) bool {
@@ -391,5 +391,10 @@ func (s *Server) Full(log string) bool {
 		return false
 	}
 	defer s.reopening.RUnlock()
-	return s.nats.JetStreamIsCurrent() && s.nats.JetStreamIsStreamCurrent(server.DEFAULT_GLOBAL_ACCOUNT, log)
+
+	const account = server.DEFAULT_GLOBAL_ACCOUNT
+	if values := ObjectStream(log); s.nats.JetStreamIsStreamAssigned(account, values) && !s.nats.JetStreamIsStreamCurrent(account, values) {
+		return false
+	}
+	return s.nats.JetStreamIsCurrent() && s.nats.JetStreamIsStreamCurrent(account, log)
 }
