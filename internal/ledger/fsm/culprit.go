@@ -45,7 +45,7 @@ func (s *State) mayCall(o *object) bool {
 // tickObject ticks an object that is due.
 func (c *call) tickObject() {
 	if x, ok := c.obj.stateMachine.(*executor); ok {
-		x.queue.TakeLastFound()
+		x.queue.ForgetFound()
 	}
 
 	c.inHand.ticked = c.obj
@@ -64,20 +64,23 @@ func quote(key string) string { return strconv.Quote(key[:min(len(key), maxShown
 //
 // The result is a guess: applyPanic has the rules that correct a wrong one.
 func (s *State) Culprit() (culprit proto.Culprit, description string) {
-	h := &s.inHand
-	switch {
-	case s.activeSnapshot != nil:
+	if s.activeSnapshot != nil {
 		// Any change may write to the snapshot. If the change is to blame, it panics again without one.
 		return culprit, "a snapshot or digest, or a change during it"
+	}
+	return s.inHand.describe()
+}
 
+func (h *inHand) describe() (culprit proto.Culprit, description string) {
+	switch {
 	case h.call != nil && h.call.targetName() != "":
 		op := &h.call.op
 		culprit = proto.Culprit{Object: h.call.targetName(), Operation: op.Fingerprint()}
-		return culprit, fmt.Sprintf("an operation (verb %d, key %s) of node %s on %s", op.Verb, quote(string(op.Key)), quote(h.call.ses.name), quote(culprit.Object))
+		return culprit, fmt.Sprintf("the operation %q with the key %s on %s", op.Verb, quote(string(op.Key)), quote(culprit.Object))
 
 	case h.ticked != nil:
 		if x, ok := h.ticked.stateMachine.(*executor); ok {
-			if t := x.queue.TakeLastFound(); t != nil {
+			if t := x.queue.LastFound(); t != nil {
 				return proto.Culprit{Object: h.ticked.name, Task: t.Number}, describeTask(h.ticked.name, t.ID)
 			}
 		}
@@ -96,4 +99,13 @@ func describeTask(executor, id string) string {
 		return "the run " + quote(id)
 	}
 	return "the task " + quote(id) + " of " + quote(executor)
+}
+
+// SetTrap lets tests plant a panic. The state calls trap with a description of what it is working on, each time that a
+// machine has changed and before its outputs are queued. The trap outlasts Restore.
+func (s *State) SetTrap(trap func(description string)) { s.cfg.trap = trap }
+
+func (s *State) springTrap() {
+	_, description := s.inHand.describe()
+	s.cfg.trap(description)
 }

@@ -77,6 +77,7 @@ func TestDisk_ReplicasAgree(t *testing.T) {
 		r, engine := rand.New(rand.NewPCG(seed, 5)), &tabletest.Engine{}
 		keys, memory := []int{6, 1200}[seed%2], []int64{1, 300, 20_000}[seed%3]
 		plain, s := newDiskState(nil, 0), newDiskState(engine, memory)
+		compareDigests(t, plain)
 		var then []byte
 		var parts [][]byte
 

@@ -339,6 +339,7 @@ func checkReplicasAgree(t *testing.T, snapshots int, newLedger func(*testing.T) 
 		// A larger state takes more steps for its snapshot, and so grows ever faster.
 		if round%20 == 0 {
 			l = newLedger(t)
+			compareDigests(t, l.State)
 		}
 
 		replica := l.replicateDuring(100, func() { step(l, rng) })

@@ -20,6 +20,7 @@ func TestSnapshot_WhileRunsGoOn(t *testing.T) {
 	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 5))
 	c := newCrew(t, 7, 8)
+	compareDigests(t, c.State)
 	c.do(8, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1000)})
 	var (
 		leases []taskqueue.Lease

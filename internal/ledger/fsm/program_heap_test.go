@@ -89,6 +89,7 @@ func (p *heapPair) beginSnapshot() (advance func() bool) {
 func TestProgramHeap_ReplicasAgreeAcrossSnapshots(t *testing.T) {
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	p := newHeapPair(t)
+	compareDigests(t, p.writer.State)
 	lazy, whole := heaptest.NewArray(1, 5<<20), heaptest.NewArray(2, 4<<20)
 	channel := protocol.ID(protocol.Home, 3)
 

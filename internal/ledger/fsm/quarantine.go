@@ -226,8 +226,8 @@ func (c *call) quarantineOfOperation() *quarantine {
 // refuse handles an operation that a quarantine keeps from being applied.
 func (c *call) refuse(q *quarantine) {
 	switch {
-	case c.op.Verb == proto.VerbAbandon:
-		// The wait goes on. Its node copes with that as with any answer that comes too late.
+	case c.op.Req == 0 && (c.op.Verb == proto.VerbAbandon || c.op.Verb == proto.VerbMapDrop || c.op.Verb == proto.VerbTopicUnsubscribe):
+		// These only call off later outputs, and nodes cope with outputs that come too late.
 
 	case c.op.Req != 0 && c.op.Verb != proto.VerbClose:
 		c.output = proto.Output{Code: machine.Invalid, Aux: proto.AuxReason}

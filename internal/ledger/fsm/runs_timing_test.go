@@ -134,6 +134,7 @@ func (l *runsLedger) timingStep(rng *rand.Rand) {
 // A replica that starts from a snapshot, which was written while raises and times came, answers as the writer did.
 func TestTiming_ReplicasAgree(t *testing.T) {
 	l, rng := newTimingLedger(t), rand.New(rand.NewPCG(testkit.Seed(t), 0))
+	compareDigests(t, l.State)
 	for range testkit.Sized(15, 40) {
 		replica := l.replicateDuring(1000, func() { l.timingStep(rng) })
 		got, want := replica.executor(proto.RunsExecutor), l.executor(proto.RunsExecutor)

@@ -25,6 +25,7 @@ func TestSizes_RandomHistories(t *testing.T) {
 		}
 
 		writer, standby := newWorld(), newWorld()
+		compareDigests(t, writer.State)
 		apply := func(e []byte) { writer.Apply(1, e); standby.Apply(1, e) }
 		apply(proto.AppendCluster(nil, proto.LevelDeploys, 0))
 

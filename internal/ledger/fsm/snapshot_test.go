@@ -49,6 +49,7 @@ func TestSnapshot_WhileEntriesAreApplied(t *testing.T) {
 	snapshots := 0
 	for round := range 40 {
 		w := newWorld()
+		compareDigests(t, w.State)
 		next := map[machine.Session]uint64{}
 		var (
 			then  []byte // the state when the snapshot began; nil: none is being written

@@ -102,6 +102,10 @@ type Config struct {
 
 	// UndoRounds is how many rounds ReadBefore can look back at a writer that uses its Engine.
 	UndoRounds int
+
+	// For tests.
+	trap    func(description string)      // see SetTrap
+	applied func(now int64, entry []byte) // is called after each entry, with the part of it that the log gets
 }
 
 // State is the state of a ledger. It has no goroutines or locks, and is not safe for concurrent use.
@@ -262,6 +266,7 @@ func (s *State) Do(op *proto.Op) {
 
 // Apply applies one entry at ledger time now. An empty entry is a tick.
 func (s *State) Apply(now int64, entry []byte) {
+	s.unapplied = 0
 	s.applyEntry(now, entry)
 
 	if ses := s.evicted; ses != nil {
@@ -270,6 +275,10 @@ func (s *State) Apply(now int64, entry []byte) {
 	}
 	s.endOverflowed()
 	s.inHand.object = nil
+
+	if s.cfg.applied != nil {
+		s.cfg.applied(now, entry[:len(entry)-s.unapplied])
+	}
 }
 
 func (s *State) applyEntry(now int64, entry []byte) {
@@ -614,6 +623,10 @@ func (c *call) invalid() { c.answer(machine.Invalid, 0, 0) }
 // flushEffects moves a machine's effects into the outboxes, and wakes the transactions that waited for
 // the change.
 func (c *call) flushEffects() {
+	if c.cfg.trap != nil {
+		c.springTrap()
+	}
+
 	for i := range c.effects.Effects {
 		e := &c.effects.Effects[i]
 		c.output = proto.Output{Code: e.Code, Num: e.Num, Aux: e.Aux}

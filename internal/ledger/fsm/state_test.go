@@ -340,6 +340,7 @@ func TestShard_AStandbyAndASnapshotAreTheSameState(t *testing.T) {
 	for round := range 60 {
 		a, b := newWorld(), newWorld()
 		b.Follow()
+		compareDigests(t, a.State)
 		next := map[machine.Session]uint64{}
 		for i := range 300 {
 			now := int64(i * 3)

@@ -97,6 +97,7 @@ func TestTransact_AtomicAndReplicated(t *testing.T) {
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 16))
 		w, standby := newWorld(), newWorld()
+		compareDigests(t, w.State)
 		both := func(f func(*State)) { f(w.State); f(standby.State); w.cut(); standby.cut() }
 		sessions := []machine.Session{2, 3, 4}
 		for _, id := range sessions {

@@ -32,6 +32,8 @@ type list struct {
 	epoch   uint64
 	pad     int // bytes that make a snapshot larger
 	taken   int // snapshots
+
+	bug string // Apply panics after it has added this entry
 }
 
 type said struct {
@@ -64,6 +66,9 @@ func (s *list) Apply(now int64, entry []byte) {
 	}
 	s.entries = append(s.entries, e)
 	s.times = append(s.times, now)
+	if e == s.bug {
+		panic("planted")
+	}
 	if s.leads {
 		s.fresh = append(s.fresh, e)
 	}
@@ -200,6 +205,9 @@ func openNode(t testing.TB, conn broker.ConnConfig, cfg Config) *node {
 	t.Cleanup(c.Close)
 	n := &node{conn: c, told: make(chan string, 1<<16)} // more than any test has told and not taken
 	n.state = &list{told: func(e string) { n.told <- e }}
+	if planted, ok := cfg.State.(*list); ok {
+		n.state.bug = planted.bug
+	}
 	cfg.Conn, cfg.Name, cfg.State = c, "test", n.state
 	cfg.Patience = cmp.Or(cfg.Patience, testkit.ShortTTL)
 	if cfg.Hub == "" {

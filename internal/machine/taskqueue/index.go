@@ -22,16 +22,12 @@ func (m *Machine[V]) FindNumber(n uint64) *Task[V] {
 	return t
 }
 
-// TakeLastFound returns the task that FindNumber has found last since the previous call, or nil. After a panic,
-// that is the likely cause.
-func (m *Machine[V]) TakeLastFound() *Task[V] {
-	n := m.lastFound
-	if n == 0 {
-		return nil
-	}
-	m.lastFound = 0
-	return m.byNumber.find(n)
-}
+// LastFound returns the task that FindNumber has found last since ForgetFound, or nil. After a panic, that is the
+// likely cause.
+func (m *Machine[V]) LastFound() *Task[V] { return m.byNumber.find(m.lastFound) }
+
+// ForgetFound makes LastFound return nil.
+func (m *Machine[V]) ForgetFound() { m.lastFound = 0 }
 
 // FindLeased returns the task that a session has under a lease; nil: the lease is stale.
 func (m *Machine[V]) FindLeased(s machine.Session, l Lease) *Task[V] {

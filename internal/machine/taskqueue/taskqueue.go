@@ -159,7 +159,7 @@ type Machine[V any] struct {
 	overlapState[V]
 
 	observed  bool   // see ObserveMoves
-	lastFound uint64 // see TakeLastFound; snapshots do not have it
+	lastFound uint64 // see LastFound; snapshots do not have it
 	sweeping
 
 	frozen  *Frozen[V]  // the snapshot that is being written; nil: none
