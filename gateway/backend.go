@@ -61,6 +61,7 @@ type backend interface {
 	stateBackend
 	transferBackend
 	keyBackend
+	quarantineBackend
 
 	// The audit.
 	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record

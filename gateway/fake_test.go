@@ -26,10 +26,11 @@ import (
 // fake is a backend of which a test says what it does. The zero value knows no
 // event, run or member.
 type fake struct {
-	programBackend  // nil unless the test is about program runs
-	stateBackend    // likewise, about states
-	transferBackend // likewise, about exports and imports
-	keyBackend      // likewise, about encryption keys
+	programBackend    // nil unless the test is about program runs
+	stateBackend      // likewise, about states
+	transferBackend   // likewise, about exports and imports
+	keyBackend        // likewise, about encryption keys
+	quarantineBackend // likewise, about quarantines
 
 	onRaise   func(event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
 	onWatch   func(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]

@@ -188,6 +188,8 @@ func (h *handler) routes() []route {
 		{"POST", "/v1/transactions", h.commitTransaction, work(rights.Operate)},
 		{"GET", "/v1/sessions", h.inspect(inspectSessions), valueFree()},
 		{"GET", "/v1/doctor", h.inspect(inspectDoctor), summary(viewOfDoctor())},
+		{"GET", "/v1/quarantines", h.listQuarantines, values()},
+		{"POST", "/v1/quarantines/{id}/lift", h.liftQuarantine, operating()},
 		{"GET", "/v1/executors", h.inspect(inspectExecutors), valueFree()},
 		{"POST", "/v1/executors/{name}/pause", h.pauseExecutor, operating()},
 		{"POST", "/v1/executors/{name}/resume", h.resumeExecutor, operating()},

@@ -439,6 +439,11 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		if decode(&q) {
 			a.background.Go(func() { reply(a.stopProgram(q)) })
 		}
+	case ledger.KindLift:
+		var id uint64
+		if decode(&id) {
+			a.background.Go(func() { reply(a.term.liftQuarantine(a.ctx, id)) })
+		}
 	case ledger.KindState:
 		var q status.StateRequest
 		if decode(&q) {

@@ -121,7 +121,7 @@ func newRoot(a *app) *cobra.Command {
 	root.AddCommand(programs.Commands(&a.Env)...)
 	root.AddCommand(
 		a.programRunsCmd(), a.stateCmd(),
-		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(), a.keysCmd(),
+		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.quarantineCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(), a.keysCmd(),
 		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
 		a.executorsCmd(), a.tasksCmd(), a.boardsCmd(),
 		a.loginCmd(), a.logoutCmd(), a.whoamiCmd(), a.tokenCmd(), a.auditCmd(),

@@ -435,6 +435,16 @@ Later commands use the login for this gateway only, unless flags or the environm
 	},
 	"logout": {short: "Remove the saved login for a gateway"},
 	"whoami": {short: "Show your name and rights at a gateway"},
+	"quarantine": {
+		short: "List what has made the hub's ledger panic",
+		long:  `A panic in the ledger is a bug of DistGear. The hub survives it, and sets the cause aside when it panics a second time: it refuses the operation, parks the task or run, or freezes the object. A quarantine lasts until you lift it.`,
+	},
+	"quarantine show": {short: "Show a quarantine with the stack trace of its panic"},
+	"quarantine lift": {
+		short:   "Lift a quarantine",
+		long:    `Accepts the operation again, retries the task or run, or lets the object continue. Upgrade the hubs first: if the bug is not fixed, the ledger panics twice more, and a new quarantine begins.`,
+		example: `  distgear quarantine lift 1`,
+	},
 	"keys": {
 		short: "List encryption key IDs and the data that depends on each key",
 		long:  `Lists which nodes have each key, and how many unfinished runs and tasks, schedules, and ended runs and tasks need it. Stored replies count as ended. "none" is what is not sealed. The command reads all that the hub retains, and needs no key.`,
@@ -635,7 +645,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 // helpGroups are the headings under which the root's help lists the commands.
 var helpGroups = []struct{ title, commands string }{
 	{"Unchanged programs and copies of servers", "run build test init check attach jobs programs state worker"},
-	{"Cluster", "hub console nodes doctor ready backup restore"},
+	{"Cluster", "hub console nodes doctor quarantine ready backup restore"},
 	{"Workflows", "raise runs schedules"},
 	{"Tasks", "executors tasks boards"},
 	{"Shared objects", "objects locks queues spaces"},
