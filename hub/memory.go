@@ -252,9 +252,6 @@ func (g *memoryGuard) report(srv *ledgerServer, before memoryStage, limit int64)
 	if stage != before {
 		h.log.Warn(text)
 	}
-	if stage >= memoryShort && before < memoryShort {
-		h.log.Warn("upgrade any node of an earlier release: while the hub refuses, such a node loses the items and tuples that it gives back after a cancelled take")
-	}
 }
 
 // lacksMemory reports whether the hubs refuse growth even by accepted work. Large program runs must pause then.

@@ -379,7 +379,7 @@ func (w *call) returnItems(o *proto.Output) (done bool) {
 	if w.verb != proto.VerbQueueTake && w.verb != proto.VerbQueueDrain || o.Code != machine.OK {
 		return true
 	}
-	put := proto.Op{Verb: proto.VerbQueuePut, Handle: w.o.handle, A: proto.PutReturns, Val: bytes.Clone(o.Val)}
+	put := proto.Op{Verb: proto.VerbQueuePut, Handle: w.o.handle, Val: bytes.Clone(o.Val)}
 	_, _ = w.o.c.startFor(w.o, w.of, itemReturn{}, []proto.Op{put}) // an error means that the session is lost, and the item with it
 	return o.Aux == 0
 }

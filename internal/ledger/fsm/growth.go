@@ -49,9 +49,6 @@ func (c *call) growthOf(o *object, op *proto.Op) growth {
 	switch op.Verb {
 	// These store a value.
 	case proto.VerbQueuePut, proto.VerbSpaceWrite:
-		if op.A == proto.PutReturns {
-			return growth{}
-		}
 		return growthBy(len(op.Val))
 	case proto.VerbTopicPublish: // it waits in the outbox of each subscriber
 		return growthBy(len(op.Val))

@@ -93,7 +93,7 @@ func (c *call) refuseGrowth(byWork bool) (refused bool) {
 	switch {
 	case c.continuesRefusedBatch():
 		pressure = max(pressure, proto.MemoryShort)
-	case pressure == proto.MemoryAmple:
+	case pressure == proto.MemoryAmple, mayGiveBack(&c.op):
 		return false
 	case pressure == proto.MemoryShort && (byWork || isNestedSubmission(&c.op)):
 		return false
@@ -115,8 +115,13 @@ func (c *call) refuseGrowth(byWork bool) (refused bool) {
 	return true
 }
 
+// mayGiveBack reports whether op may return an item or a tuple that the ledger had accepted before.
+func mayGiveBack(op *proto.Op) bool {
+	return (op.Verb == proto.VerbQueuePut || op.Verb == proto.VerbSpaceWrite) && op.A < proto.PutIsNew
+}
+
 func (c *call) continuesRefusedBatch() bool {
-	return c.op.Verb == proto.VerbQueuePut && c.op.A > proto.PutReturns && proto.PutAfter(c.refusedPuts[c.ses.id]) >= c.op.A
+	return c.op.Verb == proto.VerbQueuePut && c.op.A > proto.PutIsNew && proto.PutAfter(c.refusedPuts[c.ses.id]) >= c.op.A
 }
 
 // isNestedSubmission reports whether accepted work submits runs or tasks. Older nodes show that only by a depth.

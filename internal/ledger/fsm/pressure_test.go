@@ -90,13 +90,13 @@ func TestPressure_RefusesOnlyGrowth(t *testing.T) {
 		op          proto.Op
 		refusedFrom proto.Pressure
 	}{
-		{"put", put(0), proto.MemoryShort},
+		{"put", put(proto.PutIsNew), proto.MemoryShort},
 		{"new key", onMap(proto.VerbMapStore, "new", 1), proto.MemoryShort},
 		{"new key, if absent", onMap(proto.VerbMapLoadOrStore, "new", 1), proto.MemoryShort},
 		{"new key, by comparison", onMap(proto.VerbMapCompareAndSwap, "new", 1), proto.MemoryShort},
 		{"longer value", onMap(proto.VerbMapStore, "old", 101), proto.MemoryShort},
 		{"publish", proto.Op{Verb: proto.VerbTopicPublish, Handle: pressedTopic}, proto.MemoryShort},
-		{"tuple", write(0), proto.MemoryShort},
+		{"tuple", write(proto.PutIsNew), proto.MemoryShort},
 		{"longer tuple", proto.Op{Verb: proto.VerbSpaceReplace, Handle: pairSpace, A: 1, Val: bytes.Repeat(hundredBytes, 2)}, proto.MemoryShort},
 		{"task", submitOp(0, "new"), proto.MemoryShort},
 		{"large input", proto.AskForMemory("x", "new"), proto.MemoryShort},
@@ -111,15 +111,15 @@ func TestPressure_RefusesOnlyGrowth(t *testing.T) {
 		{"transaction that submits", transact(openOp(0, proto.KindExecutor, "x", 0), byName(submitOp(0, "new"))), proto.MemoryShort},
 		{"transaction that deletes twice", transact(onMap(proto.VerbMapDelete, "old", 0), onMap(proto.VerbMapDelete, "old", 0), onMap(proto.VerbMapStore, "new", 200)), proto.MemoryShort},
 
-		{"put by work", byWork(put(0)), proto.MemoryExhausted},
+		{"put by work", byWork(put(proto.PutIsNew)), proto.MemoryExhausted},
 		{"task by work", submitOp(proto.SubmitByWork, "new"), proto.MemoryExhausted},
 		{"transaction that takes, and stores more", transact(take, onMap(proto.VerbMapStore, "new", 200)), proto.MemoryExhausted},
 
 		{"transaction that takes, and stores less", transact(take, onMap(proto.VerbMapStore, "new", 50)), never},
 		{"transaction that takes and submits", transact(take, openOp(0, proto.KindExecutor, "x", 0), byName(submitOp(0, "new"))), never},
 		{"take", proto.Op{Verb: proto.VerbQueueTake, Handle: pressedQueue, A: 1}, never},
-		{"returned item", put(proto.PutReturns), never},
-		{"returned tuple", write(proto.PutReturns), never},
+		{"returned item, also of an older node", put(0), never},
+		{"returned tuple", write(0), never},
 		{"value of the same size", onMap(proto.VerbMapStore, "old", 100), never},
 		{"old key, if absent", onMap(proto.VerbMapLoadOrStore, "old", 200), never},
 		{"delete", onMap(proto.VerbMapDelete, "old", 0), never},
@@ -148,7 +148,7 @@ func TestPressure_RefusesOnlyGrowth(t *testing.T) {
 func TestPressure_NeedsItsLevel(t *testing.T) {
 	p := pressedPair(t, proto.LevelChecks-1, proto.MemoryExhausted)
 	p.round(proto.AppendPressure(nil, proto.MemoryExhausted))
-	answer, _ := p.do(7, proto.Op{Verb: proto.VerbQueuePut, Handle: pressedQueue})
+	answer, _ := p.do(7, proto.Op{Verb: proto.VerbQueuePut, Handle: pressedQueue, A: proto.PutIsNew})
 	checkAnswer(t, "answer", answer.Code, machine.OK)
 }
 
@@ -169,14 +169,14 @@ func TestPressure_ABatchStaysAPrefix(t *testing.T) {
 		answer, _ := p.do(7, proto.Op{Verb: proto.VerbQueuePut, Handle: pressedQueue, A: a})
 		return answer
 	}
-	first := put(0).Req
+	first := put(proto.PutIsNew).Req
 
 	p.writer.SetPressure(proto.MemoryAmple)
 	p.step()
 	p.restoreStandby()
 	checkAnswer(t, "the rest of the batch is refused", isNoMemory(put(proto.PutAfter(first))), true)
 
-	next := put(0)
+	next := put(proto.PutIsNew)
 	checkAnswer(t, "the next batch", next.Code, machine.OK)
 	checkAnswer(t, "its rest", put(proto.PutAfter(next.Req)).Code, machine.OK)
 }

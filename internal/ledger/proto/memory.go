@@ -51,13 +51,14 @@ const ByWork = 1 << 32
 // SubmitByWork is a flag in A of VerbTaskSubmit, which says that accepted work submits. Older hubs ignore it.
 const SubmitByWork = 1 << 16
 
-// PutReturns is A of a VerbQueuePut or VerbSpaceWrite that gives back what its node has taken and could not
-// deliver. Such an operation is never refused for lack of memory.
-const PutReturns = 1
+// PutIsNew is A of a VerbQueuePut or VerbSpaceWrite that may be refused for lack of memory. With zero, the
+// operation may give back what its node has taken and could not deliver, and a refusal would lose that.
+// Nodes of 0.4.0 and earlier always send zero.
+const PutIsNew = 1
 
 // PutAfter returns A of a VerbQueuePut that continues a batch, whose first put had the request number first.
 // Once the ledger has refused a put of a batch, it refuses the rest, so the accepted items are a prefix.
-func PutAfter(first uint64) uint64 { return PutReturns + first }
+func PutAfter(first uint64) uint64 { return PutIsNew + first }
 
 // AskForMemory returns an operation without an object that is refused if a new task with that ID would be.
 // Otherwise it is answered Invalid, also by older hubs.

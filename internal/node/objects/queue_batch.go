@@ -96,7 +96,7 @@ func (q *QueueCore) sendPuts(b *putBatch, obj *ledger.Object, session machine.Se
 			return nil
 		}
 
-		put := proto.Op{Verb: proto.VerbQueuePut, Val: buf}
+		put := proto.Op{Verb: proto.VerbQueuePut, A: proto.PutIsNew, Val: buf}
 		if i > 0 {
 			put.A = proto.PutAfter(b.requests[0])
 		}

@@ -32,7 +32,7 @@ func newQueueCore(b *Base, bound machine.Bound, typeFault error) *QueueCore {
 
 // put adds an encoded item at the end. If there is no room, it waits or returns false.
 func (q *QueueCore) put(ctx context.Context, item []byte, wait bool) (ok bool, err error) {
-	op := proto.Op{Verb: proto.VerbQueuePut, Val: item}
+	op := proto.Op{Verb: proto.VerbQueuePut, A: proto.PutIsNew, Val: item}
 	var a ledger.Answer
 	if wait {
 		a, err = q.object().Wait(ctx, op)

@@ -56,7 +56,7 @@ func (c *spaceCall) Return(o *proto.Output) (ops []proto.Op) {
 	switch {
 	case o.Code != machine.OK || len(o.Val) == 0:
 	case c.mode == tuples.Take:
-		ops = append(ops, proto.Op{Verb: proto.VerbSpaceWrite, A: proto.PutReturns, Val: bytes.Clone(o.Val)})
+		ops = append(ops, proto.Op{Verb: proto.VerbSpaceWrite, Val: bytes.Clone(o.Val)})
 	case c.mode == tuples.Claim:
 		for _, r := range parseRecords(o.Val) {
 			ops = append(ops, proto.Op{Verb: proto.VerbSpaceRelease, A: r.ID, B: r.Revision})
@@ -139,7 +139,7 @@ func (s *Space) Write(ctx context.Context, n int, ttl int64, encode Encoder) (fi
 		}
 	}
 
-	c.op = proto.Op{Verb: proto.VerbSpaceWrite, Val: c.sent}
+	c.op = proto.Op{Verb: proto.VerbSpaceWrite, A: proto.PutIsNew, Val: c.sent}
 	if err := s.do(ctx, "write", c); err != nil {
 		return 0, err
 	}
