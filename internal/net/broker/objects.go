@@ -56,10 +56,7 @@ func (o *Objects) Put(ctx context.Context, name string, data []byte) error {
 		_, err := o.throughServer(ctx, "put", name, data)
 		return err
 	}
-	return o.withRetry(ctx, "put", name, true, func(ctx context.Context, s jetstream.ObjectStore) error {
-		_, err := s.PutBytes(ctx, name, data)
-		return err
-	})
+	return o.putChecked(ctx, name, data)
 }
 
 // Create creates the store if it does not exist, as the first Put does.
