@@ -23,7 +23,7 @@ func (noKeys) encryptionKeys(context.Context) ([]record.Key, error) { return nil
 func TestHead(t *testing.T) {
 	b := &fake{onMembers: members(node1), onLook: func(string, listQuery) (any, error) { return objectList{}, nil }, records: []record.Run{run1}}
 	b.programBackend = newRecordedPrograms()
-	b.stateBackend, b.keyBackend = statesByName{}, noKeys{}
+	b.stateBackend, b.keyBackend, b.quarantineBackend = statesByName{}, noKeys{}, twoQuarantines{}
 	b.onWatch = func(ctx context.Context, _ record.RunID) iter.Seq2[record.Run, error] {
 		return func(yield func(record.Run, error) bool) {
 			if yield(record.Run{ID: "run-1", State: record.Running, Durable: true}, nil) {

@@ -53,7 +53,7 @@ func checksumOfExecutable() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // it was only read
 
 	hash := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	size, err := io.Copy(hash, f)

@@ -147,7 +147,7 @@ func (n *Network) withSocketPath(use func(path string) error) error {
 	if err != nil {
 		return err
 	}
-	defer control.Close()
+	defer func() { _ = control.Close() }() // nothing was written
 	return use(fmt.Sprintf("/proc/self/fd/%d/%s", control.Fd(), n.cluster))
 }
 

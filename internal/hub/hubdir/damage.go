@@ -47,7 +47,7 @@ func (d *Dir) Damage() error { return d.damage }
 func (d *Dir) Marks() *broker.Marks { return d.marks }
 
 // Scrub returns the verification of the store while a server has it open. It is safe for concurrent use.
-func (d *Dir) Scrub(pace func(bytes int) error) broker.Verification {
+func (d *Dir) Scrub(pace func(size int) error) broker.Verification {
 	v := d.verification()
 	v.Running, v.Pace = d.marks, pace
 	return v

@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/status"
 )
 
+// InspectStates answers the query ledger.StateHealth.
 func (srv *Server) InspectStates(ctx context.Context) ledger.Inspection {
 	all, err := srv.listCopies(ctx, "")
 	if err != nil {

@@ -57,7 +57,7 @@ func (a *app) doctorCmd() *cobra.Command {
 
 // describeLevels returns the feature level of the cluster, and the highest that each hub understands.
 func describeLevels(l *shared.LedgerInfo) string {
-	show := func(level int) string {
+	format := func(level int) string {
 		if level == 0 {
 			return "not known yet"
 		}
@@ -66,9 +66,9 @@ func describeLevels(l *shared.LedgerInfo) string {
 
 	var hubs []string
 	for _, name := range slices.Sorted(maps.Keys(l.HubLevels)) {
-		hubs = append(hubs, name+": "+show(l.HubLevels[name]))
+		hubs = append(hubs, name+": "+format(l.HubLevels[name]))
 	}
-	return fmt.Sprintf("feature level: %s (%s)", show(l.Level), strings.Join(hubs, ", "))
+	return fmt.Sprintf("feature level: %s (%s)", format(l.Level), strings.Join(hubs, ", "))
 }
 
 // describeHealth formats the report of "doctor".

@@ -34,10 +34,10 @@ func buildAndRun(m *testing.M) error {
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(dir)
+		defer func() { _ = os.RemoveAll(dir) }() // it is temporary
 
 		*program = filepath.Join(dir, "distgear")
-		build := exec.Command("go", "build", "-ldflags=-s -w", "-o", *program, "github.com/distgear/distgear/cmd/distgear") //nolint:noctx // no test runs yet
+		build := exec.Command("go", "build", "-ldflags=-s -w", "-o", *program, "github.com/distgear/distgear/cmd/distgear")
 		if out, err := build.CombinedOutput(); err != nil {
 			return fmt.Errorf("building the command: %w\n%s", err, out)
 		}

@@ -94,7 +94,7 @@ func TestDir_KeepsRunsTasksAndObjectsThroughAKill(t *testing.T) {
 	}
 
 	ex := durableMail.New(n, "mail")
-	go ex.Work(ctx, 1, work.mail)
+	go func() { _ = ex.Work(ctx, 1, work.mail) }() // the task shows a failure
 	task, err := executor.Find[string](ctx, ex, "welcome")
 	if err != nil {
 		t.Fatal(err)
@@ -183,7 +183,9 @@ func TestDir_TasksNeedNoCallOfWork(t *testing.T) {
 	expectFirst()
 
 	stopWork()
-	testkit.Receive(t, "the end of Work", worked)
+	if err := testkit.Receive(t, "the end of Work", worked); err != nil {
+		t.Errorf("Work: %v", err)
+	}
 	submit(ex, "after")()
 	if began := noted(notes, "began"); !slices.Equal(began, []string{"plain", "before", "during", "after"}) {
 		t.Errorf("began: %q", began)

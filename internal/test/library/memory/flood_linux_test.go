@@ -247,9 +247,10 @@ func flood(t *testing.T, url string, l load, bytes int64) int {
 	var accepted, sent atomic.Int64
 	var refused atomic.Bool
 	var all sync.WaitGroup
+	var nodes []*distgear.Node
 	for range floodNodes {
 		n := join(t, url)
-		defer leave(n)
+		nodes = append(nodes, n)
 		for range floodGoroutines {
 			all.Go(func() {
 				for !t.Failed() && (sent.Add(int64(l.size)) < bytes || !refused.Load()) {
@@ -272,6 +273,9 @@ func flood(t *testing.T, url string, l load, bytes int64) int {
 	}
 
 	all.Wait()
+	for _, n := range nodes {
+		leave(n)
+	}
 	if t.Failed() {
 		t.FailNow()
 	}
