@@ -121,7 +121,7 @@ func finishBacklog(t *testing.T, sort sort, count, size int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = lease.Unlock() }() // lost shows a failure
+		t.Cleanup(func() { _ = lease.Unlock() }) // lost shows a failure
 		lost[i] = lease.Lost()
 	}
 	front, worker := nodes[0], nodes[1]
