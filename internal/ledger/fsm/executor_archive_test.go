@@ -253,6 +253,27 @@ func TestRoom_AFullHubRefusesNewRuns(t *testing.T) {
 	}
 }
 
+// Shedding files the children of open runs again. It is no call of the executor, and may be the first thing that a
+// restored replica does.
+func TestRoom_ARestoredReplicaShedsAlike(t *testing.T) {
+	l := newRunsLedger(t)
+	l.apply(proto.AppendCluster(nil, proto.LevelChecks, 0))
+	l.raise("parent", "order", proto.SubmitGenerated)
+	l.raise("parent/1/a/do", "order", proto.SubmitGenerated)
+	l.end("parent/1/a/do", taskqueue.OK)
+	l.others(proto.SubmitGenerated)
+
+	x := &shadows{t: t}
+	p := &checkedPair{writer: l.State, standby: x.copyOf(l.State, Config{})}
+	p.writer.JoinChecks(testRelease)
+	p.writer.lacksOutput = true
+	p.apply(proto.AppendRoom(nil, proto.RoomShed))
+	if err := p.check(); err != nil {
+		t.Error(err)
+	}
+	l.wantKnown(true, "parent/1/a/do")
+}
+
 func TestWaits_AChildOrAWorkerWakesTheRun(t *testing.T) {
 	l := newRunsLedger(t)
 	l.raise("order", "order", 0)
