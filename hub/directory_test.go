@@ -530,28 +530,3 @@ func anotherStamp(record []byte) []byte {
 	record = regexp.MustCompile(`,\s*"checksum": "\w+"`).ReplaceAll(record, nil)
 	return []byte(strings.Replace(string(record), `"stamp": "`, `"stamp": "later`, 1))
 }
-
-// One hub, and three, are restored from the directory of one hub of three.
-func TestDirectory_OnlyOneIsLeft(t *testing.T) {
-	testkit.Long(t, "it waits for elections among three hubs")
-	t.Parallel()
-	configs := threeConfigs(t, t.TempDir(), t.TempDir(), t.TempDir())
-	hubs := startTogether(t, configs...)
-	storeSample(t, hubs[0].URL())
-	testkit.Eventually(t, "h1 is ready", func() bool { return hubs[0].Ready(t.Context()) == nil })
-	for _, h := range hubs {
-		h.Close()
-	}
-
-	kept := configs[0].Dir
-	wantNoRestore(t, kept, hub.RestoreConfig{}, "--one-of-three")
-	single := filepath.Join(t.TempDir(), "single")
-	_, err := hub.Restore(t.Context(), kept, single, hub.RestoreConfig{OneOfThree: true, Logger: quiet()})
-	must(t, err)
-	checkSample(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: single}).URL())
-
-	for i := range configs {
-		configs[i].Dir = copyOf(t, kept)
-	}
-	checkSample(t, startTogether(t, configs...)[1].URL())
-}

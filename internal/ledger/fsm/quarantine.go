@@ -59,7 +59,7 @@ func (q *quarantine) effect() string {
 	return proto.EffectFrozen
 }
 
-// reason returns what callers are told.
+// reason returns the text of the error that callers get.
 func (q *quarantine) reason() string {
 	return fmt.Sprintf("the hub has quarantined %s, because it made the ledger panic: see quarantine %d in `distgear quarantine`", q.Description, q.id)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
@@ -108,6 +109,37 @@ func TestDir_KeepsRunsTasksAndObjectsThroughAKill(t *testing.T) {
 	}
 	if began := slices.Sorted(slices.Values(noted(notes, "began"))); !slices.Equal(began, []string{"mail", "mail", "pay", "ship", "ship"}) {
 		t.Errorf("began: %q", began)
+	}
+}
+
+func TestDir_ASleepingRunOutlastsLeave(t *testing.T) {
+	t.Parallel()
+	notes := t.TempDir()
+	nap := &distgear.Event[string, string]{Name: "nap", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		note(notes, "began "+in)
+		return in, r.Sleep(ctx, time.Hour)
+	}}
+	cfg := distgear.Config{Dir: t.TempDir(), Handlers: []distgear.Handler{nap}, Logger: slog.New(slog.DiscardHandler)}
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+
+	n := testcluster.Join(t, cfg)
+	if _, err := nap.Raise(ctx, n, "noon", distgear.ID("first")); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "the run begins", func() bool { return len(noted(notes, "began")) > 0 })
+	if err := n.Leave(ctx); err != nil {
+		t.Fatal(err)
+	}
+
+	run, err := nap.Find(ctx, testcluster.Join(t, cfg), "first")
+	if err != nil {
+		t.Fatal(err)
+	}
+	brief, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+	defer cancel()
+	if _, err := run.Wait(brief); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("the run no longer sleeps: %v", err)
 	}
 }
 

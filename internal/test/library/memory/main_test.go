@@ -46,7 +46,7 @@ func join(t *testing.T, url string, handlers ...distgear.Handler) *distgear.Node
 func leave(n *distgear.Node) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = n.Leave(ctx) // it may wait for work that nobody does
+	_ = n.Leave(ctx) // it may time out on work that has no worker
 }
 
 // isRefusal reports whether err is what the manual promises of a hub near its memory limit.
