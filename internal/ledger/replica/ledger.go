@@ -155,7 +155,7 @@ type Config struct {
 	Room func() error
 
 	// LacksMemory is called like a method of the State, and reports whether memory is getting short. Rounds then
-	// yield to the snapshots of a log in memory. Nil means never.
+	// yield to snapshots. Nil means never.
 	LacksMemory func() bool
 
 	// Shrinkage is called like a method of the State, after the writer's rounds. It returns by how many

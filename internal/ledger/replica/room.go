@@ -83,10 +83,11 @@ func (l *Ledger) Unstored() (rounds int) {
 }
 
 // roundsOutrunSnapshot reports whether rounds must wait for the next piece of the snapshot. Nothing is purged before
-// a snapshot is complete, so a flood of entries would otherwise fill a log in memory, which could then never store one.
+// a snapshot is complete. So a flood of entries would otherwise fill a log in memory, which could then never store one,
+// and would make a log on disk, and the next restart, many times as long as the state needs.
 func (l *Ledger) roundsOutrunSnapshot() bool {
 	t := l.snapshot
-	if t == nil || t.isPreparing() || t.last || !l.cfg.Memory || l.cfg.LacksMemory == nil || !l.cfg.LacksMemory() {
+	if t == nil || t.isPreparing() || t.last || l.cfg.LacksMemory == nil || !l.cfg.LacksMemory() {
 		return false
 	}
 	return l.bytes > t.bytes+t.size/4

@@ -79,3 +79,37 @@ func TestRoom_AStandbyThatWaitsCanLeave(t *testing.T) {
 		t.Error("Leave has waited for room")
 	}
 }
+
+// A restart replays the rounds since the last complete snapshot, so a flood must not keep the next one from ending.
+func TestRoom_AFloodYieldsToASnapshot(t *testing.T) {
+	t.Parallel()
+	for name, tier := range map[string]broker.Tier{"memory": broker.Memory, "file": broker.File} {
+		t.Run(name, func(t *testing.T) {
+			s := server(t, broker.ServerConfig{Tier: tier, Dir: t.TempDir()})
+			cfg := Config{Memory: tier == broker.Memory, Eager: true, SnapshotBytes: maxRound, LacksMemory: func() bool { return true }}
+			a := start(t, broker.ConnConfig{Server: s}, cfg)
+			do := func(f func()) {
+				if err := a.Do(t.Context(), f); err != nil {
+					t.Fatal(err)
+				}
+			}
+			const state = 64 * maxPiece
+			do(func() { a.state.pad = state })
+
+			entry := make([]byte, maxRound)
+			var meanwhile uint64 // bytes of rounds since the snapshot began
+			for complete := false; !complete && meanwhile <= state/2; {
+				_ = a.Submit(entry) // the flood exceeds MaxPending
+				do(func() {
+					if w := a.snapshot; w != nil && a.bytes > w.bytes {
+						meanwhile = a.bytes - w.bytes
+					}
+					complete = a.wroteAt != 0
+				})
+			}
+			if meanwhile > state/2 {
+				t.Errorf("%d bytes of rounds were stored during a snapshot of %d", meanwhile, state)
+			}
+		})
+	}
+}
