@@ -85,7 +85,7 @@ func (a *app) showQuarantine(c *cobra.Command, args []string) error {
 			return a.PrintResult(fmt.Sprintf("cause: %s\neffect: %s\npanic: %s\n\n%s", q.Cause, q.Effect, q.Value, strings.TrimSpace(q.Stack)))
 		}
 	}
-	return command.Errorf(command.Failed, "there is no quarantine %.100q; `distgear quarantine` lists them", args[0])
+	return command.Errorf(command.NeverRan, "there is no quarantine %.100q; `distgear quarantine` lists them", args[0])
 }
 
 func (a *app) liftQuarantine(c *cobra.Command, args []string) error {
