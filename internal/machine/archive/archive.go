@@ -232,7 +232,7 @@ func (a *Archive) descriptionOf(number uint64) description {
 	return parseDescription(value)
 }
 
-// A Position is a place in the order of Newest. The zero value is the beginning.
+// A Position is a place in the order of Newest, at any replica. The zero value is the beginning.
 type Position struct {
 	Block uint64
 	Place int // of the record in that block that was yielded last
@@ -300,6 +300,9 @@ func (a *Archive) drop(now int64, number uint64, reprieve Reprieve) (records int
 	a.Add(now, needed)
 	a.index.dropped(d.records)
 	a.terms.dropped(d.terms)
+	if len(a.live) == 0 {
+		a.lastBlock = 0 // the table is empty, so a replica that opens it begins there too
+	}
 	return d.records
 }
 

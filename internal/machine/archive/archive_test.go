@@ -130,3 +130,29 @@ func TestArchive_ListsInPages(t *testing.T) {
 		t.Errorf("listed %s", got)
 	}
 }
+
+// After a failover, a list continues at another replica, which may have loaded a snapshot at any moment.
+func TestArchive_PositionsHoldAtAllReplicas(t *testing.T) {
+	running, restored := newArchive(), newArchive()
+	newest := func(a *Archive) Position {
+		for at := range a.Newest(Position{}, 1) {
+			return at
+		}
+		return Position{}
+	}
+
+	// The archives become empty at 2. Later, their newest blocks are dropped before the older ones.
+	for i, lifetime := range []int64{1, 99, 1, 1, 1, 99} {
+		now := int64(i + 1)
+		running.Expire(now, 1<<30, neverNeeded)
+		restored.Expire(now, 1<<30, neverNeeded)
+		restored = Open(restored.table, restored.codec)
+
+		records := numbered(fmt.Sprint(now, "-"), 100, Record{Until: now + lifetime, Marks: 1})
+		running.Add(now, records)
+		restored.Add(now, records)
+		if got, want := newest(restored), newest(running); got != want {
+			t.Fatalf("at %d the newest record is at %v, and at the other replica at %v", now, got, want)
+		}
+	}
+}

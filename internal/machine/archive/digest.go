@@ -6,7 +6,7 @@ const checksumBytes = 4
 // Comparable returns the parts of an entry of the table that are equal at all replicas. It reports false if there
 // are none. The entries of the table's owner are returned as they are.
 //
-// Replicas may number, compress and index their blocks differently.
+// Replicas may compress and index their blocks differently. Earlier releases also numbered them differently.
 func Comparable(key, value []byte) (sameKey, sameValue []byte, ok bool) {
 	switch prefix := key[:min(len(key), 1)]; string(prefix) {
 	case keyBlock:

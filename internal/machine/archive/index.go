@@ -179,8 +179,9 @@ func (x *index) advance(entries int) {
 		x.credit %= entriesPerWrite
 	}
 
-	// Two lists go for each one that may have come.
-	n := min(x.obsolete, 2)
+	// Two lists go for each one that may have come. The newest stays, even if its block is gone: Open continues
+	// the numbers of blocks from it.
+	n := min(x.obsolete, 2, max(len(x.unindexed)-1, 0))
 	for _, block := range x.unindexed[:n] {
 		x.table.Delete(x.keys.unindexed + table.NumberKey(block))
 	}
