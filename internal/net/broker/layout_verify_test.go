@@ -134,7 +134,8 @@ func checkFile(t *testing.T, v Verification, name string) {
 	isBlock := path.Ext(name) == blockExt
 	stored, err := ReadStored(v.Dir)
 	noError(t, err)
-	if mayBeCut := isBlock && stored.Voters() > 0; !mayBeCut && !found(intact[:len(intact)/2]) {
+	mayBeCut := isBlock && stored.Voters() > 0 || path.Base(name) == voteFile && !isMarkedVote(t, v.Dir, name, intact)
+	if !mayBeCut && !found(intact[:len(intact)/2]) {
 		t.Errorf("half of %s passes", name)
 	}
 
@@ -151,6 +152,15 @@ func checkFile(t *testing.T, v Verification, name string) {
 			t.Errorf("%s passes with a wrong bit in byte %d of %d", name, at, len(intact))
 		}
 	}
+}
+
+// isMarkedVote reports whether the mark has the content of a vote file. A server can vote while the others stop.
+func isMarkedVote(t *testing.T, dir, name string, content []byte) bool {
+	marks, err := readMarks(os.DirFS(dir))
+	noError(t, err)
+	term, vote, _ := parseVote(content)
+	m := marks[path.Dir(name)]
+	return m.Term == term && m.Vote == vote
 }
 
 func TestVerify_Single(t *testing.T) {
