@@ -20,6 +20,9 @@ import (
 
 func TestMain(m *testing.M) {
 	testkit.SetParallel(8) // trials mostly wait for elections
+	if testkit.RaceDetector {
+		testkit.SetParallel(2) // its hubs are busy instead, and would starve each other and the tests of other packages
+	}
 	geartest.Main(m, geartest.Roles{"hub": runHub, "churn": runChurn})
 }
 
@@ -56,6 +59,9 @@ const servingLine = "the hub is serving"
 func runTrials(t *testing.T, sample int, trial func(t *testing.T, random *rand.Rand)) {
 	t.Parallel()
 	count, seed := sample, testkit.Seed(t)
+	if testkit.RaceDetector {
+		count = min(count, 6)
+	}
 	if text := os.Getenv("DISTGEAR_TRIALS"); text != "" {
 		var err error
 		count, err = strconv.Atoi(text)

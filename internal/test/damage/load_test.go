@@ -51,7 +51,7 @@ func (h *history) write(urls string, random *rand.Rand) {
 	h.t.Helper()
 	count, large := 1+random.IntN(20), random.IntN(12) == 0
 	h.visit(urls, func(ctx context.Context, _ func(), n *distgear.Node) {
-		if large {
+		if large && !testkit.RaceDetector { // with it, three hubs need most of a minute
 			h.t.Log("write 20 MB")
 			for i := range 340 {
 				must(h.t, shared.NewMap[int, string](n, "filler").Store(ctx, i%8, strings.Repeat("x", 60_000)))
