@@ -58,18 +58,25 @@ func (h *history) write(urls string, random *rand.Rand) {
 			}
 		}
 
-		// An upload that meets an election is repeated only after half a minute.
-		testkit.Eventually(h.t, "a large value is stored", func() bool {
-			attempt, cancel := context.WithTimeout(ctx, 3*time.Second)
-			defer cancel()
-			_, err := executor.Submit(attempt, executor.Config{Durable: true}.New(n, "work"), checksum, inputOf(h.tasks), executor.ID(fmt.Sprint(h.tasks)))
-			return err == nil
-		})
+		h.submitLarge(ctx, n, "work")
 		h.tasks++
 		logStep(h.t, "stored a large value")
 		for range count {
 			must(h.t, h.store(ctx, n))
 		}
+	})
+}
+
+// submitLarge submits the next task to an executor.
+func (h *history) submitLarge(ctx context.Context, n *distgear.Node, name string) {
+	h.t.Helper()
+
+	// An upload that meets an election is repeated only after half a minute.
+	testkit.Eventually(h.t, "a large value is stored", func() bool {
+		attempt, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		_, err := executor.Submit(attempt, executor.Config{Durable: true}.New(n, name), checksum, inputOf(h.tasks), executor.ID(fmt.Sprint(h.tasks)))
+		return err == nil
 	})
 }
 
