@@ -33,6 +33,11 @@ func noError(t *testing.T, err error) {
 // fillMarked runs servers with marks, stores records and an object, and returns the directory of the
 // first server after it has stopped.
 func fillMarked(t *testing.T, count int) string {
+	return withMarked(t, count, func([]*Server) {})
+}
+
+// withMarked is like fillMarked, and calls use before it stops the servers.
+func withMarked(t *testing.T, count int, use func([]*Server)) string {
 	routes, quiet := testkit.FreeAddrs(t, count), slog.New(slog.DiscardHandler)
 	var servers []*Server
 	var dirs []string
@@ -70,7 +75,32 @@ func fillMarked(t *testing.T, count int) string {
 	if ends, _ := servers[0].Positions(); count > 1 && len(ends) != 3 {
 		t.Errorf("the positions are %v, want those of three groups", ends)
 	}
+	use(servers)
 	return dirs[0]
+}
+
+func TestFull_NeedsLeaders(t *testing.T) {
+	testkit.Long(t, "it waits until a server misses its leaders")
+	t.Parallel()
+	withMarked(t, 3, func(servers []*Server) {
+		s := servers[0]
+		testkit.Eventually(t, "the first server is full", func() bool { return s.Full(verifiedLog.Name) })
+
+		for _, other := range servers[1:] {
+			other.nats.Shutdown()
+		}
+		testkit.Eventually(t, "no group has a leader", func() bool {
+			for _, group := range raftGroups(s.nats) {
+				if !group.Leaderless() {
+					return false
+				}
+			}
+			return true
+		})
+		if s.Full(verifiedLog.Name) {
+			t.Error("a server without leaders is full")
+		}
+	})
 }
 
 // checkEachFile damages each file of a store in several ways, and expects Verify to find each.
@@ -134,7 +164,7 @@ func checkFile(t *testing.T, v Verification, name string) {
 	isBlock := path.Ext(name) == blockExt
 	stored, err := ReadStored(v.Dir)
 	noError(t, err)
-	mayBeCut := isBlock && stored.Voters() > 0 || path.Base(name) == voteFile && !isMarkedVote(t, v.Dir, name, intact)
+	mayBeCut := isBlock && stored.Voters() > 0
 	if !mayBeCut && !found(intact[:len(intact)/2]) {
 		t.Errorf("half of %s passes", name)
 	}
@@ -152,15 +182,6 @@ func checkFile(t *testing.T, v Verification, name string) {
 			t.Errorf("%s passes with a wrong bit in byte %d of %d", name, at, len(intact))
 		}
 	}
-}
-
-// isMarkedVote reports whether the mark has the content of a vote file. A server can vote while the others stop.
-func isMarkedVote(t *testing.T, dir, name string, content []byte) bool {
-	marks, err := readMarks(os.DirFS(dir))
-	noError(t, err)
-	term, vote, _ := parseVote(content)
-	m := marks[path.Dir(name)]
-	return m.Term == term && m.Vote == vote
 }
 
 func TestVerify_Single(t *testing.T) {

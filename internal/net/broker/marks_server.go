@@ -71,9 +71,28 @@ func (m *marker) reopened() {
 	m.attach()
 }
 
+// close is called when the server has stopped. It marks the votes that were cast since the last look.
 func (m *marker) close() {
 	close(m.stop)
 	<-m.done
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.markVotes()
+}
+
+// lacksLeader reports whether a Raft group on which the marked log depends knows of no leader.
+func (m *marker) lacksLeader() bool {
+	m.attach()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for _, s := range m.stores {
+		if s.group != nil && s.slot >= 0 && s.group.State() != server.Closed && s.group.Leaderless() {
+			return true
+		}
+	}
+	return false
 }
 
 // Mark makes sure that the Marks cover the streams that exist now. Otherwise they cover a new stream
@@ -95,11 +114,7 @@ func (m *marker) attach() time.Duration {
 			m.attachStore(path.Join(streamsDir, name), store, nil)
 		}
 	}
-	for folder, s := range m.stores {
-		if s.group != nil && s.slot >= 0 {
-			m.markVote(folder, s)
-		}
-	}
+	m.markVotes()
 	for name, group := range raftGroups(m.nats) {
 		var store server.StreamStore
 		readGroup(group, func(p private) {
@@ -172,6 +187,14 @@ func (m *mark) setEnd(state *server.StreamState, appended bool) {
 		m.Time = 0
 	}
 	m.First, m.Last, m.Records, m.Subjects = state.FirstSeq, state.LastSeq, state.Msgs, uint64(state.NumSubjects)
+}
+
+func (m *marker) markVotes() {
+	for folder, s := range m.stores {
+		if s.group != nil && s.slot >= 0 {
+			m.markVote(folder, s)
+		}
+	}
 }
 
 // markVote marks what a group has last written to its files of the vote and of the peers. It forgets

@@ -384,13 +384,18 @@ func (s *Server) Leads(log string) bool {
 }
 
 // Full reports whether this server's copies of a log, of its objects and of the list of logs hold everything that
-// was acknowledged when it last heard from a leader. A server that restarted empty cannot help to
+// was acknowledged when it last heard from their leaders. A server that restarted empty cannot help to
 // elect a leader until then. Without a cluster, Full is true. During Revive it is false.
 func (s *Server) Full(log string) bool {
 	if !s.reopening.TryRLock() {
 		return false
 	}
 	defer s.reopening.RUnlock()
+
+	// To NATS, a replica without a leader is current. Yet it cannot know whether its last entries were acknowledged.
+	if s.marker != nil && s.marker.lacksLeader() {
+		return false
+	}
 
 	const account = server.DEFAULT_GLOBAL_ACCOUNT
 	if values := ObjectStream(log); s.nats.JetStreamIsStreamAssigned(account, values) && !s.nats.JetStreamIsStreamCurrent(account, values) {

@@ -2,7 +2,6 @@ package damage
 
 import (
 	"bytes"
-	"context"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -12,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
@@ -126,10 +124,6 @@ func servesSoon(m *member) bool {
 // checkOwnCopy stops a hub of three, and finds the whole history in its directory alone.
 func checkOwnCopy(t *testing.T, m *member, h *history) {
 	t.Helper()
-
-	// Until the large values have a leader again, the last of them may be only in the hub's Raft log, which a restore
-	// does not read. An upload waits for that leader.
-	h.visit(urls(m), func(ctx context.Context, _ func(), n *distgear.Node) { h.submitLarge(ctx, n, "unchecked") })
 	h.checkEntries(urls(m))
 	m.stop()
 
