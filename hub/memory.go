@@ -19,6 +19,10 @@ import (
 const (
 	measureMemoryEvery = 50 * time.Millisecond
 
+	// A flood can bring a tenth of the limit in that time. So the hub also measures whenever its log has grown by
+	// this part of the limit.
+	growthShare = 256
+
 	// The pause after an estimate of the state, and after a forced collection, is so many times what it took.
 	estimateRest   = 50
 	collectionRest = 15
@@ -58,6 +62,9 @@ type memoryGuard struct {
 	id    uint64
 	gauge memoryGauge
 
+	unmeasured atomic.Int64  // bytes by which the log has grown since the latest step
+	grown      chan struct{} // asks for a step; one request is enough
+
 	stateBytes  int64     // the latest estimate
 	estimateAt  time.Time // of the next one
 	collectedAt time.Time // when the latest collection was noticed
@@ -84,7 +91,9 @@ func (h *instance) guardMemory(log *replica.Config) error {
 	log.SnapshotBytes = min(buffer, defaultSnapshot)
 	log.LacksMemory = h.memory.isShort.Load
 
-	g := &memoryGuard{hub: h, id: rand.Uint64(), heard: map[uint64]heardPressure{}}
+	g := &memoryGuard{hub: h, id: rand.Uint64(), grown: make(chan struct{}, 1), heard: map[uint64]heardPressure{}}
+	stride := memoryLimit() / growthShare
+	log.LogGrew = func(bytes int) { g.noteGrowth(bytes, stride) }
 	unsubscribe, err := h.conn.Subscribe(h.prefix+pressureSubject, g.handlePressure)
 	if err != nil {
 		return err
@@ -97,6 +106,9 @@ func (h *instance) guardMemory(log *replica.Config) error {
 		for {
 			select {
 			case <-tick.C:
+				g.gauge.settle(h.memory.limit.Load())
+				g.step()
+			case <-g.grown:
 				g.step()
 			case <-h.ctx.Done():
 				return
@@ -106,7 +118,20 @@ func (h *instance) guardMemory(log *replica.Config) error {
 	return nil
 }
 
+// noteGrowth asks for a step once the log has grown by stride bytes. It runs on the ledger's goroutine.
+func (g *memoryGuard) noteGrowth(bytes int, stride int64) {
+	if g.unmeasured.Add(int64(bytes)) < stride {
+		return
+	}
+	select {
+	case g.grown <- struct{}{}:
+	default:
+	}
+}
+
 func (g *memoryGuard) step() {
+	g.unmeasured.Store(0)
+
 	h := g.hub
 	heap, allowed := memlimit.ReadHeap(), h.memory.allowed.Load()
 	limit := min(heap.Limit, allowed)

@@ -43,6 +43,16 @@ func TestMemoryGauge_Stages(t *testing.T) {
 	}
 }
 
+func TestMemoryGuard_GrowthAsksForAStep(t *testing.T) {
+	const stride = 1000
+	g := memoryGuard{grown: make(chan struct{}, 1)}
+	for i, want := range []int{0, 0, 1, 1} { // the last must not block
+		if g.noteGrowth(400, stride); len(g.grown) != want {
+			t.Errorf("after %d bytes there are %d requests, want %d", 400*(i+1), len(g.grown), want)
+		}
+	}
+}
+
 // It is not parallel, because the collector's limit belongs to the process.
 func TestMemory_TellsTheCollectorOfTheSystemsLimit(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))

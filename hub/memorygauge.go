@@ -23,7 +23,7 @@ var stageBegins = [...]int64{memoryWarned: 50, memoryShort: 60, memoryExhausted:
 // memoryExhausted only from this percentage on, or as they last.
 const exhaustedWithBuffers = 85
 
-// settleSteps is in how many measurements the lasting part of the unexplained memory can rise by the whole limit.
+// settleSteps is in how many calls of settle the lasting part of the unexplained memory can rise by the whole limit.
 const settleSteps = 4000
 
 // stageMargin is how many percent below its beginning a stage ends, so that it does not change with each operation.
@@ -78,12 +78,15 @@ type memoryGauge struct {
 	settled     int64  // follows unexplained down immediately, and up slowly
 }
 
+// settle lets the lasting part of the unexplained memory rise by one step. It is called at regular intervals.
+func (g *memoryGauge) settle(limit int64) { g.settled += limit / settleSteps }
+
 // update takes a measurement. limit is in bytes.
 func (g *memoryGauge) update(heap memlimit.Heap, own ownMemory, limit int64) {
 	if heap.Cycles != g.cycles {
 		g.cycles, g.unexplained = heap.Cycles, heap.Live-own.present()
 	}
-	g.settled = min(g.settled+limit/settleSteps, g.unexplained)
+	g.settled = min(g.settled, g.unexplained)
 
 	data := max(own.present(), own.lasting())
 	g.used = max(g.unexplained+data, 0)

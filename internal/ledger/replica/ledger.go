@@ -158,6 +158,10 @@ type Config struct {
 	// yield to snapshots. Nil means never.
 	LacksMemory func() bool
 
+	// LogGrew, if not nil, is called like a method of the State with the size of each record that was stored or
+	// read, except the pieces of snapshots. It must not block.
+	LogGrew func(bytes int)
+
 	// Shrinkage is called like a method of the State, after the writer's rounds. It returns by how many
 	// bytes the State has shrunk since its last snapshot. Nil means none.
 	Shrinkage func() int64

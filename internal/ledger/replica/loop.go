@@ -259,8 +259,13 @@ func (l *Ledger) read(ctx context.Context, tries int, f func(r *record) error) e
 // countBytes adds a stored record to l.bytes. Snapshot pieces are left out: a snapshot larger than
 // SnapshotBytes would otherwise trigger the next one.
 func (l *Ledger) countBytes(k kind, bytes int) {
-	if k != kindPiece {
-		l.bytes += uint64(bytes)
+	if k == kindPiece {
+		return
+	}
+
+	l.bytes += uint64(bytes)
+	if l.cfg.LogGrew != nil {
+		l.cfg.LogGrew(bytes)
 	}
 }
 
