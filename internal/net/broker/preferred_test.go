@@ -16,7 +16,7 @@ func TestLog_EmptyPreferredLeaderIsNotElected(t *testing.T) {
 	routes, servers := testkit.FreeAddrs(t, 3), make([]*Server, 3)
 	startEmpty := func(i int) {
 		s, err := StartServer(ServerConfig{
-			Listen: "127.0.0.1:0", Tier: File, Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler),
+			Listen: "127.0.0.1:0", Tier: File, CallerSyncs: true, Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler),
 			Cluster: &Cluster{Name: "c", Server: fmt.Sprint("h", i), Listen: routes[i], Routes: routes},
 		})
 		if err != nil {

@@ -15,7 +15,7 @@ func TestScout_DoesNotLowerTheQuorum(t *testing.T) {
 	var servers []*Server
 	for i, start := range []func(ServerConfig) (*Server, error){StartScout, StartServer, StartServer} {
 		s, err := start(ServerConfig{
-			Listen: "127.0.0.1:0", Tier: File, Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler),
+			Listen: "127.0.0.1:0", Tier: File, CallerSyncs: true, Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler),
 			Cluster: &Cluster{Name: "c", Server: fmt.Sprint("h", i), Listen: routes[i], Routes: routes},
 		})
 		if err != nil {

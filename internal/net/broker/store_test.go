@@ -106,7 +106,7 @@ func TestServer_StoreOutgrown(t *testing.T) {
 // -race, this test finds a question that reads what NATS is still setting up.
 func TestServer_AskedWhileRevived(t *testing.T) {
 	routes := testkit.FreeAddrs(t, 2)
-	s := start(t, ServerConfig{Listen: "127.0.0.1:0", Tier: File, Dir: t.TempDir(), Cluster: &Cluster{Server: "s0", Listen: routes[0], Routes: routes}})
+	s := start(t, ServerConfig{Listen: "127.0.0.1:0", Tier: File, CallerSyncs: true, Dir: t.TempDir(), Cluster: &Cluster{Server: "s0", Listen: routes[0], Routes: routes}})
 
 	revived := make(chan error, 1)
 	go func() { revived <- s.Revive() }()
