@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -121,11 +122,19 @@ var lostGoroutine = regexp.MustCompile(`(?m)^\t.*\.go:\d+\).*$`)
 // savedCost matches the reasons of an exposure that members accept in order to save time, unless survive is always.
 var savedCost = regexp.MustCompile(`: (checkpoints took more than|it shares private objects with a goroutine|it has written .* without synchronising)`)
 
+// fileCall matches a lost call by which another process uses or closes a file that the member has opened. Unless the
+// member has paused its checkpoints, home opens such a file.
+var fileCall = regexp.MustCompile(`^\tthe (use of a file or socket|change of a finalizer) in `)
+
 // wantLossByChoice checks that the run has lost only goroutines that the setting survive: always would have kept.
 func (r *run) wantLossByChoice() {
 	r.t.Helper()
 	lost := lostGoroutine.FindAllString(r.stderr.String(), -1)
-	if len(lost) == 0 || slices.ContainsFunc(lost, func(line string) bool { return !savedCost.MatchString(line) }) {
+	hasPaused := strings.Contains(r.stderr.String(), "would not survive the loss of its process: checkpoints took more than")
+	isNeedless := func(line string) bool {
+		return !savedCost.MatchString(line) && (!hasPaused || !fileCall.MatchString(line))
+	}
+	if len(lost) == 0 || slices.ContainsFunc(lost, isNeedless) {
 		r.fatalf("the program has ended for a loss that it should have survived")
 	}
 }
