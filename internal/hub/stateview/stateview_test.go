@@ -298,8 +298,13 @@ func TestShow_FieldsOfALaterBuild(t *testing.T) {
 
 func TestShow_AFaultyCatalogueIsAnError(t *testing.T) {
 	s := newShop(t)
-	s.define(catalogue.Definition{Name: "int128", Kind: catalogue.Int, Size: 16})
-	s.addRoot("faulty", s.allocate("int128", heaptest.Numbers(0, []byte{1})))
+	s.define(
+		catalogue.Definition{Name: "complex128", Kind: catalogue.Complex, Size: 16},
+		catalogue.Definition{Name: "time.Time", Kind: catalogue.Struct, Fields: []catalogue.Field{
+			{Name: "wall", Type: "complex128"}, {Name: "ext", Type: "int"},
+		}},
+	)
+	s.addRoot("faulty", s.allocate("time.Time", heaptest.Numbers(0, []byte{1})))
 	s.expect("faulty", "conflict: the state contradicts")
 
 	name := "string"

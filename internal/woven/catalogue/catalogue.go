@@ -57,6 +57,24 @@ const (
 // IsNumber reports whether values of the kind are stored as their bytes.
 func (k Kind) IsNumber() bool { return Bool <= k && k <= Tickets }
 
+// hasSize reports whether Go has a number of the kind with that many bytes.
+func (k Kind) hasSize(size uint64) bool {
+	switch k {
+	case Bool:
+		return size == 1
+	case Float:
+		return size == 4 || size == 8
+	case Complex:
+		return size == 8 || size == 16
+	case Counter:
+		return size == 4
+	case Tickets:
+		return size == 8
+	default:
+		return size == 1 || size == 2 || size == 4 || size == 8
+	}
+}
+
 // FuncValue is the name of the struct that a stored function without variables points to.
 const FuncValue = "func value"
 
@@ -195,7 +213,7 @@ func (c *Catalogue) isValid(d *Definition) bool {
 			return false
 		}
 	}
-	if d.Kind.IsNumber() && (d.Size == 0 || d.Size > 2*wordSize) {
+	if d.Kind.IsNumber() && !d.Kind.hasSize(d.Size) {
 		return false
 	}
 	return d.Name != "" && Bool <= d.Kind && d.Kind <= Struct && (d.Kind != Array || c.Type(d.Elem) != nil)

@@ -3,6 +3,7 @@ package catalogue
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +81,20 @@ func TestAdd_RefusesWhatItCannotRead(t *testing.T) {
 	for _, entry := range []string{"", "\x00\x05ab", undefined.Entry(), Fact{Subject: Outgrown + 1}.Entry(), Fact{Subject: Root}.Entry() + "x"} {
 		if withTypes(t).Add(entry) {
 			t.Errorf("%q is accepted", entry)
+		}
+	}
+}
+
+func TestAdd_TakesOnlyTheSizesOfGo(t *testing.T) {
+	sizes := map[Kind][]uint64{
+		Bool: {1}, Int: {1, 2, 4, 8}, Uint: {1, 2, 4, 8}, Float: {4, 8}, Complex: {8, 16}, Counter: {4}, Tickets: {8},
+	}
+	for kind, valid := range sizes {
+		for size := range uint64(33) {
+			d := Definition{Name: "number", Kind: kind, Size: size}
+			if got, want := new(Catalogue).Add(d.Entry()), slices.Contains(valid, size); got != want {
+				t.Errorf("kind %d with %d bytes: Add = %v, want %v", kind, size, got, want)
+			}
 		}
 	}
 }
