@@ -62,7 +62,7 @@ func TestChaos_Snapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "the log was cut short", func() bool {
-		s, err := js.Stream(within(t), stream)
+		s, err := askForLog(js)
 		return err == nil && s.CachedInfo().State.FirstSeq > 100
 	})
 	d.end()

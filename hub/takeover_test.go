@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -18,13 +19,21 @@ import (
 // stream is the log of the default cluster, as NATS sees it.
 const stream = "distgear-default"
 
+// askForLog looks up the log. It gives up early, because a request during an election gets no answer, and the
+// caller needs time to ask again.
+func askForLog(js jetstream.JetStream) (jetstream.Stream, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	return js.Stream(ctx, stream)
+}
+
 // leader is the hub whose server leads the log; -1: none does now.
 func (d *day) leader(nc *nats.Conn) int {
 	js, err := jetstream.New(nc)
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	s, err := js.Stream(within(d.t), stream)
+	s, err := askForLog(js)
 	if err != nil {
 		return -1
 	}
