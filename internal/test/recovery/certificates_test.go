@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/gateway"
+	"github.com/distgear/distgear/internal/net/certs"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 )
@@ -49,14 +51,19 @@ func (c *cluster) awaitCertificateFindings(want ...string) {
 	})
 }
 
-// expire replaces all certificates by ones that expire at once, and waits until the clients' one has.
+// expire replaces all certificates by ones that expire at once, and waits until they have.
 func (c *cluster) expire() {
 	c.t.Helper()
 	c.run("certs", "certs", "--renew", "--valid", "1s")
-	testkit.Eventually(c.t, "the certificates have expired", func() bool {
+	testkit.Eventually(c.t, "the clients' certificate has expired", func() bool {
 		_, err := c.try("ready", "--gateway", c.hubs[0].gateway())
 		return err != nil && strings.Contains(err.Error(), "expired")
 	})
+
+	// A validity ends at a whole second, so the hubs' certificate may last one longer.
+	ofHubs, err := certs.Open(c.hubTLS, slog.New(slog.DiscardHandler))
+	must.OK(c.t, err)
+	testkit.Eventually(c.t, "the hubs' certificate has expired", func() bool { return time.Now().After(ofHubs.Certificate().NotAfter) })
 }
 
 func TestRecover_ExpiredCertificateWhileHubsRun(t *testing.T) {
