@@ -64,7 +64,11 @@ func TestChecks_StandbysThatDifferAreNamedAndReload(t *testing.T) {
 	for _, h := range standbys {
 		testkit.Eventually(t, "the standby has reloaded", func() bool {
 			problems := h.OwnProblems("divergence")
-			return len(problems) == 1 && problems[0].Warning
+			if len(problems) == 0 {
+				// A standby that fell behind the other's snapshot has loaded it, and no longer differs.
+				h.PlantDivergence(within(t), "m")
+			}
+			return len(problems) == 1 && problems[0].Warning && h.HasMap(within(t), "m")
 		})
 	}
 	if problems := writer.OwnProblems("divergence"); len(problems) > 0 {

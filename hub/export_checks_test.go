@@ -20,6 +20,16 @@ func (h *Hub) PlantPanic(ctx context.Context, bug string) error {
 	})
 }
 
+// HasMap reports whether a map has entries in this hub's own state.
+func (h *Hub) HasMap(ctx context.Context, name string) (has bool) {
+	srv := instanceOf(h).ledgerServer
+	_ = srv.ledger.Work(ctx, func() { // after an error, the hub has no state
+		page, _ := srv.state.Page(proto.Query{What: proto.QueryValues, ID: name})
+		has = len(page.Values) > 0
+	})
+	return has
+}
+
 // PlantDivergence clears a map at this hub alone, and reports whether the hub has that map.
 func (h *Hub) PlantDivergence(ctx context.Context, name string) (planted bool) {
 	srv := instanceOf(h).ledgerServer

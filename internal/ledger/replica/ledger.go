@@ -205,8 +205,9 @@ type Config struct {
 	// is appended after the last good round. Nobody has applied it by then, so it must never panic. Nil means none.
 	Panicked func(p *PanicError, inRound bool) (entry []byte)
 
-	// Difference is called like a method of the State at a standby, and with finish before it takes over. An error says
-	// that the State differs from the writer's, and makes the standby unfit. Nil means that it never does.
+	// Difference is called like a method of the State at a standby, and with finish before it takes over or loads the
+	// log again. An error says that the State differs from the writer's, and makes the standby unfit. Nil means that it
+	// never does.
 	Difference func(finish bool) error
 
 	// Unfit is called with the reason when this standby becomes unfit, and with nil when that ends. It may be nil.

@@ -455,6 +455,9 @@ func (l *Ledger) catchUp(ctx context.Context) error {
 	err := l.read(ctx, 1, l.replay)
 	switch {
 	case errors.Is(err, broker.ErrTruncated):
+		if err := l.checkDifference(true); err != nil { // the load would repair a difference without reporting it
+			return err
+		}
 		return l.load(ctx)
 	case errors.Is(err, broker.ErrUnavailable):
 		return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -229,4 +230,47 @@ func TestUnfit_AStandbyThatDiffersDoesNotTakeOver(t *testing.T) {
 	a.Leave(t.Context())
 	testkit.Eventually(t, "the standby takes over", b.Writer)
 	b.wantEntries(t, "kept")
+}
+
+func TestUnfit_ALoadDoesNotHideADifference(t *testing.T) {
+	t.Parallel()
+	conn := memoryServer(t)
+	a := start(t, conn, Config{Memory: true, Eager: true, SnapshotBytes: 10 << 10})
+
+	var differs atomic.Bool
+	difference := func(finish bool) error {
+		if finish && differs.CompareAndSwap(true, false) {
+			return errors.New("it differs")
+		}
+		return nil
+	}
+	unfit, reasons := watchUnfit()
+	b := start(t, conn, Config{Memory: true, Hub: "b", Patience: time.Hour, Difference: difference, Unfit: unfit})
+
+	// The standby is held with an unfinished check, until the records that it needs next are purged.
+	held, purged := make(chan struct{}), make(chan struct{})
+	release := sync.OnceFunc(func() { close(purged) })
+	defer release()
+	go func() {
+		_ = b.Do(t.Context(), func() { // after an error, nothing is received from held
+			differs.Store(true)
+			close(held)
+			<-purged
+		})
+	}()
+	testkit.Receive(t, "the standby is held", held)
+	end := a.bounds(t).Last
+	testkit.Eventually(t, "the log is purged", func() bool {
+		a.put(t, string(make([]byte, 4<<10)))
+		return a.bounds(t).First > end+1
+	})
+	release()
+
+	if testkit.Receive(t, "the standby is unfit", reasons) == nil {
+		t.Fatal("there is no reason")
+	}
+	if why := testkit.Receive(t, "the standby is fit", reasons); why != nil {
+		t.Fatal(why)
+	}
+	equal(t, a, b)
 }
