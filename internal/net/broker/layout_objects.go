@@ -2,7 +2,6 @@ package broker
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -12,6 +11,10 @@ import (
 const chunkIDLen = 22
 
 func chunkSubjectLen(log string) int { return len("$O."+log+".C.") + chunkIDLen }
+
+func isDescription(subject string) bool { return strings.Contains(subject, ".M.") }
+
+func chunkSubjectOf(o *jetstream.ObjectInfo) string { return "$O." + o.Bucket + ".C." + o.NUID }
 
 // An objectCensus holds the records of a stream of objects that are not deleted, by their numbers.
 type objectCensus map[uint64]objectRecord
@@ -29,7 +32,7 @@ func (c objectCensus) add(e entry) error {
 	}
 
 	record := objectRecord{subject: string(e.subject)}
-	if strings.Contains(record.subject, ".M.") {
+	if isDescription(record.subject) {
 		record.object = new(jetstream.ObjectInfo)
 		_ = json.Unmarshal(e.data, record.object) // what is no description needs no chunks
 	}
@@ -37,21 +40,25 @@ func (c objectCensus) add(e entry) error {
 	return nil
 }
 
-// count returns the number of subjects, and the sequence numbers of the descriptions whose objects lack chunks.
-func (c objectCensus) count() (subjects int, broken []uint64) {
-	records, latest := map[string]uint32{}, map[string]uint64{}
-	for seq, record := range c {
+// A countedObject is the latest description of an object.
+type countedObject struct {
+	seq    uint64
+	name   string
+	broken bool // it lacks chunks
+}
+
+// objects returns the objects that have a description.
+func (c objectCensus) objects() map[objectKey]countedObject {
+	records := map[string]uint32{}
+	for _, record := range c {
 		records[record.subject]++
-		if record.object != nil {
-			latest[record.subject] = max(latest[record.subject], seq)
-		}
 	}
 
-	for _, seq := range latest {
-		if o := c[seq].object; !o.Deleted && records["$O."+o.Bucket+".C."+o.NUID] < o.Chunks {
-			broken = append(broken, seq)
+	latest := map[objectKey]countedObject{}
+	for seq, record := range c {
+		if o, key := record.object, keyOf(record.subject); o != nil && seq > latest[key].seq {
+			latest[key] = countedObject{seq: seq, name: givenName(o), broken: !o.Deleted && records[chunkSubjectOf(o)] < o.Chunks}
 		}
 	}
-	slices.Sort(broken)
-	return len(records), broken
+	return latest
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 )
 
 // StoreFolder is the folder of a store directory that holds all files of NATS.
@@ -35,8 +34,11 @@ func (v Verification) Salvage(to string) (last uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	_, broken := objects.count()
-	return last, r.copyIntact(stream, chunkSubjectLen(v.Log.Name), to, func(e entry) bool { return !slices.Contains(broken, e.seq) })
+	broken := map[uint64]bool{}
+	for _, o := range objects.objects() {
+		broken[o.seq] = o.broken
+	}
+	return last, r.copyIntact(stream, chunkSubjectLen(v.Log.Name), to, func(e entry) bool { return !broken[e.seq] })
 }
 
 // findUsable returns the bounds of the series of records that Salvage keeps.

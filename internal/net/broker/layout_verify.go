@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -96,8 +97,9 @@ func (v Verification) Confirm() error {
 type storeReader struct {
 	Verification
 	root   fs.FS
-	marks  map[string]mark // by folder
-	buffer bytes.Buffer    // for one block
+	marks  map[string]mark      // by folder
+	listed map[objectKey]uint64 // the objects that the marks list
+	buffer bytes.Buffer         // for one block
 }
 
 func (v Verification) newReader() *storeReader {
@@ -108,9 +110,9 @@ func (r *storeReader) verify() (err error) {
 	// The marks are taken first, so that the files are not behind them.
 	switch {
 	case r.Running != nil:
-		r.marks = r.Running.current()
+		r.marks, r.listed = r.Running.current(), r.Running.currentObjects()
 	case r.Marked:
-		if r.marks, err = readMarks(r.root); err != nil {
+		if r.marks, r.listed, err = readMarks(r.root); err != nil {
 			return err
 		}
 	}
@@ -358,30 +360,39 @@ func (r *storeReader) verifyLog(snapshots map[string]uint64) error {
 	return nil
 }
 
-// verifyObjects verifies that no more is missing of the objects than was deleted.
+// verifyObjects verifies that the store has each object that the marks list, with all of its chunks.
 func (r *storeReader) verifyObjects(snapshots map[string]uint64) error {
 	s, err := r.newStreamScan(ObjectStream(r.Log.Name), chunkSubjectLen(r.Log.Name), r.ObjectsEnd, snapshots)
 	if err != nil {
 		return err
 	}
-	objects := objectCensus{}
-	s.visit = objects.add
+	census := objectCensus{}
+	s.visit = census.add
 	if err := r.run(s); err != nil || s.incomplete {
 		return err
 	}
 
-	m := r.marks[s.folder]
-	if s.last < m.Last || uint64(len(objects)) >= m.Records+(s.last-m.Last) {
+	marked := r.marks[s.folder].Last
+	switch {
+	case r.Running != nil: // an object may have been deleted during the scan
+		still := r.Running.currentObjects()
+		maps.DeleteFunc(r.listed, func(key objectKey, seq uint64) bool { return still[key] != seq })
+	case s.last > marked+1: // the list has missed records
+		return nil
+	case s.synced != math.MaxUint64 && s.synced > marked: // a replica that is being filled deletes first
 		return nil
 	}
 
-	// One purge may have been ahead of the mark. It removes one subject, which no object needs.
-	subjects, broken := objects.count()
-	switch {
-	case len(broken) > 0:
-		return damaged(s.folder, "lacks parts of the large value %s", objects[broken[0]].object.Name)
-	case uint64(subjects)+1 < m.Subjects:
-		return damaged(s.folder, "lacks large values")
+	// The oldest loss is reported, so that each pass of Confirm finds the same.
+	objects := census.objects()
+	for _, key := range slices.SortedFunc(maps.Keys(r.listed), func(a, b objectKey) int { return cmp.Compare(r.listed[a], r.listed[b]) }) {
+		switch o, seq := objects[key], r.listed[key]; {
+		case seq > s.end: // a replica gets it again from its Raft log
+		case o.seq < seq:
+			return damaged(s.folder, "lacks the large value of record %d", seq)
+		case o.seq == seq && o.broken:
+			return damaged(s.folder, "lacks parts of the large value %s", o.name)
+		}
 	}
 	return nil
 }

@@ -138,7 +138,7 @@ func checkEachFile(t *testing.T, dir string, kinds ...string) {
 }
 
 func checkIndex(t *testing.T, dir, name string) {
-	marks, err := readMarks(os.DirFS(dir))
+	marks, _, err := readMarks(os.DirFS(dir))
 	noError(t, err)
 	index, err := fs.ReadFile(os.DirFS(dir), name)
 	noError(t, err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,8 +17,9 @@ import (
 // order of names copy it first.
 const MarksName = "distgear.marks"
 
-// The file has a fixed size, so that a full disk does not stop its updates. A slot lies within one
-// sector, and is therefore written as a whole. An unused slot is all zeros.
+// The file begins with a fixed number of slots, so that a full disk does not stop their updates. A slot
+// lies within one sector, and is therefore written as a whole. An unused slot is all zeros. The list of
+// objects follows: see marks_objects.go.
 const (
 	markSlots   = 16
 	markSlotLen = 256
@@ -25,9 +27,10 @@ const (
 
 // A mark says how far one stream or Raft group has come.
 type mark struct {
-	First, Last       uint64 // sequence numbers
-	Time              int64  // of record Last; 0: unknown
-	Records, Subjects uint64
+	First, Last uint64 // sequence numbers
+	Time        int64  // of record Last; 0: unknown
+	Records     uint64
+	_           uint64 // unused
 
 	// Of a Raft group:
 	Term  uint64
@@ -43,11 +46,12 @@ type mark struct {
 // acknowledged, and after a power loss they may lag, but are never ahead of the store. A mark is
 // synced when records were removed, since lagging would then mean claiming too much.
 //
-// Marks are safe for concurrent use. A slot's mu is taken before fileMu.
+// Marks are safe for concurrent use. The order of locks is a slot's mu, list.mu, fileMu.
 type Marks struct {
 	dir   string
 	log   string
 	slots [markSlots]markSlot
+	list  objectList
 
 	fileMu sync.RWMutex // held for writing only to replace file
 	file   *os.File     // nil after a failure, and after Close
@@ -63,43 +67,49 @@ type markSlot struct {
 // OpenMarks opens the marks of a log in a store directory. If keep is false, or the file is damaged,
 // they start empty. It returns the Marks even with an error; they are then kept in memory only.
 func OpenMarks(dir, log string, keep bool) (*Marks, error) {
-	m := &Marks{dir: dir, log: log}
+	m := &Marks{dir: dir, log: log, list: objectList{objects: map[objectKey]listedObject{}}}
 	if keep {
-		found, _ := readMarks(os.DirFS(dir)) // Verify reports the error
+		found, objects, _ := readMarks(os.DirFS(dir)) // Verify reports the error
 		i := 0
 		for folder, mark := range found {
 			m.slots[i].folder, m.slots[i].mark = folder, mark
 			i++
 		}
+		for key, seq := range objects {
+			m.list.objects[key] = listedObject{index: len(m.list.objects), seq: seq}
+		}
 	}
 	return m, m.rewrite()
 }
 
-// readMarks returns the marks by folder. An empty file has none: see abandon.
-func readMarks(root fs.FS) (map[string]mark, error) {
+// readMarks returns the marks by folder, and the list of objects. An empty file has none: see abandon.
+func readMarks(root fs.FS) (marks map[string]mark, objects map[objectKey]uint64, err error) {
 	b, err := fs.ReadFile(root, MarksName)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, damaged(MarksName, "is missing")
-	case err != nil:
-		return nil, err
-	case len(b) != 0 && len(b) != markSlots*markSlotLen:
-		return nil, damaged(MarksName, "is cut")
+		return nil, nil, damaged(MarksName, "is missing")
+	case err != nil || len(b) == 0:
+		return nil, nil, err
+	case len(b) < objectListAt || len(b)%objectEntryLen != 0:
+		return nil, nil, damaged(MarksName, "is cut")
 	}
 
-	marks := map[string]mark{}
-	for slot := range slices.Chunk(b, markSlotLen) {
+	marks = map[string]mark{}
+	for slot := range slices.Chunk(b[:objectListAt], markSlotLen) {
 		if [markSlotLen]byte(slot) == [markSlotLen]byte{} {
 			continue
 		}
 		if binary.LittleEndian.Uint32(slot) != crc32.ChecksumIEEE(slot[crc32.Size:]) {
-			return nil, damaged(MarksName, "has a wrong checksum")
+			return nil, nil, damaged(MarksName, "has a wrong checksum")
 		}
 		var m mark
 		n, _ := binary.Decode(slot[crc32.Size:], binary.LittleEndian, &m) // a slot is long enough
 		marks[string(bytes.TrimRight(slot[crc32.Size+n:], "\x00"))] = m
 	}
-	return marks, nil
+	if objects, err = parseObjectList(b[objectListAt:]); err != nil {
+		return nil, nil, err
+	}
+	return marks, objects, nil
 }
 
 // encode returns a checksum, the mark and the folder. It is called with mu held.
@@ -126,6 +136,9 @@ func (m *Marks) rewrite() error {
 			m.slots[i].mu.Unlock()
 		}
 	}()
+	m.list.mu.Lock()
+	defer m.list.mu.Unlock()
+	content = append(content, m.list.encode()...)
 
 	m.Close()
 	f, err := os.OpenFile(filepath.Join(m.dir, MarksName), os.O_WRONLY|os.O_CREATE, 0o600)
@@ -153,15 +166,17 @@ func abandon(f *os.File) {
 // Repair writes the file again if it is damaged, was replaced or was abandoned, and reports whether it did.
 func (m *Marks) Repair() (repaired bool, err error) {
 	// Nobody writes meanwhile, so no slot is read in halves.
+	m.list.mu.Lock()
 	m.fileMu.Lock()
-	_, err = readMarks(os.DirFS(m.dir))
-	intact := err == nil && m.file != nil
+	_, objects, err := readMarks(os.DirFS(m.dir))
+	intact := err == nil && m.file != nil && maps.Equal(objects, m.list.numbers())
 	if intact {
 		open, errOpen := m.file.Stat()
 		named, errNamed := os.Stat(m.file.Name())
 		intact = errOpen == nil && errNamed == nil && os.SameFile(open, named) && named.Size() > 0
 	}
 	m.fileMu.Unlock()
+	m.list.mu.Unlock()
 
 	if intact {
 		return false, nil
@@ -174,6 +189,7 @@ func (m *Marks) Clear() error {
 	for i := range m.slots {
 		m.update(i, func(s *markSlot) { s.folder, s.mark = "", mark{} })
 	}
+	m.forgetObjects()
 	return m.rewrite()
 }
 
@@ -230,7 +246,12 @@ func (m *Marks) update(slot int, change func(*markSlot)) {
 	}
 
 	shrunk := s.mark.Last < before.Last || s.mark.Records < before.Records
-	if m.write(slot, s.encode(), shrunk) == nil {
+	m.writeOrAbandon(int64(slot)*markSlotLen, s.encode(), shrunk)
+}
+
+// writeOrAbandon writes a change without which the file could claim too much.
+func (m *Marks) writeOrAbandon(at int64, content []byte, commit bool) {
+	if m.write(at, content, commit) == nil {
 		return
 	}
 	m.fileMu.Lock()
@@ -241,14 +262,14 @@ func (m *Marks) update(slot int, change func(*markSlot)) {
 	}
 }
 
-func (m *Marks) write(slot int, content []byte, commit bool) error {
+func (m *Marks) write(at int64, content []byte, commit bool) error {
 	m.fileMu.RLock()
 	defer m.fileMu.RUnlock()
 	if m.file == nil {
 		return nil
 	}
 
-	_, err := m.file.WriteAt(content, int64(slot)*markSlotLen)
+	_, err := m.file.WriteAt(content, at)
 	if err == nil && commit {
 		err = m.file.Sync()
 	}

@@ -22,6 +22,10 @@ const (
 	// The stores of a cluster are opened in the background, and are looked for more often then.
 	eagerMarkEvery = 2 * time.Millisecond
 	eagerMarkTime  = 2 * time.Second
+
+	// The pause after completing the list of objects is this many times as long as that took.
+	listPauseShare = 100
+	maxListPause   = 10 * time.Second
 )
 
 // A marker keeps the Marks of a server up to date.
@@ -29,7 +33,9 @@ type marker struct {
 	marks *Marks
 	nats  *server.Server
 	stop  chan struct{}
-	done  chan struct{}
+	loops sync.WaitGroup
+
+	listIsDue chan struct{} // holds a value if the list of objects may be incomplete
 
 	mu     sync.Mutex
 	stores map[string]*markedStore // by folder
@@ -44,24 +50,61 @@ type markedStore struct {
 }
 
 func startMarker(marks *Marks, ns *server.Server) *marker {
-	m := &marker{marks: marks, nats: ns, stop: make(chan struct{}), done: make(chan struct{})}
+	m := &marker{marks: marks, nats: ns, stop: make(chan struct{}), listIsDue: make(chan struct{}, 1)}
 	m.reopened()
-
-	go func() {
-		defer close(m.done)
-		t := time.NewTimer(0)
-		defer t.Stop()
-		for {
-			select {
-			case <-t.C:
-				t.Reset(m.attach())
-			case <-m.stop:
-				return
-			}
-		}
-	}()
+	m.loops.Go(m.attachLoop)
+	m.loops.Go(m.listLoop)
 	return m
 }
+
+func (m *marker) attachLoop() {
+	t := time.NewTimer(0)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			t.Reset(m.attach())
+		case <-m.stop:
+			return
+		}
+	}
+}
+
+// listLoop completes the list of objects whenever that is due.
+func (m *marker) listLoop() {
+	for {
+		select {
+		case <-m.listIsDue:
+		case <-m.stop:
+			return
+		}
+
+		m.mu.Lock()
+		objects := m.stores[m.objectsFolder()]
+		m.mu.Unlock()
+		if objects == nil {
+			continue
+		}
+
+		began := time.Now()
+		m.marks.completeObjects(objects.store, m.stop)
+		select {
+		case <-time.After(min(listPauseShare*time.Since(began), maxListPause)):
+		case <-m.stop:
+			return
+		}
+	}
+}
+
+// requestList has the list of objects completed soon.
+func (m *marker) requestList() {
+	select {
+	case m.listIsDue <- struct{}{}:
+	default:
+	}
+}
+
+func (m *marker) objectsFolder() string { return path.Join(streamsDir, ObjectStream(m.marks.log)) }
 
 // reopened is called when the server has opened its store directory.
 func (m *marker) reopened() {
@@ -74,7 +117,7 @@ func (m *marker) reopened() {
 // close is called when the server has stopped. It marks the votes that were cast since the last look.
 func (m *marker) close() {
 	close(m.stop)
-	<-m.done
+	m.loops.Wait()
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -154,19 +197,31 @@ func (m *marker) attachStore(folder string, store server.StreamStore, group serv
 
 	// Raft takes back entries that were not committed, and a replica of a stream is cut and replayed.
 	mayShrink := group != nil || cfg.Replicas > 1
+	hasObjects := folder == m.objectsFolder()
 	markEnd := func(appended bool) {
+		var emptied bool
 		m.marks.update(slot, func(s *markSlot) {
 			var state server.StreamState
 			store.FastState(&state)
-			if s.folder == folder && (mayShrink || state.LastSeq >= s.mark.Last) {
-				s.mark.setEnd(&state, appended)
+			if s.folder != folder || !mayShrink && state.LastSeq < s.mark.Last {
+				return
 			}
+			if hasObjects { // first, so that the list is never behind the mark
+				emptied = m.marks.followObjects(store, s.mark.Last, state.LastSeq)
+			}
+			s.mark.setEnd(&state, appended)
 		})
+		if hasObjects && (emptied || !appended) {
+			m.requestList()
+		}
 	}
 
 	mu.Lock()
 	previous := *callback
 	*callback = func(records, size int64, seq uint64, subject string) {
+		if hasObjects && records < 0 && isDescription(subject) {
+			m.marks.followRemoval(subject, seq)
+		}
 		if closing := records == 0 && size != 0; !closing {
 			markEnd(records > 0)
 		}
@@ -186,7 +241,7 @@ func (m *mark) setEnd(state *server.StreamState, appended bool) {
 	case state.LastSeq != m.Last:
 		m.Time = 0
 	}
-	m.First, m.Last, m.Records, m.Subjects = state.FirstSeq, state.LastSeq, state.Msgs, uint64(state.NumSubjects)
+	m.First, m.Last, m.Records = state.FirstSeq, state.LastSeq, state.Msgs
 }
 
 func (m *marker) markVotes() {

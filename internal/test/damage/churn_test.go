@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 
 // A hub rarely purges its log or deletes a large value, so few of its kills arrive then. The role churn
 // does little else.
+
+const churnObjects = 12
 
 var churnLog = broker.LogConfig{Name: "churn", Subject: "churn"}
 
@@ -74,7 +77,7 @@ func runChurn(ctx context.Context, args []string) error {
 	servers[0].Mark()
 	fmt.Println("writing")
 
-	go repeat(ctx, func(ctx context.Context) error { return churnObject(ctx, objects) })
+	go repeat(ctx, func(ctx context.Context) error { return churnObject(ctx, objects, dirs[0]) })
 	go repeat(ctx, func(ctx context.Context) error { return churnRecords(ctx, log) })
 	return <-failed
 }
@@ -100,12 +103,23 @@ func repeat(ctx context.Context, f func(context.Context) error) {
 	}
 }
 
-func churnObject(ctx context.Context, objects *broker.Objects) error {
-	name := fmt.Sprint(rand.IntN(12))
+// receiptOf returns the file that has the size of an object while its last operation is an acknowledged Put.
+func receiptOf(dir, name string) string { return filepath.Join(dir, "receipt-"+name) }
+
+func churnObject(ctx context.Context, objects *broker.Objects, dir string) error {
+	name := fmt.Sprint(rand.IntN(churnObjects))
+	if err := os.RemoveAll(receiptOf(dir, name)); err != nil {
+		return err
+	}
 	if rand.IntN(2) == 0 {
 		return objects.Delete(ctx, name)
 	}
-	return objects.Put(ctx, name, make([]byte, 1<<(12+rand.IntN(11))))
+
+	size := 1 << (12 + rand.IntN(11))
+	if err := objects.Put(ctx, name, make([]byte, size)); err != nil {
+		return err
+	}
+	return os.WriteFile(receiptOf(dir, name), []byte(strconv.Itoa(size)), 0o600)
 }
 
 // churnRecords appends some records and a snapshot, and purges what that replaces.
@@ -172,7 +186,7 @@ func TestKills_WhileThreeRemove(t *testing.T) {
 	})
 }
 
-// A server is killed five times while it purges and deletes. Then it loses a block of its objects.
+// A server is killed five times while it purges and deletes. Then it loses each block of its objects in turn.
 func TestKills_WhileOneRemoves(t *testing.T) {
 	runTrials(t, testkit.Sized(1, 10), func(t *testing.T, random *rand.Rand) {
 		v := churnVerification(t.TempDir())
@@ -183,31 +197,38 @@ func TestKills_WhileOneRemoves(t *testing.T) {
 
 		blocks, err := fs.Glob(os.DirFS(v.Dir), "jetstream/*/streams/OBJ_churn/msgs/*.blk")
 		must(t, err)
-		if len(blocks) > 1 {
-			checkLossIsFound(t, v, filepath.Join(v.Dir, blocks[random.IntN(len(blocks))]))
+		for _, block := range blocks {
+			checkLossIsFound(t, v.Dir, block)
 		}
 	})
 }
 
-// checkLossIsFound removes a block, and expects Verify to find that out if an object needs the block.
-func checkLossIsFound(t *testing.T, v broker.Verification, block string) {
-	intact := filepath.Join(t.TempDir(), "intact")
-	must(t, os.CopyFS(intact, os.DirFS(v.Dir)))
-	must(t, os.Remove(block))
-	if _, found := errors.AsType[*broker.Damage](v.Verify()); found {
+// checkLossIsFound removes a block from a copy of dir, and expects Verify to find that out if an
+// acknowledged object needs the block.
+func checkLossIsFound(t *testing.T, dir, block string) {
+	damaged := t.TempDir()
+	must(t, os.CopyFS(damaged, os.DirFS(dir)))
+	must(t, os.Remove(filepath.Join(damaged, block)))
+	if _, found := errors.AsType[*broker.Damage](churnVerification(damaged).Verify()); found {
 		return
 	}
 
-	before, after := readObjects(t, intact), readObjects(t, v.Dir)
-	for name, size := range before {
-		if after[name] != size {
-			t.Errorf("without %s, object %s has %d bytes instead of %d", block, name, after[name], size)
+	withObjects(t, damaged, func(ctx context.Context, objects *broker.Objects) {
+		for i := range churnObjects {
+			name := strconv.Itoa(i)
+			size, _ := os.ReadFile(receiptOf(dir, name)) // it may be missing, or empty after a kill
+			if len(size) == 0 {
+				continue
+			}
+			if data, err := objects.Get(ctx, name); err != nil || strconv.Itoa(len(data)) != string(size) {
+				t.Errorf("without %s, object %s has %d bytes instead of %s: %v", block, name, len(data), size, err)
+			}
 		}
-	}
+	})
 }
 
-// readObjects returns the sizes of the objects in a store.
-func readObjects(t *testing.T, dir string) map[string]int {
+// withObjects runs a server on dir while use is called.
+func withObjects(t *testing.T, dir string, use func(context.Context, *broker.Objects)) {
 	quiet := slog.New(slog.DiscardHandler)
 	server, err := broker.StartServer(broker.ServerConfig{Tier: broker.File, Dir: dir, Logger: quiet})
 	must(t, err)
@@ -218,13 +239,5 @@ func readObjects(t *testing.T, dir string) map[string]int {
 	must(t, err)
 	defer conn.Close()
 
-	sizes := map[string]int{}
-	for i := range 12 {
-		data, err := conn.Objects(churnLog.Name).Get(ctx, fmt.Sprint(i))
-		if !errors.Is(err, broker.ErrNoObject) {
-			must(t, err)
-			sizes[fmt.Sprint(i)] = len(data)
-		}
-	}
-	return sizes
+	use(ctx, conn.Objects(churnLog.Name))
 }
