@@ -35,7 +35,13 @@ func newProgramHub(t testing.TB, durable bool) *programHub {
 }
 
 func (h *programHub) start(t testing.TB) {
-	started, err := hub.Start(t.Context(), h.cfg)
+	// A process that another test is starting keeps a closed listener open until its exec.
+	var started *hub.Hub
+	var err error
+	testkit.Eventually(t, "the port is free", func() bool {
+		started, err = hub.Start(t.Context(), h.cfg)
+		return err == nil || !strings.Contains(err.Error(), "address already in use")
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
