@@ -24,7 +24,7 @@ func TestLedger_DamagedOnDisk(t *testing.T) {
 		}
 	}
 	h.Close()
-	blocks, err := filepath.Glob(filepath.Join(dir, "jetstream", "*", "streams", "*", "msgs", "*.blk"))
+	blocks, err := filepath.Glob(filepath.Join(dir, "jetstream", "*", "streams", "distgear-default", "msgs", "*.blk"))
 	if err != nil || len(blocks) == 0 {
 		t.Fatal(blocks, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/ledger"
@@ -77,7 +78,21 @@ func (h *instance) openSingleStore(ctx context.Context) error {
 	if err := h.dir.Advance(end); err != nil {
 		h.log.Debug("the end of the log is not recorded", "err", err) // the store reports a full disk
 	}
+	if end.Values == 0 {
+		h.prepareValues(ctx, cfg.Name)
+	}
 	return nil
+}
+
+// prepareValues creates the store of large values, so that the marks cover its first value. They would
+// find a store that a node creates only after that node's upload.
+func (h *instance) prepareValues(ctx context.Context, log string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	if err := h.conn.Objects(log).Create(ctx); err != nil {
+		h.log.Debug("the first large value will create their store", "err", err) // the store reports a full disk
+	}
+	h.server.Mark()
 }
 
 // closeDirectory unlocks the directory, after the server has stopped. It seals the directory of a

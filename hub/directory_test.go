@@ -530,3 +530,16 @@ func anotherStamp(record []byte) []byte {
 	record = regexp.MustCompile(`,\s*"checksum": "\w+"`).ReplaceAll(record, nil)
 	return []byte(strings.Replace(string(record), `"stamp": "`, `"stamp": "later`, 1))
 }
+
+// The marks find a store that a node has created only after 50 ms, when its first value is acknowledged.
+func TestDirectory_MarksLargeValuesFromTheStart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	startHub(t, hub.Config{Dir: dir})
+
+	marks, err := os.ReadFile(filepath.Join(dir, "distgear.marks"))
+	must(t, err)
+	if folder := path.Dir(path.Dir(valueBlock)); !strings.Contains(string(marks), folder) {
+		t.Errorf("the marks lack %s", folder)
+	}
+}
