@@ -60,7 +60,7 @@ func (o *Objects) checkObject(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		subject := "$O." + o.log + ".C." + info.NUID
+		subject := chunkSubjectOf(info)
 		state, err := stream.Info(ctx, jetstream.WithSubjectFilter(subject))
 		if err != nil {
 			return err

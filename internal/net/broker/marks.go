@@ -30,7 +30,7 @@ type mark struct {
 	First, Last uint64 // sequence numbers
 	Time        int64  // of record Last; 0: unknown
 	Records     uint64
-	_           uint64 // unused
+	_           uint64 // keeps the layout of a slot
 
 	// Of a Raft group:
 	Term  uint64

@@ -129,15 +129,10 @@ func (m *Marks) followRemoval(subject string, seq uint64) {
 }
 
 // completeObjects lists the objects that are not listed yet, and drops those whose chunks were purged
-// after a failed upload. It returns early when stop is closed.
-func (m *Marks) completeObjects(store server.StreamStore, stop <-chan struct{}) {
+// after a failed upload.
+func (m *Marks) completeObjects(store server.StreamStore) {
 	records := store.SubjectsTotals("")
 	for subject := range records {
-		select {
-		case <-stop:
-			return
-		default:
-		}
 		if !isDescription(subject) {
 			continue
 		}

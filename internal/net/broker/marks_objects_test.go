@@ -102,3 +102,23 @@ func TestMarks_DropObjectsThatAreRemovedWithoutAnAppend(t *testing.T) {
 		})
 	}
 }
+
+// The second purge falls into the pause that follows the work on the first.
+func TestMarks_DropWithdrawnObjectsAtAStop(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	withObjects(t, dir, false, func(o *Objects, marks *Marks) {
+		const first = 50
+		stream, err := o.js.Stream(t.Context(), ObjectStream(verifiedLog.Name))
+		noError(t, err)
+		for i := range first {
+			noError(t, o.Put(t.Context(), fmt.Sprint(i), []byte("content")))
+		}
+		noError(t, stream.Purge(t.Context(), jetstream.WithPurgeSubject("$O.verified.C.>")))
+		testkit.Eventually(t, "the list is empty", func() bool { return len(marks.currentObjects()) == 0 })
+
+		noError(t, o.Put(t.Context(), "last", []byte("content")))
+		noError(t, stream.Purge(t.Context(), jetstream.WithPurgeSubject("$O.verified.C.>")))
+	})
+	noError(t, verificationOf(dir).Verify())
+}

@@ -79,15 +79,8 @@ func (m *marker) listLoop() {
 			return
 		}
 
-		m.mu.Lock()
-		objects := m.stores[m.objectsFolder()]
-		m.mu.Unlock()
-		if objects == nil {
-			continue
-		}
-
 		began := time.Now()
-		m.marks.completeObjects(objects.store, m.stop)
+		m.completeList()
 		select {
 		case <-time.After(min(listPauseShare*time.Since(began), maxListPause)):
 		case <-m.stop:
@@ -96,7 +89,17 @@ func (m *marker) listLoop() {
 	}
 }
 
-// requestList has the list of objects completed soon.
+// completeList brings the list of objects up to date with their store, if that is open.
+func (m *marker) completeList() {
+	m.mu.Lock()
+	objects := m.stores[m.objectsFolder()]
+	m.mu.Unlock()
+	if objects != nil {
+		m.marks.completeObjects(objects.store)
+	}
+}
+
+// requestList wakes listLoop.
 func (m *marker) requestList() {
 	select {
 	case m.listIsDue <- struct{}{}:

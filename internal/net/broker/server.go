@@ -220,6 +220,9 @@ func (s *Server) Close() {
 	if s.stopTrimming != nil {
 		s.stopTrimming()
 	}
+	if s.marker != nil {
+		s.marker.completeList() // or the next start would take a withdrawn upload for damage
+	}
 	s.nats.Shutdown()
 	s.nats.WaitForShutdown()
 	if s.marker != nil {
