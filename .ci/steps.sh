@@ -5,7 +5,7 @@
 conformance=./internal/test/programs/conformance
 core=./internal/test/library/core
 drivers=internal/test/library/sql/drivers # a module of its own
-machines=(./internal/machine/... ./internal/ledger/fsm ./internal/node/objects/lockcache ./internal/node/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
+machines=(./internal/machine/... ./internal/ledger/{fsm,work} ./internal/node/objects/lockcache ./internal/node/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
 
 # These only compute, or wait for the go command. They start no goroutine, so -race would only slow them down.
 sequential=(./geartest/history ./internal/{test/deps,net/membership/members,base/userjson,hub/statedump,woven/readahead,program/check} ./internal/test/programs/{survey,workbench})

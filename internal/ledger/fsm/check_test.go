@@ -179,7 +179,7 @@ func TestCheck_NamesOtherDivergences(t *testing.T) {
 					proto.Op{Verb: proto.VerbTaskSubmit, Handle: 2, Val: taskqueue.AppendSpec(nil, &taskqueue.Spec{ID: id + string(input), Kind: "k"}, nil, nil)},
 					proto.Op{Verb: proto.VerbTaskOperate, Handle: 2, A: proto.TaskCancel, Key: []byte(id + string(input))})
 			}
-			if x := s.executor("tasks"); x.queue.Find(string(number(0))+string(number(n))) != nil || x.archive.Len() == 0 {
+			if x := s.executor("tasks"); x.Queue().Find(string(number(0))+string(number(n))) != nil || s.executorState("tasks", x).ArchivedBytes == 0 {
 				t.Error("the task that differs is not in the archive")
 			}
 		}},

@@ -45,7 +45,7 @@ func (s *State) mayCall(o *object) bool {
 // tickObject ticks an object that is due.
 func (c *call) tickObject() {
 	if x, ok := c.obj.stateMachine.(*executor); ok {
-		x.queue.ForgetFound()
+		x.Queue().ForgetFound()
 	}
 
 	c.inHand.ticked = c.obj
@@ -80,7 +80,7 @@ func (h *inHand) describe() (culprit proto.Culprit, description string) {
 
 	case h.ticked != nil:
 		if x, ok := h.ticked.stateMachine.(*executor); ok {
-			if t := x.queue.LastFound(); t != nil {
+			if t := x.Queue().LastFound(); t != nil {
 				return proto.Culprit{Object: h.ticked.name, Task: t.Number}, describeTask(h.ticked.name, t.ID)
 			}
 		}

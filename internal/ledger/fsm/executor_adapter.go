@@ -3,31 +3,34 @@ package fsm
 import (
 	"cmp"
 	"encoding/json"
+	"hash/fnv"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/work"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/archive"
 	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// executor adapts Executor to stateMachine.
+// executor adapts work.Executor to stateMachine.
 type executor struct {
-	Executor
+	work.Executor
 	topic string // name of the topic of its lifecycle events
 }
 
-func newExecutor(_, floor uint64) stateMachine { return &executor{Executor: *NewExecutor(floor)} }
+func newExecutor(_, floor uint64) stateMachine { return &executor{Executor: *work.NewExecutor(floor)} }
 
 // wallTime returns executor time: ledger time, corrected by EntryClock. So a task that falls due
 // while no hub runs is due as soon as one runs again.
 func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 
 // executorCall converts c to the Call that an Executor takes.
-func (c *call) executorCall() Call {
-	x := Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
+func (c *call) executorCall() work.Call {
+	x := work.Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
 	if c.refusesIDs {
 		x.NoRoom, x.NoMemory = true, true
 	}
@@ -60,8 +63,8 @@ func (c *call) lifecycleTopic() *object {
 	return nil
 }
 
-// Publish implements Ledger.
-func (c *call) Publish(event *LifecycleEvent) {
+// Publish implements work.Ledger.
+func (c *call) Publish(event *work.LifecycleEvent) {
 	o := c.lifecycleTopic()
 	if o == nil {
 		return
@@ -84,13 +87,13 @@ func (c *call) Publish(event *LifecycleEvent) {
 // codecJSON is the prefix of a value that is encoded as JSON (internal/base/codec).
 const codecJSON = "j"
 
-// Table implements Ledger.
+// Table implements work.Ledger.
 func (c *call) Table() (*table.Map, *archive.Codec) { return c.table(), &c.codec }
 
-// Emit implements Ledger.
+// Emit implements work.Ledger.
 func (c *call) Emit(to machine.Who, o *proto.Output) { c.emit(to, o, "") }
 
-// Timekeeper implements Ledger. A session that has just opened the executor is asked at once: it is
+// Timekeeper implements work.Ledger. A session that has just opened the executor is asked at once: it is
 // alive, while older sessions may belong to nodes that died with the hub. If a session answers that
 // it does not know the time, the next one is asked.
 func (c *call) Timekeeper(turn int64) machine.Session {
@@ -142,7 +145,7 @@ func (c *call) timekeepers() []machine.Session {
 	return ids
 }
 
-// Node implements Ledger.
+// Node implements work.Ledger.
 func (c *call) Node(of machine.Session) string {
 	if c.ses != nil && c.ses.id == of { // it may end in this very call
 		return c.ses.name
@@ -153,7 +156,7 @@ func (c *call) Node(of machine.Session) string {
 func (x *executor) apply(c *call) {
 	xc := c.executorCall()
 	x.Apply(&xc)
-	x.notifyOtherExecutor(c)
+	x.NotifyOtherExecutor(c)
 	if c.op.Verb == proto.VerbWorkerOffer || c.op.Verb == proto.VerbWorkerWithdraw {
 		c.updateWorker(c.ses.id)
 	}
@@ -168,17 +171,13 @@ func (x *executor) expire(c *call) {
 	xc := c.executorCall()
 	xc.Evicted = c.isEvicted(c.ses)
 	x.Expire(&xc)
-	x.notifyOtherExecutor(c)
+	x.NotifyOtherExecutor(c)
 	c.updateWorker(c.ses.id)
 }
 
 func (x *executor) destroy(c *call) {
 	c.notifyGone()
-	if x.tickets != nil { // the runs are woken, and ask for new tickets
-		x.tickets.runsToWake = slices.Sorted(maps.Keys(x.tickets.byRun))
-		x.notifyOtherExecutor(c)
-	}
-	for _, id := range x.Destroy() {
+	for _, id := range x.Destroy(c) {
 		c.updateWorker(id)
 	}
 }
@@ -191,9 +190,9 @@ func (x *executor) tick(c *call) {
 	if xc.Sweeps {
 		x.Sweep(&xc, c.share)
 	} else {
-		x.Tick(&xc)
+		x.Tick(&xc, sweptPerTick)
 	}
-	x.notifyOtherExecutor(c)
+	x.NotifyOtherExecutor(c)
 }
 
 func (x *executor) opened(c *call) {
@@ -203,12 +202,8 @@ func (x *executor) opened(c *call) {
 
 func (x *executor) quiet(c *call, quiet bool) {
 	xc := c.executorCall()
-	if quiet && xc.Workflows {
-		x.advance(&xc)
-		x.queue.EndFreshLeases(&x.out, xc.By, xc.Ledger.Node(xc.By))
-	}
 	x.SetQuiet(&xc, quiet)
-	x.notifyOtherExecutor(c)
+	x.NotifyOtherExecutor(c)
 }
 
 // setQuiet notifies a session's executors that it is quiet, or has been heard again.
@@ -257,18 +252,15 @@ func (ses *session) isWorker() bool {
 
 // setClock sets the offset of the hub's wall clock from ledger time, and reschedules the ticks.
 func (s *State) setClock(wall uint64) {
-	s.drift = int64(min(wall, MaxDelay)) - s.now
+	s.drift = int64(min(wall, work.MaxDelay)) - s.now
 	s.scheduleAllTicks()
 }
 
 // executorState returns an executor's summary, converted to ledger time.
 func (s *State) executorState(name string, x *executor) proto.ExecutorState {
-	st := x.State(name, s.wallTime())
+	st := x.State(name, s.wallTime(), s.roster.Serves)
 	st.ShiftTimes(-s.drift)
 	st.NoRoom = s.full
-	if x.tickets != nil { // a node declares nothing for an action without limits, so the old gate stays
-		st.Gates = slices.DeleteFunc(st.Gates, func(g taskqueue.GateStats) bool { return g.Running == 0 && isLifted(g.Kind, s.roster.Serves) })
-	}
 	return st
 }
 
@@ -302,4 +294,94 @@ func (s *State) Refers(name, id, val string) (known, refers bool) {
 		return x.Refers(id, val)
 	}
 	return false, false
+}
+
+// Unacknowledged implements work.Ledger.
+func (c *call) Unacknowledged(of machine.Session) int {
+	if ses := c.sessions[of]; ses != nil {
+		return ses.out.size
+	}
+	return 0
+}
+
+// acknowledge drops a session's outputs up to the number n. If that makes room for leases, its executors continue.
+func (s *State) acknowledge(ses *session, n uint64) {
+	wasFull := ses.out.size >= leaseWindow
+	ses.out.ack(min(n, ses.out.last))
+	if !wasFull || ses.out.size >= leaseWindow || s.level < proto.LevelChecks || !s.workers[ses.id] {
+		return
+	}
+
+	var names []string
+	for i, o := range ses.handles {
+		if o != nil && o.kind == proto.KindExecutor && !o.gone && o.handleOf(ses) == uint64(i+1) && !s.isFrozen(o) {
+			names = append(names, o.name)
+		}
+	}
+
+	// The first executor may take all the room, so each must be the first now and then. The number is hashed because
+	// it may grow by the same amount each time.
+	hash := fnv.New32a()
+	_, _ = hash.Write(strconv.AppendUint(nil, n, 10)) // it cannot fail
+	first := int(hash.Sum32() >> 8)
+	for i := range names {
+		s.CallExecutor(names[(first+i)%len(names)], (*work.Executor).ResumeLeasing)
+	}
+}
+
+// An executor is freezable: a snapshot writes it task by task.
+
+func (x *executor) elements() int { return x.Elements() }
+
+func (x *executor) freeze(sink machine.Sink) frozen { return x.Freeze(sink) }
+
+func (x *executor) thaw(part []byte) error { return x.Thaw(part) }
+
+func (x *executor) thawed() error { return x.Thawed() }
+
+// completeExecutor is called for a restored executor when its tasks and its table are there.
+func (s *State) completeExecutor(o *object) {
+	x := o.stateMachine.(*executor)
+	x.Complete(o.name, s.tables[o], &s.codec)
+	s.scheduleTick(o)
+}
+
+// Executor implements work.Ledger.
+func (s *State) Executor(name string) *work.Executor {
+	if x := s.executor(name); x != nil {
+		return &x.Executor
+	}
+	return nil
+}
+
+// CallExecutor implements work.Ledger.
+func (s *State) CallExecutor(name string, change func(x *work.Executor, c *work.Call)) {
+	x, o := s.executor(name), s.names[name]
+	if x == nil {
+		return
+	}
+
+	s.beforeChange(o)
+	c := &call{State: s, obj: o}
+	xc := c.executorCall()
+	change(&x.Executor, &xc)
+	x.NotifyOtherExecutor(c)
+	s.scheduleTick(o)
+}
+
+// searchRuns fills p with the runs that match a query with Runs. It returns false if pause does. Without pause, the
+// page ends after one slice.
+func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool {
+	search := work.NewSearch(&q, s.nodeName)
+
+	// The executor is looked up for each slice, because it may go during a pause.
+	for search.Continue(s.Executor(q.Executor)) && pause != nil {
+		if !pause() {
+			return false
+		}
+	}
+
+	p.Now, p.Searched = s.now, true
+	p.Tasks, p.Next = search.Page()
+	return true
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strconv"
 	"testing"
@@ -289,7 +290,7 @@ func TestWaits_AChildOrAWorkerWakesTheRun(t *testing.T) {
 
 	l.suspend("order", runlog.WaitWorker("pay", nil))
 	l.wantLeased(false, "order")
-	if missing := l.executor(proto.RunsExecutor).missingWorkers(); len(missing) != 1 || missing[0].Kind != "pay" || missing[0].Runs != 1 {
+	if missing := l.runsState().Missing; len(missing) != 1 || missing[0].Kind != "pay" || missing[0].Runs != 1 {
 		t.Errorf("missing workers: %+v", missing)
 	}
 	l.setWorker(members.Alive)
@@ -365,15 +366,23 @@ func checkReplicasAgree(t *testing.T, snapshots int, newLedger func(*testing.T) 
 
 		replica := l.replicateDuring(100, func() { step(l, rng) })
 		got, want := replica.executor(proto.RunsExecutor), l.executor(proto.RunsExecutor)
-		if got.stuck != want.stuck || len(got.children) != len(want.children) || len(got.needs) != len(want.needs) || got.Due() != want.Due() {
+		if replica.runsState().Stuck != l.runsState().Stuck || indexSizes(got) != indexSizes(want) || got.Due() != want.Due() {
 			t.Fatalf("what is derived differs:\nreplica %+v\nwriter  %+v", got.Executor, want.Executor)
 		}
-		if want.archive != nil {
-			archived += want.archive.Len()
-		}
+		archived += l.runsState().Ended - (want.Queue().Known() - want.Len())
 	}
 
 	if archived < 100 {
 		t.Errorf("only %d runs were ever seen in the archive", archived)
 	}
+}
+
+func (w *world) runsState() proto.ExecutorState {
+	return w.executorState(proto.RunsExecutor, w.executor(proto.RunsExecutor))
+}
+
+// indexSizes returns the sizes of the indexes that an executor builds after a restore. No query shows them.
+func indexSizes(x *executor) [2]int {
+	fields := reflect.ValueOf(&x.Executor).Elem()
+	return [2]int{fields.FieldByName("children").Len(), fields.FieldByName("needs").Len()}
 }

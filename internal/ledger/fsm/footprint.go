@@ -8,15 +8,11 @@ const (
 	entryFootprint     = 100 // of a map, wherever its value is
 	itemFootprint      = 48
 	tupleFootprint     = 200
-	taskFootprint      = 400
 	heapIndexFootprint = 100 // of an object of a program's heap
 )
 
-// How many elements stand for all. The largest item takes as much as 14 000 small ones, and the largest task as 160.
-const (
-	sampledItems = 16 << 10
-	sampledTasks = 1 << 10
-)
+// sampledItems is how many items of a queue stand for all. The largest takes as much as 14 000 small ones.
+const sampledItems = 16 << 10
 
 // Footprint estimates how many bytes of memory the state takes. It visits each object, but only a sample of
 // their elements. The result may differ between replicas, and between calls.
@@ -49,7 +45,7 @@ func footprintOf(m stateMachine) int64 {
 		info := x.Info()
 		return info.Bytes + int64(info.Entries+info.Claimed)*tupleFootprint
 	case *executor:
-		return x.footprint()
+		return x.Footprint()
 	case *wovenProgram:
 		return x.HeapUsage().Objects * heapIndexFootprint
 	}
@@ -69,18 +65,4 @@ func (x *queue) footprint() int64 {
 		sum += itemFootprint + int64(len(item.S))
 	}
 	return sum * length / max(samples, 1)
-}
-
-func (x *executor) footprint() int64 {
-	var sum, samples int64
-	for t := range x.queue.InAnyOrder() {
-		sum += taskFootprint + int64(len(t.ID)+len(t.Val)+len(t.Checkpoint()))
-		if r := x.runs[t.Number]; r != nil {
-			sum += int64(r.Size())
-		}
-		if samples++; samples == sampledTasks {
-			break
-		}
-	}
-	return sum * int64(x.queue.Known()) / max(samples, 1)
 }

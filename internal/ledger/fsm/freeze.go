@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/work"
 )
 
 // A frozen object keeps its state, and snapshots have it. It gets no operations and no ticks, and does not learn that
@@ -118,7 +119,7 @@ func (s *State) thaw(name string) {
 			x.quiet(&call{State: s, ses: ses, obj: o}, ses.quiet)
 		}
 		s.updateNeeds()
-		s.callExecutor(name, (*executor).resumeLeasing)
+		s.CallExecutor(name, (*work.Executor).ResumeLeasing)
 	}
 	s.scheduleTick(o)
 }

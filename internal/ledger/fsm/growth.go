@@ -1,10 +1,9 @@
 package fsm
 
 import (
-	"slices"
-
 	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/work"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -63,7 +62,7 @@ func (c *call) growthOf(o *object, op *proto.Op) growth {
 	case proto.VerbRunSignal:
 		return o.stateMachine.(*executor).growthOfSignal(op)
 	case proto.VerbScheduleSet:
-		return growthIf(!o.stateMachine.(*executor).queue.HasSchedule(string(op.Key)))
+		return growthIf(!o.stateMachine.(*executor).Queue().HasSchedule(string(op.Key)))
 	case proto.VerbTransact:
 		return c.growthOfTransaction()
 
@@ -217,7 +216,7 @@ func (x *tupleSpace) growthOf(op *proto.Op) growth {
 
 // hasTask reports whether o, which may be nil, is an executor that has an unfinished task with that ID.
 func (o *object) hasTask(id string) bool {
-	return o != nil && o.kind == proto.KindExecutor && o.stateMachine.(*executor).isUnfinished(id)
+	return o != nil && o.kind == proto.KindExecutor && o.stateMachine.(*executor).IsUnfinished(id)
 }
 
 // growthOfSubmission returns the growth by a raise that only signals a run. For new IDs see State.refusesIDs.
@@ -243,7 +242,7 @@ func (x *executor) growthOfSubmissionStep(op *proto.Op) growth {
 	}
 
 	isNew := false
-	_ = taskqueue.ParseSpecs(specs, func(s *taskqueue.Spec, _ []byte) { isNew = isNew || !x.isUnfinished(s.ID) }) // checkSubmission reports the error
+	_ = taskqueue.ParseSpecs(specs, func(s *taskqueue.Spec, _ []byte) { isNew = isNew || !x.IsUnfinished(s.ID) }) // CheckSubmission reports the error
 	if isNew {
 		return growthBy(len(op.Val))
 	}
@@ -251,7 +250,7 @@ func (x *executor) growthOfSubmissionStep(op *proto.Op) growth {
 }
 
 func (x *executor) growthOfSignal(op *proto.Op) growth {
-	_, val := (&Call{Op: *op}).splitOperator()
+	_, val := work.SplitOperator(op)
 	if op.A == 0 {
 		s, _ := runlog.ParseSignal(val)
 		return x.growthOfMessage(string(op.Key), &runlog.Message{Name: s.Name, Value: s.Value})
@@ -264,26 +263,9 @@ func (x *executor) growthOfSignal(op *proto.Op) growth {
 	return x.growthOfMessage(string(op.Key), &m)
 }
 
-// growthOfMessage returns the growth by a signal to the run with an ID. A signal that lets its run continue
-// counts as none, or runs that wait for signals could never finish.
+// growthOfMessage returns the growth by a signal to the run with an ID.
 func (x *executor) growthOfMessage(id string, m *runlog.Message) growth {
-	t := x.queue.Find(id)
-	if t == nil || t.State == taskqueue.Ended || !runlog.IsUserSignal(m.Name) {
-		return growth{}
-	}
-	if x.table != nil && m.ID != "" {
-		if _, repeated := x.table.Get(signalIDKey(t, m.ID)); repeated {
-			return growth{}
-		}
-	}
-
-	var awaited, hasPending bool
-	if r := x.runs[t.Number]; r != nil {
-		awaited, hasPending = slices.Contains(r.Waits(), m.Name), len(r.Signals()) > 0
-	}
-
-	// The ledger does not know what a run waits for while a node has it.
-	if awaited || t.State == taskqueue.Leased && !hasPending {
+	if !x.GrowsBy(id, m) {
 		return growth{}
 	}
 	return growthBy(len(m.Value))

@@ -84,7 +84,7 @@ func (s *State) raiseNumbers(o *object) {
 	case *tupleSpace:
 		x.SkipRevisions(s.numberFloor)
 	case *executor:
-		x.queue.AddEndedOutside(s.numberFloor, 0)
+		x.Queue().AddEndedOutside(s.numberFloor, 0)
 	}
 }
 

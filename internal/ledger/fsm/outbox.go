@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/work"
 )
 
 // outbox holds the numbered outputs of one session until the session acknowledges them.
@@ -40,7 +41,7 @@ const (
 
 // The bounds of an outbox, in unacknowledged bytes. outbox_pressure.go says what happens at each.
 const (
-	leaseWindow = 4 << 20  // well above the 1 MiB after which a node acknowledges
+	leaseWindow = work.LeaseWindow
 	maxAnswers  = 16 << 20 // above leaseWindow and the largest lease together
 	maxBehind   = 32 << 20
 	maxBacklog  = 48 << 20

@@ -8,7 +8,7 @@ import (
 
 // Whatever adds to an outbox waits when the outbox is too full. The less urgent sources stop first:
 //
-//	leaseWindow   executors lease nothing to the session (executor_flow.go)
+//	leaseWindow   executors lease nothing to the session (work/executor_flow.go)
 //	maxAnswers    the writer holds back the session's own operations
 //	maxBehind     the session loses its watches and subscriptions, whose publishers must not wait (emit.go)
 //	maxBacklog    the writer holds back the operations of each other session that adds to the outbox

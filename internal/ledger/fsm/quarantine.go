@@ -163,7 +163,7 @@ func (s *State) operateTask(q *quarantine, action uint64) {
 	}
 
 	s.beforeChange(o)
-	t := x.queue.FindNumber(q.Task)
+	t := x.Queue().FindNumber(q.Task)
 	if t == nil || action == proto.TaskRetry && t.State != taskqueue.Parked { // an operator has dealt with it
 		return
 	}

@@ -218,7 +218,7 @@ func TestQuarantine_ATaskIsParked(t *testing.T) {
 	for id, delay := range map[string]int64{"poison": 10, "healthy": 20} {
 		w.wantOK(7, proto.Op{Verb: proto.VerbTaskSubmit, Handle: 1, Val: taskqueue.AppendSpec(nil, &taskqueue.Spec{ID: id, Kind: "k", NotBefore: delay}, nil, nil)})
 	}
-	state := func(id string) taskqueue.State { return w.executor("tasks").queue.Find(id).State }
+	state := func(id string) taskqueue.State { return w.executor("tasks").Queue().Find(id).State }
 
 	w.bug = `task "poison"`
 	for _, w.now = range []int64{15, 25} {

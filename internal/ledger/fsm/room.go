@@ -73,9 +73,8 @@ func (s *State) applyRoom(verdict proto.Room) {
 		for _, o := range s.archives() {
 			s.beforeChange(o)
 			x := o.stateMachine.(*executor)
-			x.datesRuns = s.hasWorkflows() // a restored executor has had no call yet
 			for n := 0; n < shedPerEntry && x.CanShed(); n++ {
-				x.Shed()
+				x.Shed(s.hasWorkflows())
 			}
 			s.scheduleTick(o)
 		}

@@ -45,7 +45,7 @@ func (s *State) applyDecisions(decisions []byte) {
 
 // updateNeeds lets the runs wake whose workers are among the members now.
 func (s *State) updateNeeds() {
-	if x := s.executor(proto.RunsExecutor); x != nil && x.keepsAll() && s.mayCall(s.names[proto.RunsExecutor]) {
+	if x := s.executor(proto.RunsExecutor); x != nil && x.Queue().KeepsAll() && s.mayCall(s.names[proto.RunsExecutor]) {
 		x.UpdateNeeds(s.roster.Serves)
 		s.scheduleTick(s.names[proto.RunsExecutor])
 	}
@@ -67,7 +67,7 @@ func (s *State) rememberKinds(kinds []string) {
 	}
 }
 
-// Knows implements Ledger.
+// Knows implements work.Ledger.
 func (c *call) Knows(kind string) uint64 {
 	if _, known := c.knownKinds[kind]; known {
 		return proto.KindKnown
@@ -78,10 +78,10 @@ func (c *call) Knows(kind string) uint64 {
 	return 0
 }
 
-// Serves implements Ledger.
+// Serves implements work.Ledger.
 func (c *call) Serves(kind string, labels []string) bool { return c.roster.Serves(kind, labels) }
 
-// HasOlderHandler implements Ledger.
+// HasOlderHandler implements work.Ledger.
 func (c *call) HasOlderHandler(kind string) bool { return c.roster.HasOlderHandler(kind) }
 
 // appendRetentionFields appends the fields of a snapshot that came with proto.LevelRetention.

@@ -3,46 +3,17 @@ package fsm
 import (
 	"testing"
 
-	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
-
-func TestDebounce_ARunThatHasEndedIsNotJoinedAgain(t *testing.T) {
-	raising := runlog.Raising{Signal: string(runlog.AppendMessage(nil, &runlog.Message{Name: "add", ID: "1"}))}
-	withSignal := taskqueue.AppendSpec(binenc.AppendBytes(nil, raising.Extension()), &taskqueue.Spec{ID: "first", Kind: "order", Idempotent: true}, nil, []byte("first"))
-
-	for name, reopen := range map[string]proto.Op{
-		"retry of a run":    {Verb: proto.VerbTaskOperate, A: proto.RunRetry, Key: []byte("first"), Val: runlog.AppendRetrial(nil, &runlog.Retrial{})},
-		"retry of a task":   {Verb: proto.VerbTaskOperate, A: proto.TaskRetry, Key: []byte("first")},
-		"raise with signal": {Verb: proto.VerbTaskSubmit, A: proto.SubmitRuns | proto.SubmitRaising, Val: withSignal},
-	} {
-		t.Run(name, func(t *testing.T) {
-			l, d := newTimingLedger(t), runlog.Debounce{Key: "k", Quiet: 1000}
-			l.do(proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(0)})
-			l.debounce("first", "order", d)
-			l.do(proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunCancel, Key: []byte("first")})
-			if answer := l.do(reopen); answer.Code != machine.OK {
-				t.Fatalf("the answer is %+v", answer)
-			}
-
-			l.debounce("second", "order", d)
-			queue := l.executor(proto.RunsExecutor).queue
-			if first := queue.Find("first"); first.Val != "first" || first.State != taskqueue.Ready || queue.Find("second") == nil {
-				t.Errorf("the first run is %v with the input %q", first.State, first.Val)
-			}
-		})
-	}
-}
 
 // A run that no node can take must not hold up the others, nor start beside one of them when a node can.
 func TestRate_ARunWithoutItsLeaseHoldsNoShare(t *testing.T) {
 	offerKeys := func(l *runsLedger, keys ...byte) {
 		l.offerKeys(keys...)
-		l.executor(proto.RunsExecutor).queue.DeclareGate(7, "order", taskqueue.Gate{Rate: 1})
+		l.executor(proto.RunsExecutor).Queue().DeclareGate(7, "order", taskqueue.Gate{Rate: 1})
 	}
 
 	for name, loseLease := range map[string]func(l *runsLedger){
@@ -58,7 +29,7 @@ func TestRate_ARunWithoutItsLeaseHoldsNoShare(t *testing.T) {
 			l := newRoundsLedger(t)
 			wantLeased := func(id string, want bool) {
 				t.Helper()
-				if state := l.executor(proto.RunsExecutor).queue.Find(id).State; state == taskqueue.Leased != want {
+				if state := l.executor(proto.RunsExecutor).Queue().Find(id).State; state == taskqueue.Leased != want {
 					t.Fatalf("after %d ms the run %q is %v", l.now, id, state)
 				}
 			}
@@ -85,7 +56,7 @@ func TestRate_ARunWithoutItsLeaseHoldsNoShare(t *testing.T) {
 
 func TestRate_ARunThatContinuesHasStarted(t *testing.T) {
 	l := newRoundsLedger(t)
-	queue := l.executor(proto.RunsExecutor).queue
+	queue := l.executor(proto.RunsExecutor).Queue()
 	queue.DeclareGate(7, "order", taskqueue.Gate{Rate: 1})
 	l.raise("first", "order", 0)
 	l.raise("second", "order", 0)

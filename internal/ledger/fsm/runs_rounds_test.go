@@ -94,30 +94,13 @@ func TestRounds_AnOlderNodeCannotReadTheJournal(t *testing.T) {
 	}
 }
 
-func TestRounds_EpochsRiseWhenTheirBitsRunOut(t *testing.T) {
-	l := newRoundsLedger(t)
-	l.raise("r", "order", 0)
-	x := l.executor(proto.RunsExecutor)
-	task := x.queue.Find("r")
-	task.Epoch = 1 << (runlog.EpochBits - 1)
-	l.leases["r"] = taskqueue.Lease{Number: task.Number, Epoch: task.Epoch}
-
-	before := uint64(task.Epoch)
-	l.nextRound("r")
-	epoch := uint64(l.leases["r"].Epoch)
-	base := runlog.ParseLeaseFields(x.runs[task.Number].LeaseExtension()).EpochBase
-	if epoch == 0 || epoch >= before || base+epoch <= before {
-		t.Errorf("after epoch %d come the base %d and epoch %d", before, base, epoch)
-	}
-}
-
 func TestRounds_AnArchivedRunRepliesAndIsRaisedAgain(t *testing.T) {
 	l := newRoundsLedger(t)
 	l.raiseOrSignal("r", "order", "", "a")
 	l.reply("r", 1)
 	l.end("r", taskqueue.OK)
 	l.others(0)
-	if l.executor(proto.RunsExecutor).queue.Find("r") != nil {
+	if l.executor(proto.RunsExecutor).Queue().Find("r") != nil {
 		t.Fatal("the run is not in the archive")
 	}
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/work"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -134,7 +135,7 @@ func TestRuns_D9_ThreePanicsPark(t *testing.T) {
 	g, _ := leased(t, c.do(8, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer(1)}))
 	for range 2 {
 		c.entry(8, runlog.Entry{Lease: g.Lease, Reason: runlog.Panicked, Text: "boom"})
-		c.now += PanicWait
+		c.now += work.PanicWait
 		c.Apply(c.now, nil)
 		g, _ = leased(t, c.hear(8))
 	}

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -36,61 +35,6 @@ func (l *runsLedger) setSchedule(name string, overlap taskqueue.Overlap, all boo
 	return l.do(proto.Op{Verb: proto.VerbScheduleSet, Key: []byte(name), Val: taskqueue.AppendSchedule(nil, &s)})
 }
 
-func (l *runsLedger) debounceEntries() (n int) {
-	for key := range l.executor(proto.RunsExecutor).table.From("") {
-		if strings.HasPrefix(key, keyDebounce) || strings.HasPrefix(key, keySignalExpiry) {
-			n++
-		}
-	}
-	return n
-}
-
-// The hub deletes a large input unless the ID under which it is stored refers to it.
-func TestDebounce_TheIDOfARaiseLastsAsLongAsItsRun(t *testing.T) {
-	l, d := newTimingLedger(t), runlog.Debounce{Key: "k", Quiet: 1000}
-	for _, id := range []string{"first", "second", "last"} {
-		l.debounce(id, "order", d)
-	}
-	wantKept := func(want bool) {
-		t.Helper()
-		_, replaced := l.Refers(proto.RunsExecutor, "second", "second")
-		if _, kept := l.Refers(proto.RunsExecutor, "last", "last"); kept != want || replaced {
-			t.Fatalf("on day %d the last input is kept: %v; a replaced one: %v", l.now/day, kept, replaced)
-		}
-	}
-
-	for range 30 {
-		l.pass(day)
-		wantKept(true)
-	}
-	if !l.executor(proto.RunsExecutor).isUnfinished("last") {
-		t.Error("an outbox would drop the row of the last raise while its run is open")
-	}
-	l.end("first", taskqueue.OK)
-	l.others(0)
-	l.pass(day - 1)
-	wantKept(true)
-	l.pass(2)
-	wantKept(false)
-
-	l.pass(30 * day)
-	if n := l.debounceEntries(); n != 0 {
-		t.Errorf("%d entries are left", n)
-	}
-}
-
-func TestDebounce_ARaiseCostsTwoEntriesAndAKeyTwoMore(t *testing.T) {
-	l, keys := newTimingLedger(t), testkit.Sized(300, 3000)
-	for i := range 3 * keys {
-		l.now++
-		l.debounce(strconv.Itoa(i), "order", runlog.Debounce{Key: strconv.Itoa(i % keys), Quiet: day})
-	}
-
-	if runs, entries := l.executor(proto.RunsExecutor).Len(), l.debounceEntries(); runs != keys || entries != 6*keys {
-		t.Errorf("%d runs and %d entries for %d keys with two further raises each", runs, entries, keys)
-	}
-}
-
 func TestTiming_NeedsItsLevel(t *testing.T) {
 	l := newRunsLedger(t)
 	for _, answer := range []proto.Output{l.debounce("a", "order", runlog.Debounce{Key: "k", Quiet: 1}), l.setSchedule("s", taskqueue.OverlapSkip, false)} {
@@ -102,7 +46,7 @@ func TestTiming_NeedsItsLevel(t *testing.T) {
 
 // timingStep does something at random with debounced raises and with schedules that allow no overlap.
 func (l *runsLedger) timingStep(rng *rand.Rand) {
-	name, queue := strconv.Itoa(rng.IntN(3)), l.executor(proto.RunsExecutor).queue
+	name, queue := strconv.Itoa(rng.IntN(3)), l.executor(proto.RunsExecutor).Queue()
 	switch leased := slices.Sorted(maps.Keys(l.leases)); rng.IntN(8) {
 	case 0, 1:
 		l.debounce("r"+strconv.Itoa(rng.IntN(int(l.sent))), "brief", runlog.Debounce{Key: name, Quiet: 50, Longest: 100 * rng.Int64N(3)})
@@ -124,7 +68,7 @@ func (l *runsLedger) timingStep(rng *rand.Rand) {
 	}
 
 	open := map[string]int{}
-	queue.EachUnfinished(func(t *task) {
+	queue.EachUnfinished(func(t *taskqueue.Task[string]) {
 		if open[t.Schedule()]++; t.Schedule() != "" && open[t.Schedule()] > 1 {
 			l.t.Fatalf("run %s overlaps with another", t.ID)
 		}
@@ -138,17 +82,8 @@ func TestTiming_ReplicasAgree(t *testing.T) {
 	for range testkit.Sized(15, 40) {
 		replica := l.replicateDuring(1000, func() { l.timingStep(rng) })
 		got, want := replica.executor(proto.RunsExecutor), l.executor(proto.RunsExecutor)
-		if !reflect.DeepEqual(got.queue.Schedules(), want.queue.Schedules()) || got.Due() != want.Due() {
+		if !reflect.DeepEqual(got.Queue().Schedules(), want.Queue().Schedules()) || got.Due() != want.Due() {
 			t.Fatalf("the replica is due at %d and the writer at %d, or their schedules differ", got.Due(), want.Due())
 		}
-	}
-}
-
-// BenchmarkDebounce raises twice for each key: -benchtime 2000000x has a million keys.
-func BenchmarkDebounce(b *testing.B) {
-	l := newTimingLedger(&testing.T{})
-	for i := range b.N {
-		l.now, l.log = l.now+1, nil
-		l.debounce(strconv.Itoa(i), "order", runlog.Debounce{Key: strconv.Itoa(i % (b.N/2 + 1)), Quiet: day})
 	}
 }

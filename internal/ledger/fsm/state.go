@@ -28,17 +28,11 @@
 //   - admission.go, readiness.go: operations that the writer holds back until they are quick
 //   - sweep.go, ending.go: expiry and the ends of sessions, in slices
 //   - emit.go, outbox.go, cut.go: outputs on their way to sessions
-//   - outbox_pressure.go, executor_flow.go: operations and leases that wait for room in an outbox
+//   - outbox_pressure.go: operations that wait for room in an outbox
 //   - kinds.go: the interface of an object's machine
 //   - lock.go, election.go, sync.go, collections.go, values.go, tuples.go, executor_adapter.go: its adapters
 //   - transaction.go, transaction_waits.go: several operations as one, and waits for a change
-//   - executor.go, executor_inspect.go, executor_snapshot.go, rate.go: executors
-//   - executor_archive.go, room.go: their ended tasks on disk, and the room for those
-//   - runs.go, runs_raise.go, lifecycle.go: durable runs, their lifecycle events and their notes
-//   - runs_keys.go: the encryption keys that runs need
-//   - runs_waits.go, runs_family.go, runs_retention.go, runs_outcomes.go: what runs wait for, their children,
-//     how long they are kept, and outcomes that nodes have deposited
-//   - runs_labels.go, runs_search.go, runs_retry.go: their labels, searches among them, and retries of failed ones
+//   - room.go: the room for the ended tasks of executors, whose machine is package work
 //   - program.go, program_heap.go, program_store.go: woven programs, their heaps and their paged maps
 //   - disk.go: entries of maps on disk, and a key-value table for any object
 //   - roster.go: the membership, and the kinds that it has known

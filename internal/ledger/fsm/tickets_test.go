@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/work"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -54,7 +55,7 @@ func TestTickets_LeaveNeedsADeclaration_AndLapsesWithoutAClaim(t *testing.T) {
 	}
 
 	l.suspend("r", runlog.WaitLimit("pay"))
-	l.pass(claimTimeout - 1)
+	l.pass(work.ClaimTimeout - 1)
 	l.wantLeased(false, "r")
 	l.pass(1)
 	l.wantLeased(true, "r")
@@ -62,7 +63,7 @@ func TestTickets_LeaveNeedsADeclaration_AndLapsesWithoutAClaim(t *testing.T) {
 	// Neither a leave that overtakes the suspension nor a ticket that has lapsed lets the run wait for ever.
 	l.suspend("r", runlog.WaitLimit("pay"))
 	l.wantLeased(true, "r")
-	l.pass(claimTimeout)
+	l.pass(work.ClaimTimeout)
 	l.suspend("r", runlog.WaitLimit("pay"))
 	l.wantLeased(true, "r")
 }
@@ -128,8 +129,8 @@ func TestTickets_ATryIsAnsweredAtOnce_AndClaimsOnlyWithLeave(t *testing.T) {
 	try(2, "b", 2)
 	try(3, "b", 2, 3) // the worker from which it takes the ticket does not wait on
 
-	l.pass(2 * claimTimeout)
-	if g := l.executor(proto.LimitsExecutor).queue.GateStats()[0]; g.Running != 1 || g.Waiting != 1 {
+	l.pass(2 * work.ClaimTimeout)
+	if g := l.executor(proto.LimitsExecutor).Queue().GateStats()[0]; g.Running != 1 || g.Waiting != 1 {
 		t.Errorf("the gate is %+v, want a claimed ticket and one that waits", g)
 	}
 }
@@ -191,8 +192,8 @@ func TestLimits_ReplicasAgree(t *testing.T) {
 		replica := l.replicateDuring(100, func() { l.randomLimitStep(rng) })
 		for _, name := range []string{proto.RunsExecutor, proto.LimitsExecutor} {
 			got, want := replica.executor(name), l.executor(name)
-			if !bytes.Equal(got.AppendBinary(nil), want.AppendBinary(nil)) || got.Due() != want.Due() || !slices.Equal(got.queue.GateStats(), want.queue.GateStats()) {
-				t.Fatalf("%s differs in round %d:\nreplica %+v\nwriter  %+v", name, round, got.queue.GateStats(), want.queue.GateStats())
+			if !bytes.Equal(got.AppendBinary(nil), want.AppendBinary(nil)) || got.Due() != want.Due() || !slices.Equal(got.Queue().GateStats(), want.Queue().GateStats()) {
+				t.Fatalf("%s differs in round %d:\nreplica %+v\nwriter  %+v", name, round, got.Queue().GateStats(), want.Queue().GateStats())
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/work"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/tuples"
 )
@@ -86,7 +87,7 @@ func (c *call) parseSteps() (steps []step, verdict proto.Verdict) {
 // A draft is what the steps that were checked will do to the objects.
 type draft struct {
 	growth  map[*object]int // of queues, spaces and executors
-	tasks   map[draftedTask]taskIdentity
+	tasks   map[draftedTask]work.Identity
 	signals map[draftedTask]*draftedSignals
 	touched map[touchedEntry]bool
 }

@@ -91,6 +91,10 @@ var restrictions = []struct {
 		from: "internal/ledger/replica", deny: "internal/ledger/... internal/machine/...",
 		reason: "the log treats its entries as opaque",
 	},
+	{
+		from: "internal/ledger/work", deny: "internal/ledger/...", except: "internal/ledger/proto",
+		reason: "an executor sees the rest of the ledger only through its interface Ledger",
+	},
 }
 
 // A moduleRule says which packages may import a third-party module.

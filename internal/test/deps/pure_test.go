@@ -16,7 +16,7 @@ const purePackages packageSet = `
 	internal/base/durations internal/base/ids internal/base/sealed internal/base/spelling
 	internal/woven/... internal/machine/...
 	internal/net/membership/members internal/net/transport/wire
-	internal/ledger/fsm internal/ledger/proto
+	internal/ledger/fsm internal/ledger/proto internal/ledger/work
 	internal/node/objects/lockcache internal/node/runs/journal internal/node/runs/plan`
 
 // exemptFromPurity lists the exceptions: woven exposes a file system, and masks needs package unsafe.

@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"bytes"
@@ -29,8 +29,8 @@ const (
 	workOfDecoding = 8 // and reading its fields
 )
 
-// runSearch is the state of one page of a search.
-type runSearch struct {
+// Search is the state of one page of a search.
+type Search struct {
 	proto.RunQuery
 	filter    taskqueue.Filter // without its State
 	states    []string         // as proto.Query.State; a run must have one of them
@@ -42,41 +42,16 @@ type runSearch struct {
 	below     uint64
 	after     archive.Position
 	done      bool
+	slices    int // that this page has taken
 
 	found []proto.TaskState
 	limit int
 	room  int // bytes
 }
 
-// searchRuns fills p with the runs that match a query with Runs. It returns false if pause does. Without pause, the
-// page ends after one slice.
-func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool {
-	search := newRunSearch(&q, s.nodeName)
-	for slice := 1; ; slice++ {
-		x := s.executor(q.Executor) // it may go during a pause
-		switch {
-		case x == nil:
-			search.done = true
-		case search.inArchive:
-			x.searchArchive(search)
-		default:
-			x.searchQueue(search)
-		}
-
-		if search.done || search.isFull(0) || slice == slicesPerPage || pause == nil {
-			break
-		}
-		if !pause() {
-			return false
-		}
-	}
-
-	p.Now, p.Tasks, p.Next, p.Searched = s.now, search.found, search.cursor(), true
-	return true
-}
-
-func newRunSearch(q *proto.Query, node func(machine.Session) string) *runSearch {
-	s := &runSearch{RunQuery: *q.Runs, filter: q.Filter(), node: node, limit: q.Limit, room: proto.MaxPageBytes}
+// NewSearch begins a page of a query with Runs. node returns the name of a session's node.
+func NewSearch(q *proto.Query, node func(machine.Session) string) *Search {
+	s := &Search{RunQuery: *q.Runs, filter: q.Filter(), node: node, limit: q.Limit, room: proto.MaxPageBytes}
 	s.filter.State, s.states = "", []string{q.State}
 	if len(s.States) > 0 { // each known state once, however long the list is
 		known := append(taskqueue.StateNames(), taskqueue.NotOK, proto.StuckRuns)
@@ -101,8 +76,27 @@ func newRunSearch(q *proto.Query, node func(machine.Session) string) *runSearch 
 	return s
 }
 
+// Continue does one slice of the search in x, which is nil if the executor has gone. It reports whether the page
+// takes another slice.
+func (s *Search) Continue(x *Executor) bool {
+	switch {
+	case x == nil:
+		s.done = true
+	case s.inArchive:
+		x.searchArchive(s)
+	default:
+		x.searchQueue(s)
+	}
+
+	s.slices++
+	return !s.done && !s.isFull(0) && s.slices < slicesPerPage
+}
+
+// Page returns the runs that were found, and the After of the next page.
+func (s *Search) Page() (found []proto.TaskState, next string) { return s.found, s.cursor() }
+
 // cursor returns Page.Next.
-func (s *runSearch) cursor() string {
+func (s *Search) cursor() string {
 	switch {
 	case s.done:
 		return ""
@@ -113,10 +107,10 @@ func (s *runSearch) cursor() string {
 }
 
 // isFull reports whether the page is full with so many more runs.
-func (s *runSearch) isFull(more int) bool { return len(s.found)+more >= s.limit || s.room <= 0 }
+func (s *Search) isFull(more int) bool { return len(s.found)+more >= s.limit || s.room <= 0 }
 
 // searchQueue does one slice of a search among the runs in memory.
-func (x *Executor) searchQueue(s *runSearch) {
+func (x *Executor) searchQueue(s *Search) {
 	if x.queueMayHave(s) && !x.scanQueue(s) {
 		return
 	}
@@ -125,7 +119,7 @@ func (x *Executor) searchQueue(s *runSearch) {
 
 // queueMayHave reports whether a run in memory may be in a state that a search wants. So the question whether
 // anything is stuck or parked costs nothing while all is well, however long the backlog is.
-func (x *Executor) queueMayHave(s *runSearch) bool {
+func (x *Executor) queueMayHave(s *Search) bool {
 	return slices.ContainsFunc(s.states, func(state string) bool {
 		if state == proto.StuckRuns && x.ofRuns { // else the stuck runs are not counted
 			return x.stuck > 0
@@ -135,7 +129,7 @@ func (x *Executor) queueMayHave(s *runSearch) bool {
 }
 
 // scanQueue looks at runs in memory until the slice ends, and reports whether it has passed all that may match.
-func (x *Executor) scanQueue(s *runSearch) (passed bool) {
+func (x *Executor) scanQueue(s *Search) (passed bool) {
 	if s.Before != 0 {
 		if end := x.queue.NumberAt(s.Before); s.below == 0 || end < s.below {
 			s.below = end
@@ -164,7 +158,7 @@ func (x *Executor) scanQueue(s *runSearch) (passed bool) {
 }
 
 // searchArchive does one slice of a search among the archived runs.
-func (x *Executor) searchArchive(s *runSearch) {
+func (x *Executor) searchArchive(s *Search) {
 	defer x.dropCopies()
 	if s.done = true; x.archive == nil {
 		return
@@ -227,7 +221,7 @@ func containsAll(data []byte, needles [][]byte) bool {
 }
 
 // matches reports whether a search wants a run.
-func (x *Executor) matches(s *runSearch, t *task) bool {
+func (x *Executor) matches(s *Search, t *task) bool {
 	return t.Submitted >= s.From && (s.Before == 0 || t.Submitted < s.Before) &&
 		taskqueue.Matches(&s.filter, t) &&
 		slices.ContainsFunc(s.states, func(state string) bool { return x.hasState(t, state) }) &&
@@ -242,7 +236,7 @@ func (x *Executor) hasState(t *task, state string) bool {
 	return taskqueue.Matches(&taskqueue.Filter{State: state}, t)
 }
 
-func (x *Executor) describeFound(s *runSearch, t *task) proto.TaskState {
+func (x *Executor) describeFound(s *Search, t *task) proto.TaskState {
 	st := proto.NewTaskState(t, s.node)
 	st.History, st.RunLabels = nil, x.labelsOf(t)
 	x.describeRun(&st, t)

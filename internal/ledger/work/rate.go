@@ -1,4 +1,4 @@
-package fsm
+package work
 
 // rate measures how many tasks ended in the last seconds. It is for display, and is not part of
 // the replicated state.

@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"cmp"
@@ -109,7 +109,7 @@ func isLifted(kind string, serves func(kind string, labels []string) bool) bool 
 
 // isLimitOver reports whether a run need not wait for its tickets for an action.
 func isLimitOver(c *Call, t *task, kind string) bool {
-	_, waits := c.Ledger.TicketLimit(t.Number, kind)
+	_, waits := ticketLimit(c.Ledger, t.Number, kind)
 	return !waits || isLifted(kind, c.Ledger.Serves)
 }
 
@@ -127,7 +127,7 @@ func (x *Executor) limitOf(t *task, ledger Ledger) string {
 		if kind, ok := runlog.ParseWaitLimit(wait); ok {
 			var limit taskqueue.Limit
 			if ledger != nil {
-				limit, _ = ledger.TicketLimit(t.Number, kind)
+				limit, _ = ticketLimit(ledger, t.Number, kind)
 			}
 			return cmp.Or(string(limit), "Limits") + " of " + kind
 		}
@@ -153,9 +153,10 @@ func (x *Executor) wakeForTickets(c *Call, runs []uint64) {
 	x.flushEffects(c)
 }
 
-// TicketLimit implements Ledger.
-func (c *call) TicketLimit(run uint64, kind string) (limit taskqueue.Limit, waits bool) {
-	x := c.executor(proto.LimitsExecutor)
+// ticketLimit reports whether the run with a number has tickets for an action, of which none has leave. It also
+// returns the limit that holds back the first ticket.
+func ticketLimit(ledger Ledger, run uint64, kind string) (limit taskqueue.Limit, waits bool) {
+	x := ledger.Executor(proto.LimitsExecutor)
 	if x == nil || x.tickets == nil {
 		return "", false
 	}
@@ -167,13 +168,13 @@ func (c *call) TicketLimit(run uint64, kind string) (limit taskqueue.Limit, wait
 	return x.queue.LimitOf(t), true
 }
 
-// notifyOtherExecutor ends a call of an executor: it wakes the runs whose tickets have leave, or drops the tickets that
+// NotifyOtherExecutor ends a call of an executor: it wakes the runs whose tickets have leave, or drops the tickets that
 // runs no longer want. Doing that within the call would enter an executor in the middle of its own operation.
-func (x *executor) notifyOtherExecutor(c *call) {
+func (x *Executor) NotifyOtherExecutor(ledger Ledger) {
 	if x.tickets != nil && len(x.tickets.runsToWake) > 0 {
 		runs := x.tickets.runsToWake
 		x.tickets.runsToWake = nil
-		c.callExecutor(proto.RunsExecutor, func(other *executor, c *Call) { other.wakeForTickets(c, runs) })
+		ledger.CallExecutor(proto.RunsExecutor, func(other *Executor, c *Call) { other.wakeForTickets(c, runs) })
 	}
 	if len(x.releasedRuns) == 0 {
 		return
@@ -181,27 +182,12 @@ func (x *executor) notifyOtherExecutor(c *call) {
 
 	released := x.releasedRuns
 	x.releasedRuns = nil
-	if other := c.executor(proto.LimitsExecutor); other != nil && other.tickets != nil {
+	if other := ledger.Executor(proto.LimitsExecutor); other != nil && other.tickets != nil {
 		for _, run := range released {
 			if unwanted := other.tickets.unwantedTickets(run); len(unwanted) > 0 {
-				c.callExecutor(proto.LimitsExecutor, func(other *executor, c *Call) { other.dropTickets(c, run.number, unwanted) })
+				ledger.CallExecutor(proto.LimitsExecutor, func(other *Executor, c *Call) { other.dropTickets(c, run.number, unwanted) })
 			}
 		}
 	}
 	x.releasedRuns = released[:0]
-}
-
-// callExecutor calls change with the executor that has a name, if there is one.
-func (s *State) callExecutor(name string, change func(x *executor, c *Call)) {
-	x, o := s.executor(name), s.names[name]
-	if x == nil {
-		return
-	}
-
-	s.beforeChange(o)
-	c := &call{State: s, obj: o}
-	xc := c.executorCall()
-	change(x, &xc)
-	x.notifyOtherExecutor(c)
-	s.scheduleTick(o)
 }

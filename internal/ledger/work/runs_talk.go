@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"crypto/sha256"
@@ -42,7 +42,7 @@ func replyKey(t *task, signal uint64) string {
 
 // handleMessage handles the forms of VerbRunSignal that carry a runlog.Message.
 func (x *Executor) handleMessage(c *Call) {
-	_, val := c.splitOperator()
+	_, val := SplitOperator(&c.Op)
 	m, ok := runlog.ParseMessage(val)
 	if !ok || !x.ofRuns || c.Op.A > proto.SignalStopWaiting || m.ID == "" && m.Signal == 0 && c.Op.A == proto.SignalMessage {
 		x.invalid(c)

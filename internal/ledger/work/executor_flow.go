@@ -1,16 +1,16 @@
-package fsm
+package work
 
 import (
-	"hash/fnv"
-	"strconv"
-
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// From proto.LevelChecks on, a session gets no lease while its outbox has leaseWindow bytes. Every replica decides
-// that for itself, from outbox.size, which follows from the log alone.
+// From proto.LevelChecks on, a session gets no lease while its outbox has LeaseWindow bytes. Every replica decides
+// that for itself, from Ledger.Unacknowledged, which follows from the log alone.
+
+// LeaseWindow is the size of an outbox, in unacknowledged bytes, at which its session gets no more leases. It is well
+// above the 1 MiB after which a node acknowledges.
+const LeaseWindow = 4 << 20
 
 // flowState is the part of an Executor that makes leases wait for room. It lasts for one call.
 type flowState struct {
@@ -25,11 +25,11 @@ type leaseRoom Executor
 // HasRoom implements taskqueue.Outboxes.
 func (x *leaseRoom) HasRoom(s machine.Session) bool {
 	size := x.ledger.Unacknowledged(s)
-	if size >= leaseWindow {
+	if size >= LeaseWindow {
 		return false
 	}
 
-	fits := size+x.reserved[s] < leaseWindow
+	fits := size+x.reserved[s] < LeaseWindow
 	x.guessed = x.guessed || !fits
 	return fits
 }
@@ -86,42 +86,9 @@ func (x *Executor) confirmStarts(c *Call) {
 	x.queue.ConfirmStarts(&x.out, c.By, leases)
 }
 
-// resumeLeasing leases what has waited for room in an outbox.
-func (x *Executor) resumeLeasing(c *Call) {
+// ResumeLeasing leases what has waited for room in an outbox.
+func (x *Executor) ResumeLeasing(c *Call) {
 	x.advance(c)
 	x.queue.LeaseReady(&x.out)
 	x.flushEffects(c)
-}
-
-// Unacknowledged implements Ledger.
-func (c *call) Unacknowledged(of machine.Session) int {
-	if ses := c.sessions[of]; ses != nil {
-		return ses.out.size
-	}
-	return 0
-}
-
-// acknowledge drops a session's outputs up to the number n. If that makes room for leases, its executors continue.
-func (s *State) acknowledge(ses *session, n uint64) {
-	wasFull := ses.out.size >= leaseWindow
-	ses.out.ack(min(n, ses.out.last))
-	if !wasFull || ses.out.size >= leaseWindow || s.level < proto.LevelChecks || !s.workers[ses.id] {
-		return
-	}
-
-	var names []string
-	for i, o := range ses.handles {
-		if o != nil && o.kind == proto.KindExecutor && !o.gone && o.handleOf(ses) == uint64(i+1) && !s.isFrozen(o) {
-			names = append(names, o.name)
-		}
-	}
-
-	// The first executor may take all the room, so each must be the first now and then. The number is hashed because
-	// it may grow by the same amount each time.
-	hash := fnv.New32a()
-	_, _ = hash.Write(strconv.AppendUint(nil, n, 10)) // it cannot fail
-	first := int(hash.Sum32() >> 8)
-	for i := range names {
-		s.callExecutor(names[(first+i)%len(names)], (*executor).resumeLeasing)
-	}
 }

@@ -1,6 +1,7 @@
-package fsm
+package work
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -17,13 +18,6 @@ import (
 // Executor is an executor in the ledger: the machine of its tasks (internal/machine/taskqueue) and
 // the journals of those tasks that are durable runs. It decodes operations and encodes their
 // outputs, and sees the rest of the state only through Ledger. It is not safe for concurrent use.
-//
-//	x := NewExecutor(floor)
-//	x.Apply(&Call{Op: op, By: session, Now: ms, Ledger: ledger})
-//
-// Its state is a function of the calls and their order. A list in an operation is applied as a
-// whole or, if it is malformed, not at all. Malformed operations are answered Invalid, and those
-// that the state does not allow Refused, with the number of an error; neither changes anything.
 type Executor struct {
 	queue     *taskqueue.Machine[string]
 	out       taskqueue.Out[string]
@@ -84,16 +78,18 @@ type Ledger interface {
 	// Knows returns whether a member has ever handled a kind, as the answer to proto.RunsKnowKind says it.
 	Knows(kind string) uint64
 
-	// TicketLimit reports whether the run with a number has tickets for an action, of which none has leave. It also
-	// returns the limit that holds back the first ticket.
-	TicketLimit(run uint64, kind string) (limit taskqueue.Limit, waits bool)
+	// Executor returns the executor with a name, or nil. The caller must not change it.
+	Executor(name string) *Executor
+
+	// CallExecutor calls change with the executor that has a name, if there is one.
+	CallExecutor(name string, change func(x *Executor, c *Call))
 }
 
 // Call is an input of an Executor: an operation, a tick, or a change of a session.
 type Call struct {
 	Op        proto.Op        // zero: no operation
 	By        machine.Session // the session that sent the operation or has changed; 0: none
-	Now       int64           // executor time in ms; see State.wallTime
+	Now       int64           // executor time in ms; the hub's wall clock, as the log records it
 	Ledger    Ledger
 	Observed  bool // lifecycle events have subscribers; see Ledger.Publish
 	Sweeps    bool // ticks are calls of Sweep
@@ -585,7 +581,12 @@ func (x *Executor) Expire(c *Call) {
 }
 
 // Destroy drops all tasks and keeps only the last task number. It returns the former workers.
-func (x *Executor) Destroy() (workers []machine.Session) {
+func (x *Executor) Destroy(ledger Ledger) (workers []machine.Session) {
+	if x.tickets != nil { // the runs are woken, and ask for new tickets
+		x.tickets.runsToWake = slices.Sorted(maps.Keys(x.tickets.byRun))
+		x.NotifyOtherExecutor(ledger)
+	}
+
 	for _, w := range x.queue.Workers() {
 		workers = append(workers, w.Session)
 	}
@@ -604,6 +605,9 @@ func (x *Executor) Opened(c *Call) {
 func (x *Executor) SetQuiet(c *Call, quiet bool) {
 	x.advance(c)
 	if quiet {
+		if c.Workflows {
+			x.queue.EndFreshLeases(&x.out, c.By, c.Ledger.Node(c.By))
+		}
 		x.queue.MarkQuiet(&x.out, c.By, c.Ledger.Node(c.By))
 		x.queue.AskNextTimes(&x.out) // the quiet session may have been the one asked
 	} else {
@@ -611,6 +615,9 @@ func (x *Executor) SetQuiet(c *Call, quiet bool) {
 	}
 	x.flushEffects(c)
 }
+
+// Queue returns the machine of the executor's tasks. The caller must not do anything to it that has effects.
+func (x *Executor) Queue() *taskqueue.Machine[string] { return x.queue }
 
 // IsWorker reports whether a session works for the executor.
 func (x *Executor) IsWorker(s machine.Session) bool { return x.queue.IsWorker(s) }
@@ -637,16 +644,16 @@ func (x *Executor) Due() int64 {
 	return due
 }
 
-// Tick does what is due.
-func (x *Executor) Tick(c *Call) {
+// Tick does all that is due, in slices of at most the given number of tasks.
+func (x *Executor) Tick(c *Call, most int) {
 	x.queue.ObserveMoves(c.Observed)
 	x.queue.Advance(c.Now)
 	for {
-		x.lapseTickets(sweptPerTick)
+		x.lapseTickets(most)
 		x.queue.Tick(&x.out, c.Now)
 		x.archiveLeaving(c)
-		x.expireArchived(sweptPerTick)
-		x.expireSignals(sweptPerTick)
+		x.expireArchived(most)
+		x.expireSignals(most)
 		x.flushEffects(c)
 		if d := x.Due(); d == 0 || d > c.Now {
 			return

@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"crypto/sha256"
@@ -249,9 +249,9 @@ func (x *Executor) refuseUnknownTask(c *Call) {
 	x.replyWith(c, &answer)
 }
 
-// isUnfinished reports whether the task with an ID has not ended, or else the run that the raise with that ID has
+// IsUnfinished reports whether the task with an ID has not ended, or else the run that the raise with that ID has
 // joined. It reads no archive.
-func (x *Executor) isUnfinished(id string) bool {
+func (x *Executor) IsUnfinished(id string) bool {
 	t := x.queue.Find(id)
 	if t == nil && x.mayHaveJoined {
 		value, _ := x.table.Get(joinedKey(id))

@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"slices"
@@ -10,7 +10,7 @@ import (
 // retryRun handles proto.RunRetry. The ledger cannot read a journal, so the operator's node has made the new
 // one. The epoch shows that the run has had no owner since, so two requests retry it once.
 func (x *Executor) retryRun(c *Call, t *task) {
-	_, val := c.splitOperator()
+	_, val := SplitOperator(&c.Op)
 	retrial, ok := runlog.ParseRetrial(val)
 	switch {
 	case !ok || !c.Workflows || !x.ofRuns:

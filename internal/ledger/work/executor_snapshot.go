@@ -1,9 +1,11 @@
-package fsm
+package work
 
 import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/archive"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/table"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
@@ -41,27 +43,15 @@ func (x *Executor) Thawed() error { return x.queue.Thawed() }
 // Elements returns the number of tasks, including those that have ended.
 func (x *Executor) Elements() int { return x.queue.Known() }
 
-// An executor is freezable: a snapshot writes it task by task.
-
-func (x *executor) elements() int { return x.Elements() }
-
-func (x *executor) freeze(sink machine.Sink) frozen { return x.Freeze(sink) }
-
-func (x *executor) thaw(part []byte) error { return x.Thaw(part) }
-
-func (x *executor) thawed() error { return x.Thawed() }
-
-// completeExecutor is called for a restored executor when its tasks and its table are there.
-func (s *State) completeExecutor(o *object) {
-	x := o.stateMachine.(*executor)
-	if tbl := s.tables[o]; tbl != nil {
-		x.attachTable(tbl, &s.codec)
+// Complete ends the restore of the executor with a name, when its tasks are there. tbl is nil if it has no table.
+func (x *Executor) Complete(name string, tbl *table.Map, codec *archive.Codec) {
+	if tbl != nil {
+		x.attachTable(tbl, codec)
 	}
 	if x.keepsAll() {
-		x.deriveState(o.name == proto.RunsExecutor)
+		x.deriveState(name == proto.RunsExecutor)
 	}
-	if o.name == proto.LimitsExecutor && x.queue.UsesGates() {
+	if name == proto.LimitsExecutor && x.queue.UsesGates() {
 		x.indexTickets()
 	}
-	s.scheduleTick(o)
 }

@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"slices"
@@ -12,14 +12,17 @@ import (
 	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
-// State returns a summary of the executor, in executor time.
-func (x *Executor) State(name string, now int64) proto.ExecutorState {
+// State returns a summary of the executor, in executor time. serves is Ledger.Serves.
+func (x *Executor) State(name string, now int64, serves func(kind string, labels []string) bool) proto.ExecutorState {
 	st := proto.NewExecutorState(name, x.queue)
 	st.Rate = x.rate.perSecond(now, st.Total)
 	st.Missing, st.Stuck = x.missingWorkers(), x.stuck
 	st.SealedReplies = x.sealedReplies()
 	if x.tickets != nil { // its worker is the ledger itself, and a ticket without one shows in Gates
 		st.Workers, st.Slots, st.Unserved, st.Backlogs, st.Oldest = 0, 0, nil, nil, 0
+
+		// A node declares nothing for an action without limits, so the old gate stays.
+		st.Gates = slices.DeleteFunc(st.Gates, func(g taskqueue.GateStats) bool { return g.Running == 0 && isLifted(g.Kind, serves) })
 	}
 	if x.archive != nil {
 		st.Ended, st.ArchivedBytes = st.Ended+x.archive.Len(), x.table.Bytes()
@@ -129,4 +132,24 @@ func (x *Executor) Refers(id, val string) (known, refers bool) {
 		return true, strings.Contains(t.Val, val) || r.Refers([]byte(val))
 	}
 	return true, t.Val == val
+}
+
+// Footprint estimates how many bytes of memory the tasks take, from a sample.
+func (x *Executor) Footprint() int64 {
+	const (
+		taskFootprint = 400     // beside its ID and values
+		sampledTasks  = 1 << 10 // the largest task takes as much as 160 small ones
+	)
+
+	var sum, samples int64
+	for t := range x.queue.InAnyOrder() {
+		sum += taskFootprint + int64(len(t.ID)+len(t.Val)+len(t.Checkpoint()))
+		if r := x.runs[t.Number]; r != nil {
+			sum += int64(r.Size())
+		}
+		if samples++; samples == sampledTasks {
+			break
+		}
+	}
+	return sum * int64(x.queue.Known()) / max(samples, 1)
 }

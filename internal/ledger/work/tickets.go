@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ import (
 //
 //  1. The sender of the attempt asks for it. It waits at the gate of its action, and takes turns by its key.
 //  2. It gets leave. The ledger notifies the sender, and wakes the run if that is suspended.
-//  3. The worker that gets the command claims it by its name. Without a claim it lapses after claimTimeout.
+//  3. The worker that gets the command claims it by its name. Without a claim it lapses after ClaimTimeout.
 //  4. The worker reports the start and the end, or its session ends.
 //
 // A worker whose command has no such ticket asks for one that is claimed from the beginning. The worker of a
@@ -29,9 +29,9 @@ import (
 // ticketHolder is the worker to which the queue leases all tickets. No session has this ID.
 const ticketHolder = machine.Session(math.MaxUint64)
 
-// claimTimeout is how long a ticket keeps its leave without a claim, in ms. That is ample to wake a run and to send
+// ClaimTimeout is how long a ticket keeps its leave without a claim, in ms. That is ample to wake a run and to send
 // its command, also if the first node that gets the run has just died.
-const claimTimeout = 2000
+const ClaimTimeout = 2000
 
 // maxReplay is the longest runlog.Ticket.Replay that counts, in ms.
 const maxReplay = 10 * 60_000
@@ -39,7 +39,7 @@ const maxReplay = 10 * 60_000
 // claimTimeoutOf returns the Timeout of a ticket's task: how long it keeps its leave without a claim, in ms. A run that
 // is slow to replay would otherwise miss each of its turns.
 func claimTimeoutOf(asked *runlog.Ticket) uint32 {
-	return claimTimeout + 2*min(asked.Replay, maxReplay)
+	return ClaimTimeout + 2*min(asked.Replay, maxReplay)
 }
 
 // lapseOf returns when a ticket that has leave loses it, in ms.

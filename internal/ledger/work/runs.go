@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"cmp"
@@ -245,7 +245,7 @@ func (x *Executor) signal(c *Call) {
 	}
 
 	t := x.find(string(c.Op.Key))
-	_, val := c.splitOperator()
+	_, val := SplitOperator(&c.Op)
 	s, err := runlog.ParseSignal(val)
 	switch {
 	case err != nil:
@@ -286,7 +286,7 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 		x.removeWaits(waits)
 	}
 
-	if who, _ := c.splitOperator(); c.Op.Verb == proto.VerbRunSignal && len(who) > 0 {
+	if who, _ := SplitOperator(&c.Op); c.Op.Verb == proto.VerbRunSignal && len(who) > 0 {
 		verb, of := "signal", s.Name
 		if name, ok := strings.CutPrefix(s.Name, "approve "); ok {
 			verb, of = "approve", name
@@ -310,7 +310,7 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 // operateRun handles the forms of VerbTaskOperate that apply to runs.
 func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 	r := x.runOf(t)
-	_, why := c.splitOperator()
+	_, why := SplitOperator(&c.Op)
 	switch c.Op.A {
 	case proto.RunCancel:
 		if x.ofRuns && t.State != taskqueue.Parked && t.State != taskqueue.Ended && r != nil && r.Unwinding() {

@@ -1,8 +1,9 @@
-package fsm
+package work
 
 import (
 	"bytes"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -65,22 +66,22 @@ func (x *Executor) reportStuck(c *Call, t *taskqueue.Task[string], step string) 
 
 // addNote records what an operator did to a run.
 func (x *Executor) addNote(c *Call, t *taskqueue.Task[string], verb string, text []byte) {
-	by, _ := c.splitOperator()
+	by, _ := SplitOperator(&c.Op)
 	x.ensureRun(t).Note(runlog.Note{At: c.Now, Verb: verb, Node: c.Ledger.Node(c.By), By: string(by), Text: string(text)})
 }
 
-// splitOperator splits Op.Val into the operator's name, its first Op.B bytes, and the rest.
-func (c *Call) splitOperator() (who, rest []byte) {
+// SplitOperator splits op.Val into the operator's name, its first op.B bytes, and the rest.
+func SplitOperator(op *proto.Op) (who, rest []byte) {
 	n := 0
-	if len(c.Op.Key) > 0 && c.Op.B <= uint64(len(c.Op.Val)) {
-		n = int(c.Op.B)
+	if len(op.Key) > 0 && op.B <= uint64(len(op.Val)) {
+		n = int(op.B)
 	}
-	return c.Op.Val[:n], c.Op.Val[n:]
+	return op.Val[:n], op.Val[n:]
 }
 
 // handleNote handles RunNote, whose value has a verb and a text, separated by a zero byte.
 func (x *Executor) handleNote(c *Call, t *taskqueue.Task[string]) {
-	_, rest := c.splitOperator()
+	_, rest := SplitOperator(&c.Op)
 	verb, text, ok := bytes.Cut(rest, []byte{0})
 	if !ok || len(verb) == 0 {
 		x.invalid(c)

@@ -1,4 +1,4 @@
-package fsm
+package work
 
 import (
 	"slices"
@@ -297,8 +297,9 @@ func (x *Executor) expireArchived(most int) {
 }
 
 // Shed drops some of the oldest archived tasks whose IDs were generated, although their time is not
-// over. The children of runs that go on stay.
-func (x *Executor) Shed() {
+// over. The children of runs that go on stay. workflows is Call.Workflows.
+func (x *Executor) Shed(workflows bool) {
+	x.datesRuns = workflows // a restored executor has had no call yet
 	x.archive.Shed(x.queue.Now(), func(r *archive.Record) bool {
 		t := x.decodeArchived(r.ID, r.Data)
 		x.classify(r, t)
