@@ -30,7 +30,8 @@ type Plan struct {
 type Step struct {
 	Name        string // set by the user, or else by NameSteps
 	Kind        string
-	LimitKey    string // empty: that of the run
+	Formerly    []string // earlier names of Kind, under which a journal may have the step
+	LimitKey    string   // empty: that of the run
 	Target      membership.Target
 	After       []int                          // indices of the steps that must be OK first
 	AppendInput func(b []byte) ([]byte, error) // appends the input; nil when Input holds it
