@@ -22,7 +22,9 @@ type executor struct {
 	topic string // name of the topic of its lifecycle events
 }
 
-func newExecutor(_, floor uint64) stateMachine { return &executor{Executor: *work.NewExecutor(floor)} }
+func newExecutor(name string, floor uint64) stateMachine {
+	return &executor{Executor: *work.NewExecutor(name, floor), topic: name + proto.LifecycleSuffix}
+}
 
 // wallTime returns executor time: ledger time, corrected by EntryClock. So a task that falls due
 // while no hub runs is due as soon as one runs again.
@@ -30,13 +32,12 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 
 // executorCall converts c to the Call that an Executor takes.
 func (c *call) executorCall() work.Call {
-	x := work.Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full, OfRuns: c.obj.name == proto.RunsExecutor}
+	x := work.Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full}
 	if c.refusesIDs {
 		x.NoRoom, x.NoMemory = true, true
 	}
 	x.Deploys, x.Workflows = c.level >= proto.LevelDeploys, c.hasWorkflows()
 	x.Checks = c.level >= proto.LevelChecks || c.cfg.Deliver != nil // a process that is alone has no older replicas
-	x.OfTickets = x.Workflows && c.obj.name == proto.LimitsExecutor
 	if c.ses != nil {
 		x.By = c.ses.id
 	}
@@ -52,9 +53,6 @@ func (c *call) lifecycleTopic() *object {
 		return nil
 	}
 
-	if x.topic == "" {
-		x.topic = c.obj.name + proto.LifecycleSuffix
-	}
 	if o := c.names[x.topic]; o != nil {
 		if t, ok := o.stateMachine.(*topic); ok && t.Subscribers() > 0 {
 			return o
@@ -342,7 +340,7 @@ func (x *executor) thawed() error { return x.Thawed() }
 // completeExecutor is called for a restored executor when its tasks and its table are there.
 func (s *State) completeExecutor(o *object) {
 	x := o.stateMachine.(*executor)
-	x.Complete(o.name, s.tables[o], &s.codec)
+	x.Complete(s.tables[o], &s.codec)
 	s.scheduleTick(o)
 }
 

@@ -5,7 +5,7 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// constructors has the constructor of each kind of object. A new kind needs a line here, a
+// constructors has the constructor of each kind but executors. A new kind needs a line here, a
 // stateMachine, and its verbs in package proto. floor is the highest number that a dropped or
 // destroyed object of the kind had.
 var constructors = [proto.KindEnd]func(param, floor uint64) stateMachine{
@@ -19,10 +19,17 @@ var constructors = [proto.KindEnd]func(param, floor uint64) stateMachine{
 	proto.KindQueue:        newQueue,
 	proto.KindTopic:        newTopic,
 	proto.KindElection:     newElection,
-	proto.KindExecutor:     newExecutor,
 	proto.KindProgram:      newProgram,
 	proto.KindSpace:        newTupleSpace,
 	proto.KindTransactions: newTransactions,
+}
+
+// newMachine returns the machine of a new object.
+func newMachine(name string, kind proto.Kind, param, floor uint64) stateMachine {
+	if kind == proto.KindExecutor { // no other machine depends on its name
+		return newExecutor(name, floor)
+	}
+	return constructors[kind](param, floor)
 }
 
 // stateMachine is the interface through which State drives a machine of any kind.

@@ -642,7 +642,7 @@ func (x *restorer) readObject(r *binenc.Reader) *object {
 		return o
 	}
 
-	o.stateMachine = constructors[o.kind](o.param, 0)
+	o.stateMachine = newMachine(o.name, o.kind, o.param, 0)
 	x.addObject(o)
 	if o.kind == proto.KindExecutor {
 		x.executors = append(x.executors, o)

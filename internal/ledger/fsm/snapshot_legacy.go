@@ -51,7 +51,7 @@ func (s *State) restoreLegacy(r *binenc.Reader) error {
 		if r.Bad() || !o.kind.Known() || s.names[o.name] != nil {
 			return errSnapshot
 		}
-		o.stateMachine = constructors[o.kind](o.param, 0)
+		o.stateMachine = newMachine(o.name, o.kind, o.param, 0)
 		s.addObject(o)
 		if err := o.Restore(state); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)

@@ -450,7 +450,7 @@ func (c *call) beforeOperation() {
 
 // newObject returns an empty object that is not registered.
 func (s *State) newObject(name string, kind proto.Kind, param uint64) *object {
-	return &object{name: name, kind: kind, param: param, stateMachine: constructors[kind](param, s.floors[kind]), gen: s.gen}
+	return &object{name: name, kind: kind, param: param, stateMachine: newMachine(name, kind, param, s.floors[kind]), gen: s.gen}
 }
 
 func (ses *session) object(handle uint64) *object {

@@ -1,7 +1,7 @@
 // Package work is the ledger's machine for executors: their durable tasks, the runs of durable events, and the tickets
 // of actions with limits. It is pure: calls in, outputs out.
 //
-//	x := work.NewExecutor(floor)
+//	x := work.NewExecutor(name, floor)
 //	x.Apply(&work.Call{Op: op, By: session, Now: ms, Ledger: ledger})
 //	x.NotifyOtherExecutor(ledger)
 //
@@ -21,6 +21,7 @@
 // # Files
 //
 //   - executor.go, executor_nesting.go, executor_schedules.go: the operations on tasks and schedules
+//   - role.go: whether the tasks are a user's, runs or tickets, and the rules of each
 //   - executor_checks.go: what the ledger asks before it applies an operation
 //   - executor_flow.go: leases that wait for room in an outbox
 //   - executor_archive.go: ended tasks on disk

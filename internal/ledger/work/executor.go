@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/base/binenc"
-	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/archive"
@@ -19,6 +18,7 @@ import (
 // the journals of those tasks that are durable runs. It decodes operations and encodes their
 // outputs, and sees the rest of the state only through Ledger. It is not safe for concurrent use.
 type Executor struct {
+	role      role
 	queue     *taskqueue.Machine[string]
 	out       taskqueue.Out[string]
 	items     []taskqueue.Item[string]
@@ -32,7 +32,6 @@ type Executor struct {
 	endState  string                 // how the run ended, according to the entry being applied
 
 	// These are used once the queue keeps all ended tasks: see deriveState.
-	ofRuns     bool                           // the tasks are durable runs
 	retentions map[string]retention           // by event
 	children   map[string]map[uint64]struct{} // the numbers of child runs that have not ended, by the ID of their root
 	leftRuns   []uint64                       // the numbers of archiveState.leaving
@@ -100,16 +99,16 @@ type Call struct {
 	Evicted   bool // in Expire: the hub has ended the session for its outbox
 	NoRoom    bool // the ledger cannot keep further tasks
 	NoMemory  bool // the reason for NoRoom is the hubs' memory, and not the size of the archives
-	OfRuns    bool // the executor is proto.RunsExecutor
-	OfTickets bool // it is proto.LimitsExecutor, and Workflows is set
 }
 
 func (c *Call) who() machine.Who { return machine.Who{Session: c.By, Req: c.Op.Req} }
 
-// NewExecutor returns an executor without tasks. floor is at least the highest task number of any
-// earlier executor of the same name.
-func NewExecutor(floor uint64) *Executor {
-	return &Executor{queue: taskqueue.New[string](taskqueue.Limits{}, floor)}
+// NewExecutor returns an executor without tasks. Its name decides its role. floor is at least the highest task number
+// of any earlier executor of the same name.
+func NewExecutor(name string, floor uint64) *Executor { return newExecutor(roleOf(name), floor) }
+
+func newExecutor(r role, floor uint64) *Executor {
+	return &Executor{role: r, queue: taskqueue.New[string](taskqueue.Limits{}, floor)}
 }
 
 // Apply applies an operation.
@@ -144,7 +143,7 @@ func (x *Executor) Apply(c *Call) {
 		case err != nil:
 		case o.A == 1:
 			x.queue.DeclineRecalls(&x.out, who.Session, ls)
-		case o.A == proto.LeasesHaveLeave && c.Workflows && !c.OfRuns:
+		case o.A == proto.LeasesHaveLeave && c.Workflows && x.role != roleRuns:
 			x.queue.ReturnWithLeave(&x.out, who.Session, ls)
 		default:
 			x.queue.ReturnLeases(&x.out, who.Session, ls)
@@ -193,17 +192,7 @@ func (x *Executor) advance(c *Call) {
 	x.queue.Advance(c.Now)
 	x.queue.ObserveMoves(c.Observed)
 	x.queue.SetSweeping(c.Sweeps)
-	x.useFlowControl(c)
-	x.datesRuns = c.Workflows
-	if c.KeepsAll && !x.keepsAll() && !c.Op.ReadOnly() { // a read may bypass the log
-		x.beginKeeping(c)
-	}
-	if c.Deploys && !c.OfRuns && !c.OfTickets && !c.Op.ReadOnly() {
-		x.queue.UseDeployRules()
-	}
-	if c.Workflows && !c.Op.ReadOnly() {
-		x.useGates(c)
-	}
+	x.useRules(c)
 }
 
 // setOffer handles VerbWorkerOffer.
@@ -219,7 +208,7 @@ func (x *Executor) setOffer(c *Call) {
 		return
 	}
 
-	if x.ofRuns {
+	if x.keepsRuns() {
 		x.setRetentions(c, x.declareEvents(c))
 		if !x.IsWorker(c.By) {
 			x.announceKeeping(c, c.By)
@@ -343,7 +332,7 @@ func (c *Call) noRoomReason() []byte {
 func (x *Executor) countAdmitted(c *Call) int {
 	for i := 0; c.NoRoom && i < len(x.items); i++ {
 		id := x.items[i].Spec.ID
-		if _, isChild := rootOf(id); !(isChild && x.ofRuns) && x.find(id) == nil {
+		if !x.isChild(id) && x.find(id) == nil {
 			return i
 		}
 	}
@@ -376,7 +365,7 @@ func (x *Executor) handleReports(c *Call) {
 // applyToTask handles VerbTaskOperate and VerbTaskWatch.
 func (x *Executor) applyToTask(c *Call) {
 	o := &c.Op
-	if x.ofRuns && o.Verb == proto.VerbTaskOperate && o.A >= proto.RunsFold {
+	if x.keepsRuns() && o.Verb == proto.VerbTaskOperate && o.A >= proto.RunsFold {
 		x.handleRunsRequest(c)
 		return
 	}
@@ -434,21 +423,7 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 	case proto.ReadRun:
 		x.buf = x.appendRunView(c, t, x.buf[:0])
 		x.output.Val = x.buf
-		var extension []byte
-		if c.Workflows && x.ofRuns {
-			extension = runlog.AppendLabelsField(nil, x.labelsOf(t))
-			extension = runlog.AppendLimitsView(extension, t.Key(), x.limitOf(t, c.Ledger))
-			extension = appendViewKeys(extension, t, x.runOf(t))
-		}
-		if r := x.runOf(t); r != nil && x.ofRuns {
-			if t.State == taskqueue.Ended {
-				x.output.Key = r.AppendUntaken(nil)
-			} else if c.Workflows && len(c.Op.Val) > 0 {
-				x.output.Key = r.AppendSignalsToReseal(nil, sealed.KeyID(c.Op.Val))
-			}
-			extension = r.AppendTalkView(extension)
-		}
-		x.output.Key = runlog.AppendViewExtension(x.output.Key, extension)
+		x.output.Key = x.viewExtension(c, t)
 	default:
 		x.invalid(c)
 		return
@@ -502,7 +477,7 @@ func (x *Executor) flushEffects(c *Call) {
 			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
 			if r := x.runs[t.Number]; r != nil {
 				x.sendRunFields(c, to, t, r)
-				if x.ofRuns { // a timer has ended the other waits too
+				if x.keepsRuns() { // a timer has ended the other waits too
 					x.endWaits(r)
 				}
 				x.output.Key = r.AppendLease(nil)
@@ -590,7 +565,7 @@ func (x *Executor) Destroy(ledger Ledger) (workers []machine.Session) {
 	for _, w := range x.queue.Workers() {
 		workers = append(workers, w.Session)
 	}
-	*x = *NewExecutor(x.queue.LastNumber())
+	*x = *newExecutor(x.role, x.queue.LastNumber())
 	return workers
 }
 

@@ -47,7 +47,7 @@ func (x *Executor) keepsAll() bool { return x.queue.KeepsAll() }
 
 // beginKeeping makes the executor act on proto.LevelRetention.
 func (x *Executor) beginKeeping(c *Call) {
-	x.deriveState(c.OfRuns)
+	x.deriveState()
 	for _, w := range x.queue.Workers() {
 		x.announceKeeping(c, w.Session)
 	}
@@ -55,16 +55,15 @@ func (x *Executor) beginKeeping(c *Call) {
 
 // announceKeeping tells a node that owns runs that it may use proto.LevelRetention.
 func (x *Executor) announceKeeping(c *Call, to machine.Session) {
-	if x.ofRuns {
+	if x.keepsRuns() {
 		c.Ledger.Emit(machine.Who{Session: to}, &proto.Output{Code: machine.Message, Aux: proto.AuxRetention})
 	}
 }
 
 // deriveState builds what an executor that keeps all needs, and snapshots do not have.
-func (x *Executor) deriveState(ofRuns bool) {
-	x.ofRuns = ofRuns
+func (x *Executor) deriveState() {
 	x.queue.KeepAll((*keeper)(x))
-	if !ofRuns {
+	if x.role != roleRuns {
 		return
 	}
 
@@ -326,7 +325,7 @@ func (k *keeper) Archived(id string) *task {
 
 // Ending implements taskqueue.Keeper.
 func (k *keeper) Ending(t *task) (retain int64) {
-	if x := (*Executor)(k); x.ofRuns {
+	if x := (*Executor)(k); x.keepsRuns() {
 		x.finishRun(t)
 		return x.retentions[t.Kind()].For(t.Outcome)
 	}

@@ -58,14 +58,14 @@ func (x *Executor) CheckSubmission(c *Call, earlier int) (id string, identity Id
 	err = taskqueue.ParseSpecs(specs, func(s *taskqueue.Spec, val []byte) {
 		x.items = append(x.items, taskqueue.Item[string]{Spec: *s, Val: string(val)})
 	})
-	if err != nil || !wellFormed || len(x.items) != 1 || x.items[0].Spec.ID == "" || c.OfRuns != (c.Op.A&proto.SubmitRuns != 0) {
+	if err != nil || !wellFormed || len(x.items) != 1 || x.items[0].Spec.ID == "" || (x.role == roleRuns) != (c.Op.A&proto.SubmitRuns != 0) {
 		return "", identity, taskqueue.ErrInvalid
 	}
 
 	it := x.items[0]
 	id, identity.Kind = it.Spec.ID, it.Spec.Kind
-	if c.OfRuns {
-		if _, isChild := rootOf(id); isChild {
+	if x.role == roleRuns {
+		if x.isChild(id) {
 			return id, identity, taskqueue.ErrInvalid
 		}
 		if x.raising.Signal != "" {

@@ -51,10 +51,9 @@ func (x *leaseRoom) Reserve(s machine.Session, t *task) {
 	x.reserved[s] += size
 }
 
-// useFlowControl prepares the queue's flow control for a call.
-func (x *Executor) useFlowControl(c *Call) {
-	x.queue.SetStartWindow(c.Checks && c.OfRuns)
-	if !c.Checks || c.OfTickets { // the lease of a ticket is not sent
+// waitForOutboxes sets whether the leases of a call wait for room in outboxes.
+func (x *Executor) waitForOutboxes(c *Call, waits bool) {
+	if !waits {
 		x.queue.SetOutboxes(nil)
 		return
 	}

@@ -42,7 +42,7 @@ func (x *Executor) doScheduleWork(c *Call) {
 
 		if work.Cancel {
 			x.cancelReplaced(&own, work.Task)
-		} else if x.ofRuns {
+		} else if x.keepsRuns() {
 			x.raising, _, _ = runlog.CutRaising([]byte(work.Schedule.Raising))
 			x.labelNewRun(&own, work.Task, x.ensureRun(work.Task))
 			x.raising = runlog.Raising{}
@@ -54,7 +54,7 @@ func (x *Executor) doScheduleWork(c *Call) {
 func (x *Executor) cancelReplaced(c *Call, t *task) {
 	switch r := x.runOf(t); {
 	case t.State == taskqueue.Ended:
-	case !x.ofRuns:
+	case !x.keepsRuns():
 		_ = x.queue.Cancel(&x.out, t) // it has not ended
 	case r == nil || !r.Unwinding():
 		x.addNote(c, t, "cancel", []byte("the next time of its schedule has come"))

@@ -1,7 +1,6 @@
 package work
 
 import (
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/archive"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -43,15 +42,15 @@ func (x *Executor) Thawed() error { return x.queue.Thawed() }
 // Elements returns the number of tasks, including those that have ended.
 func (x *Executor) Elements() int { return x.queue.Known() }
 
-// Complete ends the restore of the executor with a name, when its tasks are there. tbl is nil if it has no table.
-func (x *Executor) Complete(name string, tbl *table.Map, codec *archive.Codec) {
+// Complete ends the restore of the executor, when its tasks are there. tbl is nil if it has no table.
+func (x *Executor) Complete(tbl *table.Map, codec *archive.Codec) {
 	if tbl != nil {
 		x.attachTable(tbl, codec)
 	}
 	if x.keepsAll() {
-		x.deriveState(name == proto.RunsExecutor)
+		x.deriveState()
 	}
-	if name == proto.LimitsExecutor && x.queue.UsesGates() {
+	if x.role == roleTickets && x.queue.UsesGates() {
 		x.indexTickets()
 	}
 }

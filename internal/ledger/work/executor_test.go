@@ -20,7 +20,6 @@ const day = runlog.DefaultRetain
 type testLedger struct {
 	t     testing.TB
 	x     *Executor
-	name  string
 	level proto.Level
 	now   int64
 
@@ -30,7 +29,7 @@ type testLedger struct {
 }
 
 func newTestLedger(t testing.TB, name string, level proto.Level) *testLedger {
-	l := &testLedger{t: t, x: NewExecutor(0), name: name, level: level, now: 1, leases: map[string]taskqueue.Lease{}}
+	l := &testLedger{t: t, x: NewExecutor(name, 0), level: level, now: 1, leases: map[string]taskqueue.Lease{}}
 	l.do(proto.Op{Verb: proto.VerbExecutorConfigure, Val: taskqueue.AppendLimits(nil, &taskqueue.Limits{Retain: day, MaxRetained: 4})})
 	l.offer(1000)
 	return l
@@ -70,7 +69,7 @@ func (l *testLedger) Emit(to machine.Who, o *proto.Output) {
 func (l *testLedger) call(op proto.Op) *Call {
 	l.outputs = nil
 	return &Call{
-		Op: op, By: 7, Now: l.now, Ledger: l, Sweeps: true, KeepsAll: true, OfRuns: l.name == proto.RunsExecutor,
+		Op: op, By: 7, Now: l.now, Ledger: l, Sweeps: true, KeepsAll: true,
 		Deploys: l.level >= proto.LevelDeploys, Workflows: l.level >= proto.LevelWorkflows, Checks: l.level >= proto.LevelChecks,
 	}
 }

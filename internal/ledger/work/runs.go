@@ -81,13 +81,37 @@ func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) [
 	return runlog.AppendView(b, &v)
 }
 
+// viewExtension returns the Output.Key that goes with the runlog.View of a run.
+func (x *Executor) viewExtension(c *Call, t *task) (key []byte) {
+	if !x.keepsRuns() {
+		return nil
+	}
+
+	var extension []byte
+	r := x.runOf(t)
+	if c.Workflows {
+		extension = runlog.AppendLabelsField(nil, x.labelsOf(t))
+		extension = runlog.AppendLimitsView(extension, t.Key(), x.limitOf(t, c.Ledger))
+		extension = appendViewKeys(extension, t, r)
+	}
+	if r != nil {
+		if t.State == taskqueue.Ended {
+			key = r.AppendUntaken(nil)
+		} else if c.Workflows && len(c.Op.Val) > 0 {
+			key = r.AppendSignalsToReseal(nil, sealed.KeyID(c.Op.Val))
+		}
+		extension = r.AppendTalkView(extension)
+	}
+	return runlog.AppendViewExtension(key, extension)
+}
+
 // appendJournal handles VerbRunAppend: a journal entry from the run's owner. Op.A is the reserve
 // that the entry may use, in bytes.
 func (x *Executor) appendJournal(c *Call) {
 	extension, entry := x.cutEntryExtension(c)
 	e, err := runlog.ParseEntry(entry)
 	suspension, wellFormed := runlog.Suspension{}, true
-	if x.ofRuns {
+	if x.keepsRuns() {
 		suspension, wellFormed = runlog.ParseSuspension(c.Op.Key)
 	}
 	if err != nil || !wellFormed {
@@ -133,7 +157,7 @@ func (x *Executor) appendJournal(c *Call) {
 		if !r.KeepsInput() {
 			in = []byte(t.Val)
 		}
-		if x.ofRuns {
+		if x.keepsRuns() {
 			r.EndWhole(slices.Clone(e.Summary), in)
 		} else {
 			r.End(slices.Clone(e.Summary), in, e.Keep)
@@ -217,19 +241,19 @@ func (x *Executor) suspend(c *Call, t *taskqueue.Task[string], r *runlog.Run, e 
 
 	x.endWaits(r)
 	waits := slices.Clone(e.Signals)
-	if x.ofRuns {
+	isOver := false
+	if x.keepsRuns() {
 		slices.Sort(waits)
 		waits = slices.Compact(waits) // the index counts each once
+		isOver = x.isOver(c, t, waits, s.Children)
 	}
 
-	if x.ofRuns && x.isOver(c, t, waits, s.Children) || r.Suspend(waits, s.KnowsCancel) || e.WakeIn == 0 && len(waits) == 0 {
+	if isOver || r.Suspend(waits, s.KnowsCancel) || e.WakeIn == 0 && len(waits) == 0 {
 		x.queue.ReturnLeases(&x.out, c.By, []taskqueue.Lease{e.Lease})
 		return
 	}
 
-	if x.ofRuns {
-		x.addWaits(t, waits)
-	}
+	x.addWaits(t, waits)
 	until := int64(0)
 	if e.WakeIn != 0 {
 		until = c.Now + min(e.WakeIn, MaxDelay)
@@ -273,7 +297,7 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 	if hasOtherKey(c, t, sent) {
 		return 0, taskqueue.ErrOtherKey
 	}
-	if x.ofRuns && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+sealed.PlainSize(sent.Value)+raise) {
+	if x.keepsRuns() && runlog.IsUserSignal(sent.Name) && !r.HasRoomForSignals(1, len(sent.Name)+sealed.PlainSize(sent.Value)+raise) {
 		return 0, taskqueue.ErrTooManySignals
 	}
 
@@ -313,7 +337,7 @@ func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 	_, why := SplitOperator(&c.Op)
 	switch c.Op.A {
 	case proto.RunCancel:
-		if x.ofRuns && t.State != taskqueue.Parked && t.State != taskqueue.Ended && r != nil && r.Unwinding() {
+		if x.keepsRuns() && t.State != taskqueue.Parked && t.State != taskqueue.Ended && r != nil && r.Unwinding() {
 			x.answer(c, nil) // it is being undone already; a parent that wakes asks again
 			return
 		}
@@ -340,7 +364,7 @@ func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 		x.answer(c, x.queue.Reopen(&x.out, t))
 		x.addChild(t)
 	case proto.RunTerminate:
-		if x.ofRuns && t.State != taskqueue.Ended {
+		if x.keepsRuns() && t.State != taskqueue.Ended {
 			x.terminateFamily(c, t, why)
 			x.answer(c, nil)
 			return

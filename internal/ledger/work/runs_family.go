@@ -22,6 +22,9 @@ func rootOf(id string) (root string, isChild bool) {
 	return root, isChild
 }
 
+// isChild reports whether an ID is that of a child run. In the ID of a task, a slash means nothing.
+func (x *Executor) isChild(id string) bool { return x.keepsRuns() && strings.Contains(id, "/") }
+
 // ancestorIDs yields the IDs that the ancestors of a run may have, the nearest first.
 func ancestorIDs(id string) iter.Seq[string] {
 	return func(yield func(string) bool) {
@@ -40,6 +43,10 @@ func ancestorIDs(id string) iter.Seq[string] {
 
 // nearestAncestor returns the nearest durable run that has the ID of an ancestor of id, or nil.
 func (x *Executor) nearestAncestor(id string) *task {
+	if !x.isChild(id) {
+		return nil
+	}
+
 	for ancestor := range ancestorIDs(id) {
 		if t := x.queue.Find(ancestor); t != nil {
 			return t
@@ -58,20 +65,19 @@ func (x *Executor) nearestAncestor(id string) *task {
 
 // mayBeNeeded reports whether isNeeded can ever be true of a task.
 func (x *Executor) mayBeNeeded(t *task) bool {
-	_, isChild := rootOf(t.ID)
 	r := x.runOf(t)
-	return x.ofRuns && (isChild || r != nil && len(r.Forks()) > 0)
+	return x.isChild(t.ID) || r != nil && len(r.Forks()) > 0
 }
 
 // isNeeded reports whether an ended run must be kept for another: for its parent, which may replay it or undo
 // it, or for a fork, which may undo its children.
 func (x *Executor) isNeeded(t *task) bool {
-	return x.ofRuns && x.anyHolder(t, func(*task) bool { return true })
+	return x.anyHolder(t, func(*task) bool { return true })
 }
 
 // servesUnfinishedRun is isNeeded for runs that have not ended.
 func (x *Executor) servesUnfinishedRun(t *task) bool {
-	return x.ofRuns && x.anyHolder(t, func(holder *task) bool {
+	return x.anyHolder(t, func(holder *task) bool {
 		return holder.State != taskqueue.Ended || x.servesUnfinishedRun(holder)
 	})
 }
@@ -101,11 +107,11 @@ func (x *Executor) anyFork(t *task, counts func(holder *task) bool) bool {
 
 // addChild enters a run that has not ended into x.children, if it is a child.
 func (x *Executor) addChild(t *task) {
-	root, isChild := rootOf(t.ID)
-	if !isChild || !x.ofRuns || t.State == taskqueue.Ended {
+	if !x.isChild(t.ID) || t.State == taskqueue.Ended {
 		return
 	}
 
+	root, _ := rootOf(t.ID)
 	if x.children == nil {
 		x.children = map[string]map[uint64]struct{}{}
 	}

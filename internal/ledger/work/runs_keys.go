@@ -19,7 +19,7 @@ import (
 // relabel changes the labels of a task. The owner of a run must read what others add to it, so it loses the run if
 // it lacks a key. The worker of a task has all that it needs, and its attempt must not be repeated.
 func (x *Executor) relabel(t *task, labels string) {
-	if x.queue.Relabel(&x.out, t, labels) && x.ofRuns {
+	if x.queue.Relabel(&x.out, t, labels) && x.keepsRuns() {
 		x.queue.RevokeIfUnfit(&x.out, t)
 	}
 }
@@ -67,7 +67,7 @@ func (x *Executor) countReply(id sealed.KeyID, change int) {
 
 // sealedReplies returns the counts of countReply, or nil.
 func (x *Executor) sealedReplies() (counts map[string]int) {
-	if x.table == nil || !x.ofRuns {
+	if x.table == nil {
 		return nil
 	}
 

@@ -25,15 +25,13 @@ func (x *Executor) labelsOf(t *task) (labels string) {
 
 // labelNewRun gives a run that was just raised the labels of its parent and of its raise.
 func (x *Executor) labelNewRun(c *Call, t *task, r *runlog.Run) {
-	if !c.Workflows || !x.ofRuns {
+	if !c.Workflows || !x.keepsRuns() {
 		return
 	}
 
 	inherited := ""
-	if _, isChild := rootOf(t.ID); isChild {
-		if parent := x.nearestAncestor(t.ID); parent != nil {
-			inherited = x.labelsOf(parent)
-		}
+	if parent := x.nearestAncestor(t.ID); parent != nil {
+		inherited = x.labelsOf(parent)
 	}
 	r.SetLabels(runlog.ChangeLabels(inherited, x.raising.Labels))
 }
@@ -66,7 +64,7 @@ const (
 // fileForSearch sets the fields by which the archive finds a run by its labels and its time. Hubs below
 // proto.LevelWorkflows could not read a block that has them.
 func (x *Executor) fileForSearch(record *archive.Record, t *task) {
-	if !x.ofRuns {
+	if !x.keepsRuns() {
 		return
 	}
 	if r := x.runOf(t); !x.datesRuns && (r == nil || r.Labels() == "") {

@@ -25,16 +25,6 @@ type releasedRun struct {
 	ended  bool
 }
 
-// useGates makes the executors of runs and of tickets act on proto.LevelWorkflows.
-func (x *Executor) useGates(c *Call) {
-	switch {
-	case c.OfRuns:
-		x.queue.UseGates()
-	case c.OfTickets && x.tickets == nil:
-		x.indexTickets()
-	}
-}
-
 // declareEvents records the limits that came with an offer, and returns the list of retentions that follows them.
 // An event that has only a retention has no limits at this session.
 func (x *Executor) declareEvents(c *Call) (retentions []byte) {

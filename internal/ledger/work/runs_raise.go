@@ -18,7 +18,7 @@ func (x *Executor) cutRaising(c *Call) (specs []byte, ok bool) {
 	}
 
 	x.raising, specs, ok = runlog.CutRaising(c.Op.Val)
-	return specs, ok && x.ofRuns && c.Op.A&proto.SubmitRuns != 0 && c.Workflows && x.isValidDebounce(c)
+	return specs, ok && x.keepsRuns() && c.Op.A&proto.SubmitRuns != 0 && c.Workflows && x.isValidDebounce(c)
 }
 
 // checkRuns returns an error if one of the submitted runs must not be raised. It is ErrConflict if a known
@@ -32,10 +32,7 @@ func (x *Executor) checkRuns(c *Call) error {
 			t = x.find(it.Spec.ID)
 		}
 
-		var parent *task
-		if x.ofRuns {
-			parent = x.nearestAncestor(it.Spec.ID)
-		}
+		parent := x.nearestAncestor(it.Spec.ID)
 		if t != nil && parent != nil && t.Number < parent.Number && t.State == taskqueue.Ended {
 			// This is the child of an earlier run that had the parent's ID, and was kept for longer.
 			x.forgetEnded(t)
@@ -104,7 +101,7 @@ func (x *Executor) answerSubmission(c *Call, n int) {
 // raisedNumber returns the number of a single run that was submitted, by which its parent can wait for it.
 // It is 0 for a run in the archive, which has ended.
 func (x *Executor) raisedNumber(c *Call) uint64 {
-	if !x.ofRuns || c.Op.A&proto.SubmitRuns == 0 || len(x.items) != 1 {
+	if !x.keepsRuns() || c.Op.A&proto.SubmitRuns == 0 || len(x.items) != 1 {
 		return 0
 	}
 	if t := x.queue.Find(x.items[0].Spec.ID); t != nil {

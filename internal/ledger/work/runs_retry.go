@@ -13,7 +13,7 @@ func (x *Executor) retryRun(c *Call, t *task) {
 	_, val := SplitOperator(&c.Op)
 	retrial, ok := runlog.ParseRetrial(val)
 	switch {
-	case !ok || !c.Workflows || !x.ofRuns:
+	case !ok || !c.Workflows || !x.keepsRuns():
 		x.invalid(c)
 		return
 	case t.State != taskqueue.Ended || t.Outcome == taskqueue.OK || t.Epoch != retrial.Epoch:

@@ -121,7 +121,7 @@ func (x *Executor) searchQueue(s *Search) {
 // anything is stuck or parked costs nothing while all is well, however long the backlog is.
 func (x *Executor) queueMayHave(s *Search) bool {
 	return slices.ContainsFunc(s.states, func(state string) bool {
-		if state == proto.StuckRuns && x.ofRuns { // else the stuck runs are not counted
+		if state == proto.StuckRuns && x.keepsRuns() { // else the stuck runs are not counted
 			return x.stuck > 0
 		}
 		return x.queue.MayHave(state)

@@ -44,7 +44,7 @@ func replyKey(t *task, signal uint64) string {
 func (x *Executor) handleMessage(c *Call) {
 	_, val := SplitOperator(&c.Op)
 	m, ok := runlog.ParseMessage(val)
-	if !ok || !x.ofRuns || c.Op.A > proto.SignalStopWaiting || m.ID == "" && m.Signal == 0 && c.Op.A == proto.SignalMessage {
+	if !ok || !x.keepsRuns() || c.Op.A > proto.SignalStopWaiting || m.ID == "" && m.Signal == 0 && c.Op.A == proto.SignalMessage {
 		x.invalid(c)
 		return
 	}
@@ -240,7 +240,7 @@ func (x *Executor) extendSignal(key string) bool {
 
 // cutEntryExtension returns the extension with which the Val of VerbRunAppend begins, and the entry.
 func (x *Executor) cutEntryExtension(c *Call) (extension, entry []byte) {
-	if !c.Workflows || !x.ofRuns || c.Op.B > uint64(len(c.Op.Val)) {
+	if !c.Workflows || !x.keepsRuns() || c.Op.B > uint64(len(c.Op.Val)) {
 		return nil, c.Op.Val
 	}
 	return c.Op.Val[:c.Op.B], c.Op.Val[c.Op.B:]

@@ -36,6 +36,10 @@ type need struct {
 
 // addWaits enters a run into the index.
 func (x *Executor) addWaits(t *task, waits []string) {
+	if !x.keepsRuns() {
+		return
+	}
+
 	for _, name := range waits {
 		if name == runlog.WaitDecision {
 			x.stuck++
@@ -64,7 +68,7 @@ func (x *Executor) addWaits(t *task, waits []string) {
 
 // removeWaits takes a run that had these waits out of the index.
 func (x *Executor) removeWaits(waits []string) {
-	if !x.ofRuns {
+	if !x.keepsRuns() {
 		return
 	}
 
