@@ -93,3 +93,17 @@ func BenchmarkOfCopies(b *testing.B) {
 		of.Copies()
 	}
 }
+
+func BenchmarkReadStruct(b *testing.B) { benchRead(b, newOrder()) }
+func BenchmarkReadSimple(b *testing.B) { benchRead(b, newSimple()) }
+
+func benchRead[T any](b *testing.B, v T) {
+	of := codec.For[T]()
+	data, _ := of.Append(nil, v)
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, c := of.Read(data); c != nil {
+			b.Fatal(c.Misfit(nil))
+		}
+	}
+}

@@ -34,6 +34,12 @@
 // decode from JSON, because the HTTP gateway sends nothing else. All functions are safe for
 // concurrent use, but do not synchronize access to their arguments.
 //
+// # Changed types
+//
+// [Of.Read] decodes a stored value, and says whether it fits the type. In every decoding, a field with the tag
+// `distgear:"was=NAME"` also reads the JSON name that it had before. The option dropped=NAME, on any field of a struct,
+// says that the struct has lost a field on purpose.
+//
 // # Failures
 //
 // Append returns dst unchanged and an error if the value has no JSON (functions, channels, NaN,
@@ -51,6 +57,8 @@
 //   - sendable.go, loss.go: the detection of types and values that cannot be sent
 //   - exact.go: the detection of values that cannot be compared by their JSON
 //   - unknown.go: the fields that another version of a program wrote
+//   - change.go: whether a stored value fits a type that may have changed
+//   - shape.go, scan.go, former.go: the names that a type reads, and the former names of its fields
 //   - identity.go: bytes that stand for a value in all versions of a program
 //   - clone.go: copies for a process that is alone
 package codec

@@ -188,6 +188,10 @@ func (ti *typeInfo) decodeByMethods(data []byte, v any) (err error) {
 // decodeTagged decodes a payload according to its tag.
 func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 	tag, body := data[0], data[1:]
+	if tag == TagJSON {
+		body = ti.withCurrentNames(body)
+	}
+
 	switch {
 	case tag != TagJSON && tag != TagRaw && tag != TagBinary:
 		return fmt.Errorf("codec: cannot decode %s: the payload's tag %q is none of 'j', 'r', 'b': it was not made by this package, or by a later version", ti.typ, tag)
@@ -213,11 +217,14 @@ func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 		err = json.Unmarshal(body, v)
 	}
 	if err != nil {
-		return fmt.Errorf("codec: cannot decode JSON into %s: %w: send JSON that fits the type", ti.typ, err)
+		return fmt.Errorf("codec: cannot decode JSON into %s: %w%s", ti.typ, err, adviceForJSON)
 	}
 	ti.noteUnknown(v, body)
 	return nil
 }
+
+// adviceForJSON ends the error for JSON that cannot be decoded.
+const adviceForJSON = ": send JSON that fits the type"
 
 // An InputError reports a fault in an input that a person wrote (userjson.Input). Its message
 // addresses that person, not the programmer.

@@ -47,8 +47,10 @@ func (o Of[T]) FromJSON(data []byte) (v T, err error) {
 		}
 	}()
 
+	ti := o.lookup()
+	data = ti.withCurrentNames(data)
 	if err = json.Unmarshal(data, &v); err == nil {
-		o.lookup().noteUnknown(&v, data)
+		ti.noteUnknown(&v, data)
 	}
 	return v, err
 }

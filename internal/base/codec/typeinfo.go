@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"reflect"
@@ -46,6 +47,9 @@ type typeInfo struct {
 
 	known     knownFields // nil unless the type is a struct that JSON writes by its fields, or points to one
 	unknownAt []int       // the index of its UnknownFields; nil if it has none
+
+	shape          *shape // nil unless the type reads names from JSON
+	hasFormerNames bool   // a field in shape has the option "was"
 }
 
 // typeInfos caches the typeInfo of each type, as encoding/json caches its encoders. It never
@@ -64,7 +68,7 @@ func newTypeInfo(t reflect.Type) *typeInfo {
 	ti := &typeInfo{typ: t, op: opJSON, copies: copiesByAssignment(t)}
 	ti.planLossCheck(false)
 	ti.planUnknown()
-	if ti.fault = faultOf(t); ti.fault != nil {
+	if ti.fault = cmp.Or(faultOf(t), ti.planShape()); ti.fault != nil {
 		ti.op = opRefused
 		return ti
 	}

@@ -81,11 +81,11 @@ func (o Of[T]) DropsUnknown() bool { return o.lookup().known != nil && !o.KeepsU
 
 // UnknownIn returns the part of a value's JSON that T lacks.
 func (o Of[T]) UnknownIn(data []byte) UnknownFields {
-	known := o.lookup().known
-	if known == nil || !isShallow(data) {
+	ti := o.lookup()
+	if ti.known == nil || !isShallow(data) {
 		return ""
 	}
-	return known.unknownIn(data)
+	return ti.known.unknownIn(ti.withCurrentNames(data))
 }
 
 // WithUnknown adds the unknown part of an earlier value to data, the JSON of v. It returns data itself

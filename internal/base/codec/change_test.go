@@ -1,0 +1,202 @@
+package codec_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
+)
+
+type (
+	inCents struct{ Cents int }
+	noted   struct {
+		ID   int
+		Note string `json:",omitempty"`
+	}
+	wasAmount struct {
+		Cents int `distgear:"was=Amount,was=sum"`
+	}
+	dropsAmount struct {
+		_     struct{} `distgear:"dropped=Amount"`
+		Cents int
+	}
+	centsTree struct {
+		Cents int
+		Next  *centsTree
+	}
+	readsItself struct{ Cents int }
+)
+
+func (r *readsItself) UnmarshalJSON([]byte) error { return nil }
+
+func TestRead_Rule(t *testing.T) {
+	for _, c := range []struct {
+		name, stored string
+		into         any
+		lost         string // paths
+		misfit       string // a part of the error
+	}{
+		{"unchanged", `j{"Cents":1}`, new(inCents), "", ""},
+		{"other spelling", `j { "c\u0065nts" : 1 } `, new(inCents), "", ""},
+		{"added", `j{"Cents":1}`, new(struct{ Cents, Tax int }), "", ""},
+		{"added to struct{}", ``, new(inCents), "", ""},
+		{"read into struct{}", `j{"Cents":1}`, new(struct{}), "", ""},
+		{"removed", `j{"Tax":"a\\\"}","Cents":1}`, new(inCents), "Tax", ""},
+		{"renamed", `j{"Amount":1}`, new(inCents), "Amount", `codec_test.inCents: the value has Amount, and the type has Cents instead: tag a renamed field ` + "`distgear:\"was=Amount\"`"},
+		{"renamed and retyped", `j{"Amount":"1"}`, new(*inCents), "Amount", "Cents instead"},
+		{"renamed zeros", `j{"A":0,"B":"","C":null,"D":[],"E":{"F":false},"G":"0001-01-01T00:00:00Z"}`, new(inCents), "", ""},
+		{"renamed list of zeros", `j{"A":[0]}`, new(inCents), "A", "Cents instead"},
+		{"retyped", `j{"Cents":"1"}`, new(inCents), "", "Cents"},
+		{"raw", `rtext`, new(inCents), "", "raw data"},
+		{"binary", `b123`, new(inCents), "", "binary data"},
+		{"nested", `j{"P":{"Amount":1}}`, new(struct{ P *inCents }), "P.Amount", "P.Cents instead"},
+		{"embedded", `j{"Amount":1}`, new(struct{ inCents }), "Amount", "Cents instead"},
+		{"in a slice", `j[{"Amount":0},{"Amount":1}]`, new([]inCents), "[].Amount", "[].Cents instead"},
+		{"in an array of maps", `j[{"a":{"Amount":1}}]`, new([1]map[string]inCents), "[][].Amount", "[][].Cents instead"},
+		{"recursive", `j{"Cents":1,"Next":{"Amount":1,"Next":null}}`, new(*centsTree), "Next.Amount", "Next.Cents instead"},
+		{"removed here, added there", `j{"Tax":1,"P":{}}`, new(struct{ P inCents }), "Tax", ""},
+		{"moved", `j{"Cents":1,"P":{}}`, new(struct{ P inCents }), "Cents", "P.Cents instead"},
+		{"renamed with omitempty", `j{"ID":1,"Text":"a"}`, new(noted), "Text", "Note instead"},
+		{"removed beside omitempty", `j{"ID":1,"Tax":1}`, new(noted), "Tax", ""},
+		{"omitempty in another element", `j[{"ID":1,"Text":"a"},{"ID":2,"Note":"b"}]`, new([]noted), "[].Text", ""},
+		{"former name", `j{"Amount":1}`, new(wasAmount), "", ""},
+		{"both names", `j{"Amount":1,"Cents":2}`, new(wasAmount), "Amount", ""},
+		{"dropped", `j{"Amount":1}`, new(dropsAmount), "", ""},
+		{"map", `j{"Amount":1}`, new(map[string]int), "", ""},
+		{"any", `j{"P":{"Amount":1}}`, new(struct{ P any }), "", ""},
+		{"own method", `j{"Amount":1}`, new(readsItself), "", ""},
+	} {
+		change, err := codec.ReadAny([]byte(c.stored), c.into)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if lost := strings.Join(change.Lost(), " "); lost != c.lost {
+			t.Errorf("%s: lost %q, want %q", c.name, lost, c.lost)
+		}
+
+		err = change.Misfit(nil)
+		if c.misfit == "" && err != nil || c.misfit != "" && (!errors.Is(err, codec.ErrMisfit) || !strings.Contains(err.Error(), c.misfit)) {
+			t.Errorf("%s: got %v, want %q", c.name, err, c.misfit)
+		}
+		if err := change.Misfit(codec.Differences(reflect.TypeOf(c.into).Elem(), []byte(c.stored))); err != nil && change.Err == nil {
+			t.Errorf("%s: once it was accepted: %v", c.name, err)
+		}
+	}
+}
+
+// What a caller has left out or added from the start is no sign of a rename.
+func TestRead_AfterAnEarlierReader(t *testing.T) {
+	stored := []byte(`j{"Amount":1,"Tax":2,"trace":"x"}`)
+	accepted := codec.Differences(reflect.TypeFor[struct{ Amount, Tax, Tip int }](), stored)
+
+	if _, c := codec.For[struct{ Amount, Tip int }]().Read(stored); c.Misfit(accepted) != nil {
+		t.Errorf("removed: %v", c.Misfit(accepted))
+	}
+	_, c := codec.For[struct{ Cents, Tax, Tip int }]().Read(stored)
+	if err := c.Misfit(accepted); err == nil || !strings.Contains(err.Error(), "has Amount, and the type has Cents instead") {
+		t.Errorf("renamed: %v", err)
+	}
+}
+
+func TestRead_OtherKind(t *testing.T) {
+	for stored, want := range map[string]bool{`rtext`: true, `j7`: true, `j[1]`: true, `j {"Cents":"1"}`: false} {
+		if _, c := codec.For[inCents]().Read([]byte(stored)); c.Err == nil || c.OtherKind != want {
+			t.Errorf("%s: %+v", stored, c)
+		}
+	}
+}
+
+func TestFormerNames(t *testing.T) {
+	type order struct {
+		wasAmount
+		Items map[string][]*wasAmount `json:"items" distgear:"was=lines"`
+	}
+	const stored = `{"amount": 3, "lines": {"a": [{"sum": 1}, null, {"Cents": 2, "Amount": 9}]}}`
+	want := order{wasAmount{3}, map[string][]*wasAmount{"a": {{1}, nil, {2}}}}
+
+	got, err := codec.For[order]().New([]byte("j" + stored))
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("New: %+v, %v", got, err)
+	}
+	if got, err = codec.For[order]().FromJSON([]byte(stored)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("FromJSON: %+v, %v", got, err)
+	}
+
+	strict, _ := userjson.Input([]byte(`{"Amount":3}`), false)
+	if got, err := codec.For[wasAmount]().New(append([]byte("j"), strict...)); err != nil || got.Cents != 3 {
+		t.Errorf("strict input: %+v, %v", got, err)
+	}
+}
+
+func TestFormerNames_BadTags(t *testing.T) {
+	for want, err := range map[string]error{
+		"is not understood": codec.For[struct {
+			A int `distgear:"formerly=B"`
+		}]().DecodeFault(),
+		"has already": codec.For[[]struct {
+			A int `distgear:"was=b"`
+			B int
+		}]().DecodeFault(),
+		"not stored under a name": codec.For[struct {
+			A int
+			_ int `distgear:"was=B"`
+		}]().DecodeFault(),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestLossLog_WarnsOnce(t *testing.T) {
+	var out bytes.Buffer
+	var l codec.LossLog
+	warn := func(stored []byte) int {
+		_, c := codec.For[inCents]().Read(stored)
+		l.Warn(slog.New(slog.NewTextHandler(&out, nil)), "input", stored, c)
+		return strings.Count(out.String(), "fields=Tax")
+	}
+
+	stored := []byte(`j{"Cents":1,"Tax":2}`)
+	if got := []int{warn(codec.AsCallers(stored)), warn(stored), warn(stored)}; !slices.Equal(got, []int{0, 1, 1}) {
+		t.Errorf("warnings after a caller's value and two stored ones: %v\n%s", got, &out)
+	}
+}
+
+func sameAllocations[T any](t *testing.T, v T) {
+	t.Helper()
+	of := codec.For[T]()
+	data, _ := of.Append(nil, v)
+	plain := testing.AllocsPerRun(100, func() { _, _ = of.New(data) })
+	if read := testing.AllocsPerRun(100, func() { _, _ = of.Read(data) }); read > plain {
+		t.Errorf("%T: Read allocates %v times, and New %v", v, read, plain)
+	}
+}
+
+func TestRead_AllocatesAsNew(t *testing.T) {
+	sameAllocations(t, newSimple())
+	sameAllocations(t, newOrder())
+	sameAllocations(t, []wasAmount{{1}})
+	sameAllocations(t, struct{ At time.Time }{time.Unix(1, 0).UTC()})
+}
+
+// Former names change nothing about which JSON is accepted, and no bytes make the comparison panic or hang.
+func FuzzRead(f *testing.F) {
+	for _, seed := range []string{`{"L":[{"Amount":1}],"x":{"y":"\\"}}`, `{"L":[{"`, `{"L":[,,]`, `{"L"`, `{"\`, `[[`, `{"L":{]}`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		_, c := codec.For[struct{ L []wasAmount }]().Read(append([]byte("j"), body...))
+		if c.DecodeError() == nil && !json.Valid(body) && !userjson.IsInput(body) {
+			t.Errorf("%q was accepted", body)
+		}
+	})
+}

@@ -1,0 +1,183 @@
+package codec
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/base/userjson"
+)
+
+// A shape has the names that a type reads from JSON, at every depth. The shape of a type that reads no names, or that
+// unmarshals itself, is nil.
+type shape struct {
+	isStruct bool
+	fields   []shapeField   // of a struct, in the order in which they are written
+	byName   map[string]int // indices into fields
+	dropped  []string       // names that the struct ignores on purpose
+
+	elem *shape // of a slice, array or map
+}
+
+type shapeField struct {
+	userjson.Field
+
+	former []string
+	shape  *shape
+}
+
+// shapePlanner builds the shape of a type.
+type shapePlanner struct {
+	planned   map[reflect.Type]*shape
+	hasFormer bool
+	faults    []error
+}
+
+// planShape sets ti.shape and ti.hasFormerNames. It returns the faults of the type's tags.
+func (ti *typeInfo) planShape() error {
+	p := shapePlanner{planned: map[reflect.Type]*shape{}}
+	ti.shape = p.plan(ti.typ)
+	ti.hasFormerNames = p.hasFormer
+	return errors.Join(p.faults...)
+}
+
+func (p *shapePlanner) plan(t reflect.Type) *shape {
+	if s, ok := p.planned[t]; ok {
+		return s
+	}
+	p.planned[t] = nil
+	if all := pointerTo(t); all.Implements(jsonUnmarshaler) || all.Implements(textUnmarshaler) {
+		return nil
+	}
+
+	s := &shape{}
+	switch t.Kind() {
+	case reflect.Pointer:
+		delete(p.planned, t) // a field of the target may have this type, and must get the target's shape
+		if t.Elem().Kind() == reflect.Pointer && t.Name() != "" {
+			return nil // it may point to itself
+		}
+		s = p.plan(t.Elem())
+	case reflect.Slice, reflect.Array, reflect.Map:
+		p.planned[t] = s // t may contain itself
+		if s.elem = p.plan(t.Elem()); s.elem == nil {
+			s = nil
+		}
+	case reflect.Struct:
+		p.planned[t] = s
+		p.planStruct(s, t)
+	default:
+		return nil
+	}
+
+	p.planned[t] = s
+	return s
+}
+
+func (p *shapePlanner) planStruct(s *shape, t reflect.Type) {
+	s.isStruct, s.byName = true, map[string]int{}
+	for i, f := range userjson.FieldsInOrder(t) {
+		s.byName[f.Name] = i
+		s.fields = append(s.fields, shapeField{Field: f, shape: p.plan(f.Type)})
+	}
+	p.readTags(s, t, t, nil)
+}
+
+// readTags reads the tags of the struct t, which is outer or is embedded in it at index.
+func (p *shapePlanner) readTags(s *shape, outer, t reflect.Type, index []int) {
+	for f := range t.Fields() {
+		at := slices.Concat(index, f.Index)
+		field := slices.IndexFunc(s.fields, func(x shapeField) bool { return slices.Equal(x.Index, at) })
+		isInlined := slices.ContainsFunc(s.fields, func(x shapeField) bool { return len(x.Index) > len(at) && slices.Equal(x.Index[:len(at)], at) })
+		if isInlined {
+			p.readTags(s, outer, pointerTo(f.Type).Elem(), at)
+		}
+
+		tag := f.Tag.Get("distgear")
+		if tag == "" {
+			continue
+		}
+		for option := range strings.SplitSeq(tag, ",") {
+			if err := s.addOption(option, field); err != nil {
+				p.faults = append(p.faults, fmt.Errorf("codec: the tag distgear:%q of %s.%s %w", tag, outer, f.Name, err))
+			}
+			p.hasFormer = p.hasFormer || strings.HasPrefix(option, "was=")
+		}
+	}
+}
+
+// addOption applies one option of a field's tag. field is -1 for a field that JSON does not have.
+func (s *shape) addOption(option string, field int) error {
+	key, name, _ := strings.Cut(option, "=")
+	switch {
+	case name == "" || key != "was" && key != "dropped":
+		return errors.New("is not understood: want was=NAME or dropped=NAME, with commas between several")
+	case s.field(name) != nil || s.formerField(name) != nil || containsFold(s.dropped, name):
+		return fmt.Errorf("names %s, which the struct has already: a stored name can stand for only one field", name)
+	case key == "dropped":
+		s.dropped = append(s.dropped, name)
+	case field < 0:
+		return errors.New("is on a field that is not stored under a name: put it on the field that has replaced the former one")
+	default:
+		s.fields[field].former = append(s.fields[field].former, name)
+	}
+	return nil
+}
+
+// field looks a name up as encoding/json does.
+func (s *shape) field(name string) *shapeField {
+	if i, ok := s.byName[name]; ok {
+		return &s.fields[i]
+	}
+	for i := range s.fields {
+		if strings.EqualFold(s.fields[i].Name, name) {
+			return &s.fields[i]
+		}
+	}
+	return nil
+}
+
+// formerField returns the field that once had a name, or nil.
+func (s *shape) formerField(name string) *shapeField {
+	for i := range s.fields {
+		if containsFold(s.fields[i].former, name) {
+			return &s.fields[i]
+		}
+	}
+	return nil
+}
+
+func containsFold(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
+}
+
+// knowsAll reports whether the JSON value at b[i:] has only names that are spelt exactly as those of the shape. If so,
+// it also returns the end of the value. It does not allocate.
+func (s *shape) knowsAll(b []byte, i, depth int) (end int, ok bool) {
+	if i = skipSpace(b, i); s == nil || i >= len(b) || b[i] != '{' && b[i] != '[' {
+		return skipValue(b, i), true
+	}
+	if depth > maxDepth {
+		return 0, false
+	}
+
+	c := cursor{b: b, i: i, isObject: b[i] == '{'}
+	for expected := 0; c.next(); expected++ {
+		inner := s.elem
+		if s.isStruct {
+			// Most values have the fields in their order, which saves the lookup.
+			if name := c.rawName(); expected >= len(s.fields) || s.fields[expected].Name != string(name) {
+				if expected, ok = s.byName[string(name)]; !ok {
+					return 0, false
+				}
+			}
+			inner = s.fields[expected].shape
+		}
+		if c.i, ok = inner.knowsAll(b, c.i, depth+1); !ok {
+			return 0, false
+		}
+	}
+	return c.i, true
+}
