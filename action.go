@@ -30,6 +30,11 @@ type Action[In, Out any] struct {
 	// Name is the kind by which commands address the action. See [Handler.Kind].
 	Name string
 
+	// Formerly lists earlier names of the action. A node or a worker also serves the steps, undos and tasks that
+	// were stored or are sent under them, and a durable run finds its steps under them. Limits count for each
+	// name separately. Nil means none.
+	Formerly []string
+
 	// Do performs the action. Its context ends after Timeout, or when the command is cancelled.
 	Do func(context.Context, In) (Out, error)
 
@@ -118,6 +123,9 @@ type Did[In, Out any] struct {
 
 // Kind returns a.Name. It implements [Handler].
 func (a *Action[In, Out]) Kind() string { return a.Name }
+
+// FormerKinds returns a.Formerly. See [Handler].
+func (a *Action[In, Out]) FormerKinds() []string { return a.Formerly }
 
 func (a *Action[In, Out]) idempotent() bool { return a.Idempotent }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
@@ -24,6 +25,10 @@ import (
 type Event[In, Out any] struct {
 	// Name is the kind by which the event is raised. See [Handler.Kind].
 	Name string
+
+	// Formerly lists earlier names of the event. A node also serves the runs and schedules that were stored or are
+	// raised under them. Such a run keeps its name, and Limits count for each name separately. Nil means none.
+	Formerly []string
 
 	// Durable makes runs survive the loss of nodes: once raised, a run is driven to its end. It is
 	// enough to set it on the nodes that handle the event; see [Event.Raise]. If the node is alone,
@@ -73,6 +78,17 @@ type Event[In, Out any] struct {
 
 // Kind returns e.Name. It implements [Handler].
 func (e *Event[In, Out]) Kind() string { return e.Name }
+
+// FormerKinds returns e.Formerly. See [Handler].
+func (e *Event[In, Out]) FormerKinds() []string { return e.Formerly }
+
+// nameOfRun returns the name under which the run of c is known.
+func (e *Event[In, Out]) nameOfRun(c *Command) string {
+	if slices.Contains(e.Formerly, c.Kind) {
+		return c.Kind
+	}
+	return e.Name
+}
 
 // event returns e. The method is promoted to handlers that embed an Event, so comparing its result
 // with the handler distinguishes them from a bare Event.
@@ -133,7 +149,7 @@ func (e *Event[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) 
 		durableCtx = nil
 	}
 
-	r, existing, err := c.beginRun(e.Name, e.Version, inputComparer[In]{})
+	r, existing, err := c.beginRun(e.nameOfRun(c), e.Version, inputComparer[In]{})
 	if c.direct { // otherwise a wrapping handler owns c until it returns
 		recycleCommand(c) // early, since many runs may wait below for a long time
 	}

@@ -16,10 +16,13 @@ import (
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
 // A Handler serves the commands of one kind. [*Action] and [*Event] are Handlers.
+//
+// A Handler that has the method FormerKinds() []string also serves the commands of those kinds.
 type Handler interface {
 	// Kind returns the name by which commands address the handler. It has 1 to 128 bytes, contains
 	// no slash or white space, and does not start with an underscore.
@@ -144,30 +147,22 @@ func (n *Node) addOffers(hs []Handler) error {
 
 	var faults []error
 	for _, h := range hs {
-		k := h.Kind()
 		if err := errors.Join(checkHandler(h), n.checkHandlerTypes(h)); err != nil {
 			faults = append(faults, err)
 			continue
 		}
-		if m[k] != nil {
-			faults = append(faults, fmt.Errorf("kind %q is handled here already", k))
-			continue
-		}
 
-		o := &offer{handler: h, plain: h, limits: limitsOf(h), scope: n.newScope(observe.Action), meter: n.api.Meters.Commands.Of(k)}
-		if e, ok := h.(interface{ event() Handler }); ok {
-			o.event, o.direct = true, e.event() == h && n.cfg.Wrap == nil
-			o.scope = n.newScope(observe.Event)
-			if e, ok := e.event().(durableEvent); ok {
-				o.durable, o.retention = e.durable(), e.retention()
-				o.retention.Kind, o.scope.Event, o.scope.DurableRun = k, k, o.durable
-				n.api.HasDurableEvents.CompareAndSwap(false, o.durable)
-			}
-		}
+		wrapped := h
 		if n.cfg.Wrap != nil {
-			o.handler, o.plain = n.cfg.Wrap(h), nil
+			wrapped = n.cfg.Wrap(h)
 		}
-		m[k] = o
+		for _, k := range nodeapi.KindsOf(h) {
+			if m[k] != nil {
+				faults = append(faults, fmt.Errorf("kind %q is handled here already", k))
+				continue
+			}
+			m[k] = n.newOffer(k, h, wrapped)
+		}
 	}
 
 	if n.leaving {
@@ -178,6 +173,25 @@ func (n *Node) addOffers(hs []Handler) error {
 	}
 	n.offers.Store(&offers{m})
 	return nil
+}
+
+// newOffer returns the offer of h under one of its kinds.
+func (n *Node) newOffer(kind string, h, wrapped Handler) *offer {
+	o := &offer{handler: wrapped, limits: limitsOf(h), scope: n.newScope(observe.Action), meter: n.api.Meters.Commands.Of(kind)}
+	if n.cfg.Wrap == nil {
+		o.plain = h
+	}
+
+	if e, ok := h.(interface{ event() Handler }); ok {
+		o.event, o.direct = true, e.event() == h && n.cfg.Wrap == nil
+		o.scope = n.newScope(observe.Event)
+		if e, ok := e.event().(durableEvent); ok {
+			o.durable, o.retention = e.durable(), e.retention()
+			o.retention.Kind, o.scope.Event, o.scope.DurableRun = kind, kind, o.durable
+			n.api.HasDurableEvents.CompareAndSwap(false, o.durable)
+		}
+	}
+	return o
 }
 
 // announceKinds sends the hub the kinds that this node offers now.
@@ -194,15 +208,21 @@ func (n *Node) announceKinds() {
 	}
 }
 
-// checkHandler validates the kind of a handler, and the fields of an Action or Event.
+// checkHandler validates the kinds of a handler, and the fields of an Action or Event.
 func checkHandler(h Handler) error {
-	k := h.Kind()
-	if k == "" || len(k) > 128 || strings.HasPrefix(k, "_") || strings.ContainsAny(k, "/ \t\r\n") {
-		return fmt.Errorf("kind %q: at most 128 bytes, without blanks or /, not starting with _", k)
+	kinds := nodeapi.KindsOf(h)
+	for i, k := range kinds {
+		if k == "" || len(k) > 128 || strings.HasPrefix(k, "_") || strings.ContainsAny(k, "/ \t\r\n") {
+			return fmt.Errorf("kind %q: at most 128 bytes, without blanks or /, not starting with _", k)
+		}
+		if slices.Contains(kinds[:i], k) {
+			return fmt.Errorf("%s: its Formerly repeats the name %q", kinds[0], k)
+		}
 	}
+
 	if v, ok := h.(interface{ validate() error }); ok {
 		if err := v.validate(); err != nil {
-			return fmt.Errorf("%s: %w", k, err)
+			return fmt.Errorf("%s: %w", kinds[0], err)
 		}
 	}
 	return nil

@@ -137,7 +137,7 @@ func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 		p.faults = append(p.faults, fmt.Errorf("step %d (%s): %w", s.index+1, a.Name, err))
 	}
 
-	s.inner.Kind, s.inner.Undo = a.Name, a.Undo != nil
+	s.inner.Kind, s.inner.Formerly, s.inner.Undo = a.Name, a.Formerly, a.Undo != nil
 	s.inner.Idempotent, s.inner.Retries = a.Idempotent, int32(min(a.Retries, math.MaxInt32))
 	s.inner.Timeout, s.inner.Queue = a.attemptTimeout(), orDefault(a.Queue, defaultQueue)
 	s.inner.MaxWait, s.inner.Backoff = a.Queue, backoff.Policy(a.Backoff)
@@ -168,7 +168,7 @@ func (e *Event[In, Out]) StepFunc(p *Plan, on Target, in func() (In, error), aft
 // newStep adds a step to p. The caller sets its input.
 func (e *Event[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 	s := &Step[Out]{plan: p, index: len(p.inner.Steps)}
-	s.inner.Kind, s.inner.Event, s.inner.Undo = e.Name, true, true
+	s.inner.Kind, s.inner.Formerly, s.inner.Event, s.inner.Undo = e.Name, e.Formerly, true, true
 	s.inner.Timeout, s.inner.Queue = e.Timeout, defaultQueue
 	s.inner.Durable = e.Durable
 	p.addStep(&s.inner, on, after)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -96,7 +97,14 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		n.warnIfHubInMemory()
 		r.reportWaitersOf(ctx)
 		err := n.durableRuns.Raise(ctx, o.runSpec(e.Name, e.Version, r.id, b), r)
-		if errors.Is(err, ErrConflict) && o.raising.Signal == "" && raisedWithSameInput[In](ctx, n, e.Name, r.id, b) {
+		kind := e.Name
+		if errors.Is(err, ErrConflict) && len(e.Formerly) > 0 { // the ID may be that of a run from before the rename
+			if stored, bad := n.durableRuns.Inspect(ctx, string(r.id)); bad == nil && slices.Contains(e.Formerly, stored.Kind) {
+				kind = stored.Kind
+				err = n.durableRuns.Raise(ctx, o.runSpec(kind, e.Version, r.id, b), r)
+			}
+		}
+		if errors.Is(err, ErrConflict) && o.raising.Signal == "" && raisedWithSameInput[In](ctx, n, kind, r.id, b) {
 			return e.Find(ctx, n, r.id)
 		}
 		if err != nil {

@@ -262,11 +262,13 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 			faults = append(faults, err)
 			continue
 		}
-		if handlers[a.Kind()] != nil {
-			faults = append(faults, fmt.Errorf("action %q is there twice", a.Kind()))
+		for _, kind := range nodeapi.KindsOf(a) {
+			if handlers[kind] != nil {
+				faults = append(faults, fmt.Errorf("action %q is there twice", kind))
+			}
+			handlers[kind] = a
+			e.rememberAction(kind, a)
 		}
-		handlers[a.Kind()] = a
-		e.rememberAction(a.Kind(), a)
 	}
 	if len(faults) > 0 {
 		return fmt.Errorf("%w: work for executor %q: %w", distgear.ErrInvalid, e.name, errors.Join(faults...))

@@ -128,7 +128,7 @@ func Read(file string) (*Journal, error) {
 // continue where the journal ends. hs must include that handler, but need not include the actions
 // of its plans. Check returns when the handler has returned; the end of ctx cancels the handler.
 func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
-	if !slices.ContainsFunc(hs, func(h distgear.Handler) bool { return h.Kind() == j.Event }) {
+	if !slices.ContainsFunc(hs, func(h distgear.Handler) bool { return slices.Contains(nodeapi.KindsOf(h), j.Event) }) {
 		return fmt.Errorf("%w: run %s is of the event %q, and no handler is", distgear.ErrInvalid, j.Run, j.Event)
 	}
 	units, past, ran, err := j.replayUnits()
@@ -199,7 +199,7 @@ func withStubSteps(hs []distgear.Handler, past *journal.History) []distgear.Hand
 	for _, x := range past.Plans {
 		for i := range x.Shape.Steps {
 			kind := stubStep(x.Shape.Steps[i].Kind)
-			if !slices.ContainsFunc(hs, func(h distgear.Handler) bool { return h.Kind() == string(kind) }) {
+			if !slices.ContainsFunc(hs, func(h distgear.Handler) bool { return slices.Contains(nodeapi.KindsOf(h), string(kind)) }) {
 				hs = append(hs, kind)
 			}
 		}

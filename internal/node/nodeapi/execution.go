@@ -87,3 +87,12 @@ func (e *Execution) HandlesDurably(event string) bool {
 	kind := "_durable:" + event // durable.KindPrefix, which this package cannot import
 	return slices.ContainsFunc(e.LiveMembers(), func(m *members.Member) bool { return slices.Contains(m.Kinds, kind) })
 }
+
+// KindsOf returns the kind of a distgear.Handler, followed by its former ones.
+func KindsOf(h interface{ Kind() string }) []string {
+	kinds := []string{h.Kind()}
+	if renamed, ok := h.(interface{ FormerKinds() []string }); ok {
+		kinds = append(kinds, renamed.FormerKinds()...)
+	}
+	return kinds
+}
