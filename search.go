@@ -49,9 +49,10 @@ func (n *Node) RepairRuns(ctx context.Context, r record.Repair, progress func(re
 	return sum, n.notFoundOrLeft(err)
 }
 
-// RetryRun makes a run go on under its ID. A parked run is adopted, and a stuck step is tried again. A durable
-// run that has failed runs again from its failed plan: it keeps the steps that are still done, and repeats
-// those that failed or were undone. [Event.Find] and a repeated raise then get the new result.
+// RetryRun makes a run go on under its ID. A parked run is adopted, unless that could repeat or pass over a step
+// that was sent. A stuck step is tried again. A durable run that has failed runs again from its failed plan: it
+// keeps the steps that are still done, and repeats those that failed or were undone. [Event.Find] and a repeated
+// raise then get the new result.
 //
 // A step keeps its idempotency key if it may have had an effect that was not undone. It gets a new key
 // if it was undone, or has failed without effects.

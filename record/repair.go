@@ -21,7 +21,8 @@ type Repair struct {
 
 	// Force lets RepairRetry go on where that may repeat or contradict what was done: with a run that was
 	// cancelled, terminated or forked, whose handler has run further plans after the failure, or in which a
-	// step that may be done would run a second time.
+	// step that may be done would run a second time. It also lets a parked run go on where that passes over
+	// such a step, or where the run has lost a lock.
 	Force bool
 
 	// DryRun changes nothing, and reports what would be done.

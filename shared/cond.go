@@ -51,6 +51,7 @@ func (c *Cond) Wait(ctx context.Context, s *Lease) error {
 	switch {
 	case !waited: // s is as it was
 	case token == 0:
+		s.hold.Release()
 		*s = Lease{}
 	default:
 		s.token = token

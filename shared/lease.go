@@ -3,6 +3,7 @@ package shared
 import (
 	"context"
 
+	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/internal/node/objects/lockcache"
 )
@@ -12,6 +13,7 @@ import (
 type Lease struct {
 	lock  *objects.Lock
 	token lockcache.Token
+	hold  *runner.Hold
 }
 
 // Token returns the token of the lease; see Token.
@@ -27,6 +29,7 @@ func (s Lease) Unlock() error {
 	if s.lock == nil {
 		return ErrNotHeld
 	}
+	s.hold.Release()
 	return s.lock.Release(s.token)
 }
 
@@ -57,7 +60,7 @@ func acquire(ctx context.Context, l *objects.Lock, m lockcache.Mode) (Lease, err
 	if err != nil {
 		return Lease{}, err
 	}
-	return Lease{l, token}, nil
+	return Lease{l, token, runner.NoteHold(ctx, l)}, nil
 }
 
 // tryAcquire takes a lock that nobody uses, and reports whether it did.
@@ -66,7 +69,7 @@ func tryAcquire(ctx context.Context, l *objects.Lock, m lockcache.Mode) (Lease, 
 	if err != nil || !ok {
 		return Lease{}, false, err
 	}
-	return Lease{l, token}, true, nil
+	return Lease{l, token, runner.NoteHold(ctx, l)}, true, nil
 }
 
 // runLocked waits for a lock, calls f and releases the lock.
@@ -75,5 +78,6 @@ func runLocked(ctx context.Context, l *objects.Lock, m lockcache.Mode, f func(co
 	if err != nil {
 		return err
 	}
+	defer runner.NoteHold(ctx, l).Release()
 	return l.RunAndRelease(ctx, token, func(ctx context.Context) error { return f(ctx, Token(token)) })
 }

@@ -64,6 +64,16 @@
 // a Token, and later grants have higher tokens. The page docs/reference/guarantees.md has
 // the details for each kind of object.
 //
+// # Durable handlers
+//
+// Locks, permits and leaderships belong to a node, and a durable run outlives its node. So
+// prefer distgear.Limits.KeyConcurrency there, or take the lock inside an action.
+//
+// A run whose handler has taken one of them with its context is not suspended until the
+// handler releases it, and a node that leaves waits up to ten seconds for that. If the node
+// stops before, and the handler has made a call of its run under the lock, the run is
+// parked: what it has read may be out of date.
+//
 // # Failures
 //
 // Every method that may block returns when its context ends. Cond.Wait locks its

@@ -21,6 +21,9 @@ type Note struct {
 // AdoptVerb is the Verb of the note that an operator has resumed a parked run.
 const AdoptVerb = "adopt"
 
+// AdoptRefused is the Text of such a note if the run was parked again.
+const AdoptRefused = "refused"
+
 // maxNotes limits the notes of a run; the oldest are dropped.
 const maxNotes = 32
 

@@ -289,7 +289,7 @@ func (r *Run) Park() {
 	r.flags &^= adopting
 	for i, n := range slices.Backward(r.Notes()) {
 		if n.Verb == AdoptVerb {
-			r.extra.notes[i].Text = "refused"
+			r.extra.notes[i].Text = AdoptRefused
 			return
 		}
 	}

@@ -28,6 +28,7 @@ type Context struct {
 	deadline   atomic.Int64   // in ns since 1970; zero means none
 	waiters    atomic.Pointer[waiters]
 	hook       atomic.Pointer[Hook]
+	holder     atomic.Pointer[Holder]
 	err        atomic.Uint32 // index into errs
 	Builtin    atomic.Bool   // the command is one of the library's own requests, for which Leave does not wait
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
 )
 
 // A Granter is an object that grants something until it is released: a semaphore its permits, an election the
@@ -40,6 +41,7 @@ func GetGranter(h Host, id ID, invalid error) *Granter {
 type Grant struct {
 	granter *Granter
 	release proto.Op // returns the grant to the hub
+	hold    *runner.Hold
 
 	// The following fields are guarded by granter.mu.
 
@@ -86,6 +88,7 @@ func (x *Granter) Acquire(ctx context.Context, op string, o, release proto.Op) (
 			_ = g.Release(op)
 			return nil, false, x.userError(op, ledger.ErrLost)
 		}
+		g.hold = runner.NoteHold(ctx, x)
 		return g, true, nil
 
 	case machine.Refused:
@@ -133,6 +136,7 @@ func (g *Grant) Release(op string) error {
 		return ErrNotHeld
 	}
 
+	g.hold.Release()
 	x := g.granter
 	x.mu.Lock()
 	ended := g.ended

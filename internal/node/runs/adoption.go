@@ -35,7 +35,7 @@ func (ds *durableState) passOver(x *journal.PlanHistory, m *journal.CurrentPlan)
 
 	// A plan that is under way must not be left without an owner. One that a retry repeats has not begun again.
 	rests := isDone(x) || len(x.Records) == 0 && ds.hasRetryKey(x)
-	if !ds.Adopt || ds.run.cancelled || shared || !rests {
+	if !ds.Adopt || ds.keepsSentSteps || ds.run.cancelled || shared || !rests {
 		return false
 	}
 
@@ -147,6 +147,6 @@ func (ds *durableState) parkForWrongPair(what, remedy string) error {
 	if ds.run.cancelled && ds.stopErr == nil {
 		return fmt.Errorf("%w: a new call was taken for a change of %s", fault.ErrCancelled, what)
 	}
-	return ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fmt.Sprintf(
-		"run %s has taken a new call for a change of %s, but its handler makes both, and the new call may have got the other's result: %s", ds.run.id, what, remedy)})
+	text := fmt.Sprintf("run %s has taken a new call for a change of %s, but its handler makes both, and the new call may have got the other's result: %s", ds.run.id, what, remedy)
+	return ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: journal.WithDoubt(text, "its handler has acted on the result of "+what+" as that of another call")})
 }

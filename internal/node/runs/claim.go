@@ -238,10 +238,12 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 		return nil
 	}
 
+	adopt, doubt := ds.mayAdopt(x, m)
 	ds.run.mu.Unlock()
 	diff := "  " + strings.Join(x.Diff(m, func(in []byte) string { return string(codec.Show(in, maxDisplayedValueBytes)) }), "\n  ")
 	recs, err := []journal.Record(nil), error(nil)
-	adopt := ds.Adopt || x.OnlyTargetsChanged(m)
+	diff = journal.WithDoubt(diff, doubt)
+	adopt = adopt || x.OnlyTargetsChanged(m)
 	if adopt {
 		recs, err = x.Adopt(uint32(slices.Index(ds.past.Plans, x)), m)
 	}

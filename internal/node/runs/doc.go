@@ -67,6 +67,7 @@
 //	rollback.go      undoing the finished plans of a run that fails
 //	suspend.go       releasing a run that only waits
 //	worker.go        steps whose worker is away, or goes away
+//	locks.go         handlers that hold shared locks
 //	approval.go      approvals, which are signals
 //	memoize.go       journaled values: time, random numbers, members
 //	outcome.go       OutcomeTable: outcomes kept by the node that served a step
@@ -89,6 +90,7 @@
 //	repair.go        one decision about many runs
 //	retry.go         what a retry does in each state
 //	retry_child.go   whether a retry may replace a child
+//	retry_parked.go  what a retry may adopt
 //	record.go        a run as a record.Run
 //	timeline.go      a journal as a list of record.Entry
 package runs

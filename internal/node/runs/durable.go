@@ -73,6 +73,9 @@ type durableState struct {
 	deadlines  map[int64]knownDeadline // the journaled deadline for each deadline of a context
 	labelCalls map[string]string       // the value in the handler's latest call of Label, by name
 	planPairs  []*planPair             // see adoption.go
+
+	keepsSentSteps bool // Adopt comes from a retry without Force: see retry_parked.go
+	locks          heldLocks
 }
 
 // unitSpaces holds the unit buffers of ended runs for reuse.
@@ -118,7 +121,11 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 
 	ds.past, ds.planCount, lease.History = past, uint32(len(past.Plans)), past
 	ds.resumed, ds.rollbackBegun = len(ds.Units) > 0, ds.hasJournaledRollback()
+	ds.takeRetrySignals()
 	if err := ds.loadHandlerVersion(); err != nil {
+		return err
+	}
+	if err := ds.watchLocks(); err != nil {
 		return err
 	}
 	for _, u := range ds.Units {
@@ -199,6 +206,7 @@ func (ds *durableState) aboutToCompute() bool {
 // appendEntry appends the collected records as one entry. With a release, it is the last entry of
 // this lease.
 func (ds *durableState) appendEntry(release *journal.Release) {
+	ds.journalLocks(release)
 	b := &batch{ops: ds.pending}
 	e := journal.Entry{TakenSignals: ds.takenSignals, Release: release, StuckStep: ds.stuckStep, Talk: ds.takeTalk()}
 	if !ds.unit.Empty() {

@@ -151,7 +151,8 @@ func TestDurable_D5_AnotherShape(t *testing.T) {
 		want := `plan "order" has another shape than the journal of run run-1 says: run the version that made it, or adopt the new shape, or fork (if this is that version, its handler asks for something else at each call: take times and random numbers from Run.Now and Run.Rand):
   step reserve (sent to w1): gone; it was op, after pay
   step ship (not sent): came after reserve, now pack; had an undo, now no undo
-  step pack: new: op, after pay`
+  step pack: new: op, after pay
+before you adopt the run: its step order/reserve may be done, and the handler does not make it any more: it would be passed over, and a step in its place may repeat it`
 		if w.gave == nil || w.gave.Reason != journal.Parked || w.gave.Text != want {
 			t.Errorf("gave %+v\nwant %s", w.gave, want)
 		}

@@ -125,7 +125,7 @@ func (r *Run) ReleaseNested() {
 // cancelled. Once Host.Stop is closed, Abandon also ends every Do.
 func (r *Run) Abandon() {
 	if r.durable != nil {
-		r.durable.handOver()
+		r.durable.handOverWhenUnlocked()
 	} else {
 		r.Cancel()
 	}

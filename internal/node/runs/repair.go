@@ -224,7 +224,7 @@ func (r *repair) repairRun(ctx context.Context, id record.RunID) (record.RunStat
 	if !r.stillMatches(run) {
 		return run.State, skip("it does not match any more")
 	}
-	if r.Reason != "" && slices.ContainsFunc(run.view.Notes, r.isOwnNote) {
+	if r.Reason != "" && !r.findsRefusal(run) && slices.ContainsFunc(run.view.Notes, r.isOwnNote) {
 		return run.State, errRepairedBefore
 	}
 
@@ -265,7 +265,7 @@ func (r *repair) isOwnNote(n runlog.Note) bool {
 
 	switch r.Action {
 	case record.RepairRetry:
-		return resolves(record.Retry) || (n.Verb == runlog.RetryVerb || n.Verb == runlog.AdoptVerb) && hasText(r.Reason)
+		return resolves(record.Retry) || r.isUnforcedAdoption(n) || (n.Verb == runlog.RetryVerb || n.Verb == runlog.AdoptVerb) && hasText(r.Reason)
 	case record.RepairResolve:
 		return resolves(r.How)
 	case record.RepairCancel:

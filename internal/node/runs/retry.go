@@ -49,7 +49,7 @@ func (r *repair) retry(ctx context.Context, run *foundRun) error {
 	case state.Final():
 		return r.retryEnded(ctx, run)
 	}
-	return r.apply(ctx, run, func() error { return r.Durable.Resume(ctx, string(run.ID), &run.view, r.Reason) })
+	return r.retryParked(ctx, run)
 }
 
 // retrial is a run with the journal from which it will go on.

@@ -45,13 +45,46 @@ func (c *Client) Retry(ctx context.Context, id string, v *runlog.View, units [][
 
 // Resume adopts a parked run, of which v is a view, and waits for the effect as OperateAndWait does.
 func (c *Client) Resume(ctx context.Context, id string, v *runlog.View, why string) error {
-	if !c.awaitHandler(ctx, v.Kind) {
-		return fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, v.Kind, id)
+	if err := c.requireHandler(ctx, id, v.Kind); err != nil {
+		return err
 	}
 	if err := c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: Adopt, Val: []byte(why)}); err != nil {
 		return err
 	}
 	return c.awaitResumed(ctx, id, Adopt, v)
+}
+
+// ResumeUnsent is Resume, but the adoption may change only what has not been sent: see journal.RetrySignal.
+func (c *Client) ResumeUnsent(ctx context.Context, id string, v *runlog.View, why string) error {
+	if err := c.requireHandler(ctx, id, v.Kind); err != nil {
+		return err
+	}
+
+	// The signal permits, rather than restricts, so it does no harm if the wrong owner takes it, or none does.
+	signal := runlog.AppendSignal(nil, &runlog.Signal{Name: journal.RetrySignal})
+	if _, err := c.do(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Key: []byte(id), Val: signal}, false); err != nil {
+		return err
+	}
+	if err := c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry}); err != nil {
+		return err
+	}
+	if err := c.AddNote(ctx, id, runlog.AdoptVerb, why); err != nil {
+		return err
+	}
+
+	err := c.awaitResumed(ctx, id, Adopt, v)
+	if err != nil {
+		_ = c.AddNote(ctx, id, runlog.AdoptVerb, runlog.AdoptRefused) // without it, a repetition needs another reason
+	}
+	return err
+}
+
+// requireHandler returns ErrParked if no node handles the event of a run.
+func (c *Client) requireHandler(ctx context.Context, id, kind string) error {
+	if c.awaitHandler(ctx, kind) {
+		return nil
+	}
+	return fmt.Errorf("%w: no node handles the event %q of run %s: start a program that does, and try again", ErrParked, kind, id)
 }
 
 // operateIfUnchanged is doAudited, but returns ErrChanged if the run's state does not allow the operation.

@@ -67,6 +67,12 @@ func (h *History) RetryKey(plan, step string) string {
 	return ""
 }
 
+// StandsFromEarlierTry reports whether a step may have had an effect before a retry, which was not undone.
+func (h *History) StandsFromEarlierTry(plan, step string) bool {
+	recorded := h.values[keyValue+plan+"/"+step]
+	return len(recorded) > 0 && parseRetryKey(recorded[0]).stands
+}
+
 // A Retrial is the result of Retry.
 type Retrial struct {
 	Units    [][]byte
@@ -148,6 +154,7 @@ func Retry(units [][]byte, runID string, states [][]string, failure string, now 
 		}
 	}
 	slices.SortStableFunc(t.out, func(a, b emittedRecord) int { return a.source - b.source })
+	t.doubtLocks(end)
 
 	var last Unit
 	last.Add(&Record{Kind: Value, Name: FailureValue, Input: []byte(failure)})
@@ -230,7 +237,7 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 	switch name := r.Name; {
 	case r.Kind == Slept:
 		return !afterFailure
-	case IsRetryState(name), name == ParkedValue:
+	case IsRetryState(name), name == ParkedValue, name == LocksValue:
 		return false
 	case strings.HasPrefix(name, LabelValue): // the handler sets each again, and so replaces what it set after the failure
 		return false

@@ -216,7 +216,8 @@ func TestRecall_Parked(t *testing.T) {
 		time.Sleep(time.Hour)
 		rec, err := n.FindRun(t.Context(), f.ID())
 		const want = `plan "order" has another shape than the journal of run o-1 says: run the version that made it, or adopt the new shape, or fork (if this is that version, its handler asks for something else at each call: take times and random numbers from Run.Now and Run.Rand):
-  step pay (ok): had the input 1, now 2`
+  step pay (ok): had the input 1, now 2
+before you adopt the run: its step order/pay is done with another input than the handler gives it now: its result or its key would be taken for that of the new call`
 		if err != nil || rec.State != record.Parked || rec.Error != want {
 			t.Errorf("%s %s, %v", rec.State, rec.Error, err)
 		}

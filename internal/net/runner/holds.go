@@ -1,0 +1,36 @@
+package runner
+
+import "context"
+
+// A Holder is notified of the locks, permits and leaderships that a command's handler takes.
+type Holder interface {
+	// Hold records that the handler has taken what the text describes, until it calls release.
+	// Further calls of release do nothing.
+	Hold(what string) (release func())
+}
+
+// SetHolder registers the context's Holder.
+func (c *Context) SetHolder(h *Holder) { c.holder.Store(h) }
+
+// A Hold is something that a handler has taken. A nil Hold is one that no Holder knows of.
+type Hold struct{ release func() }
+
+// NoteHold notifies the Holder of the command that ctx belongs to. It returns nil if there is none.
+func NoteHold(ctx context.Context, what interface{ Describe() string }) *Hold {
+	c := CommandOf(ctx)
+	if c == nil {
+		return nil
+	}
+	h := c.holder.Load()
+	if h == nil {
+		return nil
+	}
+	return &Hold{(*h).Hold(what.Describe())}
+}
+
+// Release notifies the Holder that the handler has given back what it held.
+func (h *Hold) Release() {
+	if h != nil {
+		h.release()
+	}
+}
