@@ -34,7 +34,7 @@ type archiveState struct {
 	datesRuns bool // proto.LevelWorkflows has applied to a call: see fileForSearch
 }
 
-// The first bytes of the keys in an executor's table, apart from the archive's and those of runs_talk.go and runs_debounce.go.
+// The first bytes of the keys in an executor's table, apart from the archive's and those that begin with Z.
 const (
 	keyRetention = "K" // see runs_retention.go
 	keyDeposit   = "O" // see runs_outcomes.go
@@ -144,7 +144,7 @@ func (x *Executor) readArchived(id string) *task {
 	return x.decodeArchived(id, data)
 }
 
-// decodeArchived is the inverse of archiveTask.
+// decodeArchived is the inverse of appendEnded.
 func (x *Executor) decodeArchived(id string, data []byte) *task {
 	t, rest, err := taskqueue.ParseEnded(id, data, func(b []byte) (string, error) { return string(b), nil })
 	var r *runlog.Run
@@ -171,13 +171,19 @@ func (x *Executor) isKept(t *task) bool {
 	return t.State != taskqueue.Ended || x.keptUntil(t) > x.queue.Now() || x.isNeeded(t)
 }
 
+// appendEnded appends an ended task of the queue together with its run.
+func (x *Executor) appendEnded(b []byte, t *task) []byte {
+	b = x.queue.AppendEnded(b, t, func(b []byte, v string) []byte { return append(b, v...) })
+	if r := x.runs[t.Number]; r != nil {
+		b = r.AppendBinary(b)
+	}
+	return b
+}
+
 // archiveTask adds a task that is about to leave the queue to x.leaving.
 func (x *Executor) archiveTask(t *task) {
 	begin := len(x.encoded)
-	x.encoded = x.queue.AppendEnded(x.encoded, t, func(b []byte, v string) []byte { return append(b, v...) })
-	if r := x.runs[t.Number]; r != nil {
-		x.encoded = r.AppendBinary(x.encoded)
-	}
+	x.encoded = x.appendEnded(x.encoded, t)
 
 	record := archive.Record{ID: t.ID, Data: x.encoded[begin:len(x.encoded):len(x.encoded)]}
 	x.classify(&record, t)
@@ -327,9 +333,12 @@ func (k *keeper) Archived(id string) *task {
 func (k *keeper) Ending(t *task) (retain int64) {
 	if x := (*Executor)(k); x.keepsRuns() {
 		x.finishRun(t)
-		return x.retentions[t.Kind()].For(t.Outcome)
+		retain = x.retentions[t.Kind()].For(t.Outcome)
+		if r := x.runs[t.Number]; r != nil {
+			retain = max(retain, r.KeptUntil()-x.queue.Now())
+		}
 	}
-	return 0
+	return retain
 }
 
 // Weight implements taskqueue.Keeper.

@@ -129,7 +129,7 @@ func (x *Executor) Refers(id, val string) (known, refers bool) {
 		return true, t.State != taskqueue.Ended
 	}
 	if r := x.runOf(t); r != nil {
-		return true, strings.Contains(t.Val, val) || r.Refers([]byte(val))
+		return true, strings.Contains(t.Val, val) || r.Refers([]byte(val)) || x.supersededRefer(t, r, val)
 	}
 	return true, t.Val == val
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
@@ -19,7 +20,7 @@ import (
 // rootOf returns the ID of the run that was raised, and reports whether id is that of a descendant.
 func rootOf(id string) (root string, isChild bool) {
 	root, _, isChild = strings.Cut(id, "/")
-	return root, isChild
+	return root, isChild && !runlog.IsSuperseded(id)
 }
 
 // isChild reports whether an ID is that of a child run. In the ID of a task, a slash means nothing.
@@ -83,10 +84,11 @@ func (x *Executor) servesUnfinishedRun(t *task) bool {
 }
 
 // anyHolder reports whether counts is true of the parent of a run, or of one of its forks. A parent holds only
-// the children of its present round. It leaves the others to its forks.
+// the children of its present round. It leaves the others to its forks, and to the runs that it has superseded.
 func (x *Executor) anyHolder(t *task, counts func(holder *task) bool) bool {
 	if parent := x.nearestAncestor(t.ID); parent != nil && parent.Number < t.Number {
-		if x.isOfThisRound(t, parent) && counts(parent) || !x.isOfThisRound(t, parent) && x.anyFork(parent, counts) {
+		own := x.isOfThisRound(t, parent)
+		if own && counts(parent) || !own && (x.anyFork(parent, counts) || x.supersededHolds(t, parent, counts)) {
 			return true
 		}
 	}

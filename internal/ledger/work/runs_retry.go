@@ -19,19 +19,27 @@ func (x *Executor) retryRun(c *Call, t *task) {
 	case t.State != taskqueue.Ended || t.Outcome == taskqueue.OK || t.Epoch != retrial.Epoch:
 		x.answer(c, taskqueue.ErrNotRetried)
 		return
+	case runlog.IsSuperseded(t.ID):
+		x.answer(c, x.retrySuperseded(c, t, &retrial))
+		return
 	}
 
 	x.revive(t)
-	r, input := x.ensureRun(t), t.Val
-	if r.Ended() { // an empty input may be nil
-		input = string(r.Input())
-	}
+	r := x.ensureRun(t)
 
 	// The run changes after its task, because the weight of an ended run must stay the same. A lease that
 	// renewTask makes is encoded only at the end of the call.
-	x.renewTask(t, r, taskqueue.Renewal[string]{Val: input, Key: t.Key(), Labels: t.Labels()})
+	x.renewTask(t, r, taskqueue.Renewal[string]{Val: string(inputOfEnded(t, r)), Key: t.Key(), Labels: t.Labels()})
 	r.Retry(slices.Clone(retrial.Journal))
 	x.addNote(c, t, runlog.RetryVerb, []byte(retrial.Reason))
 	x.addChild(t)
 	x.answer(c, nil)
+}
+
+// inputOfEnded returns the input of a run that has not succeeded.
+func inputOfEnded(t *task, r *runlog.Run) []byte {
+	if r.Ended() { // an empty input may be nil
+		return r.Input()
+	}
+	return []byte(t.Val)
 }

@@ -23,12 +23,15 @@ func (x *Executor) continueRun(t *task, r *runlog.Run, talk *runlog.EntryTalk) {
 // restartRun begins a new run under the ID of one that has ended.
 func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Raise) {
 	failure := describeFailure(t)
+	if id := x.supersede(c, t, r); id != "" {
+		failure = "has not succeeded, and is kept as " + id
+	}
 
 	t.Generated = false                                    // before the task is open again: it no longer belongs to a schedule
 	x.renewTask(t, r, laterRound(t, next.Input, next.Key)) // first, because the queue weighs an ended run once more
 	r.Restart(next)
 
-	// The record of the ended run is gone, and maybe no future has seen its failure.
+	// Maybe no future has seen the failure.
 	if failure != "" {
 		r.Note(runlog.Note{At: c.Now, Verb: "raise", Text: "by a signal; the earlier run with this ID " + failure})
 	}
@@ -71,7 +74,7 @@ func (x *Executor) noteEnd(t *task, r *runlog.Run) (lost []runlog.Signal) {
 	return slices.DeleteFunc(r.Untaken(), func(s runlog.Signal) bool { return r.MayRaise(s.Number) })
 }
 
-// settleEnded begins the runs that pending signals raise, and answers the callers that wait in vain. It is
+// settleEnded begins the runs that retries or pending signals have waiting, and answers the callers that wait in vain. It is
 // called when the watchers of the ended runs have their results, and reports whether it has done anything.
 func (x *Executor) settleEnded(c *Call) bool {
 	ended := x.endedTalkers
@@ -82,7 +85,7 @@ func (x *Executor) settleEnded(c *Call) bool {
 			continue
 		}
 
-		if next, ok := r.NextRaise(); ok {
+		if next, ok := r.NextRaise(); !x.beginRetrial(c, t, r) && ok {
 			x.restartRun(c, t, r, &next)
 			r.SpendRaise()
 			x.setKeysOfRaise(t, r, next.Signal)
@@ -169,5 +172,5 @@ func (x *Executor) addFirstSignal(c *Call, t *task, r *runlog.Run) {
 // isOfThisRound reports whether a descendant was raised in the present round of an ancestor.
 func (x *Executor) isOfThisRound(t, ancestor *task) bool {
 	r := x.runOf(ancestor)
-	return r == nil || r.Round() == 0 || runlog.RoundOf(t.ID, ancestor.ID) == r.Round()
+	return r == nil || r.Round() == 0 && r.KeptUntil() == 0 || runlog.RoundOf(t.ID, ancestor.ID) == r.Round()
 }

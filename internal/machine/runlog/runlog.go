@@ -38,6 +38,7 @@
 //	labels.go  the labels of a run
 //	keys.go    the keys that a run needs, and sealing it anew
 //	retry.go   a failed run that goes on under its ID
+//	superseded.go  a failed run whose ID another has taken
 package runlog
 
 import (

@@ -54,6 +54,14 @@ func (m *Machine[V]) Revive(t *Task[V]) {
 	m.retain(t)
 }
 
+// AddEnded adds a task of ParseEnded under the next number, as if it had been submitted and had ended now. The machine
+// must have no task with its ID.
+func (m *Machine[V]) AddEnded(t *Task[V]) {
+	m.lastNumber++
+	t.Number, t.Submitted, t.Since, t.Generated = m.lastNumber, m.now, m.now, false
+	m.Revive(t)
+}
+
 // EachUnfinished calls f with each task that has not ended, the lowest number first.
 func (m *Machine[V]) EachUnfinished(f func(t *Task[V])) {
 	for t := range m.byNumber.above(0) {

@@ -108,6 +108,7 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 // recordFromView returns the record of a durable run as the ledger has it.
 func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) {
 	defer func() { // a summary or a replay replaces the record
+		rec.ID = id // a superseded run has another than its summary says
 		rec.Labels, rec.Key, rec.Limit = runlog.ParseLabels(v.Labels), v.Key, v.Limit
 	}()
 

@@ -188,5 +188,5 @@ func parentOf(id record.RunID) (parent record.RunID, isChild bool) {
 	if end := strings.LastIndex(string(id), wire.DoSuffix+"/"); end > len(root) {
 		return id[:end+len(wire.DoSuffix)], true
 	}
-	return record.RunID(root), isChild
+	return record.RunID(root), isChild && !runlog.IsSuperseded(string(id))
 }

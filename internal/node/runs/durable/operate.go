@@ -97,7 +97,7 @@ func (c *Client) Signal(ctx context.Context, id string, s journal.Signal) error 
 func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 	v, err := c.readView(ctx, id, "")
 	if err == nil {
-		err = c.openView(ctx, id, &v)
+		err = c.openView(ctx, runlog.OriginalID(id), &v)
 	}
 	if v.State == taskqueue.Parked {
 		v.Reason = runlog.ParkedReason(v.Reason)

@@ -303,7 +303,7 @@ func (c *Client) LackedKeys(v *runlog.View) []sealed.KeyID {
 
 // openResult returns the report of an ended run in its plain form. A large result must have been fetched.
 func (c *Client) openResult(id string, rep wire.Report) wire.Report {
-	rep, err := c.node.Keys.OpenReport(rep, seal.Result(id))
+	rep, err := c.node.Keys.OpenReport(rep, seal.Result(runlog.OriginalID(id)))
 	if err != nil {
 		return unreadResult(id, err)
 	}
