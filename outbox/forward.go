@@ -24,6 +24,12 @@ const (
 	// roundTimeout ends a round whose database or hub does not answer. It leaves time to store a large input.
 	roundTimeout = 2 * time.Minute
 
+	// shortestPatience is how long a forwarder usually waits for a statement on PostgreSQL: see patienceFor.
+	shortestPatience = 3 * time.Second
+
+	// maxFinalSilences is after how many abandoned statements finish gives up.
+	maxFinalSilences = 8
+
 	// A problem is logged once it has lasted warnAfter, and then again after each warnEvery.
 	warnAfter = 2 * time.Second
 	warnEvery = time.Minute
@@ -45,10 +51,9 @@ const (
 //
 // Relying on the IDs of runs and tasks would be simpler, but the ledger forgets those after Retain.
 //
-// One goroutine uses the fields after problem: run, and then finish.
+// One goroutine uses the fields after retried: run, and then finish.
 type forwarder struct {
 	node   *nodeapi.Node
-	table  *table
 	store  markStore
 	log    *slog.Logger
 	poll   time.Duration
@@ -56,8 +61,12 @@ type forwarder struct {
 	cancel context.CancelFunc
 	loops  sync.WaitGroup // run and reportTroubles
 
-	problem atomic.Pointer[string] // see Status.Problem; never nil
+	problem  atomic.Pointer[string] // see Status.Problem; never nil
+	unserved atomic.Pointer[string] // see Status.Unserved; never nil
+	retried  atomic.Bool            // a row may wait below the floor
 
+	table   *table // with the patience for the next round
+	floor   floor
 	marks   marks    // as last seen; without a revision they are loaded again
 	removal *removal // of the last batch in marks, if those have a revision; nil once its end was seen
 	warnAt  time.Time
@@ -72,9 +81,10 @@ func startForwarder(node *nodeapi.Node, t *table, poll time.Duration) *forwarder
 		pokes: make(chan struct{}, 1), cancel: cancel,
 	}
 	f.problem.Store(new(""))
+	f.unserved.Store(new(""))
 
 	f.loops.Go(func() { f.run(ctx) })
-	f.loops.Go(func() { f.reportTroubles(ctx) })
+	f.loops.Go(func() { f.reportTroubles(ctx, t) })
 	return f
 }
 
@@ -98,10 +108,18 @@ func (f *forwarder) run(ctx context.Context) {
 		f.marks = marks{}
 	}()
 
-	for active := time.Now(); ctx.Err() == nil; {
+	for active, attempt := time.Now(), 1; ctx.Err() == nil; {
+		began := time.Now()
+		f.table = f.table.within(patienceFor(attempt))
 		progress, err := f.round(ctx)
 		if ctx.Err() != nil {
 			return
+		}
+
+		if errors.Is(err, errSilent) {
+			attempt++
+		} else if time.Since(began) < shortestPatience { // a slow database keeps the patience that it needs
+			attempt = 1
 		}
 		f.recordProblem(err)
 		if progress >= overtaken {
@@ -183,11 +201,23 @@ func (f *forwarder) round(ctx context.Context) (p progress, err error) {
 	if err == nil && p == forwarded {
 		err = f.startRemoval(ctx, o)
 	}
+	if err == nil && (p == forwarded || p == idle) {
+		f.raiseFloor(ctx, &o)
+	}
 
 	if err != nil {
-		f.marks = marks{} // the ledger may have applied what it has not answered
+		f.marks = marks{}              // the ledger may have applied what it has not answered
+		f.floor.rescanAt = time.Time{} // another server may have taken the database's place
 	}
 	return p, err
+}
+
+// patienceFor returns how long a statement may take in an attempt, counted from 1.
+//
+// A silent connection and a slow statement look alike. After a failover a pool may have many silent connections, so
+// doubling the patience each time would take too long. It is 1, 2, 1, 4, 1, 2, 1, 8, … times the shortest instead.
+func patienceFor(attempt int) time.Duration {
+	return min(time.Duration(attempt&-attempt)*shortestPatience, roundTimeout)
 }
 
 // readAndForward does steps 1 and 2 of a round, and sets o to the owner that it has read.
@@ -201,7 +231,7 @@ func (f *forwarder) readAndForward(ctx context.Context, o *owner) (p progress, e
 	}
 	f.resumePostponed()
 	var rows []row
-	if *o, rows, err = f.table.read(ctx, limit, f.removal.rowIDs(), slices.Sorted(maps.Keys(f.targets))); err != nil {
+	if *o, rows, err = f.readWaiting(ctx, limit, slices.Sorted(maps.Keys(f.targets))); err != nil {
 		return idle, fmt.Errorf("reading the table: %w", err)
 	}
 
@@ -264,11 +294,26 @@ func (f *forwarder) finish(ctx context.Context) error {
 	f.loops.Wait()
 	defer f.store.transactions.Close()
 
+	// A silent connection must not cost the last rows, so drain is repeated on other connections.
+	for attempt := 1; ; attempt++ {
+		f.table = f.table.within(patienceFor(attempt))
+		if err := f.drain(ctx); !errors.Is(err, errSilent) || attempt == maxFinalSilences {
+			return err
+		}
+	}
+}
+
+// drain forwards the rows that wait now, and releases the table.
+func (f *forwarder) drain(ctx context.Context) error {
 	// Rows that other processes write meanwhile must not keep this one from leaving.
 	s, err := f.table.count(ctx)
-	f.postponed, f.forwardedRows = postponed{}, 0
+	f.postponed, f.forwardedRows, f.floor = postponed{}, 0, floor{}
 	for p := unsettled; err == nil && p > idle && f.forwardedRows < s.Waiting; {
 		p, err = f.round(ctx)
+	}
+
+	if errors.Is(err, errSilent) { // release would only wait for the next silent connection
+		return errors.Join(err, f.awaitRemoval())
 	}
 	return errors.Join(err, f.postponedBy, f.awaitRemoval(), f.release(ctx))
 }

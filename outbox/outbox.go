@@ -25,18 +25,24 @@
 // Writing a row needs no hub. Rows wait while the hub or the database is away, or the executor is full. A row that
 // the ledger refuses for good stays in the table, is logged, and holds up no other: see [Outbox.Refused].
 //
+// On PostgreSQL the forwarder sets its own isolation level and timeouts, and abandons a silent connection after 3 s.
+//
 // # Files
 //
 //	outbox.go   Config, Open, and the life of an Outbox
 //	tx.go       the transactions of database/sql and pgx
 //	status.go   what operators see and repair
-//	table.go    all SQL
+//	open.go     finding and creating the tables
+//	table.go    the statements on the tables
+//	session.go  how a statement runs, whatever the settings of the program's session
 //	marks.go    the transactions of the ledger
 //	forward.go  the forwarder, and why it forwards each row once
+//	floor.go    the number from which the forwarder reads
 //	batch.go    one batch of rows, and those that the ledger does not take
 //	removal.go  the removal of forwarded rows, beside the next batch
 //	owner.go    which ledger a table belongs to, and ledgers in memory
 //	trouble.go  what doctor learns of a table
+//	unserved.go rows that wait in another schema
 package outbox
 
 import (
@@ -58,6 +64,9 @@ import (
 type Config struct {
 	// Table is the name of the table: lower-case letters, digits and '_', at most 50. In PostgreSQL a schema and a
 	// dot may precede it. A second table has the name with "_owner". Empty means "distgear_outbox".
+	//
+	// Without a schema, Open finds the table through the search_path of its connection. All transactions then write
+	// to that table, whatever their own search_path.
 	Table string
 
 	// Poll is the longest pause between two looks at the table. After a row was written through this Outbox or
@@ -132,6 +141,10 @@ func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox
 		return o, nil
 	}
 
+	if t.hasRowPolicy {
+		node.Logger.Warn("row-level security applies to the table of an outbox: rows that it hides from this role are never forwarded", "table", t.name)
+	}
+
 	o.forwarder = startForwarder(node, t, cmp.Or(c.Poll, defaultPoll))
 	node.OnLeave(nodeapi.StopTasks, func(ctx context.Context) (unfinished int) {
 		if closed, err := o.close(ctx); closed && err != nil {
@@ -166,8 +179,9 @@ func (c Config) Schema(d Dialect) (string, error) {
 		return "", fmt.Errorf("%w: outbox: %w", distgear.ErrInvalid, errors.Join(faults...))
 	}
 
-	statements := newTable(nil, d, cmp.Or(c.Table, defaultTable), "").schema()
-	return statements[0] + ";\n\n" + statements[1] + ";\n", nil
+	t := newTable(nil, d, cmp.Or(c.Table, defaultTable), "")
+	statements := t.schema()
+	return t.expand(statements[0] + ";\n\n" + statements[1] + ";\n"), nil
 }
 
 // Close forwards the rows that wait, until ctx ends, and stops the forwarder. After an error, rows are left for

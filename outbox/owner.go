@@ -161,7 +161,12 @@ func (f *forwarder) tendAccepted(ctx context.Context, o *owner) error {
 // reap asks about the next page of accepted rows, and deletes those whose work has ended. After the last page,
 // reapedUpTo is 0.
 func (f *forwarder) reap(ctx context.Context, key string) (deleted int, err error) {
-	rows, err := f.table.accepted(ctx, key, f.reapedUpTo)
+	rows, err := f.table.accepted(ctx, key, max(f.reapedUpTo, f.floor.accepted))
+	if err == nil && f.reapedUpTo == 0 { // rows that are accepted later still wait now, so they are not below the floor
+		if f.floor.accepted = f.floor.number - 1; len(rows) > 0 {
+			f.floor.accepted = min(f.floor.accepted, rows[0].Number-1)
+		}
+	}
 	if f.reapedUpTo = 0; err != nil || len(rows) == 0 {
 		return 0, err
 	}
@@ -190,7 +195,7 @@ func (f *forwarder) release(ctx context.Context) error {
 		return err
 	}
 
-	f.reapedUpTo = 0
+	f.reapedUpTo, f.floor = 0, floor{}
 	for more := true; more; more = f.reapedUpTo != 0 {
 		if _, err := f.reap(ctx, o.key); err != nil {
 			return err

@@ -44,13 +44,14 @@ func (f *forwarder) startRemoval(ctx context.Context, o owner) error {
 
 	r := &removal{rows: rowIDsOf(f.marks.Rows), done: make(chan struct{})}
 	f.removal, o.batch = r, f.marks.Batch-1
+	t := f.table // the next round replaces the field
 	go func() {
 		defer close(r.done)
 		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 		defer cancel()
 
 		// If nothing is removed, another forwarder was faster, or the next round finds the owner behind.
-		if _, err := f.table.settle(ctx, &o, r.rows); err != nil {
+		if _, err := t.settle(ctx, &o, r.rows); err != nil {
 			r.err = fmt.Errorf("removing forwarded rows: %w", err)
 		}
 	}()

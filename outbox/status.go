@@ -18,6 +18,10 @@ type Status struct {
 
 	// Problem says why the forwarder of this Outbox fails, or leaves rows waiting. Empty means that it does not.
 	Problem string
+
+	// Unserved names a table of the same name in another schema of PostgreSQL, in which a row has waited for 30 s:
+	// probably no forwarder serves it. Empty means that the forwarder of this Outbox has found none.
+	Unserved string
 }
 
 // Status counts the rows of the table. It needs no hub.
@@ -27,7 +31,7 @@ func (o *Outbox) Status(ctx context.Context) (Status, error) {
 		return Status{}, fmt.Errorf("status of outbox %s: %w", o.table.name, err)
 	}
 	if o.forwarder != nil {
-		s.Problem = *o.forwarder.problem.Load()
+		s.Problem, s.Unserved = *o.forwarder.problem.Load(), *o.forwarder.unserved.Load()
 	}
 	return s, nil
 }
@@ -61,10 +65,15 @@ func (o *Outbox) Refused(ctx context.Context) ([]Refusal, error) {
 	return all, nil
 }
 
-// Retry makes a refused row wait again. It returns [distgear.ErrInvalid] if no refused row has the number.
+// Retry makes a refused row wait again. It returns [distgear.ErrInvalid] if no refused row has the number. The
+// forwarder of another Outbox may take 10 s to find the row.
 func (o *Outbox) Retry(ctx context.Context, row int64) error {
-	defer o.forwarder.poke()
-	return o.changeRefused(ctx, `UPDATE {rows} SET state = 'waiting', reason = ''`, row)
+	err := o.changeRefused(ctx, `UPDATE {rows} SET state = 'waiting', reason = ''{renumber}`, row)
+	if o.forwarder != nil {
+		o.forwarder.retried.Store(true)
+		o.forwarder.poke()
+	}
+	return err
 }
 
 // Discard deletes a refused row. It returns [distgear.ErrInvalid] if no refused row has the number.

@@ -3,10 +3,9 @@ package outbox
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,16 +29,18 @@ const rowLevel = proto.LevelWorkflows
 type table struct {
 	db      *sql.DB
 	dialect Dialect
-	name    string
 	cluster string
 	words   *strings.Replacer
-	insert  string // expanded
-}
 
-// A statement is not expanded yet.
-type statement struct {
-	text string
-	args []any
+	bareName        string // without a schema
+	name, ownerName string // of the two tables; after openTable they have their schema on PostgreSQL
+	insert          string // expanded
+
+	// The remaining fields concern PostgreSQL.
+	role         string        // the setting of that name when the table was opened; empty: not known yet
+	ascending    bool          // a number that is drawn later is higher, until the sequence restarts
+	hasRowPolicy bool          // row-level security applies to the role
+	patience     time.Duration // after which a statement is abandoned
 }
 
 // owner is the only row of the second table. It says which ledger the rows go to.
@@ -85,29 +86,50 @@ func newTable(db *sql.DB, d Dialect, name, cluster string) *table {
 		}
 	}
 
-	t := &table{db: db, dialect: d, name: name, cluster: cluster}
-	t.words = strings.NewReplacer(append(words, "{rows}", name, "{owner}", name+"_owner", "{level}", strconv.Itoa(int(rowLevel)))...)
-	t.insert = t.expand(`INSERT INTO {rows} (level, written, nonce, executor, name, id, work) VALUES ({level}, {now}, ?, ?, ?, ?, ?)`)
-	return t
+	t := &table{db: db, dialect: d, cluster: cluster, patience: roundTimeout}
+	t.words = strings.NewReplacer(append(words, "{renumber}", "", "{level}", strconv.Itoa(int(rowLevel)))...)
+	t.bareName = name[strings.IndexByte(name, '.')+1:]
+	return t.named(name, name+"_owner")
+}
+
+// named returns a table like t whose two tables have other names.
+func (t *table) named(name, ownerName string) *table {
+	other := *t
+	other.name, other.ownerName = name, ownerName
+	other.insert = other.expand(`INSERT INTO {rows} (level, written, nonce, executor, name, id, work) VALUES ({level}, {now}, ?, ?, ?, ?, ?)`)
+	return &other
+}
+
+// in returns a table like t whose two tables are in other schemas. Those are quoted where SQL requires it.
+func (t *table) in(schema, ownerSchema string) *table {
+	return t.named(schema+"."+t.bareName, ownerSchema+"."+t.bareName+"_owner")
 }
 
 // expand returns a statement in the table's dialect.
 func (t *table) expand(text string) string {
-	text = t.words.Replace(text)
 	if t.dialect == SQLite {
-		return text
+		return t.expandWith(text, func(int) string { return "?" })
 	}
-
-	parts := strings.Split(text, "?")
-	for i := 1; i < len(parts); i++ {
-		parts[i] = "$" + strconv.Itoa(i) + parts[i]
-	}
-	return strings.Join(parts, "")
+	return t.expandWith(text, func(i int) string { return "$" + strconv.Itoa(i+1) })
 }
 
-// schema returns the statements that create the two tables.
+// expandWith is expand with the text for each parameter, counted from 0.
+func (t *table) expandWith(text string, parameter func(i int) string) string {
+	var b strings.Builder
+	for i, part := range strings.Split(t.words.Replace(text), "?") {
+		if i > 0 {
+			b.WriteString(parameter(i - 1))
+		}
+
+		// The names come last, because that of a schema may contain a question mark.
+		b.WriteString(strings.ReplaceAll(strings.ReplaceAll(part, "{rows}", t.name), "{owner}", t.ownerName))
+	}
+	return b.String()
+}
+
+// schema returns the statements that create the two tables. They are not expanded yet.
 func (t *table) schema() [2]string {
-	return [2]string{t.expand(`CREATE TABLE IF NOT EXISTS {rows} (
+	return [2]string{`CREATE TABLE IF NOT EXISTS {rows} (
 	number   {number},
 	state    TEXT NOT NULL DEFAULT 'waiting' CHECK (state IN ('accepted', 'refused', 'waiting')),
 	level    INTEGER NOT NULL,
@@ -119,101 +141,18 @@ func (t *table) schema() [2]string {
 	reason   TEXT NOT NULL DEFAULT '',
 	work     {bytes} NOT NULL,
 	{index} (state, number)
-){storage}`), t.expand(`CREATE TABLE IF NOT EXISTS {owner} (
+){storage}`, `CREATE TABLE IF NOT EXISTS {owner} (
 	only_row   INTEGER PRIMARY KEY CHECK (only_row = 1),
 	cluster    TEXT NOT NULL DEFAULT '',
 	ledger_key TEXT NOT NULL DEFAULT '',
 	batch      BIGINT NOT NULL DEFAULT 0,
 	lease      BIGINT NOT NULL DEFAULT 0
-)`)}
-}
-
-// openTable checks the database, and creates the tables if they are missing.
-func openTable(ctx context.Context, db *sql.DB, name, cluster string) (*table, error) {
-	d, err := dialectOf(ctx, db)
-	if err != nil {
-		return nil, err
-	}
-	t := newTable(db, d, name, cluster)
-	if err := t.checkConnections(ctx); err != nil {
-		return nil, err
-	}
-
-	// The tables are read first, because the program's role may not be allowed to create any. Of processes that
-	// create a table at the same moment, PostgreSQL fails all but one.
-	const attempts = 3
-	o, err := t.probe(ctx)
-	for i := 0; err != nil && i < attempts; i++ {
-		created := t.create(ctx)
-		if o, err = t.probe(ctx); err != nil && created != nil {
-			err = fmt.Errorf("creating its tables, whose SQL Config.Schema returns: %w", created)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return t, t.checkCluster(&o)
-}
-
-func dialectOf(ctx context.Context, db *sql.DB) (Dialect, error) {
-	if err := db.PingContext(ctx); err != nil {
-		return "", err
-	}
-
-	var version string
-	first := db.QueryRowContext(ctx, `SELECT version()`).Scan(&version)
-	if first == nil && strings.HasPrefix(version, "PostgreSQL") {
-		return PostgreSQL, nil
-	}
-	if first == nil {
-		return "", fmt.Errorf("%w: the database is neither PostgreSQL nor SQLite, but %.100q", distgear.ErrInvalid, version)
-	}
-
-	if err := db.QueryRowContext(ctx, `SELECT sqlite_version()`).Scan(&version); err != nil {
-		return "", fmt.Errorf("the database answers neither as PostgreSQL nor as SQLite: %w", errors.Join(first, err))
-	}
-	return SQLite, nil
-}
-
-// checkConnections returns an error if the program's transactions would fail because the forwarder uses a second
-// connection.
-func (t *table) checkConnections(ctx context.Context) error {
-	if t.dialect != SQLite || t.db.Stats().MaxOpenConnections == 1 {
-		return nil
-	}
-
-	// Each connection to a database without a file gets an empty one of its own. With cache=shared they have the
-	// same, but its tables are then locked without regard to the busy_timeout.
-	var file string
-	if err := t.db.QueryRowContext(ctx, `SELECT file FROM pragma_database_list WHERE name = 'main'`).Scan(&file); err != nil {
-		return err
-	}
-	if file == "" {
-		return fmt.Errorf("%w: SQLite's database is in memory, so the forwarder must use the same connection as the program: call SetMaxOpenConns(1), or use a file", distgear.ErrInvalid)
-	}
-
-	var timeout int
-	if err := t.db.QueryRowContext(ctx, `PRAGMA busy_timeout`).Scan(&timeout); err != nil {
-		return err
-	}
-	if timeout == 0 {
-		return fmt.Errorf("%w: SQLite has no busy_timeout, so transactions would fail while the forwarder writes: set one in the database's address, or call SetMaxOpenConns(1)", distgear.ErrInvalid)
-	}
-	return nil
-}
-
-func (t *table) create(ctx context.Context) error {
-	for _, text := range t.schema() {
-		if _, err := t.db.ExecContext(ctx, text); err != nil {
-			return err
-		}
-	}
-	return nil
+)`}
 }
 
 // probe reads the owner, and fails unless both tables exist.
 func (t *table) probe(ctx context.Context) (owner, error) {
-	o, _, err := t.read(ctx, 0, nil, nil)
+	o, _, err := t.read(ctx, wholeTable, 0, nil, nil)
 	return o, err
 }
 
@@ -225,72 +164,18 @@ func (t *table) checkCluster(o *owner) error {
 }
 
 func (t *table) handOverAdvice() string {
-	return "hand it over with DELETE FROM " + t.name + "_owner"
+	return "hand it over with DELETE FROM " + t.ownerName
 }
 
-// query calls scan for each row of a query.
-func (t *table) query(ctx context.Context, s statement, scan func(*sql.Rows) error) error {
-	rows, err := t.db.QueryContext(ctx, t.expand(s.text), s.args...)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = rows.Close() }() // Err has what matters
-
-	for rows.Next() {
-		if err := scan(rows); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
-}
-
-// exec runs a statement, and reports whether that has changed a row.
-func (t *table) exec(ctx context.Context, s statement) (changed bool, err error) {
-	return hasChanged(t.db.ExecContext(ctx, t.expand(s.text), s.args...))
-}
-
-func hasChanged(result sql.Result, err error) (bool, error) {
-	if err != nil {
-		return false, err
-	}
-	n, err := result.RowsAffected()
-	return n > 0, err
-}
-
-// execGuarded runs guard and, if that changes a row, then: both or neither. It reports whether then has changed a
-// row. then must end with a WHERE clause.
-func (t *table) execGuarded(ctx context.Context, guard, then statement) (changed bool, err error) {
-	if t.dialect == PostgreSQL {
-		// In a transaction of two statements, a forwarder that stood still would keep the owner locked.
-		text := `WITH guard AS (` + guard.text + ` RETURNING 1) ` + then.text + ` AND EXISTS (SELECT 1 FROM guard)`
-		return t.exec(ctx, statement{text, slices.Concat(guard.args, then.args)})
-	}
-
-	tx, err := t.db.BeginTx(ctx, nil)
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = tx.Rollback() }() // it does nothing after the commit
-
-	if changed, err = hasChanged(tx.ExecContext(ctx, t.expand(guard.text), guard.args...)); !changed {
-		return false, err
-	}
-	if changed, err = hasChanged(tx.ExecContext(ctx, t.expand(then.text), then.args...)); err != nil {
-		return false, err
-	}
-	return changed, tx.Commit()
-}
-
-// read returns the owner and the first waiting rows, as of one moment. It leaves out the rows that are being
-// removed, and those of some targets, each of which may be narrowed by a slash and an ID.
-//
-// It always reads from the beginning. A cursor would skip the rows that commit after others with higher numbers.
+// read returns the owner and the first waiting rows from a number on, as of one moment. It leaves out the rows that
+// are being removed, and those of some targets, each of which may be narrowed by a slash and an ID.
 //
 // No state sorts after 'waiting'. With = instead of >=, PostgreSQL expects few rows, and sorts them all instead of
 // following the index; it then visits each deleted row again until the next vacuum.
-func (t *table) read(ctx context.Context, limit int, removed []rowID, without []string) (o owner, rows []row, err error) {
+func (t *table) read(ctx context.Context, from int64, limit int, removed []rowID, without []string) (o owner, rows []row, err error) {
 	s := among(removed)
 	others := ` AND NOT (` + s.text + `)`
+	s.args = append([]any{from}, s.args...)
 	for _, target := range without {
 		others, s.args = others+` AND ? NOT IN (executor || '/' || name, executor || '/' || name || '/' || id)`, append(s.args, target)
 	}
@@ -301,35 +186,63 @@ func (t *table) read(ctx context.Context, limit int, removed []rowID, without []
 		LEFT JOIN (
 			SELECT *, sum(length(work)) OVER (ORDER BY number) - length(work) AS bytes_before FROM (
 				SELECT number, nonce, written, executor, name, work FROM {rows}
-				WHERE state >= 'waiting' AND level <= {level}` + others + ` ORDER BY state, number LIMIT ` + strconv.Itoa(limit) + `
+				WHERE (state, number) >= ('waiting', ?) AND level <= {level}` + others + ` ORDER BY state, number LIMIT ` + strconv.Itoa(limit) + `
 			) AS oldest
 		) AS r ON r.bytes_before < ` + strconv.Itoa(maxBatchBytes) + `
 		ORDER BY r.number`
 
-	err = t.query(ctx, s, func(result *sql.Rows) error {
-		var r row
-		var number sql.NullInt64
-		var written int64
-		err := result.Scan(&o.key, &o.cluster, &o.batch, &o.lease, &o.now, &number, &r.Nonce, &written, &r.executor, &r.name, &r.work)
-		if number.Valid {
-			r.Number, r.age = number.Int64, time.Duration(o.now-written)*time.Millisecond
-			rows = append(rows, r)
-		}
-		return err
+	type joined struct {
+		o       owner
+		r       row
+		number  sql.NullInt64
+		written int64
+	}
+	all, err := query(ctx, t, s, func(j *joined) []any {
+		return []any{&j.o.key, &j.o.cluster, &j.o.batch, &j.o.lease, &j.o.now, &j.number, &j.r.Nonce, &j.written, &j.r.executor, &j.r.name, &j.r.work}
 	})
+	for _, j := range all {
+		if o = j.o; j.number.Valid {
+			j.r.Number, j.r.age = j.number.Int64, time.Duration(o.now-j.written)*time.Millisecond
+			rows = append(rows, j.r)
+		}
+	}
 	return o, rows, err
+}
+
+// firstWaiting returns the lowest number of a waiting row from a number on, or none if there is no such row.
+func (t *table) firstWaiting(ctx context.Context, from, none int64) (int64, error) {
+	text := `SELECT coalesce((SELECT number FROM {rows} WHERE (state, number) >= ('waiting', ?) ORDER BY state, number LIMIT 1), ?)`
+	return queryOne(ctx, t, statement{text, []any{from, none}}, column[int64])
+}
+
+// preparedWriter is the name that writers gives to each prepared transaction.
+const preparedWriter = "prepared"
+
+// writers returns the names of the open transactions of PostgreSQL that have begun to write to the table.
+func (t *table) writers(ctx context.Context) ([]string, error) {
+	text := `SELECT CASE WHEN pid IS NULL THEN '` + preparedWriter + `' ELSE virtualtransaction END FROM pg_locks
+		WHERE relation = to_regclass(?::text) AND mode = 'RowExclusiveLock'
+			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
+	return query(ctx, t, statement{text, []any{t.name}}, column[string])
 }
 
 // among returns the condition that a row is one of ids.
 func among(ids []rowID) statement {
 	numbers, nonces := []byte{'['}, []byte{'['}
+	lowest, highest := int64(math.MaxInt64), int64(0)
 	for i, id := range ids {
 		if i > 0 {
 			numbers, nonces = append(numbers, ','), append(nonces, ',')
 		}
 		numbers, nonces = strconv.AppendInt(numbers, id.Number, 10), strconv.AppendInt(nonces, id.Nonce, 10)
+		lowest, highest = min(lowest, id.Number), max(highest, id.Number)
 	}
-	return statement{`number {in list} AND nonce {in list}`, []any{string(numbers) + "]", string(nonces) + "]"}}
+
+	// Without the range, PostgreSQL may search the index for the state alone, and visit every deleted row.
+	return statement{
+		`number BETWEEN ? AND ? AND number {in list} AND nonce {in list}`,
+		[]any{lowest, highest, string(numbers) + "]", string(nonces) + "]"},
+	}
 }
 
 // endWait returns the statement that ends the wait of rows which the ledger has accepted. With keep they stay in
@@ -337,7 +250,7 @@ func among(ids []rowID) statement {
 func endWait(ids []rowID, keep bool) statement {
 	s, change := among(ids), `DELETE FROM {rows}`
 	if keep {
-		change = `UPDATE {rows} SET state = 'accepted'`
+		change = `UPDATE {rows} SET state = 'accepted'{renumber}`
 	}
 	s.text = change + ` WHERE state IN ('waiting', 'refused') AND ` + s.text
 	return s
@@ -370,7 +283,7 @@ func (t *table) giveTo(ctx context.Context, o *owner, key string, inMemory bool)
 		`UPDATE {owner} SET ledger_key = ?, cluster = ?, lease = ?, batch = 0 WHERE ledger_key = ? AND lease = ?`,
 		[]any{key, t.cluster, lease, o.key, o.lease},
 	}
-	_, err := t.execGuarded(ctx, guard, statement{text: `UPDATE {rows} SET state = 'waiting' WHERE state = 'accepted'`})
+	_, err := t.execGuarded(ctx, guard, statement{text: `UPDATE {rows} SET state = 'waiting'{renumber} WHERE state = 'accepted'`})
 	return err
 }
 
@@ -390,7 +303,7 @@ func (t *table) setLease(ctx context.Context, key string, d time.Duration) error
 // refuse sets a waiting row aside, and reports whether it was still waiting.
 func (t *table) refuse(ctx context.Context, id rowID, reason string) (bool, error) {
 	return t.exec(ctx, statement{
-		`UPDATE {rows} SET state = 'refused', reason = ? WHERE state = 'waiting' AND number = ? AND nonce = ?`,
+		`UPDATE {rows} SET state = 'refused', reason = ?{renumber} WHERE state = 'waiting' AND number = ? AND nonce = ?`,
 		[]any{asText(reason), id.Number, id.Nonce},
 	})
 }
@@ -405,16 +318,10 @@ func (t *table) insertRefused(ctx context.Context, r *row, id, reason string) er
 }
 
 // accepted returns the next rows above a number that the ledger with a key has accepted, without their work.
-func (t *table) accepted(ctx context.Context, key string, above int64) (rows []row, err error) {
+func (t *table) accepted(ctx context.Context, key string, above int64) ([]row, error) {
 	s := statement{`SELECT number, nonce, executor, id FROM {rows} WHERE state = 'accepted' AND number > ?
 		AND EXISTS (SELECT 1 FROM {owner} WHERE ledger_key = ?) ORDER BY number LIMIT ` + strconv.Itoa(maxBatchRows), []any{above, key}}
-	err = t.query(ctx, s, func(result *sql.Rows) error {
-		var r row
-		err := result.Scan(&r.Number, &r.Nonce, &r.executor, &r.id)
-		rows = append(rows, r)
-		return err
-	})
-	return rows, err
+	return query(ctx, t, s, func(r *row) []any { return []any{&r.Number, &r.Nonce, &r.executor, &r.id} })
 }
 
 // deleteEnded deletes accepted rows.
@@ -426,44 +333,64 @@ func (t *table) deleteEnded(ctx context.Context, ids []rowID) error {
 }
 
 func (t *table) count(ctx context.Context) (s Status, err error) {
-	err = t.query(ctx, statement{text: `SELECT state, count(*), {now} - min(written) FROM {rows} GROUP BY state`}, func(result *sql.Rows) error {
-		var state string
-		var count int
-		var oldest int64
-		err := result.Scan(&state, &count, &oldest)
+	type group struct {
+		state  string
+		count  int
+		oldest int64
+	}
+	text := `SELECT state, count(*), {now} - min(written) FROM {rows} GROUP BY state`
+	groups, err := query(ctx, t, statement{text: text}, func(g *group) []any { return []any{&g.state, &g.count, &g.oldest} })
 
-		switch state {
+	for _, g := range groups {
+		switch g.state {
 		case "waiting":
-			s.Waiting, s.Oldest = count, time.Duration(max(oldest, 0))*time.Millisecond
+			s.Waiting, s.Oldest = g.count, time.Duration(max(g.oldest, 0))*time.Millisecond
 		case "accepted":
-			s.Accepted = count
+			s.Accepted = g.count
 		case "refused":
-			s.Refused = count
+			s.Refused = g.count
 		}
-		return err
-	})
+	}
 	return s, err
 }
+
+// ageOfFirst is the age of the first waiting row in ms, or 0.
+const ageOfFirst = `coalesce((SELECT {now} - written FROM {rows} WHERE state >= 'waiting' ORDER BY state, number LIMIT 1), 0)`
 
 // glance returns the age of the first waiting row, and how many rows are refused. Unlike count, it takes no longer
 // with a large backlog.
 func (t *table) glance(ctx context.Context) (oldest time.Duration, refused int, err error) {
-	text := `SELECT coalesce((SELECT {now} - written FROM {rows} WHERE state >= 'waiting' ORDER BY state, number LIMIT 1), 0),
-		(SELECT count(*) FROM {rows} WHERE state = 'refused')`
-	var ms int64
-	err = t.query(ctx, statement{text: text}, func(result *sql.Rows) error { return result.Scan(&ms, &refused) })
-	return time.Duration(ms) * time.Millisecond, refused, err
+	text := `SELECT ` + ageOfFirst + `, (SELECT count(*) FROM {rows} WHERE state = 'refused')`
+	both, err := queryOne(ctx, t, statement{text: text}, func(v *[2]int64) []any { return []any{&v[0], &v[1]} })
+	return time.Duration(both[0]) * time.Millisecond, int(both[1]), err
+}
+
+// oldestOfCluster returns the age of the first waiting row, or 0 if the table belongs to another cluster.
+func (t *table) oldestOfCluster(ctx context.Context) (time.Duration, error) {
+	text := `SELECT CASE WHEN EXISTS (SELECT 1 FROM {owner} WHERE ledger_key <> '' AND cluster <> ?) THEN 0 ELSE ` + ageOfFirst + ` END`
+	ms, err := queryOne(ctx, t, statement{text, []any{t.cluster}}, column[int64])
+	return time.Duration(ms) * time.Millisecond, err
+}
+
+// namesakes returns the other schemas of PostgreSQL that have a table of this name which the role may read, and
+// which has ever had a row.
+func (t *table) namesakes(ctx context.Context) ([]string, error) {
+	text := `SELECT relnamespace::regnamespace::text FROM pg_class WHERE relname = ? AND relkind = 'r' AND oid <> to_regclass(?::text)
+		AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT') AND pg_relation_size(oid) > 0 ORDER BY oid`
+	return query(ctx, t, statement{text, []any{t.bareName, t.name}}, column[string])
 }
 
 func (t *table) refusals(ctx context.Context) (all []Refusal, err error) {
+	type stored struct {
+		Refusal
+		ms int64
+	}
 	text := `SELECT number, executor, name, id, written, reason FROM {rows} WHERE state = 'refused' ORDER BY number LIMIT ` + strconv.Itoa(maxRefusals)
-	err = t.query(ctx, statement{text: text}, func(result *sql.Rows) error {
-		var r Refusal
-		var written int64
-		err := result.Scan(&r.Row, &r.Executor, &r.Name, &r.ID, &written, &r.Reason)
-		r.Written = time.UnixMilli(written)
-		all = append(all, r)
-		return err
-	})
+	rows, err := query(ctx, t, statement{text: text}, func(r *stored) []any { return []any{&r.Row, &r.Executor, &r.Name, &r.ID, &r.ms, &r.Reason} })
+
+	for _, r := range rows {
+		r.Written = time.UnixMilli(r.ms)
+		all = append(all, r.Refusal)
+	}
 	return all, err
 }

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -22,16 +23,28 @@ const (
 	stuckAfter = 30 * time.Second
 )
 
+// lookPause returns the pause between two looks.
+func (f *forwarder) lookPause() time.Duration {
+	return min(f.poll, lookEvery/pollsPerLook) * pollsPerLook
+}
+
 // reportTroubles keeps the table's entry in txwork.TroublesMap up to date, until ctx ends. While all is well it sends
 // nothing to the hub. It runs beside the rounds, since those may be what hangs.
-func (f *forwarder) reportTroubles(ctx context.Context) {
-	pause := min(f.poll, lookEvery/pollsPerLook) * pollsPerLook
+func (f *forwarder) reportTroubles(ctx context.Context, own *table) {
+	own = own.within(lookEvery)
+	namesakes := namesakeWatch{table: own}
 	for mayBeStored := false; ; {
-		if sleep(ctx, pause, nil); ctx.Err() != nil {
+		if sleep(ctx, f.lookPause(), nil); ctx.Err() != nil {
 			return
 		}
 
-		if t := f.findTrouble(ctx); ctx.Err() == nil && (t.Exists() || mayBeStored) {
+		name, why := namesakes.look(ctx)
+		if earlier := f.unserved.Swap(&name); name != "" && name != *earlier {
+			f.log.Warn("rows wait in another table of an outbox's name", "err", why)
+		}
+
+		t := f.findTrouble(ctx, own)
+		if t.Stuck = cmp.Or(t.Stuck, why); ctx.Err() == nil && (t.Exists() || mayBeStored) {
 			err := f.storeTrouble(ctx, t) // the rounds report a hub that is away
 			mayBeStored = t.Exists() || err != nil
 		}
@@ -52,12 +65,12 @@ func (f *forwarder) storeTrouble(ctx context.Context, t txwork.Trouble) error {
 	return err
 }
 
-func (f *forwarder) findTrouble(ctx context.Context) txwork.Trouble {
+func (f *forwarder) findTrouble(ctx context.Context, own *table) txwork.Trouble {
 	ctx, cancel := context.WithTimeout(ctx, lookEvery)
 	defer cancel()
 
-	oldest, refused, err := f.table.glance(ctx)
-	t := txwork.Trouble{Node: f.node.Name, Table: f.table.name, Refused: refused}
+	oldest, refused, err := own.glance(ctx)
+	t := txwork.Trouble{Node: f.node.Name, Table: own.name, Refused: refused}
 	switch problem := *f.problem.Load(); {
 	case err != nil:
 		t.Stuck = fmt.Sprintf("its table cannot be read: %.500s", err)

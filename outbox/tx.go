@@ -12,8 +12,8 @@ import (
 	"github.com/distgear/distgear/internal/node/txwork"
 )
 
-// SQLTx is a *sql.Tx, or a type that wraps one. Rollback is never called: it keeps a *sql.DB from being passed by
-// mistake.
+// SQLTx is a *sql.Tx, or a type that passes statements and their arguments on to one, such as *sqlx.Tx. A bun.Tx
+// does not: use its field Tx. Rollback is never called: it keeps a *sql.DB from being passed by mistake.
 type SQLTx interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	Rollback() error
@@ -33,6 +33,9 @@ func (o *Outbox) Tx(tx SQLTx) distgear.Tx {
 	}
 	return &sqlSink{o, func(ctx context.Context, query string, args ...any) error {
 		_, err := tx.ExecContext(ctx, query, args...)
+		if _, isPlain := tx.(*sql.Tx); !isPlain && hasCode(err, undefinedParameter) {
+			return fmt.Errorf("%w; a %T does not pass arguments on to the database: give Outbox.Tx the *sql.Tx inside it, which for bun is tx.Tx", err, tx)
+		}
 		return err
 	}}
 }
@@ -64,7 +67,10 @@ func (s *sqlSink) Node() *nodeapi.Node { return s.box.node }
 func (s *sqlSink) Add(ctx context.Context, w *txwork.Work) error {
 	t := s.box.table
 	if err := s.exec(ctx, t.insert, rand.Int64(), w.Executor, asText(w.Spec.Kind), asText(w.Spec.ID), w.Encode()); err != nil {
-		return fmt.Errorf("writing %s to outbox %s: %w", w, t.name, err)
+		if hasCode(err, uniqueViolation) {
+			err = fmt.Errorf("%w; the sequence of the column number has restarted: set it above the table's highest number", err)
+		}
+		return fmt.Errorf("writing %s to outbox %s: %w", w, t.name, t.withGrants(err))
 	}
 	s.box.forwarder.poke()
 	return nil

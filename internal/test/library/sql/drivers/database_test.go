@@ -2,7 +2,6 @@ package drivers
 
 import (
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"database/sql/driver"
 	"os"
@@ -39,7 +38,7 @@ func eachDriver(t *testing.T, body func(t *testing.T, d *database)) {
 	for _, name := range drivers {
 		t.Run(name, func(t *testing.T) {
 			address := "file:" + filepath.Join(t.TempDir(), "shop.db") + "?_pragma=busy_timeout(60000)&_pragma=journal_mode(WAL)&_pragma=synchronous(OFF)"
-			schema := "test_" + strings.ToLower(rand.Text())
+			schema := randomName()
 			if name != sqlite {
 				address = server + "&search_path=" + schema
 			}
@@ -49,6 +48,9 @@ func eachDriver(t *testing.T, body func(t *testing.T, d *database)) {
 			t.Cleanup(d.close)
 			if name != sqlite {
 				d.exec(t, "CREATE SCHEMA "+schema)
+				t.Cleanup(func() { // the outboxes of other tests would report the rows that are left
+					_, _ = d.db.Exec("SET LOCAL lock_timeout = '5s'; DROP SCHEMA " + schema + " CASCADE") // a failed test may keep a lock
+				})
 			}
 			body(t, d)
 		})
@@ -108,6 +110,7 @@ func (d *database) commit(t *testing.T, box *outbox.Outbox, f func(tx *transacti
 	t.Helper()
 	tx, err := d.begin(t.Context(), box)
 	check(t, err)
+	defer tx.rollback() //nolint:errcheck // it does nothing after the commit
 	check(t, f(tx))
 	check(t, tx.commit())
 }

@@ -199,9 +199,10 @@ func TestOutbox_DeleteTrailsBehind(t *testing.T) {
 			}
 			return alive.Err()
 		})
-		for _, order := range []string{"first", "second"} {
-			s.awaitForgotten(t, n, order, s.submit(t, d, producer, n, order))
-		}
+		first := s.submit(t, d, producer, n, "first")
+		s.await(t, "first")
+		s.awaitForgotten(t, n, "second", s.submit(t, d, producer, n, "second"))
+		s.awaitForgotten(t, n, "first", first)
 		s.submit(t, d, producer, n, "third")
 		kill()
 		if err := dying.Close(t.Context()); err == nil {
@@ -470,11 +471,15 @@ func TestOutbox_BelongsToOneLedger(t *testing.T) {
 		alone := laptop.join(t, distgear.Config{})
 		stranger := open(t, outbox.Config{}, alone, d.db)
 		s.submit(t, d, box, first, "second")
+		handOver := "DELETE FROM distgear_outbox_owner"
+		if d.driver != sqlite { // the operator's session may have another search_path
+			handOver = "DELETE FROM " + d.value(t, "SELECT current_schema()") + ".distgear_outbox_owner"
+		}
 		awaitStatus(t, stranger, "the stranger leaves the row alone", func(s outbox.Status) bool {
-			return s.Waiting == 1 && strings.Contains(s.Problem, "DELETE FROM distgear_outbox_owner")
+			return s.Waiting == 1 && strings.Contains(s.Problem, handOver)
 		})
 
-		d.exec(t, "DELETE FROM distgear_outbox_owner")
+		d.exec(t, handOver)
 		awaitEmpty(t, stranger)
 		s.wantOnce(t, first, "first")
 		laptop.wantOnce(t, alone, "second")
