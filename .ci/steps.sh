@@ -316,7 +316,7 @@ step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through da
 	fi
 
 	export DISTGEAR_TESTS=whole
-	bash .ci/postgres go test "${flags[@]}" 2>&1 | shorten
+	bash .ci/postgres go test "${flags[@]}" ./... 2>&1 | shorten
 	DISTGEAR_STEP='' go test "${flags[@]}" 2>&1 | shorten # without the tests that need the server
 }
 

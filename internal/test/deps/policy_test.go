@@ -169,8 +169,13 @@ var moduleRules = []moduleRule{
 	},
 	{
 		imports: "github.com/jackc/pgx/v5/... github.com/lib/pq modernc.org/sqlite",
-		tests:   "internal/test/library/sql/drivers",
+		tests:   "internal/test/library/sql/drivers/...",
 		reason:  "programs choose their own SQL driver",
+	},
+	{
+		imports: "gorm.io/... github.com/jmoiron/sqlx github.com/uptrace/bun/...",
+		tests:   "internal/test/library/sql/drivers/orms",
+		reason:  "programs choose their own SQL library",
 	},
 }
 

@@ -1,0 +1,2 @@
+// Package store is the code that `sqlc generate` makes of orders.sql.
+package store
