@@ -30,6 +30,10 @@ type Objects struct {
 
 	attemptTimeout time.Duration // for tests: replaces objectTimeout
 
+	// opening has an element while a call looks the bucket up. Other calls wait for that, but only as long as their
+	// contexts allow, so mu is never held across a request.
+	opening chan struct{}
+
 	mu           sync.Mutex
 	js           jetstream.JetStream   // nil before the first use
 	bucket       jetstream.ObjectStore // nil until it has been looked up
@@ -37,7 +41,9 @@ type Objects struct {
 }
 
 // Objects returns the object store of the named log. It does no I/O.
-func (c *Conn) Objects(log string) *Objects { return &Objects{conn: c, log: log} }
+func (c *Conn) Objects(log string) *Objects {
+	return &Objects{conn: c, log: log, opening: make(chan struct{}, 1)}
+}
 
 // ObjectInfo describes a stored object.
 type ObjectInfo struct {
@@ -275,22 +281,21 @@ func (o *Objects) wrapError(op, name string, err error) error {
 
 // openBucket returns the bucket, which it looks up once. If create is set, it creates a missing one.
 func (o *Objects) openBucket(ctx context.Context, create bool) (jetstream.ObjectStore, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.bucket != nil {
-		return o.bucket, nil
+	select {
+	case o.opening <- struct{}{}:
+		defer func() { <-o.opening }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 
-	var err error
-	if o.js == nil {
-		if o.js, err = jetstream.New(o.conn.nc, jetstream.WithDefaultTimeout(2*time.Second)); err != nil {
-			return nil, err
-		}
+	s, err := o.knownBucket()
+	if s != nil || err != nil {
+		return s, err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	s, err := o.js.ObjectStore(ctx, o.log)
+	s, err = o.js.ObjectStore(ctx, o.log)
 	if errors.Is(err, jetstream.ErrBucketNotFound) && create {
 		var log jetstream.Stream
 		if log, err = o.js.Stream(ctx, o.log); err != nil {
@@ -315,8 +320,21 @@ func (o *Objects) openBucket(ctx context.Context, create bool) (jetstream.Object
 	if err != nil {
 		return nil, err
 	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	o.bucket, o.replicaCount = longNames{s, o}, st.Replicas()
 	return o.bucket, nil
+}
+
+// knownBucket returns the bucket, or nil if it is to be looked up. It sets js, which does not change afterwards.
+func (o *Objects) knownBucket() (_ jetstream.ObjectStore, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.js == nil {
+		o.js, err = jetstream.New(o.conn.nc, jetstream.WithDefaultTimeout(2*time.Second))
+	}
+	return o.bucket, err
 }
 
 func (o *Objects) replicas() int {
