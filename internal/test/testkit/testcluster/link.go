@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -12,6 +13,38 @@ type link struct {
 	mu     sync.Mutex
 	healed chan struct{} // closed by heal; nil unless the link is cut
 	delay  time.Duration
+	down   bool       // it refuses connections
+	ends   []net.Conn // of the connections since the last disconnect
+}
+
+// carry forwards data between the two ends of a new connection.
+func (l *link) carry(near, far net.Conn) {
+	l.mu.Lock()
+	l.ends = append(l.ends, near, far)
+	down := l.down
+	l.mu.Unlock()
+
+	greeted := new(atomic.Bool)
+	go l.forward(far, near, greeted) // both end with the connection; the bubble waits for them
+	go l.forward(near, far, greeted)
+	if down { // since the dial began
+		l.disconnect()
+	}
+}
+
+func (l *link) disconnect() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.ends {
+		_ = c.Close() // closing a pipe cannot fail
+	}
+	l.down, l.ends = true, nil
+}
+
+func (l *link) isDown() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.down
 }
 
 func (l *link) cut() {
@@ -25,6 +58,7 @@ func (l *link) cut() {
 func (l *link) heal() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.down = false
 	if l.healed != nil {
 		close(l.healed)
 		l.healed = nil
@@ -54,11 +88,11 @@ type chunk struct {
 }
 
 // forward copies src to dst until src ends, and then closes dst.
-func (l *link) forward(dst, src net.Conn) {
+func (l *link) forward(dst, src net.Conn, greeted *atomic.Bool) {
 	// The buffer holds more than a test sends during a cut. The NATS client writes with a mutex held,
 	// so a write that blocked would stop the bubble's clock.
 	chunks := make(chan chunk, 4096)
-	go l.read(src, chunks)
+	go l.read(src, chunks, greeted)
 
 	for c := range chunks {
 		time.Sleep(time.Until(c.due))
@@ -70,8 +104,9 @@ func (l *link) forward(dst, src net.Conn) {
 	_ = dst.Close() // closing a pipe cannot fail
 }
 
-// read sends the data of src to chunks, and closes chunks when src ends.
-func (l *link) read(src net.Conn, chunks chan<- chunk) {
+// read sends the data of src to chunks, and closes chunks when src ends. It sets greeted at the
+// end of the connection's handshake.
+func (l *link) read(src net.Conn, chunks chan<- chunk, greeted *atomic.Bool) {
 	defer close(chunks)
 	buf := make([]byte, 32<<10)
 	for {
@@ -80,9 +115,16 @@ func (l *link) read(src net.Conn, chunks chan<- chunk) {
 			return
 		}
 
-		l.mu.Lock()
-		due := time.Now().Add(l.delay)
-		l.mu.Unlock()
+		// The handshake is not delayed. The NATS client waits for it with a mutex held, and the bubble's
+		// clock stands still while a goroutine waits for a mutex.
+		due := time.Now()
+		if greeted.Load() {
+			l.mu.Lock()
+			due = due.Add(l.delay)
+			l.mu.Unlock()
+		} else if bytes.Contains(buf[:n], []byte("PONG\r\n")) {
+			greeted.Store(true)
+		}
 		chunks <- chunk{bytes.Clone(buf[:n]), due}
 	}
 }

@@ -71,7 +71,7 @@ func (n *Network) NewWithTTL(ttl time.Duration, nodes geartest.Nodes) *geartest.
 		if configure != nil {
 			configure(cfg)
 		}
-		n.attach(cfg)
+		n.Attach(cfg)
 	}
 	return NewWithTTL(n.t, ttl, nodes)
 }
@@ -79,12 +79,13 @@ func (n *Network) NewWithTTL(ttl time.Duration, nodes geartest.Nodes) *geartest.
 // Join is the package's [Join] on this network.
 func (n *Network) Join(cfg distgear.Config) *distgear.Node {
 	n.t.Helper()
-	n.attach(&cfg)
+	n.Attach(&cfg)
 	return Join(n.t, cfg)
 }
 
-// attach makes a node reach the hub through its link, and other nodes through the hub.
-func (n *Network) attach(cfg *distgear.Config) {
+// Attach makes a node reach the hub through its link, and other nodes through the hub. It is for a
+// test that joins under [Network.Context] by itself.
+func (n *Network) Attach(cfg *distgear.Config) {
 	cfg.NoDirect = true
 	cfg.Hub = strings.Replace(cfg.Hub, "127.0.0.1", n.hostOf(cfg.Name), 1)
 }
@@ -112,12 +113,14 @@ func (n *Network) linkAt(host string) *link {
 // Cut holds back all data between a node and the hub. Connections stay open.
 func (n *Network) Cut(name cluster.NodeName) { n.linkAt(n.hostOf(name)).cut() }
 
-// Heal lets data pass again after [Network.Cut], starting with the data that was held back.
+// Disconnect ends a node's connections, and refuses new ones. Data that is on its way is lost.
+func (n *Network) Disconnect(name cluster.NodeName) { n.linkAt(n.hostOf(name)).disconnect() }
+
+// Heal lets data pass again after [Network.Cut], starting with the data that was held back, and
+// accepts connections again after [Network.Disconnect].
 func (n *Network) Heal(name cluster.NodeName) { n.linkAt(n.hostOf(name)).heal() }
 
-// Delay adds the latency d in each direction to a node's link; zero removes it. The node must not
-// reconnect meanwhile: the NATS client waits for its handshake with a mutex held, and the bubble's
-// clock stands still while a goroutine waits for a mutex.
+// Delay adds the latency d in each direction to a node's link; zero removes it.
 func (n *Network) Delay(name cluster.NodeName, d time.Duration) { n.linkAt(n.hostOf(name)).setDelay(d) }
 
 // repair ends all cuts and delays.
@@ -165,7 +168,8 @@ func (n *Network) DialContext(_ context.Context, _, address string) (net.Conn, e
 	n.mu.Lock()
 	connect := n.servers[port]
 	n.mu.Unlock()
-	if connect == nil {
+	l := n.linkAt(host)
+	if connect == nil || l.isDown() {
 		return nil, fmt.Errorf("dial %s: %w", address, syscall.ECONNREFUSED)
 	}
 	server, err := connect()
@@ -174,8 +178,6 @@ func (n *Network) DialContext(_ context.Context, _, address string) (net.Conn, e
 	}
 
 	client, near := net.Pipe()
-	l := n.linkAt(host)
-	go l.forward(server, near) // both end with the connection; the bubble waits for them
-	go l.forward(near, server)
+	l.carry(near, server)
 	return client, nil
 }
