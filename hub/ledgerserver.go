@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/base/gcpace"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/ledger/observer"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/ledger/statefile"
@@ -128,6 +129,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	}
 	state.Compared = srv.multiHub
 	srv.state = fsm.New(state)
+	observer.Notify(ctx, srv.state)
 	srv.file, _ = state.Engine.(*statefile.File)
 	cfg.Window, cfg.Room, cfg.Shrinkage = ledgerWindow, srv.tendState, srv.state.Shrinkage
 	cfg.Gate, cfg.BusyUntil = srv.state, srv.state.TransferringUntil

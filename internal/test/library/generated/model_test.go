@@ -1,0 +1,627 @@
+package generated
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/record"
+)
+
+// A model judges a trial whose work has ended. Its rule is that a run does what one of its versions would.
+//
+// The outcome of a run names the invocation that has ended it. The model executes that invocation's version of the
+// program once more, without DistGear, and takes each answer from the invocation. It checks three things:
+//
+//   - Each answer is true. A step's result is that of an effect with the right action and input, a signal was sent, and
+//     a failure has a cause. No effect or signal answers two calls.
+//   - Each effect came after all that the program puts before it, including the whole length of sleeps.
+//   - The effects that stand are exactly those that this execution leaves standing.
+//
+// So what another version has done before a deploy is accepted if, and only if, the last version would have done it
+// too. The exception is the length of a sleep, which may be that of either version.
+//
+// The model never reads a journal, and ignores the answers of other invocations: a node that is cut off may see
+// things that are never stored. Only the effects that it causes count.
+type model struct {
+	*trial
+
+	claims  []claim
+	claimed map[any]bool // effects and signals
+	pending []*job       // runs that RaiseFrom has raised, and that are still to be judged
+	passed  map[sleepSite]time.Duration
+	wrong   []string
+}
+
+// A claim says that an effect stands, unless a rollback takes the claim back.
+type claim struct {
+	effect *effect
+
+	// Without an effect, effects with this owner and label may stand or not. That is for steps whose outcome the
+	// handler has not seen.
+	owner, label string
+
+	final bool // no rollback reaches it
+}
+
+type sleepSite struct {
+	run         distgear.RunID
+	round, site int
+}
+
+// A thread is the state of one goroutine of a handler.
+type thread struct {
+	job        *job
+	call       *invocation
+	firstClaim int // of the round
+
+	sum      int
+	earliest time.Duration // the thread cannot have come this far before that time
+	last     *effect       // the latest that it has made
+	sleeps   []sleepSite   // that it has finished
+
+	interrupted bool // its context may have ended, so any call may fail
+	catches     bool // the handler goes on after a failure
+}
+
+// slack is by how much a node's estimate of the cluster's time may be off.
+const slack = 45 * time.Millisecond
+
+// A status says how a statement has ended.
+type status int
+
+const (
+	succeeded status = iota
+	failed
+	returned
+)
+
+// judge judges the effects and outcomes of a trial. Nothing may change the trial meanwhile.
+func judge(t *trial) *model {
+	m := &model{trial: t, claimed: map[any]bool{}, passed: map[sleepSite]time.Duration{}, pending: slices.Clone(t.jobs)}
+	for len(m.pending) > 0 {
+		j := m.pending[0]
+		m.pending = m.pending[1:]
+		m.judgeRun(j)
+	}
+
+	m.judgeTasks()
+	m.judgeEffects()
+	m.judgeSleeps()
+	m.judgeLimits()
+	return m
+}
+
+// leftBehind returns the claims that allow effects of a run's failed steps. A fork repeats such steps with new keys.
+func (m *model) leftBehind(j *job) (claims []claim) {
+	for _, c := range m.claims {
+		if !c.mustStand() && rootOf(c.owner) == j.in.Owner {
+			claims = append(claims, c)
+		}
+	}
+	return claims
+}
+
+func (m *model) wrongf(format string, args ...any) {
+	m.wrong = append(m.wrong, fmt.Sprintf(format, args...))
+}
+
+// judgeRun judges a run that has no parent.
+func (m *model) judgeRun(j *job) {
+	o, known := m.outcomes[j.id]
+	if !known {
+		m.wrongf("run %s was raised, but does not exist", j.id)
+		return
+	}
+	if (o.state == record.OK) != (o.err == nil) || o.state == record.Cancelled && !j.cancelled {
+		m.wrongf("run %s is %s, and its caller gets the error %v", j.id, o.state, o.err)
+	}
+
+	first := len(m.claims)
+	th := thread{job: j, earliest: j.raisedAt, interrupted: j.cancelled}
+	f, c := m.versions[0].flow(j.in.Label), m.lastInvocation(j.id, o)
+	if f == nil {
+		f = m.versions[1].flow(j.in.Label)
+	}
+
+	switch {
+	case c != nil:
+		if st := m.rounds(&th, c, j.in); (st == failed) != (o.err != nil) && !(th.interrupted && o.err != nil) {
+			m.wrongf("run %s ends with the error %v, unlike invocation %d", j.id, o.err, c.id)
+		}
+		if o.err == nil && o.result.Amount != th.sum {
+			m.wrongf("run %s returns %v, want the amount %d", j.id, o.result, th.sum)
+		}
+	case o.err != nil && (j.cancelled || f.timeout != 0):
+		m.allowUnseen(j.in.Owner, f.name, o.round)
+	default:
+		m.wrongf("run %s ends with %v and the error %v, which no handler has returned", j.id, o.result, o.err)
+	}
+
+	if o.err != nil && f.rollback {
+		m.takeBack(first)
+	}
+	isOwn := func(c claim) bool { return c.mustStand() && c.effect.in.Owner == j.in.Owner } // rounds of children may be final
+	if o.state == record.RolledBack && c != nil && slices.ContainsFunc(m.claims[th.firstClaim:], isOwn) {
+		m.wrongf("run %s is rolled back, but effects of its last round stand", j.id)
+	}
+	m.claims = append(m.claims, j.leftBehind...)
+	m.seal(first)
+}
+
+func (c claim) mustStand() bool { return c.effect != nil }
+
+// rollbackBegun is in the error of a handler that has failed before, and would now get further.
+const rollbackBegun = "the rollback of the run had begun"
+
+// lastInvocation returns the invocation that has decided an outcome, or nil.
+func (m *model) lastInvocation(id distgear.RunID, o outcome) *invocation {
+	if o.err == nil {
+		return byID(m.invocations, o.result.Ref)
+	}
+
+	if strings.Contains(o.err.Error(), rollbackBegun) {
+		for _, c := range slices.Backward(m.invocations) {
+			if c.run == id && c.err != nil && !errors.Is(c.err, distgear.ErrSuspended) && !strings.Contains(c.err.Error(), rollbackBegun) {
+				return c
+			}
+		}
+	}
+
+	// The errors of children follow that of the run.
+	text, n := o.err.Error(), 0
+	if at := strings.Index(text, "invocation "); at >= 0 {
+		_, _ = fmt.Sscanf(text[at:], invocationInError, &n) // no invocation has the ID 0
+	}
+	if c := byID(m.invocations, n); c != nil && c.run == id {
+		return c
+	}
+	return nil
+}
+
+// rounds executes the rounds of a run up to that of c. in is the input of the first.
+func (m *model) rounds(th *thread, c *invocation, in value) status {
+	if previous := byID(m.invocations, c.in.Ref); previous != nil {
+		if m.rounds(th, previous, in); !previous.continues {
+			m.wrongf("invocation %d follows %d, which has not continued", c.id, previous.id)
+		}
+		m.seal(th.firstClaim)
+		in = value{Owner: in.Owner, Label: in.Label, Amount: th.sum, Ref: previous.id, Note: note}
+	}
+	if c.in != in {
+		m.wrongf("invocation %d has the input %v, want %v", c.id, c.in, in)
+	}
+
+	th.call, th.firstClaim, th.sum = c, len(m.claims), in.Amount
+	th.interrupted = th.interrupted || c.flow.timeout != 0
+	return m.list(th, c.flow.rounds[c.round])
+}
+
+// seal makes the claims from an index on final.
+func (m *model) seal(from int) {
+	for i := from; i < len(m.claims); i++ {
+		m.claims[i].final = true
+	}
+}
+
+// takeBack is a rollback of the claims from an index on.
+func (m *model) takeBack(from int) {
+	m.claims = append(m.claims[:from], slices.DeleteFunc(m.claims[from:], func(c claim) bool { return !c.final })...)
+}
+
+// allow lets the effects of ops stand or not. Those of rounds that have continued, and of runs that were raised, are
+// final.
+func (m *model) allow(owner string, ops []*op, final bool) {
+	for _, o := range ops {
+		switch {
+		case o.kind == opStep:
+			m.claims = append(m.claims, claim{owner: owner, label: o.label, final: final})
+		case o.flow != nil:
+			for i, round := range o.flow.rounds {
+				m.allow(owner+"/"+o.label, round, final || o.kind == opRaise || i < len(o.flow.rounds)-1)
+			}
+		}
+		m.allow(owner, slices.Concat(o.body, slices.Concat(o.branches...)), final || o.keeps)
+	}
+}
+
+// allowUnseen allows the effects of a run that was stopped in a round without a word from its handler.
+func (m *model) allowUnseen(owner, name string, round int) {
+	for _, p := range m.versions {
+		if f := p.flow(name); f != nil {
+			for i, ops := range f.rounds[:min(round+1, len(f.rounds))] {
+				m.allow(owner, ops, i < round || contains(ops, func(o *op) bool { return o.pivot }))
+			}
+		}
+	}
+}
+
+func (m *model) list(th *thread, ops []*op) status {
+	for _, o := range ops {
+		if st := m.op(th, o); st != succeeded {
+			return st
+		}
+	}
+	return succeeded
+}
+
+func (m *model) op(th *thread, o *op) status {
+	switch o.kind {
+	case opReturn:
+		return returned
+	case opPlan:
+		return m.plan(th, o)
+	case opTry:
+		return m.try(th, o)
+	case opEach:
+		return m.each(th, o)
+	case opAll:
+		return m.all(th, o)
+	}
+
+	first := len(m.claims)
+	amount, st := m.call(th, o, o.input(th.call.in.Owner, th.sum))
+	if th.sum = fold(th.sum, amount); st == failed {
+		m.takeBack(first)
+	}
+	return st
+}
+
+// join makes th wait for another thread.
+func (th *thread) join(other *thread) {
+	th.earliest = max(th.earliest, other.earliest)
+	th.sleeps = append(slices.Clip(th.sleeps), other.sleeps...)
+}
+
+// branch returns a thread that begins where th is.
+func (th *thread) branch() *thread {
+	b := *th
+	b.sleeps = slices.Clip(b.sleeps)
+	return &b
+}
+
+func (m *model) all(th *thread, o *op) (st status) {
+	start := *th
+	for _, ops := range o.branches {
+		b := start.branch()
+		st = max(st, m.list(b, ops))
+		th.join(b)
+		th.sum = fold(th.sum, b.sum)
+	}
+	return st
+}
+
+func (m *model) each(th *thread, o *op) (st status) {
+	start, total := *th, 0
+	var unseen []*op
+	for _, each := range o.body {
+		if _, asked := th.call.answers[each.site]; !asked {
+			unseen = append(unseen, each)
+			continue
+		}
+
+		b := start.branch()
+		st = max(st, m.op(b, each))
+		th.join(b)
+		total += b.sum
+	}
+
+	// An earlier invocation may have had another order.
+	m.allow(th.call.in.Owner, unseen, false)
+	if st == succeeded {
+		th.sum = fold(th.sum, total)
+	}
+	return st
+}
+
+func (m *model) try(th *thread, o *op) status {
+	b, body := th.branch(), o.body[0]
+	b.catches, b.interrupted = true, b.interrupted || o.d != 0
+	st := m.op(b, body)
+
+	if body.kind == opSleep && !th.interrupted && m.edit.kind == "" && (body.d-o.d).Abs() > slack && (st == failed) != (o.d < body.d) {
+		m.wrongf("invocation %d, site %d: the longer of a sleep and its context's timeout has ended first", th.call.id, o.site)
+	}
+	if st == succeeded {
+		th.join(b)
+		th.sum, th.last = b.sum, b.last
+		return succeeded
+	}
+
+	if !th.interrupted && (body.kind == opSleep || body.kind == opSignal) {
+		th.earliest += o.d - slack
+	}
+	th.sum = fold(th.sum, markFailed)
+	return succeeded
+}
+
+func (m *model) plan(th *thread, o *op) status {
+	a := th.call.answers[o.site]
+	start, first, caused, pivoted := *th, len(m.claims), th.interrupted, false
+	threads, amounts := make([]*thread, len(o.body)), make([]int, len(o.body))
+	for i, s := range o.body {
+		b, in := start.branch(), s.input(th.call.in.Owner, start.sum)
+		for _, before := range s.after {
+			if b.join(threads[before]); s.computed {
+				in.Amount += amounts[before]
+			}
+			b.last = threads[before].last
+		}
+
+		// One cause is enough for all steps of a plan.
+		b.interrupted = b.interrupted || a.err != nil && th.call.answers[s.site].err != nil
+		var st status
+		amounts[i], st = m.call(b, s, in)
+		caused = caused || st == failed && m.mayFail(th, s)
+		pivoted = pivoted || s.pivot && st == succeeded
+
+		threads[i] = b
+		th.join(b)
+		th.sum = fold(th.sum, amounts[i])
+	}
+
+	switch {
+	case pivoted:
+		m.seal(th.firstClaim)
+	case o.keeps:
+		m.seal(first)
+	case a.err != nil:
+		m.takeBack(first)
+	}
+
+	if a.err == nil {
+		return succeeded
+	}
+	if !caused {
+		m.wrongf("invocation %d, site %d: the plan fails without a cause: %v", th.call.id, o.site, a.err)
+	}
+	return failed
+}
+
+// mayFail reports whether a step or a child has a cause to fail.
+func (m *model) mayFail(th *thread, o *op) bool {
+	// A repair repeats the last failure of a thread, in a world that is mended. It may keep those of other threads.
+	mended := th.job.repaired && !th.catches && !m.hasGoroutines()
+
+	ops := []*op{o}
+	for _, p := range m.versions { // the other version may have made the step, or ended the child
+		walk(p.root.ops(), func(other *op) {
+			if other.label == o.label {
+				ops = append(ops, other)
+			}
+		})
+	}
+
+	return contains(ops, func(o *op) bool {
+		return m.scripts[o.label].fails != "" && !mended || o.action == onceAction && m.disturbed || o.flow != nil && o.flow.timeout != 0
+	})
+}
+
+// hasGoroutines reports whether the calls of the trial's program have no fixed order.
+func (t *trial) hasGoroutines() bool {
+	return contains(t.versions[0].root.ops(), func(o *op) bool { return o.branches != nil || o.kind == opEach })
+}
+
+// call checks the answer to one call, and returns its amount. in is the input, if the call has one.
+func (m *model) call(th *thread, o *op, in value) (amount int, st status) {
+	a, asked := th.call.answers[o.site]
+	wrongf := func(format string, args ...any) {
+		m.wrongf("invocation %d, site %d: %s", th.call.id, o.site, fmt.Sprintf(format, args...))
+	}
+
+	switch {
+	case !asked:
+		wrongf("the handler has not made this call")
+		return 0, failed
+	case a.err != nil:
+		if !th.interrupted && !((o.kind == opStep || o.kind == opChild) && m.mayFail(th, o)) {
+			wrongf("the call fails without a cause: %v", a.err)
+		}
+		m.allowFailed(th.call.in.Owner, o)
+		return a.value.Amount, failed
+	}
+
+	var problem string
+	switch o.kind {
+	case opStep:
+		problem = m.step(th, o, in, a.value)
+	case opChild:
+		problem = m.child(th, in, a.value)
+	case opRaise:
+		m.pending = append(m.pending, &job{id: a.raised, in: in, raisedAt: th.earliest, redone: th.job.redone})
+	case opSleep:
+		th.earliest += m.shortest(o) - slack
+		th.sleeps = append(th.sleeps, sleepSite{th.call.run, th.call.round, o.site})
+	case opNow, opUntil:
+		now := time.Duration(a.value.Amount) * time.Millisecond
+		if now > a.returned+slack || now < th.earliest-slack && !th.job.redone {
+			problem = fmt.Sprintf("Now returns %v, want %v to %v", now, th.earliest, a.returned)
+		}
+		th.earliest = max(th.earliest, now+o.d-2*slack)
+	case opSignal, opReceive, opWithin:
+		problem = m.signal(th, o, a.value)
+	}
+
+	if problem != "" {
+		wrongf("%s", problem)
+	}
+	return a.value.Amount, succeeded
+}
+
+// allowFailed allows what a call that has failed may leave behind, in any version.
+func (m *model) allowFailed(owner string, o *op) {
+	m.allow(owner, []*op{o}, false)
+	for _, p := range m.versions {
+		if f := p.flow(o.label); f != nil {
+			m.allow(owner, []*op{{kind: o.kind, label: o.label, flow: f}}, false)
+		}
+	}
+}
+
+// shortest returns the least length that a sleep has in any version.
+func (m *model) shortest(sleep *op) time.Duration {
+	d := sleep.d
+	for _, p := range m.versions {
+		walk(p.root.ops(), func(o *op) {
+			if o.site == sleep.site {
+				d = min(d, o.d)
+			}
+		})
+	}
+	return d
+}
+
+// step claims the effect of a step that has succeeded, and returns what is wrong with it.
+func (m *model) step(th *thread, o *op, in, out value) (problem string) {
+	e := byID(m.effects, out.Ref)
+	want := value{Owner: in.Owner, Label: in.Label, Amount: resultOf(in.Amount), Ref: out.Ref, Note: note, Padding: padding(m.scripts[o.label].padding)}
+	switch {
+	case e == nil || !e.succeeded || out != want:
+		problem = fmt.Sprintf("the result is %v, want %v of an effect that has succeeded", out, want)
+	case e.in != in || e.action != o.action:
+		problem = fmt.Sprintf("effect %d is by %s with %v, want %s with %v", e.id, e.action, e.in, o.action, in)
+	case m.claimed[e]:
+		problem = fmt.Sprintf("effect %d has answered another call too", e.id)
+	case th.job.redone: // a retry repeats steps, but not the waits between them
+	case e.madeAt < th.earliest:
+		problem = fmt.Sprintf("effect %d was made at %v, but what precedes it takes until %v", e.id, e.madeAt, th.earliest)
+	case e.undone && th.last != nil && th.last.undone && th.last.undoneAt < e.undoneAt:
+		problem = fmt.Sprintf("effect %d was undone after %d, which precedes it", e.id, th.last.id)
+	}
+	if e == nil {
+		return problem
+	}
+
+	for _, site := range th.sleeps {
+		if _, known := m.passed[site]; !known && !th.job.redone {
+			m.passed[site] = e.madeAt
+		}
+	}
+	m.claimed[e], m.claims = true, append(m.claims, claim{effect: e})
+	th.earliest, th.last, th.sleeps = max(th.earliest, e.succeededAt), e, nil
+	return problem
+}
+
+// child executes a child that has succeeded, and returns what is wrong with its result.
+func (m *model) child(th *thread, in, out value) (problem string) {
+	c := byID(m.invocations, out.Ref)
+	if c == nil || m.claimed[c] {
+		return fmt.Sprintf("the result %v is of no invocation, or has answered another call too", out)
+	}
+	m.claimed[c] = true
+
+	b := th.branch()
+	if st := m.rounds(b, c, in); st == failed || c.continues || out.Amount != b.sum {
+		problem = fmt.Sprintf("the result is %v, want the amount %d of a child that has succeeded", out, b.sum)
+	}
+	th.join(b)
+	th.last = b.last
+	return problem
+}
+
+// signal claims a signal that the handler has taken, and returns what is wrong with it.
+func (m *model) signal(th *thread, o *op, got value) (problem string) {
+	if o.kind == opWithin && got == (value{Amount: markNothing}) {
+		th.earliest += o.d - slack
+		for _, s := range m.signals {
+			if s.run == th.call.run && s.value.Label == o.label && s.storedAt != 0 && s.storedAt < th.earliest && !th.job.redone {
+				return fmt.Sprintf("no signal has come, but %v was stored at %v", s.value, s.storedAt)
+			}
+		}
+		return ""
+	}
+
+	s := byID(m.signals, got.Ref)
+	switch {
+	case s == nil || s.value != got || got.Owner != th.call.in.Owner || got.Label != o.label:
+		return fmt.Sprintf("nobody has sent the signal %v for this call", got)
+	case m.claimed[s]:
+		return fmt.Sprintf("the signal %v has answered another call too", got)
+	case o.kind == opReceive && s.reply != resultOf(got.Amount) && s.storedAt != 0 && !th.job.redone:
+		problem = fmt.Sprintf("the sender of %v has got the reply %d", got, s.reply)
+	}
+
+	m.claimed[s], th.earliest = true, max(th.earliest, s.sentAt)
+	return problem
+}
+
+// judgeTasks claims the effects of the tasks, which have one key.
+func (m *model) judgeTasks() {
+	th := thread{job: &job{}}
+	for _, task := range m.tasks {
+		switch s := m.scripts[task.in.Label]; {
+		case task.first.err == nil:
+			if s.flaky > 0 || m.disturbed || m.edit.kind != "" { // an attempt that is repeated may lose its place
+				th.earliest = 0
+			}
+			if problem := m.step(&th, &op{label: task.in.Label, action: taskAction}, task.in, task.first.result); problem != "" {
+				m.wrongf("task %s: %s", task.id, problem)
+			}
+			if s.flaky > 0 {
+				th.earliest = 0
+			}
+		case s.fails == "":
+			m.wrongf("task %s fails without a cause: %v", task.id, task.first.err)
+		default:
+			m.claims = append(m.claims, claim{owner: task.in.Owner, label: task.in.Label})
+		}
+	}
+}
+
+// judgeEffects compares the effects that stand with the claims.
+func (m *model) judgeEffects() {
+	for _, e := range m.effects {
+		must := slices.ContainsFunc(m.claims, func(c claim) bool { return c.effect == e })
+		may := slices.ContainsFunc(m.claims, func(c claim) bool { return c.owner == e.in.Owner && c.label == e.in.Label })
+		switch {
+		case must && !e.stands():
+			m.wrongf("effect %d with %v was undone", e.id, e.in)
+		case !must && !may && e.stands():
+			m.wrongf("effect %d with %v stands, but the run would not leave it", e.id, e.in)
+		}
+	}
+}
+
+// judgeSleeps checks that no handler has gone back to a sleep that a later effect had ended.
+func (m *model) judgeSleeps() {
+	if m.edit.kind != "" && !m.edit.allowed { // a call of another version may wait until it is clear that the run is parked
+		return
+	}
+
+	for _, c := range m.invocations {
+		for site, a := range c.answers {
+			if at, passed := m.passed[sleepSite{c.run, c.round, site}]; passed && a.asked > at && a.returned-a.asked > 900*time.Millisecond && !m.wasCut[c.node] {
+				m.wrongf("invocation %d, site %d: the handler sleeps again at %v, after an effect of %v that follows the sleep", c.id, site, a.asked, at)
+			}
+		}
+	}
+}
+
+// judgeLimits checks that the runs of the root did not overlap, if its limits forbid that.
+func (m *model) judgeLimits() {
+	if m.versions[1].renamed == "root" { // limits count for each name
+		return
+	}
+
+	limits := m.versions[0].root.limits
+	for i, a := range m.jobs {
+		for _, b := range m.jobs[:i] {
+			exclusive := limits.Concurrency == 1 || limits.KeyConcurrency == 1 && a.key != "" && a.key == b.key
+			if exclusive && !a.repaired && !b.repaired && m.precedes(a, b) && m.precedes(b, a) {
+				m.wrongf("the runs %s and %s overlap, despite the limits of their event", a.id, b.id)
+			}
+		}
+	}
+}
+
+// precedes reports whether some step of a's own was made before one of b's.
+func (m *model) precedes(a, b *job) bool {
+	return slices.ContainsFunc(m.effects, func(x *effect) bool {
+		return x.made && x.in.Owner == a.in.Owner && slices.ContainsFunc(m.effects, func(y *effect) bool {
+			return y.made && y.in.Owner == b.in.Owner && x.madeAt < y.madeAt
+		})
+	})
+}
