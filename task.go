@@ -27,6 +27,7 @@ func (n *Node) newExecution() nodeapi.Execution {
 		AnnounceKinds: n.announceKinds,
 		CheckHandler:  checkAction,
 		IsIdempotent:  isIdempotent,
+		TimeoutOf:     timeoutOf,
 		HasLimits:     func(h any) bool { return limitsOf(h) != nil },
 		AcquireLeave:  n.acquireForTask,
 		Serve:         n.serveTask,
@@ -56,6 +57,18 @@ func checkAction(h any) error {
 func isIdempotent(h any) bool {
 	a, ok := h.(interface{ idempotent() bool })
 	return ok && a.idempotent()
+}
+
+func timeoutOf(h any) (timeout time.Duration, set bool) {
+	if a, ok := h.(interface{ ownTimeout() (time.Duration, bool) }); ok {
+		return a.ownTimeout()
+	}
+	return 0, false
+}
+
+// ownTimeout returns the action's Timeout, and reports whether it or a Heartbeat takes the place of the default.
+func (a *Action[In, Out]) ownTimeout() (time.Duration, bool) {
+	return a.Timeout, a.Timeout != 0 || a.Heartbeat != 0
 }
 
 // serveTask runs the command of a task. The action gets ctx, which is derived from c.

@@ -17,7 +17,8 @@
 //
 // A worker runs an action as [distgear.Action.Call] does: Timeout, Heartbeat, Retries, Backoff, Idempotent, Permanent,
 // Clean, RetryAfter and panics mean the same. [distgear.KeyOf] returns the task's ID in every
-// attempt. Action.Queue does not apply; use [Deadline] instead.
+// attempt. Action.Queue does not apply; use [Deadline] instead. If the action of a worker sets a longer
+// Timeout than a durable task was submitted with, the longer one counts.
 //
 // # Guarantees
 //
@@ -91,8 +92,8 @@ var (
 // Config configures an executor. The zero value is ready to use. Within a process, a different
 // Config for the same name is refused.
 //
-// Nodes may differ about a durable executor. Each of its limits, Retain and Sticky is then as the
-// node says that has set it last. A zero field does not lift what an attached node has set.
+// Nodes may differ about a durable executor. Each of its limits, retentions and Sticky is then as
+// the node says that has set it last. A zero field does not lift what an attached node has set.
 type Config struct {
 	// Durable keeps the tasks in the cluster's ledger, so that an accepted task survives its
 	// submitter, the workers and the hub. It has no effect in a process that is alone.
@@ -105,10 +106,13 @@ type Config struct {
 	// Refuse makes a submission beyond Capacity fail with ErrFull instead of waiting.
 	Refuse bool
 
-	Rate           float64 // attempts that may start per second; zero means no limit
-	Concurrency    int     // attempts at once, over all workers; zero means no limit
-	KeyRate        float64 // as Rate, for the tasks of each Key
-	KeyConcurrency int     // as Concurrency, for the tasks of each Key
+	Rate        float64 // attempts that may start per second; zero means no limit
+	Concurrency int     // attempts at once, over all workers; zero means no limit
+	KeyRate     float64 // as Rate, for the tasks of each Key
+
+	// KeyConcurrency is as Concurrency, for the tasks of each Key. With 1 they run in their order: a task
+	// that waits for its next attempt, or is parked after one, keeps the later ones waiting.
+	KeyConcurrency int
 
 	// Sticky sends a task to the worker that had the previous task of its Key, as long as that
 	// worker keeps working.
@@ -118,6 +122,11 @@ type Config struct {
 	// forgotten early. With 2 000 000 results, an executor that is not durable treats a new ID as
 	// beyond Capacity. A durable one returns ErrFull when its hub has no room for more.
 	Retain time.Duration
+
+	// RetainFailed is Retain for a durable task that has failed for good or has missed its Deadline,
+	// so that an operator can still find and retry it; zero means 7 days, or Retain if that is
+	// longer. Until then its ID makes no new task. It needs feature level 11.
+	RetainFailed time.Duration
 
 	// Grace is how long running tasks may continue after the context of their Work has ended or
 	// their node has begun to leave, before they are cancelled; zero means 30 s.
@@ -180,6 +189,7 @@ func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core 
 	}
 
 	limits := tasks.Limits{Capacity: c.Capacity, Running: c.Concurrency, KeyRunning: c.KeyConcurrency, Sticky: c.Sticky, Retain: durations.Millis(c.Retain)}
+	limits.RetainFailed = durations.Millis(c.RetainFailed)
 	if c.Rate > 0 {
 		limits.Rate, limits.RateCost = taskqueue.RateAndCost(c.Rate * 1000)
 	}
@@ -221,6 +231,7 @@ func (c Config) validate(name string) error {
 		faultIf(rate != 0 && !(rate >= 0.001 && rate <= math.MaxInt64/2000), "rate %v: want at least 0.001 in a second, or zero for no limit", rate)
 	}
 	faultIf(c.Retain < 0 || c.Grace < 0, "Retain and Grace must not be negative")
+	faultIf(c.RetainFailed < 0, "RetainFailed %v is negative", c.RetainFailed)
 	return errors.Join(faults...)
 }
 
@@ -392,7 +403,7 @@ type BatchEnd struct {
 }
 
 // AwaitBatch waits until all tasks submitted so far with the given [Batch] have ended, and counts
-// their outcomes. An ended batch is kept as long as the last of its results (see [Retain]). An
+// their outcomes. An ended batch is kept for the longest [Retain] of its tasks. An
 // unknown batch counts as ended, with no tasks.
 func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, error) {
 	if e.configErr != nil {

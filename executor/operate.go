@@ -221,11 +221,15 @@ func (o Ops) setPaused(ctx context.Context, executor, reason string) error {
 type Named struct {
 	Action     string
 	Input      json.RawMessage // nil means null
-	Idempotent bool            // as in distgear.Action, like Retries, Backoff and Timeout
+	Idempotent bool            // as in distgear.Action, like Retries and Backoff
 	Retries    int
 	Backoff    distgear.Backoff
-	Timeout    time.Duration // zero means 30 s
-	Options    []TaskOption
+
+	// Timeout limits each attempt, whatever the worker's action sets. Zero means 30 s, or for a durable
+	// task the Timeout of that action if it is longer.
+	Timeout time.Duration
+
+	Options []TaskOption
 }
 
 // Submit submits a task to an existing executor: to its queue in the ledger if it has one, or else
@@ -255,6 +259,9 @@ func (o Ops) Submit(ctx context.Context, executor string, t Named, durably bool)
 		Do: func(context.Context, json.RawMessage) (json.RawMessage, error) {
 			return nil, distgear.Permanent(distgear.Clean(fmt.Errorf("%w: nobody works on %q for executor %q: call Work with it", distgear.ErrNoNode, t.Action, executor)))
 		},
+	}
+	if t.Timeout != 0 {
+		t.Options = append(slices.Clip(t.Options), fixedTimeout{})
 	}
 	return Submit(ctx, e, a, in, t.Options...)
 }

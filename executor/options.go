@@ -44,7 +44,8 @@ type (
 	// Labels restricts a task to workers whose node has all of these labels, each "key=value".
 	Labels []string
 
-	// Retain is how long the result of a task with an [ID] is kept. It overrides Config.Retain.
+	// Retain is how long the result of a task with an [ID] is kept. It overrides Config.Retain,
+	// but not Config.RetainFailed.
 	Retain time.Duration
 
 	// Batch adds a task to a named group that [Executor.AwaitBatch] can wait for. The name has at
@@ -130,6 +131,11 @@ func (d Retain) set(o *options) {
 	o.faultIf(d < 0, "Retain %v is negative", time.Duration(d))
 	o.spec.Retain = durations.Millis(time.Duration(d))
 }
+
+// fixedTimeout is the option by which Named.Timeout holds at any worker.
+type fixedTimeout struct{}
+
+func (fixedTimeout) set(o *options) { o.spec.FixedTimeout = true }
 
 func (b Batch) set(o *options) {
 	o.faultIf(len(b) > maxText, "Batch: at most %d bytes", maxText)

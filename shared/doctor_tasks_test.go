@@ -48,7 +48,7 @@ func TestDoctor_SeesTasksThatHang(t *testing.T) {
 
 func TestDoctor_SeesFailedTasksThatAreForgotten(t *testing.T) {
 	fail := func() error { return errors.New("the database is away") }
-	withOneTask(t, executor.Config{Durable: true, Retain: time.Second}, fail, func(t *testing.T, f *executor.Future[int], finds func(string) bool) {
+	withOneTask(t, executor.Config{Durable: true, Retain: time.Second, RetainFailed: time.Second}, fail, func(t *testing.T, f *executor.Future[int], finds func(string) bool) {
 		_, err := f.Wait(t.Context())
 		if testkit.Elapse(5 * time.Second); err == nil || !finds("failed") {
 			t.Errorf("the task has ended with %v, and is no finding", err)

@@ -131,5 +131,5 @@ func (h *Health) checkFailedTasks(e *tasks.ExecutorInfo) {
 	}
 	h.addFinding("failed", fmt.Sprintf("executor %q has tasks that have failed for good in the last hour: %s; the latest is %q of %q, %v ago: %q",
 		e.Name, count, last.ID, last.Kind, ago(last).Round(time.Second), last.Message),
-		fmt.Sprintf("`distgear tasks %s --state failed` lists them while Retain lasts; remove the cause, then `distgear tasks retry %s ID`", e.Name, e.Name))
+		fmt.Sprintf("`distgear tasks %s --state failed` lists them while RetainFailed lasts; remove the cause, then `distgear tasks retry %s ID`", e.Name, e.Name))
 }

@@ -9,7 +9,7 @@ package proto
 // clock of the hub that is the writer; the Deadline of a schedule's task is in ms after the task's time.
 const (
 	// VerbExecutorConfigure sets the limits in Val; A, B: what one attempt costs of the rate, and of the rate per key.
-	// Answer: OK.
+	// Key, from LevelChecks on: Limits.RetainFailed as a uvarint. Answer: OK.
 	VerbExecutorConfigure Verb = Verb(KindExecutor)<<4 + iota
 
 	// VerbTaskSubmit submits the specs in Val, each of which has an ID; A: the Submit… flags.
@@ -136,15 +136,16 @@ const (
 
 // The flags in A of VerbTaskSubmit.
 const (
-	SubmitWaits     = 1 << iota // while the executor is full the tasks wait in line; VerbAbandon takes them out of it
-	SubmitWatches               // the session is notified of the end of each task
-	SubmitRuns                  // the tasks are runs of durable events: if one of their IDs is known with another kind or input, all are refused
-	SubmitForks                 // with SubmitRuns: a single run, which continues from the journal in Key (runlog.Run.Fork)
-	SubmitGenerated             // all IDs were generated
-	SubmitFresh                 // with SubmitGenerated: none of the IDs was sent before, so no archive has them
-	SubmitAwaited               // see taskqueue.SubmitOptions.Awaited
-	SubmitSharesKey             // and SharesKey
-	SubmitRaising               // with SubmitRuns, from LevelWorkflows on: a single run, and Val begins with its runlog.Raising
+	SubmitWaits        = 1 << iota // while the executor is full the tasks wait in line; VerbAbandon takes them out of it
+	SubmitWatches                  // the session is notified of the end of each task
+	SubmitRuns                     // the tasks are runs of durable events: if one of their IDs is known with another kind or input, all are refused
+	SubmitForks                    // with SubmitRuns: a single run, which continues from the journal in Key (runlog.Run.Fork)
+	SubmitGenerated                // all IDs were generated
+	SubmitFresh                    // with SubmitGenerated: none of the IDs was sent before, so no archive has them
+	SubmitAwaited                  // see taskqueue.SubmitOptions.Awaited
+	SubmitSharesKey                // and SharesKey
+	SubmitRaising                  // with SubmitRuns, from LevelWorkflows on: a single run, and Val begins with its runlog.Raising
+	SubmitFixesTimeout             // from LevelChecks on: see taskqueue.Spec.FixedTimeout. Older hubs ignore it
 )
 
 // NewsApplied is Num of the answer to VerbWorkerOffer.

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"strings"
@@ -30,6 +31,10 @@ type Executor struct {
 	runs      map[uint64]*runlog.Run // by task number; see ensureRun
 	raising   runlog.Raising         // of the submission being applied
 	endState  string                 // how the run ended, according to the entry being applied
+
+	// tasksAsRuns says that the tasks are a user's, and follow three rules of runs: failed ones are kept longer, a
+	// task keeps its place in its key, and a corrected timeout reaches the backlog. See docs/adr/tasks-as-runs.md.
+	tasksAsRuns bool
 
 	// These are used once the queue keeps all ended tasks: see deriveState.
 	retentions map[string]retention           // by event
@@ -122,12 +127,7 @@ func (x *Executor) Apply(c *Call) {
 
 	switch o.Verb {
 	case proto.VerbExecutorConfigure:
-		l, err := taskqueue.ParseLimits(o.Val)
-		if err == nil {
-			l.RateCost, l.KeyRateCost = int64(o.A), int64(o.B)
-			x.queue.ConfigureBy(&x.out, c.By, l)
-		}
-		x.answer(c, err)
+		x.configure(c)
 	case proto.VerbTaskSubmit:
 		x.submit(c)
 	case proto.VerbWorkerOffer:
@@ -195,6 +195,25 @@ func (x *Executor) advance(c *Call) {
 	x.useRules(c)
 }
 
+// configure handles VerbExecutorConfigure.
+func (x *Executor) configure(c *Call) {
+	l, err := taskqueue.ParseLimits(c.Op.Val)
+	if err != nil {
+		x.invalid(c)
+		return
+	}
+
+	// These limits travel in fields that older replicas do not read.
+	l.RateCost, l.KeyRateCost, l.RetainFailed = int64(c.Op.A), int64(c.Op.B), 0
+	if x.tasksAsRuns {
+		retain, _ := binary.Uvarint(c.Op.Key) // 0 if there is none
+		l.RetainFailed = int64(min(retain, taskqueue.MaxTime))
+	}
+
+	x.queue.ConfigureBy(&x.out, c.By, l)
+	x.answer(c, nil)
+}
+
 // setOffer handles VerbWorkerOffer.
 func (x *Executor) setOffer(c *Call) {
 	if x.queue.UsesDeployRules() && len(c.Op.Key) > 0 {
@@ -259,6 +278,7 @@ func (x *Executor) submit(c *Call) {
 	err := taskqueue.ParseSpecs(specs, func(s *taskqueue.Spec, val []byte) {
 		x.items = append(x.items, taskqueue.Item[string]{Task: &taskqueue.Task[string]{}, Spec: *s, Val: string(val), Generated: generated, Unarchived: fresh})
 		spec := &x.items[len(x.items)-1].Spec
+		spec.FixedTimeout = x.tasksAsRuns && c.Op.A&proto.SubmitFixesTimeout != 0
 		for _, at := range []*int64{&spec.NotBefore, &spec.Deadline} {
 			if *at > 0 {
 				*at = min(*at, MaxDelay) + now
@@ -475,6 +495,9 @@ func (x *Executor) flushEffects(c *Call) {
 		case taskqueue.StartTask:
 			t := e.Task
 			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
+			if x.tasksAsRuns {
+				g.Timeout = t.TimeoutAtWorker()
+			}
 			if r := x.runs[t.Number]; r != nil {
 				x.sendRunFields(c, to, t, r)
 				if x.keepsRuns() { // a timer has ended the other waits too

@@ -331,12 +331,16 @@ func (k *keeper) Archived(id string) *task {
 
 // Ending implements taskqueue.Keeper.
 func (k *keeper) Ending(t *task) (retain int64) {
-	if x := (*Executor)(k); x.keepsRuns() {
+	switch x := (*Executor)(k); {
+	case x.keepsRuns():
 		x.finishRun(t)
 		retain = x.retentions[t.Kind()].For(t.Outcome)
 		if r := x.runs[t.Number]; r != nil {
 			retain = max(retain, r.KeptUntil()-x.queue.Now())
 		}
+	case x.tasksAsRuns && t.HasFailed():
+		// Cancelled tasks are left out, unlike cancelled runs: InvokeAny and Map cancel tasks as a matter of course.
+		retain = runlog.Retention{OK: x.queue.Retention(t), Failed: x.queue.Limits().RetainFailed}.For(t.Outcome)
 	}
 	return retain
 }

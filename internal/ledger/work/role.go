@@ -30,6 +30,8 @@ func (x *Executor) useRules(c *Call) {
 	}
 
 	x.datesRuns = c.Workflows
+	x.tasksAsRuns = c.Checks && role == roleTasks
+	x.queue.SetKeyOrder(x.tasksAsRuns)
 	x.queue.SetStartWindow(c.Checks && role == roleRuns)
 	x.waitForOutboxes(c, c.Checks && role != roleTickets) // the lease of a ticket is not sent
 	if c.Op.ReadOnly() {

@@ -10,7 +10,7 @@ import (
 // How long a run is kept after its end unless its event says otherwise, in ms.
 const (
 	DefaultRetain       = 86_400_000
-	DefaultRetainFailed = 7 * DefaultRetain
+	DefaultRetainFailed = 7 * 86_400_000
 )
 
 // Retention says how long the ended runs of an event are kept, in ms.

@@ -72,6 +72,7 @@ func (m *Machine[V]) combinedWishes() (all Limits) {
 
 		all.Running, all.KeyRunning = cmp.Or(l.Running, all.Running), cmp.Or(l.KeyRunning, all.KeyRunning)
 		all.Retain, all.MaxRetained = cmp.Or(l.Retain, all.Retain), cmp.Or(l.MaxRetained, all.MaxRetained)
+		all.RetainFailed = cmp.Or(l.RetainFailed, all.RetainFailed)
 		all.MaxLosses, all.Sticky = cmp.Or(l.MaxLosses, all.MaxLosses), all.Sticky || l.Sticky
 	}
 	return all

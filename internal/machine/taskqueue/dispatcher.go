@@ -33,7 +33,7 @@ import (
 //
 // # Invariants
 //
-//   - A lane is in a queue exactly while it has ready tasks and is not blocked by a limit of its key.
+//   - A lane is in a queue exactly while it has ready tasks and is not blocked by a limit or a holder of its key.
 //   - A class is in activeClasses exactly while its queue has a lane.
 //   - The places of a worker in the heaps of its group, and in preferred, are right: updateWorker
 //     follows each change of a worker.
@@ -78,6 +78,8 @@ type dispatcher[V any] struct {
 	noKeyLanes map[noKeyLane[V]]*lane[V] // of noKey, with a rank other than 0
 	idleKeys   keyList[V]                // keys without tasks that are kept for their preferred worker
 	keyTimers  heap[keyTimer]
+
+	keepsKeyOrder bool // see SetKeyOrder
 
 	workers     map[machine.Session]*worker[V]
 	lenders     map[machine.Session]*worker[V] // workers that have tasks that wait
@@ -236,6 +238,9 @@ func (d *dispatcher[V]) countReady(l *lane[V], n int) {
 	l.n += n
 	l.class.ready += n
 	d.ready += n
+	if l.isHeld() {
+		l.class.held += n
+	}
 	if depth := l.flow.rank.depth(); depth > 0 {
 		d.readyNested.add(depth, n)
 	}
@@ -408,6 +413,7 @@ func (d *dispatcher[V]) lease(l *lane[V], w *worker[V]) *Task[V] {
 	if l.class.HasLeave {
 		d.setHasLeave(t, false)
 	}
+	d.setHoldsKey(t, false) // the lease keeps the others out now
 	if l.class.gate != nil && !l.class.Admitted {
 		d.admit(t)
 	}

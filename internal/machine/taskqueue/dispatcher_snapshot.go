@@ -19,10 +19,11 @@ const (
 	classAdmitted
 	classStarting
 	classHasLeave
+	classHoldsKey
 )
 
 func (id *classID) flags() byte {
-	return flagBits(id.Idempotent, id.Lost, id.Suspect, id.Admitted, id.Starting, id.HasLeave)
+	return flagBits(id.Idempotent, id.Lost, id.Suspect, id.Admitted, id.Starting, id.HasLeave, id.HoldsKey)
 }
 
 func compareClasses[V any](a, b *class[V]) int {
@@ -199,9 +200,10 @@ func (r *restorer[V]) classes(d *dispatcher[V]) (classes []*class[V]) {
 
 	for range count {
 		id := classID{Kind: r.Text(), Labels: r.Text()}
-		flags := r.Flags(classIdempotent | classLost | classSuspect | classAdmitted | classStarting | classHasLeave)
+		flags := r.Flags(classIdempotent | classLost | classSuspect | classAdmitted | classStarting | classHasLeave | classHoldsKey)
 		id.Idempotent, id.Lost, id.Suspect = flags&classIdempotent != 0, flags&classLost != 0, flags&classSuspect != 0
 		id.Admitted, id.Starting, id.HasLeave = flags&classAdmitted != 0, flags&classStarting != 0, flags&classHasLeave != 0
+		id.HoldsKey = flags&classHoldsKey != 0
 		if r.Bad() || d.classes[id] != nil || id.Admitted && d.gates == nil {
 			r.Fail()
 			return nil
@@ -271,6 +273,9 @@ func (r *restorer[V]) lanesOf(d *dispatcher[V], classes []*class[V], keys []*key
 			for range r.Count(1) {
 				add(pick(&r.reader, classes), k, of, blocked)
 			}
+		}
+		for _, f := range k.flows {
+			f.held = d.hasHolder(f)
 		}
 	}
 	return lanes

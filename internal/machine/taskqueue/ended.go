@@ -37,7 +37,9 @@ func ParseEnded[V any](id string, b []byte, parse func([]byte) (V, error)) (t *T
 	}
 
 	t.Number, t.ID = number, id
-	t.needRare().retain = retain
+	if rare := t.needRare(); rare.retainFailed == 0 {
+		rare.retain = retain
+	}
 	return t, r.Rest(), nil
 }
 

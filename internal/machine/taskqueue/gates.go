@@ -242,8 +242,10 @@ func (k *gatedKey) limitFor(c claim, now, lead int64) Limit {
 	return ""
 }
 
-// isBlocked reports whether a limit of its key or of its action keeps a lane out of its queue.
-func (l *lane[V]) isBlocked() bool { return l.flow.blocked && !l.class.Admitted || l.limited > 0 }
+// isBlocked reports whether its key, or a limit of its action, keeps a lane out of its queue.
+func (l *lane[V]) isBlocked() bool {
+	return (l.flow.blocked && !l.class.Admitted) || l.isHeld() || l.limited > 0
+}
 
 // passesGate reports whether the gate of a lane, if it has one, lets the first task through now. If the gate opens
 // by itself later, passesGate asks for a tick.

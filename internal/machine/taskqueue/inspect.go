@@ -105,13 +105,14 @@ func (m *Machine[V]) Stats() Stats {
 	return s
 }
 
-// backlogs returns the kinds that have ready tasks, the one that has stood still for longest first.
+// backlogs returns the kinds that have ready tasks, the one that has stood still for longest first. Tasks
+// that wait for limits or for the holder of their key do not count.
 func (d *dispatcher[V]) backlogs() (all []Backlog) {
 	byKind := map[string]Backlog{}
 	for _, c := range d.classes {
-		if c.ready > 0 && !c.waitsForLimits() {
+		if c.ready > c.held && !c.waitsForLimits() {
 			b := byKind[c.Kind]
-			byKind[c.Kind] = Backlog{Kind: c.Kind, Ready: b.Ready + c.ready, Moved: max(b.Moved, c.moved)}
+			byKind[c.Kind] = Backlog{Kind: c.Kind, Ready: b.Ready + c.ready - c.held, Moved: max(b.Moved, c.moved)}
 		}
 	}
 	return slices.SortedFunc(maps.Values(byKind), func(a, b Backlog) int {
@@ -130,14 +131,14 @@ func (d *dispatcher[V]) unservedKinds() (kinds []string) {
 }
 
 // oldestReady returns the earliest submission time among the heads of sampleLanes, or 0 if no task
-// is ready. Tasks that wait for the limits of their kind do not count.
+// is ready. Tasks that wait for the limits of their kind, or for the holder of their key, do not count.
 func (d *dispatcher[V]) oldestReady() (at int64) {
 	if d.ready == 0 {
 		return 0
 	}
 
 	d.sampleLanes(func(l *lane[V]) {
-		if t := l.tasks.first; t != nil && !l.class.waitsForLimits() {
+		if t := l.tasks.first; t != nil && !l.class.waitsForLimits() && !l.isHeld() {
 			at = earlier(at, t.Submitted)
 		}
 	})

@@ -17,6 +17,7 @@ type classID struct {
 	Admitted   bool // the task has passed its gate: see gates.go
 	Starting   bool // it is admitted, and its start is not known yet
 	HasLeave   bool // it has waited for the limits of its action: see limited.go
+	HoldsKey   bool // it is between two leases, and keeps its place: see key_order.go
 }
 
 // strict reports whether tasks of the class are leased to free slots only, and never prefetched.
@@ -39,6 +40,7 @@ type class[V any] struct {
 	active int         // index in dispatcher.activeClasses; -1: the queue is empty
 
 	limited int // leased tasks with the condition Limited
+	held    int // ready tasks that wait for the holder of their key
 }
 
 // key is a Spec.Key.
@@ -69,6 +71,7 @@ type flow[V any] struct {
 	rank    rank
 	lanes   []*lane[V]
 	blocked bool // by a limit of the key: the lanes are in no queue, unless their tasks are admitted
+	held    bool // by a task of the key: the lanes are in no queue, unless their tasks hold it too
 }
 
 // lane is the ready tasks of one flow and class, first in, first out.
@@ -342,6 +345,9 @@ func (d *dispatcher[V]) unuseLane(l *lane[V]) {
 	switch {
 	case !k.isNoKey:
 		k.removeLane(l)
+		if l.class.HoldsKey {
+			d.updateBlocked(k)
+		}
 		d.dropIfUnused(k)
 	case l.flow.rank != 0:
 		delete(d.noKeyLanes, noKeyLane[V]{l.class, l.flow.rank})
@@ -448,7 +454,7 @@ func (d *dispatcher[V]) dropPreference(k *key[V]) {
 	}
 }
 
-// updateBlocked blocks or unblocks a key after a change of its running tasks, its bucket or the limits.
+// updateBlocked blocks or unblocks a key after a change of its running tasks, its holders, its bucket or the limits.
 func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 	if k.isNoKey {
 		return
@@ -475,19 +481,23 @@ func (d *dispatcher[V]) updateBlocked(k *key[V]) {
 
 	k.blocked = blocks(0)
 	for _, f := range k.flows {
-		blocked := blocks(f.rank.claim())
-		if blocked == f.blocked {
+		blocked, held := blocks(f.rank.claim()), d.hasHolder(f)
+		if blocked == f.blocked && held == f.held {
 			continue
 		}
 
 		f.blocked = blocked
+		d.setHeld(f, held)
 		turn := uint64(0) // all lanes of the flow get the same one, if any needs it
 		for _, l := range f.lanes {
 			if l.n == 0 || l.class.Admitted || l.limited > 0 {
 				continue
 			}
-			if blocked {
+			if l.isBlocked() {
 				d.unqueueLane(l)
+				continue
+			}
+			if l.queue != nil { // the lane of a holder stays when only held changes
 				continue
 			}
 

@@ -10,9 +10,9 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-// The model of TestRandom knows neither gates nor tasks that are set aside. The histories of this file have them,
-// and check less: a replica that is replaced by its snapshot now and then stays equal to the writer, and no task
-// is left behind.
+// The model of TestRandom knows neither gates, nor tasks that are set aside or hold their keys. The histories of this
+// file have them, and check less: a replica that is replaced by its snapshot now and then stays equal to the writer,
+// and no task is left behind.
 
 // limitedOperation does the same to any of two equal machines.
 type limitedOperation func(m *gatedMachine)
@@ -46,10 +46,11 @@ func playWithLimits(seed uint64, gated bool) error {
 
 	for i := range 300 {
 		op := randomLimitedOperation(r, writer)
-		op(writer)
-		op(replica)
-		writer.out.Reset()
-		replica.out.Reset()
+		for _, m := range []*gatedMachine{writer, replica} {
+			m.SetKeyOrder(!gated)
+			op(m)
+			m.out.Reset()
+		}
 
 		if !bytes.Equal(snapshotOf(replica.Machine), snapshotOf(writer.Machine)) {
 			return fmt.Errorf("step %d: the replica differs from the writer", i)
@@ -174,6 +175,11 @@ func (m *gatedMachine) workOff() error {
 func (m *gatedMachine) checkNothingIsCounted() error {
 	if d := m.dispatch; d.ready != 0 || d.leased != 0 || d.setAside != 0 || d.unheard != 0 {
 		return fmt.Errorf("at the end, %d tasks count as ready, %d as leased, %d as set aside and %d as unheard", d.ready, d.leased, d.setAside, d.unheard)
+	}
+	for id, c := range m.dispatch.classes {
+		if c.held != 0 {
+			return fmt.Errorf("at the end, %d tasks of %+v count as held", c.held, id)
+		}
 	}
 	for _, g := range m.GateStats() {
 		if g.Running != 0 || g.Waiting != 0 {

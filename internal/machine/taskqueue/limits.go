@@ -20,6 +20,10 @@ type Limits struct {
 	Retain      int64 // how long results are kept, ms; 0: 60 000
 	MaxRetained int   // ended tasks in memory: see retention.go; 0: 100 000
 	MaxLosses   int   // workers that may be lost with a task before it is parked; 0: 3
+
+	// RetainFailed is how long tasks that have failed for good are kept, in ms. The Keeper applies it, and decides
+	// what 0 means.
+	RetainFailed int64 `json:",omitempty"`
 }
 
 // What zero means in Limits.
@@ -61,6 +65,7 @@ func (l Limits) clamped() Limits {
 	l.RateCost = clamp(l.RateCost, attemptCost)
 	l.KeyRateCost = clamp(l.KeyRateCost, attemptCost)
 	l.Retain = clamp(l.Retain, MaxTime)
+	l.RetainFailed = clamp(l.RetainFailed, MaxTime)
 	return l
 }
 

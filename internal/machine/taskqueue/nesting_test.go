@@ -147,6 +147,7 @@ func TestNesting_RandomBacklogsEnd(t *testing.T) {
 			limits := Limits{Running: random.IntN(4), KeyRunning: random.IntN(2), Capacity: random.IntN(2) * 8, Sticky: random.IntN(3) == 0, MaxLosses: 1 + random.IntN(3)}
 			f := &forest{t: t, random: random, m: New[string](limits, 0), limits: limits, ended: map[string]bool{}}
 			f.m.UseDeployRules()
+			f.m.SetKeyOrder(true)
 			for i := range forestRoots {
 				f.submit(1000, SubmitOptions{}, []string{"", "a", "b"}[random.IntN(3)], forestLevels, fmt.Sprint(i))
 			}
@@ -190,6 +191,7 @@ func (f *forest) grow() {
 			if err := f.m.Restore(want, parseText); err != nil {
 				f.t.Fatal(err)
 			}
+			f.m.SetKeyOrder(true)
 			frozen = f.m.Freeze(&sink, appendString, func(b []byte, t *Task[string]) []byte { return append(b, t.ID...) })
 		case frozen != nil && frozen.Next(500):
 			if m, err := sink.thaw(); err != nil || !bytes.Equal(snapshotOf(m), want) {

@@ -71,6 +71,9 @@ func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 	}
 
 	t.Attempts, t.losses, t.Cause = 0, 0, CauseReported
+	if t.Epoch == 0 { // a snapshot has no outcome of a task that was never leased, and replicas must agree
+		t.Outcome = Unknown
+	}
 	if l := t.long(); l != nil {
 		l.begun, l.began = false, 0 // the checkpoint stays
 	}

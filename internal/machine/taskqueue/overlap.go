@@ -141,6 +141,9 @@ func (m *Machine[V]) noteEnded(t *Task[V]) {
 func (m *Machine[V]) reopen(t *Task[V]) {
 	m.unretain(t)
 	m.noteOpen(t)
+	if t.rare != nil {
+		t.rare.retainFailed = 0
+	}
 
 	// A task that has ended without a lease must not await its first one again, or Postpone could replace its value.
 	if m.UsesGates() {

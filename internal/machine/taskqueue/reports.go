@@ -40,7 +40,6 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 	if r.Outcome != OK || r.Message != "" {
 		m.recordAttempt(t, r.Outcome, false, r.Message)
 	}
-	m.endLease(t)
 
 	if t.Attempts < math.MaxUint16 && !r.Snoozed {
 		t.Attempts++
@@ -48,6 +47,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 	t.Outcome = r.Outcome
 
 	if r.Outcome == OK {
+		m.endLastLease(t)
 		t.Val = r.Val
 		if l := t.long(); l != nil {
 			l.checkpoint = ""
@@ -56,6 +56,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 		return
 	}
 
+	m.endLease(t)
 	if !r.Snoozed {
 		m.failures++
 	}
@@ -146,6 +147,7 @@ func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 	m.totalEnded++
 	m.noteEnded(t)
 	m.dispatch.leaveGate(t)
+	m.dispatch.setHoldsKey(t, false)
 	m.applyRetention(t)
 	m.recordFailed(t)
 	m.reportMove(out, t, 0, MoveFinished)

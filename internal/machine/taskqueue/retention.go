@@ -1,6 +1,10 @@
 package taskqueue
 
-import "github.com/distgear/distgear/internal/base/bounds"
+import (
+	"cmp"
+
+	"github.com/distgear/distgear/internal/base/bounds"
+)
 
 // An ended task with an ID is kept for its time. What happens when there are many depends on the machine:
 //
@@ -80,11 +84,14 @@ func (m *Machine[V]) findAnywhere(id string) *Task[V] {
 }
 
 // Retention returns how long a task is kept after its end, in ms.
-func (m *Machine[V]) Retention(t *Task[V]) int64 {
-	if t.rare != nil && t.rare.retain != 0 {
-		return t.rare.retain
+func (m *Machine[V]) Retention(t *Task[V]) int64 { return cmp.Or(t.ownRetention(), m.limits.retain()) }
+
+// ownRetention returns how long a task is kept after its end, in ms; 0: as Limits.Retain says.
+func (t *Task[V]) ownRetention() int64 {
+	if t.rare == nil {
+		return 0
 	}
-	return m.limits.retain()
+	return cmp.Or(t.rare.retainFailed, t.rare.retain)
 }
 
 // applyRetention asks the Keeper how long a task that has just ended is kept.
@@ -92,7 +99,13 @@ func (m *Machine[V]) applyRetention(t *Task[V]) {
 	if m.keeper == nil {
 		return
 	}
-	if retain := m.keeper.Ending(t); retain != 0 && retain != m.Retention(t) {
+
+	switch retain := m.keeper.Ending(t); {
+	case retain == 0, retain == m.Retention(t):
+	case m.deployRules:
+		// The Keeper of tasks answers only for failures. Spec.Retain still counts for the batch, and after a Retry.
+		t.needRare().retainFailed = min(retain, MaxTime)
+	default:
 		t.needRare().retain = min(retain, MaxTime)
 	}
 }
@@ -108,7 +121,7 @@ func (m *Machine[V]) retain(t *Task[V]) {
 
 // retainedList returns the list that an ended task belongs to.
 func (m *Machine[V]) retainedList(t *Task[V]) *taskList[V] {
-	if t.rare != nil && t.rare.retain != 0 {
+	if t.ownRetention() != 0 {
 		return &m.retainedBySpec
 	}
 	return &m.retained

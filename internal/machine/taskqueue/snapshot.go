@@ -24,12 +24,14 @@ const snapshotVersion = 1
 
 // The flags that a task begins with.
 const (
-	taskWatched   = 1 << iota // Task.watcher follows
-	taskRare                  // Task.rare follows
-	taskRan                   // it was leased, or has ended: what that left follows
-	taskGenerated             // Task.Generated
-	taskNested                // its condition and its next claim follow
-	taskLong                  // its longFields follow
+	taskWatched    = 1 << iota // Task.watcher follows
+	taskRare                   // Task.rare follows
+	taskRan                    // it was leased, or has ended: what that left follows
+	taskGenerated              // Task.Generated
+	taskNested                 // its condition and its next claim follow
+	taskLong                   // its longFields follow
+	taskFixed                  // Task.FixedTimeout
+	taskKeptFailed             // its retainFailed follows
 )
 
 // The flags of a machine.
@@ -158,7 +160,8 @@ func (w *writer[V]) batches(m *Machine[V]) {
 
 // task writes a task without its number, which tasks that wait for room do not have.
 func (w *writer[V]) task(t *Task[V]) {
-	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextClaim != 0, t.long() != nil)
+	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextClaim != 0, t.long() != nil,
+		t.FixedTimeout, t.rare != nil && t.rare.retainFailed != 0)
 	w.byte(flags, byte(t.State))
 	w.uint(w.numberOf(t.lane), uint64(t.Epoch), uint64(t.Size))
 	w.byte(byte(t.recall))
@@ -185,6 +188,9 @@ func (w *writer[V]) task(t *Task[V]) {
 	}
 	if flags&taskLong != 0 {
 		w.longFields(t.long())
+	}
+	if flags&taskKeptFailed != 0 {
+		w.uint(uint64(t.rare.retainFailed))
 	}
 }
 
@@ -412,8 +418,8 @@ func (r *restorer[V]) batches() {
 }
 
 func (r *restorer[V]) task() *Task[V] {
-	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated | taskNested | taskLong)
-	t := &Task[V]{State: State(r.Byte()), Generated: flags&taskGenerated != 0}
+	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated | taskNested | taskLong | taskFixed | taskKeptFailed)
+	t := &Task[V]{State: State(r.Byte()), Generated: flags&taskGenerated != 0, FixedTimeout: flags&taskFixed != 0}
 	r.require(t.State <= Ended)
 
 	l := pick(&r.reader, r.lanes)
@@ -448,6 +454,10 @@ func (r *restorer[V]) task() *Task[V] {
 	if flags&taskLong != 0 {
 		r.require(t.rare != nil)
 		t.needRare().long = r.longFields()
+	}
+	if flags&taskKeptFailed != 0 {
+		r.require(t.rare != nil && t.State == Ended)
+		t.needRare().retainFailed = r.time()
 	}
 	return t
 }

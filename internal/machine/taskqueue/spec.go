@@ -28,6 +28,9 @@ type Spec struct {
 	Size       uint32 // bytes that the task takes at a worker: see Offer.Bytes
 
 	Backoff backoff.Policy // the pauses between attempts, and their time in all
+
+	// FixedTimeout says that no worker lengthens Timeout: see timeouts.go. AppendSpec leaves it out.
+	FixedTimeout bool
 }
 
 // How long the texts of a Spec may be, in bytes.

@@ -1,8 +1,6 @@
 package taskqueue
 
-import (
-	"github.com/distgear/distgear/internal/machine"
-)
+import "github.com/distgear/distgear/internal/machine"
 
 // Item is a task to be submitted.
 type Item[V any] struct {
@@ -113,7 +111,7 @@ func (m *Machine[V]) joinKnown(out *Out[V], who machine.Who, opts SubmitOptions,
 func (m *Machine[V]) prepare(it *Item[V], c claim) {
 	t, s := it.Task, &it.Spec
 	t.ID, t.Val, t.Generated = s.ID, it.Val, it.Generated
-	t.Timeout, t.Size, t.Retries = s.Timeout, s.Size, s.Retries
+	t.Timeout, t.FixedTimeout, t.Size, t.Retries = s.Timeout, s.FixedTimeout, s.Size, s.Retries
 	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, rankOf(s.Priority, c))
 
 	if s.Batch != "" || s.Deadline != 0 || s.Retain != 0 {

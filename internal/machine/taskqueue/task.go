@@ -66,6 +66,8 @@ type Task[V any] struct {
 	// Generated says that the caller did not choose the ID, and so will not submit it again.
 	Generated bool
 
+	FixedTimeout bool // Spec.FixedTimeout
+
 	losses  uint8 // workers that were lost with the task
 	request leaseRequest
 
@@ -98,12 +100,14 @@ type rareFields[V any] struct {
 	batch     *batch[V] // the batch that waits for the task's end; nil: none
 	batchName string
 	deadline  int64
-	retain    int64
+	retain    int64             // Spec.Retain
 	watchers  []machine.Session // besides Task.watcher
 	history   []Attempt
 
 	failure V // of the last failed report
 	failed  bool
+
+	retainFailed int64 // takes the place of retain while the task has failed for good; 0: it does not
 
 	done, total int64 // progress
 	reason      string
@@ -196,6 +200,11 @@ func (t *Task[V]) Progress() (done, total int64) {
 		return 0, 0
 	}
 	return t.rare.done, t.rare.total
+}
+
+// HasFailed reports whether a task has failed for good, or has missed its deadline. One that was cancelled has not.
+func (t *Task[V]) HasFailed() bool {
+	return t.State == Ended && t.Outcome != OK && t.Cause != CauseCancelled
 }
 
 // ResetLosses forgets the workers that were lost with the task, because its present worker makes

@@ -43,7 +43,7 @@
 // Tasks of a higher priority are leased first, and then those that other tasks wait for. Within these, the keys that may run take turns;
 // tasks of one key, priority and kind are leased first in, first out. A task whose lease was
 // returned goes to the front. Tasks without a key take their turn as those of a key do, but no
-// limit per key applies to them.
+// limit per key applies to them. If one task of a key may run at a time, each keeps its place until it ends.
 //
 // # Failures
 //
@@ -59,6 +59,7 @@
 //	effects.go, errors.go   results of operations
 //	submit.go               accepting tasks, and waiting for capacity
 //	long.go                 a task's backoff and its checkpoint
+//	timeouts.go             the timeout of an attempt, which its worker may lengthen
 //	reports.go              workers' reports, and retries
 //	sessions.go             workers that go quiet or are lost
 //	flow.go                 leases that wait until their worker can receive and start them
@@ -77,6 +78,7 @@
 //	limits.go               the limits of an executor
 //	gates.go, pace.go       the limits of one kind, for durable events and actions
 //	limited.go              tasks that wait for the limits of their action
+//	key_order.go            tasks that keep their place in their key between two attempts
 //	small_keys.go           keeping a large key out of the way of small ones
 //	many_keys.go            looking at a million keys
 //	configure.go            the limits in force, if sessions ask for different ones
@@ -95,9 +97,7 @@
 //	heap.go, tasklist.go    containers
 package taskqueue
 
-import (
-	"github.com/distgear/distgear/internal/machine"
-)
+import "github.com/distgear/distgear/internal/machine"
 
 // Machine is the queue of one executor. Use New. It is not safe for concurrent use: its host
 // serializes the calls.
@@ -265,6 +265,12 @@ func (m *Machine[V]) makeReady(t *Task[V], front bool) {
 
 // endLease takes a leased task from its worker. The caller then decides what becomes of the task.
 func (m *Machine[V]) endLease(t *Task[V]) {
+	m.endLastLease(t)
+	m.dispatch.holdKey(t)
+}
+
+// endLastLease is endLease for a task that is about to end. It saves the common case two changes of its lane.
+func (m *Machine[V]) endLastLease(t *Task[V]) {
 	m.counts[Leased]--
 	t.request = 0
 	m.dispatch.release(t)

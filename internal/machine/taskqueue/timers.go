@@ -31,8 +31,8 @@ func (m *Machine[V]) dueTime(t *Task[V]) int64 {
 		return t.Since
 	case t.State == Ready && r != nil:
 		return r.deadline
-	case t.State == Ended && r != nil && r.retain != 0:
-		return addTime(t.Since, r.retain)
+	case t.State == Ended && t.ownRetention() != 0:
+		return addTime(t.Since, t.ownRetention())
 	default:
 		return 0
 	}

@@ -17,10 +17,10 @@ type Trouble struct {
 // MaxTroubles is how many failed tasks a machine names.
 const MaxTroubles = 16
 
-// recordFailed remembers a task that has just ended, if it has failed for good. Its own record may be gone in
-// a minute, long before an operator looks.
+// recordFailed remembers a task that has just ended, if it has failed for good. Its own record may be in the
+// archive, or gone, when an operator looks.
 func (m *Machine[V]) recordFailed(t *Task[V]) {
-	if !m.deployRules || t.Outcome == OK || t.Cause == CauseCancelled {
+	if !m.deployRules || !t.HasFailed() {
 		return
 	}
 

@@ -326,8 +326,8 @@ func ParseOffer(b []byte) (Offer, error) {
 	return o, r.end()
 }
 
-// AppendLimits appends limits. The costs of rates are left out when they are zero, so that hubs before
-// version 0.2 can read the others.
+// AppendLimits appends limits. The costs of rates and RetainFailed are left out when they are zero, so that
+// older hubs can read the others.
 func AppendLimits(b []byte, l *Limits) []byte {
 	for _, v := range []int64{
 		int64(l.Capacity), l.Rate, int64(l.Burst), int64(l.Running), l.KeyRate, int64(l.KeyRunning),
@@ -337,9 +337,12 @@ func AppendLimits(b []byte, l *Limits) []byte {
 	}
 	b = append(b, flagBits(l.Sticky))
 
-	if l.RateCost != 0 || l.KeyRateCost != 0 {
+	if l.RateCost != 0 || l.KeyRateCost != 0 || l.RetainFailed > 0 {
 		b = binary.AppendUvarint(b, uint64(max(l.RateCost, 0)))
 		b = binary.AppendUvarint(b, uint64(max(l.KeyRateCost, 0)))
+	}
+	if l.RetainFailed > 0 {
+		b = binary.AppendUvarint(b, uint64(l.RetainFailed))
 	}
 	return b
 }
@@ -353,6 +356,9 @@ func ParseLimits(b []byte) (l Limits, err error) {
 	l.Sticky = r.Byte() == 1
 	if !r.atEnd() {
 		l.RateCost, l.KeyRateCost = int64(r.size()), int64(r.size())
+	}
+	if !r.atEnd() {
+		l.RetainFailed = r.time()
 	}
 	return l, r.end()
 }

@@ -26,6 +26,10 @@ type Execution struct {
 	// IsIdempotent reports whether h is an action that may run twice.
 	IsIdempotent func(h any) bool
 
+	// TimeoutOf returns the limit of each attempt of h, or zero for none. set reports whether h is an action that has a
+	// Timeout or a Heartbeat.
+	TimeoutOf func(h any) (timeout time.Duration, set bool)
+
 	// HasLimits reports whether h is an action with limits. AcquireLeave then returns the permit with which a task
 	// may start, or the place in which its ticket waits, or a report that says why it has neither.
 	HasLimits    func(h any) bool

@@ -80,12 +80,13 @@ type ledgerQueue struct {
 	// startTransfer starts fetching an attempt's input or storing its result. Tests delay it.
 	startTransfer func(runner.Task)
 
-	mu         sync.Mutex
-	limits     Limits
-	limitsSent bool  // in this session
-	leaving    bool  // the node has begun to leave
-	needingAll int   // calls of needAll that are not done
-	leftErr    error // set when it has no running work any more
+	mu               sync.Mutex
+	limits           Limits
+	limitsSent       bool  // in this session
+	retainFailedSent bool  // they were sent to hubs that know Limits.RetainFailed
+	leaving          bool  // the node has begun to leave
+	needingAll       int   // calls of needAll that are not done
+	leftErr          error // set when it has no running work any more
 
 	lanes    []*submitLane            // by nesting.depth
 	entries  map[string]*durableEntry // by ID: the tasks that this node submits or watches
@@ -229,8 +230,10 @@ func (q *ledgerQueue) flush() {
 		return
 	}
 
-	if !q.limitsSent {
-		q.limitsSent = true
+	// Hubs below this level ignore RetainFailed, and a session may outlast their upgrade.
+	knowsRetainFailed := q.limits.RetainFailed != 0 && q.node.HasLevel(proto.LevelChecks)
+	if !q.limitsSent || knowsRetainFailed && !q.retainFailedSent {
+		q.limitsSent, q.retainFailedSent = true, knowsRetainFailed
 		q.exec.Send(configureOp(q.limits))
 	}
 	q.flushReports()

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
@@ -63,7 +64,7 @@ func (q *ledgerQueue) flushOffer() {
 func (q *ledgerQueue) offers() (sum taskqueue.Offer, parts []taskqueue.Part) {
 	for _, dw := range q.workers {
 		o := dw.w.offerToOthers()
-		o.Labels = q.node.WithKeyLabels(o.Labels)
+		o.Labels = dw.withTimeoutLabels(q.node.WithKeyLabels(o.Labels))
 		if dw.refusesNested {
 			o.NestedSlots = 0
 		}
@@ -151,4 +152,17 @@ func (q *ledgerQueue) sendDepths(es []*durableEntry) {
 		q.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: proto.TasksAwaited, B: uint64(es[0].depth), Key: []byte(es[0].waiterKey), Val: ids})
 		es = es[n:]
 	}
+}
+
+// withTimeoutLabels returns labels with the timeouts that the worker's actions set. It does not change its argument.
+func (dw *durableWorker) withTimeoutLabels(labels map[string]string) map[string]string {
+	all := make(map[string]string, len(labels)+len(dw.kinds))
+	maps.Copy(all, labels)
+	for kind, action := range dw.w.actions {
+		if timeout, set := dw.q.node.TimeoutOf(action); set {
+			name, value := taskqueue.TimeoutLabel(kind, durations.Millis32(timeout))
+			all[name] = value
+		}
+	}
+	return all
 }

@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -34,11 +35,15 @@ func (d *DurableQueue) OperateTask(ctx context.Context, id string, what uint64, 
 	return d.q.do(ctx, fmt.Sprintf("task %q", id), proto.Op{Verb: proto.VerbTaskOperate, Key: []byte(id), A: what, Val: []byte(why)})
 }
 
-// configureOp returns the operation that sets limits. The costs of rates travel outside the encoded
-// limits, so that hubs which do not know them still apply the integer part of the rates.
+// configureOp returns the operation that sets limits. The costs of rates and RetainFailed travel outside the
+// encoded limits, so that hubs which do not know them still apply the rest.
 func configureOp(l Limits) proto.Op {
 	o := proto.Op{Verb: proto.VerbExecutorConfigure, A: uint64(l.RateCost), B: uint64(l.KeyRateCost)}
-	l.RateCost, l.KeyRateCost = 0, 0
+	if l.RetainFailed != 0 {
+		o.Key = binary.AppendUvarint(nil, uint64(l.RetainFailed))
+	}
+
+	l.RateCost, l.KeyRateCost, l.RetainFailed = 0, 0, 0
 	o.Val = taskqueue.AppendLimits(nil, &l)
 	return o
 }

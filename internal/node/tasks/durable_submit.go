@@ -63,6 +63,12 @@ func (e *durableEntry) eachJob(f func(*Job)) {
 	}
 }
 
+// fitsOperationOf reports whether two entries agree in all that an operation says once for its tasks.
+func (e *durableEntry) fitsOperationOf(first *durableEntry) bool {
+	sameCaller := e.how == first.how && e.job.byWork == first.job.byWork
+	return sameCaller && e.refuse == first.refuse && e.job.spec.FixedTimeout == first.job.spec.FixedTimeout
+}
+
 // submission is a caller's wait for tasks to be accepted or found.
 type submission struct {
 	finds      *durableEntry   // the entry that Find waits for
@@ -482,7 +488,7 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 
 			n := len(b.entries)
 			alone := e.refuse && (e.sub == nil || e.sub.stream == nil) // keeps the accepted tasks a prefix
-			if n > 0 && (e.refuse != refuse || e.how != b.entries[0].how || e.job.byWork != b.entries[0].job.byWork) || alone && len(lane.inFlight) > 0 {
+			if n > 0 && !e.fitsOperationOf(b.entries[0]) || alone && len(lane.inFlight) > 0 {
 				lane.unsent.pushFront(e)
 				break
 			}
@@ -521,6 +527,9 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 		}
 		if b.entries[0].job.byWork {
 			op.A |= proto.SubmitByWork
+		}
+		if b.entries[0].job.spec.FixedTimeout {
+			op.A |= proto.SubmitFixesTimeout
 		}
 		if !refuse {
 			op.A |= proto.SubmitWaits

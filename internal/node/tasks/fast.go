@@ -122,6 +122,7 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace 
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	stateOf(f).KeepAll(nil)
 	stateOf(f).UseDeployRules()
+	stateOf(f).SetKeyOrder(true)
 	f.crew.addQueue(f)
 
 	if node.Links != nil {
