@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/base/assert"
 	"github.com/distgear/distgear/internal/base/gcpace"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
@@ -128,6 +129,7 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 		state.UndoRounds = ledgerWindow
 	}
 	state.Compared = srv.multiHub
+	state.Violated = assert.InOwnTests()
 	srv.state = fsm.New(state)
 	observer.Notify(ctx, srv.state)
 	srv.file, _ = state.Engine.(*statefile.File)

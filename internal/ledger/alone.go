@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distgear/distgear/internal/base/assert"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -57,7 +58,7 @@ type stateMachine interface {
 // NewAlone returns a client whose ledger is in this process.
 func NewAlone() *Client {
 	a := &alone{receivers: map[uint64]Receiver{}}
-	a.state = fsm.New(fsm.Config{RetainBytes: aloneRetainBytes, Deliver: func(o *proto.Output) {
+	a.state = fsm.New(fsm.Config{RetainBytes: aloneRetainBytes, Violated: assert.InOwnTests(), Deliver: func(o *proto.Output) {
 		if a.collector != nil && o.Req == a.lastOp {
 			a.collector.Collect(1, o)
 			return

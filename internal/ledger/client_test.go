@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/internal/base/assert"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -188,7 +189,7 @@ func BenchmarkDo(b *testing.B) {
 	conn, _ := broker.Dial(b.Context(), broker.ConnConfig{Server: s})
 	defer conn.Close()
 	h := &testHub{conn: conn}
-	h.state = fsm.New(fsm.Config{Send: h.send})
+	h.state = fsm.New(fsm.Config{Send: h.send, Violated: assert.InOwnTests()})
 	h.state.Lead(1)
 	stop, _ := conn.Subscribe(ledger.EntrySubject(prefix), h.apply)
 	defer stop()

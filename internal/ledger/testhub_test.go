@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/distgear/distgear/internal/base/assert"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -48,7 +49,7 @@ func startTestHub(t *testing.T) (*testHub, *broker.Server) {
 	}
 	t.Cleanup(conn.Close)
 	h := &testHub{conn: conn}
-	h.state = fsm.New(fsm.Config{Send: h.send})
+	h.state = fsm.New(fsm.Config{Send: h.send, Violated: assert.InOwnTests()})
 	h.state.Lead(1)
 	h.stop, err = conn.Subscribe(ledger.EntrySubject(prefix), h.apply)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/distgear/distgear/internal/base/assert"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/table/tabletest"
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -63,7 +64,7 @@ func (x *shadows) copyOf(s *State, cfg Config) *State {
 		parts = append(parts, bytes.Clone(part))
 	}
 
-	cfg.Compared = true
+	cfg.Compared, cfg.Violated = true, assert.InOwnTests()
 	restored := New(cfg)
 	if err := restored.Restore(slices.Values(parts)); err != nil {
 		x.t.Fatal(err)

@@ -39,6 +39,7 @@
 //   - history.go: the feature level, and numbers that stay unique after a restore
 //   - inspect.go, summary.go, read.go, undo.go: queries and reads that bypass the log
 //   - check.go, digest.go: comparing the states of replicas
+//   - invariants.go: checks of the state in tests
 //   - culprit.go, quarantine.go, freeze.go: what is set aside after a panic
 //   - snapshot.go, snapshot_legacy.go: the current and the older formats of snapshots
 package fsm
@@ -97,6 +98,9 @@ type Config struct {
 	// UndoRounds is how many rounds ReadBefore can look back at a writer that uses its Engine.
 	UndoRounds int
 
+	// Violated turns on the checks of invariants, and is called for each that is broken. It may be nil.
+	Violated func(error)
+
 	// For tests.
 	trap    func(description string)      // see SetTrap
 	applied func(now int64, entry []byte) // is called after each entry, with the part of it that the log gets
@@ -144,6 +148,8 @@ type State struct {
 	admission
 	checkState
 	quarantineState
+
+	checkCredit int // see checkInvariants
 
 	aloneSession  *session                  // see Do
 	aloneCall     call                      // reused by Do, so that it does not allocate
@@ -256,6 +262,7 @@ func (s *State) Do(op *proto.Op) {
 	s.aloneCall = call{State: s, ses: s.aloneSession, op: *op}
 	s.aloneCall.apply()
 	s.aloneCall.op.Local, s.output.Local = nil, nil
+	s.checkInvariants()
 }
 
 // Apply applies one entry at ledger time now. An empty entry is a tick.
@@ -269,6 +276,7 @@ func (s *State) Apply(now int64, entry []byte) {
 	}
 	s.endOverflowed()
 	s.inHand.object = nil
+	s.checkInvariants()
 
 	if s.cfg.applied != nil {
 		s.cfg.applied(now, entry[:len(entry)-s.unapplied])

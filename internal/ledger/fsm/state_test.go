@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/distgear/distgear/internal/base/assert"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -20,7 +21,7 @@ type world struct {
 
 func newWorld() *world {
 	w := &world{sent: map[machine.Session][][]byte{}}
-	w.State = New(Config{Send: func(to machine.Session, frame []byte) {
+	w.State = New(Config{Violated: assert.InOwnTests(), Send: func(to machine.Session, frame []byte) {
 		w.sent[to] = append(w.sent[to], bytes.Clone(frame))
 	}})
 	w.Lead(1)

@@ -33,6 +33,7 @@
 //   - runs_waits.go, runs_family.go, runs_retention.go, runs_outcomes.go: what they wait for, their children,
 //     how long they are kept, and outcomes that nodes have deposited
 //   - runs_labels.go, runs_search.go, runs_retry.go: their labels, searches among them, and retries of failed ones
+//   - runs_wakes.go: the check that something will wake each suspended run
 //   - runs_superseded.go: failed runs whose IDs others have taken
 //   - runs_limits.go, tickets.go: the limits of events and of actions
 package work

@@ -49,13 +49,22 @@ func (r *Run) AddWaiter(number uint64) {
 	}
 }
 
-// TakeWaiters appends the numbers that AddWaiter has recorded to a list, and forgets them.
-func (r *Run) TakeWaiters(list []uint64) []uint64 {
+// AppendWaiters appends the numbers that AddWaiter has recorded to a list.
+func (r *Run) AppendWaiters(list []uint64) []uint64 {
 	if r.awaitedBy != 0 {
-		list, r.awaitedBy = append(list, r.awaitedBy), 0
+		list = append(list, r.awaitedBy)
 	}
 	if r.extra != nil {
-		list, r.extra.alsoAwaitedBy = append(list, r.extra.alsoAwaitedBy...), nil
+		list = append(list, r.extra.alsoAwaitedBy...)
+	}
+	return list
+}
+
+// TakeWaiters is AppendWaiters, and forgets the numbers.
+func (r *Run) TakeWaiters(list []uint64) []uint64 {
+	list = r.AppendWaiters(list)
+	if r.awaitedBy = 0; r.extra != nil {
+		r.extra.alsoAwaitedBy = nil
 	}
 	return list
 }
