@@ -21,6 +21,7 @@
 //   - durable.go, signal.go: the subcommands of runs that apply only to durable runs
 //   - runs_filter.go, repair.go: the flags that select runs, and the subcommands that change many
 //   - programruns.go: the command programs
+//   - vettool.go: the binary as a tool of go vet
 //
 // Every other file has the command that it is named for.
 package cli
@@ -48,8 +49,12 @@ import (
 )
 
 // Main runs the command with the given arguments and returns its exit code. The first interrupt
-// stops the command gracefully, the second immediately.
+// stops the command gracefully, the second immediately. If go vet is the caller, Main does not return.
 func Main(args []string) command.Exit {
+	if isCalledByVet(args) {
+		serveVet()
+	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)

@@ -229,6 +229,17 @@ The key accept in distgear.yaml lists the findings that you accept, each as CODE
 
 With -hub it also builds the server, and compares it with the state at that hub. No code of the server runs, and the state is not changed. The last finding is compatible, incompatible with all reasons, or new if there is no such state.
 
+In a program that uses the library, it checks the handlers of durable events instead, and all that they call. Their findings have the kind wrong, and one of these codes:
+
+  clock      time.Now, time.Sleep or a timer
+  random     a random number or ID
+  race       a value that depends on which goroutine comes first
+  order      a value that depends on the order of a map
+  effect     a request, a file, a shared object or the like, outside a step
+  suspended  a loop, an effect or a crash that follows ErrSuspended
+
+The comment "//distgear:accept CODE REASON" accepts such a finding. "go vet -vettool=$(which distgear) ./..." finds the same, and reads test files too.
+
 The exit code is 1 after a finding of the kinds luck, wrong, lost, refused or incompatible. It is 3 if the hub does not answer, if the packages cannot be read or have type errors, or if a name in roots, own, shared, settings or join matches nothing.`,
 		example: `  distgear check ./...
   distgear check -as-copies ./cmd/shop

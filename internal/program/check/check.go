@@ -19,9 +19,12 @@
 // is right alone gets wrong as copies. It then follows calls into all modules. Choose plans such a
 // server's settings, from the same analysis.
 //
+// RunAll also takes programs that use the library, and runs package determinism on them.
+//
 // # Files
 //
 //   - load.go, cache.go: listing, parsing and type-checking, and how a build spares them
+//   - handlers.go: the programs that use the library
 //   - index.go, effects.go: what the rules ask about the source
 //   - libraries.go: the go statements of other modules
 //   - placement.go, resources.go: go statements, and what keeps a goroutine at home
@@ -99,7 +102,7 @@ const (
 	Shared Kind = "shared"
 	Own    Kind = "own"
 	Root   Kind = "root"  // a suggestion for the setting roots
-	Wrong  Kind = "wrong" // right in one process, and wrong as copies
+	Wrong  Kind = "wrong" // right in one process, and wrong as copies; also a slip in a durable handler
 	Lost   Kind = "lost"  // right until a copy is killed, or another takes over
 
 	Accepted Kind = "accepted" // the setting accept lists the finding
@@ -136,6 +139,10 @@ func Run(ctx context.Context, o Options) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
+	return checkListed(ctx, o, listed)
+}
+
+func checkListed(ctx context.Context, o Options, listed []*sourcePackage) ([]Finding, error) {
 	cached := newCacheEntry(o, listed)
 	if findings, ok := cached.read(); ok {
 		return findings, nil

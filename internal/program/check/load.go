@@ -36,6 +36,7 @@ type sourcePackage struct {
 	ImportPath, Dir   string
 	Standard, DepOnly bool
 	GoFiles, CgoFiles []string
+	Imports           []string
 	ImportMap         map[string]string
 	Module            *module
 	Error             *struct{ Pos, Err string }
@@ -44,17 +45,26 @@ type sourcePackage struct {
 	types *types.Package
 
 	isInstrument bool // it logs, measures or traces
+
+	skipsBodies   bool // only its declarations are read, as with the standard library
+	keepsComments bool
 }
 
 type module struct {
-	Path string
-	Main bool
+	Path, Version string
+	Main          bool
 }
 
-const listedFields = "ImportPath,Dir,Standard,DepOnly,GoFiles,CgoFiles,ImportMap,Module,Error"
+const listedFields = "ImportPath,Dir,Standard,DepOnly,GoFiles,CgoFiles,Imports,ImportMap,Module,Error"
 
 // isOwn reports whether the user named the package or can change it.
 func (p *sourcePackage) isOwn() bool { return !p.DepOnly || p.Module != nil && p.Module.Main }
+
+// path returns the import path without the suffix by which `go list -test` marks a package that is built for a test.
+func (p *sourcePackage) path() string {
+	path, _, _ := strings.Cut(p.ImportPath, " ")
+	return path
+}
 
 func (p *sourcePackage) modulePath() string { return cmp.Or(p.Module, &module{}).Path }
 
@@ -82,9 +92,10 @@ func load(ctx context.Context, o Options, listed []*sourcePackage) (*program, er
 		}
 
 		p.byPath[pkg.ImportPath], pkg.isInstrument = pkg, pkg.hasPathOfInstrument()
-		if pkg.Standard {
+		if pkg.Standard || pkg.skipsBodies {
 			pkg.files = nil
-		} else {
+		}
+		if !pkg.Standard {
 			p.packages = append(p.packages, pkg)
 		}
 	}
@@ -157,14 +168,22 @@ func readOverlay(o Options) (map[string]string, error) {
 }
 
 func (p *program) parse(pkg *sourcePackage, replaced map[string]string) error {
+	mode := parser.SkipObjectResolution
+	if pkg.keepsComments {
+		mode |= parser.ParseComments
+	}
+
 	for _, name := range slices.Concat(pkg.GoFiles, pkg.CgoFiles) {
-		path := filepath.Join(pkg.Dir, name)
+		path := name // absolute if the go command has generated the file
+		if !filepath.IsAbs(name) {
+			path = filepath.Join(pkg.Dir, name)
+		}
 		text, err := os.ReadFile(cmp.Or(replaced[path], path))
 		if err != nil {
 			return err
 		}
 
-		file, err := parser.ParseFile(p.fset, path, text, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(p.fset, path, text, mode)
 		if err != nil && !pkg.Standard {
 			return err
 		}
@@ -181,17 +200,18 @@ func (p *program) parse(pkg *sourcePackage, replaced map[string]string) error {
 // go/types, and in packages with cgo, whose C types are unknown.
 func (p *program) typeCheck(pkg *sourcePackage) error {
 	var faults []error
+	skipsBodies := pkg.Standard || pkg.skipsBodies
 	config := types.Config{
-		Importer: importer{p, pkg}, IgnoreFuncBodies: pkg.Standard, FakeImportC: true,
+		Importer: importer{p, pkg}, IgnoreFuncBodies: skipsBodies, FakeImportC: true,
 		Error: func(err error) { faults = append(faults, err) },
 	}
 	info := p.info
-	if pkg.Standard {
+	if skipsBodies {
 		info = nil
 	}
 
-	pkg.types, _ = config.Check(pkg.ImportPath, p.fset, pkg.files, info) // faults has the error
-	if pkg.Standard || len(pkg.CgoFiles) > 0 {
+	pkg.types, _ = config.Check(pkg.path(), p.fset, pkg.files, info) // faults has the error
+	if skipsBodies || len(pkg.CgoFiles) > 0 {
 		return nil
 	}
 	return errors.Join(faults[:min(len(faults), maxErrors)]...)

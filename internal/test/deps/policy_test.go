@@ -40,7 +40,7 @@ var layers = []layer{
 	{"node", "internal/node/..."},
 	{"library", ". " + libraryFeatures},
 	{"program", "internal/program/..."},
-	{"ops", "internal/ops/... gateway metrics/... cmd/..."},
+	{"ops", "internal/ops/... gateway metrics/... analyzer cmd/..."},
 	{"test", "internal/test/... geartest/..."},
 	{"examples", "examples/..."},
 }
@@ -161,6 +161,11 @@ var moduleRules = []moduleRule{
 	{
 		imports: "golang.org/x/sys/unix", users: "internal/program/progress",
 		reason: "package syscall suffices, except for controlling the terminal",
+	},
+	{
+		imports: analysisTools + "/go/analysis/... " + analysisTools + "/go/cfg",
+		users:   "internal/program/determinism internal/program/check internal/ops/cli",
+		reason:  "a user's program does not link the analyzer",
 	},
 	{
 		imports: "go.uber.org/goleak github.com/anishathalye/porcupine github.com/rogpeppe/go-internal/...",

@@ -57,11 +57,11 @@ func (a *app) checkCmd() *cobra.Command {
 				options.Copies, options.Cache = copiesToCheck(s.Copies), cacheOfFindings(tools)
 			}
 
-			findings, err := check.Run(c.Context(), options)
+			report, err := check.RunAll(c.Context(), options)
 			if err != nil {
 				return programError(c.Context(), err)
 			}
-			faults := a.printFindings(findings, options.Copies)
+			faults := a.printFindings(report, options.Copies)
 			if compares {
 				return cmp.Or(programError(c.Context(), a.compareWithState(c.Context(), parsed, &s)), faults)
 			}
@@ -96,8 +96,8 @@ func copiesToCheck(c settings.Copies) *check.Copies {
 }
 
 // printFindings prints the findings and their numbers. It returns an error if one is a fault.
-func (a *app) printFindings(findings []check.Finding, copies *check.Copies) error {
-	counts := map[check.Kind]int{}
+func (a *app) printFindings(report check.Report, copies *check.Copies) error {
+	findings, counts := report.Findings, map[check.Kind]int{}
 	for _, f := range findings {
 		counts[f.Kind]++
 
@@ -114,14 +114,30 @@ func (a *app) printFindings(findings []check.Finding, copies *check.Copies) erro
 	if copies != nil {
 		return a.summarizeCopies(findings, counts, len(copies.Roots) > 0 || copies.OneActive)
 	}
-	if !a.JSON {
+	if !a.JSON && report.HasUnchanged {
 		a.PrintNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
 		if counts[check.Travels] > 0 {
 			a.PrintNote("whether goroutines do travel is decided while they run: see `distgear run -explain`")
 		}
 	}
+
+	var faults []string
 	if counts[check.Refused]+counts[check.Luck] > 0 {
-		return a.faultsFound("refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck])
+		faults = append(faults, fmt.Sprintf("refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck]))
+	}
+	if counts[check.Wrong] > 0 {
+		faults = append(faults, fmt.Sprintf("wrong in durable handlers: %d", counts[check.Wrong]))
+	}
+
+	switch {
+	case a.JSON || !report.HasLibrary:
+	case counts[check.Wrong] > 0:
+		a.PrintNote("to accept a finding in a handler, write above its line: //distgear:accept CODE REASON")
+	default:
+		a.PrintNote("found nothing wrong in durable handlers")
+	}
+	if len(faults) > 0 {
+		return a.faultsFound("%s", strings.Join(faults, "; "))
 	}
 	return nil
 }
