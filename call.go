@@ -39,6 +39,11 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 		return none, fmt.Errorf("%w: %w", ErrInvalid, context.Cause(ctx))
 	}
 
+	if err := n.api.BeforeEffect(ctx); err != nil {
+		var none Out
+		return none, err
+	}
+
 	if _, traced := traceOfCall(ctx); n.cfg.Tracer != nil && !traced {
 		return a.callTraced(ctx, n, on, in)
 	}
@@ -311,6 +316,9 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 	}
 
 	n.api.WarnIfReplayed(ctx, nodeapi.RepeatedCall, a.Name)
+	if err := n.api.BeforeEffect(ctx); err != nil {
+		return err
+	}
 	key, err := keyOfCall(ctx, a.Name)
 	if err != nil {
 		return err

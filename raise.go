@@ -49,6 +49,10 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)
 	}
 
+	if err := n.api.BeforeEffect(ctx); err != nil {
+		return nil, err
+	}
+
 	b, err := codec.Append(make([]byte, 0, initialPayloadCap), in)
 	if err != nil {
 		return nil, fmt.Errorf("%w: input of %s: %w", ErrInvalid, e.Name, err)

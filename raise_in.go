@@ -65,6 +65,10 @@ func (n *Node) raiseInto(ctx context.Context, sink txwork.Sink, event string, ve
 		return "", err
 	}
 
+	if err := n.api.BeforeEffect(ctx); err != nil {
+		return "", err
+	}
+
 	id := record.RunID(o.id)
 	if id == "" {
 		id = n.runs.NewID()

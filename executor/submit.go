@@ -157,6 +157,9 @@ func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In,
 	if id == "" {
 		e.api.WarnIfReplayed(ctx, nodeapi.RepeatedSubmit, p.spec.Kind)
 	}
+	if err := e.api.BeforeEffect(ctx); err != nil {
+		return err
+	}
 	t.job.Init(spec, id, p.action, t)
 	t.job.JoinTrace(ctx, e.api)
 	return nil

@@ -283,7 +283,7 @@ var faulty = map[string]struct {
 			calls++
 			return chain(fmt.Sprint("call ", calls), a).On(ctx, r, in)
 		}}, Steps: handlers(a), Check: func(ends) {}}
-	}, []string{"--- FAIL: TestChosen/owner_at_2", `the run is parked: the journal of run run-1 has a plan "call 1"`, "2 before the owner knows that the ledger has: planned call 1, sent call 1/a to node-1: the owner dies"}},
+	}, []string{"--- FAIL: TestChosen/owner_at_2", `and has not come to plan "call 1" (a)`, "2 before the owner knows that the ledger has: planned call 1, sent call 1/a to node-1: the owner dies"}},
 	"what the handler does besides its plans": {func(t *testing.T) case1 {
 		s := newShop()
 		a := s.step("a", nil)

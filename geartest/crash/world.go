@@ -208,7 +208,7 @@ func (w *world) grantLease() {
 	w.epoch++
 	o := &owner{world: w, process: w.process, ctx: &runner.Context{CommandKey: runID}, returned: make(chan struct{})}
 	lease := &durable.Lease{ID: runID, Kind: w.spec.event.Kind(), Input: w.spec.input, Lease: journal.Lease{
-		Journal: o, Epoch: w.epoch, Units: l.Units, Started: journal.StartTime(l.Units),
+		Journal: o, Epoch: w.epoch, Units: l.Units, Started: journal.StartTime(l.Units), Survey: &journal.Survey{},
 	}}
 	if w.nextRound != nil {
 		lease.Input, lease.Round = w.nextRound.Input, w.hub.Round()
@@ -221,7 +221,7 @@ func (w *world) grantLease() {
 	w.owners = append(w.owners, o)
 	go func() {
 		defer close(o.returned)
-		err := durable.ClientOf(o.process.node.Room()).Serve(o.ctx, lease)
+		err := durable.ClientOf(o.process.node.Room()).Serve(o.ctx, lease, func() *runner.Context { return &runner.Context{CommandKey: runID} })
 		w.enqueue("", func() { w.handleReturn(o, err) })
 	}()
 }

@@ -16,14 +16,14 @@
 //
 // [Journal.Check] runs no steps. The handler receives the journal's completed plans, times, random
 // numbers and signals, and is stopped when it goes beyond the journal. The handler's code outside
-// its plans does run. Check waits up to a second for what is not in the journal; in a
+// its plans does run. Check waits a few seconds for what is not in the journal; in a
 // [testing/synctest] bubble that takes no real time.
 //
 // # Failures
 //
 // Anything that would park the run in production, or end it at once, is reported as a
-// [*Difference]: a plan with another shape, a plan that the handler does not reach, a panic, or an
-// input that the handler cannot decode. An unreadable file, a journal of a newer version and a
+// [*Difference]: a plan with another shape, a call that the handler adds or leaves out, a panic, or a
+// stored value that no longer fits its type. An unreadable file, a journal of a newer version and a
 // handler of another event cause other errors. Check waits for a handler that ignores its context.
 package replay
 
@@ -149,16 +149,23 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 		ID:    string(j.Run),
 		Kind:  j.Event,
 		Input: j.Input,
-		Lease: journal.Lease{Journal: f, Epoch: 1, Round: j.Round, Units: units, Started: time.Now().Add(-ran)},
+		Lease: journal.Lease{Journal: f, Epoch: 1, Round: j.Round, Units: units, Started: time.Now().Add(-ran), Survey: &journal.Survey{}},
 	}
-	run := &runner.Context{CommandKey: string(j.Run)}
-	stop := context.AfterFunc(ctx, func() { run.Cancel(context.Canceled) })
-	defer stop()
+
+	// Each pass of the handler has a context that ends with ctx.
+	stop := func() bool { return false }
+	defer func() { stop() }()
+	newContext := func() *runner.Context {
+		run := &runner.Context{CommandKey: string(j.Run)}
+		stop()
+		stop = context.AfterFunc(ctx, func() { run.Cancel(context.Canceled) })
+		return run
+	}
 
 	var owner sync.WaitGroup
 	owner.Go(func() { f.answerAppends(ctx) })
 	owner.Go(func() {
-		err := durable.ClientOf(n.Room()).Serve(run, f.lease)
+		err := durable.ClientOf(n.Room()).Serve(newContext(), f.lease, newContext)
 		f.enqueue(appendRequest{returned: &Difference{j.Run, fmt.Sprintf("its handler has returned and not ended the run: %v", err)}}) // the verdict if there was none
 	})
 	owner.Wait()
@@ -244,7 +251,7 @@ type appendRequest struct {
 func (f *frontier) Append(e journal.Entry, then func(error)) {
 	a := appendRequest{Entry: e, then: then}
 	for _, x := range f.lease.History.Plans {
-		if x.IsAwaited() {
+		if x.IsAwaited() && !f.lease.History.IsExact() { // an exact replay does nothing new before it has checked the handler
 			a.unreached = append(a.unreached, x.Shape.Name)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/fsm"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/runner"
 )
 
 // alone is the ledger of a process that is alone. It has the same state machine as
@@ -123,6 +124,9 @@ func (a *alone) start(c *Client, o *Object, of machine.Session, r Receiver, ops 
 // goroutine, so the caller may hold locks. into is called with the ledger's lock held, and must only
 // copy.
 func (o *Object) DoAlone(ctx context.Context, op *proto.Op, into Collector) error {
+	if err := runner.BeforeEffect(ctx); err != nil {
+		return err
+	}
 	if !o.isOpenAlone.Load() {
 		if _, err := o.Open(ctx); err != nil {
 			return err

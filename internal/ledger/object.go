@@ -9,6 +9,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/runner"
 )
 
 // ErrGone is the error of operations on an object that was destroyed or closed.
@@ -180,6 +181,10 @@ func (o *Object) Open(ctx context.Context) (machine.Session, error) { return o.o
 // openUntil is Open. It returns errNowFull if diskFull is closed before the
 // object is open.
 func (o *Object) openUntil(ctx context.Context, diskFull <-chan struct{}) (machine.Session, error) {
+	if err := runner.BeforeEffect(ctx); err != nil {
+		return 0, err
+	}
+
 	for {
 		if err := o.c.readyUntil(ctx, diskFull); err != nil {
 			return 0, err

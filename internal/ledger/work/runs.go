@@ -327,6 +327,9 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 		c.Ledger.Emit(machine.Who{Session: t.Worker()}, &x.output)
 	} else if wake {
 		x.queue.Wake(&x.out, t)
+	} else if c.Checks && t.State == taskqueue.Parked && runlog.IsUserSignal(s.Name) && strings.HasPrefix(t.Reason(), runlog.AwaitsNewSignal) {
+		r.Resume()
+		_ = x.queue.Retry(&x.out, t) // a parked run can always be retried
 	}
 	return s.Number, nil
 }

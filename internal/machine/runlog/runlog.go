@@ -280,6 +280,9 @@ func (r *Run) Adopt() { r.flags |= adopting }
 // journal.
 func (r *Run) Adopted() { r.flags &^= adopting }
 
+// AwaitsNewSignal begins the reason of a parked run that gets another try with each signal.
+const AwaitsNewSignal = "the handler waits for a signal before its recorded calls"
+
 // Park records that the run is parked. A pending Adopt becomes void and its note is marked as refused:
 // the decision must not apply to a later version of the handler.
 func (r *Run) Park() {

@@ -2,11 +2,25 @@ package runner
 
 import "context"
 
-// A Holder is notified of the locks, permits and leaderships that a command's handler takes.
+// A Holder is notified of the locks, permits and leaderships that a command's handler takes, and of its other effects.
 type Holder interface {
 	// Hold records that the handler has taken what the text describes, until it calls release.
 	// Further calls of release do nothing.
 	Hold(what string) (release func())
+
+	// BeforeEffect is called before the handler does anything else that its run's journal does not record. It returns
+	// when all that the handler has seen is stored. If that fails, it ends the handler's context and returns why.
+	BeforeEffect() error
+}
+
+// BeforeEffect calls the Holder of the command that ctx belongs to, if there is one.
+func BeforeEffect(ctx context.Context) error {
+	if c := CommandOf(ctx); c != nil {
+		if h := c.holder.Load(); h != nil {
+			return (*h).BeforeEffect()
+		}
+	}
+	return nil
 }
 
 // SetHolder registers the context's Holder.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/distgear/distgear/internal/base/observe"
+	"github.com/distgear/distgear/internal/net/runner"
 )
 
 // A ReplayWarning is about a call that the journal of a durable run does not record.
@@ -39,4 +40,12 @@ func (n *Node) warnIfReplayed(ctx context.Context, text ReplayWarning, kind stri
 		n.Logger.Warn(string(text), "event", s.Event, "kind", kind)
 		return true
 	})
+}
+
+// BeforeEffect is runner.BeforeEffect. A node without durable events does not look at ctx.
+func (n *Node) BeforeEffect(ctx context.Context) error {
+	if !n.HasDurableEvents.Load() {
+		return nil
+	}
+	return runner.BeforeEffect(ctx)
 }

@@ -43,14 +43,14 @@ func (ds *durableState) passOver(x *journal.PlanHistory, m *journal.CurrentPlan)
 	return true
 }
 
-// resumePassedOverPlans adds the finished plans that were passed over to a run that ends. So its record shows them, and
+// resumePassedOverPlans adds the finished plans that were passed over, or that a loop has not reached, to a run that ends. So its record shows them, and
 // a rollback undoes them in their turn. One that a retry has left to repeat stays out, because its steps would be sent.
 func (r *Run) resumePassedOverPlans() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	for _, x := range r.durable.past.Plans {
-		if isLeftOut(x) && allStepsOK(x) && r.durable.stopErr == nil {
+		if (isLeftOut(x) && allStepsOK(x) || x.Optional && !x.Claimed) && r.durable.stopErr == nil {
 			_, _ = r.resumeFromJournal(x) // the error is stopErr
 		}
 	}

@@ -1,12 +1,12 @@
 package runs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/codec"
@@ -14,28 +14,21 @@ import (
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
-// The goroutines of a resumed handler reach the journal's plans and sleeps in any order. A
-// goroutine that finds no match waits until the others have claimed all that may be theirs, or
-// until the handler has made no progress for seekRounds times seekInterval.
-const (
-	seekInterval = 100 * time.Millisecond
-	seekRounds   = 20
-)
-
 // claimPlan finds the journal's plan for p, by name or else by content, and puts the steps of p
-// into the journal's order. It returns nil if p is new. It may unlock the run temporarily.
-func (ds *durableState) claimPlan(h *Host, p *Plan) (*journal.PlanHistory, error) {
-	if ds.stopErr != nil {
-		return nil, ds.stopErr
-	}
-
-	if len(ds.past.Plans) > 0 {
+// into the journal's order. It returns nil if p is new. It returns when the replay allows p to go on, and may unlock
+// the run meanwhile.
+func (ds *durableState) claimPlan(h *Host, p *Plan, in *branch) (*journal.PlanHistory, error) {
+	if len(ds.past.Calls) > 0 {
 		ds.busy++
 		ds.updateSuspendTimer()
 		x, err := ds.findPlan(h, p)
+		if x != nil && err == nil {
+			in.noteNamed("plan ", p.Name)
+			ds.replay.awaitResult(&x.Call)
+		}
 		ds.busy--
 		ds.updateSuspendTimer()
-		if x != nil || err != nil {
+		if err = cmp.Or(err, ds.stopErr); x != nil || err != nil {
 			return x, err
 		}
 	}
@@ -43,10 +36,22 @@ func (ds *durableState) claimPlan(h *Host, p *Plan) (*journal.PlanHistory, error
 	if p.Unnamed {
 		ds.numberPlan(p)
 	}
-	if ds.hasPlan(p.Name) {
-		return nil, fmt.Errorf("%w: run %s has had a plan %q: give each plan of a durable run a name of its own", fault.ErrInvalid, ds.run.id, p.Name)
+	if err := ds.checkNewPlan(p); err != nil {
+		return nil, err
 	}
-	return nil, p.checkDurableSize()
+	if ds.rollbackBegun {
+		return nil, errRollbackBegun
+	}
+	in.noteNamed("plan ", p.Name)
+	return nil, nil
+}
+
+// checkNewPlan returns an error if the journal cannot take p.
+func (ds *durableState) checkNewPlan(p *Plan) error {
+	if !p.Unnamed && ds.hasPlan(p.Name) {
+		return fmt.Errorf("%w: run %s has had a plan %q: give each plan of a durable run a name of its own", fault.ErrInvalid, ds.run.id, p.Name)
+	}
+	return p.checkDurableSize()
 }
 
 // HasJournaled reports whether an earlier owner of the run has begun a plan with a step of a kind.
@@ -77,9 +82,50 @@ func (ds *durableState) nextPlanName() string {
 	return strconv.Itoa(n)
 }
 
-// findPlan searches the journal for p and claims the plan that it finds.
+// findPlan searches the journal for p and claims the plan that it finds. It returns nil once p is known to be new.
 func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error) {
-	m := ds.currentPlan(h, p)
+	m, replay := ds.currentPlan(h, p), &ds.replay
+	if x, err := ds.claimEqualPlan(m, p); x != nil || err != nil {
+		return x, err
+	}
+	if err := ds.checkNewPlan(p); err != nil { // it was refused before too, and so has no record
+		return nil, err
+	}
+
+	call, quiet := &blockedCall{kind: journal.PlanCall, plan: m.Plan}, 0
+	if !p.Unnamed {
+		call.what = p.Name
+	}
+	for replay.running {
+		switch quiet = seekRounds; replay.awaitOver(call) {
+		case review:
+			x, err := ds.claimChangedPlan(m, p)
+			replay.comparing--
+			if x != nil || err != nil {
+				return x, err
+			}
+		case differs:
+			defer func() { replay.comparing-- }()
+			return call.record.Plan, ds.claimOrPark(call.record.Plan, m, p)
+		default:
+		}
+	}
+
+	replay.awaitOver(call)
+	if replay.lenient && p.Unnamed {
+		return ds.findPlanLeniently(m, p, quiet)
+	}
+	if p.Unnamed {
+		return nil, ds.checkPlanPairs(m)
+	}
+	return nil, ds.stopErr
+}
+
+// claimEqualPlan claims the recorded plan that has the name of p or, if p has none, its content.
+func (ds *durableState) claimEqualPlan(m *journal.CurrentPlan, p *Plan) (*journal.PlanHistory, error) {
+	ds.replay.comparing++
+	defer func() { ds.replay.comparing-- }()
+
 	if !p.Unnamed {
 		at := ds.past.Find(p.Name)
 		if at < 0 || ds.past.Plans[at].Claimed {
@@ -88,43 +134,47 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 		return ds.past.Plans[at], ds.claimOrPark(ds.past.Plans[at], m, p)
 	}
 
-	ds.seekers++
-	defer func() { ds.seekers-- }()
-
 	// The end of a comparison wakes the other seekers. If they compared again, they would wake each other for ever.
 	different := map[*journal.PlanHistory]bool{}
-	for quiet := 0; ; {
+	for ds.stopErr == nil {
 		x, order, skipped, err := ds.claimBestMatch(m, different)
 		if x != nil {
 			alignWithJournal(ds.run, p, x, order)
 		}
-		if x != nil || err != nil {
+		if x != nil || err != nil || !skipped {
 			return x, err
 		}
+		ds.awaitProgress()
+	}
+	return nil, ds.stopErr
+}
 
-		if !skipped {
-			if err := ds.checkPlanPairs(m); err != nil {
-				return nil, err
-			}
+// isChangeable reports whether a recorded plan may have a step that was not sent, and the handler has not reached it.
+func isChangeable(x *journal.PlanHistory) bool {
+	return isUnclaimedUnnamed(x) && x.IsAwaited() && slices.ContainsFunc(x.Facts(), func(f journal.StepFacts) bool { return !f.Sent })
+}
+
+// claimChangedPlan claims a recorded plan that differs from the unnamed plan p only in the inputs or targets of steps
+// that were not sent. It returns nil if there is none.
+func (ds *durableState) claimChangedPlan(m *journal.CurrentPlan, p *Plan) (*journal.PlanHistory, error) {
+	for _, x := range ds.past.Plans {
+		// After a retry, a step that is not sent yet may have the key of an effect. Another key of a map must not get it.
+		if !p.Unnamed || !isChangeable(x) || x.Comparing || ds.hasRetryKey(x) && ds.maySurvey() {
+			continue
 		}
 
-		switch next := slices.IndexFunc(ds.past.Plans, func(x *journal.PlanHistory) bool { return isUnclaimedUnnamed(x) && x.IsAwaited() }); {
-		case next < 0 && !skipped:
-			return nil, nil
-		case skipped, quiet < seekRounds, ds.past.Plans[next].Comparing:
-		case ds.passOver(ds.past.Plans[next], m):
-			return nil, nil
-		default: // no other goroutine claims it: the handler has changed
-			return ds.past.Plans[next], ds.claimOrPark(ds.past.Plans[next], m, p)
-		}
-
-		if quiet++; ds.awaitProgress() {
-			quiet = 0
-		}
-		if ds.stopErr != nil {
-			return nil, ds.stopErr
+		x.Comparing = true
+		f := ds.match(x, m, false)
+		ds.run.mu.Unlock()
+		allowed := f.Same() || x.OnlyTargetsChanged(x.WithFormerKinds(m))
+		ds.run.mu.Lock()
+		x.Comparing = false
+		ds.notifyProgress()
+		if allowed && ds.stopErr == nil {
+			return x, ds.claimOrPark(x, m, p)
 		}
 	}
+	return nil, ds.stopErr
 }
 
 // isUnclaimedUnnamed reports whether a plan of the journal is unnamed and the handler has not
@@ -132,29 +182,6 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 func isUnclaimedUnnamed(x *journal.PlanHistory) bool {
 	_, err := strconv.Atoi(x.Shape.Name)
 	return err == nil && !x.Claimed
-}
-
-// awaitProgress waits up to seekInterval, with the run unlocked, and reports whether the run
-// changed meanwhile.
-func (ds *durableState) awaitProgress() bool {
-	c := ds.run.nextChange()
-	ds.run.mu.Unlock()
-	defer ds.run.mu.Lock()
-	t := time.NewTimer(seekInterval)
-	defer t.Stop()
-	select {
-	case <-c:
-		return true
-	case <-t.C:
-		return false
-	}
-}
-
-// notifyProgress wakes the goroutines in awaitProgress.
-func (ds *durableState) notifyProgress() {
-	if ds.seekers > 0 {
-		ds.run.markChanged()
-	}
 }
 
 // claimBestMatch claims an unnamed plan of the journal that equals m. Among several it prefers the
@@ -202,7 +229,9 @@ func (ds *durableState) claimBestMatch(
 	}
 
 	if best != nil {
-		best.Comparing, best.Claimed = false, true
+		best.Comparing = false
+		ds.replay.claim(&best.Call)
+		ds.notifyProgress()
 		if best.PassedOver { // from now on the handler must reach it again
 			ds.unit.Add(best.SetPassedOver(false))
 		}
@@ -215,7 +244,7 @@ func (ds *durableState) claimBestMatch(
 func (ds *durableState) match(x *journal.PlanHistory, m *journal.CurrentPlan, partial bool) journal.StepMatch {
 	ds.run.mu.Unlock()
 	defer ds.run.mu.Lock()
-	f := x.Match(m, partial)
+	f := x.Match(x.WithFormerKinds(m), partial)
 	for i := range m.Plan.Steps { // the replay sets the results again, one by one
 		m.Bind(i, nil)
 	}
@@ -225,7 +254,8 @@ func (ds *durableState) match(x *journal.PlanHistory, m *journal.CurrentPlan, pa
 // claimOrPark makes p continue the journal's plan x. If the two differ, it adopts the new shape
 // where that is allowed, and otherwise parks the run.
 func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPlan, p *Plan) error {
-	x.Claimed = true
+	ds.replay.claim(&x.Call)
+	m = x.WithFormerKinds(m)
 	if p.Unnamed {
 		ds.notePair(x, m)
 	}
@@ -243,7 +273,8 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 	diff := "  " + strings.Join(x.Diff(m, func(in []byte) string { return string(codec.Show(in, maxDisplayedValueBytes)) }), "\n  ")
 	recs, err := []journal.Record(nil), error(nil)
 	diff = journal.WithDoubt(diff, doubt)
-	adopt = adopt || x.OnlyTargetsChanged(m)
+	retargets := x.OnlyTargetsChanged(m)
+	adopt = adopt || retargets
 	if adopt {
 		recs, err = x.Adopt(uint32(slices.Index(ds.past.Plans, x)), m)
 	}
@@ -253,6 +284,7 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 	case ds.stopErr != nil:
 		return ds.stopErr
 	case ds.run.cancelled: // undoUnclaimedPlans undoes x as it was journaled
+		ds.replay.loosen()
 		x.Claimed = false
 		return fmt.Errorf("%w: plan %q is another than the one that the journal has", fault.ErrCancelled, p.Name)
 	case !adopt:
@@ -262,13 +294,18 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 		return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf("%v\n%s", err, diff)})
 	}
 
+	// The handler may reach its later calls only once the new steps are done.
+	if !retargets {
+		ds.replay.loosen()
+	}
+
 	// Adopt the new shape: journal the translated records, and replay these instead.
 	x.Shape, x.NextAttempt, x.Records = recs[0].Shape, recs[0].Number, nil
 	x.AdoptedAt = ds.run.host.Clock().UnixNano()
 	for i := range recs {
 		ds.unit.Add(&recs[i])
 		if i > 0 {
-			x.Records = append(x.Records, journal.TimedRecord{At: x.AdoptedAt, Record: recs[i]})
+			x.Records = append(x.Records, journal.TimedRecord{At: x.AdoptedAt, Record: recs[i], Position: ds.nextPosition()})
 		}
 	}
 
@@ -300,6 +337,7 @@ func (ds *durableState) currentPlan(h *Host, p *Plan) *journal.CurrentPlan {
 	here := h.Here.Node
 	m := &journal.CurrentPlan{Plan: p.Shape(here), Node: string(here)}
 	steps := p.Steps
+	m.Formerly = func(i int) []string { return steps[i].Formerly }
 	m.Same = func(i int, a, b []byte) bool { return steps[i].Compare != nil && steps[i].Compare.Same(a, b) }
 	m.Compute = func(i int) ([]byte, error) {
 		if steps[i].AppendInput == nil {

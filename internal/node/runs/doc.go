@@ -56,6 +56,14 @@
 //
 //	durable.go       durableState: the lease, and appending to the journal
 //	durable_plan.go  journaling and replaying one plan
+//	replay.go        the order in which a handler gets its recorded results
+//	stall.go         a handler that does not make the next recorded call
+//	twins.go         telling the equal sleeps of goroutines apart
+//	insert.go        values that a deploy has added or removed
+//	lenient.go       matching the calls of old journals and adopted runs
+//	park.go          leaving a run to another version of the program
+//	first.go         the first of several branches
+//	spin.go          stopping a handler that ignores ErrSuspended
 //	claim.go         matching the handler's plans with the journal's
 //	adoption.go      telling a changed call from one that was inserted
 //	wait.go          Sleep, blocked calls, deadlines

@@ -70,6 +70,7 @@ type drive struct {
 
 	returned      bool // Do has returned: the user may read the Steps
 	nodeLeft      bool // the node left before the plan settled
+	unwound       bool // the plan was told to undo itself after it had settled
 	settledOnce   bool // later results no longer change the user's Steps
 	withheld      bool // the context, or its journaled deadline, ended before Do: steps are not sent, and wait for Cancelled
 	holdsNode     bool // Host.Hold was called, for work that came after Do had returned
@@ -294,7 +295,12 @@ func (d *drive) exit() {
 	d.applyEffects()
 	d.run.markChanged()
 	if d.durable != nil {
-		d.run.durable.flush(d.now)
+		if d.durable.returnsEarly = d.mayReturnEarly(); d.durable.returnsEarly {
+			d.run.durable.hasEarlyResult = true
+			d.run.durable.flushSoon()
+		} else {
+			d.run.durable.flush(d.now)
+		}
 		d.run.durable.updateSuspendTimer()
 	}
 
@@ -316,7 +322,7 @@ func (d *drive) exit() {
 
 // finished reports whether the plan has settled and, in a durable run, all records are stored.
 func (d *drive) finished() bool {
-	return d.machine.Settled() && (d.run.durable == nil || !d.run.durable.hasUnstored())
+	return d.machine.Settled() && (d.run.durable == nil || d.durable.returnsEarly || !d.run.durable.hasUnstored())
 }
 
 // start begins the plan.
@@ -404,7 +410,10 @@ func (d *drive) applyEffects() {
 	if d.giveUpLeaves() || d.giveUpPauses() {
 		d.applyEffects()
 	}
-	d.settledOnce = d.settledOnce || d.machine.Settled()
+	if !d.settledOnce && d.machine.Settled() {
+		d.settledOnce = true
+		d.noteSettled()
+	}
 }
 
 // dispatch chooses a node for the next attempt of a step and sends the attempt. In a durable run
@@ -674,7 +683,11 @@ func (d *drive) failure(ctx context.Context) *Failure {
 	var errs []error
 	if c := d.machine.Cause(); c >= 0 {
 		f.Step = d.plan.Steps[c].Name
-		errs = append(errs, d.plan.Steps[c].Err)
+		err := d.plan.Steps[c].Err
+		if err == nil {
+			err = fmt.Errorf("%w: the result of step %s came after the plan had given it up", fault.ErrUnknown, f.Step)
+		}
+		errs = append(errs, err)
 	}
 	switch {
 	case d.nodeLeft:

@@ -37,6 +37,15 @@ type durableState struct {
 	resumed   bool             // that journal was not empty
 	planCount uint32           // plans in the journal, old and new
 
+	replay         replay
+	position       journal.Position    // of the latest result; see nextPosition
+	markedExact    bool                // see markExact
+	hasAppended    bool                // an entry was appended under this lease
+	hasOwnEffects  bool                // the handler has made a call that the journal does not record
+	hasEarlyResult bool                // the handler has got a result that is not stored yet: see mayReturnEarly
+	refused        map[string]refusals // by goroutine; see enterCall
+	flushTimer     *time.Timer         // see flushSoon; nil unless it runs
+
 	rollsBack     bool // see RollBackOnFailure
 	rollbackBegun bool // by this owner or an earlier one: see errRollbackBegun
 
@@ -58,9 +67,9 @@ type durableState struct {
 	stopErr    error     // why this node has stopped working on the run
 	wake       sync.Cond // broadcast on acknowledgement and on stop
 
-	busy         int // calls in claimPlan or claimSleep; they prevent suspension
+	busy         int // calls that look for their record, or raise a run; they prevent suspension
 	blocked      int // calls that wait for a plan to settle
-	seekers      int // calls that search the journal and may wait in awaitProgress
+	seekers      int // calls in awaitProgress
 	waiters      []*waiter
 	suspendTimer *time.Timer // runs while the handler does nothing but wait
 
@@ -121,6 +130,7 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 
 	ds.past, ds.planCount, lease.History = past, uint32(len(past.Plans)), past
 	ds.resumed, ds.rollbackBegun = len(ds.Units) > 0, ds.hasJournaledRollback()
+	ds.Signals = slices.Clone(ds.Signals) // the lease may serve another pass
 	ds.takeRetrySignals()
 	if err := ds.loadHandlerVersion(); err != nil {
 		return err
@@ -132,6 +142,7 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 		ds.journalBytes += len(u)
 	}
 	ds.Units = nil
+	ds.beginReplay()
 
 	for _, s := range ds.Signals {
 		ds.lastSignal = max(ds.lastSignal, s.Number)
@@ -178,7 +189,7 @@ func (ds *durableState) loadHandlerVersion() error {
 // inputs computed from them (D2).
 func (ds *durableState) flush(now time.Time) {
 	ds.applyResolutionSignals(now)
-	for ds.stopErr == nil && !ds.released && !ds.aboutToCompute() {
+	for ds.stopErr == nil && !ds.released && !ds.aboutToCompute() && !ds.replay.isOnTrial() {
 		switch {
 		case !ds.unit.Empty():
 			ds.appendEntry(nil)
@@ -195,6 +206,24 @@ func (ds *durableState) flush(now time.Time) {
 	}
 }
 
+// flushDelay is how long flushSoon waits for the handler's next call.
+const flushDelay = 5 * time.Millisecond
+
+// flushSoon is flush for records on which the handler is about to act. Its next call usually adds more, and one entry
+// for all of them saves a ledger round.
+func (ds *durableState) flushSoon() {
+	if ds.flushTimer != nil {
+		return
+	}
+
+	ds.flushTimer = time.AfterFunc(flushDelay, func() {
+		ds.run.mu.Lock()
+		defer ds.run.mu.Unlock()
+		ds.flushTimer = nil
+		ds.flush(time.Now())
+	})
+}
+
 // aboutToCompute reports whether a goroutine is about to compute an input. That goroutine
 // flushes afterwards.
 func (ds *durableState) aboutToCompute() bool {
@@ -209,13 +238,19 @@ func (ds *durableState) appendEntry(release *journal.Release) {
 	ds.journalLocks(release)
 	b := &batch{ops: ds.pending}
 	e := journal.Entry{TakenSignals: ds.takenSignals, Release: release, StuckStep: ds.stuckStep, Talk: ds.takeTalk()}
+	if ds.flushTimer != nil {
+		ds.flushTimer.Stop()
+		ds.flushTimer = nil
+	}
 	if !ds.unit.Empty() {
+		ds.markExact()
 		e.Unit = ds.unit.Bytes(ds.run.host.Clock().UnixNano()) // nodes' clocks differ
 		ds.journalBytes += len(e.Unit)
 	}
 
 	ds.pending, ds.takenSignals, ds.lastBatch, ds.released, ds.stuckStep = nil, nil, b, release != nil, ""
 	ds.unacked++
+	ds.hasAppended = true
 	ds.Journal.Append(e, func(err error) { ds.handleAck(b, err) })
 }
 
@@ -226,6 +261,9 @@ func (ds *durableState) handleAck(b *batch, err error) {
 	ds.unacked--
 	if ds.lastBatch == b {
 		ds.lastBatch = nil
+	}
+	if err == nil && !ds.hasUnstored() {
+		ds.hasEarlyResult = false
 	}
 
 	if err != nil || ds.stopErr != nil {
@@ -322,6 +360,7 @@ func (ds *durableState) stopLocked(why error) {
 		ds.suspendTimer.Stop()
 	}
 	ds.run.status.stopTimer()
+	ds.replay.end()
 	for _, w := range ds.waiters {
 		close(w.ready)
 	}
@@ -351,6 +390,9 @@ func (ds *durableState) releaseLease(release *journal.Release) error {
 	}
 
 	ds.pending = nil
+	if ds.replay.isOnTrial() { // the signal stays pending, and the journal still fits the version that wrote it
+		ds.unit, ds.takenSignals, ds.talk = journal.NewUnit(ds.unitSpace[:]), nil, nil
+	}
 	if release.Reason == journal.Parked && ds.past != nil { // the ledger shortens a long reason
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.ParkedValue, Input: []byte(release.Text)})
 	}
@@ -422,6 +464,23 @@ func (ds *durableState) awaitStored() error {
 	return ds.stopErr
 }
 
+// BeforeEffect implements runner.Holder. It locks the run.
+func (ds *durableState) BeforeEffect() error {
+	ds.run.mu.Lock()
+	ds.hasOwnEffects = true
+	if ds.hasEarlyResult {
+		ds.flush(time.Now())
+		_ = ds.awaitStored() // hasEarlyResult says how it went
+	}
+	lost := ds.hasEarlyResult
+	ds.run.mu.Unlock()
+
+	if lost {
+		return ds.cancelIfStopped()
+	}
+	return nil
+}
+
 // HandlerPanicked releases the lease of a durable run whose handler has panicked. It reports
 // whether the run is durable.
 func (r *Run) HandlerPanicked(text string) bool {
@@ -443,9 +502,9 @@ func (r *Run) Supersede() {
 
 // beginDurablePlan starts a plan, or resumes it from past. It is called with mu held, and unlocks
 // it if it returns a failure.
-func (r *Run) beginDurablePlan(ctx context.Context, d *drive, past *journal.PlanHistory) *Failure {
+func (r *Run) beginDurablePlan(ctx context.Context, d *drive, past *journal.PlanHistory, in *branch) *Failure {
 	n := len(d.plan.Steps)
-	d.durable = &durablePlan{ctxErr: ctx.Err, ignoresRun: ignoresCancel(ctx), attempts: make([]durableAttempt, 0, n)}
+	d.durable = &durablePlan{ctxErr: ctx.Err, ignoresRun: ignoresCancel(ctx), attempts: make([]durableAttempt, 0, n), branch: in}
 	d.durable.deadline = r.durable.callDeadline(ctx, "plan "+d.plan.Name)
 	if past != nil && !d.durable.deadline.IsZero() && d.durable.deadline.Before(r.host.Clock()) {
 		d.withheld = true
@@ -489,7 +548,7 @@ func (r *Run) unwindPlan(d *drive, wholeRun bool) bool {
 		return false
 	}
 
-	d.now = time.Now()
+	d.now, d.unwound = time.Now(), true
 	if was := d.machine.Phase(); was == plan.Settled {
 		if d.effects = d.machine.Unwind(d.effects); d.machine.Phase() != was || len(d.effects) > 0 {
 			d.addRecord(journal.Record{Kind: journal.Unwound, WholeRun: wholeRun})
@@ -525,6 +584,7 @@ var errEnded = fmt.Errorf("%w: the run has ended", fault.ErrSuspended)
 // endDurable journals the end of a durable run and waits until it is stored.
 func (r *Run) endDurable(e *runEnd) error {
 	ds := r.durable
+	ds.awaitRecordedCalls(e.err)
 	r.resumePassedOverPlans()
 	r.undoUnclaimedPlans(e)
 	if err := ds.checkAllClaimed(e.err); err != nil {
@@ -597,7 +657,7 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 
 // resumeFromJournal claims and resumes a plan that the handler has not reached. It is called with mu held.
 func (r *Run) resumeFromJournal(x *journal.PlanHistory) (*drive, error) {
-	x.Claimed = true
+	r.durable.replay.claim(&x.Call)
 	p := PlanFromJournal(x)
 	p.SetKeys(r.KeyPrefix())
 
@@ -606,29 +666,6 @@ func (r *Run) resumeFromJournal(x *journal.PlanHistory) (*drive, error) {
 	r.plans = append(r.plans, runPlan{plan: p, drive: d})
 	d.durable = &durablePlan{ctxErr: func() error { return context.Canceled }}
 	return d, d.startOrResume(x)
-}
-
-// checkAllClaimed parks the run if its handler has returned without reaching a plan of the journal:
-// the effects of that plan would be forgotten otherwise. returned is the handler's error.
-func (ds *durableState) checkAllClaimed(returned error) error {
-	ds.run.mu.Lock()
-	defer ds.run.mu.Unlock()
-	if ds.stopErr != nil {
-		return ds.stopErr
-	}
-
-	for _, x := range ds.past.Plans {
-		if !x.IsAwaited() {
-			continue
-		}
-
-		text := fmt.Sprintf("the journal of run %s has a plan %q, and this handler returned without coming to it: run the handler that made it, or terminate the run", ds.run.id, x.Shape.Name)
-		if returned != nil {
-			text += "; the handler's error: " + fault.Clip(returned.Error())
-		}
-		return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: text})
-	}
-	return nil
 }
 
 // ParkForInput parks a durable run whose input this handler cannot decode, if an earlier owner has

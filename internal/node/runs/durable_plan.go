@@ -42,6 +42,10 @@ type durablePlan struct {
 	byNumber   map[uint32]*attempt // only during a replay
 	fetched    [][]byte            // references to results, one for each opDiscard that waits
 
+	branch   *branch          // of the call of Do; nil outside First
+	position journal.Position // during a replay: of the record that is applied
+
+	returnsEarly  bool // see mayReturnEarly
 	ignoresRun    bool // the plan's context does not end with the run's
 	blocksHandler bool // a call of the handler waits until the plan has settled
 }
@@ -73,12 +77,33 @@ func (d *drive) setBlocksHandler(blocks bool) {
 // beginReplay prepares a drive for the records of a plan.
 func (d *drive) beginReplay(x *journal.PlanHistory) {
 	d.durable.replaying, d.durable.nextNumber, d.durable.byNumber = true, x.NextAttempt, map[uint32]*attempt{}
-	d.now, d.durable.adoptedAt = time.Unix(0, x.Began), x.AdoptedAt
+	d.now, d.durable.adoptedAt, d.durable.position = time.Unix(0, x.Began), x.AdoptedAt, x.Begin
 	d.restoreProgress()
 	d.start()
 }
 
 func (d *drive) replaying() bool { return d.durable != nil && d.durable.replaying }
+
+// noteSettled gives the result of a plan that has just settled its position in the journal.
+func (d *drive) noteSettled() {
+	switch {
+	case d.durable == nil || d.durable.branch == nil:
+	case d.durable.replaying:
+		d.durable.branch.endCall(d.durable.position)
+	default:
+		d.durable.branch.endCall(d.run.durable.nextPosition())
+	}
+}
+
+// mayReturnEarly reports whether Do may return before the plan's result is stored, so that the handler's next call goes
+// into the same entry. That halves the ledger rounds of a sequence of Action.Run. Nothing can follow from the result before it
+// is stored: what the handler does through its run comes later in the journal, and its other calls wait in BeforeEffect.
+func (d *drive) mayReturnEarly() bool {
+	ds := d.run.durable
+	succeeded := d.machine.Settled() && !d.machine.Failed() && !d.machine.Cancelled()
+	alone := ds.blocked == 1 && len(ds.pending) == 0
+	return d.plan.Implied && d.awaiting && succeeded && alone
+}
 
 // startOrResume journals and starts a new plan, or resumes the plan from past if that is not nil.
 func (d *drive) startOrResume(past *journal.PlanHistory) error {
@@ -109,7 +134,7 @@ func (d *drive) resume(x *journal.PlanHistory) error {
 
 	d.beginReplay(x)
 	for i := range x.Records {
-		d.now = time.Unix(0, x.Records[i].At)
+		d.now, d.durable.position = time.Unix(0, x.Records[i].At), x.Records[i].Position
 		if err := d.replayRecord(&x.Records[i].Record); err != nil {
 			return ds.releaseLease(&journal.Release{
 				Reason: journal.Parked,
@@ -163,7 +188,7 @@ func (d *drive) replayRecord(x *journal.Record) error {
 		d.durable.timeout = x.Timeout
 		d.effects = d.machine.Cancel(d.effects)
 	case journal.Unwound:
-		d.effects = d.machine.Unwind(d.effects)
+		d.effects, d.unwound = d.machine.Unwind(d.effects), true
 	case journal.Forked:
 		d.plan.Steps[i].DoneUnder = x.Name
 	default:

@@ -53,6 +53,7 @@ func (ds *durableState) changeLabel(name, value string) error {
 	}
 
 	if ledger, ok := ds.Journal.(journal.Labeler); ok && labels != ds.Labels {
+		ds.flush(time.Now()) // the results from which the label may follow go first
 		ledger.ChangeLabels(change)
 	}
 	ds.Labels = labels

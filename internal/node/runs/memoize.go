@@ -10,13 +10,12 @@ import (
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
-// Memoize returns the value that the journal has for this call, or else calls compute and records
-// its result. The n-th call with a name returns what the n-th call returned before, so a handler
-// that is called again sees the same values.
+// memoize returns the value that the journal has for this call, or else calls compute and records
+// its result under key. So a handler that is called again sees the same values.
 //
-// Memoize does not wait until the value is stored: whatever the handler does with it through its
+// memoize does not wait until the value is stored: whatever the handler does with it through its
 // run is appended to the journal after it. A run that is not durable records nothing.
-func (r *Run) Memoize(name string, compute func() []byte) []byte {
+func (r *Run) memoize(key string, compute func() []byte) []byte {
 	ds := r.durable
 	if ds == nil {
 		return compute()
@@ -26,21 +25,23 @@ func (r *Run) Memoize(name string, compute func() []byte) []byte {
 	defer r.mu.Unlock()
 	ds.notifyProgress()
 
-	if ds.past != nil {
-		if v, ok := ds.past.Value(name); ok {
-			return v
-		}
+	if c := ds.replay.seek(&blockedCall{kind: journal.ValueCall, keys: []string{key}}); c != nil {
+		return c.Result
 	}
 
+	r.mu.Unlock() // compute may ask the hub
 	v := compute()
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: v})
-	ds.flush(time.Now())
+	r.mu.Lock()
+	if ds.stopErr == nil {
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: key, Input: v})
+		ds.flushSoon()
+	}
 	return v
 }
 
 // Now returns the cluster's time, the same when the handler is called again.
 func (r *Run) Now() time.Time {
-	v := r.Memoize("now", func() []byte { return binary.AppendVarint(nil, r.host.Clock().UnixNano()) })
+	v := r.memoize(journal.NowValue, func() []byte { return binary.AppendVarint(nil, r.host.Clock().UnixNano()) })
 	ns, _ := binary.Varint(v)
 	return time.Unix(0, ns)
 }
@@ -50,7 +51,7 @@ func (r *Run) Now() time.Time {
 func (r *Run) Rand() *rand.Rand {
 	const seedSize = 16
 
-	seed := r.Memoize("rand", func() []byte {
+	seed := r.memoize(journal.RandValue, func() []byte {
 		b := binary.LittleEndian.AppendUint64(nil, rand.Uint64())
 		return binary.LittleEndian.AppendUint64(b, rand.Uint64())
 	})
@@ -64,7 +65,7 @@ func (r *Run) Rand() *rand.Rand {
 // its error is returned this time only, and recorded as no members.
 func (r *Run) Members(list func() ([]cluster.Member, error)) ([]cluster.Member, error) {
 	var err error
-	v := r.Memoize("members", func() (b []byte) {
+	v := r.memoize(journal.MembersValue, func() (b []byte) {
 		var ms []cluster.Member
 		if ms, err = list(); err == nil {
 			b, err = json.Marshal(ms)

@@ -48,28 +48,66 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 		return Message{}, fmt.Errorf("%w: run %s is not durable: only those have signals and approvals", fault.ErrInvalid, r.id)
 	}
 
-	r.mu.Lock()
+	if err := ds.enterCall(); err != nil {
+		return Message{}, err
+	}
+
+	in := ds.beginCall(ctx)
+	in.noteNamed(journal.SignalValue, q.Names[0])
+	recorded := ds.claimSignal(ctx, &q)
 	if ds.stopErr != nil {
 		r.mu.Unlock()
 		return Message{}, ds.cancelIfStopped()
 	}
 
-	ds.notifyProgress()
+	if recorded != nil && recorded.Begin == 0 { // it was inserted, and has no deadlines in the journal
+		in.endCall(recorded.End)
+		r.mu.Unlock()
+		return Message{}, ErrNoMessage
+	}
+
+	// A wait that is over has its deadlines too, because they are recorded in the order of the waits.
 	ds.lastActive = time.Now() // the call may not block: see removeWaiter
-	limit, givesUp := ds.callDeadline(ctx, journal.SignalValue+q.Names[0]), ds.giveUpTime(&q)
-	if m, over, err := ds.pollMessage(ctx, &q, limit, givesUp); over {
+	w := &waiter{replies: q.Replies, branch: in, deadline: ds.callDeadline(ctx, journal.SignalValue+q.Names[0]), givesUp: ds.giveUpTime(&q)}
+	if m, over, err := ds.pollMessage(&q, w, recorded); over {
 		ds.flush(time.Now())
 		r.mu.Unlock()
 		return m, err
 	}
 
-	w := &waiter{ready: make(chan struct{}), replies: q.Replies, deadline: limit, givesUp: givesUp}
-	w.names = append(w.nameSpace[:0], q.Names...)
+	w.ready, w.names = make(chan struct{}), append(w.nameSpace[:0], q.Names...)
 	ds.addWaiter(w)
 	ds.flush(time.Now())
 	r.mu.Unlock()
 	err := ds.await(ctx, w, journal.NoSignal+q.Names[0])
 	return w.message, err
+}
+
+// claimSignal returns the recorded result of a wait, or nil if it has none. It may unlock the run temporarily.
+//
+// The records are filed by single names, so a later version of the handler may wait for further ones.
+func (ds *durableState) claimSignal(ctx context.Context, q *SignalQuery) *journal.SignalWait {
+	if len(ds.past.Calls) == 0 {
+		return nil
+	}
+
+	call := &blockedCall{kind: journal.SignalCall, polls: q.Limited && q.Within <= 0, accepts: func(c *journal.Call) bool {
+		w := c.Signal
+		if w.IsEmpty() {
+			return q.Limited
+		}
+		return w.Err == nil || ds.couldHaveFailed(ctx, w.Err)
+	}}
+	for _, name := range q.Names {
+		call.keys = append(call.keys, journal.SignalKey(name))
+	}
+
+	ds.notifyProgress()
+	ds.replay.checkDisplaced(call.keys)
+	if c := ds.replay.seek(call); c != nil {
+		return c.Signal
+	}
+	return nil
 }
 
 // giveUpTime returns when SignalQuery.Within is over, by the hub's clock. That is the same instant for every
@@ -98,45 +136,47 @@ func (ds *durableState) giveUpTime(q *SignalQuery) time.Time {
 	return time.Unix(0, ns)
 }
 
-// pollMessage returns the result of a wait that need not block, and reports whether there is one.
-func (ds *durableState) pollMessage(ctx context.Context, q *SignalQuery, limit, givesUp time.Time) (m Message, over bool, err error) {
-	// The journal may have the result of this call.
-	switch was := ds.past.FirstSignal(q.Names, func(w *journal.SignalWait) bool {
-		return w.IsEmpty() && q.Limited || !w.IsEmpty() && ds.couldHaveFailed(ctx, limit, w.Err)
-	}); {
-	case was == nil:
-	case was.IsEmpty():
-		return m, true, ErrNoMessage
-	case was.Err != nil:
-		return m, true, parseWaitError(was.Err)
-	default:
-		return Message{Name: was.Name, Value: was.Value, ref: was.Ref}, true, nil
+// pollMessage returns the result of a wait that need not block, and reports whether there is one. recorded is the
+// result that the journal has, or nil.
+func (ds *durableState) pollMessage(q *SignalQuery, w *waiter, recorded *journal.SignalWait) (m Message, over bool, err error) {
+	if recorded != nil {
+		w.branch.endCall(recorded.End)
+		switch {
+		case recorded.IsEmpty():
+			return m, true, ErrNoMessage
+		case recorded.Err != nil:
+			return m, true, parseWaitError(recorded.Err)
+		default:
+			return Message{Name: recorded.Name, Value: recorded.Value, ref: recorded.Ref}, true, nil
+		}
 	}
 
 	if ds.rollbackBegun {
+		w.branch.endCall(0)
 		return m, true, errRollbackBegun
 	}
 
 	// The signal may have arrived before the call.
-	if i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return slices.Contains(q.Names, s.Name) }); i >= 0 {
+	i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return slices.Contains(q.Names, s.Name) })
+	if i >= 0 && w.branch.mayTakeSignal() {
 		s := ds.Signals[i]
 		ds.Signals = slices.Delete(ds.Signals, i, i+1)
-		return ds.takeSignal(&s, q.Replies), true, nil
+		return ds.takeSignal(&s, q.Replies, w.branch), true, nil
 	}
 
 	switch now := ds.run.host.Clock(); {
-	case q.Limited && !givesUp.After(now) && (limit.IsZero() || !limit.Before(givesUp)):
+	case q.Limited && !w.givesUp.After(now) && (w.deadline.IsZero() || !w.deadline.Before(w.givesUp)):
 		err = ErrNoMessage
-	case !limit.IsZero() && !limit.After(now):
+	case !w.deadline.IsZero() && !w.deadline.After(now):
 		err = context.DeadlineExceeded
 	default:
 		return m, false, nil
 	}
-	return m, true, ds.journalWaitError(journal.NoSignal+q.Names[0], err)
+	return m, true, ds.journalWaitError(w, journal.NoSignal+q.Names[0], err)
 }
 
 // takeSignal journals that a signal was taken. The hub drops the signal when it stores the entry. The caller flushes.
-func (ds *durableState) takeSignal(s *journal.Signal, replies bool) Message {
+func (ds *durableState) takeSignal(s *journal.Signal, replies bool, in *branch) Message {
 	m := Message{Name: s.Name, Value: s.Value}
 	if replies {
 		m.ref = journal.MessageRef{Run: ds.RunNumber, Signal: s.Number}
@@ -147,6 +187,7 @@ func (ds *durableState) takeSignal(s *journal.Signal, replies bool) Message {
 
 	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.SignalValue + s.Name, Input: s.Value})
 	ds.takenSignals = append(ds.takenSignals, s.Number)
+	in.endCall(ds.nextPosition())
 	return m
 }
 

@@ -202,9 +202,9 @@ func PlanFromJournal(x *journal.PlanHistory) *Plan {
 }
 
 // Restore resets to the journal's version what a newer program may have changed in the step: its
-// target, its policies and, if the step was sent, its input.
+// kind, its target, its policies and, if the step was sent, its input.
 func (s *Step) Restore(x *journal.Step, sent bool) {
-	s.Target = membership.Target{Name: cluster.NodeName(x.Node), Labels: x.Labels}
+	s.Kind, s.Target = x.Kind, membership.Target{Name: cluster.NodeName(x.Node), Labels: x.Labels}
 	switch in := s.Input; {
 	case !sent:
 		s.InputChanged = s.AppendInput == nil && (x.Computed || !bytes.Equal(in, x.Input))

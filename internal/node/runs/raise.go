@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/backoff"
@@ -22,10 +23,11 @@ import (
 
 // Raise describes a run that a handler raises and does not wait for.
 type Raise struct {
-	Event   string
-	Options string // see journal.RaiseCall
-	Input   []byte
-	Compare interface{ Same(a, b []byte) bool }
+	Event    string
+	Formerly []string // earlier names of Event
+	Options  string   // see journal.RaiseCall
+	Input    []byte
+	Compare  interface{ Same(a, b []byte) bool }
 
 	NewToken func() record.RunID
 
@@ -47,11 +49,17 @@ func (r *Run) Raise(ctx context.Context, x *Raise) (record.RunID, error) {
 func (ds *durableState) raise(ctx context.Context, x *Raise) (record.RunID, error) {
 	ended := contextError(ctx) // Err may call a drive's hook, which locks the run
 
-	ds.run.mu.Lock()
+	if err := ds.enterCall(); err != nil {
+		return "", err
+	}
 	defer ds.run.mu.Unlock()
+
+	var answered journal.Position
+	in := ds.beginCall(ctx)
 	ds.busy++
 	ds.updateSuspendTimer()
 	defer func() {
+		in.endCall(answered)
 		ds.busy--
 		ds.updateSuspendTimer()
 	}()
@@ -60,6 +68,13 @@ func (ds *durableState) raise(ctx context.Context, x *Raise) (record.RunID, erro
 	if err != nil {
 		return "", err
 	}
+
+	// The run stays locked from the record of an answer until the deferred call.
+	defer func() {
+		if answered = call.End; answered == 0 {
+			answered = ds.nextPosition()
+		}
+	}()
 
 	if call == nil {
 		call = &journal.RaiseCall{Token: string(x.NewToken()), Options: x.Options, Input: x.Input}
@@ -101,48 +116,49 @@ func (ds *durableState) journalNotRaised(call *journal.RaiseCall, err error) err
 // has another call instead.
 func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 	ds.notifyProgress()
-	ds.seekers++
-	defer func() { ds.seekers-- }()
-
-	for _, call := range ds.past.Raises(x.Event) {
-		if !call.Claimed && ds.isSameRaise(x, call) && !call.Claimed {
-			call.Claimed = true
-			ds.run.markChanged()
-			return call, nil
-		}
+	replay := &ds.replay
+	if call := ds.claimEqualRaise(x); call != nil {
+		replay.awaitResult(&call.Call)
+		return call, ds.stopErr
 	}
 
-	// The other records may be those of other goroutines.
-	for quiet := 0; ds.stopErr == nil; {
-		if err := ds.checkRaisePairs(x); err != nil {
-			return nil, err
+	quiet := 0
+	if replay.running {
+		quiet = seekRounds
+	}
+	replay.awaitOver(&blockedCall{kind: journal.RaisedCall, what: x.Event, input: append([]byte(x.Options), x.Input...)})
+	if replay.lenient {
+		if call, err := ds.findRaiseLeniently(x, quiet); call != nil || err != nil {
+			return call, err
 		}
+	} else if err := ds.checkRaisePairs(x); err != nil {
+		return nil, err
+	}
 
-		switch others := ds.past.Raises(x.Event); {
-		case len(others) == 0 && ds.rollbackBegun:
-			return nil, errRollbackBegun
-		case len(others) == 0:
-			return nil, nil
-		case quiet < seekRounds:
-		case ds.run.cancelled: // a cancellation ends a parked run
-			return nil, fmt.Errorf("%w: the raise of %s is another than the one that the journal has", fault.ErrCancelled, x.Event)
-		case ds.Adopt:
-			adopted := others[0]
-			ds.past.ReplaceRaise(x.Event, adopted, x.Options, x.Input)
-			adopted.Claimed = true
-			ds.unit.Add(adopted.Record(x.Event))
-			ds.flush(time.Now())
-			return adopted, nil
-		default:
-			return nil, ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(
-				"a raise has another shape than the journal of run %s says: %s was raised with another input or other options: run the version that made it, or adopt the run, which keeps that raise", ds.run.id, x.Event)})
-		}
-
-		if quiet++; ds.awaitProgress() {
-			quiet = 0
-		}
+	if ds.stopErr == nil && ds.rollbackBegun {
+		return nil, errRollbackBegun
 	}
 	return nil, ds.stopErr
+}
+
+// claimEqualRaise claims the first recorded call with the content of x, or returns nil.
+func (ds *durableState) claimEqualRaise(x *Raise) *journal.RaiseCall {
+	ds.replay.comparing++
+	defer func() { ds.replay.comparing-- }()
+
+	recorded := ds.past.Raises(x.Event)
+	for _, former := range x.Formerly {
+		recorded = slices.Concat(ds.past.Raises(former), recorded)
+	}
+
+	for _, call := range recorded {
+		if !call.Claimed && ds.isSameRaise(x, call) && !call.Claimed {
+			ds.replay.claim(&call.Call)
+			ds.run.markChanged()
+			return call
+		}
+	}
+	return nil
 }
 
 // isSameRaise unlocks the run meanwhile, because the comparison calls the user's decoders.

@@ -118,7 +118,7 @@ func timeOrZero(ns int64) time.Time {
 
 // state derives the run's state from its plans and its end. It is called with mu held.
 func (r *Run) state() record.RunState {
-	var stuck, rolling, unwound bool
+	var stuck, rolling, unwound, unwoundLater bool
 	for _, x := range r.plans {
 		d := x.drive
 		if d == nil {
@@ -127,6 +127,7 @@ func (r *Run) state() record.RunState {
 		stuck = stuck || d.stuck()
 		rolling = rolling || d.machine.Phase() == plan.RollingBack
 		unwound = unwound || d.plan.Rollback && d.machine.RolledBack()
+		unwoundLater = unwoundLater || d.unwound && d.machine.RolledBack()
 	}
 
 	ended, ok := r.end != nil, r.end != nil && r.end.outcome == wire.OK
@@ -140,7 +141,7 @@ func (r *Run) state() record.RunState {
 		return record.Cancelling
 	case !ended:
 		return record.Running
-	case ok && !unwound:
+	case ok && !unwoundLater: // the handler may have gone on after a plan that failed or was cancelled
 		return record.OK
 	case r.cancelled:
 		return record.Cancelled
@@ -245,14 +246,43 @@ func recordFromUnits(rec record.Run, input []byte, units [][]byte) (record.Run, 
 		return rec, err
 	}
 
-	h := &Host{
-		Here:        membership.Place{Node: rec.Node},
-		Log:         slog.New(slog.DiscardHandler),
-		ReportError: func(r wire.Report, _ cluster.NodeName, _ string) error { return fault.FromWire(r.Error) },
-	}
 	plans := make([]*Plan, len(past.Plans))
 	for i, x := range past.Plans {
 		plans[i] = PlanFromJournal(x)
 	}
-	return RecordFromJournal(h, rec, input, past, plans)
+	return RecordFromJournal(readerHost(rec.Node), rec, input, past, plans)
+}
+
+// readerHost returns a host for drives that only replay records.
+func readerHost(node cluster.NodeName) *Host {
+	return &Host{
+		Here:        membership.Place{Node: node},
+		Log:         slog.New(slog.DiscardHandler),
+		ReportError: func(r wire.Report, _ cluster.NodeName, _ string) error { return fault.FromWire(r.Error) },
+	}
+}
+
+// recordedEnds sets the end of each recorded plan that has settled, to the record with which it did.
+func recordedEnds(past *journal.History) {
+	r := &Run{host: readerHost(""), durable: &durableState{past: past}}
+	r.durable.run = r
+
+	for i, x := range past.Plans {
+		d := newDrive(r, r.host, PlanFromJournal(x))
+		d.durable = &durablePlan{number: uint32(i)}
+		r.plans = append(r.plans[:0], runPlan{plan: d.plan, drive: d})
+
+		d.beginReplay(x)
+		for k := 0; k < len(x.Records) && !d.settledOnce; k++ {
+			d.now, d.durable.position = time.Unix(0, x.Records[k].At), x.Records[k].Position
+			if d.replayRecord(&x.Records[k].Record) != nil { // the plan's own drive parks the run
+				break
+			}
+			d.applyEffects()
+		}
+		if d.settledOnce {
+			x.End, x.EndedAt = d.durable.position, d.now.UnixNano()
+		}
+		d.recycle()
+	}
 }

@@ -49,6 +49,7 @@ func (g *Registry) Continue(c *Continuation) ([]byte, error) {
 		return g.End(r, nil, fmt.Errorf("%w: run %s does not continue", fault.ErrCancelled, r.id))
 	}
 
+	r.durable.awaitRecordedCalls(nil)
 	err := r.durable.checkAllClaimed(nil)
 	if err == nil {
 		err = r.durable.endRound(&c.NextRound)

@@ -52,6 +52,7 @@ type Run struct {
 	inputBorrowed  bool          // input points into a received message
 	nested         bool          // the run is a step of another run's plan
 	cancelled      bool
+	hasBranches    bool // First was called
 }
 
 // runPlan is a plan that a run has begun.
@@ -101,24 +102,28 @@ func (r *Run) NextPlanNumber() int {
 // Do runs a plan in the cluster of h and returns when the plan has settled. The steps must have
 // been named. Do returns nil if all steps are OK.
 func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
-	r.mu.Lock()
-	if r.plans == nil {
-		r.plans = r.planSpace[:0]
-	}
-
 	var past *journal.PlanHistory
-	if r.durable != nil {
-		var err error
-		if past, err = r.durable.claimPlan(h, p); err == nil && past == nil && r.durable.rollbackBegun {
-			err = errRollbackBegun
-		}
+	var in *branch
+	if ds := r.durable; ds == nil {
+		r.mu.Lock()
+	} else {
+		err := ds.enterCall()
 		if err != nil {
+			return &Failure{Plan: p.Name, Rollback: p.Rollback, Err: err}
+		}
+
+		in = ds.beginCall(ctx)
+		if past, err = ds.claimPlan(h, p, in); err != nil {
+			in.endCall(0)
 			r.mu.Unlock()
-			_ = r.durable.cancelIfStopped()
+			_ = ds.cancelIfStopped()
 			return &Failure{Plan: p.Name, Rollback: p.Rollback, Err: err}
 		}
 	}
 
+	if r.plans == nil {
+		r.plans = r.planSpace[:0]
+	}
 	d := newDrive(r, h, p)
 	d.beginTrace(ctx)
 	d.withheld = ctx.Err() != nil
@@ -126,7 +131,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	r.markChanged()
 	if r.durable == nil {
 		d.start()
-	} else if f := r.beginDurablePlan(ctx, d, past); f != nil {
+	} else if f := r.beginDurablePlan(ctx, d, past, in); f != nil {
 		return f
 	}
 	r.mu.Unlock()
@@ -255,7 +260,7 @@ func (r *Run) Unwind(ctx context.Context) error {
 			return fault.ErrLeft
 		}
 		d.settleWaiters = append(d.settleWaiters, done)
-		d.effects = d.machine.Unwind(d.effects)
+		d.effects, d.unwound = d.machine.Unwind(d.effects), true
 		d.exit()
 
 		select {

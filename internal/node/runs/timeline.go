@@ -140,7 +140,7 @@ func (t *timelineBuilder) addUnit(at time.Time, recs []journal.Record) {
 			if r.Name == journal.ParkedValue || r.IsProgress() {
 				continue // the reason is shown only while the run is parked, and progress with its step
 			}
-			if journal.IsRetryState(r.Name) || r.Name == journal.LocksValue {
+			if journal.IsRetryState(r.Name) || journal.IsReplayState(r.Name) || r.Name == journal.LocksValue {
 				continue
 			}
 			describeValue(&e, r)

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -26,98 +27,129 @@ type waiter struct {
 	deadline  time.Time     // of the call; zero if it has none but the run's
 	ready     chan struct{} // closed when message is set, or this node has stopped
 	message   Message
+	sleep     *journal.SleepCall // nil for AwaitSignal
+	branch    *branch            // nil outside First
 }
 
 // Sleep waits for d, counted from when the run first reached this call. It returns
 // fault.ErrSuspended if the run continues later, possibly on another node, and the error of ctx if
 // that ends first. In a durable run the deadline of ctx stays the same instant for every owner.
 func (r *Run) Sleep(ctx context.Context, d time.Duration) error {
-	ds := r.durable
-	if ds == nil {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		select {
-		case <-t.C:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	if r.durable == nil {
+		return sleepHere(ctx, d)
 	}
-
-	r.mu.Lock()
-	call, err := ds.claimSleep(d)
-	if err != nil {
-		r.mu.Unlock()
-		_ = ds.cancelIfStopped()
-		return err
-	}
-	if call.Err != nil {
-		r.mu.Unlock()
-		return parseWaitError(call.Err)
-	}
-
-	w := &waiter{ready: make(chan struct{}), until: time.Unix(0, call.Until)}
-	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number))
-	ds.flush(time.Now())
-
-	now := r.host.Clock()
-	if end := w.end(); !end.After(now) { // a sleep that is over ignores a later cancellation
-		if !end.Equal(w.until) {
-			err = ds.journalWaitError(call.ErrName(), context.DeadlineExceeded)
-		}
-		r.mu.Unlock()
-		return err
-	}
-
-	ds.addWaiter(w)
-	r.mu.Unlock()
-	return ds.await(ctx, w, call.ErrName())
+	return r.durable.sleep(ctx, journal.SleepForKey(d), func(now time.Time) time.Time { return now.Add(d) })
 }
 
-// claimSleep finds the journal's record of this call of Sleep, or records a new one. It may unlock
-// the run temporarily.
-func (ds *durableState) claimSleep(d time.Duration) (*journal.SleepCall, error) {
-	ds.notifyProgress()
-	ds.seekers++
-	ds.busy++
-	defer func() {
-		ds.seekers--
-		ds.busy--
-		ds.updateSuspendTimer()
-	}()
-	ds.updateSuspendTimer()
-
-	for quiet := 0; ds.stopErr == nil; {
-		now := ds.run.host.Clock()
-		if n := ds.past.SleepFor(d); n != nil {
-			return n, nil
-		}
-		if quiet == seekRounds/2 { // by now the calls with matching durations have claimed theirs
-			if n := ds.past.SleepUntil(now.Add(d)); n != nil {
-				return n, nil
-			}
-		}
-
-		switch {
-		case ds.past.NextSleep(false) == nil:
-			if ds.rollbackBegun {
-				return nil, errRollbackBegun
-			}
-			n := ds.past.AddSleep(now, now.Add(d))
-			ds.unit.Add(&journal.Record{Kind: journal.Slept, Until: n.Until})
-			ds.flush(time.Now())
-			return n, nil
-		case quiet == seekRounds: // no other goroutine claims it: the duration has changed
-			n := ds.past.NextSleep(true)
-			n.Until = n.EndAfter(d)
-			return n, nil
-		}
-
-		if quiet++; ds.awaitProgress() {
-			quiet = 0
-		}
+// SleepUntil is Sleep until a time of the cluster's clock.
+func (r *Run) SleepUntil(ctx context.Context, t time.Time) error {
+	if r.durable == nil {
+		return sleepHere(ctx, t.Sub(r.host.Clock()))
 	}
-	return nil, ds.stopErr
+
+	// A waiter takes the zero time for no end.
+	return r.durable.sleep(ctx, journal.SleepUntilKey(t), func(now time.Time) time.Time {
+		if t.Before(now) {
+			return now
+		}
+		return t
+	})
+}
+
+func sleepHere(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// sleep sleeps until the recorded end of the call with a key or, if the call is new, until end(now). It locks the run itself.
+func (ds *durableState) sleep(ctx context.Context, key string, end func(now time.Time) time.Time) error {
+	if err := ds.enterCall(); err != nil {
+		return err
+	}
+
+	r, in := ds.run, ds.beginCall(ctx)
+	call, err := ds.claimSleep(ctx, in, key, end)
+	if err != nil {
+		in.endCall(0)
+		r.mu.Unlock()
+		return cmp.Or(ds.cancelIfStopped(), err)
+	}
+
+	// A sleep that is over has its deadline too, which later calls with the same context share.
+	w := &waiter{ready: make(chan struct{}), until: time.Unix(0, call.Until), branch: in, sleep: call}
+	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number))
+	switch now := r.host.Clock(); {
+	case call.End != 0:
+		if in.endCall(call.End); call.Err != nil {
+			err = parseWaitError(call.Err)
+		}
+		if !ds.unit.Empty() {
+			ds.flushSoon()
+		}
+	case w.end().After(now):
+		ds.flush(time.Now())
+		ds.addWaiter(w)
+		r.mu.Unlock()
+		return ds.await(ctx, w, call.ErrName())
+	case w.end().Equal(w.until): // a sleep that is over ignores a later cancellation
+		ds.journalSleepEnd(w)
+	default:
+		err = ds.journalWaitError(w, call.ErrName(), context.DeadlineExceeded)
+	}
+	r.mu.Unlock()
+	return err
+}
+
+// claimSleep finds the journal's record of a sleep, or records a new one. It may unlock the run temporarily.
+func (ds *durableState) claimSleep(ctx context.Context, in *branch, key string, end func(now time.Time) time.Time) (*journal.SleepCall, error) {
+	ds.notifyProgress()
+	seeker := &blockedCall{kind: journal.SleptCall, keys: []string{key}}
+	if ds.replay.running && ds.replay.concurrent > 0 {
+		seeker.done, seeker.branch = ctx.Done(), in
+		defer ds.replay.advanceWhenDone(ctx)()
+	}
+
+	var call *journal.SleepCall
+	if c := ds.replay.seek(seeker); c != nil {
+		call = c.Sleep
+	} else if now := ds.run.host.Clock(); ds.replay.lenient {
+		call = ds.findSleepLeniently(end(now).Sub(now))
+	}
+
+	switch {
+	case ds.stopErr != nil:
+		return nil, ds.stopErr
+	case call != nil:
+		return call, nil
+	case ds.rollbackBegun:
+		return nil, errRollbackBegun
+	}
+
+	call = ds.past.AddSleep(end(ds.run.host.Clock()))
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.SleepKeyValue, Input: []byte(key)})
+	ds.unit.Add(&journal.Record{Kind: journal.Slept, Until: call.Until})
+	return call, nil
+}
+
+// journalSleepEnd records that a sleep has lasted until its end.
+func (ds *durableState) journalSleepEnd(w *waiter) {
+	ds.journalWaitResult(w, w.sleep.EndName(), nil)
+	ds.flushSoon()
+}
+
+// journalWaitResult adds the record with which a wait ends, unless a signal ends it.
+func (ds *durableState) journalWaitResult(w *waiter, name string, result []byte) {
+	if rival := w.branch.rivalName(); rival != "" && w.sleep != nil {
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: w.sleep.RivalName(), Input: []byte(rival)})
+	}
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: result})
+	w.branch.endCall(ds.nextPosition())
 }
 
 // end returns when the wait ends if no signal arrives. Zero means never.
@@ -136,12 +168,7 @@ func (w *waiter) end() time.Time {
 // called again derives a context with a later one. The deadline journaled for one call applies to
 // all calls with the same context.
 func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time {
-	at, ok := ctx.Deadline()
-	if ds.run.ctx != nil {
-		if own, limited := ds.run.ctx.Deadline(); limited && !own.After(at) {
-			ok = false
-		}
-	}
+	at, ok := ds.ownDeadline(ctx)
 	if !ok {
 		return time.Time{}
 	}
@@ -164,6 +191,17 @@ func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time
 	until := known.until
 	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, durations.UnixNanos(until))})
 	return until
+}
+
+// ownDeadline returns the deadline of ctx, and reports whether it has one before the run's.
+func (ds *durableState) ownDeadline(ctx context.Context) (time.Time, bool) {
+	at, ok := ctx.Deadline()
+	if ds.run.ctx != nil {
+		if ofRun, limited := ds.run.ctx.Deadline(); limited && !ofRun.After(at) {
+			ok = false
+		}
+	}
+	return at, ok
 }
 
 // knownDeadline is the journaled deadline of a context.
@@ -240,15 +278,17 @@ func (ds *durableState) await(ctx context.Context, w *waiter, name string) error
 		return nil // DeliverSignal has set w.message
 	}
 	if err != nil {
-		err = ds.journalWaitError(name, err)
+		err = ds.journalWaitError(w, name, err)
+	} else {
+		ds.journalSleepEnd(w)
 	}
 	ds.updateSuspendTimer()
 	return err
 }
 
 // journalWaitError records the error with which a wait ended, and returns it.
-func (ds *durableState) journalWaitError(name string, err error) error {
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: appendWaitError(nil, err)})
+func (ds *durableState) journalWaitError(w *waiter, name string, err error) error {
+	ds.journalWaitResult(w, name, appendWaitError(nil, err))
 	ds.flush(time.Now())
 	return err
 }
@@ -298,12 +338,13 @@ func parseWaitError(b []byte) error {
 
 // couldHaveFailed reports whether a call with ctx can be the one that ended with a journaled error.
 // Several goroutines may wait for the same signal with different deadlines.
-func (ds *durableState) couldHaveFailed(ctx context.Context, limit time.Time, encodedErr []byte) bool {
+func (ds *durableState) couldHaveFailed(ctx context.Context, encodedErr []byte) bool {
 	if ctx.Err() != nil {
 		return true
 	}
 	if errors.Is(parseWaitError(encodedErr), context.DeadlineExceeded) {
-		return !limit.IsZero()
+		_, limited := ds.ownDeadline(ctx)
+		return limited
 	}
 	_, ours := ctx.(*runner.Context)
 	return !ours
@@ -324,18 +365,36 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 	}
 	ds.lastSignal = s.Number
 
-	i := slices.IndexFunc(ds.waiters, func(w *waiter) bool { return slices.Contains(w.names, s.Name) })
-	if i < 0 {
+	if !ds.passToWaiter(&s) {
 		ds.Signals = append(ds.Signals, s)
-		ds.flush(time.Now())
-		return
+	}
+	ds.flush(time.Now())
+}
+
+// passToWaiter gives a signal to a call that waits for it, and reports whether there is one. The caller flushes.
+func (ds *durableState) passToWaiter(s *journal.Signal) bool {
+	i := slices.IndexFunc(ds.waiters, func(w *waiter) bool { return slices.Contains(w.names, s.Name) && w.branch.mayTakeSignal() })
+	if i < 0 {
+		return false
 	}
 
 	w := ds.waiters[i]
 	ds.removeWaiter(i)
-	w.message = ds.takeSignal(&s, w.replies)
-	ds.flush(time.Now())
+	w.message = ds.takeSignal(s, w.replies, w.branch)
 	close(w.ready)
+	return true
+}
+
+// offerSignals passes on the pending signals that a branch was not allowed to take.
+func (ds *durableState) offerSignals() {
+	if len(ds.waiters) == 0 {
+		return
+	}
+
+	before := len(ds.Signals)
+	if ds.Signals = slices.DeleteFunc(ds.Signals, func(s journal.Signal) bool { return ds.passToWaiter(&s) }); len(ds.Signals) < before {
+		ds.flush(time.Now())
+	}
 }
 
 // addWaiter registers a blocked call.

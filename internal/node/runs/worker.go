@@ -67,7 +67,16 @@ func (d *drive) queueError(i int, err error) error {
 // flagInterrupted, the flag is journaled.
 func (d *drive) flagUnstarted(a *attempt, r *wire.Report) {
 	s := d.plan.Steps[a.step]
-	if r.Outcome != wire.NeverRan || r.Error == nil || r.Error.Flags != 0 || d.isChild(s) || !d.waitsForWorker(s, nil) {
+	if r.Outcome != wire.NeverRan || r.Error == nil || d.isChild(s) {
+		return
+	}
+
+	// This run has not cancelled the command, so its node has, because the node's session lapsed.
+	if r.Error.Flags == fault.Cancelled && !a.undo && d.machine.Phase() == plan.Forward && !d.machine.Cancelled() {
+		*r = fault.WithFlags(*r, fault.Refused)
+		return
+	}
+	if r.Error.Flags != 0 || !d.waitsForWorker(s, nil) {
 		return
 	}
 

@@ -206,7 +206,21 @@ func ClientOf(node *nodeapi.Node) *Client {
 }
 
 // Serve calls the handler of a run under a lease that does not come from the ledger.
-func (c *Client) Serve(ctx *runner.Context, l *Lease) error { return c.cfg.Serve(ctx, l) }
+//
+// While l.Survey asks for another pass, Serve calls the handler again with the context that next returns, unless that is nil.
+func (c *Client) Serve(ctx *runner.Context, l *Lease, next func() *runner.Context) error {
+	for {
+		err := c.cfg.Serve(ctx, l)
+		if !l.Survey.Again {
+			return err
+		}
+
+		l.Survey.Again = false
+		if ctx = next(); ctx == nil {
+			return err
+		}
+	}
+}
 
 // needsSession reports whether the node waits for runs or handles events. It is called with mu held.
 func (c *Client) needsSession() bool {

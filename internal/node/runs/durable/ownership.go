@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/durations"
@@ -116,24 +117,38 @@ type ownedRun struct {
 	storing bool            // a storeEntriesTask runs
 	unsent  []*pendingEntry // the entries that it has yet to send
 
-	inbox inbox
+	inbox  inbox
+	survey journal.Survey
 }
 
 // inbox holds back the ledger's messages to a run until the run has begun and can be found by its
 // ID. Later messages are delivered at once, with mu held to keep their order.
+//
+// Each pass of a survey is a run of its own, and gets all messages again. So they are kept until the first entry.
 type inbox struct {
-	mu    sync.Mutex
-	begun bool
-	early []func()
+	mu       sync.Mutex
+	begun    bool
+	messages []func()
+	final    atomic.Bool // the present pass is the last
+}
+
+// close holds back messages until the next pass has begun.
+func (b *inbox) close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.begun = false
 }
 
 func (b *inbox) deliver(message func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.begun && b.final.Load() {
+		b.messages = nil
+	} else {
+		b.messages = append(b.messages, message)
+	}
 	if b.begun {
 		message()
-	} else {
-		b.early = append(b.early, message)
 	}
 }
 
@@ -143,10 +158,9 @@ func (b *inbox) open() {
 	defer b.mu.Unlock()
 
 	b.begun = true
-	for _, message := range b.early {
+	for _, message := range b.messages {
 		message()
 	}
-	b.early = nil
 }
 
 // handleLease starts a run that the ledger has leased to this node.
@@ -242,7 +256,7 @@ func (r *ownedRun) Run() {
 			r.append(journal.Entry{Release: &journal.Release{Reason: journal.Panicked, Text: fault.Recovered(recover(), debug.Stack()).Error()}}, func(error) {})
 		}
 	}()
-	err := r.client.cfg.Serve(&r.Context, &r.granted)
+	err := r.serve()
 	returned = true
 
 	switch open, begun := r.status(); {
@@ -257,6 +271,19 @@ func (r *ownedRun) Run() {
 		rep := fault.Report(err)
 		r.append(journal.Entry{Release: &journal.Release{Reason: journal.Finished, State: string(record.Failed), Report: rep}}, func(error) {})
 	}
+}
+
+// serve calls the handler, and again for as long as the replay asks for that.
+func (r *ownedRun) serve() error {
+	r.granted.Survey = &r.survey
+	return r.client.Serve(&r.Context, &r.granted, func() *runner.Context {
+		if open, _ := r.status(); !open || r.client.isLeaving() {
+			return nil
+		}
+
+		r.inbox.close()
+		return &runner.Context{CommandKey: r.CommandKey}
+	})
 }
 
 // CommandContext implements runner.Command.
@@ -343,6 +370,7 @@ func (r *ownedRun) Append(e journal.Entry, then func(error)) {
 	r.mu.Lock()
 	r.begun = true
 	r.mu.Unlock()
+	r.inbox.final.Store(true)
 	r.append(e, then)
 }
 

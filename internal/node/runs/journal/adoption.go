@@ -17,7 +17,7 @@ func (p *PlanHistory) SetPassedOver(passed bool) *Record {
 }
 
 // IsAwaited reports whether the handler has yet to reach the plan, and must.
-func (p *PlanHistory) IsAwaited() bool { return !p.Claimed && !p.PassedOver }
+func (p *PlanHistory) IsAwaited() bool { return !p.Claimed && !p.PassedOver && !p.Optional }
 
 // addPassedOver applies a record of SetPassedOver, and reports whether the name is that of one.
 func (h *History) addPassedOver(name string) bool {

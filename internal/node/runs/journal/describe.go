@@ -11,11 +11,13 @@ var outcomeNames = [...]string{"unknown", "ok", "failed, clean", "failed, dirty"
 // Describer formats the units of a journal, in order, as text. The zero value is ready for the first.
 type Describer struct{ plans []*Plan }
 
-// Describe returns the time of the next unit and a line for each of its records.
+// Describe returns the time of the next unit and a line for each of its records, apart from those that only serve the replay.
 func (d *Describer) Describe(unit []byte) (at time.Time, lines []string, err error) {
 	ns, recs, err := Parse(unit)
 	for i := range recs {
-		lines = append(lines, d.describeRecord(&recs[i]))
+		if r := &recs[i]; r.Kind != Value || !IsReplayState(r.Name) {
+			lines = append(lines, d.describeRecord(r))
+		}
 	}
 	return time.Unix(0, ns), lines, err
 }

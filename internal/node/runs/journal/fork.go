@@ -90,7 +90,7 @@ func (f *fork) readJournal(units [][]byte) error {
 		at, recs, _ := Parse(u) // Read has parsed it without error
 		for _, r := range recs {
 			n := len(f.records)
-			f.records = append(f.records, TimedRecord{at, r})
+			f.records = append(f.records, TimedRecord{At: at, Record: r})
 			switch r.Kind {
 			case Planned:
 				f.plans = append(f.plans, &sourcePlan{shape: history.Plans[len(f.plans)].Shape, began: n, shapeBegan: n, inheritedKeys: map[int]string{}})
@@ -185,7 +185,7 @@ func (f *fork) keepValues() {
 	for i := range f.records {
 		switch r := &f.records[i]; {
 		case r.Kind != Value && r.Kind != Slept, r.IsProgress(), IsRetryState(r.Name), r.Name == LocksValue, relabelled[r.Name]:
-		case i < cut:
+		case i < cut, r.Name == ExactValue && f.history.WasExact():
 			kept.addRaise(r.Name, r.Input)
 			f.emit(i, r.Record)
 		default: // a raise from before the cut may have got its answer after it

@@ -12,7 +12,9 @@ import (
 // sleeps and signals, each once. The zero value is the history of a new run. A History is not safe
 // for concurrent use.
 type History struct {
-	Plans   []*PlanHistory // in the order in which they began
+	Calls   []*Call        // in the order in which they began
+	Plans   []*PlanHistory // likewise
+	Last    Position       // of the last record
 	Stopped bool           // the run was cancelled
 	Closed  *Report        // the run's outcome; nil: it has not ended
 	Ended   int64          // when the run ended, in ns since 1970
@@ -20,7 +22,7 @@ type History struct {
 	values   map[string][][]byte
 	progress latestProgress
 	sleeps   []*SleepCall
-	signals  map[string][]*SignalWait
+	byKey    map[string]keyedCalls   // sleeps, signals and values
 	raises   map[string][]*RaiseCall // by event
 
 	raisesByToken map[string]*RaiseCall
@@ -28,20 +30,27 @@ type History struct {
 
 	retriedAt int64 // see RetriedAt
 
-	signalWaits int        // how many were recorded
-	nextRef     MessageRef // of the signal in the next record
-	replied     map[MessageRef]bool
+	marked      bool // an ExactValue was read
+	lenient     bool // a LenientValue was read after the last one
+	hasOldSleep bool // an earlier release has recorded a sleep
+
+	lastAt       int64      // the time of the last record
+	nextSleepKey string     // of the sleep in the next record
+	nextRef      MessageRef // of the signal in the next record
+	replied      map[MessageRef]bool
 }
 
 // PlanHistory holds the records of one plan.
 type PlanHistory struct {
+	Call
+
 	Shape       *Plan
 	Records     []TimedRecord // after Planned or Adopted, in order
 	Began       int64         // ns since 1970
 	AdoptedAt   int64         // when the plan got its present shape, likewise; 0: it has its first
 	NextAttempt uint32        // number of the next attempt, if an Adopted record set it
 	PassedOver  bool          // an adoption has gone on without it, and the handler need not reach it
-	Claimed     bool          // set by the owner: the handler has reached this plan again
+	Optional    bool          // set by the owner: the handler ranges over a map, and may return before it reaches the plan
 	Comparing   bool          // set by the owner: a call of Do is comparing its plan with this one
 	attempts    uint32        // number of attempts so far
 	hasGaps     bool          // the records of some attempts were dropped
@@ -54,6 +63,8 @@ const maxAttempts = 1 << 30
 type TimedRecord struct {
 	At int64
 	Record
+
+	Position Position // 0 unless Read has added it
 }
 
 // Read parses and indexes the units of a journal. A partial history is useless, so it returns nil
@@ -71,14 +82,19 @@ func Read(units [][]byte) (*History, error) {
 			}
 		}
 	}
+
+	p.endOverdueSleeps()
 	return p, nil
 }
 
 // addRecord validates a record against the history so far, and adds it.
 func (h *History) addRecord(at int64, r *Record) error {
+	h.Last, h.lastAt = h.Last+PositionStep, at
 	switch r.Kind {
 	case Planned:
-		h.Plans = append(h.Plans, &PlanHistory{Shape: r.Shape, Began: at})
+		x := &PlanHistory{Shape: r.Shape, Began: at}
+		x.Plan, h.Plans = x, append(h.Plans, x)
+		h.addCall(&x.Call, PlanCall, r.Shape.Name)
 		return nil
 	case Value:
 		if r.Name == retriesValue {
@@ -91,7 +107,7 @@ func (h *History) addRecord(at int64, r *Record) error {
 		}
 		return nil
 	case Slept:
-		h.sleeps = append(h.sleeps, &SleepCall{Until: r.Until, Began: at, Number: len(h.sleeps) + 1})
+		h.addSlept(r.Until)
 		return nil
 	case Stopped:
 		h.Stopped = true
@@ -126,7 +142,7 @@ func (h *History) addRecord(at int64, r *Record) error {
 		x.attempts = max(x.attempts, r.Number+1)
 	}
 	x.hasGaps = x.hasGaps || r.Kind == Repeated
-	x.Records = append(x.Records, TimedRecord{at, *r})
+	x.Records = append(x.Records, TimedRecord{At: at, Record: *r, Position: h.Last})
 	return nil
 }
 

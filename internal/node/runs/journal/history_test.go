@@ -79,15 +79,15 @@ func TestAdopt(t *testing.T) {
 func TestRead_Values(t *testing.T) {
 	var u Unit
 	for _, v := range []string{"1", "2"} {
-		u.Add(&Record{Kind: Value, Name: "now", Input: []byte(v)})
+		u.Add(&Record{Kind: Value, Name: "other", Input: []byte(v)})
 	}
 	p, err := Read([][]byte{u.Bytes(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, _ := p.Value("now")
-	b, _ := p.Value("now")
-	if _, more := p.Value("now"); string(a) != "1" || string(b) != "2" || more {
+	a, _ := p.Value("other")
+	b, _ := p.Value("other")
+	if _, more := p.Value("other"); string(a) != "1" || string(b) != "2" || more {
 		t.Errorf("%s, %s, more: %v", a, b, more)
 	}
 }
@@ -105,19 +105,25 @@ func TestPast_Nap(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := at(time.Hour)
-	if n := p.SleepFor(5 * time.Hour); n == nil || n.Number != 2 || n.Err != nil {
+	claimed := func(n *SleepCall) *SleepCall {
+		if n != nil {
+			n.Claimed = true
+		}
+		return n
+	}
+	if n := claimed(p.SleepOfAbout(5 * time.Hour)); n == nil || n.Number != 2 || n.Err != nil {
 		t.Errorf("of 5 hours: %+v", n)
 	}
-	if n := p.SleepFor(time.Minute); n == nil || n.Number != 3 || string(n.Err) != "why" {
+	if n := claimed(p.SleepOfAbout(time.Minute)); n == nil || n.Number != 3 || string(n.Err) != "why" {
 		t.Errorf("of a minute: %+v", n)
 	}
-	if n := p.SleepFor(3 * time.Hour); n != nil {
+	if n := claimed(p.SleepOfAbout(3 * time.Hour)); n != nil {
 		t.Errorf("of 3 hours: %+v", n)
 	}
-	if n := p.SleepUntil(now.Add(time.Hour)); n == nil || n.Number != 1 {
+	if n := claimed(p.SleepUntilAbout(now.Add(time.Hour))); n == nil || n.Number != 1 {
 		t.Errorf("of the hour that is left: %+v", n)
 	}
-	if n := p.AddSleep(now, now); n.Number != 4 || p.NextSleep(false) != nil {
+	if n := p.AddSleep(now); n.Number != 4 || p.NextSleep() != nil {
 		t.Errorf("a new one: %+v", n)
 	}
 }

@@ -38,10 +38,14 @@
 //	decision.go  operators' decisions, carried as signals
 //	history.go   a journal indexed for replay; adopting a new shape
 //	adoption.go  plans that an adoption has passed over
-//	waits.go     replay of sleeps and signals
+//	calls.go     the handler's calls in their order, and the marks of an exact journal
+//	waits.go     recorded signals and values
+//	sleeps.go    recorded sleeps
+//	survey.go    telling a loop over a map from a changed handler
 //	raises.go    replay of the raises that a handler does not wait for
 //	messages.go  signals that have replies, statuses and rounds
 //	match.go     pairing current steps with recorded ones
+//	former.go    steps that were recorded under a former name
 //	diff.go      differences between plans, as text
 //	describe.go  records as text
 //	fork.go      the journal of a forked run

@@ -94,6 +94,9 @@ type Lease struct {
 	// OnBegun, if not nil, is called once the run can be cancelled and can take signals.
 	OnBegun func()
 
+	// Survey is not nil if the owner calls the handler again, with this lease, for as long as Survey.Again is set.
+	Survey *Survey
+
 	// History is the parsed form of Units, set once the run has begun. During its calls, Journal may
 	// read from it which plans the handler has reached.
 	History *History

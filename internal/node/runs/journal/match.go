@@ -19,6 +19,8 @@ type CurrentPlan struct {
 
 	// The functions may be nil.
 
+	// Formerly returns the earlier names of a step's kind.
+	Formerly func(step int) []string
 	// Same reports whether two different encodings of a step's input have the same value.
 	Same func(step int, a, b []byte) bool
 	// Compute returns the input of a computed step. Bind has been called for its dependencies.

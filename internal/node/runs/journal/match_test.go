@@ -92,8 +92,8 @@ func (p *making) done(n int) *PlanHistory {
 		}
 		res := []byte(fmt.Sprintf("(%s %s)", s.Kind, in))
 		p.facts[i] = &StepFacts{OK: true, Result: res}
-		x.Records = append(x.Records, TimedRecord{1, Record{Kind: Sent, Step: uint32(i), Number: uint32(i), HasInput: s.Computed, Input: in}},
-			TimedRecord{1, Record{Kind: Reported, Step: uint32(i), Number: uint32(i), Report: wire.Report{Outcome: wire.OK, Payload: res}}})
+		x.Records = append(x.Records, TimedRecord{At: 1, Record: Record{Kind: Sent, Step: uint32(i), Number: uint32(i), HasInput: s.Computed, Input: in}},
+			TimedRecord{At: 1, Record: Record{Kind: Reported, Step: uint32(i), Number: uint32(i), Report: wire.Report{Outcome: wire.OK, Payload: res}}})
 	}
 	return x
 }

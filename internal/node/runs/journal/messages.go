@@ -3,7 +3,6 @@ package journal
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 )
 
 // Names of the Value records of messages, which are signals that the handler can reply to.
@@ -66,26 +65,3 @@ func (h *History) AddReply(m MessageRef) {
 
 // IsEmpty reports whether the wait has ended because its own time had passed.
 func (w *SignalWait) IsEmpty() bool { return bytes.Equal(w.Err, []byte(NoMessage)) }
-
-// FirstSignal consumes the earliest recorded wait for one of the named signals, or returns nil if none is
-// left. It skips the failed waits that accept rejects.
-//
-// The records are filed by single names, so a later version of the handler may wait for further ones.
-func (h *History) FirstSignal(names []string, accept func(*SignalWait) bool) (first *SignalWait) {
-	at := 0
-	for _, name := range names {
-		ws := h.signals[name]
-		i := slices.IndexFunc(ws, func(w *SignalWait) bool { return w.Err == nil || accept(w) })
-		if i >= 0 && (first == nil || ws[i].order < first.order) {
-			first, at = ws[i], i
-		}
-	}
-	if first == nil {
-		return nil
-	}
-
-	ws := h.signals[first.Name]
-	copy(ws[1:], ws[:at])
-	h.signals[first.Name] = ws[1:]
-	return first
-}

@@ -19,14 +19,14 @@ const (
 
 // RaiseCall is a recorded intention to raise a run.
 type RaiseCall struct {
+	Call
+
 	Token   string // unique; the ledger recognizes a repeated raise by it
 	Options string // those that tell two calls with equal inputs apart
 	Input   []byte
 
 	// Original is the call that has got the answer, if an adoption has put this one in its place.
 	Original *RaiseCall
-
-	Claimed bool // set by the owner: the handler has reached this call again
 }
 
 // Record returns the record of the call. It replaces an earlier record with the same token.
@@ -52,8 +52,18 @@ func (h *History) addRaise(name string, v []byte) bool {
 		h.ReplaceRaise(event, adopted, call.Options, call.Input)
 	} else {
 		h.raises[event], h.raisesByToken[call.Token] = append(h.raises[event], call), call
+		h.addCall(&call.Call, RaisedCall, event)
 	}
 	return true
+}
+
+// endRaise notes the end of a raise, if the name is that of a Value record with its answer.
+func (h *History) endRaise(name string) {
+	for _, prefix := range [...]string{RaisedValue, NotRaisedValue} {
+		if token, ok := strings.CutPrefix(name, prefix); ok && h.raisesByToken[token] != nil {
+			h.endCall(&h.raisesByToken[token].Call)
+		}
+	}
 }
 
 // ReplaceRaise gives a recorded call other options and another input.

@@ -158,6 +158,11 @@ func Retry(units [][]byte, runID string, states [][]string, failure string, now 
 
 	var last Unit
 	last.Add(&Record{Kind: Value, Name: FailureValue, Input: []byte(failure)})
+
+	// The handler reaches the plans after a repeated one only when that has run again.
+	if first := slices.Index(repeated, true); first >= 0 && first+1 < len(t.plans) && t.plans[first+1].began <= end {
+		last.Add(&Record{Kind: Value, Name: LenientValue})
+	}
 	t.Units = slices.Concat([][]byte{t.encodeKeys(now)}, t.encodeUnits(), [][]byte{last.Bytes(now)})
 	return t.Retrial, nil
 }
@@ -247,7 +252,7 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 		return false
 	case strings.HasPrefix(name, SignalValue), name == MessageValue, strings.HasPrefix(name, ReplyValue): // the sender would not repeat the signal
 		return true
-	case name == VersionValue, name == FailureValue:
+	case name == VersionValue, name == FailureValue, name == ExactValue, name == LenientValue:
 		return true
 	case strings.HasPrefix(name, RaisedValue): // its call may have begun before the failure
 		return true
@@ -375,6 +380,11 @@ func Standing(units [][]byte, runID string, states [][]string) (step string, chi
 				return name, nil, nil
 			}
 		}
+	}
+
+	// Nothing undoes a raise.
+	if i := slices.IndexFunc(t.history.Calls, func(c *Call) bool { return c.Kind == RaisedCall }); i >= 0 {
+		return "RaiseFrom(" + t.history.Calls[i].Key + ")", nil, nil
 	}
 	return "", children, nil
 }

@@ -2,11 +2,7 @@ package journal
 
 import (
 	"slices"
-	"strconv"
 	"strings"
-	"time"
-
-	"github.com/distgear/distgear/internal/base/durations"
 )
 
 // Names of Value records, and their prefixes.
@@ -22,8 +18,6 @@ const (
 	// VersionValue names the version of the handler that began the run.
 	VersionValue = "version"
 )
-
-const sleepPrefix = "sleep "
 
 // newerJournal is the part of ErrNewer that all releases have in the reason why they have parked a run.
 const newerJournal = "written by a newer version"
@@ -49,30 +43,14 @@ func NeedsOtherVersion(reason string) bool {
 	return false
 }
 
-// SleepCall is a recorded call of Sleep.
-type SleepCall struct {
-	Until  int64  // ns since 1970
-	Began  int64  // likewise
-	Number int    // within the run, from 1
-	Err    []byte // the error that ended the call early, if any
-	taken  bool
-}
-
-// ErrName returns the name of the Value record that holds Err.
-func (n *SleepCall) ErrName() string { return sleepPrefix + strconv.Itoa(n.Number) + " was broken off" }
-
-// EndAfter returns the Until that the call has if it sleeps for d.
-func (n *SleepCall) EndAfter(d time.Duration) int64 {
-	return durations.UnixNanos(time.Unix(0, n.Began).Add(d))
-}
-
 // SignalWait is the recorded result of a wait for a signal.
 type SignalWait struct {
+	Call
+
 	Name  string
 	Ref   MessageRef // zero if the handler cannot reply
 	Value []byte
 	Err   []byte // the error that ended the wait without a signal, if any
-	order int    // among all waits of the journal
 }
 
 // addValue files a Value record under the signals, the raises, the sleeps or the plain values.
@@ -81,7 +59,7 @@ func (h *History) addValue(name string, v []byte) {
 		h.nextRef = parseMessageRef(v)
 		return
 	}
-	if h.addRaise(name, v) || h.addPassedOver(name) {
+	if h.addRaise(name, v) || h.addPassedOver(name) || h.addMark(name) || h.addSleepValue(name, v) {
 		return
 	}
 	if strings.HasPrefix(name, ReplyValue) {
@@ -99,14 +77,17 @@ func (h *History) addValue(name string, v []byte) {
 		return
 	}
 
-	if rest, ok := strings.CutPrefix(name, sleepPrefix); ok {
-		number, _, _ := strings.Cut(rest, " ")
-		if n, err := strconv.Atoi(number); err == nil && n > 0 && n <= len(h.sleeps) && h.sleeps[n-1].ErrName() == name {
-			h.sleeps[n-1].Err = v
-			return
-		}
+	switch name {
+	case NowValue, RandValue, MembersValue:
+		c := &Call{Result: v}
+		h.addCall(c, ValueCall, name)
+		h.endCall(c)
+		return
+	case FailureValue:
+		h.loosenAfterLastPlan()
 	}
 
+	h.endRaise(name)
 	if h.values == nil {
 		h.values = map[string][][]byte{}
 	}
@@ -114,85 +95,13 @@ func (h *History) addValue(name string, v []byte) {
 }
 
 func (h *History) addSignalWait(signal string, w *SignalWait) {
-	if h.signals == nil {
-		h.signals = map[string][]*SignalWait{}
-	}
-	w.Name, w.order = signal, h.signalWaits
-	h.signalWaits++
-	h.signals[signal] = append(h.signals[signal], w)
+	w.Name, w.Signal = signal, w
+	h.addCall(&w.Call, SignalCall, SignalKey(signal))
+	h.endCall(&w.Call)
 }
 
-// HasUnreached reports whether the replay has yet to reach a plan, a sleep or a wait for a signal.
-func (h *History) HasUnreached() bool {
-	for _, waits := range h.signals {
-		if len(waits) > 0 {
-			return true
-		}
-	}
-	return h.NextSleep(false) != nil || slices.ContainsFunc(h.Plans, (*PlanHistory).IsAwaited)
-}
-
-// Sleeps are matched approximately, because the journal has only their end and the time of writing.
-const (
-	tightTolerance = 50 * time.Millisecond // the first sleep within this difference is taken
-	looseTolerance = time.Second           // otherwise the nearest one within this difference
-)
-
-// SleepFor consumes the recorded sleep that lasts about d, or returns nil.
-func (h *History) SleepFor(d time.Duration) *SleepCall {
-	return h.takeNearestSleep(func(n *SleepCall) time.Duration {
-		if n.Until < n.Began { // recorded in a replay, when it was already over
-			return looseTolerance - 1
-		}
-		return time.Duration(n.Until - n.EndAfter(d))
-	})
-}
-
-// SleepUntil consumes the recorded sleep that ends at about end, or returns nil. It serves handlers
-// that compute the duration from the clock.
-func (h *History) SleepUntil(end time.Time) *SleepCall {
-	return h.takeNearestSleep(func(n *SleepCall) time.Duration { return time.Duration(n.Until - durations.UnixNanos(end)) })
-}
-
-// takeNearestSleep consumes the sleep with the smallest difference, within the tolerances.
-func (h *History) takeNearestSleep(difference func(n *SleepCall) time.Duration) *SleepCall {
-	var best *SleepCall
-	least := looseTolerance
-	for _, n := range h.sleeps {
-		if n.taken {
-			continue
-		}
-		off := difference(n).Abs()
-		if off < least {
-			best, least = n, off
-		}
-		if off < tightTolerance {
-			break
-		}
-	}
-
-	if best != nil {
-		best.taken = true
-	}
-	return best
-}
-
-// NextSleep returns the first unconsumed sleep, or nil. With take, it consumes the sleep.
-func (h *History) NextSleep(take bool) *SleepCall {
-	i := slices.IndexFunc(h.sleeps, func(n *SleepCall) bool { return !n.taken })
-	if i < 0 {
-		return nil
-	}
-	h.sleeps[i].taken = take
-	return h.sleeps[i]
-}
-
-// AddSleep adds a sleep that is not in the journal yet, as already consumed.
-func (h *History) AddSleep(now, until time.Time) *SleepCall {
-	n := &SleepCall{Until: durations.UnixNanos(until), Began: now.UnixNano(), Number: len(h.sleeps) + 1, taken: true}
-	h.sleeps = append(h.sleeps, n)
-	return n
-}
+// SignalKey returns the Call.Key of a wait for a signal.
+func SignalKey(name string) string { return SignalValue + name }
 
 // FullParkedReason returns the full text of the reason why a run is parked, given the truncated one
 // that the ledger keeps. It returns "" if the journal does not have it.

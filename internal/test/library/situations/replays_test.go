@@ -114,10 +114,8 @@ func TestRaiseFrom_MatchesByContent(t *testing.T) {
 	note := noting(&w)
 	calls := 0
 	e := raiser(func(ctx context.Context, r *distgear.Run) (err error) {
-		var wg sync.WaitGroup
-		defer wg.Wait()
 		if calls++; calls > 1 {
-			wg.Go(func() { _, _ = note.RaiseFrom(ctx, r, "late") })
+			go func() { _, _ = note.RaiseFrom(ctx, r, "late") }()
 			_ = work(ctx, time.Second)
 		}
 		_, err = note.RaiseFrom(ctx, r, "early")
@@ -145,10 +143,8 @@ func TestRaiseFrom_MatchesSignalsByValue(t *testing.T) {
 	}
 	calls := 0
 	e := raiser(func(ctx context.Context, r *distgear.Run) error {
-		var wg sync.WaitGroup
-		defer wg.Wait()
 		if calls++; calls > 1 {
-			wg.Go(func() { _ = add(ctx, r, "late") })
+			go func() { _ = add(ctx, r, "late") }()
 			_ = work(ctx, time.Second)
 		}
 		return add(ctx, r, "early")

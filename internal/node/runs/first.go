@@ -1,0 +1,200 @@
+package runs
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"sync"
+
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// First needs no record of its own. The winner is the branch whose last result comes first in the journal, which every
+// owner reads alike. A record with the winner's index could be given to another call of First in another goroutine.
+
+// branch is one function of a call of First. Run.mu guards its fields, apart from the outcome.
+type branch struct {
+	run      *Run
+	parent   *branch   // the branch in which First was called, or nil
+	siblings []*branch // all branches of the call, with this one
+
+	named    []string         // its plans and its waits for signals, which tell its call of First from others
+	open     int              // calls that have no result yet
+	last     journal.Position // of its latest result; 0: it has none
+	returned int              // how many branches had returned when this one did, with itself; 0: it runs
+
+	// The outcome, set by the branch's goroutine.
+	err      error
+	aborted  bool // it has panicked, or ended its goroutine
+	panicked any
+}
+
+type branchKey struct{}
+
+// First runs the functions concurrently until one returns, cancels the others and waits for them. It returns the index
+// and the error of the winner.
+func (r *Run) First(ctx context.Context, functions []func(context.Context) error) (int, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	branches := make([]*branch, len(functions))
+	r.mu.Lock()
+	r.hasBranches = true
+	for i := range branches {
+		branches[i] = &branch{run: r, parent: r.branchOf(ctx), siblings: branches}
+	}
+	r.mu.Unlock()
+
+	var running sync.WaitGroup
+	returned := 0
+	for i, b := range branches {
+		running.Add(1)
+		go func() {
+			defer running.Done()
+			defer cancel()
+			defer func() {
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				returned++
+				b.returned = returned
+			}()
+			b.call(context.WithValue(ctx, branchKey{}, b), functions[i])
+		}()
+	}
+	running.Wait()
+
+	for _, b := range branches {
+		b.repeatAbort()
+	}
+	if r.durable == nil {
+		first := slices.IndexFunc(branches, func(b *branch) bool { return b.returned == 1 })
+		return first, branches[first].err
+	}
+	if err := r.durable.cancelIfStopped(); err != nil {
+		return -1, err
+	}
+	return recordedWinner(branches)
+}
+
+// call calls the branch's function, and notes how it has ended.
+func (b *branch) call(ctx context.Context, function func(context.Context) error) {
+	defer func() {
+		if v := recover(); v != nil {
+			b.panicked = fmt.Sprintf("%v\n\nin a branch of Run.First:\n%s", v, debug.Stack())
+		}
+	}()
+
+	b.aborted = true
+	b.err = function(ctx)
+	b.aborted = false
+}
+
+// repeatAbort panics, or ends the goroutine, if the branch has done so.
+func (b *branch) repeatAbort() {
+	if b.panicked != nil {
+		panic(b.panicked)
+	}
+	if b.aborted {
+		runtime.Goexit()
+	}
+}
+
+// recordedWinner returns the index and the error of the branch whose last result is the earliest.
+func recordedWinner(branches []*branch) (int, error) {
+	winner := -1
+	for i, b := range branches {
+		switch {
+		case b.last == 0 && b.err == nil:
+			return -1, fmt.Errorf("%w: First: branch %d has returned without a step, a sleep or a signal under its own context, so a replay could not tell when it ended", fault.ErrInvalid, i)
+		case b.last == 0 && b.returned == 1: // its call was refused, as it will be in a replay
+			return i, b.err
+		case b.last != 0 && (winner < 0 || b.last < branches[winner].last):
+			winner = i
+		}
+	}
+	return winner, branches[winner].err
+}
+
+// branchOf returns the branch of this run that ctx belongs to, or nil. It is called with mu held.
+func (r *Run) branchOf(ctx context.Context) *branch {
+	if !r.hasBranches {
+		return nil
+	}
+	if b, ok := ctx.Value(branchKey{}).(*branch); ok && b.run == r {
+		return b
+	}
+	return nil
+}
+
+// beginCall notes that the handler makes a call that may wait, and returns the branch of that call, or nil.
+func (ds *durableState) beginCall(ctx context.Context) *branch {
+	b := ds.run.branchOf(ctx)
+	if b == nil {
+		return nil
+	}
+
+	for outer := b; outer != nil; outer = outer.parent {
+		outer.open++
+	}
+	ds.offerSignals() // the branch has not won with its last result
+	return b
+}
+
+// endCall notes that a call of the branch has its result, at a position of the journal. b may be nil.
+func (b *branch) endCall(at journal.Position) {
+	for ; b != nil; b = b.parent {
+		b.open--
+		b.last = max(b.last, at)
+	}
+}
+
+// noteNamed notes that the branch makes a call with a name. b may be nil.
+func (b *branch) noteNamed(prefix, name string) {
+	for ; b != nil; b = b.parent {
+		b.named = append(b.named, prefix+name)
+	}
+}
+
+// rivalName returns the first named call in the race of the branch, or "". b may be nil.
+func (b *branch) rivalName() string {
+	for ; b != nil; b = b.parent {
+		for _, rival := range b.siblings {
+			if len(rival.named) > 0 {
+				return rival.named[0]
+			}
+		}
+	}
+	return ""
+}
+
+// racesWith reports whether the race of the branch has a named call. b may be nil.
+func (b *branch) racesWith(name string) bool {
+	for ; b != nil; b = b.parent {
+		if slices.ContainsFunc(b.siblings, func(rival *branch) bool { return slices.Contains(rival.named, name) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayTakeSignal reports whether no rival of the branch has won, or is about to. A branch that took a signal and then
+// lost would lose the signal too. b may be nil.
+func (b *branch) mayTakeSignal() bool {
+	for ; b != nil; b = b.parent {
+		for _, rival := range b.siblings {
+			if rival != b && (rival.returned != 0 || rival.open == 0 && rival.last != 0) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// nextPosition returns the position of a result that this owner has just added to the journal.
+func (ds *durableState) nextPosition() journal.Position {
+	ds.position += journal.PositionStep
+	return ds.position
+}

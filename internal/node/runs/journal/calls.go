@@ -1,0 +1,222 @@
+package journal
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Names of the Value records that say how a journal is replayed. See docs/adr/replay.md.
+const (
+	// ExactValue marks a journal that has the content and the order of all calls. Earlier releases write none.
+	ExactValue = "exact"
+	// LenientValue says that an owner has gone on although its handler differed. The journal is exact again from
+	// the next ExactValue.
+	LenientValue = "lenient"
+)
+
+// The keys of the calls that return a value without waiting. Each is also the name of its Value record.
+const (
+	NowValue     = "now"
+	RandValue    = "rand"
+	MembersValue = "members"
+)
+
+// A Position orders the records of one History. Records have even positions, so that the end of a sleep that no record
+// shows fits between two. Zero is before all records.
+type Position int
+
+// PositionStep is the distance between two records.
+const PositionStep = 2
+
+// CallKind says what a handler has asked for.
+type CallKind uint8
+
+// The kinds of calls.
+const (
+	PlanCall CallKind = iota
+	RaisedCall
+	SleptCall
+	SignalCall
+	ValueCall
+)
+
+// A Call is one recorded request of a handler, with its place in the journal.
+type Call struct {
+	Kind CallKind
+
+	// Key is the content of a sleep, a wait for a signal or a value. Many calls may have the same. For a plan it is
+	// the name, and for a raise the event.
+	Key string
+
+	Begin   Position
+	End     Position // of its result; 0: it has none yet. The owner sets that of a plan
+	BeganAt int64    // ns since 1970
+	EndedAt int64    // likewise
+
+	// LooseBefore is not zero if an adoption or a retry may have moved or dropped the call. A result before this position
+	// then has no place in the order of results.
+	LooseBefore Position
+
+	Claimed bool // set by the owner: the handler has made this call again
+
+	Result []byte       // of a ValueCall
+	Plan   *PlanHistory // of a PlanCall
+	Sleep  *SleepCall   // of a SleptCall
+	Signal *SignalWait  // of a SignalCall
+}
+
+// IsLoose reports whether the call has no fixed place in the journal.
+func (c *Call) IsLoose() bool { return c.LooseBefore != 0 }
+
+// IsRequired reports whether the handler must make the call again.
+func (c *Call) IsRequired() bool {
+	if c.Kind == PlanCall {
+		return !c.Plan.PassedOver
+	}
+	return !c.IsLoose()
+}
+
+// String describes the call for an operator.
+func (c *Call) String() string {
+	switch c.Kind {
+	case PlanCall:
+		return DescribePlan(c.Plan.Shape)
+	case RaisedCall:
+		return "a raise of " + c.Key
+	default:
+		return DescribeKey(c.Key)
+	}
+}
+
+// DescribePlan names a plan and its first step.
+func DescribePlan(p *Plan) string {
+	text := `plan "` + p.Name + `"`
+	switch len(p.Steps) {
+	case 0:
+		return text
+	case 1:
+		return text + " (" + p.Steps[0].Kind + ")"
+	default:
+		return text + " (" + p.Steps[0].Kind + ", …)"
+	}
+}
+
+// DescribeKey describes the call that has a key.
+func DescribeKey(key string) string {
+	switch key {
+	case NowValue:
+		return "Run.Now"
+	case RandValue:
+		return "Run.Rand"
+	case MembersValue:
+		return "Run.Members"
+	default:
+		return "the " + key
+	}
+}
+
+// keyedCalls are the calls with one key.
+type keyedCalls struct {
+	unclaimed []*Call // from the first one that may be
+	count     int     // with the claimed ones
+}
+
+// addCall appends a call that begins with the current record.
+func (h *History) addCall(c *Call, kind CallKind, key string) {
+	c.Kind, c.Key, c.Begin, c.BeganAt = kind, key, h.Last, h.lastAt
+	h.Calls = append(h.Calls, c)
+	if kind == PlanCall || kind == RaisedCall {
+		return
+	}
+
+	if h.byKey == nil {
+		h.byKey = map[string]keyedCalls{}
+	}
+	calls := h.byKey[key]
+	h.byKey[key] = keyedCalls{append(calls.unclaimed, c), calls.count + 1}
+}
+
+// endCall notes that the current record is the result of c.
+func (h *History) endCall(c *Call) { c.End, c.EndedAt = h.Last, h.lastAt }
+
+// Unclaimed returns the recorded calls with a key, from the first one that is not claimed.
+func (h *History) Unclaimed(key string) []*Call {
+	calls := h.byKey[key]
+	for len(calls.unclaimed) > 0 && calls.unclaimed[0].Claimed {
+		calls.unclaimed = calls.unclaimed[1:]
+		h.byKey[key] = calls
+	}
+	return calls.unclaimed
+}
+
+// Count returns how many recorded calls have a key.
+func (h *History) Count(key string) int { return h.byKey[key].count }
+
+// HasUnreached reports whether the replay has yet to reach a plan, a sleep or a wait for a signal.
+func (h *History) HasUnreached() bool {
+	return slices.ContainsFunc(h.Calls, func(c *Call) bool {
+		if c.Kind == PlanCall {
+			return c.Plan.IsAwaited()
+		}
+		return !c.Claimed && (c.Kind == SleptCall || c.Kind == SignalCall)
+	})
+}
+
+// IsExact reports whether the exact rules apply to the replay of the journal.
+func (h *History) IsExact() bool { return h.WasExact() && !h.lenient }
+
+// WasExact reports whether only releases that write exact journals have written calls into this one.
+func (h *History) WasExact() bool { return h.marked && !h.hasOldSleep }
+
+// addMark applies a record that says how the journal is replayed, and reports whether the name is that of one.
+func (h *History) addMark(name string) bool {
+	switch name {
+	case ExactValue:
+		if h.lenient {
+			h.loosen(h.Calls)
+		}
+		h.marked, h.lenient = true, false
+	case LenientValue:
+		h.lenient = true
+	default:
+		return false
+	}
+	return true
+}
+
+// loosenAfterLastPlan handles the record of a retry. The retry has dropped the failed waits after the last plan, and has
+// kept the signals, so the handler may now take another path there.
+func (h *History) loosenAfterLastPlan() {
+	first := len(h.Calls)
+	for first > 0 && h.Calls[first-1].Kind != PlanCall {
+		first--
+	}
+	h.loosen(h.Calls[first:])
+}
+
+func (h *History) loosen(calls []*Call) {
+	for _, c := range calls {
+		c.LooseBefore = h.Last
+	}
+}
+
+// endOverdueSleeps gives an end to the sleeps whose time was over when a later call began. Earlier releases do not
+// record the end of a sleep.
+func (h *History) endOverdueSleeps() {
+	for i, c := range h.Calls {
+		if c.Kind != SleptCall || c.End != 0 {
+			continue
+		}
+
+		later := h.Calls[i+1:]
+		next, _ := slices.BinarySearchFunc(later, c.Sleep.Until, func(c *Call, until int64) int { return cmp.Compare(c.BeganAt, until) })
+		if next < len(later) {
+			c.End, c.EndedAt = later[next].Begin-1, c.Sleep.Until
+		}
+	}
+}
+
+// IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
+func IsReplayState(name string) bool {
+	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name)
+}

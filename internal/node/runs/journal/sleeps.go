@@ -1,0 +1,152 @@
+package journal
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/distgear/distgear/internal/base/durations"
+)
+
+// SleepKeyValue names the Value record that directly precedes a Slept record. It holds the Call.Key of the sleep.
+const SleepKeyValue = "asked for"
+
+// The name of the Value record with the result of a sleep is sleepPrefix, the sleep's number and a suffix.
+const (
+	sleepPrefix      = "sleep "
+	sleepEndSuffix   = " is over"
+	sleepRivalSuffix = " raced with"
+	sleepFailSuffix  = " was broken off"
+)
+
+// SleepForKey returns the Call.Key of a sleep with a length.
+func SleepForKey(d time.Duration) string { return "sleep of " + d.String() }
+
+// SleepUntilKey returns the Call.Key of a sleep with an end.
+func SleepUntilKey(t time.Time) string { return "sleep until " + t.UTC().Format(time.RFC3339Nano) }
+
+// SleepCall is a recorded call of Sleep or SleepUntil.
+type SleepCall struct {
+	Call
+
+	Until  int64  // ns since 1970
+	Number int    // within the run, from 1
+	Err    []byte // the error that ended the call early, if any
+	Rival  string // of a timer in Run.First: a plan or a signal of that race
+}
+
+// ErrName returns the name of the Value record that holds Err.
+func (n *SleepCall) ErrName() string { return sleepPrefix + strconv.Itoa(n.Number) + sleepFailSuffix }
+
+// EndName returns the name of the Value record which says that the sleep has lasted until its end.
+func (n *SleepCall) EndName() string { return sleepPrefix + strconv.Itoa(n.Number) + sleepEndSuffix }
+
+// RivalName returns the name of the Value record that holds Rival.
+func (n *SleepCall) RivalName() string {
+	return sleepPrefix + strconv.Itoa(n.Number) + sleepRivalSuffix
+}
+
+func isSleepNote(name string) bool {
+	return strings.HasPrefix(name, sleepPrefix) && (strings.HasSuffix(name, sleepEndSuffix) || strings.HasSuffix(name, sleepRivalSuffix))
+}
+
+// addSlept files a Slept record.
+func (h *History) addSlept(until int64) {
+	n := &SleepCall{Until: until, Number: len(h.sleeps) + 1}
+	n.Sleep, h.sleeps = n, append(h.sleeps, n)
+	h.addCall(&n.Call, SleptCall, h.nextSleepKey)
+
+	h.hasOldSleep = h.hasOldSleep || h.nextSleepKey == ""
+	h.nextSleepKey = ""
+}
+
+// addSleepValue files a Value record under its sleep, and reports whether it has one.
+func (h *History) addSleepValue(name string, v []byte) bool {
+	if name == SleepKeyValue {
+		h.nextSleepKey = string(v)
+		return true
+	}
+
+	rest, ok := strings.CutPrefix(name, sleepPrefix)
+	if !ok {
+		return false
+	}
+	digits, _, _ := strings.Cut(rest, " ")
+	number, err := strconv.Atoi(digits)
+	if err != nil || number < 1 || number > len(h.sleeps) {
+		return false
+	}
+
+	n := h.sleeps[number-1]
+	switch name {
+	case n.ErrName():
+		n.Err = v
+	case n.EndName():
+	case n.RivalName():
+		n.Rival = string(v)
+		return true
+	default:
+		return false
+	}
+	h.endCall(&n.Call)
+	return true
+}
+
+// AddSleep returns a sleep that is not in the journal yet.
+func (h *History) AddSleep(until time.Time) *SleepCall {
+	n := &SleepCall{Call: Call{Kind: SleptCall, Claimed: true}, Until: durations.UnixNanos(until), Number: len(h.sleeps) + 1}
+	h.sleeps = append(h.sleeps, n)
+	return n
+}
+
+// The sleeps of earlier releases are matched approximately, because the journal has only their end and the time of
+// writing.
+const (
+	tightTolerance = 50 * time.Millisecond // the first sleep within this difference is taken
+	looseTolerance = time.Second           // otherwise the nearest one within this difference
+)
+
+// SleepOfAbout returns the unclaimed sleep that lasts about d, or nil.
+func (h *History) SleepOfAbout(d time.Duration) *SleepCall {
+	return h.nearestSleep(func(n *SleepCall) time.Duration {
+		if n.Until < n.BeganAt { // recorded in a replay, when it was already over
+			return looseTolerance - 1
+		}
+		return time.Duration(n.Until - durations.UnixNanos(time.Unix(0, n.BeganAt).Add(d)))
+	})
+}
+
+// SleepUntilAbout returns the unclaimed sleep that ends at about end, or nil. It serves handlers that compute the
+// duration from the clock.
+func (h *History) SleepUntilAbout(end time.Time) *SleepCall {
+	return h.nearestSleep(func(n *SleepCall) time.Duration { return time.Duration(n.Until - durations.UnixNanos(end)) })
+}
+
+// nearestSleep returns the unclaimed sleep with the smallest difference, within the tolerances.
+func (h *History) nearestSleep(difference func(n *SleepCall) time.Duration) *SleepCall {
+	var best *SleepCall
+	least := looseTolerance
+	for _, n := range h.sleeps {
+		if n.Claimed {
+			continue
+		}
+		off := difference(n).Abs()
+		if off < least {
+			best, least = n, off
+		}
+		if off < tightTolerance {
+			break
+		}
+	}
+	return best
+}
+
+// NextSleep returns the first unclaimed sleep, or nil.
+func (h *History) NextSleep() *SleepCall {
+	for _, n := range h.sleeps {
+		if !n.Claimed {
+			return n
+		}
+	}
+	return nil
+}

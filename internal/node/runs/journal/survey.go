@@ -1,0 +1,73 @@
+package journal
+
+import (
+	"hash/maphash"
+	"slices"
+)
+
+// A Survey finds out whether a handler ranges over a map, or has changed.
+//
+// A handler that pays each key of a map may ask for a new key before the recorded ones. To the owner that looks like a
+// recorded payment whose input has changed, and which must not be made again. So the owner stops the handler before the
+// call has an effect, and calls it again and again. Each pass begins with another key, and gets only recorded results.
+// Once the passes together have made every recorded call, the handler is known to make all of them still, and the new
+// call is a further one. A handler that has changed never makes one of them, and its run is parked.
+//
+// A Survey lasts for one lease. Its passes follow each other, and each has a History of its own.
+type Survey struct {
+	// Again is set if the last pass was stopped for the next one.
+	Again bool
+
+	seen   map[Position]bool // the calls that a pass has made, by Begin
+	stalls map[uint64]bool   // the places at which passes were stopped
+	seed   maphash.Seed
+
+	passes    int
+	fruitless int  // passes since one has made a further call
+	exhausted bool // the present pass is the last one
+}
+
+// A survey ends after minPasses without a further call, and passesPerKey more for each new key that it has seen. A Go map
+// with a few keys begins with any one of them in at least one of eight passes. With n new keys, one pass in about n
+// begins with a given recorded key.
+const (
+	minPasses    = 128
+	passesPerKey = 32
+	maxPasses    = 100_000
+)
+
+// IsRunning reports whether the present pass is one of many. The first and the last one wait longer for slow
+// goroutines. s may be nil.
+func (s *Survey) IsRunning() bool { return s != nil && s.passes > 0 && !s.exhausted }
+
+// MayRepeat reports whether the present pass need not be the last one. s may be nil.
+func (s *Survey) MayRepeat() bool { return s != nil && !s.exhausted }
+
+// HasSeenAll reports whether each of the calls has its result, and an earlier pass has made it. s may be nil.
+func (s *Survey) HasSeenAll(calls []*Call) bool {
+	return s != nil && !slices.ContainsFunc(calls, func(c *Call) bool { return c.End == 0 || !s.seen[c.Begin] })
+}
+
+// Repeat notes which calls the present pass has claimed, and asks for another pass. stall identifies the calls in which
+// the pass is blocked.
+func (s *Survey) Repeat(calls []*Call, stall string) {
+	if s.passes == 0 {
+		s.seen, s.stalls, s.seed = map[Position]bool{}, map[uint64]bool{}, maphash.MakeSeed()
+	}
+
+	s.passes++
+	s.fruitless++
+	for _, c := range calls {
+		if c.Claimed && !s.seen[c.Begin] {
+			s.seen[c.Begin], s.fruitless = true, 0
+		}
+	}
+	s.stalls[maphash.String(s.seed, stall)] = true
+
+	// Calls that never repeat have random inputs, and are not the keys of a map.
+	limit := minPasses
+	if len(s.stalls) > 1 && len(s.stalls) < s.passes {
+		limit += passesPerKey * len(s.stalls)
+	}
+	s.exhausted, s.Again = s.fruitless >= limit || s.passes >= maxPasses, true
+}

@@ -1,0 +1,375 @@
+package runs
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// A replay stalls when the handler does not make the call that the journal has next. Go does not show whether another
+// goroutine is about to make it, so the replay waits. Time decides only when it stops waiting, and never which record a
+// call gets. It then tries what the manual allows, in this order:
+//
+//  1. The handler makes the recorded calls in another order, as over a map.
+//  2. A sleep has another length, or a step that was not sent has another input or target. A call that neither waits
+//     nor has an effect was added or removed: see insert.go.
+//  3. The handler asks for a new key of a map before the recorded ones: see journal.Survey.
+//  4. An operator has adopted the run, or the run is being undone.
+//
+// Otherwise the run is parked.
+
+// How long a replay stays without progress before it does each of these.
+const (
+	reorderSequentialAfter = 50 * time.Millisecond  // reorder the calls of a journal in which none overlap
+	reorderAfter           = 500 * time.Millisecond // reorder others, or accept a change
+	parkAfter              = 2 * time.Second
+
+	// The time is counted in ticks, so that a process that was paused does not take that for a stall.
+	stallTick  = 50 * time.Millisecond
+	surveyTick = time.Millisecond
+)
+
+// stallState is the part of a replay that handles stalls.
+type stallState struct {
+	timer *time.Timer   // runs while calls are blocked
+	quiet time.Duration // ticks since the last progress
+	calls int           // how many calls have blocked
+
+	removed       map[*journal.Call]bool // values that the handler no longer asks for
+	tookNewSignal bool                   // see hasNewSignal
+	insertions    int                    // calls that were answered without a record
+	hasStalled    bool                   // the replay has gone on after a stall, so it expects further ones
+	reordered     bool                   // a result was returned out of its order
+	displaced     map[string]bool        // the keys of signals that were taken out of their order
+}
+
+// isImpatient reports whether the replay handles a stall after the shortest time.
+func (p *replay) isImpatient() bool { return p.stall.hasStalled || p.ds.Survey.IsRunning() }
+
+// mayReorderAtOnce reports whether a result need not wait for earlier calls: the handler has made its calls one at a
+// time, and is known to make them in another order now.
+func (p *replay) mayReorderAtOnce() bool { return p.stall.reordered && p.concurrent == 0 }
+
+// watchForStall starts the timer of the next tick, unless it runs.
+func (p *replay) watchForStall() {
+	if p.stall.timer != nil {
+		return
+	}
+
+	tick := stallTick
+	if p.isImpatient() && p.stall.quiet < stallTick {
+		tick = surveyTick
+	}
+	p.stall.quiet += tick // progress resets it
+	p.stall.timer = time.AfterFunc(tick, p.handleTick)
+}
+
+func (p *replay) handleTick() {
+	ds := p.ds
+	ds.run.mu.Lock()
+	p.stall.timer = nil
+
+	p.advance() // a record may fit by now, because a context has ended
+	if p.returning || p.comparing > 0 || p.pauseTimer != nil || ds.blocked > 0 {
+		p.stall.quiet = 0
+	}
+	if p.running && p.stall.quiet > 0 && len(p.blocked) > 0 {
+		p.handleStall()
+	}
+	if p.running && len(p.blocked) > 0 {
+		p.watchForStall()
+	}
+
+	ds.run.mu.Unlock()
+	_ = ds.cancelIfStopped()
+}
+
+// handleStall does the first thing that the time without progress allows.
+func (p *replay) handleStall() {
+	ds, quiet := p.ds, p.stall.quiet
+	blocked := slices.SortedFunc(maps.Keys(p.blocked), func(a, b *blockedCall) int { return a.number - b.number })
+
+	long := p.isImpatient() || quiet >= reorderAfter
+
+	// A wait for a signal may be that of a second goroutine, which leaves no trace in the journal until one arrives.
+	sequential := p.concurrent == 0 && len(blocked) == 1 && blocked[0].kind != journal.SignalCall
+	short := long || sequential && quiet >= reorderSequentialAfter
+	if !short {
+		return
+	}
+	if p.acceptRemovedValue(blocked) || long && p.acceptChangedSleep(blocked) || p.reorder(blocked) || p.acceptInsertedCall(blocked) {
+		p.stall.hasStalled = true
+		return
+	}
+	if !long || p.reviewPlans(blocked) {
+		return
+	}
+
+	missing := p.missingCalls()
+	isUndone := ds.Unwind || ds.rollbackBegun
+	switch {
+	case ds.Survey.HasSeenAll(missing):
+		p.endWithout(missing)
+	case isUndone && p.seemsToLoop(blocked): // the journal has all that the undos need
+		ds.rollbackBegun = true
+		p.endWithout(missing)
+	case isUndone || ds.run.cancelled: // the run only ends, and must do so whatever its handler is
+		p.loosen()
+	case quiet < parkAfter && !ds.Survey.IsRunning():
+	case p.seemsToLoop(blocked) && p.surveyAgain(blocked):
+	case ds.Adopt && !ds.keepsSentSteps:
+		p.loosen()
+	case p.hasNewSignal(blocked):
+		p.stall.tookNewSignal = true
+		p.wake(blocked[0], inserted)
+	default:
+		p.park(blocked, missing)
+	}
+}
+
+// endWithout ends the replay although some calls are missing. The handler may still make them. It may also return
+// before, as a loop does at its first failure.
+func (p *replay) endWithout(missing []*journal.Call) {
+	for _, c := range missing {
+		if c.Kind == journal.PlanCall {
+			c.Plan.Optional = true
+		}
+	}
+	p.end()
+}
+
+// awaitsNewSignal reports whether the handler does nothing but wait for a signal of a name that the run has never taken.
+// A deploy may insert such a wait. But the signal may also be a recorded one under a new name, which nobody will send
+// again. So the run is parked until the signal arrives.
+func (p *replay) awaitsNewSignal(blocked []*blockedCall) bool {
+	b := blocked[0]
+	isRecorded := func(key string) bool { return p.ds.past.Count(key) > 0 }
+	return len(blocked) == 1 && b.kind == journal.SignalCall && b.record == nil && !slices.ContainsFunc(b.keys, isRecorded)
+}
+
+// isOnTrial reports whether the handler has taken a new signal, and has yet to show that it fits the journal. Nothing is
+// appended meanwhile.
+func (p *replay) isOnTrial() bool { return p.running && p.stall.tookNewSignal }
+
+// hasNewSignal reports whether the signal of awaitsNewSignal has arrived. The handler may take it, and the replay goes on.
+func (p *replay) hasNewSignal(blocked []*blockedCall) bool {
+	isAwaited := func(s journal.Signal) bool { return slices.Contains(blocked[0].keys, journal.SignalKey(s.Name)) }
+	return p.awaitsNewSignal(blocked) && slices.ContainsFunc(p.ds.Signals, isAwaited)
+}
+
+// acceptChangedSleep gives the record that is next to the only sleep that has none, and reports whether it did. The
+// sleep keeps its recorded end, so its new length changes nothing.
+func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
+	var changed *blockedCall
+	for _, b := range blocked {
+		if b.kind != journal.SleptCall || b.record != nil || p.firstUnclaimed(b) != nil && p.concurrent > 0 {
+			continue
+		}
+		if changed != nil {
+			return false
+		}
+		changed = b
+	}
+
+	// A loose sleep is not among the next records.
+	c := p.nextRecord()
+	if n := p.ds.past.NextSleep(); n != nil && n.IsLoose() {
+		c = &n.Call
+	}
+	if changed == nil || c == nil || c.Kind != journal.SleptCall {
+		return false
+	}
+	p.match(changed, c)
+	return true
+}
+
+// reorder lets one call go on although the handler has not made the calls before it, and reports whether it did.
+func (p *replay) reorder(blocked []*blockedCall) bool {
+	if len(p.results) > 0 {
+		p.stall.reordered = true
+		p.release(p.results[0])
+		return true
+	}
+
+	for _, b := range blocked {
+		c := p.firstUnclaimed(b)
+		if b.record != nil || c == nil {
+			continue
+		}
+
+		// Goroutines reach equal calls in any order. In a single goroutine only the place tells equal calls apart, so
+		// just a signal whose name is unique may be elsewhere.
+		if p.concurrent == 0 {
+			if b.kind != journal.SignalCall || p.ds.past.Count(c.Key) > 1 {
+				continue
+			}
+			if p.stall.displaced == nil {
+				p.stall.displaced = map[string]bool{}
+			}
+			p.stall.displaced[c.Key] = true
+		}
+		p.match(b, c)
+		return true
+	}
+	return false
+}
+
+// checkDisplaced parks the run if the handler waits again for a signal that it has taken out of order. The name did
+// not identify that wait after all, so it may have got the value of another.
+func (p *replay) checkDisplaced(keys []string) {
+	for _, key := range keys {
+		if p.stall.displaced[key] && !p.ds.Adopt {
+			_ = p.ds.parkForOtherVersion(fmt.Sprintf(
+				"the handler has another shape than the journal of run %s says: it waits for the %s at two places, and the journal has one: %s", p.ds.run.id, key, remedies))
+		}
+	}
+}
+
+// reviewPlans asks a plan without a record to look for an allowed change, and reports whether there was one to ask.
+func (p *replay) reviewPlans(blocked []*blockedCall) (asked bool) {
+	if !slices.ContainsFunc(p.ds.past.Plans, isChangeable) {
+		return false
+	}
+
+	for _, b := range blocked {
+		if b.plan != nil && !b.reviewed {
+			b.reviewed, asked = true, true
+			p.comparing++ // until the plan has compared
+			p.wake(b, review)
+		}
+	}
+	return asked
+}
+
+// missingCalls returns the required calls that the handler has not made.
+func (p *replay) missingCalls() []*journal.Call {
+	return slices.DeleteFunc(slices.Clone(p.ds.past.Calls), func(c *journal.Call) bool { return c.Claimed || !c.IsRequired() })
+}
+
+// seemsToLoop reports whether the handler may be ranging over a map. A loop asks for the same actions in each turn.
+func (p *replay) seemsToLoop(blocked []*blockedCall) bool {
+	return p.stall.reordered || p.stall.displaced != nil || p.ds.Survey.IsRunning() || slices.ContainsFunc(blocked, p.repeatsRecordedWork)
+}
+
+// maySurvey reports whether the present pass of the handler can be followed by another, without a trace of this one.
+func (ds *durableState) maySurvey() bool {
+	return ds.Survey.MayRepeat() && !ds.hasAppended && !ds.hasOwnEffects
+}
+
+// surveyAgain stops this pass of the handler, so that the owner calls it again. It reports false if that cannot help.
+func (p *replay) surveyAgain(blocked []*blockedCall) bool {
+	ds := p.ds
+	if !ds.maySurvey() {
+		return false
+	}
+
+	var asks []string
+	for _, b := range blocked {
+		asks = append(asks, b.identity())
+	}
+	ds.Survey.Repeat(ds.past.Calls, strings.Join(asks, "\x00"))
+	ds.stopLocked(fmt.Errorf("%w: the handler is called again, to see whether it makes the recorded calls in another order", fault.ErrSuspended))
+	return true
+}
+
+// repeatsRecordedWork reports whether a call does what a recorded call does, possibly with another input.
+func (p *replay) repeatsRecordedWork(b *blockedCall) bool {
+	switch {
+	case b.record != nil:
+		return b.kind == journal.PlanCall || b.kind == journal.RaisedCall
+	case b.plan != nil:
+		return slices.ContainsFunc(b.plan.Steps, func(s journal.Step) bool { return p.ds.past.HasKind(s.Kind) })
+	case b.kind == journal.RaisedCall:
+		return len(p.ds.past.Raises(b.what)) > 0
+	case b.kind == journal.SignalCall:
+		next := p.nextRecord()
+		return next != nil && next.Kind == journal.SignalCall
+	}
+	return false
+}
+
+// loosen ends the replay although the handler differs.
+func (p *replay) loosen() {
+	if p.lenient {
+		return
+	}
+
+	p.lenient = true
+	p.ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.LenientValue})
+	p.ds.flushSoon()
+	p.end()
+}
+
+// remedies ends the reason why a run is parked.
+const remedies = "run the version that made it, or adopt the run " +
+	"(if this is that version, its handler asks for something else at each call: take times and random numbers from Run.Now and Run.Rand)"
+
+// park parks the run, with the difference between the blocked calls and the missing ones.
+func (p *replay) park(blocked []*blockedCall, missing []*journal.Call) {
+	ds, want := p.ds, cmp.Or(p.nextRecord(), missing[0])
+
+	// A goroutine that only listens for a signal is the least likely cause.
+	asks := blocked[0]
+	for _, b := range slices.Backward(blocked) {
+		if b.kind != journal.SignalCall && (b.record == nil || asks.kind == journal.SignalCall) {
+			asks = b
+		}
+	}
+
+	switch {
+	case asks.plan != nil && want.Kind == journal.PlanCall && isUnclaimedUnnamed(want.Plan) && asks.what == "":
+		asks.record = want // only the plan's own goroutine may compute the difference
+		p.comparing++
+		p.wake(asks, differs)
+	case asks.what == handlerEnd:
+		p.wake(asks, differs)
+	case asks.kind == journal.RaisedCall && want.Kind == journal.RaisedCall && asks.what == want.Key:
+		_ = ds.parkForRaise(want.Key)
+	case p.awaitsNewSignal(blocked):
+		_ = ds.parkForOtherVersion(fmt.Sprintf(
+			"%s, and has another shape than the journal of run %s says: it asks for %s, and has not come to %s: if that wait is new, send its signal; otherwise %s",
+			runlog.AwaitsNewSignal, ds.run.id, asks, want, remedies))
+	default:
+		_ = ds.parkForOtherVersion(fmt.Sprintf(
+			"the handler has another shape than the journal of run %s says: it asks for %s, and has not come to %s: %s", ds.run.id, asks, want, remedies))
+	}
+}
+
+// handlerEnd is blockedCall.what for a handler that has returned.
+const handlerEnd = "its end"
+
+// String describes the call for an operator.
+func (b *blockedCall) String() string {
+	switch {
+	case b.record != nil:
+		return b.record.String()
+	case b.plan != nil:
+		return journal.DescribePlan(b.plan)
+	case len(b.keys) > 0:
+		return journal.DescribeKey(b.keys[0])
+	case b.kind == journal.RaisedCall:
+		return "a raise of " + b.what
+	}
+	return b.what
+}
+
+// identity returns a text that is the same whenever a pass of the handler is blocked in this call.
+func (b *blockedCall) identity() string {
+	if b.plan == nil {
+		return b.String() + string(b.input)
+	}
+
+	var text strings.Builder
+	for i := range b.plan.Steps {
+		text.WriteString(b.plan.Steps[i].Kind)
+		text.Write(b.plan.Steps[i].Input)
+	}
+	return text.String()
+}

@@ -1,0 +1,71 @@
+package runs
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// assignSleepResult makes sure that the earliest result, if it is that of a sleep, is with the right goroutine. Goroutines
+// claim equal sleeps in any order, so it swaps their records if necessary. It reports false while it waits for the right
+// goroutine to show itself.
+func (p *replay) assignSleepResult() bool {
+	b := p.results[0]
+	if b.kind != journal.SleptCall || p.concurrent == 0 {
+		return true
+	}
+
+	// A timer of First belongs to the race that its record names. Otherwise a recorded cancellation belongs to a sleep whose
+	// context has ended, and a recorded end to one whose context has not.
+	sleep := b.record.Sleep
+	cancelled := sleep.Err != nil && errors.Is(parseWaitError(sleep.Err), context.Canceled)
+	fits := func(call *blockedCall) bool {
+		if sleep.Rival != "" {
+			return call.branch.racesWith(sleep.Rival)
+		}
+		return isClosed(call.done) == cancelled
+	}
+	if fits(b) {
+		return true
+	}
+
+	var twin *blockedCall
+	hasTwins := false
+	for other := range p.blocked {
+		if other == b || other.record == nil || other.record.Key != b.record.Key {
+			continue
+		}
+		if hasTwins = true; fits(other) && (twin == nil || other.record.Begin < twin.record.Begin) {
+			twin = other
+		}
+	}
+	if twin == nil {
+		return !hasTwins || !cancelled && sleep.Rival == ""
+	}
+
+	if i := slices.Index(p.results, twin); i >= 0 {
+		p.results[i] = b
+	}
+	p.results[0], b.record, twin.record = twin, twin.record, b.record
+	return true
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// advanceWhenDone has advance called when ctx ends, for assignSleepResult. It returns the function that prevents that.
+func (p *replay) advanceWhenDone(ctx context.Context) (stop func() bool) {
+	return context.AfterFunc(ctx, func() {
+		p.ds.run.mu.Lock()
+		defer p.ds.run.mu.Unlock()
+		p.advance()
+	})
+}

@@ -1,0 +1,341 @@
+package situations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/record"
+)
+
+// This file is about the rule of docs/adr/replay.md.
+
+type handlerFunc = func(ctx context.Context, r *distgear.Run) (string, error)
+
+// flow returns a durable event with a handler that takes no input.
+func flow(on handlerFunc) *distgear.Event[string, string] {
+	return &distgear.Event[string, string]{Name: "flow", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
+		return on(ctx, r)
+	}}
+}
+
+// slow is an action that takes as long as its input says, and returns that.
+var slow = &distgear.Action[string, string]{Name: "slow", Do: func(ctx context.Context, in string) (string, error) {
+	d, _ := time.ParseDuration(in)
+	return in, work(ctx, d)
+}}
+
+func wantParked(t *testing.T, n *distgear.Node, id record.RunID, words string) {
+	t.Helper()
+	if rec := must.FindRun(t, n, id); rec.State != record.Parked || !strings.Contains(rec.Error, words) {
+		t.Errorf("the run is %s (%s), want it parked with %q", rec.State, rec.Error, words)
+	}
+}
+
+func TestReplay_ResultsReturnInTheirRecordedOrder(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		answers := make(chan string, 4)
+		for _, in := range []string{"3s", "1s", "4s", "2s"} {
+			go func() {
+				answer, _ := slow.Run(ctx, r, distgear.Any(), in)
+				answers <- answer
+			}()
+		}
+		return fmt.Sprint(<-answers, <-answers, <-answers, <-answers), r.Sleep(ctx, time.Hour)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		for range 5 {
+			wantResult(t, must.Raise(t, n, e, ""), "1s2s3s4s")
+		}
+	}, slow, e)
+}
+
+// A script has one call for each word. It returns the values that it has drawn.
+func script(w *world, words *atomic.Value) (*distgear.Event[string, string], distgear.Handler) {
+	charge := w.action("charge")
+	return flow(func(ctx context.Context, r *distgear.Run) (drawn string, err error) {
+		for word := range strings.FieldsSeq(fmt.Sprint(words.Load())) {
+			switch verb, in, _ := strings.Cut(word, ":"); verb {
+			case "sleep":
+				d, _ := time.ParseDuration(in)
+				err = r.Sleep(ctx, d)
+			case "signal":
+				err = r.Signal(ctx, in, nil)
+			case "poll":
+				_, _, err = r.ReceiveWithin(ctx, 0, in)
+			case "now":
+				drawn += r.Now().Format(" 15h")
+			case "rand":
+				_, err = charge.Run(ctx, r, distgear.Any(), strconv.Itoa(r.Rand().IntN(1e9)))
+			case "unused":
+				r.Rand()
+			default:
+				_, err = charge.Run(ctx, r, distgear.Any(), in)
+			}
+			if err != nil {
+				return "", err
+			}
+		}
+		return strings.TrimSpace(drawn), nil
+	}), charge
+}
+
+func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
+	for _, c := range []struct{ name, before, after, parked, result string }{
+		{name: "a finished sleep is longer", before: "sleep:1h charge:a", after: "sleep:900h charge:a"},
+		{name: "the last sleep is longer", before: "charge:a sleep:1h", after: "charge:a sleep:900h"},
+		{name: "a time is added", before: "sleep:1h charge:a sleep:2h now", after: "sleep:1h now charge:a sleep:2h now", result: "01h 03h"},
+		{name: "a time is removed", before: "now sleep:1h charge:a now", after: "sleep:1h charge:a now", result: "01h"},
+		{name: "a poll is added", before: "charge:a", after: "poll:stop charge:a"},
+		{name: "two finished steps swap", before: "charge:a charge:b", after: "charge:b charge:a"},
+		{name: "a sleep is added", before: "charge:a", after: "sleep:1h charge:a", parked: "it asks for the sleep of 1h0m0s"},
+		{name: "a sleep is removed", before: "sleep:1h charge:a", after: "charge:a", parked: "has the sleep of 1h0m0s"},
+		{name: "a signal is renamed", before: "signal:paid charge:a", after: "signal:payment charge:a", parked: "has not come to the signal paid"},
+		{name: "one of two draws is removed", before: "unused unused charge:a", after: "unused charge:a", parked: "Run.Rand"},
+		{name: "a draw is added beside another", before: "rand", after: "unused rand", parked: "another shape"},
+		{name: "an input is changed", before: "charge:a", after: "charge:b", parked: `had the input "a", now "b"`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var w world
+			var words atomic.Value
+			e, charge := script(&w, &words)
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				words.Store(c.before + " signal:go")
+				f := must.Raise(t, n, e, "")
+				must.OK(t, n.SignalRun(t.Context(), f.ID(), "paid", nil))
+				time.Sleep(10 * time.Hour)
+				effects := slices.Clone(w.effects)
+
+				words.Store(c.after + " signal:go")
+				must.OK(t, n.SignalRun(t.Context(), f.ID(), "go", nil))
+				time.Sleep(time.Minute)
+				w.want(t, effects...)
+				if c.parked != "" {
+					wantParked(t, n, f.ID(), c.parked)
+					return
+				}
+				wantState(t, n, f.ID(), record.OK)
+				if out := must.Result(t, f); c.result != "" && out != c.result && time.Local == time.UTC {
+					t.Errorf("the run returned %q, want %q", out, c.result)
+				}
+			}, e, charge)
+		})
+	}
+}
+
+func TestReplay_AHandlerThatEndsBeforeItsWaitsIsParked(t *testing.T) {
+	var w world
+	var words atomic.Value
+	e, charge := script(&w, &words)
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		words.Store("charge:a sleep:1h charge:b")
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		words.Store("charge:a")
+		time.Sleep(2 * time.Hour)
+		wantParked(t, n, f.ID(), "has the sleep of 1h0m0s, and this handler returned")
+	}, e, charge)
+}
+
+// A handler that computes its sleeps from the clock asks for another length each time.
+func TestReplay_ASleepKeepsItsEnd(t *testing.T) {
+	for name, sleep := range map[string]func(context.Context, *distgear.Run, time.Time) error{
+		"until":  func(ctx context.Context, r *distgear.Run, due time.Time) error { return r.SleepUntil(ctx, due) },
+		"length": func(ctx context.Context, r *distgear.Run, due time.Time) error { return r.Sleep(ctx, time.Until(due)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			late := &distgear.Action[time.Time, int]{Name: "late", Do: func(_ context.Context, due time.Time) (int, error) {
+				return int(time.Since(due).Round(time.Minute).Minutes()), nil
+			}}
+			e := flow(func(ctx context.Context, r *distgear.Run) (all string, err error) {
+				due, minutes := r.Now(), 0
+				for i := 0; i < 3 && err == nil; i++ {
+					due = due.Add(time.Hour)
+					if err = sleep(ctx, r, due); err == nil {
+						minutes, err = late.Run(ctx, r, distgear.Any(), due)
+					}
+					all += strconv.Itoa(minutes)
+				}
+				return all, err
+			})
+			inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, e, ""), "000") }, e, late)
+		})
+	}
+}
+
+func TestReplay_ALoopOverAMapIsSuspendedHalfway(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		keys, failAt int
+		wait         func(ctx context.Context, r *distgear.Run, key string) error
+	}{
+		{name: "steps that wait", keys: 6},
+		{name: "many keys", keys: 20},
+		{name: "a step fails", keys: 6, failAt: 4},
+		{name: "sleeps", keys: 6, wait: func(ctx context.Context, r *distgear.Run, _ string) error { return r.Sleep(ctx, time.Hour) }},
+		{name: "signals", keys: 6, wait: func(ctx context.Context, r *distgear.Run, key string) error { return r.Signal(ctx, key, nil) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var w world
+			var tried sync.Map
+			var paid atomic.Int64
+			pay := w.action("pay")
+			do := pay.Do
+			pay.Do = func(ctx context.Context, key string) (string, error) {
+				if _, again := tried.LoadOrStore(key, true); !again && c.wait == nil {
+					return "", distgear.Snooze(time.Hour)
+				}
+				if paid.Add(1) == int64(c.failAt) {
+					return "", distgear.Clean(errGivenUp)
+				}
+				return do(ctx, key)
+			}
+
+			staff := map[string]bool{}
+			for i := range c.keys {
+				staff[strconv.Itoa(i)] = true
+			}
+			e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+				for key := range maps.Clone(staff) {
+					if _, err = pay.Run(ctx, r, distgear.Any(), key); err == nil && c.wait != nil {
+						err = c.wait(ctx, r, key)
+					}
+					if err != nil {
+						break
+					}
+				}
+				return "", err
+			})
+			e.Rollback, e.Retain = true, 1000*time.Hour
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				for key := range staff {
+					time.Sleep(2 * time.Hour)
+					_ = n.SignalRun(t.Context(), f.ID(), key, nil) // it may have ended
+				}
+				time.Sleep(time.Hour)
+
+				if c.failAt != 0 {
+					wantState(t, n, f.ID(), record.RolledBack)
+					must.Equal(t, "payments and refunds", len(w.effects), 2*(c.failAt-1))
+					return
+				}
+				wantState(t, n, f.ID(), record.OK)
+				must.Equal(t, "payments", len(w.effects), c.keys)
+				must.Equal(t, "employees", len(slices.Compact(slices.Sorted(slices.Values(w.effects)))), c.keys)
+			}, e, pay)
+		})
+	}
+}
+
+// Such a call looks like the new key of a map.
+func TestReplay_ARandomInputIsNotSentAgain(t *testing.T) {
+	var w world
+	var calls atomic.Int64
+	charge := w.action("charge")
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		if _, err := charge.Run(ctx, r, distgear.Any(), fmt.Sprint(calls.Add(1))); err != nil {
+			return "", err
+		}
+		return "", r.Sleep(ctx, time.Hour)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(2 * time.Hour)
+		wantParked(t, n, f.ID(), "another shape")
+		w.want(t, "charge 1")
+		if calls.Load() > 200 {
+			t.Errorf("the handler was called %d times", calls.Load())
+		}
+	}, e, charge)
+}
+
+func TestReplay_AStepIsFoundUnderItsFormerName(t *testing.T) {
+	var w world
+	before, after := w.action("charge"), w.action("charge-card")
+	after.Formerly = []string{"charge"}
+	var renamed atomic.Bool
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		charge := before
+		if renamed.Load() {
+			charge = after
+		}
+		for _, in := range []string{"a", "b", "c"} {
+			if _, err := charge.Run(ctx, r, distgear.Any(), in); err != nil {
+				return "", err
+			}
+			if err := r.Sleep(ctx, time.Hour); err != nil {
+				return "", err
+			}
+		}
+		return "", nil
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		renamed.Store(true)
+		time.Sleep(4 * time.Hour)
+		wantState(t, n, f.ID(), record.OK)
+		w.want(t, "charge-card a", "charge-card b", "charge-card c")
+	}, e, after)
+}
+
+func TestAHandlerThatIgnoresItsSuspensionIsStopped(t *testing.T) {
+	var turns atomic.Int64
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		for r.Signal(ctx, "add", nil) != nil {
+			turns.Add(1)
+			time.Sleep(100 * time.Millisecond)
+		}
+		return "added", nil
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		if turns.Load() > 30 {
+			t.Errorf("the loop has turned %d times", turns.Load())
+		}
+		must.OK(t, n.SignalRun(t.Context(), f.ID(), "add", nil))
+		wantResult(t, f, "added")
+	}, e)
+}
+
+func TestARunThatGoesOnAfterAFailedStepIsOK(t *testing.T) {
+	mail := &distgear.Action[string, string]{Name: "mail", Do: func(ctx context.Context, in string) (string, error) {
+		if in == "hangs" {
+			<-ctx.Done()
+		}
+		return "", distgear.Clean(errGivenUp)
+	}}
+	e := &distgear.Event[string, string]{Name: "order", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		if _, err := mail.Run(ctx, r, distgear.Any(), in); errors.Is(err, distgear.ErrSuspended) {
+			return "", err
+		}
+		return "done", nil
+	}}
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		failed, cancelled := must.Raise(t, n, e, "fails"), must.Raise(t, n, e, "hangs")
+		time.Sleep(time.Second)
+		must.OK(t, n.CancelRun(t.Context(), cancelled.ID()))
+		for _, f := range []*distgear.Future[string]{failed, cancelled} {
+			wantResult(t, f, "done")
+			wantState(t, n, f.ID(), record.OK)
+		}
+	}, e, mail)
+}

@@ -1,0 +1,135 @@
+package situations
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/record"
+)
+
+type branch = func(context.Context) error
+
+func stepBranch(r *distgear.Run, length string) branch {
+	return func(ctx context.Context) error {
+		_, err := slow.Run(ctx, r, distgear.Any(), length)
+		return err
+	}
+}
+
+func sleepBranch(r *distgear.Run, d time.Duration) branch {
+	return func(ctx context.Context) error { return r.Sleep(ctx, d) }
+}
+
+func signalBranch(r *distgear.Run, name string) branch {
+	return func(ctx context.Context) error { return r.Signal(ctx, name, nil) }
+}
+
+func TestFirst_TheSameBranchWinsInEachReplay(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (winners string, err error) {
+		for _, branches := range [][]branch{
+			{stepBranch(r, "9s"), stepBranch(r, "2s"), sleepBranch(r, time.Minute)},
+			{stepBranch(r, "20s"), signalBranch(r, "never"), sleepBranch(r, 10*time.Second)},
+			{signalBranch(r, "paid"), sleepBranch(r, 100*time.Hour)},
+			{signalBranch(r, "never"), sleepBranch(r, time.Hour)},
+		} {
+			won, err := r.First(ctx, branches...)
+			if err != nil {
+				return "", err
+			}
+			winners += strconv.Itoa(won)
+		}
+		return winners, r.Sleep(ctx, time.Hour)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Hour)
+		must.OK(t, n.SignalRun(t.Context(), f.ID(), "paid", nil))
+		time.Sleep(3 * time.Hour)
+		wantState(t, n, f.ID(), record.OK)
+		wantResult(t, f, "1201")
+	}, e, slow)
+}
+
+func TestFirst_ALoserTakesNoSignal(t *testing.T) {
+	const each = 20
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		if err := r.Sleep(ctx, time.Minute); err != nil {
+			return "", err
+		}
+
+		var taken [2]int
+		for range 2 * each {
+			won, err := r.First(ctx, signalBranch(r, "a"), signalBranch(r, "b"))
+			if err != nil {
+				return "", err
+			}
+			taken[won]++
+		}
+		return fmt.Sprint(taken), r.Sleep(ctx, time.Minute)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		for i := range 2 * each {
+			must.OK(t, n.SignalRun(t.Context(), f.ID(), "ab"[i%2:][:1], nil))
+		}
+		time.Sleep(time.Hour)
+		wantState(t, n, f.ID(), record.OK)
+		wantResult(t, f, fmt.Sprint([2]int{each, each}))
+	}, e)
+}
+
+// The timers of all goroutines have the same length, so a replay may give them each other's records.
+func TestFirst_InSeveralGoroutines(t *testing.T) {
+	lengths := []string{"1s", "20s", "2s", "21s", "3s", "22s"}
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		var wg sync.WaitGroup
+		winners := make([]string, len(lengths))
+		for i, length := range lengths {
+			wg.Go(func() {
+				won, err := r.First(ctx, stepBranch(r, length), sleepBranch(r, 10*time.Second))
+				winners[i] = fmt.Sprint(won, err)
+			})
+		}
+		wg.Wait()
+		return fmt.Sprint(winners), r.Sleep(ctx, time.Hour)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		for range 10 {
+			f := must.Raise(t, n, e, "")
+			time.Sleep(2 * time.Hour)
+			wantState(t, n, f.ID(), record.OK)
+			wantResult(t, f, "[0 <nil> 1 <nil> 0 <nil> 1 <nil> 0 <nil> 1 <nil>]")
+		}
+	}, e, slow)
+}
+
+func TestFirst_RefusesABranchThatIsNotRecorded(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		_, err := r.First(ctx, sleepBranch(r, time.Hour), func(context.Context) error { return r.Sleep(ctx, time.Millisecond) })
+		return "", err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		_, err := must.Raise(t, n, e, "").Wait(t.Context())
+		must.Fail(t, err, distgear.ErrInvalid, "branch 1", "its own context")
+	}, e)
+}
+
+func TestFirst_InARunThatIsNotDurable(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		won, err := r.First(ctx, sleepBranch(r, time.Hour), stepBranch(r, "1s"))
+		return strconv.Itoa(won), err
+	})
+	e.Durable = false
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, e, ""), "1") }, e, slow)
+}
