@@ -29,11 +29,14 @@ func TestSession_SearchPath(t *testing.T) {
 		home := d.with(t, "search_path", odd)
 		home.db.SetMaxOpenConns(1)
 		box := open(t, outbox.Config{}, n, home.db)
-		home.exec(t, "SET search_path = acme") // the forwarder gets this connection too
 		d.commit(t, box, func(tx *transaction) error {
 			return errors.Join(tx.exec("SET LOCAL search_path = acme"), errorOf(s.order.RaiseIn(t.Context(), tx, "tenant")))
 		})
 		s.await(t, "tenant")
+
+		home.exec(t, "SET search_path = acme") // the forwarder gets this connection too
+		s.submit(t, d, box, n, "elsewhere")
+		s.await(t, "elsewhere")
 
 		// An earlier release has left such rows.
 		s.submit(t, d, open(t, outbox.Config{Table: "acme.distgear_outbox", NoForward: true}, n, d.db), n, "stray")
@@ -43,7 +46,7 @@ func TestSession_SearchPath(t *testing.T) {
 
 		awaitEmpty(t, open(t, outbox.Config{Table: "acme.distgear_outbox"}, n, d.db))
 		awaitStatus(t, box, "all is well", func(s outbox.Status) bool { return s == outbox.Status{} })
-		s.wantOnce(t, n, "tenant", "stray")
+		s.wantOnce(t, n, "tenant", "elsewhere", "stray")
 	})
 }
 
@@ -99,7 +102,7 @@ func TestSession_Settings(t *testing.T) {
 		n := s.join(t, onDisk(t))
 		strict := d.with(t, "default_transaction_read_only", "on", "default_transaction_isolation", "repeatable read",
 			"statement_timeout", "1000", "lock_timeout", "1", "idle_in_transaction_session_timeout", "1000", "synchronous_commit", "off",
-			"timezone", "Pacific/Kiritimati", "bytea_output", "escape", "backslash_quote", "off")
+			"timezone", "UTC-14", "bytea_output", "escape", "backslash_quote", "off")
 		strict.db.SetMaxOpenConns(1)
 		const settings = `SELECT concat_ws(' ', current_setting('transaction_isolation'), current_setting('transaction_read_only'),
 			current_setting('lock_timeout'), current_setting('synchronous_commit'),
