@@ -115,23 +115,22 @@ func awaitRun(f *distgear.Future[int], want int) error {
 	return err
 }
 
-// runChain handles both events: it runs steps one after another. In durable-recovery, the second of
-// the three steps blocks.
+// runChain handles both events: it runs steps in a plain loop, as the rivals do. In durable-recovery, the
+// second of the three steps blocks.
 func (x *durableSide) runChain(ctx context.Context, r *distgear.Run, in chain) (int, error) {
-	p := distgear.Plan{Name: "flow"}
-	s := x.step.Step(&p, distgear.Any(), in.First)
-	for i := 1; i < in.Steps; i++ {
-		before, a := s, x.step
+	n := in.First
+	for i := range in.Steps {
+		a := x.step
 		if x.sp.Row == "durable-recovery" && i == 1 {
 			a = x.hold
 		}
-		s = a.StepFunc(&p, distgear.Any(), before.Result, before)
-	}
 
-	if err := r.Do(ctx, &p); err != nil {
-		return 0, err
+		var err error
+		if n, err = a.Run(ctx, r, distgear.Any(), n); err != nil {
+			return 0, err
+		}
 	}
-	return s.Result()
+	return n, nil
 }
 
 // measureCost compares the rates of durable and plain events of one step.

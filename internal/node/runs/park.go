@@ -39,6 +39,10 @@ func (ds *durableState) parkForRaise(event string) error {
 func (ds *durableState) awaitRecordedCalls(returned error) {
 	ds.run.mu.Lock()
 	defer ds.run.mu.Unlock()
+	if returned != nil && ds.past.IsRetried() {
+		ds.passOverAfterFailure()
+	}
+
 	p := &ds.replay
 	if !p.running {
 		return
@@ -53,6 +57,24 @@ func (ds *durableState) awaitRecordedCalls(returned error) {
 			_ = ds.parkForUnreached(missing, returned)
 		}
 		p.end()
+	}
+}
+
+// passOverAfterFailure releases a retried run from the plans after one that has failed again. A retry keeps them in the
+// journal, but this time the handler has returned before them.
+func (ds *durableState) passOverAfterFailure() {
+	first := len(ds.past.Plans)
+	for _, x := range ds.run.plans {
+		if m := &x.drive.machine; m.Failed() || m.Cancelled() {
+			first = min(first, int(x.journalNumber()))
+		}
+	}
+
+	for _, x := range ds.past.Plans[first:] {
+		if x.IsAwaited() && x.BeganAt < ds.past.RetriedAt() && !ds.replay.running && ds.stopErr == nil {
+			ds.unit.Add(x.SetPassedOver(true))
+			ds.flushSoon()
+		}
 	}
 }
 

@@ -253,9 +253,17 @@ func (p *replay) missingCalls() []*journal.Call {
 	return slices.DeleteFunc(slices.Clone(p.ds.past.Calls), func(c *journal.Call) bool { return c.Claimed || !c.IsRequired() })
 }
 
-// seemsToLoop reports whether the handler may be ranging over a map. A loop asks for the same actions in each turn.
+// seemsToLoop reports whether the handler may be ranging over a map. A turn of such a loop shows its key in a plan, a
+// raise or the name of a signal.
 func (p *replay) seemsToLoop(blocked []*blockedCall) bool {
-	return p.stall.reordered || p.stall.displaced != nil || p.ds.Survey.IsRunning() || slices.ContainsFunc(blocked, p.repeatsRecordedWork)
+	if p.stall.reordered || p.stall.displaced != nil || p.ds.Survey.IsRunning() {
+		return true
+	}
+
+	next := p.nextRecord()
+	return slices.ContainsFunc(blocked, func(b *blockedCall) bool {
+		return b.kind == journal.PlanCall || b.kind == journal.RaisedCall || next != nil && b.kind == journal.SignalCall && next.Kind == b.kind
+	})
 }
 
 // maySurvey reports whether the present pass of the handler can be followed by another, without a trace of this one.
@@ -277,22 +285,6 @@ func (p *replay) surveyAgain(blocked []*blockedCall) bool {
 	ds.Survey.Repeat(ds.past.Calls, strings.Join(asks, "\x00"))
 	ds.stopLocked(fmt.Errorf("%w: the handler is called again, to see whether it makes the recorded calls in another order", fault.ErrSuspended))
 	return true
-}
-
-// repeatsRecordedWork reports whether a call does what a recorded call does, possibly with another input.
-func (p *replay) repeatsRecordedWork(b *blockedCall) bool {
-	switch {
-	case b.record != nil:
-		return b.kind == journal.PlanCall || b.kind == journal.RaisedCall
-	case b.plan != nil:
-		return slices.ContainsFunc(b.plan.Steps, func(s journal.Step) bool { return p.ds.past.HasKind(s.Kind) })
-	case b.kind == journal.RaisedCall:
-		return len(p.ds.past.Raises(b.what)) > 0
-	case b.kind == journal.SignalCall:
-		next := p.nextRecord()
-		return next != nil && next.Kind == journal.SignalCall
-	}
-	return false
 }
 
 // loosen ends the replay although the handler differs.

@@ -95,6 +95,36 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 	}
 }
 
+func TestRetryThatFailsInAnEarlierPlanCanBeRetriedAgain(t *testing.T) {
+	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
+		w := &world{failures: map[string]error{"ship": distgear.Clean(errDown)}}
+		charge, mail, ship := w.action("charge", true), w.action("mail", false), w.action("ship", false)
+		order := &event{Name: "order", Durable: true, Rollback: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			for _, a := range []*distgear.Action[int, int]{charge, mail, ship} {
+				if err := chain(ctx, r, "", true, a); err != nil {
+					return 0, err
+				}
+			}
+			return 0, nil
+		}}
+		n := start(order, charge, mail, ship)
+		raise(t, n, order, "o", 0)
+		settle()
+
+		w.fail(map[string]error{"charge": distgear.Clean(errDown)})
+		must.OK(t, n.RetryRun(t.Context(), "o"))
+		settle()
+		must.Equal(t, "the second try has ended", must.FindRun(t, n, "o").State.Final(), true)
+
+		w.calls()
+		w.fail(nil)
+		must.OK(t, n.RetryRun(t.Context(), "o"))
+		settle()
+		must.Equal(t, "the third try", w.calls(), "o/1/charge~2/do o/3/ship~1/do")
+		must.Equal(t, "state", must.FindRun(t, n, "o").State, record.OK)
+	})
+}
+
 func TestRetryRepeatsAllPlansThatTheRunHasRolledBack(t *testing.T) {
 	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
 		w := &world{failures: map[string]error{"ship": distgear.Clean(errDown)}}
