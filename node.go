@@ -185,6 +185,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		n.initDurableRuns()
 		n.offerToLedger()
 		n.followKeyFile()
+		n.api.Joined = time.Now()
 		return n, nil
 	}
 
@@ -194,6 +195,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.followKeyFile()
+	n.api.Joined = time.Now()
 	return n, nil
 }
 

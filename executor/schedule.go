@@ -167,6 +167,9 @@ type ScheduleInfo struct {
 	BlockedBy TaskID    `json:"blocked_by,omitempty"` // the oldest task that has not ended; empty with OverlapAllow
 	Pending   time.Time `json:"pending,omitzero"`     // the time that waits for that task
 	Skipped   uint64    `json:"skipped,omitempty"`    // how many times got no task because the schedule was blocked
+
+	// Undeclared says that the workers have declared the schedule, and none that runs now does: see schedule.Every.
+	Undeclared bool `json:"undeclared,omitempty"`
 }
 
 // Schedules asks the hub for the schedules of a durable executor, sorted by name.
@@ -211,6 +214,7 @@ func scheduleInfo(executor string, s *tasks.ScheduleState) ScheduleInfo {
 	return ScheduleInfo{
 		Executor: executor, Name: ScheduleID(s.Name), When: s.Text, Action: s.Kind, Missed: Missed(s.Missed()), Paused: s.Paused, Next: next, Last: last,
 		Overlap: Overlap(s.Overlap), BlockedBy: TaskID(s.BlockedBy), Pending: s.PendingTime(), Skipped: s.Skipped,
+		Undeclared: s.Undeclared,
 	}
 }
 

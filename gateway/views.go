@@ -45,7 +45,7 @@ func viewOfTasks() *view {
 }
 
 func viewOfSchedules() *view {
-	return &view{members: "executor name when event action missed overlap blocked_by pending skipped paused next last"}
+	return &view{members: "executor name when event action missed overlap blocked_by pending skipped paused next last undeclared"}
 }
 
 // viewOfObjects leaves out the numbers in counters.

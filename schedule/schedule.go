@@ -73,6 +73,11 @@ const (
 // timetable is unchanged still catches up on missed times, so a program may call Every each time it
 // starts.
 //
+// A schedule stays until it is removed. If the nodes that handle e have created it as they started, and
+// their successors do not, it is reported as [Info.Undeclared], in the log and by distgear doctor. A
+// call counts as part of the start within ten seconds of Join, unless ctx is that of a handler, an
+// action, a task or an HTTP request. Any other call makes the schedule one that is never reported.
+//
 // The timetable, when, is one of:
 //
 //   - a cron expression of five fields, such as "30 9 * * mon-fri";
@@ -155,6 +160,9 @@ type Info struct {
 	BlockedBy record.RunID `json:"blocked_by,omitempty"` // the oldest run that has not ended; empty with Allow
 	Pending   time.Time    `json:"pending,omitzero"`     // the time that waits for that run
 	Skipped   uint64       `json:"skipped,omitempty"`    // how many times got no run because the schedule was blocked
+
+	// Undeclared says that a program has declared the schedule, and none that runs now does: see [Every].
+	Undeclared bool `json:"undeclared,omitempty"`
 }
 
 // List asks the hub for all schedules, and returns them sorted by name.
@@ -187,5 +195,6 @@ func newInfo(s *proto.ScheduleState) Info {
 	return Info{
 		Name: s.Name, When: s.Text, Event: s.Kind, Missed: Missed(s.Missed()), Paused: s.Paused, Next: next, Last: last,
 		Overlap: Overlap(s.Overlap), BlockedBy: record.RunID(s.BlockedBy), Pending: s.PendingTime(), Skipped: s.Skipped,
+		Undeclared: s.Undeclared,
 	}
 }

@@ -108,6 +108,7 @@ func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 	for i := range executors {
 		e := &executors[i]
 		h.checkBlockedSchedules(e)
+		h.checkUndeclaredSchedules(e)
 		if e.Name == durableEvents {
 			h.checkDurableRuns(e)
 			continue

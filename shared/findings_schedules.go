@@ -23,3 +23,14 @@ func (h *Health) checkBlockedSchedules(e *tasks.ExecutorInfo) {
 		}
 	}
 }
+
+// checkUndeclaredSchedules reports the schedules that a release has left behind.
+func (h *Health) checkUndeclaredSchedules(e *tasks.ExecutorInfo) {
+	for _, name := range e.Undeclared {
+		if e.Name != durableEvents {
+			name = e.Name + "/" + name
+		}
+		h.addFinding("undeclared", fmt.Sprintf("schedule %q still runs, although no running program declares it any more", name),
+			"if a release has renamed or dropped it: `distgear schedules remove "+name+"`; else declare it at each start, or once from a node that does not run it")
+	}
+}

@@ -3,6 +3,7 @@ package ledger
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,9 +70,12 @@ type Executor struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
+	undeclared sync.Map // the schedules of which warnIfUndeclared has warned
+
 	// Guarded by the owner's mutex.
-	session machine.Session // in which the executor is open; 0: none
-	opening bool            // an executorOpener runs
+	session  machine.Session // in which the executor is open; 0: none
+	opening  bool            // an executorOpener runs
+	declared map[string]bool // see SetScheduleOp
 }
 
 // Executor returns a new client of an executor. It does no I/O.
@@ -180,6 +184,7 @@ func (o *executorOpener) Run() {
 	}
 
 	e.session = session
+	e.declareAgain()
 	e.cfg.Opened()
 }
 
@@ -219,6 +224,7 @@ func (s *executorSink) Event(o *proto.Output) {
 func (e *Executor) handleEvent(o *proto.Output) {
 	switch {
 	case o.Code == machine.Message:
+		e.warnIfUndeclared(o)
 		if err := e.cfg.Message(o); err != nil {
 			e.cfg.Logger.Warn("dropped a malformed word of the ledger; does the hub have another version?", "executor", e.cfg.Name, "err", err)
 		}

@@ -88,7 +88,7 @@ func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok
 	}
 	if q.What == proto.QuerySchedules {
 		if x := s.executor(q.Executor); x != nil {
-			p.Schedules, p.Next = x.Schedules(q)
+			p.Schedules, p.Next = x.Schedules(q, s.wallTime())
 		}
 		return p, true
 	}

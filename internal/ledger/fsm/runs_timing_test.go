@@ -87,3 +87,20 @@ func TestTiming_ReplicasAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestTiming_ASnapshotHasTheDeclarations(t *testing.T) {
+	for level, want := range map[proto.Level]bool{proto.LevelWorkflows: false, proto.LevelChecks: true} {
+		l := newRunsLedger(t)
+		l.apply(proto.AppendCluster(nil, level, 0))
+		l.do(proto.Op{Verb: proto.VerbWorkerOffer, Val: taskqueue.AppendOffer(nil, &taskqueue.Offer{Kinds: []string{"order"}, Slots: 1})})
+		s := taskqueue.Schedule[[]byte]{Timetable: "rarely", Spec: taskqueue.Spec{Kind: "order", Idempotent: true}, Next: day}
+		l.do(proto.Op{Verb: proto.VerbScheduleSet, A: proto.ScheduleDeclared, Key: []byte("s"), Val: taskqueue.AppendSchedule(nil, &s)})
+
+		// Hubs below the level must be able to read the schedule.
+		written := l.executor(proto.RunsExecutor).Queue().Schedules()
+		restored := l.replicateDuring(1000, func() {}).executor(proto.RunsExecutor).Queue().Schedules()
+		if declared := !written[0].IsZero(); declared != want || !reflect.DeepEqual(restored, written) {
+			t.Errorf("at level %d the writer has %+v, and the replica %+v", level, written[0], restored[0])
+		}
+	}
+}

@@ -57,7 +57,8 @@ const (
 	// VerbExecutorPause pauses the executor; Key: why. An empty Key resumes it. Answer: OK.
 	VerbExecutorPause
 
-	// VerbScheduleSet sets the schedule named Key to the one in Val. Answer: OK, Refused.
+	// VerbScheduleSet sets the schedule named Key to the one in Val; A: 0, ScheduleDeclared or ScheduleStillDeclared.
+	// Answer: OK, Refused.
 	VerbScheduleSet
 
 	// VerbScheduleRemove removes the schedule named Key; A: 0, or one of the Schedule… constants, which keep it.
@@ -218,3 +219,16 @@ const AuxRetention = 66
 // LifecycleSuffix follows the name of an executor in the name of the topic to which the executor publishes the events of its
 // tasks, while that topic has subscribers.
 const LifecycleSuffix = " lifecycle"
+
+// The values of A for VerbScheduleSet. They count from LevelChecks on: see taskqueue.DeclarationWindow.
+const (
+	// ScheduleDeclared says that the program sets the schedule as it starts.
+	ScheduleDeclared = 1 + iota
+
+	// ScheduleStillDeclared repeats that in a new session, and leaves the schedule as it is. Val is empty, so older hubs
+	// take the operation for an invalid one.
+	ScheduleStillDeclared
+)
+
+// ScheduleUndeclared is the Num of the message taskqueue.AskNextTime for a schedule that no running program declares.
+const ScheduleUndeclared = 1

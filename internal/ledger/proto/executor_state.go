@@ -45,6 +45,8 @@ type ExecutorState struct {
 
 	Blocked []taskqueue.BlockedSchedule `json:"blocked,omitempty"` // the first 16; from LevelWorkflows on
 
+	Undeclared []string `json:"undeclared,omitempty"` // the first 16 schedules that no running program declares; from LevelChecks on
+
 	Gates []taskqueue.GateStats `json:"gates,omitempty"` // of RunsExecutor and LimitsExecutor: the events or actions that have limits
 
 	Sealed []taskqueue.SealedBacklog `json:"sealed,omitempty"` // from LevelWorkflows on
@@ -123,6 +125,8 @@ type ScheduleState struct {
 	BlockedBy string `json:"blocked_by,omitempty"` // the ID of the oldest task that has not ended, unless tasks may overlap
 	Pending   int64  `json:"pending,omitempty"`    // the time that waits for that task
 	Skipped   uint64 `json:"skipped,omitempty"`    // times that got no task because the schedule was blocked
+
+	Undeclared bool `json:"undeclared,omitempty"` // see taskqueue.Schedule.IsUndeclared
 
 	Paused bool   `json:"paused,omitempty"`
 	Whole  []byte `json:"whole,omitempty"` // if the query has an ID: the schedule, encoded by taskqueue.AppendSchedule

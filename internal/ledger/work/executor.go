@@ -134,6 +134,7 @@ func (x *Executor) Apply(c *Call) {
 		x.setOffer(c)
 	case proto.VerbWorkerWithdraw:
 		x.queue.RemoveWorker(&x.out, who.Session, c.Ledger.Node(c.By))
+		x.queue.ReviewDeclarations(0)
 		x.answer(c, nil)
 	case proto.VerbTaskReport:
 		x.handleReports(c)
@@ -234,6 +235,7 @@ func (x *Executor) setOffer(c *Call) {
 		}
 	}
 	x.queue.SetOffer(&x.out, c.By, offer)
+	x.queue.ReviewDeclarations(0)
 	x.answer(c, nil)
 }
 
@@ -529,6 +531,9 @@ func (x *Executor) flushEffects(c *Call) {
 			b = taskqueue.AppendRefusal(b, e.Text, e.Err)
 		case taskqueue.AskNextTime:
 			to.Session = c.Ledger.Timekeeper(e.Turn)
+			if e.Schedule.IsUndeclared(c.Now) && !e.Schedule.Paused {
+				x.output.Num = proto.ScheduleUndeclared
+			}
 			b = taskqueue.AppendNextTimeQuery(b, &taskqueue.NextTimeQuery{Name: e.Schedule.Name, Timetable: e.Schedule.Timetable, Last: e.Schedule.Last, After: e.Schedule.AskedAfter})
 		}
 
@@ -573,6 +578,7 @@ func (x *Executor) Expire(c *Call) {
 	} else {
 		x.queue.ExpireSession(&x.out, c.By, c.Ledger.Node(c.By))
 	}
+	x.queue.ReviewDeclarations(c.By)
 	x.out.Effects = slices.DeleteFunc(x.out.Effects, func(e taskqueue.Effect[string]) bool { return e.Code == taskqueue.AskNextTime })
 	x.queue.AskNextTimes(&x.out)
 	x.flushEffects(c)

@@ -17,7 +17,7 @@ func (x *Executor) State(name string, now int64, serves func(kind string, labels
 	st := proto.NewExecutorState(name, x.queue)
 	st.Rate = x.rate.perSecond(now, st.Total)
 	st.Missing, st.Stuck = x.missingWorkers(), x.stuck
-	st.SealedReplies = x.sealedReplies()
+	st.SealedReplies, st.Undeclared = x.sealedReplies(), x.queue.UndeclaredSchedules(now)
 	if x.tickets != nil { // its worker is the ledger itself, and a ticket without one shows in Gates
 		st.Workers, st.Slots, st.Unserved, st.Backlogs, st.Oldest = 0, 0, nil, nil, 0
 
@@ -94,7 +94,7 @@ func (x *Executor) describeRun(st *proto.TaskState, t *task) {
 
 // Schedules returns the schedules after q.After, sorted by name, and the After of the next page.
 // With q.ID it returns that one schedule in full.
-func (x *Executor) Schedules(q proto.Query) (all []proto.ScheduleState, next string) {
+func (x *Executor) Schedules(q proto.Query, now int64) (all []proto.ScheduleState, next string) {
 	size := 0
 	for _, s := range x.queue.Schedules() {
 		if s.Name <= q.After || q.ID != "" && s.Name != q.ID {
@@ -105,6 +105,7 @@ func (x *Executor) Schedules(q proto.Query) (all []proto.ScheduleState, next str
 		}
 
 		st := x.describeSchedule(s, q.ID != "")
+		st.Undeclared = s.IsUndeclared(now)
 		size += 192 + len(s.Name) + len(s.Timetable) + len(s.Spec.Kind) + len(st.BlockedBy)
 		all, next = append(all, st), s.Name
 	}

@@ -21,6 +21,9 @@ func (x *Executor) applyWorkerNews(c *Call) {
 		x.queue.SetCondition(c.By, condition)
 	}
 	x.queue.SetParts(&x.out, c.By, news.Parts)
+	if len(news.Parts) > 0 {
+		x.queue.ReviewDeclarations(0)
+	}
 	x.reply(c, machine.OK, proto.NewsApplied, 0)
 }
 

@@ -11,12 +11,26 @@ import (
 
 // setSchedule handles VerbScheduleSet.
 func (x *Executor) setSchedule(c *Call) {
+	if c.Checks && c.Op.A == proto.ScheduleStillDeclared {
+		x.queue.DeclareSchedule(string(c.Op.Key), c.By)
+		x.answer(c, nil)
+		return
+	}
+
 	s, err := taskqueue.ParseSchedule(string(c.Op.Key), c.Op.Val)
 	if err != nil || !c.Workflows && !(s.ScheduleExtension.IsZero() && s.Spec.Backoff.IsZero()) {
 		x.invalid(c)
 		return
 	}
-	x.answer(c, x.queue.PutSchedule(&x.out, *taskqueue.WithVal(&s, string(s.Val))))
+
+	switch err = x.queue.PutSchedule(&x.out, *taskqueue.WithVal(&s, string(s.Val))); {
+	case err != nil:
+	case c.Checks && c.Op.A == proto.ScheduleDeclared:
+		x.queue.DeclareSchedule(s.Name, c.By)
+	default:
+		x.queue.ForgetDeclarations(s.Name)
+	}
+	x.answer(c, err)
 }
 
 // operateSchedule handles VerbScheduleRemove.

@@ -43,6 +43,8 @@ type ScheduleExtension struct {
 	Pending   int64  // the time whose task is submitted when the schedule is no longer blocked; 0: none
 	Skipped   uint64 // how many times got no task because the schedule was blocked
 	cancelled uint64 // the number of the task that was last cancelled for Pending
+
+	declaration // hubs below feature level 11 do not know this either
 }
 
 // The tags of an encoded ScheduleExtension.
@@ -52,6 +54,8 @@ const (
 	tagPending
 	tagSkipped
 	tagCancelled
+	tagDeclarers
+	tagOrphaned // its presence stands for declaration.ofProgram
 )
 
 // IsZero reports whether hubs of all levels can keep the schedule.
@@ -62,7 +66,14 @@ func (e *ScheduleExtension) encode() []byte {
 	b = binenc.AppendField(b, tagRaising, e.Raising)
 	b = binenc.AppendUintField(b, tagPending, uint64(e.Pending))
 	b = binenc.AppendUintField(b, tagSkipped, e.Skipped)
-	return binenc.AppendUintField(b, tagCancelled, e.cancelled)
+	b = binenc.AppendUintField(b, tagCancelled, e.cancelled)
+	if e.declarers != "" {
+		b = binenc.AppendField(b, tagDeclarers, e.declarers)
+	}
+	if e.ofProgram {
+		b = binenc.AppendUintField(b, tagOrphaned, uint64(e.orphaned))
+	}
+	return b
 }
 
 func (r *reader) scheduleExtension() ScheduleExtension {
@@ -74,6 +85,10 @@ func (r *reader) scheduleExtension() ScheduleExtension {
 		Overlap: Overlap(overlap), Raising: string(raising),
 		Pending: int64(pending), Skipped: binenc.UintField(b, tagSkipped), cancelled: binenc.UintField(b, tagCancelled),
 	}
+	declarers, _ := binenc.Field(b, tagDeclarers)
+	_, e.ofProgram = binenc.Field(b, tagOrphaned)
+	e.declarers, e.orphaned = string(declarers), int64(min(binenc.UintField(b, tagOrphaned), MaxTime))
+
 	r.require(overlap <= uint64(OverlapReplace) && pending <= MaxTime && !e.IsZero())
 	return e
 }

@@ -91,7 +91,7 @@ func nextAskTime(last, now int64) int64 {
 // ErrInvalid if the schedule is not valid.
 func (m *Machine[V]) PutSchedule(out *Out[V], s Schedule[V]) error {
 	s.AskedAfter, s.Held = 0, false
-	s.Pending, s.Skipped, s.cancelled = 0, 0, 0
+	s.Pending, s.Skipped, s.cancelled, s.declaration = 0, 0, 0, declaration{}
 	if s.CatchUpAll && s.Overlap.DropsTimes() {
 		return ErrInvalid
 	}
@@ -101,7 +101,7 @@ func (m *Machine[V]) PutSchedule(out *Out[V], s Schedule[V]) error {
 
 	if old := m.schedules[s.Name]; old != nil {
 		s.Last, s.Paused = max(s.Last, old.Last), old.Paused
-		s.Pending, s.Skipped, s.cancelled = old.Pending, old.Skipped, old.cancelled
+		s.Pending, s.Skipped, s.cancelled, s.declaration = old.Pending, old.Skipped, old.cancelled, old.declaration
 		if s.Overlap == OverlapSkip {
 			s.skipPending()
 		}

@@ -67,6 +67,7 @@
 //	operate.go, inspect.go  operators' commands and queries
 //	watch.go, batches.go    watchers of tasks and of batches
 //	schedules.go            tasks that are submitted by the clock
+//	declared.go             schedules that no running program declares
 //	overlap.go              schedules whose tasks must not overlap
 //	postpone.go             changing a task that no worker has had
 //	keys.go                 tasks that need encryption keys

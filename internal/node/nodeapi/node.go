@@ -24,6 +24,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/hub/pool"
@@ -40,6 +41,7 @@ import (
 // It has no goroutines, and calls listeners without holding a lock.
 type Node struct {
 	Name   string
+	Joined time.Time      // when Join returned
 	Ledger *ledger.Client // opens its session when it is first used
 	Logger *slog.Logger
 	Keys   *seal.Ring // nil without encryption

@@ -120,7 +120,7 @@ func (d *DurableQueue) Schedule(ctx context.Context, s *Schedule) error {
 
 		ScheduleExtension: taskqueue.ScheduleExtension{Overlap: s.Overlap},
 	})
-	return d.q.do(ctx, fmt.Sprintf("schedule %q", s.Name), proto.Op{Verb: proto.VerbScheduleSet, Key: []byte(s.Name), Val: val})
+	return d.q.do(ctx, fmt.Sprintf("schedule %q", s.Name), d.q.exec.SetScheduleOp(s.Name, val, d.q.node.IsStarting(ctx)))
 }
 
 // RunSchedule submits an extra task of a schedule that has a policy for overlap, and returns the task's ID.

@@ -74,6 +74,9 @@ func formatScheduleCells(s *schedules.Info) scheduleCells {
 	} else if s.BlockedBy != "" {
 		c.state = "blocked by " + s.BlockedBy
 	}
+	if s.Undeclared {
+		c.state += ", undeclared"
+	}
 	return c
 }
 

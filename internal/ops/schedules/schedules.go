@@ -53,19 +53,21 @@ type Info struct {
 	BlockedBy string           `json:"blocked_by,omitempty"` // the ID of a run, or of a task of Executor
 	Pending   time.Time        `json:"pending,omitzero"`
 	Skipped   uint64           `json:"skipped,omitempty"`
+
+	Undeclared bool `json:"undeclared,omitempty"`
 }
 
 // FullName returns the name of the schedule together with its executor.
 func (s *Info) FullName() Name { return Name{s.Executor, s.Name} }
 
 func eventScheduleInfo(s schedule.Info) Info {
-	return Info{"", s.Name, s.When, s.Event, "", s.Missed, s.Paused, s.Next, s.Last, s.Input, s.Overlap, string(s.BlockedBy), s.Pending, s.Skipped}
+	return Info{"", s.Name, s.When, s.Event, "", s.Missed, s.Paused, s.Next, s.Last, s.Input, s.Overlap, string(s.BlockedBy), s.Pending, s.Skipped, s.Undeclared}
 }
 
 func taskScheduleInfo(s executor.ScheduleInfo) Info {
 	return Info{
 		s.Executor, string(s.Name), s.When, "", s.Action, schedule.Missed(s.Missed), s.Paused, s.Next, s.Last, s.Input,
-		schedule.Overlap(s.Overlap), string(s.BlockedBy), s.Pending, s.Skipped,
+		schedule.Overlap(s.Overlap), string(s.BlockedBy), s.Pending, s.Skipped, s.Undeclared,
 	}
 }
 

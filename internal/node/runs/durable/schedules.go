@@ -76,7 +76,7 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 			return err
 		}
 	}
-	return c.changeSchedule(ctx, s.Name, proto.Op{Verb: proto.VerbScheduleSet, Val: taskqueue.AppendSchedule(nil, &x)})
+	return c.changeSchedule(ctx, s.Name, c.exec.SetScheduleOp(s.Name, taskqueue.AppendSchedule(nil, &x), c.node.IsStarting(ctx)))
 }
 
 // maxScheduleName is how long the name of a schedule may be, in bytes.
