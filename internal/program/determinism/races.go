@@ -23,12 +23,16 @@ type goroutine struct {
 // goroutinesOf returns the goroutines that a function starts by go, by a method such as errgroup.Group.Go, or by Run.First.
 func (c *checker) goroutinesOf(fn ast.Node) (gs []goroutine) {
 	add := func(start ast.Node, function, code ast.Expr, isBranch bool) {
-		for _, to := range c.callees(function) {
+		targets, before := c.callees(function), len(gs)
+		for _, to := range targets {
 			if to.lit != nil && c.isNear(to.lit, start) {
 				gs = append(gs, goroutine{start, to.lit, isBranch})
-			} else {
-				gs = append(gs, goroutine{start, code, isBranch})
 			}
+		}
+
+		// A wrapper around a literal is no second goroutine.
+		if len(targets) > 0 && len(gs) == before {
+			gs = append(gs, goroutine{start, code, isBranch})
 		}
 	}
 

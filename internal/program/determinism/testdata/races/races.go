@@ -36,7 +36,7 @@ func durable(handlers ...func(ctx, run, []int) (int, error)) (events []*distgear
 	return events
 }
 
-var _ = durable(firstWins, firstGood, firstToEnd, byArrival, winner, draws, listener, mapOrder, slots, sums, sorted, futures, workers, perKey)
+var _ = durable(firstWins, firstGood, firstToEnd, byArrival, winner, draws, listener, mapOrder, slots, sums, sorted, futures, workers, wrappedBody, perKey)
 
 type answer struct {
 	index, value int
@@ -248,6 +248,18 @@ func workers(c ctx, r run, in []int) (int, error) {
 	}
 	close(jobs)
 	return 0, g.Wait()
+}
+
+func traced(f func() error) func() error { return func() error { return f() } }
+
+func wrappedBody(c ctx, r run, _ []int) (value int, _ error) {
+	var g errgroup.Group
+	g.Go(traced(func() (err error) {
+		value, err = step.Run(c, r, anyone, 1)
+		return err
+	}))
+	err := g.Wait()
+	return value, err
 }
 
 func perKey(c ctx, r run, _ []int) (int, error) {
