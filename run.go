@@ -79,7 +79,7 @@ func (r *Run) Do(ctx context.Context, p *Plan) error {
 }
 
 // Now returns the cluster's time. When the handler of a durable run is called again, each call of
-// Now returns what it returned the first time. Calls are matched by their order, as with [Run.Rand].
+// Now returns what it returned the first time. Calls are matched by their place, as with [Run.Rand].
 func (r *Run) Now() time.Time { return r.inner.Now() }
 
 // Rand returns a source of random numbers, which is not safe for concurrent use. When the handler
@@ -103,8 +103,8 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 	})
 }
 
-// Sleep waits for d, counted from when the run first reached this call. A durable run sleeps until
-// the year 2262 at the longest.
+// Sleep waits for d, counted from when the run first reached this call. It keeps that end even if a
+// later version of the handler passes another d. A durable run sleeps until the year 2262 at the longest.
 //
 // A durable run that does nothing but wait for more than a second is suspended, and occupies no
 // node. Sleep then returns [ErrSuspended], on which the handler must return at once. The handler is

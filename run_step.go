@@ -8,6 +8,9 @@ import "context"
 //	receipt, err := Charge.Run(ctx, r, distgear.Any(), order)
 //
 // A durable run journals the step, so it is not repeated when the handler is called again, as [Action.Call] would be.
+// Run may return just before the result is stored, so that the next step shares its ledger round. Whatever the handler
+// does through r, or through DistGear with ctx, takes effect only after that.
+//
 // A later failure of the run undoes the step only if the event has [Event.Rollback]. Without that, an action that has
 // no Undo and fails dirty does not count as rolled back.
 func (a *Action[In, Out]) Run(ctx context.Context, r *Run, on Target, in In) (Out, error) {

@@ -329,9 +329,22 @@ func (p *replay) park(blocked []*blockedCall, missing []*journal.Call) {
 			"%s, and has another shape than the journal of run %s says: it asks for %s, and has not come to %s: if that wait is new, send its signal; otherwise %s",
 			runlog.AwaitsNewSignal, ds.run.id, asks, want, remedies))
 	default:
-		_ = ds.parkForOtherVersion(fmt.Sprintf(
-			"the handler has another shape than the journal of run %s says: it asks for %s, and has not come to %s: %s", ds.run.id, asks, want, remedies))
+		text := fmt.Sprintf("the handler has another shape than the journal of run %s says: it asks for %s, and has not come to %s: %s", ds.run.id, asks, want, remedies)
+		_ = ds.parkForOtherVersion(journal.WithDoubt(text, doubtAboutMissing(missing)))
 	}
+}
+
+// doubtAboutMissing says what an adoption may repeat or pass over if the handler has left out some calls.
+func doubtAboutMissing(missing []*journal.Call) string {
+	for _, c := range missing {
+		if c.Kind != journal.PlanCall {
+			continue
+		}
+		if i := slices.IndexFunc(c.Plan.Facts(), func(f journal.StepFacts) bool { return f.Sent }); i >= 0 {
+			return fmt.Sprintf("its step %s/%s was sent, and the handler may repeat it under another name", c.Plan.Shape.Name, c.Plan.Shape.Steps[i].Name)
+		}
+	}
+	return "the handler would go on without " + missing[0].String()
 }
 
 // handlerEnd is blockedCall.what for a handler that has returned.

@@ -133,3 +133,22 @@ func TestFirst_InARunThatIsNotDurable(t *testing.T) {
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, e, ""), "1") }, e, slow)
 }
+
+func TestFirst_AnOfferBeforeTheEnd(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		offer, closes := "none", r.Now().Add(time.Hour)
+		won, err := r.First(ctx,
+			func(ctx context.Context) error { return r.Signal(ctx, "offer", &offer) },
+			func(ctx context.Context) error { return r.SleepUntil(ctx, closes) },
+		)
+		return fmt.Sprint(won, " ", offer), err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		sold, unsold := must.Raise(t, n, e, ""), must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		must.OK(t, n.SignalRun(t.Context(), sold.ID(), "offer", "ten"))
+		wantResult(t, sold, "0 ten")
+		wantResult(t, unsold, "1 none")
+	}, e)
+}
