@@ -98,7 +98,7 @@ func TestTiming_ASnapshotHasTheDeclarations(t *testing.T) {
 
 		// Hubs below the level must be able to read the schedule.
 		written := l.executor(proto.RunsExecutor).Queue().Schedules()
-		restored := l.replicateDuring(1000, func() {}).executor(proto.RunsExecutor).Queue().Schedules()
+		restored := l.replicateDuring(1000, func() { l.pass(1) }).executor(proto.RunsExecutor).Queue().Schedules()
 		if declared := !written[0].IsZero(); declared != want || !reflect.DeepEqual(restored, written) {
 			t.Errorf("at level %d the writer has %+v, and the replica %+v", level, written[0], restored[0])
 		}
