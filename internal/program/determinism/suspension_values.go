@@ -49,6 +49,9 @@ func zeroOf(t types.Type) value {
 // evaluateAs returns the value that a variable of type t gets from e, which may have several results.
 func (s *pathSearch) evaluateAs(t types.Type, e ast.Expr, p *path) value {
 	if call, ok := e.(*ast.CallExpr); ok && s.isWait(call) && !isError(t) {
+		if s.calleeName(call) == Library+".Run.First" { // no branch has won
+			return value{kind: known, constant: constant.MakeInt64(-1)}
+		}
 		return zeroOf(t)
 	}
 	if s.calleeName(e) == "errors.AsType" && is[*types.Basic](t) {
