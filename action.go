@@ -1,10 +1,12 @@
 package distgear
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
@@ -184,9 +186,12 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 	}
 
 	codecs := a.codecs.Get()
-	in, err := codecs.In.New(c.Input)
+	in, misfit, err := readInput(c, codecs.In, "the input of action", a.Name, c.Input)
+	if misfit != nil {
+		return nil, misfit
+	}
 	if err != nil {
-		return nil, fault.UndecodableInput[In]("action", a.Name, c.Input, err)
+		return nil, fault.UndecodableInput("action", a.Name, reflect.TypeFor[In](), c.Input, err)
 	}
 
 	if a.Limits != (Limits{}) || c.hasTicket {
@@ -196,7 +201,7 @@ func (a *Action[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error)
 	}
 	out, err := heartbeat.Supervise(ctx, a.Heartbeat, a.Do, in)
 	if err != nil {
-		return nil, err
+		return nil, a.failure(c, err)
 	}
 
 	if c.lender != Handler(a) {
@@ -229,12 +234,13 @@ func (a *Action[In, Out]) serveUndo(ctx context.Context, c *Command) error {
 	}
 
 	d := Did[In, Out]{Outcome: Outcome(u.Outcome), Key: c.Key, Node: cluster.NodeName(u.Node)}
-	if err := codec.Decode(u.In, &d.In); err != nil {
-		return fmt.Errorf("%w: input of %s: %w", ErrInvalid, a.Name, err)
+	var misfit error
+	if d.In, misfit, err = readInput(c, a.codecs.Get().In, "the input of action", a.Name, u.In); misfit != nil || err != nil {
+		return cmp.Or(misfit, invalidValue("input of "+a.Name, err))
 	}
 	if u.Outcome == wire.OK {
-		if err := codec.Decode(u.Out, &d.Out); err != nil {
-			return fmt.Errorf("%w: result of %s: %w", ErrInvalid, a.Name, err)
+		if d.Out, misfit, err = readInput(c, a.codecs.Get().Out, "the result of action", a.Name, u.Out); misfit != nil || err != nil {
+			return cmp.Or(misfit, invalidValue("result of "+a.Name, err))
 		}
 	} else if u.Message != "" {
 		d.Err = errors.New(u.Message)

@@ -218,7 +218,7 @@ func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callStat
 			last.Expired = policy.Backoff.Expired(last.Elapsed, last.After)
 			next, wait := policy.Next(last, rand.Uint64())
 			if next != plan.Again {
-				return out, err
+				return out, call.explainGivingUp(err, policy, last)
 			}
 			select {
 			case <-time.After(wait):
@@ -237,6 +237,20 @@ func (a *Action[In, Out]) retryCall(ctx context.Context, n *Node, call *callStat
 			return a.decodeResult(call.report.Payload, call.at)
 		}
 	}
+}
+
+// explainGivingUp returns the error of the last attempt. It adds a note if only Idempotent was missing for another one.
+func (s *callState) explainGivingUp(err error, policy plan.Policy, last plan.LastAttempt) error {
+	policy.Idempotent = true
+	if next, _ := policy.Next(last, 0); next != plan.Again {
+		return err
+	}
+
+	if e, ok := err.(*RemoteError); ok { //nolint:errorlint // the type of the error must stay
+		e.trace.AddNote()
+		return e
+	}
+	return fmt.Errorf("%w%s", err, fault.NotRetried)
 }
 
 // interruptedByNode reports whether the attempt ended because its node died, or because the node

@@ -40,7 +40,7 @@ func (n *Node) initDurableRuns() {
 	})
 
 	n.host.StartChild, n.host.ClaimOutcome, n.host.InCluster = n.startChild, n.durableRuns.ClaimOutcome, !n.api.Ledger.Alone()
-	n.host.LacksKey = n.lacksKey
+	n.host.LacksKey, n.host.RetryMisfitsWhen = n.lacksKey, n.durableRuns.RetryMisfitsWhen
 	n.initLimits()
 	n.runs.Outcomes.SetDepositor(n.durableRuns)
 	n.runs.Audit = func(audit func(context.Context, runs.FindFunc)) {

@@ -108,7 +108,7 @@ func OutcomeOf(err error) Outcome {
 // own.
 //
 // [errors.Is] finds the sentinels that the handler's error wrapped. A sentinel is any error that
-// wraps no other; it is matched by its type and text.
+// wraps no other; it is matched by its type and text. [errors.As] finds a [RegisteredError].
 type RemoteError struct {
 	Node    cluster.NodeName // the node that reported the failure
 	Kind    string           // the action or event
@@ -123,9 +123,9 @@ type RemoteError struct {
 // failure, as when a durable run ended before any node began it.
 func (e *RemoteError) Error() string {
 	if e.Node == "" {
-		return fmt.Sprintf("%s: %s", e.Kind, e.Message)
+		return fmt.Sprintf("%s: %s%s", e.Kind, e.Message, e.trace.Note())
 	}
-	return fmt.Sprintf("%s on %s: %s", e.Kind, e.Node, e.Message)
+	return fmt.Sprintf("%s on %s: %s%s", e.Kind, e.Node, e.Message, e.trace.Note())
 }
 
 // Unwrap returns an error that stands for the sentinels of the handler's error, for [errors.Is].
@@ -134,6 +134,26 @@ func (e *RemoteError) Unwrap() error {
 		return nil
 	}
 	return e.trace
+}
+
+// A RegisteredError is an error whose value travels with a failure, so that [errors.As] finds it on any node: in the
+// error of a call, step, run or task, and also when a durable handler is called again. A type registers itself by
+// its method:
+//
+//	type Declined struct{ Code string }
+//
+//	func (e *Declined) Error() string          { return "declined: " + e.Code }
+//	func (e *Declined) RegisteredName() string { return "shop.declined" }
+//
+// The value is encoded like a result, in at most 8 KiB, so a field of type error must be unexported or have the tag
+// `json:"-"`. One failure carries up to four such values. If a value no longer fits its type, errors.As returns false,
+// and a durable run is parked.
+type RegisteredError interface {
+	error
+
+	// RegisteredName returns the name under which values of the type are sent and stored. It must be the same for all
+	// values, the zero value included, and in all versions of the program.
+	RegisteredName() string
 }
 
 // A PlanError is returned by [Run.Do] for a plan that failed or was cancelled. It wraps [ErrSuspended] if the plan
@@ -210,7 +230,7 @@ func reportError(r wire.Report, node cluster.NodeName, kind string) error {
 		if node != "" {
 			kind += " on " + string(node)
 		}
-		return fmt.Errorf("%w: %s: %s", ErrUnknown, kind, why)
+		return fmt.Errorf("%w: %s: %s%s", ErrUnknown, kind, why, fault.TraceOf(r.Error).Note())
 	}
 
 	e := &RemoteError{Node: node, Kind: kind, Outcome: Outcome(r.Outcome), trace: fault.TraceOf(r.Error)}

@@ -138,6 +138,11 @@ func (e *Event[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) 
 	if e.Durable && c.lease == nil {
 		return n.forwardToLedger(ctx, c)
 	}
+	if c.isStored && !c.Undo {
+		if err := e.checkNestedInput(c); err != nil {
+			return nil, err
+		}
+	}
 
 	key, undo, input := c.Key, c.Undo, c.Input
 	if _, limited := c.ctx.Deadline(); !limited && e.Timeout > 0 && !undo {
@@ -149,7 +154,7 @@ func (e *Event[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) 
 		durableCtx = nil
 	}
 
-	r, existing, err := c.beginRun(e.nameOfRun(c), e.Version, inputComparer[In]{})
+	r, existing, err := c.beginRun(e.nameOfRun(c), e.Version, codec.Comparer[In]{})
 	if c.direct { // otherwise a wrapping handler owns c until it returns
 		recycleCommand(c) // early, since many runs may wait below for a long time
 	}
@@ -194,7 +199,6 @@ func (c *Command) beginRun(event string, version int, compare runs.InputComparer
 func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, durableCtx *runner.Context) (b []byte, err error) {
 	in, err := e.decodeInput(r, input)
 	if err != nil {
-		r.inner.ParkForInput(err)
 		return r.node.runs.End(&r.inner, nil, err)
 	}
 
@@ -205,6 +209,7 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 	if err == nil {
 		b, err = encodeResult(e.Name, out)
 	} else if durableCtx != nil {
+		r.inner.ParkIfDoubtful(err)
 		var next *runs.Continuation
 		if next, err = e.continuation(r, err); next != nil {
 			return r.node.runs.Continue(next)
@@ -224,9 +229,11 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 
 // decodeInput decodes the input of a run. For NodeJoin it also records in r which node is joining.
 func (e *Event[In, Out]) decodeInput(r *Run, input []byte) (In, error) {
-	in, err := codec.Of[In]{}.New(input)
-	if err != nil {
-		return in, fault.UndecodableInput[In]("event", e.Name, input, err)
+	in, change := codec.Of[In]{}.Read(input)
+	if change != nil || codec.IsCallers(input) {
+		if err := e.acceptInput(r, input, change); err != nil {
+			return in, err
+		}
 	}
 
 	if e.Name == NodeJoin {

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport/wire"
@@ -51,6 +52,7 @@ type Command struct {
 	lease  *journal.Lease // of a durable run that this node owns; otherwise nil
 
 	fromDurableRun bool // the command is a step of a durable run, or its undo
+	isStored       bool // it is such a step or a durable task, whose values another version may have written
 
 	hasTicket bool   // its sender has waited for limits, which this node may lack
 	limitKey  string // see Key
@@ -60,7 +62,22 @@ type Command struct {
 }
 
 // Decode decodes the command's input into v. It is not for commands with Undo set.
-func (c *Command) Decode(v any) error { return codec.DecodeAny(c.Input, v) }
+//
+// If the stored input of a step or task does not fit v and Serve returns the error, the command goes to another node.
+func (c *Command) Decode(v any) error {
+	if !c.isStored {
+		return codec.DecodeAny(c.Input, v)
+	}
+
+	change, err := codec.ReadAny(c.Input, v)
+	if change == nil {
+		return err
+	}
+	if misfit := c.node.api.JudgeStored("the input of "+c.Kind, c.Input, change); misfit != nil {
+		return fault.Misfit(misfit)
+	}
+	return change.Err
+}
 
 // KeyOf returns the idempotency key of the command that ctx belongs to. The key is unique to the
 // command, and the same in all its attempts. The Do and the Undo of a step have different keys; see

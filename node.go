@@ -27,6 +27,8 @@ import (
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/runs/durable"
+	"github.com/distgear/distgear/internal/node/stepvalues"
+	"github.com/distgear/distgear/internal/node/typecheck"
 )
 
 const (
@@ -99,8 +101,9 @@ type Node struct {
 	runs        *runs.Registry
 	durableRuns *durable.Client
 	limits      *limits.Client
-	host        *runs.Host          // this node as runs see it
-	signals     signalTypes         // for CheckSignal
+	host        *runs.Host // this node as runs see it
+	types       typecheck.Checker
+	values      stepvalues.Carrier
 	farewell    membership.Farewell // the members that have acknowledged this node's leave
 
 	offers    atomic.Pointer[offers]       // replaced under mu
@@ -163,14 +166,14 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 
 	n.placement = n.newPlacement()
 	n.host = n.newRunHost()
+	n.types = typecheck.Checker{Node: &n.api, Host: n.host, Placement: n.placement, InputType: n.inputTypeOf}
+	n.values = stepvalues.Carrier{Node: &n.api, Host: n.host, Placement: n.placement, KeyFor: n.keyFor, HubTime: n.hubTime, Start: n.startCommand}
 	n.runs = runs.NewRegistry(n.host)
 	n.offers.Store(&offers{map[string]*offer{}})
 
 	n.builtin = n.runs.QueryHandlers()
 	n.builtin[kindLeaveAck] = n.serveLeaveAck
-	n.builtin[kindSameInput] = n.serveSameInput
-	n.builtin[kindCheckInput] = n.serveCheckInput
-	n.builtin[kindCheckSignal] = n.serveCheckSignal
+	n.types.AddHandlers(n.builtin)
 
 	if err := n.Handle(cfg.Handlers...); err != nil {
 		return nil, err
@@ -345,26 +348,28 @@ func (n *Node) Err() error {
 // newRunHost returns this node's interface for package runs.
 func (n *Node) newRunHost() *runs.Host {
 	return &runs.Host{
-		Here:          n.placement.Here,
-		Log:           n.cfg.Logger,
-		Stop:          n.stop,
-		Pool:          n.pool,
-		Meters:        &n.api.Meters,
-		Tracer:        n.cfg.Tracer,
-		Keys:          n.api.Keys,
-		PlaceCommand:  n.placement.FindStep,
-		CancelCommand: n.cancelCommand,
-		ReportError:   reportError,
-		LiveNodes:     n.placement.Places,
-		Handles:       n.placement.Offers,
-		Rivals:        n.rivals,
-		Request:       n.request,
-		Hold:          n.active.Hold,
-		Free:          n.active.Done,
-		Clock:         func() time.Time { return n.hubTime(time.Now()) },
-		SendCommand:   n.sendStep,
-		FetchResult:   n.fetchStepResult,
-		DiscardResult: n.discardStepValue,
+		Here:           n.placement.Here,
+		Log:            n.cfg.Logger,
+		Stop:           n.stop,
+		Pool:           n.pool,
+		Meters:         &n.api.Meters,
+		Tracer:         n.cfg.Tracer,
+		Keys:           n.api.Keys,
+		PlaceCommand:   n.placement.FindStep,
+		PlaceElsewhere: n.placement.FindOther,
+		Losses:         &n.api.Losses,
+		CancelCommand:  n.cancelCommand,
+		ReportError:    reportError,
+		LiveNodes:      n.placement.Places,
+		Handles:        n.placement.Offers,
+		Rivals:         n.rivals,
+		Request:        n.request,
+		Hold:           n.active.Hold,
+		Free:           n.active.Done,
+		Clock:          func() time.Time { return n.hubTime(time.Now()) },
+		SendCommand:    n.values.Send,
+		FetchResult:    n.values.FetchResult,
+		DiscardResult:  n.values.Discard,
 	}
 }
 

@@ -70,11 +70,11 @@ func (n *Node) ResolveUndo(ctx context.Context, id record.RunID, step string, ho
 // A nil error means that the signal is stored, and [ErrUnknown] that it may be. If the run has
 // ended, the error is [ErrInvalid].
 func (n *Node) SignalRun(ctx context.Context, id record.RunID, name string, v any) error {
-	b, err := codec.AppendAny(nil, v)
+	b, err := encodeSignal(v)
 	if err != nil {
 		return fmt.Errorf("%w: signal %s: %w", ErrInvalid, name, err)
 	}
-	return n.durableRuns.Signal(ctx, string(id), journal.Signal{Name: name, Value: b})
+	return n.durableRuns.Signal(ctx, string(id), journal.Signal{Name: name, Value: n.types.MarkWrongSignal(name, v, b)})
 }
 
 // ApproveRun sends a decision to a durable run that waits for it in [Run.Approve], or will later.
@@ -120,6 +120,7 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 	f := &durable.ForkSpec{ID: o.id, Of: string(id), From: from, Key: o.key, Delay: o.delay, Raising: o.raising}
 	if in != nil && err == nil {
 		f.Input, err = codec.AppendAny(nil, in)
+		f.Input = codec.MarkUntyped(f.Input, in, MaxPayload)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%w: fork of %s: %w", ErrInvalid, id, err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/backoff"
@@ -39,10 +40,10 @@ type Plan struct {
 	Via *Node
 
 	inner  runs.Plan
-	edges  []int   // backs the After slices of all steps
-	inputs []byte  // backs the encoded inputs of steps; see maxSharedInputs
-	faults []error // found while adding steps; returned by validate
-	ran    bool
+	edges  []int     // backs the After slices of all steps
+	inputs []byte    // backs the encoded inputs of steps; see maxSharedInputs
+	faults []error   // found while adding steps; returned by validate
+	run    *runs.Run // nil until the plan is executed
 
 	// inline is the initial storage of the slices. Most plans need no other allocation for them.
 	inline struct {
@@ -90,7 +91,8 @@ func (s *Step[Out]) Pivot() *Step[Out] {
 // Node returns the node on which the step last ran, or "" if it never ran.
 func (s *Step[Out]) Node() cluster.NodeName { return s.inner.Node }
 
-// Result returns the step's result, or an error that says why there is none.
+// Result returns the step's result, or an error that says why there is none. If the result no longer fits its
+// type, a durable run is parked, and the error wraps [ErrSuspended].
 func (s *Step[Out]) Result() (Out, error) {
 	var none Out
 	switch {
@@ -100,9 +102,16 @@ func (s *Step[Out]) Result() (Out, error) {
 		return none, s.inner.Err
 	}
 
-	out, err := codec.Of[Out]{}.New(s.inner.Result)
+	out, change := codec.Of[Out]{}.Read(s.inner.Result)
+	if change == nil {
+		return out, nil
+	}
+
+	err := s.plan.run.AcceptValue(&runs.StoredValue{
+		What: "the result of step " + s.inner.Name, Data: s.inner.Result, Type: reflect.TypeFor[Out](), Change: change, Replayed: s.inner.Replayed,
+	})
 	if err != nil {
-		return none, fmt.Errorf("%w: result of step %s: %w", ErrInvalid, s.inner.Name, err)
+		return none, invalidValue("result of step "+s.inner.Name, err)
 	}
 	return out, nil
 }
@@ -112,7 +121,7 @@ func (s *Step[Out]) Result() (Out, error) {
 // [Run.Do].
 func (a *Action[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Out] {
 	s := a.newStep(p, on, after)
-	s.inner.Compare = inputComparer[In]{}
+	s.inner.Compare = codec.Comparer[In]{}
 	setInput(p, &s.inner, in)
 	return s
 }
@@ -126,7 +135,7 @@ func (a *Action[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Ou
 // again.
 func (a *Action[In, Out]) StepFunc(p *Plan, on Target, in func() (In, error), after ...Dep) *Step[Out] {
 	s := a.newStep(p, on, after)
-	s.inner.Compare, s.inner.AppendInput = inputComparer[In]{}, inputEncoder(a.Name, in)
+	s.inner.Compare, s.inner.AppendInput = codec.Comparer[In]{}, inputEncoder(a.Name, in)
 	return s
 }
 
@@ -153,7 +162,7 @@ func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 // only in the memory of its node, and is not undone after that node has restarted.
 func (e *Event[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Out] {
 	s := e.newStep(p, on, after)
-	s.inner.Compare = inputComparer[In]{}
+	s.inner.Compare = codec.Comparer[In]{}
 	setInput(p, &s.inner, in)
 	return s
 }
@@ -161,7 +170,7 @@ func (e *Event[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Out
 // StepFunc is like [Event.Step], but calls in to compute the input; see [Action.StepFunc].
 func (e *Event[In, Out]) StepFunc(p *Plan, on Target, in func() (In, error), after ...Dep) *Step[Out] {
 	s := e.newStep(p, on, after)
-	s.inner.Compare, s.inner.AppendInput = inputComparer[In]{}, inputEncoder(e.Name, in)
+	s.inner.Compare, s.inner.AppendInput = codec.Comparer[In]{}, inputEncoder(e.Name, in)
 	return s
 }
 
@@ -215,7 +224,7 @@ func setInput[In any](p *Plan, s *runs.Step, in In) {
 		p.faults = append(p.faults, fmt.Errorf("input of step %d (%s): %w", len(p.inner.Steps), s.Kind, err))
 		return
 	}
-	p.inputs, s.Input = b, b[begin:len(b):len(b)]
+	p.inputs, s.Input = b, codec.MarkUntyped(b[begin:len(b):len(b)], in, MaxPayload)
 }
 
 // inputEncoder returns a function that calls in and appends the encoded result to a buffer.
@@ -230,16 +239,19 @@ func inputEncoder[In any](kind string, in func() (In, error)) func([]byte) ([]by
 		if b, err = codec.Append(b, v); err == nil && len(b)-begin > broker.MaxObject {
 			err = fault.InputAbove(broker.MaxObject, kind, len(b)-begin)
 		}
+		if marked := codec.MarkUntyped(b[begin:], v, MaxPayload); len(marked) > len(b)-begin {
+			b = append(b[:begin], marked...)
+		}
 		return b, err
 	}
 }
 
 // validate names the steps and returns all problems of the plan in one error (S1).
 func (p *Plan) validate(n *Node, run *runs.Run) error {
-	if p.ran {
+	if p.run != nil {
 		return fmt.Errorf("%w: plan %s has run already: make a new one", ErrInvalid, p.Name)
 	}
-	p.ran = true
+	p.run = run
 
 	faults := append(p.faults, runs.NameSteps(run.KeyPrefix(), p.Name, p.inner.Steps)...)
 	var absent absentKinds

@@ -41,8 +41,9 @@ func Progress[T any](ctx context.Context, v T) error {
 // After an attempt that has failed, or that [Node.Leave] has stopped, the value is exactly the last one. After the
 // loss of a node it is a recent one, so the work that follows the value may have been done already.
 //
-// The error wraps [ErrInvalid] if the value does not fit v, as after a change of its type. The action may then
-// begin anew.
+// The error wraps [ErrInvalid] if the value does not fit v, as after a field was renamed. The action may then
+// begin anew. If it returns the error instead, and is idempotent or marks the error as [Clean], a durable task or the
+// step of a durable run goes to a node whose type fits, or is parked.
 func LastProgress[T any](ctx context.Context, v *T) (found bool, err error) {
 	if v == nil {
 		return false, fmt.Errorf("%w: last progress: v is nil", ErrInvalid)
@@ -56,9 +57,9 @@ func LastProgress[T any](ctx context.Context, v *T) (found bool, err error) {
 		return false, nil
 	}
 
-	last, err := codec.Of[T]{}.New([]byte(value))
-	if err != nil {
-		return false, fmt.Errorf("%w: last progress: %w", ErrInvalid, err)
+	last, change := codec.Of[T]{}.Read([]byte(value))
+	if misfit := change.Misfit(nil); misfit != nil {
+		return false, fmt.Errorf("%w: %w", ErrInvalid, &progressMisfit{fmt.Errorf("the last progress %w", misfit)})
 	}
 	*v = last
 	return true, nil

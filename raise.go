@@ -64,6 +64,10 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		return nil, fault.InputAbove(broker.MaxObject, e.Name, len(b))
 	}
 
+	if e.Durable || n.isDurable(e.Name) {
+		b = e.markInput(n, in, b)
+	}
+
 	r := &pendingRaise[Out]{node: n, kind: e.Name, fromRunningWork: n.isRunningWork(ctx)}
 	r.done = make(chan struct{})
 	r.id = record.RunID(o.id)
@@ -108,8 +112,10 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 				err = n.durableRuns.Raise(ctx, o.runSpec(kind, e.Version, r.id, b), r)
 			}
 		}
-		if errors.Is(err, ErrConflict) && o.raising.Signal == "" && raisedWithSameInput[In](ctx, n, kind, r.id, b) {
-			return e.Find(ctx, n, r.id)
+		if errors.Is(err, ErrConflict) && o.raising.Signal == "" {
+			if stored, ok := n.finder().DurableInput(ctx, kind, r.id); ok && n.types.SameAsStored(ctx, kind, e.inputType(), stored, b) {
+				return e.Find(ctx, n, r.id)
+			}
 		}
 		if err != nil {
 			return nil, err
@@ -176,7 +182,7 @@ func (e *Event[In, Out]) reserveID(ctx context.Context, n *Node, in []byte, o ra
 		}
 	}
 
-	if was, ok := held.([]byte); ok && !sameEventInput[In](ctx, n, e.Name, was, in) {
+	if was, ok := held.([]byte); ok && !n.types.SameInput(ctx, e.Name, e.inputType(), was, in) {
 		return nil, fault.Conflict(o.id)
 	}
 	return releaseNothing, nil
@@ -278,6 +284,7 @@ type pendingRaise[Out any] struct {
 	reported atomic.Bool      // the final report has arrived
 
 	fromRunningWork bool // see Node.isRunningWork
+	isStored        bool // the report is that of a durable run
 
 	sharedWith *pendingRaise[Out] // see Share; nil for most
 
@@ -307,7 +314,7 @@ func (w *durableWaiters) addChannelWaiter() { w.client.AddWaitingCommand(w.id, w
 
 // RunEnded implements durable.OutcomeReceiver.
 func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
-	r.at.Node = cluster.NodeName(node)
+	r.at.Node, r.isStored = cluster.NodeName(node), true
 	r.Report(rep)
 }
 
@@ -348,7 +355,10 @@ func (r *pendingRaise[Out]) Report(rep wire.Report) {
 	r.sent = nil // the future must not keep the input alive
 	var out Out
 	if err == nil {
-		if out, err = (codec.Of[Out]{}).New(rep.Payload); err != nil {
+		decoded, change := codec.Of[Out]{}.Read(rep.Payload)
+		if err = r.node.api.CheckResult(r.isStored, rep.Payload, change); err == nil {
+			out = decoded
+		} else {
 			err = fmt.Errorf("%w: result of %s from %s: %w", ErrInvalid, r.kind, r.at.Node, err)
 		}
 	}

@@ -50,7 +50,7 @@ func (e *Event[In, Out]) RaiseFrom(ctx context.Context, r *Run, in In, opts ...R
 	}
 
 	return r.inner.Raise(ctx, &runs.Raise{
-		Event: e.Name, Formerly: e.Formerly, Input: b, Compare: inputComparer[In]{}, NewToken: r.node.runs.NewID,
+		Event: e.Name, Formerly: e.Formerly, Input: b, Compare: codec.Comparer[In]{}, NewToken: r.node.runs.NewID,
 		Options: fmt.Sprintf("%q", options),
 		Send: func(ctx context.Context, token string) (record.RunID, error) {
 			return e.raiseRepeatably(ctx, r.node, in, append(withIDs(opts, o.id, token), fromRunOption{}))

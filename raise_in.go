@@ -56,7 +56,7 @@ func (e *Event[In, Out]) RaiseIn(ctx context.Context, tx Tx, in In, opts ...Rais
 	if !e.Durable && !n.isDurable(e.Name) {
 		return "", fmt.Errorf("%w: RaiseIn is for durable events, and %s is not known to be one: set Durable", ErrInvalid, e.Name)
 	}
-	return n.raiseInto(ctx, sink, e.Name, e.Version, b, &o)
+	return n.raiseInto(ctx, sink, e.Name, e.Version, e.markInput(n, in, b), &o)
 }
 
 // raiseInto adds a run with an encoded input to a transaction.

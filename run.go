@@ -2,13 +2,11 @@ package distgear
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/record"
 )
@@ -125,17 +123,15 @@ func (r *Run) Sleep(ctx context.Context, d time.Duration) error { return r.inner
 // A timeout of ctx starts anew if the run is suspended before it first uses ctx. [Run.Sleep] shows
 // how to set a deadline that does not.
 //
-// [Node.CheckSignal] checks values against the type of v.
+// A value that does not fit v is treated as in [Message.Decode].
 func (r *Run) Signal(ctx context.Context, name string, v any) error {
-	r.node.signals.remember(r.inner.Event(), name, v)
+	r.node.types.RememberSignal(r.inner.Event(), name, v)
 
-	b, err := r.inner.AwaitSignal(ctx, name)
-	if err == nil && v != nil {
-		if err = codec.DecodeAny(b, v); err != nil {
-			err = fmt.Errorf("%w: signal %s: %w", ErrInvalid, name, err)
-		}
+	m, err := r.inner.AwaitMessage(ctx, runs.SignalQuery{Names: []string{name}})
+	if err != nil || v == nil {
+		return err
 	}
-	return err
+	return r.decodeSignal(&m, v)
 }
 
 // Approve waits for the named decision; see [Node.ApproveRun]. The run must be durable, and may be

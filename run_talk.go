@@ -1,6 +1,7 @@
 package distgear
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,14 +80,13 @@ func (r *Run) receive(ctx context.Context, q runs.SignalQuery) (*Message, error)
 	return &Message{Name: m.Name, run: r, inner: m}, nil
 }
 
-// Decode decodes the signal's value into v, or returns [ErrInvalid]. [Node.CheckSignal] checks later values
-// against the type of v.
+// Decode decodes the signal's value into v. [Node.CheckSignal] checks later values against the type of v.
+//
+// The error is [ErrInvalid] for a sender's mistake, such as JSON that was written by hand, or text instead of a struct.
+// If the value seems to be that of another version of the type, the run is parked, and the error wraps [ErrSuspended].
 func (m *Message) Decode(v any) error {
-	m.run.node.signals.remember(m.run.inner.Event(), m.inner.Name, v)
-	if err := codec.DecodeAny(m.inner.Value, v); err != nil {
-		return fmt.Errorf("%w: signal %s: %w", ErrInvalid, m.inner.Name, err)
-	}
-	return nil
+	m.run.node.types.RememberSignal(m.run.inner.Event(), m.inner.Name, v)
+	return m.run.decodeSignal(&m.inner, v)
 }
 
 // Reply answers the caller of [Node.AskRun] with v, which may be nil. The handler may reply at any time before
@@ -131,7 +131,7 @@ func (r *Run) Continue(in any) error {
 	if err != nil {
 		return err
 	}
-	return &runs.Continuation{Run: &r.inner, NextRound: journal.NextRound{Input: b}}
+	return &runs.Continuation{Run: &r.inner, NextRound: journal.NextRound{Input: codec.MarkUntyped(b, in, broker.MaxObject)}}
 }
 
 // Round returns how many rounds the run has had before this one: see [Run.Continue]. A run that a [Signal] has
@@ -144,8 +144,14 @@ func (e *Event[In, Out]) continuation(r *Run, err error) (*runs.Continuation, er
 	if !ok || next.Run != &r.inner {
 		return nil, err
 	}
-	if _, err := (codec.Of[In]{}).New(next.Input); err != nil {
-		return nil, fault.UndecodableInput[In]("event", e.Name, next.Input, err)
+
+	// This very handler has written the input, so what does not fit is its mistake, and no change of the type.
+	_, change := codec.Of[In]{}.Read(next.Input)
+	if change.Misfit(nil) != nil && r.inner.PredatesValueChecks() {
+		next.Input = codec.AsCallers(next.Input)
+	}
+	if err := cmp.Or(change.DecodeError(), r.node.api.JudgeStored("the input of the next round", next.Input, change)); err != nil {
+		return nil, fault.UndecodableInput("event", e.Name, e.inputType(), next.Input, err)
 	}
 
 	next.Version = e.Version

@@ -11,11 +11,13 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/stepvalues"
 	"github.com/distgear/distgear/record"
 )
 
@@ -71,7 +73,7 @@ func unreturnedReport(ctx *runner.Context, v any) wire.Report {
 // reply sends the report and releases the command. It is separate from serveInbound, whose stack
 // frame is retained while the handler waits.
 func (n *Node) reply(in *transport.Inbound, rep wire.Report, lent *sendBuffer) {
-	rep = n.withStoredResult(rep, "", cluster.NodeName(in.FromName()))
+	rep = n.values.WithStoredResult(rep, "", cluster.NodeName(in.FromName()))
 	in.Reply(rep)
 	if lent != nil {
 		if len(rep.Payload) > transport.MaxCopiedResult {
@@ -128,8 +130,8 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 
 	o.inFlight.Add(1)
 	defer o.inFlight.Add(-1) // the handler may end this goroutine
-	if hasStoredInput(w) {
-		if flags, err := n.fetchInput(ctx, w); err != nil {
+	if stepvalues.HasStoredInput(w) && isStep(w) {
+		if flags, err := n.values.FetchInput(ctx, w); err != nil {
 			return n.refuseCommand(o, err, flags), nil
 		}
 		now = time.Now()
@@ -140,6 +142,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 
 	c := n.newCommand(ctx, o, w, from)
 	c.fromDurableRun = how&fromDurableRun != 0
+	c.isStored = c.fromDurableRun
 	ctx.CommandKey, ctx.Scope = c.Key, o.scope
 	if n.cfg.Tracer != nil {
 		n.startHandlerSpan(ctx, w, from)
@@ -157,7 +160,7 @@ func (n *Node) serveOnce(ctx *runner.Context, w *wire.Command, from cluster.Node
 	run := w.Key[:w.Owner.Run]
 	return n.runs.Outcomes.ServeOnce(ctx, w, n.hubTime(now), func() wire.Report {
 		rep, _ := n.serve(ctx, w, from, now, fromDurableRun)
-		return n.withStoredResult(rep, run, from)
+		return n.values.WithStoredResult(rep, run, from)
 	})
 }
 
@@ -212,6 +215,14 @@ func (n *Node) checkAdmission(ctx *runner.Context, o *offer, w *wire.Command, fr
 func isStep(w *wire.Command) bool { return isStepKey(w.Key) }
 
 func isStepKey(key string) bool { return strings.Contains(key, "/") }
+
+// resultLimit returns how large the result of the command with a key may be, in bytes.
+func resultLimit(key string) int {
+	if isStepKey(key) {
+		return broker.MaxObject
+	}
+	return MaxPayload
+}
 
 var commandPool = sync.Pool{New: func() any { return new(Command) }}
 

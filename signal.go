@@ -66,7 +66,7 @@ func (s *Signal) message() (runlog.Message, error) {
 		faults = append(faults, ids.Check("Signal.ID", s.ID, maxSignalText, ""))
 	}
 
-	value, err := codec.AppendAny(nil, s.Value)
+	value, err := encodeSignal(s.Value)
 	switch {
 	case err != nil:
 		faults = append(faults, fmt.Errorf("Signal.Value: %w", err))
@@ -106,6 +106,8 @@ func (n *Node) TellRun(ctx context.Context, id record.RunID, s Signal) error {
 	if err != nil {
 		return fmt.Errorf("%w: signal to run %s: %w", ErrInvalid, id, err)
 	}
+
+	m.Value = n.types.MarkWrongSignal(s.Name, s.Value, m.Value)
 	if m.ID == "" {
 		return n.durableRuns.Signal(ctx, string(id), journal.Signal{Name: m.Name, Value: m.Value})
 	}
@@ -140,6 +142,7 @@ func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any)
 	if m.ID == "" {
 		m.ID = durable.NewSignalID()
 	}
+	m.Value = n.types.MarkWrongSignal(s.Name, s.Value, m.Value)
 	node, report, err := n.durableRuns.Ask(ctx, string(id), m)
 	if err == nil {
 		err = reportError(report, cluster.NodeName(node), s.Name)
@@ -148,7 +151,8 @@ func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any)
 		return err
 	}
 
-	if err := codec.DecodeAny(report.Payload, reply); err != nil {
+	change, _ := codec.ReadAny(report.Payload, reply) // it is a pointer
+	if err := n.api.CheckResult(true, report.Payload, change); err != nil {
 		return fmt.Errorf("%w: run %s has replied to %s, but the reply cannot be decoded: %w", ErrInvalid, id, s.Name, err)
 	}
 	return nil

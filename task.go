@@ -2,6 +2,7 @@ package distgear
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"time"
@@ -26,6 +27,7 @@ func (n *Node) newExecution() nodeapi.Execution {
 		Release:       n.active.Done,
 		AnnounceKinds: n.announceKinds,
 		CheckHandler:  checkAction,
+		DescribeInput: describeInput,
 		IsIdempotent:  isIdempotent,
 		TimeoutOf:     timeoutOf,
 		HasLimits:     func(h any) bool { return limitsOf(h) != nil },
@@ -71,13 +73,26 @@ func (a *Action[In, Out]) ownTimeout() (time.Duration, bool) {
 	return a.Timeout, a.Timeout != 0 || a.Heartbeat != 0
 }
 
+// describeInput implements nodeapi.Execution.DescribeInput. Only an Action shows its type, so any other handler is like
+// no second one.
+func describeInput(h any) string {
+	if a, ok := h.(interface{ describeInput() string }); ok {
+		return a.describeInput()
+	}
+	return rand.Text()
+}
+
+func (a *Action[In, Out]) describeInput() string { return a.codecs.Get().In.Describe() }
+
 // serveTask runs the command of a task. The action gets ctx, which is derived from c.
-func (n *Node) serveTask(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string) wire.Report {
+func (n *Node) serveTask(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string, isStored bool) wire.Report {
 	o := &offer{handler: h.(Handler)} //nolint:forcetypeassert // checkAction saw it
 	if n.cfg.Wrap != nil {
 		o.handler = n.cfg.Wrap(o.handler)
 	}
 
-	out, _, err := serveRecovering(ctx, o.handler, n.newCommand(c, o, w, cluster.NodeName(from)))
+	cmd := n.newCommand(c, o, w, cluster.NodeName(from))
+	cmd.isStored = isStored
+	out, _, err := serveRecovering(ctx, o.handler, cmd)
 	return fault.ResultReport(c.Cancelled(), out, err, broker.MaxObject) // large results go to the object store
 }

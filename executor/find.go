@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -26,8 +25,6 @@ func (f *foundTask[Out]) SetResult(b []byte) error { return f.decodeResult(b) }
 
 // CopyResult implements tasks.Body.
 func (f *foundTask[Out]) CopyResult(from tasks.Body) error { return f.copyResult(from) }
-
-func decodeAs[Out any](b []byte) (Out, error) { return codec.Of[Out]{}.New(b) }
 
 // Find returns a future for a task that was submitted with an [ID]: by any process if the executor
 // is durable, otherwise by this process. Out must be the result type of the task's action. The

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -69,10 +70,12 @@ func (f *Future[Out]) Cancel() { f.core.queue.Cancel(&f.job) }
 func (f *Future[Out]) Progress() (done, total int64) { return f.job.Progress() }
 
 // decodeResult decodes b into f.out.
-func (f *Future[Out]) decodeResult(b []byte) (err error) {
-	if f.out, err = decodeAs[Out](b); err != nil {
+func (f *Future[Out]) decodeResult(b []byte) error {
+	out, change := codec.Of[Out]{}.Read(b)
+	if err := f.core.api.CheckResult(f.core.cfg.Durable, b, change); err != nil {
 		return fmt.Errorf("%w: result of %s: %w", distgear.ErrInvalid, f.job.Label(), err)
 	}
+	f.out = out
 	return nil
 }
 

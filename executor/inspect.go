@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
@@ -336,6 +337,9 @@ func taskInfo(t *tasks.TaskState, executor string, node cluster.NodeName, zero i
 		in.Labels = strings.Split(t.Labels, "\n")
 	}
 
+	if last := len(t.History) - 1; t.State == "failed" && !t.Idempotent && t.Attempts <= t.Retries && last >= 0 && t.History[last].Outcome == taskqueue.Dirty && !tasks.FailedPermanently(t) {
+		in.Error += fault.NotRetried
+	}
 	if t.State == "parked" {
 		switch t.Cause { //nolint:exhaustive // other causes come with a reason
 		case taskqueue.CauseWorkerLost:

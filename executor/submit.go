@@ -148,6 +148,9 @@ func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In,
 		if err = e.checkSize("input", p.spec.Kind, len(t.raw)); err != nil {
 			return err
 		}
+		if e.cfg.Durable {
+			t.raw = codec.MarkUntyped(t.raw, in, distgear.MaxPayload)
+		}
 
 		s := *spec
 		s.Size = uint32(len(t.raw)) + 16

@@ -113,7 +113,7 @@ func EveryWith[In, Out any](ctx context.Context, n *distgear.Node, name, when st
 		return fmt.Errorf("%w: input of %s: %w", distgear.ErrInvalid, e.Name, err)
 	}
 
-	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: b, Skip: cfg.Missed == LeaveOut, All: cfg.Missed == CatchUpAll, Options: cfg.Options}
+	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: codec.MarkUntyped(b, in, distgear.MaxPayload), Skip: cfg.Missed == LeaveOut, All: cfg.Missed == CatchUpAll, Options: cfg.Options}
 	s.Overlap, s.Faults = cfg.parse()
 	return durable.ClientOf(n.Room()).SetSchedule(ctx, s)
 }

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"unsafe"
-
-	"github.com/distgear/distgear/internal/base/userjson"
 )
 
 // This file has the rule for a stored value whose type may have changed since it was written. The value does not fit
@@ -31,8 +30,9 @@ type Change struct {
 	// OtherKind says that the value as a whole is of another kind than the type, such as text instead of a struct.
 	OtherKind bool
 
-	typ  reflect.Type
-	lost []lostField
+	typ   reflect.Type
+	cause string // Err in a few words
+	lost  []lostField
 }
 
 // lostField is a field of a value that is not zero, and that the type lacks.
@@ -75,7 +75,7 @@ func ReadAny(data []byte, v any) (*Change, error) {
 // change compares a payload that is not empty with the type. err is the error of its decoding.
 func (ti *typeInfo) change(data []byte, err error) *Change {
 	if err != nil {
-		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ}
+		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ, cause: ti.shortCause(data, err)}
 	}
 	if ti.shape == nil || data[0] != TagJSON || ti.op == opEmpty { // struct{} is how a reader ignores a value
 		return nil
@@ -90,6 +90,23 @@ func (ti *typeInfo) change(data []byte, err error) *Change {
 		return &Change{typ: ti.typ, lost: lost}
 	}
 	return nil
+}
+
+// shortCause says why a payload cannot be decoded, the field first: the ledger keeps only the beginning of a message.
+func (ti *typeInfo) shortCause(data []byte, err error) string {
+	cause := err
+	if ti.op == opPlain && data[0] == TagJSON && !IsCallers(data) { // the fast library names fields and values badly
+		cause = json.Unmarshal(ti.withCurrentNames(data[1:]), reflect.New(ti.typ).Interface())
+	}
+
+	switch wrong, ok := errors.AsType[*json.UnmarshalTypeError](cause); {
+	case !ok:
+		return strings.TrimPrefix(err.Error(), "codec: ")
+	case wrong.Field == "":
+		return fmt.Sprintf("%s is wanted, and %s is stored", wrong.Type, wrong.Value)
+	default:
+		return fmt.Sprintf("%s wants %s, and %s is stored", wrong.Field, wrong.Type, wrong.Value)
+	}
 }
 
 // isContainerOf reports whether JSON is an object and t a struct or a map, or JSON is an array and t a list.
@@ -272,16 +289,10 @@ func (c *Change) Misfit(accepted []string) error {
 		return nil
 	}
 	if c.Err != nil {
-		cause := strings.TrimSuffix(c.Err.Error(), adviceForJSON)
-		cause = strings.TrimPrefix(cause, fmt.Sprintf("codec: cannot decode JSON into %s: ", c.typ))
-		return fmt.Errorf("%w %s: %s: run a program whose type can decode it; to change the type of a field, add one with another name", ErrMisfit, c.typ, cause)
+		return fmt.Errorf("%w %s: %s: run a program whose type can decode it; instead of changing a field's type, add a field", ErrMisfit, c.typ, c.cause)
 	}
 
-	isAccepted := map[string]bool{}
-	for _, path := range accepted {
-		isAccepted[path] = true
-	}
-
+	isAccepted := setOf(accepted)
 	var from, to []string
 	var name string
 	for _, l := range c.lost {
@@ -307,41 +318,26 @@ func nameSome(paths []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(paths[:maxNamed], ", "), len(paths)-maxNamed)
 }
 
-// LossLog warns of the fields that stored values lose, once for each type. The zero value is ready. It is safe for
-// concurrent use.
+// LossLog warns of the fields that stored values lose, once for each type. The zero value is ready, and nil is
+// silent. It is safe for concurrent use.
 type LossLog struct{ warned sync.Map }
 
-// Warn logs the fields that a value loses although it is used. what names the value. The extra fields of a caller's
-// JSON are normal, and cause a warning only if they look renamed.
-func (l *LossLog) Warn(log *slog.Logger, what string, data []byte, c *Change) {
-	if c == nil || len(c.lost) == 0 || IsCallers(data) && c.Misfit(nil) == nil {
+// Warn logs the fields that a value loses although it is used. what names the value, and accepted is as for Misfit.
+func (l *LossLog) Warn(log *slog.Logger, what string, c *Change, accepted []string) {
+	isAccepted := setOf(accepted)
+	lost := slices.DeleteFunc(c.Lost(), func(path string) bool { return isAccepted[path] })
+	if l == nil || len(lost) == 0 {
 		return
 	}
 	if _, warned := l.warned.LoadOrStore(c.typ, true); !warned {
-		log.Warn("a stored value has fields that this program's type lacks, and they are ignored", "value", what, "type", c.typ.String(), "fields", nameSome(c.Lost()))
+		log.Warn("a stored value has fields that this program's type lacks, and they are ignored", "value", what, "type", c.typ.String(), "fields", nameSome(lost))
 	}
 }
 
-// IsCallers reports whether a payload is JSON that was not written from a type of the program: by a person, by another
-// program, or from a map. Its missing and extra fields, and its faults, are no sign of a changed type.
-func IsCallers(data []byte) bool {
-	return len(data) > 0 && data[0] == TagJSON && userjson.IsInput(data[1:])
-}
-
-// AsCallers returns a payload of the same value for which IsCallers holds. It returns data if JSON cannot stand for it.
-func AsCallers(data []byte) []byte {
-	if len(data) == 0 || IsCallers(data) || data[0] == TagBinary || data[0] == TagRaw {
-		return data
+func setOf(paths []string) map[string]bool {
+	set := make(map[string]bool, len(paths))
+	for _, path := range paths {
+		set[path] = true
 	}
-
-	marked, err := userjson.Input(data[1:], true)
-	if err != nil {
-		return data
-	}
-	return append([]byte{TagJSON}, marked...)
-}
-
-// IsUntyped reports whether the values of t are free-form JSON, such as json.RawMessage and map[string]any.
-func IsUntyped(t reflect.Type) bool {
-	return t != nil && (typeInfoOf(t).op == opRawJSON || t.Kind() == reflect.Map && t.Key().Kind() == reflect.String)
+	return set
 }

@@ -54,7 +54,7 @@ func TestRead_Rule(t *testing.T) {
 		{"renamed and retyped", `j{"Amount":"1"}`, new(*inCents), "Amount", "Cents instead"},
 		{"renamed zeros", `j{"A":0,"B":"","C":null,"D":[],"E":{"F":false},"G":"0001-01-01T00:00:00Z"}`, new(inCents), "", ""},
 		{"renamed list of zeros", `j{"A":[0]}`, new(inCents), "A", "Cents instead"},
-		{"retyped", `j{"Cents":"1"}`, new(inCents), "", "Cents"},
+		{"retyped", `j{"Cents":"1"}`, new(inCents), "", "Cents wants int, and string is stored"},
 		{"raw", `rtext`, new(inCents), "", "raw data"},
 		{"binary", `b123`, new(inCents), "", "binary data"},
 		{"nested", `j{"P":{"Amount":1}}`, new(struct{ P *inCents }), "P.Amount", "P.Cents instead"},
@@ -159,15 +159,30 @@ func TestFormerNames_BadTags(t *testing.T) {
 func TestLossLog_WarnsOnce(t *testing.T) {
 	var out bytes.Buffer
 	var l codec.LossLog
-	warn := func(stored []byte) int {
-		_, c := codec.For[inCents]().Read(stored)
-		l.Warn(slog.New(slog.NewTextHandler(&out, nil)), "input", stored, c)
+	_, c := codec.For[inCents]().Read([]byte(`j{"Cents":1,"Tax":2}`))
+	warn := func(accepted ...string) int {
+		l.Warn(slog.New(slog.NewTextHandler(&out, nil)), "input", c, accepted)
 		return strings.Count(out.String(), "fields=Tax")
 	}
 
-	stored := []byte(`j{"Cents":1,"Tax":2}`)
-	if got := []int{warn(codec.AsCallers(stored)), warn(stored), warn(stored)}; !slices.Equal(got, []int{0, 1, 1}) {
-		t.Errorf("warnings after a caller's value and two stored ones: %v\n%s", got, &out)
+	if got := []int{warn("Tax"), warn(), warn()}; !slices.Equal(got, []int{0, 1, 1}) {
+		t.Errorf("warnings after an accepted field and two others: %v\n%s", got, &out)
+	}
+}
+
+// The mark of a caller's JSON changes nothing about its value.
+func TestMarkUntyped(t *testing.T) {
+	const text = "\n {\"Cents\": 1}\n"
+	plain, _ := codec.Append(nil, json.RawMessage(text))
+	marked := codec.MarkUntyped(plain, json.RawMessage(text), 100)
+	raw, _ := codec.For[json.RawMessage]().New(marked)
+	typed, _ := codec.For[inCents]().New(marked)
+	if !codec.IsCallers(marked) || string(raw) != text || typed.Cents != 1 {
+		t.Errorf("%q gives %q and %v", marked, raw, typed)
+	}
+
+	if codec.IsCallers(codec.MarkUntyped(plain, typed, 100)) || codec.IsCallers(codec.MarkUntyped(plain, raw, len(plain))) {
+		t.Error("a struct was marked, or a value that has no room for the mark")
 	}
 }
 

@@ -58,6 +58,8 @@
 //   - exact.go: the detection of values that cannot be compared by their JSON
 //   - unknown.go: the fields that another version of a program wrote
 //   - change.go: whether a stored value fits a type that may have changed
+//   - same.go: whether two payloads have the same value
+//   - callers.go: JSON that was not written from a type of the program
 //   - shape.go, scan.go, former.go: the names that a type reads, and the former names of its fields
 //   - identity.go: bytes that stand for a value in all versions of a program
 //   - clone.go: copies for a process that is alone

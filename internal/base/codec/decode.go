@@ -189,7 +189,7 @@ func (ti *typeInfo) decodeByMethods(data []byte, v any) (err error) {
 func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 	tag, body := data[0], data[1:]
 	if tag == TagJSON {
-		body = ti.withCurrentNames(body)
+		body = ti.withCurrentNames(bytes.TrimPrefix(body, []byte(userjson.UntypedMark)))
 	}
 
 	switch {
@@ -217,14 +217,11 @@ func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 		err = json.Unmarshal(body, v)
 	}
 	if err != nil {
-		return fmt.Errorf("codec: cannot decode JSON into %s: %w%s", ti.typ, err, adviceForJSON)
+		return fmt.Errorf("codec: cannot decode JSON into %s: %w: send JSON that fits the type", ti.typ, err)
 	}
 	ti.noteUnknown(v, body)
 	return nil
 }
-
-// adviceForJSON ends the error for JSON that cannot be decoded.
-const adviceForJSON = ": send JSON that fits the type"
 
 // An InputError reports a fault in an input that a person wrote (userjson.Input). Its message
 // addresses that person, not the programmer.

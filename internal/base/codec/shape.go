@@ -181,3 +181,29 @@ func (s *shape) knowsAll(b []byte, i, depth int) (end int, ok bool) {
 	}
 	return c.i, true
 }
+
+// Describe returns the name of T and the names, types and tags of its fields, at every depth.
+func (o Of[T]) Describe() string {
+	var b strings.Builder
+	describe(&b, o.lookup().typ, map[reflect.Type]bool{})
+	return b.String()
+}
+
+func describe(b *strings.Builder, t reflect.Type, seen map[reflect.Type]bool) {
+	b.WriteString(t.String() + " " + t.Kind().String() + "{")
+	defer b.WriteString("}")
+	if seen[t] {
+		return
+	}
+	seen[t] = true
+
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		describe(b, t.Elem(), seen)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			b.WriteString(f.Name + " " + string(f.Tag) + " ")
+			describe(b, f.Type, seen)
+		}
+	}
+}

@@ -20,6 +20,10 @@ const (
 
 	// Versions that do not know this mark read it as markLenient.
 	markSpellChecked = markLenient + "\r"
+
+	// UntypedMark is for JSON that a program has passed on without a type. It asks for no checks: the receiver removes
+	// it, and decodes the rest as it does any value. Versions that do not know it read it as markLenient.
+	UntypedMark = markLenient + " \r\t"
 )
 
 // Input marks JSON that a person wrote as the input of an event, action or task. Only the handling
@@ -65,6 +69,9 @@ func IsInput(text []byte) bool {
 
 // Unmarked returns the JSON of an input without its mark.
 func Unmarked(text []byte) []byte {
+	if rest, ok := bytes.CutPrefix(text, []byte(UntypedMark)); ok {
+		return rest
+	}
 	if IsInput(text) {
 		return bytes.TrimLeft(text, " \t\r\n")
 	}

@@ -368,8 +368,8 @@ const MaxDelay = 100 * 366 * 86_400_000
 func (x *Executor) handleReports(c *Call) {
 	tooNew := false
 	err := taskqueue.ParseReports(c.Op.Val, func(r *taskqueue.Report[[]byte]) {
-		x.reports = append(x.reports, taskqueue.Report[string]{Lease: r.Lease, Outcome: r.Outcome, Permanent: r.Permanent, Snoozed: r.Snoozed, RetryAfter: r.RetryAfter, Message: r.Message, Val: string(r.Val)})
-		tooNew = tooNew || r.Snoozed && !c.Workflows
+		x.reports = append(x.reports, taskqueue.Report[string]{Lease: r.Lease, Outcome: r.Outcome, Permanent: r.Permanent, Snoozed: r.Snoozed, Misfit: r.Misfit, RetryAfter: r.RetryAfter, Message: r.Message, Val: string(r.Val)})
+		tooNew = tooNew || r.Snoozed && !c.Workflows || r.Misfit && !c.Checks
 	})
 	if err == nil && c.Workflows {
 		err = x.needKeysOfReports(c)

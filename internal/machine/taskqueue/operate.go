@@ -78,6 +78,7 @@ func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 		l.begun, l.began = false, 0 // the checkpoint stays
 	}
 	m.dispatch.setSuspect(t, false)
+	m.dispatch.setRefusals(t, "")
 	m.forgetFailed(t)
 	if r := t.rare; r != nil {
 		r.reason = ""

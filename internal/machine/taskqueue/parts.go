@@ -19,7 +19,9 @@ type Part struct {
 // SetParts is SetOffer for a worker that has parts. A part that is not among them any more gets no further tasks.
 func (m *Machine[V]) SetParts(out *Out[V], worker machine.Session, parts []Part) {
 	m.clearQuiet(worker)
+	misfits := m.unservedMisfits()
 	m.dispatch.setParts(worker, parts)
+	m.resumeMisfits(out, misfits)
 	m.releaseSchedules()
 	m.leaseReady(out)
 }

@@ -13,6 +13,7 @@ type Report[V any] struct {
 	Outcome    Outcome
 	Permanent  bool   // another attempt is useless
 	Snoozed    bool   // the attempt has failed clean and does not count; hubs below feature level 9 refuse it
+	Misfit     bool   // the attempt never ran: see misfits.go; hubs below feature level 11 refuse it
 	RetryAfter int64  // the next attempt starts at least so much later, ms
 	Message    string // of the failure, for the history; at most 200 bytes are kept. With OK it is set only for a run that was undone
 	Val        V      // the result; of a failure, the encoded error
@@ -36,6 +37,11 @@ func (m *Machine[V]) HandleReports(out *Out[V], worker machine.Session, reports 
 }
 
 func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
+	if r.Misfit {
+		m.handleMisfit(out, t, r)
+		return
+	}
+
 	request := t.request
 	if r.Outcome != OK || r.Message != "" {
 		m.recordAttempt(t, r.Outcome, false, r.Message)

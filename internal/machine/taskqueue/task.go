@@ -126,7 +126,10 @@ func (t *Task[V]) needRare() *rareFields[V] {
 func (t *Task[V]) Kind() string { return t.lane.class.Kind }
 
 // Labels returns the labels that a worker must have to run the task: see Spec.
-func (t *Task[V]) Labels() string { return t.lane.class.Labels }
+func (t *Task[V]) Labels() string {
+	labels, _ := splitRefusals(t.lane.class.Labels)
+	return labels
+}
 
 // Idempotent reports whether the task may be run again after an attempt whose outcome is not known.
 func (t *Task[V]) Idempotent() bool { return t.lane.class.Idempotent }

@@ -85,6 +85,7 @@
 //	configure.go            the limits in force, if sessions ask for different ones
 //	nesting.go              tasks that wait for tasks
 //	suspects.go             tasks that may end their workers
+//	misfits.go              tasks whose values do not fit the types of a worker
 //	parts.go                several workers in one session
 //	trouble.go              tasks that hang, or have failed for good
 //	dispatcher.go           choosing the next task and its worker

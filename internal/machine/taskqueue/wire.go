@@ -146,8 +146,11 @@ func ParseGrant(number uint64, b []byte) (g Grant, err error) {
 	return g, r.end()
 }
 
-// reportSnoozed is the bit for Report.Snoozed in the byte of the outcome.
-const reportSnoozed = 1 << 7
+// The bits for Report.Snoozed and Report.Misfit in the byte of the outcome.
+const (
+	reportSnoozed = 1 << 7
+	reportMisfit  = 1 << 6
+)
 
 // AppendReport appends a report to a list.
 func AppendReport(b []byte, r *Report[[]byte]) []byte {
@@ -158,6 +161,9 @@ func AppendReport(b []byte, r *Report[[]byte]) []byte {
 	}
 	if r.Snoozed {
 		outcome |= reportSnoozed
+	}
+	if r.Misfit {
+		outcome |= reportMisfit
 	}
 	b = append(b, outcome)
 	if r.Outcome != OK {
@@ -174,13 +180,14 @@ func ParseReports(b []byte, f func(p *Report[[]byte])) error {
 	for !r.atEnd() {
 		p := Report[[]byte]{Lease: r.lease()}
 		outcome := r.Byte()
-		p.Outcome, p.Permanent, p.Snoozed = Outcome(outcome&^reportSnoozed>>1), outcome&1 != 0, outcome&reportSnoozed != 0
+		p.Outcome, p.Permanent = Outcome(outcome&^(reportSnoozed|reportMisfit)>>1), outcome&1 != 0
+		p.Snoozed, p.Misfit = outcome&reportSnoozed != 0, outcome&reportMisfit != 0
 		if p.Outcome != OK {
 			p.RetryAfter, p.Message = r.Int(), r.Text()
 		}
 		p.Val = r.Bytes()
 
-		if r.Bad() || p.Outcome > NeverRan || p.Snoozed && p.Outcome != Clean {
+		if r.Bad() || p.Outcome > NeverRan || p.Snoozed && p.Outcome != Clean || p.Misfit && p.Outcome != NeverRan {
 			return ErrMalformed
 		}
 		f(&p)

@@ -152,6 +152,9 @@ func (w *worker[V]) canRun(c *class[V]) bool {
 // hasLabels reports whether the worker has the labels of a class.
 func (w *worker[V]) hasLabels(c *class[V]) bool {
 	for _, label := range c.labels {
+		if label[0] == refusedLabel {
+			return !w.isAmong(label[1])
+		}
 		if v, ok := w.offer.Labels[label[0]]; !ok || v != label[1] {
 			return false
 		}

@@ -16,12 +16,16 @@
 //	reported.go    a reported error as a Go error
 //	retryafter.go  retry delays and snoozes on the wire
 //	payload.go     errors about inputs and results
+//	misfit.go      commands that a node refuses because its types differ
+//	registered.go  the values of errors, for errors.As
+//	unretried.go   why a failure was not retried
 //	withheld.go    the texts of errors that an observer does not get
 package fault
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,6 +91,8 @@ type Mark struct {
 	NeverRan  bool          // the command did not start
 	Permanent bool          // retrying is useless
 	After     time.Duration // the minimum delay before a retry
+
+	misfit bool // see Misfit
 }
 
 // Marked returns err, which must not be nil, wrapped in m.
@@ -110,6 +116,9 @@ type Trace struct {
 	Flags uint8
 	After time.Duration
 	Stack string // of a panic; empty otherwise
+
+	// OnMisfit is called by As for a registered error whose value does not fit its type. It may be nil.
+	OnMisfit func(misfit error)
 }
 
 // TraceOf returns the trace of a reported error. If w is nil, the trace is empty.
@@ -117,7 +126,7 @@ func TraceOf(w *wire.Error) *Trace {
 	if w == nil {
 		return &Trace{}
 	}
-	return &Trace{w.Chain, w.Flags, RetryAfter(w), w.Stack}
+	return &Trace{Chain: w.Chain, Flags: w.Flags, After: RetryAfter(w), Stack: w.Stack}
 }
 
 // Error lists the identities of the leaves.
@@ -167,7 +176,7 @@ func Report(err error) wire.Report {
 	w := &wire.Error{Message: Clip(err.Error())}
 	r := wire.Report{Outcome: wire.Dirty, Over: true, Error: w}
 
-	leavesLeft := 16 // callers do not test for the leaves of a larger tree
+	leavesLeft, valuesLeft := 16, 4 // callers do not test for the leaves of a larger tree
 	walk(err, func(e error) bool {
 		switch e := e.(type) { //nolint:errorlint // walk takes the tree apart
 		case *Mark:
@@ -183,10 +192,17 @@ func Report(err error) wire.Report {
 			if e.After > 0 {
 				setRetryAfter(w, e.After)
 			}
+			if e.misfit {
+				w.Flags, w.Chain = w.Flags|Refused, append(w.Chain, misfitEntry)
+			}
+		case Registered:
+			if valuesLeft--; valuesLeft >= 0 {
+				addValue(w, e)
+			}
 		case *Unreturned:
 			w.Stack = Clip(e.Stack)
 		case *Trace: // of a command that the handler sent: pass its sentinels on
-			w.Chain = append(w.Chain, withoutSnooze(e.Chain)...)
+			w.Chain = append(w.Chain, passedOn(e.Chain)...)
 			return false
 		}
 		return true
@@ -196,6 +212,14 @@ func Report(err error) wire.Report {
 		}
 	})
 	return r
+}
+
+// passedOn returns the part of a chain that a handler passes on. What the chain says about the attempts of a command
+// that the handler sent does not hold for the handler's own.
+func passedOn(chain []string) []string {
+	return slices.DeleteFunc(slices.Clone(chain), func(id string) bool {
+		return id == snoozeIdentity || id == misfitEntry || id == unretriedEntry
+	})
 }
 
 // NeverRan returns the report of a command that was not started.

@@ -56,9 +56,9 @@ func UndecodableResult(kind string, from cluster.NodeName, err error) error {
 	return fmt.Errorf("%w: result of %s from %s: %w", ErrInvalid, kind, from, err)
 }
 
-// UndecodableInput returns the ErrInvalid for an input that cannot be decoded into In. The handler
+// UndecodableInput returns the ErrInvalid for an input that cannot be decoded into t. The handler
 // never ran, and retrying is useless. what is "action" or "event".
-func UndecodableInput[In any](what, kind string, input []byte, err error) error {
+func UndecodableInput(what, kind string, t reflect.Type, input []byte, err error) error {
 	mark := Mark{NeverRan: true, Permanent: true}
 	if wrong, ok := errors.AsType[*codec.InputError](err); ok {
 		return Marked(fmt.Errorf("%w: input of %s %s: %w", ErrInvalid, what, kind, wrong), mark)
@@ -69,7 +69,7 @@ func UndecodableInput[In any](what, kind string, input []byte, err error) error 
 		got = string(b)
 	}
 	return Marked(
-		fmt.Errorf("%w: input of %s %s: wants %s, got %s: %w", ErrInvalid, what, kind, reflect.TypeFor[In](), got, err),
+		fmt.Errorf("%w: input of %s %s: wants %s, got %s: %w", ErrInvalid, what, kind, t, got, err),
 		mark)
 }
 

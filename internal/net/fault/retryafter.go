@@ -59,8 +59,3 @@ func IsSnooze(r *wire.Report) bool {
 	e := r.Error
 	return r.Outcome == wire.Clean && e != nil && e.Flags&Permanent == 0 && slices.Contains(e.Chain, snoozeIdentity)
 }
-
-// withoutSnooze returns the chain that a handler passes on. The snooze of a command that it sent is not its own.
-func withoutSnooze(chain []string) []string {
-	return slices.DeleteFunc(slices.Clone(chain), func(id string) bool { return id == snoozeIdentity })
-}

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/distgear/distgear/cluster"
@@ -125,6 +126,25 @@ func (p *Placer) FindStep(t Target, kind string, joining cluster.NodeName, avoid
 		return p.Here, nil
 	}
 	return at, err
+}
+
+// FindOther is FindStep without the lives in not.
+func (p *Placer) FindOther(t Target, kind string, not []transport.ID) (Place, bool) {
+	if at, err := p.FindStep(t, kind, "", 0); err != nil || !slices.Contains(not, at.Life) {
+		return at, err == nil
+	}
+	v := p.View()
+	if t.Name != "" || v == nil {
+		return Place{}, false
+	}
+
+	others := slices.DeleteFunc(slices.Clone(p.handling(v, kind)), func(m *members.Member) bool {
+		return !t.Matches(m.Labels) || slices.Contains(not, transport.ID(m.Life))
+	})
+	if len(others) == 0 {
+		return Place{}, false
+	}
+	return PlaceOf(others[rand.IntN(len(others))]), true
 }
 
 // findNamed is Find for a target with a name. previous is the life that was tried before, or 0.

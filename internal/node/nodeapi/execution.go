@@ -30,14 +30,17 @@ type Execution struct {
 	// Timeout or a Heartbeat.
 	TimeoutOf func(h any) (timeout time.Duration, set bool)
 
+	// DescribeInput returns a text that is the same for two handlers only if their input types are alike.
+	DescribeInput func(h any) string
+
 	// HasLimits reports whether h is an action with limits. AcquireLeave then returns the permit with which a task
 	// may start, or the place in which its ticket waits, or a report that says why it has neither.
 	HasLimits    func(h any) bool
 	AcquireLeave func(c *runner.Context, h any, r LeaveRequest) (Permit, Place, wire.Report)
 
 	// Serve runs a command with h, wrapped like the node's own handlers. The handler gets ctx,
-	// which is derived from c.
-	Serve func(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string) wire.Report
+	// which is derived from c. isStored says that the task is durable.
+	Serve func(ctx context.Context, c *runner.Context, h any, w *wire.Command, from string, isStored bool) wire.Report
 
 	// FailureReport returns the report of a command that ran under c and failed with err.
 	FailureReport func(c *runner.Context, err error) wire.Report

@@ -16,6 +16,7 @@
 //	askhub.go     requests to the hub
 //	keys.go       which values a node seals, and which it must not send
 //	level.go      features that need a level of the cluster
+//	stored.go     stored values whose types may have changed
 //	replays.go    warnings of calls that a durable handler would repeat
 package nodeapi
 
@@ -26,6 +27,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/ledger"
@@ -69,6 +71,7 @@ type Node struct {
 
 	Execution
 
+	Losses    codec.LossLog
 	Meters    observe.Meters
 	Tracer    observe.Tracer        // nil if the node does not trace
 	TaskScope *observe.Scope        // of the attempts of tasks

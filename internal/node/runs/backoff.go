@@ -36,6 +36,8 @@ func (d *drive) elapsed(t *stepState) time.Duration {
 // flagExpired sets fault.Expired on the report of a failure that Backoff.Total allows no attempt to follow. The
 // flag is journaled with the report. A replay could not decide that again: a record has the time at which it was
 // appended, which is a little later.
+//
+// If instead the failure gets no further attempt because its action is not idempotent, the report says that.
 func (d *drive) flagExpired(a *attempt, r *wire.Report) {
 	s, t := d.plan.Steps[a.step], &d.steps[a.step]
 	if a.undo || r.Outcome == wire.OK || r.Outcome == wire.Unknown && !r.Over {
@@ -43,6 +45,11 @@ func (d *drive) flagExpired(a *attempt, r *wire.Report) {
 	}
 	if s.Backoff.Expired(d.elapsed(t), fault.RetryAfter(r.Error)) {
 		*r = fault.WithFlags(*r, fault.Expired)
+	}
+
+	hasRetriesLeft := s.Backoff.Allows(int(s.Retries), int(max(t.tries-t.losses, 1)))
+	if hasRetriesLeft && !s.Idempotent && fault.NeedsIdempotence(r) && !hasFlag(r, fault.Moved) && !d.machine.Pivoted() {
+		*r = fault.WithNotRetried(*r)
 	}
 }
 

@@ -76,6 +76,8 @@
 //	suspend.go       releasing a run that only waits
 //	worker.go        steps whose worker is away, or goes away
 //	locks.go         handlers that hold shared locks
+//	misfit.go        steps whose values do not fit the types of a worker
+//	values.go        stored values that do not fit the types of the handler
 //	approval.go      approvals, which are signals
 //	memoize.go       journaled values: time, random numbers, members
 //	outcome.go       OutcomeTable: outcomes kept by the node that served a step

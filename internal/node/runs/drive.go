@@ -169,6 +169,7 @@ type stepState struct {
 	firstSent       int64  // with Backoff.Total: when the first attempt was sent, likewise
 	timer           *time.Timer
 	progress        *stepProgress // nil unless an attempt has reported any
+	misfit          *stepMisfit   // nil unless a worker has refused its values
 	leave           *stepLeave    // of the next or the latest attempt; nil unless the action has limits
 	tries           int32         // attempts, without those that were refused
 	losses          int32         // tries that snoozed, or that their nodes did not finish; not counted for Retries
@@ -439,7 +440,8 @@ func (d *drive) dispatch(i int) {
 		d.retryPlacement(i, err, true)
 		return
 	}
-	if !d.takeLeave(i, false) {
+	at, found := d.avoidMisfits(i, false, at)
+	if !found || !d.takeLeave(i, false) {
 		return
 	}
 	if d.durable != nil {
@@ -577,6 +579,7 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 
 	err := d.host.ReportError(*r, a.at.Node, s.Kind)
 	t.message, t.stack = err.Error(), fault.StackOf(err)
+	d.run.watchErrorValues(err)
 	o := plan.Outcome(r.Outcome)
 	switch {
 	case r.Outcome == wire.Unknown && !r.Over: // S3: the attempt may still be running
@@ -587,6 +590,9 @@ func (d *drive) handleStepReport(i int, a *attempt, r *wire.Report) {
 		d.finishStep(i, o, true, err)
 	case r.Outcome == wire.NeverRan && hasFlag(r, fault.Refused), r.Outcome == wire.Unknown && s.Durable:
 		t.tries--
+		if d.machine.Phase() == plan.Forward && d.passOnMisfit(i, a, r, d.dispatch) {
+			return
+		}
 		if a.attached && d.machine.Phase() == plan.Forward {
 			d.retryAfter(i, 0, d.dispatch) // the earlier owner died before sending it
 			return
@@ -625,7 +631,7 @@ func hasFlag(r *wire.Report, flag uint8) bool { return r.Error != nil && r.Error
 func (d *drive) finishStep(i int, o plan.Outcome, over bool, err error) {
 	s, t := d.plan.Steps[i], &d.steps[i]
 	if !d.returned && !d.settledOnce { // a replay must not show late results to the user either
-		s.Ended, s.Err, s.Node, s.Result = true, err, t.at.Node, t.result
+		s.Ended, s.Err, s.Node, s.Result, s.Replayed = true, err, t.at.Node, t.result, d.replaying()
 	}
 	s.Finished = d.now.UnixNano()
 	t.outcome = wire.Outcome(o)

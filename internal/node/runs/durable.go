@@ -668,35 +668,6 @@ func (r *Run) resumeFromJournal(x *journal.PlanHistory) (*drive, error) {
 	return d, d.startOrResume(x)
 }
 
-// ParkForInput parks a durable run whose input this handler cannot decode, if an earlier owner has
-// begun the run: that owner's program could. End follows in any case. It fails a run that nobody has
-// begun, whose raiser is at fault, and undoes one that was cancelled.
-func (r *Run) ParkForInput(cause error) {
-	ds := r.durable
-	if ds == nil {
-		return
-	}
-
-	// A run of version 0 that has only waited for a signal has no journal.
-	if begun := ds.resumed || ds.Round > 0 || ds.Epoch > 1 && ds.RaisedVersion == 0; !begun {
-		return
-	}
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.cancelled && !ds.Unwind || ds.Unwind && len(ds.past.Plans) == 0 {
-		return
-	}
-
-	// Nodes of all releases retry a run by the first words: see journal.NeedsOtherVersion.
-	const reason = "run %s was begun by version %d of its handler, and this program cannot decode its input: %s: run a program that can, or cancel the run"
-	if !ds.resumed { // any other version would have recorded itself
-		_ = ds.parkUnrecorded(fmt.Sprintf(reason, r.id, 0, fault.Clip(cause.Error())))
-		return
-	}
-	_ = ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(reason, r.id, r.handlerVersion, fault.Clip(cause.Error()))})
-}
-
 // summary returns the record of an ending run as JSON. It is called with mu held.
 func (r *Run) summary() []byte {
 	b, _ := json.Marshal(r.recordLocked(true)) // cannot fail: codec.Show returns valid JSON

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/membership"
@@ -27,6 +28,7 @@ type Host struct {
 
 	Pool *runner.Pool // computes inputs; nil means a new goroutine each time
 
+	Losses *codec.LossLog  // may be nil
 	Meters *observe.Meters // may be nil
 	Tracer observe.Tracer  // nil if the node does not trace
 	Keys   *seal.Ring      // nil without encryption
@@ -34,6 +36,12 @@ type Host struct {
 	// PlaceCommand chooses the node for a command. joining is a node that may be addressed before
 	// it is a member; avoid is the life of a node that was just tried.
 	PlaceCommand func(t membership.Target, kind string, joining cluster.NodeName, avoid transport.ID) (membership.Place, error)
+
+	// PlaceElsewhere is membership.Placer.FindOther.
+	PlaceElsewhere func(t membership.Target, kind string, not []transport.ID) (membership.Place, bool)
+
+	// RetryMisfitsWhen is durable.Client.RetryMisfitsWhen.
+	RetryMisfitsWhen func(key string, hasNewWorker func() bool)
 
 	// SendCommand sends a command that must start before begin (zero: no bound). The outcome goes
 	// to r; it is reported as unknown after lost (zero: never). An error means that the command was

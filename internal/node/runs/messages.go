@@ -31,7 +31,10 @@ var ErrNoMessage = errors.New(journal.NoMessage)
 type Message struct {
 	Name  string
 	Value []byte
-	ref   journal.MessageRef // zero unless SignalQuery.Replies was set
+
+	Replayed bool // an earlier owner has taken it
+
+	ref journal.MessageRef // zero unless SignalQuery.Replies was set
 }
 
 // AwaitSignal waits for a signal of that name and returns its value. Each signal is taken once.
@@ -147,7 +150,7 @@ func (ds *durableState) pollMessage(q *SignalQuery, w *waiter, recorded *journal
 		case recorded.Err != nil:
 			return m, true, parseWaitError(recorded.Err)
 		default:
-			return Message{Name: recorded.Name, Value: recorded.Value, ref: recorded.Ref}, true, nil
+			return Message{Name: recorded.Name, Value: recorded.Value, Replayed: true, ref: recorded.Ref}, true, nil
 		}
 	}
 

@@ -54,6 +54,8 @@ type Step struct {
 	Node   cluster.NodeName
 	Ended  bool
 
+	Replayed bool // the journal had its end
+
 	Durable      bool // the event is durable: its run outlives the node that raised it
 	InputChanged bool // Input differs from the journaled plan's, and was not sent yet
 

@@ -46,7 +46,8 @@ func (d *drive) dispatchUndo(i int) {
 		d.retryUndoPlacement(i, err, true)
 		return
 	}
-	if !d.takeLeave(i, true) {
+	at, found := d.avoidMisfits(i, true, at)
+	if !found || !d.takeLeave(i, true) {
 		return
 	}
 	if d.durable != nil {
@@ -149,6 +150,9 @@ func (d *drive) handleUndoReport(i int, a *attempt, r *wire.Report) {
 	case hasFlag(r, fault.Left): // a deploy costs no attempt
 		d.retryAfter(i, 0, d.dispatchUndo)
 	case d.durable != nil && r.Outcome == wire.NeverRan && hasFlag(r, fault.Refused): // it was not sent after all
+		if d.passOnMisfit(i, a, r, d.dispatchUndo) {
+			return
+		}
 		if a.attached {
 			d.retryAfter(i, 0, d.dispatchUndo)
 			return

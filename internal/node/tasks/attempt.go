@@ -132,7 +132,7 @@ func giveBack(attempts []*Attempt) {
 
 // isGivenBack reports whether the attempt did not start and the task may be leased again at once.
 func isGivenBack(rep *wire.Report) bool {
-	return rep.Outcome == wire.NeverRan && rep.Error != nil && rep.Error.Flags&fault.Refused != 0
+	return rep.Outcome == wire.NeverRan && rep.Error != nil && rep.Error.Flags&fault.Refused != 0 && !fault.IsMisfit(rep)
 }
 
 // run runs the attempt's action on the calling goroutine, and returns its report.
@@ -189,7 +189,8 @@ func (a *Attempt) runHandler(w *Worker, h any, now time.Time, permit nodeapi.Per
 // serveEncoded runs the action on an encoded input, through the node's middleware.
 func (a *Attempt) serveEncoded(w *Worker, h any, in []byte) wire.Report {
 	key, _ := a.Value(runner.Key{}).(string)
-	return w.node.Serve(a, a.Context, h, &wire.Command{Kind: a.Kind, Key: key, Attempt: a.Number, Input: in}, a.From)
+	_, isDurable := a.Reporter.(*durableAttempt)
+	return w.node.Serve(a, a.Context, h, &wire.Command{Kind: a.Kind, Key: key, Attempt: a.Number, Input: in}, a.From, isDurable || a.job != nil && a.job.isNoted())
 }
 
 // callDirectly runs the action on the job's own values. It does not return if the action ends the

@@ -64,7 +64,7 @@ func (q *ledgerQueue) flushOffer() {
 func (q *ledgerQueue) offers() (sum taskqueue.Offer, parts []taskqueue.Part) {
 	for _, dw := range q.workers {
 		o := dw.w.offerToOthers()
-		o.Labels = dw.withTimeoutLabels(q.node.WithKeyLabels(o.Labels))
+		o.Labels = dw.withProgram(dw.withTimeoutLabels(q.node.WithKeyLabels(o.Labels)))
 		if dw.refusesNested {
 			o.NestedSlots = 0
 		}

@@ -29,6 +29,7 @@ type durableWorker struct {
 	q             *ledgerQueue
 	w             *Worker
 	kinds         []string // that it offers
+	program       string   // see programOf
 	slots         int
 	leased        int
 	part          uint32 // see taskqueue.Part
@@ -65,7 +66,7 @@ type reportList struct {
 func (d *DurableQueue) AddWorker(w *Worker) (leave func(ctx context.Context)) {
 	q := d.q
 	o := w.Offer()
-	dw := &durableWorker{q: q, w: w, kinds: o.Kinds, slots: max(o.Slots, 1)}
+	dw := &durableWorker{q: q, w: w, kinds: o.Kinds, program: programOf(w), slots: max(o.Slots, 1)}
 	stop := w.OnOfferChange(q.offerChanged)
 
 	q.mu.Lock()
@@ -358,6 +359,9 @@ func (a *durableAttempt) ledgerReport(rep *wire.Report) taskqueue.Report[[]byte]
 	if e := rep.Error; e != nil {
 		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), a.sealer.SealText(e.Message)
 		r.Snoozed = fault.IsSnooze(rep) && a.holder.q.node.HasLevel(proto.LevelWorkflows)
+		if fault.IsMisfit(rep) {
+			markMisfit(&r, a.holder.q.node)
+		}
 		r.Val = appendFailure(a.holder.q.node.Name, a.sealer.SealError(clipStack(e), at))
 	}
 	return r
@@ -506,6 +510,12 @@ func FailureStack(t *TaskState) string {
 		return e.Stack
 	}
 	return ""
+}
+
+// FailedPermanently reports whether the last failure of a task is marked as permanent, or cannot be read.
+func FailedPermanently(t *TaskState) bool {
+	node, e := parseFailure(t.Failure)
+	return node == "" || e.Flags&fault.Permanent != 0
 }
 
 // parseFailure parses what appendFailure wrote.

@@ -207,6 +207,7 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 	if e := rep.Error; e != nil {
 		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), e.Message
 		r.Snoozed = fault.IsSnooze(rep)
+		r.Permanent = r.Permanent || fault.IsMisfit(rep) // the task is noted, and this process has no other version
 	}
 
 	f.oneReport[0] = r

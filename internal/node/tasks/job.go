@@ -146,11 +146,16 @@ func (j *Job) AppendInput(b []byte) ([]byte, error) { return j.body.AppendInput(
 
 // Report ends j with a node's report. It does not keep the bytes of rep.
 func (j *Job) Report(api *nodeapi.Node, rep *wire.Report, node string) {
-	if rep.Outcome != wire.OK {
-		j.End(api.ReportError(*rep, node, j.Label()))
+	if rep.Outcome == wire.OK {
+		j.End(j.body.SetResult(rep.Payload))
 		return
 	}
-	j.End(j.body.SetResult(rep.Payload))
+
+	failure := *rep
+	if j.spec.Backoff.Allows(int(j.spec.Retries), 1) && !j.spec.Idempotent && fault.NeedsIdempotence(rep) {
+		failure = fault.WithNotRetried(failure)
+	}
+	j.End(api.ReportError(failure, node, j.Label()))
 }
 
 // CancelledError returns the error of a cancelled task. rep is the report of its last attempt, or

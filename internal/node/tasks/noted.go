@@ -154,6 +154,10 @@ func (q *NotedQueue) JobEnded(j *Job) {
 	if err := j.Err(); err != nil && (q.fast.leaving.Load() || errors.Is(err, ErrShutdown)) {
 		return
 	}
+	if r := j.lastReport; r != nil && fault.IsMisfit(&r.Report) {
+		q.fast.node.Logger.Error("a task stays noted until a program starts that it fits", "task", j.id, "err", j.Err())
+		return
+	}
 
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -34,6 +34,7 @@
 //   - durable_submit.go, durable_watch.go: submitting tasks and waiting for their ends
 //   - durable_lanes.go: the tasks on their way to the ledger
 //   - durable_work.go: leases and reports of this node's workers
+//   - durable_misfit.go: tasks whose values do not fit the types of a worker
 //   - durable_progress.go: the progress of their attempts
 //   - durable_offers.go: what the ledger is told of those workers, and of awaited tasks
 //   - durable_operate.go: limits, schedules and operators' requests

@@ -22,7 +22,7 @@ func testNode(t testing.TB) *nodeapi.Node {
 	r := &nodeapi.Node{Name: "a"}
 	r.Execution = nodeapi.Execution{
 		Pool: runner.New(), Hold: func() bool { return true }, Release: func() {}, LeaseValid: func() bool { return true },
-		Serve: func(ctx context.Context, _ *runner.Context, h any, _ *wire.Command, _ string) wire.Report {
+		Serve: func(ctx context.Context, _ *runner.Context, h any, _ *wire.Command, _ string, _ bool) wire.Report {
 			h.(func(context.Context))(ctx)
 			return wire.Report{Outcome: wire.OK, Over: true}
 		},

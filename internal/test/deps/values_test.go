@@ -14,9 +14,6 @@ var valuePackages = []string{".", "blackboard", "executor", "internal/node/objec
 
 // ownJSON lists the functions there that may encode with a JSON library themselves, and what they encode.
 var ownJSON = map[string]string{
-	"distgear.CheckSignal":                     "a question that has the value as JSON already",
-	"distgear.askSameInput":                    "two payloads of the codec",
-	"distgear.serveSameInput":                  "a boolean",
 	"executor.jsonString":                      "a string for display",
 	"blackboard.describe":                      "a hypothesis whose value is JSON already",
 	"blackboard.encodedSize":                   "the board's own records, to measure them",

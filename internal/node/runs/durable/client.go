@@ -150,10 +150,11 @@ type Client struct {
 	rescuing     bool     // see rescueFromOlderPeers
 	keyLabels    []string // of the last offer
 
-	callbacks  callbackQueue
-	cache      valueCache
-	askers     askerTable
-	knownKinds sync.Map // see Knows
+	callbacks     callbackQueue
+	cache         valueCache
+	askers        askerTable
+	knownKinds    sync.Map // see Knows
+	misfitWatches sync.Map // the keys of RetryMisfitsWhen
 
 	schedulesEnded atomic.Bool   // see endSchedules
 	operated       chan struct{} // wakes awaitChange; 1: keeps a change while nobody waits

@@ -3,6 +3,7 @@ package durable
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -179,6 +180,35 @@ func (c *Client) retryParkedFor(matches func(reason string) bool) {
 			return
 		}
 	}
+}
+
+// RetryMisfitsWhen retries the runs that are parked because no worker fits one of their steps, once hasNewWorker
+// returns true. A worker need not handle the event, and so does not retry them when it joins. Calls with the same key
+// have the same condition.
+func (c *Client) RetryMisfitsWhen(key string, hasNewWorker func() bool) {
+	if _, watched := c.misfitWatches.LoadOrStore(key, true); watched {
+		return
+	}
+
+	c.Background(func(ctx context.Context) {
+		// A run that was parked just now may not be in the ledger yet, hence the second search.
+		for searches := 0; searches < 2; {
+			select {
+			case <-time.After(offerPause):
+			case <-ctx.Done():
+				return
+			}
+
+			if searches == 0 {
+				if !hasNewWorker() {
+					continue
+				}
+				c.misfitWatches.Delete(key)
+			}
+			c.retryParkedFor(func(reason string) bool { return strings.HasPrefix(reason, journal.NoWorkerFits) })
+			searches++
+		}
+	})
 }
 
 // rescueFromOlderPeers retries the runs that older nodes have parked, for as long as such a node handles one of

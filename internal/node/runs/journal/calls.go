@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // Names of the Value records that say how a journal is replayed. See docs/adr/replay.md.
@@ -218,5 +219,5 @@ func (h *History) endOverdueSleeps() {
 
 // IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
 func IsReplayState(name string) bool {
-	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name)
+	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) || strings.HasPrefix(name, ReadingValue)
 }

@@ -15,6 +15,9 @@ const (
 	DeadlineValue = "deadline of "
 	// ParkedValue names the full reason why the run was parked.
 	ParkedValue = "parked because"
+
+	// ReadingValue, followed by a hash of a stored value, names what its first reader made of it.
+	ReadingValue = "read "
 	// VersionValue names the version of the handler that began the run.
 	VersionValue = "version"
 )
@@ -25,6 +28,9 @@ const newerJournal = "written by a newer version"
 // NeedsNewerRelease reports whether the reason why a run is parked is that its owner could not read the journal.
 func NeedsNewerRelease(reason string) bool { return strings.Contains(reason, newerJournal) }
 
+// NoWorkerFits begins the reason of a run that is parked because all workers have refused a value of a step.
+const NoWorkerFits = "no worker fits step"
+
 // NeedsOtherVersion reports whether the reason why a run is parked, which may be truncated, is that
 // another version of the handler wrote its journal, or has to begin it.
 func NeedsOtherVersion(reason string) bool {
@@ -34,6 +40,8 @@ func NeedsOtherVersion(reason string) bool {
 		"and this handler returned without coming to it",
 		"was begun by version",
 		"was raised by version",
+		"does not fit its type", // codec.ErrMisfit
+		NoWorkerFits,
 		newerJournal,
 	} {
 		if strings.Contains(reason, part) {

@@ -3,6 +3,7 @@ package changes
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +29,7 @@ type site struct {
 
 	mu      sync.Mutex
 	effects []string
+	log     strings.Builder
 }
 
 func inSite(t *testing.T, body func(t *testing.T, s *site)) {
@@ -38,7 +40,23 @@ func inSite(t *testing.T, body func(t *testing.T, s *site)) {
 
 func (s *site) join(handlers ...distgear.Handler) *distgear.Node {
 	s.joined++
-	return s.network.JoinHub(s.hub, cluster.NodeName(fmt.Sprint("n", s.joined)), handlers...)
+	defer synctest.Wait()
+	return s.network.Join(distgear.Config{
+		Name: cluster.NodeName(fmt.Sprint("n", s.joined)), Hub: s.hub.HubURL(), Handlers: handlers, Logger: slog.New(slog.NewTextHandler(s, nil)),
+	})
+}
+
+// Write takes the logs of the nodes.
+func (s *site) Write(line []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.log.Write(line)
+}
+
+func (s *site) logged(text string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return strings.Count(s.log.String(), text)
 }
 
 // deploy replaces a node by one with other handlers.
@@ -83,7 +101,7 @@ func (s *site) await(id record.RunID, state record.RunState, texts ...string) {
 		if time.Now().After(end) {
 			s.t.Fatalf("run %s is %s, want %s: %s", id, rec.State, state, rec.Error)
 		}
-		time.Sleep(5 * time.Second) // a run that only waits has left its node by then
+		testkit.Elapse(5 * time.Second) // a run that only waits has left its node by then
 	}
 
 	for _, text := range texts {

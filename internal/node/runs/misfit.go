@@ -1,0 +1,86 @@
+package runs
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// A worker refuses a step of a durable run, or its undo, if a value of the command does not fit its type. That costs no
+// attempt. The step goes to each other worker in turn, and when all have refused it, the run is parked. The journal
+// does not say who has refused, so each owner tries all workers again.
+
+// stepMisfit records the workers that have refused a step or its undo.
+type stepMisfit struct {
+	undo      bool
+	refusedBy []transport.ID
+	message   string // of the last refusal
+	unchecked bool   // the command asks the worker to take its values as they are
+}
+
+// passOnMisfit handles the report of a worker that has refused a command, and calls try at once. It returns false for
+// any other report.
+func (d *drive) passOnMisfit(i int, a *attempt, r *wire.Report, try func(int)) bool {
+	if d.durable == nil || !fault.IsMisfit(r) {
+		return false
+	}
+
+	if t := &d.steps[i]; !d.replaying() {
+		if t.misfit == nil || t.misfit.undo != a.undo {
+			t.misfit = &stepMisfit{undo: a.undo}
+		}
+		t.misfit.refusedBy, t.misfit.message = append(t.misfit.refusedBy, a.at.Life), fmt.Sprintf("on %s, %s", a.at.Node, r.Error.Message)
+	}
+	d.retryAfter(i, 0, try)
+	return true
+}
+
+// avoidMisfits returns at, or another worker if that one has refused the command. If there is none, it parks the run
+// and returns false.
+func (d *drive) avoidMisfits(i int, undo bool, at membership.Place) (membership.Place, bool) {
+	s, m := d.plan.Steps[i], d.steps[i].misfit
+	if m == nil || m.undo != undo || !slices.Contains(m.refusedBy, at.Life) {
+		return at, true
+	}
+
+	place, target, kind, refusedBy := d.host.PlaceElsewhere, s.Target, s.Kind, slices.Sorted(slices.Values(m.refusedBy))
+	if other, found := place(target, kind, refusedBy); found {
+		return other, true
+	}
+
+	ds := d.run.durable
+	if ds.predatesValueChecks() && !m.unchecked { // its programs may always have had different types
+		m.unchecked, m.refusedBy = true, nil
+		return at, true
+	}
+
+	// Other nodes that handle the event have the same workers, so the run is not passed on to them.
+	_ = ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fault.Clip(fmt.Sprintf("%s %s: %s", journal.NoWorkerFits, s.Name, m.message))})
+	if d.host.InCluster {
+		d.run.host.RetryMisfitsWhen(fmt.Sprint(d.host.Here, target, kind, refusedBy), func() bool {
+			_, found := place(target, kind, refusedBy)
+			return found
+		})
+	}
+	return at, false
+}
+
+// waiveChecks changes d.cmd, the command of an attempt, if its worker is to take the values as they are.
+func (d *drive) waiveChecks(a *attempt) {
+	if m := d.steps[a.step].misfit; m == nil || !m.unchecked || m.undo != a.undo {
+		return
+	}
+
+	if !a.undo {
+		d.cmd.Input = codec.AsMistake(d.cmd.Input)
+	} else if u, err := wire.ParseUndo(d.cmd.Input); err == nil {
+		u.In, u.Out = codec.AsCallers(u.In), codec.AsCallers(u.Out)
+		d.cmd.Input = wire.AppendUndo(nil, &u)
+	}
+}

@@ -1,0 +1,89 @@
+package typecheck
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+)
+
+// kindCheckInput asks a node whether an event accepts an input. The request is the event's name, a
+// zero byte, 's' if the check is strict or '-' if not, and the JSON.
+const kindCheckInput = "_input"
+
+// CheckInput implements distgear.Node.CheckInput.
+func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, strict bool) error {
+	at, err := c.Placement.FindEvent(event, "", true)
+	if err != nil {
+		return nil //nolint:nilerr // the raise will report it
+	}
+	if at.Life == c.Host.Here.Life {
+		return c.checkInputHere(event, in, strict)
+	}
+
+	if err := c.Node.CheckPlain(event); err != nil {
+		return err
+	}
+
+	how := byte('-')
+	if strict {
+		how = 's'
+	}
+	question := append(append([]byte(event), 0, how), in...)
+	if len(question) > wire.MaxPayload {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	rep, err := c.Host.Request(ctx, at, kindCheckInput, question, checkTimeout)
+	if err == nil {
+		err = c.Host.ReportError(rep, at.Node, event)
+	}
+	if !errors.Is(err, fault.ErrInvalid) { // a node of an earlier version does not know the kind
+		return nil
+	}
+	return err
+}
+
+// serveCheckInput serves kindCheckInput.
+func (c *Checker) serveCheckInput(_ context.Context, _ cluster.NodeName, w *wire.Command) ([]byte, error) {
+	event, in, ok := bytes.Cut(w.Input, []byte{0})
+	if !ok || len(in) == 0 {
+		return nil, fmt.Errorf("%w: a question about the input of no event", fault.ErrNoNode)
+	}
+	return nil, c.checkInputHere(string(event), in[1:], in[0] == 's')
+}
+
+// checkInputHere checks an input against this node's handler.
+func (c *Checker) checkInputHere(event string, in []byte, strict bool) error {
+	t := c.InputType(event)
+	if t == nil {
+		return nil
+	}
+
+	written, err := userjson.Input(in, false)
+	if err != nil {
+		return fmt.Errorf("%w: input of event %s: %w", fault.ErrInvalid, event, err)
+	}
+	if payload, err := checkWritten(t, written, strict); err != nil {
+		return fault.UndecodableInput("event", event, t, payload, err)
+	}
+	return nil
+}
+
+// MarkWrongInput returns the payload of an input of the type t, as a caller's mistake if this node's own handler of the
+// event cannot decode it. One program has one version, so no change of a type explains that.
+func (c *Checker) MarkWrongInput(event string, t reflect.Type, payload []byte) []byte {
+	if wanted := c.InputType(event); wanted != nil && wanted != t && !decodes(wanted, payload) {
+		return codec.AsMistake(payload)
+	}
+	return payload
+}

@@ -1,0 +1,76 @@
+// Package typecheck judges values by the Go types of an event's handler. Only a node that handles the event knows
+// these types, so the others ask it.
+//
+//	err := checker.CheckInput(ctx, "order", typedByHand, true)
+//	same := checker.SameInput(ctx, "order", raisersType, stored, raised)
+//
+// # Failures
+//
+// A check that no node can make finds nothing. A comparison then falls back on the caller's type.
+//
+// # Files
+//
+//	typecheck.go  Checker
+//	input.go      checking the input of an event
+//	signal.go     the types of signals, and checking their values
+//	same.go       comparing inputs
+package typecheck
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/runs"
+)
+
+// checkTimeout limits how long a check waits for other nodes.
+const checkTimeout = 2 * time.Second
+
+// Checker is the package's part of one node. The exported fields are set before its first use, and are constant
+// afterwards. It is safe for concurrent use.
+type Checker struct {
+	Node      *nodeapi.Node
+	Host      *runs.Host
+	Placement *membership.Placer
+
+	// InputType returns the input type of this node's handler of an event. It returns nil if the node does not handle
+	// the event, or has a wrapper, which may change the input.
+	InputType func(event string) reflect.Type
+
+	signals signalTypes
+}
+
+// AddHandlers adds the handlers of other nodes' questions to the built-in kinds.
+func (c *Checker) AddHandlers(builtin map[string]runs.QueryHandler) {
+	builtin[kindSameInput] = c.serveSameInput
+	builtin[kindCheckInput] = c.serveCheckInput
+	builtin[kindCheckSignal] = c.serveCheckSignal
+}
+
+// checkWritten decodes a result of userjson.Input into t, and returns its payload. Unless strict is set, it ignores the
+// unknown names that are not misspellings: they may be meant for other readers.
+func checkWritten(t reflect.Type, written []byte, strict bool) (payload []byte, _ error) {
+	payload = append([]byte{codec.TagJSON}, written...)
+	err := codec.DecodeAny(payload, reflect.New(t).Interface())
+	wrong, ok := errors.AsType[*userjson.Error](err)
+	if !ok || strict {
+		return payload, err
+	}
+
+	faults := slices.DeleteFunc(slices.Clone(wrong.Faults), func(f userjson.Fault) bool { return f.Foreign })
+	if len(faults) == 0 {
+		return payload, nil
+	}
+	return payload, &codec.InputError{Err: &userjson.Error{Faults: faults}}
+}
+
+// decodes reports whether a payload can be decoded into t.
+func decodes(t reflect.Type, payload []byte) bool {
+	return codec.DecodeAny(payload, reflect.New(t).Interface()) == nil
+}
