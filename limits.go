@@ -246,11 +246,17 @@ func (n *Node) serveLimited(ctx *runner.Context, o *offer, w *wire.Command, from
 		return n.refuseCommand(o, fmt.Errorf("%w: the key of %s is too long", ErrInvalid, w.Kind), fault.Permanent), nil
 	}
 
+	lapses := n.lapses.Load()
 	permit, err := n.limits.Acquire(ctx, claim, o.limits.gate(), late)
 	if err != nil {
 		return n.refuseCommand(o, err, flagsOfNoLeave(err, undo || claim.Name != "")), nil
 	}
 	defer permit.End() // the handler may end this goroutine
+
+	// A lapse does not cancel this node's own commands. But a durable run has moved on, and may have undone the step.
+	if how&fromDurableRun != 0 && (n.mustRefuseForLapse(w, time.Now()) || !undo && n.lapses.Load() != lapses) {
+		return lapsedReport(), nil
+	}
 
 	w.Start = 0
 	return n.serve(ctx, w, from, time.Now(), how|admitted|hasLeave)

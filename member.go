@@ -2,13 +2,16 @@ package distgear
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"time"
 
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
 // NodeName is the name of a node, unique in its cluster. It is an alias, so that a program need not
@@ -160,11 +163,24 @@ func (n *Node) mayConnect(id transport.ID) bool {
 // declare the node lost, and its work may be repeated or undone elsewhere (S9). Runs continue,
 // since they belong to this node.
 func (n *Node) handleSessionLapse() {
+	n.lapses.Add(1)
+
 	offers := n.offers.Load().byKind
 	n.endpoint.CancelRunning(func(in *transport.Inbound) bool {
 		o := offers[in.Kind]
 		return o != nil && !o.event || isBuiltin(in.Kind) && n.api.RawHandler(in.Kind) != nil
 	})
+}
+
+// mustRefuseForLapse reports whether a command would begin new work while this node's session has lapsed.
+func (n *Node) mustRefuseForLapse(w *wire.Command, now time.Time) bool {
+	s := n.session.Load()
+	return s != nil && w.Flags&wire.Undo == 0 && !w.Owner.Attach && !s.Valid(now)
+}
+
+// lapsedReport returns the report for such a command.
+func lapsedReport() wire.Report {
+	return fault.NeverRan(fmt.Errorf("%w: its session with the hub has lapsed", ErrNoNode), fault.Refused)
 }
 
 // A Target selects the node on which a command runs. The zero value is Any().

@@ -111,6 +111,7 @@ type Node struct {
 	doneChans sync.Pool                    // for directCall; per node, as channels cannot cross synctest bubbles
 	active    runner.Gauge                 // what Leave waits for: commands being served, late work of runs
 	draining  atomic.Bool
+	lapses    atomic.Uint64 // how often the session has lapsed
 	followUps followUpLimit
 	left      atomic.Bool
 

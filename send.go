@@ -117,6 +117,14 @@ func (l *localCommand) Run() {
 	}
 
 	defer l.node.active.Done() // startLocal has counted the command
+
+	// The hub's confirmation of a durable step may arrive long after another node has taken the run over.
+	now := time.Now()
+	if l.Owner.Epoch != 0 && l.node.mustRefuseForLapse(&l.Command, now) {
+		l.receiver.Report(lapsedReport())
+		return
+	}
+
 	returned := false
 	defer func() {
 		if !returned { // the handler ended this goroutine
@@ -124,7 +132,7 @@ func (l *localCommand) Run() {
 		}
 	}()
 
-	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, time.Now(), l.how)
+	rep, _ := l.node.serve(&l.Context, &l.Command, l.node.name, now, l.how)
 	returned = true
 	l.receiver.Report(rep)
 }

@@ -43,8 +43,8 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 	// The clock is read for each command. With one reading for each batch, a node that was frozen in
 	// the middle of a batch would start commands after its session has lapsed.
 	now := time.Now()
-	if s := n.session.Load(); s != nil && in.Flags&wire.Undo == 0 && !in.Owner.Attach && !s.Valid(now) {
-		in.Reply(fault.NeverRan(fmt.Errorf("%w: its session with the hub has lapsed", ErrNoNode), fault.Refused))
+	if n.mustRefuseForLapse(&in.Command, now) {
+		in.Reply(lapsedReport())
 		return
 	}
 
