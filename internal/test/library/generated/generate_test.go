@@ -12,13 +12,14 @@ import (
 
 // features are what a program may use besides steps. Each trial has a random half of them, because a program that
 // has all features seldom has much of any.
-var features = strings.Fields(`plan child raise sleep signal receive within now rand try each all
+var features = strings.Fields(`plan child raise sleep signal receive within until now rand try each all first
 	timeout deadline rounds twins once narrow rated limits keys flaky fail pivot keep computed large tasks cancel retry fork`)
 
 // A generator draws the parts of one trial.
 type generator struct {
 	*rand.Rand
 	on      map[string]bool
+	repair  string // see trial.repair
 	sites   int
 	scripts map[string]script
 }
@@ -27,6 +28,9 @@ func newGenerator(seed uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), on: map[string]bool{}, scripts: map[string]script{}}
 	for _, f := range features {
 		g.on[f] = g.IntN(2) == 0 && !isOff(f)
+	}
+	if repair := pick(g.Rand, "retry", "fork"); g.on[repair] && g.on["fail"] {
+		g.repair = repair
 	}
 	return g
 }
@@ -72,7 +76,7 @@ type position struct {
 
 func (g *generator) newOp(kind opKind) *op {
 	g.sites++
-	return &op{kind: kind, site: g.sites}
+	return &op{kind: kind, site: g.sites, steady: g.repair != ""}
 }
 
 func (g *generator) flow(name string, at position) *flow {

@@ -153,12 +153,14 @@ func (x *interpreter) op(ctx context.Context, o *op, sum int) (int, error) {
 			sum = fold(sum, part)
 		}
 		return sum, errors.Join(errs...)
+	case opFirst:
+		return x.first(ctx, o, sum)
 	}
 
 	a := answer{asked: x.now()}
 	a.value, a.err = x.ask(ctx, o, sum, &a)
 	x.note(x.call, o, a)
-	return fold(sum, a.value.Amount), a.err
+	return fold(sum, o.seen(a.value.Amount)), a.err
 }
 
 // inMapOrder returns a map, so that ranging over it has another order each time.
@@ -184,6 +186,9 @@ func (x *interpreter) ask(ctx context.Context, o *op, sum int, a *answer) (v val
 		a.raised, err = x.events[o.label].raiseFrom(ctx, r, o.input(x.call.in.Owner, sum))
 	case opSleep:
 		err = r.Sleep(ctx, o.d)
+	case opUntil:
+		now := r.Now()
+		v.Amount, err = int(now.Sub(x.began).Milliseconds()), r.SleepUntil(ctx, now.Add(o.d))
 	case opNow:
 		v.Amount = int(r.Now().Sub(x.began).Milliseconds())
 	case opRand:
@@ -225,9 +230,28 @@ func (x *interpreter) try(ctx context.Context, o *op, sum int) (int, error) {
 
 	next, err := x.op(ctx, o.body[0], sum)
 	if err == nil || errors.Is(err, distgear.ErrSuspended) {
-		return next, err
+		return o.sumAfter(sum, next), err
 	}
-	return fold(sum, markFailed), nil
+	return o.sumAfter(sum, fold(sum, markFailed)), nil
+}
+
+func (x *interpreter) first(ctx context.Context, o *op, sum int) (int, error) {
+	sums := make([]int, len(o.branches))
+	var branches []func(context.Context) error
+	for i, ops := range o.branches {
+		branches = append(branches, func(ctx context.Context) (err error) {
+			sums[i], err = x.list(ctx, ops, sum)
+			return err
+		})
+	}
+
+	asked := x.now()
+	won, err := x.run.First(ctx, branches...)
+	x.note(x.call, o, answer{asked: asked, value: value{Amount: won}, err: err})
+	if err != nil {
+		return sum, err
+	}
+	return o.sumAfter(sum, fold(fold(sum, won), sums[won])), nil
 }
 
 func (x *interpreter) plan(ctx context.Context, o *op, sum int) (int, error) {
@@ -235,11 +259,11 @@ func (x *interpreter) plan(ctx context.Context, o *op, sum int) (int, error) {
 	steps := make([]step, len(o.body))
 	if o.unordered {
 		for i, s := range inMapOrder(o.body) {
-			steps[i] = x.addStep(&p, s, steps, sum)
+			steps[i] = x.addStep(&p, s, o.body, steps, sum)
 		}
 	} else {
 		for i, s := range o.body {
-			steps[i] = x.addStep(&p, s, steps, sum)
+			steps[i] = x.addStep(&p, s, o.body, steps, sum)
 		}
 	}
 
@@ -252,7 +276,7 @@ func (x *interpreter) plan(ctx context.Context, o *op, sum int) (int, error) {
 
 		v, failed := s.result()
 		x.note(x.call, o.body[i], answer{asked: asked, value: v, err: failed})
-		if sum = fold(sum, v.Amount); err == nil || errors.Is(failed, distgear.ErrSuspended) {
+		if sum = fold(sum, o.body[i].seen(v.Amount)); err == nil || errors.Is(failed, distgear.ErrSuspended) {
 			err = failed
 		}
 	}
@@ -260,7 +284,7 @@ func (x *interpreter) plan(ctx context.Context, o *op, sum int) (int, error) {
 	return sum, err
 }
 
-func (x *interpreter) addStep(p *distgear.Plan, o *op, steps []step, sum int) step {
+func (x *interpreter) addStep(p *distgear.Plan, o *op, ops []*op, steps []step, sum int) step {
 	var after []distgear.Dep
 	for _, i := range o.after {
 		after = append(after, steps[i].dep)
@@ -275,7 +299,7 @@ func (x *interpreter) addStep(p *distgear.Plan, o *op, steps []step, sum int) st
 				if err != nil {
 					return v, err
 				}
-				computed.Amount += v.Amount
+				computed.Amount += ops[i].seen(v.Amount)
 			}
 			return computed, nil
 		}, after)

@@ -260,6 +260,8 @@ func (m *model) op(th *thread, o *op) status {
 		return m.each(th, o)
 	case opAll:
 		return m.all(th, o)
+	case opFirst:
+		return m.first(th, o)
 	}
 
 	first := len(m.claims)
@@ -290,6 +292,34 @@ func (m *model) all(th *thread, o *op) (st status) {
 		st = max(st, m.list(b, ops))
 		th.join(b)
 		th.sum = fold(th.sum, b.sum)
+	}
+	return st
+}
+
+// first executes all branches. What the losers have finished stands, but only the winner counts for the sum and the time.
+func (m *model) first(th *thread, o *op) status {
+	a := th.call.answers[o.site]
+	start, won, st := *th, a.value.Amount, failed
+	for i, ops := range o.branches {
+		b := start.branch()
+		b.interrupted = b.interrupted || i != won
+		if ended := m.list(b, ops); i == won {
+			st = ended
+			th.join(b)
+			th.sum = o.sumAfter(th.sum, fold(fold(th.sum, won), b.sum))
+		}
+	}
+
+	if (st == failed) != (a.err != nil) || won < 0 && !th.interrupted {
+		m.wrongf("invocation %d, site %d: First returns %d and the error %v, unlike that branch", th.call.id, o.site, won, a.err)
+	}
+
+	// Only a race of sleeps has a winner that the model knows.
+	isSleep := func(ops []*op) bool { return len(ops) == 1 && ops[0].kind == opSleep }
+	for _, ops := range o.branches {
+		if st == succeeded && m.edit.kind == "" && isSleep(ops) && isSleep(o.branches[won]) && ops[0].d+slack < o.branches[won][0].d {
+			m.wrongf("invocation %d, site %d: the longer sleep has won", th.call.id, o.site)
+		}
 	}
 	return st
 }
@@ -327,14 +357,14 @@ func (m *model) try(th *thread, o *op) status {
 	}
 	if st == succeeded {
 		th.join(b)
-		th.sum, th.last = b.sum, b.last
+		th.sum, th.last = o.sumAfter(th.sum, b.sum), b.last
 		return succeeded
 	}
 
 	if !th.interrupted && (body.kind == opSleep || body.kind == opSignal) {
 		th.earliest += o.d - slack
 	}
-	th.sum = fold(th.sum, markFailed)
+	th.sum = o.sumAfter(th.sum, fold(th.sum, markFailed))
 	return succeeded
 }
 
@@ -356,7 +386,10 @@ func (m *model) plan(th *thread, o *op) status {
 		var st status
 		amounts[i], st = m.call(b, s, in)
 		caused = caused || st == failed && m.mayFail(th, s)
-		pivoted = pivoted || s.pivot && st == succeeded
+
+		// A pivot that succeeds after its plan was cancelled is too late, and is undone with the rest.
+		pastPivot := slices.ContainsFunc(o.body[:i], func(s *op) bool { return s.pivot })
+		pivoted = pivoted || st == succeeded && (pastPivot || s.pivot && (a.err == nil || !th.interrupted))
 
 		threads[i] = b
 		th.join(b)
@@ -421,7 +454,7 @@ func (m *model) call(th *thread, o *op, in value) (amount int, st status) {
 			wrongf("the call fails without a cause: %v", a.err)
 		}
 		m.allowFailed(th.call.in.Owner, o)
-		return a.value.Amount, failed
+		return o.seen(a.value.Amount), failed
 	}
 
 	var problem string
@@ -448,7 +481,7 @@ func (m *model) call(th *thread, o *op, in value) (amount int, st status) {
 	if problem != "" {
 		wrongf("%s", problem)
 	}
-	return a.value.Amount, succeeded
+	return o.seen(a.value.Amount), succeeded
 }
 
 // allowFailed allows what a call that has failed may leave behind, in any version.
@@ -548,22 +581,16 @@ func (m *model) signal(th *thread, o *op, got value) (problem string) {
 	return problem
 }
 
-// judgeTasks claims the effects of the tasks, which have one key.
+// judgeTasks claims the effects of the tasks, which have one key, and so run in order.
 func (m *model) judgeTasks() {
 	th := thread{job: &job{}}
 	for _, task := range m.tasks {
-		switch s := m.scripts[task.in.Label]; {
+		switch {
 		case task.first.err == nil:
-			if s.flaky > 0 || m.disturbed || m.edit.kind != "" { // an attempt that is repeated may lose its place
-				th.earliest = 0
-			}
 			if problem := m.step(&th, &op{label: task.in.Label, action: taskAction}, task.in, task.first.result); problem != "" {
 				m.wrongf("task %s: %s", task.id, problem)
 			}
-			if s.flaky > 0 {
-				th.earliest = 0
-			}
-		case s.fails == "":
+		case m.scripts[task.in.Label].fails == "":
 			m.wrongf("task %s fails without a cause: %v", task.id, task.first.err)
 		default:
 			m.claims = append(m.claims, claim{owner: task.in.Owner, label: task.in.Label})

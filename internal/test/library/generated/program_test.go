@@ -89,6 +89,10 @@ type op struct {
 	padding int // bytes that are added to the value
 	d       time.Duration
 
+	// steady keeps the outcome of a child, a try or a first out of the sum. A retry repeats such work, perhaps with
+	// another outcome, and the run would then rightly be parked at a later plan that the retry keeps.
+	steady bool
+
 	body     []*op
 	branches [][]*op
 
@@ -126,6 +130,22 @@ const (
 	markFailed  = 7
 	markNothing = 11
 )
+
+// seen returns what a handler takes from the amount that o has returned.
+func (o *op) seen(amount int) int {
+	if o.steady && o.kind == opChild {
+		return markNothing
+	}
+	return amount
+}
+
+// sumAfter returns the sum after a try or a first, whose outcome has led from before to after.
+func (o *op) sumAfter(before, after int) int {
+	if o.steady {
+		return before
+	}
+	return after
+}
 
 // input returns the value that o passes to its action or event, in a handler of owner that has the given sum.
 func (o *op) input(owner string, sum int) value {

@@ -84,7 +84,7 @@ const (
 func newTrial(b *batch, seed uint64) *trial {
 	g := newGenerator(seed)
 	t := &trial{
-		batch: b, seed: seed, scripts: g.scripts, attempts: map[string]int{}, expected: map[string]bool{},
+		batch: b, seed: seed, scripts: g.scripts, repair: g.repair, attempts: map[string]int{}, expected: map[string]bool{},
 		occupants: map[*occupant]string{}, hasNewValues: map[string]bool{}, outcomes: map[distgear.RunID]outcome{},
 	}
 	t.versions[0] = &program{root: g.flow("root", position{})}
@@ -108,9 +108,6 @@ func newTrial(b *batch, seed uint64) *trial {
 		t.tasks = append(t.tasks, newJob(fmt.Sprint("task", i), g.step().label))
 	}
 
-	if repair := pick(g.Rand, "retry", "fork"); g.on[repair] {
-		t.repair = repair
-	}
 	t.versions[1], t.edit = g.edit(t.versions[0])
 	t.callers = [2]*build{t.build(0, nil), t.build(1, nil)}
 	return t
