@@ -13,8 +13,8 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit/must"
 )
 
-// asOfEarlierRelease returns the journal without the records that releases up to 0.4.0 do not write.
-func asOfEarlierRelease(t *testing.T, j *replay.Journal) *replay.Journal {
+// withoutMarks returns the journal without the records that releases up to 0.4.0 do not write.
+func withoutMarks(t *testing.T, j *replay.Journal) *replay.Journal {
 	old := *j
 	old.Units = nil
 	for _, b := range j.Units {
@@ -48,10 +48,10 @@ func TestCheck_AJournalOfAnEarlierReleaseKeepsItsRules(t *testing.T) {
 		must.Result(t, must.Raise(t, n, e, 1, distgear.ID("o")))
 		j, err := replay.Record(t.Context(), n, "o")
 		must.OK(t, err)
-		must.OK(t, asOfEarlierRelease(t, j).Check(t.Context(), e))
+		must.OK(t, withoutMarks(t, j).Check(t.Context(), e))
 
 		skips = true
-		must.OK(t, asOfEarlierRelease(t, j).Check(t.Context(), e))
+		must.OK(t, withoutMarks(t, j).Check(t.Context(), e))
 		if _, differs := errors.AsType[*replay.Difference](j.Check(t.Context(), e)); !differs {
 			t.Error("an exact journal allows the handler to skip its sleep")
 		}
