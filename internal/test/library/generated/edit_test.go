@@ -14,6 +14,9 @@ type edit struct {
 	// allowed says that the manual allows the edit at any time, so it must park nothing.
 	allowed bool
 
+	// reorders says that a run may go on although its recorded calls were made earlier than the new order allows.
+	reorders bool
+
 	// incompatible says that neither version accepts the values or names of the other. Work that has some of both may
 	// stay parked, and work may wait for a worker without being parked.
 	incompatible bool
@@ -61,6 +64,7 @@ func (g *generator) apply(p *program, e *edit) {
 		if slices.Contains(p.root.rounds[0], o) && g.IntN(4) == 0 {
 			added = g.newOp(pick(g.Rand, opNow, opRand))
 		}
+		e.reorders = added.takesSignal()
 		*list, e.text = slices.Insert(ops, i, added), fmt.Sprintf("insert (%v) before (%v)", added, o)
 	case "append":
 		last := &p.root.rounds[len(p.root.rounds)-1]
@@ -72,7 +76,7 @@ func (g *generator) apply(p *program, e *edit) {
 			*list, e.text = slices.Delete(ops, i, i+1), fmt.Sprintf("delete (%v)", o)
 		}
 	case "swap":
-		if i > 0 {
+		if e.reorders = true; i > 0 {
 			ops[i-1], ops[i], e.text = o, ops[i-1], fmt.Sprintf("swap (%v) and (%v)", ops[i-1], o)
 		}
 	case "return":

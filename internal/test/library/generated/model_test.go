@@ -22,7 +22,8 @@ import (
 //   - The effects that stand are exactly those that this execution leaves standing.
 //
 // So what another version has done before a deploy is accepted if, and only if, the last version would have done it
-// too. The exception is the length of a sleep, which may be that of either version.
+// too. There are two exceptions, which concern only time. A sleep may have the length of either version. And after an
+// edit that reorders calls or adds a wait for a signal, a call counts from when the other version made it.
 //
 // The model never reads a journal, and ignores the answers of other invocations: a node that is cut off may see
 // things that are never stored. Only the effects that it causes count.
@@ -64,6 +65,7 @@ type thread struct {
 	sleeps   []sleepSite   // that it has finished
 
 	interrupted bool // its context may have ended, so any call may fail
+	loses       bool // it is in a branch of First that has not won, and so may leave a signal
 	catches     bool // the handler goes on after a failure
 }
 
@@ -163,23 +165,35 @@ func (m *model) lastInvocation(id distgear.RunID, o outcome) *invocation {
 		return byID(m.invocations, o.result.Ref)
 	}
 
-	if strings.Contains(o.err.Error(), rollbackBegun) {
-		for _, c := range slices.Backward(m.invocations) {
-			if c.run == id && c.err != nil && !errors.Is(c.err, distgear.ErrSuspended) && !strings.Contains(c.err.Error(), rollbackBegun) {
-				return c
-			}
-		}
-	}
-
 	// The errors of children follow that of the run.
 	text, n := o.err.Error(), 0
 	if at := strings.Index(text, "invocation "); at >= 0 {
 		_, _ = fmt.Sscanf(text[at:], invocationInError, &n) // no invocation has the ID 0
 	}
-	if c := byID(m.invocations, n); c != nil && c.run == id {
-		return c
+	named := byID(m.invocations, n)
+	if named != nil && named.run != id {
+		named = nil
 	}
-	return nil
+
+	// If the rollback had begun, an earlier invocation has failed, and that is the one which needs a cause.
+	if named != nil && named.wasStopped() || named == nil && strings.Contains(text, rollbackBegun) {
+		for _, c := range slices.Backward(m.invocations) {
+			if c.run == id && c.err != nil && !errors.Is(c.err, distgear.ErrSuspended) && !c.wasStopped() {
+				return c
+			}
+		}
+	}
+	return named
+}
+
+// wasStopped reports whether a call has failed because the rollback had begun.
+func (c *invocation) wasStopped() bool {
+	for _, a := range c.answers {
+		if a.err != nil && strings.Contains(a.err.Error(), rollbackBegun) {
+			return true
+		}
+	}
+	return false
 }
 
 // rounds executes the rounds of a run up to that of c. in is the input of the first.
@@ -249,6 +263,12 @@ func (m *model) list(th *thread, ops []*op) status {
 }
 
 func (m *model) op(th *thread, o *op) status {
+	if asked, inherited := m.inherited(th.call, o); inherited && asked < th.earliest {
+		now := th.earliest
+		th.earliest, th.last = asked, nil
+		defer func() { th.earliest, th.last = max(th.earliest, now), nil }()
+	}
+
 	switch o.kind {
 	case opReturn:
 		return returned
@@ -270,6 +290,21 @@ func (m *model) op(th *thread, o *op) status {
 		m.takeBack(first)
 	}
 	return st
+}
+
+// inherited returns when another version first made a call of c, if the edit allows the call to count from then.
+func (m *model) inherited(c *invocation, o *op) (asked time.Duration, ok bool) {
+	for _, other := range m.invocations {
+		a, made := other.answers[o.site]
+		if m.edit.reorders && made && other.run == c.run && other.round == c.round {
+			// An answer of Now stays what it was, or else it must fit its new place.
+			kept := o.kind != opNow && o.kind != opUntil || a.value == c.answers[o.site].value
+			if other.version != c.version && kept && (!ok || a.asked < asked) {
+				asked, ok = a.asked, true
+			}
+		}
+	}
+	return asked, ok
 }
 
 // join makes th wait for another thread.
@@ -302,7 +337,7 @@ func (m *model) first(th *thread, o *op) status {
 	start, won, st := *th, a.value.Amount, failed
 	for i, ops := range o.branches {
 		b := start.branch()
-		b.interrupted = b.interrupted || i != won
+		b.interrupted, b.loses = b.interrupted || i != won, b.loses || i != won
 		if ended := m.list(b, ops); i == won {
 			st = ended
 			th.join(b)
@@ -560,7 +595,7 @@ func (m *model) signal(th *thread, o *op, got value) (problem string) {
 	if o.kind == opWithin && got == (value{Amount: markNothing}) {
 		th.earliest += o.d - slack
 		for _, s := range m.signals {
-			if s.run == th.call.run && s.value.Label == o.label && s.storedAt != 0 && s.storedAt < th.earliest && !th.job.redone {
+			if s.run == th.call.run && s.value.Label == o.label && s.storedAt != 0 && s.storedAt < th.earliest && !th.job.redone && !th.loses {
 				return fmt.Sprintf("no signal has come, but %v was stored at %v", s.value, s.storedAt)
 			}
 		}

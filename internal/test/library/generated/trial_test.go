@@ -207,7 +207,7 @@ func (t *trial) isSettled(open []openWork) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	quiet := time.Since(t.began) - max(t.lastLogged, t.phaseBegan)
-	return open == nil || quiet > hangsAfter || quiet > restsAfter && t.mayBeHeld(open)
+	return open == nil || t.spins() || quiet > hangsAfter || quiet > restsAfter && t.mayBeHeld(open)
 }
 
 // The times without any sign of life after which open work is taken to be held up by a deploy, or else to hang. The
@@ -216,6 +216,9 @@ const (
 	restsAfter = 12 * time.Second
 	hangsAfter = longerSleep + 30*time.Second
 )
+
+// spins reports whether handlers are called without end. A resume within a loop over a map may take hundreds of calls.
+func (t *trial) spins() bool { return len(t.invocations) > 5000 }
 
 func (t *trial) mayBeHeld(open []openWork) bool {
 	return t.edit.incompatible || slices.ContainsFunc(open, func(w openWork) bool { return w.parked })
@@ -233,7 +236,7 @@ func (t *trial) judgeOpen(open []openWork, takenBack bool) {
 		return t.hasNewValues[strings.TrimSuffix(rootOf(name), forkSuffix)] || !named && len(t.hasNewValues) > 0
 	})
 	switch {
-	case !t.mayBeHeld(open):
+	case t.spins() || !t.mayBeHeld(open):
 		t.reportf(hang, "%v", open)
 	case t.edit.kind == "":
 		t.reportf(parkedWithoutEdit, "%v", open)
@@ -340,6 +343,9 @@ func (t *trial) fork(j *job) (distgear.RunID, error) {
 	return "", fmt.Errorf("%w: the test knows no step to fork from", distgear.ErrInvalid)
 }
 
+// longestLog is how many lines of a log a description has at most.
+const longestLog = 2000
+
 // describe returns all that is needed to understand the findings.
 func (t *trial) describe(runs []record.Run) string {
 	var journals strings.Builder
@@ -368,6 +374,9 @@ func (t *trial) describe(runs []record.Run) string {
 	}
 
 	log := slices.Concat(t.faults, t.log)
+	if omitted := len(log) - longestLog; omitted > 0 {
+		log = slices.Concat(t.faults, t.log[:len(t.log)-omitted])
+	}
 	slices.SortStableFunc(log, func(a, b string) int { return strings.Compare(a[:7], b[:7]) })
 	fmt.Fprintf(&b, "\nedit: %s\n\n%s\n%s", t.edit.text, strings.Join(log, "\n"), &journals)
 	return b.String()
