@@ -18,7 +18,8 @@ import (
 // A node that handles the event does the check. If no node can, CheckInput returns nil, and any
 // problem shows when the event is raised.
 func (n *Node) CheckInput(ctx context.Context, event string, in json.RawMessage, strict bool) error {
-	return n.types.CheckInput(ctx, event, in, strict)
+	_, err := n.types.CheckInput(ctx, event, in, strict)
+	return err
 }
 
 // CheckSignal checks v, JSON written by a person or another program, as the value of the named
@@ -30,13 +31,19 @@ func (n *Node) CheckInput(ctx context.Context, event string, in json.RawMessage,
 // which the event's handler has waited for this signal since the node started. If there is none,
 // CheckSignal returns nil, and any problem shows when the signal is sent.
 func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v json.RawMessage, strict bool) error {
+	_, err := n.checkSignal(ctx, id, name, v, strict)
+	return err
+}
+
+// checkSignal implements nodeapi.Node.CheckSignal.
+func (n *Node) checkSignal(ctx context.Context, id record.RunID, name string, v []byte, strict bool) (fits bool, _ error) {
 	rec, err := n.FindRun(ctx, id)
 	if err != nil {
-		return nil // SignalRun will report it
+		return false, nil // SignalRun will report it
 	}
 
 	if err := n.durableRuns.CheckPlainSignal(ctx, string(id)); errors.Is(err, ErrSealed) {
-		return err
+		return false, err
 	}
 	return n.types.CheckSignal(ctx, &typecheck.SignalQuestion{Event: rec.Event, Signal: name, Value: v, Strict: strict})
 }

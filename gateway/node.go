@@ -48,12 +48,13 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 		opts = append(opts, distgear.Label(name, value))
 	}
 
-	if err := b.checkInput(ctx, event, in, o); err != nil {
+	in, err := b.checkInput(ctx, event, in, o)
+	if err != nil {
 		return nil, err
 	}
 
 	e := distgear.Event[json.RawMessage, json.RawMessage]{Name: event}
-	f, err := e.Raise(ctx, b.node, markUserInput(in), opts...)
+	f, err := e.Raise(ctx, b.node, in, opts...)
 	if err != nil {
 		return nil, err // not f: a nil *Future is not a nil pendingRun
 	}
@@ -61,19 +62,48 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 }
 
 // checkInput has a node that handles the event validate the input before the event is raised.
-// Otherwise a misspelt field would be ignored, and the event would run without its value.
-func (b nodeBackend) checkInput(ctx context.Context, event string, in json.RawMessage, o raiseOptions) error {
+// Otherwise a misspelt field would be ignored, and the event would run without its value. It returns the marked input.
+func (b nodeBackend) checkInput(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (json.RawMessage, error) {
 	if o.strictness == refuseNone {
-		return nil
+		return markUserInput(in), nil
 	}
 
+	given := in
 	if o.inputMissing {
-		in = nil
+		given = nil
 	}
-	if err := b.node.CheckInput(ctx, event, in, o.strictness == refuseUnknown); err != nil {
-		return &inputError{err, b.node.Name()}
+	fits, err := b.node.Room().CheckInput(ctx, event, given, o.strictness == refuseUnknown)
+	if err != nil {
+		return nil, &inputError{err, b.node.Name()}
 	}
-	return nil
+	return markCheckedInput(in, fits), nil
+}
+
+// checkSignal is checkInput for the value of a signal.
+func (b nodeBackend) checkSignal(ctx context.Context, id record.RunID, name string, value json.RawMessage, strict strictness) (json.RawMessage, error) {
+	if err := b.checkPlainSignal(ctx, id); err != nil {
+		return nil, err
+	}
+	if strict == refuseNone {
+		return markUserInput(value), nil
+	}
+
+	fits, err := b.node.Room().CheckSignal(ctx, id, name, value, strict == refuseUnknown)
+	if err != nil {
+		return nil, &inputError{err, b.node.Name()}
+	}
+	return markCheckedInput(value, fits), nil
+}
+
+// markCheckedInput is markUserInput for JSON that a handler may have found to fit its type. If a later version of that
+// handler has renamed a field, the mark parks the run.
+func markCheckedInput(in json.RawMessage, fits bool) json.RawMessage {
+	if fits && !userjson.IsInput(in) {
+		if marked, err := userjson.FittedInput(in); err == nil && len(marked) <= maxInput {
+			return marked
+		}
+	}
+	return markUserInput(in)
 }
 
 // markUserInput marks JSON as written by a person or a foreign program, so that it is decoded
@@ -118,16 +148,12 @@ func (b nodeBackend) signal(ctx context.Context, id record.RunID, name string, v
 	if len(value) == 0 {
 		return b.node.SignalRun(ctx, id, name, nil)
 	}
-	if err := b.checkPlainSignal(ctx, id); err != nil {
+
+	value, err := b.checkSignal(ctx, id, name, value, strict)
+	if err != nil {
 		return err
 	}
-
-	if strict != refuseNone {
-		if err := b.node.CheckSignal(ctx, id, name, value, strict == refuseUnknown); err != nil {
-			return &inputError{err, b.node.Name()}
-		}
-	}
-	return b.node.SignalRun(ctx, id, name, markUserInput(value))
+	return b.node.SignalRun(ctx, id, name, value)
 }
 
 func (b nodeBackend) approve(ctx context.Context, id record.RunID, name string, a record.Approval) error {
@@ -148,7 +174,7 @@ func (b nodeBackend) fork(ctx context.Context, id record.RunID, from string, in 
 	}
 
 	if rec, err := b.node.FindRun(ctx, id); err == nil {
-		if err := b.checkInput(ctx, rec.Event, in, raiseOptions{}); err != nil {
+		if in, err = b.checkInput(ctx, rec.Event, in, raiseOptions{}); err != nil {
 			return "", err
 		}
 	}

@@ -132,14 +132,11 @@ func (h *handler) writeReply(w http.ResponseWriter, r *http.Request, id record.R
 
 func (b nodeBackend) tell(ctx context.Context, id record.RunID, s *signalRequest) error {
 	if len(s.value) > 0 {
-		if err := b.checkPlainSignal(ctx, id); err != nil {
+		marked, err := b.checkSignal(ctx, id, s.name, s.value, s.strict)
+		if err != nil {
 			return err
 		}
-	}
-	if len(s.value) > 0 && s.strict != refuseNone {
-		if err := b.node.CheckSignal(ctx, id, s.name, s.value, s.strict == refuseUnknown); err != nil {
-			return &inputError{err, b.node.Name()}
-		}
+		s.value = marked
 	}
 	if s.event == "" {
 		return b.node.TellRun(ctx, id, s.signal())
@@ -149,11 +146,12 @@ func (b nodeBackend) tell(ctx context.Context, id record.RunID, s *signalRequest
 	if in == nil {
 		in = json.RawMessage("null")
 	}
-	if err := b.checkInput(ctx, s.event, in, raiseOptions{strictness: s.strict}); err != nil {
+	in, err := b.checkInput(ctx, s.event, in, raiseOptions{strictness: s.strict})
+	if err != nil {
 		return err
 	}
 	e := distgear.Event[json.RawMessage, json.RawMessage]{Name: s.event}
-	_, err := e.Raise(ctx, b.node, markUserInput(in), distgear.ID(string(id)), s.signal())
+	_, err = e.Raise(ctx, b.node, in, distgear.ID(string(id)), s.signal())
 	return err
 }
 

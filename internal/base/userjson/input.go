@@ -21,6 +21,9 @@ const (
 	// Versions that do not know this mark read it as markLenient.
 	markSpellChecked = markLenient + "\r"
 
+	// markFitted is markLenient for an input of which a handler has known all names.
+	markFitted = markLenient + "\t\r\t"
+
 	// UntypedMark is for JSON that a program has passed on without a type. It asks for no checks: the receiver removes
 	// it, and decodes the rest as it does any value. Versions that do not know it read it as markLenient.
 	UntypedMark = markLenient + " \r\t"
@@ -44,6 +47,12 @@ func Input(data []byte, lenient bool) (json.RawMessage, error) {
 func SpellCheckedInput(data []byte) (json.RawMessage, error) {
 	return markInput(data, markSpellChecked)
 }
+
+// FittedInput is a lenient Input of which a handler has known all names. A later reader that lacks one has changed.
+func FittedInput(data []byte) (json.RawMessage, error) { return markInput(data, markFitted) }
+
+// HasFitted reports whether text was made by FittedInput.
+func HasFitted(text []byte) bool { return bytes.HasPrefix(text, []byte(markFitted)) }
 
 func markInput(data []byte, mark string) (json.RawMessage, error) {
 	text, root, err := parse(data, false)

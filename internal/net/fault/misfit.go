@@ -18,3 +18,6 @@ func Misfit(err error) error { return Marked(err, Mark{NeverRan: true, misfit: t
 func IsMisfit(r *wire.Report) bool {
 	return r.Outcome == wire.NeverRan && r.Error != nil && slices.Contains(r.Error.Chain, misfitEntry)
 }
+
+// IsMisfit reports whether the trace is that of a Misfit.
+func (t *Trace) IsMisfit() bool { return slices.Contains(t.Chain, misfitEntry) }

@@ -18,7 +18,8 @@ import (
 //
 //   - JSON that no type of the program has written (codec.IsCallers) is taken as it is by its first reader: extra and
 //     missing fields are normal, and a fault is an error. The journal records what that reader found, and later
-//     readers are judged by what has changed since.
+//     readers are judged by what has changed since. If the value has fitted a handler's type when it was sent, its
+//     first reader is judged too.
 //   - A new signal of another kind than its type, such as text for a struct, is more likely a mistake than a change,
 //     and one sender must not stop a run that skips bad signals. The handler gets an error, which is doubtful.
 //
@@ -74,7 +75,7 @@ func (ds *durableState) judgeValue(v *StoredValue) (reason string, err error) {
 		}
 	}
 
-	if isCallers && !wasRead {
+	if isCallers && !wasRead && (!codec.HasFitted(v.Data) || v.Change.Misfit(nil) == nil) {
 		if err = v.Change.DecodeError(); err != nil {
 			record(refusedReading)
 		} else {
@@ -110,7 +111,7 @@ func (ds *durableState) judgeValue(v *StoredValue) (reason string, err error) {
 	case v.IsSignal && ds.isAdoptedAfter(reason):
 		record(refusedReading)
 		return "", err
-	case v.IsSignal && !v.Replayed && v.Change.OtherKind:
+	case v.IsSignal && !v.Replayed && !isCallers && v.Change.OtherKind:
 		record(refusedReading)
 	default:
 		return reason, err
@@ -185,7 +186,7 @@ func (r *Run) AcceptInput(v *StoredValue) error {
 			version = r.handlerVersion
 		}
 		reason = fault.Clip(fmt.Sprintf("run %s was begun by version %d of its handler, and this program cannot decode its input, which %v", r.id, version, v.Change.Misfit(nil)))
-	case err != nil && codec.IsCallers(v.Data):
+	case err != nil && codec.IsCallers(v.Data) && !codec.HasFitted(v.Data):
 		return err
 	default:
 		if reason, err = ds.judgeValue(v); err == nil {

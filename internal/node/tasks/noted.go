@@ -154,7 +154,7 @@ func (q *NotedQueue) JobEnded(j *Job) {
 	if err := j.Err(); err != nil && (q.fast.leaving.Load() || errors.Is(err, ErrShutdown)) {
 		return
 	}
-	if r := j.lastReport; r != nil && fault.IsMisfit(&r.Report) {
+	if trace, ok := errors.AsType[*fault.Trace](j.Err()); ok && trace.IsMisfit() {
 		q.fast.node.Logger.Error("a task stays noted until a program starts that it fits", "task", j.id, "err", j.Err())
 		return
 	}

@@ -18,18 +18,18 @@ import (
 // zero byte, 's' if the check is strict or '-' if not, and the JSON.
 const kindCheckInput = "_input"
 
-// CheckInput implements distgear.Node.CheckInput.
-func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, strict bool) error {
+// CheckInput implements distgear.Node.CheckInput. fits says that a handler knows all names in the input.
+func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, strict bool) (fits bool, _ error) {
 	at, err := c.Placement.FindEvent(event, "", true)
 	if err != nil {
-		return nil //nolint:nilerr // the raise will report it
+		return false, nil //nolint:nilerr // the raise will report it
 	}
 	if at.Life == c.Host.Here.Life {
 		return c.checkInputHere(event, in, strict)
 	}
 
 	if err := c.Node.CheckPlain(event); err != nil {
-		return err
+		return false, err
 	}
 
 	how := byte('-')
@@ -38,7 +38,7 @@ func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, stric
 	}
 	question := append(append([]byte(event), 0, how), in...)
 	if len(question) > wire.MaxPayload {
-		return nil
+		return false, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -48,9 +48,9 @@ func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, stric
 		err = c.Host.ReportError(rep, at.Node, event)
 	}
 	if !errors.Is(err, fault.ErrInvalid) { // a node of an earlier version does not know the kind
-		return nil
+		return string(rep.Payload) == fitsReply, nil
 	}
-	return err
+	return false, err
 }
 
 // serveCheckInput serves kindCheckInput.
@@ -59,24 +59,28 @@ func (c *Checker) serveCheckInput(_ context.Context, _ cluster.NodeName, w *wire
 	if !ok || len(in) == 0 {
 		return nil, fmt.Errorf("%w: a question about the input of no event", fault.ErrNoNode)
 	}
-	return nil, c.checkInputHere(string(event), in[1:], in[0] == 's')
+
+	if fits, err := c.checkInputHere(string(event), in[1:], in[0] == 's'); !fits {
+		return nil, err
+	}
+	return []byte(fitsReply), nil
 }
 
 // checkInputHere checks an input against this node's handler.
-func (c *Checker) checkInputHere(event string, in []byte, strict bool) error {
+func (c *Checker) checkInputHere(event string, in []byte, strict bool) (fits bool, _ error) {
 	t := c.InputType(event)
 	if t == nil {
-		return nil
+		return false, nil
 	}
 
 	written, err := userjson.Input(in, false)
 	if err != nil {
-		return fmt.Errorf("%w: input of event %s: %w", fault.ErrInvalid, event, err)
+		return false, fmt.Errorf("%w: input of event %s: %w", fault.ErrInvalid, event, err)
 	}
-	if payload, err := checkWritten(t, written, strict); err != nil {
-		return fault.UndecodableInput("event", event, t, payload, err)
+	if fits, err = checkWritten(t, written, strict); err != nil {
+		return false, fault.UndecodableInput("event", event, t, payloadOf(written), err)
 	}
-	return nil
+	return fits, nil
 }
 
 // MarkWrongInput returns the payload of an input of the type t, as a caller's mistake if this node's own handler of the

@@ -31,16 +31,16 @@ type SignalQuestion struct {
 	Strict bool
 }
 
-// CheckSignal implements distgear.Node.CheckSignal.
-func (c *Checker) CheckSignal(ctx context.Context, q *SignalQuestion) error {
-	if known, err := c.checkSignalHere(q); known {
-		return err
+// CheckSignal implements distgear.Node.CheckSignal. fits says that a handler knows all names in the value.
+func (c *Checker) CheckSignal(ctx context.Context, q *SignalQuestion) (fits bool, _ error) {
+	if reply, err := c.checkSignalHere(q); reply != "" {
+		return reply == fitsReply, err
 	}
 
 	// Ask the other nodes that handle the event, until one knows the type.
 	question, _ := json.Marshal(q) // cannot fail
 	if len(question) > wire.MaxPayload {
-		return nil
+		return false, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -56,13 +56,13 @@ func (c *Checker) CheckSignal(ctx context.Context, q *SignalQuestion) error {
 			err = c.Host.ReportError(rep, at.Node, q.Event)
 		}
 		if errors.Is(err, fault.ErrInvalid) {
-			return err
+			return false, err
 		}
 		if err == nil && len(rep.Payload) > 0 || ctx.Err() != nil {
-			return nil
+			return string(rep.Payload) == fitsReply, nil
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // serveCheckSignal serves kindCheckSignal.
@@ -72,30 +72,32 @@ func (c *Checker) serveCheckSignal(_ context.Context, _ cluster.NodeName, w *wir
 		return nil, fmt.Errorf("%w: a question about no signal: %w", fault.ErrNoNode, err)
 	}
 
-	known, err := c.checkSignalHere(&q)
-	if !known {
-		return nil, nil
-	}
-	return []byte("known"), err
+	reply, err := c.checkSignalHere(&q)
+	return []byte(reply), err
 }
 
-// checkSignalHere checks a value against the type of its signal. known is false if no handler has waited for
+// checkSignalHere checks a value against the type of its signal. The reply is empty if no handler has waited for
 // that signal on this node.
-func (c *Checker) checkSignalHere(q *SignalQuestion) (known bool, err error) {
+func (c *Checker) checkSignalHere(q *SignalQuestion) (reply string, _ error) {
 	readers := c.signals.readersOf(q.Signal)
 	i := slices.IndexFunc(readers, func(r signalReader) bool { return r.event == q.Event })
 	if i < 0 {
-		return false, nil
+		return "", nil
 	}
 
 	written, err := userjson.Input(q.Value, false)
+	fits := false
 	if err == nil {
-		_, err = checkWritten(readers[i].typ, written, q.Strict)
+		fits, err = checkWritten(readers[i].typ, written, q.Strict)
+	}
+
+	if fits {
+		return fitsReply, nil
 	}
 	if err != nil {
 		err = fmt.Errorf("%w: signal %s of event %s: %w", fault.ErrInvalid, q.Signal, q.Event, err)
 	}
-	return true, err
+	return "known", err
 }
 
 // MarkWrongSignal is MarkWrongInput for the payload of a signal's value v. The sender does not know the run's event, so

@@ -1,7 +1,7 @@
 // Package typecheck judges values by the Go types of an event's handler. Only a node that handles the event knows
 // these types, so the others ask it.
 //
-//	err := checker.CheckInput(ctx, "order", typedByHand, true)
+//	fits, err := checker.CheckInput(ctx, "order", typedByHand, true)
 //	same := checker.SameInput(ctx, "order", raisersType, stored, raised)
 //
 // # Failures
@@ -53,21 +53,26 @@ func (c *Checker) AddHandlers(builtin map[string]runs.QueryHandler) {
 	builtin[kindCheckSignal] = c.serveCheckSignal
 }
 
-// checkWritten decodes a result of userjson.Input into t, and returns its payload. Unless strict is set, it ignores the
-// unknown names that are not misspellings: they may be meant for other readers.
-func checkWritten(t reflect.Type, written []byte, strict bool) (payload []byte, _ error) {
-	payload = append([]byte{codec.TagJSON}, written...)
-	err := codec.DecodeAny(payload, reflect.New(t).Interface())
+// fitsReply is the reply to a check of a value of which the type knows all names. Older nodes send another one, or none.
+const fitsReply = "fits"
+
+// payloadOf returns the payload of a result of userjson.Input.
+func payloadOf(written []byte) []byte { return append([]byte{codec.TagJSON}, written...) }
+
+// checkWritten decodes a result of userjson.Input into t, and reports whether t knows all its names. Unless strict is
+// set, unknown names that are not misspellings are no error: they may be meant for other readers.
+func checkWritten(t reflect.Type, written []byte, strict bool) (fits bool, _ error) {
+	err := codec.DecodeAny(payloadOf(written), reflect.New(t).Interface())
 	wrong, ok := errors.AsType[*userjson.Error](err)
 	if !ok || strict {
-		return payload, err
+		return err == nil, err
 	}
 
 	faults := slices.DeleteFunc(slices.Clone(wrong.Faults), func(f userjson.Fault) bool { return f.Foreign })
 	if len(faults) == 0 {
-		return payload, nil
+		return false, nil
 	}
-	return payload, &codec.InputError{Err: &userjson.Error{Faults: faults}}
+	return false, &codec.InputError{Err: &userjson.Error{Faults: faults}}
 }
 
 // decodes reports whether a payload can be decoded into t.

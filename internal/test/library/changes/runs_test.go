@@ -4,10 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
@@ -242,6 +246,37 @@ func TestCallers_ExtraAndMissingFields(t *testing.T) {
 			})
 		})
 	}
+}
+
+// JSON that has fitted its type at the gateway is protected before a handler has read it.
+func TestCallers_RenamedAfterTheGateway(t *testing.T) {
+	post := func(s *site, path, body string) {
+		r, w := httptest.NewRequest(http.MethodPost, "http://127.0.0.1"+path, strings.NewReader(body)), httptest.NewRecorder()
+		r.Header.Set("Content-Type", "application/json")
+		if gateway.New(s.hub, gateway.Config{}).ServeHTTP(w, r); w.Code >= http.StatusMultipleChoices {
+			s.t.Fatalf("%s: %d %s", path, w.Code, w.Body)
+		}
+	}
+
+	inSite(t, func(t *testing.T, s *site) {
+		old := s.join(payout(s, fromInput, price{})...)
+		post(s, "/v1/events/payout?id=a&delay=20s&wait=0s", `{"amount": 1250.0}`)
+		bad := s.deploy(old, payout(s, fromInput, renamed{})...)
+		s.await("a", record.Parked, "has amount, and the type has Cents")
+
+		s.deploy(bad, payout(s, fromInput, declared{})...)
+		s.signal("a", "go", nil)
+		s.await("a", record.OK)
+		s.wantEffects("reserve a", "pay {1250 0}")
+	})
+
+	inSite(t, func(t *testing.T, s *site) {
+		old := beginPayout(s, fromSignal, price{}) // the node now knows the signal's type
+		must.Raise(t, s.hub, durable[struct{}]("payout", nil), struct{}{}, distgear.ID("b"), distgear.Delay(20*time.Second))
+		post(s, "/v1/runs/b/signal", `{"name": "price", "value": {"Amount": 1250}}`)
+		s.deploy(old, payout(s, fromSignal, retyped{})...)
+		s.await("b", record.Parked, "the signal price")
+	})
 }
 
 func TestCallers_WrongRaiseFails(t *testing.T) {
