@@ -88,7 +88,7 @@ func TestDurable_AFailedTaskCanBeRetriedLater(t *testing.T) {
 }
 
 func TestDurable_ALongerTimeoutReachesTheBacklog(t *testing.T) {
-	for name, fix := range map[string]distgear.Action[int, int]{"Timeout": {Timeout: 2 * time.Minute}, "Heartbeat": {Heartbeat: 2 * time.Minute}} {
+	for name, fix := range map[string]*distgear.Action[int, int]{"Timeout": {Timeout: 2 * time.Minute}, "Heartbeat": {Heartbeat: 2 * time.Minute}} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 				c := network.New(geartest.Nodes{Count: 1})
