@@ -94,6 +94,13 @@ func (b *batch) run(faults []fault) (failures []string) {
 			repaired = append(repaired, t)
 		}
 	})
+	held = slices.DeleteFunc(held, func(t *trial) bool {
+		cancelled := t.cancelParked()
+		if cancelled {
+			repaired = append(repaired, t)
+		}
+		return cancelled
+	})
 	held = append(held, b.judgeWhenSettled(repaired, false, nil)...)
 	if held != nil {
 		b.deploy(0, false)

@@ -5,7 +5,8 @@
 //
 //  1. The runs are raised. Nodes are killed, leave and are cut off, the hub restarts, and some runs are cancelled.
 //  2. Meanwhile a deploy replaces the programs by their edited versions.
-//  3. The model judges the runs that have ended. An operator retries or forks some that have failed.
+//  3. The model judges the runs that have ended. An operator retries or forks some that have failed, and cancels
+//     some that are parked.
 //  4. If work is parked, the deploy is taken back. Then all work must end, and the model judges it again.
 //
 // The model's rule is in model_test.go. A replica of the ledger, the shadow, is restored from snapshots again and

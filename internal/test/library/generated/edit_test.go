@@ -110,7 +110,7 @@ func (g *generator) apply(p *program, e *edit) {
 		}
 		e.allowed, e.incompatible = p.formerly, !p.formerly
 	default:
-		p.reshaped, p.shape = pick(g.Rand, p.places()...), e.kind
+		p.reshaped, p.shape = pick(g.Rand, g.places(p)...), e.kind
 		e.text = fmt.Sprintf("the type of %+v: %s", p.reshaped, p.shape)
 		e.allowed, e.incompatible = shapes[p.shape].compatible, !shapes[p.shape].compatible
 	}
@@ -155,10 +155,12 @@ func (p *program) lists() (all []*[]*op) {
 
 // places returns the places of a program, each as often as it is used. It leaves out the root's result, which the
 // test decodes.
-func (p *program) places() []place {
+func (g *generator) places(p *program) []place {
 	all := []place{{of: p.root.name}, {of: taskAction}}
 	walk(p.root.ops(), func(o *op) {
 		switch {
+		case g.scripts[o.label].reports:
+			all = append(all, place{of: progress}, place{of: progress})
 		case o.kind == opStep:
 			all = append(all, place{of: o.action}, place{of: o.action, result: true})
 		case o.kind == opChild:

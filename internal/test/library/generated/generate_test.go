@@ -13,7 +13,7 @@ import (
 // features are what a program may use besides steps. Each trial has a random half of them, because a program that
 // has all features seldom has much of any.
 var features = strings.Fields(`plan child raise sleep signal receive within until now rand try each all first
-	timeout deadline rounds twins once narrow rated limits keys flaky fail pivot keep computed large tasks cancel retry fork`)
+	timeout deadline rounds twins once narrow rated limits keys flaky progress fail pivot keep computed large tasks cancel retry fork`)
 
 // A generator draws the parts of one trial.
 type generator struct {
@@ -29,8 +29,8 @@ func newGenerator(seed uint64) *generator {
 	for _, f := range features {
 		g.on[f] = g.IntN(2) == 0 && !isOff(f)
 	}
-	if repair := pick(g.Rand, "retry", "fork"); g.on[repair] && g.on["fail"] {
-		g.repair = repair
+	if repair := pick(g.Rand, "retry", "fork"); g.on[repair] {
+		g.repair, g.on["fail"] = repair, true
 	}
 	return g
 }
@@ -187,7 +187,7 @@ func (g *generator) reliableStep() *op {
 
 	s := script{takes: pick(g.Rand, time.Millisecond, 5*time.Millisecond, g.duration()), padding: g.padding(mostInStep)}
 	if g.oneIn(5, "flaky") {
-		s.flaky = 1 + g.IntN(2)
+		s.flaky, s.reports = 1+g.IntN(2), g.on["progress"]
 	}
 	g.scripts[o.label] = s
 	return o

@@ -22,12 +22,15 @@ type program struct {
 
 // A place is where values of one type occur.
 type place struct {
-	of     string // an action, a flow, or signals
+	of     string // an action, a flow, signals or progress
 	result bool   // false: the input
 }
 
-// signals is the place of the values of all signals.
-const signals = "signals"
+// The places of the values of all signals, and of all reports of progress.
+const (
+	signals  = "signals"
+	progress = "progress"
+)
 
 // The actions of each program.
 const (
@@ -111,6 +114,7 @@ type op struct {
 type script struct {
 	takes   time.Duration // for the action to work, or until the signal is sent
 	flaky   int           // clean failures before the first success
+	reports bool          // its attempts report progress, and read that of earlier ones
 	fails   failure       // until the trial is mended
 	padding int           // of the result or signal
 }
@@ -266,7 +270,7 @@ func printLists(b *strings.Builder, indent, between string, lists [][]*op, scrip
 		for _, o := range ops {
 			fmt.Fprint(b, indent, o)
 			if s, ok := scripts[o.label]; ok {
-				fmt.Fprintf(b, "   // takes %v, flaky %d, fails %q, padding %d", s.takes, s.flaky, s.fails, s.padding)
+				fmt.Fprintf(b, "   // takes %v, flaky %d, reports %v, fails %q, padding %d", s.takes, s.flaky, s.reports, s.fails, s.padding)
 			}
 			b.WriteByte('\n')
 

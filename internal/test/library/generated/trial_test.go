@@ -23,6 +23,7 @@ type trial struct {
 	edit     edit
 	scripts  map[string]script
 	repair   string // what an operator does with a run that has failed: retry, fork or nothing
+	givesUp  bool   // an operator cancels runs that are parked
 	callers  [2]*build
 	jobs     []*job
 	tasks    []*job
@@ -108,6 +109,7 @@ func newTrial(b *batch, seed uint64) *trial {
 		t.tasks = append(t.tasks, newJob(fmt.Sprint("task", i), g.step().label))
 	}
 
+	t.givesUp = g.oneIn(2, "cancel")
 	t.versions[1], t.edit = g.edit(t.versions[0])
 	t.callers = [2]*build{t.build(0, nil), t.build(1, nil)}
 	return t
@@ -166,10 +168,28 @@ func (t *trial) raise(j *job) {
 
 	if j.cancelIn != 0 {
 		testkit.Elapse(j.cancelIn)
-		t.locked(func() { j.cancelled = true })
-		err := t.repeat(func() error { return t.front.CancelRun(t.ctx, j.id) })
-		t.locked(func() { t.logf("cancel %s: %v", j.id, err) })
+		t.cancel(j)
 	}
+}
+
+func (t *trial) cancel(j *job) {
+	t.locked(func() { j.cancelled = true })
+	err := t.repeat(func() error { return t.front.CancelRun(t.ctx, j.id) })
+	t.locked(func() { t.logf("cancel %s: %v", j.id, err) })
+}
+
+// cancelParked cancels the runs that are parked, if the trial's operator does so, and reports whether there were any.
+func (t *trial) cancelParked() (found bool) {
+	for _, j := range t.jobs {
+		if !t.givesUp {
+			break
+		}
+		if r, err := t.front.FindRun(t.ctx, j.id); err == nil && r.State == record.Parked {
+			t.cancel(j)
+			found = true
+		}
+	}
+	return found
 }
 
 // submit hands a job to the hub, and waits for its future in the background.

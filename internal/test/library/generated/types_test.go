@@ -114,6 +114,9 @@ type shape struct {
 
 	encode func(value) any
 	decode func(into func(any) error) (value, error)
+
+	progress     func(context.Context, value) error
+	lastProgress func(context.Context) (_ value, found bool, _ error)
 }
 
 // shapes are by the kind of their edit.
@@ -146,6 +149,12 @@ func shapeOf[T variant[T]](compatible bool) shape {
 			var v T
 			err := into(&v)
 			return v.value(), err
+		},
+		progress: func(ctx context.Context, v value) error { return distgear.Progress(ctx, convert[T](v)) },
+		lastProgress: func(ctx context.Context) (value, bool, error) {
+			var v T
+			found, err := distgear.LastProgress(ctx, &v)
+			return v.value(), found, err
 		},
 	}
 }

@@ -145,6 +145,12 @@ func (b *build) do(ctx context.Context, action string, in value) (value, error) 
 	defer b.occupy(ctx, action)()
 
 	s := b.scripts[in.Label]
+	if s.reports {
+		if err := b.exchangeProgress(ctx, in); err != nil {
+			return value{}, distgear.Clean(err)
+		}
+	}
+
 	e, err := b.attempt(ctx, action, in)
 	if err != nil {
 		return value{}, err
@@ -165,6 +171,23 @@ func (b *build) do(ctx context.Context, action string, in value) (value, error) 
 	}
 	b.noteWriter(in.Owner, place{of: action, result: true})
 	return value{Owner: in.Owner, Label: in.Label, Amount: resultOf(in.Amount), Ref: e.id, Note: note, Padding: padding(s.padding)}, nil
+}
+
+// exchangeProgress checks the progress of earlier attempts, and reports the same again.
+func (b *build) exchangeProgress(ctx context.Context, in value) error {
+	s, want := b.program.shapeAt(place{of: progress}), value{Owner: in.Owner, Label: in.Label, Amount: 1, Note: note}
+	last, found, err := s.lastProgress(ctx)
+	if err != nil {
+		return err
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if found && last != want {
+		b.reportf(wrongEffect, "an attempt gets the progress %v, want %v", last, want)
+	}
+	b.noteWriter(in.Owner, place{of: progress})
+	return s.progress(ctx, want)
 }
 
 // attempt makes the effect of an attempt, or fails as the script says.
