@@ -286,10 +286,17 @@ func (m *model) op(th *thread, o *op) status {
 
 	first := len(m.claims)
 	amount, st := m.call(th, o, o.input(th.call.in.Owner, th.sum))
-	if th.sum = fold(th.sum, amount); st == failed {
+	if th.sum = fold(th.sum, amount); st == failed && !m.isUnreadable(th, o) {
 		m.takeBack(first)
 	}
 	return st
+}
+
+// isUnreadable reports whether a call has succeeded, but returns an error because its result has another type. Only a
+// run that is cancelled gets that error instead of being parked.
+func (m *model) isUnreadable(th *thread, o *op) bool {
+	err := th.call.answers[o.site].err
+	return th.job.cancelled && m.edit.incompatible && errors.Is(err, distgear.ErrInvalid) && strings.Contains(err.Error(), "result of step")
 }
 
 // inherited returns when another version first made a call of c, if the edit allows the call to count from then.
@@ -436,7 +443,7 @@ func (m *model) plan(th *thread, o *op) status {
 		m.seal(th.firstClaim)
 	case o.keeps:
 		m.seal(first)
-	case a.err != nil:
+	case a.err != nil && !m.isUnreadable(th, o):
 		m.takeBack(first)
 	}
 
