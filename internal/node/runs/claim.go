@@ -23,7 +23,7 @@ func (ds *durableState) claimPlan(h *Host, p *Plan, in *branch) (*journal.PlanHi
 		ds.updateSuspendTimer()
 		x, err := ds.findPlan(h, p)
 		if x != nil && err == nil {
-			in.noteNamed("plan ", p.Name)
+			in.noteNamed(planPrefix, p.Name)
 			ds.replay.awaitResult(&x.Call)
 		}
 		ds.busy--
@@ -42,7 +42,7 @@ func (ds *durableState) claimPlan(h *Host, p *Plan, in *branch) (*journal.PlanHi
 	if ds.rollbackBegun {
 		return nil, errRollbackBegun
 	}
-	in.noteNamed("plan ", p.Name)
+	in.noteNamed(planPrefix, p.Name)
 	return nil, nil
 }
 

@@ -1,7 +1,9 @@
 package runs
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -21,7 +23,10 @@ type branch struct {
 	parent   *branch   // the branch in which First was called, or nil
 	siblings []*branch // all branches of the call, with this one
 
-	named    []string         // its plans and its waits for signals, which tell its call of First from others
+	// Its plans and its waits for signals tell its call of First from others.
+	named                  map[string]bool
+	firstPlan, firstSignal string
+
 	open     int              // calls that have no result yet
 	last     journal.Position // of its latest result; 0: it has none
 	returned int              // how many branches had returned when this one did, with itself; 0: it runs
@@ -109,12 +114,13 @@ func recordedWinner(branches []*branch) (int, error) {
 		switch {
 		case b.last == 0 && b.err == nil:
 			return -1, fmt.Errorf("%w: First: branch %d has returned without a step, a sleep or a signal under its own context, so a replay could not tell when it ended", fault.ErrInvalid, i)
-		case b.last == 0 && b.returned == 1: // its call was refused, as it will be in a replay
+		case b.last == 0 && !errors.Is(b.err, context.Canceled): // its call was refused, as it will be in a replay
 			return i, b.err
 		case b.last != 0 && (winner < 0 || b.last < branches[winner].last):
 			winner = i
 		}
 	}
+	winner = max(winner, 0) // the context had ended before any branch made a call
 	return winner, branches[winner].err
 }
 
@@ -151,33 +157,65 @@ func (b *branch) endCall(at journal.Position) {
 	}
 }
 
-// noteNamed notes that the branch makes a call with a name. b may be nil.
+// planPrefix precedes the name of a plan in journal.Call.Rival.
+const planPrefix = "plan "
+
+// noteNamed notes that the branch makes a call with a name. prefix is planPrefix or journal.SignalValue. b may be nil.
 func (b *branch) noteNamed(prefix, name string) {
 	for ; b != nil; b = b.parent {
-		b.named = append(b.named, prefix+name)
+		if b.named == nil {
+			b.named = map[string]bool{}
+		}
+		b.named[prefix+name] = true
+
+		first := &b.firstSignal
+		if prefix == planPrefix {
+			first = &b.firstPlan
+		}
+		*first = cmp.Or(*first, prefix+name)
 	}
 }
 
-// rivalName returns the first named call in the race of the branch, or "". b may be nil.
-func (b *branch) rivalName() string {
+// rivalName returns a named call other than own in the race of the branch, or "". It prefers a plan, because several
+// races may wait for one signal. b may be nil.
+func (b *branch) rivalName(own string) (signal string) {
 	for ; b != nil; b = b.parent {
 		for _, rival := range b.siblings {
-			if len(rival.named) > 0 {
-				return rival.named[0]
+			if rival.firstPlan != "" {
+				return rival.firstPlan
+			}
+			if signal == "" && rival.firstSignal != own {
+				signal = rival.firstSignal
 			}
 		}
+		if signal != "" {
+			break
+		}
 	}
-	return ""
+	return signal
 }
 
-// racesWith reports whether the race of the branch has a named call. b may be nil.
-func (b *branch) racesWith(name string) bool {
+// mayHave reports whether a record can belong to the branch: it names no race, or that of the branch. b may be nil.
+func (b *branch) mayHave(c *journal.Call) bool {
+	if c.Rival == "" || c.IsLoose() {
+		return true
+	}
+
 	for ; b != nil; b = b.parent {
-		if slices.ContainsFunc(b.siblings, func(rival *branch) bool { return slices.Contains(rival.named, name) }) {
+		if slices.ContainsFunc(b.siblings, func(rival *branch) bool { return rival.named[c.Rival] }) {
 			return true
 		}
 	}
 	return false
+}
+
+// journalSignalResult adds the record with which a wait for a signal ends, and then the race of the wait, if it has one.
+func (ds *durableState) journalSignalResult(in *branch, prefix, signal string, result []byte) {
+	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: prefix + signal, Input: result})
+	if in != nil {
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.RivalValue + prefix + signal, Input: []byte(in.rivalName(journal.SignalKey(signal)))})
+	}
+	in.endCall(ds.nextPosition())
 }
 
 // mayTakeSignal reports whether no rival of the branch has won, or is about to. A branch that took a signal and then

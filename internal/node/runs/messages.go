@@ -57,7 +57,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 
 	in := ds.beginCall(ctx)
 	in.noteNamed(journal.SignalValue, q.Names[0])
-	recorded := ds.claimSignal(ctx, &q)
+	recorded := ds.claimSignal(ctx, in, &q)
 	if ds.stopErr != nil {
 		r.mu.Unlock()
 		return Message{}, ds.cancelIfStopped()
@@ -89,13 +89,16 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 // claimSignal returns the recorded result of a wait, or nil if it has none. It may unlock the run temporarily.
 //
 // The records are filed by single names, so a later version of the handler may wait for further ones.
-func (ds *durableState) claimSignal(ctx context.Context, q *SignalQuery) *journal.SignalWait {
+func (ds *durableState) claimSignal(ctx context.Context, in *branch, q *SignalQuery) *journal.SignalWait {
 	if len(ds.past.Calls) == 0 {
 		return nil
 	}
 
 	call := &blockedCall{kind: journal.SignalCall, polls: q.Limited && q.Within <= 0, accepts: func(c *journal.Call) bool {
 		w := c.Signal
+		if !ds.replay.lenient && !in.mayHave(c) {
+			return false
+		}
 		if w.IsEmpty() {
 			return q.Limited
 		}
@@ -188,9 +191,8 @@ func (ds *durableState) takeSignal(s *journal.Signal, replies bool, in *branch) 
 		talk.Received = append(talk.Received, s.Number)
 	}
 
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.SignalValue + s.Name, Input: s.Value})
+	ds.journalSignalResult(in, journal.SignalValue, s.Name, s.Value)
 	ds.takenSignals = append(ds.takenSignals, s.Number)
-	in.endCall(ds.nextPosition())
 	return m
 }
 

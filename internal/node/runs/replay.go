@@ -44,6 +44,7 @@ type replay struct {
 
 	concurrent int           // recorded calls that began while an earlier one had no result
 	pause      time.Duration // see longestPause
+	paused     time.Duration // all pauses so far
 	last       lastResult
 	pauseTimer *time.Timer
 
@@ -86,6 +87,7 @@ const (
 	matched           // it has claimed its record
 	released          // its recorded result has its turn
 	over              // the replay is over, or the node has stopped
+	recalled          // a sleep: its record belongs to another race, and it has to seek again
 	inserted          // a wait for a signal: it is new, and takes its signal although the replay is not over
 	review            // a plan: it may be a recorded one, with a change that is allowed
 	differs           // a plan: the run is to be parked for it
@@ -109,6 +111,7 @@ func (ds *durableState) beginReplay() {
 	}
 
 	recordedEnds(past)
+	past.LoosenValuesOfInputs()
 	var open journal.Position // the latest end of the calls so far
 	for _, c := range past.Calls {
 		if c.IsRequired() {
@@ -132,7 +135,7 @@ func (ds *durableState) beginReplay() {
 
 // claim notes that the handler has made a recorded call again.
 func (p *replay) claim(c *journal.Call) {
-	if p.running && c.IsRequired() {
+	if p.running && c.IsRequired() && !c.Claimed {
 		p.missing--
 	}
 	c.Claimed = true
@@ -170,10 +173,11 @@ func (p *replay) seek(b *blockedCall) *journal.Call {
 		p.cursor = math.MaxInt
 		return nil
 	}
-	if !b.record.Claimed {
-		p.claim(b.record)
+	p.claim(b.record)
+	if p.awaitTurn(b); b.verdict == recalled {
+		p.returning, b.verdict = false, undecided
+		return p.seek(b)
 	}
-	p.awaitTurn(b)
 	return b.record
 }
 
@@ -215,8 +219,10 @@ func (p *replay) awaitTurn(b *blockedCall) {
 		if c.End != 0 {
 			heap.Push(&p.results, b)
 		}
-		if p.block(b) != released {
-			p.cursor = math.MaxInt
+		if v := p.block(b); v != released {
+			if v != recalled {
+				p.cursor = math.MaxInt
+			}
 			return
 		}
 
@@ -302,21 +308,27 @@ func (p *replay) nextRecord() *journal.Call {
 // moveCursor notes that the result at a position was returned. The cursor moves back if the handler ranges over a map.
 func (p *replay) moveCursor(to journal.Position) {
 	if to < p.cursor {
-		p.scanned, _ = slices.BinarySearchFunc(p.ordered, to, func(c *journal.Call, to journal.Position) int { return cmp.Compare(c.Begin, to) })
+		p.rescanFrom(to)
 	}
 	p.cursor = to
 }
 
+// rescanFrom makes nextRecord look again at the calls from a position on.
+func (p *replay) rescanFrom(at journal.Position) {
+	i, _ := slices.BinarySearchFunc(p.ordered, at, func(c *journal.Call, at journal.Position) int { return cmp.Compare(c.Begin, at) })
+	p.scanned = min(p.scanned, i)
+}
+
 // seekerOf returns the call that has waited longest for a record like c, or nil.
 func (p *replay) seekerOf(c *journal.Call) *blockedCall {
-	hasRecord := func(b *blockedCall) bool { return b.record != nil }
+	seeks := func(b *blockedCall) bool { return b.record == nil && p.blocked[b] }
 	seekers := p.seekers[c.Key]
-	for len(seekers) > 0 && hasRecord(seekers[0]) {
+	for len(seekers) > 0 && !seeks(seekers[0]) {
 		seekers = seekers[1:]
 		p.seekers[c.Key] = seekers
 	}
 
-	if i := slices.IndexFunc(seekers, func(b *blockedCall) bool { return !hasRecord(b) && b.matches(c) }); i >= 0 {
+	if i := slices.IndexFunc(seekers, func(b *blockedCall) bool { return seeks(b) && b.matches(c) }); i >= 0 {
 		return seekers[i]
 	}
 	return nil
@@ -369,11 +381,12 @@ func (p *replay) endAfterPause() {
 // arranges for advance to be called again.
 func (p *replay) pauseFor(gap time.Duration) bool {
 	rest := min(gap, p.pause) - time.Since(p.last.returned)
-	if rest <= 0 {
+	if rest <= 0 || p.pauseTimer == nil && p.paused+rest > maxPauses {
 		return false
 	}
 
 	if p.pauseTimer == nil {
+		p.paused += rest
 		p.pauseTimer = time.AfterFunc(rest, func() {
 			p.ds.run.mu.Lock()
 			defer p.ds.run.mu.Unlock()

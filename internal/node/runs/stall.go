@@ -77,7 +77,7 @@ func (p *replay) handleTick() {
 	p.stall.timer = nil
 
 	p.advance() // a record may fit by now, because a context has ended
-	if p.returning || p.comparing > 0 || p.pauseTimer != nil || ds.blocked > 0 {
+	if p.returning || p.isComparing() || p.pauseTimer != nil || ds.blocked > 0 {
 		p.stall.quiet = 0
 	}
 	if p.running && p.stall.quiet > 0 && len(p.blocked) > 0 {
@@ -89,6 +89,20 @@ func (p *replay) handleTick() {
 
 	ds.run.mu.Unlock()
 	_ = ds.cancelIfStopped()
+}
+
+// isComparing reports whether a goroutine is at work on a comparison. Its input function may be blocked in Now or Rand.
+func (p *replay) isComparing() bool {
+	working := p.comparing
+	for b := range p.blocked {
+		if working == 0 {
+			break
+		}
+		if b.kind == journal.ValueCall && len(b.keys) > 0 {
+			working--
+		}
+	}
+	return working > 0
 }
 
 // handleStall does the first thing that the time without progress allows.
@@ -115,7 +129,7 @@ func (p *replay) handleStall() {
 	missing := p.missingCalls()
 	isUndone := ds.Unwind || ds.rollbackBegun
 	switch {
-	case ds.Survey.HasSeenAll(missing):
+	case ds.Survey.HasSeenAll(missing) && !p.dependsOnOrder(missing):
 		p.endWithout(missing)
 	case isUndone && p.seemsToLoop(blocked): // the journal has all that the undos need
 		ds.rollbackBegun = true
@@ -132,6 +146,12 @@ func (p *replay) handleStall() {
 	default:
 		p.park(blocked, missing)
 	}
+}
+
+// dependsOnOrder reports whether the missing calls could get wrong records, or none, once the replay is over.
+func (p *replay) dependsOnOrder(missing []*journal.Call) bool {
+	isInRace := func(c *journal.Call) bool { return c.Rival != "" } // only the replay keeps a wait with its race
+	return slices.ContainsFunc(missing, isInRace) || p.concurrent > 0 && p.ds.past.MayHaveSwapped(missing)
 }
 
 // endWithout ends the replay although some calls are missing. The handler may still make them. It may also return
@@ -169,7 +189,7 @@ func (p *replay) hasNewSignal(blocked []*blockedCall) bool {
 func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
 	var changed *blockedCall
 	for _, b := range blocked {
-		if b.kind != journal.SleptCall || b.record != nil || p.firstUnclaimed(b) != nil && p.concurrent > 0 {
+		if b.kind != journal.SleptCall || b.record != nil || b.accepts != nil || p.firstUnclaimed(b) != nil && p.concurrent > 0 {
 			continue
 		}
 		if changed != nil {
@@ -193,14 +213,18 @@ func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
 // reorder lets one call go on although the handler has not made the calls before it, and reports whether it did.
 func (p *replay) reorder(blocked []*blockedCall) bool {
 	if len(p.results) > 0 {
-		p.stall.reordered = true
-		p.release(p.results[0])
+		if p.stall.reordered = true; !p.recallTimer() {
+			p.release(p.results[0])
+		}
 		return true
 	}
 
 	for _, b := range blocked {
+		if b.record != nil {
+			continue
+		}
 		c := p.firstUnclaimed(b)
-		if b.record != nil || c == nil {
+		if c == nil {
 			continue
 		}
 

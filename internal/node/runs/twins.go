@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"container/heap"
 	"context"
 	"errors"
 	"slices"
@@ -23,7 +24,7 @@ func (p *replay) assignSleepResult() bool {
 	cancelled := sleep.Err != nil && errors.Is(parseWaitError(sleep.Err), context.Canceled)
 	fits := func(call *blockedCall) bool {
 		if sleep.Rival != "" {
-			return call.branch.racesWith(sleep.Rival)
+			return call.branch.mayHave(&sleep.Call)
 		}
 		return isClosed(call.done) == cancelled
 	}
@@ -42,13 +43,37 @@ func (p *replay) assignSleepResult() bool {
 		}
 	}
 	if twin == nil {
-		return !hasTwins || !cancelled && sleep.Rival == ""
+		return sleep.Rival == "" && (!hasTwins || !cancelled)
 	}
 
 	if i := slices.Index(p.results, twin); i >= 0 {
 		p.results[i] = b
 	}
 	p.results[0], b.record, twin.record = twin, twin.record, b.record
+	return true
+}
+
+// recallTimer takes the earliest result from its call if that is a timer of another race, and reports whether it did.
+// It is for a stall, by which the race of the call has shown its names.
+func (p *replay) recallTimer() bool {
+	b := p.results[0]
+	c := b.record
+	if b.kind != journal.SleptCall || p.concurrent == 0 || b.branch.mayHave(c) {
+		return false
+	}
+
+	heap.Pop(&p.results)
+	p.ds.past.Unclaim(c)
+	p.rescanFrom(c.Begin)
+	p.missing++
+
+	// A sleep that has not ended names no race, so the call takes such a record only if its race has none.
+	isOwn := func(other *journal.Call) bool { return other.Rival != "" && b.branch.mayHave(other) }
+	if b.record, b.accepts = nil, isOwn; p.firstUnclaimed(b) == nil {
+		b.accepts = b.branch.mayHave
+	}
+	p.returning, p.stall.quiet = true, 0
+	p.wake(b, recalled)
 	return true
 }
 

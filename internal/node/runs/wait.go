@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/durations"
@@ -145,7 +146,12 @@ func (ds *durableState) journalSleepEnd(w *waiter) {
 
 // journalWaitResult adds the record with which a wait ends, unless a signal ends it.
 func (ds *durableState) journalWaitResult(w *waiter, name string, result []byte) {
-	if rival := w.branch.rivalName(); rival != "" && w.sleep != nil {
+	if w.sleep == nil {
+		ds.journalSignalResult(w.branch, journal.NoSignal, strings.TrimPrefix(name, journal.NoSignal), result)
+		return
+	}
+
+	if rival := w.branch.rivalName(""); rival != "" {
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: w.sleep.RivalName(), Input: []byte(rival)})
 	}
 	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: result})

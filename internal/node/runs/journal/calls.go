@@ -58,10 +58,14 @@ type Call struct {
 	// then has no place in the order of results.
 	LooseBefore Position
 
+	// Rival names a plan or a signal in the same call of Run.First, for a sleep or a wait for a signal that has ended there.
+	Rival string
+
 	Claimed bool // set by the owner: the handler has made this call again
 
 	Result []byte       // of a ValueCall
 	Plan   *PlanHistory // of a PlanCall
+	Raise  *RaiseCall   // of a RaisedCall
 	Sleep  *SleepCall   // of a SleptCall
 	Signal *SignalWait  // of a SignalCall
 }
@@ -118,8 +122,8 @@ func DescribeKey(key string) string {
 
 // keyedCalls are the calls with one key.
 type keyedCalls struct {
-	unclaimed []*Call // from the first one that may be
-	count     int     // with the claimed ones
+	all     []*Call
+	claimed int // all[:claimed] are claimed
 }
 
 // addCall appends a call that begins with the current record.
@@ -134,7 +138,7 @@ func (h *History) addCall(c *Call, kind CallKind, key string) {
 		h.byKey = map[string]keyedCalls{}
 	}
 	calls := h.byKey[key]
-	h.byKey[key] = keyedCalls{append(calls.unclaimed, c), calls.count + 1}
+	h.byKey[key] = keyedCalls{all: append(calls.all, c)}
 }
 
 // endCall notes that the current record is the result of c.
@@ -143,15 +147,20 @@ func (h *History) endCall(c *Call) { c.End, c.EndedAt = h.Last, h.lastAt }
 // Unclaimed returns the recorded calls with a key, from the first one that is not claimed.
 func (h *History) Unclaimed(key string) []*Call {
 	calls := h.byKey[key]
-	for len(calls.unclaimed) > 0 && calls.unclaimed[0].Claimed {
-		calls.unclaimed = calls.unclaimed[1:]
+	for calls.claimed < len(calls.all) && calls.all[calls.claimed].Claimed {
+		calls.claimed++
 		h.byKey[key] = calls
 	}
-	return calls.unclaimed
+	return calls.all[calls.claimed:]
+}
+
+// Unclaim takes back the claim on a sleep, a wait for a signal or a value.
+func (h *History) Unclaim(c *Call) {
+	c.Claimed, h.byKey[c.Key] = false, keyedCalls{all: h.byKey[c.Key].all}
 }
 
 // Count returns how many recorded calls have a key.
-func (h *History) Count(key string) int { return h.byKey[key].count }
+func (h *History) Count(key string) int { return len(h.byKey[key].all) }
 
 // HasUnreached reports whether the replay has yet to reach a plan, a sleep or a wait for a signal.
 func (h *History) HasUnreached() bool {
@@ -201,6 +210,20 @@ func (h *History) loosen(calls []*Call) {
 	}
 }
 
+// LoosenValuesOfInputs loosens the values that were drawn during a plan with computed inputs. An input function may
+// have drawn them, and a replay calls that before the plan is claimed, or not at all. The plans must have their ends.
+func (h *History) LoosenValuesOfInputs() {
+	var until Position
+	for _, c := range h.Calls {
+		switch {
+		case c.Kind == PlanCall && slices.ContainsFunc(c.Plan.Shape.Steps, func(s Step) bool { return s.Computed }):
+			until = max(until, cmp.Or(c.End, h.Last+1))
+		case c.Kind == ValueCall && c.Begin < until:
+			c.LooseBefore = h.Last + 1
+		}
+	}
+}
+
 // endOverdueSleeps gives an end to the sleeps whose time was over when a later call began. Earlier releases do not
 // record the end of a sleep.
 func (h *History) endOverdueSleeps() {
@@ -211,7 +234,8 @@ func (h *History) endOverdueSleeps() {
 
 		later := h.Calls[i+1:]
 		next, _ := slices.BinarySearchFunc(later, c.Sleep.Until, func(c *Call, until int64) int { return cmp.Compare(c.BeganAt, until) })
-		if next < len(later) {
+		// A release that has Run.First records the end. With this one, a timer would beat a signal that its rival has taken.
+		if next < len(later) && (later[next].Kind != SignalCall || !later[next].Signal.inRace) {
 			c.End, c.EndedAt = later[next].Begin-1, c.Sleep.Until
 		}
 	}
@@ -219,5 +243,5 @@ func (h *History) endOverdueSleeps() {
 
 // IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
 func IsReplayState(name string) bool {
-	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) || strings.HasPrefix(name, ReadingValue)
+	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) || strings.HasPrefix(name, RivalValue) || strings.HasPrefix(name, ReadingValue)
 }

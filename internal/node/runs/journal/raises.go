@@ -52,6 +52,7 @@ func (h *History) addRaise(name string, v []byte) bool {
 		h.ReplaceRaise(event, adopted, call.Options, call.Input)
 	} else {
 		h.raises[event], h.raisesByToken[call.Token] = append(h.raises[event], call), call
+		call.Raise = call
 		h.addCall(&call.Call, RaisedCall, event)
 	}
 	return true

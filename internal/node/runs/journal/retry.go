@@ -239,7 +239,7 @@ func (t *retry) restartTimers(lastKept int, now int64) {
 // keepsValue reports whether a retry keeps a Value or Slept record, which may have come after the failure, or
 // at the end: after the last plan began and the last signal was taken.
 func keepsValue(r *Record, afterFailure, atEnd bool) bool {
-	switch name := r.Name; {
+	switch name := strings.TrimPrefix(r.Name, RivalValue); { // a rival stays with its wait
 	case r.Kind == Slept:
 		return !afterFailure
 	case IsRetryState(name), name == ParkedValue, name == LocksValue:

@@ -32,7 +32,6 @@ type SleepCall struct {
 	Until  int64  // ns since 1970
 	Number int    // within the run, from 1
 	Err    []byte // the error that ended the call early, if any
-	Rival  string // of a timer in Run.First: a plan or a signal of that race
 }
 
 // ErrName returns the name of the Value record that holds Err.

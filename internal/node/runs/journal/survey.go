@@ -1,7 +1,10 @@
 package journal
 
 import (
+	"cmp"
+	"fmt"
 	"hash/maphash"
+	"math"
 	"slices"
 )
 
@@ -46,6 +49,52 @@ func (s *Survey) MayRepeat() bool { return s != nil && !s.exhausted }
 // HasSeenAll reports whether each of the calls has its result, and an earlier pass has made it. s may be nil.
 func (s *Survey) HasSeenAll(calls []*Call) bool {
 	return s != nil && !slices.ContainsFunc(calls, func(c *Call) bool { return c.End == 0 || !s.seen[c.Begin] })
+}
+
+// MayHaveSwapped reports whether some calls may be missing because goroutines have got each other's results. The passes
+// of a survey then prove nothing together: each may give another goroutine its own result, while the calls of the others
+// look new and are recorded ones with wrong inputs. missing is in the order of the journal.
+func (h *History) MayHaveSwapped(missing []*Call) bool {
+	if len(missing) == 0 {
+		return false
+	}
+
+	// Equal calls cannot be swapped if all calls had ended between them, and the handler has made these again.
+	results := map[string]string{}
+	var open Position // the latest end of the calls so far
+	hasWaited := false
+	for _, c := range h.Calls {
+		if hasWaited && open < c.Begin && c.Begin < missing[0].Begin {
+			results, hasWaited = map[string]string{}, false
+		}
+		open, hasWaited = max(open, cmp.Or(c.End, math.MaxInt)), hasWaited || c.End != c.Begin
+
+		content, result := c.contentAndResult()
+		if earlier, ok := results[content]; ok && earlier != result {
+			return true
+		}
+		results[content] = result
+	}
+	return false
+}
+
+// contentAndResult returns what tells the call from others, and what the handler has got from it.
+func (c *Call) contentAndResult() (content, result string) {
+	switch c.Kind {
+	case PlanCall:
+		var asked, got []byte
+		for i, f := range c.Plan.Facts() {
+			s := &c.Plan.Shape.Steps[i]
+			asked, got = fmt.Appendf(asked, "%q%q%q", s.Kind, s.Node, f.Input), fmt.Appendf(got, "%t%q", f.OK, f.Result)
+		}
+		return string(asked), string(got)
+	case RaisedCall:
+		return fmt.Sprintf("raise %q%q%q", c.Key, c.Raise.Options, c.Raise.Input), c.Raise.Token
+	case SignalCall:
+		return c.Key, fmt.Sprintf("%q%q", c.Signal.Value, c.Signal.Err)
+	default:
+		return c.Key, string(c.Result)
+	}
 }
 
 // Repeat notes which calls the present pass has claimed, and asks for another pass. stall identifies the calls in which

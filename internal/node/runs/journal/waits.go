@@ -11,6 +11,8 @@ const (
 	SignalValue = "signal "
 	// NoSignal is the prefix for the error that ended a wait for a signal.
 	NoSignal = "gave up on signal "
+	// RivalValue is the prefix, before the name of the preceding record, for the Call.Rival of a wait for a signal.
+	RivalValue = "rival of "
 	// DeadlineValue is the prefix for the deadline of a call, in ns since 1970.
 	DeadlineValue = "deadline of "
 	// ParkedValue names the full reason why the run was parked.
@@ -59,6 +61,8 @@ type SignalWait struct {
 	Ref   MessageRef // zero if the handler cannot reply
 	Value []byte
 	Err   []byte // the error that ended the wait without a signal, if any
+
+	inRace bool // it was a wait in Run.First
 }
 
 // addValue files a Value record under the signals, the raises, the sleeps or the plain values.
@@ -72,6 +76,11 @@ func (h *History) addValue(name string, v []byte) {
 	}
 	if strings.HasPrefix(name, ReplyValue) {
 		h.AddReply(parseMessageRef(v))
+		return
+	}
+
+	if strings.HasPrefix(name, RivalValue) {
+		h.addRival(string(v))
 		return
 	}
 
@@ -106,6 +115,13 @@ func (h *History) addSignalWait(signal string, w *SignalWait) {
 	w.Name, w.Signal = signal, w
 	h.addCall(&w.Call, SignalCall, SignalKey(signal))
 	h.endCall(&w.Call)
+}
+
+// addRival names the race of the wait in the preceding record. A retry by an earlier release may have dropped that.
+func (h *History) addRival(rival string) {
+	if n := len(h.Calls); n > 0 && h.Calls[n-1].Kind == SignalCall && h.Calls[n-1].End == h.Last-PositionStep {
+		h.Calls[n-1].Rival, h.Calls[n-1].Signal.inRace = rival, true
+	}
 }
 
 // SignalKey returns the Call.Key of a wait for a signal.

@@ -1,0 +1,194 @@
+package situations
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/record"
+)
+
+// This file is about goroutines that make equal calls, and reach them in another order in a replay.
+
+// inTurns runs n goroutines and waits for them. They start a millisecond apart, in the order of their numbers from first on.
+func inTurns(n, first int, f func(i int)) {
+	var wg sync.WaitGroup
+	for i := range n {
+		wg.Go(func() {
+			time.Sleep(time.Duration((i+n-first%n)%n) * time.Millisecond)
+			f(i)
+		})
+	}
+	wg.Wait()
+}
+
+// Each pass gives one goroutine its own number, so the passes together make all recorded calls.
+func TestReplay_SwappedResultsRepeatNoStep(t *testing.T) {
+	var numbers atomic.Int64
+	next := &distgear.Action[string, int64]{Name: "next", Do: func(ctx context.Context, _ string) (int64, error) {
+		return numbers.Add(1), work(ctx, time.Second)
+	}}
+
+	for name, draw := range map[string]func(context.Context, *distgear.Run) int64{
+		"values": func(_ context.Context, r *distgear.Run) int64 { return r.Rand().Int64() },
+		"steps": func(ctx context.Context, r *distgear.Run) int64 {
+			number, _ := next.Run(ctx, r, distgear.Any(), "")
+			return number
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var w world
+			var calls atomic.Int64
+			charge := w.action("charge")
+			do := charge.Do
+			charge.Do = func(ctx context.Context, in string) (string, error) {
+				_ = work(ctx, time.Second)
+				return do(ctx, in)
+			}
+
+			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+				call := int(calls.Add(1)) - 1
+				inTurns(3, 0, func(i int) {
+					if call > 0 {
+						i = (call + 3 - i) % 3
+					}
+					_, _ = charge.Run(ctx, r, distgear.Any(), fmt.Sprint(i, " ", draw(ctx, r)))
+				})
+				return "", r.Signal(ctx, "go", nil)
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(time.Minute)
+				must.OK(t, n.SignalRun(t.Context(), f.ID(), "go", nil))
+				time.Sleep(time.Hour)
+				must.Equal(t, "charges", len(w.effects), 3)
+				if must.FindRun(t, n, f.ID()).State != record.OK { // by chance, one pass may have the recorded order
+					wantParked(t, n, f.ID(), "another shape")
+				}
+			}, e, next, charge)
+		})
+	}
+}
+
+func TestFirst_EqualWaitsStayWithTheirRaces(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		lengths []string
+		wait    func(*distgear.Run) branch
+		want    string
+	}{
+		{"signals", []string{"1s", "2s", "3s"}, func(r *distgear.Run) branch { return signalBranch(r, "abort") }, "[1 <nil> 1 <nil> 1 <nil>]"},
+		{"a signal arrives", []string{"1s", "20s", "21s"}, func(r *distgear.Run) branch { return signalBranch(r, "abort") }, "[1 <nil> 0 <nil> 1 <nil>]"},
+		{"a timer is over before the next begins", []string{"100us", "20s", "200us"}, func(r *distgear.Run) branch { return sleepBranch(r, 10*time.Second) }, "[1 <nil> 0 <nil> 1 <nil>]"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var calls atomic.Int64
+			e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+				winners := make([]string, len(c.lengths))
+				inTurns(len(winners), int(calls.Add(1))-1, func(i int) {
+					won, err := r.First(ctx, c.wait(r), stepBranch(r, c.lengths[i]))
+					winners[i] = fmt.Sprint(won, err)
+				})
+				if got := fmt.Sprint(winners); got != c.want && ctx.Err() == nil {
+					t.Errorf("call %d of the handler has the winners %s, want %s", calls.Load(), got, c.want)
+				}
+				for i := 0; i < 3 && err == nil; i++ {
+					err = r.Sleep(ctx, time.Hour)
+				}
+				return "", err
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(5 * time.Second)
+				must.OK(t, n.SignalRun(t.Context(), f.ID(), "abort", nil))
+				time.Sleep(3*time.Hour + time.Minute)
+				wantState(t, n, f.ID(), record.OK)
+			}, e, slow)
+		})
+	}
+}
+
+func TestReplay_AnInputFunctionAsksForTheTime(t *testing.T) {
+	for _, name := range []string{"", "named"} {
+		t.Run(name, func(t *testing.T) {
+			var w world
+			charge := w.action("charge")
+			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+				p := distgear.Plan{Name: name}
+				first := slow.Step(&p, distgear.Any(), "1s")
+				charge.StepFunc(&p, distgear.Any(), func() (string, error) { return r.Now().String(), nil }, first)
+				if err := r.Do(ctx, &p); err != nil {
+					return "", err
+				}
+				return "", r.Sleep(ctx, time.Hour)
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(time.Hour + time.Minute)
+				wantState(t, n, f.ID(), record.OK)
+				must.Equal(t, "charges", len(w.effects), 1)
+			}, e, slow, charge)
+		})
+	}
+}
+
+func TestReplay_ItsPausesAreBounded(t *testing.T) {
+	const each = 100
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		began := time.Now()
+		inTurns(2, 0, func(i int) {
+			for range each {
+				_ = r.Signal(ctx, strconv.Itoa(i), nil)
+			}
+		})
+		return strconv.FormatBool(time.Since(began) < time.Second), r.Sleep(ctx, time.Minute)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		for i := range 2 * each {
+			time.Sleep(100 * time.Millisecond)
+			must.OK(t, n.SignalRun(t.Context(), f.ID(), strconv.Itoa(i%2), nil))
+		}
+		wantResult(t, f, "true")
+	}, e)
+}
+
+func TestFirst_InALoopOverAMap(t *testing.T) {
+	for name, wait := range map[string]func(*distgear.Run) branch{
+		"timers":  func(r *distgear.Run) branch { return sleepBranch(r, 10*time.Second) },
+		"signals": func(r *distgear.Run) branch { return signalBranch(r, "abort") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var calls atomic.Int64
+			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+				lengths, first := []string{"1s", "20s", "2s"}, int(calls.Add(1))-1
+				winners := make([]string, len(lengths))
+				for i := range lengths {
+					i = (first + i) % len(lengths)
+					won, err := r.First(ctx, wait(r), stepBranch(r, lengths[i]))
+					winners[i] = fmt.Sprint(won, err)
+				}
+				return fmt.Sprint(winners), r.Sleep(ctx, time.Hour)
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(5 * time.Second)
+				must.OK(t, n.SignalRun(t.Context(), f.ID(), "abort", nil))
+				time.Sleep(2 * time.Hour)
+				wantState(t, n, f.ID(), record.OK)
+				wantResult(t, f, "[1 <nil> 0 <nil> 1 <nil>]")
+			}, e, slow)
+		})
+	}
+}
