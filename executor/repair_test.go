@@ -129,7 +129,7 @@ func TestDurable_ALongerTimeoutReachesTheBacklog(t *testing.T) {
 				must.OK(t, err)
 
 				fix.Name, fix.Do = old.Name, old.Do
-				startWork(t, cfg.New(c.Node(c.Name(0)), "exports"), &fix)
+				startWork(t, cfg.New(c.Node(c.Name(0)), "exports"), fix)
 				for id, want := range map[executor.TaskID]error{
 					"retried": nil, "submitted": nil, "transacted": nil, "named": nil, scheduled: nil, "fixed": distgear.ErrTimeout,
 				} {
