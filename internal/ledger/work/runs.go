@@ -309,6 +309,9 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 	if wake {
 		x.removeWaits(waits)
 	}
+	if wake && c.Checks && len(r.Units()) == 0 && !slices.Contains(waits, runlog.WaitChecked) {
+		_, _, _ = r.Signal(runlog.BegunEarlier, nil) // without room for it, the run counts as one of this release
+	}
 
 	if who, _ := SplitOperator(&c.Op); c.Op.Verb == proto.VerbRunSignal && len(who) > 0 {
 		verb, of := "signal", s.Name

@@ -18,6 +18,13 @@ const (
 	// WaitChild is the wait of a run for one of Suspension.Children.
 	WaitChild = "\x00child"
 
+	// WaitChecked is among the waits of a run that has no journal, if its owner checks stored values. Nothing ends it.
+	WaitChecked = "\x00checked"
+
+	// BegunEarlier is the signal that a run without a journal gets when it wakes from a wait that lacks WaitChecked. Its
+	// next owner could not tell otherwise that an earlier release has begun it.
+	BegunEarlier = "\x00begun earlier"
+
 	waitWorkerPrefix = "\x00worker "
 )
 

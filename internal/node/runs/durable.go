@@ -132,6 +132,7 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 	ds.resumed, ds.rollbackBegun = len(ds.Units) > 0, ds.hasJournaledRollback()
 	ds.Signals = slices.Clone(ds.Signals) // the lease may serve another pass
 	ds.takeRetrySignals()
+	ds.takeBegunEarlier()
 	if err := ds.loadHandlerVersion(); err != nil {
 		return err
 	}

@@ -109,6 +109,9 @@ func (ds *durableState) suspendIfIdle(contextEnded bool) {
 	}
 
 	ds.catchUp()
+	if ds.CanWaitInPlans && ds.journalBytes == 0 && ds.unit.Empty() && len(release.Signals) > 0 {
+		release.Signals = append(release.Signals, runlog.WaitChecked)
+	}
 	ds.forgetsAtRelease = ds.CanWaitInPlans && ds.hasAllOutcomes()
 	_ = ds.releaseLease(release)
 }

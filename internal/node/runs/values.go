@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
@@ -123,6 +125,21 @@ func (ds *durableState) judgeValue(v *StoredValue) (reason string, err error) {
 func (r *Run) PredatesValueChecks() bool { return r.durable.predatesValueChecks() }
 
 func (ds *durableState) predatesValueChecks() bool { return ds.resumed && !ds.past.WasExact() }
+
+// takeBegunEarlier takes runlog.BegunEarlier, and begins the journal as the earlier release would have.
+func (ds *durableState) takeBegunEarlier() {
+	i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return s.Name == runlog.BegunEarlier })
+	if i < 0 {
+		return
+	}
+
+	ds.takenSignals, ds.lastSignal = append(ds.takenSignals, ds.Signals[i].Number), ds.Signals[i].Number
+	ds.Signals = slices.Delete(ds.Signals, i, i+1)
+	if !ds.resumed {
+		ds.resumed = true
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: "began"})
+	}
+}
 
 // isAdoptedAfter reports whether an operator has adopted the run, and the run has been parked for a reason. An adoption
 // that was meant for a changed plan must not cost a signal.

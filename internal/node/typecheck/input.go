@@ -22,7 +22,7 @@ const kindCheckInput = "_input"
 func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, strict bool) (fits bool, _ error) {
 	at, err := c.Placement.FindEvent(event, "", true)
 	if err != nil {
-		return false, nil //nolint:nilerr // the raise will report it
+		return false, nil // the raise will report it
 	}
 	if at.Life == c.Host.Here.Life {
 		return c.checkInputHere(event, in, strict)

@@ -170,6 +170,20 @@ func TestChanged_RetypedParksUntilTakenBack(t *testing.T) {
 	})
 }
 
+// A run that has done nothing but wait has no journal that could say which release has begun it.
+func TestChanged_InputOfARunThatHasOnlyWaited(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		before := durable("wait", func(ctx context.Context, r *distgear.Run, _ price) error { return r.Signal(ctx, "go", nil) })
+		old := s.join(before)
+		must.Raise(t, s.hub, before, price{1250, 7}, distgear.ID("a"))
+		s.await("a", record.Waiting)
+
+		s.deploy(old, durable("wait", func(context.Context, *distgear.Run, renamed) error { return nil }))
+		s.signal("a", "go", nil)
+		s.await("a", record.Parked, "Cents instead")
+	})
+}
+
 func TestChanged_AnotherKindParks(t *testing.T) {
 	forEachSource(t, func(s *site, from source) {
 		s.deploy(beginPayout(s, from, price{1250, 7}), payout(s, from, 0)...)
