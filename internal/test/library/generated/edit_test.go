@@ -22,6 +22,9 @@ type edit struct {
 	incompatible bool
 }
 
+// mayPark reports whether the edit may rightly park work.
+func (e edit) mayPark() bool { return e.kind != "" && !e.allowed }
+
 // editKinds has the edits of handlers twice, since they have more cases.
 var editKinds = []string{
 	"insert", "delete", "swap", "change", "resleep", "resignal", "return",
@@ -43,9 +46,14 @@ func (g *generator) edit(old *program) (*program, edit) {
 		if !isOff(e.kind) {
 			g.apply(p, &e)
 		}
-		if e.text != "" {
-			return p, e
+		if e.text == "" {
+			continue
 		}
+
+		if e.mayPark() && !e.incompatible && g.oneIn(3, "version") {
+			p.version, e = 1, edit{kind: e.kind, text: e.text + ", for Version 1 only", allowed: true}
+		}
+		return p, e
 	}
 	return old, edit{}
 }
@@ -64,7 +72,7 @@ func (g *generator) apply(p *program, e *edit) {
 		if slices.Contains(p.root.rounds[0], o) && g.IntN(4) == 0 {
 			added = g.newOp(pick(g.Rand, opNow, opRand))
 		}
-		e.reorders = added.takesSignal()
+		e.reorders = added.takesSignal() || added.kind == opNow
 		*list, e.text = slices.Insert(ops, i, added), fmt.Sprintf("insert (%v) before (%v)", added, o)
 	case "append":
 		last := &p.root.rounds[len(p.root.rounds)-1]

@@ -13,7 +13,7 @@ import (
 // features are what a program may use besides steps. Each trial has a random half of them, because a program that
 // has all features seldom has much of any.
 var features = strings.Fields(`plan child raise sleep signal receive within until now rand try each all first
-	timeout deadline rounds twins once narrow rated limits keys flaky progress fail pivot keep computed large tasks cancel retry fork`)
+	timeout deadline rounds twins once narrow rated limits keys flaky progress fail pivot keep computed large tasks version cancel retry fork`)
 
 // A generator draws the parts of one trial.
 type generator struct {

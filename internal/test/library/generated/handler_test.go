@@ -46,7 +46,7 @@ func (t *trial) build(version int, n *node) *build {
 	// An edit may remove the only call of an event. Its handler stays, as the manual demands.
 	for _, f := range slices.Concat(t.versions[0].flows(), p.flows()) {
 		e := &distgear.Event[value, value]{
-			Rollback: f.rollback, Timeout: f.timeout, Limits: f.limits,
+			Version: p.version, Rollback: f.rollback, Timeout: f.timeout, Limits: f.limits,
 			On: func(ctx context.Context, r *distgear.Run, in value) (value, error) { return b.handle(ctx, r, f, in) },
 		}
 		e.Name, e.Formerly = b.names(f.name)
@@ -93,6 +93,10 @@ type interpreter struct {
 var errReturn = errors.New("return")
 
 func (b *build) handle(ctx context.Context, r *distgear.Run, f *flow, in value) (value, error) {
+	if old := b.versions[0].flow(f.name); old != nil && r.Version() < b.program.version {
+		f = old
+	}
+
 	x := &interpreter{build: b, run: r, call: b.begin(r.ID(), f, in)}
 	sum, err := x.list(ctx, f.rounds[x.call.round], in.Amount)
 	continues := err == nil && x.call.round+1 < len(f.rounds)

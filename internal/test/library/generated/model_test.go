@@ -23,7 +23,7 @@ import (
 //
 // So what another version has done before a deploy is accepted if, and only if, the last version would have done it
 // too. There are two exceptions, which concern only time. A sleep may have the length of either version. And after an
-// edit that reorders calls or adds a wait for a signal, a call counts from when the other version made it.
+// edit that reorders calls, or adds Now or a wait for a signal, a call counts from when the other version made it.
 //
 // The model never reads a journal, and ignores the answers of other invocations: a node that is cut off may see
 // things that are never stored. Only the effects that it causes count.
@@ -130,6 +130,9 @@ func (m *model) judgeRun(j *job) {
 	}
 
 	switch {
+	case o.err != nil && j.cancelled && m.edit.mayPark():
+		// The handler may not fit the run, and so may not see what was done. Such a run is undone as its journal says.
+		m.allowUnseen(j.in.Owner, f.name, o.round)
 	case c != nil:
 		if st := m.rounds(&th, c, j.in); (st == failed) != (o.err != nil) && !(th.interrupted && o.err != nil) {
 			m.wrongf("run %s ends with the error %v, unlike invocation %d", j.id, o.err, c.id)
@@ -147,7 +150,7 @@ func (m *model) judgeRun(j *job) {
 		m.takeBack(first)
 	}
 	isOwn := func(c claim) bool { return c.mustStand() && c.effect.in.Owner == j.in.Owner } // rounds of children may be final
-	if o.state == record.RolledBack && c != nil && slices.ContainsFunc(m.claims[th.firstClaim:], isOwn) {
+	if o.state == record.RolledBack && th.call != nil && slices.ContainsFunc(m.claims[th.firstClaim:], isOwn) {
 		m.wrongf("run %s is rolled back, but effects of its last round stand", j.id)
 	}
 	m.claims = append(m.claims, j.leftBehind...)
@@ -286,17 +289,10 @@ func (m *model) op(th *thread, o *op) status {
 
 	first := len(m.claims)
 	amount, st := m.call(th, o, o.input(th.call.in.Owner, th.sum))
-	if th.sum = fold(th.sum, amount); st == failed && !m.isUnreadable(th, o) {
+	if th.sum = fold(th.sum, amount); st == failed {
 		m.takeBack(first)
 	}
 	return st
-}
-
-// isUnreadable reports whether a call has succeeded, but returns an error because its result has another type. Only a
-// run that is cancelled gets that error instead of being parked.
-func (m *model) isUnreadable(th *thread, o *op) bool {
-	err := th.call.answers[o.site].err
-	return th.job.cancelled && m.edit.incompatible && errors.Is(err, distgear.ErrInvalid) && strings.Contains(err.Error(), "result of step")
 }
 
 // inherited returns when another version first made a call of c, if the edit allows the call to count from then.
@@ -443,7 +439,7 @@ func (m *model) plan(th *thread, o *op) status {
 		m.seal(th.firstClaim)
 	case o.keeps:
 		m.seal(first)
-	case a.err != nil && !m.isUnreadable(th, o):
+	case a.err != nil:
 		m.takeBack(first)
 	}
 
@@ -656,7 +652,7 @@ func (m *model) judgeEffects() {
 
 // judgeSleeps checks that no handler has gone back to a sleep that a later effect had ended.
 func (m *model) judgeSleeps() {
-	if m.edit.kind != "" && !m.edit.allowed { // a call of another version may wait until it is clear that the run is parked
+	if m.edit.mayPark() { // a call of another version may wait until it is clear that the run is parked
 		return
 	}
 

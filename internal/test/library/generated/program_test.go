@@ -14,6 +14,7 @@ type program struct {
 	root *flow
 
 	// What an edit has done to the declarations. The zero values mean nothing.
+	version  int    // Event.Version; with it, the handlers keep their earlier statements for runs that have begun
 	reshaped place  // the values that have another type
 	shape    string // that type: a key of shapes
 	renamed  string // the action or flow that has another name

@@ -329,7 +329,7 @@ func (t *trial) repairRuns(m *model) (accepted bool) {
 
 		t.locked(func() {
 			t.logf("%s of %s: %v", t.repair, j.id, err)
-			if err != nil && !errors.Is(err, distgear.ErrInvalid) {
+			if err != nil && (!errors.Is(err, distgear.ErrInvalid) || t.repair == "retry" && t.mustAcceptRetry(j)) {
 				t.reportf(wrongEffect, "the %s of %s fails: %v", t.repair, j.id, err)
 			} else if err == nil {
 				if id != j.id {
@@ -342,6 +342,14 @@ func (t *trial) repairRuns(m *model) (accepted bool) {
 	return accepted
 }
 
+// mustAcceptRetry reports whether a run gives none of the reasons for which a retry needs Force.
+func (t *trial) mustAcceptRetry(j *job) bool {
+	root := t.versions[0].root
+	return !j.cancelled && t.edit.kind == "" && root.timeout == 0 && !contains(root.ops(), func(o *op) bool {
+		return o.action == onceAction || o.flow != nil || o.branches != nil || o.kind == opTry
+	})
+}
+
 const forkSuffix = "-fork"
 
 // fork forks a run from the step at which it has failed.
@@ -351,8 +359,9 @@ func (t *trial) fork(j *job) (distgear.RunID, error) {
 		return "", err
 	}
 
-	// A fork rightly repeats all that began after its step, so nothing may have.
-	if len(r.Plans) > 0 && !t.hasGoroutines() && !j.cancelled && t.versions[0].root.timeout == 0 {
+	// A fork rightly repeats all that began after its step, so nothing may have. And it adopts a handler that differs,
+	// at the operator's risk.
+	if len(r.Plans) > 0 && !t.edit.mayPark() && !t.hasGoroutines() && !j.cancelled && t.versions[0].root.timeout == 0 {
 		last := r.Plans[len(r.Plans)-1]
 		for _, s := range last.Steps {
 			if s.Error != "" && s.Attempt > 0 {

@@ -2,12 +2,15 @@ package generated
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // A value is an input, a result or a signal. Handlers and the model use this type, and DistGear gets the one that a
@@ -241,14 +244,32 @@ func retypeAction[In variant[In], Out variant[Out]](like *distgear.Action[value,
 		},
 		submit: func(ctx context.Context, ex *executor.Executor, in value, opts ...executor.TaskOption) (future, error) {
 			f, err := executor.Submit(ctx, ex, a, convert[In](in), opts...)
-			return func(ctx context.Context) (value, error) { return valueOf(f.Wait(ctx)) }, err
+			return func(ctx context.Context) (value, error) { return valueOf(awaitTask(ctx, ex, f)) }, err
 		},
+	}
+}
+
+// awaitTask waits for the end of a task. A future ends already when its task is parked.
+func awaitTask[Out any](ctx context.Context, ex *executor.Executor, f *executor.Future[Out]) (Out, error) {
+	for {
+		out, err := f.Wait(ctx)
+		if !errors.Is(err, executor.ErrParked) {
+			return out, err
+		}
+
+		testkit.Elapse(500 * time.Millisecond)
+		if again, err := executor.Find[Out](ctx, ex, f.ID()); err == nil {
+			f = again
+		} else if ctx.Err() != nil {
+			return out, err
+		}
 	}
 }
 
 func retypeEvent[In variant[In], Out variant[Out]](like *distgear.Event[value, value]) event {
 	e := &distgear.Event[In, Out]{
-		Name: like.Name, Formerly: like.Formerly, Durable: true, Rollback: like.Rollback, Timeout: like.Timeout, Limits: like.Limits,
+		Name: like.Name, Formerly: like.Formerly, Durable: true,
+		Version: like.Version, Rollback: like.Rollback, Timeout: like.Timeout, Limits: like.Limits,
 		On: func(ctx context.Context, r *distgear.Run, in In) (Out, error) {
 			out, err := like.On(ctx, r, in.value())
 			return convert[Out](out), err
