@@ -652,7 +652,8 @@ func (m *model) judgeEffects() {
 
 // judgeSleeps checks that no handler has gone back to a sleep that a later effect had ended.
 func (m *model) judgeSleeps() {
-	if m.edit.mayPark() { // a call of another version may wait until it is clear that the run is parked
+	// A call also blocks while a replay waits for recorded calls that the handler does not make, in this version or order.
+	if m.edit.mayPark() || contains(m.versions[0].root.ops(), func(o *op) bool { return o.kind == opEach }) {
 		return
 	}
 

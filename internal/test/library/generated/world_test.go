@@ -55,11 +55,8 @@ type invocation struct {
 
 	answers map[int]answer // by site
 
-	returned  bool
 	continues bool
 	err       error
-	beganAt   time.Duration
-	endedAt   time.Duration
 }
 
 // An answer is what a call has returned to the handler.
@@ -84,7 +81,7 @@ func (b *build) begin(run distgear.RunID, f *flow, in value) *invocation {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c := &invocation{
-		id: len(b.invocations) + 1, run: run, node: b.node, version: b.version, flow: f, in: in, answers: map[int]answer{}, beganAt: b.now(),
+		id: len(b.invocations) + 1, run: run, node: b.node, version: b.version, flow: f, in: in, answers: map[int]answer{},
 	}
 	if previous := byID(b.invocations, in.Ref); previous != nil {
 		c.round = previous.round + 1
@@ -116,7 +113,7 @@ func (b *build) note(c *invocation, o *op, a answer) {
 func (b *build) end(c *invocation, err error, continues bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c.returned, c.err, c.continues, c.endedAt = true, err, continues, b.now()
+	c.err, c.continues = err, continues
 	b.logf("    invocation %d returns %.40v, continues: %v", c.id, err, continues)
 	if err == nil {
 		b.noteWriter(c.in.Owner, place{of: c.flow.name, result: !continues})
