@@ -647,7 +647,9 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 		d.setBlocksHandler(false)
 	}
 
-	if first < len(r.plans) {
+	// A handler that has left out other calls differs from its journal, so its result does not count either.
+	differs := r.cancelled && !ds.Unwind && e.err == nil && ds.past.IsExact() && len(ds.replay.missingCalls()) > 0
+	if first < len(r.plans) || differs {
 		e.out, e.err = nil, fault.ErrCancelled
 		if r.leavesNoEffects() {
 			e.err = fault.Clean(e.err)

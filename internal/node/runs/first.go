@@ -31,6 +31,10 @@ type branch struct {
 	last     journal.Position // of its latest result; 0: it has none
 	returned int              // how many branches had returned when this one did, with itself; 0: it runs
 
+	// hadLost says that the branch was cancelled before a retry of the run. The retry may repeat the winner's step, whose
+	// result then comes later in the journal.
+	hadLost bool
+
 	// The outcome, set by the branch's goroutine.
 	err      error
 	aborted  bool // it has panicked, or ended its goroutine
@@ -59,12 +63,18 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 		running.Add(1)
 		go func() {
 			defer running.Done()
-			defer cancel()
 			defer func() {
+				cancelled := isCancellation(b.err) // it may call the user's methods
 				r.mu.Lock()
-				defer r.mu.Unlock()
-				returned++
-				b.returned = returned
+				if ds := r.durable; ds != nil && cancelled && b.last != 0 && b.last < ds.past.Retried {
+					b.hadLost = true
+					ds.offerSignals()
+				} else {
+					returned++
+					b.returned = returned
+					defer cancel()
+				}
+				r.mu.Unlock()
 			}()
 			b.call(context.WithValue(ctx, branchKey{}, b), functions[i])
 		}()
@@ -114,14 +124,26 @@ func recordedWinner(branches []*branch) (int, error) {
 		switch {
 		case b.last == 0 && b.err == nil:
 			return -1, fmt.Errorf("%w: First: branch %d has returned without a step, a sleep or a signal under its own context, so a replay could not tell when it ended", fault.ErrInvalid, i)
-		case b.last == 0 && !errors.Is(b.err, context.Canceled): // its call was refused, as it will be in a replay
+		case b.last == 0 && !isCancellation(b.err): // its call was refused, as it will be in a replay
 			return i, b.err
-		case b.last != 0 && (winner < 0 || b.last < branches[winner].last):
+		case b.last != 0 && (winner < 0 || b.beats(branches[winner])):
 			winner = i
 		}
 	}
 	winner = max(winner, 0) // the context had ended before any branch made a call
 	return winner, branches[winner].err
+}
+
+// beats reports whether b wins against a rival. Both have a result.
+func (b *branch) beats(rival *branch) bool {
+	if b.hadLost != rival.hadLost {
+		return rival.hadLost
+	}
+	return b.last < rival.last
+}
+
+func isCancellation(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, fault.ErrCancelled)
 }
 
 // branchOf returns the branch of this run that ctx belongs to, or nil. It is called with mu held.
@@ -223,7 +245,7 @@ func (ds *durableState) journalSignalResult(in *branch, prefix, signal string, r
 func (b *branch) mayTakeSignal() bool {
 	for ; b != nil; b = b.parent {
 		for _, rival := range b.siblings {
-			if rival != b && (rival.returned != 0 || rival.open == 0 && rival.last != 0) {
+			if rival != b && !rival.hadLost && (rival.returned != 0 || rival.open == 0 && rival.last != 0) {
 				return false
 			}
 		}

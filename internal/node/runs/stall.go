@@ -203,7 +203,7 @@ func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
 	if n := p.ds.past.NextSleep(); n != nil && n.IsLoose() {
 		c = &n.Call
 	}
-	if changed == nil || c == nil || c.Kind != journal.SleptCall {
+	if changed == nil || c == nil || c.Kind != journal.SleptCall || journal.IsSleepUntil(c.Key) != journal.IsSleepUntil(changed.keys[0]) {
 		return false
 	}
 	p.match(changed, c)

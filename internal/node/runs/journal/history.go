@@ -15,6 +15,7 @@ type History struct {
 	Calls   []*Call        // in the order in which they began
 	Plans   []*PlanHistory // likewise
 	Last    Position       // of the last record
+	Retried Position       // of the latest retry; 0: there was none
 	Stopped bool           // the run was cancelled
 	Closed  *Report        // the run's outcome; nil: it has not ended
 	Ended   int64          // when the run ended, in ns since 1970

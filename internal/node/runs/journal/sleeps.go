@@ -23,7 +23,12 @@ const (
 func SleepForKey(d time.Duration) string { return "sleep of " + d.String() }
 
 // SleepUntilKey returns the Call.Key of a sleep with an end.
-func SleepUntilKey(t time.Time) string { return "sleep until " + t.UTC().Format(time.RFC3339Nano) }
+func SleepUntilKey(t time.Time) string { return sleepUntilPrefix + t.UTC().Format(time.RFC3339Nano) }
+
+const sleepUntilPrefix = "sleep until "
+
+// IsSleepUntil reports whether a Call.Key is that of a sleep with an end.
+func IsSleepUntil(key string) bool { return strings.HasPrefix(key, sleepUntilPrefix) }
 
 // SleepCall is a recorded call of Sleep or SleepUntil.
 type SleepCall struct {

@@ -101,6 +101,7 @@ func (h *History) addValue(name string, v []byte) {
 		h.endCall(c)
 		return
 	case FailureValue:
+		h.Retried = h.Last
 		h.loosenAfterLastPlan()
 	}
 

@@ -50,8 +50,10 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 	for _, c := range []struct {
 		name               string
 		undo, durable, far bool // far: a grandchild pays
+		continues          bool // the child pays in its first round, and has a second
 		refusal            string
 	}{
+		{name: "an earlier round", undo: true, durable: true, continues: true, refusal: "does not tell all that the child has done"},
 		{name: "undone", undo: true, durable: true},
 		{name: "undone in a grandchild", undo: true, durable: true, far: true},
 		{name: "no undo", durable: true, refusal: "p/pay of its child o/p/child/do was not undone"},
@@ -68,6 +70,17 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 						p := distgear.Plan{Name: "p", Rollback: true}
 						payment.Step(&p, distgear.Any(), 0)
 						return 0, r.Do(ctx, &p)
+					}
+				}
+				if firstRound := child.On; c.continues {
+					child.On = func(ctx context.Context, r *run, in int) (int, error) {
+						if r.Round() > 0 {
+							return 0, nil
+						}
+						if _, err := firstRound(ctx, r, in); err != nil {
+							return 0, err
+						}
+						return 0, r.Continue(in)
 					}
 				}
 				order := &event{Name: "order", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {

@@ -70,6 +70,9 @@ func script(w *world, words *atomic.Value) (*distgear.Event[string, string], dis
 			case "sleep":
 				d, _ := time.ParseDuration(in)
 				err = r.Sleep(ctx, d)
+			case "until":
+				d, _ := time.ParseDuration(in)
+				err = r.SleepUntil(ctx, time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Add(d))
 			case "signal":
 				err = r.Signal(ctx, in, nil)
 			case "poll":
@@ -101,6 +104,7 @@ func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
 		{name: "two finished steps swap", before: "charge:a charge:b", after: "charge:b charge:a"},
 		{name: "a sleep is added", before: "charge:a", after: "sleep:1h charge:a", parked: "it asks for the sleep of 1h0m0s"},
 		{name: "a sleep is removed", before: "sleep:1h charge:a", after: "charge:a", parked: "has the sleep of 1h0m0s"},
+		{name: "the first of two sleeps is removed", before: "sleep:10h30s until:900h charge:a", after: "until:900h charge:a", parked: "has not come to the sleep of 10h0m30s"},
 		{name: "a signal is renamed", before: "signal:paid charge:a", after: "signal:payment charge:a", parked: "has not come to the signal paid"},
 		{name: "one of two draws is removed", before: "unused unused charge:a", after: "unused charge:a", parked: "Run.Rand"},
 		{name: "a draw is added beside another", before: "rand", after: "unused rand", parked: "another shape"},
@@ -145,6 +149,22 @@ func TestReplay_AHandlerThatEndsBeforeItsWaitsIsParked(t *testing.T) {
 		words.Store("charge:a")
 		time.Sleep(2 * time.Hour)
 		wantParked(t, n, f.ID(), "has the sleep of 1h0m0s, and this handler returned")
+	}, e, charge)
+}
+
+func TestReplay_ACancelledRunThatLeavesOutACallIsNotOK(t *testing.T) {
+	var w world
+	var words atomic.Value
+	e, charge := script(&w, &words)
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		words.Store("charge:a sleep:1h charge:b")
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		words.Store("charge:a")
+		time.Sleep(2 * time.Hour)
+		must.OK(t, n.CancelRun(t.Context(), f.ID()))
+		_, err := f.Wait(t.Context())
+		must.Fail(t, err, distgear.ErrCancelled)
 	}, e, charge)
 }
 

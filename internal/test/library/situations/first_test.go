@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -151,4 +152,50 @@ func TestFirst_AnOfferBeforeTheEnd(t *testing.T) {
 		wantResult(t, sold, "0 ten")
 		wantResult(t, unsold, "1 none")
 	}, e)
+}
+
+func TestFirst_ALoserStaysOneInARetry(t *testing.T) {
+	var w world
+	var fixed atomic.Bool
+	reserve, ship := w.action("reserve"), w.action("ship")
+	do := reserve.Do
+	reserve.Do = func(ctx context.Context, in string) (string, error) {
+		if err := work(ctx, time.Second); err != nil {
+			return "", distgear.Clean(err)
+		}
+		return do(ctx, in)
+	}
+	ship.Do = func(context.Context, string) (string, error) {
+		if !fixed.Load() {
+			return "", distgear.Clean(errGivenUp)
+		}
+		return "", nil
+	}
+
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		won, err := r.First(ctx, signalBranch(r, "never"), sleepBranch(r, time.Hour), func(ctx context.Context) error {
+			_, err := reserve.Run(ctx, r, distgear.Any(), "a")
+			return err
+		})
+		if err == nil {
+			_, err = ship.Run(ctx, r, distgear.Any(), "a")
+		}
+		if err == nil {
+			err = r.Sleep(ctx, time.Minute)
+		}
+		return strconv.Itoa(won), err
+	})
+	e.Rollback = true
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		wantState(t, n, f.ID(), record.RolledBack)
+
+		fixed.Store(true)
+		must.OK(t, n.RetryRun(t.Context(), f.ID()))
+		time.Sleep(2 * time.Minute)
+		wantState(t, n, f.ID(), record.OK)
+		w.want(t, "reserve a", "undo reserve a", "reserve a")
+	}, e, reserve, ship)
 }
