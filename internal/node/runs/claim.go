@@ -136,8 +136,9 @@ func (ds *durableState) claimEqualPlan(m *journal.CurrentPlan, p *Plan) (*journa
 
 	// The end of a comparison wakes the other seekers. If they compared again, they would wake each other for ever.
 	different := map[*journal.PlanHistory]bool{}
+	candidates := ds.candidatesFor(p)
 	for ds.stopErr == nil {
-		x, order, skipped, err := ds.claimBestMatch(m, different)
+		x, order, skipped, err := ds.claimBestMatch(m, candidates, different)
 		if x != nil {
 			alignWithJournal(ds.run, p, x, order)
 		}
@@ -184,12 +185,12 @@ func isUnclaimedUnnamed(x *journal.PlanHistory) bool {
 	return err == nil && !x.Claimed
 }
 
-// claimBestMatch claims an unnamed plan of the journal that equals m. Among several it prefers the
+// claimBestMatch claims an unnamed plan of the candidates that equals m. Among several it prefers the
 // one with the most computed inputs that are proven equal. order maps the steps of m to the
 // journal's. skipped says that another goroutine was comparing its plan with one that may equal m.
 // different collects the plans that need not be compared with m again.
 func (ds *durableState) claimBestMatch(
-	m *journal.CurrentPlan, different map[*journal.PlanHistory]bool,
+	m *journal.CurrentPlan, candidates []*journal.PlanHistory, different map[*journal.PlanHistory]bool,
 ) (best *journal.PlanHistory, order []int, skipped bool, err error) {
 	computed := 0
 	for i := range m.Plan.Steps {
@@ -199,7 +200,7 @@ func (ds *durableState) claimBestMatch(
 	}
 
 	proofs := -1
-	for _, x := range ds.past.Plans {
+	for _, x := range candidates {
 		if !isUnclaimedUnnamed(x) || len(x.Shape.Steps) != len(m.Plan.Steps) || different[x] {
 			continue
 		}

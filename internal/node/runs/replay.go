@@ -48,7 +48,8 @@ type replay struct {
 	last       lastResult
 	pauseTimer *time.Timer
 
-	stall stallState
+	stall   stallState
+	digests map[digestKey]digestIndex // see candidatesFor
 }
 
 // lastResult describes the result that was returned last.

@@ -2,6 +2,7 @@ package situations
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"sync"
@@ -139,6 +140,41 @@ func TestReplay_AnInputFunctionAsksForTheTime(t *testing.T) {
 			}, e, slow, charge)
 		})
 	}
+}
+
+// countedInput counts how often it is decoded.
+type countedInput struct{ N int }
+
+var inputsDecoded atomic.Int64
+
+func (in *countedInput) UnmarshalJSON(b []byte) error {
+	inputsDecoded.Add(1)
+	type plain countedInput
+	return json.Unmarshal(b, (*plain)(in))
+}
+
+func (in countedInput) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, `{"N":%d}`, in.N), nil }
+
+func TestReplay_AGoroutineIsNotComparedWithAllOthers(t *testing.T) {
+	const goroutines = 100
+	var calls, steps atomic.Int64
+	step := &distgear.Action[countedInput, int]{Name: "step", Do: func(ctx context.Context, _ countedInput) (int, error) {
+		steps.Add(1)
+		return 0, work(ctx, time.Second)
+	}}
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		inTurns(goroutines, int(calls.Add(1)-1)*goroutines/2, func(i int) { _, _ = step.Run(ctx, r, distgear.Any(), countedInput{i}) })
+		return "done", r.Sleep(ctx, time.Hour)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		inputsDecoded.Store(0)
+		wantResult(t, must.Raise(t, n, e, ""), "done")
+		must.Equal(t, "steps", steps.Load(), goroutines)
+		if got := inputsDecoded.Load(); got > 10*goroutines {
+			t.Errorf("%d inputs were decoded", got)
+		}
+	}, e, step)
 }
 
 func TestReplay_ItsPausesAreBounded(t *testing.T) {
