@@ -323,7 +323,10 @@ func (d *drive) exit() {
 
 // finished reports whether the plan has settled and, in a durable run, all records are stored.
 func (d *drive) finished() bool {
-	return d.machine.Settled() && (d.run.durable == nil || d.durable.returnsEarly || !d.run.durable.hasUnstored())
+	ds := d.run.durable
+
+	// During a trial nothing is stored until the handler has gone on, and all its plans are recorded ones.
+	return d.machine.Settled() && (ds == nil || d.durable.returnsEarly || !ds.hasUnstored() || ds.replay.isOnTrial())
 }
 
 // start begins the plan.

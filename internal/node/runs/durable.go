@@ -244,7 +244,9 @@ func (ds *durableState) appendEntry(release *journal.Release) {
 		ds.flushTimer = nil
 	}
 	if !ds.unit.Empty() {
-		ds.markExact()
+		if release == nil || release.Reason != journal.Parked { // the handler may have claimed a plan that it does not fit
+			ds.markExact()
+		}
 		e.Unit = ds.unit.Bytes(ds.run.host.Clock().UnixNano()) // nodes' clocks differ
 		ds.journalBytes += len(e.Unit)
 	}

@@ -52,7 +52,7 @@ func pointOf(l *Lease) runPoint {
 		for i := range records {
 			switch r := &records[i]; r.Kind {
 			case journal.Value:
-				if r.Name != journal.ParkedValue {
+				if r.Name != journal.ParkedValue && r.Name != journal.ExactValue && r.Name != journal.LenientValue {
 					at.records++
 				}
 			case journal.Planned, journal.Slept, journal.Stopped, journal.Closed, journal.Stored:

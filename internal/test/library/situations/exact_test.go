@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -150,6 +152,50 @@ func TestReplay_AHandlerThatEndsBeforeItsWaitsIsParked(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		wantParked(t, n, f.ID(), "has the sleep of 1h0m0s, and this handler returned")
 	}, e, charge)
+}
+
+func TestReplay_AnAddedWaitGoesOnWithItsSignal(t *testing.T) {
+	var w world
+	var words atomic.Value
+	e, charge := script(&w, &words)
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		words.Store("charge:a sleep:1h charge:b")
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		words.Store("signal:approved charge:a sleep:1h charge:b")
+		time.Sleep(2 * time.Hour)
+		wantParked(t, n, f.ID(), "send its signal")
+
+		must.OK(t, n.SignalRun(t.Context(), f.ID(), "approved", nil))
+		time.Sleep(time.Minute)
+		wantState(t, n, f.ID(), record.OK)
+		w.want(t, "charge a", "charge b")
+	}, e, charge)
+}
+
+// Each node tries the adoption, and records that it has done so.
+func TestReplay_AForkThatFitsNoNodeIsParked(t *testing.T) {
+	var changed atomic.Bool
+	fail := &distgear.Action[string, string]{Name: "fail", Do: func(context.Context, string) (string, error) { return "", distgear.Clean(errGivenUp) }}
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		limited, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		if _, err := slow.Run(limited, r, distgear.Any(), map[bool]string{false: "5s", true: "6s"}[changed.Load()]); errors.Is(err, distgear.ErrSuspended) {
+			return "", err
+		}
+		return fail.Run(ctx, r, distgear.Any(), "")
+	})
+
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		n := network.New(geartest.Nodes{Count: 2, Handlers: []distgear.Handler{e, slow, fail}}).Here()
+		f := must.Raise(t, n, e, "")
+		time.Sleep(10 * time.Second)
+		changed.Store(true)
+		fork, err := n.ForkRun(t.Context(), f.ID(), "fail", nil)
+		must.OK(t, err)
+		time.Sleep(30 * time.Second)
+		wantParked(t, n, fork, "another shape")
+	})
 }
 
 func TestReplay_ACancelledRunThatLeavesOutACallIsNotOK(t *testing.T) {
