@@ -189,6 +189,9 @@ func (p *replay) hasNewSignal(blocked []*blockedCall) bool {
 func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
 	var changed *blockedCall
 	for _, b := range blocked {
+		if b.record == nil && (b.kind == journal.PlanCall || b.kind == journal.RaisedCall) { // more than a length has changed
+			return false
+		}
 		if b.kind != journal.SleptCall || b.record != nil || b.accepts != nil || p.firstUnclaimed(b) != nil && p.concurrent > 0 {
 			continue
 		}

@@ -50,7 +50,7 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 	for _, c := range []struct {
 		name               string
 		undo, durable, far bool // far: a grandchild pays
-		continues          bool // the child pays in its first round, and has a second
+		continues          bool // the child pays in each of two rounds
 		refusal            string
 	}{
 		{name: "an earlier round", undo: true, durable: true, continues: true, refusal: "does not tell all that the child has done"},
@@ -72,12 +72,9 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 						return 0, r.Do(ctx, &p)
 					}
 				}
-				if firstRound := child.On; c.continues {
+				if eachRound := child.On; c.continues {
 					child.On = func(ctx context.Context, r *run, in int) (int, error) {
-						if r.Round() > 0 {
-							return 0, nil
-						}
-						if _, err := firstRound(ctx, r, in); err != nil {
+						if _, err := eachRound(ctx, r, in); err != nil || r.Round() > 0 {
 							return 0, err
 						}
 						return 0, r.Continue(in)

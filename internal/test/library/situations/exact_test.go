@@ -75,6 +75,11 @@ func script(w *world, words *atomic.Value) (*distgear.Event[string, string], dis
 			case "until":
 				d, _ := time.ParseDuration(in)
 				err = r.SleepUntil(ctx, time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Add(d))
+			case "race":
+				_, err = r.First(ctx, sleepBranch(r, time.Hour), func(ctx context.Context) error {
+					_, err := charge.Run(ctx, r, distgear.Any(), in)
+					return err
+				})
 			case "signal":
 				err = r.Signal(ctx, in, nil)
 			case "poll":
@@ -107,6 +112,7 @@ func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
 		{name: "a sleep is added", before: "charge:a", after: "sleep:1h charge:a", parked: "it asks for the sleep of 1h0m0s"},
 		{name: "a sleep is removed", before: "sleep:1h charge:a", after: "charge:a", parked: "has the sleep of 1h0m0s"},
 		{name: "the first of two sleeps is removed", before: "sleep:10h30s until:900h charge:a", after: "until:900h charge:a", parked: "has not come to the sleep of 10h0m30s"},
+		{name: "a race is added before a sleep", before: "sleep:10h30s", after: "race:a sleep:10h30s", parked: "has not come to the sleep"},
 		{name: "a signal is renamed", before: "signal:paid charge:a", after: "signal:payment charge:a", parked: "has not come to the signal paid"},
 		{name: "one of two draws is removed", before: "unused unused charge:a", after: "unused charge:a", parked: "Run.Rand"},
 		{name: "a draw is added beside another", before: "rand", after: "unused rand", parked: "another shape"},
@@ -186,8 +192,9 @@ func TestReplay_AForkThatFitsNoNodeIsParked(t *testing.T) {
 		return fail.Run(ctx, r, distgear.Any(), "")
 	})
 
+	handlers := func(*distgear.Node) []distgear.Handler { return []distgear.Handler{e, slow, fail} }
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		n := network.New(geartest.Nodes{Count: 2, Handlers: []distgear.Handler{e, slow, fail}}).Here()
+		n := network.New(geartest.Nodes{Count: 2, Handlers: handlers}).Here()
 		f := must.Raise(t, n, e, "")
 		time.Sleep(10 * time.Second)
 		changed.Store(true)
