@@ -30,9 +30,10 @@ type Change struct {
 	// OtherKind says that the value as a whole is of another kind than the type, such as text instead of a struct.
 	OtherKind bool
 
-	typ   reflect.Type
-	cause string // Err in a few words
-	lost  []lostField
+	typ     reflect.Type
+	cause   string // Err in a few words
+	lost    []lostField
+	rounded bool // an integer has lost digits in an interface
 }
 
 // lostField is a field of a value that is not zero, and that the type lacks.
@@ -58,7 +59,12 @@ func (o Of[T]) Read(data []byte) (T, *Change) {
 	if v = zero; !done {
 		v, err = newHeap[T](data, ti)
 	}
-	return v, ti.change(data, err)
+	change := ti.change(data, err)
+	if change == nil && ti.mayRound(data) {
+		decoded := v // a copy, so that v stays on the stack
+		change = ti.rounding(data, &decoded)
+	}
+	return v, change
 }
 
 // ReadAny is Read for a type that is known only at run time. It sets the target of v as DecodeAny does. The error is
@@ -69,7 +75,12 @@ func ReadAny(data []byte, v any) (*Change, error) {
 	if p.Kind() != reflect.Pointer || p.IsNil() || len(data) == 0 {
 		return nil, err
 	}
-	return typeInfoOf(p.Type().Elem()).change(data, err), nil
+
+	ti := typeInfoOf(p.Type().Elem())
+	if change := ti.change(data, err); change != nil {
+		return change, nil
+	}
+	return ti.rounding(data, v), nil
 }
 
 // change compares a payload that is not empty with the type. err is the error of its decoding.
@@ -324,14 +335,34 @@ type LossLog struct{ warned sync.Map }
 
 // Warn logs the fields that a value loses although it is used. what names the value, and accepted is as for Misfit.
 func (l *LossLog) Warn(log *slog.Logger, what string, c *Change, accepted []string) {
+	if c != nil && c.rounded && l.isFirst(c.typ, "rounded") {
+		log.Warn("an integer above 2^53 is rounded, because a number in an interface is a float64: use a typed field or a string", "value", what, "type", c.typ.String())
+	}
+
 	isAccepted := setOf(accepted)
 	lost := slices.DeleteFunc(c.Lost(), func(path string) bool { return isAccepted[path] })
-	if l == nil || len(lost) == 0 {
-		return
-	}
-	if _, warned := l.warned.LoadOrStore(c.typ, true); !warned {
+	if len(lost) > 0 && l.isFirst(c.typ, "lost") {
 		log.Warn("a stored value has fields that this program's type lacks, and they are ignored", "value", what, "type", c.typ.String(), "fields", nameSome(lost))
 	}
+}
+
+// WarnOfCaller is Warn for the first reader of a caller's JSON, in which extra fields are normal. It logs them only if
+// fields are missing too.
+func (l *LossLog) WarnOfCaller(log *slog.Logger, what string, c *Change) {
+	if misfit := c.Misfit(nil); misfit == nil {
+		l.Warn(log, what, c, c.Lost())
+	} else if l.isFirst(c.typ, "caller") {
+		log.Warn("a caller's JSON may be meant for another type: it has unknown fields, and lacks others, which stay zero", "value", what, "why", misfit)
+	}
+}
+
+// isFirst reports whether a warning on a topic is the first one for a type.
+func (l *LossLog) isFirst(t reflect.Type, topic string) bool {
+	if l == nil {
+		return false
+	}
+	_, warned := l.warned.LoadOrStore([2]any{t, topic}, true)
+	return !warned
 }
 
 func setOf(paths []string) map[string]bool {

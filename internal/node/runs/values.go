@@ -81,6 +81,7 @@ func (ds *durableState) judgeValue(v *StoredValue) (reason string, err error) {
 		if err = v.Change.DecodeError(); err != nil {
 			record(refusedReading)
 		} else {
+			ds.run.host.Losses.WarnOfCaller(ds.run.host.Log, v.What, v.Change)
 			record(strings.Join(codec.Differences(v.Type, v.Data), "\n"))
 		}
 		return "", err
