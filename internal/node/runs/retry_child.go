@@ -28,7 +28,7 @@ func (r *repair) checkLeftNothing(ctx context.Context, children []string) error 
 			return doubt(fmt.Sprintf("its child %s is not kept any more", id))
 		case err != nil:
 			return err
-		case child.view.Round > 0 || !child.State.Final() || len(child.view.Journal) == 0 && len(child.view.Summary) > 0:
+		case child.Round > 0 || !child.State.Final() || len(child.view.Journal) == 0 && len(child.view.Summary) > 0:
 			return doubt(fmt.Sprintf("the journal of its child %s does not tell all that the child has done", id))
 		}
 
