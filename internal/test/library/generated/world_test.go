@@ -28,6 +28,7 @@ type effect struct {
 
 	made, undone bool // an undo may come although nothing was made
 	succeeded    bool
+	failed       bool // the latest attempt has failed dirty, so a retry of the run may make another
 
 	madeAt, succeededAt, undoneAt time.Duration // of the first attempt that did so
 }
@@ -158,6 +159,7 @@ func (b *build) do(ctx context.Context, action string, in value) (value, error) 
 	select {
 	case <-work.C:
 	case <-ctx.Done():
+		b.locked(func() { e.failed = true })
 		return value{}, ctx.Err()
 	}
 
@@ -198,7 +200,7 @@ func (b *build) attempt(ctx context.Context, action string, in value) (e *effect
 	switch {
 	case e.undone:
 		b.reportf(wrongEffect, "effect %d is attempted after its undo", e.id)
-	case e.made && action == onceAction:
+	case e.made && action == onceAction && !(e.failed && b.mended):
 		b.reportf(wrongEffect, "effect %d is attempted again, although its action is not idempotent", e.id)
 	case e.made && e.in != in:
 		b.reportf(wrongEffect, "effect %d was made with %v, and is attempted with %v", e.id, e.in, in)
@@ -215,7 +217,7 @@ func (b *build) attempt(ctx context.Context, action string, in value) (e *effect
 		e.made, e.madeAt, e.action, e.in = true, b.now(), action, in
 	}
 
-	if s.fails == failsDirty && !b.mended {
+	if e.failed = s.fails == failsDirty && !b.mended; e.failed {
 		return e, distgear.Permanent(errors.New("broken"))
 	}
 	return e, nil
