@@ -101,8 +101,8 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 	})
 }
 
-// Sleep waits for d, counted from when the run first reached this call. It keeps that end even if a
-// later version of the handler passes another d. A durable run sleeps until the year 2262 at the longest.
+// Sleep waits for d, counted from when the run first reached this call. A later version of the handler can
+// extend a sleep that is not over, but not shorten it. A durable run sleeps until the year 2262 at the longest.
 //
 // A durable run that does nothing but wait for more than a second is suspended, and occupies no
 // node. Sleep then returns [ErrSuspended], on which the handler must return at once. The handler is

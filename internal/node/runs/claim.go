@@ -105,8 +105,9 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 				return x, err
 			}
 		case differs:
-			defer func() { replay.comparing-- }()
-			return call.record.Plan, ds.claimOrPark(call.record.Plan, m, p)
+			err := ds.claimOrPark(call.record.Plan, m, p)
+			replay.comparing--
+			return call.record.Plan, err
 		default:
 		}
 	}
@@ -231,13 +232,18 @@ func (ds *durableState) claimBestMatch(
 
 	if best != nil {
 		best.Comparing = false
-		ds.replay.claim(&best.Call)
+		ds.claimRecordedPlan(best)
 		ds.notifyProgress()
-		if best.PassedOver { // from now on the handler must reach it again
-			ds.unit.Add(best.SetPassedOver(false))
-		}
 	}
 	return best, order, skipped, nil
+}
+
+// claimRecordedPlan notes that the handler has reached x. From now on it must, even if x was passed over.
+func (ds *durableState) claimRecordedPlan(x *journal.PlanHistory) {
+	ds.replay.claim(&x.Call)
+	if x.PassedOver {
+		ds.unit.Add(x.SetPassedOver(false))
+	}
 }
 
 // match compares m with a plan of the journal. It unlocks the run meanwhile, because the comparison
@@ -255,7 +261,7 @@ func (ds *durableState) match(x *journal.PlanHistory, m *journal.CurrentPlan, pa
 // claimOrPark makes p continue the journal's plan x. If the two differ, it adopts the new shape
 // where that is allowed, and otherwise parks the run.
 func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPlan, p *Plan) error {
-	ds.replay.claim(&x.Call)
+	ds.claimRecordedPlan(x)
 	m = x.WithFormerKinds(m)
 	if p.Unnamed {
 		ds.notePair(x, m)

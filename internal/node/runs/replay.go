@@ -118,7 +118,7 @@ func (ds *durableState) beginReplay() {
 		if c.IsRequired() {
 			p.missing++
 		}
-		if c.IsLoose() {
+		if c.IsLoose() || !c.IsRequired() {
 			continue
 		}
 

@@ -185,7 +185,7 @@ func (p *replay) hasNewSignal(blocked []*blockedCall) bool {
 }
 
 // acceptChangedSleep gives the record that is next to the only sleep that has none, and reports whether it did. The
-// sleep keeps its recorded end, so its new length changes nothing.
+// new length can only extend the sleep: see extendSleep.
 func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
 	var changed *blockedCall
 	for _, b := range blocked {

@@ -126,6 +126,8 @@ func (ds *durableState) claimSleep(ctx context.Context, in *branch, key string, 
 	switch {
 	case ds.stopErr != nil:
 		return nil, ds.stopErr
+	case call != nil && call.Key != key:
+		return call, ds.extendSleep(call, end(time.Unix(0, call.BeganAt)))
 	case call != nil:
 		return call, nil
 	case ds.rollbackBegun:
@@ -136,6 +138,23 @@ func (ds *durableState) claimSleep(ctx context.Context, in *branch, key string, 
 	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.SleepKeyValue, Input: []byte(key)})
 	ds.unit.Add(&journal.Record{Kind: journal.Slept, Until: call.Until})
 	return call, nil
+}
+
+// extendSleep moves the end of a sleep that is not over, if the handler now asks for a later one. So the sleep is too short
+// for neither version. It is never shortened, because a handler that computes its length from the clock asks for less each time.
+func (ds *durableState) extendSleep(call *journal.SleepCall, end time.Time) error {
+	until := durations.UnixNanos(end)
+	mayBeOver := call.End != 0 || call.Key == "" // earlier releases record no end
+	if mayBeOver || until <= call.Until {
+		return nil
+	}
+
+	if call.Extended && journal.IsSleepUntil(call.Key) && !ds.Adopt && !ds.run.cancelled { // it might never end
+		return ds.parkForOtherVersion(fmt.Sprintf(
+			"the handler has another shape than the journal of run %s says: it has moved the end of %s for the second time: %s", ds.run.id, call, remedies))
+	}
+	ds.unit.Add(call.Extend(until))
+	return nil
 }
 
 // journalSleepEnd records that a sleep has lasted until its end.

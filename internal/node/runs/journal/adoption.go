@@ -1,6 +1,9 @@
 package journal
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Prefixes, before the name of a plan, of the Value records that set PlanHistory.PassedOver and clear it.
 const (
@@ -27,8 +30,18 @@ func (h *History) addPassedOver(name string) bool {
 		return false
 	}
 
-	if at := h.Find(plan); at >= 0 {
-		h.Plans[at].PassedOver = passed
+	at := h.Find(plan)
+	if at < 0 {
+		return true
 	}
+
+	// A plan that a retry has emptied begins where the handler has reached it again.
+	x := h.Plans[at]
+	if reached && x.PassedOver && len(x.Records) == 0 {
+		h.Calls = slices.DeleteFunc(h.Calls, func(c *Call) bool { return c == &x.Call })
+		h.addCall(&x.Call, PlanCall, x.Key)
+		x.LooseBefore = 0
+	}
+	x.PassedOver = passed
 	return true
 }

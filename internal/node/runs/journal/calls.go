@@ -195,10 +195,10 @@ func (h *History) addMark(name string) bool {
 }
 
 // loosenAfterLastPlan handles the record of a retry. The retry has dropped the failed waits after the last plan, and has
-// kept the signals, so the handler may now take another path there.
+// kept the signals, so the handler may now take another path there. Plans that are passed over do not count.
 func (h *History) loosenAfterLastPlan() {
 	first := len(h.Calls)
-	for first > 0 && h.Calls[first-1].Kind != PlanCall {
+	for first > 0 && (h.Calls[first-1].Kind != PlanCall || h.Calls[first-1].Plan.PassedOver) {
 		first--
 	}
 	h.loosen(h.Calls[first:])

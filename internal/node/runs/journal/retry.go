@@ -157,14 +157,41 @@ func Retry(units [][]byte, runID string, states [][]string, failure string, now 
 	t.doubtLocks(end)
 
 	var last Unit
+	lenient := t.passOverVoidPlans(&last, repeated, end)
 	last.Add(&Record{Kind: Value, Name: FailureValue, Input: []byte(failure)})
-
-	// The handler reaches the plans after a repeated one only when that has run again.
-	if first := slices.Index(repeated, true); first >= 0 && first+1 < len(t.plans) && t.plans[first+1].began <= end {
+	if lenient {
 		last.Add(&Record{Kind: Value, Name: LenientValue})
 	}
 	t.Units = slices.Concat([][]byte{t.encodeKeys(now)}, t.encodeUnits(), [][]byte{last.Bytes(now)})
 	return t.Retrial, nil
+}
+
+// passOverVoidPlans handles a journal with plans after a repeated one. The handler reaches those only when that one has
+// run again, so its replay cannot check them first. It need not reach a plan of which nothing stands, and u gets the records
+// that say so. passOverVoidPlans reports whether another plan is left, for which the replay must be lenient.
+func (t *retry) passOverVoidPlans(u *Unit, repeated []bool, end int) (lenient bool) {
+	first := slices.Index(repeated, true)
+	if first < 0 || first+1 == len(t.plans) || t.plans[first+1].began > end {
+		return false
+	}
+
+	keepsStep := map[uint32]bool{}
+	for i := range t.out {
+		if r := &t.out[i]; r.Kind == Sent {
+			keepsStep[r.Plan] = true
+		}
+	}
+
+	for number := first; number < len(t.plans) && t.plans[number].began <= end; number++ {
+		shape := t.plans[number].shape
+		stands := slices.ContainsFunc(shape.Steps, func(s Step) bool { return t.keys[shape.Name+"/"+s.Name].stands })
+		if repeated[number] && !keepsStep[uint32(number)] && !stands {
+			u.Add(t.history.Plans[number].SetPassedOver(true))
+		} else {
+			lenient = true
+		}
+	}
+	return lenient
 }
 
 // readKeys reads what earlier retries have recorded.

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"encoding/binary"
 	"strconv"
 	"strings"
 	"time"
@@ -13,10 +14,11 @@ const SleepKeyValue = "asked for"
 
 // The name of the Value record with the result of a sleep is sleepPrefix, the sleep's number and a suffix.
 const (
-	sleepPrefix      = "sleep "
-	sleepEndSuffix   = " is over"
-	sleepRivalSuffix = " raced with"
-	sleepFailSuffix  = " was broken off"
+	sleepPrefix         = "sleep "
+	sleepEndSuffix      = " is over"
+	sleepRivalSuffix    = " raced with"
+	sleepExtendedSuffix = " was extended"
+	sleepFailSuffix     = " was broken off"
 )
 
 // SleepForKey returns the Call.Key of a sleep with a length.
@@ -34,9 +36,10 @@ func IsSleepUntil(key string) bool { return strings.HasPrefix(key, sleepUntilPre
 type SleepCall struct {
 	Call
 
-	Until  int64  // ns since 1970
-	Number int    // within the run, from 1
-	Err    []byte // the error that ended the call early, if any
+	Until    int64  // ns since 1970
+	Number   int    // within the run, from 1
+	Err      []byte // the error that ended the call early, if any
+	Extended bool   // a changed handler has moved Until
 }
 
 // ErrName returns the name of the Value record that holds Err.
@@ -50,8 +53,18 @@ func (n *SleepCall) RivalName() string {
 	return sleepPrefix + strconv.Itoa(n.Number) + sleepRivalSuffix
 }
 
+func (n *SleepCall) extendedName() string {
+	return sleepPrefix + strconv.Itoa(n.Number) + sleepExtendedSuffix
+}
+
+// Extend gives the sleep a later end, in ns since 1970, and returns the record of that.
+func (n *SleepCall) Extend(until int64) *Record {
+	n.Until, n.Extended = until, true
+	return &Record{Kind: Value, Name: n.extendedName(), Input: binary.AppendVarint(nil, until)}
+}
+
 func isSleepNote(name string) bool {
-	return strings.HasPrefix(name, sleepPrefix) && (strings.HasSuffix(name, sleepEndSuffix) || strings.HasSuffix(name, sleepRivalSuffix))
+	return strings.HasPrefix(name, sleepPrefix) && (strings.HasSuffix(name, sleepEndSuffix) || strings.HasSuffix(name, sleepRivalSuffix) || strings.HasSuffix(name, sleepExtendedSuffix))
 }
 
 // addSlept files a Slept record.
@@ -86,6 +99,10 @@ func (h *History) addSleepValue(name string, v []byte) bool {
 	case n.ErrName():
 		n.Err = v
 	case n.EndName():
+	case n.extendedName():
+		n.Until, _ = binary.Varint(v)
+		n.Extended = true
+		return true
 	case n.RivalName():
 		n.Rival = string(v)
 		return true

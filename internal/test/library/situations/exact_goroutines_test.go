@@ -22,7 +22,7 @@ func inTurns(n, first int, f func(i int)) {
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() {
-			time.Sleep(time.Duration((i+n-first%n)%n) * time.Millisecond)
+			_ = work(context.Background(), time.Duration((i+n-first%n)%n)*time.Millisecond)
 			f(i)
 		})
 	}

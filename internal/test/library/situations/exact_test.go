@@ -221,6 +221,33 @@ func TestReplay_ACancelledRunThatLeavesOutACallIsNotOK(t *testing.T) {
 	}, e, charge)
 }
 
+func TestReplay_AnOpenSleepCanOnlyGetLonger(t *testing.T) {
+	for after, want := range map[string]time.Duration{"sleep:5h": 5 * time.Hour, "sleep:1h": 2 * time.Hour} {
+		var w world
+		var words atomic.Value
+		e, charge := script(&w, &words)
+		inBubble(t, func(t *testing.T, n *distgear.Node) {
+			words.Store("sleep:2h")
+			began, f := time.Now(), must.Raise(t, n, e, "")
+			time.Sleep(time.Minute)
+			words.Store(after)
+			wantResult(t, f, "")
+			must.Equal(t, "the length of "+after, time.Since(began).Round(time.Minute), want)
+		}, e, charge)
+	}
+}
+
+func TestReplay_ASleepWhoseEndKeepsMovingIsParked(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		return "", r.SleepUntil(ctx, time.Now().Add(time.Hour))
+	})
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(3 * time.Hour)
+		wantParked(t, n, f.ID(), "for the second time")
+	}, e)
+}
+
 // A handler that computes its sleeps from the clock asks for another length each time.
 func TestReplay_ASleepKeepsItsEnd(t *testing.T) {
 	for name, sleep := range map[string]func(context.Context, *distgear.Run, time.Time) error{
@@ -303,6 +330,10 @@ func TestReplay_ALoopOverAMapIsSuspendedHalfway(t *testing.T) {
 				if c.failAt != 0 {
 					wantState(t, n, f.ID(), record.RolledBack)
 					must.Equal(t, "payments and refunds", len(w.effects), 2*(c.failAt-1))
+					must.OK(t, n.RetryRun(t.Context(), f.ID()))
+					time.Sleep(time.Duration(2*c.keys) * time.Hour)
+					wantState(t, n, f.ID(), record.OK)
+					must.Equal(t, "effects after a retry", len(w.effects), 2*(c.failAt-1)+c.keys)
 					return
 				}
 				wantState(t, n, f.ID(), record.OK)
@@ -372,7 +403,7 @@ func TestAHandlerThatIgnoresItsSuspensionIsStopped(t *testing.T) {
 	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
 		for r.Signal(ctx, "add", nil) != nil {
 			turns.Add(1)
-			time.Sleep(100 * time.Millisecond)
+			_ = work(context.WithoutCancel(ctx), 100*time.Millisecond)
 		}
 		return "added", nil
 	})
