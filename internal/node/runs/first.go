@@ -29,6 +29,7 @@ type branch struct {
 
 	open     int              // calls that have no result yet
 	last     journal.Position // of its latest result; 0: it has none
+	earliest journal.Position // of its first result, likewise
 	returned int              // how many branches had returned when this one did, with itself; 0: it runs
 
 	// hadLost says that the branch was cancelled before a retry of the run. The retry may repeat the winner's step, whose
@@ -66,7 +67,7 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 			defer func() {
 				cancelled := isCancellation(b.err) // it may call the user's methods
 				r.mu.Lock()
-				if ds := r.durable; ds != nil && cancelled && b.last != 0 && b.last < ds.past.Retried {
+				if ds := r.durable; ds != nil && cancelled && b.earliest != 0 && b.earliest < ds.past.Retried {
 					b.hadLost = true
 					ds.offerSignals()
 				} else {
@@ -176,6 +177,9 @@ func (b *branch) endCall(at journal.Position) {
 	for ; b != nil; b = b.parent {
 		b.open--
 		b.last = max(b.last, at)
+		if at != 0 && (b.earliest == 0 || at < b.earliest) {
+			b.earliest = at
+		}
 	}
 }
 
