@@ -80,7 +80,7 @@ func TestSuperseded_ARetryWaitsForItsIDBeyondTheRetention(t *testing.T) {
 }
 
 func TestSuperseded_ReplicasAgree(t *testing.T) {
-	checkReplicasAgree(t, testkit.Sized(12, 300), newSupersedingLedger, func(l *runsLedger, rng *rand.Rand) {
+	checkReplicasAgree(t, testkit.Sized(40, 300), newSupersedingLedger, func(l *runsLedger, rng *rand.Rand) {
 		id := fmt.Sprint("run-", rng.IntN(6))
 		switch rng.IntN(10) {
 		case 0, 1:

@@ -205,8 +205,10 @@ func (ds *durableState) claimBestMatch(
 		if !isUnclaimedUnnamed(x) || len(x.Shape.Steps) != len(m.Plan.Steps) || different[x] {
 			continue
 		}
+		if x.Comparing && best == nil { // a later equal plan may be that of this goroutine's next call
+			return nil, nil, true, nil
+		}
 		if x.Comparing {
-			skipped = true
 			continue
 		}
 
@@ -235,7 +237,7 @@ func (ds *durableState) claimBestMatch(
 		ds.claimRecordedPlan(best)
 		ds.notifyProgress()
 	}
-	return best, order, skipped, nil
+	return best, order, false, nil
 }
 
 // claimRecordedPlan notes that the handler has reached x. From now on it must, even if x was passed over.
