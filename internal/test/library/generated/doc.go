@@ -16,8 +16,8 @@
 //	make soak STEPS=generated                                      # 5,000 trials
 //	go test ./internal/test/library/generated -run Trials -from 1234 -trials 1 -count 20
 //
-// The flag -without turns features, edits and faults off. By default that is changedretry, a retry under a handler
-// that differs from the journal. Such a replay is lenient (docs/adr/replay.md), and does not meet the model's rule.
+// The flag -without turns features, edits and faults off. By default that is retriedrace, the retry of a run that
+// has called Run.First: such a run may be parked, or fail with the cancellation of a branch that had lost.
 //
 // A seed decides the program, the edit and the faults, but not the order of goroutines. So a failure may need several
 // attempts to show again, and may need the other trials of its batch.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // A build is one version of a trial's program, as one node has it.
@@ -95,6 +96,11 @@ var errReturn = errors.New("return")
 func (b *build) handle(ctx context.Context, r *distgear.Run, f *flow, in value) (value, error) {
 	if old := b.versions[0].flow(f.name); old != nil && r.Version() < b.program.version {
 		f = old
+	}
+
+	var spins bool
+	if b.locked(func() { spins = b.spins() }); spins { // a loop without latency would stop the bubble's clock
+		testkit.Elapse(time.Second)
 	}
 
 	x := &interpreter{build: b, run: r, call: b.begin(r.ID(), f, in)}

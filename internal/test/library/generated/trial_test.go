@@ -111,7 +111,7 @@ func newTrial(b *batch, seed uint64) *trial {
 
 	t.givesUp = g.oneIn(2, "cancel")
 	t.versions[1], t.edit = g.edit(t.versions[0])
-	if t.repair == "retry" && t.edit.mayPark() && isOff("changedretry") {
+	if t.repair == "retry" && isOff("retriedrace") && contains(t.versions[0].root.ops(), func(o *op) bool { return o.kind == opFirst }) {
 		t.repair = ""
 	}
 	t.callers = [2]*build{t.build(0, nil), t.build(1, nil)}
