@@ -93,6 +93,7 @@ type Mark struct {
 	After     time.Duration // the minimum delay before a retry
 
 	misfit bool // see Misfit
+	ran    bool // see Ran
 }
 
 // Marked returns err, which must not be nil, wrapped in m.
@@ -103,6 +104,9 @@ func Marked(err error, m Mark) error {
 
 // Clean marks err as a failure that changed nothing.
 func Clean(err error) error { return Marked(err, Mark{Clean: true}) }
+
+// Ran marks err as that of a handler that has run, even if it wraps the error of a command that has not.
+func Ran(err error) error { return Marked(err, Mark{ran: true}) }
 
 // CleanPermanent marks err as a failure that changed nothing and is not to be retried.
 func CleanPermanent(err error) error { return Marked(err, Mark{Clean: true, Permanent: true}) }
@@ -176,11 +180,16 @@ func Report(err error) wire.Report {
 	w := &wire.Error{Message: Clip(err.Error())}
 	r := wire.Report{Outcome: wire.Dirty, Over: true, Error: w}
 
+	ran := false
 	leavesLeft, valuesLeft := 16, 4 // callers do not test for the leaves of a larger tree
 	walk(err, func(e error) bool {
 		switch e := e.(type) { //nolint:errorlint // walk takes the tree apart
 		case *Mark:
 			switch {
+			case e.ran:
+				ran = true
+			case e.NeverRan && ran: // it is about a command that the handler has sent
+				return true
 			case e.NeverRan:
 				r.Outcome = wire.NeverRan
 			case e.Clean:

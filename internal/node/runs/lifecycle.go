@@ -63,6 +63,9 @@ type EndResult struct {
 // End ends the run with its handler's result. For a durable run it waits until the end is stored.
 func (r *Run) End(out []byte, err error) EndResult {
 	r.mu.Lock()
+	if err != nil && len(r.plans) > 0 && fault.Report(err).Outcome == wire.NeverRan {
+		err = fault.Ran(err) // otherwise a parent would not undo the run's other steps
+	}
 	if err != nil && r.leavesNoEffects() {
 		err = fault.Clean(err) // S16: the run has left no effects
 	}

@@ -195,11 +195,20 @@ func (h *History) addMark(name string) bool {
 }
 
 // loosenAfterLastPlan handles the record of a retry. The retry has dropped the failed waits after the last plan, and has
-// kept the signals, so the handler may now take another path there. Plans that are passed over do not count.
+// kept the signals, so the handler may now take another path there. If the last plans are passed over, that holds from
+// the first of them on.
 func (h *History) loosenAfterLastPlan() {
-	first := len(h.Calls)
-	for first > 0 && (h.Calls[first-1].Kind != PlanCall || h.Calls[first-1].Plan.PassedOver) {
-		first--
+	first := 0
+	for i, c := range slices.Backward(h.Calls) {
+		switch {
+		case c.Kind != PlanCall:
+		case c.Plan.PassedOver:
+			first = i + 1
+			h.loosen(h.Calls[i:first])
+		default:
+			h.loosen(h.Calls[cmp.Or(first, i+1):])
+			return
+		}
 	}
 	h.loosen(h.Calls[first:])
 }

@@ -175,23 +175,27 @@ func (t *retry) passOverVoidPlans(u *Unit, repeated []bool, end int) (lenient bo
 		return false
 	}
 
-	keepsStep := map[uint32]bool{}
-	for i := range t.out {
-		if r := &t.out[i]; r.Kind == Sent {
-			keepsStep[r.Plan] = true
-		}
-	}
-
 	for number := first; number < len(t.plans) && t.plans[number].began <= end; number++ {
-		shape := t.plans[number].shape
-		stands := slices.ContainsFunc(shape.Steps, func(s Step) bool { return t.keys[shape.Name+"/"+s.Name].stands })
-		if repeated[number] && !keepsStep[uint32(number)] && !stands {
+		if t.isVoid(number) {
 			u.Add(t.history.Plans[number].SetPassedOver(true))
 		} else {
 			lenient = true
 		}
 	}
 	return lenient
+}
+
+// isVoid reports whether each step of a plan was undone, or has had no effect.
+func (t *retry) isVoid(number int) bool {
+	shape := t.plans[number].shape
+	steps, _ := t.readSteps(number)
+	for i, past := range steps {
+		state := t.states[number][i]
+		if t.keys[shape.Name+"/"+shape.Steps[i].Name].stands || !isUndone(state) && (state == "ok" || past.effects > 0) {
+			return false
+		}
+	}
+	return true
 }
 
 // readKeys reads what earlier retries have recorded.

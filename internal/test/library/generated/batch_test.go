@@ -181,7 +181,7 @@ func (b *batch) startNode(version int) *node {
 	}
 
 	// Without latency, nothing would happen between an entry of a journal and what follows from it.
-	b.network.Delay(n.name, pick[time.Duration](b.rng, 0, 1, 10, 20)*time.Millisecond)
+	b.network.Delay(n.name, time.Duration(pick(b.rng, 0, 1, 10, 20))*time.Millisecond)
 	n.Node = b.join(distgear.Config{Name: n.name, Hub: b.hub.HubURL(), Handlers: handlers})
 
 	var working context.Context

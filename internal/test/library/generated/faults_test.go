@@ -31,7 +31,7 @@ func (b *batch) drawFaults() []fault {
 	for range b.rng.IntN(6) {
 		f := fault{
 			kind: pick(b.rng, "kill", "kill", "leave", "leave", "blip", "cut", "stall", "restart"), at: within(2 * raisingTime),
-			node: b.rng.IntN(2), lasts: pick[time.Duration](b.rng, 2, 4, 11) * time.Second,
+			node: b.rng.IntN(2), lasts: time.Duration(pick(b.rng, 2, 4, 11)) * time.Second,
 		}
 		if isOff(f.kind) || f.losesAttempts() && losses == 2 { // the third loss rightly ends the attempts of a step
 			continue

@@ -45,7 +45,7 @@ func (g *generator) oneIn(n int, feature string) bool { return g.IntN(n) == 0 &&
 
 // duration draws a time. A run is suspended after a second of waiting, so many are close to that.
 func (g *generator) duration() time.Duration {
-	return pick[time.Duration](g.Rand, 120, 120, 300, 300, 990, 1000, 1010, 1500, 2500) * time.Millisecond
+	return time.Duration(pick(g.Rand, 120, 120, 300, 300, 990, 1000, 1010, 1500, 2500)) * time.Millisecond
 }
 
 // padding draws the size of a value. Values above 64 KiB go to the object store, and those above 1 MB need it to travel.

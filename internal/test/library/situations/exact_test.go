@@ -443,3 +443,36 @@ func TestARunThatGoesOnAfterAFailedStepIsOK(t *testing.T) {
 		}
 	}, e, mail)
 }
+
+// The last step of the child waits for its limits, and so has never run when the step beside it fails.
+func TestAParentUndoesAChildWhoseLastStepNeverRan(t *testing.T) {
+	var w world
+	charge, rated := w.action("charge"), w.action("rated")
+	rated.Limits.Rate = 0.001
+	fail := &distgear.Action[string, string]{Name: "fail", Do: func(ctx context.Context, _ string) (string, error) {
+		return "", distgear.Clean(errors.Join(work(ctx, 100*time.Millisecond), errGivenUp))
+	}}
+	child := &distgear.Event[string, string]{Name: "child", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		if _, err := charge.Run(ctx, r, distgear.Any(), in); err != nil {
+			return "", err
+		}
+		p := distgear.Plan{Rollback: true}
+		rated.Step(&p, distgear.Any(), "1")
+		rated.Step(&p, distgear.Any(), "2")
+		fail.Step(&p, distgear.Any(), "")
+		return "", r.Do(ctx, &p)
+	}}
+	rated.Undo = nil
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		return child.Run(ctx, r, distgear.Any(), "a")
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		wantState(t, n, f.ID(), record.RolledBack)
+		if !slices.Contains(w.effects, "undo charge a") {
+			t.Errorf("the effects are %q", w.effects)
+		}
+	}, e, child, charge, rated, fail)
+}
