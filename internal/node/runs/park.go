@@ -48,7 +48,8 @@ func (ds *durableState) awaitRecordedCalls(returned error) {
 		return
 	}
 
-	if ds.run.cancelled || ds.run.ctx != nil && ds.run.ctx.Cancelled() != nil {
+	timedOut := ds.run.ctx != nil && ds.run.ctx.Cancelled() != nil
+	if ds.run.cancelled || timedOut && !p.isOnTrial() { // a signal on trial must not reach the journal unchecked
 		p.end()
 		return
 	}

@@ -12,12 +12,12 @@
 // The model's rule is in model_test.go. A replica of the ledger, the shadow, is restored from snapshots again and
 // again, and must keep the digest of the hub's own state.
 //
-//	go test ./internal/test/library/generated                      # a sample
-//	make soak STEPS=generated                                      # 5,000 trials
+//	go test ./internal/test/library/generated                      # always the same sample
+//	make soak STEPS=generated                                      # 5,000 new trials
 //	go test ./internal/test/library/generated -run Trials -from 1234 -trials 1 -count 20
 //
 // The flag -without turns features, edits and faults off. By default that is retriedrace, the retry of a run that
-// has called Run.First: such a run may be parked, or fail with the cancellation of a branch that had lost.
+// has called Run.First: a branch that had lost then gets its recorded cancellation, for which the model finds no cause.
 //
 // A seed decides the program, the edit and the faults, but not the order of goroutines. So a failure may need several
 // attempts to show again, and may need the other trials of its batch.

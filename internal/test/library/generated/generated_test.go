@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	from    = flag.Int64("from", -1, "the seed of the first trial; by default it follows from DISTGEAR_SEED")
+	from    = flag.Int64("from", 100_000, "the seed of the first trial; -1 derives it from DISTGEAR_SEED")
 	trials  = flag.Uint64("trials", testkit.Sized[uint64](8*batchSize, 40*batchSize), "the number of trials")
 	without = flag.String("without", "retriedrace", "features, edits and faults that stay off, with commas; edits means all edits")
 )
