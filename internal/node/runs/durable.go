@@ -43,6 +43,7 @@ type durableState struct {
 	hasAppended    bool                // an entry was appended under this lease
 	hasOwnEffects  bool                // the handler has made a call that the journal does not record
 	hasEarlyResult bool                // the handler has got a result that is not stored yet: see mayReturnEarly
+	hasMisfit      bool                // the handler has read a value that does not fit its type
 	refused        map[string]refusals // by goroutine; see enterCall
 	flushTimer     *time.Timer         // see flushSoon; nil unless it runs
 
@@ -649,8 +650,10 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 		d.setBlocksHandler(false)
 	}
 
-	// A handler that has left out other calls differs from its journal, so its result does not count either.
-	differs := r.cancelled && !ds.Unwind && e.err == nil && ds.past.IsExact() && len(ds.replay.missingCalls()) > 0
+	// A handler that has left out other calls, or could not read a value, differs from its journal. So its result does not
+	// count either.
+	succeeds := r.cancelled && !ds.Unwind && e.err == nil
+	differs := succeeds && (ds.hasMisfit || ds.past.IsExact() && len(ds.replay.missingCalls()) > 0)
 	if first < len(r.plans) || differs {
 		e.out, e.err = nil, fault.ErrCancelled
 		if r.leavesNoEffects() {

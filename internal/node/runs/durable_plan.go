@@ -102,7 +102,7 @@ func (d *drive) mayReturnEarly() bool {
 	ds := d.run.durable
 	succeeded := d.machine.Settled() && !d.machine.Failed() && !d.machine.Cancelled()
 	alone := ds.blocked == 1 && len(ds.pending) == 0
-	return d.plan.Implied && d.awaiting && succeeded && alone
+	return d.plan.Implied && !d.returned && succeeded && alone
 }
 
 // startOrResume journals and starts a new plan, or resumes the plan from past if that is not nil.

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/distgear/distgear/internal/net/fault"
@@ -242,6 +243,15 @@ func (ds *durableState) journalSignalResult(in *branch, prefix, signal string, r
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.RivalValue + prefix + signal, Input: []byte(in.rivalName(journal.SignalKey(signal)))})
 	}
 	in.endCall(ds.nextPosition())
+}
+
+// describe returns where the branch is in its call of First and in the outer ones, to tell equal sleeps apart. It returns ""
+// if b is nil.
+func (b *branch) describe() (text string) {
+	for ; b != nil; b = b.parent {
+		text += " in branch " + strconv.Itoa(slices.Index(b.siblings, b))
+	}
+	return text
 }
 
 // mayTakeSignal reports whether no rival of the branch has won, or is about to. A branch that took a signal and then

@@ -158,6 +158,7 @@ func (ds *durableState) isAdoptedAfter(reason string) bool {
 func (r *Run) parkForMisfit(reason string) error {
 	r.mu.Lock()
 	ends := r.cancelled && !r.durable.Unwind
+	r.durable.hasMisfit = true
 	r.mu.Unlock()
 	if ends {
 		return nil

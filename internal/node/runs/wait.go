@@ -75,7 +75,7 @@ func (ds *durableState) sleep(ctx context.Context, key string, end func(now time
 	}
 
 	r, in := ds.run, ds.beginCall(ctx)
-	call, err := ds.claimSleep(ctx, in, key, end)
+	call, err := ds.claimSleep(ctx, in, key+in.describe(), end)
 	if err != nil {
 		in.endCall(0)
 		r.mu.Unlock()

@@ -359,3 +359,28 @@ func TestChanged_FutureGetsAnError(t *testing.T) {
 		must.Equal(t, "the result", must.Result(t, f), declared{1250, 7})
 	})
 }
+
+func TestChanged_ACancelledRunThatSkipsAValueDoesNotSucceed(t *testing.T) {
+	inSite(t, func(_ *testing.T, s *site) {
+		old := s.join(ignoring(price{1250, 7})...)
+		must.Raise(s.t, s.hub, durable[struct{}]("ignoring", nil), struct{}{}, distgear.ID("a"))
+		s.await("a", record.Waiting)
+		s.deploy(old, ignoring(renamed{})...)
+		s.signal("a", "go", nil)
+		s.await("a", record.Parked)
+
+		must.OK(s.t, s.hub.CancelRun(s.t.Context(), "a"))
+		s.await("a", record.Cancelled)
+	})
+}
+
+// ignoring returns a program that goes on whatever has become of its step and its wait.
+func ignoring[P any](made P) []distgear.Handler {
+	quote := &distgear.Action[string, P]{Name: "quote", Do: func(context.Context, string) (P, error) { return made, nil }}
+	e := &distgear.Event[struct{}, struct{}]{Name: "ignoring", Durable: true, On: func(ctx context.Context, r *distgear.Run, in struct{}) (struct{}, error) {
+		_, _ = quote.Run(ctx, r, distgear.Any(), "")
+		_ = r.Signal(ctx, "go", nil)
+		return in, nil
+	}}
+	return []distgear.Handler{quote, e}
+}

@@ -13,9 +13,17 @@ import (
 
 var (
 	from    = flag.Int64("from", 100_000, "the seed of the first trial; -1 derives it from DISTGEAR_SEED")
-	trials  = flag.Uint64("trials", testkit.Sized[uint64](8*batchSize, 40*batchSize), "the number of trials")
+	trials  = flag.Uint64("trials", defaultTrials(), "the number of trials")
 	without = flag.String("without", "retriedrace", "features, edits and faults that stay off, with commas; edits means all edits")
 )
+
+// defaultTrials returns the size of the sample. A trial takes ten times as long under the race detector.
+func defaultTrials() uint64 {
+	if testkit.RaceDetector {
+		return 4 * batchSize
+	}
+	return testkit.Sized[uint64](8*batchSize, 40*batchSize)
+}
 
 // A tally counts what has happened in the trials, by a description.
 type tally map[string]int

@@ -37,6 +37,13 @@ var slow = &distgear.Action[string, string]{Name: "slow", Do: func(ctx context.C
 	return in, work(ctx, d)
 }}
 
+// list returns the effects so far.
+func (w *world) list() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.effects)
+}
+
 func wantParked(t *testing.T, n *distgear.Node, id record.RunID, words string) {
 	t.Helper()
 	if rec := must.FindRun(t, n, id); rec.State != record.Parked || !strings.Contains(rec.Error, words) {
@@ -127,7 +134,7 @@ func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
 				f := must.Raise(t, n, e, "")
 				must.OK(t, n.SignalRun(t.Context(), f.ID(), "paid", nil))
 				time.Sleep(10 * time.Hour)
-				effects := slices.Clone(w.effects)
+				effects := w.list()
 
 				words.Store(c.after + " signal:go")
 				must.OK(t, n.SignalRun(t.Context(), f.ID(), "go", nil))
@@ -329,16 +336,16 @@ func TestReplay_ALoopOverAMapIsSuspendedHalfway(t *testing.T) {
 
 				if c.failAt != 0 {
 					wantState(t, n, f.ID(), record.RolledBack)
-					must.Equal(t, "payments and refunds", len(w.effects), 2*(c.failAt-1))
+					must.Equal(t, "payments and refunds", len(w.list()), 2*(c.failAt-1))
 					must.OK(t, n.RetryRun(t.Context(), f.ID()))
 					time.Sleep(time.Duration(2*c.keys) * time.Hour)
 					wantState(t, n, f.ID(), record.OK)
-					must.Equal(t, "effects after a retry", len(w.effects), 2*(c.failAt-1)+c.keys)
+					must.Equal(t, "effects after a retry", len(w.list()), 2*(c.failAt-1)+c.keys)
 					return
 				}
 				wantState(t, n, f.ID(), record.OK)
-				must.Equal(t, "payments", len(w.effects), c.keys)
-				must.Equal(t, "employees", len(slices.Compact(slices.Sorted(slices.Values(w.effects)))), c.keys)
+				must.Equal(t, "payments", len(w.list()), c.keys)
+				must.Equal(t, "employees", len(slices.Compact(slices.Sorted(slices.Values(w.list())))), c.keys)
 			}, e, pay)
 		})
 	}
@@ -471,8 +478,8 @@ func TestAParentUndoesAChildWhoseLastStepNeverRan(t *testing.T) {
 		f := must.Raise(t, n, e, "")
 		time.Sleep(time.Minute)
 		wantState(t, n, f.ID(), record.RolledBack)
-		if !slices.Contains(w.effects, "undo charge a") {
-			t.Errorf("the effects are %q", w.effects)
+		if !slices.Contains(w.list(), "undo charge a") {
+			t.Errorf("the effects are %q", w.list())
 		}
 	}, e, child, charge, rated, fail)
 }

@@ -1,6 +1,7 @@
 package situations
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -198,4 +200,31 @@ func TestFirst_ALoserStaysOneInARetry(t *testing.T) {
 		wantState(t, n, f.ID(), record.OK)
 		w.want(t, "reserve a", "undo reserve a", "reserve a")
 	}, e, reserve, ship)
+}
+
+// Both sleeps are over at once. The branch whose sleep has no recorded end must not get the other's.
+func TestFirst_EqualSleepsStayWithTheirBranches(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		then := func(length string) branch {
+			return func(ctx context.Context) error {
+				if err := r.Sleep(ctx, time.Hour); err != nil {
+					return err
+				}
+				return stepBranch(r, length)(ctx)
+			}
+		}
+		won, err := r.First(ctx, then("9s"), then("2s"))
+		if err != nil {
+			return "", err
+		}
+		return strconv.Itoa(won), r.Sleep(ctx, time.Minute)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "", distgear.ID("r"))
+		wantResult(t, f, "1")
+		j, err := replay.Record(t.Context(), n, f.ID())
+		must.OK(t, err)
+		must.Equal(t, "sleeps of the second branch", bytes.Count(bytes.Join(j.Units, nil), []byte("sleep of 1h0m0s in branch 1")), 1)
+	}, e, slow)
 }
