@@ -39,7 +39,7 @@ func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v 
 func (n *Node) checkSignal(ctx context.Context, id record.RunID, name string, v []byte, strict bool) (fits bool, _ error) {
 	rec, err := n.FindRun(ctx, id)
 	if err != nil {
-		return false, nil // SignalRun will report it
+		return false, nil //nolint:nilerr // SignalRun will report it
 	}
 
 	if err := n.durableRuns.CheckPlainSignal(ctx, string(id)); errors.Is(err, ErrSealed) {
