@@ -206,7 +206,9 @@ func TestWatchdog_ReportsAllProcesses(t *testing.T) {
 				t.Errorf("the goroutines of process %d are not at the beginning", process)
 			}
 		}
-		if strings.Contains(stacks, "forcegchelper") || strings.Count(stacks, "\n") > 100 {
+
+		// The number of lines depends on what a goroutine happens to do.
+		if strings.Contains(stacks, "forcegchelper") || strings.Count(stacks, ", goroutine ") > 5*r.Processes {
 			t.Error("the report is not compact")
 		}
 		if t.Failed() {
