@@ -32,7 +32,8 @@ var ErrNoReply = durable.ErrNoReply
 //     unless the run was terminated. A signal begins one run at most.
 //
 // The future is that of the run which is open when Raise returns. To learn what became of the signal, give
-// it an ID and pass it to AskRun afterwards. A new run replaces the record of the ended one.
+// it an ID and pass it to AskRun afterwards. A new run replaces the record of the ended one. From feature level 11 on,
+// a run that has not succeeded stays as ID/@ROUND for [Event.RetainFailed].
 type Signal struct {
 	// Name is what the handler waits for: 1 to 200 bytes.
 	Name string

@@ -14,7 +14,7 @@ import (
 
 // A worker refuses a step of a durable run, or its undo, if a value of the command does not fit its type. That costs no
 // attempt. The step goes to each other worker in turn, and when all have refused it, the run is parked. The journal
-// does not say who has refused, so each owner tries all workers again.
+// does not record which workers have refused, so each owner tries all workers again.
 
 // stepMisfit records the workers that have refused a step or its undo.
 type stepMisfit struct {

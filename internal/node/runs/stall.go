@@ -14,8 +14,8 @@ import (
 )
 
 // A replay stalls when the handler does not make the call that the journal has next. Go does not show whether another
-// goroutine is about to make it, so the replay waits. Time decides only when it stops waiting, and never which record a
-// call gets. It then tries what the manual allows, in this order:
+// goroutine is about to make it, so the replay waits. A goroutine that is delayed for longer than that is taken for a change
+// of the handler. The replay then tries what the manual allows, in this order:
 //
 //  1. The handler makes the recorded calls in another order, as over a map.
 //  2. A sleep has another length, or a step that was not sent has another input or target. A call that neither waits

@@ -1,10 +1,13 @@
 package changes
 
 import (
+	"context"
 	"encoding/json"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -29,4 +32,21 @@ func TestAnIntegerThatIsRoundedInAnInterfaceIsReported(t *testing.T) {
 			must.Equal(t, "warnings", s.logged("is rounded"), warnings)
 		})
 	}
+}
+
+func TestAHandlerThatSpinsIsNamed(t *testing.T) {
+	e := &distgear.Event[struct{}, struct{}]{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, in struct{}) (struct{}, error) {
+		for r.Signal(ctx, "add", nil) != nil {
+			testkit.Elapse(100 * time.Millisecond)
+		}
+		return in, nil
+	}}
+
+	inSite(t, func(t *testing.T, s *site) {
+		s.join(e)
+		must.Raise(t, s.hub, e, struct{}{}, distgear.ID("a"))
+		testkit.Elapse(10 * time.Second)
+		must.Equal(t, "reports", s.logged("keeps calling its run after ErrSuspended"), 1)
+		must.Equal(t, "the stack names the handler", s.logged("TestAHandlerThatSpinsIsNamed.func1") > 0, true)
+	})
 }

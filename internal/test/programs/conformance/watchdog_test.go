@@ -211,6 +211,9 @@ func TestWatchdog_ReportsAllProcesses(t *testing.T) {
 		if strings.Contains(stacks, "forcegchelper") || strings.Count(stacks, ", goroutine ") > 5*r.Processes {
 			t.Error("the report is not compact")
 		}
+		if strings.Contains(stacks, " +0x") || strings.Contains(stacks, "\n\n") {
+			t.Error("the report does not have one line for each frame")
+		}
 		if t.Failed() {
 			t.Log(stacks)
 		}
