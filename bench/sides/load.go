@@ -85,7 +85,8 @@ func measureLatency(sp spec, w workload) (reply, error) {
 }
 
 // measureThroughput keeps sp.Callers calls in flight and reports how many per second were answered
-// within the window. It waits for every call that it started.
+// within the window. A window without an answer is extended until there is one. measureThroughput
+// waits for every call that it started.
 func measureThroughput(sp spec, w workload) (reply, error) {
 	type counter struct {
 		n atomic.Uint64
@@ -122,6 +123,9 @@ func measureThroughput(sp spec, w workload) (reply, error) {
 	time.Sleep(sp.Warm)
 	t0, n0 := time.Now(), sum()
 	time.Sleep(sp.Window)
+	for sum() == n0 && failed.Load() == nil {
+		time.Sleep(time.Millisecond)
+	}
 	n1, took := sum(), time.Since(t0)
 
 	stop.Store(true)
