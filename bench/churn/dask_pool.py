@@ -13,9 +13,14 @@ import time
 
 from distributed import Client, as_completed
 
+COMPUTING = 0.001  # seconds of CPU time in each task, as in main.go
+
 
 def run_task(task, seconds):
-    time.sleep(seconds)
+    end = time.process_time() + COMPUTING
+    while time.process_time() < end:
+        pass
+    time.sleep(seconds - COMPUTING)
     return task * task, os.getpid()
 
 

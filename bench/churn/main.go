@@ -20,6 +20,11 @@ import (
 	"unsafe"
 )
 
+// computing is the part of a task that uses CPU time. Placement judges a worker by its CPU time, and does
+// not move one that uses less than 100 µs for each operation on a channel. A worker that only sleeps
+// uses about that much, so chance would decide whether a new member gets one.
+const computing = time.Millisecond
+
 type result struct {
 	task, square    int
 	worker, process int
@@ -57,14 +62,35 @@ func main() {
 func work(worker int, d time.Duration, tasks <-chan int, results chan<- result) {
 	for task := range tasks {
 		began := time.Now()
-		for rest := syscall.NsecToTimespec(int64(d)); !holdProcessor(&rest); {
+		compute(computing)
+		for rest := syscall.NsecToTimespec(int64(d - computing)); !holdProcessor(&rest); {
 			continue
 		}
 		results <- result{task, task * task, worker, os.Getpid(), began.UnixMicro()}
 	}
 }
 
-// holdProcessor stands for computing, so that many processes fit on few cores. It sleeps without the
+// compute uses d of CPU time.
+func compute(d time.Duration) {
+	for end := cpuTime() + d; cpuTime() < end; {
+		continue
+	}
+}
+
+// cpuTime returns the CPU time of the process. That of a thread would not do, because a goroutine may
+// change threads.
+//
+//go:noinline
+func cpuTime() time.Duration {
+	const processClock = 2 // CLOCK_PROCESS_CPUTIME_ID
+	var t syscall.Timespec
+	if _, _, errno := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, processClock, uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
+		panic(errno)
+	}
+	return time.Duration(t.Nano())
+}
+
+// holdProcessor stands for more computing, so that many processes fit on few cores. It sleeps without the
 // scheduler's knowledge, and reports false if it was preempted. With time.Sleep, all workers could
 // crowd into one process at no loss.
 //
