@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
@@ -29,10 +30,15 @@ func jetStreamRole(sp spec) (*role, error) {
 	if sp.Row == "shared-queue" {
 		return rl, awaitJetStream(func(ctx context.Context) error { return openWorkQueue(ctx, sp, js, rl) })
 	}
+
+	streams, err := nc.JetStream()
+	if err != nil {
+		return nil, err
+	}
 	return rl, awaitJetStream(func(ctx context.Context) error {
 		kv, err := js.CreateOrUpdateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "map", Replicas: 3})
 		if err == nil {
-			MapAnswers(sp, bucket{kv}, rl.Answers)
+			MapAnswers(sp, bucket{kv, streams}, rl.Answers)
 		}
 		return err
 	})
@@ -52,21 +58,30 @@ func awaitJetStream(open func(context.Context) error) (err error) {
 }
 
 // bucket is a key-value bucket as a Map.
-type bucket struct{ kv jetstream.KeyValue }
+type bucket struct {
+	kv      jetstream.KeyValue
+	streams nats.JetStreamManager
+}
 
 func (b bucket) Store(ctx context.Context, key, value string) error {
 	_, err := b.kv.PutString(ctx, key, value)
 	return err
 }
 
+// Load asks the leader of the bucket's stream. Any replica may answer kv.Get, even one that lacks the
+// latest stores. No row times Load.
 func (b bucket) Load(ctx context.Context, key string) (string, bool, error) {
-	e, err := b.kv.Get(ctx, key)
-	if errors.Is(err, jetstream.ErrKeyNotFound) {
+	ctx, cancel := context.WithTimeout(ctx, natsTimeout)
+	defer cancel()
+
+	name := b.kv.Bucket()
+	m, err := b.streams.GetLastMsg("KV_"+name, "$KV."+name+"."+key, nats.Context(ctx))
+	if errors.Is(err, nats.ErrMsgNotFound) {
 		return "", false, nil
 	} else if err != nil {
 		return "", false, err
 	}
-	return string(e.Value()), true, nil
+	return string(m.Data), true, nil
 }
 
 func (b bucket) Len(ctx context.Context) (int, error) {
@@ -108,6 +123,28 @@ func openWorkQueue(ctx context.Context, sp spec, js jetstream.JetStream, rl *rol
 		}
 		return getInt(m.Data())
 	}
-	_, err = consumer.Consume(func(m jetstream.Msg) { messages <- m })
-	return err
+	consuming, err := consumer.Consume(func(m jetstream.Msg) { messages <- m })
+	if err != nil {
+		return err
+	}
+	if err := awaitPullRequest(ctx, consumer); err != nil {
+		consuming.Stop()
+		return err
+	}
+	return nil
+}
+
+// awaitPullRequest waits until the consumer's leader holds a pull request. The client's server refuses
+// a request until it has heard of the leader's subscription, and the client would send the next one
+// only after 30 s.
+func awaitPullRequest(ctx context.Context, consumer jetstream.Consumer) error {
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		info, err := consumer.Info(ctx)
+		if err != nil {
+			return fmt.Errorf("waiting for the first pull request: %w", err)
+		}
+		if info.NumWaiting > 0 {
+			return nil
+		}
+	}
 }
