@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -60,14 +59,11 @@ func bufferAtHubTrial(sp spec, o options) (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	at, err := freeAddrs(1)
 	if err != nil {
 		return nil, err
 	}
-	address := listener.Addr().String()
-	if err := listener.Close(); err != nil {
-		return nil, err
-	}
+	address := at[0]
 
 	// The launcher waits for the hub to answer.
 	hub := exec.Command(tool, "hub", "--listen", address, "--http", "127.0.0.1:0")

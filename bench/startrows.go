@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -77,13 +75,13 @@ func startOnWorkersTrial(sp spec, o options) (v map[string]float64, err error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	at, err := freeAddrs(1)
 	if err != nil {
 		return nil, err
 	}
-	address := listener.Addr().String()
+	address := at[0]
 	caches, err := os.MkdirTemp(o.programs.dir, "workers")
-	if err := errors.Join(err, listener.Close()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -30,22 +31,8 @@ type fleet struct {
 	conn  *nats.Conn
 }
 
-// freeAddrs finds loopback addresses that nobody listens on now.
-func freeAddrs(n int) (all []string, err error) {
-	var ls []net.Listener
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		ls, all = append(ls, l), append(all, l.Addr().String())
-	}
-
-	for _, l := range ls {
-		err = errors.Join(err, l.Close())
-	}
-	return all, err
-}
+// freeAddrs reserves n loopback addresses.
+func freeAddrs(n int) ([]string, error) { return proc.FreeAddresses(context.Background(), n) }
 
 // startFleet starts three servers of sp.Side, each with a folder of its own.
 func startFleet(sp spec, o options) (f *fleet, err error) {

@@ -27,12 +27,14 @@ func Start(dir string, settings ...string) (url string, stop func(), err error) 
 	if err != nil {
 		return "", nil, err
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
+	at, err := proc.FreeAddresses(context.Background(), 1)
 	if err != nil {
 		return "", nil, err
 	}
-	port := strconv.Itoa(free.Addr().(*net.TCPAddr).Port)
-	free.Close()
+	_, port, err := net.SplitHostPort(at[0])
+	if err != nil {
+		return "", nil, err
+	}
 
 	attr := &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
 	if os.Getuid() == 0 { // PostgreSQL refuses to run as root

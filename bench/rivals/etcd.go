@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"net/url"
 	"strings"
 	"time"
@@ -55,14 +54,13 @@ func etcdServer(sp proc.Spec) (*proc.Role, error) {
 	return &proc.Role{Ready: proc.Reply{URL: client.String()}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: e.Close}, nil
 }
 
-// freeURL returns a URL with a loopback port that is free at the moment.
+// freeURL returns a URL with a reserved loopback port.
 func freeURL() (url.URL, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	at, err := proc.FreeAddresses(context.Background(), 1)
 	if err != nil {
 		return url.URL{}, err
 	}
-	defer l.Close()
-	return url.URL{Scheme: "http", Host: l.Addr().String()}, nil
+	return url.URL{Scheme: "http", Host: at[0]}, nil
 }
 
 // etcdCaller uses one client. For locks it has one session per caller: a Mutex is re-entrant within
