@@ -325,8 +325,8 @@ func (d *drive) exit() {
 func (d *drive) finished() bool {
 	ds := d.run.durable
 
-	// During a trial nothing is stored until the handler has gone on, and all its plans are recorded ones.
-	return d.machine.Settled() && (ds == nil || d.durable.returnsEarly || !ds.hasUnstored() || ds.replay.isOnTrial())
+	// The records that a replay holds back are stored only when the handler has gone on. This plan's result is not among them.
+	return d.machine.Settled() && (ds == nil || d.durable.returnsEarly || !ds.hasUnstored() || ds.replay.holdsRecordsBack())
 }
 
 // start begins the plan.

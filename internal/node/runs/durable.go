@@ -191,7 +191,7 @@ func (ds *durableState) loadHandlerVersion() error {
 // inputs computed from them (D2).
 func (ds *durableState) flush(now time.Time) {
 	ds.applyResolutionSignals(now)
-	for ds.stopErr == nil && !ds.released && !ds.aboutToCompute() && !ds.replay.isOnTrial() {
+	for ds.stopErr == nil && !ds.released && !ds.aboutToCompute() && !ds.replay.holdsRecordsBack() {
 		switch {
 		case !ds.unit.Empty():
 			ds.appendEntry(nil)

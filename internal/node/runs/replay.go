@@ -400,6 +400,10 @@ func (p *replay) pauseFor(gap time.Duration) bool {
 
 // end ends the replay, and wakes all blocked calls.
 func (p *replay) end() {
+	if p.running && p.ds.stopErr == nil && !p.ds.unit.Empty() { // see holdsRecordsBack
+		p.ds.flushSoon()
+	}
+
 	p.running, p.returning, p.results, p.seekers = false, false, nil, nil
 	for b := range p.blocked {
 		p.wake(b, over)

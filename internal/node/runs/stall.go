@@ -178,6 +178,12 @@ func (p *replay) awaitsNewSignal(blocked []*blockedCall) bool {
 // appended meanwhile.
 func (p *replay) isOnTrial() bool { return p.running && p.stall.tookNewSignal }
 
+// holdsRecordsBack reports whether new records wait for the end of the replay. A pass that has stored one cannot be followed
+// by another, so they wait unless a command depends on them.
+func (p *replay) holdsRecordsBack() bool {
+	return p.isOnTrial() || p.running && p.ds.maySurvey() && len(p.ds.pending) == 0
+}
+
 // hasNewSignal reports whether the signal of awaitsNewSignal has arrived. The handler may take it, and the replay goes on.
 func (p *replay) hasNewSignal(blocked []*blockedCall) bool {
 	isAwaited := func(s journal.Signal) bool { return slices.Contains(blocked[0].keys, journal.SignalKey(s.Name)) }

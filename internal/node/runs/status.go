@@ -60,7 +60,7 @@ func (ds *durableState) sendStatus() {
 	switch s := ds.run.status; {
 	case !s.unsent || ds.stopErr != nil || ds.released:
 		s.timer = nil
-	case ds.aboutToCompute(), ds.replay.isOnTrial(): // the records so far have to wait: see flush
+	case ds.aboutToCompute(), ds.replay.holdsRecordsBack(): // the records so far have to wait: see flush
 		s.timer.Reset(statusDelay)
 	default:
 		s.timer = nil

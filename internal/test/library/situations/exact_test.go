@@ -351,6 +351,44 @@ func TestReplay_ALoopOverAMapIsSuspendedHalfway(t *testing.T) {
 	}
 }
 
+// A retry drops the deadlines of the journal, so the replay has records to add before it reaches the loop.
+func TestReplay_ARetriedLoopOverAMapBeginsWithAnotherKey(t *testing.T) {
+	var w world
+	var fixed atomic.Bool
+	pay := w.action("pay")
+	do := pay.Do
+	pay.Do = func(ctx context.Context, key string) (string, error) {
+		if !fixed.Load() {
+			return "", distgear.Clean(errGivenUp)
+		}
+		return do(ctx, key)
+	}
+
+	e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+		_, _, err = r.ReceiveWithin(ctx, time.Millisecond, "never")
+		for key := range map[string]bool{"a": true, "b": true, "c": true, "d": true, "e": true, "f": true, "g": true, "h": true} {
+			if err == nil {
+				_, err = pay.Run(ctx, r, distgear.Any(), key)
+			}
+		}
+		return "", err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		const runs = 5
+		for range runs {
+			fixed.Store(false)
+			f := must.Raise(t, n, e, "")
+			time.Sleep(time.Second)
+			fixed.Store(true)
+			must.OK(t, n.RetryRun(t.Context(), f.ID()))
+			time.Sleep(time.Minute)
+			wantState(t, n, f.ID(), record.OK)
+		}
+		must.Equal(t, "payments", len(w.list()), runs*8)
+	}, e, pay)
+}
+
 // Such a call looks like the new key of a map.
 func TestReplay_ARandomInputIsNotSentAgain(t *testing.T) {
 	var w world
