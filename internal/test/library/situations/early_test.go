@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
@@ -42,6 +43,20 @@ func TestActionRun_NoEffectRestsOnAResultThatIsNotStored(t *testing.T) {
 		"send": func(ctx context.Context, n *distgear.Node) error { return slow.Send(ctx, n, distgear.Any(), "") },
 		"map": func(ctx context.Context, n *distgear.Node) error {
 			return shared.NewMap[string, int](n, "m").Store(ctx, "k", 1)
+		},
+		"raise": func(ctx context.Context, n *distgear.Node) error {
+			_, err := (&distgear.Event[string, string]{Name: "other", Durable: true}).Raise(ctx, n, "")
+			return err
+		},
+		"task": func(ctx context.Context, n *distgear.Node) error {
+			_, err := executor.Submit(ctx, executor.Config{Durable: true}.New(n, "tasks"), slow, "")
+			return err
+		},
+		"transaction": func(ctx context.Context, n *distgear.Node) error {
+			return shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+				shared.NewMap[string, int](n, "m").In(tx).Store("k", 1)
+				return nil
+			})
 		},
 		"signal": func(ctx context.Context, n *distgear.Node) error { return n.SignalRun(ctx, "r", "other", nil) },
 	} {
