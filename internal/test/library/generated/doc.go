@@ -16,8 +16,7 @@
 //	make soak STEPS=generated                                      # 5,000 new trials
 //	go test ./internal/test/library/generated -run Trials -from 1234 -trials 1 -count 20
 //
-// The flag -without turns features, edits and faults off. By default that is retriedrace, the retry of a run that
-// has called Run.First: a branch that had lost then gets its recorded cancellation, for which the model finds no cause.
+// The flag -without turns features, edits and faults off.
 //
 // A seed decides the program, the edit and the faults, but not the order of goroutines. So a failure may need several
 // attempts to show again, and may need the other trials of its batch.

@@ -14,7 +14,7 @@ import (
 var (
 	from    = flag.Int64("from", 100_000, "the seed of the first trial; -1 derives it from DISTGEAR_SEED")
 	trials  = flag.Uint64("trials", defaultTrials(), "the number of trials")
-	without = flag.String("without", "retriedrace", "features, edits and faults that stay off, with commas; edits means all edits")
+	without = flag.String("without", "", "features, edits and faults that stay off, with commas; edits means all edits")
 )
 
 // defaultTrials returns the size of the sample. A trial takes ten times as long under the race detector.

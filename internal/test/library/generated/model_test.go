@@ -102,6 +102,8 @@ func (m *model) leftBehind(j *job) (claims []claim) {
 	for _, c := range m.claims {
 		if !c.mustStand() && rootOf(c.owner) == j.in.Owner {
 			claims = append(claims, c)
+		} else if c.mustStand() && c.effect.in.Owner != j.in.Owner && rootOf(c.effect.in.Owner) == j.in.Owner { // a round of a child
+			claims = append(claims, claim{owner: c.effect.in.Owner, label: c.effect.in.Label})
 		}
 	}
 	return claims
@@ -511,7 +513,7 @@ func (m *model) call(th *thread, o *op, in value) (amount int, st status) {
 		if now > a.returned+slack || now < th.earliest-slack && !th.job.redone {
 			problem = fmt.Sprintf("Now returns %v, want %v to %v", now, th.earliest, a.returned)
 		}
-		th.earliest = max(th.earliest, now+o.d-2*slack)
+		th.earliest = max(th.earliest, now+m.shortestFrom(th.call, o)-2*slack)
 	case opSignal, opReceive, opWithin:
 		problem = m.signal(th, o, a.value)
 	}
@@ -538,6 +540,23 @@ func (m *model) shortest(sleep *op) time.Duration {
 	for _, p := range m.versions {
 		walk(p.root.ops(), func(o *op) {
 			if o.site == sleep.site {
+				d = min(d, o.d)
+			}
+		})
+	}
+	return d
+}
+
+// shortestFrom returns the least length that any version has asked for with the answer of Now that c got at a site. After a
+// swap of two such sleeps, a version finishes each with the length of the other.
+func (m *model) shortestFrom(c *invocation, until *op) time.Duration {
+	d := until.d
+	for _, other := range m.invocations {
+		if other.run != c.run || other.round != c.round || other.version == c.version {
+			continue
+		}
+		walk(other.flow.rounds[other.round], func(o *op) {
+			if a, made := other.answers[o.site]; made && o.kind == opUntil && a.err == nil && a.value == c.answers[until.site].value {
 				d = min(d, o.d)
 			}
 		})

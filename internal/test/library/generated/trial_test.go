@@ -111,9 +111,6 @@ func newTrial(b *batch, seed uint64) *trial {
 
 	t.givesUp = g.oneIn(2, "cancel")
 	t.versions[1], t.edit = g.edit(t.versions[0])
-	if t.repair == "retry" && isOff("retriedrace") && contains(t.versions[0].root.ops(), func(o *op) bool { return o.kind == opFirst }) {
-		t.repair = ""
-	}
 	t.callers = [2]*build{t.build(0, nil), t.build(1, nil)}
 	return t
 }
@@ -258,6 +255,13 @@ func (t *trial) judgeOpen(open []openWork, takenBack bool) {
 		name, named := strings.CutPrefix(w.id, t.kind(""))
 		return t.hasNewValues[strings.TrimSuffix(rootOf(name), forkSuffix)] || !named && len(t.hasNewValues) > 0
 	})
+
+	// A retry comes after the deploy, so the second version has made calls that the first may not make.
+	mixed = mixed || slices.ContainsFunc(t.jobs, func(j *job) bool { return j.repaired })
+
+	// The hub knows a program by its executable and the types of its inputs, and one executable has both versions here.
+	mixed = mixed || t.versions[1].reshaped.of == progress && slices.ContainsFunc(open, func(w openWork) bool { return w.state == "parked" })
+
 	switch {
 	case t.spins() || !t.mayBeHeld(open):
 		t.reportf(hang, "%v", open)
