@@ -89,7 +89,7 @@ func (d *drive) noteSettled() {
 	switch {
 	case d.durable == nil || d.durable.branch == nil:
 	case d.durable.replaying:
-		d.durable.branch.endCall(d.durable.position)
+		d.durable.branch.endRecordedCall(d.durable.position, d.machine.Cancelled() && !d.durable.timeout)
 	default:
 		d.durable.branch.endCall(d.run.durable.nextPosition())
 	}

@@ -30,12 +30,11 @@ type branch struct {
 
 	open     int              // calls that have no result yet
 	last     journal.Position // of its latest result; 0: it has none
-	earliest journal.Position // of its first result, likewise
 	returned int              // how many branches had returned when this one did, with itself; 0: it runs
 
-	// hadLost says that the branch was cancelled before a retry of the run. The retry may repeat the winner's step, whose
-	// result then comes later in the journal.
-	hadLost bool
+	// lostAt is the position of its latest call that was cancelled before a retry of the run, or 0. The retry may repeat the
+	// winner's step, whose result then comes later in the journal.
+	lostAt journal.Position
 
 	// The outcome, set by the branch's goroutine.
 	err      error
@@ -66,12 +65,8 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 		go func() {
 			defer running.Done()
 			defer func() {
-				cancelled := isCancellation(b.err) // it may call the user's methods
 				r.mu.Lock()
-				if ds := r.durable; ds != nil && cancelled && b.earliest != 0 && b.earliest < ds.past.Retried {
-					b.hadLost = true
-					ds.offerSignals()
-				} else {
+				if b.lostAt == 0 || b.aborted {
 					returned++
 					b.returned = returned
 					defer cancel()
@@ -93,7 +88,15 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 	if err := r.durable.cancelIfStopped(); err != nil {
 		return -1, err
 	}
-	return recordedWinner(branches)
+
+	winner, err := recordedWinner(branches)
+	if outer := branches[0].parent; outer != nil && winner >= 0 {
+		r.mu.Lock()
+		outer.lostAt = max(outer.lostAt, branches[winner].lostAt) // all branches were cancelled, and so was outer
+		r.durable.offerSignals()
+		r.mu.Unlock()
+	}
+	return winner, err
 }
 
 // call calls the branch's function, and notes how it has ended.
@@ -138,8 +141,9 @@ func recordedWinner(branches []*branch) (int, error) {
 
 // beats reports whether b wins against a rival. Both have a result.
 func (b *branch) beats(rival *branch) bool {
-	if b.hadLost != rival.hadLost {
-		return rival.hadLost
+	// A winner may have cancelled a call of its own, but only before its rivals were cancelled.
+	if b.lostAt != rival.lostAt {
+		return b.lostAt < rival.lostAt
 	}
 	return b.last < rival.last
 }
@@ -174,13 +178,17 @@ func (ds *durableState) beginCall(ctx context.Context) *branch {
 }
 
 // endCall notes that a call of the branch has its result, at a position of the journal. b may be nil.
-func (b *branch) endCall(at journal.Position) {
+func (b *branch) endCall(at journal.Position) { b.endRecordedCall(at, false) }
+
+// endRecordedCall is endCall for a result that may be a recorded cancellation.
+func (b *branch) endRecordedCall(at journal.Position, cancelled bool) {
+	if b != nil && cancelled && at < b.run.durable.past.Retried {
+		b.lostAt = max(b.lostAt, at)
+	}
+
 	for ; b != nil; b = b.parent {
 		b.open--
 		b.last = max(b.last, at)
-		if at != 0 && (b.earliest == 0 || at < b.earliest) {
-			b.earliest = at
-		}
 	}
 }
 
@@ -259,12 +267,20 @@ func (b *branch) describe() (text string) {
 func (b *branch) mayTakeSignal() bool {
 	for ; b != nil; b = b.parent {
 		for _, rival := range b.siblings {
-			if rival != b && !rival.hadLost && (rival.returned != 0 || rival.open == 0 && rival.last != 0) {
+			if rival != b && rival.lostAt == 0 && (rival.returned != 0 || rival.open == 0 && rival.last != 0) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// contains reports whether inner, which may be nil, is b or a branch of a race within b.
+func (b *branch) contains(inner *branch) bool {
+	for inner != nil && inner != b {
+		inner = inner.parent
+	}
+	return inner != nil
 }
 
 // nextPosition returns the position of a result that this owner has just added to the journal.

@@ -146,7 +146,7 @@ func (ds *durableState) giveUpTime(q *SignalQuery) time.Time {
 // result that the journal has, or nil.
 func (ds *durableState) pollMessage(q *SignalQuery, w *waiter, recorded *journal.SignalWait) (m Message, over bool, err error) {
 	if recorded != nil {
-		w.branch.endCall(recorded.End)
+		w.branch.endRecordedCall(recorded.End, !recorded.IsEmpty() && wasCancelled(recorded.Err))
 		switch {
 		case recorded.IsEmpty():
 			return m, true, ErrNoMessage
@@ -171,6 +171,8 @@ func (ds *durableState) pollMessage(q *SignalQuery, w *waiter, recorded *journal
 	}
 
 	switch now := ds.run.host.Clock(); {
+	case w.branch != nil && (!q.Limited || !w.givesUp.IsZero()): // see awaitRivals
+		return m, false, nil
 	case q.Limited && !w.givesUp.After(now) && (w.deadline.IsZero() || !w.deadline.Before(w.givesUp)):
 		err = ErrNoMessage
 	case !w.deadline.IsZero() && !w.deadline.After(now):

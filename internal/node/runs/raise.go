@@ -46,7 +46,7 @@ func (r *Run) Raise(ctx context.Context, x *Raise) (record.RunID, error) {
 }
 
 // raise locks the run itself, and unlocks it while it waits and while it calls the functions of x.
-func (ds *durableState) raise(ctx context.Context, x *Raise) (record.RunID, error) {
+func (ds *durableState) raise(ctx context.Context, x *Raise) (_ record.RunID, err error) {
 	ended := contextError(ctx) // Err may call a drive's hook, which locks the run
 
 	if err := ds.enterCall(); err != nil {
@@ -59,7 +59,7 @@ func (ds *durableState) raise(ctx context.Context, x *Raise) (record.RunID, erro
 	ds.busy++
 	ds.updateSuspendTimer()
 	defer func() {
-		in.endCall(answered)
+		in.endRecordedCall(answered, isCancellation(err))
 		ds.busy--
 		ds.updateSuspendTimer()
 	}()

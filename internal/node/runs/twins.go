@@ -3,7 +3,6 @@ package runs
 import (
 	"container/heap"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/distgear/distgear/internal/node/runs/journal"
@@ -21,7 +20,7 @@ func (p *replay) assignSleepResult() bool {
 	// A timer of First belongs to the race that its record names. Otherwise a recorded cancellation belongs to a sleep whose
 	// context has ended, and a recorded end to one whose context has not.
 	sleep := b.record.Sleep
-	cancelled := sleep.Err != nil && errors.Is(parseWaitError(sleep.Err), context.Canceled)
+	cancelled := wasCancelled(sleep.Err)
 	fits := func(call *blockedCall) bool {
 		if sleep.Rival != "" {
 			return call.branch.mayHave(&sleep.Call)

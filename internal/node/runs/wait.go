@@ -87,13 +87,13 @@ func (ds *durableState) sleep(ctx context.Context, key string, end func(now time
 	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number))
 	switch now := r.host.Clock(); {
 	case call.End != 0:
-		if in.endCall(call.End); call.Err != nil {
+		if in.endRecordedCall(call.End, wasCancelled(call.Err)); call.Err != nil {
 			err = parseWaitError(call.Err)
 		}
 		if !ds.unit.Empty() {
 			ds.flushSoon()
 		}
-	case w.end().After(now):
+	case w.end().After(now), in != nil: // see awaitRivals
 		ds.flush(time.Now())
 		ds.addWaiter(w)
 		r.mu.Unlock()
@@ -267,7 +267,7 @@ const nodeClockSkew = 100 * time.Millisecond
 // the error is journaled under name. It is called without Run.mu.
 func (ds *durableState) await(ctx context.Context, w *waiter, name string) error {
 	until := w.until
-	if ds.deadlineLead(ctx, w.deadline) > 0 || !w.givesUp.IsZero() {
+	if isOver := !w.end().After(ds.run.host.Clock()); isOver || ds.deadlineLead(ctx, w.deadline) > 0 || !w.givesUp.IsZero() {
 		until = w.end()
 	}
 	var due <-chan time.Time
@@ -280,9 +280,11 @@ func (ds *durableState) await(ctx context.Context, w *waiter, name string) error
 	var err error
 	select {
 	case <-due:
-		if until.Equal(w.givesUp) {
+		switch err = ds.awaitRivals(ctx, w); {
+		case err != nil:
+		case until.Equal(w.givesUp):
 			err = ErrNoMessage
-		} else if !until.Equal(w.until) {
+		case !until.Equal(w.until):
 			err = context.DeadlineExceeded
 		}
 	case <-w.ready:
@@ -359,6 +361,11 @@ func parseWaitError(b []byte) error {
 		return context.DeadlineExceeded
 	}
 	return context.Canceled
+}
+
+// wasCancelled reports whether the recorded error of a wait, which may be nil, is a cancellation.
+func wasCancelled(encodedErr []byte) bool {
+	return encodedErr != nil && errors.Is(parseWaitError(encodedErr), context.Canceled)
 }
 
 // couldHaveFailed reports whether a call with ctx can be the one that ended with a journaled error.

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -175,7 +177,11 @@ func TestFirst_ALoserStaysOneInARetry(t *testing.T) {
 	}
 
 	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
-		won, err := r.First(ctx, signalBranch(r, "never"), sleepBranch(r, time.Hour), func(ctx context.Context) error {
+		ignoresErrors := func(ctx context.Context) error {
+			_ = stepBranch(r, "1m")(ctx)
+			return nil
+		}
+		won, err := r.First(ctx, signalBranch(r, "never"), sleepBranch(r, time.Hour), ignoresErrors, func(ctx context.Context) error {
 			_, err := reserve.Run(ctx, r, distgear.Any(), "a")
 			return err
 		})
@@ -199,7 +205,11 @@ func TestFirst_ALoserStaysOneInARetry(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		wantState(t, n, f.ID(), record.OK)
 		w.want(t, "reserve a", "undo reserve a", "reserve a")
-	}, e, reserve, ship)
+
+		retried, err := e.Find(t.Context(), n, f.ID())
+		must.OK(t, err)
+		wantResult(t, retried, "3")
+	}, e, reserve, ship, slow)
 }
 
 // Both sleeps are over at once. The branch whose sleep has no recorded end must not get the other's.
@@ -227,4 +237,45 @@ func TestFirst_EqualSleepsStayWithTheirBranches(t *testing.T) {
 		must.OK(t, err)
 		must.Equal(t, "sleeps of the second branch", bytes.Count(bytes.Join(j.Units, nil), []byte("sleep of 1h0m0s in branch 1")), 1)
 	}, e, slow)
+}
+
+func TestFirst_TimersExpireWhileNoNodeHasTheRun(t *testing.T) {
+	within := func(r *distgear.Run, d time.Duration) branch {
+		return func(ctx context.Context) error {
+			_, _, err := r.ReceiveWithin(ctx, d, "never")
+			return err
+		}
+	}
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		won, err := r.First(ctx, sleepBranch(r, 3*time.Minute), within(r, 2*time.Minute), signalBranch(r, "paid"), sleepBranch(r, time.Minute), sleepBranch(r, 4*time.Minute))
+		if err == nil {
+			err = r.Sleep(ctx, time.Minute)
+		}
+		return strconv.Itoa(won), err
+	})
+
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.New(geartest.Nodes{Count: 3})
+		front := c.Here()
+		must.OK(t, c.Node(c.Name(1)).Handle(e))
+		var runs []*distgear.Future[string]
+		for range 20 {
+			runs = append(runs, must.Raise(t, front, e, ""))
+		}
+		time.Sleep(10 * time.Second)
+		must.OK(t, c.Node(c.Name(1)).Leave(t.Context()))
+
+		paid, unpaid := runs[:10], runs[10:]
+		for _, f := range paid {
+			must.OK(t, front.SignalRun(t.Context(), f.ID(), "paid", nil))
+		}
+		time.Sleep(5 * time.Minute)
+		must.OK(t, c.Node(c.Name(2)).Handle(e))
+		time.Sleep(2 * time.Minute)
+
+		for i := range paid {
+			wantResult(t, paid[i], "2")
+			wantResult(t, unpaid[i], "3")
+		}
+	})
 }
