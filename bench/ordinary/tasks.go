@@ -1,23 +1,38 @@
 package main
 
 import (
+	"log"
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 )
 
 // stepsPerMillisecond calibrates a task. A task that watched the clock instead would also make
 // progress while it has no processor.
+//
+// The samples are in CPU time. By the wall clock, the tasks of a busy machine could come out so short
+// that placement keeps them all at home.
 func stepsPerMillisecond() int {
 	const steps = 500_000
 
 	seconds := make([]float64, 301)
 	for i := range seconds {
-		seconds[i] = locals(inMain, steps).Seconds
+		before := cpuTime()
+		locals(inMain, steps)
+		seconds[i] = (cpuTime() - before).Seconds()
 	}
 	slices.Sort(seconds)
 	return int(steps / seconds[len(seconds)/2] / 1000)
+}
+
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		log.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 type result struct {
