@@ -17,7 +17,6 @@ import (
 type talk struct {
 	round        uint64
 	firstRound   uint64 // see FirstRound
-	highestRound uint64 // that the ID has had, if Reinstate has gone back to an earlier one
 	keptUntil    uint64 // see KeepUntil
 	status       []byte
 	statusNumber uint64 // which call of SetStatus in this round has set status; 0: none
@@ -159,7 +158,7 @@ const (
 	tagRaises
 	tagAskers
 	tagFirstRound
-	tagHighestRound
+	_ // not used
 	tagKeptUntil
 )
 
@@ -206,7 +205,7 @@ func (r *Run) appendTalk(b []byte) []byte {
 	b = binenc.AppendField(r.AppendTalkView(b), tagOpenReplies, appendNumbers(nil, t.open...))
 	b = binenc.AppendField(binenc.AppendField(b, tagRaises, raises), tagAskers, askers)
 	if t.keptUntil != 0 {
-		b = binenc.AppendUintField(binenc.AppendUintField(b, tagHighestRound, t.highestRound), tagKeptUntil, t.keptUntil)
+		b = binenc.AppendUintField(b, tagKeptUntil, t.keptUntil)
 	}
 	return b
 }
@@ -222,7 +221,7 @@ func (r *Run) restoreTalk(extension []byte) {
 	t := r.ensureTalk()
 	t.round, t.status, t.statusNumber = v.Round, nilIfEmpty(v.Status), v.StatusNumber
 	t.firstRound = ParseFirstRound(extension)
-	t.highestRound, t.keptUntil = binenc.UintField(extension, tagHighestRound), binenc.UintField(extension, tagKeptUntil)
+	t.keptUntil = binenc.UintField(extension, tagKeptUntil)
 
 	for x := fieldReader(extension, tagOpenReplies); hasMore(&x); {
 		t.open = append(t.open, x.Uvarint())
