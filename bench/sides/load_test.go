@@ -70,14 +70,14 @@ func TestWrongAnswerHasNoFigure(t *testing.T) {
 }
 
 func TestThroughputOfCallsThatOutlastTheWindow(t *testing.T) {
-	slow := func(int) func(int) error {
-		return func(int) error {
-			time.Sleep(time.Second)
-			return nil
-		}
-	}
-
 	synctest.Test(t, func(t *testing.T) {
+		slow := func(int) func(int) error {
+			return func(int) error {
+				time.Sleep(time.Second)
+				return nil
+			}
+		}
+
 		r, err := measureThroughput(spec{Callers: 1, Window: 50 * time.Millisecond}, slow)
 		if rate := r.Values["rate"]; err != nil || rate < 0.99 || rate > 1 {
 			t.Errorf("calls of 1 s have the rate %v (%v), want 1", rate, err)
