@@ -97,16 +97,20 @@ func judge(t *trial) *model {
 	return m
 }
 
-// leftBehind returns the claims that allow effects of a run's failed steps. A fork repeats such steps with new keys.
-func (m *model) leftBehind(j *job) (claims []claim) {
-	for _, c := range m.claims {
-		if !c.mustStand() && rootOf(c.owner) == j.in.Owner {
-			claims = append(claims, c)
-		} else if c.mustStand() && c.effect.in.Owner != j.in.Owner && rootOf(c.effect.in.Owner) == j.in.Owner { // a round of a child
-			claims = append(claims, claim{owner: c.effect.in.Owner, label: c.effect.in.Label})
+// claimsOf returns the claims for a run, its children and the runs that it has raised.
+func (m *model) claimsOf(j *job) []claim {
+	return slices.DeleteFunc(slices.Clone(m.claims), func(c claim) bool {
+		if c.mustStand() {
+			c.owner = c.effect.in.Owner
 		}
-	}
-	return claims
+		return rootOf(c.owner) != j.in.Owner
+	})
+}
+
+// leftBehind returns the claims that allow effects of a run's failed steps, and of the finished rounds of its children. A
+// fork repeats these with new keys.
+func (m *model) leftBehind(j *job) []claim {
+	return slices.DeleteFunc(m.claimsOf(j), func(c claim) bool { return c.mustStand() && c.effect.in.Owner == j.in.Owner })
 }
 
 func (m *model) wrongf(format string, args ...any) {
@@ -156,6 +160,9 @@ func (m *model) judgeRun(j *job) {
 		m.wrongf("run %s is rolled back, but effects of its last round stand", j.id)
 	}
 	m.claims = append(m.claims, j.leftBehind...)
+	if o.err != nil { // the retry may have failed before it came back to these
+		m.claims = append(m.claims, j.firstTry...)
+	}
 	m.seal(first)
 }
 

@@ -56,7 +56,8 @@ type job struct {
 	cancelled  bool
 	repaired   bool
 	redone     bool // it was repaired, or a run that was repaired has raised it
-	leftBehind []claim
+	leftBehind []claim // by the run that was forked
+	firstTry   []claim // what the run had left standing before it was retried
 }
 
 type outcome struct {
@@ -262,6 +263,9 @@ func (t *trial) judgeOpen(open []openWork, takenBack bool) {
 	// The hub knows a program by its executable and the types of its inputs, and one executable has both versions here.
 	mixed = mixed || t.versions[1].reshaped.of == progress && slices.ContainsFunc(open, func(w openWork) bool { return w.state == "parked" })
 
+	// The undo of a parked child fails until its parent is stuck, and that waits for an operator.
+	mixed = mixed || t.edit.incompatible && slices.ContainsFunc(open, func(w openWork) bool { return strings.HasPrefix(w.state, "stuck") })
+
 	switch {
 	case t.spins() || !t.mayBeHeld(open):
 		t.reportf(hang, "%v", open)
@@ -341,6 +345,8 @@ func (t *trial) repairRuns(m *model) (accepted bool) {
 			} else if err == nil {
 				if id != j.id {
 					j.leftBehind = m.leftBehind(j)
+				} else {
+					j.firstTry = m.claimsOf(j)
 				}
 				j.id, j.repaired, j.redone, accepted = id, true, true, true
 			}
