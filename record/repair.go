@@ -45,7 +45,7 @@ type Repaired struct {
 	ID     RunID        `json:"id"`
 	State  RunState     `json:"state,omitempty"` // before the repair; empty if the run could not be read
 	Result RepairResult `json:"result"`
-	Why    string       `json:"why,omitempty"` // it was skipped, or has failed
+	Why    string       `json:"why,omitempty"` // it was skipped, or has failed; in a dry run also a warning, such as the steps that Force repeats
 }
 
 // A RepairResult is the kind of a [Repaired].

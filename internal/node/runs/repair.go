@@ -179,11 +179,14 @@ func (r *repair) start(ctx context.Context, ids []record.RunID) <-chan repairOut
 }
 
 func (r *repair) outcomeOf(ctx context.Context, id record.RunID) repairOutcome {
-	state, err := r.repairRun(ctx, id)
-	o := repairOutcome{Repaired: record.Repaired{ID: id, State: state, Result: record.RepairDone}}
+	run, err := r.repairRun(ctx, id)
+	o := repairOutcome{Repaired: record.Repaired{ID: id, State: run.State, Result: record.RepairDone}}
 	_, skipped := errors.AsType[skip](err)
 	switch {
 	case err == nil:
+		if r.DryRun {
+			o.Why = strings.Join(run.warnings, "; ")
+		}
 	case skipped:
 		o.Result, o.Why = record.RepairSkipped, err.Error()
 	case errors.Is(err, fault.ErrNoRun) && len(r.IDs) == 0:
@@ -197,7 +200,9 @@ func (r *repair) outcomeOf(ctx context.Context, id record.RunID) repairOutcome {
 // foundRun is a run as a repair has just read it.
 type foundRun struct {
 	record.Run
-	view runlog.View // of a durable run
+
+	view     runlog.View // of a durable run
+	warnings []string    // what a dry run reports although the repair applies
 }
 
 // readRun reads a run from the ledger or, if it is not durable, from its node.
@@ -213,20 +218,20 @@ func (r *repair) readRun(ctx context.Context, id record.RunID) (run *foundRun, e
 	return run, err
 }
 
-// repairRun repairs one run, and returns the state that it had. The error may be a skip.
-func (r *repair) repairRun(ctx context.Context, id record.RunID) (record.RunState, error) {
+// repairRun repairs one run, and returns it as it was, or empty if it cannot be read. The error may be a skip.
+func (r *repair) repairRun(ctx context.Context, id record.RunID) (*foundRun, error) {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 
 	run, err := r.readRun(ctx, id)
 	if err != nil {
-		return "", err
+		return &foundRun{}, err
 	}
 	if !r.stillMatches(run) {
-		return run.State, skip("it does not match any more")
+		return run, skip("it does not match any more")
 	}
 	if r.Reason != "" && !r.findsRefusal(run) && slices.ContainsFunc(run.view.Notes, r.isOwnNote) {
-		return run.State, errRepairedBefore
+		return run, errRepairedBefore
 	}
 
 	switch r.Action {
@@ -240,7 +245,7 @@ func (r *repair) repairRun(ctx context.Context, id record.RunID) (record.RunStat
 	if errors.Is(err, durable.ErrChanged) {
 		err = skip(err.Error())
 	}
-	return run.State, err
+	return run, err
 }
 
 // stillMatches reports whether a run has the labels and the state by which it was found.

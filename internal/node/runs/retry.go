@@ -99,21 +99,22 @@ func (r *repair) prepareRetry(ctx context.Context, run *foundRun, withParent boo
 	if err != nil {
 		return nil, skip(err.Error())
 	}
-	if !r.Force {
-		if why := doubtAbout(run, &t, withParent); why != "" {
-			return nil, doubt(why)
-		}
-		if err := r.checkLeftNothing(ctx, t.Replaced); err != nil {
-			return nil, err
-		}
+	if err := r.unlessForced(run, doubtAbout(run, &t, withParent)); err != nil {
+		return nil, err
+	}
+	if err := r.unlessForced(run, r.checkLeftNothing(ctx, t.Replaced)); err != nil {
+		return nil, err
 	}
 
 	for _, id := range t.Children {
 		child, err := r.readRun(ctx, record.RunID(id))
-		if errors.Is(err, fault.ErrNoRun) && !r.Force { // it would be raised again, with the keys of what it has undone
-			return nil, doubt(fmt.Sprintf("its child %s is not kept any more", id))
+		if errors.Is(err, fault.ErrNoRun) { // it would be raised again, with the keys of what it has undone
+			if err := r.unlessForced(run, doubt(fmt.Sprintf("its child %s is not kept any more", id))); err != nil {
+				return nil, err
+			}
+			continue
 		}
-		if errors.Is(err, fault.ErrNoRun) || err == nil && (!child.State.Final() || child.State == record.OK) {
+		if err == nil && (!child.State.Final() || child.State == record.OK) {
 			continue
 		}
 
@@ -127,6 +128,9 @@ func (r *repair) prepareRetry(ctx context.Context, run *foundRun, withParent boo
 			return nil, err
 		}
 		family = append(family, descendants...)
+		for _, why := range child.warnings {
+			run.warnings = append(run.warnings, fmt.Sprintf("its child %s: %s", id, why))
+		}
 	}
 	return append(family, retrial{run, t.Units}), nil
 }
@@ -140,20 +144,28 @@ func (r *repair) cutFailure(run *foundRun) (journal.Retrial, error) {
 	return journal.Retry(units, runlog.KeyPrefix(string(run.ID), run.view.Round), stepStates(run), run.Error, r.Registry.host.Clock().UnixNano())
 }
 
-// doubtAbout returns why an operator may not want a run retried although it matches, or "".
-func doubtAbout(run *foundRun, t *journal.Retrial, withParent bool) string {
+// doubtAbout returns a doubt with the reasons why an operator may not want a run retried although it matches, or nil.
+func doubtAbout(run *foundRun, t *journal.Retrial, withParent bool) error {
 	// A parent cancels its child without a name or a reason, for example at the step's timeout.
 	byOperator := func(n runlog.Note) bool { return n.Verb == "cancel" && n.By+n.Text != "" }
 
+	var reasons []string
 	switch {
 	case run.State == record.Cancelled && (!withParent || slices.ContainsFunc(run.view.Notes, byOperator)):
-		return "it was cancelled"
+		reasons = append(reasons, "it was cancelled")
 	case run.view.Reason != "":
-		return "it was terminated"
+		reasons = append(reasons, "it was terminated")
 	case slices.ContainsFunc(run.view.Notes, durable.IsNoteOfOriginal):
-		return "a fork has continued it"
+		reasons = append(reasons, "a fork has continued it")
 	}
-	return t.Doubt
+	if t.Doubt != "" {
+		reasons = append(reasons, t.Doubt)
+	}
+
+	if len(reasons) == 0 {
+		return nil
+	}
+	return doubt(strings.Join(reasons, "; "))
 }
 
 // checkParentWaits returns a skip if a run is a child whose parent would not take its new result. Only a step after

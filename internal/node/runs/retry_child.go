@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
@@ -66,5 +67,17 @@ func stepStates(run *foundRun) [][]string {
 	return states
 }
 
+// forceHint ends the text of a doubt.
+const forceHint = ": force the retry if that is right"
+
 // doubt returns the skip for a retry that Force would allow.
-func doubt(why string) error { return skip(why + ": force the retry if that is right") }
+func doubt(why string) error { return skip(why + forceHint) }
+
+// unlessForced returns the error of a check that Force overrides. With Force, it makes the error a warning of the run.
+func (r *repair) unlessForced(run *foundRun, err error) error {
+	if err == nil || !r.Force {
+		return err
+	}
+	run.warnings = append(run.warnings, strings.TrimSuffix(err.Error(), forceHint))
+	return nil
+}

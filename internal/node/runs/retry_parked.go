@@ -22,12 +22,14 @@ import (
 // retryParked retries a parked run.
 func (r *repair) retryParked(ctx context.Context, run *foundRun) error {
 	id := string(run.ID)
-	if r.Force {
-		return r.apply(ctx, run, func() error { return r.Durable.Resume(ctx, id, &run.view, r.Reason) })
+	if why := journal.DoubtIn(durable.ParkedReason(&run.view)); why != "" {
+		if err := r.unlessForced(run, doubt(why)); err != nil {
+			return err
+		}
 	}
 
-	if why := journal.DoubtIn(durable.ParkedReason(&run.view)); why != "" {
-		return doubt(why)
+	if r.Force {
+		return r.apply(ctx, run, func() error { return r.Durable.Resume(ctx, id, &run.view, r.Reason) })
 	}
 	return r.apply(ctx, run, func() error { return r.Durable.ResumeUnsent(ctx, id, &run.view, unforcedText(r.Reason)) })
 }

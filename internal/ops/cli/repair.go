@@ -158,6 +158,8 @@ func (a *app) printRepairEvent(e *repairEvent, dryRun bool) error {
 		return a.PrintResult(fmt.Sprintf("%d match: %d done, %d skipped, %d failed", e.Matched, e.Done, e.Skipped, e.Failed))
 	case run.Result != record.RepairDone:
 		return a.PrintResult(fmt.Sprintf("%-8s %s: %s", run.Result, run.ID, show.OneLine(run.Why)))
+	case dryRun && run.Why != "":
+		return a.PrintResult(fmt.Sprintf("%-8s %s: it is %s; %s", "would do", run.ID, run.State, show.OneLine(run.Why)))
 	case dryRun:
 		return a.PrintResult(fmt.Sprintf("%-8s %s: it is %s", "would do", run.ID, run.State))
 	}

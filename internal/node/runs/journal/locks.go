@@ -1,10 +1,6 @@
 package journal
 
-import (
-	"fmt"
-
-	"github.com/distgear/distgear/internal/net/transport/wire"
-)
+import "github.com/distgear/distgear/internal/net/transport/wire"
 
 // LocksValue names the Value records that say whether the handler holds shared locks. Only the last one counts.
 // They are the owner's notes, and no call of the handler reaches them.
@@ -59,7 +55,7 @@ func (t *retry) doubtLocks(end int) {
 		if r := &t.out[i]; r.source > taken && r.Kind == Reported && r.Report.Outcome == wire.OK {
 			shape := t.plans[r.Plan].shape
 			if int(r.Step) < len(shape.Steps) { // an adoption may have changed the shape since
-				t.Doubt = fmt.Sprintf("its step %s/%s ran under %s, which the run has released since, so its result may be out of date",
+				t.addDoubt("its step %s/%s ran under %s, which the run has released since, so its result may be out of date",
 					shape.Name, shape.Steps[r.Step].Name, locks.Held)
 			}
 		}

@@ -89,6 +89,23 @@ type retry struct {
 	states [][]string
 	number int // of this retry, from 1
 	keys   map[string]retryKey
+	doubts []string
+}
+
+// maxDoubts is how many doubts Retrial.Doubt lists. A plan may have thousands of steps.
+const maxDoubts = 10
+
+// addDoubt adds a reason to Retrial.Doubt.
+func (t *retry) addDoubt(format string, args ...any) {
+	why := fmt.Sprintf(format, args...)
+	if len(t.doubts) > maxDoubts || slices.Contains(t.doubts, why) {
+		return
+	}
+	if len(t.doubts) == maxDoubts {
+		why = "and more"
+	}
+	t.doubts = append(t.doubts, why)
+	t.Doubt = strings.Join(t.doubts, "; ")
 }
 
 // readEnded reads the journal of an ended run. The parameters are those of Retry.
@@ -145,7 +162,7 @@ func Retry(units [][]byte, runID string, states [][]string, failure string, now 
 			if keepsValue(r, i > end, i > lastKept) {
 				t.emit(i, *r)
 			} else if event, isRaise := strings.CutPrefix(r.Name, raiseValue); isRaise {
-				t.Doubt = fmt.Sprintf("its handler raised %s after the failure, and may raise it again", event)
+				t.addDoubt("its handler raised %s after the failure, and may raise it again", event)
 			}
 		default:
 			if t.plans[r.Plan].began <= end && !repeated[r.Plan] {
@@ -358,11 +375,15 @@ func (t *retry) repeatPlan(number int) error {
 		case past.undoSent && state != "undo skipped":
 			return fmt.Errorf("nobody knows whether its step %s was undone: fork it instead", name)
 		case state == "ok" && past.sent == 0: // no service knows its key
-			t.Doubt = fmt.Sprintf("its step %s was done by hand, and would run again", name)
+			t.addDoubt("its step %s was done by hand, and would run again", name)
 		case past.effects > 0 || t.keys[name].stands:
 			// To repeat a failure is what a retry is for. But only Idempotent says that an action heeds its key.
 			if past.effects > 0 && state != "failed" && !s.Idempotent && !s.Durable {
-				t.Doubt = fmt.Sprintf("its step %s may be done, is not Idempotent, and would run again", name)
+				done := "may be done"
+				if past.ok != 0 {
+					done = "is done"
+				}
+				t.addDoubt("its step %s %s, is not Idempotent, and would run again", name, done)
 			}
 			t.keepKey(number, i, past.forked != 0)
 		case state == "never ran":
@@ -384,7 +405,7 @@ func (t *retry) beginAnew(plan, step int) {
 	case s.Durable:
 		t.Replaced = append(t.Replaced, t.commandKey(plan, step))
 	case s.Event:
-		t.Doubt = fmt.Sprintf("its step %s/%s is a run that is not durable, whose steps would run again under new keys", shape.Name, s.Name)
+		t.addDoubt("its step %s/%s is a run that is not durable, whose steps would run again under new keys", shape.Name, s.Name)
 	}
 	t.renewKey(plan, step)
 }
@@ -422,7 +443,7 @@ func Standing(units [][]byte, runID string, states [][]string) (step string, chi
 
 // dropPlan gives new keys to the steps of a plan that began after the failure. Another plan may get its name.
 func (t *retry) dropPlan(number int) {
-	t.Doubt = fmt.Sprintf("its handler ran plan %s after the failure, which a retry does not take back", t.plans[number].shape.Name)
+	t.addDoubt("its handler ran plan %s after the failure, which a retry does not take back", t.plans[number].shape.Name)
 	for i := range t.plans[number].shape.Steps {
 		t.renewKey(number, i)
 	}
@@ -443,7 +464,7 @@ func (t *retry) keepKey(plan, step int, inherited bool) {
 
 	// A key begins with the ID of its run, and a node answers a nested run that it remembers with the old result.
 	if inherited || s.Event && !s.Durable {
-		t.Doubt = fmt.Sprintf("its step %s may have had effects, and would run again under a new key", name)
+		t.addDoubt("its step %s may have had effects, and would run again under a new key", name)
 		t.renewKey(plan, step)
 		return
 	}

@@ -96,6 +96,12 @@ func TestRetryOfAParkedRunNeedsForceToRepeatAStep(t *testing.T) {
 						t.Errorf("dry run %t: %+v: %s", dryRun, sum, why)
 					}
 				}
+
+				forced := retryOfParked
+				forced.DryRun, forced.Force = true, true
+				if sum, why := repair(t, n, forced); sum.Done != 1 || !strings.Contains(why, "step "+step+" is done") {
+					t.Errorf("forced dry run: %+v: %s", sum, why)
+				}
 				must.Equal(t, "calls", s.calls(), "")
 			})
 		})

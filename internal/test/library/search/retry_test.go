@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -300,5 +301,28 @@ func TestRetriedRunsKeepToTheLimits(t *testing.T) {
 		for _, id := range ids {
 			must.Equal(t, string(id), must.FindRun(t, n, id).State, record.OK)
 		}
+	})
+}
+
+func TestADryRunNamesTheStepsThatWouldRepeat(t *testing.T) {
+	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
+		w := &world{}
+		charge, mail, text := w.action("charge", true), w.action("mail", false), w.action("text", false)
+		ship := &distgear.Action[int, int]{Name: "ship", Do: func(context.Context, int) (int, error) { return 0, errors.New("no van") }}
+		order := &event{Name: "order", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			return 0, chain(ctx, r, "p", true, charge, mail, text, ship)
+		}}
+		n := start(order, charge, mail, text, ship)
+		raise(t, n, order, "o", 0)
+		settle()
+		w.calls()
+
+		for _, force := range []bool{false, true} {
+			sum, why := repair(t, n, record.Repair{Action: record.RepairRetry, IDs: []record.RunID{"o"}, DryRun: true, Force: force})
+			if (sum.Done == 1) != force || !strings.Contains(why, "p/mail is done") || !strings.Contains(why, "p/text is done") || strings.Contains(why, "force") == force {
+				t.Errorf("force %t: %+v: %s", force, sum, why)
+			}
+		}
+		must.Equal(t, "calls", w.calls(), "")
 	})
 }
