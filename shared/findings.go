@@ -158,7 +158,7 @@ func (h *Health) checkDurableRuns(e *tasks.ExecutorInfo) {
 	if e.Parked > 0 {
 		h.addFinding("parked", fmt.Sprintf("durable runs wait for a person: %d are parked", e.Parked),
 			"`distgear runs list --state parked` lists them, `distgear runs show ID` tells why; then `distgear runs adopt ID` lets one go on, "+
-				"or `distgear runs cancel ID` ends it and undoes what it did")
+				"or `distgear runs cancel ID` ends it")
 	}
 }
 

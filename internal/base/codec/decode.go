@@ -217,7 +217,7 @@ func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 		err = json.Unmarshal(body, v)
 	}
 	if err != nil {
-		return fmt.Errorf("codec: cannot decode JSON into %s: %w: send JSON that fits the type", ti.typ, err)
+		return fmt.Errorf("codec: cannot decode JSON into %s: %w: the writer and the reader of a value need compatible types", ti.typ, err)
 	}
 	ti.noteUnknown(v, body)
 	return nil

@@ -9,7 +9,7 @@ import (
 // RetryVerb is the Verb of the note that an operator has made an ended run go on.
 const RetryVerb = "retry"
 
-// Retrial is an operator's request that a failed run goes on under its ID.
+// Retrial is an operator's request to resume a failed run with the same ID.
 type Retrial struct {
 	Epoch   uint32 // of the run's last owner when Journal was made; the request is void after another
 	Reason  string

@@ -37,7 +37,7 @@
 //	view.go    the description of a run for inspection
 //	labels.go  the labels of a run
 //	keys.go    the keys that a run needs, and sealing it anew
-//	retry.go   a failed run that goes on under its ID
+//	retry.go   a failed run that is resumed with the same ID
 //	superseded.go  a failed run whose ID another has taken
 package runlog
 

@@ -3,6 +3,7 @@ package runlog
 import (
 	"cmp"
 	"encoding/binary"
+	"strings"
 
 	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine"
@@ -45,6 +46,16 @@ type View struct {
 func ParkedReason(stored string) string {
 	return cmp.Or(stored, "each node that owned it was lost before the run made progress, so its handler may be what ends them: "+
 		"look into the logs of those nodes, remove the cause, and adopt the run")
+}
+
+// OutlastsAdoption reports whether the reason why a run is parked is one that only another program can remove: the
+// handler has returned before a recorded plan, or a value does not fit its type. An adoption may refuse such a signal.
+func OutlastsAdoption(reason string) bool {
+	reason, _, _ = strings.Cut(reason, "\n")
+	if before, _, ok := strings.Cut(reason, ", and this handler returned without coming to it"); ok {
+		return strings.Contains(before, ` has a plan "`)
+	}
+	return strings.Contains(reason, "does not fit its type") && !strings.HasPrefix(reason, "the signal ")
 }
 
 // Owner describes a former owner of a run.

@@ -23,8 +23,10 @@ func (n *Node) JudgeStored(what string, data []byte, change *codec.Change) error
 // CheckResult returns an error if the caller of a run or task must not use its result. A result that was stored is
 // refused if it does not fit, and any other only if it cannot be decoded.
 func (n *Node) CheckResult(isStored bool, data []byte, change *codec.Change) error {
-	if err := change.DecodeError(); err != nil || change == nil || !isStored {
-		return err
+	if change != nil && isStored {
+		if err := n.JudgeStored("the result", data, change); err != nil {
+			return err
+		}
 	}
-	return n.JudgeStored("the result", data, change)
+	return change.DecodeError()
 }

@@ -22,7 +22,11 @@ import (
 // retryParked retries a parked run.
 func (r *repair) retryParked(ctx context.Context, run *foundRun) error {
 	id := string(run.ID)
-	if why := journal.DoubtIn(durable.ParkedReason(&run.view)); why != "" {
+	reason := durable.ParkedReason(&run.view)
+	if runlog.OutlastsAdoption(reason) { // no skip: only the next owner knows its handler
+		run.warnings = append(run.warnings, "it would be parked again, unless a program that fits it has started")
+	}
+	if why := journal.DoubtIn(reason); why != "" {
 		if err := r.unlessForced(run, doubt(why)); err != nil {
 			return err
 		}

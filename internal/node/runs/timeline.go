@@ -155,6 +155,10 @@ func (t *timelineBuilder) addUnit(at time.Time, recs []journal.Record) {
 				continue // malformed; journal.Read reports it
 			}
 			if r.Kind == journal.Adopted {
+				// A retry writes this record directly after the plan, only to set the number of the next attempt.
+				if i > 0 && recs[i-1].Kind == journal.Planned && recs[i-1].Plan == r.Plan {
+					continue
+				}
 				adopted[r.Plan] = true
 			}
 			if !t.plans[r.Plan].describe(&e, r, adopted[r.Plan]) {

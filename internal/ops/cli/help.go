@@ -512,7 +512,7 @@ With --watch the newest comes last, followed by a line whenever a run begins, ch
 	},
 	"runs retry": {
 		short: "Make parked, stuck and failed runs go on",
-		long: `Retries the runs with the IDs, or all that match the filters. A parked run is adopted; if that could repeat or pass over a step that was sent, it needs --force. A stuck step is tried again. A failed run goes on under its ID: it keeps the steps that are still done, and repeats those that failed or were undone.
+		long: `Retries the runs with the IDs, or all that match the filters. A parked run is adopted; if that could repeat or pass over a step that was sent, it needs --force. A stuck step is tried again. A failed run is resumed with the same ID: it keeps the steps that are still done, and repeats those that failed or were undone.
 
 The command names each run that it skips, with the reason, and does not wait for the runs to end. If it is interrupted, repeat it with the same --reason. It exits with 1 if a run could not be repaired, and with 3 if one of the IDs was skipped.`,
 		example: `  distgear runs retry order-17

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 	"github.com/distgear/distgear/internal/ops/cli/show"
 	"github.com/distgear/distgear/record"
@@ -272,11 +273,25 @@ func describeWaits(rec record.Run) string {
 	}
 
 	if rec.State == record.Parked {
-		fmt.Fprintf(&b, "\nparked  %s\n        decide: `distgear runs adopt %s` lets it go on, `distgear runs cancel %s` ends it and undoes what it did,\n"+
-			"        `distgear runs fork %s STEP` raises another from a step on; `distgear runs terminate %s --reason WHY` undoes nothing",
-			strings.ReplaceAll(rec.Error, "\n", "\n        "), id, id, id, id)
+		lines := append(strings.Split(rec.Error, "\n"), adviseOnParked(&rec)...)
+		b.WriteString("\nparked  " + strings.Join(lines, "\n        "))
 	}
 	return b.String()
+}
+
+// adviseOnParked returns a line for each thing that an operator can do about a parked run.
+func adviseOnParked(rec *record.Run) []string {
+	id := show.ShellQuote(string(rec.ID))
+	first := fmt.Sprintf("decide: `distgear runs adopt %s` lets it go on if the present handler can continue it", id)
+	if runlog.OutlastsAdoption(rec.Error) {
+		first = "decide: start a program that fits it, and it continues; an adoption would park it again"
+	}
+
+	lines := []string{first, fmt.Sprintf("`distgear runs cancel %s` ends it; finished plans may stay done unless the event has Rollback", id)}
+	if isChild := strings.Contains(string(rec.ID), "/"); !isChild { // a parent would not take the result of a fork
+		lines = append(lines, fmt.Sprintf("`distgear runs fork %s STEP` raises another run from that step", id))
+	}
+	return append(lines, fmt.Sprintf("`distgear runs terminate %s --reason WHY` ends it and undoes nothing", id))
 }
 
 // describeUntaken lists the signals that a run has ended without.

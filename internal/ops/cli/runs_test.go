@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/distgear/distgear/record"
 )
 
 func TestRunsShow_NeedsAndUntaken(t *testing.T) {
@@ -34,5 +36,23 @@ func TestRunsShow_NeedsAndUntaken(t *testing.T) {
 	}
 	if t.Failed() || strings.Contains(text, "\x1b") || strings.Contains(text, "\nnow") {
 		t.Errorf("%s", text)
+	}
+}
+
+func TestRunsShow_AdvisesOnlyWhatHelpsAParkedRun(t *testing.T) {
+	for _, c := range []struct {
+		id, reason  string
+		adopt, fork bool
+	}{
+		{"r", `plan "1" has another shape than the journal of run r says`, true, true},
+		{"r/1/pay/do", `plan "1" has another shape than the journal of run r/1/pay/do says`, true, false},
+		{"r", `the journal of run r has a plan "2", and this handler returned without coming to it`, false, true},
+		{"r", "the input does not fit its type main.Order", false, true},
+		{"r", "the signal paid does not fit its type main.Payment", true, true},
+	} {
+		text := describeWaits(record.Run{ID: record.RunID(c.id), State: record.Parked, Error: c.reason})
+		if strings.Contains(text, "runs adopt") != c.adopt || strings.Contains(text, "runs fork") != c.fork || !strings.Contains(text, "unless the event has Rollback") {
+			t.Errorf("run %s:%s", c.id, text)
+		}
 	}
 }

@@ -82,6 +82,14 @@ func describeRunEntry(e *record.Entry, ink Ink) string {
 	case record.Adopted:
 		return "plan " + e.Plan + " goes on in another shape: an operator adopted it"
 	case record.Valued:
+		switch signal, isSignal := strings.CutPrefix(e.Name, "gave up on signal "); {
+		case isSignal:
+			return withText("stopped waiting for the signal " + OneLine(signal))
+		case strings.HasPrefix(e.Name, "gave up on raise "):
+			return "stopped waiting for a raise"
+		case e.Name == "had failed":
+			return withText("failed before the retry")
+		}
 		return "took " + e.Name
 	case record.Signalled:
 		return withText("took the signal " + e.Name)

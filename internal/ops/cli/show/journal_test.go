@@ -19,6 +19,9 @@ func TestTimeline(t *testing.T) {
 		{At: at(20), What: record.Sent, Step: "book", Attempt: 2, Node: "w2"},
 		{At: at(30), What: record.Reported, Step: "book", Attempt: 2, Node: "w2", Began: at(20), Outcome: "ok"},
 		{At: at(30), What: record.Valued, Name: "now"},
+		{At: at(30), What: record.Valued, Name: "had failed", Text: "no van"},
+		{At: at(30), What: record.Valued, Name: "gave up on signal paid", Text: "context deadline exceeded"},
+		{At: at(30), What: record.Valued, Name: "gave up on raise 5f3a"},
 		{At: at(31), What: record.Signalled, Name: "approve pay", Text: "approved by anna"},
 		{At: at(1500), What: record.OwnerGone, Node: "m1", Began: at(1), Text: "lost"},
 		{At: at(1501), What: record.OwnerGone, Began: at(1500)},
@@ -40,6 +43,9 @@ func TestTimeline(t *testing.T) {
    0.020 s      book  → w2  attempt 2
    0.030 s      book  ✓ ok  w2  10 ms  attempt 2
    0.030 s  took now
+   0.030 s  failed before the retry: no van
+   0.030 s  stopped waiting for the signal paid: context deadline exceeded
+   0.030 s  stopped waiting for a raise
    0.031 s  took the signal approve pay: approved by anna
    1.500 s  no more owned by m1 after 1.5 s: lost
    1.501 s  no more owned by a node that is gone after 1 ms

@@ -2,11 +2,14 @@ package search_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -142,5 +145,50 @@ func TestRetryOfAParkedRunAdoptsANewLastStep(t *testing.T) {
 		must.Equal(t, "the retry", sum, record.RepairSummary{Matched: 1, Done: 1})
 		must.Equal(t, "calls", s.calls(), "o/p/mail/do")
 		must.Equal(t, "the state", must.FindRun(t, n, "o").State, record.OK)
+	})
+}
+
+func TestADryRunWarnsThatARunWouldBeParkedAgain(t *testing.T) {
+	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
+		s := newShop()
+		n := s.park(t, start, calling(s.charge, 1), func(context.Context, *run) error { return errors.New("closed") })
+
+		r := retryOfParked
+		r.DryRun = true
+		if _, why := repair(t, n, r); !strings.Contains(why, "parked again") {
+			t.Errorf("the dry run says %q", why)
+		}
+
+		_ = n.AdoptRun(t.Context(), "o") // it fails if it sees the run parked again in time
+		settle()
+		must.Equal(t, "the state after an adoption", must.FindRun(t, n, "o").State, record.Parked)
+	})
+}
+
+// A parent would not take the result of its child's fork.
+func TestAParkedChildIsNotAdvisedToFork(t *testing.T) {
+	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
+		var amount atomic.Int64
+		charge := newShop().charge
+		pay := &event{Name: "pay", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			if err := calling(charge, int(amount.Load()))(ctx, r); err != nil {
+				return 0, err
+			}
+			return 0, r.Sleep(ctx, time.Hour)
+		}}
+		order := &event{Name: "order", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			var p distgear.Plan
+			pay.Step(&p, distgear.Any(), 0)
+			return 0, r.Do(ctx, &p)
+		}}
+		n := start(order, pay, charge)
+		raise(t, n, order, "o", 0)
+		testkit.Elapse(time.Minute)
+		amount.Store(1)
+		testkit.Elapse(2 * time.Hour)
+
+		if rec := must.FindRun(t, n, "o/1/pay/do"); rec.State != record.Parked || strings.Contains(rec.Error, "fork") {
+			t.Errorf("the child is %s: %s", rec.State, rec.Error)
+		}
 	})
 }

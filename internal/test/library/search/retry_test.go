@@ -326,3 +326,21 @@ func TestADryRunNamesTheStepsThatWouldRepeat(t *testing.T) {
 		must.Equal(t, "calls", w.calls(), "")
 	})
 }
+
+func TestTheTimelineOfARetryShowsNoAdoption(t *testing.T) {
+	alone(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
+		ship := &distgear.Action[int, int]{Name: "ship", Do: func(context.Context, int) (int, error) { return 0, errors.New("no van") }}
+		order := oneChain("order", ship)
+		n := start(order, ship)
+		raise(t, n, order, "o", 0)
+		settle()
+
+		sum, _ := repair(t, n, record.Repair{Action: record.RepairRetry, IDs: []record.RunID{"o"}})
+		must.Equal(t, "retried runs", sum.Done, 1)
+		for _, e := range must.FindRun(t, n, "o").Journal {
+			if e.What == record.Adopted {
+				t.Errorf("the timeline has %+v", e)
+			}
+		}
+	})
+}
