@@ -16,6 +16,9 @@ import (
 )
 
 const (
+	// lapsePause is how long a task waits that arrives while the node takes its session for lapsed.
+	lapsePause = 100 * time.Millisecond
+
 	// maxReportsInFlight is how many operations with reports may be unanswered.
 	maxReportsInFlight = 2
 	// reportLinger is how long a report waits for others while the workers have more to do. A round
@@ -45,7 +48,8 @@ type durableAttempt struct {
 	lease    taskqueue.Lease
 	key      string // of the task
 	resumed  string // the task's checkpoint when it was leased
-	fetching bool   // its input has not arrived or is not open, so the worker does not have it yet
+	fetching bool   // the worker does not have it yet: it is paused, or its input has not arrived or is not open
+	paused   bool   // it has waited for lapsePause
 
 	// These are set with the input.
 	sealer    *seal.Key // of what it reports; nil: that is plain
@@ -211,6 +215,13 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 
 // enqueueAttempt hands an attempt to its worker, or gives it back if the worker is closed.
 func (q *ledgerQueue) enqueueAttempt(a *durableAttempt) {
+	// Until the next heartbeat the worker would give the attempt back, and the hub would send it again at once.
+	if !a.paused && !q.node.LeaseValid() {
+		a.paused, a.fetching = true, true
+		time.AfterFunc(lapsePause, a.enqueueIfLeased)
+		return
+	}
+
 	if !a.holder.w.Enqueue(&a.Attempt) {
 		delete(q.leases, a.lease.Number)
 		a.holder.leased--
@@ -229,7 +240,11 @@ func (a *durableAttempt) inputFetched(in []byte, err error) {
 		a.HandleReport(nil, &rep)
 		return
 	}
+	a.enqueueIfLeased()
+}
 
+// enqueueIfLeased enqueues an attempt that has waited outside its worker, unless its lease has ended meanwhile.
+func (a *durableAttempt) enqueueIfLeased() {
 	q := a.holder.q
 	q.mu.Lock()
 	if q.leases[a.lease.Number] == a {
