@@ -25,7 +25,7 @@ export function RunOperations({ run }: { run: Run }) {
           path="v1/repairs/retry"
           body={{ ids: [run.id] }}
           fields={[{ ...reason, required: false }]}
-          effect="The run goes on under its ID. It keeps the steps that are still done, and repeats those that failed or were undone."
+          effect="The run is resumed with the same ID. It keeps the steps that are still done, and repeats those that failed or were undone."
           refusal={(answer) => (answer as { runs?: { why: string }[] }).runs?.[0].why}
         />
       )}
