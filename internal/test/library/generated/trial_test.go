@@ -55,7 +55,7 @@ type job struct {
 
 	cancelled  bool
 	repaired   bool
-	redone     bool // it was repaired, or a run that was repaired has raised it
+	redone     bool    // it was repaired, or a run that was repaired has raised it
 	leftBehind []claim // by the run that was forked
 	firstTry   []claim // what the run had left standing before it was retried
 }
