@@ -227,6 +227,9 @@ func reportError(r wire.Report, node cluster.NodeName, kind string) error {
 		if r.Over {
 			why = "its session ended"
 		}
+		if r.Error != nil && r.Error.Message == fault.RunReplaced {
+			why = fault.RunReplaced
+		}
 		if node != "" {
 			kind += " on " + string(node)
 		}

@@ -90,10 +90,13 @@ func (x *Executor) beginRuns(c *Call) {
 }
 
 // answerSubmission answers that n tasks are accepted. The watcher of a run also learns which run under that ID it is.
-func (x *Executor) answerSubmission(c *Call, n int) {
+func (x *Executor) answerSubmission(c *Call, n int) { x.answerRepetition(c, n, 0) }
+
+// answerRepetition is answerSubmission for a raise that repeats the signal with a number, or none if that is 0.
+func (x *Executor) answerRepetition(c *Call, n int, signal uint64) {
 	x.output = proto.Output{Code: machine.OK, Num: uint64(n), Aux: x.raisedNumber(c)}
 	if r := x.runs[x.output.Aux]; r != nil && c.Op.A&proto.SubmitWatches != 0 {
-		x.output.Val = r.AppendFirstRound(nil)
+		x.output.Val = r.AppendReplaced(r.AppendFirstRound(nil), signal)
 	}
 	x.replyWith(c, &x.output)
 }

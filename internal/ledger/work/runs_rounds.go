@@ -30,6 +30,9 @@ func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Rais
 	t.Generated = false                                    // before the task is open again: it no longer belongs to a schedule
 	x.renewTask(t, r, laterRound(t, next.Input, next.Key)) // first, because the queue weighs an ended run once more
 	r.Restart(next)
+	if c.Checks {
+		r.NoteFirstSignal()
+	}
 
 	// Maybe no future has seen the failure.
 	if failure != "" {
@@ -109,7 +112,8 @@ func (x *Executor) raiseOrSignal(c *Call) (done bool) {
 	if t == nil {
 		return false
 	}
-	if err := x.signalKnownRun(c, t, it, &m); err != nil {
+	repeated, err := x.signalKnownRun(c, t, it, &m)
+	if err != nil {
 		x.refuseSignal(c, err)
 		return true
 	}
@@ -117,17 +121,18 @@ func (x *Executor) raiseOrSignal(c *Call) (done bool) {
 	if c.Op.A&proto.SubmitWatches != 0 {
 		x.queue.Watch(&x.out, c.By, t)
 	}
-	x.answerSubmission(c, 1)
+	x.answerRepetition(c, 1, repeated)
 	return true
 }
 
-// signalKnownRun gives the signal of a raise to the run t, or to a new run in its place if t has ended.
-func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], m *runlog.Message) error {
+// signalKnownRun gives the signal of a raise to the run t, or to a new run in its place if t has ended. If the
+// signal is a repetition, it only returns the number of the original.
+func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], m *runlog.Message) (repeated uint64, err error) {
 	if t.Kind() != it.Spec.Kind {
-		return taskqueue.ErrConflict
+		return 0, taskqueue.ErrConflict
 	}
 	if number, err := x.findSignal(c, t, m); number != 0 || err != nil {
-		return err
+		return number, err
 	}
 
 	next := x.submittedRaise(c, it)
@@ -137,7 +142,7 @@ func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], 
 		x.restartRun(c, t, r, &next)
 		x.setKeys(t, r, sealed.KeysIn(it.Spec.Labels)...)
 		x.addFirstSignal(c, t, r)
-		return nil
+		return 0, nil
 	}
 
 	r := x.ensureRun(t)
@@ -147,7 +152,7 @@ func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], 
 		next.Signal = number
 		r.AddRaise(next)
 	}
-	return err
+	return 0, err
 }
 
 // submittedRaise returns the run that a submission with a signal would begin.

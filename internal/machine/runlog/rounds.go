@@ -100,6 +100,26 @@ func (r *Run) Restart(next *Raise) {
 	t.firstRound = t.round
 }
 
+// NoteFirstSignal records the first signal that a run can take after Restart.
+func (r *Run) NoteFirstSignal() {
+	first := r.extra.lastSignal + 1
+	if pending := r.extra.signals; len(pending) > 0 {
+		first = pending[0].Number
+	}
+	r.ensureTalk().firstSignal = first
+}
+
+// AppendReplaced appends to the answer to a repeated raise whether its signal went to an earlier run under the ID.
+func (r *Run) AppendReplaced(b []byte, signal uint64) []byte {
+	if first := r.readTalk().firstSignal; signal != 0 && signal < first {
+		return binenc.AppendUintField(b, tagFirstSignal, first)
+	}
+	return b
+}
+
+// ParseReplaced is the inverse of AppendReplaced.
+func ParseReplaced(b []byte) bool { return binenc.UintField(b, tagFirstSignal) != 0 }
+
 // A Raise is the run that a pending signal begins if the present run ends without taking that signal.
 type Raise struct {
 	Signal  uint64 // its number

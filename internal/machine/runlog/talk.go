@@ -18,6 +18,7 @@ type talk struct {
 	round        uint64
 	firstRound   uint64 // see FirstRound
 	keptUntil    uint64 // see KeepUntil
+	firstSignal  uint64 // see NoteFirstSignal
 	status       []byte
 	statusNumber uint64 // which call of SetStatus in this round has set status; 0: none
 
@@ -160,6 +161,7 @@ const (
 	tagFirstRound
 	_ // not used
 	tagKeptUntil
+	tagFirstSignal
 )
 
 // appendRoundFields appends what an owner needs to know of talk.
@@ -207,6 +209,9 @@ func (r *Run) appendTalk(b []byte) []byte {
 	if t.keptUntil != 0 {
 		b = binenc.AppendUintField(b, tagKeptUntil, t.keptUntil)
 	}
+	if t.firstSignal != 0 {
+		b = binenc.AppendUintField(b, tagFirstSignal, t.firstSignal)
+	}
 	return b
 }
 
@@ -221,7 +226,7 @@ func (r *Run) restoreTalk(extension []byte) {
 	t := r.ensureTalk()
 	t.round, t.status, t.statusNumber = v.Round, nilIfEmpty(v.Status), v.StatusNumber
 	t.firstRound = ParseFirstRound(extension)
-	t.keptUntil = binenc.UintField(extension, tagKeptUntil)
+	t.keptUntil, t.firstSignal = binenc.UintField(extension, tagKeptUntil), binenc.UintField(extension, tagFirstSignal)
 
 	for x := fieldReader(extension, tagOpenReplies); hasMore(&x); {
 		t.open = append(t.open, x.Uvarint())

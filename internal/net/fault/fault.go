@@ -56,6 +56,9 @@ func Conflict(id string) error {
 	return Marked(err, Mark{NeverRan: true, Permanent: true})
 }
 
+// RunReplaced is the message of an unknown outcome, for a run whose result the hub no longer has.
+const RunReplaced = "the run has ended, and a later run has its ID"
+
 // Flags of an error on the wire.
 const (
 	Permanent uint8 = wire.Permanent

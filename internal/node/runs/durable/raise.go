@@ -250,8 +250,7 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 		// This watch must not get the result of that run.
 		round := runlog.ParseFirstRound(o.Val)
 		if w.state == watchAccepted && round != w.round {
-			w.endLocally(wire.Report{Over: true})
-			w.remove()
+			w.endAsReplaced()
 			return
 		}
 
@@ -260,7 +259,9 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 			if w.spec != nil {
 				w.number = o.Aux
 			}
-			if w.spec != nil && (w.spec.Signal != "" || w.spec.Debounce.Key != "") && w.sharesFuture() {
+			if runlog.ParseReplaced(o.Val) { // the raise is a repetition, and must not get the result of a later run
+				w.endAsReplaced()
+			} else if w.spec != nil && (w.spec.Signal != "" || w.spec.Debounce.Key != "") && w.sharesFuture() {
 				w.remove()
 			}
 			close(w.answered)
@@ -335,6 +336,12 @@ func (w *runWatch) remove() {
 
 // endLocally is end for a report that this node has made itself.
 func (w *runWatch) endLocally(rep wire.Report) { w.end("", rep) }
+
+// endAsReplaced ends the watch because a later run has the ID of its run.
+func (w *runWatch) endAsReplaced() {
+	w.endLocally(wire.Report{Over: true, Error: &wire.Error{Message: fault.RunReplaced}})
+	w.remove()
+}
 
 // endByLeave ends the watch because this node has left.
 func (w *runWatch) endByLeave() {

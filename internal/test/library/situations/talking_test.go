@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -261,4 +262,37 @@ func TestInbox(t *testing.T) {
 		wantResult(t, fork, "published owls")
 		w.want(t, "draft owls", "draft bats")
 	}, draft, publish, article)
+}
+
+func TestARepeatedRaiseDoesNotGetTheResultOfALaterRun(t *testing.T) {
+	e := flow(func(ctx context.Context, r *distgear.Run) (name string, err error) {
+		if err = r.Signal(ctx, "go", &name); err == nil {
+			err = r.Sleep(ctx, time.Minute)
+		}
+		return name, err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		raise := func(name string) *distgear.Future[string] {
+			return must.Raise(t, n, e, "", distgear.ID("r"), distgear.Signal{Name: "go", Value: name, ID: name})
+		}
+		wantUnknown := func(name string) {
+			t.Helper()
+			if got, err := raise(name).Wait(t.Context()); !errors.Is(err, distgear.ErrUnknown) || !strings.Contains(err.Error(), "a later run has its ID") {
+				t.Errorf("the repeated raise of %s returns %q and %v, want ErrUnknown with its cause", name, got, err)
+			}
+		}
+
+		wantResult(t, raise("ann"), "ann")
+		wantResult(t, raise("ann"), "ann")
+
+		open := raise("bob")
+		wantUnknown("ann")
+		raise("eve") // it stays pending, and begins the third run
+		wantResult(t, open, "bob")
+
+		time.Sleep(2 * time.Minute)
+		wantResult(t, raise("eve"), "eve")
+		wantUnknown("bob")
+	}, e)
 }
