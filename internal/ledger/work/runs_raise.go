@@ -90,15 +90,14 @@ func (x *Executor) beginRuns(c *Call) {
 }
 
 // answerSubmission answers that n tasks are accepted. The watcher of a run also learns which run under that ID it is.
-func (x *Executor) answerSubmission(c *Call, n int) { x.answerRepetition(c, n, 0) }
+func (x *Executor) answerSubmission(c *Call, n int) { x.replyWith(c, x.submissionAnswer(c, n)) }
 
-// answerRepetition is answerSubmission for a raise that repeats the signal with a number, or none if that is 0.
-func (x *Executor) answerRepetition(c *Call, n int, signal uint64) {
+func (x *Executor) submissionAnswer(c *Call, n int) *proto.Output {
 	x.output = proto.Output{Code: machine.OK, Num: uint64(n), Aux: x.raisedNumber(c)}
 	if r := x.runs[x.output.Aux]; r != nil && c.Op.A&proto.SubmitWatches != 0 {
-		x.output.Val = r.AppendReplaced(r.AppendFirstRound(nil), signal)
+		x.output.Val = r.AppendFirstRound(nil)
 	}
-	x.replyWith(c, &x.output)
+	return &x.output
 }
 
 // raisedNumber returns the number of a single run that was submitted, by which its parent can wait for it.

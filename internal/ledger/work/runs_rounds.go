@@ -31,7 +31,7 @@ func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Rais
 	x.renewTask(t, r, laterRound(t, next.Input, next.Key)) // first, because the queue weighs an ended run once more
 	r.Restart(next)
 	if c.Checks {
-		r.NoteFirstSignal()
+		r.NoteInheritedSignals()
 	}
 
 	// Maybe no future has seen the failure.
@@ -121,7 +121,12 @@ func (x *Executor) raiseOrSignal(c *Call) (done bool) {
 	if c.Op.A&proto.SubmitWatches != 0 {
 		x.queue.Watch(&x.out, c.By, t)
 	}
-	x.answerRepetition(c, 1, repeated)
+
+	answer := x.submissionAnswer(c, 1)
+	if r := x.runOf(t); repeated != 0 && r != nil && r.WentToEarlierRun(repeated) {
+		answer.Val = runlog.AppendReplaced(answer.Val)
+	}
+	x.replyWith(c, answer)
 	return true
 }
 

@@ -100,25 +100,28 @@ func (r *Run) Restart(next *Raise) {
 	t.firstRound = t.round
 }
 
-// NoteFirstSignal records the first signal that a run can take after Restart.
-func (r *Run) NoteFirstSignal() {
-	first := r.extra.lastSignal + 1
-	if pending := r.extra.signals; len(pending) > 0 {
-		first = pending[0].Number
+// NoteInheritedSignals records which signals a run can take after Restart: those that are pending, and all from the next one
+// on, whose number ends the list.
+func (r *Run) NoteInheritedSignals() {
+	var numbers []uint64
+	for _, s := range r.extra.signals {
+		numbers = append(numbers, s.Number)
 	}
-	r.ensureTalk().firstSignal = first
+	numbers = append(numbers, r.extra.lastSignal+1)
+	r.ensureTalk().inherited = numbers
 }
 
-// AppendReplaced appends to the answer to a repeated raise whether its signal went to an earlier run under the ID.
-func (r *Run) AppendReplaced(b []byte, signal uint64) []byte {
-	if first := r.readTalk().firstSignal; signal != 0 && signal < first {
-		return binenc.AppendUintField(b, tagFirstSignal, first)
-	}
-	return b
+// WentToEarlierRun reports whether a signal is known to have ended with an earlier run under the same ID.
+func (r *Run) WentToEarlierRun(signal uint64) bool {
+	inherited := r.readTalk().inherited
+	return len(inherited) > 0 && signal < inherited[len(inherited)-1] && !slices.Contains(inherited, signal)
 }
+
+// AppendReplaced marks the answer to a raise that repeats a signal for which WentToEarlierRun is true.
+func AppendReplaced(b []byte) []byte { return binenc.AppendUintField(b, tagInherited, 1) }
 
 // ParseReplaced is the inverse of AppendReplaced.
-func ParseReplaced(b []byte) bool { return binenc.UintField(b, tagFirstSignal) != 0 }
+func ParseReplaced(b []byte) bool { return binenc.UintField(b, tagInherited) != 0 }
 
 // A Raise is the run that a pending signal begins if the present run ends without taking that signal.
 type Raise struct {

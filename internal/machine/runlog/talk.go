@@ -18,9 +18,10 @@ type talk struct {
 	round        uint64
 	firstRound   uint64 // see FirstRound
 	keptUntil    uint64 // see KeepUntil
-	firstSignal  uint64 // see NoteFirstSignal
 	status       []byte
 	statusNumber uint64 // which call of SetStatus in this round has set status; 0: none
+
+	inherited []uint64 // see NoteInheritedSignals
 
 	open   []uint64 // the signals with IDs that may still get a reply, ascending
 	raises []Raise  // of pending signals, ascending
@@ -161,7 +162,7 @@ const (
 	tagFirstRound
 	_ // not used
 	tagKeptUntil
-	tagFirstSignal
+	tagInherited
 )
 
 // appendRoundFields appends what an owner needs to know of talk.
@@ -209,8 +210,8 @@ func (r *Run) appendTalk(b []byte) []byte {
 	if t.keptUntil != 0 {
 		b = binenc.AppendUintField(b, tagKeptUntil, t.keptUntil)
 	}
-	if t.firstSignal != 0 {
-		b = binenc.AppendUintField(b, tagFirstSignal, t.firstSignal)
+	if len(t.inherited) > 0 {
+		b = binenc.AppendField(b, tagInherited, appendNumbers(nil, t.inherited...))
 	}
 	return b
 }
@@ -226,8 +227,11 @@ func (r *Run) restoreTalk(extension []byte) {
 	t := r.ensureTalk()
 	t.round, t.status, t.statusNumber = v.Round, nilIfEmpty(v.Status), v.StatusNumber
 	t.firstRound = ParseFirstRound(extension)
-	t.keptUntil, t.firstSignal = binenc.UintField(extension, tagKeptUntil), binenc.UintField(extension, tagFirstSignal)
+	t.keptUntil = binenc.UintField(extension, tagKeptUntil)
 
+	for x := fieldReader(extension, tagInherited); hasMore(&x); {
+		t.inherited = append(t.inherited, x.Uvarint())
+	}
 	for x := fieldReader(extension, tagOpenReplies); hasMore(&x); {
 		t.open = append(t.open, x.Uvarint())
 	}

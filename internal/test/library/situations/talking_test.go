@@ -267,7 +267,7 @@ func TestInbox(t *testing.T) {
 func TestARepeatedRaiseDoesNotGetTheResultOfALaterRun(t *testing.T) {
 	e := flow(func(ctx context.Context, r *distgear.Run) (name string, err error) {
 		if err = r.Signal(ctx, "go", &name); err == nil {
-			err = r.Sleep(ctx, time.Minute)
+			_, _, err = r.ReceiveWithin(ctx, time.Minute, "note")
 		}
 		return name, err
 	})
@@ -289,10 +289,17 @@ func TestARepeatedRaiseDoesNotGetTheResultOfALaterRun(t *testing.T) {
 		open := raise("bob")
 		wantUnknown("ann")
 		raise("eve") // it stays pending, and begins the third run
+		must.Raise(t, n, e, "", distgear.ID("r"), distgear.Signal{Name: "note", ID: "note"})
 		wantResult(t, open, "bob")
 
 		time.Sleep(2 * time.Minute)
 		wantResult(t, raise("eve"), "eve")
 		wantUnknown("bob")
+
+		// The second run has taken this signal, although it came after that of the third.
+		_, err := must.Raise(t, n, e, "", distgear.ID("r"), distgear.Signal{Name: "note", ID: "note"}).Wait(t.Context())
+		if !errors.Is(err, distgear.ErrUnknown) {
+			t.Errorf("the repeated note returns %v, want ErrUnknown", err)
+		}
 	}, e)
 }
