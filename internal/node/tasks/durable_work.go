@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// lapsePause is how long a task waits that arrives while the node takes its session for lapsed.
+	// lapsePause is how often a task that has arrived during a lapse of the session looks whether that is over.
 	lapsePause = 100 * time.Millisecond
 
 	// maxReportsInFlight is how many operations with reports may be unanswered.
@@ -49,7 +49,6 @@ type durableAttempt struct {
 	key      string // of the task
 	resumed  string // the task's checkpoint when it was leased
 	fetching bool   // the worker does not have it yet: it is paused, or its input has not arrived or is not open
-	paused   bool   // it has waited for lapsePause
 
 	// These are set with the input.
 	sealer    *seal.Key // of what it reports; nil: that is plain
@@ -216,8 +215,8 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 // enqueueAttempt hands an attempt to its worker, or gives it back if the worker is closed.
 func (q *ledgerQueue) enqueueAttempt(a *durableAttempt) {
 	// Until the next heartbeat the worker would give the attempt back, and the hub would send it again at once.
-	if !a.paused && !q.node.LeaseValid() {
-		a.paused, a.fetching = true, true
+	if !q.node.LeaseValid() {
+		a.fetching = true
 		time.AfterFunc(lapsePause, a.enqueueIfLeased)
 		return
 	}
