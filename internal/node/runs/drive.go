@@ -668,6 +668,7 @@ func (d *drive) Cancelled() {
 		was := d.machine.Cancelled()
 		if d.effects = d.machine.Cancel(d.effects); d.durable != nil && d.machine.Cancelled() != was {
 			d.durable.timeout = errors.Is(d.durable.ctxErr(), context.DeadlineExceeded)
+			d.run.durable.journalLoss(d.durable.branch, planPrefix+d.plan.Name)
 			d.addRecord(journal.Record{Kind: journal.Cancelled, Timeout: d.durable.timeout})
 		}
 		d.exit()

@@ -471,9 +471,12 @@ func (ds *durableState) awaitStored() error {
 // BeforeEffect implements runner.Holder. It locks the run.
 func (ds *durableState) BeforeEffect() error {
 	ds.run.mu.Lock()
+	held := ds.replay.holdsRecordsBack() // for another pass, which the effect rules out
 	ds.hasOwnEffects = true
-	if ds.hasEarlyResult {
+	if held || ds.hasEarlyResult {
 		ds.flush(time.Now())
+	}
+	if ds.hasEarlyResult {
 		_ = ds.awaitStored() // hasEarlyResult says how it went
 	}
 	lost := ds.hasEarlyResult

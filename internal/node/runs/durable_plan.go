@@ -89,7 +89,7 @@ func (d *drive) noteSettled() {
 	switch {
 	case d.durable == nil || d.durable.branch == nil:
 	case d.durable.replaying:
-		d.durable.branch.endRecordedCall(d.durable.position, d.machine.Cancelled() && !d.durable.timeout)
+		d.durable.branch.endRecordedCall(d.durable.position, d.machine.Cancelled() && d.run.durable.wasLost(planPrefix+d.plan.Name))
 	default:
 		d.durable.branch.endCall(d.run.durable.nextPosition())
 	}

@@ -32,9 +32,9 @@ type branch struct {
 	last     journal.Position // of its latest result; 0: it has none
 	returned int              // how many branches had returned when this one did, with itself; 0: it runs
 
-	// lostAt is the position of its latest call that was cancelled before a retry of the run, or 0. The retry may repeat the
-	// winner's step, whose result then comes later in the journal.
-	lostAt journal.Position
+	// hadLost says that a rival had cancelled the branch before a retry of the run. The retry may repeat the winner's step,
+	// whose result then comes later in the journal.
+	hadLost bool
 
 	// The outcome, set by the branch's goroutine.
 	err      error
@@ -66,7 +66,7 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 			defer running.Done()
 			defer func() {
 				r.mu.Lock()
-				if b.lostAt == 0 || b.aborted {
+				if !b.hadLost || b.aborted {
 					returned++
 					b.returned = returned
 					defer cancel()
@@ -90,9 +90,9 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 	}
 
 	winner, err := recordedWinner(branches)
-	if outer := branches[0].parent; outer != nil && winner >= 0 {
+	if outer := branches[0].parent; outer != nil && winner >= 0 && branches[winner].hadLost {
 		r.mu.Lock()
-		outer.lostAt = max(outer.lostAt, branches[winner].lostAt) // all branches were cancelled, and so was outer
+		outer.hadLost = true // only a rival of outer can have cancelled all branches
 		r.durable.offerSignals()
 		r.mu.Unlock()
 	}
@@ -141,9 +141,8 @@ func recordedWinner(branches []*branch) (int, error) {
 
 // beats reports whether b wins against a rival. Both have a result.
 func (b *branch) beats(rival *branch) bool {
-	// A winner may have cancelled a call of its own, but only before its rivals were cancelled.
-	if b.lostAt != rival.lostAt {
-		return b.lostAt < rival.lostAt
+	if b.hadLost != rival.hadLost {
+		return rival.hadLost
 	}
 	return b.last < rival.last
 }
@@ -180,10 +179,10 @@ func (ds *durableState) beginCall(ctx context.Context) *branch {
 // endCall notes that a call of the branch has its result, at a position of the journal. b may be nil.
 func (b *branch) endCall(at journal.Position) { b.endRecordedCall(at, false) }
 
-// endRecordedCall is endCall for a result that may be a recorded cancellation.
-func (b *branch) endRecordedCall(at journal.Position, cancelled bool) {
-	if b != nil && cancelled && at < b.run.durable.past.Retried {
-		b.lostAt = max(b.lostAt, at)
+// endRecordedCall is endCall for a result that is recorded. lost says that a rival has cancelled the call.
+func (b *branch) endRecordedCall(at journal.Position, lost bool) {
+	if b != nil && lost && at < b.run.durable.past.Retried {
+		b.hadLost = true
 	}
 
 	for ; b != nil; b = b.parent {
@@ -267,12 +266,35 @@ func (b *branch) describe() (text string) {
 func (b *branch) mayTakeSignal() bool {
 	for ; b != nil; b = b.parent {
 		for _, rival := range b.siblings {
-			if rival != b && rival.lostAt == 0 && (rival.returned != 0 || rival.open == 0 && rival.last != 0) {
+			if rival != b && !rival.hadLost && (rival.returned != 0 || rival.open == 0 && rival.last != 0) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// hasLost reports whether a rival of the branch, or of an outer one, has returned. b may be nil.
+func (b *branch) hasLost() bool {
+	for ; b != nil; b = b.parent {
+		if slices.ContainsFunc(b.siblings, func(rival *branch) bool { return rival != b && rival.returned != 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
+// journalLoss precedes the record that a plan or a raise was cancelled. It records if a rival of the branch has done that.
+func (ds *durableState) journalLoss(in *branch, call string) {
+	if in.hasLost() {
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.LostValue + call})
+	}
+}
+
+// wasLost reports whether journalLoss has added a record for a call.
+func (ds *durableState) wasLost(call string) bool {
+	_, lost := ds.past.Value(journal.LostValue + call)
+	return lost
 }
 
 // contains reports whether inner, which may be nil, is b or a branch of a race within b.

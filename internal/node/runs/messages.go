@@ -146,7 +146,7 @@ func (ds *durableState) giveUpTime(q *SignalQuery) time.Time {
 // result that the journal has, or nil.
 func (ds *durableState) pollMessage(q *SignalQuery, w *waiter, recorded *journal.SignalWait) (m Message, over bool, err error) {
 	if recorded != nil {
-		w.branch.endRecordedCall(recorded.End, !recorded.IsEmpty() && wasCancelled(recorded.Err))
+		w.branch.endRecordedCall(recorded.End, string(recorded.Err) == lostWait)
 		switch {
 		case recorded.IsEmpty():
 			return m, true, ErrNoMessage

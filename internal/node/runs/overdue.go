@@ -26,9 +26,9 @@ func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
 	for waited := time.Duration(0); waited < rivalsGrace; waited += rivalsInterval {
 		ds.run.mu.Lock()
 		ds.lastActive = time.Now() // a suspension would begin the wait again
-		isFirst := ds.stopErr != nil || ds.isFirstToEnd(w)
+		isDecided := ds.stopErr != nil || ds.isFirstToEnd(w) || w.branch.hasLost()
 		ds.run.mu.Unlock()
-		if isFirst {
+		if isDecided {
 			break
 		}
 
@@ -47,7 +47,7 @@ func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
 func (ds *durableState) isFirstToEnd(w *waiter) bool {
 	for b := w.branch; b != nil; b = b.parent {
 		for _, rival := range b.siblings {
-			if rival != b && rival.lostAt == 0 && !ds.waitsBeyond(rival, w.end()) {
+			if rival != b && !rival.hadLost && !ds.waitsBeyond(rival, w.end()) {
 				return false
 			}
 		}

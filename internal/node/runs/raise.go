@@ -46,7 +46,7 @@ func (r *Run) Raise(ctx context.Context, x *Raise) (record.RunID, error) {
 }
 
 // raise locks the run itself, and unlocks it while it waits and while it calls the functions of x.
-func (ds *durableState) raise(ctx context.Context, x *Raise) (_ record.RunID, err error) {
+func (ds *durableState) raise(ctx context.Context, x *Raise) (record.RunID, error) {
 	ended := contextError(ctx) // Err may call a drive's hook, which locks the run
 
 	if err := ds.enterCall(); err != nil {
@@ -55,11 +55,12 @@ func (ds *durableState) raise(ctx context.Context, x *Raise) (_ record.RunID, er
 	defer ds.run.mu.Unlock()
 
 	var answered journal.Position
+	var lost bool
 	in := ds.beginCall(ctx)
 	ds.busy++
 	ds.updateSuspendTimer()
 	defer func() {
-		in.endRecordedCall(answered, isCancellation(err))
+		in.endRecordedCall(answered, lost)
 		ds.busy--
 		ds.updateSuspendTimer()
 	}()
@@ -80,12 +81,13 @@ func (ds *durableState) raise(ctx context.Context, x *Raise) (_ record.RunID, er
 		call = &journal.RaiseCall{Token: string(x.NewToken()), Options: x.Options, Input: x.Input}
 		ds.unit.Add(call.Record(x.Event))
 		if ended != nil {
-			return "", ds.journalNotRaised(call, fmt.Errorf("%w: %s: %w", fault.ErrInvalid, x.Event, ended))
+			return "", ds.journalNotRaised(in, call, fmt.Errorf("%w: %s: %w", fault.ErrInvalid, x.Event, ended))
 		}
 		ds.flush(time.Now())
 	} else if id, ok := ds.past.Value(journal.RaisedValue + call.Token); ok {
 		return record.RunID(id), nil
 	} else if b, ok := ds.past.Value(journal.NotRaisedValue + call.Token); ok {
+		lost = ds.wasLost(call.Token)
 		e, _ := wire.ParseError(b) // nil reads as "unknown"
 		return "", fault.FromWire(e)
 	}
@@ -98,7 +100,7 @@ func (ds *durableState) raise(ctx context.Context, x *Raise) (_ record.RunID, er
 	case ds.stopErr != nil:
 		return "", ds.stopErr
 	case err != nil:
-		return "", ds.journalNotRaised(call, err)
+		return "", ds.journalNotRaised(in, call, err)
 	}
 	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.RaisedValue + call.Token, Input: []byte(id)})
 	ds.flush(time.Now())
@@ -106,7 +108,8 @@ func (ds *durableState) raise(ctx context.Context, x *Raise) (_ record.RunID, er
 }
 
 // journalNotRaised records the error with which a call has ended, and returns it.
-func (ds *durableState) journalNotRaised(call *journal.RaiseCall, err error) error {
+func (ds *durableState) journalNotRaised(in *branch, call *journal.RaiseCall, err error) error {
+	ds.journalLoss(in, call.Token)
 	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.NotRaisedValue + call.Token, Input: wire.AppendError(nil, fault.Report(err).Error)})
 	ds.flush(time.Now())
 	return err

@@ -87,7 +87,7 @@ func (ds *durableState) sleep(ctx context.Context, key string, end func(now time
 	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number))
 	switch now := r.host.Clock(); {
 	case call.End != 0:
-		if in.endRecordedCall(call.End, wasCancelled(call.Err)); call.Err != nil {
+		if in.endRecordedCall(call.End, string(call.Err) == lostWait); call.Err != nil {
 			err = parseWaitError(call.Err)
 		}
 		if !ds.unit.Empty() {
@@ -266,8 +266,11 @@ const nodeClockSkew = 100 * time.Millisecond
 // await blocks until w is due, its signal arrives, ctx ends or the node stops. If the wait fails,
 // the error is journaled under name. It is called without Run.mu.
 func (ds *durableState) await(ctx context.Context, w *waiter, name string) error {
-	until := w.until
-	if isOver := !w.end().After(ds.run.host.Clock()); isOver || ds.deadlineLead(ctx, w.deadline) > 0 || !w.givesUp.IsZero() {
+	until, isOver := w.until, !w.end().IsZero() && !w.end().After(ds.run.host.Clock())
+	if isOver && errors.Is(ctx.Err(), context.DeadlineExceeded) { // w.end tells which of the two came first
+		ctx = context.WithoutCancel(ctx)
+	}
+	if isOver || ds.deadlineLead(ctx, w.deadline) > 0 || !w.givesUp.IsZero() {
 		until = w.end()
 	}
 	var due <-chan time.Time
@@ -313,9 +316,17 @@ func (ds *durableState) await(ctx context.Context, w *waiter, name string) error
 	return err
 }
 
+// lostWait is the recorded error of a wait that a rival of its branch has cancelled. It reads as context.Canceled.
+const lostWait = "context canceled: another branch has won"
+
 // journalWaitError records the error with which a wait ended, and returns it.
 func (ds *durableState) journalWaitError(w *waiter, name string, err error) error {
-	ds.journalWaitResult(w, name, appendWaitError(nil, err))
+	encoded := appendWaitError(nil, err)
+	if string(encoded) == context.Canceled.Error() && w.branch.hasLost() {
+		encoded = []byte(lostWait)
+	}
+
+	ds.journalWaitResult(w, name, encoded)
 	ds.flush(time.Now())
 	return err
 }

@@ -13,6 +13,8 @@ const (
 	// LenientValue says that an owner has gone on although its handler differed. The journal is exact again from
 	// the next ExactValue.
 	LenientValue = "lenient"
+	// LostValue is the prefix, before a plan or the token of a raise, which says that another branch of Run.First has cancelled it.
+	LostValue = "lost "
 )
 
 // The keys of the calls that return a value without waiting. Each is also the name of its Value record.
@@ -252,5 +254,6 @@ func (h *History) endOverdueSleeps() {
 
 // IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
 func IsReplayState(name string) bool {
-	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) || strings.HasPrefix(name, RivalValue) || strings.HasPrefix(name, ReadingValue)
+	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) ||
+		strings.HasPrefix(name, RivalValue) || strings.HasPrefix(name, ReadingValue) || strings.HasPrefix(name, LostValue)
 }

@@ -247,7 +247,9 @@ func TestFirst_TimersExpireWhileNoNodeHasTheRun(t *testing.T) {
 		}
 	}
 	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
-		won, err := r.First(ctx, sleepBranch(r, 3*time.Minute), within(r, 2*time.Minute), signalBranch(r, "paid"), sleepBranch(r, time.Minute), sleepBranch(r, 4*time.Minute))
+		limited, cancel := context.WithDeadline(ctx, r.Now().Add(270*time.Second)) // it passes too, but after the timers
+		defer cancel()
+		won, err := r.First(limited, sleepBranch(r, 3*time.Minute), within(r, 2*time.Minute), signalBranch(r, "paid"), sleepBranch(r, time.Minute), sleepBranch(r, 4*time.Minute))
 		if err == nil {
 			err = r.Sleep(ctx, time.Minute)
 		}
@@ -278,4 +280,42 @@ func TestFirst_TimersExpireWhileNoNodeHasTheRun(t *testing.T) {
 			wantResult(t, unpaid[i], "3")
 		}
 	})
+}
+
+func TestFirst_AWinnerThatHasCancelledItsOwnTimerWinsInARetry(t *testing.T) {
+	var fixed atomic.Bool
+	ship := &distgear.Action[string, string]{Name: "ship", Do: func(context.Context, string) (string, error) {
+		if !fixed.Load() {
+			return "", distgear.Clean(errGivenUp)
+		}
+		return "", nil
+	}}
+
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		won, err := r.First(ctx, signalBranch(r, "abort"), sleepBranch(r, time.Hour), func(ctx context.Context) error {
+			var timer sync.WaitGroup
+			timed, stop := context.WithCancel(ctx)
+			timer.Go(func() { _ = r.Sleep(timed, time.Minute) })
+			err := stepBranch(r, "100ms")(ctx)
+			stop()
+			if timer.Wait(); err == nil {
+				_, err = ship.Run(ctx, r, distgear.Any(), "")
+			}
+			return err
+		})
+		return strconv.Itoa(won), err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		fixed.Store(true)
+		must.OK(t, n.RetryRun(t.Context(), f.ID()))
+		time.Sleep(time.Minute)
+		wantState(t, n, f.ID(), record.OK)
+
+		retried, err := e.Find(t.Context(), n, f.ID())
+		must.OK(t, err)
+		wantResult(t, retried, "2")
+	}, e, ship, slow)
 }
