@@ -239,7 +239,7 @@ const (
 )
 
 // spins reports whether handlers are called without end. A resume within a loop over a map may take hundreds of calls.
-func (t *trial) spins() bool { return len(t.invocations) > 5000 }
+func (t *trial) spins() bool { return len(t.invocations) > 5000 || t.lastLogged > 7*time.Minute }
 
 func (t *trial) mayBeHeld(open []openWork) bool {
 	return t.edit.incompatible || slices.ContainsFunc(open, func(w openWork) bool { return w.parked })
