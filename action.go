@@ -16,12 +16,13 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/heartbeat"
+	"github.com/distgear/distgear/internal/node/runs"
 )
 
 // The defaults of Action.Timeout and Action.Queue.
 const (
 	defaultTimeout = 30 * time.Second
-	defaultQueue   = 10 * time.Second
+	defaultQueue   = runs.DefaultQueue
 )
 
 // An Action is a named function that nodes offer, together with its inverse. The same value is the

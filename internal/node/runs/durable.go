@@ -643,6 +643,12 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 			}
 			continue
 		}
+		if step := x.UncomputedStep(); step != "" && d.machine.Pivoted() { // the plan goes on, and only its handler knows that input
+			_ = ds.parkForOtherVersion(fmt.Sprintf(
+				"the handler has another shape than the journal of run %s says: plan %q is past its pivot, and the input of its step %s is still to be computed: run the version that made it",
+				r.id, x.Shape.Name, step))
+			return
+		}
 		if d.effects = d.machine.Cancel(d.effects); d.machine.Cancelled() {
 			d.addRecord(journal.Record{Kind: journal.Cancelled})
 		}

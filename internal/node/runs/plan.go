@@ -171,6 +171,9 @@ type Failure struct {
 	Rollback   bool // the plan has Rollback
 }
 
+// DefaultQueue is the Queue of a step whose action sets none, or is not known.
+const DefaultQueue = 10 * time.Second
+
 // PlanFromJournal rebuilds a plan from its journal alone; it is the inverse of Shape. The plan can
 // only be driven as far as the journal goes. If the journal has no retry policies, each step is
 // allowed as many attempts as it had.
@@ -193,6 +196,7 @@ func PlanFromJournal(x *journal.PlanHistory) *Plan {
 			Pivot:      was.Pivot,
 			Retries:    max(tries[i]-1, 0),
 			Idempotent: tries[i] > 1,
+			Queue:      DefaultQueue,
 		}
 		s.Restore(was, true)
 		for _, a := range was.After {

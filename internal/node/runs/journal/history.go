@@ -169,6 +169,16 @@ func (h *History) Value(name string) ([]byte, bool) {
 	return vs[0], true
 }
 
+// UncomputedStep returns the name of a step whose input is computed and not in the journal, or "".
+func (p *PlanHistory) UncomputedStep() string {
+	for i, f := range p.Facts() {
+		if s := &p.Shape.Steps[i]; s.Computed && !f.Sent {
+			return s.Name
+		}
+	}
+	return ""
+}
+
 // notSent is the StepStatus of a step without records.
 const notSent = "not sent"
 

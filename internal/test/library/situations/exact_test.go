@@ -521,3 +521,55 @@ func TestAParentUndoesAChildWhoseLastStepNeverRan(t *testing.T) {
 		}
 	}, e, child, charge, rated, fail)
 }
+
+// A cancellation does not stop a plan that is past its pivot, and the changed handler no longer has that plan.
+func TestReplay_ACancelledRunFinishesAPlanPastItsPivot(t *testing.T) {
+	for _, computed := range []bool{false, true} {
+		t.Run(fmt.Sprint("computed=", computed), func(t *testing.T) {
+			var w world
+			var changed atomic.Bool
+			charge, ship := w.action("charge"), w.action("ship")
+			pack := &distgear.Action[string, string]{Name: "pack", Do: func(context.Context, string) (string, error) {
+				if !changed.Load() {
+					return "", distgear.Snooze(time.Minute)
+				}
+				return "", nil
+			}}
+			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+				if changed.Load() {
+					return "", nil
+				}
+
+				var p distgear.Plan
+				packed := pack.Step(&p, distgear.Any(), "", charge.Step(&p, distgear.Any(), "a").Pivot())
+				if computed {
+					ship.StepFunc(&p, distgear.Any(), func() (string, error) { return "a", nil }, packed)
+				} else {
+					ship.Step(&p, distgear.Any(), "a", packed)
+				}
+				return "", r.Do(ctx, &p)
+			})
+
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				c := network.New(geartest.Nodes{Count: 1})
+				n := c.Here()
+				network.Delay(c.Name(0), 20*time.Millisecond)
+				must.OK(t, n.Handle(e))
+				must.OK(t, c.Node(c.Name(0)).Handle(charge, pack, ship))
+				f := must.Raise(t, n, e, "")
+				time.Sleep(30 * time.Second)
+
+				changed.Store(true)
+				must.OK(t, n.CancelRun(t.Context(), f.ID()))
+				time.Sleep(2 * time.Minute)
+				if computed {
+					wantParked(t, n, f.ID(), "past its pivot")
+					w.want(t, "charge a")
+				} else {
+					wantState(t, n, f.ID(), record.Cancelled)
+					w.want(t, "charge a", "ship a")
+				}
+			})
+		})
+	}
+}
