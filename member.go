@@ -175,8 +175,16 @@ func (n *Node) handleSessionLapse() {
 // mustRefuseForLapse reports whether a command would begin new work while this node's session has lapsed.
 func (n *Node) mustRefuseForLapse(w *wire.Command, now time.Time) bool {
 	s := n.session.Load()
-	return s != nil && w.Flags&wire.Undo == 0 && !w.Owner.Attach && !s.Valid(now)
+	return s != nil && beginsWork(w) && !s.Valid(now)
 }
+
+// mustRefuseInbound is mustRefuseForLapse for a command of another node. One that was sent before the lapse may get its turn
+// only when the node has joined again, and its step may have been undone meanwhile (S9).
+func (n *Node) mustRefuseInbound(in *transport.Inbound, now time.Time) bool {
+	return n.mustRefuseForLapse(&in.Command, now) || in.PredatesSession() && beginsWork(&in.Command)
+}
+
+func beginsWork(w *wire.Command) bool { return w.Flags&wire.Undo == 0 && !w.Owner.Attach }
 
 // lapsedReport returns the report for such a command.
 func lapsedReport() wire.Report {

@@ -43,7 +43,7 @@ func (n *Node) serveInbound(in *transport.Inbound) {
 	// The clock is read for each command. With one reading for each batch, a node that was frozen in
 	// the middle of a batch would start commands after its session has lapsed.
 	now := time.Now()
-	if n.mustRefuseForLapse(&in.Command, now) {
+	if n.mustRefuseInbound(in, now) {
 		in.Reply(lapsedReport())
 		return
 	}

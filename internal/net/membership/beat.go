@@ -28,6 +28,7 @@ type request struct {
 	session     *Session
 	sent        time.Time
 	join        bool
+	rejoin      bool       // the node had been admitted before this join
 	incarnation uint64     // that a beat renews
 	number      uint64     // of the join
 	rev         uint64     // of the kinds sent with a join
@@ -38,6 +39,11 @@ type request struct {
 
 // Report implements transport.Receiver. It passes the report to beatLoop without blocking.
 func (q *request) Report(r wire.Report) {
+	// Only here is the answer still in order with the commands that the node receives.
+	if s := q.session; q.rejoin && r.Outcome == wire.OK && !s.Valid(time.Now()) {
+		s.cfg.Endpoint.BeginSession()
+	}
+
 	select {
 	case q.session.answers <- answer{q, r, time.Now()}:
 	default:
@@ -143,7 +149,7 @@ func (b *beater) sendNext() time.Duration {
 			q.Known = s.knownMembers()
 		}
 	}
-	b.sendRequest(KindJoin, q, &request{join: true, number: b.joins, rev: rev})
+	b.sendRequest(KindJoin, q, &request{join: true, rejoin: s.currentStatus().admitted, number: b.joins, rev: rev})
 
 	b.backoff = min(2*b.backoff, time.Second)
 	switch {

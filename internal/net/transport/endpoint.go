@@ -100,6 +100,7 @@ type Endpoint struct {
 	malformedOnce sync.Once
 	unopenedOnce  sync.Once
 	closed        atomic.Bool
+	session       atomic.Uint32 // see BeginSession
 	coarseNow     atomic.Int64  // see now; 0 while sweepLoop dozes
 	active        atomic.Bool   // keepSweeping was called since the last sweep
 	wakeSweep     chan struct{} // buffer of 1: signals coalesce
@@ -447,6 +448,9 @@ func (e *Endpoint) Reconnected() {
 		l.sweep(e.now(), true)
 	}
 }
+
+// BeginSession notes that the commands which have arrived so far were sent to an earlier session of this node.
+func (e *Endpoint) BeginSession() { e.session.Add(1) }
 
 // CancelRunning cancels the context of every running inbound command for which pick returns true.
 // pick must not call the endpoint.

@@ -109,6 +109,25 @@ func TestCancelReachesTheHandler(t *testing.T) {
 	testkit.Eventually(t, "the slot is free", func() bool { return a.Load(b.ID()) == 0 })
 }
 
+func TestInbound_PredatesSession(t *testing.T) {
+	n := newNetwork(t)
+	arrived := make(chan *Inbound, 1)
+	a, b := n.open("a", nil), n.open("b", func(in *Inbound) { arrived <- in })
+	send := func() *Inbound {
+		go func() { _, _ = a.Do(t.Context(), b.ID(), &wire.Command{Kind: "x"}, 0) }() // only its arrival matters
+		return <-arrived
+	}
+
+	earlier := send()
+	b.BeginSession()
+	later := send()
+	if !earlier.PredatesSession() || later.PredatesSession() {
+		t.Errorf("the earlier command predates the session: %v, and the later one: %v", earlier.PredatesSession(), later.PredatesSession())
+	}
+	earlier.Reply(wire.Report{Outcome: wire.OK})
+	later.Reply(wire.Report{Outcome: wire.OK})
+}
+
 // A resent command is answered and not run again; what never arrived is
 // refused from then on.
 func TestAtMostOnce(t *testing.T) {

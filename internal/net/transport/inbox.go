@@ -62,10 +62,14 @@ type Inbound struct {
 	wire.Command
 	OneWay bool
 
-	box  *inbox
-	ref  Ref
-	free atomic.Bool
+	box     *inbox
+	ref     Ref
+	free    atomic.Bool
+	session uint32 // Endpoint.session at its arrival
 }
+
+// PredatesSession reports whether the command had arrived before the latest call of Endpoint.BeginSession.
+func (in *Inbound) PredatesSession() bool { return in.session != in.box.endpoint.session.Load() }
 
 // From returns the ID of the endpoint that sent the command.
 func (in *Inbound) From() ID { return in.box.id }

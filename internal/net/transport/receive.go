@@ -73,6 +73,7 @@ func (rs *receiveState) queueCommand(in *Inbound, b *inbox, f *wire.Frame) {
 	in.Context, in.box, in.ref = &rs.contexts[0], b, Ref{f.Slot, f.Gen}
 	rs.contexts = rs.contexts[1:]
 	in.free.Store(false)
+	in.session = b.endpoint.session.Load()
 
 	in.Kind, in.Flags, in.Attempt = rs.intern(f.Kind), f.Flags, f.Attempt
 	in.Start, in.Command.Run, in.Input, in.Key = f.Start, f.Run, f.Input, ""
