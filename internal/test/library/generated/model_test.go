@@ -160,7 +160,7 @@ func (m *model) judgeRun(j *job) {
 		m.wrongf("run %s is rolled back, but effects of its last round stand", j.id)
 	}
 	m.claims = append(m.claims, j.leftBehind...)
-	if o.err != nil { // the retry may have failed before it came back to these
+	if o.err != nil || m.edit.mayPark() { // the retry may have failed before it came back to these, or has another handler
 		m.claims = append(m.claims, j.firstTry...)
 	}
 	m.seal(first)
