@@ -47,6 +47,8 @@ type durableState struct {
 	refused        map[string]refusals // by goroutine; see enterCall
 	flushTimer     *time.Timer         // see flushSoon; nil unless it runs
 
+	latestCalls map[string]journal.Position // by goroutine; see noteCallAt
+
 	rollsBack     bool // see RollBackOnFailure
 	rollbackBegun bool // by this owner or an earlier one: see errRollbackBegun
 
@@ -512,9 +514,15 @@ func (r *Run) Supersede() {
 func (r *Run) beginDurablePlan(ctx context.Context, d *drive, past *journal.PlanHistory, in *branch) *Failure {
 	n := len(d.plan.Steps)
 	d.durable = &durablePlan{ctxErr: ctx.Err, ignoresRun: ignoresCancel(ctx), attempts: make([]durableAttempt, 0, n), branch: in}
-	d.durable.deadline = r.durable.callDeadline(ctx, "plan "+d.plan.Name)
+	d.durable.deadline = r.durable.callDeadline(ctx, "plan "+d.plan.Name, false)
 	if past != nil && !d.durable.deadline.IsZero() && d.durable.deadline.Before(r.host.Clock()) {
 		d.withheld = true
+	}
+
+	if past == nil {
+		r.durable.noteCallAt(newCall)
+	} else {
+		r.durable.noteCallAt(past.Begin)
 	}
 
 	err := d.startOrResume(past)

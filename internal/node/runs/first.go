@@ -36,6 +36,8 @@ type branch struct {
 	// whose result then comes later in the journal.
 	hadLost bool
 
+	latestCall journal.Position // of its goroutine, once it has returned: see noteCallAt
+
 	// The outcome, set by the branch's goroutine.
 	err      error
 	aborted  bool // it has panicked, or ended its goroutine
@@ -53,6 +55,7 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 	branches := make([]*branch, len(functions))
 	r.mu.Lock()
 	r.hasBranches = true
+	before := r.durable.latestCall()
 	for i := range branches {
 		branches[i] = &branch{run: r, parent: r.branchOf(ctx), siblings: branches}
 	}
@@ -66,6 +69,7 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 			defer running.Done()
 			defer func() {
 				r.mu.Lock()
+				b.latestCall = r.durable.latestCall()
 				if !b.hadLost || b.aborted {
 					returned++
 					b.returned = returned
@@ -73,11 +77,15 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 				}
 				r.mu.Unlock()
 			}()
+			r.inheritCalls(before)
 			b.call(context.WithValue(ctx, branchKey{}, b), functions[i])
 		}()
 	}
 	running.Wait()
 
+	for _, b := range branches {
+		r.inheritCalls(b.latestCall)
+	}
 	for _, b := range branches {
 		b.repeatAbort()
 	}

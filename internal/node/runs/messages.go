@@ -71,7 +71,14 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 
 	// A wait that is over has its deadlines too, because they are recorded in the order of the waits.
 	ds.lastActive = time.Now() // the call may not block: see removeWaiter
-	w := &waiter{replies: q.Replies, branch: in, deadline: ds.callDeadline(ctx, journal.SignalValue+q.Names[0]), givesUp: ds.giveUpTime(&q)}
+	w := &waiter{replies: q.Replies, branch: in}
+	w.deadline, w.givesUp = ds.callDeadline(ctx, journal.SignalValue+q.Names[0], recorded == nil), ds.giveUpTime(&q, recorded == nil)
+	if recorded == nil {
+		ds.noteCallAt(newCall)
+	} else {
+		ds.noteCallAt(recorded.Begin)
+	}
+
 	if m, over, err := ds.pollMessage(&q, w, recorded); over {
 		ds.flush(time.Now())
 		r.mu.Unlock()
@@ -121,18 +128,20 @@ func (ds *durableState) claimSignal(ctx context.Context, in *branch, q *SignalQu
 //
 // A call that does not wait has a record too, without a time. A handler may compute Within from the clock, so that it is positive
 // only in the first call. A replay that skipped the record would give it to the next wait.
-func (ds *durableState) giveUpTime(q *SignalQuery) time.Time {
+//
+// For mayMove, see callDeadline.
+func (ds *durableState) giveUpTime(q *SignalQuery, mayMove bool) time.Time {
 	if !q.Limited {
 		return time.Time{}
 	}
 
-	name := journal.DeadlineValue + "message " + q.Names[0]
-	v, recorded := ds.past.Value(name)
-	if !recorded {
-		if q.Within > 0 {
+	call := journal.WithinPrefix + q.Names[0]
+	v, recorded := ds.past.Value(journal.DeadlineValue + call)
+	if !recorded || mayMove && ds.hasMoved(call) {
+		if v = nil; q.Within > 0 {
 			v = binary.AppendVarint(nil, durations.UnixNanos(ds.run.host.Clock().Add(q.Within)))
 		}
-		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: v})
+		ds.journalDeadline(call, v, recorded)
 	}
 
 	if len(v) == 0 {

@@ -84,7 +84,8 @@ func (ds *durableState) sleep(ctx context.Context, key string, end func(now time
 
 	// A sleep that is over has its deadline too, which later calls with the same context share.
 	w := &waiter{ready: make(chan struct{}), until: time.Unix(0, call.Until), branch: in, sleep: call}
-	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number))
+	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number), false)
+	ds.noteCallAt(cmp.Or(call.Begin, newCall))
 	switch now := r.host.Clock(); {
 	case call.End != 0:
 		if in.endRecordedCall(call.End, string(call.Err) == lostWait); call.Err != nil {
@@ -191,8 +192,8 @@ func (w *waiter) end() time.Time {
 // callDeadline returns the deadline that ctx gives a call, by the hub's clock, or zero if ctx has
 // none but the run's. The deadline is journaled with the next entry, because a handler that is
 // called again derives a context with a later one. The deadline journaled for one call applies to
-// all calls with the same context.
-func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time {
+// all calls with the same context. mayMove says that the call is a wait for a signal without a result.
+func (ds *durableState) callDeadline(ctx context.Context, call string, mayMove bool) time.Time {
 	at, ok := ds.ownDeadline(ctx)
 	if !ok {
 		return time.Time{}
@@ -202,7 +203,8 @@ func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time
 	if ds.deadlines == nil {
 		ds.deadlines = map[int64]knownDeadline{}
 	}
-	if v, ok := ds.past.Value(name); ok {
+	v, recorded := ds.past.Value(name)
+	if recorded && !(mayMove && ds.hasMoved(call)) {
 		ns, _ := binary.Varint(v)
 		ds.deadlines[at.UnixNano()] = knownDeadline{time.Unix(0, ns), ctx.Done(), time.Now()}
 		return time.Unix(0, ns)
@@ -213,9 +215,17 @@ func (ds *durableState) callDeadline(ctx context.Context, call string) time.Time
 		known = knownDeadline{ds.run.host.Clock().Add(time.Until(at)), ctx.Done(), time.Now()}
 		ds.deadlines[at.UnixNano()] = known
 	}
-	until := known.until
-	ds.unit.Add(&journal.Record{Kind: journal.Value, Name: name, Input: binary.AppendVarint(nil, durations.UnixNanos(until))})
-	return until
+	ds.journalDeadline(call, binary.AppendVarint(nil, durations.UnixNanos(known.until)), recorded)
+	return known.until
+}
+
+// journalDeadline records the deadline of a call, or replaces it if the call has moved.
+func (ds *durableState) journalDeadline(call string, deadline []byte, moved bool) {
+	if moved {
+		ds.unit.Add(journal.MoveDeadline(call, deadline))
+	} else {
+		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.DeadlineValue + call, Input: deadline})
+	}
 }
 
 // ownDeadline returns the deadline of ctx, and reports whether it has one before the run's.

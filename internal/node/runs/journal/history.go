@@ -29,6 +29,8 @@ type History struct {
 	raisesByToken map[string]*RaiseCall
 	adoptedRaises map[string][]*RaiseCall // by event
 
+	openDeadlines map[string]Position // of waits for signals that have not ended, by call
+
 	retriedAt int64 // see RetriedAt
 
 	marked      bool // an ExactValue was read

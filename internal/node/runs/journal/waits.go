@@ -71,7 +71,7 @@ func (h *History) addValue(name string, v []byte) {
 		h.nextRef = parseMessageRef(v)
 		return
 	}
-	if h.addRaise(name, v) || h.addPassedOver(name) || h.addMark(name) || h.addSleepValue(name, v) {
+	if h.addRaise(name, v) || h.addPassedOver(name) || h.addMark(name) || h.addSleepValue(name, v) || h.addDeadline(name, v) {
 		return
 	}
 	if strings.HasPrefix(name, ReplyValue) {
@@ -116,6 +116,7 @@ func (h *History) addSignalWait(signal string, w *SignalWait) {
 	w.Name, w.Signal = signal, w
 	h.addCall(&w.Call, SignalCall, SignalKey(signal))
 	h.endCall(&w.Call)
+	h.closeDeadlines(signal)
 }
 
 // addRival names the race of the wait in the preceding record. A retry by an earlier release may have dropped that.

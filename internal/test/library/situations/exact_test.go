@@ -573,3 +573,61 @@ func TestReplay_ACancelledRunFinishesAPlanPastItsPivot(t *testing.T) {
 		})
 	}
 }
+
+func TestReplay_ACallAddedBeforeAWaitDoesNotUseUpItsTime(t *testing.T) {
+	within := func(ctx context.Context, r *distgear.Run) error {
+		_, _, err := r.ReceiveWithin(ctx, 3*time.Hour, "never")
+		return err
+	}
+	for name, wait := range map[string]func(context.Context, *distgear.Run) error{
+		"within": within,
+		"context": func(ctx context.Context, r *distgear.Run) error {
+			ctx, cancel := context.WithTimeout(ctx, 3*time.Hour)
+			defer cancel()
+			if err := r.Signal(ctx, "never", nil); errors.Is(err, distgear.ErrSuspended) {
+				return err
+			}
+			return nil
+		},
+		"race": func(ctx context.Context, r *distgear.Run) error {
+			_, err := r.First(ctx, signalBranch(r, "other"), func(ctx context.Context) error { return within(ctx, r) })
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var changed atomic.Bool
+			e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+				// This goroutine's calls wake the run, and must not move the wait.
+				var ticker sync.WaitGroup
+				var ticked error
+				ticker.Go(func() {
+					for i := 0; i < 7 && ticked == nil; i++ {
+						ticked = r.Sleep(ctx, time.Hour)
+					}
+				})
+
+				if changed.Load() {
+					_, _, err = r.ReceiveWithin(ctx, 90*time.Minute, "objection")
+				}
+				if err == nil {
+					err = wait(ctx, r)
+				}
+				if err != nil {
+					ticker.Wait()
+					return "", err
+				}
+				ended := r.Now().Format("15:04")
+				ticker.Wait()
+				return ended, ticked
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(time.Minute)
+				changed.Store(true) // the run wakes at 01:00
+				time.Sleep(8 * time.Hour)
+				wantResult(t, f, "05:30")
+			}, e)
+		})
+	}
+}
