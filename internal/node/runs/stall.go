@@ -43,6 +43,7 @@ type stallState struct {
 	calls int           // how many calls have blocked
 
 	removed       map[*journal.Call]bool // values that the handler no longer asks for
+	changedSleep  *journal.Call          // the latest record that a sleep of another length has got
 	tookNewSignal bool                   // see hasNewSignal
 	insertions    int                    // calls that were answered without a record
 	hasStalled    bool                   // the replay has gone on after a stall, so it expects further ones
@@ -215,8 +216,24 @@ func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
 	if changed == nil || c == nil || c.Kind != journal.SleptCall || journal.IsSleepUntil(c.Key) != journal.IsSleepUntil(changed.keys[0]) {
 		return false
 	}
+	if p.followsOwnRecord(changed) {
+		return false
+	}
+
+	p.stall.changedSleep = c
 	p.match(changed, c)
 	return true
+}
+
+// followsOwnRecord reports whether a sleep has the length of the record that the sleep directly before it has got for a
+// change of length. That sleep was inserted, not changed.
+func (p *replay) followsOwnRecord(b *blockedCall) bool {
+	for _, c := range slices.Backward(p.ordered[:p.scanned]) {
+		if !isInstant(c) {
+			return c == p.stall.changedSleep && c.Key == b.keys[0]
+		}
+	}
+	return false
 }
 
 // reorder lets one call go on although the handler has not made the calls before it, and reports whether it did.
