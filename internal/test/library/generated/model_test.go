@@ -1,6 +1,7 @@
 package generated
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -190,7 +191,8 @@ func (m *model) lastInvocation(id distgear.RunID, o outcome) *invocation {
 	// If the rollback had begun, an earlier invocation has failed, and that is the one which needs a cause.
 	if named != nil && named.wasStopped() || named == nil && strings.Contains(text, rollbackBegun) {
 		for _, c := range slices.Backward(m.invocations) {
-			if c.run == id && c.err != nil && !errors.Is(c.err, distgear.ErrSuspended) && !c.wasStopped() {
+			lostLease := m.wasCut[c.node] && errors.Is(c.err, context.Canceled) && !slices.ContainsFunc(m.jobs, func(j *job) bool { return j.cancelled })
+			if c.run == id && c.err != nil && !errors.Is(c.err, distgear.ErrSuspended) && !c.wasStopped() && !lostLease {
 				return c
 			}
 		}
