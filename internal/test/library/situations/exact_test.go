@@ -632,3 +632,40 @@ func TestReplay_ACallAddedBeforeAWaitDoesNotUseUpItsTime(t *testing.T) {
 		})
 	}
 }
+
+// Each undo suspends the run, and each replay leaves the loop after other keys.
+func TestReplay_ALoopOverAMapTimesOutAndIsRolledBack(t *testing.T) {
+	var w world
+	var refused sync.Map
+	pay := w.action("pay")
+	do, undo := pay.Do, pay.Undo
+	pay.Do = func(ctx context.Context, key string) (string, error) {
+		if err := work(ctx, 400*time.Millisecond); err != nil {
+			return "", distgear.Clean(err)
+		}
+		return do(ctx, key)
+	}
+	pay.Undo = func(ctx context.Context, did distgear.Did[string, string]) error {
+		if _, again := refused.LoadOrStore(did.In, true); !again {
+			return distgear.RetryAfter(errGivenUp, time.Minute)
+		}
+		return undo(ctx, did)
+	}
+
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		for key := range map[string]bool{"a": true, "b": true, "c": true, "d": true, "e": true, "f": true} {
+			if _, err := pay.Run(ctx, r, distgear.Any(), key); err != nil {
+				return "", err
+			}
+		}
+		return "", nil
+	})
+	e.Rollback, e.Timeout = true, 2200*time.Millisecond
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Hour)
+		wantState(t, n, f.ID(), record.RolledBack)
+		must.Equal(t, "payments and refunds", len(w.list()), 10)
+	}, e, pay)
+}
