@@ -59,28 +59,24 @@ func TestSuperseded_IsKeptWithAllThatItNeeds(t *testing.T) {
 	l.wantKnown(false, "r", "r/@0", "r/1/pay/do")
 }
 
-func TestSuperseded_IsNotRetried(t *testing.T) {
-	for _, later := range []string{"open", "ok", "failed"} {
-		t.Run(later, func(t *testing.T) {
-			l := newSupersedingLedger(t)
-			l.failAndSupersede()
-			switch later {
-			case "ok":
-				l.end("r", taskqueue.OK)
-			case "failed":
-				l.end("r", taskqueue.Dirty)
-			}
-
-			if out := l.retry("r/@0"); out.Code != machine.Refused {
-				t.Errorf("the retry is answered %+v", out)
-			}
-			if later == "open" {
-				l.end("r", taskqueue.OK)
-			}
-			l.wantLeased(false, "r")
-			l.wantKnown(true, "r/@0")
-		})
+func TestSuperseded_ARetryWaitsForItsIDBeyondTheRetention(t *testing.T) {
+	l := newSupersedingLedger(t)
+	l.failAndSupersede()
+	if first, second := l.retry("r/@0"), l.retry("r/@0"); first.Code != machine.OK || second.Code != machine.Refused {
+		t.Fatalf("two retries are answered %+v and %+v", first, second)
 	}
+
+	l.pass(2 * runlog.DefaultRetainFailed)
+	l.wantKnown(true, "r/1/pay/do")
+	l.end("r", taskqueue.Dirty)
+	l.wantLeased(true, "r")
+	l.wantKnown(true, "r/@1")
+
+	// The next round must not repeat the keys of round 1.
+	l.nextRound("r")
+	l.end("r", taskqueue.Dirty)
+	l.raiseOrSignal("r", "order", "", "c")
+	l.wantKnown(true, "r/@1", "r/@2")
 }
 
 func TestSuperseded_ReplicasAgree(t *testing.T) {

@@ -20,8 +20,7 @@ func (x *Executor) retryRun(c *Call, t *task) {
 		x.answer(c, taskqueue.ErrNotRetried)
 		return
 	case runlog.IsSuperseded(t.ID):
-		// It could run only under its original ID, where it would replace a later run, and answer that run's callers.
-		x.answer(c, taskqueue.ErrNotRetried)
+		x.answer(c, x.retrySuperseded(c, t, &retrial))
 		return
 	}
 

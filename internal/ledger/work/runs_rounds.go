@@ -77,7 +77,7 @@ func (x *Executor) noteEnd(t *task, r *runlog.Run) (lost []runlog.Signal) {
 	return slices.DeleteFunc(r.Untaken(), func(s runlog.Signal) bool { return r.MayRaise(s.Number) })
 }
 
-// settleEnded begins the runs that pending signals have waiting, and answers the callers that wait in vain. It is
+// settleEnded begins the runs that retries or pending signals have waiting, and answers the callers that wait in vain. It is
 // called when the watchers of the ended runs have their results, and reports whether it has done anything.
 func (x *Executor) settleEnded(c *Call) bool {
 	ended := x.endedTalkers
@@ -88,7 +88,7 @@ func (x *Executor) settleEnded(c *Call) bool {
 			continue
 		}
 
-		if next, ok := r.NextRaise(); ok {
+		if next, ok := r.NextRaise(); !x.beginRetrial(c, t, r) && ok {
 			x.restartRun(c, t, r, &next)
 			r.SpendRaise()
 			x.setKeysOfRaise(t, r, next.Signal)
@@ -182,5 +182,5 @@ func (x *Executor) addFirstSignal(c *Call, t *task, r *runlog.Run) {
 // isOfThisRound reports whether a descendant was raised in the present round of an ancestor.
 func (x *Executor) isOfThisRound(t, ancestor *task) bool {
 	r := x.runOf(ancestor)
-	return r == nil || r.Round() == 0 || runlog.RoundOf(t.ID, ancestor.ID) == r.Round()
+	return r == nil || r.Round() == 0 && r.KeptUntil() == 0 || runlog.RoundOf(t.ID, ancestor.ID) == r.Round()
 }

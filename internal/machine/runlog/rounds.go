@@ -77,7 +77,7 @@ func (r *Run) Round() uint64 { return r.readTalk().round }
 // stay. No handler below version begins the round.
 func (r *Run) Continue(version uint64) {
 	t := r.ensureTalk()
-	t.round, t.statusNumber = t.round+1, 0
+	t.round, t.statusNumber = max(t.round, t.highestRound)+1, 0
 	t.open = slices.DeleteFunc(t.open, func(number uint64) bool { return !r.IsPending(number) })
 
 	// An operator's decision that has come too late must not settle the step of that name in the next round.
@@ -100,7 +100,7 @@ func (r *Run) Restart(next *Raise) {
 	t.firstRound = t.round
 }
 
-// NoteInheritedSignals records which signals a run can take after Restart: those that are pending, and all from the next one
+// NoteInheritedSignals records which signals a run can take after Restart or Reinstate: those that are pending, and all from the next one
 // on, whose number ends the list.
 func (r *Run) NoteInheritedSignals() {
 	var numbers []uint64

@@ -17,6 +17,7 @@ import (
 type talk struct {
 	round        uint64
 	firstRound   uint64 // see FirstRound
+	highestRound uint64 // that the ID has had, if Reinstate has gone back to an earlier one
 	keptUntil    uint64 // see KeepUntil
 	status       []byte
 	statusNumber uint64 // which call of SetStatus in this round has set status; 0: none
@@ -160,7 +161,7 @@ const (
 	tagRaises
 	tagAskers
 	tagFirstRound
-	_ // not used
+	tagHighestRound
 	tagKeptUntil
 	tagInherited
 )
@@ -208,7 +209,7 @@ func (r *Run) appendTalk(b []byte) []byte {
 	b = binenc.AppendField(r.AppendTalkView(b), tagOpenReplies, appendNumbers(nil, t.open...))
 	b = binenc.AppendField(binenc.AppendField(b, tagRaises, raises), tagAskers, askers)
 	if t.keptUntil != 0 {
-		b = binenc.AppendUintField(b, tagKeptUntil, t.keptUntil)
+		b = binenc.AppendUintField(binenc.AppendUintField(b, tagHighestRound, t.highestRound), tagKeptUntil, t.keptUntil)
 	}
 	if len(t.inherited) > 0 {
 		b = binenc.AppendField(b, tagInherited, appendNumbers(nil, t.inherited...))
@@ -227,7 +228,7 @@ func (r *Run) restoreTalk(extension []byte) {
 	t := r.ensureTalk()
 	t.round, t.status, t.statusNumber = v.Round, nilIfEmpty(v.Status), v.StatusNumber
 	t.firstRound = ParseFirstRound(extension)
-	t.keptUntil = binenc.UintField(extension, tagKeptUntil)
+	t.highestRound, t.keptUntil = binenc.UintField(extension, tagHighestRound), binenc.UintField(extension, tagKeptUntil)
 
 	for x := fieldReader(extension, tagInherited); hasMore(&x); {
 		t.inherited = append(t.inherited, x.Uvarint())

@@ -156,8 +156,30 @@ type repairOutcome struct {
 func (r *repair) start(ctx context.Context, ids []record.RunID) <-chan repairOutcome {
 	outcomes := make(chan repairOutcome)
 
+	// The superseded runs come last. The retry of one would supersede the run that has its ID now, which this repair
+	// would then miss.
+	var current, superseded []record.RunID
+	for _, id := range ids {
+		if runlog.IsSuperseded(string(id)) {
+			superseded = append(superseded, id)
+		} else {
+			current = append(current, id)
+		}
+	}
+
+	go func() {
+		defer close(outcomes)
+		if r.repairAll(ctx, current, outcomes) {
+			r.repairAll(ctx, superseded, outcomes)
+		}
+	}()
+	return outcomes
+}
+
+// repairAll repairs runs, several at once. It returns false if each further run would wait for the hub in vain.
+func (r *repair) repairAll(ctx context.Context, ids []record.RunID, outcomes chan<- repairOutcome) bool {
 	var taken atomic.Int64
-	var hopeless atomic.Bool // each further run would wait for the hub in vain
+	var hopeless atomic.Bool
 	var wg sync.WaitGroup
 	for range min(repairsAtOnce, len(ids)) {
 		wg.Go(func() {
@@ -171,11 +193,8 @@ func (r *repair) start(ctx context.Context, ids []record.RunID) <-chan repairOut
 		})
 	}
 
-	go func() {
-		wg.Wait()
-		close(outcomes)
-	}()
-	return outcomes
+	wg.Wait()
+	return !hopeless.Load()
 }
 
 func (r *repair) outcomeOf(ctx context.Context, id record.RunID) repairOutcome {

@@ -46,8 +46,6 @@ func (r *repair) retry(ctx context.Context, run *foundRun) error {
 		return skip("it is " + state)
 	case !run.Durable:
 		return errNotDurable
-	case runlog.IsSuperseded(string(run.ID)): // the ledger would refuse, but without a reason
-		return skip(fmt.Sprintf("a later run has its ID %s: fork it instead, or raise it again with a new signal", runlog.OriginalID(string(run.ID))))
 	case state.Final():
 		return r.retryEnded(ctx, run)
 	}

@@ -33,7 +33,7 @@ func (c *Client) Retry(ctx context.Context, id string, v *runlog.View, units [][
 	// Older nodes know no bundles, so one that joins later leaves the run alone. It would use the wrong keys.
 	retrial := runlog.Retrial{Epoch: v.Epoch, Reason: why}
 	if len(units) > 0 {
-		unit, err := c.storeUnit(ctx, c.node.Keys.Find(v.SealedBy), id, journal.Bundle(units))
+		unit, err := c.storeUnit(ctx, c.node.Keys.Find(v.SealedBy), runlog.OriginalID(id), journal.Bundle(units))
 		if err != nil {
 			return fmt.Errorf("%w: run %s was not retried: %w", fault.ErrNoNode, id, err)
 		}

@@ -18,20 +18,22 @@ import (
 type meter struct {
 	up atomic.Bool
 
-	mu     sync.Mutex
-	usages map[string]string // by the key of the step
-	bills  []string
+	mu    sync.Mutex
+	tried map[string]string // the first key of each usage
+	bills []string
 }
 
 func (m *meter) handlers(t *testing.T) (*event, []distgear.Handler) {
-	m.usages = map[string]string{}
+	m.tried = map[string]string{}
 	bill := &action{Name: "bill", Do: func(ctx context.Context, usage string) (string, error) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if other, used := m.usages[distgear.KeyOf(ctx)]; used && other != usage {
-			t.Errorf("%s has the key %s, which %s had", usage, distgear.KeyOf(ctx), other)
+		for other, key := range m.tried {
+			if (other == usage) != (key == distgear.KeyOf(ctx)) {
+				t.Errorf("%s has the key %s, and %s had %s", usage, distgear.KeyOf(ctx), other, key)
+			}
 		}
-		if m.usages[distgear.KeyOf(ctx)] = usage; !m.up.Load() {
+		if m.tried[usage] = distgear.KeyOf(ctx); !m.up.Load() {
 			return "", errors.New("the bank has not answered")
 		}
 		m.bills = append(m.bills, usage)
@@ -59,7 +61,7 @@ func (m *meter) billed() string {
 	return strings.Join(slices.Sorted(slices.Values(m.bills)), " ")
 }
 
-// The values of a run are sealed for its ID, although it is kept under another.
+// The values of a run are sealed for its ID, and its steps must keep their keys, although it is kept under another.
 func TestAFailedRunOutlivesTheNextUnderItsID(t *testing.T) {
 	for _, next := range []string{"none", "hold"} {
 		t.Run(next, func(t *testing.T) {
@@ -85,40 +87,23 @@ func TestAFailedRunOutlivesTheNextUnderItsID(t *testing.T) {
 					t.Fatalf("the first run is %s, %s, %v: %s", rec.ID, rec.State, rec.Labels, rec.Error)
 				}
 
-				// Only the run that has the ID can be retried.
-				want := record.RepairSummary{Matched: 3, Done: 1, Skipped: 2}
-				if next == "hold" {
-					want = record.RepairSummary{Matched: 3, Skipped: 3}
-				}
 				failed := record.Query{Events: []string{"meter"}, States: []record.RunState{record.Failed}}
-				var skipped []record.RunID
-				sum, err := n.RepairRuns(t.Context(), record.Repair{Action: record.RepairRetry, Query: failed, Reason: "the bank is back", Force: true},
-					func(r record.Repaired, _ record.RepairSummary) {
-						if strings.Contains(r.Why, "a later run has its ID m: fork it") {
-							skipped = append(skipped, r.ID)
-						}
-					})
+				sum, err := n.RepairRuns(t.Context(), record.Repair{Action: record.RepairRetry, Query: failed, Reason: "the bank is back"}, nil)
 				must.OK(t, err)
-				must.Equal(t, "the retry", sum, want)
+				must.Equal(t, "the retry", sum, record.RepairSummary{Matched: 3, Done: 3})
 				settle()
-
-				for _, id := range skipped {
-					_, err := n.ForkRun(t.Context(), id, "invoice", nil)
-					must.OK(t, err)
-					settle()
-				}
 				if next == "hold" {
+					must.Equal(t, "a run that waits for its ID", must.FindRun(t, n, "m/@0").State, record.Failed)
 					must.OK(t, n.SignalRun(t.Context(), "m", "end", nil))
 					settle()
-				} else {
-					got, err := raise(t, n, e, "m", "", distgear.Signal{Name: "usage", Value: "wed", ID: "wed"}).Wait(t.Context())
-					must.OK(t, err)
-					must.Equal(t, "the result of a repeated raise", got, "wed")
 				}
 
 				use("mon") // a repetition
 				use("thu")
 				must.Equal(t, "the bills", m.billed(), "mon thu tue wed")
+				for rec, err := range n.SearchRuns(t.Context(), failed) {
+					t.Errorf("run %s is still failed: %v", rec.ID, err)
+				}
 			})
 		})
 	}

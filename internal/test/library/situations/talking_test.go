@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -300,6 +301,36 @@ func TestARepeatedRaiseDoesNotGetTheResultOfALaterRun(t *testing.T) {
 		_, err := must.Raise(t, n, e, "", distgear.ID("r"), distgear.Signal{Name: "note", ID: "note"}).Wait(t.Context())
 		if !errors.Is(err, distgear.ErrUnknown) {
 			t.Errorf("the repeated note returns %v, want ErrUnknown", err)
+		}
+	}, e)
+}
+
+func TestARetriedRunDoesNotAnswerTheRaiseOfTheRunThatItReplaces(t *testing.T) {
+	var fixed atomic.Bool
+	e := flow(func(ctx context.Context, r *distgear.Run) (name string, err error) {
+		if err = r.Signal(ctx, "go", &name); err == nil && name == "ann" && !fixed.Load() {
+			err = errGivenUp
+		}
+		return name, err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		raise := func(name string) *distgear.Future[string] {
+			return must.Raise(t, n, e, "", distgear.ID("r"), distgear.Signal{Name: "go", Value: name, ID: name})
+		}
+		raise("ann")
+		time.Sleep(time.Second)
+		wantResult(t, raise("bob"), "bob")
+
+		fixed.Store(true)
+		must.OK(t, n.RetryRun(t.Context(), "r/@0"))
+		time.Sleep(time.Second)
+		retried, err := e.Find(t.Context(), n, "r")
+		must.OK(t, err)
+		wantResult(t, retried, "ann")
+
+		if got, err := raise("bob").Wait(t.Context()); !errors.Is(err, distgear.ErrUnknown) {
+			t.Errorf("the repeated raise returns %q and %v, want ErrUnknown", got, err)
 		}
 	}, e)
 }
