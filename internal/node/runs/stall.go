@@ -236,6 +236,14 @@ func (p *replay) followsOwnRecord(b *blockedCall) bool {
 	return false
 }
 
+// repeatsFinishedSleep is followsOwnRecord for the first new call after the replay. The inserted sleep has then been skipped,
+// unless its record was still open.
+func (p *replay) repeatsFinishedSleep(b *blockedCall) bool {
+	ds, c := p.ds, p.stall.changedSleep
+	mustGoOn := p.lenient || ds.Adopt || ds.run.cancelled
+	return c != nil && c.End != 0 && !mustGoOn && !ds.hasAppended && p.concurrent == 0 && p.followsOwnRecord(b)
+}
+
 // reorder lets one call go on although the handler has not made the calls before it, and reports whether it did.
 func (p *replay) reorder(blocked []*blockedCall) bool {
 	if len(p.results) > 0 {

@@ -133,6 +133,9 @@ func (ds *durableState) claimSleep(ctx context.Context, in *branch, key string, 
 		return call, nil
 	case ds.rollbackBegun:
 		return nil, errRollbackBegun
+	case ds.replay.repeatsFinishedSleep(seeker):
+		return nil, ds.parkForOtherVersion(fmt.Sprintf(
+			"the handler has another shape than the journal of run %s says: it has a new sleep before the %s, which is over: %s", ds.run.id, key, remedies))
 	}
 
 	call = ds.past.AddSleep(end(ds.run.host.Clock()))

@@ -118,6 +118,7 @@ func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
 		{name: "two finished steps swap", before: "charge:a charge:b", after: "charge:b charge:a"},
 		{name: "a sleep is added", before: "charge:a", after: "sleep:1h charge:a", parked: "it asks for the sleep of 1h0m0s"},
 		{name: "a sleep is added before two others", before: "sleep:1h sleep:9h30s", after: "sleep:900h sleep:1h sleep:9h30s", parked: "it asks for the sleep of 1h0m0s"},
+		{name: "a sleep is added before the last one", before: "sleep:1h", after: "sleep:900h sleep:1h", parked: "a new sleep before the sleep of 1h0m0s"},
 		{name: "a sleep is removed", before: "sleep:1h charge:a", after: "charge:a", parked: "has the sleep of 1h0m0s"},
 		{name: "the first of two sleeps is removed", before: "sleep:10h30s until:900h charge:a", after: "until:900h charge:a", parked: "has not come to the sleep of 10h0m30s"},
 		{name: "a race is added before a sleep", before: "sleep:10h30s", after: "race:a sleep:10h30s", parked: "has not come to the sleep"},
