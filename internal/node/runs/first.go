@@ -292,7 +292,7 @@ func (b *branch) hasLost() bool {
 	return false
 }
 
-// journalLoss precedes the record that a plan or a raise was cancelled. It records if a rival of the branch has done that.
+// journalLoss records that a plan or a raise is cancelled because its branch has lost. It does nothing for another cause.
 func (ds *durableState) journalLoss(in *branch, call string) {
 	if in.hasLost() {
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.LostValue + call})

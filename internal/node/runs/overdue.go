@@ -29,7 +29,7 @@ func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
 		isDecided := ds.stopErr != nil || ds.isFirstToEnd(w) || w.branch.hasLost()
 		ds.run.mu.Unlock()
 		if isDecided {
-			break
+			return nil
 		}
 
 		select {
@@ -40,6 +40,9 @@ func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
 			return contextError(ctx)
 		}
 	}
+
+	ds.run.host.Log.Warn("a timer of Run.First ends although another branch is busy, which may have ended first: keep slow work in steps",
+		"event", ds.run.event, "run", ds.run.id)
 	return nil
 }
 

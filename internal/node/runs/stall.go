@@ -225,8 +225,8 @@ func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
 	return true
 }
 
-// followsOwnRecord reports whether a sleep has the length of the record that the sleep directly before it has got for a
-// change of length. That sleep was inserted, not changed.
+// followsOwnRecord reports whether the preceding sleep has taken the record of b. If the journal has a sleep of 1h, and the
+// handler asks for 2h and then for 1h, the first one is new. It is not the recorded sleep with another length.
 func (p *replay) followsOwnRecord(b *blockedCall) bool {
 	for _, c := range slices.Backward(p.ordered[:p.scanned]) {
 		if !isInstant(c) {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// lapsePause is how often a task that has arrived during a lapse of the session looks whether that is over.
+	// lapsePause is the interval at which a held task checks whether the node's session is valid again.
 	lapsePause = 100 * time.Millisecond
 
 	// maxReportsInFlight is how many operations with reports may be unanswered.
