@@ -38,7 +38,7 @@ var added embed.FS
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/running.go placement/site.go placement/statement.go
 //go:embed placement/costs.go placement/credit.go placement/debts.go placement/results.go placement/vacancy.go placement/hindrance.go placement/losses.go
 //go:embed meter/choice.go meter/meter.go protocol/progress.go
-//go:embed resources/resources.go spine/defaults.go spine/spine.go
+//go:embed resources/libraries.go resources/resources.go spine/defaults.go spine/spine.go
 //go:embed protocol/guesses.go together/sweep.go together/together.go
 //go:embed tenure/bundles.go tenure/bursts.go tenure/sum.go tenure/tenure.go
 var copied embed.FS

@@ -45,6 +45,7 @@ var dgVerdicts = map[DGVerdict][]string{
 		runtime.cgoAlwaysFalse runtime.cgoUse runtime.cgoKeepAlive runtime.cgoNoCallback runtime.cgoCheckPointer runtime.cgoCheckResult
 		sync.runtime_canSpin sync.runtime_doSpin internal/cpu.X86 internal/cpu.ARM64
 		internal/bytealg.MakeNoZero internal/godebug.New
+		runtime.text runtime.etext runtime.rodata runtime.erodata runtime.types runtime.etypes
 		time.absClock time.absDate time.Time.abs`),
 	DGWrites: strings.Fields(`
 		runtime.memmove runtime.typedmemmove runtime.typedmemclr runtime.typedslicecopy
