@@ -3,7 +3,7 @@ package toolchain
 import (
 	"bytes"
 	"crypto/sha256"
-	_ "embed" // for the text of the edits
+	"embed"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -20,24 +20,30 @@ import (
 	"github.com/distgear/distgear/internal/woven"
 )
 
-// The text of the edits counts towards the digests that name what is kept in the cache.
-var (
-	//go:embed edits_compiler.go
-	compilerEditsText []byte
-	//go:embed edits_library.go
-	libraryEditsText []byte
-	//go:embed edits_files.go
-	fileEditsText []byte
-	//go:embed edits_copies.go
-	copyEditsText []byte
-	//go:embed edits_cgo.go
-	cgoEditsText []byte
+// editFiles holds the text of the edits, which counts towards the digests that name what is kept in the cache.
+//
+//go:embed edits_*.go
+var editFiles embed.FS
 
-	compilerDigest = sync.OnceValue(func() string { return digest(compilerEditsText, compilerFiles()) })
-	libraryDigest  = sync.OnceValue(func() string {
-		return digest(slices.Concat(libraryEditsText, fileEditsText, copyEditsText, cgoEditsText), libraryFiles())
-	})
+var (
+	compilerDigest = sync.OnceValue(func() string { return digest(editsText(isCompilerEdits), compilerFiles()) })
+	libraryDigest  = sync.OnceValue(func() string { return digest(editsText(isLibraryEdits), libraryFiles()) })
 )
+
+func isCompilerEdits(file string) bool { return strings.HasPrefix(file, "edits_compiler") }
+func isLibraryEdits(file string) bool  { return !isCompilerEdits(file) }
+
+// editsText concatenates the selected files of edits, in the order of their names.
+func editsText(selects func(file string) bool) (all []byte) {
+	entries, _ := editFiles.ReadDir(".") // embedded files can always be read
+	for _, entry := range entries {
+		if name := entry.Name(); selects(name) && !strings.HasSuffix(name, "_test.go") {
+			text, _ := editFiles.ReadFile(name)
+			all = append(all, text...)
+		}
+	}
+	return all
+}
 
 // files holds the content of files by their paths beneath GOROOT/src.
 type files map[string][]byte
