@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/distgear/distgear/internal/woven/resources"
 )
 
 // A privateState is a variable or field that lasts, that serving changes, and that each copy has for itself.
@@ -145,12 +147,10 @@ func (p *program) isInstrument(object types.Object) bool {
 }
 
 func (p *sourcePackage) hasPathOfInstrument() bool {
-	return slices.ContainsFunc(strings.Split(p.ImportPath, "/"), func(element string) bool {
-		return slices.Contains([]string{"log", "logging", "logrus", "zap", "zerolog", "client_golang", "otel"}, element) ||
-			!p.isOwn() && slices.Contains([]string{
-				"glog", "golog", "klog", "logr", "logger", "metrics", "go-metrics", "statsd", "trace", "go.opencensus.io", "go.opentelemetry.io", "protobuf",
-			}, element)
-	})
+	if p.isOwn() {
+		return resources.IsOwnInstrument(p.ImportPath)
+	}
+	return resources.IsInstrument(p.ImportPath) || slices.Contains(strings.Split(p.ImportPath, "/"), "protobuf")
 }
 
 func (c *copyChecker) changesMap(a *access) bool {

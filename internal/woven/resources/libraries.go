@@ -16,12 +16,63 @@ var frameworks = []string{
 	"google.golang.org/protobuf",
 }
 
+// statefulParts lists the directories of frameworks that do keep state for their users, at any depth.
+var statefulParts = []struct{ framework, directory string }{
+	{"github.com/gofiber/fiber", "middleware"}, // sessions, CSRF tokens, rate limits and cached responses
+	{"github.com/gofiber/fiber", "memory"},     // the default storage of that middleware
+	{"github.com/labstack/echo", "middleware"}, // rate limits
+	{"golang.org/x/net", "webdav"},             // files and locks
+	{"google.golang.org/grpc", "examples"},     // whole servers
+	{"google.golang.org/protobuf", "types"},    // messages, such as Struct and Timestamp
+}
+
 // IsFramework reports whether the variables and structs of a package describe one process, and so are no state.
 func IsFramework(path string) bool {
-	for _, listed := range frameworks {
-		if path == listed || len(path) > len(listed) && path[:len(listed)] == listed && path[len(listed)] == '/' {
+	for _, part := range statefulParts {
+		if isBeneath(path, part.framework) && hasElement(path, part.directory) {
+			return false
+		}
+	}
+	for _, framework := range frameworks {
+		if isBeneath(path, framework) {
 			return true
 		}
+	}
+	return false
+}
+
+// The elements of import paths by which loggers, metrics and traces are known. A user's own package "metrics" or "trace"
+// may well hold the server's data, so the second list holds only for other modules.
+var (
+	instrumentsAnywhere = []string{"log", "logging", "logrus", "zap", "zerolog", "client_golang", "otel"}
+	instrumentsOfOthers = []string{"glog", "golog", "klog", "logr", "logger", "metrics", "go-metrics", "statsd", "trace", "go.opencensus.io", "go.opentelemetry.io"}
+)
+
+// IsInstrument reports whether a package of another module logs, measures or traces, so that its memory is no state.
+func IsInstrument(path string) bool {
+	return IsOwnInstrument(path) || hasElement(path, instrumentsOfOthers...)
+}
+
+// IsOwnInstrument is IsInstrument for a package of the user's module.
+func IsOwnInstrument(path string) bool { return hasElement(path, instrumentsAnywhere...) }
+
+func isBeneath(path, root string) bool {
+	return path == root || len(path) > len(root) && path[:len(root)] == root && path[len(root)] == '/'
+}
+
+// hasElement reports whether an import path has one of the elements.
+func hasElement(path string, elements ...string) bool {
+	start := 0
+	for end := 0; end <= len(path); end++ {
+		if end < len(path) && path[end] != '/' {
+			continue
+		}
+		for _, element := range elements {
+			if path[start:end] == element {
+				return true
+			}
+		}
+		start = end + 1
 	}
 	return false
 }
