@@ -183,6 +183,9 @@ func (s *survey) isSoundRoot(v *types.Var) bool {
 	if !s.maySuggest(v) || !s.isAlwaysMade(v) {
 		return false
 	}
+	if !s.isStructOfProgram(v.Type()) && newDescriber(s.origins, nil).describe(v.Type()).ReasonAgainstRoot() != "" {
+		return false
+	}
 	return isReference(v.Type()) || s.isAddressed(v)
 }
 

@@ -99,7 +99,7 @@ func accept(findings []Finding, entries []string) []Finding {
 				findings[i].Kind, findings[i].Do, isUsed = Accepted, "", true
 			}
 		}
-		if !isUsed {
+		if !isUsed && code != observedState {
 			findings = append(findings, Finding{
 				Kind: Unused, Code: "unused-entry", Name: entry, What: "the entry " + entry + " of accept matches no finding", Do: "take " + entry + " out of accept",
 			})

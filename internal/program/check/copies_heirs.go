@@ -349,6 +349,9 @@ func (r restart) isCarried(v *types.Var, loop ast.Node, changed map[*types.Var]b
 		// A new timer would run although the old one was stopped, or the reverse. One that always runs is only late.
 		return v.Kind() == types.LocalVar && slices.ContainsFunc(r.mentions[v], r.staysStopped)
 	}
+	if r.seen[v] != nil {
+		return true
+	}
 	if each, ok := loop.(*ast.RangeStmt); ok && declaredIn(v, each) || isPlainInterface(v.Type()) || r.connectionsIn(v) != nil {
 		return false
 	}

@@ -31,6 +31,7 @@ type asset struct {
 	role     role
 	at       ast.Node     // what shows the role
 	path     []*types.Var // from the holder to the variable, both included
+	seen     *types.Var   // the observed place at or behind the variable, if no rule shows the role
 }
 
 // A holder is a variable that exists from start-up on, with the assets that it leads to.
@@ -45,6 +46,10 @@ type survey struct {
 	holders     []holder
 	sharedSets  []*types.Var // the sets of connections that count as state
 	callsByName bool         // the program may call methods by reflection
+
+	sightings   []*sighting               // what running copies have seen change
+	seen        map[*types.Var]*types.Var // the places among those that are state, also by their other names
+	leadsToSeen map[*types.Var]bool       // the steps on the way to these, and the places themselves
 
 	plain       *tracer                            // the accesses of the program without roots
 	generated   map[*types.Var]ast.Node            // what start-up computes from random values, and the call that draws them
@@ -86,18 +91,21 @@ func (s *survey) sharing(sets []*types.Var) *survey {
 }
 
 func (s *survey) findHolders() {
-	var guards []*types.Var
 	for _, v := range s.rootVariables() {
-		if !s.mayHold(v) {
+		if !s.mayHold(v) && (!s.leadsToSeen[v] || s.isOfManyGoroutines(v)) {
 			continue
 		}
 		if assets := s.assetsOf(v); len(assets) > 0 {
 			s.holders = append(s.holders, holder{v, assets})
-			guards = append(guards, s.guardsOf(assets)...)
 		}
 	}
+	s.addSeenHolders()
 
 	// A lock matters only if state changes under it.
+	var guards []*types.Var
+	for _, h := range s.holders {
+		guards = append(guards, s.guardsOf(h.assets)...)
+	}
 	for i, h := range s.holders {
 		s.holders[i].assets = slices.DeleteFunc(h.assets, func(a asset) bool { return a.role == guardsState && !slices.Contains(guards, a.variable) })
 	}
@@ -359,11 +367,12 @@ func (s *survey) assetsOf(v *types.Var) []asset {
 		inner.visitStructs(path, elementType(path[len(path)-1].Type()))
 		if i := slices.IndexFunc(inner.assets, func(a asset) bool { return a.role == holdsState || a.role == holdsKey }); i >= 0 {
 			search.add(path, inner.assets[i].role, inner.assets[i].at)
+			search.assets[len(search.assets)-1].seen = inner.assets[i].seen
 		}
 	}
 
 	search.findBookkeeping()
-	if !s.packageOf(v).isOwn() && v.Kind() == types.PackageVar && !s.looksLikeStore(search.assets) {
+	if !s.packageOf(v).isOwn() && v.Kind() == types.PackageVar && !s.leadsToSeen[v] && !s.looksLikeStore(search.assets) {
 		return nil
 	}
 	return search.assets
@@ -405,12 +414,12 @@ func isCollection(t types.Type) bool {
 }
 
 func (s *assetSearch) add(path []*types.Var, r role, at ast.Node) {
-	s.assets = append(s.assets, asset{path[len(path)-1], r, at, slices.Clone(path)})
+	s.assets = append(s.assets, asset{variable: path[len(path)-1], role: r, at: at, path: slices.Clone(path)})
 }
 
 func (s *assetSearch) visit(path []*types.Var) {
 	v := path[len(path)-1]
-	if s.visited[v] || v.Name() == "_" || s.isLibraryCache(v) {
+	if s.visited[v] || v.Name() == "_" || s.isLibraryCache(v) && !s.leadsToSeen[v] {
 		return
 	}
 	s.visited[v] = true
@@ -426,9 +435,11 @@ func (s *assetSearch) visit(path []*types.Var) {
 		s.add(path, holdsState, s.connectionsIn(v).at)
 	case s.connectionsIn(v) != nil:
 		s.add(path, holdsConnections, s.connectionsIn(v).at)
+	case s.seen[v] != nil && s.changeOf(path) == nil:
+		s.assets = append(s.assets, asset{v, holdsState, s.likelyChangeOf(v), slices.Clone(path), s.seen[v]})
 	case s.madeOnceBy(v) != nil && s.changeOf(path) == nil:
 		s.visitStructs(path, elementType(s.madeOnceBy(v)))
-	case s.madeOnceBy(v) == nil && s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)):
+	case s.madeOnceBy(v) == nil && s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)) && !s.leadsToSeen[v]:
 	case s.flagChange(v) != nil:
 		s.add(path, tracksProcess, s.flagChange(v))
 	case s.resizeOfPool(v) != nil:
@@ -498,6 +509,25 @@ func (s *survey) isMachinery(t types.Type) bool {
 		kind = resources.OfPackage(named.Obj().Pkg().Path()).Field
 	}
 	return kind != resources.Value && kind != resources.Key
+}
+
+// isOfOneProcess reports whether a value of type t means nothing to another process, or is a collection of such values.
+func (s *survey) isOfOneProcess(t types.Type) bool {
+	t = pointee(elementType(t))
+	named, isNamed := t.(*types.Named)
+	switch name := typeName(t); {
+	case is[*types.Signature](t.Underlying()), hasPrefix(name, "context."):
+		return true
+	case !isNamed || named.Obj().Pkg() == nil:
+		return false
+	case !s.isStandard(named.Obj()):
+		return s.isForeign(named.Obj()) && s.isMachinery(t)
+	case name == "sync.Map":
+		return false
+	default:
+		row := resources.OfType(name)
+		return row.Finding != "" || row.Service != "" || row.Field == resources.Handler || resources.OfPackage(named.Obj().Pkg().Path()).NoSettings
+	}
 }
 
 // isLibraryCache reports whether a library keeps in v what it can compute again.

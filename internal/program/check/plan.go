@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/program/witness"
 	"github.com/distgear/distgear/internal/woven/spine"
 )
 
@@ -24,7 +26,8 @@ type Plan struct {
 
 	Accepts bool // an Accept of package net was found
 
-	Findings []Finding // what Run reports with these settings
+	Findings []Finding     // what Run reports with these settings, and the observed places that are Unshareable
+	Observed []Observation // one for each place that requests were seen to change
 }
 
 // A Choice is an entry of the settings, and the reason for it.
@@ -44,8 +47,14 @@ func (p *Plan) Copies() Copies {
 	}
 }
 
-// Choose plans the settings for the one server among some packages. It ignores the settings in o.
-func Choose(ctx context.Context, o Options) (*Plan, error) {
+// A Server is a program that has been read, and for which plans can be made. It is not safe for concurrent use.
+type Server struct {
+	survey  *survey
+	command *sourcePackage
+}
+
+// LoadServer reads the one server among some packages. It ignores the settings in o.
+func LoadServer(ctx context.Context, o Options) (*Server, error) {
 	listed, err := listPackages(ctx, o)
 	if err != nil {
 		return nil, err
@@ -59,9 +68,23 @@ func Choose(ctx context.Context, o Options) (*Plan, error) {
 	case 0:
 		return nil, errNoMain
 	case 1:
-		return surveyCommand(loaded, commands[0]).plan(commands[0]), nil
+		return &Server{surveyCommand(loaded, commands[0]), commands[0]}, nil
 	}
 	return nil, errors.New("the settings are those of one program, and there are several: name the server's main package")
+}
+
+// Plan chooses the settings. changes has all that copies have seen change so far, with whatever settings.
+func (s *Server) Plan(changes []witness.Change) *Plan {
+	return s.survey.observing(changes).plan(s.command)
+}
+
+// Choose plans the settings for the one server among some packages, from its source alone.
+func Choose(ctx context.Context, o Options) (*Plan, error) {
+	s, err := LoadServer(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	return s.Plan(nil), nil
 }
 
 // A planner makes a plan step by step. Each step sees the program as the rules do, with the settings so far.
@@ -92,6 +115,7 @@ func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 
 	p.listShared()
 	p.listOwn()
+	p.keepSeenFromSettings()
 	p.listSettings()
 	p.listInherited()
 	p.chooseJoin()
@@ -100,6 +124,7 @@ func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 	p.listStatistics()
 
 	p.Findings = p.checker().check()
+	p.observe()
 	return p
 }
 
@@ -141,6 +166,10 @@ func (s *survey) reasonForAsset(a asset, from *types.Var) string {
 	subject := "it"
 	if a.variable != from {
 		subject = s.nameOf(a.variable)
+	}
+
+	if seen := cmp.Or(a.seen, s.seen[a.variable]); seen != nil {
+		return reasonForSeen(s.nameOf(seen))
 	}
 
 	switch a.role {
@@ -277,6 +306,15 @@ func (p *planner) chooseActive() {
 		if why := whyOneActive(f); why != "" && !isGiven[f.Code] && !isNoState {
 			isGiven[f.Code] = true
 			whys = append(whys, fmt.Sprintf("%s (%s:%d)", why, f.File[strings.LastIndex(f.File, "/")+1:], f.Line))
+		}
+	}
+
+	if seen := c.unguardedSeen(p.assets); seen != nil && len(whys) == 0 {
+		whys = append(whys, reasonForSeen(p.nameOf(seen))+", and no shared lock is known to guard it")
+	}
+	for _, seen := range p.sightings {
+		if len(whys) == 0 && seen.whyOwn == "" && (len(seen.path) == 0 || !c.sharesSeen(seen)) {
+			whys = append(whys, reasonForSeen(c.newObservation(seen).Name)+", which no root can share")
 		}
 	}
 

@@ -19,6 +19,8 @@ func TestChoose_InheritedWork(t *testing.T) { comparePlans(t, "debts.txtar") }
 
 func TestChoose_Statistics(t *testing.T) { comparePlans(t, "statistics.txtar") }
 
+func TestPlan_Observations(t *testing.T) { comparePlans(t, "observed.txtar") }
+
 func comparePlans(t *testing.T, file string) {
 	archive, err := txtar.ParseFile(filepath.Join("testdata", file))
 	if err != nil {
@@ -50,6 +52,8 @@ func comparePlans(t *testing.T, file string) {
 					if got := describePlan(plan); got != want {
 						t.Errorf("\n got %s\nwant %s", got, want)
 					}
+				} else if rest, ok := strings.CutPrefix(line, "// seen "); ok {
+					compareObserved(t, &Server{s, command}, rest)
 				} else if want, ok := strings.CutPrefix(line, "// hidden: "); ok {
 					var names []string
 					for _, choice := range s.plan(command).Hidden {
@@ -83,7 +87,7 @@ func parseCopies(text string) Copies {
 	return Copies{
 		Roots: lists["roots"], Own: lists["own"], Shared: lists["shared"], Settings: lists["settings"], Join: strings.Join(lists["join"], " "),
 		Inherit:    slices.DeleteFunc(strings.Split(strings.Join(lists["inherit"], " "), ", "), func(entry string) bool { return entry == "" }),
-		Statistics: lists["statistics"], OneActive: lists["active"] != nil, OwnShutdown: lists["shutdown"] != nil,
+		Statistics: lists["statistics"], Accept: lists["accept"], OneActive: lists["active"] != nil, OwnShutdown: lists["shutdown"] != nil,
 	}
 }
 
