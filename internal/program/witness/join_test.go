@@ -1,0 +1,21 @@
+package witness
+
+import "testing"
+
+func TestJoinRemedy(t *testing.T) {
+	report := func(function string) string {
+		return LateStart + " in f (f.go:1) after this copy has joined; set `join: after " + function + "` in distgear.yaml. More text\n"
+	}
+	for log, want := range map[string]string{
+		"":                                       "",
+		"listening\n" + report("main.load"):      "after main.load",
+		report("main.a") + report("x.org/y.T.M"): "after x.org/y.T.M",
+		"the server says: " + report("main.a"):   "",
+		report("main.go:12"):                     "",
+		LateStart + " in main.main (main.go:9)":  "",
+	} {
+		if got := JoinRemedy(log); got != want {
+			t.Errorf("JoinRemedy(%q) = %q, want %q", log, got, want)
+		}
+	}
+}
