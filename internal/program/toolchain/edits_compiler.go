@@ -15,7 +15,7 @@ func compilerEdits() map[string][]patch.Edit {
 
 		"cmd/compile/internal/ssagen": {
 			patch.Redirect("genssa", "SSAGenValue", "dgGenValue"),
-			patch.BeforeCall("genssa", "defframe", "s.dgEmitSlowPaths()"),
+			patch.BeforeCall("genssa", "defframe", "s.dgEmitSlowPaths(); dgNoteLastingLocals(s.pp.CurFunc)"),
 			patch.AddField("State", "", "dgSlowPaths []dgSlowPath"),
 			patch.Wrap("state.zero", "state.moveWhichMayOverlap", "state.call", "state.intrinsicCall", "state.exprPtr", "state.exprCheckPtr"),
 			patch.AtStart("SymABIs.GenABIWrappers", "$0.dgNoteAssembly()"),

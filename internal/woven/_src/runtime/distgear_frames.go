@@ -8,6 +8,7 @@ package runtime
 
 import (
 	"internal/abi"
+	"internal/runtime/atomic"
 	"unsafe"
 )
 
@@ -109,7 +110,43 @@ func (gp *g) dgCountStaticLock(p unsafe.Pointer, delta int32) {
 }
 
 func dgCaptureStack(gp *g) {
-	f, c, sp := &DGCaptured, &dgCapturing, gp.sched.sp
+	DGCaptured.copyStack(gp)
+	gogo(&gp.sched)
+}
+
+// A DGFrame locates a call within the Words of a DGFrames.
+type DGFrame struct {
+	Entry             uintptr // of its function
+	Locals, Arguments uintptr // in bytes: negative offsets in the frame count from the first, and the others from the second
+}
+
+// DGCopyWaiting fills f with the stack of the goroutine at an index, and returns its ID and its calls, innermost first.
+// The ID is 0 unless it is a goroutine of the program that waits. The world is stopped, and the caller holds the lock
+// of the upper half.
+func DGCopyWaiting(index uintptr, f *DGFrames) (id uint64, calls []DGFrame) {
+	all, _ := atomicAllG()
+	gp := atomicAllGIndex(all, index)
+	if readgstatus(gp) != _Gwaiting || gp.waitreason == waitReasonPreempted || gp.syscallsp != 0 || isSystemGoroutine(gp, false) {
+		return 0, nil
+	}
+
+	var u unwinder
+	for u.init(gp, 0); u.valid(); u.next() {
+		if u.frame.fn.funcID == abi.FuncID_asyncPreempt {
+			return 0, nil // no stack map describes its caller
+		}
+		calls = append(calls, DGFrame{u.frame.fn.entry(), u.frame.varp - gp.sched.sp, u.frame.argp - gp.sched.sp})
+	}
+	f.copyStack(gp)
+	return gp.goid, calls
+}
+
+// DGGoroutineSlots returns the bound of the indexes for DGCopyWaiting.
+func DGGoroutineSlots() uintptr { return atomic.Loaduintptr(&allglen) }
+
+// copyStack copies the frames of a goroutine that is not running.
+func (f *DGFrames) copyStack(gp *g) {
+	c, sp := &dgCapturing, gp.sched.sp
 	c.stack, c.objects, c.targets = stack{sp, gp.stack.hi}, c.objects[:0], c.targets[:0]
 	f.StackWords, f.PC, f.BP, f.Refusal = (gp.stack.hi-sp)/8, gp.sched.pc, gp.sched.bp-sp, ""
 
@@ -138,7 +175,6 @@ func dgCaptureStack(gp *g) {
 			f.notePointers(o.address, bitvector{int32(size / 8), bits})
 		}
 	}
-	gogo(&gp.sched)
 }
 
 func (f *DGFrames) noteFrame(frame *stkframe) {

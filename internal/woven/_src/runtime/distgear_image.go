@@ -43,6 +43,7 @@ const (
 	DGReferenceDictionary // the type arguments of generic code, or a table of package unicode
 	DGReferenceType       // of a closure, without a name; or a local one, with Go's name, "=" and the lasting one
 	DGReferenceConstants  // the package; in place of a name, the text for catalogue.ParseConstants
+	DGReferenceLocals     // a function with a loop that waits; then for each variable that outlasts a turn, a line with offset, size, name and declarer
 
 	// This one has no name. It comes first in a package that uses cgo, and first in a function that has a pointer to an
 	// incomplete type of C.

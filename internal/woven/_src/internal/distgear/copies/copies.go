@@ -30,6 +30,7 @@
 //   - own_values.go, watched_values.go: naming what each copy has made for itself; noticing that such a value changes
 //   - late_fields.go, closed_forms.go: own fields in values that are made after the join; stored connections and contexts
 //   - request_contexts.go: what an heir finds in place of the context of a request
+//   - private_memory.go: what package witness needs to know of the copy
 //   - startup_values.go: values that differ at each start, and are no settings
 //
 // What a copy still owes when it ends:

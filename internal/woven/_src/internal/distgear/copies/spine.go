@@ -38,8 +38,9 @@ type spineField struct {
 	address    unsafe.Pointer
 	target     *spineObject // what it points to, or nil
 	typ        *abi.Type
-	isListed   bool // the user has said that it is shared, or own
-	isNew      bool // the state has no value for it
+	owner      *abi.Type // the struct that has the field, or nil
+	isListed   bool      // the user has said that it is shared, or own
+	isNew      bool      // the state has no value for it
 
 	// At most one of these is set, for a field that follows the deployment: see settings.go.
 	isSetting, isGenerated bool
@@ -192,7 +193,7 @@ func (s *spineObject) addField(outer spineField, i int) {
 	suffix := inner.expression[len(outer.expression):]
 	v := spineField{
 		path: outer.path + suffix, name: verdict.Name, expression: inner.expression,
-		address: inner.address, typ: inner.typ, isListed: verdict.Listed,
+		address: inner.address, typ: inner.typ, owner: outer.typ, isListed: verdict.Listed,
 	}
 	if v.name == "" {
 		v.name = outer.name + suffix

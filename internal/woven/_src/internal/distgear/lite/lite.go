@@ -84,3 +84,6 @@ func EachEntry(t *runtime.DGMapType, m *maps.Map, visit func(key, element unsafe
 		visit(entries.Key(), entries.Elem())
 	}
 }
+
+// AfterLastDot returns all of a name that has no dot.
+func AfterLastDot(name string) string { return name[bytealg.LastIndexByteString(name, '.')+1:] }

@@ -7,6 +7,7 @@ import (
 	"go/constant"
 	"slices"
 	"strings"
+	"sync"
 
 	"cmd/compile/internal/base"
 	"cmd/compile/internal/ir"
@@ -20,6 +21,27 @@ import (
 
 // walked has what the walk through the functions has found.
 var walked []reference
+
+// locals has the text of a referenceLocals for some *ir.Func. Functions are compiled side by side.
+var locals sync.Map
+
+// DGNoteLocals lists the variables that a function keeps across the turns of a loop.
+func DGNoteLocals(fn *ir.Func, lines string) { locals.Store(fn, lines) }
+
+func referencesOfLocals() (references []reference) {
+	var functions []*ir.Func
+	locals.Range(func(fn, _ any) bool {
+		functions = append(functions, fn.(*ir.Func))
+		return true
+	})
+	slices.SortFunc(functions, func(a, b *ir.Func) int { return strings.Compare(a.LSym.Name, b.LSym.Name) })
+
+	for _, fn := range functions {
+		lines, _ := locals.Load(fn)
+		references = append(references, namedReference(referenceLocals, fn.LSym, lines.(string))...)
+	}
+	return references
+}
 
 func namedReference(kind uint64, symbol *obj.LSym, name string) []reference {
 	return []reference{{kind, symbol}, {referenceText, staticdata.StringSym(src.NoXPos, name+"\x00")}}

@@ -32,6 +32,7 @@ const (
 	referenceDictionary
 	referenceType
 	referenceConstants
+	referenceLocals
 	referenceC
 )
 
@@ -80,7 +81,7 @@ func DGWriteTable() {
 	var program uint64
 	if ofProgram() {
 		refusePlugins()
-		program, references = 1, slices.Concat(referencesOfC(table), unseenReferences(table), constantReferences(table), namedReferences(), codeReferences())
+		program, references = 1, slices.Concat(referencesOfC(table), unseenReferences(table), constantReferences(table), namedReferences(), referencesOfLocals(), codeReferences())
 	} else {
 		references = append(libraryReferences(), namedReferences()...)
 	}

@@ -100,6 +100,7 @@ func (s *state) dgAtomicLoad(n *ir.CallExpr, loaded, address *ssa.Value) *ssa.Va
 func (s *state) insertPhis() {
 	s.insertPhisNative()
 	dgRedirectUnusedAdditions(s.f)
+	dgFindLastingLocals(s.curfn)
 }
 
 // dgRedirectUnusedAdditions gives each addition whose result nothing uses to the function of the
