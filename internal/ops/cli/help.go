@@ -185,7 +185,13 @@ Short goroutines usually stay at home; -spread all sends them to other processes
 	},
 	"init": {
 		short: "Generate the settings for running a server as copies",
-		long: `Reads a server without running it, and writes distgear.yaml in the working directory, with a reason beside each line. It takes Go's build flags. It chooses:
+		long: `Writes distgear.yaml in the working directory, with a reason beside each line. It takes Go's build flags.
+
+With -test, it builds the server and runs two copies with the given arguments. It runs the command against them, observes which memory the requests change, and improves the settings until nothing more changes outside the roots. Then it kills and stops the copies, to see that they fail over. The command runs several times. No hub is used.
+
+With -run, it only sees the copies join and fail over. Without either flag it only reads the source, and its result is unverified.
+
+It chooses:
 
   roots     the variables that serving changes, their locks, and generated keys
   active    all if every copy may serve; one if the server is right only in one process
@@ -198,8 +204,9 @@ Short goroutines usually stay at home; -spread all sends them to other processes
 
 It prints what no setting mends, and repeats that in the file. "distgear check" then fails, and "distgear build" warns, until you change the source or list those findings in accept.
 
-The exit code is 0 if all that remains is lost only when a copy is killed or another takes over, and 1 if more remains. The file is written in both cases. The exit code is 2 if the file exists, and 3 if the package cannot be read.`,
-		example: `  distgear init ./cmd/server
+The exit code is 0 if all that remains is lost only when a copy is killed or another takes over, and 1 if more remains or the copies have failed their trial. The file is written in both cases. The exit code is 2 if the file exists, and 3 if the package cannot be read.`,
+		example: `  distgear init -test 'go test ./e2e' ./cmd/server -listen :8080
+  distgear init -run ./cmd/server
   distgear init -print -tags postgres ./cmd/server`,
 	},
 	"check": {

@@ -80,7 +80,7 @@ type Sharing struct {
 	Shutdown string   `json:",omitempty"`
 	Settings []string `json:",omitempty"`
 	Inherit  []string `json:",omitempty"`
-	Accept   []string `json:"-"`
+	Accept   []string `json:",omitempty"`
 
 	Hidden, Shown []string `json:",omitempty"`
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/front"
+	"github.com/distgear/distgear/internal/program/witness"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -181,10 +182,15 @@ func (s *copySupervisor) start(ctx context.Context, c *copyProcess) (err error) 
 			s.Tried(reports)
 		}
 	}
+	stopLooks := func() {}
+	if err == nil && s.Witnessed != nil {
+		stopLooks, err = s.connectWitness(c)
+	}
 	if err == nil {
 		err = c.cmd.Start()
 	}
 	if err != nil {
+		stopLooks()
 		c.abandon()
 		return fmt.Errorf("cannot start %s: %w", c.name, err)
 	}
@@ -202,6 +208,7 @@ func (s *copySupervisor) start(ctx context.Context, c *copyProcess) (err error) 
 	ctx, exited := context.WithCancel(s.life)
 	s.goroutines.Go(func() {
 		c.wait(s.life.Done())
+		stopLooks()
 		exited()
 		s.exited <- c
 	})
@@ -216,6 +223,17 @@ func (s *copySupervisor) start(ctx context.Context, c *copyProcess) (err error) 
 		s.Started(c.place, c.cmd.Process)
 	}
 	return nil
+}
+
+// connectWitness gives a copy the socket on which it is asked for looks at its private memory.
+func (s *copySupervisor) connectWitness(c *copyProcess) (closeSocket func(), err error) {
+	conn, err := c.addSocket(protocol.EnvLooks, syscall.SOCK_STREAM)
+	if err != nil {
+		return func() {}, err
+	}
+	eye := witness.NewCopy(conn)
+	s.Witnessed(c.place, eye)
+	return eye.Close, nil
 }
 
 func (s *copySupervisor) supervise(ctx context.Context, signals <-chan os.Signal) (exit int, err error) {

@@ -22,6 +22,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/distgear/distgear/internal/program/witness"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -93,6 +94,10 @@ type Options struct {
 	// Tried, unless nil, puts copies under trial. It is called likewise before each starts, and takes over the
 	// launcher's end of the socket of protocol.EnvTrial.
 	Tried func(reports net.Conn)
+
+	// Witnessed, unless nil, is called likewise before each copy starts, with its number among those of this launcher. The
+	// launcher closes c when that process has ended.
+	Witnessed func(copy int, c *witness.Copy)
 
 	// Stopping, unless nil, is called likewise when a signal first asks copies to end.
 	Stopping func()

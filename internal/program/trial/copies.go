@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/witness"
 )
 
 // exitBySignal plus the number of a signal is the exit code of a process that it has killed.
@@ -33,6 +34,9 @@ type life struct {
 	hasJoined bool
 	hasServed bool
 	work      map[*link]struct{}
+
+	witness  *witness.Copy // nil before the start
+	hasNotes bool          // it has had its first look
 
 	signal   syscall.Signal // that the trial has sent, or 0
 	hasEnded bool
@@ -104,6 +108,7 @@ func (t *trial) optionsOf(ctx context.Context, l *life) launch.Options {
 		t.update(func() { l.listeners, l.hasJoined = nil, false }) // after a handover, the launcher starts a further process
 		t.launchers.Go(func() { t.readReports(ctx, l, reports) })
 	}
+	o.Witnessed = func(_ int, c *witness.Copy) { t.update(func() { l.witness, l.hasNotes = c, false }) }
 	o.Started = func(_ int, p *os.Process) {
 		o.Hub.(*sharedHub).noteStart(l.number, p)
 		t.update(func() { l.process = p })

@@ -27,6 +27,7 @@ func (t *trial) inflict(ctx context.Context, f fault, p *plan) {
 		}
 
 		for left, hasBegun := t.targetsOf(f), false; len(left) > 0; hasBegun = true {
+			t.look() // the victim's memory ends with it
 			var struck *life
 			if struck, left = t.strike(ctx, f.kind, left, hasBegun, conclude); struck == nil {
 				break
@@ -132,5 +133,9 @@ func (t *trial) replace(l *life) error {
 	if err := t.startCopy(l.number); err != nil {
 		return err
 	}
-	return t.awaitServing(l.number)
+	if err := t.awaitServing(l.number); err != nil {
+		return err
+	}
+	t.beginLooks(false)
+	return nil
 }

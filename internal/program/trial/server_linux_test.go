@@ -2,6 +2,7 @@ package trial
 
 import (
 	"bufio"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
@@ -35,6 +36,7 @@ func serve(number, mode string, addresses []string) {
 	stops := make(chan os.Signal, 1)
 	signal.Notify(stops, syscall.SIGTERM)
 
+	go answerLooks(mode)
 	for _, asked := range addresses {
 		listener, _ := net.Listen("tcp", "127.0.0.1:0")
 		report(protocol.TrialListens, asked, listener)
@@ -62,6 +64,26 @@ func report(kind byte, asked string, listener net.Listener) {
 	socket, _ := strconv.Atoi(os.Getenv(protocol.EnvTrial))
 	_, _ = syscall.Write(socket, packet)
 	_, _ = syscall.Read(socket, make([]byte, 1))
+}
+
+// answerLooks reports a change of main.count in the mode "counts", and ends the socket in the mode "blind".
+func answerLooks(mode string) {
+	number, _ := strconv.Atoi(os.Getenv(protocol.EnvLooks))
+	socket := os.NewFile(uintptr(number), "looks")
+	defer socket.Close()
+
+	for request := make([]byte, 1); mode != "blind"; {
+		if _, err := socket.Read(request); err != nil {
+			return
+		}
+		seen := protocol.Sighting{HasNotes: true}
+		if mode == "counts" && request[0] == protocol.LookAgain {
+			seen.Changes = [][]protocol.PlaceStep{{{Kind: protocol.PlaceVariable, Scope: "main", Name: "count"}}}
+		}
+		var w protocol.Writer
+		w.Sighting(&seen)
+		_, _ = socket.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(w))), w...))
+	}
 }
 
 func serveLines(listener net.Listener, name string, greets bool) {

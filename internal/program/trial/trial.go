@@ -17,6 +17,7 @@
 //
 //   - trial.go, verdict.go: the course of a trial; its report and exit code
 //   - plan.go, faults.go: which faults a seed gives; how they are brought about
+//   - looks.go, survey.go: what changes in the private memory of the copies; the trial of `distgear init`
 //   - copies.go, listeners.go: the processes of the copies; their ports, and the front's
 //   - route.go, carry.go, http.go: when and where a client is served; its bytes; where its requests end
 //   - command_linux.go, output.go: the user's command and its children; the lines of the copies
@@ -36,6 +37,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/witness"
 )
 
 // EnvFront is the variable in which the command finds the front's host and port.
@@ -74,6 +76,11 @@ type Config struct {
 	Seed   uint64
 	Repeat string // the command line that repeats the trial
 
+	// Explain gets what has changed in the private memory of the copies, and returns a line for each change that is a fault.
+	// Nil means no report. With Strict, such a line fails the trial.
+	Explain func([]witness.Change) []string
+	Strict  bool
+
 	Signals <-chan os.Signal // the first ends the trial
 
 	Patience time.Duration // zero means defaultPatience
@@ -108,6 +115,7 @@ type trial struct {
 	ports   ports
 	routing
 	tally
+	observed
 }
 
 // An interrupt is the cause of a trial's end by a signal.
@@ -118,6 +126,19 @@ func (i interrupt) Error() string { return i.signal.String() }
 // Run returns the exit code of the trial, which it has explained on Stderr. An error means that the command has not run.
 func Run(ctx context.Context, config Config) (exit int, err error) {
 	t := newTrial(ctx, config)
+	hasBegun := false
+	cause := t.conduct(func() { hasBegun, exit = true, t.test() })
+
+	if by, ok := errors.AsType[interrupt](cause); ok && !hasBegun {
+		return exitBySignal + int(by.signal), nil
+	} else if !hasBegun {
+		return 0, cause
+	}
+	return t.judge(exit, cause), nil
+}
+
+// conduct starts the copies, calls use if all serve, and ends all processes. It returns why the trial was broken off, or nil.
+func (t *trial) conduct(use func()) (cause error) {
 	defer t.fail(nil)
 	if t.Options.Hub == nil {
 		hub := launch.NewForCopies(&t.Options)
@@ -127,20 +148,16 @@ func Run(ctx context.Context, config Config) (exit int, err error) {
 	t.Options.Hub = &sharedHub{Hub: t.Options.Hub, started: t.Options.Started}
 
 	stopListening := t.listenForSignals()
-	if err = t.begin(); err == nil {
-		exit = t.test()
+	if t.begin() == nil {
+		t.beginLooks(false)
+		use()
 	}
 	t.end()
 	stopListening()
-
-	cause := context.Cause(t.ctx)
-	if by, ok := errors.AsType[interrupt](cause); ok && err != nil {
-		return exitBySignal + int(by.signal), nil
-	} else if err != nil {
-		return 0, err
-	}
-	return t.judge(exit, cause), nil
+	return context.Cause(t.ctx)
 }
+
+func isInterrupt(cause error) bool { return errors.As(cause, new(interrupt)) }
 
 func newTrial(ctx context.Context, config Config) *trial {
 	t := &trial{Config: config, mark: envMark + "=" + rand.Text(), changed: make(chan struct{}), doors: map[string]*door{}}
@@ -214,6 +231,7 @@ func (t *trial) test() (exit int) {
 	// A copy that is on its way back has to arrive.
 	stopFaults()
 	faults.Wait()
+	t.lookAtRest()
 	return exit
 }
 

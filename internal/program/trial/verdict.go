@@ -12,7 +12,7 @@ import (
 
 // The exit codes of a trial, beside those of its command.
 const (
-	ExitFailed   = 1 // a copy has failed, or the command has not ended
+	ExitFailed   = 1 // a copy has failed, the command has not ended, or Config.Strict has found private state
 	ExitUnproven = 4 // the command has succeeded, but that says nothing about copies
 )
 
@@ -67,6 +67,8 @@ func (t *trial) judge(exit int, cause error) int {
 		t.printf("%s passed over a copy that kept a connection; only cut ends such a copy", counted(t.spared, "fault"))
 	}
 
+	lost := t.reportPrivateState()
+
 	by, isInterrupted := errors.AsType[interrupt](cause)
 	switch doubt := t.whyUnproven(); {
 	case isInterrupted:
@@ -85,6 +87,12 @@ func (t *trial) judge(exit int, cause error) int {
 		if t.longestWait > notableWait {
 			t.printf("but a request has waited %v for a copy, so rule out a timeout of the tests, or an expiry in the server, first", t.longestWait.Round(time.Second/10))
 		}
+	case t.Strict && lost > 0:
+		t.printf("FAIL: the command has succeeded, but the copies have state that they would lose")
+		exit = ExitFailed
+	case t.Strict && t.lookError != nil:
+		t.printf("FAIL: the command has succeeded, but the private memory of a copy is unknown")
+		exit = ExitUnproven
 	case doubt != "":
 		t.printf("FAIL: the command has succeeded, but that proves nothing: %s", doubt)
 		exit = ExitUnproven
@@ -92,8 +100,31 @@ func (t *trial) judge(exit int, cause error) int {
 		return 0
 	}
 
-	t.printf("to repeat this: %s", t.Repeat)
+	if t.Repeat != "" {
+		t.printf("to repeat this: %s", t.Repeat)
+	}
 	return exit
+}
+
+// reportPrivateState prints the state that the copies would lose, and returns the number of its places.
+func (t *trial) reportPrivateState() int {
+	if t.Explain == nil {
+		return 0
+	}
+	var faults []string
+	if len(t.changes) > 0 {
+		faults = t.Explain(t.changes)
+	}
+	for _, fault := range faults {
+		t.printf("%s", fault)
+	}
+
+	if t.lookError != nil {
+		t.printf("cannot look at the private memory of a copy: %v", t.lookError)
+	} else if len(faults) == 0 && t.countUsed() > 0 {
+		t.printf("the requests have changed no state outside the roots")
+	}
+	return len(faults)
 }
 
 // countUsed returns how many copies have served a client.

@@ -1,7 +1,7 @@
 // Package witness reads what a running copy of a server has seen change in its private memory.
 //
 // A copy looks at all memory that its variables and goroutines lead to and that is not in the shared state, and compares
-// each look with the one before. What differs is state that the copy would lose. This is independent of package check,
+// later looks with the first. What differs is state that the copy would lose. This is independent of package check,
 // which reads the source, so each finds what the other misses. docs/adr/witness.md gives the reasons.
 package witness
 
@@ -11,6 +11,8 @@ type Change struct {
 	// step is the place itself. It leaves out the elements of collections, pointers, and the steps through the standard
 	// library and through frameworks.
 	Path []Step
+
+	IsInRoot bool // the first step is a field of a shared struct, which each copy has for itself
 }
 
 // A Step is a variable or a field on the way to a change.

@@ -22,6 +22,7 @@ import (
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/guard"
 	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/witness"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
@@ -73,6 +74,7 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 		return err
 	} else if config != nil {
 		defer config.Front.Close() // in case the build fails
+		config.Explain = func(changes []witness.Change) []string { return explainChanges(c.Context(), p, targets, changes) }
 		launcher = launcherOfTrial(*config)
 	}
 
@@ -136,12 +138,7 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 		return refuseWithoutHub("DISTGEAR_DURABLE")
 	}
 
-	// A child of the server that executes the file again has no hub, and must not be refused for that.
-	options.Env = slices.DeleteFunc(withoutHub(append(os.Environ(), options.Env...)), func(variable string) bool {
-		name, _, _ := strings.Cut(variable, "=")
-		return name == "DISTGEAR_STATE" || name == "DISTGEAR_RUN" || name == "DISTGEAR_DURABLE"
-	})
-	options.ProcessName = s.Name
+	options.Env, options.ProcessName = environmentOfCopies(options.Env), s.Name
 	if options.Standby, err = a.optionsOfStandby(s); err != nil {
 		return err
 	}
@@ -158,7 +155,9 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 
 		if s.Probe != "" {
 			copies := max(options.Processes, 1)
-			stop, err := serveProbe(ctx, s.Probe, func() string { return h.whyNotReady(copies) }, func() string { return h.whyNotActive(copies) })
+			private := &privateWatch{settings: s.Copies}
+			options.Witnessed = private.add
+			stop, err := serveProbe(ctx, s.Probe, func() string { return h.whyNotReady(copies) }, func() string { return h.whyNotActive(copies) }, private)
 			if err != nil {
 				return err
 			}
@@ -170,6 +169,15 @@ func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable st
 
 	return a.launchWith(ctx, options, func(ctx context.Context, o launch.Options) (int, error) {
 		return run(ctx, o, launch.Sharing(s.Copies))
+	})
+}
+
+// environmentOfCopies returns that of this process with some additions, and without what names a hub or a state. A child
+// of the server that executes the file again has no hub, and must not be refused for that.
+func environmentOfCopies(additions []string) []string {
+	return slices.DeleteFunc(withoutHub(append(os.Environ(), additions...)), func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		return name == "DISTGEAR_STATE" || name == "DISTGEAR_RUN" || name == "DISTGEAR_DURABLE"
 	})
 }
 

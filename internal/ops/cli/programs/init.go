@@ -1,8 +1,9 @@
 package programs
 
-// This file is `distgear init`. Package check chooses the settings, and this file words them.
+// This file is `distgear init`. Package check chooses the settings, init_proof.go tries them, and this file words them.
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,59 +21,120 @@ import (
 	"github.com/distgear/distgear/internal/ops/cli/command"
 	"github.com/distgear/distgear/internal/ops/cli/show"
 	"github.com/distgear/distgear/internal/program/check"
+	"github.com/distgear/distgear/internal/program/trial"
 )
 
 // lineWidth is the number of columns after which the file's comments and lists go on in the next line.
 const lineWidth = 120
 
+// initFlags are those of `distgear init`.
+type initFlags struct {
+	force, onlyPrint, run bool
+	test, timeout         string
+
+	limit time.Duration // timeout, parsed
+}
+
 func (a *app) initCmd() *cobra.Command {
-	var force, onlyPrint bool
+	var flags initFlags
 	c := &cobra.Command{
-		Use: "init [flags] [PACKAGE|FILES]", DisableFlagParsing: true, DisableFlagsInUseLine: true,
+		Use: "init [flags] [PACKAGE|FILES] [ARGUMENTS]", DisableFlagParsing: true, DisableFlagsInUseLine: true,
+		PersistentPreRun: func(*cobra.Command, []string) {}, // a server's arguments may be empty
 		RunE: func(c *cobra.Command, args []string) error {
-			parsed, err := parseSourceArgs(c, args)
-			switch {
-			case err != nil:
+			parsed, err := parseGoArgs(c, args)
+			if err != nil {
 				return err
-			case c.Flags().Changed("help"):
+			} else if c.Flags().Changed("help") {
 				return c.Help()
-			case force && onlyPrint:
-				return usageErrorf(c, "give either -force or -print")
 			}
-
-			file := filepath.Join(parsed.dir, distgear.ConfigFile)
-			earlier, err := os.ReadFile(file)
-			if err == nil && !force && !onlyPrint {
-				return errFileExists(file)
-			} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return programError(c.Context(), err)
+			if err := flags.check(c, &parsed); err != nil {
+				return err
 			}
-
-			tools, err := a.findToolsToRead(c.Context(), parsed)
-			if err != nil {
-				return programError(c.Context(), err)
-			}
-			plan, err := check.Choose(c.Context(), check.Options{Go: tools.Plain, Dir: parsed.dir, BuildFlags: parsed.flags, Packages: parsed.rest})
-			if err != nil {
-				return programError(c.Context(), err)
-			}
-
-			text := formatPlan(plan, parsed.dir, earlier)
-			if onlyPrint {
-				_, err = fmt.Fprint(a.Out, text)
-			} else {
-				err = writeSettings(file, text, force)
-			}
-			if err != nil {
-				return programError(c.Context(), err)
-			}
-			return a.summarizePlan(plan, file, onlyPrint)
+			return programError(c.Context(), a.initSettings(c.Context(), parsed, flags))
 		},
 	}
 
-	c.Flags().BoolVar(&force, "force", false, "replace the keys that init chooses in an existing distgear.yaml, and keep the others")
-	c.Flags().BoolVar(&onlyPrint, "print", false, "print the settings, and write no file")
+	f := c.Flags()
+	f.StringVar(&flags.test, "test", "", "a shell `command` that uses the server at the address in $"+trial.EnvFront+"; init runs it against two copies, and observes them")
+	f.BoolVar(&flags.run, "run", false, "run two copies without a test command, to see them join and fail over")
+	f.StringVar(&flags.timeout, "timeout", "", "with -test: `time` limit for each run of the command, or 0 for none (default 10m)")
+	f.BoolVar(&flags.force, "force", false, "replace the keys that init chooses in an existing distgear.yaml, and keep the others")
+	f.BoolVar(&flags.onlyPrint, "print", false, "print the settings, and write no file")
 	return c
+}
+
+// check refuses what does not fit together, and completes the flags and the package.
+func (f *initFlags) check(c *cobra.Command, parsed *goArgs) (err error) {
+	given := c.Flags().Changed
+	switch {
+	case f.force && f.onlyPrint:
+		return usageErrorf(c, "give either -force or -print")
+	case given("test") && strings.TrimSpace(f.test) == "":
+		return usageErrorf(c, "-test is empty: want a command, such as 'go test ./e2e'")
+	case given("timeout") && !given("test"):
+		return usageErrorf(c, "-timeout needs -test")
+	}
+
+	f.run, f.limit = f.run || given("test"), defaultTestTimeout
+	if given("timeout") {
+		if f.limit, err = parseTestTimeout(c, f.timeout); err != nil {
+			return err
+		}
+	}
+
+	if len(parsed.rest) == 0 {
+		parsed.rest = []string{"."}
+	}
+	if i := slices.IndexFunc(parsed.rest, isNoPackage); i >= 0 && !f.run {
+		return usageErrorf(c, "%.100q is no package: give flags before the package, and the server's arguments only with -test or -run", parsed.rest[i])
+	}
+	return nil
+}
+
+func isNoPackage(word string) bool {
+	return word == "" || strings.HasPrefix(word, "-") || strings.ContainsAny(word, ":=") && !filepath.IsAbs(word)
+}
+
+func (a *app) initSettings(ctx context.Context, parsed goArgs, flags initFlags) error {
+	file := filepath.Join(parsed.dir, distgear.ConfigFile)
+	earlier, err := os.ReadFile(file)
+	if err == nil && !flags.force && !flags.onlyPrint {
+		return errFileExists(file)
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	source := parsed
+	if flags.run {
+		source.rest, _ = splitProgram(parsed.rest)
+	}
+	tools, err := a.findToolsToRead(ctx, source)
+	if err != nil {
+		return err
+	}
+	server, err := check.LoadServer(ctx, check.Options{Go: tools.Plain, Dir: source.dir, BuildFlags: source.flags, Packages: source.rest})
+	if err != nil {
+		return err
+	}
+
+	var plan *check.Plan
+	var result proof
+	if !flags.run {
+		plan = server.Plan(nil)
+	} else if plan, result, err = a.prove(ctx, server, parsed, flags, earlier); err != nil {
+		return err
+	}
+
+	text := formatPlan(plan, result, parsed.dir, earlier)
+	if flags.onlyPrint {
+		_, err = fmt.Fprint(a.Out, text)
+	} else {
+		err = writeSettings(file, text, flags.force)
+	}
+	if err != nil {
+		return err
+	}
+	return a.summarizePlan(plan, result, file, flags.onlyPrint)
 }
 
 func errFileExists(file string) error {
@@ -103,7 +166,9 @@ func remainders(plan *check.Plan) []check.Finding {
 }
 
 // summarizePlan says what the settings leave. It returns an error if that is more than what the end of a copy loses.
-func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error {
+func (a *app) summarizePlan(plan *check.Plan, result proof, file string, onlyPrint bool) error {
+	a.printTrial(result)
+
 	left, graver := remainders(plan), 0
 	for _, f := range left {
 		_, _ = fmt.Fprintln(a.Errs, describeFinding(f))
@@ -122,6 +187,11 @@ func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error
 	if !onlyPrint {
 		a.PrintNote("wrote %s: %s", file, mode)
 	}
+	if result.failure != "" {
+		return a.faultsFound("%s", result)
+	}
+	a.warnf("%s", result)
+
 	if slices.ContainsFunc(left, check.Finding.RefusesBuild) {
 		return a.faultsFound("`distgear build` refuses these settings until you change the source, or take out the entries that are not safe")
 	}
@@ -135,6 +205,25 @@ func (a *app) summarizePlan(plan *check.Plan, file string, onlyPrint bool) error
 	return nil
 }
 
+// printTrial prints what the user has to see of the last trial.
+func (a *app) printTrial(result proof) {
+	if result.log == nil {
+		return
+	}
+	lines := result.log.warnings
+	if result.failure != "" {
+		lines = slices.Concat(lines, []string{"distgear: the last trial has ended with these lines:"}, result.log.last)
+	}
+	for _, line := range lines {
+		_, _ = fmt.Fprintln(a.Errs, line)
+	}
+
+	if len(result.caches) > 0 {
+		names := strings.ReplaceAll(strings.Join(result.caches, ", "), observedState+":", "")
+		a.warnf("each copy keeps its own of %s, which changed as clocks and caches do; if one is state, let the tests change it in each of their runs", names)
+	}
+}
+
 // chosenKey matches a line that begins one of the keys that init chooses.
 var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|inherit|join|active|shutdown|unlocked)["']?\s*:`)
 
@@ -142,12 +231,14 @@ var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|inherit|joi
 var (
 	keyOfHiding     = regexp.MustCompile(`(?m)^["']?(hidden|shown)["']?\s*:`)
 	keyOfStatistics = regexp.MustCompile(`(?m)^["']?statistics["']?\s*:`)
+	keyOfAccept     = regexp.MustCompile(`(?m)^["']?accept["']?\s*:`)
 )
 
 // formatPlan returns the file for a plan. earlier is the file that it replaces, or nil.
-func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
+func formatPlan(plan *check.Plan, result proof, dir string, earlier []byte) string {
 	var text strings.Builder
 	writeComment(&text, "", "The settings for copies of "+plan.Package+", as `distgear init` chose them. Keep this file with the source: a hub stores the state under the names of its roots.")
+	writeComment(&text, "", result.String())
 
 	// A state that has been deployed under the default name must keep it.
 	if name := stateName(plan); name != "" && earlier == nil {
@@ -187,6 +278,7 @@ func formatPlan(plan *check.Plan, dir string, earlier []byte) string {
 		const meaning = "Counters that no answer waits for. A killed copy loses its last second of them, so take out any that must be exact."
 		writeList(&text, "statistics", meaning, plan.Statistics)
 	}
+	writeCaches(&text, result.caches, keyOfAccept.MatchString(kept))
 	if kept != "" {
 		text.WriteString("\n" + kept)
 	}
@@ -254,6 +346,20 @@ func writeInherited(text *strings.Builder, choices []check.Choice) {
 	}
 	for _, choice := range choices {
 		fmt.Fprintf(text, "  - %s  # %s\n", choice.Name, show.OneLine(choice.Why))
+	}
+}
+
+// writeCaches accepts the changes that init has taken for no state, so that later trials do not report them.
+func writeCaches(text *strings.Builder, entries []string, hasKey bool) {
+	if len(entries) == 0 {
+		return
+	}
+	text.WriteString("\n")
+	writeComment(text, "", "Parts of libraries that changed without requests, or only in the first run of the tests, as clocks and caches do. Each copy has its own.")
+	if hasKey {
+		writeComment(text, "", "Add them to accept: "+strings.Join(entries, ", "))
+	} else {
+		text.WriteString("accept:\n  - " + strings.Join(entries, "\n  - ") + "\n")
 	}
 }
 

@@ -17,9 +17,9 @@ import (
 // probeTimeout limits each phase of a probe's connection.
 const probeTimeout = 10 * time.Second
 
-// serveProbe serves /readyz and /healthz as a hub's gateway does, and /active, until stop is called. The address may be
+// serveProbe serves /readyz and /healthz as a hub's gateway does, /active and /private, until stop is called. The address may be
 // a bare port.
-func serveProbe(ctx context.Context, address string, whyNotReady, whyNotActive func() string) (stop func(), err error) {
+func serveProbe(ctx context.Context, address string, whyNotReady, whyNotActive func() string, private http.Handler) (stop func(), err error) {
 	if _, err := strconv.ParseUint(address, 10, 16); err == nil {
 		address = ":" + address
 	}
@@ -36,6 +36,7 @@ func serveProbe(ctx context.Context, address string, whyNotReady, whyNotActive f
 	routes.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, whyNotReady()) })
 	routes.HandleFunc("/active", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, whyNotActive()) })
 	routes.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, "") })
+	routes.Handle("GET /private", private)
 	server := &http.Server{Handler: routes, ReadTimeout: probeTimeout, WriteTimeout: probeTimeout, MaxHeaderBytes: 8 << 10}
 
 	ended := make(chan struct{})

@@ -33,6 +33,7 @@ const defaultTestTimeout = 10 * time.Minute
 type trialFlags struct {
 	test, front, seed, timeout string
 	faults                     listFlag
+	strict                     bool
 }
 
 func (t *trialFlags) addTo(c *cobra.Command) {
@@ -41,12 +42,13 @@ func (t *trialFlags) addTo(c *cobra.Command) {
 	f.StringVar(&t.front, "front", "", "with -copies: `address` of a proxy for all copies (default with -test: a free port)")
 	f.Var(&t.faults, "faults", "with -test or -front: faults to inject into the copies: stop, kill, restart, cut")
 	f.StringVar(&t.seed, "seed", "", "with -faults: `number` that seeds the choice of faults (default a new one)")
+	f.BoolVar(&t.strict, "strict", false, "with -test: fail if requests change state outside the roots")
 	f.StringVar(&t.timeout, "timeout", "", "with -test: `time` limit for the command, or 0 for none (default 10m)")
 }
 
 // refuseIdleTrialFlags refuses each flag of a trial that lacks the one which it depends on.
 func refuseIdleTrialFlags(c *cobra.Command) error {
-	for _, row := range [][]string{{"test", "copies"}, {"front", "copies"}, {"faults", "test", "front"}, {"seed", "faults"}, {"timeout", "test"}} {
+	for _, row := range [][]string{{"test", "copies"}, {"front", "copies"}, {"faults", "test", "front"}, {"seed", "faults"}, {"timeout", "test"}, {"strict", "test"}} {
 		if c.Flags().Changed(row[0]) && !slices.ContainsFunc(row[1:], c.Flags().Changed) {
 			return usageErrorf(c, "-%s needs -%s, as in `distgear run -copies 3 -faults stop,kill -test 'go test ./e2e' .`", row[0], strings.Join(row[1:], " or -"))
 		}
@@ -61,7 +63,7 @@ func (a *app) prepareTrial(c *cobra.Command, p *programCall) (config *trial.Conf
 		return nil, nil //nolint:nilnil // copies need no trial
 	}
 
-	config = &trial.Config{Command: flags.test, Timeout: defaultTestTimeout, Seed: rand.Uint64N(1_000_000)}
+	config = &trial.Config{Command: flags.test, Timeout: defaultTestTimeout, Seed: rand.Uint64N(1_000_000), Strict: flags.strict}
 	if given("test") && strings.TrimSpace(flags.test) == "" {
 		return nil, usageErrorf(c, "-test is empty: want a command, such as 'go test ./e2e'")
 	}
@@ -76,8 +78,8 @@ func (a *app) prepareTrial(c *cobra.Command, p *programCall) (config *trial.Conf
 		}
 	}
 	if given("timeout") {
-		if config.Timeout, err = durations.Parse(strings.TrimSpace(flags.timeout)); err != nil || config.Timeout < 0 {
-			return nil, usageErrorf(c, "-timeout is %.40q: want a time such as 30m, or 0 for none", flags.timeout)
+		if config.Timeout, err = parseTestTimeout(c, flags.timeout); err != nil {
+			return nil, err
 		}
 	}
 	if given("test") && p.settings.Hub != "" && !given("name") {
@@ -96,6 +98,14 @@ func (a *app) prepareTrial(c *cobra.Command, p *programCall) (config *trial.Conf
 	}
 	config.Front, err = openFront(c, strings.TrimSpace(flags.front))
 	return config, err
+}
+
+func parseTestTimeout(c *cobra.Command, text string) (time.Duration, error) {
+	timeout, err := durations.Parse(strings.TrimSpace(text))
+	if err != nil || timeout < 0 {
+		return 0, usageErrorf(c, "-timeout is %.40q: want a time such as 30m, or 0 for none", text)
+	}
+	return timeout, nil
 }
 
 // withoutTestCache returns the variable that keeps `go test` from repeating an earlier result, whatever the server has become.
@@ -128,17 +138,23 @@ func openFront(c *cobra.Command, text string) (net.Listener, error) {
 // launcherOfTrial returns what runs copies under a trial.
 func launcherOfTrial(config trial.Config) copyLauncher {
 	return func(ctx context.Context, o launch.Options, sharing launch.Sharing) (int, error) {
-		signals := make(chan os.Signal, 1) // only the first counts
-		for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
-			if !signal.Ignored(s) { // as under nohup
-				signal.Notify(signals, s)
-			}
-		}
+		signals := signalsOfTrial()
 		defer signal.Stop(signals)
 
 		config.Options, config.Sharing, config.Signals = o, sharing, signals
 		return trial.Run(ctx, config)
 	}
+}
+
+// signalsOfTrial returns a channel for the signals that end a trial, which the caller must stop.
+func signalsOfTrial() chan os.Signal {
+	signals := make(chan os.Signal, 1) // only the first counts
+	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
+		if !signal.Ignored(s) { // as under nohup
+			signal.Notify(signals, s)
+		}
+	}
+	return signals
 }
 
 // repeatingLine returns the command line with its seed. It leaves out secrets, since it ends up in logs.

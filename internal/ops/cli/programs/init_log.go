@@ -1,0 +1,50 @@
+package programs
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// What a copyLog keeps.
+const (
+	lastLines    = 40
+	mostWarnings = 100
+	longestLine  = 4096
+)
+
+// warningOfCopy matches a line that DistGear has written in a copy under trial.
+var warningOfCopy = regexp.MustCompile(`^copy \d+ \| (distgear: .*)`)
+
+// A copyLog takes the output of a trial whose failure may be expected, since init tries settings that it then improves.
+// The trial serializes the calls of Write.
+type copyLog struct {
+	last     []string
+	warnings []string // each once
+	rest     []byte   // the beginning of a line
+}
+
+// Write implements io.Writer.
+func (l *copyLog) Write(b []byte) (int, error) {
+	for piece := range bytes.Lines(b) {
+		l.rest = append(l.rest, piece[:min(len(piece), longestLine-len(l.rest))]...)
+		if bytes.HasSuffix(piece, []byte("\n")) {
+			l.addLine(strings.TrimSuffix(string(l.rest), "\n"))
+			l.rest = l.rest[:0]
+		}
+	}
+	return len(b), nil
+}
+
+func (l *copyLog) addLine(line string) {
+	l.last = append(l.last[max(len(l.last)+1-lastLines, 0):], line)
+
+	match := warningOfCopy.FindStringSubmatch(line)
+	if match == nil || strings.HasSuffix(line, ": signal: killed") {
+		return
+	}
+	if len(l.warnings) < mostWarnings && !slices.Contains(l.warnings, match[1]) {
+		l.warnings = append(l.warnings, match[1])
+	}
+}

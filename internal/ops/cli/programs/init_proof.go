@@ -1,0 +1,310 @@
+package programs
+
+// This file lets `distgear init` run the server: it tries a plan on two copies, and plans again with what they have shown.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/config/settings"
+	"github.com/distgear/distgear/internal/ops/cli/command"
+	"github.com/distgear/distgear/internal/program/build"
+	"github.com/distgear/distgear/internal/program/check"
+	"github.com/distgear/distgear/internal/program/launch"
+	"github.com/distgear/distgear/internal/program/trial"
+	"github.com/distgear/distgear/internal/program/witness"
+)
+
+const (
+	// mostRounds bounds the builds of one proof. A round adds at least one setting, and tests that fail early reveal
+	// their state a part at a time.
+	mostRounds = 6
+
+	// proofCopies is the least number with which one copy can miss what another has done.
+	proofCopies = 2
+
+	// proofSeed makes init repeatable.
+	proofSeed = 1
+)
+
+// A proof says how far a plan is verified. The zero value stands for a plan that was not run.
+type proof struct {
+	hasRun, hasTests bool
+
+	failure string   // a clause; empty if the copies have passed
+	log     *copyLog // of the last trial
+	caches  []string // the entries of accept for the changes that are taken for no state
+}
+
+// A prover holds what the rounds so far have shown.
+type prover struct {
+	*app
+	goArgs
+	server  *check.Server
+	builder *build.Builder
+	targets []string
+	config  trial.Config // without the binary, the front and the streams
+	earlier []byte       // the file that the plan replaces
+
+	state  []witness.Change
+	join   string
+	whyOne string // a reason that the source does not show
+}
+
+// prove returns the plan with which the rounds have ended. Its error means that they could not be tried.
+func (a *app) prove(ctx context.Context, server *check.Server, parsed goArgs, flags initFlags, earlier []byte) (*check.Plan, proof, error) {
+	builder, err := build.New(ctx, build.Config{Dir: parsed.dir, Flags: parsed.flags, Stdout: a.Errs, Stderr: a.Errs})
+	if err != nil {
+		return nil, proof{}, err
+	}
+	defer builder.Close()
+	if builder.Toolchain().IsCross() {
+		return nil, proof{}, fmt.Errorf("copies for %s cannot run on this machine: run this command there, or leave out -run and -test", builder.Toolchain().Platform())
+	}
+
+	signals := signalsOfTrial()
+	defer signal.Stop(signals)
+
+	targets, args := splitProgram(parsed.rest)
+	p := &prover{app: a, goArgs: parsed, server: server, builder: builder, targets: targets, earlier: earlier, config: trial.Config{
+		Options: launch.Options{Args: args, Dir: parsed.dir, Processes: proofCopies, Env: environmentOfCopies(nil)},
+		Command: flags.test, Timeout: flags.limit, Env: []string{withoutTestCache(ctx, parsed.dir)}, Signals: signals,
+	}}
+	return p.converge(ctx)
+}
+
+func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
+	plan := p.plan()
+	for round := 1; ; round++ {
+		p.warnf("trying two copies with %s", describePlan(plan))
+		result, private, err := p.try(ctx, plan)
+		if err != nil {
+			return nil, result, err
+		}
+
+		next := p.plan()
+		isSettled := reflect.DeepEqual(next.Copies(), plan.Copies())
+		if isSettled && len(plan.WhyOneActive) == 0 {
+			// All that is known is in the settings, so what is still wrong may come from serving in several processes.
+			p.whyOne = whyNotAll(result, private)
+			next = p.plan()
+			isSettled = p.whyOne == ""
+		}
+
+		if isSettled {
+			next.Findings = addObservations(next.Findings, private)
+			return next, result, nil
+		}
+		if round == mostRounds {
+			result.failure = cmp.Or(result.failure, fmt.Sprintf("each of %d runs has shown further state", mostRounds))
+			return next, result, nil
+		}
+		plan = next
+	}
+}
+
+func (p *prover) plan() *check.Plan {
+	plan := p.server.Plan(p.state)
+	if p.join != "" {
+		plan.Join = check.Choice{Name: p.join, Why: "start-up was seen to change the state after the first Accept"}
+	}
+	if p.whyOne != "" && len(plan.WhyOneActive) == 0 {
+		plan.WhyOneActive = []string{p.whyOne}
+	}
+	return plan
+}
+
+func describePlan(plan *check.Plan) string {
+	text := "no roots"
+	if roots := plan.Copies().Roots; len(roots) > 0 {
+		const most = 4
+		if text = "the roots " + strings.Join(roots[:min(len(roots), most)], ", "); len(roots) > most {
+			text += fmt.Sprintf(" and %d more", len(roots)-most)
+		}
+	}
+	if len(plan.WhyOneActive) > 0 {
+		text += ", and one active"
+	}
+	return text
+}
+
+// whyNotAll returns "" unless a trial in which all copies have served speaks against that.
+func whyNotAll(result proof, private []check.Observation) string {
+	switch {
+	case len(private) > 0:
+		return "no root can share " + private[0].Name
+	case result.failure != "" && result.log != nil:
+		return "with all copies serving, " + result.failure
+	}
+	return ""
+}
+
+// addObservations adds a finding for each observation that has none yet.
+func addObservations(findings []check.Finding, observations []check.Observation) []check.Finding {
+	for _, o := range observations {
+		if slices.ContainsFunc(findings, func(f check.Finding) bool { return f.Name == o.Name && f.IsFault() }) {
+			continue
+		}
+		findings = append(findings, check.Finding{
+			File: o.File, Line: o.Line, Column: 1, Kind: check.Lost, Code: observedState, Name: o.Name,
+			What: "requests were seen to change " + o.Name + ", which these settings leave outside the state",
+			Do:   cmp.Or(o.Do, "try "+strings.Join(o.Lines, " and ")),
+		})
+	}
+	return findings
+}
+
+// try builds and runs a plan, and notes what that shows. private is the state that the plan has left outside the roots.
+func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, private []check.Observation, err error) {
+	result = proof{hasRun: true, hasTests: p.config.Command != ""}
+	s, err := settingsOfText(formatPlan(plan, proof{}, p.dir, p.earlier))
+	if err != nil {
+		return result, nil, err
+	}
+
+	config := p.config
+	config.Sharing, config.Options.Grace = launch.Sharing(s.Copies), s.Grace
+	if config.Options.Binary, err = p.builder.ExecutableOfCopies(ctx, p.targets, build.NamesOf(s.Copies)); ctx.Err() != nil {
+		return result, nil, err
+	} else if err != nil {
+		result.failure = "the build fails"
+		if !errors.As(err, new(build.ExitError)) { // otherwise the compiler has said why
+			result.failure += ": " + err.Error()
+		}
+		return result, nil, nil
+	}
+
+	if result.log, err = connectTrial(ctx, &config); err != nil {
+		return result, nil, err
+	}
+	survey, err := trial.Observe(ctx, config)
+	if err != nil {
+		return result, nil, command.Errorf(command.Failed, "%w", err)
+	}
+	result.failure = failureOf(survey, result)
+	p.join = cmp.Or(witness.JoinRemedy(strings.Join(result.log.warnings, "\n")), p.join)
+
+	state, others := sortChanges(survey, plan)
+	known := len(p.state)
+	p.state = witness.Merge(p.state, state)
+	if private, err = p.faultsAmong(s.Copies, state); err != nil {
+		return result, nil, err
+	}
+	caches, err := p.faultsAmong(s.Copies, others)
+	if err != nil {
+		return result, nil, err
+	}
+	for _, o := range caches {
+		result.caches = append(result.caches, observedState+":"+o.Name)
+	}
+
+	isFinal := len(p.state) == known || reflect.DeepEqual(p.plan().Copies(), plan.Copies())
+	if result.failure == "" && result.hasTests && isFinal {
+		err = p.tryFaults(ctx, config, &result)
+	}
+	return result, private, err
+}
+
+// tryFaults runs the tests while copies are stopped and killed. Only that shows state which the looks cannot see, such as
+// a key that each copy has drawn at its start.
+func (p *prover) tryFaults(ctx context.Context, config trial.Config, result *proof) error {
+	log, err := connectTrial(ctx, &config)
+	if err != nil {
+		return err
+	}
+	config.Faults, config.Seed = []trial.Kind{trial.Kill, trial.Stop}, proofSeed
+
+	// Tests that keep their connections meet no fault, and that is no failure of the settings.
+	switch exit, err := trial.Run(ctx, config); {
+	case ctx.Err() != nil:
+		return command.Errorf(command.Failed, "%w", context.Cause(ctx))
+	case err != nil:
+		result.failure, result.log = err.Error(), log
+	case exit != 0 && exit != trial.ExitUnproven:
+		result.failure, result.log = "the tests fail when copies are stopped and killed", log
+	}
+	return nil
+}
+
+func (p *prover) faultsAmong(s settings.Copies, changes []witness.Change) ([]check.Observation, error) {
+	if len(changes) == 0 {
+		return nil, nil
+	}
+	observations, err := p.server.Explain(*copiesToCheck(s), changes)
+	return slices.DeleteFunc(observations, func(o check.Observation) bool { return !o.IsFault() }), err
+}
+
+// connectTrial gives a trial its front, and a log in place of the terminal.
+func connectTrial(ctx context.Context, config *trial.Config) (log *copyLog, err error) {
+	log = &copyLog{}
+	config.Options.Stdout, config.Options.Stderr = log, log
+	config.Front, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	return log, err
+}
+
+func failureOf(s trial.Survey, result proof) string {
+	isLate := func(warning string) bool { return strings.HasPrefix(warning, witness.LateStart) }
+	switch {
+	case s.Failure != nil:
+		return s.Failure.Error()
+	case result.hasTests && !s.HasClients:
+		return "no client has come; let the tests connect to $" + trial.EnvFront
+	case s.Exit != 0:
+		return fmt.Sprintf("the tests exit with code %d", s.Exit)
+	case slices.ContainsFunc(result.log.warnings, isLate):
+		return "start-up changes the state after the copy has joined"
+	}
+	return ""
+}
+
+// sortChanges separates state from the clocks and caches of libraries. A clock changes without requests, and a cache is
+// full after the first run of the tests. In the user's own packages every change counts.
+func sortChanges(s trial.Survey, plan *check.Plan) (state, others []witness.Change) {
+	for _, c := range witness.Merge(nil, slices.Concat(s.Idle, s.First, s.Repeat)) {
+		isOwn := c.Place().Package == "main" || strings.HasPrefix(c.Place().Package+"/", plan.Module+"/")
+		if isOwn || witness.Contains(s.Repeat, c) && !witness.Contains(s.Idle, c) {
+			state = append(state, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	return state, others
+}
+
+// settingsOfText reads a plan as the build will read its file.
+func settingsOfText(text string) (settings.Settings, error) {
+	dir, err := os.MkdirTemp("", "distgear-init-")
+	if err != nil {
+		return settings.Settings{}, err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
+
+	file := filepath.Join(dir, distgear.ConfigFile)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		return settings.Settings{}, err
+	}
+	return settings.OfFile(file)
+}
+
+// String returns the sentence about the proof for the file and for the terminal.
+func (p proof) String() string {
+	switch {
+	case !p.hasRun:
+		return "These settings are unverified, because the server was not run. To verify them, run `distgear init -force -test COMMAND PACKAGE ARGUMENTS`."
+	case p.failure != "":
+		return "These settings have failed their trial: " + p.failure + "."
+	case !p.hasTests:
+		return "With these settings, two copies have joined and failed over. The roots are unverified, because there were no requests: give init a command with -test."
+	}
+	return "With these settings, two copies have joined, passed the tests and failed over. State that the tests do not change is known from the source only."
+}
