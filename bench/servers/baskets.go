@@ -1,11 +1,9 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
-	"sync/atomic"
 )
 
 const masterToken = "master"
@@ -15,7 +13,7 @@ const masterToken = "master"
 // start, which must not replace the one in the state.
 type baskets struct {
 	*trial
-	attempted, collected atomic.Int64
+	collected tally
 }
 
 func newBaskets(t *trial) model {
@@ -31,12 +29,10 @@ func (b *baskets) collect() error {
 		return strconv.Itoa(len(found.Requests)), err
 	})
 	return c.change("1", func() error {
-		b.attempted.Add(1)
-		_, err := b.expect(http.StatusOK, "POST /standing", body)
-		if err == nil {
-			b.collected.Add(1)
-		}
-		return err
+		return b.collected.count(func() error {
+			_, err := b.expect(http.StatusOK, "POST /standing", body)
+			return err
+		})
 	})
 }
 
@@ -45,10 +41,10 @@ func (b *baskets) checkTotal() error {
 		Total int64 `json:"total_count"`
 	}
 	err := b.expectJSON(&page, http.StatusOK, "GET /api/baskets/standing/requests", "", "Authorization", masterToken)
-	if least, most := b.collected.Load(), b.attempted.Load(); err == nil && (page.Total < least || page.Total > most) {
-		return fmt.Errorf("a basket counts %d requests, after %d were sent and %d answered", page.Total, most, least)
+	if err != nil {
+		return err
 	}
-	return err
+	return b.collected.check("a basket", page.Total)
 }
 
 // ownBasket makes and deletes a basket while no story runs, since the server reads its map of baskets without a lock.

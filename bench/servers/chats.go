@@ -36,6 +36,9 @@ func (t *trial) joinBySocket(name, target string, header http.Header) (*member, 
 		}
 		return nil
 	}
+	m.sendClose = func() {
+		conn.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseNormalClosure, ""), time.Now().Add(t.patience))
+	}
 	t.listen(m, func() (string, error) {
 		_, frame, err := conn.ReadMessage()
 		return string(frame), err

@@ -21,6 +21,9 @@ type deployment interface {
 	// stop returns when the copies have ended.
 	stop(signal syscall.Signal, which ...int) error
 
+	// serving returns the first copy, in turn from the given one, that is no standby.
+	serving(from int) (int, error)
+
 	// crashed returns an error if a copy has ended by itself.
 	crashed() error
 
@@ -35,6 +38,8 @@ type deployment interface {
 type step struct {
 	signal syscall.Signal
 	which  []int
+
+	skipsStandbys bool // if the single copy in which is a standby, the step stops the active copy instead
 }
 
 func (s step) String() string {
@@ -57,17 +62,30 @@ type phase struct {
 
 // phases returns the phases in their order. Kills come last, so that what they leave behind spoils no other
 // verdict. The active copy keeps its role until it ends, so three steps in turn strike it at least once.
-func phases() []phase {
-	inTurn := func(signal syscall.Signal) []step {
-		return []step{{signal, []int{0}}, {signal, []int{1}}, {signal, []int{2}}}
+// The last phase kills each copy, then a serving copy as often as kills says, and then all.
+func phases(kills int) []phase {
+	inTurn := func(signal syscall.Signal) (steps []step) {
+		for i := range copies {
+			steps = append(steps, step{signal: signal, which: []int{i}})
+		}
+		return steps
 	}
+	ofAll := func(signal syscall.Signal) []step { return []step{{signal: signal, which: allCopies}} }
+
 	return []phase{
 		{"concurrent", 0, make([]step, 2)},
 		{"sigterm", 0, inTurn(syscall.SIGTERM)},
 		{"upgrade", 1, inTurn(syscall.SIGTERM)},
-		{"restart", 1, []step{{syscall.SIGTERM, allCopies}}},
-		{"kill", 1, append(inTurn(syscall.SIGKILL), step{syscall.SIGKILL, allCopies})},
+		{"restart", 1, ofAll(syscall.SIGTERM)},
+		{"kill", 1, slices.Concat(inTurn(syscall.SIGKILL), killsOfServing(kills), ofAll(syscall.SIGKILL))},
 	}
+}
+
+func killsOfServing(kills int) (steps []step) {
+	for i := range kills {
+		steps = append(steps, step{signal: syscall.SIGKILL, which: []int{i % copies}, skipsStandbys: true})
+	}
+	return steps
 }
 
 // A model is the clients of one kind of server, and what they know. Its functions return an error for what one
@@ -92,6 +110,7 @@ type judge struct {
 	patience   time.Duration
 	linger     time.Duration // how long a crash may take to show
 	dir        string
+	salt       string // see trial
 	report     io.Writer
 
 	trial    *trial // nil until the copies have started, and after a wrong phase
@@ -132,7 +151,14 @@ func (j *judge) runPhase(p phase) (evidence string, err error) {
 	t.answered.Store(0)
 	t.broken.Store(0)
 	j.build = p.build
-	for _, s := range p.steps {
+	for n, s := range p.steps {
+		if s.skipsStandbys {
+			i, err := j.deployment.serving(s.which[0])
+			if err != nil {
+				return "", cmp.Or(j.deployment.crashed(), err)
+			}
+			s.which = []int{i}
+		}
 		j.deployment.note(p.name + ": " + s.String())
 		err := j.runStep(s)
 
@@ -147,10 +173,10 @@ func (j *judge) runPhase(p phase) (evidence string, err error) {
 		}
 		if err = cmp.Or(j.deployment.crashed(), err); err != nil {
 			j.deployment.note("WRONG: " + err.Error())
-			return "", fmt.Errorf("%v: %w", s, err)
+			return "", fmt.Errorf("step %d, %v: %w", n+1, s, err)
 		}
 	}
-	return fmt.Sprintf("%d answers and messages, %d broken", t.answered.Load(), t.broken.Load()), nil
+	return fmt.Sprintf("%d steps, %d answers and messages, %d broken", len(p.steps), t.answered.Load(), t.broken.Load()), nil
 }
 
 func (j *judge) begin() error {
@@ -164,6 +190,7 @@ func (j *judge) begin() error {
 
 	j.servedBy = j.deployment.servedBy()
 	j.trial = newTrial(j.deployment, j.patience, j.dir)
+	j.trial.salt = j.salt
 	j.model = j.newModel(j.trial)
 	return nil
 }
@@ -201,7 +228,7 @@ func (j *judge) runStep(s step) error {
 		return err
 	}
 
-	t.client.CloseIdleConnections() // the fault may have broken them
+	t.closeIdleConnections() // the fault may have broken them
 	for _, check := range checks {
 		if err := check(); err != nil {
 			return fmt.Errorf("after it: %w", err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -36,6 +37,7 @@ type fake struct {
 	isDown    [copies]bool
 	sessions  map[string]int // the copy that made each
 	made      int
+	kills     [copies]int
 	listeners map[*websocket.Conn]int // the copy of each
 }
 
@@ -108,6 +110,9 @@ func (f *fake) stop(signal syscall.Signal, which ...int) error {
 	defer f.mu.Unlock()
 	for _, i := range which {
 		f.isDown[i] = true
+		if signal == syscall.SIGKILL {
+			f.kills[i]++
+		}
 	}
 	for conn, i := range f.listeners {
 		if f.isDown[i] {
@@ -119,6 +124,9 @@ func (f *fake) stop(signal syscall.Signal, which ...int) error {
 	}
 	return nil
 }
+
+// serving makes copy 2 the active one.
+func (*fake) serving(int) (int, error) { return 2, nil }
 
 func (f *fake) address(i int) string { return f.servers[i].Listener.Addr().String() }
 func (*fake) crashed() error         { return nil }
@@ -146,10 +154,32 @@ func TestJudge_FindsTheWrongPhases(t *testing.T) {
 			var report strings.Builder
 			j := &judge{deployment: newFake(t, c.flaw), newModel: kinds()[c.kind].newModel, patience: time.Minute, report: &report}
 
-			wrong := j.run(phases())
+			wrong := j.run(phases(0))
 			if strings.Join(wrong, " ") != c.wrong || summarize(wrong) != c.summary {
 				t.Errorf("got %s\n%swant %s, with the wrong phases %q", summarize(wrong), &report, c.summary, c.wrong)
 			}
 		})
+	}
+}
+
+func TestJudge_AddsKillsOfTheActiveCopy(t *testing.T) {
+	f := newFake(t, "")
+	var report strings.Builder
+	j := &judge{deployment: f, newModel: newSessions, patience: time.Minute, report: &report}
+
+	// Each copy is also killed once alone, and once with all.
+	wrong := j.run(phases(20))
+	if want := [copies]int{2, 2, 22}; len(wrong) > 0 || f.kills != want {
+		t.Errorf("got the kills %v and\n%swant %v, and no wrong phase", f.kills, &report, want)
+	}
+}
+
+func TestTestRunning_JudgesTheServerAtTheFront(t *testing.T) {
+	for flaw, want := range map[flaw]error{"": nil, repeatsMessages: errWrong} {
+		t.Setenv("DISTGEAR_FRONT", newFake(t, flaw).address(0))
+		var report strings.Builder
+		if err := testRunning([]string{"gorilla"}, time.Minute, &report); !errors.Is(err, want) {
+			t.Errorf("with the flaw %q: got %v and %s, want %v", flaw, err, &report, want)
+		}
 	}
 }

@@ -3,12 +3,15 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -87,6 +90,27 @@ func (m *machine) run(f func() error) error {
 	result := make(chan error)
 	m.calls <- func() { result <- f() }
 	return <-result
+}
+
+// breakConnectionsTo resets this process's TCP connections to the host, again and again for a tenth of a second.
+func breakConnectionsTo(host string) error {
+	for range 10 {
+		descriptors, err := os.ReadDir("/proc/self/fd")
+		if err != nil {
+			return err
+		}
+		for _, entry := range descriptors {
+			fd, _ := strconv.Atoi(entry.Name())
+			peer, _ := unix.Getpeername(fd)
+			if peer, ok := peer.(*unix.SockaddrInet4); ok && netip.AddrFrom4(peer.Addr).String() == host {
+				// Connecting to no address resets both ends. After a shutdown, a dial in progress would wait forever.
+				nowhere := unix.RawSockaddr{Family: unix.AF_UNSPEC}
+				unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&nowhere)), unsafe.Sizeof(nowhere))
+			}
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return nil
 }
 
 // A process is a started command, which does not outlive this one.

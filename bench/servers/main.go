@@ -3,6 +3,7 @@
 //
 //	go run ./servers -distgear PATH KIND SERVER [NEXT]    # three copies; NEXT is the build of the upgrade
 //	go run ./servers -plain KIND SERVER                   # one process of go build, without faults
+//	go run ./servers -test KIND [ADDRESS]                 # a running server; the default is $DISTGEAR_FRONT
 //
 // It prints a verdict for each phase, and exits with 1 if one is wrong, and with 2 if it could not judge.
 // The kinds faults, handover, takeover, rounds and broadcast are measurements, whose server is specimen/.
@@ -30,6 +31,7 @@ type options struct {
 	plain    bool
 	dir      string // for the hub's data and all logs
 	phases   string
+	kills    int
 	patience time.Duration
 	lease    time.Duration
 
@@ -45,12 +47,18 @@ func main() {
 	flag.BoolVar(&o.plain, "plain", false, "judge one plain process, without a hub and without faults")
 	flag.StringVar(&o.dir, "dir", "", "an empty `folder` for the hub and the logs (default: a temporary one, kept if something is wrong)")
 	flag.StringVar(&o.phases, "phases", "", "run only these `phases`: concurrent, sigterm, upgrade, restart, kill")
+	flag.IntVar(&o.kills, "kills", 0, "the `number` of further kills, each of a serving copy; with -plain they only break the connections")
+	isTest := flag.Bool("test", false, "run a kind's clients for a few seconds against a running server, without faults")
 	flag.DurationVar(&o.patience, "patience", 20*time.Second, "a request hangs after this time; a start or an end may take three times as long")
 	flag.DurationVar(&o.lease, "lease", 0, "the copies' lease (default 30s; 2s for faults, 3s for takeover)")
 	flag.IntVar(&o.count, "n", 0, "the `number` of faults, requests or broadcasts in a measurement")
 	flag.IntVar(&o.size, "size", 0, "the `number` of sessions, listeners or timers in a measurement")
 	flag.Parse()
 
+	if *isTest {
+		exitOn(testRunning(flag.Args(), o.patience, os.Stdout))
+		return
+	}
 	if os.Getenv(isolatedVar) == "" {
 		code, err := runIsolated()
 		exitOn(err)
@@ -124,17 +132,18 @@ func (o *options) findPrograms(builds []string) (err error) {
 
 func judgeServer(o options, name string) error {
 	k := kinds()[name]
-	for _, client := range k.clients {
-		if _, err := exec.LookPath(client); err != nil {
-			return err
-		}
+	if err := k.findClients(); err != nil {
+		return err
 	}
 
-	chosen := slices.DeleteFunc(phases(), func(p phase) bool {
+	chosen := slices.DeleteFunc(phases(o.kills), func(p phase) bool {
 		return o.phases != "" && !slices.Contains(strings.Split(o.phases, ","), p.name)
 	})
 	if o.plain {
 		chosen = []phase{{name: "concurrent", steps: make([]step, 4)}}
+		if o.kills > 0 {
+			chosen = append(chosen, phase{name: "break", steps: killsOfServing(o.kills)})
+		}
 	}
 	if len(chosen) == 0 {
 		return fmt.Errorf("there is no phase %q", o.phases)

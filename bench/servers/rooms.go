@@ -35,6 +35,8 @@ type room struct {
 
 	talk    int  // the messages of each member during the fault; some servers limit their rate
 	replays bool // new members hear the last messages
+
+	reorders bool // the server sends each message from a goroutine of its own, so their order is not defined
 }
 
 // A member is a client with a connection that stays open.
@@ -42,6 +44,8 @@ type member struct {
 	name  string
 	send  func(text string) error
 	leave func() // breaks the connection; may be called twice
+
+	sendClose func() // begins the closing handshake of a WebSocket; nil for other members
 
 	mayBreak bool // a fault has struck since it joined
 	said     int
@@ -125,6 +129,26 @@ func (t *trial) awaitLine(m *member, text string) (line string, err error) {
 		return fmt.Errorf("%s does not receive %q, after %.200q", m.name, text, last)
 	})
 	return line, err
+}
+
+// awaitFrame is like awaitLine for a story, in which a fault may break the connection.
+func (t *trial) awaitFrame(m *member, text string) (string, error) {
+	frame, err := t.awaitLine(m, text)
+	if errors.Is(err, errFinal) {
+		return "", fmt.Errorf("%s waits for %q: %w", m.name, text, errBroken)
+	}
+	if err == nil {
+		t.answered.Add(1)
+	}
+	return frame, err
+}
+
+// request sends a frame, and returns the first frame that the member has received with the text in it.
+func (t *trial) request(m *member, frame, text string) (string, error) {
+	if err := m.send(frame); err != nil {
+		return "", err
+	}
+	return t.awaitFrame(m, text)
 }
 
 func (m *member) heardFrom(speaker *member) []int {
@@ -264,15 +288,27 @@ func (r *room) checkHeard(speaker *member, listeners []*member) error {
 	}
 
 	for _, listener := range listeners {
-		if err := r.awaitMessage(listener, speaker, last, func() bool { return false }); err != nil {
-			return err
-		}
-		heard := listener.heardFrom(speaker)
-		for i, number := range heard {
-			if number != i+1 {
-				return fmt.Errorf("%s hears the messages of %s as %v", listener.name, speaker.name, heard)
+		for number := 1; number <= last; number++ {
+			if err := r.awaitMessage(listener, speaker, number, func() bool { return false }); err != nil {
+				return err
 			}
+		}
+		if heard := listener.heardFrom(speaker); !r.isPossible(heard) {
+			return fmt.Errorf("%s hears the messages of %s as %v", listener.name, speaker.name, heard)
 		}
 	}
 	return nil
+}
+
+// isPossible reports whether a connection may have delivered a speaker's messages so far in this order.
+func (r *room) isPossible(heard []int) bool {
+	if r.reorders {
+		return len(slices.Compact(slices.Sorted(slices.Values(heard)))) == len(heard)
+	}
+	for i, number := range heard {
+		if number != i+1 {
+			return false
+		}
+	}
+	return true
 }

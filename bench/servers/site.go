@@ -168,6 +168,9 @@ func (s *site) address(i int) string {
 }
 
 func (s *site) start(build int, which ...int) error {
+	if s.plain && s.running[0] != nil {
+		return s.awaitServing() // stop has only broken its connections
+	}
 	if s.plain {
 		which = which[:1]
 	}
@@ -228,14 +231,18 @@ func (s *site) checkServing(i int) error {
 			return errors.Join(err, fmt.Errorf("/readyz: %d %s", status, text))
 		}
 	}
+	return s.greet(s.address(i), s.patience)
+}
 
-	conn, err := net.DialTimeout("tcp", s.address(i), s.patience)
+// greet returns nil if the server at the address responds to the greeting.
+func (l launch) greet(address string, patience time.Duration) error {
+	conn, err := net.DialTimeout("tcp", address, patience)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(s.patience))
-	io.WriteString(conn, s.greeting)
+	conn.SetDeadline(time.Now().Add(patience))
+	io.WriteString(conn, l.greeting)
 	_, err = conn.Read(make([]byte, 4096))
 	return err
 }
@@ -261,10 +268,14 @@ func (s *site) get(url string) (status int, text string, err error) {
 	return response.StatusCode, strings.TrimSpace(string(body)), err
 }
 
-// stop sends the signal to the process that a user starts.
+// stop sends the signal to the process that a user starts. A plain process would lose its state, so it only loses
+// its connections.
 func (s *site) stop(signal syscall.Signal, which ...int) error {
 	if err := s.crashed(); err != nil {
 		return err
+	}
+	if s.plain {
+		return breakConnectionsTo(s.machines[0].host)
 	}
 	for _, i := range which {
 		s.running[i].cmd.Process.Signal(signal)
@@ -347,6 +358,22 @@ func (s *site) cpuTime() (sum time.Duration) {
 		}
 	}
 	return sum
+}
+
+func (s *site) serving(from int) (i int, err error) {
+	if s.plain {
+		return from, nil
+	}
+	err = eventually(s.patience, func() error {
+		for n := range copies {
+			i = (from + n) % copies
+			if status, _, _ := s.probe(i, "/active"); status == http.StatusOK {
+				return nil
+			}
+		}
+		return errors.New("no copy is active")
+	})
+	return i, err
 }
 
 // servedBy says which copies run the server, as their probes tell it.

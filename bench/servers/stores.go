@@ -89,15 +89,11 @@ func modelCache(t *trial, killsLoseHits bool) model {
 	story := func() error {
 		path := t.name("/api/v1/cache/k")
 		c := t.watch(path, "", func() (string, error) {
-			a, err := t.send("GET "+path, "")
-			switch {
-			case err != nil, a.status == http.StatusNotFound:
-				return "", err
-			case a.status != http.StatusOK:
-				return "", a.unexpected()
+			value, err := t.fetch(path)
+			if value != "" {
+				hits.Add(1)
 			}
-			hits.Add(1)
-			return a.body, nil
+			return value, err
 		})
 		return t.overwrite(c, func(value string) (err error) {
 			if value == "" {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,12 +23,16 @@ import (
 // that just gets no answer is not broken: it hangs, which is always wrong.
 var errBroken = errors.New("the connection broke")
 
+var errHangs = errors.New("hangs")
+
 // A trial is what the clients of one state have in common. Its methods are safe for concurrent use.
 type trial struct {
 	addresses [copies]string
 	patience  time.Duration // for each answer
 	dir       string
 	client    *http.Client
+	grpc      [copies]*http.Transport    // several, so that a single address also gets several connections
+	salt      string                     // part of each name, if other trials may have used the state
 	onAnswer  func(*http.Response) error // sees each HTTP answer; may be nil
 
 	hasFault  bool        // the current step stops a copy
@@ -48,7 +53,7 @@ type trial struct {
 func newTrial(d deployment, patience time.Duration, dir string) *trial {
 	t := &trial{patience: patience, dir: dir}
 	for i := range copies {
-		t.addresses[i] = d.address(i)
+		t.addresses[i], t.grpc[i] = d.address(i), newGRPCTransport()
 	}
 	t.client = &http.Client{
 		Timeout:       patience,
@@ -75,7 +80,7 @@ func (t *trial) next() string {
 }
 
 // name returns a name that the trial has not used.
-func (t *trial) name(prefix string) string { return fmt.Sprint(prefix, t.serial.Add(1)) }
+func (t *trial) name(prefix string) string { return fmt.Sprint(prefix, t.salt, t.serial.Add(1)) }
 
 // excuse returns nil for a broken connection during a fault, and any other error as it is.
 func (t *trial) excuse(err error) error {
@@ -84,6 +89,25 @@ func (t *trial) excuse(err error) error {
 		return nil
 	}
 	return err
+}
+
+// blameBreak returns errBroken if a fault has broken a connection, which explains err. Otherwise it returns err.
+// It waits, since the server may notice a break before the client does.
+func (t *trial) blameBreak(err error, isBroken func() bool) error {
+	if err == nil || errors.Is(err, errBroken) || errors.Is(err, errHangs) || !t.disturbed.Load() || !t.await(isBroken) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errBroken, err)
+}
+
+// await reports whether the condition comes to hold within the trial's patience.
+func (t *trial) await(condition func() bool) bool {
+	return nil == eventually(t.patience, func() error {
+		if !condition() {
+			return errors.New("not yet")
+		}
+		return nil
+	})
 }
 
 // atEnd registers a function for the end of the current step.
@@ -98,13 +122,20 @@ func (t *trial) cleanUp() {
 		f()
 	}
 	t.cleanups = nil
+	t.closeIdleConnections()
+}
+
+func (t *trial) closeIdleConnections() {
 	t.client.CloseIdleConnections()
+	for _, transport := range t.grpc {
+		transport.CloseIdleConnections()
+	}
 }
 
 // classify tells a hang from a broken connection.
 func (t *trial) classify(what string, err error) error {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-		return fmt.Errorf("%s hangs for %v", what, t.patience)
+		return fmt.Errorf("%s %w for %v", what, errHangs, t.patience)
 	}
 	return fmt.Errorf("%s: %w: %w", what, errBroken, err)
 }
@@ -135,16 +166,33 @@ func (a answer) location() *url.URL {
 	return new(url.URL)
 }
 
-// send sends a request such as "GET /users" to the next copy that accepts it, as a balancer does. The header
-// is names and values in turn. A body is a form, unless the header says otherwise.
-func (t *trial) send(request, body string, header ...string) (a answer, err error) {
+// atNextCopy calls try with the address of the next copy that accepts a connection, as a balancer does.
+func atNextCopy[T any](t *trial, try func(address string) (T, error)) (result T, err error) {
 	for range copies {
-		a, err = t.sendTo(t.next(), request, body, header...)
+		result, err = try(t.next())
 		if !errors.Is(err, syscall.ECONNREFUSED) || !t.disturbed.Load() {
 			break
 		}
 	}
-	return a, err
+	return result, err
+}
+
+// send sends a request such as "GET /users" to the next copy. The header is names and values in turn. A body is a
+// form, unless the header says otherwise.
+func (t *trial) send(request, body string, header ...string) (answer, error) {
+	return atNextCopy(t, func(address string) (answer, error) { return t.sendTo(address, request, body, header...) })
+}
+
+// fetch returns the body at a path, or "" if the server responds with 404.
+func (t *trial) fetch(path string) (string, error) {
+	a, err := t.send("GET "+path, "")
+	switch {
+	case err != nil, a.status == http.StatusNotFound:
+		return "", err
+	case a.status != http.StatusOK:
+		return "", a.unexpected()
+	}
+	return a.body, nil
 }
 
 func (t *trial) sendTo(address, request, body string, header ...string) (answer, error) {
@@ -210,6 +258,8 @@ type cell struct {
 	name    string
 	read    func() (string, error)
 	allowed []string // more than one after a lost answer
+
+	isPending bool // the server may still apply a change, so a read rules out no value
 }
 
 // watch returns a cell that has the value now. The judge reads it again after this step, and after some later ones.
@@ -239,8 +289,41 @@ func (c *cell) check() error {
 	if !slices.Contains(c.allowed, value) {
 		return fmt.Errorf("%s is %.100q, and should be one of %.100q", c.name, value, c.allowed)
 	}
-	c.allowed = []string{value}
+	if !c.isPending {
+		c.allowed = []string{value}
+	}
 	return nil
+}
+
+// changeSoon is like cell.change for a server that applies a write after its response. A kill may lose such a
+// write until a client has read the value.
+func (t *trial) changeSoon(c *cell, value string, write func() error) error {
+	c.allowed, c.isPending = append(c.allowed, value), true
+	if err := write(); err != nil {
+		return err
+	}
+
+	mayBeLost, patience := t.kills && t.disturbed.Load(), t.patience
+	if mayBeLost {
+		patience = 500 * time.Millisecond
+	}
+	var failure error
+	missed := eventually(patience, func() error {
+		read, err := c.read()
+		if failure = err; err == nil && read != value {
+			return fmt.Errorf("%s is %.100q, and should become %.100q", c.name, read, value)
+		}
+		return nil
+	})
+	switch {
+	case missed != nil && mayBeLost:
+		return nil
+	case missed != nil || failure != nil:
+		return cmp.Or(missed, failure)
+	}
+
+	c.allowed, c.isPending = []string{value}, false
+	return c.check()
 }
 
 // checkCells reads the cells of this step, and a sample of the older ones. No story may be running.
@@ -277,6 +360,26 @@ type uniqueSet struct{ seen sync.Map }
 func (s *uniqueSet) add(what string, value any) error {
 	if _, again := s.seen.LoadOrStore(value, true); again {
 		return fmt.Errorf("%s %v comes twice", what, value)
+	}
+	return nil
+}
+
+// A tally bounds a count in the server, which must include each answered request, and may include the others.
+type tally struct{ attempted, answered atomic.Int64 }
+
+func (c *tally) count(request func() error) error {
+	c.attempted.Add(1)
+	err := request()
+	if err == nil {
+		c.answered.Add(1)
+	}
+	return err
+}
+
+// check compares the server's count while no story runs.
+func (c *tally) check(what string, count int64) error {
+	if least, most := c.answered.Load(), c.attempted.Load(); count < least || count > most {
+		return fmt.Errorf("%s counts %d requests, after %d were sent and %d answered", what, count, most, least)
 	}
 	return nil
 }
