@@ -172,7 +172,7 @@ func (s *survey) tieOf(t types.Type, visited map[types.Type]bool) (found tie) {
 
 	for field := range t.Underlying().(*types.Struct).Fields() {
 		switch v := field.Origin(); {
-		case s.lasts(v) || s.isForeign(v):
+		case s.lasts(v) || s.isInstrumentOrClient(v):
 			return 0
 		case s.isSocket(field.Type()) && s.isReplaced(v): // the value is there before its connection, or after it
 		case is[*types.Chan](field.Type().Underlying()):
@@ -200,8 +200,11 @@ func (s *survey) isSocket(t types.Type) bool {
 	if s.isStandard(named.Obj()) {
 		return resourceOfType(typeName(t)) == resources.Socket && !hasWord(named.Obj().Name(), "listener") || typeName(t) == "net/http.Flusher"
 	}
+	if s.isInstrumentOrClient(named.Obj()) {
+		return false
+	}
 	pkg := s.packageOf(named.Obj())
-	return pkg != nil && !s.isForeign(named.Obj()) && hasWord(named.Obj().Name(), "conn") && (types.IsInterface(named) || !pkg.isOwn() && named.Obj().Name() == "Conn")
+	return s.isStream(t) || hasWord(named.Obj().Name(), "conn") && (types.IsInterface(named) || !pkg.isOwn() && named.Obj().Name() == "Conn")
 }
 
 // isReplaced reports whether serving code assigns to a field of a value that exists already.

@@ -331,10 +331,23 @@ func (f *debtFinder) debtOfLoop(start *ast.CallExpr, function *function) *debt {
 	return d
 }
 
-// isAwaited reports whether a sender may wait for ever for a receive.
+// isAwaited reports whether a sender that outlives the client may wait for ever for a receive.
 func (f *debtFinder) isAwaited(receive ast.Node) bool {
 	sends := f.sends[f.storedAs(f.channelOf(receive))]
-	return len(sends) == 0 || slices.ContainsFunc(sends, func(send ast.Node) bool { return f.clauseOf(send) == nil })
+	return len(sends) == 0 || slices.ContainsFunc(sends, func(send ast.Node) bool { return f.clauseOf(send) == nil && !f.answersOwnClient(send) })
+}
+
+// answersOwnClient reports whether a send goes to the client whose connection the loop around it reads.
+func (f *debtFinder) answersOwnClient(node ast.Node) bool {
+	send, ok := node.(*ast.SendStmt)
+	if !ok || !is[*ast.Ident](operand(send.Chan)) || !f.readsInLoop(f.enclosingLoop(send)) {
+		return false
+	}
+	client := f.variable(operand(send.Chan))
+	return slices.ContainsFunc(direct(f.enclosingLoop(send)), func(n ast.Node) bool {
+		read, ok := n.(*ast.CallExpr)
+		return ok && f.toRead[read] != nil && f.rootVariable(read.Fun) == client && f.isSocket(f.typeOf(operand(read.Fun)))
+	})
 }
 
 // hasHangUp reports whether the functions of a chain have a debt for the end of their client.

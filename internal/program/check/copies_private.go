@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-
-	"github.com/distgear/distgear/internal/woven/resources"
 )
 
 // A privateState is a variable or field that lasts, that serving changes, and that each copy has for itself.
@@ -138,19 +136,6 @@ func (c *copyChecker) isState(a *access) bool {
 		return c.changesMap(a) || c.handsOutIDs(a)
 	}
 	return true
-}
-
-// isInstrument reports whether a package's path says that it logs, measures or traces.
-func (p *program) isInstrument(object types.Object) bool {
-	pkg := p.packageOf(object)
-	return pkg != nil && pkg.isInstrument
-}
-
-func (p *sourcePackage) hasPathOfInstrument() bool {
-	if p.isOwn() {
-		return resources.IsOwnInstrument(p.ImportPath)
-	}
-	return resources.IsInstrument(p.ImportPath) || slices.Contains(strings.Split(p.ImportPath, "/"), "protobuf")
 }
 
 func (c *copyChecker) changesMap(a *access) bool {

@@ -74,14 +74,17 @@ func (s *server) nodesNear(code ast.Node, depth int) (nodes []ast.Node) {
 	return nodes
 }
 
-// readsStream reports whether node is a call of the standard library that may read from a connection.
+// readsStream reports whether node is a call of the standard library or a framework that may read from a connection.
 func (s *survey) readsStream(node ast.Node) bool {
+	if s.callsStream(node, streamReads) {
+		return true
+	}
 	if !hasPrefix(s.calleeName(node), "bufio.(*Reader).Read", "bufio.(*Reader).Peek", "bufio.(*Scanner).Scan", "net.Conn.Read", "net.(*conn).Read",
 		"crypto/tls.(*Conn).Read", "io.Reader.Read", "io.ByteReader.", "io.ReadFull", "io.ReadAtLeast", "io.Copy", "fmt.Fscan", "net/textproto.(*Reader).Read",
 		"encoding/json.(*Decoder).Decode", "encoding/gob.(*Decoder).Decode", "encoding/xml.(*Decoder).", "encoding/binary.Read") {
 		return false
 	}
-	if s.isForeign(s.declaration(node)) || s.readsRandomSource(node) {
+	if s.isInstrumentOrClient(s.declaration(node)) || s.readsRandomSource(node) {
 		return false
 	}
 
@@ -97,7 +100,7 @@ func (s *survey) readsStream(node ast.Node) bool {
 	return slices.ContainsFunc(readers, isParameter) || s.findInSources(readers, isConnection) != nil || s.findInSources(readers, isLocal) == nil
 }
 
-// writesSocket reports whether node is a call of the standard library that may write to a connection at once.
+// writesSocket reports whether node is a call of the standard library or a framework that may write to a connection at once.
 func (s *survey) writesSocket(node ast.Node) bool {
 	name := s.calleeName(node)
 	if name == "" || s.isInstrument(s.declaration(node)) {
@@ -110,7 +113,7 @@ func (s *survey) writesSocket(node ast.Node) bool {
 	if name == "io.Writer.Write" {
 		return s.isSocket(s.typeOf(operand(node.(*ast.CallExpr).Fun)))
 	}
-	return hasPrefix(name, "net.Conn.Write", "net.(*conn).Write", "net.(*Buffers).WriteTo", "crypto/tls.(*Conn).Write", "bufio.(*Writer).Flush",
+	return s.callsStream(node, streamWrites) || hasPrefix(name, "net.Conn.Write", "net.(*conn).Write", "net.(*Buffers).WriteTo", "crypto/tls.(*Conn).Write", "bufio.(*Writer).Flush",
 		"net/http.Flusher.", "net/http.(*ResponseController).Flush", "net/http.Hijacker.", "net/http.(*ResponseController).Hijack")
 }
 

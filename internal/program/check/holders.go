@@ -184,12 +184,6 @@ func (s *survey) mayOutlastStart(e ast.Expr) bool {
 	return true
 }
 
-// isForeign reports whether object belongs to a logger, to metrics, or to a client that keeps its state elsewhere.
-func (s *survey) isForeign(object types.Object) bool {
-	pkg := s.packageOf(object)
-	return pkg == nil || s.isInstrument(object) || s.clients[pkg.modulePath()]
-}
-
 func isScratch(name string) bool { return hasWord(name, "pool", "pools", "buf", "scratch", "memo") }
 
 // systemModule keeps track of what the operating system has given to one process, such as its mapped files.
@@ -499,9 +493,9 @@ func (s *survey) isMachinery(t types.Type) bool {
 	case !isNamed || !is[*types.Struct](t.Underlying()) && !types.IsInterface(t):
 		return false
 	case !s.isStandard(named.Obj()):
-		return s.isForeign(named.Obj())
+		return s.isInstrumentOrClient(named.Obj())
 	case types.IsInterface(t):
-		return !hasPrefix(typeName(t), "crypto.")
+		return !hasPrefix(typeName(t), "crypto.") && resources.OfType(typeName(t)).Field != resources.Key
 	}
 
 	kind := resources.OfType(typeName(t)).Field

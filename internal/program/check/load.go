@@ -45,6 +45,7 @@ type sourcePackage struct {
 	types *types.Package
 
 	isInstrument bool // it logs, measures or traces
+	isFramework  bool // it serves requests, and keeps no state of its users
 
 	skipsBodies   bool // only its declarations are read, as with the standard library
 	keepsComments bool
@@ -91,7 +92,8 @@ func load(ctx context.Context, o Options, listed []*sourcePackage) (*program, er
 			return nil, err
 		}
 
-		p.byPath[pkg.ImportPath], pkg.isInstrument = pkg, pkg.hasPathOfInstrument()
+		p.byPath[pkg.ImportPath] = pkg
+		pkg.classify()
 		if pkg.Standard || pkg.skipsBodies {
 			pkg.files = nil
 		}

@@ -9,6 +9,8 @@ var frameworks = []string{
 	"github.com/gin-gonic/gin",
 	"github.com/go-chi/chi",
 	"github.com/gofiber/fiber",
+	"github.com/gofiber/template",
+	"github.com/gofiber/utils",
 	"github.com/labstack/echo",
 	"github.com/valyala/fasthttp",
 	"golang.org/x/net",

@@ -164,6 +164,15 @@ var table = []struct {
 	{"crypto/mlkem.*", Row{Field: Key}},
 	{"crypto/mldsa.*", Row{Field: Key}},
 
+	// Ciphers that are their keys, and never change. The structs are what the two interfaces hold.
+	{"crypto/cipher.AEAD", Row{Field: Key}},
+	{"crypto/cipher.Block", Row{Field: Key}},
+	{"crypto/cipher.gcmWithRandomNonce", Row{Field: Key}},
+	{"crypto/cipher.gcmFallback", Row{Field: Key}},
+	{"crypto/des.*", Row{Field: Key}},
+	{"crypto/internal/fips140/aes.Block", Row{Field: Key}},
+	{"crypto/internal/fips140/aes/gcm.GCM", Row{Field: Key}},
+
 	// These packages hold locks, resources and the state of random generators.
 	{"sync.*", Row{NoSettings: true}},
 	{"internal/sync.*", Row{NoSettings: true}},
