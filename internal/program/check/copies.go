@@ -182,11 +182,6 @@ func (c *copyChecker) check() []Finding {
 	c.checkDatabases()
 	c.checkLateStart()
 	c.checkDebts()
-	for _, node := range c.running {
-		if call, ok := node.(*ast.CallExpr); ok && c.drawsRandom(call) && c.state.isSubject(c.declaration(node)) {
-			c.checkSecret(call)
-		}
-	}
 	c.checkFurtherHolders()
 
 	if !c.settings.OneActive {

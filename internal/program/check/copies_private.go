@@ -62,7 +62,7 @@ func (c *copyChecker) checkFurtherHolders() {
 
 	report := func(a asset, remedy string) {
 		v := a.path[0]
-		kind, outcome := c.outcomeOfPrivate(true)
+		kind, outcome := c.outcomeOfPrivate()
 		if remedy = c.phrase(advice{remedy, valuesMayDiffer}, v); a.role == holdsKey {
 			c.reportVariable(v, c.nameOf(v), rule{kind, "private-secret", remedy}, "%s has a key that start-up draws (%s), and %s", c.nameOf(v), c.where(a.at), outcome)
 		} else {
@@ -79,13 +79,13 @@ func (c *copyChecker) checkFurtherHolders() {
 	}
 }
 
-// outcomeOfPrivate says what becomes of a variable that is not shared. isWanted tells that Choose would share it: beside
-// settings such as those of Choose, the program has then grown since they were written, and the build has to say so.
-func (c *copyChecker) outcomeOfPrivate(isWanted bool) (Kind, string) {
+// outcomeOfPrivate says what becomes of a variable that is not shared. It is a fault with settings such as those of Choose,
+// so that both init and the build report it.
+func (c *copyChecker) outcomeOfPrivate() (Kind, string) {
 	switch {
 	case c.settings.OneActive:
 		return Lost, "a take-over loses it"
-	case c.settings.OwnShutdown && isWanted:
+	case c.settings.OwnShutdown:
 		return Wrong, "each copy has its own"
 	}
 	return Differs, "each copy has its own"
@@ -122,20 +122,39 @@ func (c *copyChecker) isState(a *access) bool {
 	if !a.isWrite() || !c.state.isSubject(v) || c.state.isNamedOwn(v) || isLifecycleFlag(v) || c.isInstrument(c.declaration(a.node)) {
 		return false
 	}
-	if isPlainInterface(v.Type()) || c.resourceIn(v.Type()) != "" || c.connectionsIn(v) != nil || c.isLibraryCache(v) {
+	if c.isOfOneProcess(v.Type()) || c.resourceIn(v.Type()) != "" || c.connectionsIn(v) != nil || c.isLibraryCache(v) {
 		return false
 	}
-	if (c.settings.OneActive || !c.packageOf(v).isOwn()) && !c.leadsToState(v) {
+	if !c.packageOf(v).isOwn() && !c.leadsToState(v) {
 		return false
 	}
 
 	if !c.state.isSubject(c.declaration(a.node)) {
-		return c.changesMap(a) && a.serving.private > 0
+		return c.changesMap(a) && a.serving.private > 0 && !c.isLibraryCache(c.changedVariable(a.target))
 	}
 	if !v.IsField() && v.Kind() != types.PackageVar && c.enclosingBody(a.node) == c.enclosingBody(c.names[v]) {
-		return c.changesMap(a) || c.handsOutIDs(a)
+		return c.changesMap(a) || c.isKeptByGoroutine(a)
 	}
 	return true
+}
+
+// isKeptByGoroutine reports whether a write leaves a count, or a part of a message, in a variable of a goroutine.
+func (c *copyChecker) isKeptByGoroutine(a *access) bool {
+	v := a.variable
+	if c.changedVariable(a.target) != v {
+		return false // the write changes an object that another goroutine has sent
+	}
+	if len(c.mentions[v]) > 0 && c.isSetInEachRound(c.mentions[v]) {
+		return false
+	}
+	return !c.isLoopVariable(v, a.node) || c.followsMessage(a.node)
+}
+
+// followsMessage reports whether node is part of what a goroutine does with a value from a channel, other than a clock's.
+func (x *index) followsMessage(node ast.Node) bool {
+	return slices.ContainsFunc(direct(x.enclosingBody(node)), func(n ast.Node) bool {
+		return x.channelOf(n) != nil && !x.receivesTime(n) && contains(x.turnOf(n), node)
+	})
 }
 
 func (c *copyChecker) changesMap(a *access) bool {
@@ -166,6 +185,9 @@ func (c *copyChecker) reportPrivateState(s *privateState, do advice) {
 		outcome := "copies hand out"
 		if c.settings.OneActive {
 			kind, outcome = Wrong, "a successor hands out"
+			if !c.leadsToState(s.variable) {
+				kind = Lost // as with a loop that numbers its connections
+			}
 		}
 		c.reportVariable(s.variable, name, rule{kind, "private-counter", c.phrase(do, s.variable)},
 			"each copy counts %s for itself (%s), so %s the same numbers", name, c.where(s.writes[i].node), outcome)
@@ -183,7 +205,7 @@ func (c *copyChecker) reportPrivateState(s *privateState, do advice) {
 			return
 		}
 	}
-	kind, outcome := c.outcomeOfPrivate(c.leadsToState(s.variable))
+	kind, outcome := c.outcomeOfPrivate()
 	c.reportVariable(s.variable, name, rule{kind, "private-state", c.phrase(do, s.variable)},
 		"%s changes while the program serves (%s), and %s", name, c.where(s.writes[0].node), outcome)
 }
@@ -254,33 +276,6 @@ func (c *copyChecker) isNearSharedWrite(a *access) bool {
 	}
 	return a.serving.writing > 0 || c.changesState(c.enclosingBody(a.node)) ||
 		slices.ContainsFunc(c.functionAround(a.node).callers, func(call *ast.CallExpr) bool { return c.changesState(c.enclosingBody(call)) })
-}
-
-// checkSecret reports a random value that start-up keeps outside the state.
-func (c *copyChecker) checkSecret(call *ast.CallExpr) {
-	var target ast.Expr
-	name := c.calleeName(call)
-	assignment, isAssigned := c.parents[call].(*ast.AssignStmt)
-	switch {
-	case name == "crypto/rand.Read":
-		target = call.Args[0]
-	case name != "crypto/rand.Text" && !(strings.HasPrefix(name, "crypto/") && strings.HasSuffix(name, ".GenerateKey")):
-	case isAssigned:
-		target = assignment.Lhs[0]
-	case is[*ast.ValueSpec](c.parents[call]):
-		target = c.parents[call].(*ast.ValueSpec).Names[0]
-	}
-	if target == nil || c.phaseOf(call) != starting {
-		return
-	}
-
-	// A local variable may be on its way into the state.
-	p := c.contents(target)
-	if v := p.variable; p.region == private && (v.IsField() || v.Kind() == types.PackageVar) && !c.state.isNamedOwn(v) {
-		kind, _ := c.outcomeOfPrivate(c.isKey(v))
-		c.reportUse(call, v, rule{kind, "private-secret", c.howToShare(v) + "; or give all copies the same value"},
-			"each copy draws its own %s: what one copy signs with it, the others reject", c.nameOf(v))
-	}
 }
 
 // isPeriodic reports whether each round of an endless loop waits for the clock.

@@ -93,10 +93,10 @@ func (c *copyChecker) rootFor(v *types.Var) string {
 
 // isInOwnerLoop reports whether node runs in the loop of a goroutine that is started once, or in a
 // function that only such a loop calls.
-func (c *copyChecker) isInOwnerLoop(node ast.Node) bool {
-	f := c.functionAround(node)
-	return c.phases[f] == background || len(f.callers) > 0 && !slices.ContainsFunc(f.callers, func(call *ast.CallExpr) bool {
-		return c.startsGoroutine(call) || c.phases[c.functionAround(call)] != background
+func (s *server) isInOwnerLoop(node ast.Node) bool {
+	f := s.functionAround(node)
+	return s.phases[f] == background || len(f.callers) > 0 && !slices.ContainsFunc(f.callers, func(call *ast.CallExpr) bool {
+		return s.startsGoroutine(call) || s.phases[s.functionAround(call)] != background
 	})
 }
 

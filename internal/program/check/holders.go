@@ -433,7 +433,7 @@ func (s *assetSearch) visit(path []*types.Var) {
 		s.assets = append(s.assets, asset{v, holdsState, s.likelyChangeOf(v), slices.Clone(path), s.seen[v]})
 	case s.madeOnceBy(v) != nil && s.changeOf(path) == nil:
 		s.visitStructs(path, elementType(s.madeOnceBy(v)))
-	case s.madeOnceBy(v) == nil && s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)) && !s.leadsToSeen[v]:
+	case s.madeOnceBy(v) == nil && s.isMachinery(t) && !(len(path) == 1 && types.IsInterface(t)) && !s.leadsToSeen[v] && !s.isChangedValue(path):
 	case s.flagChange(v) != nil:
 		s.add(path, tracksProcess, s.flagChange(v))
 	case s.resizeOfPool(v) != nil:
@@ -505,12 +505,18 @@ func (s *survey) isMachinery(t types.Type) bool {
 	return kind != resources.Value && kind != resources.Key
 }
 
+// isChangedValue reports whether serving code changes a variable of the user that another process could use, whatever its type.
+func (s *survey) isChangedValue(path []*types.Var) bool {
+	v := path[len(path)-1]
+	return s.packageOf(v).isOwn() && !s.isOfOneProcess(v.Type()) && s.changeOf(path) != nil
+}
+
 // isOfOneProcess reports whether a value of type t means nothing to another process, or is a collection of such values.
 func (s *survey) isOfOneProcess(t types.Type) bool {
 	t = pointee(elementType(t))
 	named, isNamed := t.(*types.Named)
 	switch name := typeName(t); {
-	case is[*types.Signature](t.Underlying()), hasPrefix(name, "context."):
+	case is[*types.Signature](t.Underlying()), hasPrefix(name, "context.", "expvar."):
 		return true
 	case !isNamed || named.Obj().Pkg() == nil:
 		return false
@@ -540,8 +546,8 @@ func (s *survey) isLibraryCache(v *types.Var) bool {
 
 // changeOf returns a write by which serving code changes the last variable of a path or its elements, or nil.
 //
-// A library's write counts only under a lock. Without one it would be a race, so it is that of another value of the
-// same type, which one request has made for itself.
+// A library's write counts only under a lock, or in a goroutine that start-up has begun. Any other would be a race, so it
+// is that of another value of the same type, which one request has made for itself.
 func (s *survey) changeOf(path []*types.Var) ast.Node {
 	v := path[len(path)-1]
 	hasLock := func(holder *types.Var) bool {
@@ -557,7 +563,7 @@ func (s *survey) changeOf(path []*types.Var) ast.Node {
 		}
 		held := s.plain.situations[m.node]
 		isLocked := held.private+held.untraced > 0 && (isCollection(v.Type()) || slices.ContainsFunc(path, hasLock))
-		isSynchronised := m.stage == whileServing && (isLocked || changesAtomically(s.calleeName(m.node)))
+		isSynchronised := m.stage == whileServing && (isLocked || changesAtomically(s.calleeName(m.node)) || s.isInOwnerLoop(m.node))
 		switch {
 		case !s.isOwnCode(m.node) && !isSynchronised, s.isLoopVariable(v, m.node), s.fillsOnDemand(v, m.node):
 		case m.stage == whileServing:
@@ -592,13 +598,13 @@ func (s *survey) hasResource(fields *types.Struct) bool {
 	})
 }
 
-// isLoopVariable reports whether v is a local variable that only steers the goroutine which declares it.
+// isLoopVariable reports whether v is a flag, a time or the like that a goroutine keeps between the rounds of its loop. Such
+// a variable often describes the goroutine's timers, and would mislead a successor. So it is reported rather than shared.
 func (s *survey) isLoopVariable(v *types.Var, write ast.Node) bool {
-	if v.Kind() != types.LocalVar || isCollection(v.Type()) || hasWord(v.Name(), "id", "next", "seq", "sequence", "serial") {
+	if v.Kind() != types.LocalVar || isCollection(v.Type()) || s.isCounter(v) {
 		return false
 	}
-	declarer := s.enclosingBody(s.names[v])
-	return s.enclosingBody(write) == declarer && !is[*ast.IncDecStmt](write) || s.phases[s.functionAround(s.names[v])] == background && !s.isCounter(v)
+	return s.enclosingBody(write) == s.enclosingBody(s.names[v]) || s.phases[s.functionAround(s.names[v])] == background
 }
 
 // flagChange returns a write of v if v only tells how far its process has come, and otherwise nil.

@@ -302,8 +302,7 @@ func (p *planner) chooseActive() {
 	}
 
 	for _, f := range c.check() {
-		isNoState := f.Code == "private-state" && !p.leadsToState(f.variable)
-		if why := whyOneActive(f); why != "" && !isGiven[f.Code] && !isNoState {
+		if why := whyOneActive(f); why != "" && !isGiven[f.Code] {
 			isGiven[f.Code] = true
 			whys = append(whys, fmt.Sprintf("%s (%s:%d)", why, f.File[strings.LastIndex(f.File, "/")+1:], f.Line))
 		}
