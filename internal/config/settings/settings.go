@@ -92,7 +92,7 @@ var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers",
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, KeysOfMachines, keysOfCopies)
 
 // variableNames are the settings that the environment may have: those of a node and of a woven program.
-var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "direct", "modes", "cache", "state", "lease", "patience", "probe", "forward", "announce", "watchdog"}, namesOfSurvival, variablesOfMachines)
+var variableNames = slices.Concat(settingNames, []string{"paged", "memory", "local", "page_dir", "run", "role", "members", "durable", "direct", "modes", "cache", "unverified_go", "state", "lease", "patience", "probe", "forward", "announce", "watchdog"}, namesOfSurvival, variablesOfMachines)
 
 const envPrefix = "DISTGEAR_"
 

@@ -24,10 +24,18 @@ const oldestRelease = "go1.25"
 const readyFile = "READY"
 
 // Prepare makes the woven Go unless it is there, and says so on progress, because that takes
-// minutes. If the release lacks something that DistGear needs, the error names it. Prepare also
-// removes the woven toolchains that have been unused for 30 days.
+// minutes. If the release lacks something that DistGear needs, the error names it. So it does
+// for a release or a setting that is not verified, unless the user insists. Prepare also removes
+// the woven toolchains that have been unused for 30 days.
 func (t *Toolchain) Prepare(ctx context.Context, progress io.Writer) error {
 	if err := t.supported(); err != nil {
+		return err
+	}
+	doubts, err := t.doubts(ctx)
+	if err != nil {
+		return err
+	}
+	if err := RefuseUnlessInsisted(progress, doubts...); err != nil {
 		return err
 	}
 	t.trimCache(ctx, time.Now())
@@ -102,10 +110,15 @@ func (t *Toolchain) wovenSources() (compiler, library files, err error) {
 	return compiler, library, nil
 }
 
-// build runs a go command on Go's own source, apart from the user's module and flags.
-func (t *Toolchain) build(ctx context.Context, cmd *exec.Cmd) error {
+// leaveUsersModule keeps the user's module and flags from a go command.
+func leaveUsersModule(cmd *exec.Cmd) {
 	cmd.Dir = string(filepath.Separator)
 	cmd.Env = append(cmd.Env, "GOFLAGS=-buildvcs=false", "GOWORK=off", "PWD="+cmd.Dir)
+}
+
+// build runs a go command on Go's own source.
+func (t *Toolchain) build(ctx context.Context, cmd *exec.Cmd) error {
+	leaveUsersModule(cmd)
 	_, err := output(cmd)
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -41,6 +41,8 @@ type Toolchain struct {
 	dir              string // where commands run
 	targetOS         string
 	hostOS, hostArch string
+	experiments      string // GOEXPERIMENT
+	fips140          string // GOFIPS140
 	stamps           stamps
 }
 
@@ -50,7 +52,7 @@ func Find(ctx context.Context, dir string) (*Toolchain, error) { return FindFor(
 
 // FindFor is Find for the target linux/arch, whatever GOOS and GOARCH say. An empty arch is as in Find.
 func FindFor(ctx context.Context, dir, arch string) (*Toolchain, error) {
-	cmd := exec.CommandContext(ctx, "go", "env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOHOSTOS", "GOHOSTARCH")
+	cmd := exec.CommandContext(ctx, "go", "env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOHOSTOS", "GOHOSTARCH", "GOEXPERIMENT", "GOFIPS140")
 	cmd.Dir = dir
 	out, err := output(cmd)
 	if errors.Is(err, exec.ErrNotFound) {
@@ -67,6 +69,7 @@ func FindFor(ctx context.Context, dir, arch string) (*Toolchain, error) {
 	t := &Toolchain{
 		Root: env["GOROOT"], Arch: cmp.Or(arch, env["GOARCH"]),
 		dir: dir, targetOS: env["GOOS"], hostOS: env["GOHOSTOS"], hostArch: env["GOHOSTARCH"],
+		experiments: env["GOEXPERIMENT"], fips140: env["GOFIPS140"],
 	}
 	if arch != "" || t.targetOS == t.hostOS {
 		t.targetOS = "linux"

@@ -25,7 +25,8 @@ const (
 // A besideCheck runs `distgear check` while the compiler works.
 type besideCheck struct {
 	*app
-	done chan struct{}
+	done           chan struct{}
+	whyParserIsOld string
 
 	// These may be read when done is closed.
 	findings []check.Finding
@@ -36,8 +37,9 @@ type besideCheck struct {
 //
 // Nothing waits for the goroutine after cancel: its rules cannot be interrupted, and it holds only memory.
 func (a *app) checkBeside(ctx context.Context, builder *build.Builder, p *programCall, targets []string) (cancel func()) {
-	b := &besideCheck{app: a, done: make(chan struct{})}
+	b := &besideCheck{app: a, done: make(chan struct{}), whyParserIsOld: builder.Toolchain().WhyParserIsOld()}
 	builder.ApproveCopies = b.report
+	a.warnOfOldParser(builder.Toolchain())
 
 	ctx, cancel = context.WithCancel(ctx)
 	options := check.Options{Dir: p.dir, BuildFlags: p.flags, Packages: targets, Copies: copiesToCheck(p.settings.Copies)}
@@ -72,6 +74,9 @@ func (b *besideCheck) report(ctx context.Context) error {
 	case <-time.After(checkPatience):
 		b.warnf("this server was not checked, since that takes too long: run `distgear check`")
 		return nil
+	}
+	if b.err != nil && b.whyParserIsOld != "" {
+		return toolchain.RefuseUnlessInsisted(b.Errs, fmt.Sprintf("this server could not be checked: %v\n%s", b.err, b.whyParserIsOld))
 	}
 	if b.err != nil {
 		b.warnf("this server could not be checked, and may be wrong as copies: %v", b.err)

@@ -29,8 +29,17 @@ func (a *app) findToolsToRead(ctx context.Context, args goArgs) (*toolchain.Tool
 		return nil, err
 	}
 	a.announceTarget("reading the files", tools)
+	a.warnOfOldParser(tools)
 	tools.WarnOfCgo(ctx, a.Errs, args.flags, args.rest)
 	return tools, nil
+}
+
+// warnOfOldParser precedes the reading of source. It does not refuse, because source without the new features is read
+// correctly, and any other fails.
+func (a *app) warnOfOldParser(tools *toolchain.Toolchain) {
+	if reason := tools.WhyParserIsOld(); reason != "" {
+		a.warnf("%s", reason)
+	}
 }
 
 // announceTarget names a target that is not this machine. Most Macs have arm64 and most servers
