@@ -4,63 +4,70 @@ package front
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
-	"net"
-	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
 const (
-	// A flow waits with a buffer of idleBuffer bytes. While its reads fill that, it borrows one for a whole record of TLS.
+	// A flow waits with a buffer of idleBuffer bytes. While its reads fill that, it borrows a record.
 	idleBuffer = 1 << 10
-	busyBuffer = 16 << 10
+	busyBuffer = len(record{}) - frameHeader
 
 	// After a take-over, a connection stays until the former server's last bytes have not come for lastBytes.
 	lastBytes = 250 * time.Millisecond
 
-	// A closing front ends a connection that has been quiet for betweenRequests, unless its client waits for an answer.
-	betweenRequests = time.Second
-
-	// afterServersEnd is how long a quiet client may keep a connection that the server has closed, as with Linux.
-	afterServersEnd = time.Minute
+	// lingerTime is how long the last bytes of a peer that has gone may wait for their reader.
+	lingerTime = time.Minute
 )
 
-// A stream is a connection that can be half closed.
-type stream interface {
-	net.Conn
-	CloseWrite() error
+// A record has room for the contents of one record of TLS.
+type record [16 << 10]byte
+
+func takeRecord(pool *sync.Pool) *record {
+	if r, ok := pool.Get().(*record); ok {
+		return r
+	}
+	return new(record)
 }
 
-// reset closes a connection so that the peer does not take that for the end of the data.
-func reset(s stream) {
-	var conn net.Conn = s
-	if encrypted, ok := s.(*tls.Conn); ok {
-		conn = encrypted.NetConn()
-	}
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0)
-	}
-	conn.Close()
+// A side leads to the client or to the server, directly or through another front.
+type side interface {
+	io.ReadWriter // Read returns io.EOF only for a clean end that the client or the server has sent
+	CloseWrite() error
+
+	// awaitHangUp follows io.EOF. It returns when the side takes no more bytes either.
+	awaitHangUp()
+
+	reset()
+	closeCleanly()
+
+	// closeAfterDelivery is for a peer that may still send. The kernel would answer that with a reset if the socket were
+	// closed, and drop what it has not delivered.
+	closeAfterDelivery(context.Context)
 }
 
 // A flow is one direction of a connection.
 type flow struct {
 	began   time.Time
 	movedAt atomic.Int64 // since began; the far future while a write is under way
-	readAt  atomic.Int64 // since began; an answer may be read before the write of its request has returned
-	ended   chan struct{}
-	broken  bool // its source has failed; set before ended is closed
+	isWhole atomic.Bool  // the source has sent a clean end, and all before it has been written
+
+	// Exactly one of these is closed when the flow ends.
+	sourceGone chan struct{} // the source has failed, or has hung up after its clean end
+	refused    chan struct{} // a write has failed
+}
+
+func newFlow() *flow {
+	return &flow{began: time.Now(), sourceGone: make(chan struct{}), refused: make(chan struct{})}
 }
 
 // A flowBuffer gives a flow the room for its next read.
 type flowBuffer struct {
-	pool *sync.Pool // of busy buffers
-	busy *[busyBuffer]byte
+	pool *sync.Pool // of records
+	busy *record
 	idle [idleBuffer]byte
 }
 
@@ -75,164 +82,127 @@ func (b *flowBuffer) after(read int) []byte {
 	}
 
 	if b.busy == nil {
-		b.busy, _ = b.pool.Get().(*[busyBuffer]byte) // nil from an empty pool
+		b.busy = takeRecord(b.pool)
 	}
-	if b.busy == nil {
-		b.busy = new([busyBuffer]byte)
-	}
-	return b.busy[:]
+	return b.busy[:busyBuffer]
 }
 
-func (w *flow) copy(to, from stream, pool *sync.Pool) {
-	defer close(w.ended)
+func (w *flow) copy(to, from side, pool *sync.Pool) {
 	room := &flowBuffer{pool: pool}
 	for buffer := room.after(0); ; {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			w.readAt.Store(int64(time.Since(w.began)))
 			w.movedAt.Store(1 << 62)
 			_, writeErr := to.Write(buffer[:n])
 			if w.movedAt.Store(int64(time.Since(w.began))); writeErr != nil {
-				return // the other flow may still have an answer
+				close(w.refused)
+				return
 			}
+		}
+		if err == nil {
+			buffer = room.after(n)
+			continue
 		}
 
 		if errors.Is(err, io.EOF) {
+			w.isWhole.Store(true)
 			_ = to.CloseWrite() // the other flow notices a broken connection
+			from.awaitHangUp()
 		}
-		if err != nil {
-			w.broken = !errors.Is(err, io.EOF)
-			return
-		}
-		buffer = room.after(n)
+		close(w.sourceGone)
+		return
 	}
 }
 
 func (w *flow) quietFor() time.Duration { return time.Since(w.began) - time.Duration(w.movedAt.Load()) }
 
-// carry copies in both directions, and closes both connections. takenOver, unless nil, is closed when the server has
-// lost its role.
-func (f *Front) carry(client, server stream, takenOver <-chan struct{}) {
-	now := time.Now()
-	up, down := &flow{began: now, ended: make(chan struct{})}, &flow{began: now, ended: make(chan struct{})}
-	go up.copy(server, client, &f.buffers)
-	go down.copy(client, server, &f.buffers)
+// A passage is a client's connection on its way through one front.
+//
+// A side gets a clean end only if the flow into it is whole, and is reset otherwise. Silence never ends a passage while
+// its server has the role: only the client and the server know whether they have finished.
+type passage struct {
+	client, server side
 
-	if f.awaitEnd(up, down, takenOver) {
-		defer context.AfterFunc(f.life, func() { reset(client); reset(server) })() // TLS waits to write its goodbye
-		client.Close()
-		server.Close()
-	} else {
-		reset(client)
-		reset(server)
-	}
-	<-up.ended
-	<-down.ended
+	// These are nil at the door.
+	term         *term  // of the server
+	announceStop func() // it is called, on a goroutine of its own, when the front begins to close
 }
 
-// awaitEnd returns when a connection is to be closed, and reports whether the client has all that the server has sent.
-func (f *Front) awaitEnd(up, down *flow, takenOver <-chan struct{}) (isWhole bool) {
+// carry copies in both directions, and closes both sides.
+func (f *Front) carry(p passage) {
+	up, down := newFlow(), newFlow()
+	var flows sync.WaitGroup
+	defer flows.Wait()
+	flows.Go(func() { up.copy(p.server, p.client, &f.buffers) })
+	flows.Go(func() { down.copy(p.client, p.server, &f.buffers) })
+
+	f.awaitEnd(p, up, down)
+
+	serversLife := f.life
+	if p.term != nil {
+		serversLife = p.term.ctx
+	}
+	switch upIsWhole, downIsWhole := up.isWhole.Load(), down.isWhole.Load(); {
+	case upIsWhole && downIsWhole:
+		p.client.closeCleanly()
+		p.server.closeCleanly()
+	case downIsWhole:
+		p.server.reset()
+		p.client.closeAfterDelivery(f.life)
+	case upIsWhole:
+		p.client.reset()
+		p.server.closeAfterDelivery(serversLife)
+	default:
+		p.client.reset()
+		p.server.reset()
+	}
+}
+
+// awaitEnd returns when a passage can carry nothing more, or must be given up.
+func (f *Front) awaitEnd(p passage, up, down *flow) {
 	// Each of these channels becomes nil once it has been closed.
-	upEnded, downEnded, closing := up.ended, down.ended, f.closing
+	clientGone, upRefused, downRefused := up.sourceGone, up.refused, down.refused
+	var closing, takenOver <-chan struct{}
+	if p.term != nil {
+		closing, takenOver = f.closing, p.term.ctx.Done()
+	}
+
 	var takenOverAt time.Time
-
-	for upEnded != nil || downEnded != nil {
-		var tick <-chan time.Time
-		if closing == nil || !takenOverAt.IsZero() {
-			tick = time.After(lastBytes / 5)
-		} else if downEnded == nil {
-			tick = time.After(afterServersEnd)
-		}
-
+	var lingered, tick <-chan time.Time
+	for {
 		select {
-		case <-upEnded:
-			if upEnded = nil; up.broken {
-				return false
+		case <-down.sourceGone:
+			return
+		case <-clientGone:
+			// The end that closes first keeps its port for a minute. The door has only one, so the dialer waits for it.
+			if p.term == nil || !up.isWhole.Load() || !down.isWhole.Load() {
+				return
 			}
-		case <-downEnded:
-			if downEnded = nil; down.broken {
-				return false
+			clientGone = nil
+
+		// The side that has refused is gone. The other flow finds that too, after the bytes that it has yet to pass on.
+		case <-upRefused:
+			upRefused, lingered = nil, time.After(lingerTime)
+		case <-downRefused:
+			downRefused, lingered = nil, time.After(lingerTime)
+		case <-lingered:
+			return
+
+		// The machine of a former server may be lost, and would then never end the connection.
+		case <-takenOver:
+			takenOver, takenOverAt, tick = nil, time.Now(), time.After(lastBytes)
+		case <-tick:
+			if down.quietFor() > lastBytes || time.Since(takenOverAt) > f.config.Grace {
+				return
 			}
+			tick = time.After(lastBytes / 5)
+
 		case <-closing:
 			closing = nil
-		case <-takenOver:
-			takenOver, takenOverAt = nil, time.Now()
+			f.goroutines.Go(p.announceStop)
 		case <-f.life.Done():
-			return downEnded == nil
-		case <-tick:
+			f.givenUp.Add(1)
+			return
 		}
-
-		quiet := min(up.quietFor(), down.quietFor())
-		switch isTakenOver := !takenOverAt.IsZero(); {
-		case downEnded == nil && (quiet > afterServersEnd || closing == nil && quiet > lastBytes):
-			return true
-		case isTakenOver && min(time.Since(takenOverAt), down.quietFor()) > lastBytes, isTakenOver && time.Since(takenOverAt) > f.config.Grace:
-			return downEnded == nil
-		case closing == nil && quiet > betweenRequests && up.readAt.Load() <= down.readAt.Load():
-			return true
-		}
-	}
-	return true
-}
-
-// A pairMaker makes both ends of connections. A socket pair would be cheaper than TCP, but the options that servers set
-// on their connections would fail.
-type pairMaker struct {
-	mu       sync.Mutex
-	listener *net.TCPListener // nil before its first use
-}
-
-func (p *pairMaker) make(ctx context.Context, isUnix bool) (a, b stream, err error) {
-	if isUnix {
-		return makeUnixPair()
-	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.listener == nil {
-		if p.listener, err = net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}); err != nil {
-			return nil, nil, err
-		}
-	}
-
-	dialled, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", p.listener.Addr().String())
-	if err != nil {
-		return nil, nil, err
-	}
-	for _ = p.listener.SetDeadline(time.Now().Add(doorPatience)); ; {
-		accepted, err := p.listener.AcceptTCP()
-		if err != nil {
-			dialled.Close()
-			return nil, nil, err
-		}
-		if accepted.RemoteAddr().String() == dialled.LocalAddr().String() {
-			return dialled.(stream), accepted, nil
-		}
-		accepted.Close() // another process has found the port
-	}
-}
-
-func makeUnixPair() (a, b stream, err error) {
-	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return nil, nil, os.NewSyscallError("socketpair", err)
-	}
-
-	first, err := adoptSocket(fds[0])
-	if err != nil {
-		_ = syscall.Close(fds[1])
-		return nil, nil, err
-	}
-	second, err := adoptSocket(fds[1])
-	if err != nil {
-		first.Close()
-		return nil, nil, err
-	}
-	return first.(stream), second.(stream), nil
-}
-
-func (p *pairMaker) close() {
-	if p.listener != nil {
-		_ = p.listener.Close()
 	}
 }

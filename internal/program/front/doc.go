@@ -14,8 +14,13 @@
 // authenticated and encrypted. A front reads nothing from a client before a server has the connection, so it can try
 // one door after another.
 //
+// A client or a server reads a clean end only if the other has sent one. Any other end of a TCP connection is a reset,
+// also if a front or the server is killed. Either may close one direction and keep using the other. The client's socket
+// has the keep-alive that the server sets.
+//
 // # Failures
 //
-// A connection that no server has taken within Config.Hold is reset. One that a server has taken is closed when that
-// server has lost its role.
+// A connection that no server has taken within Config.Hold is reset. One that a server has taken is reset when that
+// server has lost its role, or when a front has been closing for Config.Grace. A closing front asks the server to end the
+// connections that it knows to be idle.
 package front

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/net/transport/direct"
@@ -40,11 +42,16 @@ type Config struct {
 // Whenever mu is free, the front accepts at exactly those listeners at which its server does not. mu is a leaf lock.
 type Front struct {
 	config  Config
+	id      uint64 // random, and not 0
 	door    net.Listener
 	greeter *direct.Greeter
 	offer   []byte // of the door
 	pairs   pairMaker
-	buffers sync.Pool // see flowBuffer
+	buffers sync.Pool // of records
+
+	serials   atomic.Uint64 // the last that the door has given to a connection
+	forwarded sync.Map      // the *frameWriter of each connection at the door that has one, by its serial
+	givenUp   atomic.Int64  // how many connections were still open at the end of life
 
 	life       context.Context // it ends when Close has waited long enough
 	end        context.CancelFunc
@@ -78,6 +85,9 @@ type term struct {
 	ctx context.Context // it ends with the term
 	end context.CancelFunc
 
+	announcing  sync.Mutex
+	announcedAt time.Time // when the last requestStop has begun; announcing guards it
+
 	// These are the results of the last check. Front.mu guards them.
 	listeners []protocol.Listener
 	err       error
@@ -90,7 +100,7 @@ const maxWaiting = 4096
 func Open(ctx context.Context, config Config) (*Front, error) {
 	f := &Front{
 		config: config, closing: make(chan struct{}), handOver: make(chan struct{}, 1), slots: make(chan struct{}, maxWaiting),
-		changed: make(chan struct{}), said: map[string]bool{},
+		changed: make(chan struct{}), said: map[string]bool{}, id: rand.Uint64() | 1,
 	}
 	if err := f.openDoor(ctx); err != nil {
 		return nil, err
@@ -105,7 +115,7 @@ func Open(ctx context.Context, config Config) (*Front, error) {
 func (f *Front) HandOver() <-chan struct{} { return f.handOver }
 
 // Close follows the exit of the server. It closes the listeners, and lets the connections finish that the front has
-// accepted. It gives them up after Config.Grace, or when ctx ends.
+// accepted. It resets them after Config.Grace, or when ctx ends.
 func (f *Front) Close(ctx context.Context) {
 	f.awaitServer()
 	f.update(func() {
@@ -117,11 +127,15 @@ func (f *Front) Close(ctx context.Context) {
 	})
 	_ = f.door.Close()
 
-	ctx, cancel := context.WithTimeout(ctx, f.config.Grace)
+	grace, cancel := context.WithTimeout(ctx, f.config.Grace)
 	defer cancel()
-	context.AfterFunc(ctx, f.end)
+	context.AfterFunc(grace, f.end)
 	f.goroutines.Wait()
 	f.pairs.close()
+
+	if n := f.givenUp.Load(); n > 0 && ctx.Err() == nil {
+		f.config.Notify(fmt.Sprintf("the grace of %v is over, so this copy has reset the forwarded connections that were still open: %d", f.config.Grace, n))
+	}
 }
 
 func (f *Front) isClosing() bool {

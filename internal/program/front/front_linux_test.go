@@ -1,7 +1,7 @@
 package front
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -24,6 +23,7 @@ type fakeCopy struct {
 	*Front
 	t              *testing.T
 	control, chute *net.UnixConn
+	said           chan string
 }
 
 func must[T any](value T, err error) T {
@@ -39,13 +39,12 @@ func packetPair() (ours *net.UnixConn, theirs int) {
 }
 
 func newCopy(t *testing.T, config Config) *fakeCopy {
-	config.Local, config.Notify = netip.MustParseAddr("127.0.0.1"), func(line string) { t.Log(line) }
-	config.Grace, config.Doubt = testkit.Patience, testkit.Patience
-	if config.Hold == 0 {
-		config.Hold = testkit.Patience
-	}
+	said := make(chan string, 100) // more than any test makes it say
+	config.Local, config.Notify = netip.MustParseAddr("127.0.0.1"), func(line string) { t.Log(line); said <- line }
+	config.Grace, config.Hold = cmp.Or(config.Grace, 2*testkit.Patience), cmp.Or(config.Hold, testkit.Patience)
+	config.Doubt = testkit.Patience
 
-	c := &fakeCopy{Front: must(Open(t.Context(), config)), t: t}
+	c := &fakeCopy{Front: must(Open(t.Context(), config)), t: t, said: said}
 	c.start()
 	t.Cleanup(func() {
 		if c.control.Close(); !c.isClosing() {
@@ -125,7 +124,39 @@ func (c *fakeCopy) accept() (conn net.Conn, remote string) {
 	if len(fds) != 1 {
 		c.t.Fatal("no connection has come")
 	}
-	return limit(c.t, must(adoptSocket(fds[0]))), (&protocol.Reader{Rest: packet}).Text()
+	conn = limit(c.t, must(adoptSocket(fds[0])))
+	setResetOnClose(conn.(stream), false) // as package net does before the program closes it
+	return conn, (&protocol.Reader{Rest: packet[1:]}).Text()
+}
+
+// stop lets the server exit. The channel is closed when the front has finished its connections.
+func (c *fakeCopy) stop() <-chan struct{} {
+	c.control.Close()
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		c.Close(c.t.Context())
+	}()
+	c.t.Cleanup(func() { <-closed })
+	return closed
+}
+
+func (c *fakeCopy) expectLine(part string) {
+	c.t.Helper()
+	if line := testkit.Receive(c.t, "a line for the user", c.said); !strings.Contains(line, part) {
+		c.t.Errorf("the front says %q, want %q", line, part)
+	}
+}
+
+// doorOf returns a term in which a front with that offer is active.
+func doorOf(t *testing.T, offer []byte) *term {
+	door := &term{ctx: t.Context(), dials: make(chan struct{}, maxDials)}
+	door.offer, _ = direct.ParseOffer(offer)
+	return door
+}
+
+func anyArrival() arrival {
+	return arrival{listeners: make([]protocol.Listener, 1), remote: "192.0.2.1:7", local: "192.0.2.2:80"}
 }
 
 func limit(t *testing.T, conn net.Conn) net.Conn {
@@ -152,6 +183,13 @@ func expectReset(t *testing.T, conn net.Conn) {
 	t.Helper()
 	if _, err := conn.Read(make([]byte, 1)); err == nil || !strings.Contains(err.Error(), "reset") {
 		t.Fatalf("the connection reads %v, want a reset", err)
+	}
+}
+
+func expectEnd(t *testing.T, conn io.Reader) {
+	t.Helper()
+	if n, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Fatalf("the connection reads %d bytes and %v, want a clean end", n, err)
 	}
 }
 
@@ -188,6 +226,11 @@ func TestFront_ForwardsUnixSockets(t *testing.T) {
 	client := dial(t, "unix", standby.listen("unix", filepath.Join(t.TempDir(), "b"), protocol.Listener{}))
 	server, _ := active.accept()
 	expectCarried(t, client, server)
+	standby.expectLine("a Unix socket cannot be reset")
+
+	server.Close()
+	expectEnd(t, client)
+	testkit.Receive(t, "the end of the standby", standby.stop())
 }
 
 func TestFront_TurnsAwayAClientThatNoServerTakes(t *testing.T) {
@@ -212,19 +255,15 @@ func TestFront_CarriesHeldConnectionsToTheSuccessorAfterItsServersExit(t *testin
 	leaving.awaitReason("")
 	client := dial(t, "tcp", address)
 
-	leaving.control.Close()
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		leaving.Close(context.WithoutCancel(t.Context()))
-	}()
+	closed := leaving.stop()
 	must(client.Write([]byte("hello")))
 
 	successor.serve()
 	server, _ := successor.accept()
 	must(io.ReadFull(server, make([]byte, 5)))
 	expectCarried(t, server, client)
-	testkit.Receive(t, "the end of a front whose only connection is idle", closed)
+	server.Close()
+	testkit.Receive(t, "the end of a front whose only connection is over", closed)
 }
 
 func TestFront_IsNotReadyWithoutAWayToTheActiveCopy(t *testing.T) {
@@ -271,21 +310,17 @@ func TestDoor_RefusesStrangersAndConnectionsWithoutAnAddress(t *testing.T) {
 	active.listen("tcp", anyPort, protocol.Listener{})
 	active.serve()
 
-	door := &term{ctx: t.Context(), dials: make(chan struct{}, maxDials)}
-	door.offer, _ = direct.ParseOffer(active.offer)
-	whole := arrival{listeners: make([]protocol.Listener, 1), remote: "192.0.2.1:7", local: "192.0.2.2:80"}
-
-	stranger := *door
+	door, stranger, whole := doorOf(t, active.offer), doorOf(t, active.offer), anyArrival()
 	stranger.offer.Secret = make([]byte, len(door.offer.Secret))
-	if _, err := stranger.forward(t.Context(), whole); err == nil {
+	if _, err := stranger.forward(t.Context(), whole, nil); err == nil {
 		t.Error("a connection without the secret is taken")
 	}
-	if _, err := door.forward(t.Context(), arrival{listeners: whole.listeners, local: whole.local}); err == nil {
+	if _, err := door.forward(t.Context(), arrival{listeners: whole.listeners, local: whole.local}, nil); err == nil {
 		t.Error("a connection without the client's address is taken")
 	}
 
-	far := must(door.forward(t.Context(), whole))
-	defer far.Close()
+	far := must(door.forward(t.Context(), whole, nil))
+	defer far.reset()
 	if _, remote := active.accept(); remote != whole.remote {
 		t.Errorf("the server's first connection is from %q", remote)
 	}
@@ -297,40 +332,33 @@ func TestDoor_IsDialledOnlyForSomeClientsAtOnce(t *testing.T) {
 	active.listen("tcp", anyPort, protocol.Listener{})
 	active.serve()
 
-	door := &term{ctx: t.Context(), dials: make(chan struct{}, 1)}
-	door.offer, _ = direct.ParseOffer(active.offer)
-	a := arrival{listeners: make([]protocol.Listener, 1), remote: "192.0.2.1:7", local: "192.0.2.2:80"}
+	door, a := doorOf(t, active.offer), anyArrival()
+	door.dials = make(chan struct{}, 1)
 
 	// A connection that a server has taken leaves room for the next handshake, and one that is under way does not.
-	limit(t, must(door.forward(t.Context(), a)))
+	defer must(door.forward(t.Context(), a, nil)).reset()
 	door.dials <- struct{}{}
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if _, err := door.forward(ctx, a); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := door.forward(ctx, a, nil); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the next client gets %v, want a wait", err)
 	}
 }
 
-func TestFlow_KeepsALargeBufferOnlyWhileItIsBusy(t *testing.T) {
-	t.Parallel()
-	room := &flowBuffer{pool: new(sync.Pool)}
-	for _, step := range [][2]int{{0, idleBuffer}, {idleBuffer, busyBuffer}, {busyBuffer, busyBuffer}, {5, idleBuffer}} {
-		if got := len(room.after(step[0])); got != step[1] {
-			t.Errorf("a read of %d bytes is followed by a buffer of %d, want %d", step[0], got, step[1])
+func TestDoor_IsNotHeldUpByIdleConnections(t *testing.T) {
+	active := newCopy(t, Config{})
+	active.listen("tcp", anyPort, protocol.Listener{})
+	active.serve()
+
+	// If each kept its place until its handshake timed out, these would outlast the standby's handshake.
+	for range 3 * maxHandshakes {
+		if conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", active.door.Addr().String()); err == nil {
+			limit(t, conn)
 		}
 	}
-
-	source, from := must2(makeUnixPair())
-	to, sink := must2(makeUnixPair())
-	go (&flow{ended: make(chan struct{})}).copy(limit(t, to).(stream), limit(t, from).(stream), room.pool)
-	want := bytes.Repeat([]byte("abcdefg"), busyBuffer)
-	go func() {
-		_, _ = source.Write(want) // the reader notices
-		source.Close()
-	}()
-	if got, err := io.ReadAll(limit(t, sink)); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%d of %d bytes have arrived, or others: %v", len(got), len(want), err)
+	far, err := doorOf(t, active.offer).forward(t.Context(), anyArrival(), nil)
+	if err != nil {
+		t.Fatal(err)
 	}
+	far.reset()
 }
-
-func must2(a, b stream, err error) (first, second stream) { return must(a, err), b }

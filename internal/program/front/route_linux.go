@@ -35,6 +35,9 @@ type arrival struct {
 	listeners     []protocol.Listener // of the front that has accepted it
 	index         int                 // of its listener
 	remote, local string
+
+	standby uint64 // the ID of that front; 0 for one of release c4887930
+	serial  uint64 // what the door and its server call the connection; 0 unless it has come through the door
 }
 
 // admit takes over the descriptor of a connection. It calls placed when the connection no longer waits. mu is held.
@@ -47,7 +50,7 @@ func (f *Front) admit(l *listener, fd int, placed func()) {
 	if !slices.Contains(siblings, l) {
 		siblings = append(siblings, l)
 	}
-	a := arrival{listeners: describe(siblings), index: slices.Index(siblings, l)}
+	a := arrival{listeners: describe(siblings), index: slices.Index(siblings, l), standby: f.id}
 
 	f.goroutines.Go(func() {
 		conn, err := adoptSocket(fd)
@@ -58,23 +61,32 @@ func (f *Front) admit(l *listener, fd int, placed func()) {
 			return
 		}
 
-		client := conn.(stream)
+		client := newSocket(conn.(stream))
 		a.remote, a.local = client.RemoteAddr().String(), client.LocalAddr().String()
 		far, t, err := f.place(client, a)
 		switch placed(); {
 		case err != nil:
-			reset(client)
+			client.reset()
 		case far == nil:
-			client.Close()
+			client.Close() // the server has a duplicate
 		default:
-			f.carry(client, far, t.ctx.Done())
+			f.warnIfUnix(a.listeners[a.index])
+			placedAt := time.Now()
+			f.carry(passage{client: client, server: far, term: t, announceStop: func() { t.announceStop(f.id, placedAt) }})
 		}
 	})
 }
 
+func (f *Front) warnIfUnix(l protocol.Listener) {
+	if l.IsUnix {
+		f.say(fmt.Sprintf("this copy forwards the clients of %s, and a Unix socket cannot be reset: a response or upload that a stop "+
+			"or a failure cuts off looks complete, unless the protocol marks its end; use TCP if it does not", l.Address))
+	}
+}
+
 // place waits until a server has taken a connection. If that is the server of another front, it returns the
 // connection to that front and its term.
-func (f *Front) place(client stream, a arrival) (far stream, t *term, err error) {
+func (f *Front) place(client *socket, a arrival) (far side, t *term, err error) {
 	ctx, cancel := context.WithTimeout(f.life, f.config.Hold)
 	defer cancel()
 
@@ -85,9 +97,9 @@ func (f *Front) place(client stream, a arrival) (far stream, t *term, err error)
 		f.mu.Unlock()
 
 		if t == nil || t.isOwn {
-			err = f.passToServer(client.(syscall.Conn), a)
+			err = f.passClientToServer(client, a)
 		} else {
-			far, err = t.forward(ctx, a)
+			far, err = t.forward(ctx, a, client.setKeepAlive)
 		}
 		if err == nil {
 			return far, t, nil
@@ -150,8 +162,18 @@ func pause(ctx context.Context, changed <-chan struct{}, cause error) bool {
 	return ctx.Err() == nil
 }
 
+// passClientToServer gives the front's own server the client's socket as the kernel has made it.
+func (f *Front) passClientToServer(client *socket, a arrival) error {
+	setResetOnClose(client.stream, false)
+	err := f.passToServer(client, a)
+	if err != nil {
+		setResetOnClose(client.stream, true)
+	}
+	return err
+}
+
 // passToServer gives the front's own server a duplicate of a socket, without waiting.
-func (f *Front) passToServer(socket syscall.Conn, a arrival) error {
+func (f *Front) passToServer(conn syscall.Conn, a arrival) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -164,12 +186,14 @@ func (f *Front) passToServer(socket syscall.Conn, a arrival) error {
 		return errNoListener
 	}
 
-	var packet protocol.Writer
+	packet := protocol.Writer{protocol.ChuteConnection}
 	packet.Text(a.remote)
 	packet.Text(a.local)
+	packet.Uint(a.serial)
+	packet.Uint(a.standby)
 
 	var sendErr error
-	raw, err := socket.SyscallConn()
+	raw, err := conn.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) { sendErr = sendDescriptor(listeners[i].chute, packet, int(fd)) })
 	}
@@ -180,4 +204,17 @@ func (f *Front) passToServer(socket syscall.Conn, a arrival) error {
 		return errNotServing
 	}
 	return nil
+}
+
+// passStopToServer tells the front's own server that a standby is stopping. It uses all chutes, so that the packet follows
+// each connection of that standby.
+func (f *Front) passStopToServer(standby uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	packet := protocol.Writer{protocol.ChuteStandbyStops}
+	packet.Uint(standby)
+	for _, l := range f.ofServer() {
+		_ = sendPacket(l.chute, packet, nil) // with a full chute, the standby waits until its grace is over
+	}
 }

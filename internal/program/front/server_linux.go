@@ -78,13 +78,17 @@ func (f *Front) offerToServer(l *listener) {
 	}
 }
 
-// sendDescriptor does not wait. Its error is EAGAIN if the socket is full.
 func sendDescriptor(to *net.UnixConn, packet []byte, fd int) error {
+	return sendPacket(to, packet, syscall.UnixRights(fd))
+}
+
+// sendPacket does not wait. Its error is EAGAIN if the socket is full.
+func sendPacket(to *net.UnixConn, packet, rights []byte) error {
 	var sendErr error
 	raw, err := to.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(socket uintptr) {
-			sendErr = syscall.Sendmsg(int(socket), packet, syscall.UnixRights(fd), nil, syscall.MSG_DONTWAIT|syscall.MSG_NOSIGNAL)
+			sendErr = syscall.Sendmsg(int(socket), packet, rights, nil, syscall.MSG_DONTWAIT|syscall.MSG_NOSIGNAL)
 		})
 	}
 	return errors.Join(err, sendErr)
@@ -110,6 +114,11 @@ func receive(from *net.UnixConn) (packet []byte, fds []int) {
 func (f *Front) readServer(s *server) {
 	defer close(s.gone)
 	for packet, fds := receive(s.control); packet != nil; packet, fds = receive(s.control) {
+		// This may come for each connection, and must not wake all that wait for an update.
+		if r := (protocol.Reader{Rest: packet}); r.Byte() == protocol.ControlKeepAlive {
+			f.passKeepAliveToStandby(r.Uint(), r.KeepAlive())
+			continue
+		}
 		f.update(func() { f.handlePacket(packet, fds) })
 	}
 

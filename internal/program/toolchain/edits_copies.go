@@ -57,7 +57,18 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("runtime", "if dgPause.isOn.Load() { return dgRunsInPause($1) }; if dgRunsWhileFrozen($1) { return true }", "schedEnabled")
 	atStart("net", "$0.fd.dgBeforeClosingListener()", "TCPListener.close", "UnixListener.close")
 	atStart("net", "dgBeforeListeningForDatagrams($0.net, $2)", "netFD.listenDatagram")
-	edits["net"] = append(edits["net"], patch.Wrap("netFD.listenStream", "fileListener"))
+	edits["net"] = append(edits["net"], patch.Wrap("netFD.listenStream", "fileListener", "filePacketConn"))
+
+	// A standby must learn how the program ends a forwarded connection, its keep-alive, and when it is idle.
+	atStart("net", "$0.dgBeforeOwnEnd()", "netFD.closeWrite")
+	atStart("net", "$0.dgForgetForwarded()", "netFD.Close")
+	atStart("net", "if $0.ok() { $0.fd.dgBeforeOwnEnd() }", "TCPConn.SetLinger")
+	atStart("net", "if $0.ok() { defer $0.fd.dgReportKeepAlive() }", "TCPConn.SetKeepAlive", "TCPConn.SetKeepAlivePeriod", "TCPConn.SetKeepAliveConfig")
+	atStart("net", "defer $1.dgReportKeepAlive()", "newTCPConn")
+	atStart("net/http", "$0.res.dgCloseIfStandbyStops()", "chunkWriter.writeHeader")
+	edits["net/http"] = append(edits["net/http"],
+		patch.BeforeCall("conn.serve", "SetReadDeadline", "$0.dgBeforeReadDeadline()"),
+		patch.AfterCall("conn.serve", "SetReadDeadline", "$0.dgAfterReadDeadline()"))
 
 	// A copy that drains must know its clients, their requests, and the goroutines that learn of its signal.
 	atStart("net", "$0.dgBeforeClose()", "netFD.Close")

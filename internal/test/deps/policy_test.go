@@ -159,8 +159,8 @@ var moduleRules = []moduleRule{
 		reason: "only progress displays and the command line use the terminal",
 	},
 	{
-		imports: "golang.org/x/sys/unix", users: "internal/program/progress",
-		reason: "package syscall suffices, except for controlling the terminal",
+		imports: "golang.org/x/sys/unix", users: "internal/program/progress internal/program/front",
+		reason: "package syscall suffices, except for controlling the terminal and for asking how a socket has ended",
 	},
 	{
 		imports: analysisTools + "/go/analysis/... " + analysisTools + "/go/cfg",

@@ -74,11 +74,44 @@ const (
 
 	// ControlListener announces a Listener. It carries the descriptors of the listening socket and of its chute.
 	//
-	// A chute is a socket of packets. Each packet to the copy carries the descriptor of a connection, with the client's
-	// address and the address that it has dialled as two Texts. The copy sends one packet when the program closes
-	// the listener, and waits until the launcher has closed both descriptors.
+	// A chute is a socket of packets. Each packet to the copy begins with one of the Chute constants. The copy sends one
+	// packet when the program closes the listener, and waits until the launcher has closed both descriptors.
 	ControlListener
+
+	// ControlKeepAlive has the serial of a forwarded connection, and the KeepAlive that the program has given it.
+	ControlKeepAlive
 )
+
+// The launcher's packets on a chute.
+const (
+	// ChuteConnection carries the descriptor of a connection. The client's address and the address that it has dialled
+	// follow as two Texts, then the connection's serial and the ID of its standby. The serial is 0 for the client's own
+	// socket. Any other socket of TCP is reset when it is closed, unless the copy lifts that first.
+	ChuteConnection byte = iota + 1
+
+	// ChuteStandbyStops has the ID of a standby that waits for the end of its connections.
+	ChuteStandbyStops
+)
+
+// KeepAlive has the options of TCP's keep-alive.
+type KeepAlive struct {
+	IsOn           bool
+	Idle, Interval int // seconds
+	Count          int
+}
+
+// KeepAlive appends the options.
+func (w *Writer) KeepAlive(k KeepAlive) {
+	w.Bool(k.IsOn)
+	w.Uint(uint64(k.Idle))
+	w.Uint(uint64(k.Interval))
+	w.Uint(uint64(k.Count))
+}
+
+// KeepAlive reads the options.
+func (r *Reader) KeepAlive() KeepAlive {
+	return KeepAlive{IsOn: r.Bool(), Idle: int(r.Uint()), Interval: int(r.Uint()), Count: int(r.Uint())}
+}
 
 // MaxControl is the greatest size of a packet on the socket of EnvControl or on a chute, in bytes.
 const MaxControl = 8192

@@ -186,6 +186,15 @@ func Dial(ctx context.Context, o *Offer) (net.Conn, error) {
 	return shakeHands(ctx, tcp, o.answerGreeting)
 }
 
+// DialWrapped is Dial with a connection of the caller's in place of the socket.
+func DialWrapped(ctx context.Context, o *Offer, wrap func(tcp net.Conn) net.Conn) (net.Conn, error) {
+	tcp, err := o.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return shakeHands(ctx, wrap(tcp), o.answerGreeting)
+}
+
 func (o *Offer) dial(ctx context.Context) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: HandshakeTimeout}
 	return dialer.DialContext(ctx, "tcp", o.Address.String())

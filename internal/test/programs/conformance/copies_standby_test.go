@@ -179,6 +179,9 @@ func TestStandby_SaysThatDatagramsAreNotForwarded(t *testing.T) {
 	s, address := buildCopies(t, "testdata/copies/standby").withNewState(t), testkit.FreeAddrs(t, 1)[0]
 	s.options.Env = []string{"UDP=" + address}
 	s.spawn(t).stderr.await(t, "a standby does not forward what comes to udp "+address)
+
+	s.options.Env = []string{"INHERITED_UDP=yes"}
+	s.spawn(t).stderr.await(t, "a standby does not forward what comes to udp 127.0.0.1:")
 }
 
 func TestStandby_TheWatchdogEndsACopyThatHangs(t *testing.T) {

@@ -70,6 +70,7 @@ func (s dgSocket) drain(descriptor, phase int) {
 	case s.kind == dgOfClient && phase == dgReadsNoMore:
 		_ = syscall.Shutdown(descriptor, syscall.SHUT_RD)
 	case s.kind == dgOfClient && phase == dgHasHungUp:
+		dgAllowCleanEnd(descriptor, s.address)
 		_ = syscall.Shutdown(descriptor, syscall.SHUT_RDWR)
 	default:
 		return

@@ -84,6 +84,17 @@ func fileListener(f *os.File) (Listener, error) {
 	return l, nil
 }
 
+// filePacketConn reports an inherited socket, as from a service manager.
+func filePacketConn(f *os.File) (PacketConn, error) {
+	c, err := filePacketConnNative(f)
+	if err == nil && dgControl() != 0 {
+		if laddr, ok := c.LocalAddr().(sockaddr); ok {
+			dgBeforeListeningForDatagrams(laddr.Network(), laddr)
+		}
+	}
+	return c, err
+}
+
 // dgTakeHeldSocket returns the launcher's socket for an address, or -1.
 func dgTakeHeldSocket(requested string) int {
 	dgListeners.Lock()
@@ -167,7 +178,7 @@ func dgSend(socket int, packet, rights []byte) error {
 }
 
 // dgReceive takes a packet with one descriptor, without waiting. Its error is EAGAIN if none waits, and EMFILE if the
-// process had no room for the descriptor.
+// packet has come without a descriptor, as when the process has no room for one.
 func dgReceive(socket int, packet []byte) (r protocol.Reader, fd int, err error) {
 	rights := make([]byte, syscall.CmsgSpace(4))
 	n, rightsSize, _, _, err := syscall.Recvmsg(socket, packet, rights, syscall.MSG_DONTWAIT|syscall.MSG_CMSG_CLOEXEC)
@@ -175,9 +186,10 @@ func dgReceive(socket int, packet []byte) (r protocol.Reader, fd int, err error)
 		return r, -1, syscall.EAGAIN
 	}
 
+	r.Rest = packet[:n]
 	if messages, _ := syscall.ParseSocketControlMessage(rights[:rightsSize]); len(messages) == 1 {
 		if fds, _ := syscall.ParseUnixRights(&messages[0]); len(fds) == 1 {
-			return protocol.Reader{Rest: packet[:n]}, fds[0], nil
+			return r, fds[0], nil
 		}
 	}
 	return r, -1, syscall.EMFILE
@@ -246,15 +258,26 @@ func (fd *netFD) dgAcceptFromKernel() (*netFD, error) {
 func (c *dgChute) accept(listener *netFD) (*netFD, error) {
 	for {
 		r, socket, err := dgReceive(c.fd, c.packet)
+		if r.Byte() == protocol.ChuteStandbyStops {
+			dgNoteStoppingStandby(r.Uint())
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
 
 		remote, local := listener.dgParseAddress(r.Text()), listener.dgParseAddress(r.Text())
-		if !r.Failed && remote != nil && local != nil {
-			return listener.dgNewConnection(socket, local, remote)
+		serial, standby := r.Uint(), r.Uint()
+		if r.Failed || remote == nil || local == nil {
+			syscall.Close(socket)
+			continue
 		}
-		syscall.Close(socket)
+
+		accepted, err := listener.dgNewConnection(socket, local, remote)
+		if err == nil && serial != 0 {
+			accepted.dgNoteForwarded(serial, standby)
+		}
+		return accepted, err
 	}
 }
 

@@ -50,6 +50,11 @@ func main() {
 	if udp := os.Getenv("UDP"); udp != "" {
 		net.ListenPacket("udp", udp)
 	}
+	if os.Getenv("INHERITED_UDP") != "" {
+		fd, _ := syscall.Socket(syscall.AF_INET, syscall.SOCK_DGRAM, 0)
+		syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}})
+		net.FilePacketConn(os.NewFile(uintptr(fd), "socket"))
+	}
 	public := listen(address)
 	fmt.Println(public.Addr())
 

@@ -1,0 +1,2 @@
+roots: main.count
+active: one

@@ -1,0 +1,63 @@
+// Forwarded is a server of HTTP with one active copy. It prints its address.
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+var count atomic.Int64
+
+func main() {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		panic(err)
+	}
+	fmt.Println(l.Addr())
+
+	resume := make(chan struct{})
+	http.HandleFunc("/add", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, count.Add(1)) })
+	http.HandleFunc("/resume", func(http.ResponseWriter, *http.Request) { close(resume) })
+	http.HandleFunc("/slow", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Println("begun")
+		<-resume
+		fmt.Fprint(w, "done")
+	})
+	http.HandleFunc("/export", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "first ")
+		w.(http.Flusher).Flush()
+		<-resume
+		fmt.Fprint(w, "second")
+	})
+
+	http.HandleFunc("/keep-alive", func(w http.ResponseWriter, _ *http.Request) {
+		conn := hijack(w)
+		defer conn.Close()
+		conn.CloseWrite()
+		conn.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 71 * time.Second, Interval: 7 * time.Second, Count: 3})
+		io.Copy(io.Discard, conn)
+	})
+	http.HandleFunc("/abort", func(w http.ResponseWriter, _ *http.Request) {
+		conn := hijack(w)
+		conn.SetLinger(0)
+		conn.Close()
+	})
+
+	s := &http.Server{Protocols: new(http.Protocols)}
+	s.Protocols.SetHTTP1(true)
+	s.Protocols.SetUnencryptedHTTP2(true)
+	fmt.Fprintln(os.Stderr, s.Serve(l))
+}
+
+func hijack(w http.ResponseWriter) *net.TCPConn {
+	conn, _, err := w.(http.Hijacker).Hijack()
+	if err != nil {
+		panic(err)
+	}
+	return conn.(*net.TCPConn)
+}
