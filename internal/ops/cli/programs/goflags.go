@@ -54,7 +54,7 @@ func parseGoArgs(c *cobra.Command, args []string) (parsed goArgs, err error) {
 			own = nil // Go's flag of that name
 		}
 
-		takesValue := own != nil && own.NoOptDefVal == "" || slices.Contains(valueFlags, strings.TrimPrefix(name, "test."))
+		takesValue := own != nil && own.NoOptDefVal == "" || own == nil && slices.Contains(valueFlags, strings.TrimPrefix(name, "test."))
 		if takesValue && !hasValue {
 			if args = args[1:]; len(args) == 0 {
 				return parsed, usageErrorf(c, "the flag -%s needs a value", name)
