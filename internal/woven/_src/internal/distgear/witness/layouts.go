@@ -138,8 +138,7 @@ func leadsToNoState(name, pkg string) bool {
 	case pkg == "sync":
 		return name != "sync.Map" && name != "sync.dgMap"
 	}
-	return pkg == "runtime" || pkg == "reflect" || stringslite.HasPrefix(pkg, "internal/distgear/") ||
-		name == "internal/sync.Mutex" || name == "net/http.conn"
+	return pkg == "runtime" || pkg == "reflect" || isOfDistGear(pkg) || name == "internal/sync.Mutex" || name == "net/http.conn"
 }
 
 // isContainer reports whether a struct that declares no state of its own is plain data of the place that leads to it.

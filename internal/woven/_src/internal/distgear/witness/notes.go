@@ -28,6 +28,7 @@ type notes struct {
 
 	// The rest serves the walk only.
 	byKey    map[groupKey]*group
+	recent   [61]*group
 	literals map[unsafe.Pointer]string
 
 	// An object that the walk has passed through may still turn out to be the data of a place.
@@ -55,7 +56,7 @@ type group struct {
 }
 
 func takeNotes() *notes {
-	n := &notes{places: places{}, byKey: map[groupKey]*group{}, literals: textsOfCode(runtime.DGReferenceFunction)}
+	n := &notes{places: places{}, byKey: map[groupKey]*group{}, literals: textsByAddress(runtime.DGReferenceFunction)}
 
 	// An object is named after the first place that leads to it, so the best names for a root come first.
 	n.addVariables(spine.Program)
@@ -68,12 +69,7 @@ func takeNotes() *notes {
 	n.addVariables(spine.Dependency)
 	n.walk()
 
-	// The default router of package http is among these.
-	runtime.DGEachStaticPointer(func(word *unsafe.Pointer) {
-		if v := image.VariableAt(unsafe.Pointer(word)); v == nil || !holdsState(packageOf(v.Name)) {
-			n.follow(*word, nil)
-		}
-	})
+	n.addMachinery()
 	n.walk()
 	n.addStacks()
 
@@ -88,6 +84,22 @@ func (n *notes) addVariables(origin spine.Origin) {
 			continue
 		}
 		n.addVariable(v, n.places.below(nil, protocol.PlaceStep{Kind: protocol.PlaceVariable, Scope: pkg, Name: lite.AfterLastDot(v.Name)}))
+	}
+}
+
+// addMachinery adds the variables that hold no state, but may lead to handlers. It must not take every pointer in the
+// image: those of the upper half lead to its scratch values, which have the types of the state.
+func (n *notes) addMachinery() {
+	if router := (*abi.EmptyInterface)(unsafe.Pointer(&DefaultRouter)); router.Type != nil {
+		n.add(n.groupOf(groupKey{typ: router.Type.Elem(), count: 1}), router.Data)
+	}
+	for address := range textsByAddress(runtime.DGReferencePointer) {
+		n.follow(*(*unsafe.Pointer)(address), nil)
+	}
+	for _, v := range image.Variables() {
+		if v.Index == 0 && v.HasName() && !holdsState(packageOf(v.Name)) {
+			n.addVariable(v, nil)
+		}
 	}
 }
 
@@ -148,9 +160,16 @@ func (n *notes) isNew(start unsafe.Pointer, t *abi.Type, at *place) bool {
 }
 
 func (n *notes) groupOf(key groupKey) *group {
-	if g := n.byKey[key]; g != nil {
+	// A walk through a large collection asks for the same few groups in turn.
+	recent := &n.recent[(uintptr(unsafe.Pointer(key.place))^uintptr(unsafe.Pointer(key.typ)))/16%uintptr(len(n.recent))]
+	if g := *recent; g != nil && g.groupKey == key {
 		return g
 	}
+	if g := n.byKey[key]; g != nil {
+		*recent = g
+		return g
+	}
+
 	g := &group{groupKey: key}
 	n.byKey[key], n.groups = g, append(n.groups, g)
 

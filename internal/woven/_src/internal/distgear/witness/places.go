@@ -58,6 +58,8 @@ func holdsState(pkg string) bool {
 	return origin == spine.Program || origin == spine.Dependency && !resources.IsFramework(pkg) && !resources.IsInstrument(pkg)
 }
 
+func isOfDistGear(name string) bool { return stringslite.HasPrefix(name, "internal/distgear/") }
+
 // packageOf returns the import path in the linker's name of a variable or function.
 func packageOf(symbol string) string {
 	end := len(symbol)
@@ -77,8 +79,8 @@ func packageOf(symbol string) string {
 	return path + element
 }
 
-// textsOfCode returns the texts of one kind of reference, by the address of their code.
-func textsOfCode(kind uintptr) map[unsafe.Pointer]string {
+// textsByAddress returns the texts of one kind of reference.
+func textsByAddress(kind uintptr) map[unsafe.Pointer]string {
 	texts := map[unsafe.Pointer]string{}
 	for _, p := range image.Packages() {
 		references := p.References()

@@ -52,7 +52,7 @@ type stack struct {
 func (n *notes) addStacks() {
 	s := &n.stacks
 	s.locals, s.noted = map[uintptr][]local{}, map[slot]notedSlot{}
-	for code, lines := range textsOfCode(runtime.DGReferenceLocals) {
+	for code, lines := range textsByAddress(runtime.DGReferenceLocals) {
 		s.locals[uintptr(code)] = parseLocals(lines)
 	}
 
@@ -61,8 +61,15 @@ func (n *notes) addStacks() {
 			return
 		}
 		passThrough := func() {
-			for _, p := range copied.Pointers {
-				n.follow(p, nil)
+			start := uintptr(0)
+			for _, call := range copied.calls {
+				end := min(call.Arguments/wordSize, copied.StackWords)
+				if !isOfDistGear(runtime.FuncForPC(call.Entry).Name()) {
+					for _, p := range copied.Pointers[start:end] {
+						n.follow(p, nil)
+					}
+				}
+				start = end
 			}
 			n.walk()
 		}
