@@ -51,6 +51,7 @@
 //   - copies_{defers,hangups,goroutines,hooks}.go: the rules that find each kind of such debts
 //   - copies_heirs.go, copies_captures.go, copies_entries.go, copies_inherit.go: whether an heir can do that, and by which entries
 //   - plan.go, plan_hidden.go, plan_inherit.go: the settings that `distgear init` writes
+//   - guesses.go: all guesses from English names
 //   - observed.go, plan_observed.go: the changes that running copies have reported, and what settings make of them
 package check
 

@@ -82,14 +82,14 @@ func (s *server) findSideCommands(serving []ast.Expr) {
 	var named, others []*function
 	for _, action := range serving {
 		for _, f := range membersOf[*function](s.cellOf(action)) {
-			if declared := s.declaration(f.body); declared != nil && hasWord(declared.Name(), "serve", "server", "daemon") {
+			if declared := s.declaration(f.body); declared != nil && nameOfServeCommand.fits(declared.Name()) {
 				named = append(named, f)
 			} else {
 				others = append(others, f)
 			}
 		}
 	}
-	if len(named) > 0 {
-		s.sideCommands = others
+	if len(named) > 0 && len(others) > 0 {
+		s.sideCommands, s.serveCommand = others, s.declaration(named[0].body).Name()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/types"
 	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/woven/resources"
 )
@@ -104,7 +105,7 @@ func (s *survey) addRooms(b *binding, entry types.Type) {
 		if inner := s.bindingOf(field.Origin()); inner != nil {
 			found, hasData = max(found, inner.tie), hasData || inner.lingers
 		} else if t := field.Type(); !hasPrefix(typeName(t), "sync.Mutex", "sync.RWMutex") && !s.isMachinery(t) && !is[*types.Chan](t.Underlying()) {
-			hasData = hasData || !hasWord(field.Name(), "id", "name")
+			hasData = hasData || !nameOfLabel.fits(field.Name())
 		}
 	}
 	if found != 0 {
@@ -136,7 +137,7 @@ func (s *survey) insertionInto(v *types.Var, wanted func(value ast.Expr) bool) a
 			continue
 		}
 		method, ok := s.object(selector).(*types.Func)
-		if !ok || s.isForeign(method) || !hasWord(method.Name(), "add", "set", "store", "put", "push", "insert", "replace") {
+		if !ok || s.isForeign(method) || !nameOfInsertion.fits(method.Name()) {
 			continue
 		}
 
@@ -198,13 +199,13 @@ func (s *survey) isSocket(t types.Type) bool {
 		return false
 	}
 	if s.isStandard(named.Obj()) {
-		return resourceOfType(typeName(t)) == resources.Socket && !hasWord(named.Obj().Name(), "listener") || typeName(t) == "net/http.Flusher"
+		return resourceOfType(typeName(t)) == resources.Socket && !strings.HasSuffix(named.Obj().Name(), "Listener") || typeName(t) == "net/http.Flusher"
 	}
 	if s.isInstrumentOrClient(named.Obj()) {
 		return false
 	}
 	pkg := s.packageOf(named.Obj())
-	return s.isStream(t) || hasWord(named.Obj().Name(), "conn") && (types.IsInterface(named) || !pkg.isOwn() && named.Obj().Name() == "Conn")
+	return s.isStream(t) || nameOfConnection.fits(named.Obj().Name()) && (types.IsInterface(named) || !pkg.isOwn() && named.Obj().Name() == "Conn")
 }
 
 // isReplaced reports whether serving code assigns to a field of a value that exists already.
@@ -232,7 +233,7 @@ func (s *survey) carriesMessages(channel *types.Var) bool {
 	isResult := slices.ContainsFunc(s.sources[channel], func(e ast.Expr) bool {
 		call, ok := e.(*ast.CallExpr)
 		return ok && len(call.Args) == 2 && s.info.Types[call.Args[1]].Value != nil && s.info.Types[call.Args[1]].Value.String() == "1" &&
-			hasWord(channel.Name(), "done", "result", "reply", "err", "error")
+			nameOfResult.fits(channel.Name())
 	})
 	return isSentOn && isReceived && !isResult && (!ok || element.NumFields() > 0)
 }
@@ -296,7 +297,7 @@ func (s *survey) lookupIn(v *types.Var) ast.Node {
 			}
 		case *ast.SelectorExpr:
 			// A method such as LoadOrStore both looks and changes.
-			if hasWord(parent.Sel.Name, "load", "get") || !hasWord(parent.Sel.Name, "add", "set", "store", "put", "push", "insert", "delete", "remove") {
+			if name := parent.Sel.Name; nameOfLookup.fits(name) || !nameOfInsertion.fits(name) && !nameOfRemoval.fits(name) {
 				return e
 			}
 		case *ast.CallExpr:

@@ -179,7 +179,7 @@ func (f *debtFinder) capturesConnection(m mark) bool {
 	return slices.ContainsFunc(f.capturedBy(m), func(mention ast.Expr) bool {
 		t := f.typeOf(mention)
 		named, ok := pointee(t).(*types.Named)
-		isOfFramework := ok && !f.isStandard(named.Obj()) && !f.state.isSubject(named.Obj()) && hasWord(named.Obj().Name(), "context", "ctx")
+		isOfFramework := ok && !f.isStandard(named.Obj()) && !f.state.isSubject(named.Obj()) && nameOfContext.fits(named.Obj().Name())
 		return isOfFramework || f.tieOf(t, map[types.Type]bool{}) == toSocket && (!ok || !f.isStandard(named.Obj()))
 	})
 }

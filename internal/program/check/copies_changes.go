@@ -8,6 +8,7 @@ import (
 	"go/types"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // addData walks through the types of the state. It stops at the connections of other modules, whose insides end with
@@ -238,7 +239,7 @@ func (f *debtFinder) isSemaphore(v *types.Var) bool {
 	}) && slices.ContainsFunc(f.mentions[v], func(e ast.Expr) bool {
 		send, ok := f.parents[e].(*ast.SendStmt)
 		return ok && (isEmpty || f.info.Types[send.Value].Value != nil)
-	}) && !hasWord(v.Name(), "done", "quit", "stop", "ready", "notify", "wake", "signal")
+	}) && !nameOfSignal.fits(v.Name())
 }
 
 // trailToChanges returns the trail to the wanted changes. A send leads to what the loop that receives it then does.
@@ -351,7 +352,7 @@ func (f *debtFinder) valueOf(a *access) ast.Expr {
 			return node.Rhs[min(max(slices.Index(node.Lhs, a.target), 0), len(node.Rhs)-1)]
 		}
 	case *ast.CallExpr:
-		if changesAtomically(f.calleeName(node)) && hasWord(f.object(node.Fun).Name(), "store", "swap") {
+		if name := f.calleeName(node); changesAtomically(name) && (strings.Contains(name, "Store") || strings.Contains(name, "Swap")) {
 			return node.Args[len(node.Args)-1]
 		}
 	}

@@ -127,8 +127,9 @@ func (f *debtFinder) addWait(statement ast.Stmt, toWait chain, isStay bool) bool
 	if len(d.names) == 0 {
 		d.names = []string{f.nameOf(v)}
 	}
-	d.why = "what follows this wait changes " + f.describeChange(change)
-	d.what = fmt.Sprintf("if its copy is killed while this statement waits, %s keeps what the end of the wait would remove (%s)", f.nameOf(v), f.where(via))
+	guessed := f.guessBehindWait(toWait.end())
+	d.why = "what follows this wait changes " + f.describeChange(change) + guessed
+	d.what = fmt.Sprintf("if its copy is killed while this statement waits, %s keeps what the end of the wait would remove (%s)%s", f.nameOf(v), f.where(via), guessed)
 	d.otherwise, d.marks = "make that change in a deferred call, and list it in inherit", f.marksOfWait(statement, toWait, len(inner) > 0, mayBeStay)
 	f.debts = append(f.debts, d)
 	return true

@@ -36,16 +36,17 @@ func (c *copyChecker) checkDatabases() {
 		}
 
 		callee, name := c.object(call.Fun), c.embeddedDriverOf(call)
-		if isDatabase(callee.Pkg().Path()) && hasWord(callee.Name(), "open", "new") {
-			name = callee.Pkg().Name()
-		} else if hasWord(callee.Name(), "open", "connect") && len(call.Args) > 0 && c.info.Types[call.Args[0]].Value != nil {
+		guessed := ""
+		if isDatabase(callee.Pkg().Path()) && nameOfConstructor.fits(callee.Name()) {
+			name, guessed = callee.Pkg().Name(), guessedFrom(callee.Name())
+		} else if nameOfOpening.fits(callee.Name()) && len(call.Args) > 0 && c.info.Types[call.Args[0]].Value != nil {
 			if driver := strings.Trim(c.info.Types[call.Args[0]].Value.String(), `"`); hasPrefix(driver, "sqlite", "duckdb") {
-				name = driver
+				name, guessed = driver, guessedFrom(driver)
 			}
 		}
 		if name != "" && !reported[name] {
 			reported[name] = true
-			c.reportNamed(call, name, r, what, name)
+			c.reportNamed(call, name, r, what+"%s", name, guessed)
 		}
 	}
 }
@@ -57,7 +58,7 @@ func (c *copyChecker) checkConnections() {
 		if lookup := c.lookupIn(v); lookup != nil && !c.state.shares(v) && !slices.ContainsFunc(a.path, c.state.isNamedOwn) {
 			do := advice{setOneActive, "each copy needs only its own clients"}
 			c.reportVariable(v, c.nameOf(v), rule{Wrong, "private-connections", c.phrase(do, v)},
-				"each copy has its own %s, so a request reaches only the %s of its own copy (%s)", c.nameOf(v), c.connectionsIn(v).tie, c.where(lookup))
+				"each copy has its own %s, so a request reaches only the %s of its own copy (%s)%s", c.nameOf(v), c.connectionsIn(v).tie, c.where(lookup), c.guessBehind(a))
 		}
 	}
 
@@ -172,8 +173,8 @@ func (c *copyChecker) repeatedEffect(turn ast.Node) (effect string, at ast.Node)
 
 // accountsForRemoval reports whether the names around a write say that it only keeps the books of a sweep.
 func (c *copyChecker) accountsForRemoval(a *access) bool {
-	return hasWord(a.variable.Name(), "evicted", "evictions", "expired", "removed", "deleted") ||
-		hasWord(c.declaration(a.node).Name(), "pop", "remove", "delete", "del", "evict")
+	return nameOfEvicted.fits(a.variable.Name()) ||
+		nameOfEviction.fits(c.declaration(a.node).Name())
 }
 
 // actsOutside reports whether node may change something beyond its process.

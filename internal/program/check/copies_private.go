@@ -7,7 +7,6 @@ import (
 	"go/types"
 	"slices"
 	"strings"
-	"unicode"
 )
 
 // A privateState is a variable or field that lasts, that serving changes, and that each copy has for itself.
@@ -64,9 +63,9 @@ func (c *copyChecker) checkFurtherHolders() {
 		v := a.path[0]
 		kind, outcome := c.outcomeOfPrivate()
 		if remedy = c.phrase(advice{remedy, valuesMayDiffer}, v); a.role == holdsKey {
-			c.reportVariable(v, c.nameOf(v), rule{kind, "private-secret", remedy}, "%s has a key that start-up draws (%s), and %s", c.nameOf(v), c.where(a.at), outcome)
+			c.reportVariable(v, c.nameOf(v), rule{kind, "private-secret", remedy}, "%s has a key that start-up draws (%s), and %s%s", c.nameOf(v), c.where(a.at), outcome, c.guessBehind(a))
 		} else {
-			c.reportVariable(v, c.nameOf(v), rule{kind, "private-state", remedy}, "%s changes while the program serves (%s), and %s", c.nameOf(v), c.where(a.at), outcome)
+			c.reportVariable(v, c.nameOf(v), rule{kind, "private-state", remedy}, "%s changes while the program serves (%s), and %s%s", c.nameOf(v), c.where(a.at), outcome, c.guessBehind(a))
 		}
 	}
 	for _, h := range missing {
@@ -189,8 +188,12 @@ func (c *copyChecker) reportPrivateState(s *privateState, do advice) {
 				kind = Lost // as with a loop that numbers its connections
 			}
 		}
+		guessed := ""
+		if !c.usesCount(s.writes[i]) {
+			guessed = guessedFrom(s.variable.Name())
+		}
 		c.reportVariable(s.variable, name, rule{kind, "private-counter", c.phrase(do, s.variable)},
-			"each copy counts %s for itself (%s), so %s the same numbers", name, c.where(s.writes[i].node), outcome)
+			"each copy counts %s for itself (%s), so %s the same numbers%s", name, c.where(s.writes[i].node), outcome, guessed)
 		return
 	}
 
@@ -236,10 +239,17 @@ func (c *copyChecker) handsOutIDs(a *access) bool {
 	if is[*ast.IndexExpr](a.target) || isBasic && basic.Info()&types.IsInteger == 0 {
 		return false
 	}
-	return hasWord(a.variable.Name(), "id", "next", "seq", "sequence", "serial") ||
-		slices.ContainsFunc(direct(c.enclosingBody(a.node)), func(n ast.Node) bool {
-			return c.variable(n) == a.variable && !contains(a.node, n) && n != c.names[a.variable] && c.isKept(n)
-		})
+	return nameOfID.fits(a.variable.Name()) || c.usesCount(a)
+}
+
+// usesCount reports whether the function that advances a counter assigns or returns its value.
+func (c *copyChecker) usesCount(a *access) bool {
+	if a.operation == writesAtomically && c.isKept(a.node) {
+		return true
+	}
+	return slices.ContainsFunc(direct(c.enclosingBody(a.node)), func(n ast.Node) bool {
+		return c.variable(n) == a.variable && !contains(a.node, n) && n != c.names[a.variable] && c.isKept(n)
+	})
 }
 
 // isKept reports whether a value is assigned or returned, perhaps as a part of something.
@@ -253,20 +263,6 @@ func (c *copyChecker) isKept(value ast.Node) bool {
 		}
 	}
 	return false
-}
-
-// hasWord reports whether a name in mixed caps or with underscores has one of the words.
-func hasWord(name string, words ...string) bool {
-	var spaced strings.Builder
-	previous := ' '
-	for _, r := range name {
-		if unicode.IsUpper(r) && unicode.IsLower(previous) {
-			spaced.WriteByte('_')
-		}
-		spaced.WriteRune(unicode.ToLower(r))
-		previous = r
-	}
-	return slices.ContainsFunc(strings.Split(spaced.String(), "_"), func(word string) bool { return slices.Contains(words, word) })
 }
 
 // isNearSharedWrite reports whether the function of an access, or one that calls it, changes the state.

@@ -65,17 +65,22 @@ func (f *settingFinder) checkChangingSecret(p *part) {
 
 	namesSecret := func(n ast.Node) bool {
 		if text, ok := n.(*ast.BasicLit); ok && text.Kind == token.STRING && hasPrefix(f.calleeName(f.parents[n]), "os.", "flag.") {
-			return isNameOfSecret(strings.ReplaceAll(strings.Trim(text.Value, "\"`"), "-", "_"))
+			return nameOfSecret.fits(strings.ReplaceAll(strings.Trim(text.Value, "\"`"), "-", "_"))
 		}
-		return f.variable(n) != nil && f.variable(n).IsField() && isNameOfSecret(f.variable(n).Name())
+		return f.variable(n) != nil && f.variable(n).IsField() && nameOfSecret.fits(f.variable(n).Name())
 	}
-	if !isNameOfSecret(v.Name()) && !hasWord(v.Name(), "config", "cfg", "conf") && f.findInSources(given, namesSecret) == nil {
-		return
+	telling := v.Name()
+	if !nameOfSecret.fits(telling) && !nameOfConfiguration.fits(telling) {
+		source := f.findInSources(given, namesSecret)
+		if source == nil {
+			return
+		}
+		telling = types.ExprString(source.(ast.Expr))
 	}
 
 	f.reportVariable(v, p.name, ruleOfSecretInState(p),
-		"%s is state, since it changes while the program serves (%s): a deployment cannot change or revoke what start-up gives it (%s)",
-		p.name, f.where(changes[0].node), f.where(given[0]))
+		"%s is state, since it changes while the program serves (%s): a deployment cannot change or revoke what start-up gives it (%s)%s",
+		p.name, f.where(changes[0].node), f.where(given[0]), guessedFrom(telling))
 }
 
 // checkSecretBesideState reports a collection that only start-up fills, and whose elements have both a secret and state,
@@ -88,8 +93,8 @@ func (f *settingFinder) checkSecretBesideState(p *part, given ast.Expr) {
 
 	if secret := f.givenSecretIn(v, map[types.Type]bool{}); secret != nil {
 		f.reportVariable(v, p.name, ruleOfSecretInState(p),
-			"%s is state, since its elements lead to data that changes: a deployment cannot change or revoke the %s that start-up gives it (%s)",
-			p.name, f.nameOf(secret), f.where(given))
+			"%s is state, since its elements lead to data that changes: a deployment cannot change or revoke the %s that start-up gives it (%s)%s",
+			p.name, f.nameOf(secret), f.where(given), guessedFrom(secret.Name()))
 	}
 }
 
@@ -106,7 +111,7 @@ func (f *settingFinder) givenSecretIn(v *types.Var, visited map[types.Type]bool)
 			if f.state.parts[inner] != nil || !f.packageOf(inner).isOwn() || f.generated[inner] != nil || f.changes[inner] != nil || f.hasSourceWhileServing(inner) {
 				continue
 			}
-			if elementType(inner.Type()).Underlying() == types.Typ[types.String] && isNameOfSecret(inner.Name()) && f.isGiven(inner) {
+			if elementType(inner.Type()).Underlying() == types.Typ[types.String] && nameOfSecret.fits(inner.Name()) && f.isGiven(inner) {
 				return inner
 			}
 			if secret := f.givenSecretIn(inner, visited); secret != nil {
@@ -120,10 +125,6 @@ func (f *settingFinder) givenSecretIn(v *types.Var, visited map[types.Type]bool)
 func ruleOfSecretInState(p *part) rule {
 	const remedy = "keep what start-up gives in a field that nothing else changes, and make that a setting; if the first copy's value is meant, list "
 	return rule{Wrong, "stored-setting", remedy + p.name + " in shared"}
-}
-
-func isNameOfSecret(name string) bool {
-	return hasWord(name, "password", "passwords", "secret", "secrets", "credentials", "admins", "keys", "apikey", "apikeys", "token", "tokens")
 }
 
 // valuesAtStart returns what start-up assigns to v or puts into it, as keys or values, other than an empty container.

@@ -182,7 +182,7 @@ func (f *settingFinder) shapesData(v *types.Var) bool {
 			case *ast.IndexExpr:
 				return f.phaseOf(n) == serving && contains(n.Index, e) && !is[*types.Map](f.typeOf(n.X).Underlying())
 			case *ast.BinaryExpr:
-				if (n.Op == token.REM || n.Op == token.AND && hasWord(v.Name(), "mask")) && f.phaseOf(n) == serving {
+				if (n.Op == token.REM || n.Op == token.AND && nameOfMask.fits(v.Name())) && f.phaseOf(n) == serving {
 					return true
 				}
 			}

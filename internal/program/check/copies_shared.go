@@ -104,7 +104,7 @@ func (s *server) isInOwnerLoop(node ast.Node) bool {
 func isLifecycleFlag(v *types.Var) bool {
 	isFlag := slices.Contains([]string{"bool", "int32", "uint32"}, v.Type().Underlying().String()) ||
 		slices.Contains([]string{"sync/atomic.Bool", "sync/atomic.Int32", "sync/atomic.Uint32"}, typeName(v.Type()))
-	return isFlag && hasWord(v.Name(), "closed", "closing", "stopped", "stopping", "shutdown", "shutting", "draining", "started", "running", "ready", "healthy")
+	return isFlag && nameOfLifecycleFlag.fits(v.Name())
 }
 
 // checkLifecycle reports the changes of the spine by which one copy's start or end would be that of all.
@@ -116,14 +116,18 @@ func (c *copyChecker) checkLifecycle() {
 		}
 
 		// A handler that closes something, such as an auction, means it for all copies.
-		atEnd := a.serving.phase == 0 && hasWord(function.Name(), "close", "stop", "shutdown")
+		atEnd := a.serving.phase == 0 && nameOfEnd.fits(function.Name())
 		switch {
 		case a.operation == closes:
 			c.reportClose(a, p)
 		case !a.isWrite() || p.isListed || !a.variable.IsField():
 		case atEnd || isLifecycleFlag(a.variable) && a.serving.phase == 0:
+			telling := a.variable.Name()
+			if atEnd {
+				telling = function.Name()
+			}
 			c.reportVariable(a.variable, p.name, rule{Wrong, "shared-flag", c.adviceForLifecycle(a.variable)},
-				"%s is changed when one copy starts or stops (%s), and then holds for all copies, also for later ones", p.name, c.where(a.node))
+				"%s is changed when one copy starts or stops (%s), and then holds for all copies, also for later ones%s", p.name, c.where(a.node), guessedFrom(telling))
 		}
 	}
 }

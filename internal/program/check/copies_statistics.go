@@ -120,7 +120,7 @@ func (p *planner) listStatistics() {
 			name = p.roots[i].name
 		}
 		if p.checkNames(Copies{Roots: p.Copies().Roots, Statistics: []string{name}}) == nil {
-			p.Statistics = append(p.Statistics, Choice{name, "named like statistics, and only counted and reported"})
+			p.Statistics = append(p.Statistics, Choice{name, "a statistic that is only counted and reported" + guessedFrom(p.localName(v))})
 		}
 	}
 }
@@ -132,17 +132,17 @@ func (p *planner) listStatistics() {
 // counts as a statistic only in a part of a cache, which is known by its misses.
 func (p *planner) namesStatistic(v *types.Var, isOfMany bool, counters []*types.Var) bool {
 	name := strings.ReplaceAll(p.localName(v), ".", "_")
-	if !hasWord(name, "stats", "statistic", "statistics", "metric", "metrics", "cache") ||
-		hasWord(name, "billable", "billed", "billing", "charged", "paid", "quota", "usage") {
+	if !nameOfStatistics.fits(name) ||
+		nameOfCharge.fits(name) {
 		return false
 	}
 
 	hasMissesBeside := slices.ContainsFunc(counters, func(other *types.Var) bool {
 		holder := strings.TrimSuffix(p.localName(other), other.Name())
-		return other.Pkg() == v.Pkg() && holder+v.Name() == p.localName(v) && hasWord(other.Name(), "miss", "misses")
+		return other.Pkg() == v.Pkg() && holder+v.Name() == p.localName(v) && nameOfMiss.fits(other.Name())
 	})
-	if hasWord(v.Name(), "hit", "hits", "miss", "misses", "evictions", "collisions") {
+	if nameOfCacheEvent.fits(v.Name()) {
 		return !isOfMany || hasMissesBeside
 	}
-	return !isOfMany && hasWord(v.Name(), "requests", "responses", "errors", "failures", "timeouts", "retries")
+	return !isOfMany && nameOfTraffic.fits(v.Name())
 }

@@ -251,10 +251,7 @@ func (f *debtFinder) readsInLoop(node ast.Node) bool {
 	if test, ok := node.(*ast.ForStmt); !ok || isOrdering(test.Cond) {
 		return false
 	}
-	toRead := f.descend(node, maxChain-1, func(n ast.Node) bool {
-		call, ok := n.(*ast.CallExpr)
-		return ok && f.toRead[n] != nil && f.isReadingName(call)
-	})
+	toRead := f.chainToRead(node)
 	if toRead == nil {
 		return false
 	}
@@ -269,6 +266,24 @@ func (f *debtFinder) readsInLoop(node ast.Node) bool {
 	isBranch := func(n ast.Node) bool { return n != loopBody(node) && contains(loopBody(node), n) && f.isBranch(n) }
 	selects := func(s ast.Stmt) bool { return is[*ast.SelectStmt](s) && f.toBlock.endFrom(s) != nil }
 	return !slices.ContainsFunc(slices.Collect(f.enclosing(read)), isBranch) || !slices.ContainsFunc(loopBody(node).List, selects)
+}
+
+func (f *debtFinder) chainToRead(loop ast.Node) chain {
+	return f.descend(loop, maxChain-1, func(n ast.Node) bool {
+		call, ok := n.(*ast.CallExpr)
+		return ok && f.toRead[n] != nil && f.isReadingName(call)
+	})
+}
+
+// guessBehindWait returns what guessedFrom does if only the name of a call shows that a loop reads its client.
+func (f *debtFinder) guessBehindWait(wait ast.Node) string {
+	if !f.readsInLoop(wait) {
+		return ""
+	}
+	if callee := f.object(f.chainToRead(wait).end().(*ast.CallExpr).Fun); !f.isStandard(callee) {
+		return guessedFrom(callee.Name())
+	}
+	return ""
 }
 
 func isOrdering(e ast.Expr) bool {
@@ -289,7 +304,7 @@ func (f *debtFinder) readsOneMessage(function *function, depth int) bool {
 
 func (x *index) isReadingName(call *ast.CallExpr) bool {
 	callee := x.object(call.Fun)
-	return callee != nil && hasWord(callee.Name(), "read", "reader", "recv", "receive", "next", "scan", "fscan", "fscanf", "fscanln", "decode", "peek", "copy", "parse")
+	return callee != nil && nameOfReading.fits(callee.Name())
 }
 
 // servesClient reports whether node lasts as long as a client stays. A loop that only reads is that of a parser.

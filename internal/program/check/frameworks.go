@@ -35,8 +35,7 @@ func (p *program) isInstrument(object types.Object) bool {
 
 func (p *sourcePackage) classify() {
 	if p.isOwn() {
-		p.isInstrument = resources.IsOwnInstrument(p.ImportPath)
-		return
+		return // the user's package "log" may well be a store
 	}
 
 	// Like a logger, the encoder of protocol buffers is given all kinds of values. Its well-known types are data.

@@ -121,7 +121,7 @@ func (s *survey) mayHold(v *types.Var) bool {
 		return false
 	}
 	if v.Kind() == types.PackageVar {
-		return s.packageOf(v).isOwn() || !isScratch(v.Name()) && !hasWord(v.Name(), "cache", "cached", "caches") && !s.isSentinel(v)
+		return s.packageOf(v).isOwn() || !nameOfScratch.fits(v.Name()) && !nameOfCache.fits(v.Name()) && !s.isSentinel(v)
 	}
 
 	f := s.functionOf(v)
@@ -183,8 +183,6 @@ func (s *survey) mayOutlastStart(e ast.Expr) bool {
 	}
 	return true
 }
-
-func isScratch(name string) bool { return hasWord(name, "pool", "pools", "buf", "scratch", "memo") }
 
 // systemModule keeps track of what the operating system has given to one process, such as its mapped files.
 const systemModule = "golang.org/x/sys"
@@ -541,7 +539,7 @@ func (s *survey) isLibraryCache(v *types.Var) bool {
 
 	// A library that is a cache is the user's store.
 	isInCache := strings.Contains(strings.ToLower(v.Pkg().Path()+strings.TrimSuffix(s.localName(v), v.Name())), "cache")
-	return v.IsField() && (isScratch(v.Name()) || hasWord(v.Name(), "cache", "cached") && !isInCache)
+	return v.IsField() && (nameOfScratch.fits(v.Name()) || nameOfCache.fits(v.Name()) && !isInCache)
 }
 
 // changeOf returns a write by which serving code changes the last variable of a path or its elements, or nil.
@@ -647,10 +645,10 @@ func (s *survey) resizeOfPool(v *types.Var) ast.Node {
 
 // isKey reports whether start-up draws v at random for serving code to read. What names the process is no key.
 func (s *survey) isKey(v *types.Var) bool {
-	if s.generated[v] == nil || hasWord(v.Name(), "instance", "node", "host", "process", "replica") || s.isStructOfProgram(v.Type()) {
+	if s.generated[v] == nil || nameOfProcess.fits(v.Name()) || s.isStructOfProgram(v.Type()) {
 		return false
 	}
-	if !s.packageOf(v).isOwn() && !hasWord(v.Name(), "key", "keys", "secret", "salt") {
+	if !s.packageOf(v).isOwn() && !nameOfKey.fits(v.Name()) {
 		return false
 	}
 	return s.isUsedWhileServing(v)

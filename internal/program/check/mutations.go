@@ -133,7 +133,7 @@ func (o *origins) isFresh(e ast.Expr) bool {
 	// A clone that is changed at some depth has been copied to that depth.
 	isClone := func(value ast.Expr) bool {
 		call, ok := value.(*ast.CallExpr)
-		return ok && o.object(call.Fun) != nil && hasWord(o.object(call.Fun).Name(), "clone", "copy")
+		return ok && o.object(call.Fun) != nil && nameOfClone.fits(o.object(call.Fun).Name())
 	}
 	if v := o.rootVariable(e); v != nil && v.Kind() == types.LocalVar && slices.ContainsFunc(o.values[v], isClone) {
 		for operand(e) != nil {
@@ -432,7 +432,7 @@ func (x *index) fillsArgument(call *ast.CallExpr, position int) bool {
 	}
 	isPassedOn := len(call.Args) > position && types.IsInterface(x.typeOf(call.Args[position])) && !x.isStandard(callee)
 	if methods, ok := param.Underlying().(*types.Interface); ok && methods.Empty() && !isPassedOn {
-		if hasWord(callee.Name(), "unmarshal", "decode", "scan", "sscan", "sscanf", "fscan", "bind", "read") {
+		if nameOfDecoder.fits(callee.Name()) {
 			return true
 		}
 	}

@@ -177,7 +177,7 @@ func (s *survey) reasonToOwn(path []*types.Var) (*types.Var, string) {
 
 	for _, a := range s.allAssets(tracksProcess) {
 		if a.variable == place {
-			return place, fmt.Sprintf("this describes one process (%s)", s.where(a.at))
+			return place, fmt.Sprintf("this describes one process (%s)%s", s.where(a.at), s.guessBehind(a))
 		}
 	}
 

@@ -112,6 +112,9 @@ func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 		}
 	}
 	p.addRootsOfFindings()
+	if len(p.Roots) > 0 && s.serveCommand != "" {
+		p.Roots[0].Why += "; of several commands, one is the server" + guessedFrom(s.serveCommand)
+	}
 
 	p.listShared()
 	p.listOwn()
@@ -174,13 +177,13 @@ func (s *survey) reasonForAsset(a asset, from *types.Var) string {
 
 	switch a.role {
 	case holdsKey:
-		return fmt.Sprintf("start-up generates %s (%s), and all copies need the same", subject, s.where(a.at))
+		return fmt.Sprintf("start-up generates %s (%s), and all copies need the same%s", subject, s.where(a.at), s.guessBehind(a))
 	case holdsWork:
 		return fmt.Sprintf("accepted work waits in %s (%s)", subject, s.where(a.at))
 	case guardsState:
 		return subject + " guards state"
 	}
-	return fmt.Sprintf("serving changes %s (%s)", subject, s.where(a.at))
+	return fmt.Sprintf("serving changes %s (%s)%s", subject, s.where(a.at), s.guessBehind(a))
 }
 
 // addRootsOfFindings adds what matters only because of the other roots: the locks of their data, and the moments from
@@ -236,12 +239,12 @@ func (p *planner) listOwn() {
 
 	for _, a := range p.allAssets(holdsConnections) {
 		if s.shares(a.variable) || p.lookupIn(a.variable) != nil {
-			list(a.variable, fmt.Sprintf("the %s of clients end with their copy", p.connectionsIn(a.variable).tie))
+			list(a.variable, fmt.Sprintf("the %s of clients end with their copy%s", p.connectionsIn(a.variable).tie, p.guessBehind(a)))
 		}
 	}
 	for _, a := range p.allAssets(tracksProcess) {
 		if s.shares(a.variable) || p.stageOf(a.at) == whileServing {
-			list(a.variable, fmt.Sprintf("this describes one process (%s)", p.where(a.at)))
+			list(a.variable, fmt.Sprintf("this describes one process (%s)%s", p.where(a.at), p.guessBehind(a)))
 		}
 	}
 
@@ -281,7 +284,7 @@ func (p *planner) chooseActive() {
 	var whys []string
 	for _, a := range p.allAssets(holdsConnections) {
 		if lookup := p.lookupIn(a.variable); lookup != nil && len(whys) == 0 {
-			whys = append(whys, fmt.Sprintf("requests reach other clients through %s (%s)", p.nameOf(a.variable), p.where(lookup)))
+			whys = append(whys, fmt.Sprintf("requests reach other clients through %s (%s)%s", p.nameOf(a.variable), p.where(lookup), p.guessBehind(a)))
 		}
 	}
 

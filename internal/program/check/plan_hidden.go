@@ -36,10 +36,10 @@ func (p *planner) reasonToHide(v *types.Var) string {
 		return "a private key"
 	case !holdsText(v.Type()):
 		return ""
-	case namesSecretValue(v.Name()):
-		return "named like a secret"
-	case p.generated[v] != nil && hasWord(v.Name(), "key", "keys") && !hasWord(v.Name(), "id", "public", "pub"):
-		return "a key that start-up generates"
+	case nameOfSecretValue.fits(v.Name()):
+		return "a secret" + guessedFrom(v.Name())
+	case p.generated[v] != nil && nameOfAnyKey.fits(v.Name()) && !nameOfPublicKey.fits(v.Name()):
+		return "a key that start-up generates" + guessedFrom(v.Name())
 	}
 	return ""
 }
@@ -50,16 +50,6 @@ func holdsPrivateKey(t types.Type) bool {
 		return strings.HasSuffix(typeName(t), ".PrivateKey") || typeName(t) == "crypto/tls.Certificate"
 	}
 	return isKey(t) || isKey(elementType(t)) // an ed25519.PrivateKey is itself a slice
-}
-
-// namesSecretValue is stricter about keys than isNameOfSecret, since most of those are the keys of a store.
-func namesSecretValue(name string) bool {
-	joined := strings.ToLower(strings.ReplaceAll(name, "_", ""))
-	isPart := func(part string) bool { return strings.Contains(joined, part) }
-	return hasWord(name, "token", "tokens", "pwd", "otp", "totp") || slices.ContainsFunc([]string{
-		"password", "passwd", "passphrase", "secret", "credential", "csrf", "xsrf", "apitoken", "sessionid",
-		"apikey", "privatekey", "signingkey", "sessionkey", "hmackey", "jwtkey",
-	}, isPart)
 }
 
 // holdsText reports whether a type is a text, bytes, or a collection with texts. The tokens of a rate limiter are numbers.

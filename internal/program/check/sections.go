@@ -329,7 +329,7 @@ func (f *frame) call(call *ast.CallExpr) {
 // one that locks only if it is configured to would seem to keep the lock for ever.
 func (f *frame) afterCall(callee *function) situation {
 	after := f.enter(callee, f.now)
-	if callee.object == nil || f.state.isSubject(callee.object) || hasWord(callee.object.Name(), "lock", "unlock", "rlock", "runlock") {
+	if callee.object == nil || f.state.isSubject(callee.object) || nameOfLocking.fits(callee.object.Name()) {
 		return after
 	}
 

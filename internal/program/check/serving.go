@@ -26,6 +26,7 @@ type server struct {
 	handlers []*function         // what the standard library calls while the program serves
 
 	sideCommands []*function // the subcommands that can serve, but are not the server
+	serveCommand string      // the name of the function that tells the server from these
 
 	running []ast.Node                    // the nodes of the code that runs
 	runners map[*function][]*ast.CallExpr // the calls among them that run a function; the inverse of runBy

@@ -248,7 +248,7 @@ func (x *index) isRemoval(write ast.Node) bool {
 			amount, ok := write.Args[len(write.Args)-1].(*ast.UnaryExpr)
 			return ok && (amount.Op == token.SUB || amount.Op == token.XOR) // an unsigned number takes the complement
 		}
-		return name != nil && hasWord(name.Name(), "delete", "clear", "remove", "pop")
+		return name != nil && nameOfRemoval.fits(name.Name())
 	case *ast.AssignStmt:
 		if difference, ok := write.Rhs[0].(*ast.BinaryExpr); ok && difference.Op == token.SUB {
 			return write.Tok == token.SUB_ASSIGN || types.ExprString(difference.X) == types.ExprString(write.Lhs[0])
