@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,6 +23,9 @@ import (
 // with the page.
 func TestServerTutorial(t *testing.T) {
 	testkit.Long(t, "it builds and runs the tutorial's program")
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skipf("the tutorial gives init a command with curl; install it, and run: %s", testkit.Command(t))
+	}
 	t.Parallel()
 	root := filepath.Join("..", "..", "..")
 	page, err := os.ReadFile(filepath.Join(root, "docs", "start", "server.md"))
@@ -100,8 +104,7 @@ func (c shownCommand) pattern() string {
 	return `^` + strings.ReplaceAll(regexp.QuoteMeta(maskVarying(c.output)), "…\n", `(?:.*\n)*`)
 }
 
-// A tutorialShell interprets the few kinds of command that the tutorial has, so that the test needs
-// neither a shell nor curl. Where a reader would take a moment to type, it waits for the last command's effect.
+// A tutorialShell interprets the few kinds of command that the tutorial has. Where a reader would take a moment to type, it waits for the last command's effect.
 type tutorialShell struct {
 	t                    *testing.T
 	dir                  string
@@ -120,9 +123,13 @@ type tutorialJob struct {
 	isCopy bool
 }
 
+var shellWord = regexp.MustCompile(`(?:'[^']*'|\S)+`)
+
 func (sh *tutorialShell) run(c shownCommand) {
-	// Quotes in the tutorial only protect brackets. The one quoted space is in an echo, which joins its words again.
-	words := strings.Fields(strings.ReplaceAll(c.line, "'", ""))
+	words := shellWord.FindAllString(c.line, -1)
+	for i, word := range words {
+		words[i] = strings.ReplaceAll(word, "'", "")
+	}
 	last := len(words) - 1
 
 	var output string

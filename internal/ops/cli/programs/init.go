@@ -212,7 +212,7 @@ func (a *app) printTrial(result proof) {
 	}
 	lines := result.log.warnings
 	if result.failure != "" {
-		lines = slices.Concat(lines, []string{"distgear: the last trial has ended with these lines:"}, result.log.last)
+		lines = slices.Concat(lines, result.log.ending())
 	}
 	for _, line := range lines {
 		_, _ = fmt.Fprintln(a.Errs, line)

@@ -2,6 +2,8 @@ package programs
 
 import (
 	"bytes"
+	"errors"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,7 +11,8 @@ import (
 
 // What a copyLog keeps.
 const (
-	lastLines    = 40
+	lastLines    = 10_000
+	shownLines   = 20
 	mostWarnings = 100
 	longestLine  = 4096
 )
@@ -47,4 +50,20 @@ func (l *copyLog) addLine(line string) {
 	if len(l.warnings) < mostWarnings && !slices.Contains(l.warnings, match[1]) {
 		l.warnings = append(l.warnings, match[1])
 	}
+}
+
+// ending returns the last lines, and saves the others in a file, where a panic's trace or a busy log has room.
+func (l *copyLog) ending() []string {
+	if len(l.last) <= shownLines {
+		return append([]string{"distgear: the output of the last trial:"}, l.last...)
+	}
+
+	heading := "distgear: the end of the last trial's output"
+	if file, err := os.CreateTemp("", "distgear-init-*.log"); err == nil {
+		_, err = file.WriteString(strings.Join(l.last, "\n") + "\n")
+		if errors.Join(err, file.Close()) == nil {
+			heading += ", of which " + file.Name() + " has more"
+		}
+	}
+	return append([]string{heading + ":"}, l.last[len(l.last)-shownLines:]...)
 }

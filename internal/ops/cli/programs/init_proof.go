@@ -28,7 +28,7 @@ import (
 const (
 	// mostRounds bounds the builds of one proof. A round adds at least one setting, and tests that fail early reveal
 	// their state a part at a time.
-	mostRounds = 6
+	mostRounds = 8
 
 	// proofCopies is the least number with which one copy can miss what another has done.
 	proofCopies = 2
@@ -40,6 +40,7 @@ const (
 // A proof says how far a plan is verified. The zero value stands for a plan that was not run.
 type proof struct {
 	hasRun, hasTests bool
+	failsAtFaults    bool // the tests have passed without them
 
 	failure string   // a clause; empty if the copies have passed
 	log     *copyLog // of the last trial
@@ -59,6 +60,8 @@ type prover struct {
 	state  []witness.Change
 	join   string
 	whyOne string // a reason that the source does not show
+
+	countsExactly bool // the tests may have missed the additions that a kill takes from statistics
 }
 
 // prove returns the plan with which the rounds have ended. Its error means that they could not be tried.
@@ -94,11 +97,8 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 
 		next := p.plan()
 		isSettled := reflect.DeepEqual(next.Copies(), plan.Copies())
-		if isSettled && len(plan.WhyOneActive) == 0 {
-			// All that is known is in the settings, so what is still wrong may come from serving in several processes.
-			p.whyOne = whyNotAll(result, private)
-			next = p.plan()
-			isSettled = p.whyOne == ""
+		if isSettled && p.retreat(plan, result, private) {
+			next, isSettled = p.plan(), false
 		}
 
 		if isSettled {
@@ -113,8 +113,28 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 	}
 }
 
+// retreat gives up a choice that only makes the copies faster, and reports whether there was one. All that is known is in
+// the plan, so what is still wrong may come from such a choice.
+func (p *prover) retreat(plan *check.Plan, result proof, private []check.Observation) bool {
+	switch {
+	case result.failsAtFaults && len(plan.Statistics) > 0:
+		p.countsExactly = true
+		return true
+	case len(plan.WhyOneActive) > 0:
+		return false
+	case len(private) > 0:
+		p.whyOne = "no root can share " + private[0].Name
+	case result.failure != "" && result.log != nil:
+		p.whyOne = "with all copies serving, " + result.failure
+	}
+	return p.whyOne != ""
+}
+
 func (p *prover) plan() *check.Plan {
 	plan := p.server.Plan(p.state)
+	if p.countsExactly {
+		plan.Statistics = nil
+	}
 	if p.join != "" {
 		plan.Join = check.Choice{Name: p.join, Why: "start-up was seen to change the state after the first Accept"}
 	}
@@ -132,21 +152,13 @@ func describePlan(plan *check.Plan) string {
 			text += fmt.Sprintf(" and %d more", len(roots)-most)
 		}
 	}
+	if len(plan.Statistics) > 0 {
+		text += ", statistics"
+	}
 	if len(plan.WhyOneActive) > 0 {
 		text += ", and one active"
 	}
 	return text
-}
-
-// whyNotAll returns "" unless a trial in which all copies have served speaks against that.
-func whyNotAll(result proof, private []check.Observation) string {
-	switch {
-	case len(private) > 0:
-		return "no root can share " + private[0].Name
-	case result.failure != "" && result.log != nil:
-		return "with all copies serving, " + result.failure
-	}
-	return ""
 }
 
 // addObservations adds a finding for each observation that has none yet.
@@ -231,7 +243,7 @@ func (p *prover) tryFaults(ctx context.Context, config trial.Config, result *pro
 	case err != nil:
 		result.failure, result.log = err.Error(), log
 	case exit != 0 && exit != trial.ExitUnproven:
-		result.failure, result.log = "the tests fail when copies are stopped and killed", log
+		result.failure, result.log, result.failsAtFaults = "the tests fail when copies are stopped and killed", log, true
 	}
 	return nil
 }
