@@ -60,6 +60,7 @@ func (s Sharing) Environment() []string {
 		protocol.EnvOwn + "=" + strings.Join(s.Own, ","),
 		protocol.EnvShared + "=" + strings.Join(s.Shared, ","),
 		protocol.EnvJoin + "=" + s.Join,
+		protocol.EnvAccept + "=" + strings.Join(s.Accept, ","),
 		protocol.EnvUnlocked + "=" + s.Unlocked,
 		protocol.EnvActive + "=" + s.Active,
 		protocol.EnvShutdown + "=" + shutdown,

@@ -60,6 +60,7 @@ func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (
 	defer runtime.UnlockOSThread()
 
 	s := &copySupervisor{Options: o, numbered: numbered, hasOneActive: sharing.HasOneActive(), handOvers: make(chan *copyProcess)}
+	s.hasStatistics = len(sharing.Statistics) > 0
 	s.namesDatabases = !sharing.acceptsDatabases()
 	s.exited = make(chan *copyProcess, max(o.Processes, 1)) // so many run at a time
 	s.frontClosed = make(chan struct{}, cap(s.exited))      // each front closes once
@@ -81,7 +82,7 @@ func runCopies(ctx context.Context, o Options, sharing Sharing, numbered bool) (
 type copySupervisor struct {
 	Options
 
-	namesDatabases bool
+	namesDatabases, hasStatistics bool
 
 	numbered   bool
 	goroutines sync.WaitGroup
@@ -310,6 +311,10 @@ func (s *copySupervisor) printCause(c *copyProcess) {
 		_, _ = fmt.Fprintf(s.Stderr, "distgear: %s has ended: %v\n", c.name, c.linkErr)
 	case s.numbered || c.status.Signaled() && by != syscall.SIGTERM && by != syscall.SIGPIPE && !c.condemned:
 		_, _ = fmt.Fprintf(s.Stderr, "distgear: %s: %v\n", c.name, c.cmd.ProcessState)
+	}
+
+	if s.hasStatistics && (c.linkErr != nil || c.status.Signal() == syscall.SIGKILL || c.exitCode() == protocol.ExitFatal) {
+		_, _ = fmt.Fprintf(s.Stderr, "distgear: the counters in statistics: may lack what %s has added in its last second\n", c.name)
 	}
 }
 

@@ -20,6 +20,7 @@ type echoFilter struct {
 	stream  *bufio.Reader // of source
 	missing int64         // bytes of the frame that is being passed on
 	enters  atomic.Int32  // frames of that kind so far
+	accepts atomic.Bool   // the copy has said that it takes clients before its join
 	watch   *copyWatch
 	lease   []byte // the frame of the last one
 }
@@ -83,7 +84,14 @@ func (f *echoFilter) takeLease(size int) error {
 		return err
 	}
 
-	if m := (protocol.Message{}); m.Parse(f.lease) && len(m.Body) > 0 {
+	var m protocol.Message
+	if !m.Parse(f.lease) {
+		return nil
+	}
+	if m.Write {
+		f.accepts.Store(true)
+	}
+	if len(m.Body) > 0 {
 		f.watch.noteDiagnosis(m.Body)
 	}
 	return nil

@@ -43,6 +43,9 @@ func (p *Process) WhyNotReady() string {
 	return ""
 }
 
+// AcceptsEarly reports whether a copy has waited for clients before it joined the others.
+func (p *Process) AcceptsEarly() bool { return p.echoes.accepts.Load() }
+
 // HasJoined reports whether a copy has joined the others.
 func (p *Process) HasJoined() bool { return p.echoes.hasJoined() }
 

@@ -29,6 +29,11 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("runtime", "dgEndTurn()", "timeSleep", "poll_runtime_pollWait", "block")
 	atStart("runtime", "dgNoteSleep()", "timeSleep")
 
+	// A copy waits for its start-up before it joins, unless that calls the server itself.
+	atStart("runtime", "dgBeforeSleepOfStartUp($1)", "timeSleep")
+	atStart("runtime", "dgBeforeWaitOfStartUp()", "block")
+	atStart("net", "dgBeforeConnecting($3)", "netFD.dial")
+
 	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
 
 	// A signal to a whole service also comes by way of the launcher. That holds for home too.

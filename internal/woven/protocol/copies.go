@@ -51,6 +51,9 @@ const (
 	// before it has joined. It is the name of the user's variable that asks for that.
 	EnvMustJoin = "DISTGEAR_WOVEN_MUST_JOIN"
 
+	// EnvAccept lists the findings that the user accepts. A copy does not report those that it observes itself.
+	EnvAccept = "DISTGEAR_WOVEN_ACCEPT"
+
 	// EnvUnlocked is "allow" if a copy may change its roots without a shared lock.
 	EnvUnlocked = "DISTGEAR_WOVEN_UNLOCKED"
 

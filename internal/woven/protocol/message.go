@@ -114,7 +114,7 @@ const (
 	// the machine's monotonic clock, in nanoseconds. That clock stops while the machine is suspended, so
 	// Key.Object, unless 0, is the same time since 1970. The copy sends it back, to show that it is alive. A copy
 	// that gets none before it joins needs none: its hub loses no process that has not exited. On the way back, the Body may
-	// be a Diagnosis.
+	// be a Diagnosis. A copy that waits for clients before it has joined sends one more, with Write.
 	Lease
 
 	// Notice carries a Body to the process Process, which gets it with the sender in Process. The hub neither reads

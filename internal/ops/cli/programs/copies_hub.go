@@ -22,10 +22,9 @@ import (
 // A stateHub attaches copies to a state at a real hub. The calls of its methods do not overlap, except
 // for those of whyNotReady and whyNotActive.
 type stateHub struct {
-	config    relay.Config
-	joinsLate bool // the user has named the moment, which may be in a request
-	sharing   launch.Sharing
-	guard     *guard.Guard // nil before the first copy has started
+	config  relay.Config
+	sharing launch.Sharing
+	guard   *guard.Guard // nil before the first copy has started
 
 	drains atomic.Bool // a signal has asked the copies to end, and they take no more clients
 
@@ -53,7 +52,7 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 	if _, err := io.Copy(hash, file); err != nil {
 		return nil, err
 	}
-	return &stateHub{joinsLate: s.Copies.Join != "", sharing: launch.Sharing(s.Copies), config: relay.Config{
+	return &stateHub{sharing: launch.Sharing(s.Copies), config: relay.Config{
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
 		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
 		Version: readVersion(file), OneActive: launch.Sharing(s.Copies).HasOneActive(),
@@ -102,7 +101,10 @@ func (h *stateHub) whyNotReady(copies int) string {
 		if reason := p.WhyNotReady(); reason != "" {
 			return reason
 		}
-		if !p.HasJoined() && !h.joinsLate {
+
+		// The moment that the user has named may lie in a request. With a shutdown of its own, that request would hang.
+		servesEarly := h.sharing.Join != "" && !h.sharing.OwnsShutdown() && p.AcceptsEarly()
+		if !p.HasJoined() && !servesEarly {
 			return "it has not joined the others yet"
 		}
 	}

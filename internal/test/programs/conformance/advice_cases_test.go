@@ -215,7 +215,6 @@ func casesOfModes() []adviceCase {
 			before: "b inspect ann -> begun; a visit ann -> ok", says: "has waited over a second", follow: "one order",
 			after: "b inspect bob -> begun; a stay bob; b hooks ~> 1; a kill; b hooks ~> 0; b has bob -> false", tells: inherits,
 		},
-		{scene: "shelves", settings: "roots: main.shelved", code: "late-start", follow: "finish start-up", after: "a sell -> 9; b sell -> 8"},
 		{
 			scene: "raffle", settings: "roots: main.raffleEntries; statistics: main.raffleEntries", code: "deciding-statistic", follow: "out of statistics",
 			after: "a enter -> entered; a enter -> entered; a kill; b enter -> full",
@@ -316,11 +315,12 @@ func casesOfMessages() []adviceCase {
 			follow: "another moment", chosen: atReady, after: countsTogether,
 		},
 		{
-			scene: "lazy", settings: "roots: main.basketMu main.picnic", isDeployed: true, before: "a count",
-			says: "cannot answer from the state", follow: "name that moment", chosen: atReady, after: countsTogether,
+			// The scenes of a program have one moment for join. TestCopies_ReportALateStartUp follows the advice to the letter.
+			scene: "shelves", settings: "roots: main.shelved", before: "a sell -> 9; b sell -> 9", says: "set `join: after ",
+			follow: "after main.fillShelves", chosen: atReady, after: "a sell -> 9; b sell -> 8",
 		},
 		{
-			scene: "optional", settings: "roots: main.downloaded main.profiled", isDeployed: true, before: "a count",
+			scene: "optional", settings: "roots: main.downloaded main.startProfile", isDeployed: true, before: "a count",
 			says: "cannot answer from the state", follow: "name only roots", chosen: "roots: main.downloaded", after: countsTogether,
 		},
 		{

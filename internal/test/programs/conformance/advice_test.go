@@ -168,9 +168,9 @@ func checkTrials(t *testing.T, trials []*trial, isMended bool) (findings []check
 		}
 	}
 
-	// To check, the start of each scene follows those of the others. And many scenes have a constant for their root.
+	// Many scenes have a constant for their root.
 	for _, f := range checkScenes(t, writeScenes(t, together, isMended)) {
-		if f.Code != "late-start" && f.Code != "stored-setting" || slices.ContainsFunc(together, func(tr *trial) bool { return tr.isMeantBy(f) }) {
+		if f.Code != "stored-setting" || slices.ContainsFunc(together, func(tr *trial) bool { return tr.isMeantBy(f) }) {
 			findings = append(findings, f)
 		}
 	}

@@ -43,6 +43,11 @@ func newDeployment(t *testing.T, dir string) *deployment {
 }
 
 func (d *deployment) start(i int) {
+	d.launch(i)
+	d.await(i, "/readyz")
+}
+
+func (d *deployment) launch(i int, arguments ...string) {
 	env, args := []string{
 		"DISTGEAR_HUB=" + d.hubs.addresses[0], "DISTGEAR_STATE=test", fmt.Sprint("DISTGEAR_LEASE=", testkit.TTL), fmt.Sprint("DISTGEAR_TTL=", testkit.TTL),
 		"DISTGEAR_PROBE=" + d.probes[i], fmt.Sprint("DISTGEAR_NAME=copy", i), "ADDRESS=" + d.addresses[i],
@@ -50,8 +55,7 @@ func (d *deployment) start(i int) {
 	if d.takesAddress {
 		args = append(args, d.addresses[i])
 	}
-	d.copies[i] = startGroup(d.t, false, env, args...)
-	d.await(i, "/readyz")
+	d.copies[i] = startGroup(d.t, false, env, append(args, arguments...)...)
 }
 
 func (d *deployment) await(i int, path string) {

@@ -241,6 +241,7 @@ func onlyAKillLosesAdditions(t *testing.T, s copiedServer) {
 	c = count()
 	c.expect(t, "vote", "ok")
 	c.kill(t)
+	c.stderr.await(t, "may lack what copy 1 has added in its last second")
 	survivor.expect(t, "votes", "1")
 	survivor.expect(t, "requests", "30")
 

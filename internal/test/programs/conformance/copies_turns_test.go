@@ -71,7 +71,10 @@ func aBlockedTurnHoldsNoAnswer(t *testing.T, s copiedServer) {
 		c.expect(t, "convoy", "ok")
 	}
 	c.expect(t, "read", "80 20")
-	if text := c.stderr.String(); text != "" {
+
+	// The turn is split as soon as it blocks, and not only after answers have waited for it.
+	c.stderr.await(t, "waits for a goroutine that is blocked. Its changes are stored in two parts")
+	if text := c.stderr.String(); strings.Count(text, "distgear:") != 1 {
 		t.Errorf("the copy has said %q", text)
 	}
 }

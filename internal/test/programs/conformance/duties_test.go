@@ -37,6 +37,7 @@ func TestInheritance(t *testing.T) {
 		"defers":    aSleeperDefersOnce,
 		"announced": aChangeBeforeTheSleepLosesNothing,
 		"timeout":   aLaterTimerIsNotTheSleep,
+		"restarted": aRestartedSleepIsReported,
 		"timers":    aSleepAmongOtherTimersKeepsItsEnd,
 		"handover":  aValueIsHandedOverOnce,
 		"reader":    aReaderThatAnswersIsNoDeadlock,
@@ -399,6 +400,14 @@ func aSleepAmongOtherTimersKeepsItsEnd(t *testing.T, s copiedServer) {
 		c.expect(t, "amid "+how, "ok")
 		s.replace(t, c).awaitAnswer(t, "notes", "["+how+"]")
 	}
+}
+
+func aRestartedSleepIsReported(t *testing.T, s copiedServer) {
+	c := s.start(t)
+	c.expect(t, "amid twice", "ok")
+	c = s.replace(t, c)
+	c.stderr.await(t, "inherited work starts its wait in main.issueAmidTimers")
+	c.awaitAnswer(t, "notes", "[twice]")
 }
 
 func aValueIsHandedOverOnce(t *testing.T, s copiedServer) {

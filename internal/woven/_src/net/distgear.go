@@ -9,18 +9,16 @@ import (
 )
 
 func (fd *netFD) accept() (accepted *netFD, err error) {
-	copies.AtAccept(false)
+	copies.BeforeAccept()
 	fd.pfd.DGAtOwner(func() { accepted, err = fd.dgAcceptUnlessDraining() })
-	copies.AtAccept(err == nil)
+	copies.AfterAccept(err == nil, err == ErrClosed)
 	return accepted, err
 }
 
 func dgBeforeSendingDatagram() { copies.BeforeSendingDatagram() }
 
 func dgAfterReadingDatagram(err error) {
-	if err == nil {
-		copies.AfterReceivingDatagram()
-	}
+	copies.AfterReceivingDatagram(err == nil, err == ErrClosed)
 	dgNoteIfClosed(err)
 }
 

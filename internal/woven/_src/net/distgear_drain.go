@@ -149,6 +149,9 @@ func dgNoteIfClosed(err error) {
 
 // dgBeforeRead reports whether a read is one from a client, which runtime.DGEndReadingClient must follow.
 func (fd *netFD) dgBeforeRead() bool {
+	if runtime.DGIsCopy {
+		runtime.DGBeforeRead(fd.isConnected)
+	}
 	if runtime.DGIsCopy && !fd.isConnected {
 		runtime.DGNoteRequest()
 	}

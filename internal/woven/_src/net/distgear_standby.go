@@ -48,6 +48,7 @@ func dgControl() int {
 }
 
 func (fd *netFD) listenStream(ctx context.Context, laddr sockaddr, backlog int, control func(context.Context, string, string, syscall.RawConn) error) error {
+	defer fd.dgNoteEarlyListener()
 	if dgControl() == 0 {
 		return fd.dgListen(ctx, laddr, -1, backlog, control)
 	}
@@ -67,6 +68,9 @@ func (fd *netFD) listenStream(ctx context.Context, laddr sockaddr, backlog int, 
 
 func fileListener(f *os.File) (Listener, error) {
 	l, err := fileListenerNative(f)
+	if err == nil {
+		dgNoteEarlyAddress(l.Addr())
+	}
 	if err != nil || dgControl() == 0 {
 		return l, err
 	}

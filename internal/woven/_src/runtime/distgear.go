@@ -121,6 +121,9 @@ type dgGoroutine struct {
 	hold    dgCommitHold
 	locks   dgLockNotes
 
+	startUp    dgStartUp
+	newEntries dgNewEntries
+
 	progress DGProgress
 }
 

@@ -21,6 +21,8 @@ var DGCopies interface {
 
 	UsesDiscarded()
 	SplitsSection() bool
+	ReportLateStart(change unsafe.Pointer)
+	WarnOfGhost()
 }
 
 var (
@@ -78,9 +80,18 @@ func dgBeforeChannels(cases []scase, sends int, block bool) {
 		dgEndTurn() // the goroutine blocks for ever
 	}
 
+	// This precedes the end of the goroutine's hold, which would report one that only returns to its queue.
+	if gp := getg(); block && DGIsCopy && !gp.dg.inside && sends < len(cases) {
+		gp.dgForgetEntries()
+		gp.dg.hold.noteReturnTo(cases[sends:])
+	}
+
 	// Receives go first, so that a turn which one of them ends is not exposed for a send.
 	for i := len(cases) - 1; i >= 0; i-- {
 		dgBeforeChannel(cases[i].c, i < sends, block)
+	}
+	if gp := getg(); block && sends < len(cases) && gp.dgStartsUp() {
+		gp.dg.startUp.beforeReceive(cases[sends:])
 	}
 
 	if gp := getg(); (DGOwnsShutdown || DGHasOneActive) && !gp.dg.inside {
@@ -96,6 +107,9 @@ func dgBeforeChannels(cases []scase, sends int, block bool) {
 
 // dgAfterChannels follows that operation. from is the channel of a receive that has taken place, or nil.
 func dgAfterChannels(from *hchan, hasValue bool) {
+	if gp := getg(); from != nil && gp.dgStartsUp() {
+		gp.dg.startUp.afterReceive(from, hasValue)
+	}
 	if gp := getg(); (DGOwnsShutdown || DGHasOneActive) && !gp.dg.inside {
 		gp.dg.work.awaitsChannel = false
 		if from != nil {

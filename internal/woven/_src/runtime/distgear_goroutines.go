@@ -142,6 +142,10 @@ func dgGoInPool(f func(), pc uintptr, pool *DGPool) {
 		started := newproc1(*(**funcval)(unsafe.Pointer(&f)), gp, pc, false, waitReasonZero)
 		started.dg.origin = gp.dgOriginOfChild()
 		started.dg.progress.Pool = pool
+		dgPassStartUp(gp, started, pc)
+		if !gp.dg.inside {
+			gp.dg.hold.notePassingOn()
+		}
 		if DGOwnsShutdown {
 			dgNoteStart(gp, started, pc)
 		}
@@ -175,6 +179,7 @@ func dgEndWorkOfGoroutine() {
 	dgEndStretches()
 	dgEndTurn()
 	dgEndStep()
+	getg().dg.startUp.reportChange()
 }
 
 func dgGoexit() {

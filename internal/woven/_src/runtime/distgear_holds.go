@@ -26,6 +26,9 @@ type dgCommitHold struct {
 	// actsFor is the duty that has handed the goroutine a value, until the goroutine has changed the state or blocks.
 	actsFor unsafe.Pointer
 
+	// queue is the address of the channel of start-up whose value has begun the hold, dgPassedOn, or 0.
+	queue uintptr
+
 	age, excused int64 // for how long it has held up a commit; see DGHolder.Excuse
 	next, prev   guintptr
 }
@@ -35,6 +38,9 @@ const (
 	dgForCallee   = iota + 1 // … the function that has begun it returns
 	dgForFirstRun            // … the goroutine first blocks. Its parent was in such a stretch
 )
+
+// dgPassedOn stands for the queue once the goroutine has started another, which may have got the value.
+const dgPassedOn = 1
 
 var dgHolders struct {
 	lock  mutex
@@ -95,6 +101,33 @@ func (h DGHolder) HoldForChange() {
 	hold.isUncovered, hold.hasGap, hold.HasChanged = hold.isInStretch(), false, true
 }
 
+// NoteQueue follows the Hold for a value from a queue of start-up.
+func (h DGHolder) NoteQueue(channel unsafe.Pointer) { h.g.dg.hold.queue = uintptr(channel) }
+
+// HasLoneValue reports whether a commit would now have the removal of such a value, and nothing that has come of it.
+func (h DGHolder) HasLoneValue() bool {
+	return h.g.dg.hold.queue != 0 && h.g.dg.hold.awaitsChange && !h.g.dg.step.open
+}
+
+// Start returns an address in the goroutine's function.
+func (h DGHolder) Start() uintptr { return DGUnwrap(h.g.startpc) + 1 }
+
+// noteReturnTo precedes some receives. A goroutine that asks its queue for the next value is done with the last.
+func (h *dgCommitHold) noteReturnTo(receives []scase) {
+	for i := 0; i < len(receives) && h.queue != 0; i++ {
+		if uintptr(unsafe.Pointer(receives[i].c)) == h.queue {
+			h.queue = 0
+		}
+	}
+}
+
+// notePassingOn follows a go statement.
+func (h *dgCommitHold) notePassingOn() {
+	if h.queue != 0 {
+		h.queue = dgPassedOn
+	}
+}
+
 // Holds reports whether commits wait for the goroutine.
 func (h DGHolder) Holds() bool { return h.g.dg.hold.isListed }
 
@@ -111,7 +144,7 @@ func (h DGHolder) Release() {
 		if next := hold.next.ptr(); next != nil {
 			next.dg.hold.prev = hold.prev
 		}
-		hold.isListed, hold.awaitsChange = false, false
+		hold.isListed, hold.awaitsChange, hold.queue = false, false, 0
 		dgHolders.count.Add(-1)
 	}
 	unlock(&dgHolders.lock)
@@ -244,4 +277,7 @@ func dgPassHold(parent, started *g, pc uintptr) {
 func dgEndStretches() {
 	hold := &getg().dg.hold
 	hold.stretches, hold.forCallee, hold.Paying, hold.Job = 0, 0, nil, nil
+	if hold.queue != dgPassedOn {
+		hold.queue = 0 // the goroutine is done with its value
+	}
 }

@@ -114,6 +114,15 @@ func DGMapAssign(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 
 // dgAssignShared is mapassign for a shared or paged map. The upper half's lock is held.
 func dgAssignShared(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
+	length := m.Used()
+	element := dgAssignEntry(t, m, key)
+	if DGIsCopy && m.Used() > length {
+		dgNoteNewEntry(t, m, noescape(key))
+	}
+	return element
+}
+
+func dgAssignEntry(t *DGMapType, m *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 	if DGBeforeAssign != nil {
 		DGBeforeAssign(dgUnescaped(m))
 	}
@@ -176,7 +185,12 @@ func dg_mapassign_faststr(t *DGMapType, m *maps.Map, key string) unsafe.Pointer 
 
 // dg_mapdelete lets the upper half log the key of a shared map first, while the map still has it.
 func dg_mapdelete(t *DGMapType, m *maps.Map, key unsafe.Pointer) {
-	switch shared := dgBeginMapChange(t, m); {
+	shared := dgBeginMapChange(t, m)
+	if shared && DGIsCopy {
+		dgNoteRemoval(t, m, noescape(key))
+	}
+
+	switch {
 	case m.DGIsPaged():
 		DGPager.Delete(dgUnescaped(m), noescape(key))
 	case shared:

@@ -56,6 +56,10 @@ func dgRunsWhileFrozen(gp *g) bool {
 //
 //go:nowritebarrierrec
 func dgEndIfNotJoined(signal uint32) {
+	if DGAsksToEnd(signal) {
+		dgStartUps.areOver.Store(true)
+	}
+
 	const exitBySignal = 128
 	switch {
 	case !DGAwaitsJoin.Load() || !DGHasOneActive && !DGOwnsShutdown || !DGAsksToEnd(signal):

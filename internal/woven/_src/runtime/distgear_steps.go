@@ -282,6 +282,7 @@ func (gp *g) dgTakeStep(visit func(card uintptr, bytes *DGMask, origin uintptr))
 	sweeps = step.sweeps
 	step.open, step.sweeps, step.latest = false, false, nil
 	step.turn.beganAt, step.turn.isExposed = 0, 0
+	gp.dg.newEntries.step++
 	return sweeps
 }
 

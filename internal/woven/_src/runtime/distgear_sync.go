@@ -206,6 +206,7 @@ func (c *DGCounter) Wait() {
 	if positive() {
 		DGCatchUp()
 		dgEndTurn()
+		dgBeforeWaitOfStartUp()
 		if DGIsShared(unsafe.Pointer(c)) {
 			listens = DGUpper.Awaiting(noescape(unsafe.Pointer(c)))
 		}
@@ -223,6 +224,7 @@ func (c *DGCounter) Wait() {
 		DGUpper.Synchronised(listens)
 	}
 	dgNoteEndOfWait(unsafe.Pointer(c))
+	dgAfterWaitOfStartUp(true)
 }
 
 // DGTickets is the state of a sync.Cond: in its upper half the number of tickets that waiters have
@@ -239,6 +241,7 @@ func (t *DGTickets) Draw() uint32 {
 func (t *DGTickets) Wait(ticket uint32) {
 	DGCatchUp()
 	dgEndTurn()
+	dgBeforeWaitOfStartUp()
 
 	// When a copy joins, the stored tickets replace those that it has drawn.
 	mayBeVoid := getg().dg.step.drewBeforeJoin
@@ -247,6 +250,7 @@ func (t *DGTickets) Wait(ticket uint32) {
 		dgSleep(unsafe.Pointer(t), dgSleeper{order: ticket}, waitReasonSyncCondWait, waiting)
 	}
 	dgNoteEndOfWait(unsafe.Pointer(t))
+	dgAfterWaitOfStartUp(false)
 	dgCountMeeting(unsafe.Pointer(t))
 }
 

@@ -58,7 +58,7 @@ func (fd *FD) dgBeforeWrite() {
 }
 
 // dgBeforeDatagram is to a server of datagrams what Accept is to others.
-func dgBeforeDatagram() { copies.AtAccept(false) }
+func dgBeforeDatagram() { copies.BeforeReceivingDatagram() }
 
 // dgPlace is dgOwner for a method that is about to run there. Placement counts those.
 func (fd *FD) dgPlace() uint32 {

@@ -22,8 +22,10 @@ func (*answerGate) WarnOfHang(hang member.Hang) {
 		wait = "for the reply to a value that lies in a channel of a copy that has ended, from which no other copy receives"
 	}
 
-	// An entry records work from then on. It cannot bring back what an earlier build has lost.
-	warnOnce(image.DescribeCaller() + " has waited 5 s " + wait + ". That copy's goroutines and deferred calls have ended with it; " +
-		"list them in inherit: in distgear.yaml, which `distgear init` writes and `distgear check` names. " +
-		"That helps from the next build on; what this state has lost stays lost until the program removes it or you begin a new state")
+	warnOnce(image.DescribeCaller() + " has waited 5 s " + wait + adviceForHangs)
 }
+
+// adviceForHangs says that an entry records work only from then on. It cannot bring back what an earlier build has lost.
+const adviceForHangs = ". That copy's goroutines and deferred calls have ended with it; " +
+	"list them in inherit: in distgear.yaml, which `distgear init` writes and `distgear check` names. " +
+	"That helps from the next build on; what this state has lost stays lost until the program removes it or you begin a new state"

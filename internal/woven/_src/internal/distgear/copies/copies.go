@@ -17,6 +17,8 @@
 // The life of a copy:
 //
 //   - lifecycle.go, early_clients.go: its start and end, and when it joins; clients that come before that
+//   - first_accept.go, late_start.go: waiting for the start-up before the join; reporting what it changes afterwards
+//   - losses.go: reporting what its death or its end would lose
 //   - shutdown.go: draining before the program gets its signal
 //   - join.go, spine.go, own_fields.go: how it joins; the objects that it makes at its start; the fields that stay its own
 //   - standby.go: with one active copy, how it stands by and takes over

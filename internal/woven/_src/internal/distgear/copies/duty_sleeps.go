@@ -6,6 +6,7 @@ package copies
 // between two timers, and any library that it calls may set some. So the duty has the ends of all timers up to the act.
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/member"
 	"internal/stringslite"
 	"runtime"
@@ -41,6 +42,8 @@ func (j *job) keepEndOfSleep(w storedWait) int64 {
 	if i < 0 {
 		if !j.isTimeoutOfAct(w) {
 			j.storeWait(w)
+		} else if d.isInherited {
+			warnOfRestartedSleep(w)
 		}
 		return w.Due
 	}
@@ -70,6 +73,26 @@ func (j *job) isTimeoutOfAct(w storedWait) bool {
 		}
 	}
 	return false
+}
+
+// warnOfRestartedSleep is for a wait of an inherited goroutine that was taken for a timeout. If the program itself sleeps or
+// sets a timer there, the dead copy may have been in the middle of that wait.
+func warnOfRestartedSleep(w storedWait) {
+	const shortest = 1000 * millisecond
+	if !w.HasChannel || w.Length < shortest {
+		return
+	}
+
+	for _, pc := range readCallers() {
+		if image.FirstInProgram([]uintptr{pc}) != 0 {
+			warnOnce("inherited work starts its wait in " + image.Describe(pc) + " from the beginning, because a wait of at most five minutes " +
+				"that follows another counts as a timeout. If it is a deadline, store that in the state, or use a single sleep")
+			return
+		}
+		if !hasAnyPrefix(image.FrameAt(pc).Function, "runtime.", "time.", "internal/") {
+			return
+		}
+	}
 }
 
 // callerOfTimer returns a hash of the declaration that sets a timer. Lines and the numbers of literals differ between builds.

@@ -13,8 +13,39 @@ import (
 // metrics, a moment before it makes them.
 const rootPatience = 3000 * millisecond
 
-// AtAccept is called before a listener waits for a client, and with hasClient when one has come.
-func AtAccept(hasClient bool) {
+// BeforeAccept precedes a listener's wait for a client. AfterAccept must follow.
+func BeforeAccept() {
+	if !runtime.DGIsCopy {
+		return
+	}
+	runtime.DGBeforeClients()
+	if thisCopy.accepts.Load() && !runtime.DGAwaitsJoin.Load() {
+		return
+	}
+
+	member.Lock()
+	defer member.Unlock()
+	thisCopy.joinAfterStartUp(true)
+	if !thisCopy.accepts.Load() && !thisCopy.joining {
+		tellOfEarlyAccept()
+	}
+	thisCopy.accepts.Store(true)
+}
+
+// tellOfEarlyAccept lets the probe know that the copy takes clients before it has joined: see protocol.Lease.
+func tellOfEarlyAccept() {
+	if hasRelay := answers.leaseEndsAt.Load() != 0; hasRelay {
+		member.Send(&protocol.Message{Kind: protocol.Lease, Write: true})
+		member.Flush()
+	}
+}
+
+// AfterAccept follows that wait.
+func AfterAccept(hasClient, isClosed bool) {
+	if !runtime.DGIsCopy {
+		return
+	}
+	runtime.DGAfterClients(hasClient, isClosed)
 	if !runtime.DGAwaitsJoin.Load() {
 		return
 	}
@@ -43,10 +74,24 @@ func BeforeSendingDatagram() {
 	}
 }
 
-// AfterReceivingDatagram is to a server of datagrams what the return of Accept is to others.
-func AfterReceivingDatagram() {
+// BeforeReceivingDatagram is to a server of datagrams what BeforeAccept is to others. Start-up that waits for a reply must
+// not be kept waiting.
+func BeforeReceivingDatagram() {
 	if !thisCopy.sentDatagram.Load() {
-		AtAccept(true)
+		BeforeAccept()
+	} else if runtime.DGAwaitsJoin.Load() {
+		member.Lock()
+		thisCopy.joinIfReady()
+		member.Unlock()
+	}
+}
+
+// AfterReceivingDatagram is to a server of datagrams what AfterAccept is to others.
+func AfterReceivingDatagram(hasDatagram, isClosed bool) {
+	if thisCopy.sentDatagram.Load() {
+		runtime.DGAwaitsClients(false)
+	} else {
+		AfterAccept(hasDatagram, isClosed)
 	}
 }
 
@@ -58,6 +103,9 @@ func (c *copyState) joinOrRefuseToServe() {
 	}
 
 	c.joinIfReady()
+	if !c.joining && c.undeclaredRoot() == nil {
+		c.joinAfterStartUp(true)
+	}
 	if !c.joining {
 		member.End(protocol.ExitRefused, "distgear: a client has come, and this copy cannot answer from the state that "+
 			runtime.DGSetting(protocol.EnvMustJoin)+" names: "+c.whyNotJoined()+"\n"+

@@ -19,6 +19,8 @@ import (
 // CheckUnlocked ends the copy if the change must be a fault. Data may have been handed to the goroutine that changes
 // it, but only by way of something that all copies share.
 func (*answerGate) CheckUnlocked(o *member.Object, offset, pc uintptr, hasSynchronised bool) {
+	noteUnlockedChange(pc)
+
 	// The one active copy is the only process that has the state, and a copy that has retired has one of its own.
 	if runtime.DGHasOneActive || answers.hasRetired || runtime.DGShutsDown() {
 		return
@@ -36,6 +38,7 @@ func (*answerGate) CheckUnlocked(o *member.Object, offset, pc uintptr, hasSynchr
 	if pc == 0 {
 		pc = image.Caller()
 	}
+	reportLateStartNow()
 	refuseUnlockedChange(o, offset, pc)
 }
 

@@ -28,17 +28,24 @@ func init() {
 		startUp.beganAt = runtime.DGWallTime()
 		runtime.DGCopies, runtime.DGDuties = copyHalf{}, &duties
 		member.BecomeCopy(&server{}, &storedForm{}, &answers) // with values, each call would pass a wrapper
+
+		// A program that cannot listen does its work in main, so nothing tells its start-up from the rest.
+		thisCopy.listens = runtime.DGLinksFunction("net.(*sysListener).listen") || runtime.DGLinksFunction("net.fileListener")
+		if thisCopy.listens {
+			runtime.DGBeginStartUp()
+		}
 	}
 }
 
 // overdueAfter is the time after which a copy says why it has not joined.
-const overdueAfter = 10_000 * millisecond
+const overdueAfter = startUpPatience + 500*millisecond
 
 // A root is a variable that the user has named.
 type root struct {
 	source  string         // its name
 	address unsafe.Pointer // nil until the program has declared it
 	typ     *abi.Type
+	wasNil  bool // the copy has joined by itself although start-up had left the root nil
 }
 
 // A copyState says how far the copy has come. hasBegun, joining and the end of runtime.DGAwaitsJoin follow each other
@@ -60,6 +67,11 @@ type copyState struct {
 	// sentDatagram is set, without the lock, once the copy has sent a datagram before its join. What it receives may
 	// then be a reply.
 	sentDatagram atomic.Bool
+
+	// dialsItself is set likewise, once it has connected to one of its own listeners.
+	dialsItself atomic.Bool
+
+	accepts atomic.Bool // it has waited for a client
 }
 
 var thisCopy copyState
@@ -76,7 +88,6 @@ func (*server) Configure(process uint32, unwatched string) {
 		c.roots = append(c.roots, &root{source: entry})
 	}
 	c.joinPoint = runtime.DGSetting(protocol.EnvJoin)
-	c.listens = runtime.DGLinksFunction("net.(*sysListener).listen") || runtime.DGLinksFunction("net.fileListener")
 	c.overdueAt = runtime.DGNow() + overdueAfter
 	runtime.DGAwaitsJoin.Store(true)
 
@@ -111,6 +122,7 @@ func (*server) Watch(now int64) {
 	shutdown.watch(now)
 	timers.fireDue(now)
 	heir.watch(now)
+	watchGroupWaits(now)
 	answers.watch()
 }
 
@@ -139,6 +151,9 @@ func (c *copyState) leave() {
 	defer member.Unlock()
 
 	watched.compare()
+	if c.succeeds {
+		c.warnOfEndWithoutSignal()
+	}
 
 	// A duty that fails half way is left to the next heir as a whole.
 	if !c.succeeds && runtime.DGDebtsOfCaller().Job != nil {
@@ -240,8 +255,11 @@ func (copyHalf) AtGoStatement(pc uintptr) {
 func (copyHalf) AtWait(channel unsafe.Pointer) {
 	member.Lock()
 	for _, r := range thisCopy.roots {
-		if r.channel() == channel {
-			thisCopy.joinIfReady()
+		// While a root is missing, start-up may need this goroutine to receive.
+		if r.channel() == channel && (thisCopy.joining || thisCopy.missingRoot() == nil) {
+			runtime.DGAwaitsClients(true)
+			thisCopy.joinAfterStartUp(false)
+			runtime.DGAwaitsClients(false)
 		}
 	}
 	member.Unlock()
@@ -307,9 +325,9 @@ func (c *copyState) whyNotJoined() string {
 	case missing != nil && missing.address == nil:
 		return "the program has not made the root " + missing.source
 	case missing != nil:
-		return "the root " + missing.source + " is nil" + advice
+		return "the root " + missing.source + " is nil, and start-up may still make it" + advice
 	case c.listens:
-		return "it joins at its first Accept" + advice
+		return "it joins at its first Accept, once its start-up has come to rest" + advice
 	}
 	return "it joins at its first go statement" + advice
 }

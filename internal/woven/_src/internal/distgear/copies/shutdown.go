@@ -109,13 +109,16 @@ func (*answerGate) PausesAt(channel *member.Object) bool {
 }
 
 // Retired follows the Retire. The confirmation that it asks for is the last one.
-func (g *answerGate) Retired() {
+func (g *answerGate) Retired(hasGivenUpChanges bool) {
 	g.Changed()
 	g.Committed()
 	g.hasRetired = true
 
 	warnOnce("this copy leaves the state to the others, because its shutdown code changes it in " + image.DescribeCaller() +
 		"; if that change must be stored, set shutdown: shared in distgear.yaml")
+	if hasGivenUpChanges {
+		warnOnce("another goroutine was in the middle of a change just then, so the latest changes of this copy are not stored, as after a kill. No client has seen them")
+	}
 }
 
 // WarnOfLateChange follows a change by a goroutine that is no shutdown code, and so may have been finishing accepted work.

@@ -98,6 +98,7 @@ func (s *standbyState) letStartUpSettle() {
 func (s *standbyState) standBy() {
 	runtime.DGFreeze()
 	member.WakeLockWaiters() // or an Unlock could wake one of those in place of the link's goroutine
+	warnOfOpenExchanges()
 
 	s.kinds = map[*spineObject]uint64{}
 	for _, o := range ownSpine.objects {
@@ -220,7 +221,7 @@ func AwaitRole() {
 	// As for an early client, start-up may still be filling the roots when they begin to exist.
 	for began := runtime.DGNow(); !thisCopy.joining; member.Sleep(10 * millisecond) {
 		if runtime.DGNow() > began+rootPatience {
-			thisCopy.joinIfReady()
+			thisCopy.joinAfterStartUp(true)
 		}
 	}
 	thisCopy.joinOnce()

@@ -172,21 +172,38 @@ func Caller() uintptr {
 // FirstInProgram returns the innermost of some return addresses that is in the program's own code, or 0.
 func FirstInProgram(pcs []uintptr) uintptr {
 	for _, pc := range pcs {
-		if pc != 0 && IsOfProgram(pc) && !stringslite.HasPrefix(FrameAt(pc).File, libraryFolder) {
+		if pc != 0 && IsOfProgram(pc) && !isOfLibrary(FrameAt(pc)) {
 			return pc
 		}
 	}
 	return 0
 }
 
-// libraryFolder tells the code of the standard library that was inlined into the program's.
+// IsFrameOfProgram reports whether a frame, which may be inlined, is of the program's own code.
+func IsFrameOfProgram(frame runtime.Frame) bool {
+	_, ofProgram := ReferencesOf(frame.Entry)
+	return ofProgram && !isOfLibrary(frame)
+}
+
+// isOfLibrary tells the code of the standard library that was inlined into the program's, by its file.
+func isOfLibrary(frame runtime.Frame) bool {
+	if libraryFolder != "" {
+		return stringslite.HasPrefix(frame.File, libraryFolder)
+	}
+
+	// With -trimpath, a file's name begins with its import path.
+	const topLevel = " archive bufio bytes cmp compress container context crypto database debug embed encoding errors expvar flag fmt go hash html" +
+		" image index internal io iter log maps math mime net os path plugin reflect regexp runtime slices sort strconv strings structs sync" +
+		" syscall testing text time unicode unique vendor weak "
+	first, _, _ := stringslite.Cut(frame.File, "/")
+	return stringslite.Index(topLevel, " "+first+" ") >= 0 && !stringslite.HasPrefix(frame.Function, "main.")
+}
+
+// libraryFolder is the directory of the standard library's source, and empty in a build with -trimpath.
 var libraryFolder = func() string {
 	_, file, _, _ := runtime.Caller(0)
 	folder, _, _ := stringslite.Cut(file, "internal/distgear/image")
-	if folder != "" {
-		return folder
-	}
-	return file // built with -trimpath
+	return folder
 }()
 
 // Pointer turns an address in the image, or 0, back into a pointer. The compiler would take the

@@ -47,6 +47,11 @@ type Guard interface {
 	Changed()
 	Committed()
 
+	// FinishingStep precedes the end of the calling goroutine's step, and may end the copy. StepChanged follows that end if
+	// the step has changed the state.
+	FinishingStep()
+	StepChanged()
+
 	// Committing precedes each commit, and may add to it.
 	Committing()
 
@@ -73,6 +78,12 @@ type Guard interface {
 	// WarnOfLongTurn precedes the split of a turn that has held up the commits for too long.
 	WarnOfLongTurn(place string)
 
+	// WarnOfSplitTurn precedes the split of a turn that waits for a blocked goroutine.
+	WarnOfSplitTurn(place string)
+
+	// WarnOfLoneValue precedes the end of a hold whose goroutine has done nothing to the state with a value from a queue.
+	WarnOfLoneValue(place string)
+
 	// WarnOfLongHold precedes the end of a hold whose goroutine has waited too long for a lock.
 	WarnOfLongHold()
 
@@ -80,12 +91,15 @@ type Guard interface {
 	WarnOfHang(Hang)
 	IsOfStartUp(*Object) bool
 
+	// AwaitsGroup precedes the calling goroutine's wait at a shared wait group of another copy, and follows it with nil.
+	AwaitsGroup(*Object)
+
 	// PausesAt reports whether a copy that drains is to take nothing from a channel for now.
 	PausesAt(channel *Object) bool
 
 	// Retired follows the Retire, and must have CompleteRetirement called when the hub has that. WarnOfLateChange follows
 	// a later change by a goroutine that is no shutdown code.
-	Retired()
+	Retired(hasGivenUpChanges bool)
 	WarnOfLateChange()
 }
 

@@ -99,6 +99,9 @@ func (upperHalf) Awaiting(counter unsafe.Pointer) (listens bool) {
 	if listens {
 		listening.begin()
 	}
+	if listens && guard != nil {
+		guard.AwaitsGroup(objectAt(counter))
+	}
 	unlock()
 	return listens
 }
@@ -108,6 +111,9 @@ func (upperHalf) Synchronised(listened bool) {
 	lock()
 	if listened {
 		listening.end()
+	}
+	if listened && guard != nil {
+		guard.AwaitsGroup(nil)
 	}
 	noteAcquire()
 	advanceHorizon()

@@ -10,7 +10,10 @@ package member
 //
 // Every answer of the copy waits meanwhile, and no token leaves. So a hold ends when its goroutine blocks, or takes long.
 
-import "runtime"
+import (
+	"internal/distgear/image"
+	"runtime"
+)
 
 const (
 	// holdPatience is how long a commit waits for a goroutine, and dutyPatience if a death would then leave a ghost
@@ -69,6 +72,11 @@ func holdForTaker(c *channel, taker runtime.DGHolder) {
 	if runtime.DGHasOneActive && c.layout.size > 0 && !retirement.hasBegun {
 		taker.Hold(true)
 		taker.NoteTransfer()
+
+		// Other channels mostly carry the messages for one client, which end with its connection anyway.
+		if guard.IsOfStartUp(c.object) {
+			taker.NoteQueue(c.object.address)
+		}
 	}
 }
 
@@ -90,6 +98,9 @@ func (upperHalf) EndHold() {
 func EndHold() {
 	runtime.DGNoteBlocking()
 	if holder := runtime.DGCurrentHolder(); holder.Holds() {
+		if holder.HasLoneValue() {
+			guard.WarnOfLoneValue(image.DescribeCaller())
+		}
 		holder.Release()
 		turns.releaseCommit()
 	}
@@ -98,9 +109,13 @@ func EndHold() {
 // endSlowHolds is a part of each look at what holds up a commit. gap is the time since the last.
 func (b *turnBook) endSlowHolds(gap int64) {
 	runtime.DGEachHolder(func(h runtime.DGHolder) {
-		if b.isSlow(h, gap) {
-			h.GiveUp()
+		if !b.isSlow(h, gap) {
+			return
 		}
+		if h.HasLoneValue() {
+			guard.WarnOfLoneValue(image.Describe(h.Start()))
+		}
+		h.GiveUp()
 	})
 }
 

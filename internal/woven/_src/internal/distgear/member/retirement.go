@@ -27,14 +27,15 @@ func (r *retirementState) retire() {
 	}
 
 	// A draft that depends on an exposed turn is given up, as in a death. No answer has covered it.
-	if MayCommit() {
+	givesUp := !MayCommit()
+	if !givesUp {
 		commit()
 	}
 	turns.exposed = nil
 	runtime.DGEachHolder(runtime.DGHolder.Release)
 	turns.releaseCommit()
 	send(&protocol.Message{Kind: protocol.Retire})
-	guard.Retired()
+	guard.Retired(givesUp)
 	write()
 
 	// The invariants are those of a process that commits.

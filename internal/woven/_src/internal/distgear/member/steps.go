@@ -77,6 +77,7 @@ func finishStep() {
 		if retirement.discardsStep() {
 			return
 		}
+		guard.FinishingStep()
 		turns.endTurn()
 	}
 	if runtime.DGCheckpoints {
@@ -132,6 +133,9 @@ func finishStep() {
 	}
 
 	if guard != nil {
+		if hasChanged {
+			guard.StepChanged()
+		}
 		endHoldIfDone(hasChanged)
 	}
 

@@ -177,7 +177,9 @@ func (t *exposedTurn) splitIfStuck(gap int64, isIdle bool) bool {
 	if !isBlocked && turns.heldFor < turnPatience {
 		return false
 	}
-	if !isBlocked {
+	if isBlocked {
+		guard.WarnOfSplitTurn(image.Describe(t.Place))
+	} else {
 		guard.WarnOfLongTurn(image.Describe(t.Place))
 	}
 

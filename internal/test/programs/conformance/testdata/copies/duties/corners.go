@@ -163,6 +163,9 @@ func issueAmidTimers(how string) {
 		if fault == "" {
 			awaitDeath()
 		}
+		if how == "twice" {
+			time.Sleep(2 * time.Second)
+		}
 		if ctx.Err() == nil {
 			note(how)
 		}

@@ -1,0 +1,2 @@
+roots: main.shop, main.basket
+join: after main.store.load

@@ -1,0 +1,2 @@
+roots: main.books, main.jobs
+active: one

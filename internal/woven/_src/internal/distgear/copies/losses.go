@@ -1,0 +1,92 @@
+package copies
+
+// This file reports the cases in which a copy cannot keep a promise about its death or its end. Each report comes when the
+// risk first arises, so a test without any fault shows it too.
+
+import (
+	"internal/distgear/image"
+	"internal/distgear/member"
+	"internal/distgear/protocol"
+	"runtime"
+)
+
+// WarnOfSplitTurn implements member.Guard.
+func (*answerGate) WarnOfSplitTurn(place string) {
+	warnOnce(place + " has changed the state without a lock in the roots, and waits for a goroutine that is blocked. Its changes are stored in two parts, " +
+		"so a death of this copy in between leaves only the first; take that lock before the first change, or after the last")
+}
+
+// WarnOfLoneValue implements member.Guard.
+func (*answerGate) WarnOfLoneValue(place string) {
+	warnOnce(place + " has taken a value from a shared queue, and waits or works for long before it changes the state. If this copy dies meanwhile, " +
+		"the value is lost; to keep it, first note in the state that the work has begun")
+}
+
+// WarnOfGhost precedes the removal of an entry that the goroutine has added in an earlier step. The caller holds the lock.
+func (copyHalf) WarnOfGhost() {
+	if !hasWarnedOfGhost && !acceptsAny("ghost-entries") && !acceptsAny("deferred-removal") {
+		warnOnce(image.DescribeCaller() + " removes an entry that its goroutine has added to the state just before. If this copy dies in between, " +
+			"the entry stays for ever; defer the removal, and list it in inherit: in distgear.yaml")
+	}
+	hasWarnedOfGhost = true
+}
+
+// hasWarnedOfGhost limits that report to the first place, since to find a place takes a walk up the stack in each request.
+var hasWarnedOfGhost bool
+
+// warnOfOpenExchanges follows the freeze of a standby.
+func warnOfOpenExchanges() {
+	runtime.DGEachOpenExchange(func(pc uintptr, isTransaction bool) {
+		if isTransaction {
+			warnOnce("start-up has left a transaction of database/sql open. A standby keeps its locks until it takes over; end it before the server accepts clients")
+			return
+		}
+
+		reader := "the main goroutine"
+		if image.IsOfProgram(pc) {
+			reader = "a goroutine from " + image.Describe(pc)
+		}
+		warnOnce(reader + " reads from a connection that start-up has dialled. A standby keeps that open and reads nothing until it takes over, " +
+			"so if it is a subscription that the copies share, some messages wait or are lost; subscribe only after the copy has joined the others")
+	})
+}
+
+// warnOfEndWithoutSignal precedes a successful exit.
+func (c *copyState) warnOfEndWithoutSignal() {
+	if runtime.DGOwnsShutdown && c.accepts.Load() && c.joining && !runtime.DGIsDraining() {
+		warnOnce("this copy ends without SIGTERM or SIGINT, so shutdown: own does not apply, and what its shutdown code has changed in the state holds for all copies")
+	}
+}
+
+// A groupWait is the wait of a goroutine at a shared wait group that another copy has made.
+type groupWait struct {
+	maker uint32
+	pc    uintptr
+	since int64 // when both the wait had begun and the maker had ended; 0 before that
+}
+
+// groupWaits has the waits that were not reported yet, by runtime.DGGoroutineNumber.
+var groupWaits = map[uint32]*groupWait{}
+
+// AwaitsGroup implements member.Guard.
+func (*answerGate) AwaitsGroup(group *member.Object) {
+	if group == nil {
+		delete(groupWaits, runtime.DGGoroutineNumber())
+	} else if !runtime.DGMayIdle() {
+		groupWaits[runtime.DGGoroutineNumber()] = &groupWait{maker: protocol.Maker(group.ID()), pc: image.Caller()}
+	}
+}
+
+// watchGroupWaits explains a hang at the wait group of a copy that has ended.
+func watchGroupWaits(now int64) {
+	const hangsAfter = 5000 * millisecond
+	for goroutine, w := range groupWaits {
+		if w.since == 0 && member.HasEnded(w.maker) {
+			w.since = now
+		}
+		if w.since != 0 && now > w.since+hangsAfter {
+			delete(groupWaits, goroutine)
+			warnOnce(image.Describe(w.pc) + " has waited 5 s at a wait group of a copy that has ended, and hangs if only that copy would have called Done" + adviceForHangs)
+		}
+	}
+}
