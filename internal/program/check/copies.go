@@ -89,6 +89,9 @@ func sortForCopies(findings []Finding) []Finding {
 	return append(slices.DeleteFunc(findings, func(f Finding) bool { return !f.isVerdict() }), remarks...)
 }
 
+// observedLateStart is the code of start-up that changes the state after the join. Only a running copy reports that.
+const observedLateStart = "late-start"
+
 // accept marks the findings that some entries, CODE or CODE:NAME, list. It reports the entries that match none.
 func accept(findings []Finding, entries []string) []Finding {
 	for _, entry := range entries {
@@ -99,7 +102,7 @@ func accept(findings []Finding, entries []string) []Finding {
 				findings[i].Kind, findings[i].Do, isUsed = Accepted, "", true
 			}
 		}
-		if !isUsed && code != observedState {
+		if !isUsed && code != observedState && code != observedLateStart {
 			findings = append(findings, Finding{
 				Kind: Unused, Code: "unused-entry", Name: entry, What: "the entry " + entry + " of accept matches no finding", Do: "take " + entry + " out of accept",
 			})
@@ -180,7 +183,6 @@ func (c *copyChecker) check() []Finding {
 	c.checkStoredDurations()
 	c.checkPointersOfC()
 	c.checkDatabases()
-	c.checkLateStart()
 	c.checkDebts()
 	c.checkFurtherHolders()
 
@@ -248,10 +250,6 @@ func (c *copyChecker) changesState(code ast.Node) bool {
 
 // checkRoot reports a root that is not made exactly once.
 func (c *copyChecker) checkRoot(r root) {
-	if c.settings.Join == "" && len(c.toAccept) > 0 && c.resultOf[r.variable] == nil && c.isMadeByRequest(r.variable) {
-		c.reportVariable(r.variable, r.name, rule{Wrong, "unreached-root", "set join: " + cmp.Or(c.joinBeforeServing(), "FUNCTION")},
-			"the root %s is nil until a request makes it, and a copy joins only when all roots exist", r.name)
-	}
 	if r.variable.Kind() == types.PackageVar {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 
 // RefusesBuild reports whether the finding stops `distgear build`. Settings that earlier releases could read never do.
 func (f Finding) RefusesBuild() bool {
-	return f.Kind == Refused && slices.Contains([]string{"late-start", "unsafe-restart", "unsafe-heir", "registration-gap"}, f.Code)
+	return f.Kind == Refused && slices.Contains([]string{"unsafe-restart", "unsafe-heir", "registration-gap"}, f.Code)
 }
 
 // A bequest is the way in which a debt passes to an heir.

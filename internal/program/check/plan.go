@@ -21,7 +21,7 @@ type Plan struct {
 
 	Roots, Own, Shared, Settings, Inherit []Choice
 	Hidden, Statistics                    []Choice
-	Join                                  Choice   // its name is empty if the first Accept is the right moment
+	Join                                  Choice   // empty unless a running copy has asked for a later moment
 	WhyOneActive                          []string // empty if all copies may serve
 
 	Accepts bool // an Accept of package net was found
@@ -121,7 +121,6 @@ func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 	p.keepSeenFromSettings()
 	p.listSettings()
 	p.listInherited()
-	p.chooseJoin()
 	p.chooseActive()
 	p.listHidden()
 	p.listStatistics()
@@ -132,7 +131,7 @@ func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 }
 
 // checker returns a new checker for the settings so far. To trace the program takes long, so a checker inherits the
-// trace if only the join, the mode and the entries of inherit have changed.
+// trace if only the mode and the entries of inherit have changed.
 func (p *planner) checker() *copyChecker {
 	settings := p.Copies()
 	if last := p.last; last == nil || len(last.roots) != len(p.roots) || !reflect.DeepEqual(spineRules(last.settings), spineRules(settings)) {
@@ -264,18 +263,6 @@ func (p *planner) listSettings() {
 		} else if part.variable.IsField() {
 			p.Settings = append(p.Settings, Choice{part.name, "only start-up sets these"})
 		}
-	}
-}
-
-func (p *planner) chooseJoin() {
-	if i := slices.IndexFunc(p.roots, func(r root) bool { return p.resultOf[r.variable] == nil && p.isMadeByRequest(r.variable) }); i >= 0 {
-		p.Join = Choice{p.checker().joinBeforeServing(), "the copy must not wait for " + p.roots[i].name + ", which a request makes"}
-	}
-
-	c := p.checker()
-	if late := c.lateChanges(); len(late) > 0 {
-		last := late[len(late)-1]
-		p.Join = Choice{c.joinAfter(last), fmt.Sprintf("start-up goes on with the state (%s) when clients may have connected", p.where(last.write))}
 	}
 }
 

@@ -32,6 +32,12 @@ func (o *origins) localName(v *types.Var) string {
 	return withoutPackage(o.declaration(o.names[v])) + "." + name
 }
 
+// functionName returns the name of the declared function around node, as the settings would give it.
+func (x *index) functionName(node ast.Node) string {
+	declared := x.declaration(node)
+	return declared.Pkg().Name() + "." + withoutPackage(declared)
+}
+
 func withoutPackage(object types.Object) string {
 	if object == nil {
 		return ""

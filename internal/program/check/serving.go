@@ -189,6 +189,12 @@ func (s *server) phaseWithin(node ast.Node, p phase) phase {
 	return p
 }
 
+// isBranch reports whether node is a block that runs only under a condition.
+func (x *index) isBranch(node ast.Node) bool {
+	parent := x.parents[node]
+	return is[*ast.CaseClause](node) || is[*ast.CommClause](node) || is[*ast.BlockStmt](node) && (is[*ast.IfStmt](parent) || loopBody(parent) != nil)
+}
+
 func loopBody(node ast.Node) *ast.BlockStmt {
 	switch node := node.(type) {
 	case *ast.ForStmt:

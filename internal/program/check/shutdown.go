@@ -23,7 +23,7 @@ const (
 // A lifecycle knows where a server begins to accept clients, and which of its code is shutdown code.
 type lifecycle struct {
 	*origins
-	toAccept, toBlockingAccept trail // the latter does not pass go statements
+	toAccept trail
 
 	// stops has the statements that follow the receipt of SIGTERM: in the receiving goroutine, and in those that it
 	// tells by a channel, a context or a closed listener.
@@ -37,7 +37,7 @@ type lifecycle struct {
 func newLifecycle(o *origins) *lifecycle {
 	l := &lifecycle{origins: o, isStop: map[ast.Node]bool{}, onlyAtEnd: map[*function]bool{}, returnsAtEnd: map[*function]bool{}}
 	accepts := o.runningNodes(func(n ast.Node) bool { return o.accepts(n) || o.servesListener(n) })
-	l.toAccept, l.toBlockingAccept = o.trailTo(accepts, true), o.trailTo(accepts, false)
+	l.toAccept = o.trailTo(accepts, true)
 
 	receives := o.runningNodes(func(n ast.Node) bool { return o.channelOf(n) != nil })
 	for _, receive := range receives {

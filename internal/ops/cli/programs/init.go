@@ -257,9 +257,6 @@ func formatPlan(plan *check.Plan, result proof, dir string, earlier []byte) stri
 	}
 	text.WriteString("shutdown: own  # a copy finishes its requests before it ends, and its shutdown code leaves the state alone\n")
 	if plan.Join.Name != "" {
-		if strings.Contains(plan.Join.Name, ":") {
-			text.WriteString("# Keep this number on its statement when lines move, or call an empty function there and name that.\n")
-		}
 		fmt.Fprintf(&text, "join: %s  # %s\n", plan.Join.Name, plan.Join.Why)
 	}
 
