@@ -271,6 +271,27 @@ func TestSocket_AResetThatAWriteHasFoundIsNoCleanEnd(t *testing.T) {
 	expectReset(t, near)
 }
 
+func TestSocket_DeliversItsLastBytesToAPeerThatStillSends(t *testing.T) {
+	t.Parallel()
+	var pairs pairMaker
+	defer pairs.close()
+	near, peer, err := pairs.make(t.Context(), false)
+	limit(t, must(peer, err))
+
+	// The write fills the buffers of both ends.
+	must(0, near.SetWriteDeadline(time.Now().Add(500*time.Millisecond)))
+	written, _ := near.stream.Write(make([]byte, 32<<20))
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	closing.Go(func() { near.closeAfterDelivery(t.Context()) })
+
+	testkit.Elapse(100 * time.Millisecond)
+	must(peer.Write([]byte("late")))
+	if n, err := io.Copy(io.Discard, peer); n != int64(written) || err != nil {
+		t.Errorf("%d of %d bytes have arrived: %v", n, written, err)
+	}
+}
+
 func TestFlow_KeepsALargeBufferOnlyWhileItIsBusy(t *testing.T) {
 	t.Parallel()
 	room := &flowBuffer{pool: new(sync.Pool)}
