@@ -2,9 +2,11 @@ package witness
 
 import (
 	"internal/abi"
+	"internal/distgear/copies"
 	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/resources"
+	"internal/distgear/spine"
 	"internal/distgear/typeinfo"
 	"internal/stringslite"
 	"runtime"
@@ -128,13 +130,15 @@ func isPartOfMap(t *abi.Type) bool {
 	return first == "ctrl" && (second == "slots" || second == "keys") || first == "key" && second == "elem"
 }
 
-// leadsToNoState reports whether a walk ends at a struct. Locks change with each use, and behind connections, pools and
-// loggers lies what belongs to one process or to one request.
+// leadsToNoState reports whether a walk ends at a struct. Locks change with each use, and behind connections, pools,
+// loggers and metrics lies what belongs to one process or to one request.
 func leadsToNoState(name, pkg string) bool {
 	row := resources.OfType(name)
 	switch {
 	case row.Client, row.Service != "", row.Anchor != "":
 		return true
+	case copies.OriginOf(pkg) == spine.Dependency:
+		return resources.IsInstrument(pkg)
 	case pkg == "sync":
 		return name != "sync.Map" && name != "sync.dgMap"
 	}
@@ -148,7 +152,7 @@ func isContainer(t *abi.Type, name, pkg string) bool {
 		return true
 	case resources.OfType(name).Field == resources.Value, resources.OfPackage(pkg).Field == resources.Value:
 		return true
-	case resources.IsFramework(pkg), resources.IsInstrument(pkg):
+	case resources.IsFramework(pkg):
 		return false
 	}
 
