@@ -204,7 +204,7 @@ It chooses:
 
 It prints what no setting mends, and repeats that in the file. "distgear check" then fails, and "distgear build" warns, until you change the source or list those findings in accept.
 
-The exit code is 0 if all that remains is lost only when a copy is killed or another takes over, and 1 if more remains or the copies have failed their trial. The file is written in both cases. The exit code is 2 if the file exists, and 3 if the package cannot be read.`,
+The exit code is 0 if all that remains is lost only when a copy is killed or another takes over, and 1 if more remains or the copies have failed their trial. The file is written in both cases, but settings that have failed replace none. The exit code is 2 if the file exists, and 3 if the package cannot be read.`,
 		example: `  distgear init -test 'go test ./e2e' ./cmd/server -listen :8080
   distgear init -run ./cmd/server
   distgear init -print -tags postgres ./cmd/server`,

@@ -108,7 +108,10 @@ func (t *trial) optionsOf(ctx context.Context, l *life) launch.Options {
 		t.update(func() { l.listeners, l.hasJoined = nil, false }) // after a handover, the launcher starts a further process
 		t.launchers.Go(func() { t.readReports(ctx, l, reports) })
 	}
-	o.Witnessed = func(_ int, c *witness.Copy) { t.update(func() { l.witness, l.hasNotes = c, false }) }
+	o.Witnessed = func(_ int, c *witness.Copy) {
+		t.update(func() { l.witness, l.hasNotes = c, false })
+		context.AfterFunc(t.ctx, c.Close) // a long look must not hold up the end of the trial
+	}
 	o.Started = func(_ int, p *os.Process) {
 		o.Hub.(*sharedHub).noteStart(l.number, p)
 		t.update(func() { l.process = p })

@@ -17,6 +17,7 @@ const restAfterWork = 50 * time.Millisecond
 type observed struct {
 	changes   []witness.Change
 	lookError error // the first, unless the copy was told to end or has crashed
+	hasLooked bool  // a copy has taken notes, and so had joined
 }
 
 // beginLooks has the copies take notes that have none yet, or with anew all. A standby refuses until it takes over.
@@ -30,9 +31,17 @@ func (t *trial) beginLooks(anew bool) {
 		}
 
 		_, err := eye.Begin()
-		t.update(func() { l.hasNotes = err == nil })
+		t.update(func() { l.hasNotes, t.hasLooked = err == nil, t.hasLooked || err == nil })
 		t.noteLook(l, nil, err)
 	}
+}
+
+// whyBlind returns why the changes of the trial say nothing, or nil. All goroutines have ended.
+func (t *trial) whyBlind() error {
+	if t.lookError == nil && !t.hasLooked {
+		return errors.New("no copy had joined the others; join: in distgear.yaml names the moment for that")
+	}
+	return t.lookError
 }
 
 // look returns what has changed in the copies since their notes, and adds that to the trial's changes.
@@ -66,7 +75,7 @@ func (t *trial) noteLook(l *life, changes []witness.Change, err error) {
 	defer t.mu.Unlock()
 	t.changes = witness.Merge(t.changes, changes)
 
-	isExpected := errors.Is(err, witness.ErrNotJoined) || !l.takesClients() || isExiting(l.process.Pid)
+	isExpected := errors.Is(err, witness.ErrNotJoined) || t.ctx.Err() != nil || !l.takesClients() || isExiting(l.process.Pid)
 	if t.lookError == nil && !isExpected {
 		t.lookError = err
 	}

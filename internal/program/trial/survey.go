@@ -48,8 +48,8 @@ func Observe(ctx context.Context, config Config) (s Survey, err error) {
 	if isInterrupt(cause) || ctx.Err() != nil {
 		return s, cause
 	}
-	if cause == nil && t.lookError != nil {
-		s.Failure = fmt.Errorf("cannot look at the private memory: %w", t.lookError)
+	if err := t.whyBlind(); cause == nil && err != nil {
+		s.Failure = fmt.Errorf("cannot look at the private memory: %w", err)
 	}
 	return s, nil
 }

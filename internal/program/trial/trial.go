@@ -81,6 +81,8 @@ type Config struct {
 	Explain func([]witness.Change) []string
 	Strict  bool
 
+	IsLenient bool // tests that prove nothing count as passed
+
 	Signals <-chan os.Signal // the first ends the trial
 
 	Patience time.Duration // zero means defaultPatience

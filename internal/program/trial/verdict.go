@@ -90,10 +90,10 @@ func (t *trial) judge(exit int, cause error) int {
 	case t.Strict && lost > 0:
 		t.printf("FAIL: the command has succeeded, but the copies have state that they would lose")
 		exit = ExitFailed
-	case t.Strict && t.lookError != nil:
+	case t.Strict && t.whyBlind() != nil:
 		t.printf("FAIL: the command has succeeded, but the private memory of a copy is unknown")
 		exit = ExitUnproven
-	case doubt != "":
+	case doubt != "" && !t.IsLenient:
 		t.printf("FAIL: the command has succeeded, but that proves nothing: %s", doubt)
 		exit = ExitUnproven
 	default:
@@ -119,8 +119,8 @@ func (t *trial) reportPrivateState() int {
 		t.printf("%s", fault)
 	}
 
-	if t.lookError != nil {
-		t.printf("cannot look at the private memory of a copy: %v", t.lookError)
+	if err := t.whyBlind(); err != nil {
+		t.printf("cannot look at the private memory of a copy: %v", err)
 	} else if len(faults) == 0 && t.countUsed() > 0 {
 		t.printf("the requests have changed no state outside the roots")
 	}

@@ -72,7 +72,9 @@ func (c Change) Place() Step { return c.Path[len(c.Path)-1] }
 // String returns the place, and where the way to it begins.
 func (c Change) String() string {
 	text := c.Place().String()
-	if c.Place().Name == "" {
+	if place := c.Place(); place.Name == "" && place.Kind == Field {
+		text = "a " + text
+	} else if place.Name == "" {
 		text = "a variable of " + text
 	}
 	if first := c.Path[0]; len(c.Path) > 1 && first.Name != "" {

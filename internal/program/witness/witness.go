@@ -24,7 +24,7 @@ type Step struct {
 	// it is the declared function around it, such as "main" or "server.run".
 	Owner string
 
-	// Name is empty for a local variable whose name is not known, because the build has no debugging information.
+	// Name is empty for a map or struct on a stack, and for a Field that is the whole of a value whose type is no struct.
 	Name string
 }
 

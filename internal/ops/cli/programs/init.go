@@ -104,6 +104,10 @@ func (a *app) initSettings(ctx context.Context, parsed goArgs, flags initFlags) 
 		return err
 	}
 
+	if flags.force && !hasKeysAtMargin(string(earlier)) {
+		return command.Errorf(command.Usage, "init cannot keep the other keys of %s, since they do not begin their lines: use -print, and merge by hand", file)
+	}
+
 	source := parsed
 	if flags.run {
 		source.rest, _ = splitProgram(parsed.rest)
@@ -123,6 +127,12 @@ func (a *app) initSettings(ctx context.Context, parsed goArgs, flags initFlags) 
 		plan = server.Plan(nil)
 	} else if plan, result, err = a.prove(ctx, server, parsed, flags, earlier); err != nil {
 		return err
+	}
+
+	// The settings that the user has may well work.
+	if result.failure != "" && earlier != nil && !flags.onlyPrint {
+		a.warnf("%s is unchanged, and these are the settings that were tried", file)
+		flags.onlyPrint = true
 	}
 
 	text := formatPlan(plan, result, parsed.dir, earlier)
@@ -222,6 +232,16 @@ func (a *app) printTrial(result proof) {
 		names := strings.ReplaceAll(strings.Join(result.caches, ", "), observedState+":", "")
 		a.warnf("each copy keeps its own of %s, which changed as clocks and caches do; if one is state, let the tests change it in each of their runs", names)
 	}
+}
+
+// hasKeysAtMargin reports whether otherKeys can read a file: it has no keys, or the first begins its line.
+func hasKeysAtMargin(file string) bool {
+	for line := range strings.Lines(strings.TrimPrefix(file, "\uFEFF")) {
+		if text := strings.TrimSpace(line); text != "" && !hasAnyPrefix(text, "#", "---") {
+			return text == "{}" || !hasAnyPrefix(line, " ", "\t", "{")
+		}
+	}
+	return true
 }
 
 // chosenKey matches a line that begins one of the keys that init chooses.

@@ -75,6 +75,9 @@ func (a *app) prove(ctx context.Context, server *check.Server, parsed goArgs, fl
 		return nil, proof{}, fmt.Errorf("copies for %s cannot run on this machine: run this command there, or leave out -run and -test", builder.Toolchain().Platform())
 	}
 
+	// A trial that a signal has ended must not pass for one that has failed. The command's context knows only two signals.
+	ctx, stop := signal.NotifyContext(ctx, endingSignals()...)
+	defer stop()
 	signals := signalsOfTrial()
 	defer signal.Stop(signals)
 
@@ -187,7 +190,7 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 	config := p.config
 	config.Sharing, config.Options.Grace = launch.Sharing(s.Copies), s.Grace
 	if config.Options.Binary, err = p.builder.ExecutableOfCopies(ctx, p.targets, build.NamesOf(s.Copies)); ctx.Err() != nil {
-		return result, nil, err
+		return result, nil, command.Errorf(command.Failed, "%w", context.Cause(ctx))
 	} else if err != nil {
 		result.failure = "the build fails"
 		if !errors.As(err, new(build.ExitError)) { // otherwise the compiler has said why
@@ -235,14 +238,14 @@ func (p *prover) tryFaults(ctx context.Context, config trial.Config, result *pro
 		return err
 	}
 	config.Faults, config.Seed = []trial.Kind{trial.Kill, trial.Stop}, proofSeed
+	config.IsLenient = true // tests that keep their connections meet no fault, and that is no failure of the settings
 
-	// Tests that keep their connections meet no fault, and that is no failure of the settings.
 	switch exit, err := trial.Run(ctx, config); {
 	case ctx.Err() != nil:
 		return command.Errorf(command.Failed, "%w", context.Cause(ctx))
 	case err != nil:
 		result.failure, result.log = err.Error(), log
-	case exit != 0 && exit != trial.ExitUnproven:
+	case exit != 0:
 		result.failure, result.log, result.failsAtFaults = "the tests fail when copies are stopped and killed", log, true
 	}
 	return nil

@@ -149,12 +149,13 @@ func launcherOfTrial(config trial.Config) copyLauncher {
 // signalsOfTrial returns a channel for the signals that end a trial, which the caller must stop.
 func signalsOfTrial() chan os.Signal {
 	signals := make(chan os.Signal, 1) // only the first counts
-	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
-		if !signal.Ignored(s) { // as under nohup
-			signal.Notify(signals, s)
-		}
-	}
+	signal.Notify(signals, endingSignals()...)
 	return signals
+}
+
+// endingSignals leaves out those that are ignored, as under nohup. It is never empty, since Go ignores no SIGTERM by itself.
+func endingSignals() []os.Signal {
+	return slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}, signal.Ignored)
 }
 
 // repeatingLine returns the command line with its seed. It leaves out secrets, since it ends up in logs.

@@ -13,6 +13,9 @@ import (
 	"unsafe"
 )
 
+// shapes is the package of the types that stand for type arguments within generic code.
+const shapes = "go.shape"
+
 // A layout says what to do with each value of a group.
 type layout struct {
 	compared []comparedPart
@@ -39,9 +42,13 @@ type arrayPart struct {
 
 // lay adds a value at an offset to a layout.
 func (n *notes) lay(l *layout, t *abi.Type, offset uintptr, at *place) {
-	compare := func(size uintptr) {
-		if at != nil && size > 0 {
-			l.compared = append(l.compared, comparedPart{offset: offset, size: size, place: at})
+	// An empty array, such as that of an atomic.Pointer, must not join a group: a count of 0 means all that fits.
+	if t.Size() == 0 {
+		return
+	}
+	compare := func() {
+		if at != nil {
+			l.compared = append(l.compared, comparedPart{offset: offset, size: t.Size(), place: at})
 		}
 	}
 
@@ -49,18 +56,18 @@ func (n *notes) lay(l *layout, t *abi.Type, offset uintptr, at *place) {
 	case abi.Struct:
 		n.layStruct(l, t, offset, at)
 	case abi.Array:
-		if element := t.Elem(); element.Pointers() || element.Kind() == abi.Struct && t.Size() > 0 {
+		if element := t.Elem(); element.Pointers() || element.Kind() == abi.Struct {
 			l.arrays = append(l.arrays, arrayPart{offset, n.groupOf(groupKey{typ: element, place: at, count: uintptr(t.Len())})})
 		} else {
-			compare(t.Size())
+			compare()
 		}
 	case abi.Interface:
-		compare(t.Size())
+		compare()
 		l.pointers = append(l.pointers, pointerPart{offset + wordSize, at})
 	case abi.String: // its bytes never change
-		compare(t.Size())
+		compare()
 	default:
-		compare(t.Size())
+		compare()
 		if t.Pointers() {
 			l.pointers = append(l.pointers, pointerPart{offset, at})
 		}
@@ -103,7 +110,7 @@ func (n *notes) layFields(l *layout, t *abi.Type, offset uintptr, at *place) {
 
 func stepOfField(owner *abi.Type, field string) protocol.PlaceStep {
 	scope := typeinfo.QualifiedName(owner)
-	if scope == "" {
+	if scope == "" || stringslite.HasPrefix(scope, shapes+".") {
 		scope = packageOfStruct(owner) + "."
 	}
 	return protocol.PlaceStep{Kind: protocol.PlaceField, Scope: scope, Name: field}
@@ -111,7 +118,7 @@ func stepOfField(owner *abi.Type, field string) protocol.PlaceStep {
 
 // packageOfStruct returns "" for an unnamed struct that has only exported fields, and for one of the compiler's.
 func packageOfStruct(t *abi.Type) string {
-	if _, pkg := runtime.DGTypeName(t); pkg != "" {
+	if _, pkg := runtime.DGTypeName(t); pkg != "" && pkg != shapes {
 		return pkg
 	}
 	if pkg := t.StructType().PkgPath.Name(); holdsState(pkg) && !isPartOfMap(t) {

@@ -129,6 +129,9 @@ func (n *notes) follow(p unsafe.Pointer, at *place) {
 		return
 	}
 
+	if at == nil {
+		at = n.placeOfNamedValue(object.Type)
+	}
 	key := groupKey{typ: object.Type, place: at}
 	switch {
 	case object.IsMap:
@@ -143,6 +146,18 @@ func (n *notes) follow(p unsafe.Pointer, at *place) {
 		n.objects++
 		n.bytes += uint64(object.Size)
 	}
+}
+
+// placeOfNamedValue returns a place for a map or a number whose type the program has declared, such as a handler that only
+// a router keeps. It returns nil for other types, which may be nil. A struct has the places of its fields.
+func (n *notes) placeOfNamedValue(t *abi.Type) *place {
+	if t == nil || t.Kind() == abi.Struct || !t.HasName() {
+		return nil
+	}
+	if _, pkg := runtime.DGTypeName(t); !holdsState(pkg) {
+		return nil
+	}
+	return n.places.below(nil, protocol.PlaceStep{Kind: protocol.PlaceField, Scope: typeinfo.QualifiedName(t)})
 }
 
 // isNew marks an object, and reports whether the walk has yet to take it in that way.
