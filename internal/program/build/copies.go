@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear/internal/config/settings"
 	"github.com/distgear/distgear/internal/program/roots"
+	"github.com/distgear/distgear/internal/program/wrappers"
 )
 
 // ExecutableOfCopies is Executable for a woven program that tells its runtime where its roots are.
@@ -71,6 +72,13 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 	}
 	if err := replacePlugins(files, packages, mainModule); err != nil {
 		return nil, err
+	}
+	for _, p := range packages {
+		if m := modules[p.Dir]; m != nil && !m.Main {
+			if err := wrappers.Guard(p, files); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if files, err = b.leaveModuleCache(ctx, files, modules); err != nil {
 		return nil, err

@@ -20,7 +20,10 @@ import (
 )
 
 // A module is as `go list` describes it. Dir and GoMod are those of its replacement, if it has one.
-type module struct{ Path, Version, Dir, GoMod string }
+type module struct {
+	Path, Version, Dir, GoMod string
+	Main                      bool
+}
 
 // leaveModuleCache returns the files of an overlay, of which none lies in the module cache. modules has the module
 // for the folder of each file.

@@ -1,0 +1,2 @@
+roots: main.clients, main.main.sealer, main.register.service
+active: one
