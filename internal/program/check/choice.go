@@ -120,7 +120,7 @@ func (s *survey) distance(h holder) (longest int) {
 	for _, a := range h.assets {
 		longest = max(longest, len(a.path))
 	}
-	if !s.packageOf(h.variable).isOwn() {
+	if !s.packageOf(h.variable).isOwn() || h.variable.Kind() == types.ParamVar {
 		return ofLibrary + longest
 	}
 	return longest
@@ -199,8 +199,18 @@ func (l *lifecycle) isAlwaysMade(v *types.Var) bool {
 	if l.resultOf[v] == nil && !l.runsAlways(l.names[v]) || l.takesOptional(v) {
 		return false
 	}
+
+	// A library may leave its variable nil for some of its settings, and a copy would wait for that root.
+	isOfLibrary := v.Kind() == types.LocalVar && f != nil && !l.isOwnCode(f.body)
+	if isOfLibrary && isReference(v.Type()) && !slices.ContainsFunc(l.sources[v], func(e ast.Expr) bool { return l.runsAlways(e) }) {
+		return false
+	}
+
 	for range l.functions { // bounds a recursion
 		callers := slices.DeleteFunc(slices.Clone(l.runners[f]), func(call *ast.CallExpr) bool { return l.phaseOf(call) == 0 })
+		if l.areAlternatives(callers) {
+			callers = callers[1:]
+		}
 		switch {
 		case slices.Contains(l.sideCommands, f) || l.isOptional(f):
 			return false
@@ -210,6 +220,8 @@ func (l *lifecycle) isAlwaysMade(v *types.Var) bool {
 			return true // without this function, the program does not serve
 		case !l.runsAlways(callers[0]) || l.isCall(callers[0], onceDo):
 			return false
+		case isOfLibrary && !l.isOwnCode(f.body) && len(l.callees[callers[0]]) > 1:
+			return false // a setting of the library chooses among these functions
 		}
 		f = l.functionAround(callers[0])
 	}

@@ -118,7 +118,10 @@ func (c *copyChecker) privateStates() (states []*privateState) {
 // loop's variables, a logger, or the table of a process's connections.
 func (c *copyChecker) isState(a *access) bool {
 	v := a.variable
-	if !a.isWrite() || !c.state.isSubject(v) || c.state.isNamedOwn(v) || isLifecycleFlag(v) || c.isInstrument(c.declaration(a.node)) {
+	if !a.isWrite() || !c.state.isSubject(v) || c.state.isNamedOwn(v) || isLifecycleFlag(v) {
+		return false
+	}
+	if writer := c.declaration(a.node); c.isInstrument(writer) || c.isFramework(writer) {
 		return false
 	}
 	if c.isOfOneProcess(v.Type()) || c.resourceIn(v.Type()) != "" || c.connectionsIn(v) != nil || c.isLibraryCache(v) {

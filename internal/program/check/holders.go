@@ -131,8 +131,10 @@ func (s *survey) mayHold(v *types.Var) bool {
 	case s.resultOf[v] != nil:
 		isOwn := s.isOwnCode(f.body) || slices.ContainsFunc(s.runners[f], func(call *ast.CallExpr) bool { return s.isOwnCode(call) })
 		return isOwn && s.isAlwaysMade(v)
+	case v.Kind() == types.ParamVar:
+		return s.namesLiteral(v)
 	}
-	if v.Kind() != types.LocalVar || !s.isOwnCode(f.body) || !s.lasts(v) || s.isAtEnd(s.names[v]) {
+	if v.Kind() != types.LocalVar || !s.isOwnCode(f.body) && !s.isCapturedByHandler(v) || !s.lasts(v) || s.isAtEnd(s.names[v]) {
 		return false
 	}
 
@@ -411,7 +413,7 @@ func (s *assetSearch) add(path []*types.Var, r role, at ast.Node) {
 
 func (s *assetSearch) visit(path []*types.Var) {
 	v := path[len(path)-1]
-	if s.visited[v] || v.Name() == "_" || s.isLibraryCache(v) && !s.leadsToSeen[v] {
+	if s.visited[v] || v.Name() == "_" || s.isUnusedOption(path) || s.isLibraryCache(v) && !s.leadsToSeen[v] {
 		return
 	}
 	s.visited[v] = true

@@ -19,6 +19,8 @@ func TestChoose_InheritedWork(t *testing.T) { comparePlans(t, "debts.txtar") }
 
 func TestChoose_Statistics(t *testing.T) { comparePlans(t, "statistics.txtar") }
 
+func TestChoose_Frameworks(t *testing.T) { comparePlans(t, "frameworks.txtar") }
+
 func TestPlan_Observations(t *testing.T) { comparePlans(t, "observed.txtar") }
 
 func comparePlans(t *testing.T, file string) {

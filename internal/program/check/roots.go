@@ -82,7 +82,7 @@ func (o *origins) mayRepeat(f *function) bool {
 			return false
 		}
 		callers := f.callers // also those whose phase is not known: reflection may run them
-		if o.phases[f] == serving || len(callers) > 0 && o.enclosingLoop(callers[0]) != nil || len(callers) > 1 {
+		if o.phases[f] == serving || len(callers) > 0 && o.enclosingLoop(callers[0]) != nil || len(callers) > 1 && !o.areAlternatives(callers) {
 			return true
 		}
 		if len(callers) == 0 {
@@ -99,15 +99,31 @@ func (o *origins) mayRepeat(f *function) bool {
 	return true
 }
 
+// areAlternatives reports whether there are two calls, of which the second follows a branch that makes the first and returns.
+func (x *index) areAlternatives(calls []*ast.CallExpr) bool {
+	if len(calls) != 2 || x.enclosingBody(calls[0]) != x.enclosingBody(calls[1]) || x.enclosingLoop(calls[1]) != nil {
+		return false
+	}
+	for n := range x.enclosing(calls[0]) {
+		if branch, ok := n.(*ast.BlockStmt); ok {
+			return branch.End() < calls[1].Pos() && is[*ast.ReturnStmt](branch.List[len(branch.List)-1])
+		}
+	}
+	return false
+}
+
 func (x *index) isOwnCode(node ast.Node) bool {
 	pkg := x.packageOf(x.declaration(node))
 	return pkg != nil && pkg.isOwn()
 }
 
-// functionOf returns the function that declares a local variable or a result, if the program can run it.
+// functionOf returns the function that declares a local variable, a parameter or a result, if the program can run it.
 func (o *origins) functionOf(v *types.Var) *function {
 	if f := o.resultOf[v]; f != nil {
 		return o.byBody[o.bodies[f]]
+	}
+	if declared, ok := o.parents[o.enclosingBody(o.names[v])].(*ast.FuncDecl); ok {
+		return o.byBody[declared.Body] // a parameter lies outside the body
 	}
 	return o.functionAround(o.names[v])
 }
@@ -127,6 +143,9 @@ func (o *origins) maySuggest(v *types.Var) bool {
 	}
 	if o.resultOf[v] != nil {
 		return isReference(v.Type())
+	}
+	if v.Kind() == types.ParamVar {
+		return o.namesLiteral(v) && !o.hasNamesake(v)
 	}
 	if statement := o.parents[o.names[v]]; !is[*ast.ValueSpec](statement) && !is[*ast.BlockStmt](o.parents[statement]) {
 		return false // a root is declared by a statement of its own

@@ -23,7 +23,7 @@ const onceDo = "sync.(*Once).Do"
 type server struct {
 	*callGraph
 	phases   map[*function]phase // the latest phase in which a function runs
-	handlers []*function         // what the standard library calls while the program serves
+	handlers []*function         // what the standard library or a framework calls while the program serves
 
 	sideCommands []*function // the subcommands that can serve, but are not the server
 	serveCommand string      // the name of the function that tells the server from these
@@ -58,6 +58,8 @@ func newServer(g *callGraph) *server {
 			s.addHandler(f)
 		}
 	}
+
+	s.addHandlersOfFrameworks()
 
 	s.runners = map[*function][]*ast.CallExpr{}
 	for _, code := range s.runningCode() {

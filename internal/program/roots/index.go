@@ -172,6 +172,15 @@ func (x *index) addFunction(p *Package, f *ast.FuncDecl, place function) {
 			x.addAssignment(p, name, block)
 		}
 	}
+
+	// These come last, so that a local variable keeps its name if a parameter has the same.
+	for _, field := range f.Type.Params.List {
+		for _, parameter := range field.Names {
+			x.roots = append(x.roots, p.declare(name+"."+parameter.Name, func(root string) []insertion {
+				return []insertion{{f.Body.Lbrace + 1, noteRoot(root, parameter.Name, false) + "; "}}
+			}))
+		}
+	}
 }
 
 func (x *index) addAssignment(p *Package, function string, statement *ast.AssignStmt) {

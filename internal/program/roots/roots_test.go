@@ -16,7 +16,7 @@ const limit = 3
 func one() *server { return nil }
 func two() (*server, error) { return nil, nil }
 func named() (s *server) { return }
-func blank() (_ *server, err error) { return }
+func blank(p *server) (_ *server, err error) { return }
 func (s *server) run() { var queue chan int }
 func main() {
 	if true { srv := 0 }
@@ -44,6 +44,7 @@ func TestMark(t *testing.T) {
 		`two() (dgResult *server, _ error) {defer`:                     root("main.two"),
 		`("main.named", &s, true)`:                                     root("main.named"),
 		`("main.blank", &dgResult_, true)`:                             root("main.blank"),
+		`{dgruntime.DGNoteRoot("main.blank.p", &p, false); `:           root("main.blank.p"),
 		`var queue chan int; dgruntime`:                                root("main.server.run.queue"),
 		`run() {dgruntime.DGJoinHere()`:                                {Join: "main.server.run"},
 		`{defer dgruntime.DGJoinAfter()(); defer dgruntime.DGNoteRoot`: {Roots: []string{"main.one"}, Settings: []string{"main.one", "main.other"}, Join: "after main.one"},
