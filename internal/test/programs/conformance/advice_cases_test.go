@@ -317,7 +317,7 @@ func casesOfMessages() []adviceCase {
 		{
 			// The scenes of a program have one moment for join. TestCopies_ReportALateStartUp follows the advice to the letter.
 			scene: "shelves", settings: "roots: main.shelved", before: "a sell -> 9; b sell -> 9", says: "set `join: after ",
-			follow: "after main.fillShelves", chosen: atReady, after: "a sell -> 9; b sell -> 8",
+			follow: "after main.fillShelves", chosen: atReady, after: "a sell -> 8; b sell -> 7", tells: "starts with another value",
 		},
 		{
 			scene: "optional", settings: "roots: main.downloaded main.startProfile", isDeployed: true, before: "a count",
