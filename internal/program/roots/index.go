@@ -92,7 +92,7 @@ func (x *index) addFile(p *Package, path string, declared *duties.Package) error
 	for _, decl := range syntax.Decls {
 		if f, ok := decl.(*ast.FuncDecl); ok {
 			if f.Body != nil {
-				x.addFunction(p, f, function{path: path, number: functions, declared: declared})
+				x.addFunction(p, f, function{path: path, number: functions, declared: declared, syntax: f})
 			}
 			functions++
 		}

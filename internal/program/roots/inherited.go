@@ -4,6 +4,7 @@ package roots
 
 import (
 	"fmt"
+	"go/ast"
 	"maps"
 	"slices"
 
@@ -16,6 +17,7 @@ type function struct {
 	number     int
 	storedName string
 	declared   *duties.Package
+	syntax     *ast.FuncDecl
 }
 
 // inheritedFunctions returns the functions that the entries name. Mark reports the entries that are malformed.

@@ -96,7 +96,7 @@ func Mark(packages []Package, names Names) (map[string][]byte, error) {
 	faults = append(faults, x.checkParts("hidden", names.Hidden, names)...)
 	faults = append(faults, x.checkParts("statistics", names.Statistics, names)...)
 
-	files := x.insert(insertions)
+	files := x.insert(append(insertions, x.markOffers(names)...))
 	if faults = append(faults, x.markInherited(files, names.Inherit)...); len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}

@@ -43,20 +43,15 @@ func IsFramework(path string) bool {
 	return false
 }
 
-// The elements of import paths by which loggers, metrics and traces are known. A user's own package "metrics" or "trace"
-// may well hold the server's data, so the second list holds only for other modules.
-var (
-	instrumentsAnywhere = []string{"log", "logging", "logrus", "zap", "zerolog", "client_golang", "otel"}
-	instrumentsOfOthers = []string{"glog", "golog", "klog", "logr", "logger", "metrics", "go-metrics", "statsd", "trace", "go.opencensus.io", "go.opentelemetry.io"}
-)
-
-// IsInstrument reports whether a package of another module logs, measures or traces, so that its memory is no state.
-func IsInstrument(path string) bool {
-	return IsOwnInstrument(path) || hasElement(path, instrumentsOfOthers...)
+// instruments has the elements of import paths by which loggers, metrics and traces are known.
+var instruments = []string{
+	"log", "logging", "logger", "logr", "logrus", "glog", "golog", "klog", "zap", "zerolog",
+	"client_golang", "metrics", "go-metrics", "statsd", "trace", "otel", "go.opencensus.io", "go.opentelemetry.io",
 }
 
-// IsOwnInstrument is IsInstrument for a package of the user's module.
-func IsOwnInstrument(path string) bool { return hasElement(path, instrumentsAnywhere...) }
+// IsInstrument reports whether a package of another module logs, measures or traces, so that its memory is no state.
+// A package of the user's with such a name may well hold the server's data.
+func IsInstrument(path string) bool { return hasElement(path, instruments...) }
 
 func isBeneath(path, root string) bool {
 	return path == root || len(path) > len(root) && path[:len(root)] == root && path[len(root)] == '/'

@@ -25,15 +25,15 @@ func TestIsFramework(t *testing.T) {
 }
 
 func TestIsInstrument(t *testing.T) {
-	for path, want := range map[string]struct{ ofOthers, own bool }{
-		"go.uber.org/zap/zapcore":  {true, true},
-		"example.com/shop/log":     {true, true},
-		"example.com/shop/metrics": {true, false},
-		"example.com/shop/catalog": {},
-		"":                         {},
+	for path, want := range map[string]bool{
+		"go.uber.org/zap/zapcore":  true,
+		"example.com/shop/log":     true,
+		"example.com/shop/metrics": true,
+		"example.com/shop/catalog": false,
+		"":                         false,
 	} {
-		if ofOthers, own := IsInstrument(path), IsOwnInstrument(path); ofOthers != want.ofOthers || own != want.own {
-			t.Errorf("%q: IsInstrument is %v, IsOwnInstrument is %v", path, ofOthers, own)
+		if got := IsInstrument(path); got != want {
+			t.Errorf("IsInstrument(%q) = %v", path, got)
 		}
 	}
 }

@@ -283,6 +283,7 @@ func (c *copyState) joinOnce() {
 		warnOfEventLoop()
 		joining.join()
 		runtime.DGAwaitsJoin.Store(false)
+		runtime.DGWithdrawOffers()
 		if !c.listens {
 			runtime.DGNoteClient()
 		}

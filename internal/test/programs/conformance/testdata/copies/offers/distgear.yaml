@@ -1,0 +1,2 @@
+roots: main.keep.balance, main.tickets
+active: one
