@@ -30,7 +30,7 @@ var added embed.FS
 //go:embed protocol/activity.go protocol/changes.go protocol/chunks.go protocol/copies.go protocol/records.go protocol/environment.go protocol/frame.go protocol/message.go protocol/names.go protocol/queue.go protocol/store.go protocol/survival.go protocol/usage.go protocol/values.go
 //go:embed protocol/duties.go protocol/lazy_maps.go protocol/pauses.go protocol/long_locks.go protocol/looks.go protocol/roles.go protocol/statistics.go
 //go:embed asm/distgear_bounds.go asm/distgear_decode.go asm/distgear_origins.go asm/distgear_verdict.go
-//go:embed catalogue/catalogue.go catalogue/dropped.go catalogue/entries.go catalogue/form.go catalogue/names.go catalogue/rules.go
+//go:embed catalogue/catalogue.go catalogue/dropped.go catalogue/entries.go catalogue/form.go catalogue/gaps.go catalogue/names.go catalogue/rules.go
 //go:embed catalogue/constants.go catalogue/hiding.go catalogue/notes.go catalogue/sites.go catalogue/widths.go
 //go:embed placement/packages.go commands/line.go commands/machines.go commands/script.go commands/transcript.go protocol/machines.go
 //go:embed keyfilter/keyfilter.go masks/masks.go narrow/narrow.go pathmap/pathmap.go readahead/readahead.go

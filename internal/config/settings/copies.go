@@ -32,9 +32,11 @@ type Copies struct {
 
 	// These say how the build differs from the stored state. An entry of the last is old=new.
 	Dropped, Added, Renamed []string
+
+	Empty []string // the fields whose nil maps are made empty
 }
 
-var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "hidden", "shown", "statistics", "dropped", "added", "renamed"}
+var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "hidden", "shown", "statistics", "dropped", "added", "empty", "renamed"}
 
 // AreMeant reports whether the program is to run as copies. With one active copy it needs no roots: a chat may keep
 // nothing but its connections.
@@ -70,6 +72,8 @@ func (c *Copies) read(key string, value *yaml.Node) error {
 		c.Dropped, err = parseStoredNames(text)
 	case "added":
 		c.Added, err = parseStoredNames(text)
+	case "empty":
+		c.Empty, err = parseStoredNames(text)
 	case "renamed":
 		c.Renamed, err = parseRenamings(text)
 	case "join":

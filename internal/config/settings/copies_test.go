@@ -64,6 +64,7 @@ func TestFill_FaultsOfCopies(t *testing.T) {
 		"dropped: coupon":                         `line 1: dropped: "coupon" is no full name`,
 		"dropped: main.Cart.*":                    "is no full name",
 		"added: main.A=main.B":                    "is no full name",
+		"empty: pages":                            "is no full name",
 		"added: {main.A: x}":                      "line 1: added",
 		"renamed: main.A main.B":                  "want the old name",
 		"renamed: main.A=":                        "want the old name",

@@ -87,6 +87,8 @@ type Sharing struct {
 	Statistics []string `json:",omitempty"`
 
 	Dropped, Added, Renamed []string
+
+	Empty []string `json:",omitempty"`
 }
 
 // Unpacked is a bundle that is ready to run.

@@ -24,6 +24,8 @@ type Sharing struct {
 	Statistics []string
 
 	Dropped, Added, Renamed []string
+
+	Empty []string
 }
 
 // HasOneActive reports whether one copy serves while the others stand by.
@@ -70,6 +72,7 @@ func (s Sharing) Environment() []string {
 		protocol.EnvStatistics + "=" + strings.Join(s.Statistics, ","),
 		protocol.EnvDropped + "=" + strings.Join(s.Dropped, ","),
 		protocol.EnvAdded + "=" + strings.Join(s.Added, ","),
+		protocol.EnvEmpty + "=" + strings.Join(s.Empty, ","),
 		protocol.EnvRenamed + "=" + strings.Join(s.Renamed, ","),
 	}
 }

@@ -271,5 +271,9 @@ func markResult(root string, f *ast.FuncDecl) (insertions []insertion) {
 	default:
 		variable = first.Names[0].Name
 	}
-	return append(insertions, insertion{f.Body.Lbrace + 1, "defer " + noteRoot(root, variable, true) + "; "})
+
+	// The compiler records a root's type for `check -hub` only from a plain call, so there is one that never runs. A
+	// deferred literal would change the stored names of the function's other literals.
+	call := noteRoot(root, variable, true)
+	return append(insertions, insertion{f.Body.Lbrace + 1, fmt.Sprintf("defer %s; if &%s == nil { %[1]s }; ", call, variable)})
 }

@@ -91,6 +91,10 @@ type Definition struct {
 	// IsCut is set for a struct of the standard library that the build makes usable without the fields that it does not
 	// share, so that it may lack stored ones. It is not stored.
 	IsCut bool
+
+	// IsReleased is set if the user cannot edit the type, because it comes with a version of another module or of Go.
+	// Unlike Foreign, it does not depend on the roots. It is not stored.
+	IsReleased bool
 }
 
 // A Field is a field of a struct that has a name and a size.
@@ -260,6 +264,20 @@ func (c *Catalogue) at(number uint64) any {
 		return c.numbered[i]
 	}
 	return nil
+}
+
+// Holds reports whether the values of one type are, or have within them, values of another.
+func (c *Catalogue) Holds(outer, inner string) bool {
+	t := c.Type(outer)
+	if t == nil {
+		return false
+	}
+	for _, n := range t.Form().Nodes {
+		if n.Type != nil && n.Type.Name == inner {
+			return true
+		}
+	}
+	return false
 }
 
 // Elements looks through arrays, and returns what the type consists of.

@@ -102,10 +102,7 @@ func TestAdd_TakesOnlyTheSizesOfGo(t *testing.T) {
 func TestConflicts(t *testing.T) {
 	const cart = "example.com/shop.Cart"
 	sum, note, coupon := Field{"sum", "int32"}, Field{"note", "string"}, Field{"coupon", "string"}
-	foreign := func(fields ...Field) Definition {
-		return Definition{Name: "lru.Cache[int,int]", Kind: Struct, Foreign: true, Fields: fields}
-	}
-	c := withTypes(t, structOf(cart, sum), structOf(cart, sum, note), foreign(sum), structOf("main.server", Field{"mu", "sync.Mutex"}))
+	c := withTypes(t, structOf(cart, sum), structOf(cart, sum, note), structOf("main.server", Field{"mu", "sync.Mutex"}))
 
 	for name, test := range map[string]struct {
 		Definition
@@ -125,10 +122,9 @@ func TestConflicts(t *testing.T) {
 		"now own":       {Definition: structOf(cart, sum, Field{Name: "note"}), want: "each copy has its own"},
 		"name reused":   {Definition: structOf(cart, sum, note, note), want: "the name of another"},
 		"other kind":    {Definition: Definition{Name: cart, Kind: Int, Size: 8}, want: "stored as a struct, and is int64"},
+		"released":      {Definition: Definition{Name: cart, Kind: Int, Size: 8, IsReleased: true}, want: "keep the old version, or begin a new state"},
 		"other lock":    {Definition: structOf("main.server", Field{"mu", "sync.RWMutex"}), want: "stop all copies"},
 		"no lock":       {Definition: structOf("main.server"), want: "stop all copies"},
-		"foreign":       {Definition: foreign(sum, note), want: "lru.Cache.note is new"},
-		"allowed":       {Definition: foreign(sum, note), Rules: Rules{Added: []string{"lru.Cache.note"}}},
 	} {
 		got := strings.Join(c.Conflicts(&test.Definition, &test.Rules, test.hasJoined), "\n")
 		if (got == "") != (test.want == "") || !strings.Contains(got, test.want) {

@@ -24,22 +24,37 @@ func (c *Catalogue) NewDrops(rules *Rules) (facts []Fact) {
 	return facts
 }
 
-// Revival returns a message if a build has dropped a field or root, unless the rules accept its old values.
-func (c *Catalogue) Revival(name string, rules *Rules) string {
-	if c.Number(Dropped, name) == 0 || rules.adds(name) {
-		return ""
+// IsRevived reports whether a build has dropped a field or root, and the rules do not accept its old values.
+func (c *Catalogue) IsRevived(name string, rules *Rules) bool {
+	return c.Number(Dropped, name) != 0 && !rules.adds(name)
+}
+
+// Revivals returns the shared fields of a definition that IsRevived reports.
+func (c *Catalogue) Revivals(d *Definition, rules *Rules) (fields []string) {
+	for _, f := range d.Fields {
+		if name := fieldName(d.Name, f.Name); f.Type != "" && c.IsRevived(name, rules) {
+			fields = append(fields, name)
+		}
 	}
+	return fields
+}
+
+// ConflictOfRevival returns the reason against a new build with a field that another has dropped.
+func ConflictOfRevival(name string) string {
 	return "another build has dropped " + name + ", and the state still has its old values; give it a new name, or list it in added: if you want those"
 }
 
-// Revivals returns the messages of Revival for the shared fields of a definition.
-func (c *Catalogue) Revivals(d *Definition, rules *Rules) (messages []string) {
-	for _, f := range d.Fields {
-		if message := c.Revival(fieldName(d.Name, f.Name), rules); message != "" && f.Type != "" {
-			messages = append(messages, message)
-		}
-	}
-	return messages
+// WarningOfRevival returns what a build should know that may be a rollback, and has a dropped field or root.
+func WarningOfRevival(name string) string {
+	return "another build has dropped " + name + ", so its stored values may be out of date, and are zero in data that was made since. " +
+		"If this build relies on them, go back to the newer build, or use an export from before the upgrade: see `distgear state import`. " +
+		"Otherwise list it in added: to end this warning"
+}
+
+// WarningOfDrop returns what the user should know before the first build joins that drops a field or root.
+func (f Fact) WarningOfDrop() string {
+	return "this build drops " + f.Name + AdviceForLock(f.Value) + ". Older copies and a rollback will find it out of date, and zero in data that this build makes; " +
+		"if they rely on it, run `distgear state export` and stop them first"
 }
 
 // StillListed returns the reason against a build that has a field or root, and also drops it.

@@ -17,6 +17,9 @@ const (
 	OfHiding    Topic = "hidden "    // a field, type or root, a space, and how often it has been hidden or shown; none
 	OfRenamings Topic = "renamed "   // a build; its list renamed
 	OfLateField Topic = "late "      // a field that is stored only in values which copies make after their join; its type
+	OfGap       Topic = "without "   // a field that some stored values were made without; none
+	OfSpine     Topic = "spine "     // a struct of some build's spine; none
+	OfData      Topic = "data "      // such a struct that is also stored outside the spine; none
 )
 
 // Note returns the fact that has a note.

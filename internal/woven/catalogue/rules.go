@@ -5,8 +5,8 @@ package catalogue
 // Rules are the user's lists of how a build differs from the state. An entry may leave out the beginning of an
 // import path, and always leaves out type arguments.
 type Rules struct {
-	Dropped, Added []string
-	Renamed        []Renaming
+	Dropped, Added, Empty []string
+	Renamed               []Renaming
 }
 
 // A Renaming says that the state knows a package, type, field, root, variable or function by an Old name.
@@ -119,8 +119,10 @@ func (f Fact) Listable() string {
 	return alias(f.Name)
 }
 
-func (r *Rules) adds(name string) bool {
-	for _, entry := range r.Added {
+func (r *Rules) adds(name string) bool { return r.lists(r.Added, name) }
+
+func (r *Rules) lists(entries []string, name string) bool {
+	for _, entry := range entries {
 		if endsWithName(name, r.StoredName(entry)) {
 			return true
 		}
@@ -145,7 +147,7 @@ func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reas
 		return reasons
 	}
 	if differs(t.describe(), d.describe()) {
-		return append(reasons, changedType(d.Name, t.describe(), d.describe()))
+		return append(reasons, d.changedType(d.Name, t.describe(), d.describe()))
 	}
 
 	// A definition that the state has seen is that of an earlier build. It may restart, and be rolled back to.
@@ -153,11 +155,9 @@ func (c *Catalogue) Conflicts(d *Definition, rules *Rules, hasJoined bool) (reas
 	for _, f := range d.Fields {
 		switch i, name := t.find(f), fieldName(d.Name, f.Name); {
 		case i >= 0 && differs(t.Fields[i].Type, f.Type):
-			reasons = append(reasons, changedType(name, t.Fields[i].Type, f.Type))
+			reasons = append(reasons, d.changedType(name, t.Fields[i].Type, f.Type))
 		case i < 0 && f.Type != "" && !c.HasLateField(d.Name, f):
-			if hasNewField = true; t.Foreign && d.Foreign && !rules.adds(name) {
-				reasons = append(reasons, name+" is new, and its module may not expect the zero that stored values have there; list it in added: if that is right")
-			}
+			hasNewField = true // see FindGap
 		}
 	}
 
@@ -238,6 +238,15 @@ func missing(what string) string {
 
 func changedType(what, stored, own string) string {
 	return what + " is stored as " + stored + ", and is " + own + " in this build; give it a new name, and list the old one in dropped:" + AdviceForLock(stored)
+}
+
+// changedType is the function of that name for the definition or one of its fields.
+func (d *Definition) changedType(what, stored, own string) string {
+	if !d.IsReleased {
+		return changedType(what, stored, own)
+	}
+	return what + " is stored as " + stored + ", and is " + own + " in this build; if its module has only renamed or moved a type, " +
+		"list old=new in renamed:; otherwise keep the old version, or begin a new state"
 }
 
 var kindNames = [...]string{

@@ -71,10 +71,11 @@ const (
 	EnvHidden = "DISTGEAR_WOVEN_HIDDEN"
 	EnvShown  = "DISTGEAR_WOVEN_SHOWN"
 
-	// EnvDropped, EnvAdded and EnvRenamed list the types and fields in which this build may differ from the
-	// stored state. An entry of the last is the old name, "=", and the new one.
+	// EnvDropped, EnvAdded, EnvEmpty and EnvRenamed list the types and fields in which this build may differ from
+	// the stored state. An entry of the last is the old name, "=", and the new one.
 	EnvDropped = "DISTGEAR_WOVEN_DROPPED"
 	EnvAdded   = "DISTGEAR_WOVEN_ADDED"
+	EnvEmpty   = "DISTGEAR_WOVEN_EMPTY"
 	EnvRenamed = "DISTGEAR_WOVEN_RENAMED"
 
 	// EnvDefaultState is the name of the state if the user has not chosen it, and else empty. Such a name may be that of

@@ -49,7 +49,7 @@ func idleKeys(s *settings.Settings) []string {
 		"own": len(c.Own) > 0, "shared": len(c.Shared) > 0, "join": c.Join != "", "unlocked": c.Unlocked != "", "state": s.State != "",
 		"lease": s.Lease != 0, "dropped": len(c.Dropped) > 0, "added": len(c.Added) > 0, "renamed": len(c.Renamed) > 0,
 		"active": c.Active != "", "shutdown": c.Shutdown != "", "settings": len(c.Settings) > 0, "accept": len(c.Accept) > 0,
-		"hidden": len(c.Hidden) > 0, "shown": len(c.Shown) > 0, "statistics": len(c.Statistics) > 0,
+		"hidden": len(c.Hidden) > 0, "shown": len(c.Shown) > 0, "statistics": len(c.Statistics) > 0, "empty": len(c.Empty) > 0,
 	}
 	format := "%s has %s but no roots, so this program has no copies and shares no state: add roots, which `distgear init -print` suggests"
 	if c.AreMeant() {

@@ -48,6 +48,7 @@ func TestCopies_Upgrades(t *testing.T) {
 			b.second.options.Binary, b.wrong.options.Binary = second.options.Binary, wrong.options.Binary
 			b.second.sharing.Renamed = []string{"main.cart.sum=main.cart.total", "main.retired=main.pensioned"}
 			b.second.sharing.Dropped = []string{"main.cart.legacy"}
+			b.second.sharing.Added = []string{"main.cart.mail", "main.item.note", "main.item.extra"}
 			test(t, b)
 		})
 	}
@@ -286,7 +287,7 @@ func newFieldsOfModulesMustBeListed(t *testing.T, b builds) {
 	running.stderr.await(t, reason)
 	b.second.expectRefusal(t, reason)
 
-	b.second.sharing.Added = []string{"lru.Cache.evictions"}
+	b.second.sharing.Added = append(b.second.sharing.Added, "lru.Cache.evictions")
 	b.second.start(t).expect(t, "use cache", "*lru.Cache &{0 3}")
 }
 
@@ -308,7 +309,7 @@ func droppedNamesAreRemembered(t *testing.T, b builds) {
 
 	b.second.expectRefusal(t, "another build has dropped main.cart.text")
 	b.second.withVariable(protocol.EnvCompare+"=1").expectRefusal(t, "another build has dropped main.cart.text")
-	b.second.sharing.Added = dropping.sharing.Dropped
+	b.second.sharing.Added = append(b.second.sharing.Added, dropping.sharing.Dropped...)
 	b.second.start(t).expect(t, "verify", "5")
 }
 

@@ -27,6 +27,7 @@ func configureUpgrade() {
 	configureSecrets()
 	upgradeRules.Dropped = lite.SplitList(runtime.DGSetting(protocol.EnvDropped))
 	upgradeRules.Added = lite.SplitList(runtime.DGSetting(protocol.EnvAdded))
+	upgradeRules.Empty = lite.SplitList(runtime.DGSetting(protocol.EnvEmpty))
 	upgradeRules.Renamed = catalogue.ParseRenamings(runtime.DGSetting(protocol.EnvRenamed))
 }
 
@@ -98,6 +99,7 @@ func (a *amendment) define(t *abi.Type) {
 	a.listed[t] = true
 
 	d := &catalogue.Definition{Name: storedName(t), Kind: storedKind(t), Foreign: spineType(t).Origin != spine.Program}
+	d.IsReleased = isReleased(t)
 	switch {
 	case d.Kind.IsNumber():
 		d.Size = uint64(t.Size())
@@ -150,6 +152,7 @@ func (a *amendment) conflicts() (reasons []string) {
 		}
 	}
 
+	reasons = append(reasons, a.conflictsOfGaps()...)
 	ofConstants, _ := a.compareConstants()
 	return append(append(reasons, ofConstants...), a.conflictsOfWidenings()...)
 }
@@ -163,6 +166,7 @@ func (a *amendment) warn() {
 	for _, warning := range warnings {
 		warnOnce(warning)
 	}
+	a.warnOfGaps()
 
 	for i, d := range a.definitions {
 		if t := a.types[i]; unsafe.Pointer(t) == boundAddress(d.Name) && names.Type(d.Name) == nil {
@@ -176,7 +180,7 @@ func (a *amendment) enact() {
 	refuseState(a.conflicts())
 	a.warn()
 
-	entries := a.entriesOfSecrets()
+	entries := append(a.entriesOfSecrets(), a.notesOfEmptyMaps()...)
 	for _, d := range a.definitions {
 		entries = append(entries, d.Entry())
 	}

@@ -46,6 +46,7 @@
 // Agreeing with other builds:
 //
 //   - catalogue.go, upgrades.go, name_clashes.go: adding types and facts; admitting a build; names that are used twice
+//   - gaps.go, empty_maps.go: the fields that stored values lack; making such maps empty
 //   - type_names.go, symbols.go: the stored names of types; those of code and variables
 //   - constants.go, modules.go: what values mean, and whose state it is
 //   - widenings.go, wide_numbers.go, wide_objects.go, wide_maps.go: numbers that are wider than the stored ones

@@ -18,6 +18,9 @@ type form struct {
 	top    *part
 	parts  []*part // by the index of their nodes; nil for those that this build lacks
 	growth int     // of the catalogue, when the form was made
+
+	emptyMaps     []*part // see empty_maps.go
+	hasStoredData bool    // see noteNewData
 }
 
 // A part is a node of the stored form as this build has it. Its values are counted as the node's are.
@@ -42,6 +45,7 @@ type part struct {
 	isHandle bool // it is the pointer in a unique.Handle
 
 	mayBeForHeir bool // see request_contexts.go
+	isMadeEmpty  bool // see empty_maps.go
 }
 
 // elementOf looks through arrays.
@@ -90,12 +94,16 @@ func (f *form) addPart(node *catalogue.Node, t *abi.Type, parent *part, offset u
 		relyOnType(catalogue.Pinned, t)
 	}
 	p.kind, p.mayBeForHeir = node.Type.Kind, p.mayHoldContextForHeir()
+	p.isMadeEmpty = (p.kind == catalogue.Map || p.kind == catalogue.Struct) && isMadeEmpty(p)
 	switch p.kind {
 	case catalogue.Pointer, catalogue.Slice:
 		p.findTarget()
 		p.findNarrowerTarget()
 	case catalogue.Map:
 		p.findNarrowerTarget()
+		if p.isMadeEmpty {
+			f.emptyMaps = append(f.emptyMaps, p)
+		}
 	case catalogue.Int, catalogue.Uint, catalogue.Float:
 		p.isWider = uint64(p.size) > node.Size
 	case catalogue.Lock, catalogue.Counter, catalogue.Tickets:

@@ -78,8 +78,9 @@ func (j *joinState) join() {
 	member.Park(&j.hasTurn)
 
 	symbols.noteSentinels()
-	admission.admit()
+	newInSpine := admission.admit()
 	j.fetchRoots()
+	reviewArrivals(newInSpine)
 	j.graftSpine()
 	j.shareNewParts()
 	recordDrops()

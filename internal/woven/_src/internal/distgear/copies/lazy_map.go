@@ -46,7 +46,7 @@ type lazyMap struct {
 type lazyPager struct{}
 
 func configureLazyMaps() {
-	runtime.DGPager, runtime.DGBeforeAssign = lazyPager{}, makeLazyIfLarge
+	runtime.DGPager, runtime.DGBeforeAssign = lazyPager{}, beforeAssign
 	maps.DGLookUp, maps.DGAdvance = lookUpLazily, advanceLazily
 	shedding.configure()
 }
@@ -54,6 +54,11 @@ func configureLazyMaps() {
 func lazyOf(header *maps.Map) *lazyMap { return (*lazyMap)(header.DGState()) }
 
 func (m *lazyMap) header() *maps.Map { return m.shared.header() }
+
+func beforeAssign(header *maps.Map) {
+	shareIfEmptyMap(header)
+	makeLazyIfLarge(header)
+}
 
 func makeLazyIfLarge(header *maps.Map) {
 	if header.Used() < protocol.LazyEntries || header.DGIsPaged() {
@@ -245,6 +250,7 @@ func (m *lazyMap) invalidate(identity string, exists bool) {
 	if e := m.cache.byIdentity[identity]; e != nil {
 		m.cache.remove(e)
 	}
+	m.shared.forgetFilledWithIdentity(identity)
 	if z := m.shared.zoned; z != nil {
 		z.noteStale(identity, exists, m.header())
 	}

@@ -95,6 +95,7 @@ func (m *lazyMap) forget(chooses func(*cachedEntry) bool) {
 
 	// Queries may have passed the entries in the draft.
 	if runtime.DGHasOneActive && !answers.hasRetired {
+		m.shared.storeFilled()
 		member.CommitMaps()
 	}
 

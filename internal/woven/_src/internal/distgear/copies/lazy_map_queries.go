@@ -122,7 +122,7 @@ func (m *lazyMap) adopt(e protocol.Entry) *cachedEntry {
 			key = m.adoptZonedKey(e, key)
 		}
 		element := runtime.DGNew(t.Elem, t.Elem.Size())
-		restoreValue(e.Element, m.shared.layoutOfElements(), element)
+		m.shared.restoreElement(e.Element, m.shared.layoutOfElements(), key, element)
 		member.NoteGrowth(t.Key.Size()+t.Elem.Size(), 1)
 		m.add(identity, key, element)
 	}

@@ -18,6 +18,10 @@ type storedMap struct {
 	lazy  *lazyMap   // nil while the copy has all entries
 	zoned *zonedKeys // nil until the copy meets a key with a time zone
 	width mapWidth
+
+	// These are for empty_maps.go.
+	filled   *maps.Map // the entries that have got a stand-in for nil, and have not changed since; may be nil
+	isUnseen bool      // it has arrived, and no pointer to it has
 }
 
 // mapOf returns what the copy keeps about a shared map. It makes that for one that the copy has shared itself.
@@ -41,9 +45,12 @@ func (*storedForm) EncodeMap(o *member.Object, cleared bool, deleted, assigned *
 
 	m := mapOf(o)
 	if cleared {
-		m.zoned = nil
+		m.zoned, m.filled = nil, nil
 	}
 	entryWriter.write(m, deleted, assigned)
+	if e := emptyMapAt(o.Address()); e != nil {
+		e.setField()
+	}
 	if m.lazy != nil {
 		m.lazy.endStep()
 	}
@@ -58,10 +65,15 @@ var entryWriter entryEncoder
 func (e *entryEncoder) write(m *storedMap, deleted, assigned *maps.Map) {
 	t := m.typ()
 	keys, elements := layoutOf(t.Key), m.layoutOfElements()
-	if deleted != nil {
-		lite.EachEntry(t, deleted, func(key, _ unsafe.Pointer) { e.add(m, keys, elements, key, nil) })
+	add := func(key, element unsafe.Pointer) {
+		m.forgetFilled(key)
+		e.add(m, keys, elements, key, element)
 	}
-	lite.EachEntry(t, assigned, func(key, element unsafe.Pointer) { e.add(m, keys, elements, key, element) })
+
+	if deleted != nil {
+		lite.EachEntry(t, deleted, func(key, _ unsafe.Pointer) { add(key, nil) })
+	}
+	lite.EachEntry(t, assigned, add)
 	e.endRecord(m)
 }
 
@@ -116,6 +128,10 @@ func (m *storedMap) apply(mapType, entries []byte) {
 			key = m.receiveZonedKey(e, key)
 		}
 
+		if key != nil {
+			m.forgetFilled(key)
+		}
+
 		switch {
 		case key == nil: // the deletion of an entry that this copy lacks
 		case len(e.Element) == 0:
@@ -123,13 +139,21 @@ func (m *storedMap) apply(mapType, entries []byte) {
 		default:
 			element := runtime.DGMapAssign(t, m.header(), key)
 			runtime.DGZero(t.Elem, element)
-			restoreValue(e.Element, elements, element)
+			m.restoreElement(e.Element, elements, key, element)
 			member.NoteGrowth(keys.size+elements.size, 1)
 		}
 	}
 }
 
+func (m *storedMap) restoreElement(encoded []byte, l *layout, key, element unsafe.Pointer) {
+	restoreValue(encoded, l, element)
+	if l.needsEmptyMaps() {
+		m.fillElement(l, key, element)
+	}
+}
+
 func (m *storedMap) applyClear() {
+	m.filled = nil
 	if m.lazy != nil {
 		m.lazy.clear()
 	} else if t := m.typ(); t != nil {

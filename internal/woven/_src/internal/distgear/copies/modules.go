@@ -3,8 +3,10 @@ package copies
 // This file keeps other programs away from a state, and knows the names that change although the program does not.
 
 import (
+	"internal/abi"
 	"internal/distgear/catalogue"
 	"internal/distgear/protocol"
+	"internal/distgear/spine"
 	"internal/distgear/typeinfo"
 	"internal/stringslite"
 	"runtime"
@@ -25,6 +27,37 @@ func mainModule(other string) (path string, dependsOnOther bool) {
 		dependsOnOther = dependsOnOther || kind == "dep" && module == other
 	}
 	return path, dependsOnOther
+}
+
+// releasedModules has the dependencies that the program requires at some version, and not from a directory.
+var releasedModules map[string]bool
+
+// isReleased reports whether a type comes from such a module, or from the standard library.
+func isReleased(t *abi.Type) bool {
+	if releasedModules == nil {
+		releasedModules = readReleasedModules()
+	}
+	s := spineType(t)
+	return s.Origin == spine.Library || releasedModules[ownership.moduleOf(s.Package)]
+}
+
+func readReleasedModules() map[string]bool {
+	released, latest := map[string]bool{}, ""
+	for rest := runtime.DGModules(); rest != ""; {
+		var line string
+		line, rest, _ = stringslite.Cut(rest, "\n")
+		kind, line, _ := stringslite.Cut(line, "\t")
+		path, version, _ := stringslite.Cut(line, "\t")
+
+		// The line of a replacement follows that of its module.
+		if kind == "dep" {
+			latest = path
+		}
+		if kind == "dep" || kind == "=>" {
+			released[latest] = !stringslite.HasPrefix(version, "(devel)")
+		}
+	}
+	return released
 }
 
 func (a *amendment) addModule() {

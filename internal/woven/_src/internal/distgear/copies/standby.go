@@ -116,7 +116,7 @@ func (s *standbyState) standBy() {
 // compareBuild ends a standby that could not take over. Unlike a join, it adds nothing to the catalogue.
 func (s *standbyState) compareBuild() {
 	refuseOtherProgram()
-	refuseState(describeBuild().conflictsAtJoin())
+	judgeBuild()
 	refuseState(s.conflictsOfKinds())
 }
 

@@ -19,13 +19,13 @@ type restorer struct {
 	elements uint64
 	start    unsafe.Pointer
 	size     uintptr
-	shared   bool // it writes the twins too
-	isObject bool // and no value, such as a map's element
+	shared   bool           // it writes the twins too
+	object   *member.Object // nil for a value, such as a map's element
 	hidden   hiddenParts
 }
 
 func (m memory) restorer(shared bool) *restorer {
-	return &restorer{formOf(m.layout), m.elements, m.Address(), m.Size(), shared, true, hiddenPartsOf(m.Object)}
+	return &restorer{formOf(m.layout), m.elements, m.Address(), m.Size(), shared, m.Object, hiddenPartsOf(m.Object)}
 }
 
 // restoreValue fills zeroed memory that no goroutine can see yet, and returns the bytes that follow.
@@ -39,7 +39,7 @@ func restoreValue(encoded []byte, l *layout, p unsafe.Pointer) (rest []byte) {
 		skipChanges(&r)
 	} else {
 		f := formOf(l)
-		(&restorer{f, uint64(l.size / f.top.size), p, l.size, false, false, nil}).apply(&r)
+		(&restorer{f, uint64(l.size / f.top.size), p, l.size, false, nil, nil}).apply(&r)
 	}
 	return r.Rest
 }
@@ -93,6 +93,8 @@ func (d *restorer) apply(r *protocol.Reader) {
 		case leaf.kind == catalogue.Interface:
 			diff.StoreLeaf(p, restoreInterface(&value, leaf.typ), d.shared)
 			d.restoreZoneInInterface(p, leaf.typ)
+		case leaf.isMadeEmpty && d.object != nil:
+			diff.StoreLeaf(p, d.replaceEmptyMap(leaf, p, readStoredPointer(&value), c.Offset), d.shared)
 		case c.Code == protocol.ChangePointer:
 			stored := readStoredPointer(&value)
 			diff.StoreLeaf(p, stored.resolve(leaf.pointee(), leaf.kind == catalogue.Func), d.shared)
@@ -196,6 +198,7 @@ func (s storedPointer) resolve(to pointee, isFunction bool) unsafe.Pointer {
 		start = unsafe.Pointer(typeByNumber(s.number))
 	default:
 		o := heldObject(s.number)
+		noteSeen(o)
 		if hasWidenings() {
 			to.fit(o, s.address)
 		}

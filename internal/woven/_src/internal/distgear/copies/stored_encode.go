@@ -59,6 +59,7 @@ func storeValue(w *protocol.Writer, l *layout, p unsafe.Pointer) {
 	} else {
 		f := formOf(l) // the catalogue gets the type even if that has no size
 		if l.size > 0 {
+			f.noteNewData()
 			storeContent(w, l, 0, uint64(l.size/f.top.size), p, 0, l.size, nil)
 		}
 	}
@@ -161,6 +162,9 @@ func (s *storer) leaf(p *part, offset, place uintptr) {
 	if now == before && !s.writesZeroes {
 		return
 	}
+	if p.isMadeEmpty && s.object != nil {
+		s.noteChangeOfEmptyMap(p, offset, now.pointer(0), before.pointer(0))
+	}
 	if p.mayBeForHeir {
 		s.replaceContext(p, &now)
 	}
@@ -222,6 +226,7 @@ func (s *storer) readChanged(p *part, offset uintptr, now, before *leafWords) {
 // reset zeroes the fields that this build lacks in an element that it has changed. It may have moved another
 // element there, and those fields would then belong to the wrong one.
 func (s *storer) reset(p *part, value uint64) {
+	s.form.noteNewData()
 	s.form.eachLacking(p.Node, func(field *catalogue.Node) { s.zero(field, p, value) })
 }
 

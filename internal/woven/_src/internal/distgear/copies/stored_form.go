@@ -63,7 +63,7 @@ func (*storedForm) DecodeShape(o *member.Object, id uint64, encoded []byte) (isT
 	switch class {
 	case protocol.Map:
 		member.Native.DecodeShape(o, id, encoded)
-		o.Stored = &storedMap{Object: o, width: mapWidth{isUndecided: widenings.hasMaps}}
+		o.Stored = &storedMap{Object: o, width: mapWidth{isUndecided: widenings.hasMaps}, isUnseen: true}
 		return true
 	case protocol.Immovable:
 		return member.Native.DecodeShape(o, id, encoded)
@@ -91,6 +91,10 @@ func (*storedForm) DecodeShape(o *member.Object, id uint64, encoded []byte) (isT
 		refuseLazyWidening(l.typ)
 	}
 	s.giveTo(o)
+	if l.needsEmptyMaps() {
+		arriving.unfilled = append(arriving.unfilled, o)
+		return false
+	}
 
 	// During the join, the next object with these bytes may be one of the spine, and need wider numbers.
 	return !hasWidenings() || joining.pairs == nil
@@ -101,6 +105,9 @@ func (*storedForm) EncodeContent(w *protocol.Writer, o *member.Object, block uns
 	if low == 0 && !isVariable(o) {
 		m.keepOwnFields()
 		m.warnOfUnnamedService()
+	}
+	if low == 0 && !m.layout.plain && ownSpine.byStart[o.Address()] == nil {
+		formOf(m.layout).noteNewData()
 	}
 
 	if m.layout.isStoredAsIs() && hiddenPartsOf(o) == nil {
@@ -141,7 +148,12 @@ func (*storedForm) EncodeValue(w *protocol.Writer, t *abi.Type, p unsafe.Pointer
 }
 
 func (*storedForm) DecodeValue(encoded []byte, t *abi.Type, p unsafe.Pointer) (rest []byte) {
-	return restoreValue(encoded, layoutOf(t), p)
+	l := layoutOf(t)
+	rest = restoreValue(encoded, l, p)
+	if l.needsEmptyMaps() {
+		fillValueOfChannel(l, p)
+	}
+	return rest
 }
 
 func (*storedForm) AddressOf(o *member.Object, offset uintptr) uint64 {

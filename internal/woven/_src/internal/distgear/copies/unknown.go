@@ -54,6 +54,7 @@ func (s storedPointer) keep() unknownPointer {
 	}
 
 	o := member.Find(s.number)
+	noteSeen(o)
 	pointee{}.fit(o, s.address) // so that it stays where it is
 	return unknownPointer{s, joining.placeForPointers(o)}
 }

@@ -17,6 +17,8 @@ type updateState struct {
 
 	postponedMaps []*storedMap // those with records that wait: see wide_maps.go
 
+	unfilled []*member.Object // the new ones that may need empty maps
+
 	// zones has the places in objects that have just got a pointer to a zone, whose content may still be to come.
 	zones []**Zone
 
@@ -71,6 +73,7 @@ func readMapOfRecord(r *protocol.Reader) *storedMap {
 func (*storedForm) Conclude(from uint32, r *protocol.Reader) {
 	u := &arriving
 	u.replaceZones()
+	u.fillArrivals()
 	u.isConcluding = true
 	for _, m := range u.postponedMaps {
 		if !m.width.isUndecided {

@@ -23,15 +23,26 @@ type admissionState struct {
 
 var admission admissionState
 
-// admit is the part of the join that ends a copy which would misread the state.
-func (s *admissionState) admit() {
+// admit is the part of the join that ends a copy which would misread the state. It returns the new fields for which it
+// expects start-up values.
+func (s *admissionState) admit() (ofSpine []gap) {
 	refuseOtherProgram()
-	a := describeBuild()
-	refuseState(a.conflictsAtJoin())
+	a := judgeBuild()
+	ofSpine = lite.Filter(a.gaps(), func(g gap) bool { return !g.matters() })
+
 	a.enact()
 	s.isGranted = true
 	refuseState(s.conflictsOfFacts())
-	a.warnOfRevivals()
+	return ofSpine
+}
+
+// judgeBuild ends a copy that must not join, and warns one that may. It adds nothing to the catalogue.
+func judgeBuild() *amendment {
+	a := describeBuild()
+	refuseState(a.conflictsAtJoin())
+	a.warnOfGaps()
+	a.warnOfDrops()
+	return a
 }
 
 // conflictsAtJoin returns all reasons against the result of describeBuild.
@@ -46,7 +57,9 @@ func (a *amendment) conflictsAtJoin() []string {
 	// A rollback may have been built anew, so a struct that the state has seen only gets a warning.
 	for _, d := range a.definitions {
 		if numberOfBuild() == 0 && !names.Has(d.Entry()) {
-			reasons = append(reasons, names.Revivals(d, &upgradeRules)...)
+			for _, name := range names.Revivals(d, &upgradeRules) {
+				reasons = append(reasons, catalogue.ConflictOfRevival(name))
+			}
 		}
 	}
 	return append(reasons, admission.conflictsOfFacts()...)
@@ -55,18 +68,20 @@ func (a *amendment) conflictsAtJoin() []string {
 // numberOfBuild returns the number of the entry that this build has made at its first join, or 0.
 func numberOfBuild() uint64 { return names.Number(catalogue.Build, symbols.buildName()) }
 
-func (a *amendment) warnOfRevivals() {
-	var messages []string
-	for _, d := range a.definitions {
-		messages = append(messages, names.Revivals(d, &upgradeRules)...)
-	}
-	for _, r := range thisCopy.roots {
-		messages = append(messages, names.Revival(r.storedName(), &upgradeRules))
+// warnOfDrops names what this build is the first to drop, and what it has although another has dropped it.
+func (a *amendment) warnOfDrops() {
+	for _, f := range names.NewDrops(&upgradeRules) {
+		warnOnce(f.WarningOfDrop())
 	}
 
-	for _, message := range messages {
-		if message != "" {
-			warnOnce(message + ". A rollback needs neither")
+	for _, d := range a.definitions {
+		for _, name := range names.Revivals(d, &upgradeRules) {
+			warnOnce(catalogue.WarningOfRevival(name))
+		}
+	}
+	for _, r := range thisCopy.roots {
+		if names.IsRevived(r.storedName(), &upgradeRules) {
+			warnOnce(catalogue.WarningOfRevival(r.storedName()))
 		}
 	}
 }
@@ -76,9 +91,6 @@ func recordDrops() {
 	var entries []string
 	for _, f := range names.NewDrops(&upgradeRules) {
 		entries = append(entries, f.Entry())
-		if advice := catalogue.AdviceForLock(f.Value); advice != "" {
-			warnOnce("this build drops " + f.Name + advice)
-		}
 	}
 	publish(entries...)
 }
@@ -104,9 +116,7 @@ func (s *admissionState) compareAndExit() {
 	counters.readList()
 	symbols.noteSentinels() // those that the compiler has initialised
 
-	a := describeBuild()
-	refuseState(a.conflictsAtJoin())
-	a.warn()
+	judgeBuild().warn()
 	runtime.DGExit(0)
 }
 
@@ -128,6 +138,7 @@ func describeBuild() *amendment {
 	a.addPlainConstants()
 	a.addLocalZone()
 	a.addSecretsOfState()
+	a.addNotesOfSpine()
 
 	visited := map[*abi.Type]bool{}
 	for _, r := range thisCopy.roots {
@@ -141,13 +152,17 @@ func describeBuild() *amendment {
 		}
 	}
 
+	a.addStoredTypes()
+	widenings.scanned = len(names.Types)
+	return a
+}
+
+func (a *amendment) addStoredTypes() {
 	for _, stored := range names.Types {
 		if t := typeByName(stored.Name); t != nil {
 			a.addType(t)
 		}
 	}
-	widenings.scanned = len(names.Types)
-	return a
 }
 
 func (r *root) storedName() string { return upgradeRules.StoredName(r.source) }
@@ -182,6 +197,7 @@ func (s *admissionState) conflictsOfFacts() (reasons []string) {
 	joinedAt := numberOfBuild()
 	for _, f := range names.Facts[s.factsCompared:] {
 		warnOfOtherLocalZone(f)
+		warnOfGap(f)
 		s.factsCompared++
 		if f.Subject == catalogue.Outgrown {
 			reasons = append(reasons, widenings.conflictOfOutgrown(f))

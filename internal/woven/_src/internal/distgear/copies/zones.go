@@ -145,7 +145,7 @@ func (t *zoneTable) own(z *Zone) *Zone {
 func (d *restorer) restoreZone(place unsafe.Pointer, target *abi.Type) {
 	switch z := (**Zone)(place); {
 	case target != zones.typ || target == nil || *z == nil:
-	case d.isObject:
+	case d.object != nil:
 		arriving.zones = append(arriving.zones, z)
 	default:
 		*z = zones.own(*z) // the hub sends values behind all that they lead to

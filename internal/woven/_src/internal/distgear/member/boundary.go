@@ -199,6 +199,15 @@ func AddEntries(o *Object, mapType, entries []byte) {
 	sendFullSections()
 }
 
+// AddChanges adds a record with changes of memory, which its twin has already.
+func AddChanges(o *Object, changes []byte) {
+	draft.keep(o)
+	w := &draft.memory
+	w.Record(protocol.RecordMemory, o.id)
+	*w = append(*w, changes...)
+	w.Byte(protocol.ChangeEnd)
+}
+
 // AddConcluding adds records that take effect behind all changes of the commit. They count as a change of the step
 // that is being finished.
 func AddConcluding(records []byte) {

@@ -127,6 +127,10 @@ func (upperHalf) Deleting(t *runtime.DGMapType, native *maps.Map, key unsafe.Poi
 }
 
 func (upperHalf) Clearing(t *runtime.DGMapType, native *maps.Map) {
+	if objectAt(unsafe.Pointer(native)) == nil {
+		return // an empty map that a copy shares with its first assignment
+	}
+
 	m := changingMap(t, native)
 	m.saveAllEntries()
 	m.cleared = true

@@ -1,0 +1,2 @@
+roots: main.main.srv
+shared: main.server.members, main.server.queue

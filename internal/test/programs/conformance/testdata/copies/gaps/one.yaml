@@ -1,0 +1,3 @@
+roots: main.main.srv
+active: one
+shared: main.server.members, main.server.queue
