@@ -163,6 +163,7 @@ func emptyMapsKeepTheirIdentity(t *testing.T, b gapBuilds) {
 	older := b.first.start(t)
 	older.expect(t, "visit ann", "1")
 	older.expect(t, "visit bob", "1")
+	older.expect(t, "visit carl", "1")
 	one, other := b.listed.start(t), b.listed.start(t)
 
 	one.expect(t, "hold pages ann", "ok")
@@ -176,6 +177,14 @@ func emptyMapsKeepTheirIdentity(t *testing.T, b gapBuilds) {
 	other.expect(t, "count pages alias", "1")
 	other.expect(t, "count pages bob", "2")
 	b.listed.start(t).expect(t, "count pages bob", "3")
+
+	// A map that this copy knows already cannot take the place of the empty one.
+	one.expect(t, "hold pages carl", "ok")
+	other.expect(t, "replace pages ann", "ok")
+	one.expect(t, "count pages carl", "4")
+	one.send("count held")
+	one.awaitExit(t, protocol.ExitFatal)
+	one.stderr.await(t, "assigns to the empty map that main.tenant.pages had before")
 }
 
 func emptyMapsMoveWithTheirElements(t *testing.T, b gapBuilds) {
@@ -247,7 +256,17 @@ func elementsGetEmptyMaps(t *testing.T, b gapBuilds, members int) {
 		c.expect(t, "hold roles 2", "ok")
 		c.expect(t, "age roles 2", fmt.Sprint(round+3))
 		c.expect(t, "count held", fmt.Sprint(round+1))
-		c.expect(t, "show roles 3", "true 0 0")
+
+		// A lazy map stores the empty maps of its entries before it forgets any.
+		fresh := fmt.Sprint("roles ", 4+round)
+		c.expect(t, "hold "+fresh, "ok")
+		c.expect(t, "miss", "0")
+		c.expect(t, "count held", "1")
+		c.expect(t, "count "+fresh, "2")
+		c.expect(t, "count roles 3", fmt.Sprint(round+1))
+		if round > 0 {
+			c.expect(t, fmt.Sprint("count roles ", 3+round), "3")
+		}
 		c.kill(t)
 	}
 }

@@ -83,6 +83,15 @@ func (s *server) serveMaps(command, argument string, held *map[string]int) any {
 		older.age++
 		members[name] = older
 		return older.age
+	case "miss":
+		// So many absent keys make a lazy map forget entries.
+		ages := 0
+		for i := range 5000 {
+			ages += s.members.(map[string]member)["absent"+strconv.Itoa(i)].age
+		}
+		return ages
+	case "replace":
+		s.tenants["carl"].pages = m
 	case "unset":
 		s.tenants[name].pages = nil
 	}
