@@ -25,10 +25,12 @@ func (f *settingFinder) isGeneratedByDefault(v *types.Var) bool {
 		return hasPrefix(f.calleeName(n), "os.Getenv", "os.LookupEnv", "os.ReadFile", "flag.") ||
 			slices.ContainsFunc(f.mentions[f.variable(n)], isTestOfIt) && f.variable(n).IsField()
 	}
-	if !slices.ContainsFunc(f.mentions[v], isTestOfIt) && f.findInSources(f.sources[v], isInput) == nil {
-		return false
-	}
+	mayBeGiven := slices.ContainsFunc(f.mentions[v], isTestOfIt) || f.findInSources(f.sources[v], isInput) != nil
+	return mayBeGiven && f.looksRandom(v)
+}
 
+// looksRandom reports whether a running copy can recognise a generated value as random.
+func (f *settingFinder) looksRandom(v *types.Var) bool {
 	// A hash, a part of the text or an alphabet of the program's own hides where the value has come from.
 	isDerived := func(n ast.Node) bool {
 		part, isPart := n.(*ast.SliceExpr)

@@ -43,6 +43,10 @@ func (c *copyChecker) checkSettings() {
 			f.checkChangingSecret(p)
 			continue
 		}
+		if draw := f.generated[p.variable]; draw != nil && !f.looksRandom(p.variable) {
+			c.reportVariable(p.variable, p.name, rule{Wrong, "private-secret", "take " + p.name + " out of settings; if each copy is meant to have its own, list " + p.name + " in own"},
+				"%s counts as a setting, but start-up computes it from a random value (%s): each copy has another", p.name, c.where(draw))
+		}
 		if write := f.servingChange(p.variable, map[*types.Var]bool{}); write != nil {
 			remedy := "take " + p.name + " out of settings"
 			if !slices.Contains(c.settings.Settings, p.name) {

@@ -115,6 +115,15 @@ func TestCopies_ReportALateStartUp(t *testing.T) {
 		c.wantNoReport(t)
 	})
 
+	server.eachMode(t, "a worker is no start-up", func(t *testing.T, s copiedServer) {
+		s.sharing.Shared = []string{"main.store.orders"}
+		c := s.start(t, "takes orders")
+		for range 3 {
+			c.expect(t, "order", "ok")
+		}
+		c.wantNoReport(t)
+	})
+
 	server.eachMode(t, "accepted", func(t *testing.T, s copiedServer) {
 		s.sharing.Accept = []string{"late-start:main.main"}
 		c := s.startLate(t, "calls no function")

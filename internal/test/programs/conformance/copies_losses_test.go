@@ -18,9 +18,11 @@ func TestCopies_ReportWhatTheyWouldLose(t *testing.T) {
 	}
 
 	for command, report := range map[string]string{
-		"slow":    "main.work (main.go:40) has taken a value from a shared queue",
-		"compute": "main.mark (main.go:75) removes an entry that its goroutine has added",
-		"exit":    "this copy ends without SIGTERM or SIGINT",
+		"slow":       "main.work (main.go:42) has taken a value from a shared queue",
+		"compute":    "main.mark (main.go:77) removes an entry that its goroutine has added",
+		"skip":       "main.mark (main.go:77) removes an entry that its goroutine has added",
+		"background": "changes the state in the background, after its request has been answered",
+		"exit":       "this copy ends without SIGTERM or SIGINT",
 	} {
 		run(command, func(t *testing.T, s copiedServer) {
 			c := s.start(t)
@@ -35,12 +37,12 @@ func TestCopies_ReportWhatTheyWouldLose(t *testing.T) {
 		c.send("transfer")
 		c.stderr.await(t, "debited")
 		c.dial(t).expect(t, "mark", "ok")
-		c.stderr.await(t, "main.transfer (main.go:62) has changed the state without a lock in the roots, and waits for a goroutine that is blocked")
+		c.stderr.await(t, "main.transfer (main.go:64) has changed the state without a lock in the roots, and waits for a goroutine that is blocked")
 	})
 
 	run("harmless", func(t *testing.T, s copiedServer) {
 		c := s.start(t)
-		for _, command := range []string{"quick", "empty", "mark", "unmark", "swap", "quick"} {
+		for _, command := range []string{"quick", "empty", "mark", "unmark", "swap", "awaited", "quick"} {
 			c.expect(t, command, "ok")
 		}
 		c.perform(t, "kill")
@@ -72,7 +74,7 @@ func TestCopies_ReportWhatTheyWouldLose(t *testing.T) {
 		defer broker.Close()
 
 		c := s.start(t, broker.Addr().String())
-		c.stderr.await(t, "a goroutine from main.subscribe (main.go:113) reads from a connection that start-up has dialled")
+		c.stderr.await(t, "a goroutine from main.subscribe (main.go:122) reads from a connection that start-up has dialled")
 		c.stderr.await(t, "start-up has left a transaction of database/sql open")
 	})
 }

@@ -123,6 +123,7 @@ type dgGoroutine struct {
 
 	startUp    dgStartUp
 	newEntries dgNewEntries
+	errand     dgErrand
 
 	progress DGProgress
 }

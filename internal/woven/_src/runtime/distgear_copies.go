@@ -82,7 +82,7 @@ func dgBeforeChannels(cases []scase, sends int, block bool) {
 
 	// This precedes the end of the goroutine's hold, which would report one that only returns to its queue.
 	if gp := getg(); block && DGIsCopy && !gp.dg.inside && sends < len(cases) {
-		gp.dgForgetEntries()
+		gp.dgNoteOtherWait()
 		gp.dg.hold.noteReturnTo(cases[sends:])
 	}
 
@@ -107,6 +107,9 @@ func dgBeforeChannels(cases []scase, sends int, block bool) {
 
 // dgAfterChannels follows that operation. from is the channel of a receive that has taken place, or nil.
 func dgAfterChannels(from *hchan, hasValue bool) {
+	if hasValue && !from.dgOfTimer && from.dgKind == 0 {
+		getg().dgNoteNewWork()
+	}
 	if gp := getg(); from != nil && gp.dgStartsUp() {
 		gp.dg.startUp.afterReceive(from, hasValue)
 	}

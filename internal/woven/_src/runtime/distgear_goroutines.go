@@ -143,6 +143,7 @@ func dgGoInPool(f func(), pc uintptr, pool *DGPool) {
 		started.dg.origin = gp.dgOriginOfChild()
 		started.dg.progress.Pool = pool
 		dgPassStartUp(gp, started, pc)
+		dgNoteErrand(gp, started, pc)
 		if !gp.dg.inside {
 			gp.dg.hold.notePassingOn()
 		}

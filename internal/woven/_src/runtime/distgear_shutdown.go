@@ -62,6 +62,8 @@ type dgWork struct {
 	hasRequest    bool // it runs a handler of package net/http, which is to answer soon
 	mayPoll       bool // that request may wait for news without end
 
+	requests uint32 // counts the handlers of package net/http that it has run
+
 	trail dgTrail
 }
 
@@ -176,6 +178,9 @@ func DGEndReadingClient() {
 func DGSetHasRequest(has, mayPoll bool) {
 	work := &getg().dg.work
 	work.hasRequest, work.mayPoll = has, mayPoll
+	if has {
+		work.requests++
+	}
 }
 
 // DGCountNewcomers changes the number of HTTP connections that have yet to bring a request.

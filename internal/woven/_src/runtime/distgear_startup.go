@@ -95,13 +95,8 @@ func (s *dgStartUp) beginWait(pace DGPace) {
 		return
 	}
 
-	var pcs [16]uintptr
-	place, asksOutside := uintptr(0), false
-	for _, pc := range pcs[:callers(1, pcs[:])] {
-		place = place*31 + pc
-		asksOutside = asksOutside || !s.awaitsClients && dgIsOfExchange(pc)
-	}
-	if asksOutside {
+	place, isOfExchange := dgPlaceOfWait()
+	if isOfExchange && !s.awaitsClients {
 		s.pace = DGAwaits
 		return
 	}
@@ -116,6 +111,20 @@ func (s *dgStartUp) beginWait(pace DGPace) {
 		s.end()
 	}
 	s.reportChange()
+}
+
+// dgPlaceOfWait returns a hash of the innermost callers, and reports whether one of them talks to another program. It leaves
+// out the runtime's own frames, since a receive calls itself again when its channel becomes shared.
+func dgPlaceOfWait() (place uintptr, isOfExchange bool) {
+	var pcs [24]uintptr
+	left := len(pcs) / 2
+	for _, pc := range pcs[:callers(1, pcs[:])] {
+		if left > 0 && !stringslite.HasPrefix(funcname(findfunc(pc)), "runtime.") {
+			place, isOfExchange = place*31+pc, isOfExchange || dgIsOfExchange(pc)
+			left--
+		}
+	}
+	return place, isOfExchange
 }
 
 func (s *dgStartUp) reportChange() {
@@ -205,8 +214,8 @@ func (s *dgStartUp) beforeReceive(receives []scase) {
 func (s *dgStartUp) afterReceive(c *hchan, hasValue bool) {
 	switch {
 	case s.pace == DGAwaits, s.pace == DGDozes && c.dgOfTimer:
-	case c.dgOfTimer && !s.isMain && s.change == nil:
-		s.end() // periodic work must not delay the join either
+	case !s.isMain && s.change == nil && (c.dgOfTimer || hasValue && c.dgIsShared()):
+		s.end() // periodic work must not delay the join, and a stored value may arrive before its end
 	case hasValue:
 		s.takeWork()
 	default:
@@ -231,7 +240,7 @@ func (s *dgStartUp) takeWork() {
 
 // DGBeforeClients precedes a wait for clients, and DGAfterClients must follow.
 func DGBeforeClients() {
-	getg().dgForgetEntries()
+	getg().dgNoteNewWork()
 	DGAwaitsClients(true)
 	dgBeforeWaitOfStartUp()
 }
@@ -253,8 +262,11 @@ func DGAfterClients(hasClient, isClosed bool) {
 // DGBeforeRead precedes a copy's read from a connection.
 func DGBeforeRead(isDialled bool) {
 	gp := getg()
-	gp.dgForgetEntries()
-	gp.dg.startUp.hasReadDialled = isDialled
+	if gp.dg.startUp.hasReadDialled = isDialled; isDialled {
+		gp.dgNoteOtherWait()
+	} else {
+		gp.dgNoteNewWork()
+	}
 }
 
 // DGSurveyStartUp stops the world, and returns the greatest pace of all start-up code but the caller, and the pace of the

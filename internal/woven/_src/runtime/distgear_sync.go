@@ -251,6 +251,7 @@ func (t *DGTickets) Wait(ticket uint32) {
 	}
 	dgNoteEndOfWait(unsafe.Pointer(t))
 	dgAfterWaitOfStartUp(false)
+	getg().dgNoteNewWork()
 	dgCountMeeting(unsafe.Pointer(t))
 }
 

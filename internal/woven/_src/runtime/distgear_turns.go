@@ -57,7 +57,7 @@ func (gp *g) dgExposeTurn() {
 
 // dgEndTurn precedes an operation at which the goroutine may block.
 func dgEndTurn() {
-	getg().dgForgetEntries()
+	getg().dgNoteOtherWait()
 	if gp := getg(); (DGHasOneActive || gp.dg.step.turn.mustYield) && !gp.dg.inside {
 		turn := &gp.dg.step.turn
 		wasInTurn := turn.beganAt != 0

@@ -44,6 +44,11 @@ func noteUnlockedChange(pc uintptr) {
 
 // StepChanged implements member.Guard.
 func (*answerGate) StepChanged() {
+	warnOfBackgroundChange()
+	noteStepOfStartUp()
+}
+
+func noteStepOfStartUp() {
 	place := runtime.DGChangeOfStartUp()
 	if place == nil {
 		return

@@ -25,14 +25,27 @@ func (*answerGate) WarnOfLoneValue(place string) {
 // WarnOfGhost precedes the removal of an entry that the goroutine has added in an earlier step. The caller holds the lock.
 func (copyHalf) WarnOfGhost() {
 	if !hasWarnedOfGhost && !acceptsAny("ghost-entries") && !acceptsAny("deferred-removal") {
-		warnOnce(image.DescribeCaller() + " removes an entry that its goroutine has added to the state just before. If this copy dies in between, " +
+		warnOnce(image.DescribeCaller() + " removes an entry that its goroutine has added to the state in the same request. If this copy dies in between, " +
 			"the entry stays for ever; defer the removal, and list it in inherit: in distgear.yaml")
 	}
 	hasWarnedOfGhost = true
 }
 
-// hasWarnedOfGhost limits that report to the first place, since to find a place takes a walk up the stack in each request.
-var hasWarnedOfGhost bool
+// warnOfBackgroundChange follows a step that has changed the state.
+func warnOfBackgroundChange() {
+	if hasWarnedOfBackground || !runtime.DGOutlivesRequest() {
+		return
+	}
+
+	hasWarnedOfBackground = true
+	if !acceptsAny("lost-goroutine") && !acceptsAny("lost-timer") {
+		warnOnce(image.Describe(runtime.DGCurrentHolder().Start()) + " changes the state in the background, after its request has been answered. " +
+			"If this copy dies first, that change never happens; if clients depend on it, note the work in the state before the response, and retry what stays unfinished")
+	}
+}
+
+// These limit two reports to their first place, since to find a place would cost time in each request.
+var hasWarnedOfGhost, hasWarnedOfBackground bool
 
 // warnOfOpenExchanges follows the freeze of a standby.
 func warnOfOpenExchanges() {

@@ -17,10 +17,11 @@ type store struct {
 	sync.Mutex
 	stock  map[string]int
 	sweeps int
+	orders chan int
 }
 
 var (
-	shop   store
+	shop   = store{orders: make(chan int)}
 	basket *[]string // nil until a request makes it
 )
 
@@ -130,6 +131,10 @@ func main() {
 
 	case "sweeps":
 		sweepInLoops()
+	case "takes orders":
+		for range shop.orders {
+			shop.sweep()
+		}
 	}
 	select {}
 }
@@ -177,6 +182,10 @@ func serve(listener net.Listener) {
 }
 
 func answer(command string) any {
+	if command == "order" {
+		shop.orders <- 1
+	}
+
 	shop.Lock()
 	defer shop.Unlock()
 

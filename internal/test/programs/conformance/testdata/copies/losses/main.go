@@ -11,6 +11,8 @@ import (
 	"io"
 	"log"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/signal"
 	"runtime"
@@ -93,6 +95,13 @@ func answer(command string) {
 	case "compute":
 		mark("d", true)
 		mark("d", false)
+	case "skip":
+		mark("e", true)
+		if request("/nothing") == nil {
+			mark("e", false)
+		}
+	case "background", "awaited":
+		request("/" + command)
 	case "add":
 		books.batches = append(books.batches, new(struct{ sync.WaitGroup }))
 		books.batches[0].Add(1)
@@ -166,6 +175,39 @@ func lingerUntilShutdown() {
 		mark("closed", true)
 		os.Exit(0)
 	}()
+}
+
+// request calls an HTTP handler of this copy. The work of /background comes after the response.
+func request(path string) error {
+	answered, done := make(chan struct{}), make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		switch path {
+		case "/background":
+			go storeResult(answered, done)
+		case "/awaited":
+			go storeResult(nil, done)
+			<-done
+		default:
+			close(done)
+		}
+	}))
+	defer server.Close()
+
+	_, err := http.Get(server.URL + path)
+	close(answered)
+	<-done
+	return err
+}
+
+func storeResult(after, done chan struct{}) {
+	time.Sleep(time.Millisecond)
+	if after != nil {
+		<-after
+	}
+	books.Lock()
+	books.credit++
+	books.Unlock()
+	close(done)
 }
 
 // A database can only begin transactions.
