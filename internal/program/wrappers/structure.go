@@ -6,6 +6,7 @@ package wrappers
 import (
 	"go/ast"
 	"go/token"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -169,7 +170,9 @@ func (l *library) endsWithSocket(t *structType, socket string) bool {
 			return false // it points into another package, perhaps to its server
 		}
 	}
-	if slices.ContainsFunc(l.variables, func(v declaredType) bool { return collects(v.Expr, t.name) }) {
+
+	// A method may reach any table of its package through a variable.
+	if slices.ContainsFunc(slices.AppendSeq(slices.Clone(l.variables), maps.Values(l.types)), func(v declaredType) bool { return collects(v.Expr, t.name) }) {
 		return false
 	}
 	return !l.mayBeRegistered(t.name, l.types[t.name], map[string]bool{t.name: true}, false)
@@ -203,11 +206,9 @@ func (l *library) mayBeRegistered(wrapper string, part declaredType, visited map
 			found = found || mentions(n, wrapper) || n.Results.NumFields() == 0 && !takesData(n)
 			return false
 		case *ast.MapType:
-			found = found || mentions(n, wrapper) || isOutside && part.file.nameOfType(n.Value) != "string"
+			found = found || isOutside && part.file.nameOfType(n.Value) != "string"
 		case *ast.ChanType:
 			found = found || mentions(n, wrapper) || isOutside && part.file.nameOfType(n.Value) != ""
-		case *ast.ArrayType:
-			found = found || mentions(n, wrapper)
 		case *ast.SelectorExpr:
 			name := part.file.nameOfType(n)
 			found = found || isOutside && strings.HasPrefix(name, "sync.") || name == "context.CancelFunc"
@@ -227,7 +228,7 @@ func (l *library) mayBeRegistered(wrapper string, part declaredType, visited map
 // takesData reports whether a callback is given bytes, as one for a message is and one for the end is not.
 func takesData(callback *ast.FuncType) bool { return mentions(callback.Params, "byte") }
 
-// collects reports whether the type or value of a variable has a map or slice of a type.
+// collects reports whether a type or an initial value has a map or slice of a type.
 func collects(e ast.Expr, name string) (found bool) {
 	ast.Inspect(e, func(n ast.Node) bool {
 		switch n.(type) {

@@ -57,6 +57,7 @@ func TestGuard_DecidesByStructure(t *testing.T) {
 		"with inherited work":   {"conn net.Conn; buf []byte", "func (c *Conn) run() { dgruntime.DGOwe() }", ""},
 		"in a table":            {"conn net.Conn; buf []byte; s *server", "type server struct{ all map[*Conn]bool }", ""},
 		"in a variable":         {"conn net.Conn; buf []byte", "var all = map[string]*Conn{}", ""},
+		"of a default server":   {"conn net.Conn; buf []byte", "var s = newServer(); type server struct{ all []*Conn }", ""},
 		"with a server's lock":  {"conn net.Conn; buf []byte; s *server", "type server struct{ mu sync.Mutex; online int }", ""},
 		"with a server's queue": {"conn net.Conn; buf []byte; s *server", "type server struct{ left chan string }", ""},
 		"of another's server":   {"conn net.Conn; buf []byte; s *hub.Hub", "", ""},
