@@ -124,7 +124,10 @@ func (c *copyChecker) isState(a *access) bool {
 	if writer := c.declaration(a.node); c.isInstrument(writer) || c.isFramework(writer) {
 		return false
 	}
-	if c.isOfOneProcess(v.Type()) || c.resourceIn(v.Type()) != "" || c.connectionsIn(v) != nil || c.isLibraryCache(v) {
+	if isPlainInterface(v.Type()) || hasPrefix(typeName(v.Type()), "context.", "expvar.") {
+		return false
+	}
+	if c.resourceIn(v.Type()) != "" || c.connectionsIn(v) != nil || c.isLibraryCache(v) {
 		return false
 	}
 	if !c.packageOf(v).isOwn() && !c.leadsToState(v) {
