@@ -37,7 +37,8 @@ func (b *Builder) leaveModuleCache(ctx context.Context, files map[string][]byte,
 		return nil, fmt.Errorf("go env: %w", err)
 	}
 
-	// A link keeps its path, so that Go's build cache knows the packages again.
+	// A link keeps its path, so that Go's build cache knows the packages again. A copy tells such a link from the user's
+	// own replacement by the name of this directory: see readReleasedModules in package copies.
 	cache := filepath.Clean(b.moduleCache)
 	links := filepath.Join(b.toolchain.Cache, fmt.Sprintf("modules-%.4x", sha256.Sum256([]byte(cache))))
 	moved, edits := map[string][]byte{}, map[string]bool{}

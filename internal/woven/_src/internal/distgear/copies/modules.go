@@ -49,12 +49,13 @@ func readReleasedModules() map[string]bool {
 		kind, line, _ := stringslite.Cut(line, "\t")
 		path, version, _ := stringslite.Cut(line, "\t")
 
-		// The line of a replacement follows that of its module.
-		if kind == "dep" {
-			latest = path
-		}
-		if kind == "dep" || kind == "=>" {
-			released[latest] = !stringslite.HasPrefix(version, "(devel)")
+		// The line of a replacement follows that of its module. The build itself replaces each module in which it marks a
+		// root or a statement, by a link into the module cache: see leaveModuleCache in package build.
+		switch isDirectory := stringslite.HasPrefix(version, "(devel)"); kind {
+		case "dep":
+			latest, released[path] = path, !isDirectory
+		case "=>":
+			released[latest] = !isDirectory || stringslite.Index(path, "/modules-") >= 0
 		}
 	}
 	return released
