@@ -232,6 +232,7 @@ func importsKeepAllValues(t *testing.T) {
 	second.options.Binary = buildCopies(t, dir, "-tags=second").options.Binary
 	second.sharing.Renamed = []string{"main.cart.sum=main.cart.total", "main.retired=main.pensioned"}
 	second.sharing.Dropped = []string{"main.cart.legacy"}
+	second.sharing.Added = referencesOfSecond
 
 	random, steps := rand.New(rand.NewPCG(testkit.Seed(t), 0)), 0
 	for round := range testkit.Sized(3, 12) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -30,6 +31,7 @@ func TestCopies_UpgradesLeaveNoNil(t *testing.T) {
 		"spine":    typesOfTheSpineMayBeData,
 		"empty":    listedMapsAreMadeEmpty,
 		"held":     emptyMapsKeepTheirIdentity,
+		"rivals":   copiesAgreeOnEachEmptyMap,
 		"slices":   emptyMapsMoveWithTheirElements,
 		"lazy":     lazyEntriesGetEmptyMaps,
 		"import":   importedValuesGetEmptyMaps,
@@ -185,6 +187,29 @@ func emptyMapsKeepTheirIdentity(t *testing.T, b gapBuilds) {
 	one.send("count held")
 	one.awaitExit(t, protocol.ExitFatal)
 	one.stderr.await(t, "assigns to the empty map that main.tenant.pages had before")
+}
+
+func copiesAgreeOnEachEmptyMap(t *testing.T, b gapBuilds) {
+	const tenants = 300
+	b.first.start(t).expect(t, fmt.Sprint("tenants ", tenants), "ok")
+
+	copies := []*runningCopy{b.listed.start(t), b.listed.start(t), b.listed.start(t)}
+	var counting sync.WaitGroup
+	for _, c := range copies {
+		counting.Go(func() {
+			for i := range tenants {
+				c.ask(fmt.Sprint("hold pages ", i))
+				c.ask("count held")
+			}
+		})
+	}
+	counting.Wait()
+
+	for _, c := range append(copies, b.listed.start(t)) {
+		for i := range tenants {
+			c.expect(t, fmt.Sprint("show pages ", i), fmt.Sprint("true 1 ", len(copies)))
+		}
+	}
 }
 
 func emptyMapsMoveWithTheirElements(t *testing.T, b gapBuilds) {

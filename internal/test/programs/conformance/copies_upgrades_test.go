@@ -19,6 +19,9 @@ import (
 // builds are those of testdata/copies/upgrades, with one state.
 type builds struct{ first, second, wrong copiedServer }
 
+// referencesOfSecond are the fields of the second build that are nil in the values of the first.
+var referencesOfSecond = []string{"main.cart.mail", "main.item.note", "main.item.extra"}
+
 func TestCopies_Upgrades(t *testing.T) {
 	testkit.Long(t, "it needs several builds of its own")
 	t.Parallel()
@@ -48,7 +51,7 @@ func TestCopies_Upgrades(t *testing.T) {
 			b.second.options.Binary, b.wrong.options.Binary = second.options.Binary, wrong.options.Binary
 			b.second.sharing.Renamed = []string{"main.cart.sum=main.cart.total", "main.retired=main.pensioned"}
 			b.second.sharing.Dropped = []string{"main.cart.legacy"}
-			b.second.sharing.Added = []string{"main.cart.mail", "main.item.note", "main.item.extra"}
+			b.second.sharing.Added = referencesOfSecond
 			test(t, b)
 		})
 	}
@@ -287,7 +290,7 @@ func newFieldsOfModulesMustBeListed(t *testing.T, b builds) {
 	running.stderr.await(t, reason)
 	b.second.expectRefusal(t, reason)
 
-	b.second.sharing.Added = append(b.second.sharing.Added, "lru.Cache.evictions")
+	b.second.sharing.Added = slices.Concat(referencesOfSecond, []string{"lru.Cache.evictions"})
 	b.second.start(t).expect(t, "use cache", "*lru.Cache &{0 3}")
 }
 
@@ -309,7 +312,7 @@ func droppedNamesAreRemembered(t *testing.T, b builds) {
 
 	b.second.expectRefusal(t, "another build has dropped main.cart.text")
 	b.second.withVariable(protocol.EnvCompare+"=1").expectRefusal(t, "another build has dropped main.cart.text")
-	b.second.sharing.Added = append(b.second.sharing.Added, dropping.sharing.Dropped...)
+	b.second.sharing.Added = slices.Concat(referencesOfSecond, dropping.sharing.Dropped)
 	b.second.start(t).expect(t, "verify", "5")
 }
 
