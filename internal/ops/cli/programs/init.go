@@ -291,6 +291,11 @@ func formatPlan(plan *check.Plan, result proof, dir string, earlier []byte) stri
 	if !keyOfHiding.MatchString(kept) {
 		writeList(&text, "hidden", "What `distgear state show` and the console show to nobody. The copies share it all the same.", plan.Hidden)
 	}
+	if len(plan.Roots) > 0 {
+		text.WriteString("\n")
+		writeComment(&text, "", "Every map of the state that is not hidden shows its keys to anyone with the right look, also a library's map of sessions. "+
+			"init cannot tell whether keys are secrets: look through `distgear state show` once, and list each map of session IDs or tokens in hidden.")
+	}
 	if !keyOfStatistics.MatchString(kept) {
 		const meaning = "Counters that no answer waits for. A killed copy loses its last second of them, so take out any that must be exact."
 		writeList(&text, "statistics", meaning, plan.Statistics)
