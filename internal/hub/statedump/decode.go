@@ -62,7 +62,7 @@ func (im *importer) value(d *draft, s spot, raw []byte) {
 	case kind.IsNumber():
 		im.readNumber(d, s, raw)
 	case kind == catalogue.Array:
-		im.array(d, s.first(), raw, s.typ.Size)
+		im.array(d, s.first(), raw, nil, s.typ.Size)
 	case s.isTime && (raw[0] == '"' || isMarked(raw, "$")):
 		im.time(d, s, raw)
 	case kind == catalogue.Struct, kind == catalogue.Lock:
@@ -81,9 +81,11 @@ func (im *importer) value(d *draft, s spot, raw []byte) {
 
 // member reads the value with a name. Unless it is required, one that is missing is zero.
 func (im *importer) member(o object, name string, d *draft, s spot, isRequired bool) {
-	var spare []byte
+	var spare, zeroes []byte
 	if s.typ.Kind == catalogue.Slice {
 		spare = o.takeSpare(name)
+	} else if s.typ.Kind == catalogue.Array && s.typ.Size > shortArray {
+		zeroes = o.take(name + zeroesSuffix)
 	}
 
 	raw := o.take(name)
@@ -93,6 +95,8 @@ func (im *importer) member(o object, name string, d *draft, s spot, isRequired b
 	case raw == nil:
 	case spare != nil:
 		im.slice(d, s, raw, spare)
+	case zeroes != nil:
+		im.array(d, s.first(), raw, zeroes, s.typ.Size)
 	default:
 		im.value(d, s, raw)
 	}
@@ -129,9 +133,19 @@ func (im *importer) time(d *draft, s spot, raw []byte) {
 	o.finish("a time")
 }
 
-// array reads a row whose length is known.
-func (im *importer) array(d *draft, first spot, raw []byte, length uint64) {
-	if read := im.row(d, first, raw, length); read < length && length <= shortArray {
+// array reads a row whose length is known. zeroes is the count beside it, or nil.
+func (im *importer) array(d *draft, first spot, raw, zeroes []byte, length uint64) {
+	if isMarked(raw, "$") && !isMarked(raw, "$base64") {
+		o := im.membersOf(raw)
+		raw, zeroes = o.require("$value"), o.take(zeroesSuffix)
+		o.finish("an array")
+	}
+
+	switch read := im.row(d, first, raw, length); {
+	case zeroes != nil && read+parseLength(zeroes) != length:
+		fail(`this has %d elements and %d %q, and must have %d in all; %s, or correct that count`,
+			read, parseLength(zeroes), zeroesSuffix, length, keepAllParts)
+	case read < length && length <= shortArray:
 		fail("this has %d elements, and must have %d", read, length)
 	}
 }

@@ -81,7 +81,7 @@ func (im *importer) content(object uint64, s shape, raw []byte) {
 		if s.isSingle() {
 			im.value(d, s.typ.start(), raw)
 		} else {
-			im.array(d, s.typ.start(), raw, s.count)
+			im.array(d, s.typ.start(), raw, nil, s.count)
 		}
 		im.finishObject(object, s, d)
 

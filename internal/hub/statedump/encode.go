@@ -56,7 +56,7 @@ func (e *exporter) value(m *memory, s spot) {
 	case kind.IsNumber():
 		e.number(m, s)
 	case kind == catalogue.Array:
-		e.array(m, s.first(), s.typ.Size)
+		e.array(m, s.first(), s.typ.Size, "")
 	case kind == catalogue.Struct, kind == catalogue.Lock:
 		e.structure(m, s)
 	case kind == catalogue.String:
@@ -70,11 +70,14 @@ func (e *exporter) value(m *memory, s spot) {
 	}
 }
 
-// member writes a value with a name, and beside it the spare capacity of a slice.
+// member writes a value with a name, and beside it the spare capacity of a slice or the omitted zeroes of an array.
 func (e *exporter) member(name string, m *memory, s spot) {
-	if e.name(name); s.typ.Kind == catalogue.Slice {
+	switch e.name(name); s.typ.Kind {
+	case catalogue.Slice:
 		e.slice(m, s, name)
-	} else {
+	case catalogue.Array:
+		e.array(m, s.first(), s.typ.Size, name)
+	default:
 		e.value(m, s)
 	}
 }
@@ -134,12 +137,24 @@ func (e *exporter) time(m *memory, s spot) bool {
 	return ok
 }
 
-// array writes a row whose length is known from elsewhere.
-func (e *exporter) array(m *memory, first spot, length uint64) {
-	if length > shortArray {
-		length = e.withoutZeroes(m, first, length)
+// array writes a row whose length is known from elsewhere. If it is the member with a name, another member counts its
+// omitted zeroes.
+func (e *exporter) array(m *memory, first spot, length uint64, name string) {
+	if length <= shortArray {
+		e.row(m, first, length, unbounded)
+		return
 	}
-	e.row(m, first, length, unbounded)
+
+	if name == "" {
+		e.begin(`{"$value":`)
+		defer e.end("}")
+	}
+	used := e.withoutZeroes(m, first, length)
+	e.row(m, first, used, unbounded)
+
+	// A count of 0 is written too: an import fills up an array that has none, as earlier releases have written it.
+	e.name(name + zeroesSuffix)
+	e.out = appendCount(e.out, length-used)
 }
 
 // withoutZeroes returns the length of a row without the zero values at its end.

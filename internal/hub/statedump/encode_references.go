@@ -118,7 +118,7 @@ func (e *exporter) content(object uint64, s shape) {
 		if s.isSingle() {
 			e.value(m, s.typ.start())
 		} else {
-			e.array(m, s.typ.start(), s.count)
+			e.array(m, s.typ.start(), s.count, "")
 		}
 		e.release(m)
 

@@ -27,6 +27,10 @@ type Origin struct {
 	At   time.Time
 }
 
+// idOffset scatters the IDs of different exports, so that a reference from one finds no object in another. If each began
+// at 1, it would find a wrong one. The offset leaves more than a billion of the 32-bit IDs that every release imports.
+func (o Origin) idOffset() uint32 { return 3 * uint32(o.At.Nanosecond()) }
+
 // An exporter writes one file.
 type exporter struct {
 	*census
@@ -65,7 +69,7 @@ func Export(state *coordinator.Snapshot, origin Origin, w io.Writer, pause func(
 			h.Catalogue = append(h.Catalogue, readEntry(encoded))
 		}
 
-		e := &exporter{census: takeCensus(s, state.Heap.Roots), w: w, paths: map[uint64]string{}}
+		e := &exporter{census: takeCensus(s, state.Heap.Roots, origin.idOffset()), w: w, paths: map[uint64]string{}}
 		e.lastID = e.shared
 		e.writeHeader(&h, state.Heap.Roots)
 		e.writeObjects()

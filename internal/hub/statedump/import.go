@@ -10,6 +10,7 @@ import (
 	"hash/maphash"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,6 +58,7 @@ type importer struct {
 	undefined    int
 	dutyTables   map[uint64]bool
 	paths        map[uint32]uint64 // by ID: the hash of the "path" in the line of an object
+	mapsByPath   map[uint64]uint32 // by such a hash: the ID of the map, or 0 if the path does not identify one
 
 	// seen has the line of each entry of a map with an ID, by a hash of both. The seed is new for each import, so a
 	// collision would not happen again.
@@ -73,6 +75,7 @@ type listedObject struct {
 	shape     uint32
 	line      uint32 // that defines it, or else the first that refers to it
 	isDefined bool
+	isInList  bool // its first mention is within an element, which a "path" does not name
 }
 
 // An openObject is the row or the channel whose lines are being read.
@@ -87,7 +90,8 @@ type openObject struct {
 func Import(r io.Reader, to Destination) (summary Summary, err error) {
 	im := &importer{
 		committer: committer{to: to}, listed: map[uint32]listedObject{}, shapeIndexes: map[shape]uint32{},
-		dutyTables: map[uint64]bool{}, paths: map[uint32]uint64{}, seen: map[uint64]uint32{}, seed: maphash.MakeSeed(),
+		dutyTables: map[uint64]bool{}, paths: map[uint32]uint64{}, mapsByPath: map[uint64]uint32{},
+		seen: map[uint64]uint32{}, seed: maphash.MakeSeed(),
 	}
 	var lines *scanner
 	err = catch(func() {
@@ -121,7 +125,8 @@ func (im *importer) readFile(lines *scanner) Summary {
 
 	if id, line := im.firstUndefined(); id != 0 {
 		lines.line = line
-		fail(`this refers to the object %d, and no line has "id": %[1]d; keep that line, or remove all references to it`, id)
+		fail(`this refers to the object %d, and no line has "id": %[1]d; keep that line, or remove all references to it. `+
+			`A reference from another export needs the ID that its object has in this file`, id)
 	}
 
 	summary.Objects = im.lastInline + uint64(len(im.listed))
@@ -247,7 +252,8 @@ func (im *importer) mention(id uint32, s shape) uint64 {
 		index = uint32(len(im.shapes))
 		im.shapes, im.shapeIndexes[s] = append(im.shapes, s), index
 	}
-	im.listed[id] = listedObject{shape: index, line: uint32(im.line)}
+	isInList := slices.ContainsFunc(im.path, func(s step) bool { return s.name == "" })
+	im.listed[id] = listedObject{shape: index, line: uint32(im.line), isInList: isInList}
 	im.undefined++
 	im.declare(im.objectOf(id), s)
 	return im.objectOf(id)
@@ -304,7 +310,7 @@ func (im *importer) readLine(raw []byte) (exportedLines uint64) {
 	im.closeObject()
 	if id := line.take("id"); id != nil {
 		if im.readObject(parseID(id), line); path != 0 {
-			im.paths[parseID(id)] = path
+			im.recordPath(parseID(id), path)
 		}
 		line.finish("the line of an object")
 		return 0
@@ -318,13 +324,28 @@ func (im *importer) readLine(raw []byte) (exportedLines uint64) {
 	return exportedLines
 }
 
+func (im *importer) recordPath(id uint32, path uint64) {
+	im.paths[id] = path
+
+	known := im.listed[id]
+	if im.shapes[known.shape].class != ofMap {
+		return
+	}
+	if _, isTaken := im.mapsByPath[path]; isTaken || known.isInList {
+		id = 0
+	}
+	im.mapsByPath[path] = id
+}
+
 func (im *importer) readObject(id uint32, line object) {
 	if known := im.listed[id]; known.isDefined {
 		fail("the object %d is defined in line %d already", id, known.line)
 	}
 	s := im.parseShape(string(parseText(line.require("type"))))
 	object := im.mention(id, s)
-	im.listed[id] = listedObject{im.listed[id].shape, uint32(im.line), true}
+	defined := im.listed[id]
+	defined.line, defined.isDefined = uint32(im.line), true
+	im.listed[id] = defined
 	im.undefined--
 
 	switch {
@@ -351,6 +372,11 @@ func (im *importer) readObject(id uint32, line object) {
 
 // readPart reads an entry of a map, a value in a channel, or some elements of a row. path is a hash, or 0 for none.
 func (im *importer) readPart(id uint32, path uint64, line object) {
+	// An entry from another export has an ID that means nothing here, but its path does.
+	if _, isListed := im.listed[id]; !isListed && im.mapsByPath[path] != 0 {
+		id = im.mapsByPath[path]
+	}
+
 	known := im.listed[id]
 	if !known.isDefined {
 		fail(`this is a part of the object %d, and no earlier line has "id": %[1]d`, id)

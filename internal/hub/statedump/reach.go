@@ -29,7 +29,7 @@ type neighbourhood struct {
 
 	toVisit, toVisitInKey uint32
 
-	sharedBefore uint32 // the number of shared objects with smaller IDs
+	sharedBefore uint32 // the last ID in the file before those of these objects
 	shapes       [neighbours]uint32
 }
 
@@ -39,7 +39,7 @@ type census struct {
 	byNumber map[uint64]*neighbourhood
 	all      []*neighbourhood // by ascending IDs once the walk has ended
 	pending  []*neighbourhood
-	shared   uint32
+	shared   uint32 // the last ID in the file that a shared object has
 
 	shapes       []shape
 	shapeIndexes map[storedShape]uint32
@@ -50,8 +50,9 @@ type storedShape struct {
 	mapType string
 }
 
-func takeCensus(s *source, roots []protocol.Root) *census {
-	c := &census{source: s, byNumber: map[uint64]*neighbourhood{}, shapeIndexes: map[storedShape]uint32{}}
+// takeCensus numbers the shared objects from idOffset+1 on.
+func takeCensus(s *source, roots []protocol.Root, idOffset uint32) *census {
+	c := &census{source: s, shared: idOffset, byNumber: map[uint64]*neighbourhood{}, shapeIndexes: map[storedShape]uint32{}}
 	for _, root := range roots {
 		if root.IsVariable {
 			c.reach(root.Object)

@@ -47,6 +47,9 @@ const (
 
 	// spareSuffix follows the name of a member with a slice, in the name of the member with its spare capacity.
 	spareSuffix = "$spare"
+
+	// zeroesSuffix follows the name of a member with a long array, in the name of the member that counts the omitted zeroes.
+	zeroesSuffix = "$zeroes"
 )
 
 // A Fault says what is wrong with a file, or what keeps a state from being written as one.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 	"unicode/utf16"
 
 	"github.com/distgear/distgear/internal/hub/storedform"
@@ -259,6 +260,96 @@ func TestImport_ARowInOneLineKeepsItsLength(t *testing.T) {
 		if got := expectFault(t, `{"distgear":"state","version":1,`+strings.Replace(file, "[1,2,3]", "[1,3]", 1)); !strings.Contains(got, "must have 100 in all") {
 			t.Errorf("%s: got %q", of, got)
 		}
+	}
+}
+
+// withField returns the shop with a further field in its sessions, and Anna's value of that.
+func withField(t *testing.T, types, fieldType, members string) string {
+	return strings.NewReplacer(
+		`{"type":"main.session","kind"`, types+`,{"type":"main.session","kind"`,
+		`{"name":"user",`, `{"name":"added","type":"`+fieldType+`"},{"name":"user",`,
+		`"user":"Anna"`, members+`,"user":"Anna"`,
+	).Replace(shopFile(t))
+}
+
+func TestImport_ALongArrayKeepsItsLength(t *testing.T) {
+	const types = `{"type":"[65]int","kind":"array","size":65,"elem":"int"},{"type":"[1][65]int","kind":"array","size":1,"elem":"[65]int"},` +
+		`{"type":"*[65]int","kind":"pointer","elem":"[65]int"},{"type":"[][65]int","kind":"slice","elem":"[65]int"}`
+	full := "[71,72" + strings.Repeat(",3", 63) + "]"
+
+	// The files have no counts, like those of earlier releases.
+	for _, c := range []struct{ fieldType, value, exported string }{
+		{"[65]int", "[71,72]", `[71,72],"added$zeroes":63`},
+		{"[65]int", full, full + `,"added$zeroes":0`},
+		{"[1][65]int", "[[71,72]]", `[{"$value":[71,72],"$zeroes":63}]`},
+		{"[][65]int", "[[71,72]]", `[{"$value":[71,72],"$zeroes":63}]`},
+		{"*[65]int", "[71,72]", `{"$value":{"$value":[71,72],"$zeroes":63}}`},
+		{"*[65]int", `{"$of":"[70]int","$value":[71,72]}`, `{"$of":"[70]int","$value":{"$value":[71,72],"$zeroes":68}}`},
+	} {
+		exported := imported(t, withField(t, types, c.fieldType, `"added":`+c.value)).export(t, func() {})
+		if !strings.Contains(exported, `"added":`+c.exported) {
+			t.Errorf("the export lacks %s:\n%s", c.exported, exported[strings.Index(exported, `"key":"anna"`):][:300])
+		}
+
+		file := `{"distgear":"state","version":1,` + exported
+		expectLines(t, imported(t, asJQ(t, file)).export(t, func() {}), exported)
+		if got := expectFault(t, strings.Replace(file, "[71,72", "[72", 1)); !strings.Contains(got, `"$zeroes", and must have`) {
+			t.Errorf("%s: got %q", c.fieldType, got)
+		}
+	}
+}
+
+// exportAt returns the whole export of a file's import.
+func exportAt(t *testing.T, file string, nanosecond int) string {
+	var exported strings.Builder
+	origin := Origin{At: time.Date(2027, 1, 2, 3, 4, 5, nanosecond, time.UTC)}
+	if err := Export(imported(t, file).Freeze(1<<30), origin, &exported, func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	return exported.String()
+}
+
+// pasteEntry adds the entry with a key from one file to another, under the key "pasted".
+func pasteEntry(t *testing.T, from, key, to string) string {
+	for line := range strings.Lines(from) {
+		if before, after, ok := strings.Cut(line, `"key":"`+key+`"`); ok {
+			return strings.Replace(to, `{"end"`, before+`"key":"pasted"`+after+`{"end"`, 1)
+		}
+	}
+	t.Fatalf("the file lacks the key %s", key)
+	return ""
+}
+
+func TestImport_AReferenceFromAnotherExportIsRefused(t *testing.T) {
+	shop := shopFile(t)
+	later := exportAt(t, strings.Replace(shop, `"Bert"`, `"Carl"`, 1), 999_999_999)
+
+	for _, earlier := range []string{shop, exportAt(t, shop, 123_456_789)} {
+		if got := expectFault(t, pasteEntry(t, earlier, "bert", later)); !strings.Contains(got, "A reference from another export") {
+			t.Errorf("got %q", got)
+		}
+
+		// An entry without references finds its map by its path.
+		got := imported(t, pasteEntry(t, earlier, "nobody", later)).export(t, func() {})
+		if !strings.Contains(got, `"path":"main.shop.sessions","key":"pasted","value":null`) {
+			t.Errorf("the entry is missing in %s", got)
+		}
+	}
+}
+
+// The maps in an array have one path, and only those with entries have a line.
+func TestImport_AnEntryFromAnotherExportFindsNoShard(t *testing.T) {
+	withShards := func(shards string) string {
+		return strings.NewReplacer(
+			`{"type":"main.shop","kind"`, `{"type":"shards","kind":"array","size":2,"elem":"map[string]*main.session"},{"type":"main.shop","kind"`,
+			`{"name":"open",`, `{"name":"shards","type":"shards"},{"name":"open",`,
+			`"open":true`, `"shards":`+shards+`,"open":true`,
+		).Replace(shopFile(t))
+	}
+	earlier, later := exportAt(t, withShards(`[{"left":null},{}]`), 1000), exportAt(t, withShards(`[{},{"right":null}]`), 2000)
+
+	if got := expectFault(t, pasteEntry(t, earlier, "left", later)); !strings.Contains(got, "no earlier line has") {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -19,7 +19,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -119,7 +121,7 @@ func importState(t *testing.T, file []byte) launch.ForCopies {
 func expectEqualExports(t *testing.T, before, after []byte) {
 	t.Helper()
 	linesOf := func(file []byte) []string {
-		_, rest, _ := strings.Cut(string(file), `"clock":`)
+		_, rest, _ := strings.Cut(withIDsFromZero(string(file)), `"clock":`)
 		return slices.Sorted(strings.Lines(rest))
 	}
 
@@ -133,6 +135,22 @@ func expectEqualExports(t *testing.T, before, after []byte) {
 	if len(want) != len(got) {
 		t.Errorf("an export has %d lines, and that of its import %d", len(want), len(got))
 	}
+}
+
+// withIDsFromZero takes away the offset that each export adds to its IDs. The first object has the lowest.
+func withIDsFromZero(file string) string {
+	first := regexp.MustCompile(`\n\{"id":(\d+)`).FindStringSubmatch(file)
+	if first == nil {
+		return file
+	}
+	lowest, _ := strconv.Atoi(first[1])
+
+	ids := regexp.MustCompile(`(\n\{"id"|\n\{"in"|\{"\$ref"|\{"path":"[^"]*","id"):\d+`)
+	return ids.ReplaceAllStringFunc(file, func(member string) string {
+		digits := strings.LastIndex(member, ":") + 1
+		id, _ := strconv.Atoi(member[digits:])
+		return member[:digits] + strconv.Itoa(id-lowest)
+	})
 }
 
 // A reimportingHub replaces its state by an import before it attaches a copy that finds no other.
