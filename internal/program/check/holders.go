@@ -45,6 +45,7 @@ type survey struct {
 	*mutationFinder
 	holders     []holder
 	sharedSets  []*types.Var // the sets of connections that count as state
+	isNarrow    bool         // a plan shares only what was seen to change
 	callsByName bool         // the program may call methods by reflection
 
 	sightings   []*sighting               // what running copies have seen change

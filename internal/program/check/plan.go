@@ -95,12 +95,14 @@ type planner struct {
 	needs  needs
 	roots  []root
 	assets []asset // those of the roots
+	omits  func(asset) bool
 	last   *copyChecker
 }
 
 func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 	p := &planner{survey: s.sharing(n.sets), rules: s, needs: n, Plan: &Plan{Package: command.ImportPath, Module: command.modulePath(), Accepts: len(s.toAccept) > 0}}
-	chosen, _ := p.chooseRoots(nil, func(asset) bool { return false })
+	p.omits = p.omissions()
+	chosen, _ := p.chooseRoots(nil, p.omits)
 	for _, h := range chosen {
 		p.addRoot(h.variable, s.reasonForRoot(h))
 	}
@@ -148,7 +150,7 @@ func (p *planner) addRoot(v *types.Var, why string) {
 	p.roots, p.Roots = append(p.roots, root{p.nameOf(v), v}), append(p.Roots, Choice{p.nameOf(v), why})
 	for _, h := range p.holders {
 		if h.variable == v {
-			p.assets = append(p.assets, h.assets...)
+			p.assets = append(p.assets, slices.DeleteFunc(slices.Clone(h.assets), p.omits)...)
 		}
 	}
 }

@@ -161,7 +161,10 @@ func (p *planner) listInherited() {
 	var chosen []*bequest
 	for _, d := range f.debts {
 		b := f.bequestOf(d)
-		if b != nil && len(b.entries) > 0 && (b.objection == nil || is[*ast.GoStmt](p.parents[d.at]) && p.isOwnCode(b.objection.at)) {
+		if b == nil || len(b.entries) == 0 {
+			continue
+		}
+		if b.objection == nil || !p.isNarrow && is[*ast.GoStmt](p.parents[d.at]) && p.isOwnCode(b.objection.at) {
 			chosen = append(chosen, b)
 		}
 	}

@@ -26,6 +26,7 @@ type Survey struct {
 	Repeat []witness.Change // during a second run of the command, when caches are warm
 
 	Exit       int  // of the command's first run
+	HasServed  bool // all copies have begun to serve
 	HasClients bool // one has come to the front
 
 	// Failure is nil if all copies have joined, and each was killed and replaced while another served.
@@ -37,6 +38,7 @@ type Survey struct {
 func Observe(ctx context.Context, config Config) (s Survey, err error) {
 	t := newTrial(ctx, config)
 	cause := t.conduct(func() {
+		s.HasServed = true
 		t.serveDoor(&door{}, t.Front)
 		if t.Command != "" {
 			t.observeCommand(&s)

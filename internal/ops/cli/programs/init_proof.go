@@ -28,7 +28,7 @@ import (
 const (
 	// mostRounds bounds the builds of one proof. A round adds at least one setting, and tests that fail early reveal
 	// their state a part at a time.
-	mostRounds = 8
+	mostRounds = 10
 
 	// proofCopies is the least number with which one copy can miss what another has done.
 	proofCopies = 2
@@ -40,6 +40,7 @@ const (
 // A proof says how far a plan is verified. The zero value stands for a plan that was not run.
 type proof struct {
 	hasRun, hasTests bool
+	hasServed        bool // the copies have begun to serve
 	failsAtFaults    bool // the tests have passed without them
 
 	failure string   // a clause; empty if the copies have passed
@@ -61,6 +62,13 @@ type prover struct {
 	join   string
 	whyOne string // a reason that the source does not show
 
+	planned     *check.Plan // by the source, for the first plannedWith changes of state
+	plannedWith int
+
+	full       *check.Plan // the last plan that was not narrow, once one is
+	fullResult proof
+
+	isNarrow      bool // the plan with all that the source suggests has failed
 	countsExactly bool // the tests may have missed the additions that a kill takes from statistics
 }
 
@@ -104,6 +112,10 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 			next, isSettled = p.plan(), false
 		}
 
+		// If neither has worked, the cause lies elsewhere, and the full plan is the better start for the user.
+		if (isSettled || round == mostRounds) && result.failure != "" && p.isNarrow {
+			return p.full, p.fullResult, nil
+		}
 		if isSettled {
 			next.Findings = addObservations(next.Findings, private)
 			return next, result, nil
@@ -116,25 +128,40 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 	}
 }
 
-// retreat gives up a choice that only makes the copies faster, and reports whether there was one. All that is known is in
+// retreat gives up a choice that rests on the source alone, and reports whether there was one. All that was observed is in
 // the plan, so what is still wrong may come from such a choice.
 func (p *prover) retreat(plan *check.Plan, result proof, private []check.Observation) bool {
 	switch {
 	case result.failsAtFaults && len(plan.Statistics) > 0:
 		p.countsExactly = true
 		return true
-	case len(plan.WhyOneActive) > 0:
-		return false
-	case len(private) > 0:
+	case len(plan.WhyOneActive) == 0 && len(private) > 0:
 		p.whyOne = "no root can share " + private[0].Name
-	case result.failure != "" && result.log != nil:
+		return true
+	case len(plan.WhyOneActive) == 0 && result.failure != "" && result.hasServed:
 		p.whyOne = "with all copies serving, " + result.failure
+		return true
+	case result.failure != "" && result.hasTests && !p.isNarrow:
+		p.isNarrow, p.planned, p.full, p.fullResult = true, nil, plan, result
+		p.full.Findings = addObservations(plan.Findings, private)
+		p.warnf("that has failed: %s; from here on, only what requests are seen to change is shared", result.failure)
+		return true
 	}
-	return p.whyOne != ""
+	return false
 }
 
 func (p *prover) plan() *check.Plan {
-	plan := p.server.Plan(p.state)
+	// To plan a large program takes a minute.
+	if p.planned == nil || p.plannedWith != len(p.state) {
+		if p.plannedWith = len(p.state); p.isNarrow {
+			p.planned = p.server.NarrowPlan(p.state)
+		} else {
+			p.planned = p.server.Plan(p.state)
+		}
+	}
+
+	plan := new(*p.planned)
+	plan.Findings = slices.Clone(plan.Findings)
 	if p.countsExactly {
 		plan.Statistics = nil
 	}
@@ -187,6 +214,12 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 		return result, nil, err
 	}
 
+	// `distgear build` would refuse the settings, whatever the trial shows.
+	if i := slices.IndexFunc(plan.Findings, check.Finding.RefusesBuild); i >= 0 && result.hasTests && !p.isNarrow {
+		result.failure = "the build refuses them: " + plan.Findings[i].What
+		return result, nil, nil
+	}
+
 	config := p.config
 	config.Sharing, config.Options.Grace = launch.Sharing(s.Copies), s.Grace
 	if config.Options.Binary, err = p.builder.ExecutableOfCopies(ctx, p.targets, build.NamesOf(s.Copies)); ctx.Err() != nil {
@@ -206,7 +239,7 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 	if err != nil {
 		return result, nil, command.Errorf(command.Failed, "%w", err)
 	}
-	result.failure = failureOf(survey, result)
+	result.failure, result.hasServed = failureOf(survey, result), survey.HasServed
 	p.join = cmp.Or(witness.JoinRemedy(strings.Join(result.log.warnings, "\n")), p.join)
 
 	state, others := sortChanges(survey, plan)
