@@ -95,14 +95,12 @@ type planner struct {
 	needs  needs
 	roots  []root
 	assets []asset // those of the roots
-	omits  func(asset) bool
 	last   *copyChecker
 }
 
 func (s *survey) planOnce(command *sourcePackage, n needs) *planner {
 	p := &planner{survey: s.sharing(n.sets), rules: s, needs: n, Plan: &Plan{Package: command.ImportPath, Module: command.modulePath(), Accepts: len(s.toAccept) > 0}}
-	p.omits = p.omissions()
-	chosen, _ := p.chooseRoots(nil, p.omits)
+	chosen, _ := p.chooseRoots(nil, p.omissions())
 	for _, h := range chosen {
 		p.addRoot(h.variable, s.reasonForRoot(h))
 	}
@@ -150,7 +148,7 @@ func (p *planner) addRoot(v *types.Var, why string) {
 	p.roots, p.Roots = append(p.roots, root{p.nameOf(v), v}), append(p.Roots, Choice{p.nameOf(v), why})
 	for _, h := range p.holders {
 		if h.variable == v {
-			p.assets = append(p.assets, slices.DeleteFunc(slices.Clone(h.assets), p.omits)...)
+			p.assets = append(p.assets, slices.DeleteFunc(slices.Clone(h.assets), p.omissions())...)
 		}
 	}
 }

@@ -36,6 +36,10 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 
 	atStart("runtime", "dgPanicOfDroppedMethod()", "unreachableMethod")
 
+	// Copies must not all draw the same sequence.
+	atStart("math/rand", "if dgIgnoresSeed() { return dgUnseeded }", "globalRand")
+	atStart("math/rand", "dgNoteSeed()", "Seed")
+
 	// A signal to a whole service also comes by way of the launcher. That holds for home too.
 	atStart("runtime", "dgEndIfNotJoined($1); if dgIsEcho($1, $2) || dgHoldsBack($1) { return }", "sighandler")
 

@@ -29,9 +29,6 @@ import (
 	"syscall"
 )
 
-// DefaultRouter is set by package http to its DefaultServeMux, to which no table of the image leads.
-var DefaultRouter any
-
 // Start answers the launcher's requests from now on, if the launcher has given this process a socket for them.
 func Start() {
 	if socket := runtime.DGNumberSetting(protocol.EnvLooks); socket != 0 {

@@ -1,5 +1,0 @@
-package http
-
-import "internal/distgear/witness"
-
-func init() { witness.DefaultRouter = DefaultServeMux }
