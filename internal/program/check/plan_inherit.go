@@ -65,6 +65,14 @@ func (s *survey) plan(command *sourcePackage) *Plan {
 func (p *planner) withTables(command *sourcePackage, tables ...*types.Var) *planner {
 	shared := p.rules.planWithNeeds(command, needs{slices.Concat(p.needs.sets, tables), p.needs.roots})
 	isWorse := func(f Finding) bool {
+		// A narrow plan follows one that has lost the tables, and has failed.
+		if p.isNarrow {
+			return f.RefusesBuild()
+		}
+		if f.Code == "stored-setting" { // that a deployment cannot revoke an entry is no reason to lose them all
+			return false
+		}
+
 		isOld := slices.ContainsFunc(p.Findings, func(old Finding) bool { return old.Code == f.Code && old.Name == f.Name })
 		isForUserToMend := f.Code == "unsafe-restart" && f.isInOwnCode
 		return f.IsFault() && !isOld && !isForUserToMend && (f.Code != "registration-gap" || f.Kind != Lost)
