@@ -8,7 +8,7 @@ drivers=internal/test/library/sql/drivers # a module of its own
 machines=(./internal/machine/... ./internal/ledger/{fsm,work} ./internal/node/objects/lockcache ./internal/node/runs/plan ./internal/woven/{asm,placement}) # pure, and explored at length
 
 # These only compute, or wait for the go command. They start no goroutine, so -race would only slow them down.
-sequential=(./geartest/history ./internal/{test/deps,net/membership/members,base/userjson,hub/statedump,woven/readahead,program/check} ./internal/test/programs/{survey,workbench})
+sequential=(./geartest/history ./internal/{test/deps,net/membership/members,base/userjson,hub/statedump,woven/readahead,program/check{,/servers}} ./internal/test/programs/{survey,workbench})
 
 # At whole length these move hundreds of megabytes, which takes minutes with -race.
 bulky=(./hub ./examples/wordcount)
@@ -23,7 +23,7 @@ race=(-race -gcflags=all=-dwarf=false) # debug information takes a tenth of the 
 
 # The type checker and the compressor only compute on their caller's data, and are several times slower with -race.
 if [ "$form" != release ]; then
-	for pattern in go/... github.com/distgear/distgear/internal/program/check github.com/klauspost/compress/{zstd/...,huff0,fse}; do
+	for pattern in go/... github.com/distgear/distgear/internal/program/check/... github.com/klauspost/compress/{zstd/...,huff0,fse}; do
 		race+=("-gcflags=$pattern=-race=false -dwarf=false")
 	done
 fi

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/distgear/distgear/internal/program/check/source"
 )
 
 // A cacheEntry has the findings for one content of a program. The zero value keeps nothing.
@@ -19,7 +21,7 @@ type cacheEntry struct {
 }
 
 // newCacheEntry returns the entry for what Run would read: the sources, the settings, and the rules of this executable.
-func newCacheEntry(o Options, listed []*sourcePackage) cacheEntry {
+func newCacheEntry(o Options, listed []*source.Package) cacheEntry {
 	executable, err := os.Executable()
 	if err != nil || o.Cache == "" || o.Copies == nil || len(listed) == 0 || hasOverlay(o) {
 		return cacheEntry{}
@@ -32,7 +34,7 @@ func newCacheEntry(o Options, listed []*sourcePackage) cacheEntry {
 	key := sha256.New()
 	_, _ = fmt.Fprintf(key, "%d %v %#v\n", rules.Size(), rules.ModTime().UnixNano(), *o.Copies)
 	for _, pkg := range listed {
-		_, _ = fmt.Fprintln(key, pkg.ImportPath, pkg.Dir, pkg.isOwn(), pkg.DepOnly, pkg.GoFiles, pkg.CgoFiles)
+		_, _ = fmt.Fprintln(key, pkg.ImportPath, pkg.Dir, pkg.IsOwn(), pkg.DepOnly, pkg.GoFiles, pkg.CgoFiles)
 		if pkg.Standard {
 			continue
 		}
@@ -51,7 +53,7 @@ func newCacheEntry(o Options, listed []*sourcePackage) cacheEntry {
 }
 
 func hasOverlay(o Options) bool {
-	replaced, err := readOverlay(o)
+	replaced, err := source.ReadOverlay(o.query())
 	return err != nil || len(replaced) > 0
 }
 

@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/distgear/distgear/internal/program/check/source"
 )
 
 func TestRun_KeepsFindingsUntilSourceOrSettingsChange(t *testing.T) {
-	const source = "package main\nvar hits, other int\nvar requests chan int\nfunc main() { for range requests { hits++ } }\n"
+	const text = "package main\nvar hits, other int\nvar requests chan int\nfunc main() { for range requests { hits++ } }\n"
 
-	o := writeArchive(t, txtar.Parse([]byte("-- main.go --\n"+source)), Options{Cache: t.TempDir(), Copies: &Copies{Roots: []string{"main.hits"}}})
-	listed, err := listPackages(t.Context(), o)
+	o := writeArchive(t, txtar.Parse([]byte("-- main.go --\n"+text)), Options{Cache: t.TempDir(), Copies: &Copies{Roots: []string{"main.hits"}}})
+	listed, err := source.List(t.Context(), o.query())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +37,7 @@ func TestRun_KeepsFindingsUntilSourceOrSettingsChange(t *testing.T) {
 	if o.Copies.OneActive = true; comesFromCache() {
 		t.Error("the cache has ignored a setting")
 	}
-	if err := os.WriteFile(filepath.Join(o.Dir, "main.go"), []byte(source+"\n"), 0o600); err != nil || comesFromCache() {
+	if err := os.WriteFile(filepath.Join(o.Dir, "main.go"), []byte(text+"\n"), 0o600); err != nil || comesFromCache() {
 		t.Errorf("the cache has ignored the source, or: %v", err)
 	}
 }

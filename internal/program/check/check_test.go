@@ -104,7 +104,7 @@ func compareWithComments(t *testing.T, archive *txtar.Archive, o Options) {
 
 func TestSettings(t *testing.T) {
 	testkit.Long(t, "it type-checks much of the standard library")
-	const source = `-- main.go --
+	const text = `-- main.go --
 package main
 type Pool struct{}
 func (*Pool) run() { go func() {}() }
@@ -123,7 +123,7 @@ func main() {
 		{"main", "main", "home home home"},
 		{"ain.go:6 main.work", "main.go:7", "unused-entry unused-entry free free spread"},
 	} {
-		findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Home: strings.Fields(c.home), Spread: strings.Fields(c.spread)})
+		findings, err := checkArchive(t, txtar.Parse([]byte(text)), Options{Home: strings.Fields(c.home), Spread: strings.Fields(c.spread)})
 		var got []string
 		for _, f := range findings {
 			switch {
@@ -154,7 +154,7 @@ func TestSettings_CoverOtherModules(t *testing.T) {
 
 // The running program matches the settings with functions, so a variable or an interface must not match here.
 func TestSettings_NameOnlyFunctions(t *testing.T) {
-	const source = `-- main.go --
+	const text = `-- main.go --
 package main
 var hook func()
 type Runner interface{ Run() }
@@ -165,7 +165,7 @@ func start(r Runner, local func()) {
 }
 func main() {}
 `
-	findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Home: []string{"main.hook", "main.Runner.Run"}})
+	findings, err := checkArchive(t, txtar.Parse([]byte(text)), Options{Home: []string{"main.hook", "main.Runner.Run"}})
 	var kinds []Kind
 	for _, f := range findings {
 		kinds = append(kinds, f.Kind)
@@ -176,7 +176,7 @@ func main() {}
 }
 
 func TestBuildFlags(t *testing.T) {
-	const source = `-- main.go --
+	const text = `-- main.go --
 package main
 func main() {}
 -- tagged.go --
@@ -191,7 +191,7 @@ func main() { go main() }
 {"Replace": {"main.go": "other.txt"}}
 `
 	for flag, want := range map[string]string{"-tags=extra": "tagged.go", "-overlay=overlay.json": "main.go"} {
-		findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{BuildFlags: []string{flag}})
+		findings, err := checkArchive(t, txtar.Parse([]byte(text)), Options{BuildFlags: []string{flag}})
 		if err != nil || len(findings) != 1 || findings[0].File != want {
 			t.Errorf("%s: got %v, %v; want one finding in %s", flag, findings, err, want)
 		}

@@ -39,7 +39,7 @@ func TestCopies_Advice(t *testing.T) {
 }
 
 func TestCopies_AdviceHasOnlyNamesThatTheBuildAccepts(t *testing.T) {
-	const source = `-- main.go --
+	const text = `-- main.go --
 package main
 var requests chan int
 var stock int
@@ -51,7 +51,7 @@ func main() {
 var stats struct{ hits int }
 func init() { go func() { for range requests { stats.hits++ } }() }
 `
-	findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Copies: &Copies{Roots: []string{"main.stock"}}})
+	findings, err := checkArchive(t, txtar.Parse([]byte(text)), Options{Copies: &Copies{Roots: []string{"main.stock"}}})
 	var names []string
 	for _, f := range findings {
 		if f.Kind == Differs && !strings.Contains(f.Do, "in own") {

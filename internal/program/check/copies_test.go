@@ -56,7 +56,7 @@ func TestCopies_SuggestsRootsThatLeaveNoFinding(t *testing.T) {
 }
 
 func TestCopies_Kinds(t *testing.T) {
-	const source = `-- main.go --
+	const text = `-- main.go --
 package main
 import "sync/atomic"
 var total int64
@@ -75,7 +75,7 @@ func main() {
 		{Copies{Roots: []string{"main.total"}}, "shared wrong root differs root refused"},
 		{Copies{Roots: []string{"main.total"}, Own: []string{"main.nextID", "main.ticket"}, Unlocked: true}, "shared"},
 	} {
-		findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Copies: &c.settings})
+		findings, err := checkArchive(t, txtar.Parse([]byte(text)), Options{Copies: &c.settings})
 		var kinds []string
 		for _, f := range findings {
 			kinds = append(kinds, string(f.Kind))
@@ -88,7 +88,7 @@ func main() {
 
 // The advice for a setting would give each copy a counter of its own. None of these changes counts as serving.
 func TestCopies_ACounterIsNoSetting(t *testing.T) {
-	const source = `-- go.mod --
+	const text = `-- go.mod --
 module example
 go 1.25
 require example.com/tally v1.0.0
@@ -112,7 +112,7 @@ func Configure(port int64) { all.port = port + 1; all.path += "/" }
 func Next() { all.hits++ }
 func (c *counter) ByReflection(n int64) { c.bytes += n; c.stock = c.stock - n; atomic.AddInt64(&c.serial, 1) }
 `
-	findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Copies: &Copies{Roots: []string{"tally.all"}}})
+	findings, err := checkArchive(t, txtar.Parse([]byte(text)), Options{Copies: &Copies{Roots: []string{"tally.all"}}})
 	var got []string
 	for _, f := range findings {
 		if f.Code == "stored-setting" {
@@ -134,7 +134,7 @@ func TestCopies_NeedAMainPackage(t *testing.T) {
 // Choose would not take a constructor that start-up may skip, but a user can name one. Its value is shared under each
 // name that it gets, unless the program makes several, or has another value in its place.
 func TestCopies_ARootThatStartUpMaySkip(t *testing.T) {
-	const source = `-- main.go --
+	const text = `-- main.go --
 package main
 import ("net/http"; "os"; "sync/atomic")
 var laps, pits *atomic.Int64
@@ -152,7 +152,7 @@ func main() {
 		"laps = newLaps() } else { laps = new(atomic.Int64)":         "main.laps main.pits",
 		"l := newLaps(); laps = l } else { laps = new(atomic.Int64)": "main.laps main.pits",
 	} {
-		archive := txtar.Parse([]byte(strings.Replace(source, "START", start, 1)))
+		archive := txtar.Parse([]byte(strings.Replace(text, "START", start, 1)))
 		findings, err := checkArchive(t, archive, Options{Copies: &Copies{Roots: []string{"main.newLaps"}}})
 		var private []string
 		for _, f := range findings {

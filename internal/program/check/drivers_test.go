@@ -7,7 +7,7 @@ import (
 )
 
 func TestCopies_EmbeddedDriversUnderOtherNames(t *testing.T) {
-	const source = `-- sqlite/sqlite.go --
+	const text = `-- sqlite/sqlite.go --
 package sqlite
 import ("database/sql"; "database/sql/driver")
 type Driver struct{ driver.Driver }
@@ -29,5 +29,5 @@ func main() {
 	sql.Open(os.Args[1], "shop.db") // want embedded-database: sqlite is an embedded database
 }
 `
-	compareWithComments(t, txtar.Parse([]byte(source)), Options{Packages: []string{"./..."}, Copies: &Copies{Roots: []string{"main.hits"}}})
+	compareWithComments(t, txtar.Parse([]byte(text)), Options{Packages: []string{"./..."}, Copies: &Copies{Roots: []string{"main.hits"}}})
 }

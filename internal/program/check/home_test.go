@@ -9,7 +9,7 @@ import (
 )
 
 func TestHome_AdviceNamesEveryGoStatementOnTheWay(t *testing.T) {
-	const source = `-- main.go --
+	const text = `-- main.go --
 package main
 import "syscall"
 func replace() { syscall.Exec("next", nil, nil) }
@@ -27,7 +27,7 @@ func main() {
 		"main.go:5":           {"list main.go:8 in the setting home"},
 		"main.go:5 main.go:8": nil,
 	} {
-		findings, err := checkArchive(t, txtar.Parse([]byte(source)), Options{Home: strings.Fields(home)})
+		findings, err := checkArchive(t, txtar.Parse([]byte(text)), Options{Home: strings.Fields(home)})
 		var got []string
 		for _, f := range findings {
 			if f.Code == "exec" {

@@ -22,30 +22,42 @@ func TestAdvice_EachFindingHasACase(t *testing.T) {
 	namesSetting := regexp.MustCompile(`the setting |\bin (own|shared)\b|\bto roots\b`)
 
 	seen := 0
-	for file, function := range functionsIn(t, "../../../program/check/*.go") {
-		for node := range ast.Preorder(function) {
-			// A rule is its kind, its code and its advice. Verdicts on fields and go statements have no advice.
-			rule, ok := node.(*ast.CompositeLit)
-			if !ok || !isName(rule.Type, "rule") || len(rule.Elts) != 3 || isName(rule.Elts[0], "Shared") {
-				continue
-			}
+	for _, part := range []string{"finding", "programs", "servers"} {
+		for file, function := range functionsIn(t, "../../../program/check/"+part+"/*.go") {
+			for node := range ast.Preorder(function) {
+				code, advice := ruleIn(node)
+				if code == nil {
+					continue
+				}
 
-			_, isConstant := rule.Elts[2].(*ast.BasicLit)
-			_, isNamed := rule.Elts[2].(*ast.Ident)
-			if !strings.HasPrefix(file, "copies") && (isNamed || isConstant && !namesSetting.MatchString(textIn(rule))) {
-				continue // about a program with a home, whose source has to change
-			}
+				_, isConstant := advice.(*ast.BasicLit)
+				_, isNamed := advice.(*ast.Ident)
+				if part != "servers" && (isNamed || isConstant && !namesSetting.MatchString(textIn(advice))) {
+					continue // about a program with a home, whose source has to change
+				}
 
-			seen++
-			code := textIn(rule.Elts[1])
-			if !slices.ContainsFunc(cases, func(c adviceCase) bool { return c.code == code }) {
-				t.Errorf("%s: no case follows the advice of %s", file, code)
+				seen++
+				if !slices.ContainsFunc(cases, func(c adviceCase) bool { return c.code == textIn(code) }) {
+					t.Errorf("%s: no case follows the advice of %s", file, textIn(code))
+				}
 			}
 		}
 	}
 	if seen < 20 {
 		t.Errorf("found only %d rules in the source", seen)
 	}
+}
+
+// ruleIn returns the code and the advice of the rule that node makes, or nil. Verdicts on fields have no advice.
+func ruleIn(node ast.Node) (code, advice ast.Expr) {
+	call, ok := node.(*ast.CallExpr)
+	if !ok || len(call.Args) != 2 {
+		return nil, nil
+	}
+	if method, ok := call.Fun.(*ast.SelectorExpr); !ok || method.Sel.Name != "Rule" || textIn(call.Args[0]) == "field" {
+		return nil, nil
+	}
+	return call.Args[0], call.Args[1]
 }
 
 func TestAdvice_EachMessageHasACase(t *testing.T) {
@@ -101,9 +113,4 @@ func textIn(root ast.Node) string {
 		}
 	}
 	return text.String()
-}
-
-func isName(e ast.Expr, name string) bool {
-	ident, ok := e.(*ast.Ident)
-	return ok && ident.Name == name
 }
