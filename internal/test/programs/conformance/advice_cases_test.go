@@ -123,6 +123,7 @@ func casesOfFindings() []adviceCase {
 		{
 			scene: "quit", settings: "roots: main.cron; shared: main.daemon.quit", before: "a show -> running; a stop; b show -> stopped",
 			code: "shared-close", follow: "out of shared", after: "a show -> running; b show -> running; a stop; b show -> running",
+			tells: "this build drops main.daemon.quit",
 		},
 		{
 			scene: "auction", settings: "roots: main.hammer", code: "shared-close", stays: true, follow: "only if the work of all copies is over",
@@ -233,6 +234,7 @@ func casesOfMessages() []adviceCase {
 		{
 			scene: "lookups", settings: "roots: main.glossary", before: "a write hi -> ok; a read", says: "holds no lock of all copies",
 			follow: "as with a statistic", after: "a read -> hi 1; b write ho -> ok; b read -> ho 1; a read -> ho 2",
+			tells: "this build drops main.dictionary.lookups",
 		},
 		{
 			scene: "warmup", settings: "roots: main.stockMu main.stock", before: "a start", says: "holds no lock of all copies",
