@@ -18,3 +18,14 @@ func JoinRemedy(log string) string {
 
 // LateStart begins each such line, including one that has no function to name as the remedy.
 const LateStart = "distgear: start-up changes the state"
+
+// unmadeRoot matches the line with which a copy says why it has not joined: see whyNotJoined in copies/lifecycle.go.
+var unmadeRoot = regexp.MustCompile(`(?m)^distgear: this copy has not joined .*: the (?:program has not made the root (\S+)$|root (\S+) is nil)`)
+
+// UnmadeRoot returns the root for which a copy's standard error says that it waits, or "".
+func UnmadeRoot(log string) string {
+	if match := unmadeRoot.FindStringSubmatch(log); match != nil {
+		return match[1] + match[2]
+	}
+	return ""
+}

@@ -19,3 +19,16 @@ func TestJoinRemedy(t *testing.T) {
 		}
 	}
 }
+
+func TestUnmadeRoot(t *testing.T) {
+	const waits = "distgear: this copy has not joined the others yet, and shares nothing so far: "
+	for log, want := range map[string]string{
+		waits + "the program has not made the root rest.New.handler\nmore":                  "rest.New.handler",
+		waits + "the root ipc.singleton is nil, and start-up may still make it; join: in …": "ipc.singleton",
+		waits + "it has not reached main.load":                                              "",
+	} {
+		if got := UnmadeRoot(log); got != want {
+			t.Errorf("UnmadeRoot(%q) = %q, want %q", log, got, want)
+		}
+	}
+}

@@ -240,7 +240,7 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 		return result, nil, command.Errorf(command.Failed, "%w", err)
 	}
 	result.failure, result.hasServed = failureOf(survey, result), survey.HasServed
-	p.join = cmp.Or(witness.JoinRemedy(strings.Join(result.log.warnings, "\n")), p.join)
+	p.heed(strings.Join(result.log.warnings, "\n"), survey.HasServed)
 
 	state, others := sortChanges(survey, plan)
 	known := len(p.state)
@@ -261,6 +261,18 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 		err = p.tryFaults(ctx, config, &result)
 	}
 	return result, private, err
+}
+
+// heed follows the remedies that the copies have printed.
+func (p *prover) heed(warnings string, haveServed bool) {
+	p.join = cmp.Or(witness.JoinRemedy(warnings), p.join)
+
+	// The source cannot show which parts of the server these arguments switch off.
+	if root := witness.UnmadeRoot(warnings); root != "" && !haveServed {
+		p.warnf("startup has not made %s, so that can be no root", root)
+		p.server.RuleOut(root)
+		p.planned = nil
+	}
 }
 
 // tryFaults runs the tests while copies are stopped and killed. Only that shows state which the looks cannot see, such as

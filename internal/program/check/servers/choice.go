@@ -182,7 +182,7 @@ func (s *survey) ingredientsOf(h holder) map[*types.Var]bool {
 
 // isSoundRoot reports whether v is made once, before the server accepts clients, and is not merely copied into the state.
 func (s *survey) isSoundRoot(v *types.Var) bool {
-	if !s.maySuggest(v) || !s.isAlwaysMade(v) {
+	if !s.maySuggest(v) || !s.isAlwaysMade(v) || len(s.unmade) > 0 && slices.Contains(s.unmade, s.nameOf(v)) {
 		return false
 	}
 	if !s.isStructOfProgram(v.Type()) && newDescriber(s.origins, nil).describe(v.Type()).ReasonAgainstRoot() != "" {

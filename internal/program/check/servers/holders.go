@@ -46,6 +46,7 @@ type survey struct {
 	*mutationFinder
 	holders     []holder
 	sharedSets  []*types.Var // the sets of connections that count as state
+	unmade      []string     // the roots for which a running copy has waited in vain
 	isNarrow    bool         // a plan shares only what was seen to change
 	callsByName bool         // the program may call methods by reflection
 

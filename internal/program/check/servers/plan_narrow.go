@@ -18,6 +18,9 @@ func (s *Server) NarrowPlan(changes []witness.Change) *Plan {
 	return narrow.plan(s.command)
 }
 
+// RuleOut keeps later plans from choosing a root that start-up was seen not to make.
+func (s *Server) RuleOut(root string) { s.survey.unmade = append(s.survey.unmade, root) }
+
 // omissions returns what reports whether a plan leaves an asset private.
 func (s *survey) omissions() func(asset) bool {
 	if !s.isNarrow {
