@@ -69,14 +69,24 @@ const sentinel = "sentinel"
 
 func newBroker(t *trial) model {
 	b := broker{t}
-	r := &room{trial: t, talk: 3, join: func(name, address string) (*member, error) {
+	return b.model(b.leaveWills)
+}
+
+// newBrokerWithoutRetainedWills models Gmqtt, which sends wills but does not retain them.
+func newBrokerWithoutRetainedWills(t *trial) model {
+	b := broker{t}
+	return b.model(b.leaveWillsToSession)
+}
+
+func (b broker) model(leaveWills span) model {
+	r := &room{trial: b.trial, talk: 3, join: func(name, address string) (*member, error) {
 		m, err := b.subscribe(name, address, "-t", "room")
 		if err == nil {
 			m.send = func(text string) error { return b.publish(address, "room", text) }
 		}
 		return m, err
 	}}
-	return model{story: b.retain, spans: []span{b.leaveWills, b.keepSession, afterwards(b.takeOver), r.span}, pause: 100 * time.Millisecond}
+	return model{story: b.retain, spans: []span{leaveWills, b.keepSession, afterwards(b.takeOver), r.span}, pause: 100 * time.Millisecond}
 }
 
 func (b broker) publish(address, topic, text string, args ...string) error {
@@ -196,6 +206,42 @@ func (b broker) leaveWills() (func() error, error) {
 				return err
 			})
 			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}, nil
+}
+
+// leaveWillsToSession is like leaveWills, but a lasting session without a connection collects the wills.
+func (b broker) leaveWillsToSession() (func() error, error) {
+	if err := b.publish(b.next(), sentinel, "here", "-r"); err != nil {
+		return nil, err
+	}
+	heir := b.name("heir")
+	lasting := []string{"-c", "-q", "1", "-t", heir}
+	if _, err := b.runClient(clientArgs("mosquitto_sub", b.next(), append(lasting, "-i", heir, "-E")...)...); err != nil {
+		return nil, err
+	}
+
+	var testators []*member
+	for i, address := range b.addresses {
+		id := b.name(fmt.Sprintf("at%du", i))
+		m, err := b.subscribe(id, address, "-t", "nothing", "--will-topic", heir, "--will-payload", id+" has gone", "--will-qos", "1")
+		if err != nil {
+			return nil, err
+		}
+		testators = append(testators, m)
+	}
+
+	return func() error {
+		collector, err := b.subscribe(heir, b.next(), lasting...)
+		if err != nil {
+			return err
+		}
+		for _, m := range testators {
+			m.leave()
+			if _, err := b.awaitLine(collector, m.name+" has gone"); err != nil {
 				return err
 			}
 		}

@@ -71,6 +71,24 @@ func newGRPCTransport() *http.Transport {
 	return transport
 }
 
+// A message follows a byte that says whether it is compressed, and four with its size.
+const grpcPrefixSize = 5
+
+func frameGRPC(fields ...protoMessage) []byte {
+	message := slices.Concat(fields...)
+	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
+}
+
+func newGRPCRequest(ctx context.Context, address, method string, body io.Reader) (*http.Request, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/"+method, body)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Content-Type", "application/grpc")
+	r.Header.Set("TE", "trailers")
+	return r, nil
+}
+
 // callGRPC calls a unary method, such as "package.Service/Method", at the next copy.
 func (t *trial) callGRPC(method string, request ...protoMessage) (protoMessage, error) {
 	return atNextCopy(t, func(address string) (protoMessage, error) {
@@ -82,16 +100,10 @@ func (t *trial) callGRPCAt(via http.RoundTripper, address, method string, reques
 	ctx, cancel := context.WithTimeout(context.Background(), t.patience)
 	defer cancel()
 
-	// A message follows a byte that says whether it is compressed, and four with its size.
-	const headerSize = 5
-	message := slices.Concat(request...)
-	framed := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/"+method, bytes.NewReader(framed))
+	r, err := newGRPCRequest(ctx, address, method, bytes.NewReader(frameGRPC(request...)))
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set("Content-Type", "application/grpc")
-	r.Header.Set("TE", "trailers")
 
 	what := method + " at " + address
 	response, err := via.RoundTrip(r)
@@ -115,8 +127,8 @@ func (t *trial) callGRPCAt(via http.RoundTripper, address, method string, reques
 	if status != "0" {
 		return nil, fmt.Errorf("%s answers %w %.200q", what, status, get("Grpc-Message"))
 	}
-	if len(body) < headerSize {
+	if len(body) < grpcPrefixSize {
 		return nil, errors.New(what + " answers without a message")
 	}
-	return body[headerSize:], nil
+	return body[grpcPrefixSize:], nil
 }

@@ -16,15 +16,38 @@ type keyspace struct {
 	counter    string
 	increments tally
 	numbers    uniqueSet
+
+	translate func(command []string) []string // from Redis's commands to the server's
 }
 
+const olricConfig = `server: {bindAddr: "::", bindPort: 3320}
+memberlist: {environment: local, bindAddr: 127.0.0.1, bindPort: 3322}
+`
+
 func newKeyspace(t *trial) model {
-	k := &keyspace{trial: t, counter: t.name("counter")}
+	return modelKeyspace(t, func(command []string) []string { return command })
+}
+
+// newOlricKeyspace models Olric, whose commands have other names and take the name of a map.
+func newOlricKeyspace(t *trial) model {
+	return modelKeyspace(t, func(command []string) []string {
+		name := map[string]string{"GET": "DM.GET", "SET": "DM.PUT", "DEL": "DM.DEL", "INCR": "DM.INCR"}[command[0]]
+		translated := append([]string{name, "judged"}, command[1:]...)
+		if command[0] == "INCR" {
+			translated = append(translated, "1")
+		}
+		return translated
+	})
+}
+
+func modelKeyspace(t *trial, translate func([]string) []string) model {
+	k := &keyspace{trial: t, counter: t.name("counter"), translate: translate}
 	return model{story: flow{k.keepKey, k.increment}.run, spans: []span{k.letExpire, afterwards(k.checkCounter)}}
 }
 
 // call sends a command on a new connection, and returns the reply without its type. Nil is "".
 func (k *keyspace) call(args ...string) (string, error) {
+	args = k.translate(args)
 	what := strings.Join(args, " ")
 	conn, err := atNextCopy(k.trial, func(address string) (net.Conn, error) { return net.DialTimeout("tcp", address, k.patience) })
 	if err != nil {
@@ -50,10 +73,10 @@ func (k *keyspace) call(args ...string) (string, error) {
 	}
 
 	k.answered.Add(1)
-	switch reply[0] {
-	case '+', ':':
+	switch {
+	case reply[0] == '+', reply[0] == ':':
 		return strings.TrimSpace(reply[1:]), nil
-	case '$':
+	case reply[0] == '$', strings.HasPrefix(reply, "-KEYNOTFOUND"):
 		return "", nil
 	}
 	return "", fmt.Errorf("%s answers %q", what, reply)

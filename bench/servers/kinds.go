@@ -39,7 +39,7 @@ func (k kind) withFile(name, text string) kind {
 	k.prepare = func(dir string) (err error) {
 		for i := range copies {
 			path := filepath.Join(dir, numbered([]string{name}, i)[0])
-			err = errors.Join(err, os.WriteFile(path, []byte(text), 0o644))
+			err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
 		}
 		return err
 	}
@@ -56,6 +56,10 @@ const (
 func kinds() map[string]kind {
 	scribble := webKind(8080, newLobbies)
 	scribble.env = []string{"LOBBY_CLEANUP_INTERVAL=24h"} // it would remove the lobbies without players
+
+	mqttClients := []string{"mosquitto_pub", "mosquitto_sub", "stdbuf"}
+	gmqtt := kind{launch{port: 1883, args: []string{"start", "-c", "gmqtt.yml"}, greeting: mqttGreeting}, mqttClients, newBrokerWithoutRetainedWills}
+	olric := kind{launch: launch{port: 3320, args: []string{"-c", "olric.yaml"}, greeting: "PING\r\n"}, newModel: newOlricKeyspace}
 
 	return map[string]kind{
 		"ergo":    ergoKind(),
@@ -98,8 +102,21 @@ func kinds() map[string]kind {
 		"crane":       webKind(1338, newRegistry, "registry", "serve", "--address", ":1338"),
 		"pastebin":    webKind(8000, newPastes, "--bind", ":8000", "--expiry", "24h"),
 
+		"pubsub":    grpcKind(9090, newTopics),
+		"grpcchat":  grpcKind(6262, newStreamedChat, "-s"),
+		"kms":       grpcKind(9090, newKeyRings),
+		"nexus":     webKind(8080, newWAMPRouter, "-ws", ":8080", "-realm", "judged"),
+		"galene":    webKind(8443, newConferences, "-insecure", "-turn", "", "-static", "groups").withFile("groups/judged.json", conferenceGroup),
+		"wormhole":  webKind(8000, newWormholes, "server", "-http", ":8000", "-https=", "-stun=", "-debug", ":"+wormholeMetricsPort),
+		"statsd":    webKind(9102, newStatsdCounters, "--statsd.listen-tcp=:"+statsdPort, "--statsd.listen-udp=", "--statsd.event-flush-interval=20ms"),
+		"toxiproxy": webKind(8474, newProxies, "-host", "0.0.0.0"),
+		"awsbox":    webKind(4569, newKinesis, "-addr", ":4569", "-logLevel", "info", "-kinesisStreamCreateDuration", streamCreation.String()),
+		"estimate":  estimatesKind(),
+		"gmqtt":     gmqtt.withFile("gmqtt.yml", `listeners: [{address: ":1883"}]`),
+		"olric":     olric.withFile("olric.yaml", olricConfig),
+
 		"redcon": {launch{port: 6380, greeting: "PING\r\n"}, []string{"redis-cli"}, newRedis},
-		"mochi":  {launch{port: 1883, greeting: mqttGreeting}, []string{"mosquitto_pub", "mosquitto_sub", "stdbuf"}, newBroker},
+		"mochi":  {launch{port: 1883, greeting: mqttGreeting}, mqttClients, newBroker},
 		"sshchat": {
 			launch{port: 2022, args: []string{"--identity", sshKey}, prepare: makeSSHKey},
 			[]string{"ssh", "ssh-keygen"}, newSSHChat,

@@ -157,6 +157,12 @@ func (m *member) heardFrom(speaker *member) []int {
 	return slices.Clone(m.heard[speaker.name])
 }
 
+func (m *member) hasReceived(text string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.lines, func(line string) bool { return strings.Contains(line, text) })
+}
+
 func (m *member) isExcused() bool { return m.mayBreak && m.isBroken.Load() }
 
 // say sends the member's next message, unless a fault has silenced the member.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -87,32 +86,15 @@ func (q *tasks) keepTask() error {
 	})
 }
 
-// openTarget starts an HTTP server for this step, at the address from which the clients reach the copies.
-func (q *tasks) openTarget() (url string, err error) {
-	conn, err := net.DialTimeout("tcp", q.next(), q.patience)
-	if err != nil {
-		return "", err
-	}
-	host, _, _ := net.SplitHostPort(conn.LocalAddr().String())
-	conn.Close()
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		return "", err
-	}
-
-	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		q.deliveriesMu.Lock()
-		defer q.deliveriesMu.Unlock()
-		q.deliveries[r.URL.Path] = append(q.deliveries[r.URL.Path], time.Now())
-	})}
-	go server.Serve(listener)
-	q.atEnd(func() { server.Close() })
-	return "http://" + listener.Addr().String(), nil
+func (q *tasks) recordDelivery(_ http.ResponseWriter, r *http.Request) {
+	q.deliveriesMu.Lock()
+	defer q.deliveriesMu.Unlock()
+	q.deliveries[r.URL.Path] = append(q.deliveries[r.URL.Path], time.Now())
 }
 
 // deliverAcrossFault schedules tasks in both queues, before the fault and after it.
 func (q *tasks) deliverAcrossFault() (func() error, error) {
-	target, err := q.openTarget()
+	target, err := q.serveForStep(q.recordDelivery)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +109,7 @@ func (q *tasks) deliverAcrossFault() (func() error, error) {
 	schedule := func(delay time.Duration) error {
 		for _, queue := range []string{standingQueue, q.created} {
 			path, due := q.name("/task"), time.Now().Add(delay)
-			if _, err := q.create(queue, target+path, due); err != nil {
+			if _, err := q.create(queue, "http://"+target+path, due); err != nil {
 				return err
 			}
 			checks = append(checks, func() error { return q.awaitDelivery(path, due) })

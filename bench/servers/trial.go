@@ -234,6 +234,25 @@ func (t *trial) expect(status int, request, body string, header ...string) (answ
 	return a, err
 }
 
+// serveForStep starts an HTTP server for this step, at the address from which the clients reach the copies.
+func (t *trial) serveForStep(handler http.HandlerFunc) (address string, err error) {
+	conn, err := net.DialTimeout("tcp", t.next(), t.patience)
+	if err != nil {
+		return "", err
+	}
+	host, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	conn.Close()
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		return "", err
+	}
+
+	server := &http.Server{Handler: handler}
+	go server.Serve(listener)
+	t.atEnd(func() { server.Close() })
+	return listener.Addr().String(), nil
+}
+
 // runClient runs a server's usual client, and returns its output. An exit code other than 0 counts as a broken
 // connection.
 func (t *trial) runClient(args ...string) (string, error) {
