@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -25,23 +27,30 @@ memberlist: {environment: local, bindAddr: 127.0.0.1, bindPort: 3322}
 `
 
 func newKeyspace(t *trial) model {
-	return modelKeyspace(t, func(command []string) []string { return command })
+	k := &keyspace{trial: t, translate: func(command []string) []string { return command }}
+	return k.model()
 }
 
 // newOlricKeyspace models Olric, whose commands have other names and take the name of a map.
 func newOlricKeyspace(t *trial) model {
-	return modelKeyspace(t, func(command []string) []string {
+	k := &keyspace{trial: t, translate: func(command []string) []string {
 		name := map[string]string{"GET": "DM.GET", "SET": "DM.PUT", "DEL": "DM.DEL", "INCR": "DM.INCR"}[command[0]]
 		translated := append([]string{name, "judged"}, command[1:]...)
 		if command[0] == "INCR" {
 			translated = append(translated, "1")
 		}
 		return translated
-	})
+	}}
+
+	// At its first start, Olric refuses commands until it has formed its cluster of one.
+	awaitCluster := sync.OnceValue(func() error { return eventually(t.patience, k.checkCounter) })
+	m := k.model()
+	m.spans = slices.Insert(m.spans, 0, func() (func() error, error) { return awaitCluster, awaitCluster() })
+	return m
 }
 
-func modelKeyspace(t *trial, translate func([]string) []string) model {
-	k := &keyspace{trial: t, counter: t.name("counter"), translate: translate}
+func (k *keyspace) model() model {
+	k.counter = k.name("counter")
 	return model{story: flow{k.keepKey, k.increment}.run, spans: []span{k.letExpire, afterwards(k.checkCounter)}}
 }
 
