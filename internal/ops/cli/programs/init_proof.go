@@ -114,6 +114,7 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 
 		// If neither has worked, the cause lies elsewhere, and the full plan is the better start for the user.
 		if (isSettled || round == mostRounds) && result.failure != "" && p.isNarrow {
+			p.warnf("that has failed too: %s", result.failure)
 			return p.full, p.fullResult, nil
 		}
 		if isSettled {
