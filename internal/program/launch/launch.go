@@ -97,7 +97,7 @@ type Options struct {
 
 	// Witnessed, unless nil, is called likewise before each copy starts, with its number among those of this launcher. The
 	// launcher closes c when that process has ended.
-	Witnessed func(copy int, c *witness.Copy)
+	Witnessed func(number int, c *witness.Copy)
 
 	// Stopping, unless nil, is called likewise when a signal first asks copies to end.
 	Stopping func()

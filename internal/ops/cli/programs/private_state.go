@@ -150,13 +150,17 @@ func (p *privateWatch) watch(ctx context.Context, period time.Duration) (all wit
 	p.mu.Unlock()
 
 	var watched []*witness.Copy
+	defer func() {
+		for _, c := range watched {
+			c.End()
+		}
+	}()
 	for _, c := range copies {
 		if _, err := c.Begin(); errors.Is(err, witness.ErrNotJoined) {
 			continue
 		} else if err != nil {
 			return all, err
 		}
-		defer c.End()
 		watched = append(watched, c)
 	}
 	if len(watched) == 0 {

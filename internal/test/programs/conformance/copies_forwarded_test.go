@@ -47,7 +47,6 @@ func expectBody(t *testing.T, response *http.Response, want string) {
 	}
 }
 
-//nolint:bodyclose // expectBody closes them
 func TestForwarded_AStoppingStandbyEndsOnlyWhatTheServerHasFinished(t *testing.T) {
 	t.Parallel()
 	active, standby := startForwarding(t)
@@ -80,7 +79,6 @@ func TestForwarded_AStoppingStandbyEndsOnlyWhatTheServerHasFinished(t *testing.T
 	standby.awaitExit(t, 0)
 }
 
-//nolint:bodyclose // expectBody closes them
 func TestForwarded_AStoppingStandbyFinishesTheCallsOfHTTP2(t *testing.T) {
 	t.Parallel()
 	active, standby := startForwarding(t)
