@@ -79,7 +79,7 @@ For the differences from Go, with each error message and its remedy, see https:/
 			{"Flags for machines", "hosts allow-missing host-dir hub cluster name workers members role direct durable local common commands"},
 			{"Flags for jobs", "at detach dir env send fetch"},
 			{"Flags for copies", "copies front"},
-			{"Flags for tests", "test timeout faults seed race verify"},
+			{"Flags for tests", "test strict timeout faults seed race verify"},
 		},
 	},
 	"build": {

@@ -1,8 +1,8 @@
 package rand
 
-// This file keeps copies of a server from drawing the same numbers. In a module for Go 1.19 or earlier, or after a call
-// of Seed at start-up, each copy and each successor would begin the same sequence, and hand out IDs that the state has
-// already. So from its join on, a copy uses the runtime's generator, until the program seeds again.
+// This file keeps copies of a server from drawing the same numbers. If start-up calls Seed with a constant, or with the
+// seconds of the clock, several copies begin the same sequence, and hand out IDs that the state has already.
+// So from its join on, a copy uses the runtime's generator, until the program seeds again.
 
 import (
 	"runtime"

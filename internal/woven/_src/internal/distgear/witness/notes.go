@@ -90,6 +90,9 @@ func (n *notes) addVariables(origin spine.Origin) {
 // addMachinery adds the variables that hold no state, but may lead to handlers. It must not take every pointer in the
 // image: those of the upper half lead to its scratch values, which have the types of the state.
 func (n *notes) addMachinery() {
+	if router := (*abi.EmptyInterface)(unsafe.Pointer(&DefaultRouter)); router.Type != nil {
+		n.add(n.groupOf(groupKey{typ: router.Type.Elem(), count: 1}), router.Data)
+	}
 	for address := range textsByAddress(runtime.DGReferencePointer) {
 		n.follow(*(*unsafe.Pointer)(address), nil)
 	}

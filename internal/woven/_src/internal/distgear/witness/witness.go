@@ -29,6 +29,10 @@ import (
 	"syscall"
 )
 
+// DefaultRouter is set by package http to its DefaultServeMux. Package image lists no variable of the standard library
+// in a copy.
+var DefaultRouter any
+
 // Start answers the launcher's requests from now on, if the launcher has given this process a socket for them.
 func Start() {
 	if socket := runtime.DGNumberSetting(protocol.EnvLooks); socket != 0 {

@@ -1,0 +1,5 @@
+package http
+
+import "internal/distgear/witness"
+
+func init() { witness.DefaultRouter = DefaultServeMux }
