@@ -98,7 +98,7 @@ func casesOfFindings() []adviceCase {
 		},
 		{
 			scene: "views", settings: "roots: main.news", before: "a write hi -> ok", code: "unlocked-change", follow: "as with a statistic",
-			after: "a read -> hi 1; b write ho -> ok; b read -> ho 1; a read -> ho 2",
+			after: "a read -> hi 1; b write ho -> ok; b read -> ho 1; a read -> ho 2", tells: "this build drops main.article.views",
 		},
 		{
 			scene: "owner", settings: "roots: main.chessClub", before: "a count", says: "If one goroutine owns the state without a lock",
