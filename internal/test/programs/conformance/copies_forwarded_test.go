@@ -47,6 +47,7 @@ func expectBody(t *testing.T, response *http.Response, want string) {
 	}
 }
 
+//nolint:bodyclose // expectBody closes them
 func TestForwarded_AStoppingStandbyEndsOnlyWhatTheServerHasFinished(t *testing.T) {
 	t.Parallel()
 	active, standby := startForwarding(t)
