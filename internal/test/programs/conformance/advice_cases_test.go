@@ -110,7 +110,7 @@ func casesOfFindings() []adviceCase {
 		},
 		{
 			scene: "flag", settings: "roots: main.corner", before: "a sell -> 1; a stop; b sell -> closed", code: "shared-flag", follow: "in own",
-			after: "a sell -> 2; b sell -> 3; a stop; b sell -> 4; c sell -> 5",
+			after: "a sell -> 2; b sell -> 3; a stop; b sell -> 4; c sell -> 5", tells: "this build drops main.kiosk.closed",
 		},
 		{
 			scene: "cleanup", settings: "roots: main.wardrobe", code: "shared-flag", follow: "remove this change",
@@ -328,7 +328,7 @@ func casesOfMessages() []adviceCase {
 		{
 			scene: "bound", settings: "roots: main.launches", before: "a note x -> a", says: "means nothing to any other build",
 			follow: "if no other copy uses", chosen: "own: main.launchRecord.arguments; dropped: main.launchRecord.arguments",
-			after: "refused drop; b note x -> a; b note y -> b; c note y -> b",
+			after: "refused drop; b note x -> a; b note y -> b; c note y -> b", tells: "this build drops main.launchRecord.arguments",
 		},
 		{
 			scene: "changedtable", settings: "roots: main.plansMu main.plans", before: "a subscribe -> ok; a count -> 1",

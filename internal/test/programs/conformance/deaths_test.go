@@ -220,7 +220,18 @@ func (r *run) executeWith(what mishap, delays map[int]time.Duration) (struck boo
 			l, _ := r.links.Load(number)
 			strikers.Go(func() {
 				<-begun.Done()
-				if elapses(ctx, delay) && what.strike(ctx, p, l.(link)) {
+				if !elapses(ctx, delay) {
+					return
+				}
+				before := length.Load()
+				if !what.strike(ctx, p, l.(link)) {
+					return
+				}
+
+				// A program that does not need the member ends during its pause, so that counts from its beginning.
+				if what == paused {
+					hits <- int(before)
+				} else {
 					hits <- int(length.Load())
 				}
 			})

@@ -183,7 +183,10 @@ func (c *chatTrial) checkOutput(slot int) {
 }
 
 // harmlessLines has what copies say of the deaths and upgrades themselves.
-var harmlessLines = []string{"has died on taking over", "signal: terminated", "lacks main.release.note", "signal: killed", "has inherited work"}
+var harmlessLines = []string{
+	"has died on taking over", "signal: terminated", "signal: killed", "has inherited work",
+	"lacks main.release.note", "main.release.note is new", "a build without main.release.note",
+}
 
 // findVictim returns a random copy that serves.
 func (c *chatTrial) findVictim() int { return c.findCopy(c.ask("pid")) }
