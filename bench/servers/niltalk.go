@@ -43,7 +43,10 @@ func niltalkKind() kind {
 		}
 		return err
 	}
-	return kind{newModel: newGuestRooms, launch: launch{port: 9000, greeting: httpGreeting, prepare: prepare}}
+
+	// A standby that stops keeps its WebSockets for the whole grace, and an idle room must not expire meanwhile.
+	env := []string{"DISTGEAR_GRACE=5s"}
+	return kind{newModel: newGuestRooms, launch: launch{port: 9000, greeting: httpGreeting, prepare: prepare, env: env}}
 }
 
 // guestRooms models Niltalk: rooms, their history and their sessions stay, peers chat, none that has gone is listed,
