@@ -108,7 +108,7 @@ func (p *privateWatch) add(number int, c *witness.Copy) {
 
 // ServeHTTP implements http.Handler.
 func (p *privateWatch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// A probe's port is open to whoever may ask for readiness. A look takes processor time, and shows names of the source.
+	// Balancers and orchestrators reach a probe's port without a token. A look takes processor time, and shows names of the source.
 	if peer, _ := netip.ParseAddrPort(r.RemoteAddr); !peer.Addr().IsLoopback() {
 		http.Error(w, "ask on the copy's own machine, or through a forwarded port", http.StatusForbidden)
 		return
