@@ -68,41 +68,52 @@ func (a *Asker) Ask(ctx context.Context, kind string, in []byte) ([]byte, error)
 	timeout := time.NewTimer(patience)
 	defer timeout.Stop()
 
+	for {
+		rep, err := a.send(ctx, &wire.Command{Kind: kind, Input: in}, patience, timeout.C)
+		switch {
+		case err != nil:
+			return nil, err
+		case transport.WasLost(&rep): // a hub was starting or taking over, and answers now
+		case rep.Outcome == wire.OK:
+			return rep.Payload, nil
+		case rep.Outcome != wire.Unknown && rep.Error != nil:
+			return nil, fmt.Errorf("%w: the hub: %s", errNoHub, rep.Error.Message)
+		default:
+			return nil, errNoHub
+		}
+	}
+}
+
+// send sends a command once, and returns its first report. It returns errNoHub when timeout fires.
+func (a *Asker) send(ctx context.Context, c *wire.Command, patience time.Duration, timeout <-chan time.Time) (rep wire.Report, err error) {
 	a.once.Do(func() { a.pending = make(chan struct{}, maxPendingAsks) })
 	select {
 	case a.pending <- struct{}{}:
-	case <-timeout.C:
-		return nil, errNoHub
+	case <-timeout:
+		return rep, errNoHub
 	case <-a.Done:
-		return nil, fault.ErrLeft
+		return rep, fault.ErrLeft
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return rep, context.Cause(ctx)
 	}
 
 	q := &question{answer: make(chan wire.Report, 1), pending: a.pending}
-	if _, err := a.Endpoint.Start(transport.Hub, &wire.Command{Kind: kind, Input: in}, patience, q); err != nil {
+	if _, err := a.Endpoint.Start(transport.Hub, c, patience, q); err != nil {
 		<-a.pending
 		if errors.Is(err, transport.ErrClosed) {
 			err = fault.ErrLeft
 		}
-		return nil, err
+		return rep, err
 	}
 
-	var rep wire.Report
 	select {
 	case rep = <-q.answer:
-	case <-timeout.C:
+		return rep, nil
+	case <-timeout:
+		return rep, errNoHub
 	case <-a.Done:
-		return nil, fault.ErrLeft
+		return rep, fault.ErrLeft
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return rep, context.Cause(ctx)
 	}
-
-	switch {
-	case rep.Outcome == wire.OK:
-		return rep.Payload, nil
-	case rep.Outcome != wire.Unknown && rep.Error != nil:
-		return nil, fmt.Errorf("%w: the hub: %s", errNoHub, rep.Error.Message)
-	}
-	return nil, errNoHub
 }
