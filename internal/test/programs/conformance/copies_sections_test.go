@@ -22,7 +22,7 @@ func TestCopies_WhatSplitsASection(t *testing.T) {
 
 	for want, deeds := range map[string][]string{
 		"whole": {
-			"log", "once", "pool", "timer", "lookup", "range", "pipe in", "dial", "address", "record", "context", "output",
+			"log", "once", "pool", "timer", "lookup", "range", "pipe in", "dial", "address", "record", "context", "output", "close",
 			"HTTP/1: form", "HTTP/1: multipart", "HTTP/1: json", "HTTP/1: close", "HTTP/1, Expect: form", "HTTP/1, TLS, Expect: form",
 			"HTTP/2, TLS: form", "HTTP/2, TLS: json", "HTTP/2, TLS: close", "HTTP/2, TLS, Expect: form",
 		},
@@ -43,6 +43,23 @@ func TestCopies_WhatSplitsASection(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A client that sees its connection end may rely on what the server has done before, such as its removal from a room.
+func TestCopies_StoreChangesBeforeClosingAConnection(t *testing.T) {
+	testkit.Long(t, "its programs take seconds to build and run")
+	t.Parallel()
+	server := buildCopies(t, "testdata/copies/sections")
+	server.options.Lease = testkit.TTL
+
+	s := server.withNewState(t)
+	s.spawn(t, "hang up").stderr.await(t, "killed")
+
+	auditor := s.spawn(t, "audit")
+	auditor.awaitExit(t, 0)
+	if strings.TrimSpace(auditor.stdout.String()) != "split" { // its word for a stored debit
+		t.Error("the change before the close is lost")
 	}
 }
 

@@ -107,6 +107,9 @@ func (fd *netFD) dgRegister(kind dgSocketKind) {
 
 // dgBeforeClose compares addresses, since the netFD of another copy may have the number of any descriptor.
 func (fd *netFD) dgBeforeClose() {
+	if runtime.DGIsCopy && fd.sotype == syscall.SOCK_STREAM && fd.raddr != nil {
+		copies.BeforeClosing()
+	}
 	if !runtime.DGOwnsShutdown {
 		return
 	}

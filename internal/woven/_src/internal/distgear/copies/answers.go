@@ -103,6 +103,14 @@ func BeforeAnswer() {
 	member.Unlock()
 }
 
+// BeforeClosing precedes the close of a connection, which tells the peer that the server is done with it. Unlike a write,
+// it splits no critical section, turn or hold: a server often closes a connection and then removes it from its data.
+func BeforeClosing() {
+	if !runtime.DGHoldsSharedLock() && !runtime.DGTurnIsExposed() && !runtime.DGCurrentHolder().Holds() {
+		BeforeAnswer()
+	}
+}
+
 // awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
 func (g *answerGate) awaitConfirmation() {
 	member.EndHold()

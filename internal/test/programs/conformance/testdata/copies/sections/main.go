@@ -1,6 +1,7 @@
 // This program does the deed that its argument names in the middle of a critical section, and exits there. With the
 // argument "audit" it prints what such sections have left of themselves, and mends that. With "unlocked" it provokes a
-// message, while the file of the next argument has the place of standard error.
+// message, while the file of the next argument has the place of standard error. With "hang up" it finishes a section,
+// closes its client's connection, and is killed.
 package main
 
 import (
@@ -23,6 +24,7 @@ import (
 	"os/signal"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -48,6 +50,12 @@ func main() {
 		defer must(os.Create(os.Args[2])).Close()
 		bank.debits++
 		must(fmt.Fprint(conn, "answer")) // the copy is ended here
+	} else if os.Args[1] == "hang up" {
+		bank.Lock()
+		bank.debits++
+		bank.Unlock()
+		conn.Close()
+		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	} else if protocol, deed, isOfHandler := strings.Cut(os.Args[1], ": "); isOfHandler {
 		request(listener, protocol, deed)
 	} else {
@@ -91,6 +99,7 @@ func deeds(conn net.Conn) map[string]func() {
 		"output":   func() { must(exec.Command("echo").Output()) },
 		"child":    func() { child.Run() },
 		"stop":     stop,
+		"close":    func() { conn.Close() },
 		"go":       func() { go func() {}() },
 		"group":    func() { new(sync.WaitGroup).Go(func() {}) },
 		"channel":  func() { make(chan int, 1) <- 1 },
