@@ -51,11 +51,10 @@ func (f *settingFinder) looksRandom(v *types.Var) bool {
 // Only names tell those from seed data.
 func (f *settingFinder) checkChangingSecret(p *part) {
 	v := p.variable
-	basic, isBasic := v.Type().Underlying().(*types.Basic)
 	if !p.isShared || p.isListed || slices.Contains(f.settings.Shared, p.name) || !f.PackageOf(v).IsOwn() || f.generated[v] != nil {
 		return
 	}
-	if isBasic && basic.Info()&types.IsString == 0 {
+	if !mayBeSecret(v) {
 		return
 	}
 
@@ -72,7 +71,7 @@ func (f *settingFinder) checkChangingSecret(p *part) {
 		if text, ok := n.(*ast.BasicLit); ok && text.Kind == token.STRING && source.HasPrefix(f.CalleeName(f.Parents[n]), "os.", "flag.") {
 			return nameOfSecret.fits(strings.ReplaceAll(strings.Trim(text.Value, "\"`"), "-", "_"))
 		}
-		return f.Variable(n) != nil && f.Variable(n).IsField() && nameOfSecret.fits(f.Variable(n).Name())
+		return f.Variable(n) != nil && f.Variable(n).IsField() && mayBeSecret(f.Variable(n)) && nameOfSecret.fits(f.Variable(n).Name())
 	}
 	telling := v.Name()
 	if !nameOfSecret.fits(telling) && !nameOfConfiguration.fits(telling) {
@@ -86,6 +85,12 @@ func (f *settingFinder) checkChangingSecret(p *part) {
 	f.reportVariable(v, p.name, ruleOfSecretInState(p),
 		"%s is state, since it changes while the program serves (%s): a deployment cannot change or revoke what start-up gives it (%s)%s",
 		p.name, f.Where(changes[0].node), f.Where(given[0]), guessedFrom(telling))
+}
+
+// mayBeSecret reports whether the type of v allows for a secret: a number, a flag and a channel are none.
+func mayBeSecret(v *types.Var) bool {
+	basic, isBasic := v.Type().Underlying().(*types.Basic)
+	return !source.Is[*types.Chan](v.Type().Underlying()) && (!isBasic || basic.Info()&types.IsString != 0)
 }
 
 // checkSecretBesideState reports a collection that only start-up fills, and whose elements have both a secret and state,

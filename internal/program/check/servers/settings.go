@@ -251,10 +251,11 @@ func (f *settingFinder) differsAtEachStart(v *types.Var) bool {
 // findInSources returns a wanted node among those that some values are computed from, or nil. It follows variables,
 // parameters and results, and no fields: one of a struct says nothing about the others.
 func (o *origins) findInSources(values []ast.Expr, wanted func(ast.Node) bool) (found ast.Node) {
+	values = slices.Clip(values) // it may be a list in o.sources
 	visited := map[*types.Var]bool{nil: true}
 	follow := func(v *types.Var) {
 		if !visited[v] && !v.IsField() {
-			visited[v], values = true, append(slices.Clip(values), o.sources[v]...)
+			visited[v], values = true, append(values, o.sources[v]...)
 		}
 	}
 
