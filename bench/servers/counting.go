@@ -1,7 +1,7 @@
 package main
 
 // This file measures bigcache's server, whose reads count their hits in 1024 shards. The user builds it twice: with the
-// settings of `distgear init`, and with go build.
+// settings of `distgear init` and those counters in statistics, and with go build.
 
 import (
 	"encoding/json"

@@ -249,9 +249,8 @@ var chosenKey = regexp.MustCompile(`^["']?(roots|own|shared|settings|inherit|joi
 
 // These match the keys that init proposes only if the file lacks them.
 var (
-	keyOfHiding     = regexp.MustCompile(`(?m)^["']?(hidden|shown)["']?\s*:`)
-	keyOfStatistics = regexp.MustCompile(`(?m)^["']?statistics["']?\s*:`)
-	keyOfAccept     = regexp.MustCompile(`(?m)^["']?accept["']?\s*:`)
+	keyOfHiding = regexp.MustCompile(`(?m)^["']?(hidden|shown)["']?\s*:`)
+	keyOfAccept = regexp.MustCompile(`(?m)^["']?accept["']?\s*:`)
 )
 
 // formatPlan returns the file for a plan. earlier is the file that it replaces, or nil.
@@ -286,7 +285,7 @@ func formatPlan(plan *check.Plan, result proof, dir string, earlier []byte) stri
 	writeList(&text, "settings", "Fields that follow the deployment, and are not stored.", plan.Settings)
 	writeInherited(&text, plan.Inherit)
 
-	// The user's own choices of what to hide, and of what a kill may lose, stay.
+	// The user's own choice of what to hide stays.
 	kept := otherKeys(string(earlier))
 	if !keyOfHiding.MatchString(kept) {
 		writeList(&text, "hidden", "What `distgear state show` and the console show to nobody. The copies share it all the same.", plan.Hidden)
@@ -295,10 +294,6 @@ func formatPlan(plan *check.Plan, result proof, dir string, earlier []byte) stri
 		text.WriteString("\n")
 		writeComment(&text, "", "Every map of the state that is not hidden shows its keys to anyone with the right look, also a library's map of sessions. "+
 			"init cannot tell whether keys are secrets: look through `distgear state show` once, and list each map of session IDs or tokens in hidden.")
-	}
-	if !keyOfStatistics.MatchString(kept) {
-		const meaning = "Counters that no answer waits for. A killed copy loses its last second of them, so take out any that must be exact."
-		writeList(&text, "statistics", meaning, plan.Statistics)
 	}
 	writeCaches(&text, result.caches, keyOfAccept.MatchString(kept))
 	if kept != "" {

@@ -41,7 +41,6 @@ const (
 type proof struct {
 	hasRun, hasTests bool
 	hasServed        bool // the copies have begun to serve
-	failsAtFaults    bool // the tests have passed without them
 
 	failure string   // a clause; empty if the copies have passed
 	log     *copyLog // of the last trial
@@ -68,8 +67,7 @@ type prover struct {
 	full       *check.Plan // the last plan that was not narrow, once one is
 	fullResult proof
 
-	isNarrow      bool // the plan with all that the source suggests has failed
-	countsExactly bool // the tests may have missed the additions that a kill takes from statistics
+	isNarrow bool // the plan with all that the source suggests has failed
 }
 
 // prove returns the plan with which the rounds have ended. Its error means that they could not be tried.
@@ -133,9 +131,6 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 // the plan, so what is still wrong may come from such a choice.
 func (p *prover) retreat(plan *check.Plan, result proof, private []check.Observation) bool {
 	switch {
-	case result.failsAtFaults && len(plan.Statistics) > 0:
-		p.countsExactly = true
-		return true
 	case len(plan.WhyOneActive) == 0 && len(private) > 0:
 		p.whyOne = "no root can share " + private[0].Name
 		return true
@@ -163,9 +158,6 @@ func (p *prover) plan() *check.Plan {
 
 	plan := new(*p.planned)
 	plan.Findings = slices.Clone(plan.Findings)
-	if p.countsExactly {
-		plan.Statistics = nil
-	}
 	if p.join != "" {
 		plan.Join = check.Choice{Name: p.join, Why: "start-up was seen to change the state after the first Accept"}
 	}
@@ -182,9 +174,6 @@ func describePlan(plan *check.Plan) string {
 		if text = "the roots " + strings.Join(roots[:min(len(roots), most)], ", "); len(roots) > most {
 			text += fmt.Sprintf(" and %d more", len(roots)-most)
 		}
-	}
-	if len(plan.Statistics) > 0 {
-		text += ", statistics"
 	}
 	if len(plan.WhyOneActive) > 0 {
 		text += ", and one active"
@@ -292,7 +281,7 @@ func (p *prover) tryFaults(ctx context.Context, config trial.Config, result *pro
 	case err != nil:
 		result.failure, result.log = err.Error(), log
 	case exit != 0:
-		result.failure, result.log, result.failsAtFaults = "the tests fail when copies are stopped and killed", log, true
+		result.failure, result.log = "the tests fail when copies are stopped and killed", log
 	}
 	return nil
 }

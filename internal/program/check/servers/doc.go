@@ -22,7 +22,7 @@
 //   - observed.go: the changes that running copies have reported, which override those rules
 //   - checker.go, advice.go, roots.go: applying the rules, and their remedies
 //   - private.go, shared.go, settings.go, secrets.go, clocks.go, once.go, ends.go, cgo.go, drivers.go: the rules about the state
-//   - counters.go, statistics.go: what becomes of the values of counters, and which may be stored late
+//   - counters.go, statistics.go: the counters that are stored late, and whether their values decide something
 //   - debts.go, changes.go, waits.go, pairs.go, registrations.go: the work that a copy leaves when it ends, and the terms for that
 //   - defers.go, hangups.go, goroutines.go, hooks.go: the rules that find each kind of such work
 //   - heirs.go, captures.go, entries.go, inherit.go: whether a successor can do it, and by which entries

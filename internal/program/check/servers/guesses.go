@@ -51,11 +51,6 @@ const (
 	nameOfSecretValue
 	nameOfAnyKey
 	nameOfPublicKey
-	nameOfStatistics
-	nameOfCharge
-	nameOfCacheEvent
-	nameOfMiss
-	nameOfTraffic
 )
 
 // guesses has the words that suggest each meaning. A word that begins with ~ may be any part of a name.
@@ -96,13 +91,6 @@ var guesses = [...]string{
 	nameOfPublicKey:     "id public pub",                                                                         // but not this one
 	nameOfSecretValue: "token tokens pwd otp totp ~password ~passwd ~passphrase ~secret ~credential ~csrf ~xsrf ~apitoken " + // it is to be hidden
 		"~sessionid ~apikey ~privatekey ~signingkey ~sessionkey ~hmackey ~jwtkey",
-
-	// Counters that a kill may set back.
-	nameOfStatistics: "stats statistic statistics metric metrics cache",     // a counter or its struct is about statistics
-	nameOfCharge:     "billable billed billing charged paid quota usage",    // but must be exact
-	nameOfCacheEvent: "hit hits miss misses evictions collisions",           // what a cache counts
-	nameOfMiss:       "miss misses",                                         // a struct with this counter is a part of a cache
-	nameOfTraffic:    "requests responses errors failures timeouts retries", // what a server counts
 }
 
 // fits reports whether a name, in mixed caps or with underscores, has one of the guess's words.

@@ -21,7 +21,7 @@ type Plan struct {
 	Package, Module string // the import paths of the main package and of its module
 
 	Roots, Own, Shared, Settings, Inherit []Choice
-	Hidden, Statistics                    []Choice
+	Hidden                                []Choice
 	Join                                  Choice   // empty unless a running copy has asked for a later moment
 	WhyOneActive                          []string // empty if all copies may serve
 
@@ -44,7 +44,7 @@ func (p *Plan) Copies() Copies {
 	}
 	return Copies{
 		Roots: names(p.Roots), Own: names(p.Own), Shared: names(p.Shared), Settings: names(p.Settings), Inherit: names(p.Inherit),
-		Statistics: names(p.Statistics), Join: p.Join.Name, OneActive: len(p.WhyOneActive) > 0, OwnShutdown: true,
+		Join: p.Join.Name, OneActive: len(p.WhyOneActive) > 0, OwnShutdown: true,
 	}
 }
 
@@ -106,7 +106,6 @@ func (s *survey) planOnce(command *source.Package, n needs) *planner {
 	p.listInherited()
 	p.chooseActive()
 	p.listHidden()
-	p.listStatistics()
 
 	p.Findings = p.checker().check()
 	p.observe()

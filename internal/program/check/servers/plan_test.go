@@ -23,7 +23,7 @@ func TestChoose(t *testing.T) { comparePlans(t, "plans.txtar") }
 
 func TestChoose_InheritedWork(t *testing.T) { comparePlans(t, "debts.txtar") }
 
-func TestChoose_Statistics(t *testing.T) { comparePlans(t, "statistics.txtar") }
+func TestCheck_Statistics(t *testing.T) { comparePlans(t, "statistics.txtar") }
 
 func TestChoose_Frameworks(t *testing.T) { comparePlans(t, "frameworks.txtar") }
 
@@ -96,9 +96,9 @@ func describePlan(p *Plan) string {
 	if c.OneActive {
 		keys[0] = "active: one"
 	}
-	for i, entries := range [][]string{c.Roots, c.Shared, c.Own, c.Settings, strings.Fields(c.Join), strings.Fields(strings.Join(c.Inherit, ", ")), c.Statistics} {
+	for i, entries := range [][]string{c.Roots, c.Shared, c.Own, c.Settings, strings.Fields(c.Join), strings.Fields(strings.Join(c.Inherit, ", "))} {
 		if len(entries) > 0 {
-			keys = append(keys, []string{"roots", "shared", "own", "settings", "join", "inherit", "statistics"}[i]+": "+strings.Join(entries, " "))
+			keys = append(keys, []string{"roots", "shared", "own", "settings", "join", "inherit"}[i]+": "+strings.Join(entries, " "))
 		}
 	}
 	return strings.Join(keys, "; ") + " => " + describeRemarks(p.Findings)

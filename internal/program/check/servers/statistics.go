@@ -1,11 +1,12 @@
 package servers
 
-// This file checks the entries of statistics, and proposes some. A killed copy loses its last additions to such a
-// counter, so nothing may depend on it. The rule for what an entry means is that of copies/statistics.go in the runtime.
+// This file checks the entries of statistics. A killed copy loses its last additions to such a counter, so nothing may
+// depend on it. The rule for what an entry means is that of copies/statistics.go in the runtime.
+//
+// A plan lists none: only names could tell a hit from a vote, and a wrong guess loses data.
 
 import (
 	"go/types"
-	"maps"
 	"slices"
 	"strings"
 
@@ -80,11 +81,6 @@ func (r root) follow(name string) *types.Var {
 
 // checkStatistics reports the entries without a counter, and the counters that decide something.
 func (c *copyChecker) checkStatistics() {
-	if len(c.settings.Statistics) == 0 {
-		return
-	}
-
-	index := c.indexCounters(c.state)
 	for _, entry := range c.settings.Statistics {
 		counters := c.countersOfEntry(entry)
 		if len(counters) == 0 {
@@ -95,57 +91,10 @@ func (c *copyChecker) checkStatistics() {
 		}
 
 		for _, v := range counters {
-			if at := index.usesOf(v).decides; at != nil {
+			if at := c.decisionBy(v); at != nil {
 				c.reportUse(at, v, finding.Lost.Rule("deciding-statistic", "take "+entry+" out of statistics, and list only the counters that are merely reported"),
 					"%s is listed in statistics, and its value decides something here: a killed copy loses its last additions, so a value can come twice, and a limit be passed", c.nameOf(v))
 			}
 		}
 	}
-}
-
-// listStatistics lists the shared counters that are named like statistics, go up by one, and are only reported.
-func (p *planner) listStatistics() {
-	s := p.stateSoFar()
-	index := p.indexCounters(s)
-	counters := slices.SortedFunc(maps.Keys(index.operations), func(a, b *types.Var) int { return int(a.Pos() - b.Pos()) })
-	counters = slices.DeleteFunc(counters, func(v *types.Var) bool { return !s.shares(v) || !slices.Contains(p.countersIn(v), v) })
-
-	for _, v := range counters {
-		if !p.namesStatistic(v, s.data[v] != nil, counters) {
-			continue
-		}
-		if uses := index.usesOf(v); !uses.isCounted || uses.decides != nil || uses.isUnclear {
-			continue
-		}
-
-		name := p.nameOf(v)
-		if i := slices.IndexFunc(p.roots, func(r root) bool { return r.variable == v }); i >= 0 {
-			name = p.roots[i].name
-		}
-		if p.checkNames(Copies{Roots: p.Copies().Roots, Statistics: []string{name}}) == nil {
-			p.Statistics = append(p.Statistics, Choice{name, "a statistic that is only counted and reported" + guessedFrom(p.localName(v))})
-		}
-	}
-}
-
-// namesStatistic judges the name of a variable, or that of a field together with its struct's. The source cannot tell a hit from
-// a vote, and a struct called stats may have both. So the name must also say what is counted.
-//
-// isOfMany says that the counter lies in data, such as the values of a map. It is then mostly about a customer or a post, and
-// counts as a statistic only in a part of a cache, which is known by its misses.
-func (p *planner) namesStatistic(v *types.Var, isOfMany bool, counters []*types.Var) bool {
-	name := strings.ReplaceAll(p.localName(v), ".", "_")
-	if !nameOfStatistics.fits(name) ||
-		nameOfCharge.fits(name) {
-		return false
-	}
-
-	hasMissesBeside := slices.ContainsFunc(counters, func(other *types.Var) bool {
-		holder := strings.TrimSuffix(p.localName(other), other.Name())
-		return other.Pkg() == v.Pkg() && holder+v.Name() == p.localName(v) && nameOfMiss.fits(other.Name())
-	})
-	if nameOfCacheEvent.fits(v.Name()) {
-		return !isOfMany || hasMissesBeside
-	}
-	return !isOfMany && nameOfTraffic.fits(v.Name())
 }
