@@ -85,8 +85,11 @@ func sortForCopies(findings []finding.Finding) []finding.Finding {
 	return append(slices.DeleteFunc(findings, func(f finding.Finding) bool { return !f.IsVerdict() }), remarks...)
 }
 
-// observedLateStart is the code of start-up that changes the state after the join. Only a running copy reports that.
-const observedLateStart = "late-start"
+// isLeftToCopies reports whether only a running copy reports the case of a code. Check cannot tell whether an entry of
+// accept with such a code is unused.
+func isLeftToCopies(code string) bool {
+	return slices.Contains([]string{observedState, "late-start", "repeated-root", "unreached-root", "stored-closure"}, code)
+}
 
 // accept marks the findings that some entries, CODE or CODE:NAME, list. It reports the entries that match none.
 func accept(findings []finding.Finding, entries []string) []finding.Finding {
@@ -98,7 +101,7 @@ func accept(findings []finding.Finding, entries []string) []finding.Finding {
 				findings[i].Kind, findings[i].Do, isUsed = finding.Accepted, "", true
 			}
 		}
-		if !isUsed && code != observedState && code != observedLateStart {
+		if !isUsed && !isLeftToCopies(code) {
 			findings = append(findings, finding.Finding{
 				Kind: finding.Unused, Code: "unused-entry", Name: entry, What: "the entry " + entry + " of accept matches no finding", Do: "take " + entry + " out of accept",
 			})
@@ -167,9 +170,6 @@ func (c *copyChecker) check() []finding.Finding {
 		for _, file := range pkg.Files {
 			c.CheckImports(pkg, file)
 		}
-	}
-	for _, r := range c.roots {
-		c.checkRoot(r)
 	}
 	c.reportVerdicts()
 	c.checkSettings()
@@ -244,20 +244,6 @@ func (c *copyChecker) changesState(code ast.Node) bool {
 		}
 	}
 	return false
-}
-
-// checkRoot reports a root that is not made exactly once.
-func (c *copyChecker) checkRoot(r root) {
-	if r.variable.Kind() == types.PackageVar {
-		return
-	}
-	if f := c.functionOf(r.variable); f == nil {
-		c.reportVariable(r.variable, r.name, finding.Differs.Rule("unreached-root", "name a root that start-up makes"),
-			"no call seems to reach the root %s, and a copy joins only when all roots exist", r.name)
-	} else if c.mayRepeat(f) {
-		c.reportVariable(r.variable, r.name, finding.Differs.Rule("repeated-root", "name the variable that keeps the one value"),
-			"the root %s may be made more than once, which ends the copy", r.name)
-	}
 }
 
 // reportVerdicts says of each root and each field of the spine whether the copies share it.

@@ -125,11 +125,12 @@ func TestAccept(t *testing.T) {
 		{Kind: finding.Wrong, Code: "ticker", Name: "main.a"},
 	}
 	for entries, want := range map[string]string{
-		"lost-timer":                "shared accepted accepted wrong",
-		"lost-timer:main.a ticker":  "shared accepted lost accepted",
-		"lost-timer:store.b":        "shared lost accepted wrong",
-		"lost-timer:a ticker:":      "shared lost lost wrong unused unused",
-		"field lost unused-entry x": "shared lost lost wrong unused unused unused unused",
+		"lost-timer":               "shared accepted accepted wrong",
+		"lost-timer:main.a ticker": "shared accepted lost accepted",
+		"lost-timer:store.b":       "shared lost accepted wrong",
+		"lost-timer:a ticker:":     "shared lost lost wrong unused unused",
+		"late-start repeated-root:main.a unreached-root stored-closure": "shared lost lost wrong",
+		"field lost unused-entry x":                                     "shared lost lost wrong unused unused unused unused",
 	} {
 		var kinds []string
 		for _, f := range accept(slices.Clone(findings), strings.Fields(entries)) {

@@ -181,10 +181,6 @@ func (c *copyChecker) checkStoredResources() {
 		name := c.nameOf(v)
 		switch what := c.resourceIn(v.Type()); what {
 		case "":
-			if closure := c.closureIn(v); closure != nil {
-				c.reportVariable(v, name, finding.Differs.Rule("stored-closure", "make sure that it captures nothing that belongs to one copy"),
-					"%s holds a closure (%s): all that it captures becomes shared", name, c.Where(closure))
-			}
 		case source.ATimer, source.ATicker:
 			if c.keepsInheritedTimers(v) {
 				continue
@@ -249,20 +245,4 @@ func (c *copyChecker) resourceNamed(t types.Type) string {
 	default:
 		return source.ResourceOfType(name)
 	}
-}
-
-// closureIn returns a literal that v may hold and that captures a variable, or nil.
-func (c *copyChecker) closureIn(v *types.Var) ast.Node {
-	for _, f := range source.MembersOf[*source.Function](c.Cell(v)) {
-		if f.Object != nil {
-			continue
-		}
-		literal := c.Parents[f.Body]
-		for node := range ast.Preorder(f.Body) {
-			if used := c.Variable(node); used != nil && !used.IsField() && used.Kind() != types.PackageVar && !source.DeclaredIn(used, literal) {
-				return literal
-			}
-		}
-	}
-	return nil
 }

@@ -142,16 +142,16 @@ func casesOfFindings() []adviceCase {
 			after: "a issue 200ms -> ok; a issue 24h -> ok; a kill; b valid 200ms ~> false; b valid 24h -> true",
 		},
 		{
-			scene: "closure", settings: "roots: main.reportsMu main.reports", code: "stored-closure", stays: true, follow: "captures nothing",
-			after: "a size x -> 0; b size x -> 0",
+			scene: "closure", settings: "roots: main.reportsMu main.reports", before: "a size x -> 0; b size x", says: "uses another copy's file",
+			follow: "another copy's file", after: "a drop; a size y -> 0; b size y -> 0", tells: "drops",
 		},
 		{
 			scene: "twice", settings: "roots: main.newGauge", before: "a start", says: "name a variable that exists once",
-			code: "repeated-root", follow: "name the variable", chosen: "roots: main.entrances main.exits", after: countsTogether,
+			follow: "name a variable", chosen: "roots: main.entrances main.exits", after: countsTogether,
 		},
 		{
-			scene: "unreached", settings: "roots: main.newClicksForTests", code: "unreached-root", follow: "name a root",
-			chosen: "roots: main.clicks", after: countsTogether,
+			scene: "unreached", settings: "roots: main.newClicksForTests", before: "a start", says: "has not made the root main.newClicksForTests",
+			follow: "has not made the root", chosen: "roots: main.clicks", after: countsTogether,
 		},
 		{
 			scene: "token", settings: "roots: main.safe", before: "old open old -> true; new open new -> false", code: "stored-setting", follow: "in settings",
