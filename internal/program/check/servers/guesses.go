@@ -49,8 +49,6 @@ const (
 	nameOfSecret
 	nameOfConfiguration
 	nameOfSecretValue
-	nameOfAnyKey
-	nameOfPublicKey
 )
 
 // guesses has the words that suggest each meaning. A word that begins with ~ may be any part of a name.
@@ -87,8 +85,6 @@ var guesses = [...]string{
 	// Secrets. Most keys are those of a store, so fewer words hide a value than ask for a setting.
 	nameOfSecret:        "password passwords secret secrets credentials admins keys apikey apikeys token tokens", // a deployment must be able to change it
 	nameOfConfiguration: "config cfg conf",                                                                       // likewise
-	nameOfAnyKey:        "key keys",                                                                              // a generated value is to be hidden
-	nameOfPublicKey:     "id public pub",                                                                         // but not this one
 	nameOfSecretValue: "token tokens pwd otp totp ~password ~passwd ~passphrase ~secret ~credential ~csrf ~xsrf ~apitoken " + // it is to be hidden
 		"~sessionid ~apikey ~privatekey ~signingkey ~sessionkey ~hmackey ~jwtkey",
 }

@@ -40,8 +40,8 @@ func (p *planner) reasonToHide(v *types.Var) string {
 		return ""
 	case nameOfSecretValue.fits(v.Name()):
 		return "a secret" + guessedFrom(v.Name())
-	case p.generated[v] != nil && nameOfAnyKey.fits(v.Name()) && !nameOfPublicKey.fits(v.Name()):
-		return "a key that start-up generates" + guessedFrom(v.Name())
+	case p.generated[v] != nil:
+		return "start-up draws it at random, so it may be a key"
 	}
 	return ""
 }
