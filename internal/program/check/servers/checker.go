@@ -44,7 +44,7 @@ type copyChecker struct {
 	accesses     []*access
 	situations   map[ast.Node]situation
 	storedWrites map[ast.Node][]*access // the changes of the state
-	changers     map[ast.Node]bool      // the statements and calls that may change the state while the program serves
+	changers     trail                  // the statements and calls that may change the state while the program serves
 	rootsFor     map[*types.Var]string  // the results of rootFor
 }
 
@@ -155,12 +155,16 @@ func newCopyChecker(s *survey, roots []root, settings Copies) *copyChecker {
 
 	traced := trace(c.locator)
 	c.accesses, c.situations = traced.accesses, traced.situations
+	var changes []ast.Node
 	for _, a := range c.accesses {
 		if a.isWrite() && c.isStored(a) {
 			c.storedWrites[a.node] = append(c.storedWrites[a.node], a)
 		}
+		if (a.isWrite() || a.operation == sends) && c.isStored(a) && a.serving.phase != 0 {
+			changes = append(changes, a.node)
+		}
 	}
-	c.findChangers()
+	c.changers = c.trailTo(changes, true)
 	return c
 }
 
@@ -215,31 +219,10 @@ func (c *copyChecker) storedVariables() []*types.Var {
 	return stored
 }
 
-func (c *copyChecker) findChangers() {
-	c.changers = map[ast.Node]bool{}
-	var pending []ast.Node
-	for _, a := range c.accesses {
-		if c.isStored(a) && a.serving.phase != 0 && (a.isWrite() || a.operation == sends) {
-			pending = append(pending, a.node)
-		}
-	}
-
-	visited := map[*source.Function]bool{nil: true}
-	for ; len(pending) > 0; pending = pending[1:] {
-		c.changers[pending[0]] = true
-		if f := c.FunctionAround(pending[0]); !visited[f] {
-			visited[f] = true
-			for _, call := range f.Callers {
-				pending = append(pending, call)
-			}
-		}
-	}
-}
-
 // changesState reports whether code, with its literals and what it calls, may change the state.
 func (c *copyChecker) changesState(code ast.Node) bool {
 	for node := range ast.Preorder(code) {
-		if c.changers[node] {
+		if c.changers[node] != nil {
 			return true
 		}
 	}
