@@ -219,7 +219,7 @@ func (w *importWriter) run(file io.Reader) (*status.ImportedState, error) {
 
 	return &status.ImportedState{
 		Name: w.name, Durable: w.durable, Objects: summary.Objects,
-		From: summary.Name, At: summary.At, Lines: summary.Lines, ExportedLines: summary.ExportedLines,
+		From: summary.Name, At: summary.At, Lines: summary.Lines, ExportedLines: summary.ExportedLines, Unchecked: summary.IsUnchecked,
 	}, nil
 }
 

@@ -42,6 +42,10 @@ type Summary struct {
 	Objects       uint64
 	Lines         uint64 // its values, with the first and the last
 	ExportedLines uint64 // differs from Lines if lines were removed or added
+
+	// IsUnchecked is set for a file whose IDs begin at 1, as in all exports of 0.4.0. A reference from another such file finds
+	// a wrong object, and a long array lacks the count that would show a missing element.
+	IsUnchecked bool
 }
 
 // An importer reads one file.
@@ -130,6 +134,7 @@ func (im *importer) readFile(lines *scanner) Summary {
 	}
 
 	summary.Objects = im.lastInline + uint64(len(im.listed))
+	summary.IsUnchecked = im.listed[1].isDefined
 	im.commit()
 	failIf(im.to.Conclude(summary))
 	im.records = append(im.records, roots...)

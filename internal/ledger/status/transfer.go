@@ -56,6 +56,7 @@ type ImportedState struct {
 	At            time.Time `json:"at"`
 	Lines         uint64    `json:"lines"`
 	ExportedLines uint64    `json:"exported_lines"`
+	Unchecked     bool      `json:"unchecked,omitempty"` // see statedump.Summary
 }
 
 // EncodeTransfer returns a step or an answer as a line of JSON, followed by data. Within JSON, that would take far longer.

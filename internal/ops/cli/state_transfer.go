@@ -206,6 +206,10 @@ func (a *app) printImportedState(raw json.RawMessage) error {
 	if s.Lines != s.ExportedLines {
 		a.PrintNote("the file was edited: it has %d lines, and the export wrote %d", s.Lines, s.ExportedLines)
 	}
+	if s.Unchecked {
+		a.PrintNote("the file has the form of release 0.4.0, so a $ref from another export, or an element removed from an array of more than 64, is not detected. " +
+			"If you made such a change, drop this state, import the original file, export it again, and change that export")
+	}
 	if !s.Durable {
 		a.PrintNote("the state is not durable: it ends with this hub, which has no directory")
 	}
