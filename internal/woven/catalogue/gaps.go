@@ -8,6 +8,9 @@ type Gap struct {
 	Name  string // as the user would list it
 	IsNew bool   // no build has had it; otherwise a build without it has stored values
 
+	// IsDropped is set if a build has given the field up. A zero there then stands for data that the build kept elsewhere.
+	IsDropped bool
+
 	// IsForeign is set if the user cannot know what its zero means, because another module declares it.
 	IsForeign bool
 
@@ -16,7 +19,7 @@ type Gap struct {
 	Map, Reference string
 }
 
-// FindGap reports whether stored values may lack a field of a struct. It fills in Name and IsNew.
+// FindGap reports whether stored values may lack a field of a struct. It fills in Name, IsNew and IsDropped.
 func (c *Catalogue) FindGap(owner string, f Field) (g Gap, isGap bool) {
 	t := c.Type(owner)
 	if t == nil || c.HasLateField(owner, f) {
@@ -24,6 +27,7 @@ func (c *Catalogue) FindGap(owner string, f Field) (g Gap, isGap bool) {
 	}
 
 	g = Gap{Name: fieldName(owner, f.Name), IsNew: t.find(f) < 0}
+	g.IsDropped = c.Number(Dropped, g.Name) != 0
 	_, noted := c.Noted(OfGap, g.Name)
 	return g, g.IsNew || noted != 0
 }
@@ -55,6 +59,8 @@ func (g Gap) Conflict(rules *Rules) string {
 		return g.Name + " is new, and its module may not expect the zero that stored values have there; list it in added: if that is right"
 	case g.IsForeign:
 		return g.describe("a zero") + ", which its module may not expect; list it in added: if that is right" + g.adviceForRollback()
+	case g.IsDropped:
+		return g.describe("a zero") + "; list it in added: if the code does not read it, or if zero is right" + g.adviceForRollback()
 	}
 	return ""
 }

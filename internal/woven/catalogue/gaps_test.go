@@ -8,8 +8,10 @@ import (
 func TestFindGap(t *testing.T) {
 	const cache = "lru.Cache[int,int]"
 	size, hits, late := Field{"size", "int32"}, Field{"hits", "int32"}, Field{"late", "string"}
-	c := withTypes(t, structOf(cache, size, hits))
+	c := withTypes(t, structOf(cache, size, hits, Field{"old", "int32"}))
 	c.Add(OfGap.Note("lru.Cache.hits", "").Entry())
+	c.Add(OfGap.Note("lru.Cache.old", "").Entry())
+	c.Add(Fact{Dropped, "lru.Cache.old", "int32"}.Entry())
 	c.Add(LateFieldNote(cache, late).Entry())
 
 	for _, test := range []struct {
@@ -21,6 +23,7 @@ func TestFindGap(t *testing.T) {
 		{cache, late, Gap{}},
 		{"lru.Entry", size, Gap{}},
 		{cache, hits, Gap{Name: "lru.Cache.hits"}},
+		{cache, Field{"old", "int32"}, Gap{Name: "lru.Cache.old", IsDropped: true}},
 		{cache, Field{"misses", "int32"}, Gap{Name: "lru.Cache.misses", IsNew: true}},
 	} {
 		if got, isGap := c.FindGap(test.owner, test.field); isGap != (test.want != Gap{}) || isGap && got != test.want {
@@ -45,7 +48,9 @@ func TestGap_Verdicts(t *testing.T) {
 		"empty map":        {Gap: Gap{IsNew: true, IsForeign: true, Map: "a nil map"}, Rules: Rules{Empty: listed}},
 		"added map":        {Gap: Gap{IsNew: true, Map: "a nil map"}, Rules: Rules{Added: listed}},
 		"empty with more":  {Gap: Gap{IsNew: true, Map: "a nil map", Reference: "a nil pointer"}, Rules: Rules{Empty: listed}, conflict: "a nil pointer"},
-		"rollback":         {warning: "a build without example.com/lru.Cache.note has stored values"},
+		"rollback":         {Gap: Gap{IsDropped: true}, conflict: "a zero there; list it in added:"},
+		"added rollback":   {Gap: Gap{IsDropped: true}, Rules: Rules{Added: listed}},
+		"beside an older":  {warning: "a build without example.com/lru.Cache.note has stored values"},
 		"foreign rollback": {Gap: Gap{IsForeign: true}, conflict: "state import"},
 	} {
 		test.Name = "example.com/lru.Cache.note"
