@@ -80,6 +80,9 @@ func (b *Builder) withRoots(ctx context.Context, targets []string, names roots.N
 			}
 		}
 	}
+	if err := wrappers.InheritEnds(packages, files); err != nil {
+		return nil, err
+	}
 	if files, err = b.leaveModuleCache(ctx, files, modules); err != nil {
 		return nil, err
 	}

@@ -39,6 +39,12 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	// Copies must not all draw the same sequence.
 	atStart("math/rand", "if dgIgnoresSeed() { return dgUnseeded }", "globalRand")
 	atStart("math/rand", "dgNoteSeed()", "Seed")
+	atStart("math/rand", "$0.dgNoteSeed($1)", "rngSource.Seed")
+	edits["math/rand/v2"] = append(edits["math/rand/v2"], patch.Wrap("NewPCG", "NewChaCha8"))
+
+	// A stored context lacks some values, and no successor calls the hook for the end of a connection.
+	edits["context"] = append(edits["context"], patch.Wrap("valueCtx.Value", "value"))
+	edits["net/http"] = append(edits["net/http"], patch.BeforeCall("conn.setState", "hook", "if dgWatchesHook($2) { dgCallHookAtClose(hook, $1); return }"))
 
 	// A signal to a whole service also comes by way of the launcher. That holds for home too.
 	atStart("runtime", "dgEndIfNotJoined($1); if dgIsEcho($1, $2) || dgHoldsBack($1) { return }", "sighandler")
@@ -87,6 +93,7 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("net/http", "dgEndHandler()", "response.Hijack")
 	atStart("net/http", "$0.dgBeforeFlush()", "response.FlushError")
 	atStart("net/http", "if dgIsDraining() { return false }", "Server.doKeepAlives")
+	edits["net/http"] = append(edits["net/http"], patch.Redirect("connReader.backgroundRead", "handleReadErrorLocked", "dgHandleEndOfInput"))
 	atStart("context", "$0.dgBeforeCancel()", "cancelCtx.cancel")
 	atStart("os/signal", "dgBeginSignal($1)", "process")
 	return edits

@@ -10,6 +10,8 @@
 // To store no fields would be simpler, but no library expects a zero connection. Only the streams of frameworks are
 // stored that way, because they lead to the whole server, and all their methods get the test.
 //
+// InheritEnds lets a successor tell the program's stats handlers of gRPC that the connections of an ended copy have ended.
+//
 // The package knows only syntax, and decides by the structure of types: see structure.go.
 //
 // # Failures
@@ -68,6 +70,8 @@ func Guard(p roots.Package, overlay map[string][]byte) error {
 		case isFramework && isEmbedded && !ast.IsExported(t.name) && t.pointsToOwnType():
 			t.storeOnly(p.ImportPath, socket)
 			t.guard("DGIsStreamOfOtherCopy(%s)", function.returnsError)
+		case isFramework && t.name == "State" && strings.HasPrefix(p.ImportPath, "github.com/gofiber/fiber"):
+			t.reportChanges("the State of a fiber.App", "Set", "Delete", "Reset")
 		case socket != "" && t.hasBuffer() && l.endsWithSocket(t, socket):
 			users := l.usersOfSocket(t)
 			t.guard("DGIsSocketOfOtherCopy(%s."+socket+")", func(f function) bool { return f.returnsError() && users[f.Name.Name] })
@@ -76,7 +80,7 @@ func Guard(p roots.Package, overlay map[string][]byte) error {
 
 	for _, f := range files {
 		if len(f.insertions) > 0 {
-			overlay[f.path] = f.rewrite()
+			overlay[f.path] = f.rewrite(`dgnet "net"`)
 		}
 	}
 	return nil
@@ -121,6 +125,15 @@ func (t *structType) guard(test string, isWanted func(function) bool) {
 	}
 }
 
+// reportChanges lets some methods warn if they change a framework's container of the user's values, which is no state.
+func (t *structType) reportChanges(container string, methods ...string) {
+	for _, m := range t.methods {
+		if names := m.Recv.List[0].Names; len(names) > 0 && slices.Contains(methods, m.Name.Name) {
+			m.file.insert(m.Body.Lbrace+1, fmt.Sprintf(" dgnet.DGBeforeChangingFramework(%s, %q);", names[0].Name, container))
+		}
+	}
+}
+
 // closedResults returns an expression for the results of a closed connection's method. It declares a function for them,
 // because the method's parameters may hide the names of their types.
 func (f function) closedResults(name string) string {
@@ -160,8 +173,8 @@ func (f *file) append(declaration string) {
 	f.insertions = append(f.insertions, insertion{f.syntax.FileEnd, "\n" + declaration + "\n"})
 }
 
-func (f *file) rewrite() []byte {
-	insertions := append(f.insertions, insertion{f.syntax.Name.End(), `; import dgnet "net"`})
+func (f *file) rewrite(imports string) []byte {
+	insertions := append(f.insertions, insertion{f.syntax.Name.End(), "; import (" + imports + ")"})
 	slices.SortStableFunc(insertions, func(a, b insertion) int { return cmp.Compare(a.at, b.at) })
 
 	text := slices.Clone(f.text)

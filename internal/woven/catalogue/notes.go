@@ -20,6 +20,7 @@ const (
 	OfGap       Topic = "without "   // a field that some stored values were made without; none
 	OfSpine     Topic = "spine "     // a struct of some build's spine; none
 	OfData      Topic = "data "      // such a struct that is also stored outside the spine; none
+	OfGenerator Topic = "generator " // a function that seeds a generator at the start, and a count; 16 bits of a digest of the seed
 )
 
 // Note returns the fact that has a note.

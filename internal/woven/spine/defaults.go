@@ -45,6 +45,13 @@ func (t *Type) IsOwnByType() bool {
 	return t.target().Kind != Interface && t.target().Kind != Any && reasonToOwn(Field{Type: t}) != ""
 }
 
+// IsPartOfFramework reports whether the type is, or points to, a framework's struct that leads to locks or channels. Its
+// servers and streams do, and its descriptions of a request do not.
+func (t *Type) IsPartOfFramework() bool {
+	t = t.target()
+	return t.Kind == Struct && resources.IsFramework(t.Package) && t.leadsTo(func(t *Type) bool { return t.IsLock() || t.Kind == Chan })
+}
+
 // IsResource reports whether the type is, or points to, a struct of the standard library that is more than a value.
 func (t *Type) IsResource() bool { return t.target().isResource() }
 

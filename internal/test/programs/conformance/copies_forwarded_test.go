@@ -127,6 +127,34 @@ func TestForwarded_AnAbortAndTheServersDeathAreResets(t *testing.T) {
 	}
 }
 
+func TestForwarded_ADrainResetsUnfinishedResponses(t *testing.T) {
+	t.Parallel()
+	s := buildCopies(t, "testdata/copies/forwarded").withNewState(t)
+	s.options.Grace = 2 * testkit.Patience
+	active, _ := s.startWithRole(t)
+	standby, _ := s.startWithRole(t)
+
+	// The end of the connection would end the first response, and its handler returns when the second is cancelled.
+	bodies := map[string]io.Reader{}
+	for name, c := range map[string]*runningCopy{"the active copy": active, "the standby": standby} {
+		for path, version := range map[string]string{"/export": "HTTP/1.0", "/follow": "HTTP/1.1"} {
+			client := c.dial(t)
+			client.sendRequest(path, version)
+			response := client.readResponse(t)
+			defer response.Body.Close()
+			bodies[path+" at "+name] = response.Body
+		}
+	}
+
+	must(t, active.process.Signal(syscall.SIGTERM))
+	for name, body := range bodies {
+		if got, err := io.ReadAll(body); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("%s: the body is %q with %v, want a reset", name, got, err)
+		}
+	}
+	active.stdout.await(t, "cancelled")
+}
+
 func TestForwarded_TheClientsSocketHasTheServersKeepAlive(t *testing.T) {
 	t.Parallel()
 	_, standby := startForwarding(t)

@@ -175,7 +175,12 @@ func emptyMapsKeepTheirIdentity(t *testing.T, b gapBuilds) {
 	other.expect(t, "count pages ann", "3")
 
 	other.expect(t, "show pages bob", "true 0 0")
+	const aliased = "stores the empty map of main.tenant.pages in a second place"
+	if text := one.stderr.String() + other.stderr.String(); strings.Contains(text, aliased) {
+		t.Errorf("assignments are reported:\n%s", text)
+	}
 	one.expect(t, "alias pages bob", "ok")
+	one.stderr.await(t, aliased)
 	other.expect(t, "count pages alias", "1")
 	other.expect(t, "count pages bob", "2")
 	b.listed.start(t).expect(t, "count pages bob", "3")
@@ -225,6 +230,9 @@ func emptyMapsMoveWithTheirElements(t *testing.T, b gapBuilds) {
 	other.expect(t, "count marks 0", "1")
 	one.expect(t, "append 3", "ok")
 	other.expect(t, "count marks 1", "3")
+	if text := one.stderr.String(); strings.Contains(text, "in a second place") {
+		t.Errorf("a move is reported:\n%s", text)
+	}
 
 	// The older copy resets the fields that it lacks.
 	older.expect(t, "renumber 1", "ok")
@@ -319,8 +327,12 @@ func rollbacksNameDroppedData(t *testing.T, b gapBuilds) {
 	running.stderr.await(t, "stop either this copy or those of the other build, because "+lacking)
 	b.second.expectForetoldRefusal(t, lacking, "a build without main.tenant.parent", "distgear state import")
 
+	b.listed.expectForetoldRefusal(t, "a build without main.tenant.rank has stored values, which have a zero there; list it in added:", "distgear state import")
+	running.expect(t, "visit ann", "3")
+
+	b.listed.sharing.Added = slices.Concat(newReferences, dropping.sharing.Dropped)
+	b.listed.sharing.Added = slices.DeleteFunc(b.listed.sharing.Added, func(name string) bool { return slices.Contains(newMaps, name) })
 	rolledBack := b.listed.start(t)
 	rolledBack.expect(t, "count pages ann", "3")
 	rolledBack.expect(t, "count pages bob", "1")
-	rolledBack.stderr.await(t, "a build without main.tenant.rank has stored values, which have a zero there")
 }

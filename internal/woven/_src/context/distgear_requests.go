@@ -1,6 +1,6 @@
 package context
 
-// While all copies of a server serve and inherit work, the context of an HTTP request ends with its copy.
+// While all copies of a server serve and inherit work, the context of an HTTP request or a gRPC call ends with its copy.
 // copies/request_contexts.go has the rules.
 
 import (
@@ -14,8 +14,23 @@ var DGRequestKey any
 
 func init() {
 	if runtime.DGIsCopy {
-		copies.EndedContextOf = dgEndedContextOf
+		copies.EndedContextOf, copies.LostValue = dgEndedContextOf, dgLostValue{}
 	}
+}
+
+// A dgLostValue is what the state has in place of a framework's server or stream. Its name is stored.
+type dgLostValue struct{}
+
+func (c *valueCtx) Value(key any) any { return dgUnlessLost(c.ValueNative(key)) }
+
+func value(c Context, key any) any { return dgUnlessLost(valueNative(c, key)) }
+
+func dgUnlessLost(found any) any {
+	if _, isLost := found.(dgLostValue); isLost {
+		copies.WarnOfLostValue()
+		return nil
+	}
+	return found
 }
 
 // dgParentOf returns nil unless this package has made a context that ends with its parent.
@@ -33,7 +48,7 @@ func dgParentOf(ctx Context) Context {
 
 func dgIsOfRequest(ctx Context) bool {
 	for ; ctx != nil; ctx = dgParentOf(ctx) {
-		if c, hasValue := ctx.(*valueCtx); hasValue && c.key == DGRequestKey {
+		if c, hasValue := ctx.(*valueCtx); hasValue && (c.key == DGRequestKey || copies.IsKeyOfCall(c.key)) {
 			return true
 		}
 	}
@@ -94,7 +109,7 @@ func (c *dgEndedCtx) Value(key any) any {
 			if v.isLost {
 				copies.WarnOfLostValue()
 			}
-			return v.value
+			return dgUnlessLost(v.value)
 		}
 	}
 	return nil

@@ -39,6 +39,8 @@ var dgSockets struct {
 	mu    sync.Mutex
 	open  map[int]dgSocket
 	phase int
+
+	afterHangUp []func()
 }
 
 func init() {
@@ -46,7 +48,7 @@ func init() {
 		dgSockets.open = map[int]dgSocket{}
 		copies.Clients.StopAccepting = func() { dgLeaveListenersToLauncher(); dgDrain(dgAcceptsNoMore) }
 		copies.Clients.EndInput = func() { dgDrain(dgReadsNoMore) }
-		copies.Clients.HangUp = func() { dgDrain(dgHasHungUp) }
+		copies.Clients.HangUp = dgHangUp
 	}
 }
 
@@ -60,6 +62,29 @@ func dgDrain(phase int) {
 	}
 }
 
+func dgHangUp() {
+	dgDrain(dgHasHungUp)
+	for _, f := range dgSockets.afterHangUp { // it is constant from that phase on
+		f()
+	}
+}
+
+// DGDelayUntilHangUp reports whether the copy has ended the input of its clients, and has yet to hang up. If so, it will call
+// f after that.
+func DGDelayUntilHangUp(f func()) bool {
+	if !runtime.DGIsDraining() {
+		return false
+	}
+
+	dgSockets.mu.Lock()
+	defer dgSockets.mu.Unlock()
+	if dgSockets.phase != dgReadsNoMore {
+		return false
+	}
+	dgSockets.afterHangUp = append(dgSockets.afterHangUp, f)
+	return true
+}
+
 // drain ignores errors, since the client may be gone already.
 func (s dgSocket) drain(descriptor, phase int) {
 	switch {
@@ -70,8 +95,7 @@ func (s dgSocket) drain(descriptor, phase int) {
 	case s.kind == dgOfClient && phase == dgReadsNoMore:
 		_ = syscall.Shutdown(descriptor, syscall.SHUT_RD)
 	case s.kind == dgOfClient && phase == dgHasHungUp:
-		dgAllowCleanEnd(descriptor, s.address)
-		_ = syscall.Shutdown(descriptor, syscall.SHUT_RDWR)
+		dgReset(descriptor)
 	default:
 		return
 	}
@@ -79,6 +103,16 @@ func (s dgSocket) drain(descriptor, phase int) {
 	if s.kind != dgOfClient {
 		delete(dgSockets.open, descriptor)
 	}
+}
+
+// dgReset aborts a connection, and keeps its descriptor open. The program has not finished with it, and a client could take
+// a clean end for that of a whole response.
+func dgReset(descriptor int) {
+	nowhere := syscall.RawSockaddr{Family: syscall.AF_UNSPEC}
+	_, _, _ = syscall.RawSyscall(syscall.SYS_CONNECT, uintptr(descriptor), uintptr(unsafe.Pointer(&nowhere)), unsafe.Sizeof(nowhere))
+
+	// A Unix socket has no reset.
+	_ = syscall.Shutdown(descriptor, syscall.SHUT_RDWR)
 }
 
 // dgReplace closes a socket, and gives its descriptor to a new one that no client knows. A shutdown of a listener would also

@@ -53,21 +53,15 @@ func (fd *netFD) dgNoteForwarded(serial, standby uint64) {
 
 // dgIfForwarded calls use if a connection is a forwarded one. Its descriptor stays open meanwhile. It compares addresses,
 // since the netFD of another copy may have the number of any descriptor.
-func dgIfForwarded(descriptor int, address uintptr, use func(*dgForwarded)) {
-	if !runtime.DGHasOneActive {
+func (fd *netFD) dgIfForwarded(use func(*dgForwarded)) {
+	if !runtime.DGHasOneActive || fd == nil {
 		return
 	}
 
 	dgForwardedSockets.mu.Lock()
 	defer dgForwardedSockets.mu.Unlock()
-	if c := dgForwardedSockets.open[descriptor]; c != nil && c.address == address {
+	if c := dgForwardedSockets.open[fd.pfd.Sysfd]; c != nil && c.address == uintptr(unsafe.Pointer(fd)) {
 		use(c)
-	}
-}
-
-func (fd *netFD) dgIfForwarded(use func(*dgForwarded)) {
-	if runtime.DGHasOneActive && fd != nil {
-		dgIfForwarded(fd.pfd.Sysfd, uintptr(unsafe.Pointer(fd)), use)
 	}
 }
 
@@ -77,10 +71,6 @@ func (c *dgForwarded) allowCleanEnd(descriptor int) {
 		c.resetsOnClose = false
 		_ = syscall.SetsockoptLinger(descriptor, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{}) // the socket is open
 	}
-}
-
-func dgAllowCleanEnd(descriptor int, address uintptr) {
-	dgIfForwarded(descriptor, address, func(c *dgForwarded) { c.allowCleanEnd(descriptor) })
 }
 
 // dgBeforeOwnEnd precedes a half-close, or the program's own choice of how the socket is closed.

@@ -62,3 +62,10 @@ func DGEndedContext() context.Context {
 	cancel()
 	return ctx
 }
+
+// DGBeforeChangingFramework precedes a change of the values that a framework keeps for the program.
+func DGBeforeChangingFramework(container any, name string) {
+	if runtime.DGIsCopy && !runtime.DGAwaitsJoin.Load() && !runtime.DGShutsDown() && !runtime.DGIsShared(dgDataOf(container)) {
+		copies.WarnOfChangeInFramework(name)
+	}
+}

@@ -5,8 +5,10 @@ package rand
 // So from its join on, a copy uses the runtime's generator, until the program seeds again.
 
 import (
+	"internal/distgear/copies"
 	"runtime"
 	"sync/atomic"
+	"unsafe"
 )
 
 var (
@@ -21,5 +23,13 @@ func dgIgnoresSeed() bool { return dgHasJoined() && !dgSeededInState.Load() }
 func dgNoteSeed() {
 	if dgHasJoined() {
 		dgSeededInState.Store(true)
+	}
+}
+
+// dgNoteSeed lets the copy report a generator of the program's that repeats a sequence: see copies/generators.go.
+func (rng *rngSource) dgNoteSeed(seed int64) {
+	if runtime.DGIsCopy {
+		bytes := (*[8]byte)(unsafe.Pointer(&seed))
+		copies.NoteSeed(unsafe.Pointer(rng), unsafe.Offsetof(rng.vec), string(bytes[:]))
 	}
 }

@@ -1,6 +1,9 @@
 package http
 
 import (
+	"internal/distgear/copies"
+	"io"
+	"net"
 	"runtime"
 	"strings"
 )
@@ -31,5 +34,28 @@ func (c *conn) dgBeforeState(next ConnState) {
 		runtime.DGCountNewcomers(1)
 	} else if state == StateNew && since != 0 {
 		runtime.DGCountNewcomers(-1)
+	}
+}
+
+// dgHandleEndOfInput is handleReadErrorLocked for the read that watches a client while its handler runs.
+//
+// A drain ends the input of clients that still wait for their responses. A handler that was cancelled then would return, and
+// the server would complete the response as if it were whole. So the cancellation waits until the connection is reset.
+func (cr *connReader) dgHandleEndOfInput(err error) {
+	cancel := func() {
+		cr.lock()
+		defer cr.unlock()
+		cr.handleReadErrorLocked(err)
+	}
+	if err != io.EOF || !net.DGDelayUntilHangUp(cancel) {
+		cr.handleReadErrorLocked(err)
+	}
+}
+
+func dgWatchesHook(next ConnState) bool { return runtime.DGIsCopy && next == StateClosed }
+
+func dgCallHookAtClose(hook func(net.Conn, ConnState), closed net.Conn) {
+	if net.DGChangesState(func() { hook(closed, StateClosed) }) {
+		copies.WarnOfLostCallback("the ConnState hook of an http.Server", "defer the change in a handler instead, and list it in inherit: in distgear.yaml")
 	}
 }

@@ -26,6 +26,7 @@
 //   - guards.go, clock_guards.go: changes that are right only in one process; clocks that disagree
 //   - abandoned_channels.go, long_locks.go: explaining a wait at the channel of a dead copy; naming who holds a lock long
 //   - replaced_settings.go, digests.go: naming the settings that the state replaces; comparing them
+//   - generators.go: reporting random numbers that repeat those of another copy
 //   - statistics.go: finding the counters that are committed late
 //   - cgo.go: what belongs to each copy's own C
 //   - settings.go, hidden.go: the fields that follow the deployment; keeping their values from the state

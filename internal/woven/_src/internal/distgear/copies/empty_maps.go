@@ -32,6 +32,10 @@ type emptyMap struct {
 	owner *member.Object
 	key   unsafe.Pointer
 
+	// keepsItsLock is set if the program shares the map by an assignment, or by moving its element within a slice. It then
+	// holds the lock that any other copy would take to set the field.
+	keepsItsLock bool
+
 	isStale bool // another copy has set the field to a map that could not take this one's place
 }
 
@@ -191,14 +195,27 @@ func shareIfEmptyMap(header *maps.Map) {
 	}
 
 	// The map is shared while it is empty, so that the assignment stays a part of its step.
+	e.keepsItsLock = true
 	storeWord(new(protocol.Writer), e.field, unsafe.Pointer(e))
 	member.ShareReachable()
+}
+
+// noteMoveOfEmptyMap precedes the encoding of a listed map.
+func noteMoveOfEmptyMap(field *part, header unsafe.Pointer) {
+	if e := emptyMapAt(header); e != nil && e.owner != nil && e.key == nil && asMemory(e.owner).isRow && e.field.FullName() == field.FullName() {
+		e.keepsItsLock = true
+	}
 }
 
 // setField follows the sharing of the map, and adds its field to the draft if the state still has nil there.
 func (e *emptyMap) setField() {
 	owner, key := e.owner, e.key
 	e.owner, e.key = nil, nil
+
+	if owner != nil && !e.keepsItsLock && !runtime.DGHasOneActive {
+		warnOnce("this copy stores the empty map of " + e.field.FullName() + " in a second place. If another copy does that at the same time, " +
+			"under another lock, the places get different maps; make the map in your code where it is nil, and move the entry from empty: to added:")
+	}
 
 	switch {
 	case owner == nil:

@@ -44,8 +44,8 @@ type part struct {
 	isWider  bool // it is a number with more bytes than the stored one
 	isHandle bool // it is the pointer in a unique.Handle
 
-	mayBeForHeir bool // see request_contexts.go
-	isMadeEmpty  bool // see empty_maps.go
+	mayBeForHeir, isValueOfContext bool // see request_contexts.go
+	isMadeEmpty                    bool // see empty_maps.go
 }
 
 // elementOf looks through arrays.
@@ -93,7 +93,7 @@ func (f *form) addPart(node *catalogue.Node, t *abi.Type, parent *part, offset u
 	if dependsOnProcessor(t) {
 		relyOnType(catalogue.Pinned, t)
 	}
-	p.kind, p.mayBeForHeir = node.Type.Kind, p.mayHoldContextForHeir()
+	p.kind, p.mayBeForHeir, p.isValueOfContext = node.Type.Kind, p.mayHoldContextForHeir(), p.holdsValueOfContext()
 	p.isMadeEmpty = (p.kind == catalogue.Map || p.kind == catalogue.Struct) && isMadeEmpty(p)
 	switch p.kind {
 	case catalogue.Pointer, catalogue.Slice:

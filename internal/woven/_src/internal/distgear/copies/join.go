@@ -84,6 +84,7 @@ func (j *joinState) join() {
 	j.graftSpine()
 	j.shareNewParts()
 	recordDrops()
+	compareSeeds()
 
 	// The first answer must wait for this commit. The hub gives the next copy its turn behind it.
 	duties.makeTables(j.stored)

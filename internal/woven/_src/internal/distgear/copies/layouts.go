@@ -30,8 +30,8 @@ type layout struct {
 	isWhole     bool // see late_fields.go
 	isService   bool // see warnOfUnnamedService
 
-	knowsCut, isCut       bool // see closedFormOf
-	isJudged, isMachinery bool // see mayStoreValueOfContext
+	knowsCut, isCut                          bool // see closedFormOf
+	isJudged, isMachinery, isPartOfFramework bool // see judgeValueOfContext
 
 	// These are filled when they are needed.
 	stored   *catalogue.Type

@@ -123,6 +123,7 @@ func (*server) Watch(now int64) {
 	timers.fireDue(now)
 	heir.watch(now)
 	watchGroupWaits(now)
+	watchGenerators()
 	answers.watch()
 }
 

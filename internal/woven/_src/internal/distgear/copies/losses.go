@@ -4,9 +4,12 @@ package copies
 // risk first arises, so a test without any fault shows it too.
 
 import (
+	"internal/abi"
 	"internal/distgear/image"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
+	"internal/distgear/resources"
+	"internal/distgear/typeinfo"
 	"runtime"
 )
 
@@ -29,6 +32,53 @@ func (copyHalf) WarnOfGhost() {
 			"the entry stays for ever; defer the removal, and list it in inherit: in distgear.yaml")
 	}
 	hasWarnedOfGhost = true
+}
+
+// WarnOfLostCallback follows a callback that has changed the state at the end of a connection, and that no heir would call.
+// The caller does not hold the lock.
+func WarnOfLostCallback(callback, remedy string) {
+	member.Lock()
+	defer member.Unlock()
+
+	if !acceptsAny("ghost-entries") {
+		warnOnce(callback + " changes the state when a connection ends. If this copy dies, that never happens for its connections; " + remedy)
+	}
+}
+
+// NameOfHandler returns the name of a callback's type, or "" if that is a framework's or the process is no copy.
+func NameOfHandler(handler any) string {
+	t := abi.TypeOf(handler)
+	if t == nil || !runtime.DGIsCopy {
+		return ""
+	}
+	if t.Kind() == abi.Pointer {
+		t = t.Elem()
+	}
+
+	if _, pkg := runtime.DGTypeName(t); resources.IsFramework(pkg) {
+		return ""
+	}
+	if name := typeinfo.QualifiedName(t); name != "" {
+		return name
+	}
+	return "without a name"
+}
+
+// WarnOfMissingHandler follows an heir's search for a stats handler of gRPC. The caller does not hold the lock.
+func WarnOfMissingHandler(name string) {
+	member.Lock()
+	defer member.Unlock()
+	warnOnce("this copy has not installed the stats handler " + name + ", so that misses the end of a connection of an ended copy, " +
+		"and what it has stored for the connection stays; install it before the server accepts clients, and keep the name of its type")
+}
+
+// WarnOfChangeInFramework precedes a change of a framework's container after the join. The caller does not hold the lock.
+func WarnOfChangeInFramework(container string) {
+	member.Lock()
+	defer member.Unlock()
+
+	warnOnce(container + " changes while this copy serves. Each copy has its own, so the others never see the change, and it ends with this copy; " +
+		"keep such values in a root")
 }
 
 // warnOfBackgroundChange follows a step that has changed the state.

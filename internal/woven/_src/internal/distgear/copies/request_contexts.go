@@ -1,10 +1,14 @@
 package copies
 
-// This file stores the context of an HTTP request for an heir, while all copies serve.
+// This file stores the context of an HTTP request or a gRPC call.
 //
-// Contexts have no closed form then, because those in the program's data must pass their cancellation on. But the whole
-// context of a request leads to that of its connection, which changes at each later request, and to the server's, which
-// leads to all connections. So where only an heir will look, the state gets a cancelled context with the same values:
+// A framework keeps its server and its streams among the values of such a context. Wherever the context is stored, the
+// state gets a marker in place of each, and another copy finds nil there.
+//
+// While all copies serve, contexts have no closed form, because those in the program's data must pass their cancellation
+// on. But the whole context of a request leads to that of its connection, which changes at each later request, and to the
+// server's, which leads to all connections. So where only an heir will look, the state gets a cancelled context with the
+// same values:
 //
 //   - in the closure of a duty
 //   - in an http.Request, unless the types of the roots show that the program stores requests itself
@@ -28,6 +32,32 @@ import (
 // EndedContextOf is set by package context. It takes a variable of the type Context, and returns a new one with the
 // replacement, or nil unless the context is that of a request. It does not wait.
 var EndedContextOf func(variable unsafe.Pointer, mayStore func(value any) bool) unsafe.Pointer
+
+// LostValue is that marker. Package context sets it.
+var LostValue any
+
+// IsKeyOfCall reports whether a key of a context is one that only the connections and calls of a gRPC server have.
+func IsKeyOfCall(key any) bool {
+	t := abi.TypeOf(key)
+	if t == nil || t.Kind() != abi.Struct || t.Size() != 0 {
+		return false
+	}
+	name := typeinfo.QualifiedName(t)
+	return name == "google.golang.org/grpc/internal/transport.connectionKey" || name == "google.golang.org/grpc.streamKey"
+}
+
+// holdsValueOfContext reports whether a part is the value of a context.WithValue.
+func (p *part) holdsValueOfContext() bool {
+	return p.parent != nil && p.Name == "val" && typeinfo.QualifiedName(p.parent.typ) == "context.valueCtx"
+}
+
+// replacePartOfFramework changes the words that are about to be stored for such a part.
+func replacePartOfFramework(words *leafWords) {
+	value := [2]unsafe.Pointer{words.pointer(0), words.pointer(1)}
+	if l := judgeValueOfContext(*(*any)(unsafe.Pointer(&value))); l != nil && l.isPartOfFramework {
+		*(*[2]uintptr)(words[:2]) = *(*[2]uintptr)(unsafe.Pointer(&LostValue))
+	}
+}
 
 // inheritsWhileAllServe is constant from the join on.
 func inheritsWhileAllServe() bool { return runtime.DGInherits && !runtime.DGHasOneActive }
@@ -91,23 +121,31 @@ func (s *storer) replaceContext(p *part, words *leafWords) {
 
 // mayStoreValueOfContext refuses the routers and tracers of other modules, which lead to all of the server.
 func mayStoreValueOfContext(value any) bool {
+	l := judgeValueOfContext(value)
+	return l == nil || !l.isMachinery && !l.isPartOfFramework
+}
+
+// judgeValueOfContext returns a layout with the verdicts on the type of a value, or nil if the value is always stored.
+func judgeValueOfContext(value any) *layout {
 	words := (*abi.EmptyInterface)(unsafe.Pointer(&value))
 	t := words.Type
 	if t != nil && t.Kind() == abi.Pointer {
 		if _, isNamed := ownValues.byTarget[words.Data]; isNamed {
-			return true
+			return nil
 		}
 		t = t.Elem()
 	}
 	if t == nil || spineType(t).Origin != spine.Dependency {
-		return true
+		return nil
 	}
 
 	l := layoutOf(t)
 	if !l.isJudged {
-		l.isJudged, l.isMachinery = true, spineType(t).IsOwnByType()
+		// The interfaces of a peer hold only its addresses and certificates, and cleanup code often logs those.
+		l.isMachinery = spineType(t).IsOwnByType() && typeinfo.QualifiedName(t) != "google.golang.org/grpc/peer.Peer"
+		l.isJudged, l.isPartOfFramework = true, spineType(t).IsPartOfFramework()
 	}
-	return !l.isMachinery
+	return l
 }
 
 // IsOfEndedCopy reports whether a copy that has ended has made the object at p. The caller does not hold the lock.
@@ -127,7 +165,7 @@ func NoteUseOfEndedContext(p unsafe.Pointer) {
 	}
 }
 
-// WarnOfLostValue follows the lookup of a value that mayStoreValueOfContext has refused. The caller does not hold the lock.
+// WarnOfLostValue follows the lookup of a value that was not stored. The caller does not hold the lock.
 func WarnOfLostValue() {
 	member.Lock()
 	warnOnce(image.DescribeCaller() + " finds nil in the context of another copy's request, where that copy had a server, router or " +

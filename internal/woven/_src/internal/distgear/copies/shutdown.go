@@ -4,7 +4,7 @@ package copies
 //
 //  1. The copy stops accepting clients, and lets the HTTP requests finish that it has.
 //  2. It ends the input of all clients. A handler of any protocol then answers what it has read, and unregisters its client.
-//  3. It hangs up, and waits for the workers that the clients have left.
+//  3. It resets the connections that are still open, and waits for the workers that the clients have left.
 //  4. The program gets the signal. At the first change of the state by its shutdown code, the copy retires: see
 //     member/retirement.go.
 //

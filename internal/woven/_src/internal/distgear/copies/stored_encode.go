@@ -168,6 +168,12 @@ func (s *storer) leaf(p *part, offset, place uintptr) {
 	if p.mayBeForHeir {
 		s.replaceContext(p, &now)
 	}
+	if p.isValueOfContext {
+		replacePartOfFramework(&now)
+	}
+	if p.isMadeEmpty {
+		noteMoveOfEmptyMap(p, now.pointer(0))
+	}
 
 	switch w := s.w; p.kind {
 	case catalogue.Counter:

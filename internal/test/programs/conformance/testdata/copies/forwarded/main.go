@@ -35,6 +35,13 @@ func main() {
 		fmt.Fprint(w, "second")
 	})
 
+	http.HandleFunc("/follow", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, "first ")
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+		fmt.Println("cancelled")
+	})
+
 	http.HandleFunc("/keep-alive", func(w http.ResponseWriter, _ *http.Request) {
 		conn := hijack(w)
 		defer conn.Close()

@@ -1,0 +1,1 @@
+roots: main.state

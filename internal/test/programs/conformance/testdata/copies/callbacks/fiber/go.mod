@@ -1,0 +1,3 @@
+module github.com/gofiber/fiber/v3
+
+go 1.25.0
