@@ -193,18 +193,20 @@ With -run, it only sees the copies join and fail over. Without either flag it on
 
 It chooses:
 
-  roots     the variables that serving changes, their locks, and generated keys
-  active    all if every copy may serve; one if the server is right only in one process
-  shutdown  always own
-  own       sets of connections, and flags such as closed
-  shared    fields that lead to state, and queues of accepted work
-  settings  fields that only start-up sets
-  join      a later moment, if start-up changes the state after the first Accept
-  state     a name, if the program has a common one such as server
+  roots       the variables that requests change, their locks, and generated keys
+  active      all if every copy may serve; one if the server is correct only in one process
+  shutdown    always own
+  own         sets of connections, and flags such as closed
+  shared      fields that lead to state, and queues of accepted work
+  settings    fields that only startup sets
+  inherit     the timers, goroutines and cleanups that a successor takes over
+  join        a later moment, if startup changes the state after the first Accept
 
-It prints what no setting mends, and repeats that in the file. "distgear check" then fails, and "distgear build" warns, until you change the source or list those findings in accept.
+Unless the file has them, it also proposes state, hidden, statistics and accept.
 
-The exit code is 0 if all that remains is lost only when a copy is killed or another takes over, and 1 if more remains or the copies have failed their trial. The file is written in both cases, but settings that have failed replace none. The exit code is 2 if the file exists, and 3 if the package cannot be read.`,
+It prints the problems that no setting fixes, and repeats them in the file. "distgear check" then fails, and "distgear build" warns, until you change the source or list those findings in accept.
+
+The exit code is 0 if the remaining problems arise only in a failover, and 1 if others remain. It is also 1 if the copies have failed their trial; their settings are then printed, and not written. The exit code is 2 if the file exists, and 3 if the package cannot be read or built.`,
 		example: `  distgear init -test 'go test ./e2e' ./cmd/server -listen :8080
   distgear init -run ./cmd/server
   distgear init -print -tags postgres ./cmd/server`,

@@ -122,7 +122,7 @@ func (t *trial) reportPrivateState() int {
 	if err := t.whyBlind(); err != nil {
 		t.printf("cannot look at the private memory of a copy: %v", err)
 	} else if len(faults) == 0 && t.countUsed() > 0 {
-		t.printf("the requests have changed no state outside the roots")
+		t.printf("the requests have changed no state outside the roots, other than what own and accept list")
 	}
 	return len(faults)
 }

@@ -88,9 +88,9 @@ func (c Change) Remedy() string {
 	const ask = "`distgear init -print -test COMMAND` finds the settings for it"
 	switch first := c.Path[0]; {
 	case c.IsInRoot:
-		return "add `shared: " + first.String() + "`"
+		return "add " + first.String() + " to shared"
 	case first.Kind == Variable, first.Kind == Captured:
-		return "add `roots: " + first.String() + "`, and its lock if that lies elsewhere"
+		return "add " + first.String() + " to roots, and its lock if that lies elsewhere"
 	case first.Kind == Field && first.Owner != "":
 		first.Name = ""
 		return "add the variable that keeps the " + first.String() + " to roots; " + ask
@@ -103,9 +103,12 @@ func (c Change) IsListed(entries []string) bool {
 	return slices.ContainsFunc(c.Path, func(s Step) bool {
 		rest := strings.TrimPrefix("."+s.Owner+"."+s.Name, "..")
 		rest = "." + strings.TrimPrefix(rest, ".")
+
+		// A binary has only the paths of its packages. Those of go-cache and yaml.v3 have the name as one word.
+		words := strings.FieldsFunc(path.Base(majorVersion.ReplaceAllString(s.Package, "")), func(r rune) bool { return r == '-' || r == '.' })
 		return slices.ContainsFunc(entries, func(entry string) bool {
 			pkg, found := strings.CutSuffix(entry, rest)
-			return found && (strings.HasSuffix("/"+s.Package, "/"+pkg) || strings.Contains(path.Base(majorVersion.ReplaceAllString(s.Package, "")), pkg))
+			return found && (strings.HasSuffix("/"+s.Package, "/"+pkg) || slices.Contains(words, pkg) || strings.Join(words, "") == pkg)
 		})
 	})
 }

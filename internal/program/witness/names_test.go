@@ -15,17 +15,17 @@ func TestChangeOf_NamesAsSettingsDo(t *testing.T) {
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceVariable, Scope: "example.com/store/v2", Name: "items"},
 			Step{Variable, "example.com/store/v2", "", "items"},
-			"add `roots: store/v2.items`, and its lock if that lies elsewhere",
+			"add store/v2.items to roots, and its lock if that lies elsewhere",
 		},
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceOwnField, Scope: "main.server", Name: "cache"},
 			Step{Field, "main", "server", "cache"},
-			"add `shared: main.server.cache`",
+			"add main.server.cache to shared",
 		},
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceCaptured, Scope: "main.main.func_0123abcd_1of2", Name: "count"},
 			Step{Captured, "main", "main", "count"},
-			"add `roots: main.main.count`, and its lock if that lies elsewhere",
+			"add main.main.count to roots, and its lock if that lies elsewhere",
 		},
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceLocal, Scope: "example.com/feed%2ev1.(*Feed[go.shape.[]a/b.c]).run.func1.2", Name: "events"},
@@ -44,7 +44,7 @@ func TestChange_IsListed(t *testing.T) {
 	change := Change{Path: []Step{{Variable, "example.com/app/api", "", "cache"}, {Field, "example.com/go-lru/v2", "Cache", "items"}}}
 	for entry, want := range map[string]bool{
 		"api.cache": true, "app/api.cache": true, "lru.Cache.items": true, "go-lru/v2.Cache.items": true,
-		"main.cache": false, "api.Cache.items": false, "lru.items": false, "api.cached": false,
+		"main.cache": false, "api.Cache.items": false, "lru.items": false, "api.cached": false, "pi.cache": false,
 	} {
 		if got := change.IsListed([]string{entry}); got != want {
 			t.Errorf("IsListed(%q) = %v", entry, got)

@@ -52,7 +52,7 @@ func refuseFlagsOfHome(c *cobra.Command) error {
 func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, targets []string, options launch.Options) (err error) {
 	switch {
 	case !p.hasCopies():
-		return usageErrorf(c, "-copies needs to know what they share: add a line such as `roots: main.main.srv` to %s", distgear.ConfigFile)
+		return usageErrorf(c, "-copies needs to know what they share: `distgear init -test COMMAND` finds the roots, and writes them to %s", distgear.ConfigFile)
 	case p.copies < 1 || p.copies > maxProcesses:
 		return usageErrorf(c, "-copies is %d: want 1 to %d", p.copies, maxProcesses)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/config/settings"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 	"github.com/distgear/distgear/internal/ops/cli/show"
 	"github.com/distgear/distgear/internal/program/check"
@@ -129,9 +130,9 @@ func (a *app) initSettings(ctx context.Context, parsed goArgs, flags initFlags) 
 		return err
 	}
 
-	// The settings that the user has may well work.
-	if result.failure != "" && earlier != nil && !flags.onlyPrint {
-		a.warnf("%s is unchanged, and these are the settings that were tried", file)
+	// A build would accept the file without a word about the failure.
+	if result.failure != "" && !flags.onlyPrint {
+		a.warnf("these settings have failed, so they are printed, and not written to %s", file)
 		flags.onlyPrint = true
 	}
 
@@ -139,12 +140,30 @@ func (a *app) initSettings(ctx context.Context, parsed goArgs, flags initFlags) 
 	if flags.onlyPrint {
 		_, err = fmt.Fprint(a.Out, text)
 	} else {
+		a.warnOfDroppedEntries(string(earlier), text)
 		err = writeSettings(file, text, flags.force)
 	}
 	if err != nil {
 		return err
 	}
 	return a.summarizePlan(plan, result, file, flags.onlyPrint)
+}
+
+// warnOfDroppedEntries names what -force removes from a file, since the user may have added it by hand.
+func (a *app) warnOfDroppedEntries(earlier, text string) {
+	before, err := settingsOfText(earlier)
+	if err != nil {
+		return // replacing a broken file is what -force is for
+	}
+	after, _ := settingsOfText(text) // the user's other keys may be broken too, and the next build says so
+
+	listsOf := func(s settings.Copies) [][]string { return [][]string{s.Roots, s.Own, s.Shared, s.Settings, s.Inherit} }
+	for i, key := range []string{"roots", "own", "shared", "settings", "inherit"} {
+		isKept := func(entry string) bool { return slices.Contains(listsOf(after.Copies)[i], entry) }
+		if dropped := slices.DeleteFunc(listsOf(before.Copies)[i], isKept); len(dropped) > 0 {
+			a.warnf("%s no longer lists %s", key, strings.Join(dropped, ", "))
+		}
+	}
 }
 
 func errFileExists(file string) error {
@@ -198,7 +217,7 @@ func (a *app) summarizePlan(plan *check.Plan, result proof, file string, onlyPri
 		a.PrintNote("wrote %s: %s", file, mode)
 	}
 	if result.failure != "" {
-		return a.faultsFound("%s", result)
+		return command.Errorf(command.Failed, "%s", result)
 	}
 	a.warnf("%s", result)
 

@@ -44,8 +44,11 @@ func (l *copyLog) addLine(line string) {
 	l.last = append(l.last[max(len(l.last)+1-lastLines, 0):], line)
 
 	match := warningOfCopy.FindStringSubmatch(line)
-	if match == nil || strings.HasSuffix(line, ": signal: killed") {
+	if match == nil {
 		return
+	}
+	if strings.HasSuffix(line, ": signal: killed") || strings.HasPrefix(match[1], "distgear: this copy has inherited work") {
+		return // the trial's own kills cause these
 	}
 	if len(l.warnings) < mostWarnings && !slices.Contains(l.warnings, match[1]) {
 		l.warnings = append(l.warnings, match[1])
@@ -54,7 +57,9 @@ func (l *copyLog) addLine(line string) {
 
 // ending returns the last lines, and saves the others in a file, where a panic's trace or a busy log has room.
 func (l *copyLog) ending() []string {
-	if len(l.last) <= shownLines {
+	if len(l.last) == 0 {
+		return nil
+	} else if len(l.last) <= shownLines {
 		return append([]string{"distgear: the output of the last trial:"}, l.last...)
 	}
 

@@ -67,7 +67,8 @@ type prover struct {
 	full       *check.Plan // the last plan that was not narrow, once one is
 	fullResult proof
 
-	isNarrow bool // the plan with all that the source suggests has failed
+	hasWorked bool // the server has served and passed its tests once, so a failure is that of the settings
+	isNarrow  bool // the plan with all that the source suggests has failed
 }
 
 // prove returns the plan with which the rounds have ended. Its error means that they could not be tried.
@@ -106,6 +107,11 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 
 		next := p.plan()
 		isSettled := reflect.DeepEqual(next.Copies(), plan.Copies())
+		if isSettled && result.failure != "" {
+			if err := p.tryAlone(ctx); err != nil {
+				return nil, result, err
+			}
+		}
 		if isSettled && p.retreat(plan, result, private) {
 			next, isSettled = p.plan(), false
 		}
@@ -125,6 +131,30 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 		}
 		plan = next
 	}
+}
+
+// tryAlone returns an error if the server or its tests also fail as one copy that shares nothing. No settings can help then.
+func (p *prover) tryAlone(ctx context.Context) error {
+	if p.hasWorked {
+		return nil
+	}
+	p.warnf("trying one copy that shares nothing, to see whether the settings are at fault")
+	s, err := settingsOfText("active: one\nshutdown: own\n")
+	if err != nil {
+		return err
+	}
+	config, err := p.buildTrial(ctx, s)
+	if err != nil {
+		return err
+	}
+
+	config.Options.Processes = 1
+	result, _, err := p.observe(ctx, config)
+	if err == nil && !p.hasWorked {
+		p.printTrial(result)
+		err = command.Errorf(command.Failed, "no settings can help, since this fails with a single copy too: %s", result.failure)
+	}
+	return err
 }
 
 // retreat gives up a choice that rests on the source alone, and reports whether there was one. All that was observed is in
@@ -159,7 +189,7 @@ func (p *prover) plan() *check.Plan {
 	plan := new(*p.planned)
 	plan.Findings = slices.Clone(plan.Findings)
 	if p.join != "" {
-		plan.Join = check.Choice{Name: p.join, Why: "start-up was seen to change the state after the first Accept"}
+		plan.Join = check.Choice{Name: p.join, Why: "startup was seen to change the state after the first Accept"}
 	}
 	if p.whyOne != "" && len(plan.WhyOneActive) == 0 {
 		plan.WhyOneActive = []string{p.whyOne}
@@ -190,7 +220,7 @@ func addObservations(findings []check.Finding, observations []check.Observation)
 		findings = append(findings, check.Finding{
 			File: o.File, Line: o.Line, Column: 1, Kind: check.Lost, Code: observedState, Name: o.Name,
 			What: "requests were seen to change " + o.Name + ", which these settings leave outside the state",
-			Do:   cmp.Or(o.Do, "try "+strings.Join(o.Lines, " and ")),
+			Do:   cmp.Or(o.Do, describeEdits(o.Lines)),
 		})
 	}
 	return findings
@@ -210,9 +240,8 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 		return result, nil, nil
 	}
 
-	config := p.config
-	config.Sharing, config.Options.Grace = launch.Sharing(s.Copies), s.Grace
-	if config.Options.Binary, err = p.builder.ExecutableOfCopies(ctx, p.targets, build.NamesOf(s.Copies)); ctx.Err() != nil {
+	config, err := p.buildTrial(ctx, s)
+	if ctx.Err() != nil {
 		return result, nil, command.Errorf(command.Failed, "%w", context.Cause(ctx))
 	} else if err != nil {
 		result.failure = "the build fails"
@@ -222,14 +251,10 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 		return result, nil, nil
 	}
 
-	if result.log, err = connectTrial(ctx, &config); err != nil {
+	result, survey, err := p.observe(ctx, config)
+	if err != nil {
 		return result, nil, err
 	}
-	survey, err := trial.Observe(ctx, config)
-	if err != nil {
-		return result, nil, command.Errorf(command.Failed, "%w", err)
-	}
-	result.failure, result.hasServed = failureOf(survey, result), survey.HasServed
 	p.heed(strings.Join(result.log.warnings, "\n"), survey.HasServed)
 
 	state, others := sortChanges(survey, plan)
@@ -251,6 +276,29 @@ func (p *prover) try(ctx context.Context, plan *check.Plan) (result proof, priva
 		err = p.tryFaults(ctx, config, &result)
 	}
 	return result, private, err
+}
+
+// buildTrial builds the server with some settings.
+func (p *prover) buildTrial(ctx context.Context, s settings.Settings) (config trial.Config, err error) {
+	config = p.config
+	config.Sharing, config.Options.Grace = launch.Sharing(s.Copies), s.Grace
+	config.Options.Binary, err = p.builder.ExecutableOfCopies(ctx, p.targets, build.NamesOf(s.Copies))
+	return config, err
+}
+
+// observe runs the tests without faults, and then replaces the copies.
+func (p *prover) observe(ctx context.Context, config trial.Config) (result proof, survey trial.Survey, err error) {
+	result = proof{hasRun: true, hasTests: config.Command != ""}
+	if result.log, err = connectTrial(ctx, &config); err != nil {
+		return result, survey, err
+	}
+	if survey, err = trial.Observe(ctx, config); err != nil {
+		return result, survey, command.Errorf(command.Failed, "%w", err)
+	}
+
+	result.failure, result.hasServed = failureOf(survey, result), survey.HasServed
+	p.hasWorked = p.hasWorked || survey.HasServed && survey.Exit == 0 && (survey.HasClients || !result.hasTests)
+	return result, survey, nil
 }
 
 // heed follows the remedies that the copies have printed.
@@ -312,7 +360,7 @@ func failureOf(s trial.Survey, result proof) string {
 	case s.Exit != 0:
 		return fmt.Sprintf("the tests exit with code %d", s.Exit)
 	case slices.ContainsFunc(result.log.warnings, isLate):
-		return "start-up changes the state after the copy has joined"
+		return "startup changes the state after the copy has joined"
 	}
 	return ""
 }

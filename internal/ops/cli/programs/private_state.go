@@ -65,9 +65,22 @@ func describeObservation(o check.Observation, dir string) string {
 	text += ", which is outside the roots and ends with its copy: "
 
 	if o.Outcome == check.IsMissing {
-		return text + "add `" + strings.Join(o.Lines, "` and `") + "` to distgear.yaml"
+		return text + "in distgear.yaml, " + describeEdits(o.Lines)
 	}
-	return fmt.Sprintf("%s%s; %s, or add `accept: %s:%s` to distgear.yaml", text, o.Why, o.Do, observedState, o.Name)
+	return fmt.Sprintf("%s%s; %s, or add %s:%s to accept", text, o.Why, o.Do, observedState, o.Name)
+}
+
+// describeEdits words some lines of settings as changes of the file. To paste them would repeat a key, which is an error.
+func describeEdits(lines []string) string {
+	var edits []string
+	for _, line := range lines {
+		if key, value, _ := strings.Cut(line, ": "); key == "active" {
+			edits = append(edits, "set active to "+value)
+		} else {
+			edits = append(edits, "add "+value+" to "+key)
+		}
+	}
+	return strings.Join(edits, " and ")
 }
 
 // describeChanges is explainChanges without the source.

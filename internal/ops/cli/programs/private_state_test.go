@@ -53,7 +53,7 @@ func TestPrivateWatch(t *testing.T) {
 		status      int
 		text, looks string
 	}{
-		"a change":        {local, "for=1ms", true, http.StatusOK, "add `roots: main.coupons`", whole},
+		"a change":        {local, "for=1ms", true, http.StatusOK, "add main.coupons to roots", whole},
 		"declared places": {"[::1]:5000", "for=1ms", true, http.StatusOK, "in 1ms: 1; compared 7 objects", whole},
 		"a standby":       {local, "for=1ms", false, http.StatusServiceUnavailable, "stands by", whole[:1]},
 		"another machine": {"192.0.2.1:5000", "for=1ms", true, http.StatusForbidden, "own machine", ""},
