@@ -202,7 +202,7 @@ It chooses:
   inherit     the timers, goroutines and cleanups that a successor takes over
   join        a later moment, if startup changes the state after the first Accept
 
-Unless the file has them, it also proposes state, hidden, statistics and accept.
+Unless the file has them, it also proposes state, hidden and accept.
 
 It prints the problems that no setting fixes, and repeats them in the file. "distgear check" then fails, and "distgear build" warns, until you change the source or list those findings in accept.
 
