@@ -67,7 +67,7 @@ func (g Gap) Conflict(rules *Rules) string {
 
 // Warning returns what the user should know of a gap without a conflict, or "" if the user has listed it.
 func (g Gap) Warning(rules *Rules) string {
-	if rules.adds(g.Name) || g.Map != "" {
+	if rules.adds(g.Name) || g.Map != "" || g.IsDropped {
 		return ""
 	}
 	return g.describe("a zero") + "; if that is right, list it in added: to end this warning"

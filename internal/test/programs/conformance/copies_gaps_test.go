@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -46,6 +47,8 @@ func TestCopies_UpgradesFillElementsOfMaps(t *testing.T) {
 	runGapTests(t, "one.yaml", "one", map[string]func(*testing.T, gapBuilds){
 		"small": func(t *testing.T, b gapBuilds) { elementsGetEmptyMaps(t, b, 10) },
 		"lazy":  func(t *testing.T, b gapBuilds) { elementsGetEmptyMaps(t, b, 2*protocol.LazyEntries) },
+
+		"standby": olderStandbysForwardPastADrop,
 	})
 }
 
@@ -335,4 +338,23 @@ func rollbacksNameDroppedData(t *testing.T, b gapBuilds) {
 	rolledBack := b.listed.start(t)
 	rolledBack.expect(t, "count pages ann", "3")
 	rolledBack.expect(t, "count pages bob", "1")
+}
+
+func olderStandbysForwardPastADrop(t *testing.T, b gapBuilds) {
+	older := b.listed.withEmpty("main.member.roles")
+	active := older.start(t)
+	active.expect(t, "visit ann", "1")
+	must(t, active.process.Signal(syscall.SIGTERM))
+	testkit.Receive(t, "the exit of the older copy", active.exit)
+
+	upgraded := b.first.withDropsOf(t, b.first.expectRefusal(t, "the field main.tenant.rank is stored")).start(t)
+	upgraded.expect(t, "visit ann", "2")
+	standby, _ := older.startWithRole(t)
+
+	upgraded.expect(t, "visit bob", "1")
+	standby.stderr.await(t, "this standby keeps forwarding its clients, but exits if it is to take over, because a build without main.tenant.rank")
+	standby.dial(t).expect(t, "visit bob", "2")
+
+	upgraded.kill(t)
+	standby.awaitExit(t, protocol.ExitRefused)
 }

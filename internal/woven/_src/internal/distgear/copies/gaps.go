@@ -115,13 +115,26 @@ func (g *gap) matters() bool {
 func (a *amendment) conflictsOfGaps() (reasons []string) {
 	for _, g := range a.gaps() {
 		if g.matters() {
-			reasons = append(reasons, g.Conflict(&upgradeRules))
+			reasons = append(reasons, g.conflictUnlessForwarding())
 		}
 		if g.Map != "" && upgradeRules.Empties(g.Name) && !admission.isGranted {
 			reasons = append(reasons, conflictOfEmptyMaps(g.Name, g.owner))
 		}
 	}
 	return reasons
+}
+
+// conflictUnlessForwarding spares a standby that is ready, if its only conflict is a zero in a dropped field. It has clients
+// in the middle of an upgrade, and reads no values before it takes over, when it is judged again.
+func (g gap) conflictUnlessForwarding() string {
+	reason := g.Conflict(&upgradeRules)
+	g.IsDropped = false
+	if reason == "" || standby.phase != protocol.StandsBy || g.Conflict(&upgradeRules) != "" {
+		return reason
+	}
+
+	warnOnce("this standby keeps forwarding its clients, but exits if it is to take over, because " + reason)
+	return ""
 }
 
 func (a *amendment) warnOfGaps() {
