@@ -42,6 +42,9 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("math/rand", "$0.dgNoteSeed($1)", "rngSource.Seed")
 	edits["math/rand/v2"] = append(edits["math/rand/v2"], patch.Wrap("NewPCG", "NewChaCha8"))
 
+	// A copy reports a removal that only a client's hang-up brings about.
+	edits["net"] = append(edits["net"], patch.AfterCall("netFD.Read", "KeepAlive", "$0.dgAfterRead(err)"))
+
 	// A stored context lacks some values, and no successor calls the hook for the end of a connection.
 	edits["context"] = append(edits["context"], patch.Wrap("valueCtx.Value", "value"))
 	edits["net/http"] = append(edits["net/http"], patch.BeforeCall("conn.setState", "hook", "if dgWatchesHook($2) { dgCallHookAtClose(hook, $1); return }"))

@@ -40,8 +40,18 @@ func TestCopies_ReportWhatTheyWouldLose(t *testing.T) {
 		c.stderr.await(t, "main.transfer (main.go:64) has changed the state without a lock in the roots, and waits for a goroutine that is blocked")
 	})
 
+	run("hang-up", func(t *testing.T, s copiedServer) {
+		c := s.start(t)
+		client := c.dial(t)
+		client.expect(t, "mark", "ok")
+		must(t, client.conn.Close())
+		c.stderr.await(t, "main.mark (main.go:77) removes an entry from the state because a client has hung up")
+	})
+
 	run("harmless", func(t *testing.T, s copiedServer) {
 		c := s.start(t)
+		must(t, c.dial(t).conn.Close())
+		c.stdout.await(t, "departed")
 		for _, command := range []string{"quick", "empty", "mark", "unmark", "swap", "awaited", "quick"} {
 			c.expect(t, command, "ok")
 		}

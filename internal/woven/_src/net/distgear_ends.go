@@ -9,8 +9,10 @@ package net
 import (
 	"context"
 	"internal/distgear/copies"
+	"io"
 	"runtime"
 	"sync"
+	"syscall"
 )
 
 // A DGEndHandler stands for one stats handler.
@@ -131,4 +133,11 @@ func DGChangesState(f func()) bool {
 	debts.HasChanged = false
 	f()
 	return debts.HasChanged || runtime.DGStepIsOpen()
+}
+
+// dgAfterRead lets the runtime follow a client's hang-up to the goroutine that cleans up: see runtime/distgear_ghosts.go.
+func (fd *netFD) dgAfterRead(err error) {
+	if err != nil && runtime.DGIsCopy && !fd.isConnected && (err == io.EOF || err == syscall.ECONNRESET) {
+		runtime.DGNoteHangUp()
+	}
 }

@@ -257,6 +257,9 @@ func closechan(c *hchan) {
 	if c == nil {
 		panic(plainError("close of nil channel"))
 	}
+	if DGIsCopy {
+		getg().dgPassHangUp(c)
+	}
 	if DGHasLearntOfSignal() {
 		c.dgIsClosedByShutdown = true
 	}

@@ -23,6 +23,7 @@ var DGCopies interface {
 	SplitsSection() bool
 	ReportLateStart(change unsafe.Pointer)
 	WarnOfGhost()
+	WarnOfRemovalAtHangUp()
 }
 
 var (
@@ -94,6 +95,11 @@ func dgBeforeChannels(cases []scase, sends int, block bool) {
 		gp.dg.startUp.beforeReceive(cases[sends:])
 	}
 
+	if gp := getg(); DGIsCopy && !gp.dg.inside {
+		for _, send := range cases[:sends] {
+			gp.dgPassHangUp(send.c)
+		}
+	}
 	if gp := getg(); (DGOwnsShutdown || DGHasOneActive) && !gp.dg.inside {
 		for _, send := range cases[:sends] {
 			gp.dgNoteSend(send.c)
@@ -109,6 +115,9 @@ func dgBeforeChannels(cases []scase, sends int, block bool) {
 func dgAfterChannels(from *hchan, hasValue bool) {
 	if hasValue && !from.dgOfTimer && from.dgKind == 0 {
 		getg().dgNoteNewWork()
+	}
+	if gp := getg(); from != nil && DGIsCopy && !gp.dg.inside {
+		gp.dgLearnOfHangUp(from, hasValue)
 	}
 	if gp := getg(); from != nil && gp.dgStartsUp() {
 		gp.dg.startUp.afterReceive(from, hasValue)

@@ -1,9 +1,11 @@
 package runtime
 
-// This file notices two kinds of work that no entry of inherit: covers, and that `distgear check` can miss.
+// This file notices three kinds of work that no entry of inherit: covers, and that `distgear check` can miss.
 //
 //   - A goroutine adds an entry to a shared map, and removes it in a later step of the same piece of work. If the copy dies
 //     in between, the entry stays for ever.
+//   - A goroutine removes an entry because a client has hung up, which it may have learnt through any number of others. If the
+//     copy dies, no client hangs up.
 //   - An HTTP handler starts a goroutine that waits, and changes the state after the response. If the copy dies first, that
 //     change never happens.
 //
@@ -11,12 +13,15 @@ package runtime
 // get its work from a connection that it has dialled, or from the clock, so for that any wait counts.
 
 import (
+	"internal/runtime/atomic"
 	"internal/runtime/maps"
 	"unsafe"
 )
 
 // dgNewEntries is a part of g. It has the first entries that the goroutine has added in its present piece of work.
 type dgNewEntries struct {
+	followsHangUp bool // the present piece of work has come from the end of a client's connection
+
 	count   uint8
 	step    uint32 // counts the goroutine's steps
 	entries [4]dgNewEntry
@@ -49,6 +54,42 @@ func dgNoteRemoval(t *DGMapType, m *maps.Map, key unsafe.Pointer) {
 			return
 		}
 	}
+	if n.followsHangUp {
+		DGCopies.WarnOfRemovalAtHangUp()
+	}
+}
+
+// dgHangUps has the channels whose latest send or close has passed a hang-up on, by a hash of their addresses. A collision
+// only moves the report to a later hang-up.
+var dgHangUps [256]atomic.Uintptr
+
+func (c *hchan) dgPlaceInHangUps() (place *atomic.Uintptr, address uintptr) {
+	address = uintptr(unsafe.Pointer(c))
+	return &dgHangUps[uint32(address>>4)*0x9e3779b1>>24], address
+}
+
+// DGNoteHangUp follows a read that has found the end of a client's connection.
+func DGNoteHangUp() { getg().dg.newEntries.followsHangUp = true }
+
+// dgPassesHangUp reports whether the goroutine acts on a hang-up, and no heir would do that in its place.
+func (gp *g) dgPassesHangUp() bool {
+	return gp.dg.newEntries.followsHangUp && gp.dg.hold.Newest == nil && gp.dg.hold.Paying == nil
+}
+
+// dgPassHangUp precedes a send or a close.
+func (gp *g) dgPassHangUp(c *hchan) {
+	if place, address := c.dgPlaceInHangUps(); gp.dgPassesHangUp() {
+		place.Store(address)
+	} else if place.Load() == address {
+		place.Store(0)
+	}
+}
+
+// dgLearnOfHangUp follows a receive. Only a value begins other work.
+func (gp *g) dgLearnOfHangUp(c *hchan, hasValue bool) {
+	place, address := c.dgPlaceInHangUps()
+	n := &gp.dg.newEntries
+	n.followsHangUp = !c.dgOfTimer && place.Load() == address || n.followsHangUp && !hasValue
 }
 
 // dgErrand is a part of g. It is zero unless an HTTP handler has started the goroutine, and that has taken no other work.
@@ -61,6 +102,7 @@ type dgErrand struct {
 
 // dgNoteErrand follows the go statement at pc, before the new goroutine can run.
 func dgNoteErrand(parent, started *g, pc uintptr) {
+	started.dg.newEntries.followsHangUp = !parent.dg.inside && parent.dgPassesHangUp()
 	if DGIsCopy && parent.dg.work.hasRequest && !parent.dg.inside && !dgIsOfExchange(pc) {
 		started.dg.errand = dgErrand{goid: parent.goid, request: parent.dg.work.requests}
 		started.dg.errand.handler.set(parent)
@@ -84,7 +126,7 @@ func DGOutlivesRequest() bool {
 // dgNoteNewWork precedes a wait for a client, or follows the receipt of a value.
 func (gp *g) dgNoteNewWork() {
 	if !gp.dg.inside {
-		gp.dg.newEntries.count, gp.dg.errand = 0, dgErrand{}
+		gp.dg.newEntries.count, gp.dg.newEntries.followsHangUp, gp.dg.errand = 0, false, dgErrand{}
 	}
 }
 

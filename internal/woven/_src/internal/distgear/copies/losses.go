@@ -34,6 +34,15 @@ func (copyHalf) WarnOfGhost() {
 	hasWarnedOfGhost = true
 }
 
+// WarnOfRemovalAtHangUp precedes the removal of an entry that a client's hang-up has led to. The caller holds the lock.
+func (copyHalf) WarnOfRemovalAtHangUp() {
+	if !hasWarnedOfGhost && !acceptsAny("ghost-entries") && !acceptsAny("deferred-removal") {
+		warnOnce(image.DescribeCaller() + " removes an entry from the state because a client has hung up. If this copy dies, the entries of its clients " +
+			"stay for ever; defer the removal in a goroutine of the connection, and list it in inherit: in distgear.yaml")
+	}
+	hasWarnedOfGhost = true
+}
+
 // WarnOfLostCallback follows a callback that has changed the state at the end of a connection, and that no heir would call.
 // The caller does not hold the lock.
 func WarnOfLostCallback(callback, remedy string) {
@@ -94,7 +103,7 @@ func warnOfBackgroundChange() {
 	}
 }
 
-// These limit two reports to their first place, since to find a place would cost time in each request.
+// These limit some reports to their first place, since to find a place would cost time in each request.
 var hasWarnedOfGhost, hasWarnedOfBackground bool
 
 // warnOfOpenExchanges follows the freeze of a standby.

@@ -144,12 +144,51 @@ func main() {
 			log.Fatal(err)
 		}
 		go func() {
+			var last string
 			for lines := bufio.NewScanner(conn); lines.Scan(); {
-				answer(lines.Text())
+				last = lines.Text()
+				answer(last)
 				fmt.Fprintln(conn, "ok")
 			}
+			relayHangUp(last)
 		}()
 	}
+}
+
+// relayHangUp passes the end of a connection on by a closed channel, a value and a go statement. The entry is removed only if
+// the client's last command has added it.
+func relayHangUp(last string) {
+	hungUp := make(chan struct{})
+	watched <- watch{hungUp, last}
+	close(hungUp)
+}
+
+type watch struct {
+	hungUp chan struct{}
+	last   string
+}
+
+var watched = startWatching()
+
+func startWatching() chan watch {
+	watched, departures := make(chan watch), make(chan string, 1)
+	go func() {
+		for w := range watched {
+			<-w.hungUp
+			departures <- w.last
+		}
+	}()
+	go func() {
+		for last := range departures {
+			go func() {
+				if last == "mark" {
+					mark("a", false)
+				}
+				fmt.Println("departed")
+			}()
+		}
+	}()
+	return watched
 }
 
 // lingerUntilShutdown lets the shutdown code change the state while another goroutine is in the middle of a turn.
