@@ -141,7 +141,7 @@ func TestForwarded_ADrainResetsUnfinishedResponses(t *testing.T) {
 			client := c.dial(t)
 			client.sendRequest(path, version)
 			response := client.readResponse(t)
-			defer response.Body.Close()
+			t.Cleanup(func() { _ = response.Body.Close() })
 			bodies[path+" at "+name] = response.Body
 		}
 	}
