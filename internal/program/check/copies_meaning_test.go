@@ -24,7 +24,7 @@ func TestCopies_SettingsOfEveryType(t *testing.T) {
 	for _, f := range findingsWithCode(t, "meaning", "stored-setting", func(*Copies) {}) {
 		got = append(got, strings.TrimPrefix(f.Name, "main.server."))
 	}
-	want := strings.Fields("main.blocked main.quota.sizes secret admins prices staff digest ends limit motto aliases accounts")
+	want := strings.Fields("main.blocked main.quota.sizes secret admins prices staff digest ends limit motto aliases")
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)
 	}

@@ -46,8 +46,6 @@ const (
 	nameOfReading
 	nameOfEviction
 	nameOfEvicted
-	nameOfSecret
-	nameOfConfiguration
 	nameOfSecretValue
 )
 
@@ -82,9 +80,7 @@ var guesses = [...]string{
 	nameOfSignal:     "done quit stop ready notify wake signal",                                        // a channel is no semaphore
 	nameOfReading:    "read reader recv receive next scan fscan fscanf fscanln decode peek copy parse", // a loop reads its client
 
-	// Secrets. Most keys are those of a store, so fewer words hide a value than ask for a setting.
-	nameOfSecret:        "password passwords secret secrets credentials admins keys apikey apikeys token tokens", // a deployment must be able to change it
-	nameOfConfiguration: "config cfg conf",                                                                       // likewise
+	// Secrets. Most keys are those of a store, so that word alone hides nothing.
 	nameOfSecretValue: "token tokens pwd otp totp ~password ~passwd ~passphrase ~secret ~credential ~csrf ~xsrf ~apitoken " + // it is to be hidden
 		"~sessionid ~apikey ~privatekey ~signingkey ~sessionkey ~hmackey ~jwtkey",
 }

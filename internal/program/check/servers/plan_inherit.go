@@ -71,9 +71,6 @@ func (p *planner) withTables(command *source.Package, tables ...*types.Var) *pla
 		if p.isNarrow {
 			return f.RefusesBuild()
 		}
-		if f.Code == "stored-setting" { // that a deployment cannot revoke an entry is no reason to lose them all
-			return false
-		}
 
 		isOld := slices.ContainsFunc(p.Findings, func(old finding.Finding) bool { return old.Code == f.Code && old.Name == f.Name })
 		isForUserToMend := f.Code == "unsafe-restart" && f.IsInOwnCode

@@ -43,7 +43,6 @@ func (c *copyChecker) checkSettings() {
 	f := c.newSettingFinder()
 	for _, p := range c.state.spine {
 		if !p.isSetting {
-			f.checkChangingSecret(p)
 			continue
 		}
 		if draw := f.generated[p.variable]; draw != nil && !f.looksRandom(p.variable) {

@@ -340,6 +340,14 @@ func casesOfMessages() []adviceCase {
 		},
 		{scene: "misspelt", settings: "roots: main.signaturs", says: "matches nothing", follow: "the nearest names", after: countsTogether},
 		{scene: "ambiguous", settings: "roots: store.Hits", says: "may mean", follow: "write one of these", after: countsTogether},
+		{
+			scene: "keyring", settings: "roots: main.keyringMu main.keyring", before: "a issue x -> 2; b issue y -> 3", says: "main.keyring starts with another value",
+			follow: "If that is right", after: "b issue z -> 4",
+		},
+		{
+			scene: "tenants", settings: "roots: main.tenants", before: "a enter a -> 1; b enter b -> 0", says: "main.tenants starts with another value",
+			follow: "If that is right", after: "b enter a -> 2",
+		},
 	}
 }
 
