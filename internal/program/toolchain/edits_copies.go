@@ -79,7 +79,6 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 
 	// A standby must learn how the program ends a forwarded connection, its keep-alive, and when it is idle.
 	atStart("net", "$0.dgBeforeOwnEnd()", "netFD.closeWrite")
-	atStart("net", "$0.dgForgetForwarded()", "netFD.Close")
 	atStart("net", "if $0.ok() { $0.fd.dgBeforeOwnEnd() }", "TCPConn.SetLinger")
 	atStart("net", "if $0.ok() { defer $0.fd.dgReportKeepAlive() }", "TCPConn.SetKeepAlive", "TCPConn.SetKeepAlivePeriod", "TCPConn.SetKeepAliveConfig")
 	atStart("net", "defer $1.dgReportKeepAlive()", "newTCPConn")

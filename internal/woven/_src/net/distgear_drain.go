@@ -141,9 +141,8 @@ func (fd *netFD) dgRegister(kind dgSocketKind) {
 
 // dgBeforeClose compares addresses, since the netFD of another copy may have the number of any descriptor.
 func (fd *netFD) dgBeforeClose() {
-	if runtime.DGIsCopy && fd.sotype == syscall.SOCK_STREAM && fd.raddr != nil {
-		copies.BeforeClosing()
-	}
+	fd.dgForgetForwarded()
+	fd.dgDelayEnd()
 	if !runtime.DGOwnsShutdown {
 		return
 	}

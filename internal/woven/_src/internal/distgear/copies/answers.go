@@ -40,6 +40,7 @@ type heldAnswer struct {
 	needs     uint64
 	goroutine uint32
 	semaphore uint32
+	send      func() // unless nil, no goroutine waits
 }
 
 // Changed counts a change that the next commit carries.
@@ -103,12 +104,20 @@ func BeforeAnswer() {
 	member.Unlock()
 }
 
-// BeforeClosing precedes the close of a connection, which tells the peer that the server is done with it. Unlike a write,
-// it splits no critical section, turn or hold: a server often closes a connection and then removes it from its data.
-func BeforeClosing() {
-	if !runtime.DGHoldsSharedLock() && !runtime.DGTurnIsExposed() && !runtime.DGCurrentHolder().Holds() {
-		BeforeAnswer()
+// HasUnconfirmedChanges reports whether AfterConfirmation may have to wait.
+func HasUnconfirmedChanges() bool { return answers.mustWait.Load() }
+
+// AfterConfirmation calls f when the hub has all finished steps. Unlike BeforeAnswer it returns at once, and so splits no
+// critical section or turn. f runs under the lock. The caller does not hold it.
+func AfterConfirmation(f func()) {
+	member.Lock()
+	defer member.Unlock()
+	if answers.confirmed == answers.finished {
+		f()
+		return
 	}
+	answers.waiting = append(answers.waiting, &heldAnswer{needs: answers.finished, send: f})
+	answers.commitIfIdle()
 }
 
 // awaitConfirmation releases the lock, and waits until the hub has all finished steps and the lease holds.
@@ -176,7 +185,11 @@ func (g *answerGate) release() {
 			if held.needs > g.confirmed {
 				return true
 			}
-			runtime.DGUnpark(&held.semaphore)
+			if held.send != nil {
+				held.send()
+			} else {
+				runtime.DGUnpark(&held.semaphore)
+			}
 			return false
 		})
 	}

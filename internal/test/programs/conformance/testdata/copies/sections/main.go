@@ -1,7 +1,7 @@
 // This program does the deed that its argument names in the middle of a critical section, and exits there. With the
 // argument "audit" it prints what such sections have left of themselves, and mends that. With "unlocked" it provokes a
 // message, while the file of the next argument has the place of standard error. With "hang up" it finishes a section,
-// closes its client's connection, and is killed.
+// closes a connection, and is killed when the client has seen that.
 package main
 
 import (
@@ -37,7 +37,7 @@ var bank = &struct {
 
 func main() {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	must(net.Dial("tcp", listener.Addr().String()))
+	client := must(net.Dial("tcp", listener.Addr().String()))
 	conn := must(listener.Accept()) // the copy joins here
 
 	if os.Args[1] == "audit" {
@@ -55,6 +55,7 @@ func main() {
 		bank.debits++
 		bank.Unlock()
 		conn.Close()
+		must(io.ReadAll(client))
 		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	} else if protocol, deed, isOfHandler := strings.Cut(os.Args[1], ": "); isOfHandler {
 		request(listener, protocol, deed)
