@@ -86,7 +86,7 @@ func (s *survey) chooseRoots(given []root, isExcluded func(asset) bool) (chosen 
 func (s *survey) holdersWith(given []root) []holder {
 	holders := slices.Clone(s.holders)
 	for _, r := range given {
-		if v := r.variable; s.resultOf[v] != nil && s.maySuggest(v) && !s.isAlwaysMade(v) && !s.mayHaveSubstitute(v) {
+		if v := r.variable; s.resultOf[v] != nil && s.maySuggest(v) && !s.isMade(v) && !s.mayHaveSubstitute(v) {
 			holders = append(holders, holder{v, s.assetsOf(v)})
 		}
 	}
@@ -182,13 +182,20 @@ func (s *survey) ingredientsOf(h holder) map[*types.Var]bool {
 
 // isSoundRoot reports whether v is made once, before the server accepts clients, and is not merely copied into the state.
 func (s *survey) isSoundRoot(v *types.Var) bool {
-	if !s.maySuggest(v) || !s.isAlwaysMade(v) || len(s.unmade) > 0 && slices.Contains(s.unmade, s.nameOf(v)) {
+	if !s.maySuggest(v) || !s.isMade(v) || len(s.unmade) > 0 && slices.Contains(s.unmade, s.nameOf(v)) {
 		return false
 	}
 	if !s.isStructOfProgram(v.Type()) && newDescriber(s.origins, nil).describe(v.Type()).ReasonAgainstRoot() != "" {
 		return false
 	}
 	return isReference(v.Type()) || s.isAddressed(v)
+}
+
+// isMade reports whether startup makes v always, or was seen to make a value of its type. The trial shows whether that is v.
+func (s *survey) isMade(v *types.Var) bool {
+	fields, isStruct := source.Pointee(v.Type()).Underlying().(*types.Struct)
+	wasSeen := func(field *types.Var) bool { return s.leadsToSeen[field.Origin()] }
+	return isStruct && slices.ContainsFunc(slices.Collect(fields.Fields()), wasSeen) || s.isAlwaysMade(v)
 }
 
 // isAlwaysMade reports whether v exists on each path by which the program comes to accept clients.

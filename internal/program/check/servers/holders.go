@@ -133,7 +133,7 @@ func (s *survey) mayHold(v *types.Var) bool {
 		return false
 	case s.resultOf[v] != nil:
 		isOwn := s.isOwnCode(f.Body) || slices.ContainsFunc(s.runners[f], func(call *ast.CallExpr) bool { return s.isOwnCode(call) })
-		return isOwn && s.isAlwaysMade(v)
+		return isOwn && s.isMade(v)
 	case v.Kind() == types.ParamVar:
 		return s.namesLiteral(v)
 	}
