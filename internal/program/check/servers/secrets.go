@@ -43,12 +43,6 @@ func (f *settingFinder) looksRandom(v *types.Var) bool {
 	return f.findInSources(f.sources[v], isDerived) == nil && !slices.ContainsFunc(source.Direct(f.EnclosingBody(f.generated[v])), picksLetter)
 }
 
-// mayBeSecret reports whether the type of v allows for a secret: a number, a flag and a channel are none.
-func mayBeSecret(v *types.Var) bool {
-	basic, isBasic := v.Type().Underlying().(*types.Basic)
-	return !source.Is[*types.Chan](v.Type().Underlying()) && (!isBasic || basic.Info()&types.IsString != 0)
-}
-
 func (s *server) isEmptyContainer(e ast.Expr) bool {
 	literal, ok := e.(*ast.CompositeLit)
 	return ok && len(literal.Elts) == 0 || s.IsCall(e, "make", "new", "container/list.New")
