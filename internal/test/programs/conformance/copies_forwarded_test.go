@@ -155,6 +155,24 @@ func TestForwarded_ADrainResetsUnfinishedResponses(t *testing.T) {
 	active.stdout.await(t, "cancelled")
 }
 
+func TestForwarded_ADrainDoesNotCompleteAnUpload(t *testing.T) {
+	t.Parallel()
+	active, standby := startForwarding(t)
+	copies := map[string]*runningCopy{"direct": active, "forwarded": standby}
+	for name, c := range copies {
+		c.dial(t).sendRequest("/upload/"+name, "HTTP/1.1")
+		active.stdout.await(t, name+" has begun")
+	}
+
+	must(t, active.process.Signal(syscall.SIGTERM))
+	for name := range copies {
+		active.stdout.await(t, name+" has ended")
+	}
+	if output := active.stdout.String(); strings.Contains(output, "whole: true") {
+		t.Errorf("the server takes a cut upload for a whole one:\n%s", output)
+	}
+}
+
 func TestForwarded_TheClientsSocketHasTheServersKeepAlive(t *testing.T) {
 	t.Parallel()
 	_, standby := startForwarding(t)

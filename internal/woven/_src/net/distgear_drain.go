@@ -92,7 +92,7 @@ func (s dgSocket) drain(descriptor, phase int) {
 		dgReplace(descriptor, syscall.AF_UNIX, syscall.SOCK_STREAM)
 	case s.kind == dgOfDatagrams && phase >= dgHasHungUp:
 		dgReplace(descriptor, s.family, syscall.SOCK_DGRAM) // the shutdown code may still send with it
-	case s.kind == dgOfClient && phase == dgReadsNoMore:
+	case s.kind == dgOfClient && phase == dgReadsNoMore && !dgMayBeUpload(descriptor):
 		_ = syscall.Shutdown(descriptor, syscall.SHUT_RD)
 	case s.kind == dgOfClient && phase == dgHasHungUp:
 		dgReset(descriptor)
@@ -103,6 +103,21 @@ func (s dgSocket) drain(descriptor, phase int) {
 	if s.kind != dgOfClient {
 		delete(dgSockets.open, descriptor)
 	}
+}
+
+// dgMayBeUpload reports whether a TCP connection has carried data from the client, and none to it. The end of the input may
+// then be the end of the message, so only the client may bring it about. The hang-up resets such a connection.
+func dgMayBeUpload(descriptor int) bool {
+	var info struct { // the kernel's tcp_info, of which package syscall has only the beginning
+		_                              [152]byte
+		segmentsReceived, segmentsSent uint32
+	}
+	size := uint32(unsafe.Sizeof(info))
+
+	// Any other socket leaves the counts at zero.
+	_, _, _ = syscall.RawSyscall6(syscall.SYS_GETSOCKOPT, uintptr(descriptor), syscall.IPPROTO_TCP, syscall.TCP_INFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	return info.segmentsReceived > 0 && info.segmentsSent == 0
 }
 
 // dgReset aborts a connection, and keeps its descriptor open. The program has not finished with it, and a client could take

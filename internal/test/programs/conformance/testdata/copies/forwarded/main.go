@@ -42,6 +42,14 @@ func main() {
 		fmt.Println("cancelled")
 	})
 
+	http.HandleFunc("/upload/{name}", func(w http.ResponseWriter, r *http.Request) {
+		conn := hijack(w)
+		defer conn.Close()
+		fmt.Println(r.PathValue("name"), "has begun")
+		_, err := io.ReadAll(conn)
+		fmt.Println(r.PathValue("name"), "has ended, whole:", err == nil)
+	})
+
 	http.HandleFunc("/keep-alive", func(w http.ResponseWriter, _ *http.Request) {
 		conn := hijack(w)
 		defer conn.Close()
