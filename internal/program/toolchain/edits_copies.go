@@ -43,7 +43,7 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	edits["math/rand/v2"] = append(edits["math/rand/v2"], patch.Wrap("NewPCG", "NewChaCha8"))
 
 	// A copy reports a removal that only a client's hang-up brings about.
-	edits["net"] = append(edits["net"], patch.AfterCall("netFD.Read", "KeepAlive", "$0.dgAfterRead(err)"))
+	edits["net"] = append(edits["net"], patch.AfterCall("netFD.Read", "KeepAlive", "$0.dgAfterRead(err); err = $0.dgErrorOfRead(err)"))
 
 	// A stored context lacks some values, and no successor calls the hook for the end of a connection.
 	edits["context"] = append(edits["context"], patch.Wrap("valueCtx.Value", "value"))

@@ -158,9 +158,10 @@ func TestForwarded_ADrainResetsUnfinishedResponses(t *testing.T) {
 func TestForwarded_ADrainDoesNotCompleteAnUpload(t *testing.T) {
 	t.Parallel()
 	active, standby := startForwarding(t)
-	copies := map[string]*runningCopy{"direct": active, "forwarded": standby}
+	copies := map[string]*runningCopy{"direct": active, "forwarded": standby, "greeted": active}
 	for name, c := range copies {
-		c.dial(t).sendRequest("/upload/"+name, "HTTP/1.1")
+		query := map[string]string{"greeted": "?greeting=hello"}[name]
+		c.dial(t).sendRequest("/upload/"+name+query, "HTTP/1.1")
 		active.stdout.await(t, name+" has begun")
 	}
 

@@ -105,21 +105,6 @@ func (s dgSocket) drain(descriptor, phase int) {
 	}
 }
 
-// dgMayBeUpload reports whether a TCP connection has carried data from the client, and none to it. The end of the input may
-// then be the end of the message, so only the client may bring it about. The hang-up resets such a connection.
-func dgMayBeUpload(descriptor int) bool {
-	var info struct { // the kernel's tcp_info, of which package syscall has only the beginning
-		_                              [152]byte
-		segmentsReceived, segmentsSent uint32
-	}
-	size := uint32(unsafe.Sizeof(info))
-
-	// Any other socket leaves the counts at zero.
-	_, _, _ = syscall.RawSyscall6(syscall.SYS_GETSOCKOPT, uintptr(descriptor), syscall.IPPROTO_TCP, syscall.TCP_INFO,
-		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
-	return info.segmentsReceived > 0 && info.segmentsSent == 0
-}
-
 // dgReset aborts a connection, and keeps its descriptor open. The program has not finished with it, and a client could take
 // a clean end for that of a whole response.
 func dgReset(descriptor int) {

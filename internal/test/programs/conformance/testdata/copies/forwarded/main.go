@@ -45,9 +45,16 @@ func main() {
 	http.HandleFunc("/upload/{name}", func(w http.ResponseWriter, r *http.Request) {
 		conn := hijack(w)
 		defer conn.Close()
+		fmt.Fprint(conn, r.FormValue("greeting"))
 		fmt.Println(r.PathValue("name"), "has begun")
-		_, err := io.ReadAll(conn)
-		fmt.Println(r.PathValue("name"), "has ended, whole:", err == nil)
+
+		var err error
+		if r.FormValue("greeting") != "" {
+			_, err = io.ReadAll(conn)
+		} else {
+			_, err = conn.Read(make([]byte, 1))
+		}
+		fmt.Println(r.PathValue("name"), "has ended, whole:", err == nil || err == io.EOF)
 	})
 
 	http.HandleFunc("/keep-alive", func(w http.ResponseWriter, _ *http.Request) {
