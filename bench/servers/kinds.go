@@ -57,6 +57,9 @@ func kinds() map[string]kind {
 	scribble := webKind(8080, newLobbies)
 	scribble.env = []string{"LOBBY_CLEANUP_INTERVAL=24h"} // it would remove the lobbies without players
 
+	oidc := webKind(9998, newOpenID)
+	oidc.env = []string{"REDIRECT_URI=" + openIDCallback} // the default differs between its releases
+
 	mqttClients := []string{"mosquitto_pub", "mosquitto_sub", "stdbuf"}
 	gmqtt := kind{launch{port: 1883, args: []string{"start", "-c", "gmqtt.yml"}, greeting: mqttGreeting}, mqttClients, newBrokerWithoutRetainedWills}
 	olric := kind{launch: launch{port: 3320, args: []string{"-c", "olric.yaml"}, greeting: "PING\r\n"}, newModel: newOlricKeyspace}
@@ -71,7 +74,7 @@ func kinds() map[string]kind {
 		"echo":        webKind(1323, newUsers),
 		"scs":         webKind(4000, newSessions),
 		"tollbooth":   webKind(12345, newRateLimit),
-		"oidc":        webKind(9998, newOpenID),
+		"oidc":        oidc,
 		"oauth2":      webKind(9096, newOAuth, "-d=false"),
 		"bigcache":    webKind(9090, newCacheWithStatistics, "-shards", "16", "-maxInWindow", "1000"), // the defaults allocate 300 MB
 		"exactcache":  webKind(9090, newCache, "-shards", "16", "-maxInWindow", "1000"),

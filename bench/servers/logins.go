@@ -84,11 +84,12 @@ func (t *trial) watchToken(request, token string) *cell {
 	})
 }
 
+// openIDCallback is the client's address. The server only names it in a redirection.
+const openIDCallback = "http://127.0.0.1:9999/auth/callback"
+
 // newOpenID models the example of zitadel/oidc: a code flow crosses copies and faults, a code is redeemed once,
 // a token is valid until it is revoked, the signing key stays, and no request ID is given twice.
 func newOpenID(t *trial) model {
-	// The server only names this address in a redirection.
-	const callback = "http://127.0.0.1:9999/auth/callback"
 	client := basicAuth("web", "secret")
 
 	var requestIDs uniqueSet
@@ -101,7 +102,7 @@ func newOpenID(t *trial) model {
 		var token *cell
 		return flow{
 			func() (err error) {
-				query := url.Values{"client_id": {"web"}, "redirect_uri": {callback}, "response_type": {"code"}, "scope": {"openid"}}
+				query := url.Values{"client_id": {"web"}, "redirect_uri": {openIDCallback}, "response_type": {"code"}, "scope": {"openid"}}
 				last, err = t.redirect("/login/username", "GET /auth?"+query.Encode(), "")
 				return err
 			},
@@ -113,7 +114,7 @@ func newOpenID(t *trial) model {
 				return err
 			},
 			func() (err error) {
-				if got, redeemAgain, err = t.redeem(last.location().Query().Get("code"), callback, client); err != nil {
+				if got, redeemAgain, err = t.redeem(last.location().Query().Get("code"), openIDCallback, client); err != nil {
 					return err
 				}
 				token = t.watchToken("GET /userinfo", got.Access)
