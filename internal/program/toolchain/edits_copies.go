@@ -42,8 +42,12 @@ func withCopyEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	atStart("math/rand", "$0.dgNoteSeed($1)", "rngSource.Seed")
 	edits["math/rand/v2"] = append(edits["math/rand/v2"], patch.Wrap("NewPCG", "NewChaCha8"))
 
-	// A copy reports a removal that only a client's hang-up brings about.
-	edits["net"] = append(edits["net"], patch.AfterCall("netFD.Read", "KeepAlive", "$0.dgAfterRead(err); err = $0.dgErrorOfRead(err)"))
+	// A copy reports a change that only a client's hang-up brings about.
+	edits["net"] = append(edits["net"], patch.AfterCall("netFD.Read", "KeepAlive", "$0.dgAfterRead(err); err = $0.dgErrorOfRead(n, err)"))
+
+	// A drain must not complete an upload. A splice would read its end unseen.
+	atStart("net", "$0.dgNoteData(false)", "netFD.Write", "netFD.writeBuffers")
+	atStart("internal/poll", "if runtime.DGOwnsShutdown { return }", "Splice")
 
 	// A stored context lacks some values, and no successor calls the hook for the end of a connection.
 	edits["context"] = append(edits["context"], patch.Wrap("valueCtx.Value", "value"))

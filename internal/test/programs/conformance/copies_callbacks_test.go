@@ -95,3 +95,16 @@ func TestCopies_ReportGeneratorsThatRepeat(t *testing.T) {
 		}
 	})
 }
+
+func TestCopies_ReportASeedAfterTheJoin(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s copiedServer) {
+		first := s.start(t)
+		first.expect(t, "lazy", "ok")
+		first.expectNoWarnings(t)
+		first.kill(t)
+
+		second := s.start(t)
+		second.expect(t, "lazy", "ok")
+		second.stderr.await(t, "another copy had the same seed")
+	})
+}

@@ -158,9 +158,9 @@ func TestForwarded_ADrainResetsUnfinishedResponses(t *testing.T) {
 func TestForwarded_ADrainDoesNotCompleteAnUpload(t *testing.T) {
 	t.Parallel()
 	active, standby := startForwarding(t)
-	copies := map[string]*runningCopy{"direct": active, "forwarded": standby, "greeted": active}
+	copies := map[string]*runningCopy{"direct": active, "forwarded": standby, "greeted": active, "spliced": active}
 	for name, c := range copies {
-		query := map[string]string{"greeted": "?greeting=hello"}[name]
+		query := map[string]string{"greeted": "?greeting=hello", "spliced": "?greeting=hello"}[name]
 		c.dial(t).sendRequest("/upload/"+name+query, "HTTP/1.1")
 		active.stdout.await(t, name+" has begun")
 	}
@@ -172,6 +172,20 @@ func TestForwarded_ADrainDoesNotCompleteAnUpload(t *testing.T) {
 	if output := active.stdout.String(); strings.Contains(output, "whole: true") {
 		t.Errorf("the server takes a cut upload for a whole one:\n%s", output)
 	}
+}
+
+func TestForwarded_ADrainReportsInputThatItMayHaveCut(t *testing.T) {
+	t.Parallel()
+	active, _ := startForwarding(t)
+	client := active.dial(t)
+	client.sendRequest("/lines", "HTTP/1.1")
+	active.stdout.await(t, "greeted")
+	_, err := io.WriteString(client.conn, "first\nhalf of the sec")
+	must(t, err)
+	active.stdout.await(t, "line: first")
+
+	must(t, active.process.Signal(syscall.SIGTERM))
+	active.stderr.await(t, "reads io.EOF because this copy shuts down")
 }
 
 func TestForwarded_TheClientsSocketHasTheServersKeepAlive(t *testing.T) {

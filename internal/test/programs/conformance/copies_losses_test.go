@@ -40,13 +40,17 @@ func TestCopies_ReportWhatTheyWouldLose(t *testing.T) {
 		c.stderr.await(t, "main.transfer (main.go:64) has changed the state without a lock in the roots, and waits for a goroutine that is blocked")
 	})
 
-	run("hang-up", func(t *testing.T, s copiedServer) {
-		c := s.start(t)
-		client := c.dial(t)
-		client.expect(t, "mark", "ok")
-		must(t, client.conn.Close())
-		c.stderr.await(t, "main.mark (main.go:77) removes an entry from the state because a client has hung up")
-	})
+	// The first removes a key from a map, and the second shortens a slice.
+	for command, function := range map[string]string{"mark": "main.mark", "add": "main.dropBatch"} {
+		run("hang-up after "+command, func(t *testing.T, s copiedServer) {
+			c := s.start(t)
+			client := c.dial(t)
+			client.expect(t, command, "ok")
+			must(t, client.conn.Close())
+			c.stderr.await(t, "changes the state because a client has hung up")
+			c.stderr.await(t, function)
+		})
+	}
 
 	run("harmless", func(t *testing.T, s copiedServer) {
 		c := s.start(t)

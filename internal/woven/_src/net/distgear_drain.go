@@ -40,12 +40,15 @@ var dgSockets struct {
 	open  map[int]dgSocket
 	phase int
 
+	// cut has the descriptors of the clients whose input the drain has ended.
+	cut map[int]bool
+
 	afterHangUp []func()
 }
 
 func init() {
 	if runtime.DGOwnsShutdown {
-		dgSockets.open = map[int]dgSocket{}
+		dgSockets.open, dgSockets.cut = map[int]dgSocket{}, map[int]bool{}
 		copies.Clients.StopAccepting = func() { dgLeaveListenersToLauncher(); dgDrain(dgAcceptsNoMore) }
 		copies.Clients.EndInput = func() { dgDrain(dgReadsNoMore) }
 		copies.Clients.HangUp = dgHangUp
@@ -93,8 +96,10 @@ func (s dgSocket) drain(descriptor, phase int) {
 	case s.kind == dgOfDatagrams && phase >= dgHasHungUp:
 		dgReplace(descriptor, s.family, syscall.SOCK_DGRAM) // the shutdown code may still send with it
 	case s.kind == dgOfClient && phase == dgReadsNoMore && !dgMayBeUpload(descriptor):
+		dgNoteCut(descriptor)
 		_ = syscall.Shutdown(descriptor, syscall.SHUT_RD)
 	case s.kind == dgOfClient && phase == dgHasHungUp:
+		dgNoteCut(descriptor)
 		dgReset(descriptor)
 	default:
 		return
@@ -103,6 +108,19 @@ func (s dgSocket) drain(descriptor, phase int) {
 	if s.kind != dgOfClient {
 		delete(dgSockets.open, descriptor)
 	}
+}
+
+// dgNoteCut precedes a shutdown, after which the end of the input looks like the client's own.
+func dgNoteCut(descriptor int) {
+	if !dgHasEndedInput(descriptor) {
+		dgSockets.cut[descriptor] = true
+	}
+}
+
+func (fd *netFD) dgIsCut() bool {
+	dgSockets.mu.Lock()
+	defer dgSockets.mu.Unlock()
+	return dgSockets.cut[fd.pfd.Sysfd]
 }
 
 // dgReset aborts a connection, and keeps its descriptor open. The program has not finished with it, and a client could take
@@ -151,6 +169,8 @@ func (fd *netFD) dgBeforeClose() {
 	defer dgSockets.mu.Unlock()
 	if dgSockets.open[fd.pfd.Sysfd].address == uintptr(unsafe.Pointer(fd)) {
 		delete(dgSockets.open, fd.pfd.Sysfd)
+		delete(dgSockets.cut, fd.pfd.Sysfd)
+		fd.dgNoteData(false)
 	}
 }
 

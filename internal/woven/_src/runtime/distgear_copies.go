@@ -23,7 +23,6 @@ var DGCopies interface {
 	SplitsSection() bool
 	ReportLateStart(change unsafe.Pointer)
 	WarnOfGhost()
-	WarnOfRemovalAtHangUp()
 }
 
 var (

@@ -4,8 +4,8 @@ package runtime
 //
 //   - A goroutine adds an entry to a shared map, and removes it in a later step of the same piece of work. If the copy dies
 //     in between, the entry stays for ever.
-//   - A goroutine removes an entry because a client has hung up, which it may have learnt through any number of others. If the
-//     copy dies, no client hangs up.
+//   - A goroutine changes the state because a client has hung up, which it may have learnt through any number of others. If
+//     the copy dies, no client hangs up.
 //   - An HTTP handler starts a goroutine that waits, and changes the state after the response. If the copy dies first, that
 //     change never happens.
 //
@@ -21,6 +21,9 @@ import (
 // dgNewEntries is a part of g. It has the first entries that the goroutine has added in its present piece of work.
 type dgNewEntries struct {
 	followsHangUp bool // the present piece of work has come from the end of a client's connection
+
+	// afterChangeAtHangUp is the number of the step that follows the latest one with a write for a hang-up, or 0.
+	afterChangeAtHangUp uint32
 
 	count   uint8
 	step    uint32 // counts the goroutine's steps
@@ -54,9 +57,19 @@ func dgNoteRemoval(t *DGMapType, m *maps.Map, key unsafe.Pointer) {
 			return
 		}
 	}
-	if n.followsHangUp {
-		DGCopies.WarnOfRemovalAtHangUp()
+}
+
+// dgNoteWriteForHangUp accompanies a step's writes. The step may end only after the duty that has made them.
+func (gp *g) dgNoteWriteForHangUp() {
+	if n := &gp.dg.newEntries; gp.dgPassesHangUp() && !gp.dg.hold.keepsWhole() {
+		n.afterChangeAtHangUp = n.step + 1
 	}
+}
+
+// DGStepWasForHangUp reports whether a client's hang-up has led to the step that has just ended, and no heir would repeat it.
+func DGStepWasForHangUp() bool {
+	n := &getg().dg.newEntries
+	return n.afterChangeAtHangUp != 0 && n.afterChangeAtHangUp == n.step
 }
 
 // dgHangUps has the channels whose latest send or close has passed a hang-up on, by a hash of their addresses. A collision

@@ -218,6 +218,7 @@ func (gp *g) dgMarksLocked(card, origin uintptr) *dgMarks {
 	}
 
 	step.open, step.latest = true, m
+	gp.dgNoteWriteForHangUp()
 	return m
 }
 
@@ -239,6 +240,7 @@ func DGStepIsOpen() bool { return getg().dg.step.open }
 func DGMapsOfStep() *unsafe.Pointer {
 	step := &getg().dg.step
 	step.open = true
+	getg().dgNoteWriteForHangUp()
 	return &step.maps
 }
 

@@ -54,12 +54,7 @@ func publish(entries ...string) {
 		return
 	}
 
-	var body protocol.Writer
-	for _, entry := range entries {
-		body.Text(entry)
-	}
-	member.Send(&protocol.Message{Kind: protocol.Names, Body: body})
-	member.Flush()
+	sendEntries(entries...)
 
 	// Entries change nothing that earlier messages mean, so they may be applied ahead of those.
 	member.LookAhead(func(m *protocol.Message) bool {
@@ -69,6 +64,16 @@ func publish(entries ...string) {
 		}
 		return len(entries) == 0
 	})
+}
+
+// sendEntries does not wait for the catalogue to have the entries.
+func sendEntries(entries ...string) {
+	var body protocol.Writer
+	for _, entry := range entries {
+		body.Text(entry)
+	}
+	member.Send(&protocol.Message{Kind: protocol.Names, Body: body})
+	member.Flush()
 }
 
 // An amendment collects the entries that this copy wants to add to the catalogue.

@@ -45,6 +45,7 @@ func noteUnlockedChange(pc uintptr) {
 // StepChanged implements member.Guard.
 func (*answerGate) StepChanged() {
 	warnOfBackgroundChange()
+	warnOfChangeAtHangUp()
 	noteStepOfStartUp()
 }
 

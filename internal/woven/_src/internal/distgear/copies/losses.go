@@ -6,6 +6,7 @@ package copies
 import (
 	"internal/abi"
 	"internal/distgear/image"
+	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"internal/distgear/resources"
@@ -34,13 +35,37 @@ func (copyHalf) WarnOfGhost() {
 	hasWarnedOfGhost = true
 }
 
-// WarnOfRemovalAtHangUp precedes the removal of an entry that a client's hang-up has led to. The caller holds the lock.
-func (copyHalf) WarnOfRemovalAtHangUp() {
-	if !hasWarnedOfGhost && !acceptsAny("ghost-entries") && !acceptsAny("deferred-removal") {
-		warnOnce(image.DescribeCaller() + " removes an entry from the state because a client has hung up. If this copy dies, the entries of its clients " +
-			"stay for ever; defer the removal in a goroutine of the connection, and list it in inherit: in distgear.yaml")
+// warnOfChangeAtHangUp follows a step that has changed the state.
+func warnOfChangeAtHangUp() {
+	if hasWarnedOfGhost || !runtime.DGStepWasForHangUp() || onlySynchronises(readCallers()) {
+		return
 	}
+
 	hasWarnedOfGhost = true
+	if !acceptsAny("ghost-entries") && !acceptsAny("deferred-removal") {
+		warnOnce(image.DescribeCaller() + " changes the state because a client has hung up. If this copy dies, that never happens for its clients, " +
+			"so their entries stay for ever; defer the change in a goroutine of the connection, and list it in inherit: in distgear.yaml")
+	}
+}
+
+// WarnOfCutInput precedes the return of an EOF that a drain has caused, if the client's last data had no response. The caller
+// does not hold the lock.
+func WarnOfCutInput() {
+	member.Lock()
+	defer member.Unlock()
+
+	// HTTP, WebSockets and the frameworks mark the end of each message, so they notice a cut.
+	for _, pc := range readCallers() {
+		pkg := image.PackageOf(image.FrameAt(pc).Function)
+		if image.FrameAt(pc).Function == "net/http.(*body).Read" || resources.IsFramework(pkg) || lite.AfterLastSlash(pkg) == "websocket" {
+			return
+		}
+		if image.FirstInProgram([]uintptr{pc}) != 0 {
+			warnOnce(image.Describe(pc) + " reads io.EOF because this copy shuts down, and its client may not have finished sending. " +
+				"If io.EOF ends a message there, a part looks like the whole; give messages a length or a terminator, and check it")
+			return
+		}
+	}
 }
 
 // WarnOfLostCallback follows a callback that has changed the state at the end of a connection, and that no heir would call.

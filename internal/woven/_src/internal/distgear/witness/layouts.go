@@ -3,6 +3,7 @@ package witness
 import (
 	"internal/abi"
 	"internal/distgear/copies"
+	"internal/distgear/image"
 	"internal/distgear/lite"
 	"internal/distgear/protocol"
 	"internal/distgear/resources"
@@ -177,7 +178,7 @@ func isContainer(t *abi.Type, name, pkg string) bool {
 func (n *notes) layClosure(l *layout, t *abi.Type, code unsafe.Pointer) {
 	head, variables, _ := stringslite.Cut(n.literals[code], "; ")
 	function, _, _ := stringslite.Cut(head, " ")
-	isNamed := variables != "" && holdsState(packageOf(function))
+	isNamed := variables != "" && holdsState(image.PackageOf(function))
 
 	for _, f := range t.StructType().Fields[1:] {
 		var at *place

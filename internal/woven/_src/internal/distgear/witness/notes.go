@@ -79,7 +79,7 @@ func takeNotes() *notes {
 
 func (n *notes) addVariables(origin spine.Origin) {
 	for _, v := range image.Variables() {
-		pkg := packageOf(v.Name)
+		pkg := image.PackageOf(v.Name)
 		if v.Index != 0 || !v.HasName() || !holdsState(pkg) || copies.OriginOf(pkg) != origin {
 			continue
 		}
@@ -97,7 +97,7 @@ func (n *notes) addMachinery() {
 		n.follow(*(*unsafe.Pointer)(address), nil)
 	}
 	for _, v := range image.Variables() {
-		if v.Index == 0 && v.HasName() && !holdsState(packageOf(v.Name)) {
+		if v.Index == 0 && v.HasName() && !holdsState(image.PackageOf(v.Name)) {
 			n.addVariable(v, nil)
 		}
 	}

@@ -1,7 +1,6 @@
 package witness
 
 import (
-	"internal/bytealg"
 	"internal/distgear/copies"
 	"internal/distgear/image"
 	"internal/distgear/protocol"
@@ -59,25 +58,6 @@ func holdsState(pkg string) bool {
 }
 
 func isOfDistGear(name string) bool { return stringslite.HasPrefix(name, "internal/distgear/") }
-
-// packageOf returns the import path in the linker's name of a variable or function.
-func packageOf(symbol string) string {
-	end := len(symbol)
-	for i := len(symbol) - 1; i >= 0; i-- {
-		if symbol[i] == '[' || symbol[i] == '(' || symbol[i] == ' ' {
-			end = i
-		}
-	}
-	last := bytealg.LastIndexByteString(symbol[:end], '/') + 1
-	element, _, _ := stringslite.Cut(symbol[last:], ".")
-
-	// The linker escapes the dots of the last element.
-	path := symbol[:last]
-	for before, after, found := stringslite.Cut(element, "%2e"); found; before, after, found = stringslite.Cut(element, "%2e") {
-		path, element = path+before+".", after
-	}
-	return path + element
-}
 
 // textsByAddress returns the texts of one kind of reference.
 func textsByAddress(kind uintptr) map[unsafe.Pointer]string {

@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"internal/distgear/image"
 	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
@@ -173,7 +174,7 @@ func parseLocals(lines string) (locals []local) {
 		offset, line, _ := stringslite.Cut(line, "\t")
 		size, line, _ := stringslite.Cut(line, "\t")
 		name, function, _ := stringslite.Cut(line, "\t")
-		if holdsState(packageOf(function)) {
+		if holdsState(image.PackageOf(function)) {
 			locals = append(locals, local{parseNumber(offset), parseNumber(size), protocol.PlaceStep{Kind: protocol.PlaceLocal, Scope: function, Name: name}})
 		}
 	}

@@ -89,6 +89,8 @@ func answer(ctx context.Context, line string) string {
 		app.State.Set("visits", 1)
 	case "fixed", "pcg", "chacha", "clock":
 		generators[line].Uint64()
+	case "lazy":
+		lazyGenerator().Uint64()
 	}
 	return "ok"
 }
@@ -126,3 +128,5 @@ func main() {
 		go server.Serve(conn, answer)
 	}
 }
+
+var lazyGenerator = sync.OnceValue(func() *rand.Rand { return rand.New(rand.NewSource(7)) })

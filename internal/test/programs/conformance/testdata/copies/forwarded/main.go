@@ -2,6 +2,7 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net"
@@ -49,12 +50,27 @@ func main() {
 		fmt.Println(r.PathValue("name"), "has begun")
 
 		var err error
-		if r.FormValue("greeting") != "" {
+		switch {
+		case r.PathValue("name") == "spliced":
+			file, _ := os.CreateTemp("", "upload")
+			os.Remove(file.Name())
+			_, err = io.Copy(file, conn)
+		case r.FormValue("greeting") != "":
 			_, err = io.ReadAll(conn)
-		} else {
+		default:
 			_, err = conn.Read(make([]byte, 1))
 		}
 		fmt.Println(r.PathValue("name"), "has ended, whole:", err == nil || err == io.EOF)
+	})
+
+	http.HandleFunc("/lines", func(w http.ResponseWriter, _ *http.Request) {
+		conn := hijack(w)
+		defer conn.Close()
+		fmt.Fprint(conn, "hello")
+		fmt.Println("greeted")
+		for lines := bufio.NewScanner(conn); lines.Scan(); {
+			fmt.Println("line:", lines.Text())
+		}
 	})
 
 	http.HandleFunc("/keep-alive", func(w http.ResponseWriter, _ *http.Request) {

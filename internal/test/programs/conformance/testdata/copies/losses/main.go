@@ -184,11 +184,20 @@ func startWatching() chan watch {
 				if last == "mark" {
 					mark("a", false)
 				}
+				if last == "add" {
+					dropBatch()
+				}
 				fmt.Println("departed")
 			}()
 		}
 	}()
 	return watched
+}
+
+func dropBatch() {
+	books.Lock()
+	defer books.Unlock()
+	books.batches = books.batches[1:]
 }
 
 // lingerUntilShutdown lets the shutdown code change the state while another goroutine is in the middle of a turn.
