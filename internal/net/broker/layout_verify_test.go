@@ -216,6 +216,33 @@ func TestVerify_Single(t *testing.T) {
 	}
 }
 
+func TestVerify_KilledWhileItCreatedAStream(t *testing.T) {
+	t.Parallel()
+	dir, quiet := t.TempDir(), slog.New(slog.DiscardHandler)
+	serve := func(records int) {
+		s, err := StartServer(ServerConfig{Tier: Sync, Dir: dir, Logger: quiet})
+		noError(t, err)
+		defer s.Close()
+		conn, err := Dial(t.Context(), ConnConfig{Server: s, Logger: quiet})
+		noError(t, err)
+		defer conn.Close()
+		log, err := OpenLog(t.Context(), conn, verifiedLog)
+		noError(t, err)
+		for range records {
+			_, err = log.js.Publish(t.Context(), verifiedLog.Subject, []byte("record"))
+			noError(t, err)
+		}
+	}
+
+	serve(0)
+	noError(t, os.Remove(filepath.Join(dir, filepath.FromSlash(streamsDir), verifiedLog.Name, configSumFile)))
+	serve(1)
+
+	v := verificationOf(dir)
+	v.Marked, v.LogEnd = false, 1
+	noError(t, v.Verify())
+}
+
 func TestVerify_Cluster(t *testing.T) {
 	t.Parallel()
 	checkEachFile(t, fillMarked(t, 3), blockExt, MarksName, configFile, configSumFile, peersFile, voteFile, "snap")
