@@ -6,6 +6,7 @@ package conformance
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -172,6 +173,25 @@ func TestForwarded_ADrainDoesNotCompleteAnUpload(t *testing.T) {
 	if output := active.stdout.String(); strings.Contains(output, "whole: true") {
 		t.Errorf("the server takes a cut upload for a whole one:\n%s", output)
 	}
+}
+
+func TestForwarded_ADrainDoesNotCompleteAnUploadOnAUnixSocket(t *testing.T) {
+	t.Parallel()
+	active, _ := startForwarding(t)
+	client := active.dial(t)
+	client.sendRequest("/listen-on-unix", "HTTP/1.1")
+	response := client.readResponse(t)
+	defer response.Body.Close()
+	var address string
+	_, err := fmt.Fscanln(response.Body, &address)
+	must(t, err)
+	conn, err := net.Dial("unix", address)
+	must(t, err)
+	defer conn.Close()
+	active.stdout.await(t, "unix has begun")
+
+	must(t, active.process.Signal(syscall.SIGTERM))
+	active.stdout.await(t, "unix has ended, whole: false")
 }
 
 func TestForwarded_ADrainReportsInputThatItMayHaveCut(t *testing.T) {

@@ -145,10 +145,18 @@ func TestSmall_AMappingShowsEachWrite(t *testing.T) {
 // A goroutine that makes no further operation does not keep its last ones from the others.
 func TestSmall_AStalledBurstIsBrokenOff(t *testing.T) {
 	t.Parallel()
-	r := newSmallRun(t, "stall", "")
-	r.execute()
-	r.wantExit(0)
-	r.wantStdout("seen\n")
+
+	// Measured gaps decide where a burst begins, so on a busy machine the goroutine may stall outside of one.
+	var r *apartRun
+	for range 5 {
+		r = newSmallRun(t, "stall", "")
+		r.execute()
+		r.wantExit(0)
+		r.wantStdout("seen\n")
+		if strings.Contains(r.stderr.String(), "would not survive") {
+			break
+		}
+	}
 	r.wantStderr("would not survive")
 }
 

@@ -63,6 +63,22 @@ func main() {
 		fmt.Println(r.PathValue("name"), "has ended, whole:", err == nil || err == io.EOF)
 	})
 
+	http.HandleFunc("/listen-on-unix", func(w http.ResponseWriter, _ *http.Request) {
+		l, err := net.Listen("unix", fmt.Sprint("@forwarded-", os.Getpid()))
+		if err != nil {
+			panic(err)
+		}
+		fmt.Fprintln(w, l.Addr())
+		w.(http.Flusher).Flush()
+		conn, err := l.Accept()
+		if err != nil {
+			panic(err)
+		}
+		fmt.Println("unix has begun")
+		_, err = io.ReadAll(conn)
+		fmt.Println("unix has ended, whole:", err == nil)
+	})
+
 	http.HandleFunc("/lines", func(w http.ResponseWriter, _ *http.Request) {
 		conn := hijack(w)
 		defer conn.Close()
