@@ -1,6 +1,6 @@
 package resources
 
-// This file has the one list of the libraries whose memory is no state of the server that uses them.
+// This file lists the libraries that a copy knows by their import paths.
 
 // frameworks lists import paths, each with the packages beneath it. These libraries accept connections, route
 // requests and encode messages. What they change describes one process, and the user's state lies behind their handlers.
@@ -37,6 +37,24 @@ func IsFramework(path string) bool {
 	}
 	for _, framework := range frameworks {
 		if isBeneath(path, framework) {
+			return true
+		}
+	}
+	return false
+}
+
+// webSockets lists the import paths of libraries that read WebSocket frames, each with the packages beneath it.
+var webSockets = []string{
+	"github.com/coder/websocket",
+	"github.com/fasthttp/websocket",
+	"github.com/gorilla/websocket",
+	"nhooyr.io/websocket",
+}
+
+// ReadsWebSockets reports whether a package is known to return an error for a message that was cut short.
+func ReadsWebSockets(path string) bool {
+	for _, library := range webSockets {
+		if isBeneath(path, library) {
 			return true
 		}
 	}

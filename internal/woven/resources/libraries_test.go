@@ -24,6 +24,18 @@ func TestIsFramework(t *testing.T) {
 	}
 }
 
+func TestReadsWebSockets(t *testing.T) {
+	for path, want := range map[string]bool{
+		"github.com/gorilla/websocket":      true,
+		"github.com/coder/websocket/wsjson": true,
+		"example.com/chat/websocket":        false,
+	} {
+		if got := ReadsWebSockets(path); got != want {
+			t.Errorf("ReadsWebSockets(%q) = %v", path, got)
+		}
+	}
+}
+
 func TestIsInstrument(t *testing.T) {
 	for path, want := range map[string]bool{
 		"go.uber.org/zap/zapcore":  true,

@@ -6,7 +6,6 @@ package copies
 import (
 	"internal/abi"
 	"internal/distgear/image"
-	"internal/distgear/lite"
 	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"internal/distgear/resources"
@@ -54,13 +53,17 @@ func WarnOfCutInput() {
 	member.Lock()
 	defer member.Unlock()
 
-	// HTTP, WebSockets and the frameworks mark the end of each message, so they notice a cut.
 	for _, pc := range readCallers() {
-		pkg := image.PackageOf(image.FrameAt(pc).Function)
-		if image.FrameAt(pc).Function == "net/http.(*body).Read" || resources.IsFramework(pkg) || lite.AfterLastSlash(pkg) == "websocket" {
+		function := image.FrameAt(pc).Function
+		pkg := image.PackageOf(function)
+
+		// HTTP and WebSockets mark the end of each message, so their readers notice a cut.
+		if function == "net/http.(*body).Read" || resources.ReadsWebSockets(pkg) {
 			return
 		}
-		if image.FirstInProgram([]uintptr{pc}) != 0 {
+
+		// So does a framework's own loop. But a framework may also wrap a connection that the program reads.
+		if image.FirstInProgram([]uintptr{pc}) != 0 && !resources.IsFramework(pkg) {
 			warnOnce(image.Describe(pc) + " reads io.EOF because this copy shuts down, and its client may not have finished sending. " +
 				"If io.EOF ends a message there, a part looks like the whole; give messages a length or a terminator, and check it")
 			return

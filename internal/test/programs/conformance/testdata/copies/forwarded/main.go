@@ -2,7 +2,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +9,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"copies/forwarded/websocket"
 )
 
 var count atomic.Int64
@@ -84,9 +85,7 @@ func main() {
 		defer conn.Close()
 		fmt.Fprint(conn, "hello")
 		fmt.Println("greeted")
-		for lines := bufio.NewScanner(conn); lines.Scan(); {
-			fmt.Println("line:", lines.Text())
-		}
+		websocket.PrintLines(conn)
 	})
 
 	http.HandleFunc("/keep-alive", func(w http.ResponseWriter, _ *http.Request) {
