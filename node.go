@@ -183,6 +183,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	n.api.Name, n.api.Logger, n.api.Execution = string(n.name), cfg.Logger, n.newExecution()
 	n.api.Tracer, n.api.TaskScope, n.api.RunStates = cfg.Tracer, n.newScope(observe.Task), n.runs.CountStates
 	n.api.CountStuck = func(ctx context.Context) int { return n.finder().CountStuck(ctx) }
+	n.api.CountRuns = func(ctx context.Context) (nodeapi.RunCounts, error) { return n.finder().Count(ctx) }
 	n.api.CheckInput, n.api.CheckSignal = n.types.CheckInput, n.checkSignal
 	n.api.ListRuns, n.api.IsAlone = n.listRunsAfter, cfg.isAlone()
 	if cfg.isAlone() && cfg.Dir == "" {

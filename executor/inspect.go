@@ -67,6 +67,13 @@ type Info struct {
 	// Failures counts the failed attempts that workers have reported. Only its growth is meaningful:
 	// the count may change when another hub answers, and begins again when a hub restarts.
 	Failures uint64 `json:"failures,omitempty"`
+
+	// States counts the tasks that [Ops.Tasks] lists, by TaskInfo.State. An archived task counts for up to a minute
+	// after its retention. States is nil if the hub or node that has the queue is of an earlier release.
+	States map[string]int `json:"states,omitempty"`
+
+	// Uncounted is the number of ended tasks that States lacks, because they were archived below feature level 11.
+	Uncounted int `json:"uncounted,omitempty"`
 }
 
 // TaskInfo describes a task to operators.
@@ -180,6 +187,7 @@ func executorInfo(e *tasks.ExecutorInfo) Info {
 		Total: e.Total, Failures: e.Failures, Rate: e.Rate, Oldest: timeAt(e.Zero, e.Oldest),
 		Workers: e.Workers, Slots: e.Slots,
 		Paused: e.Paused, Unserved: e.Unserved, Schedules: e.Schedules, Limits: limitInfos(e),
+		States: e.States, Uncounted: e.Uncounted,
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/ops/schedules"
 	"github.com/distgear/distgear/lifecycle"
 	"github.com/distgear/distgear/record"
@@ -23,6 +25,7 @@ type backend interface {
 	raise(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (pendingRun, error)
 	runs(ctx context.Context, q record.Query, after string, visit func(rec record.Run, next func() string) bool) error
 	repair(ctx context.Context, r record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error)
+	countRuns(ctx context.Context) (nodeapi.RunCounts, error)
 	find(ctx context.Context, id record.RunID) (record.Run, error)
 	watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error]
 	cancel(ctx context.Context, id record.RunID) error
@@ -32,6 +35,7 @@ type backend interface {
 	signal(ctx context.Context, id record.RunID, name string, value json.RawMessage, strict strictness) error // value may be empty
 	approve(ctx context.Context, id record.RunID, name string, a record.Approval) error
 	fork(ctx context.Context, id record.RunID, from string, in json.RawMessage, as string) (record.RunID, error)
+	recordJournal(ctx context.Context, id record.RunID) (*durable.Recording, error)
 	adopt(ctx context.Context, id record.RunID) error
 	terminate(ctx context.Context, id record.RunID, reason string) error
 	watchLifecycle(ctx context.Context) iter.Seq2[lifecycle.Event, error] // yields an empty event first
@@ -40,7 +44,7 @@ type backend interface {
 	members(ctx context.Context) iter.Seq2[cluster.Member, error]
 	watchMembers(ctx context.Context) iter.Seq2[cluster.Member, error]
 	inspect(ctx context.Context, what string, q listQuery) (any, error) // queries the hub
-	values(ctx context.Context, object, after string, limit int) (shared.ValuePage, error)
+	values(ctx context.Context, object, search, after string, limit int) (shared.ValuePage, error)
 	watchMessages(ctx context.Context, topic string) iter.Seq2[shared.ValueInfo, error] // yields an empty value first
 
 	// Tuple spaces and transactions.

@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"net/http"
+	"strconv"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
@@ -17,6 +19,7 @@ import (
 // listQuery selects the items of a list.
 type listQuery struct {
 	prefix string
+	skip   int // items to pass over
 	limit  int
 }
 
@@ -66,23 +69,23 @@ func (b nodeBackend) inspect(ctx context.Context, what string, q listQuery) (v a
 	switch what {
 	case inspectLocks:
 		var l lockList
-		if l.Locks, l.More, err = collectUpTo(shared.Locks(ctx, b.node, q.prefix), q.limit); err == nil {
+		if l.Locks, l.More, err = collectPage(shared.Locks(ctx, b.node, q.prefix), q); err == nil {
 			l.Cycles, err = shared.Cycles(ctx, b.node)
 		}
 		return l, err
 	case inspectObjects:
 		var l objectList
-		l.Objects, l.More, err = collectUpTo(shared.Objects(ctx, b.node, q.prefix), q.limit)
+		l.Objects, l.More, err = collectPage(shared.Objects(ctx, b.node, q.prefix), q)
 		return l, err
 	case inspectQueues:
 		var l queueList
-		l.Queues, l.More, err = collectUpTo(shared.Queues(ctx, b.node, q.prefix), q.limit)
+		l.Queues, l.More, err = collectPage(shared.Queues(ctx, b.node, q.prefix), q)
 		return l, err
 	case inspectSpaces:
 		return b.listSpaces(ctx, q)
 	case inspectSessions:
 		var l sessionList
-		l.Sessions, l.More, err = collectUpTo(shared.Sessions(ctx, b.node), q.limit)
+		l.Sessions, l.More, err = collectPage(shared.Sessions(ctx, b.node), q)
 		return l, err
 	case inspectPrograms:
 		return b.listPrograms(ctx, ledger.Query{Prefix: q.prefix, Limit: q.limit})
@@ -93,14 +96,26 @@ func (b nodeBackend) inspect(ctx context.Context, what string, q listQuery) (v a
 		return b.doctor(ctx)
 	case inspectExecutors:
 		var l executorList
-		l.Executors, l.More, err = collectUpTo(executor.Operate(b.node).List(ctx, q.prefix), q.limit)
+		l.Executors, l.More, err = collectPage(executor.Operate(b.node).List(ctx, q.prefix), q)
 		return l, err
 	case inspectSchedules:
 		var l scheduleList
-		l.Schedules, l.More, err = collectUpTo(schedules.List(ctx, b.node, q.prefix), q.limit)
+		l.Schedules, l.More, err = collectPage(schedules.List(ctx, b.node, q.prefix), q)
 		return l, err
 	}
 	return nil, fmt.Errorf("%w: no %s", distgear.ErrInvalid, what)
+}
+
+// collectPage is collectUpTo for the values after the first q.skip. These lists are merged from several sources, so
+// they have no cursor.
+func collectPage[T any](seq iter.Seq2[T, error], q listQuery) (page []T, more bool, err error) {
+	return collectUpTo(func(yield func(T, error) bool) {
+		for v, err := range seq {
+			if q.skip--; (q.skip < 0 || err != nil) && !yield(v, err) {
+				return
+			}
+		}
+	}, q.limit)
 }
 
 // collectUpTo returns the first limit values of seq, and reports whether there are more.
@@ -126,6 +141,8 @@ func (h *handler) inspect(what string) http.HandlerFunc {
 		names = nil
 	case inspectSessions:
 		names = names[1:]
+	case inspectLocks, inspectObjects, inspectSchedules:
+		names = append(names, "skip")
 	}
 
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -141,7 +158,13 @@ func (h *handler) inspect(what string) http.HandlerFunc {
 			return
 		}
 
-		filter := listQuery{prefix: q.Get("prefix"), limit: limit}
+		skip, err := strconv.Atoi(cmp.Or(q.Get("skip"), "0"))
+		if err != nil || skip < 0 {
+			h.writeProblem(w, r, badRequest(fmt.Sprintf("skip=%.40s is not a number of items", q.Get("skip"))))
+			return
+		}
+
+		filter := listQuery{prefix: q.Get("prefix"), skip: skip, limit: limit}
 		if wantsStream(r) {
 			h.poll(w, r, what, problemOfQuery, func(ctx context.Context) (any, error) { return h.backend.inspect(ctx, what, filter) })
 			return

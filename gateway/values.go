@@ -13,7 +13,7 @@ import (
 
 // listValues serves GET /v1/objects/{name}/values.
 func (h *handler) listValues(w http.ResponseWriter, r *http.Request) {
-	q, p := parseQuery(r, "after", "limit")
+	q, p := parseQuery(r, "search", "after", "limit")
 	limit := 0
 	if p == nil {
 		limit, p = limitParam(q)
@@ -23,7 +23,7 @@ func (h *handler) listValues(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	page, err := h.backend.values(r.Context(), r.PathValue("name"), q.Get("after"), limit)
+	page, err := h.backend.values(r.Context(), r.PathValue("name"), q.Get("search"), q.Get("after"), limit)
 	if err != nil {
 		h.writeProblem(w, r, problemOfObject(err))
 		return
@@ -67,8 +67,8 @@ func problemOfObject(err error) *problem {
 	return problemOfQuery(err)
 }
 
-func (b nodeBackend) values(ctx context.Context, object, after string, limit int) (shared.ValuePage, error) {
-	return shared.Values(ctx, b.node, object, after, limit)
+func (b nodeBackend) values(ctx context.Context, object, search, after string, limit int) (shared.ValuePage, error) {
+	return shared.SearchKeys(ctx, b.node, object, search, after, limit)
 }
 
 func (b nodeBackend) watchMessages(ctx context.Context, topic string) iter.Seq2[shared.ValueInfo, error] {

@@ -13,7 +13,7 @@ import (
 	"github.com/distgear/distgear/shared"
 )
 
-func (*fake) values(context.Context, string, string, int) (shared.ValuePage, error) {
+func (*fake) values(context.Context, string, string, string, int) (shared.ValuePage, error) {
 	return shared.ValuePage{}, shared.ErrNoObject
 }
 

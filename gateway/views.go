@@ -31,7 +31,7 @@ func viewOfRuns() *view {
 	return &view{
 		parameters: "event state since until search after limit", // selectRuns does not search the errors
 		members: "runs more partial next detail id event node state version started ended durable round waits needs limit untaken until " +
-			"plans name rollback steps kind target after attempt undo_attempt late attempts number undo sent outcome " +
+			"plans name rollback steps kind target after attempt undo_attempt retry late attempts number undo sent outcome " +
 			"run entries at what plan step epoch began how by",
 	}
 }
@@ -51,7 +51,7 @@ func viewOfSchedules() *view {
 // viewOfObjects leaves out the numbers in counters.
 func viewOfObjects() *view {
 	return &view{
-		parameters: "prefix limit",
+		parameters: "prefix skip limit",
 		members: "objects more detail name kind size open nodes entries waiting in_memory on_disk disk_reads disk_reads_per_second " +
 			"program bytes paged_maps resident evicted faults faults_per_second collections last_collection last_freed",
 	}

@@ -158,6 +158,10 @@ type Step struct {
 	Stack       string           `json:"stack,omitempty"`    // of the last failure, if it was a panic
 	Attempts    []Attempt        `json:"attempts,omitempty"` // in order, of very many the first and the last; durable runs only
 	Progress    json.RawMessage  `json:"progress,omitempty"` // the last value passed to distgear.Progress, unless the step is OK
+
+	// Retry is set while the step is stuck. It is "automatic" if the step or its undo is tried again by itself, after
+	// growing pauses, and "manual" if it waits for an operator, as after a permanent error.
+	Retry string `json:"retry,omitempty"`
 }
 
 // An Attempt is one try of a step, or of its undo, in a durable run. Its Outcome is "ok",

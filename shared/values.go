@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -32,6 +33,8 @@ type ValuePage struct {
 	Kind   string      `json:"kind"` // of the object
 	Values []ValueInfo `json:"values"`
 	Next   string      `json:"next,omitempty"` // "after" for the next page; empty on the last one
+
+	Examined int `json:"examined,omitempty"` // by SearchKeys: the entries that it has looked at for this page
 }
 
 // Values returns up to limit values of the named object, without opening or changing it: the entries
@@ -39,6 +42,16 @@ type ValuePage struct {
 // tuple space, numbered by their IDs. Other objects have none.
 // after is empty, or the Next of the previous page. The object may change between pages.
 func Values(ctx context.Context, n *distgear.Node, name, after string, limit int) (ValuePage, error) {
+	return SearchKeys(ctx, n, name, "", after, limit)
+}
+
+// SearchKeys is [Values] for the entries of a Map whose keys contain text, in any case. A key that is not a string is
+// searched as its JSON. Each page looks at a few thousand entries, so it may be empty although matches follow. An empty
+// text matches all values. The error is [distgear.ErrInvalid] if the object is not a map, or the hub cannot search.
+func SearchKeys(ctx context.Context, n *distgear.Node, name, text, after string, limit int) (ValuePage, error) {
+	if len(text) > status.LongestSearch {
+		return ValuePage{}, fmt.Errorf("%w: the text to search for has %d bytes, and %d are allowed", distgear.ErrInvalid, len(text), status.LongestSearch)
+	}
 	if _, err := strconv.ParseUint(after, 10, 64); err != nil && after != "" {
 		return ValuePage{}, fmt.Errorf("%w: %q does not come from a previous page", distgear.ErrInvalid, after)
 	}
@@ -46,7 +59,7 @@ func Values(ctx context.Context, n *distgear.Node, name, after string, limit int
 		return ValuePage{}, fmt.Errorf("%w: a page of %d values", distgear.ErrInvalid, limit)
 	}
 
-	q := proto.Query{What: proto.QueryValues, ID: name, After: after, Limit: limit}
+	q := proto.Query{What: proto.QueryValues, ID: name, After: after, Limit: limit, Text: text}
 	in, err := inspect(ctx, n, q)
 	if err != nil {
 		return ValuePage{}, err
@@ -62,7 +75,15 @@ func Values(ctx context.Context, n *distgear.Node, name, after string, limit int
 			}
 		}
 	}
-	return ValuePage{in.Page.Objects[0].Kind, convert(in.Page.Values, valueInfoOf), in.Page.Next}, nil
+
+	switch kind := in.Page.Objects[0].Kind; {
+	case text != "" && kind != proto.KindMap.String():
+		return ValuePage{}, fmt.Errorf("%w: %q is a %s, and only a map has keys to search", distgear.ErrInvalid, name, kind)
+	case text != "" && !in.Page.Searched:
+		return ValuePage{}, fmt.Errorf("%w: the hub is of a release that cannot search keys: upgrade it", distgear.ErrInvalid)
+	default:
+		return ValuePage{kind, convert(in.Page.Values, valueInfoOf), in.Page.Next, in.Page.Examined}, nil
+	}
 }
 
 // A valuePager is an object that keeps its own values in a process that is alone.

@@ -40,8 +40,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
@@ -70,32 +68,10 @@ func (d *Difference) Error() string { return fmt.Sprintf("run %s cannot go on: %
 
 // Record fetches the journal of a durable run from the ledger. It returns [distgear.ErrNoRun] if
 // the ledger does not know the run, and [distgear.ErrInvalid] if the run has ended and its journal
-// was not kept.
+// was not kept, or the node lacks the run's encryption key.
 func Record(ctx context.Context, n *distgear.Node, id record.RunID) (*Journal, error) {
-	v, err := durable.ClientOf(n.Room()).Inspect(ctx, string(id))
-	if err != nil {
-		return nil, err
-	}
-	if v.State == taskqueue.Ended && len(v.Journal) == 0 {
-		return nil, fmt.Errorf("%w: run %s has no journal: it never began, or was large and has ended below feature level 7", distgear.ErrInvalid, id)
-	}
-
-	j := &Journal{Event: v.Kind, Run: id, Input: v.Input, Round: v.Round}
-	if j.Units, err = runlog.Units(v.Journal); err != nil {
-		return nil, err
-	}
-
-	var t journal.Describer
-	for _, u := range j.Units {
-		at, lines, err := t.Describe(u)
-		if err != nil {
-			return nil, err
-		}
-		for _, l := range lines {
-			j.Tells = append(j.Tells, at.UTC().Format(time.RFC3339)+" "+l)
-		}
-	}
-	return j, nil
+	recording, err := durable.ClientOf(n.Room()).Record(ctx, id)
+	return (*Journal)(recording), err
 }
 
 // Write writes the journal to the named file as JSON, for [Read].
@@ -107,7 +83,7 @@ func (j *Journal) Write(file string) error {
 	return os.WriteFile(file, append(b, '\n'), 0o600)
 }
 
-// Read reads a journal from a file that [Journal.Write] wrote.
+// Read reads a journal from a file that [Journal.Write] wrote, or that was downloaded from the console.
 func Read(file string) (*Journal, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {

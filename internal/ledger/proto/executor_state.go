@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/record"
 )
 
 // ExecutorState describes an executor. The rates among its limits are per 1000 s.
@@ -52,6 +53,11 @@ type ExecutorState struct {
 	Sealed []taskqueue.SealedBacklog `json:"sealed,omitempty"` // from LevelWorkflows on
 
 	SealedReplies map[string]int `json:"sealed_replies,omitempty"` // of runs: how many stored replies need each key, by its ID
+
+	// Hubs and nodes below LevelChecks leave these out.
+	States    map[string]int          `json:"states,omitempty"`     // the tasks that a list would have, by TaskState.State
+	RunStates map[record.RunState]int `json:"run_states,omitempty"` // of RunsExecutor: the same as runs; all that have an owner are running
+	Uncounted int                     `json:"uncounted,omitempty"`  // ended tasks that are in neither, because they were archived below LevelChecks
 }
 
 // MissingWorker describes the runs that wait for a node that handles an action.
@@ -140,7 +146,7 @@ func NewExecutorState[V any](name string, m *taskqueue.Machine[V]) ExecutorState
 		Oldest: s.Oldest, Workers: s.Workers, Quiet: s.QuietWorkers, Slots: s.Slots, Paused: s.Paused, Unserved: s.Unserved, Schedules: s.Schedules, Limits: m.Limits(),
 		Failures: m.Failures(), Backlogs: s.Backlogs, Blocked: m.BlockedSchedules(),
 		Hung: s.Hung, OldestHung: s.OldestHung, Failed: s.Failed, LastFailed: s.LastFailed, Gates: m.GateStats(),
-		Sealed: m.SealedBacklogs(),
+		Sealed: m.SealedBacklogs(), States: m.CountStates(),
 	}
 }
 

@@ -2,6 +2,7 @@ package proto
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/distgear/distgear/internal/machine"
 )
@@ -40,6 +41,8 @@ type Query struct {
 	Kind     string `json:"kind,omitempty"`     // only tasks of this action
 	Key      string `json:"key,omitempty"`      // only tasks with this key
 
+	Text string `json:"text,omitempty"` // only values whose keys contain it, in any case; older hubs ignore it
+
 	Runs *RunQuery `json:"runs,omitempty"` // the tasks are runs, and are searched; older hubs ignore it
 }
 
@@ -75,8 +78,10 @@ type Page struct {
 
 	Quarantines []QuarantineState `json:"quarantines,omitempty"`
 
-	// Searched says that the hub has heeded Query.Runs. The times of Tasks are then in ms since 1970.
+	// Searched says that the hub has heeded Query.Runs or Query.Text. The times of Tasks are then in ms since 1970.
 	Searched bool `json:"searched,omitempty"`
+
+	Examined int `json:"examined,omitempty"` // the entries that were compared with Query.Text
 
 	Counts map[string]int `json:"counts,omitempty"` // of the objects, by kind
 
@@ -176,10 +181,20 @@ type Browser[V any] interface {
 // PageValues fills p with the values of b that q asks for. q.Limit must be positive.
 func PageValues[V any](p *Page, q Query, b Browser[V], encode func(V) string) {
 	cursor, _ := strconv.ParseUint(q.After, 10, 64) // empty for the first page
-	size := 0
+	size, read, text := 0, 0, strings.ToLower(q.Text)
+	p.Searched = text != ""
 
 	next := b.Browse(cursor, func(key string, number uint64, v V) bool {
 		encoded := encode(v)
+		if p.Searched {
+			p.Examined++
+			read += len(key) + len(encoded)
+		}
+		mayGoOn := p.Examined < maxExamined && read < maxExaminedBytes
+		if p.Searched && !strings.Contains(strings.ToLower(keyText(key)), text) {
+			return mayGoOn
+		}
+
 		key = key[:min(len(key), MaxShownBytes+1)] // enough to see that it is too large
 		st := ValueState{Key: []byte(key), Number: number, Size: len(encoded)}
 		if st.Size <= MaxShownBytes {
@@ -188,10 +203,40 @@ func PageValues[V any](p *Page, q Query, b Browser[V], encode func(V) string) {
 
 		p.Values = append(p.Values, st)
 		size += 64 + (len(st.Key)+len(st.Val))*4/3 // base64
-		return len(p.Values) < q.Limit && size <= MaxPageBytes
+		return mayGoOn && len(p.Values) < q.Limit && size <= MaxPageBytes
 	})
 
 	if next != 0 {
 		p.Next = strconv.FormatUint(next, 10)
 	}
+}
+
+// A page of a search in keys ends after so many entries or bytes, however few match, so that the ledger's other work
+// waits only for milliseconds.
+const (
+	maxExamined      = 1 << 13
+	maxExaminedBytes = 4 << 20
+)
+
+// keyText returns the text in which an encoded key is searched: a string itself, and the JSON of other types. The
+// escapes within JSON strings are resolved, because encoders also escape characters such as "&".
+func keyText(key string) string {
+	const jsonTag = 'j' // see package codec
+	if key == "" {
+		return ""
+	}
+	if key[0] != jsonTag || !strings.Contains(key, `\`) {
+		return key[1:]
+	}
+
+	var text strings.Builder
+	for rest := key[1:]; rest != ""; {
+		r, _, tail, err := strconv.UnquoteChar(rest, '"')
+		if err != nil { // a quotation mark around a string
+			r, tail = rune(rest[0]), rest[1:]
+		}
+		text.WriteRune(r)
+		rest = tail
+	}
+	return text.String()
 }

@@ -205,6 +205,7 @@ const recheckAfter = 6 * 3_600_000
 // classify sets the fields by which the archive files a task.
 func (x *Executor) classify(r *archive.Record, t *task) {
 	r.Until, r.Marks, r.Dispensable = x.keptUntil(t), stateMark(t.StateName())|kindMarks(t.Kind()), t.Generated
+	r.Class, r.CountedUntil = byte(t.Ending()), x.keptUntil(t)
 	x.fileForSearch(r, t)
 	if t.Outcome == taskqueue.OK && t.IsNotOK() {
 		r.Marks |= undoneMark
@@ -274,6 +275,9 @@ func (x *Executor) archiveLeaving(c *Call) {
 	}
 
 	x.ensureTable(c)
+	if c.Checks {
+		x.archive.KeepTallies()
+	}
 	x.archive.Add(x.queue.Now(), x.leaving)
 	for _, number := range x.leftRuns {
 		delete(x.runs, number)

@@ -27,6 +27,7 @@
 //	digest.go   what replicas can compare
 //	index.go    from the hash of an ID, or of a term, to blocks
 //	select.go   the blocks that a search has to read
+//	tally.go    counts of the records by class
 package archive
 
 import (
@@ -70,6 +71,10 @@ type Record struct {
 	// Select finds blocks by these. Earlier releases cannot read a block whose records have them.
 	At    int64    // any time, in ms; 0: none
 	Terms []string // any words
+
+	// Count uses these.
+	Class        byte  // below Classes
+	CountedUntil int64 // in ms
 }
 
 // Archive is the records of one table. It is not safe for concurrent use.
@@ -79,6 +84,7 @@ type Archive struct {
 	index index // of IDs
 	terms index // apart from the IDs, because a common term is in every block
 
+	tallies     tallies
 	live        blockSet
 	lastBlock   uint64
 	records     int
@@ -99,6 +105,7 @@ func Open(tbl *table.Map, codec *Codec) *Archive {
 		a.count(number, d, +1)
 	}
 
+	a.loadTallies()
 	a.index = openIndex(tbl, a.live, indexKeys{keyBucket, keyUnindexed, keyBound})
 	a.terms = openIndex(tbl, a.live, indexKeys{keyTermBucket, keyTermUnindexed, keyTermBound})
 	a.lastBlock = max(a.lastBlock, a.index.lastUnindexed(), a.terms.lastUnindexed())
@@ -156,6 +163,7 @@ func (a *Archive) addBlock(records []Record) {
 	}
 
 	a.count(number, d, +1)
+	a.addTally(number, records)
 	a.index.add(number, idsOf(records))
 	if len(terms) > 0 {
 		a.terms.add(number, terms)
@@ -221,6 +229,7 @@ func (a *Archive) Remove(id string) {
 	records[place] = Record{}
 	a.table.Put(keyBlock+table.NumberKey(number), a.codec.pack(records))
 
+	a.removeFromTally(number, place)
 	d := a.descriptionOf(number)
 	d.records--
 	a.records--
@@ -294,6 +303,7 @@ func (a *Archive) drop(now int64, number uint64, reprieve Reprieve) (records int
 	a.table.Delete(expiryKey(d.until, number))
 	a.table.Delete(keyDispensable + table.NumberKey(number))
 	a.count(number, d, -1)
+	a.dropTally(number)
 	a.cachedBlock, a.cached = 0, nil
 	a.updateDue()
 

@@ -13,7 +13,7 @@ func Comparable(key, value []byte) (sameKey, sameValue []byte, ok bool) {
 		return prefix, value[max(len(value)-checksumBytes, 0):], true
 	case keyDescription:
 		return prefix, value, true
-	case keyExpiry, keyDispensable, keyBucket, keyUnindexed, keyBound, keyTermBucket, keyTermUnindexed, keyTermBound:
+	case keyTally, keyExpiry, keyDispensable, keyBucket, keyUnindexed, keyBound, keyTermBucket, keyTermUnindexed, keyTermBound:
 		return nil, nil, false
 	}
 	return key, value, true

@@ -10,6 +10,16 @@ import (
 
 // check compares the machine with the model after an operation.
 func (x *model) check() error {
+	listed := map[string]int{}
+	for t := range x.m.Below(0) {
+		listed[t.StateName()]++
+	}
+	for state, n := range x.m.CountStates() {
+		if n != listed[state] {
+			return fmt.Errorf("%d tasks are counted as %s, and %d are listed", n, state, listed[state])
+		}
+	}
+
 	x.admitWaiting() // tasks that wait for room are accepted before anything is leased
 
 	finished, err := x.checkEffects()

@@ -113,6 +113,7 @@ func (m *Machine[V]) applyRetention(t *Task[V]) {
 // retain keeps an ended task until its retention is over.
 func (m *Machine[V]) retain(t *Task[V]) {
 	m.counts[Ended]++
+	m.endings[t.Ending()]++
 	m.endedBytes += m.weight(t)
 	m.retainedList(t).push(t)
 	m.setTimer(t)
@@ -131,6 +132,7 @@ func (m *Machine[V]) retainedList(t *Task[V]) *taskList[V] {
 func (m *Machine[V]) unretain(t *Task[V]) {
 	m.retainedList(t).remove(t)
 	m.counts[Ended]--
+	m.endings[t.Ending()]--
 	m.endedBytes -= m.weight(t)
 }
 

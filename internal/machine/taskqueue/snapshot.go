@@ -513,6 +513,8 @@ func (r *restorer[V]) add(t *Task[V]) {
 	m.counts[t.State]++
 	if t.State != Ended {
 		m.noteOpen(t)
+	} else {
+		m.endings[t.Ending()]++
 	}
 	t.lane.countStages(+1)
 	if t.State != Delayed && t.State != Parked {

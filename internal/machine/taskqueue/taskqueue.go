@@ -141,6 +141,7 @@ type Machine[V any] struct {
 	byID     map[string]*Task[V]
 	byNumber numberIndex[V]
 	counts   [Ended + 1]int
+	endings  [Endings]int // counts[Ended] by Task.Ending, which does not change while a task is retained
 	waiting  waitingLine[V]
 	quiet    map[machine.Session][]uint64 // by quiet worker: the tasks that were taken from it
 

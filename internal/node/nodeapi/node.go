@@ -80,6 +80,9 @@ type Node struct {
 	// CountStuck asks the live nodes how many of their runs are stuck. The hub counts those without an owner.
 	CountStuck func(ctx context.Context) int
 
+	// CountRuns is runs.Finder.Count.
+	CountRuns func(ctx context.Context) (RunCounts, error)
+
 	// ListRuns is runs.Finder.ListAfter, with the errors of distgear.Node.SearchRuns.
 	ListRuns func(ctx context.Context, q record.Query, cursor string, visit func(rec record.Run, next func() string) bool) error
 

@@ -36,6 +36,8 @@ type pageRequest struct {
 	listCursor
 
 	Only record.RunState `json:",omitempty"` // the state of the runs; empty: any. Older nodes ignore it
+
+	Count bool `json:",omitempty"` // asks for runsPage.Counts instead of runs. Older nodes ignore it
 }
 
 // runsPage is a part of the runs that a node remembers, without their plans.
@@ -46,10 +48,16 @@ type runsPage struct {
 	// Durable says of each run whether it is durable. Older nodes leave it out, and would take Run.Durable for
 	// the word of the ledger.
 	Durable []bool `json:",omitempty"`
+
+	Counts *nodeCounts `json:",omitempty"`
 }
 
 // page returns the runs that a request asks for.
 func (g *Registry) page(req pageRequest) runsPage {
+	if req.Count {
+		return runsPage{Counts: g.countRuns()}
+	}
+
 	after := req.listCursor
 	placeOf := func(r *Run) listCursor { return listCursor{r.started, r.id} } // neither changes once the run is registered
 	runs := slices.DeleteFunc(g.localRuns(), func(r *Run) bool { return after != (listCursor{}) && placeOf(r).compare(after) <= 0 })

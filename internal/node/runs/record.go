@@ -189,6 +189,12 @@ func (d *drive) fillStepRecord(i int, rec *record.Step) {
 		rec.UndoAttempt++
 	}
 	rec.UndoAttempt = max(rec.UndoAttempt, undos) // an operator's retry resets undoFailures
+
+	if rec.State == "stuck" {
+		if rec.Retry = "manual"; t.waiting || t.probing {
+			rec.Retry = "automatic"
+		}
+	}
 }
 
 // RecordFromJournal builds the record of a durable run by replaying its journal, without owning the
