@@ -36,6 +36,7 @@ func TestListValues_SearchesKeys(t *testing.T) {
 				keys, examined, pages int
 			}{
 				{"users", "USER-899", 11, 9001, 2},
+				{"users", `"user-89"`, 1, 9001, 2},
 				{"users", "user-1", 1111, 9001, 12},
 				{"users", `ZOË "r&d" a\b`, 1, 9001, 2},
 				{"users", "ruser", 0, 9001, 2}, // not in the encoding's tag

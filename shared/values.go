@@ -45,8 +45,8 @@ func Values(ctx context.Context, n *distgear.Node, name, after string, limit int
 	return SearchKeys(ctx, n, name, "", after, limit)
 }
 
-// SearchKeys is [Values] for the entries of a Map whose keys contain text, in any case. A key that is not a string is
-// searched as its JSON. Each page looks at a few thousand entries, so it may be empty although matches follow. An empty
+// SearchKeys is [Values] for the entries of a Map whose keys contain text, in any case. A key is searched as its JSON,
+// without escapes. Each page looks at a few thousand entries, so it may be empty although matches follow. An empty
 // text matches all values. The error is [distgear.ErrInvalid] if the object is not a map, or the hub cannot search.
 func SearchKeys(ctx context.Context, n *distgear.Node, name, text, after string, limit int) (ValuePage, error) {
 	if len(text) > status.LongestSearch {

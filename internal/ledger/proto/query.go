@@ -218,14 +218,17 @@ const (
 	maxExaminedBytes = 4 << 20
 )
 
-// keyText returns the text in which an encoded key is searched: a string itself, and the JSON of other types. The
-// escapes within JSON strings are resolved, because encoders also escape characters such as "&".
+// keyText returns the text in which an encoded key is searched: its JSON, as operators see it, so that quotation
+// marks find a whole string. Escapes are resolved, because encoders also escape characters such as "&".
 func keyText(key string) string {
 	const jsonTag = 'j' // see package codec
 	if key == "" {
 		return ""
 	}
-	if key[0] != jsonTag || !strings.Contains(key, `\`) {
+	if key[0] != jsonTag {
+		return `"` + key[1:] + `"`
+	}
+	if !strings.Contains(key, `\`) {
 		return key[1:]
 	}
 

@@ -81,3 +81,24 @@ func TestCount_ReadsNothing(t *testing.T) {
 		t.Errorf("%v, from %d sums", counts, len(a.tallies.byEnd))
 	}
 }
+
+func BenchmarkCount_OfAMillion(b *testing.B) {
+	a := newArchive()
+	a.KeepTallies()
+	for i := range int64(1000) {
+		until := (2000 + i) * minute
+		a.Add(0, numbered(strconv.FormatInt(i, 10)+"-", 1000, Record{Until: until, CountedUntil: until}))
+	}
+
+	b.Run("count", func(b *testing.B) {
+		for b.Loop() {
+			a.Count(minute)
+		}
+	})
+	b.Run("load", func(b *testing.B) {
+		for b.Loop() {
+			a.tallies = tallies{}
+			a.loadTallies()
+		}
+	})
+}
