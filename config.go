@@ -1,6 +1,7 @@
 package distgear
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -20,7 +21,7 @@ import (
 //	DISTGEAR_CLUSTER  DISTGEAR_NAME   DISTGEAR_HUB  DISTGEAR_SERVE
 //	DISTGEAR_ROUTE    DISTGEAR_PEERS  DISTGEAR_DIR  DISTGEAR_TOKEN
 //	DISTGEAR_CREDENTIALS  DISTGEAR_LABELS="zone=a,ssd=yes"  DISTGEAR_TTL=3s
-//	DISTGEAR_MAP_MEMORY=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
+//	DISTGEAR_MEMORY_BUDGET=256MiB  DISTGEAR_TLS  DISTGEAR_TLS_OPTIONAL=true  DISTGEAR_RIGHTS
 //	DISTGEAR_NO_DIRECT=true  DISTGEAR_PROGRAM_MEMORY=4GiB  DISTGEAR_RETAIN_BYTES=20GiB
 //	DISTGEAR_ENCRYPTION_KEYS
 //
@@ -97,20 +98,24 @@ type Config struct {
 	// tracing. Nil means that the node does not trace.
 	Tracer Tracer
 
-	// MapMemory is how many bytes of keys and values all shared maps together keep in a hosted hub's
-	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means a sixteenth
-	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
+	// MemoryBudget is how many bytes of values a hosted hub keeps in memory: the entries of shared maps, the items
+	// of queues, and the inputs and journals of waiting runs and tasks. The rest is in a file in Dir; without Dir
+	// there is no bound. Zero means a sixteenth of the memory of the machine, of its container, or of GOMEMLIMIT,
+	// whichever is least.
+	MemoryBudget int64
+
+	// MapMemory is the earlier name of MemoryBudget. It applies if that is zero.
 	MapMemory int64
 
 	// ProgramMemory is how many bytes of the shared memory of all woven programs a hosted hub keeps in
 	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
-	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MapMemory.
+	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MemoryBudget.
 	ProgramMemory int64
 
 	// RetainBytes is how many bytes the durable runs and tasks that have ended may take at a hosted hub,
 	// compressed. Beyond that the hub refuses new ones until old ones expire; without Dir it first drops those
 	// whose IDs nobody chose. Zero means a third of the free disk, which is also the most; without Dir, a
-	// sixteenth of the memory, found as for MapMemory.
+	// sixteenth of the memory, found as for MemoryBudget.
 	RetainBytes int64
 
 	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. A node with a
@@ -156,7 +161,7 @@ func (c *Config) fill() error {
 		Credentials:   c.Credentials,
 		Labels:        c.Labels,
 		TTL:           c.TTL,
-		MapMemory:     c.MapMemory,
+		MemoryBudget:  cmp.Or(c.MemoryBudget, c.MapMemory),
 		ProgramMemory: c.ProgramMemory,
 		RetainBytes:   c.RetainBytes,
 		TLS:           c.TLS,
@@ -172,7 +177,7 @@ func (c *Config) fill() error {
 
 	c.Cluster, c.Name, c.Labels, c.TTL = s.Cluster, cluster.NodeName(s.Name), s.Labels, s.TTL
 	c.Hub, c.Serve, c.Route, c.Peers, c.Dir = s.Hub, s.Serve, s.Route, s.Peers, s.Dir
-	c.Token, c.Credentials, c.MapMemory, c.NoDirect = s.Token, s.Credentials, s.MapMemory, s.NoDirect
+	c.Token, c.Credentials, c.MemoryBudget, c.NoDirect = s.Token, s.Credentials, s.MemoryBudget, s.NoDirect
 	c.ProgramMemory, c.RetainBytes, c.EncryptionKeys = s.ProgramMemory, s.RetainBytes, s.EncryptionKeys
 	c.TLS, c.TLSOptional, c.Rights = strings.TrimSpace(s.TLS), s.TLSOptional, strings.TrimSpace(s.Rights)
 

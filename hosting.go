@@ -44,7 +44,7 @@ func (n *Node) hostHub(ctx context.Context, conn *broker.ConnConfig) error {
 		Version: Version,
 		Node:    uint64(n.id),
 
-		MapMemory:     n.cfg.MapMemory,
+		MemoryBudget:  n.cfg.MemoryBudget,
 		ProgramMemory: n.cfg.ProgramMemory,
 		RetainBytes:   n.cfg.RetainBytes,
 		TLS:           n.cfg.TLS,

@@ -80,3 +80,6 @@ func (h *Hub) ChangeState(ctx context.Context, name string, records []byte) erro
 func (h *Hub) SampleSizesAt(ctx context.Context, at time.Time) (isSampled bool) {
 	return instanceOf(h).programs.SampleSizesAt(ctx, at)
 }
+
+// SetFreeDiskForBacklog makes the hub judge its waiting work as if so many bytes of its disk were free.
+func (h *Hub) SetFreeDiskForBacklog(bytes int64) { instanceOf(h).memory.freeDiskInTest.Store(bytes) }

@@ -108,9 +108,13 @@ type Config struct {
 	// certificate with its private key. A password goes in the URLs: nats://user:password@host.
 	Credentials string
 
-	// MapMemory is how many bytes of keys and values all shared maps together keep in this hub's
-	// memory. The rest is in a file in Dir; without Dir there is no bound. Zero means a sixteenth
-	// of the memory of the machine, of its container, or of GOMEMLIMIT, whichever is least.
+	// MemoryBudget is how many bytes of values this hub keeps in memory: the entries of shared maps, the items
+	// of queues, and the inputs and journals of waiting runs and tasks. The rest is in a file in Dir; without Dir
+	// there is no bound. Zero means a sixteenth of the memory of the machine, of its container, or of GOMEMLIMIT,
+	// whichever is least.
+	MemoryBudget int64
+
+	// MapMemory is the earlier name of MemoryBudget. It applies if that is zero.
 	MapMemory int64
 
 	// RetainBytes is how many bytes the durable runs and tasks that have ended may take, compressed. Beyond
@@ -120,7 +124,7 @@ type Config struct {
 
 	// ProgramMemory is how many bytes of the shared memory of all woven programs this hub keeps in
 	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
-	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MapMemory.
+	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MemoryBudget.
 	ProgramMemory int64
 
 	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. The hub requires
@@ -252,6 +256,9 @@ func (cfg *Config) check() error {
 	}
 	if cfg.RetainBytes < 0 {
 		faults = append(faults, fmt.Errorf("RetainBytes %d is negative", cfg.RetainBytes))
+	}
+	if cfg.MemoryBudget < 0 {
+		faults = append(faults, fmt.Errorf("MemoryBudget %d is negative", cfg.MemoryBudget))
 	}
 	if cfg.MapMemory < 0 {
 		faults = append(faults, fmt.Errorf("MapMemory %d is negative", cfg.MapMemory))

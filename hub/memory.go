@@ -45,6 +45,8 @@ type memoryStatus struct {
 	used, limit atomic.Int64
 	pressure    atomic.Uint32 // the highest proto.Pressure of all hubs
 	isShort     atomic.Bool   // this hub warns, or some hub refuses
+
+	freeDiskInTest atomic.Int64 // replaces the measurement for judgeBacklog, unless it is 0
 }
 
 // memoryUse returns the bytes that the hub needs and may use. Both are 0 for a hub without a ledger.
@@ -64,6 +66,9 @@ type memoryGuard struct {
 
 	unmeasured atomic.Int64  // bytes by which the log has grown since the latest step
 	grown      chan struct{} // asks for a step; one request is enough
+
+	waitingOnDisk int64       // as of the latest step
+	backlog       memoryStage // see backlog.go
 
 	stateBytes  int64     // the latest estimate
 	estimateAt  time.Time // of the next one
@@ -148,7 +153,7 @@ func (g *memoryGuard) step() {
 		return
 	}
 
-	before := g.gauge
+	before, pressureBefore := g.gauge, g.ownPressure()
 	g.gauge.update(heap, g.measureOwn(srv, heap, limit), limit)
 	h.memory.used.Store(g.gauge.used)
 	h.memory.limit.Store(limit)
@@ -157,15 +162,19 @@ func (g *memoryGuard) step() {
 	}
 
 	g.report(srv, before.stage, limit)
-	if srv.multiHub && max(g.gauge.stage, before.stage) >= memoryShort {
-		message := append(binary.LittleEndian.AppendUint64(nil, g.id), byte(g.gauge.stage.pressure()))
+	g.judgeBacklog()
+	if srv.multiHub && max(g.ownPressure(), pressureBefore) != proto.MemoryAmple {
+		message := append(binary.LittleEndian.AppendUint64(nil, g.id), byte(g.ownPressure()))
 		_ = h.conn.Publish(h.prefix+pressureSubject, message) // the next step sends another, or the pressure lapses
 	}
 
 	pressure := g.highestPressure()
 	h.memory.pressure.Store(uint32(pressure))
 	h.memory.isShort.Store(pressure != proto.MemoryAmple || g.gauge.stage != memoryFine)
-	g.withState(srv, func() { srv.state.SetPressure(pressure) })
+	g.withState(srv, func() {
+		srv.state.SetPressure(pressure)
+		g.waitingOnDisk = srv.state.WaitingOnDisk()
+	})
 
 	g.collectIfStale()
 }
@@ -233,7 +242,7 @@ func (g *memoryGuard) highestPressure() proto.Pressure {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	highest := g.gauge.stage.pressure()
+	highest := g.ownPressure()
 	for id, other := range g.heard {
 		if time.Since(other.at) > pressureLasts {
 			delete(g.heard, id)

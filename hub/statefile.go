@@ -15,9 +15,9 @@ import (
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
-// mapMemoryShare is the part of its memory that a hub gives to maps by default. The garbage collector
+// budgetShare is the part of its memory that a hub gives to maps and waiting work by default. The garbage collector
 // doubles it, and the system needs the rest to cache the files.
-const mapMemoryShare = 16
+const budgetShare = 16
 
 // programMemoryShare is that part for the heaps of woven programs.
 const programMemoryShare = 4
@@ -44,7 +44,7 @@ func (cfg *Config) stateConfig() fsm.Config {
 	state := fsm.Config{ProgramMemory: max(cfg.programMemory()/durableCacheShare, 1), RetainBytes: cfg.roomForEnded()}
 	if cfg.Dir != "" {
 		state.Engine = statefile.New(cfg.Dir)
-		state.MapMemory = cmp.Or(cfg.MapMemory, memoryLimit()/mapMemoryShare)
+		state.Memory = cmp.Or(cfg.MemoryBudget, cfg.MapMemory, memoryLimit()/budgetShare)
 	}
 	return state
 }

@@ -36,7 +36,7 @@ import (
 // SetCacheSize. Load of a key that is not in the map always asks the hub.
 //
 // A map may be larger than the memory of a hub that has a directory: beyond
-// distgear.Config.MapMemory, that hub keeps the entries of the largest maps on disk.
+// distgear.Config.MemoryBudget, that hub keeps the entries of the largest maps on disk.
 //
 // If a method that changes the map fails with ErrSessionLost or the cause of its context,
 // the change may have been made or not. After any other error it was not made.

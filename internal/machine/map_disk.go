@@ -10,14 +10,14 @@ import (
 // the revisions and the expiry times stay in memory. Neither an effect nor a snapshot shows where
 // an entry is, so each replica may decide that for itself.
 
-// Codec converts the values of a map to the strings that its table holds, and back. Encode is also
+// Codec converts the values of a map or a queue to the strings that its table holds, and back. Encode is also
 // used to measure values, so it should not copy.
 type Codec[V any] struct {
 	Encode func(V) string
 	Decode func(string) V
 }
 
-// Usage says where the keys and values of a map are.
+// Usage says where the keys and values of a map, or the items of a queue, are.
 type Usage struct {
 	InMemory, OnDisk int64  // bytes
 	DiskReads        uint64 // entries

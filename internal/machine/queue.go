@@ -39,7 +39,7 @@ const (
 type Queue[T any] struct {
 	capacity     int  // 0: unbounded
 	capacitySet  bool // capacity is in force: the queue has items
-	items        Ring[T]
+	items        queueItems[T]
 	takers       Ring[Who]       // only while the queue is empty
 	putters      Ring[putter[T]] // only while the queue is full
 	transfersOut []Who           // Transfers that wait for an item; only while empty
@@ -187,8 +187,8 @@ func (q *Queue[T]) Expire(_ *Out[T], s Session) {
 	q.removeWaiters(func(w Who) bool { return w.Session == s })
 }
 
-// Destroy sends Gone to the waiting takers, putters and Transfers, in that order, and resets the
-// queue to the zero value.
+// Destroy sends Gone to the waiting takers, putters and Transfers, in that order, and empties the
+// queue.
 func (q *Queue[T]) Destroy(out *Out[T]) {
 	for i := range q.takers.Len() {
 		out.Emit(*q.takers.At(i), Gone, 0)
@@ -204,7 +204,8 @@ func (q *Queue[T]) Destroy(out *Out[T]) {
 	}
 
 	q.frozen.takeOverItems()
-	*q = Queue[T]{}
+	q.items.dropTable()
+	*q = q.emptied()
 }
 
 // Idle reports whether there is no item and nobody waits.

@@ -19,9 +19,9 @@ type FrozenQueue[T any] struct {
 	scratch    []byte
 
 	source    *Queue[T]
-	items     *Ring[T] // the queue's ring, or the one that it had when it was destroyed
-	remaining int      // items of the snapshot that are still to be written
-	written   int      // items that are written, and still in the ring
+	items     *queueItems[T] // the queue's, or those that it had when it was destroyed
+	remaining int            // items of the snapshot that are still to be written
+	written   int            // items that are written, and still in the queue
 }
 
 // The first byte of a part of a queue.
@@ -74,6 +74,7 @@ func (f *FrozenQueue[T]) Next(size int) (last bool) {
 func (f *FrozenQueue[T]) Close() {
 	if f.source.frozen == f {
 		f.source.frozen = nil
+		f.items.dropCache() // a snapshot would otherwise leave a block of each queue in memory
 	}
 }
 
@@ -109,7 +110,8 @@ func (q *Queue[T]) pop() T {
 func (q *Queue[T]) Thaw(part []byte, parse func([]byte) (T, error)) error {
 	r := binenc.NewReader(part)
 	if r.Byte() == queuePartHead {
-		*q = Queue[T]{capacity: int(r.Uint(math.MaxInt))}
+		*q = q.emptied()
+		q.capacity = int(r.Uint(math.MaxInt))
 		return q.restoreWaiters(&r, parse)
 	}
 

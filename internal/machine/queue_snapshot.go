@@ -50,7 +50,7 @@ func (q *Queue[T]) Restore(b []byte, parse func([]byte) (T, error)) error {
 		return ErrMalformed
 	}
 
-	var n Queue[T]
+	n := q.emptied()
 	n.capacity = int(r.Uint(math.MaxInt))
 	for i := r.Count(1); i > 0 && !r.Bad(); i-- {
 		v, err := parse(r.Bytes())

@@ -29,7 +29,7 @@ type Settings struct {
 	TLSOptional, NoDirect                                            bool
 	Labels                                                           map[string]string
 	TTL                                                              time.Duration
-	MapMemory, ProgramMemory, RetainBytes                            int64
+	MemoryBudget, ProgramMemory, RetainBytes                         int64
 
 	// Home and Spread place the goroutines of a woven program. They have no variables, because
 	// DISTGEAR_HOME reads like the name of a directory.
@@ -77,7 +77,7 @@ type rawSettings struct {
 	Labels                                                           map[string]string
 	TTL, State, Lease, Grace, Losses, Patience, Probe                string
 	Forward, Announce, Watchdog                                      string
-	Memory, MapMemory, ProgramMemory, RetainBytes                    string
+	Memory, MemoryBudget, MapMemory, ProgramMemory, RetainBytes      string
 	Copies                                                           Copies
 	Machines                                                         Machines
 	Survive                                                          Survive
@@ -86,7 +86,7 @@ type rawSettings struct {
 
 // settingNames are the settings of a node. In the environment they are in upper case, after
 // envPrefix.
-var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "map_memory", "program_memory", "retain_bytes", "tls", "tls_optional", "rights", "no_direct", "encryption_keys"}
+var settingNames = []string{"cluster", "name", "hub", "serve", "route", "peers", "dir", "token", "credentials", "labels", "ttl", "memory_budget", "map_memory", "program_memory", "retain_bytes", "tls", "tls_optional", "rights", "no_direct", "encryption_keys"}
 
 // fileKeys are the keys of the file.
 var fileKeys = slices.Concat(settingNames, []string{"home", "spread", "paged", "memory", "local", "state", "lease", "patience"}, namesOfSurvival, KeysOfMachines, keysOfCopies)
@@ -130,6 +130,8 @@ func (f *rawSettings) stringField(name string) *string {
 		return &f.EncryptionKeys
 	case "memory":
 		return &f.Memory
+	case "memory_budget":
+		return &f.MemoryBudget
 	case "map_memory":
 		return &f.MapMemory
 	case "program_memory":
@@ -316,7 +318,8 @@ func (s *Settings) merge(f *rawSettings, from string) error {
 		return err
 	}
 	return errors.Join(
-		mergeSize(&s.MapMemory, "map_memory", f.MapMemory, from),
+		mergeSize(&s.MemoryBudget, "memory_budget", f.MemoryBudget, from),
+		mergeSize(&s.MemoryBudget, "map_memory", f.MapMemory, from), // the earlier name
 		mergeSize(&s.ProgramMemory, "program_memory", f.ProgramMemory, from),
 		mergeSize(&s.RetainBytes, "retain_bytes", f.RetainBytes, from),
 	)
@@ -400,8 +403,8 @@ func (s *Settings) warnContradictions() {
 	if s.Route != "" && s.Peers == "" && s.Serve != "" {
 		s.warn("Route is set and Peers is not: this is the only hub of its cluster, and nothing outlives it in others; set Peers to the routes of all three")
 	}
-	if s.MapMemory != 0 && s.Serve != "" && s.Dir == "" {
-		s.warn("MapMemory has no effect: a hub without Dir keeps everything in memory")
+	if s.MemoryBudget != 0 && s.Serve != "" && s.Dir == "" {
+		s.warn("MemoryBudget or MapMemory has no effect: a hub without Dir keeps everything in memory")
 	}
 	if s.TLSOptional && (s.TLS == "" || s.Serve == "") {
 		s.warn("TLSOptional has no effect: it is for a process that hosts a hub and has TLS")
@@ -424,7 +427,7 @@ func (s *Settings) warnContradictions() {
 			continue
 		}
 		if externalNATS && x.name == "Dir" && x.v != "" {
-			if s.MapMemory == 0 {
+			if s.MemoryBudget == 0 {
 				s.warn("Dir holds only what does not fit into memory: %s", why)
 			}
 		} else if x.v != "" && !(externalNATS && x.name == "Peers") { // Peers with an external NATS is an error later

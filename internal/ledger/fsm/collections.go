@@ -10,8 +10,7 @@ import (
 // sharedMap adapts machine.Map to stateMachine.
 type sharedMap struct {
 	machine.Map[Value]
-	counted int64 // its share of State.mapMemory
-	bytes   int64 // its share of State.mapBytes
+	counted budgetShare
 }
 
 func newMap(_, floor uint64) stateMachine {
@@ -56,7 +55,6 @@ func (x *sharedMap) apply(c *call) {
 	default:
 		c.invalid()
 	}
-	c.boundMemory(x)
 }
 
 // An answer with several values ends once it has pageSize bytes, so that it fits in an outbox. The
@@ -112,7 +110,6 @@ func (x *sharedMap) tick(c *call) {
 		most = c.share
 	}
 	x.Sweep(&c.valueEffects, c.now, most)
-	c.boundMemory(x)
 }
 
 // AppendBinary implements stateMachine.
@@ -141,11 +138,14 @@ type queue struct {
 	defaults
 	machine.Queue[Value]
 	askedSizes
-	bound machine.Bound
+	bound   machine.Bound
+	counted budgetShare
 }
 
 func newQueue(param, _ uint64) stateMachine {
-	return &queue{bound: machine.Bound{Capacity: int(min(param, maxItems)), Limit: maxItems}}
+	x := &queue{bound: machine.Bound{Capacity: int(min(param, maxItems)), Limit: maxItems}}
+	x.SetCodec(&valueCodec)
+	return x
 }
 
 func (x *queue) apply(c *call) {

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -12,28 +11,25 @@ import (
 // diskState is the part of a State that concerns the disk (docs/adr/state-on-disk.md). Only the
 // contents of tables are replicated.
 type diskState struct {
-	pool      *table.Pool
-	tables    map[*object]*table.Map
-	codec     archive.Codec // of the executors' archives
-	mapMemory int64         // the sum of sharedMap.counted
-	victims   []*sharedMap  // the maps to evict from, largest first
+	pool   *table.Pool
+	tables map[*object]*table.Map
+	codec  archive.Codec // of the executors' archives
 
-	mapBytes  int64 // of the keys and values of all maps, wherever they are
 	peakBytes int64 // bulkBytes of the last snapshot that was written or restored, or the most seen since
 
 	readSamples map[*sharedMap][]readSample // of the maps that have been on disk, oldest first
 }
 
-// Shrinkage implements replica.Config.Shrinkage, for maps and tables.
+// Shrinkage implements replica.Config.Shrinkage, for bulkBytes.
 func (s *State) Shrinkage() int64 {
 	now := s.bulkBytes()
 	s.peakBytes = max(s.peakBytes, now)
 	return s.peakBytes - now
 }
 
-// bulkBytes returns the size of all maps and tables.
+// bulkBytes returns the size of all maps and tables, and of the waiting work on disk.
 func (s *State) bulkBytes() int64 {
-	bytes := s.mapBytes
+	bytes := s.maps.bulk + s.work.bulk
 	for _, tbl := range s.tables {
 		bytes += tbl.Bytes()
 	}
@@ -107,70 +103,16 @@ func (s *State) dropTable(o *object) {
 // freeDisk frees what an object that is removed has on disk.
 func (s *State) freeDisk(o *object) {
 	s.dropTable(o)
-	if x, ok := o.stateMachine.(*wovenProgram); ok {
+	switch x := o.stateMachine.(type) {
+	case *wovenProgram:
 		s.forgetHeap(x)
-	}
-	if x, ok := o.stateMachine.(*sharedMap); ok {
+	case *sharedMap:
 		x.DropTable()
 		delete(s.readSamples, x)
-		s.recount(x)
+	case *executor:
+		x.DropShelf()
 	}
-}
-
-// boundMemory accounts for a change of a machine, if it is a map, and evicts entries until all maps
-// fit into Config.MapMemory.
-func (s *State) boundMemory(changed stateMachine) {
-	x, ok := changed.(*sharedMap)
-	if !ok || s.cfg.Engine == nil {
-		return
-	}
-
-	s.recount(x)
-	if s.mapMemory < s.cfg.MapMemory/2 {
-		s.victims = nil // others may be the largest when memory is short again
-	}
-	for s.mapMemory > s.cfg.MapMemory && s.pool.Err() == nil {
-		if len(s.victims) == 0 {
-			s.chooseVictims()
-		}
-		if victim := s.victims[0]; victim.Evict(s.pool) {
-			s.recount(victim)
-			s.startSampling(victim)
-		} else {
-			s.victims = s.victims[1:]
-		}
-	}
-}
-
-func (s *State) recount(x *sharedMap) {
-	now := x.Evictable()
-	s.mapMemory += now - x.counted
-	x.counted = now
-
-	usage := x.Usage()
-	bytes := usage.InMemory + usage.OnDisk
-	s.mapBytes += bytes - x.bytes
-	x.bytes = bytes
-}
-
-// chooseVictims selects the maps that take the most memory, so that small ones stay there. It visits
-// all objects, and therefore selects enough for a while: a quarter of the memory.
-func (s *State) chooseVictims() {
-	var all []*sharedMap
-	for _, o := range s.names {
-		if x, ok := o.stateMachine.(*sharedMap); ok && x.counted > 0 {
-			all = append(all, x)
-		}
-	}
-	slices.SortFunc(all, func(a, b *sharedMap) int { return cmp.Compare(b.counted, a.counted) })
-
-	missing := s.mapMemory / 4
-	for _, x := range all {
-		s.victims = append(s.victims, x)
-		if missing -= x.counted; missing <= 0 {
-			return
-		}
-	}
+	s.measureLater(o)
 }
 
 // backlog is a queue on disk for the bytes of a snapshot that the replica has not taken yet. Entries

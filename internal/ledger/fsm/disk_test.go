@@ -27,7 +27,7 @@ var mapOpenings = []proto.Op{
 
 // newDiskState returns a writer's state in which the sessions 7 and 8 have done mapOpenings.
 func newDiskState(engine table.Engine, memory int64) *State {
-	s := New(Config{Engine: engine, MapMemory: memory, UndoRounds: 4})
+	s := New(Config{Engine: engine, Memory: memory, UndoRounds: 4})
 	s.Lead(1)
 	for _, id := range []machine.Session{7, 8} {
 		s.Apply(1, opening(id))
@@ -104,9 +104,9 @@ func TestDisk_ReplicasAgree(t *testing.T) {
 				continue
 			}
 			s.activeSnapshot.stop()
-			restored := New(Config{Engine: &tabletest.Engine{}, MapMemory: memory})
-			if err := restored.Restore(slices.Values(parts)); err != nil || !bytes.Equal(restored.whole(), then) || restored.mapMemory > memory {
-				t.Fatalf("seed %d step %d: the snapshot differs, or takes %d bytes: %v", seed, step, restored.mapMemory, err)
+			restored := New(Config{Engine: &tabletest.Engine{}, Memory: memory})
+			if err := restored.Restore(slices.Values(parts)); err != nil || !bytes.Equal(restored.whole(), then) || restored.maps.evictable > memory {
+				t.Fatalf("seed %d step %d: the snapshot differs, or takes %d bytes: %v", seed, step, restored.maps.evictable, err)
 			}
 		}
 

@@ -19,7 +19,8 @@ import (
 // executor adapts work.Executor to stateMachine.
 type executor struct {
 	work.Executor
-	topic string // name of the topic of its lifecycle events
+	topic   string // name of the topic of its lifecycle events
+	counted budgetShare
 }
 
 func newExecutor(name string, floor uint64) stateMachine {

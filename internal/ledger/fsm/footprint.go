@@ -6,13 +6,9 @@ import "github.com/distgear/distgear/internal/ledger/proto"
 const (
 	objectFootprint    = 300
 	entryFootprint     = 100 // of a map, wherever its value is
-	itemFootprint      = 48
 	tupleFootprint     = 200
 	heapIndexFootprint = 100 // of an object of a program's heap
 )
-
-// sampledItems is how many items of a queue stand for all. The largest takes as much as 14 000 small ones.
-const sampledItems = 16 << 10
 
 // Footprint estimates how many bytes of memory the state takes. It visits each object, but only a sample of
 // their elements. The result may differ between replicas, and between calls.
@@ -40,7 +36,7 @@ func footprintOf(m stateMachine) int64 {
 	case *sharedMap:
 		return x.Evictable() + int64(x.Slots())*entryFootprint
 	case *queue:
-		return x.footprint()
+		return x.Footprint()
 	case *tupleSpace:
 		info := x.Info()
 		return info.Bytes + int64(info.Entries+info.Claimed)*tupleFootprint
@@ -50,19 +46,4 @@ func footprintOf(m stateMachine) int64 {
 		return x.HeapUsage().Objects * heapIndexFootprint
 	}
 	return 0
-}
-
-func (x *queue) footprint() int64 {
-	// A prime above maxItems visits no position twice, and does not keep step with items whose sizes alternate.
-	const stride = 1_000_000_007
-
-	length := int64(x.Length())
-	samples := min(length, sampledItems)
-
-	var sum int64
-	for i := range samples {
-		item, _ := x.At(int(i * stride % length))
-		sum += itemFootprint + int64(len(item.S))
-	}
-	return sum * length / max(samples, 1)
 }

@@ -284,7 +284,8 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		st.Entries, st.Waiting = len(in.Holders), len(in.Queue)+len(in.Waiters)
 	case *queue:
 		t, w := x.Queue.Waiting()
-		st.Entries, st.Waiting = x.Length(), t+w
+		u := x.Usage()
+		st.Entries, st.Waiting, st.InMemory, st.OnDisk, st.DiskReads = x.Length(), t+w, u.InMemory, u.OnDisk, u.DiskReads
 	case *sharedMap:
 		u := x.Usage()
 		st.Entries, st.InMemory, st.OnDisk, st.DiskReads = x.Entries(), u.InMemory, u.OnDisk, u.DiskReads
@@ -296,6 +297,7 @@ func (s *State) objectState(o *object) proto.ObjectState {
 		st.Entries = x.Subscribers()
 	case *executor:
 		st.Entries = x.Len()
+		st.InMemory, st.OnDisk = st.InMemory+x.counted.evictable, st.OnDisk+x.counted.bulk
 	case *wovenProgram:
 		st.Entries, st.Waiting = x.Count()
 		x.describeHeap(&st)

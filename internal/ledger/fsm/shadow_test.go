@@ -36,7 +36,7 @@ const testRelease = 1
 func compareDigests(t *testing.T, source *State) {
 	t.Helper()
 	x := &shadows{t: t, rng: rand.New(rand.NewPCG(testkit.Seed(t), 77)), source: source}
-	x.writer, x.standby = x.copyOf(source, Config{}), x.copyOf(source, Config{Engine: &tabletest.Engine{}, MapMemory: 200, ProgramMemory: 1 << 20})
+	x.writer, x.standby = x.copyOf(source, Config{}), x.copyOf(source, Config{Engine: &tabletest.Engine{}, Memory: 200, ProgramMemory: 1 << 20})
 	x.restored = x.copyOf(source, Config{})
 	x.writer.Lead(1)
 

@@ -309,6 +309,7 @@ func (s *State) beforeChange(o *object) {
 	}
 	s.saveForSnapshot(o)
 	s.raiseNumbers(o)
+	s.measureLater(o)
 }
 
 // saveForSnapshot writes an object to the running snapshot, if there is one that still needs it.
@@ -537,7 +538,8 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
 		x.scheduleTick(o)
-		x.boundMemory(o.stateMachine)
+		x.measureLater(o)
+		x.boundMemory()
 		return nil
 	case recLarge:
 		o := x.readObject(&r)
@@ -553,7 +555,8 @@ func (x *restorer) readRecord(rec byte, body []byte) error {
 		if err := o.stateMachine.(freezable).thaw(r.Rest()); err != nil {
 			return fmt.Errorf("%s %q: %w", o.kind, o.name, err)
 		}
-		x.boundMemory(o.stateMachine)
+		x.measureLater(o)
+		x.boundMemory()
 		return nil
 	case recTable:
 		c := call{State: x.State, obj: x.names[r.Text()]}

@@ -58,7 +58,8 @@ func (s *State) restoreLegacy(r *binenc.Reader) error {
 		}
 		all = append(all, o)
 		s.scheduleTick(o)
-		s.boundMemory(o.stateMachine)
+		s.measureLater(o)
+		s.boundMemory()
 	}
 
 	for range r.Count(1) {

@@ -34,7 +34,7 @@
 //   - transaction.go, transaction_waits.go: several operations as one, and waits for a change
 //   - room.go: the room for the ended tasks of executors, whose machine is package work
 //   - program.go, program_heap.go, program_store.go: woven programs, their heaps and their paged maps
-//   - disk.go: entries of maps on disk, and a key-value table for any object
+//   - budget.go, disk.go: maps and waiting work on disk, and a key-value table for any object
 //   - roster.go: the membership, and the kinds that it has known
 //   - history.go: the feature level, and numbers that stay unique after a restore
 //   - inspect.go, summary.go, read.go, undo.go: queries and reads that bypass the log
@@ -75,10 +75,10 @@ type Config struct {
 	// in Restore. It may be nil.
 	ProgramChanged func(name string, exists bool)
 
-	// Engine stores the tables of objects, and the entries of maps beyond MapMemory bytes. If it is
+	// Engine stores the tables of objects, and the maps and waiting work beyond Memory bytes (budget.go). If it is
 	// nil, everything is in memory. Replicas may differ in both.
-	Engine    table.Engine
-	MapMemory int64
+	Engine table.Engine
+	Memory int64
 
 	// ProgramMemory is how many bytes the heaps of all woven programs keep outside their tables. Zero
 	// means no bound. Replicas may differ in it.
@@ -142,6 +142,7 @@ type State struct {
 	gen            uint32              // generation of the last snapshot
 	historyState
 	diskState
+	budgetState
 	roomState
 	heapsState
 	undoState
@@ -191,9 +192,10 @@ type object struct {
 	stateMachine
 	param uint64 // size, capacity, parties; see sizes.go for those that change
 	openers
-	kind proto.Kind
-	gone bool   // destroyed
-	gen  uint32 // the last snapshot that has it, or that began before it existed; see beforeChange
+	kind       proto.Kind
+	gone       bool   // destroyed
+	unmeasured bool   // it is in State.unmeasured
+	gen        uint32 // the last snapshot that has it, or that began before it existed; see beforeChange
 }
 
 // call is an operation being applied.
@@ -262,6 +264,7 @@ func (s *State) Do(op *proto.Op) {
 	s.aloneCall = call{State: s, ses: s.aloneSession, op: *op}
 	s.aloneCall.apply()
 	s.aloneCall.op.Local, s.output.Local = nil, nil
+	s.boundMemory()
 	s.checkInvariants()
 }
 
@@ -276,6 +279,7 @@ func (s *State) Apply(now int64, entry []byte) {
 	}
 	s.endOverflowed()
 	s.inHand.object = nil
+	s.boundMemory()
 	s.checkInvariants()
 
 	if s.cfg.applied != nil {
@@ -451,6 +455,7 @@ func (c *call) beforeOperation() {
 	if c.undo != nil && c.op.ReadOnly() {
 		c.saveForSnapshot(c.obj) // a read may add a cacher
 		c.raiseNumbers(c.obj)
+		c.measureLater(c.obj) // or a block of a queue
 		return
 	}
 	c.beforeChange(c.obj)

@@ -7,7 +7,7 @@ import "github.com/distgear/distgear/internal/ledger/proto"
 //
 //   - An operation on a key of a map sweeps that key first.
 //   - The writer holds back the other operations on maps and spaces that would see it; see isReady.
-//   - An executor leases no task while it has overdue ones.
+//   - An executor leases no task while it has overdue ones, which may be past their deadlines. Runs have none.
 //
 // An operation that adds to an object also sweeps twice as much, so a flood cannot outrun the ticks.
 
@@ -36,7 +36,6 @@ func (s *State) sweepBefore(o *object, op *proto.Op) {
 	c := call{State: s, obj: o}
 	x.SweepKey(&c.valueEffects, string(op.Key), s.now)
 	x.Sweep(&c.valueEffects, s.now, 2)
-	c.boundMemory(x)
 	c.flushEffects()
 	s.scheduleTick(o)
 }

@@ -27,8 +27,8 @@ func AppendPressure(b []byte, p Pressure) []byte {
 
 // NoMemoryReason explains a refusal to people. It is part of outputs, on which replicas must agree, so a
 // change needs a feature level.
-const NoMemoryReason = "a hub is near its memory limit and refuses to store more, so nothing was done: " +
-	"consume or delete data, let runs and tasks finish or cancel them, or give the hub more memory (see distgear doctor)"
+const NoMemoryReason = "a hub is near its memory limit, or lacks disk space for waiting work, and refuses to store more, so nothing was done: " +
+	"consume or delete data, let runs and tasks finish or cancel them, or give the hub more memory or disk (see distgear doctor)"
 
 // NoMemory returns the answer to an operation that is refused under a Pressure. Older nodes take it for a
 // refusal because of the feature level: they report that nothing was done, with the reason.

@@ -17,6 +17,7 @@ import (
 	"iter"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/distgear/distgear/internal/base/disk"
 	"github.com/distgear/distgear/internal/machine/table"
@@ -104,7 +105,7 @@ func (f *File) Write(changes []table.Change) (err error) {
 			if key := []byte(c.Key); c.Deleted {
 				err = tx.Delete(key)
 			} else {
-				err = tx.Put(key, []byte(c.Value))
+				err = tx.Put(key, unsafe.Slice(unsafe.StringData(c.Value), len(c.Value))) // Put only reads it
 			}
 			if err != nil {
 				return err

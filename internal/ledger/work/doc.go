@@ -25,6 +25,7 @@
 //   - executor_checks.go: what the ledger asks before it applies an operation
 //   - executor_flow.go: leases that wait for room in an outbox
 //   - executor_archive.go: ended tasks on disk
+//   - executor_shelf.go: inputs and journals of waiting tasks on disk
 //   - executor_inspect.go, rate.go, executor_snapshot.go: queries and snapshots
 //   - runs.go, runs_raise.go, runs_debounce.go: durable runs, and how they begin
 //   - lifecycle.go: their lifecycle events and their notes

@@ -29,6 +29,7 @@ type Executor struct {
 	output    proto.Output // scratch
 	rate      rate
 	runs      map[uint64]*runlog.Run // by task number; see ensureRun
+	shelf     *shelf                 // nil: waiting work stays in memory
 	raising   runlog.Raising         // of the submission being applied
 	endState  string                 // how the run ended, according to the entry being applied
 
@@ -429,7 +430,7 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 	switch c.Op.A {
 	case proto.ReadTask:
 		if t.State >= taskqueue.Parked {
-			x.buf = appendEnd(x.buf[:0], t)
+			x.buf = x.appendEnd(x.buf[:0], t)
 			x.output.Val = x.buf
 		}
 	case proto.StartWatch:
@@ -456,16 +457,16 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 	}
 }
 
-func appendEnd(b []byte, t *taskqueue.Task[string]) []byte {
+func (x *Executor) appendEnd(b []byte, t *taskqueue.Task[string]) []byte {
 	e := taskqueue.EndNotice{ID: t.ID, State: t.State, Outcome: t.Outcome, Cause: t.Cause, Attempts: uint32(t.Attempts), Reason: t.Reason()}
-	e.Val = reportedValue(t)
+	e.Val = x.reportedValue(t)
 	return taskqueue.AppendEndNotice(b, &e)
 }
 
 // reportedValue returns the result or failure reported for a task that has ended, or nil.
-func reportedValue(t *taskqueue.Task[string]) []byte {
+func (x *Executor) reportedValue(t *taskqueue.Task[string]) []byte {
 	if t.Outcome == taskqueue.OK {
-		return []byte(t.Val)
+		return []byte(x.queue.ValueOf(t))
 	}
 	if v, failed := t.Failure(); failed {
 		return []byte(v)
@@ -496,7 +497,7 @@ func (x *Executor) flushEffects(c *Call) {
 		switch e.Code {
 		case taskqueue.StartTask:
 			t := e.Task
-			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Val)}
+			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Value())}
 			if x.tasksAsRuns {
 				g.Timeout = t.TimeoutAtWorker()
 			}
@@ -517,7 +518,7 @@ func (x *Executor) flushEffects(c *Call) {
 		case taskqueue.RecallLease, taskqueue.StopTask:
 			b = taskqueue.AppendLease(b, e.Lease)
 		case taskqueue.TaskFinished:
-			b = appendEnd(b, e.Task)
+			b = x.appendEnd(b, e.Task)
 		case taskqueue.TaskProgressed:
 			done, total := e.Task.Progress()
 			b = taskqueue.AppendProgressNotice(b, &taskqueue.ProgressNotice{ID: e.Task.ID, Done: done, Total: total})
@@ -594,6 +595,7 @@ func (x *Executor) Destroy(ledger Ledger) (workers []machine.Session) {
 	for _, w := range x.queue.Workers() {
 		workers = append(workers, w.Session)
 	}
+	x.DropShelf()
 	*x = *newExecutor(x.role, x.queue.LastNumber())
 	return workers
 }

@@ -352,7 +352,7 @@ func (k *keeper) Ending(t *task) (retain int64) {
 // Weight implements taskqueue.Keeper.
 func (k *keeper) Weight(t *task) int {
 	failure, _ := t.Failure()
-	weight := len(t.ID) + len(t.Val) + len(failure)
+	weight := len(t.ID) + len(t.Value()) + len(failure)
 	if r := k.runs[t.Number]; r != nil {
 		weight += r.Size()
 	}

@@ -37,7 +37,8 @@ func (x *leaseRoom) HasRoom(s machine.Session) bool {
 // Reserve implements taskqueue.Outboxes.
 func (x *leaseRoom) Reserve(s machine.Session, t *task) {
 	const heads = 64 // of the output and the grant, roughly
-	size := heads + len(t.ID) + len(t.Kind()) + len(t.Key()) + len(t.Trace()) + len(t.Val) + len(t.Checkpoint())
+	x.queue.Unshelve(t)
+	size := heads + len(t.ID) + len(t.Kind()) + len(t.Key()) + len(t.Trace()) + len(t.Value()) + len(t.Checkpoint())
 	if r := x.runs[t.Number]; r != nil {
 		size += len(r.Units()) + len(r.Input()) + len(r.LeaseExtension())
 		for _, signal := range r.Signals() {

@@ -45,7 +45,7 @@ func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts 
 	}
 
 	st := proto.NewTaskState(t, node)
-	st.Val = []byte(t.Val)
+	st.Val = []byte(x.queue.ValueOf(t))
 	if v, ok := t.Failure(); ok {
 		st.Failure = []byte(v)
 	}
@@ -85,7 +85,7 @@ func (x *Executor) describeRun(st *proto.TaskState, t *task) {
 	case t.State == taskqueue.Ended:
 		report, failed := t.Failure()
 		if !failed {
-			report = t.Val
+			report = t.Value()
 		}
 		st.Node = runlog.Reporter(report)
 	default:
@@ -130,10 +130,10 @@ func (x *Executor) Refers(id, val string) (known, refers bool) {
 	if _, ofStep := wire.ParseStepRef([]byte(val)); ofStep { // a later owner may still claim the outcome that has it
 		return true, t.State != taskqueue.Ended
 	}
-	if r := x.runOf(t); r != nil {
-		return true, strings.Contains(t.Val, val) || r.Refers([]byte(val)) || x.supersededRefer(t, r, val)
+	if r := x.shelf.withJournal(t, x.runOf(t)); r != nil {
+		return true, strings.Contains(x.queue.ValueOf(t), val) || r.Refers([]byte(val)) || x.supersededRefer(t, r, val)
 	}
-	return true, t.Val == val
+	return true, x.queue.ValueOf(t) == val
 }
 
 // Footprint estimates how many bytes of memory the tasks take, from a sample.
@@ -145,7 +145,10 @@ func (x *Executor) Footprint() int64 {
 
 	var sum, samples int64
 	for t := range x.queue.InAnyOrder() {
-		sum += taskFootprint + int64(len(t.ID)+len(t.Val)+len(t.Checkpoint()))
+		sum += taskFootprint + int64(len(t.ID)+len(t.Checkpoint()))
+		if !t.IsShelved() {
+			sum += int64(len(t.Value()))
+		}
 		if r := x.runs[t.Number]; r != nil {
 			sum += int64(r.Size())
 		}

@@ -12,8 +12,9 @@ import (
 // written before either changes. That holds because all code that changes a run gets its task from
 // Find, FindNumber or FindLeased.
 func (x *Executor) Freeze(sink machine.Sink) *taskqueue.Frozen[string] {
+	runs, shelf := x.runs, x.shelf // Destroy replaces the fields
 	return x.queue.Freeze(sink, func(b []byte, v string) []byte { return append(b, v...) }, func(b []byte, t *taskqueue.Task[string]) []byte {
-		if r := x.runs[t.Number]; r != nil {
+		if r := shelf.withJournal(t, runs[t.Number]); r != nil {
 			b = r.AppendBinary(b)
 		}
 		return b

@@ -65,17 +65,17 @@ func (x *Executor) appendRunView(c *Call, t *taskqueue.Task[string], b []byte) [
 		v.Node = c.Ledger.Node(s)
 	}
 
-	r := x.runOf(t)
+	r := x.shelf.withJournal(t, x.runOf(t))
 	if r != nil {
 		v.Waits, v.Summary, v.Journal, v.Notes = r.Waits(), r.Summary(), r.UnitsForNodes(), r.Notes()
 	}
 	if r != nil && r.Ended() {
 		v.Input = r.Input()
 		if t.State == taskqueue.Ended && len(v.Summary) == 0 {
-			v.Report = reportedValue(t)
+			v.Report = x.reportedValue(t)
 		}
 	} else {
-		v.Input = []byte(t.Val)
+		v.Input = []byte(x.queue.ValueOf(t))
 	}
 
 	return runlog.AppendView(b, &v)
@@ -155,7 +155,7 @@ func (x *Executor) appendJournal(c *Call) {
 	case runlog.Ended:
 		in := r.Input()
 		if !r.KeepsInput() {
-			in = []byte(t.Val)
+			in = []byte(t.Value())
 		}
 		if x.keepsRuns() {
 			r.EndWhole(slices.Clone(e.Summary), in)
@@ -309,7 +309,7 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 	if wake {
 		x.removeWaits(waits)
 	}
-	if wake && c.Checks && len(r.Units()) == 0 && !slices.Contains(waits, runlog.WaitChecked) {
+	if wake && c.Checks && !r.HasUnits() && !slices.Contains(waits, runlog.WaitChecked) {
 		_, _, _ = r.Signal(runlog.BegunEarlier, nil) // without room for it, the run counts as one of this release
 	}
 
@@ -361,7 +361,7 @@ func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 		x.ensureRun(t).Resume()
 		x.answer(c, x.queue.Retry(&x.out, t))
 	case proto.RunUnwind:
-		if t.State != taskqueue.Ended || r == nil || len(r.Units()) == 0 || r.Unwound() {
+		if t.State != taskqueue.Ended || r == nil || !r.HasUnits() || r.Unwound() {
 			x.answer(c, taskqueue.ErrNotRetried)
 			return
 		}
@@ -401,7 +401,7 @@ func (x *Executor) cancelRun(c *Call, t *taskqueue.Task[string], r *runlog.Run) 
 		x.buf = taskqueue.AppendLease(x.buf[:0], taskqueue.Lease{Number: t.Number, Epoch: t.Epoch})
 		x.output = proto.Output{Code: machine.Message, Aux: uint64(taskqueue.StopTask), Num: t.Number, Val: x.buf}
 		c.Ledger.Emit(machine.Who{Session: t.Worker()}, &x.output)
-	case r == nil || len(r.Units()) == 0 && r.Round() == 0: // no handler has done anything
+	case r == nil || !r.HasUnits() && r.Round() == 0: // no handler has done anything
 		x.answer(c, x.queue.Cancel(&x.out, t))
 		return
 	case t.State == taskqueue.Parked:
@@ -430,7 +430,7 @@ func (x *Executor) appendRuns(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(numbers)))
 	var one []byte
 	for _, n := range numbers {
-		one = x.runs[n].AppendBinary(one[:0])
+		one = x.shelf.withJournal(x.queue.FindNumber(n), x.runs[n]).AppendBinary(one[:0])
 		b = binenc.AppendBytes(binary.AppendUvarint(b, n), one)
 	}
 	return b

@@ -71,8 +71,8 @@ func TestDebounce_ARunThatHasEndedIsNotJoinedAgain(t *testing.T) {
 
 			l.debounce("second", "order", d)
 			queue := l.x.queue
-			if first := queue.Find("first"); first.Val != "first" || first.State != taskqueue.Ready || queue.Find("second") == nil {
-				t.Errorf("the first run is %v with the input %q", first.State, first.Val)
+			if first := queue.Find("first"); first.Value() != "first" || first.State != taskqueue.Ready || queue.Find("second") == nil {
+				t.Errorf("the first run is %v with the input %q", first.State, first.Value())
 			}
 		})
 	}

@@ -158,10 +158,11 @@ func (x *Executor) reseal(c *Call) {
 		return
 	}
 
+	x.queue.Unshelve(t)
 	r := x.ensureRun(t)
 	input := r.Input()
 	if !r.Ended() {
-		input = []byte(t.Val)
+		input = []byte(t.Value())
 	}
 	mayChange := s.Epoch == 0 && t.State != taskqueue.Leased || s.Epoch == t.Epoch && t.Worker() == c.By
 	if !mayChange || s.Before != runlog.Fingerprint(input, r.Units(), r.Status(), r.Sum()) {

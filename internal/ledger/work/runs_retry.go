@@ -41,5 +41,5 @@ func inputOfEnded(t *task, r *runlog.Run) []byte {
 	if r.Ended() { // an empty input may be nil
 		return r.Input()
 	}
-	return []byte(t.Val)
+	return []byte(t.Value())
 }

@@ -151,6 +151,6 @@ func (x *Executor) supersededRefer(t *task, r *runlog.Run, ref string) bool {
 	}
 	return slices.ContainsFunc(ids, func(id string) bool {
 		kept := x.find(id)
-		return kept != nil && (strings.Contains(kept.Val, ref) || x.runOf(kept).Refers([]byte(ref)))
+		return kept != nil && (strings.Contains(kept.Value(), ref) || x.runOf(kept).Refers([]byte(ref)))
 	})
 }

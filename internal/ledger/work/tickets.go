@@ -67,7 +67,7 @@ func (k *ticket) encode() string {
 }
 
 func ticketOf(t *task) ticket {
-	r := binenc.NewReader([]byte(t.Val))
+	r := binenc.NewReader([]byte(t.Value()))
 	return ticket{
 		name: r.Text(), run: r.Uvarint(), session: machine.Session(r.Uvarint()), request: r.Uvarint(),
 		claimed: r.Bool(), earliest: r.Int(), epoch: uint32(r.Uvarint()),
@@ -239,7 +239,8 @@ func (x *Executor) askForTicket(c *Call) error {
 
 		x.tickets.remove(t)
 		t = x.queue.FindNumber(t.Number) // a snapshot in parts keeps the task as it was
-		t.Val, t.Timeout = k.encode(), max(t.Timeout, spec.Timeout)
+		x.queue.ReplaceInput(t, k.encode())
+		t.Timeout = max(t.Timeout, spec.Timeout)
 		x.tickets.add(t)
 		if t.State == taskqueue.Leased {
 			x.notifyOfLeave(c, &k)
@@ -269,7 +270,7 @@ func (x *Executor) askForTicket(c *Call) error {
 func (x *Executor) giveLeave(c *Call, t *task) {
 	k := ticketOf(t)
 	k.earliest = x.queue.EarliestStart(t)
-	t.Val = k.encode()
+	x.queue.ReplaceInput(t, k.encode())
 
 	if !k.claimed {
 		x.tickets.unclaimed = insertSorted(x.tickets.unclaimed, t, byLapse)

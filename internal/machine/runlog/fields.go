@@ -86,7 +86,7 @@ func (r *Run) Forks() []string {
 
 // LeaseExtension returns the encoded LeaseFields for the run's next owner, or nil if it needs none.
 func (r *Run) LeaseExtension() (b []byte) {
-	if r.version != 0 && len(r.journal) == 0 { // only an owner that begins the run needs it
+	if r.version != 0 && !r.HasUnits() { // only an owner that begins the run needs it
 		b = binenc.AppendUintField(b, tagRaisedVersion, uint64(r.version))
 	}
 	if r.extra != nil && r.extra.epochBase != 0 {

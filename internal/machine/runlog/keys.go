@@ -134,7 +134,8 @@ func (r *Run) Status() []byte { return r.readTalk().status }
 
 // Reseal applies a resealing, of which it keeps no bytes. Unless the run has Ended, the caller replaces the input.
 func (r *Run) Reseal(s *Resealing) {
-	r.sum, r.journal = s.Sum, nilIfEmpty(slices.Clone(s.Journal))
+	r.sum = s.Sum
+	r.setJournal(nilIfEmpty(slices.Clone(s.Journal)))
 	if r.Ended() { // it is being undone
 		r.ensureExtra().input = slices.Clone(s.Input)
 	}

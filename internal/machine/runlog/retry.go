@@ -34,7 +34,8 @@ func ParseRetrial(b []byte) (t Retrial, ok bool) {
 //
 // It does not adopt changed plans: a step that has got another name or place since would be done a second time.
 func (r *Run) Retry(journal []byte) {
-	r.journal, r.panics = nilIfEmpty(journal), 0
+	r.setJournal(nilIfEmpty(journal))
+	r.panics = 0
 	r.flags &^= cancelled | adopting | unwind | unwound | ended
 	if r.extra != nil {
 		r.extra.summary, r.extra.input = nil, nil

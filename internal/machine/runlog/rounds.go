@@ -48,9 +48,9 @@ const laterRoundUnit = "\x01\x7f" // with its length
 // UnitsForNodes is Units for a lease or a view.
 func (r *Run) UnitsForNodes() []byte {
 	if r.Round() == 0 {
-		return r.journal
+		return r.Units()
 	}
-	return append([]byte(laterRoundUnit), r.journal...)
+	return append([]byte(laterRoundUnit), r.Units()...)
 }
 
 // unitsFromHub is the inverse of UnitsForNodes.
@@ -83,7 +83,8 @@ func (r *Run) Continue(version uint64) {
 	// An operator's decision that has come too late must not settle the step of that name in the next round.
 	r.extra.signals = slices.DeleteFunc(r.extra.signals, func(s Signal) bool { return !IsUserSignal(s.Name) })
 
-	r.journal, r.panics = nil, 0
+	r.setJournal(nil)
+	r.panics = 0
 	r.flags &= cancelled | deposits
 	r.SetRaisedVersion(version)
 }

@@ -32,6 +32,7 @@
 //	talk.go    status, replies and the callers that wait for them
 //	talk_wire.go  the same in operations
 //	rounds.go  going on with a new journal
+//	shelf.go   the journal of a waiting run on disk
 //	entry.go   entries that an owner appends
 //	notes.go   notes of interventions
 //	view.go    the description of a run for inspection
@@ -90,6 +91,7 @@ type Run struct {
 	journal []byte // length-prefixed units
 	panics  uint8  // in a row
 	flags   uint8
+	shelved bool      // see shelf.go
 	version uint32    // see SetRaisedVersion
 	extra   *runExtra // nil for most runs
 
@@ -145,15 +147,12 @@ func (r *Run) Begin(sum uint64) { r.sum = sum }
 
 // Fork makes the run continue from a journal, adopting the current shapes of its plans.
 func (r *Run) Fork(journal []byte) {
-	r.journal = journal
+	r.setJournal(journal)
 	r.flags |= adopt
 }
 
 // Sum returns the checksum that Begin recorded.
 func (r *Run) Sum() uint64 { return r.sum }
-
-// Units returns the journal: each unit, prefixed with its length as a uvarint.
-func (r *Run) Units() []byte { return r.journal }
 
 // Append applies an entry of the owner: it appends unit, unless that is empty, and removes the
 // signals with the numbers in taken. The journal may exceed MaxJournal by reserve bytes.
@@ -161,6 +160,8 @@ func (r *Run) Units() []byte { return r.journal }
 // The reserve comes with the entry and does not follow from Cancel: a hub that replays the log of
 // an older one must refuse the same entries.
 func (r *Run) Append(unit []byte, taken []uint64, reserve uint64) error {
+	r.requireJournal()
+
 	// An owner can release a run that has used its reserve, even an older owner that asks for none.
 	exempt := len(unit) == 0 && len(r.journal) > RecordedSize(MaxJournal)
 	if !exempt && len(r.journal)+len(unit) > MaxJournal+int(min(reserve, MaxReserve+MaxLargeValues)) {
@@ -180,7 +181,7 @@ func (r *Run) Append(unit []byte, taken []uint64, reserve uint64) error {
 // Fold replaces the journal from an offset on by other units. It reports false, and changes nothing, if no
 // unit begins or ends at the offset, or the result would be malformed or larger.
 func (r *Run) Fold(offset uint64, units []byte) bool {
-	if offset > uint64(len(r.journal)) || len(units) > len(r.journal)-int(offset) || !ValidJournal(r.journal[:offset]) || !ValidJournal(units) {
+	if offset > uint64(len(r.Units())) || len(units) > len(r.journal)-int(offset) || !ValidJournal(r.journal[:offset]) || !ValidJournal(units) {
 		return false
 	}
 	r.journal = slices.Concat(r.journal[:offset], units)
@@ -331,7 +332,7 @@ func (r *Run) End(summary, input []byte, keep bool) {
 		r.ensureExtra().summary = summary
 	}
 
-	if keep = keep || len(r.journal) > 0 && Keeps(len(r.journal)+len(input)); !keep {
+	if keep = keep || len(r.Units()) > 0 && Keeps(len(r.journal)+len(input)); !keep {
 		r.journal = nil
 	} else {
 		r.ensureExtra().input = input
@@ -363,7 +364,7 @@ func (r *Run) Input() []byte {
 
 // KeepsInput reports whether Input is the run's input, and the task's value may be its result. A snapshot does not
 // tell an empty input from none, but End keeps the input with each journal.
-func (r *Run) KeepsInput() bool { return len(r.Input()) > 0 || r.Ended() && len(r.journal) > 0 }
+func (r *Run) KeepsInput() bool { return len(r.Input()) > 0 || r.Ended() && r.HasUnits() }
 
 // Summary returns the summary that End stored.
 func (r *Run) Summary() []byte {
@@ -375,13 +376,13 @@ func (r *Run) Summary() []byte {
 
 // Refers reports whether the journal, summary or input contains ref, a reference to a stored payload.
 func (r *Run) Refers(ref []byte) bool {
-	if bytes.Contains(r.journal, ref) || r.raisesRefer(ref) {
+	if bytes.Contains(r.Units(), ref) || r.raisesRefer(ref) {
 		return true
 	}
 	return r.extra != nil && (bytes.Contains(r.extra.summary, ref) || bytes.Contains(r.extra.input, ref))
 }
 
-// Size returns about how many bytes the run retains, without its notes, which may still come after its end.
+// Size returns about how many bytes of memory the run retains, without its notes, which may still come after its end.
 func (r *Run) Size() int {
 	n := len(r.journal)
 	if r.extra != nil {
@@ -501,7 +502,7 @@ func (r *Run) AppendBinary(b []byte) []byte {
 		b = append(b, r.flags, r.panics)
 	}
 	b = binary.LittleEndian.AppendUint64(b, r.sum)
-	b = binenc.AppendBytes(b, r.journal)
+	b = binenc.AppendBytes(b, r.Units())
 
 	b = binenc.AppendBool(b, r.extra != nil)
 	if m := r.extra; m != nil {

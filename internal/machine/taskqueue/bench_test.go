@@ -53,7 +53,7 @@ func BenchmarkPlain(b *testing.B) {
 				if oldest++; oldest == 10_000 {
 					leased, oldest = append(leased[:0], leased[oldest:]...), 0
 				}
-				reports[0] = Report[*benchJob]{Lease: l.Lease, Outcome: OK, Val: l.Task.Val}
+				reports[0] = Report[*benchJob]{Lease: l.Lease, Outcome: OK, Val: l.Task.val}
 				m.HandleReports(&out, 1, reports)
 				handleEffects()
 			}

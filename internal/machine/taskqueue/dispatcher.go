@@ -105,6 +105,7 @@ type dispatched[V any] struct {
 	recall     recallFlags
 	condition  Condition // of a leased task
 	nextClaim  claim     // that a leased task gets when its lease ends; 0: it keeps its claim
+	weight     uint32    // Shelf.Weight of a waiting task; 0: it is not weighed. Here it takes no extra memory
 }
 
 // recallFlags say what is known of recalls of a task's lease. A task with any of them is not recalled

@@ -38,7 +38,7 @@ const (
 // appends a value, and appendExtra what the host keeps beside a task. A machine can have one Frozen
 // at a time.
 func (m *Machine[V]) Freeze(sink machine.Sink, appendVal func([]byte, V) []byte, appendExtra func(b []byte, t *Task[V]) []byte) *Frozen[V] {
-	w := &writer[V]{b: append(sink.Begin(), partHead), appendVal: appendVal, inParts: true}
+	w := &writer[V]{b: append(sink.Begin(), partHead), appendVal: appendVal, shelf: m.shelf, inParts: true}
 	_, w.forDigest = sink.(machine.DigestSink)
 	w.head(m)
 	w.waitingLine(&m.waiting)

@@ -51,7 +51,8 @@ func (m *Machine[V]) RevokeIfUnfit(out *Out[V], t *Task[V]) {
 // ReplaceInput gives a task that has not ended another form of its input.
 func (m *Machine[V]) ReplaceInput(t *Task[V], input V) {
 	m.frozen.keep(t)
-	t.Val = input
+	m.Unshelve(t)
+	t.val = input
 }
 
 // ReplaceText gives a task another form of a text, wherever that is its reason or a message of its history.

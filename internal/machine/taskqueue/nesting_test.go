@@ -107,7 +107,7 @@ func (f *forest) applyEffects() {
 		switch e := f.out.Effects[i]; e.Code {
 		case StartTask:
 			t := e.Task
-			f.running = append(f.running, &forestAttempt{Lease: e.Lease, session: e.To.Session, id: t.ID, key: t.Key(), levels: int(t.Val[0] - '0'), depth: t.Depth()})
+			f.running = append(f.running, &forestAttempt{Lease: e.Lease, session: e.To.Session, id: t.ID, key: t.Key(), levels: int(t.val[0] - '0'), depth: t.Depth()})
 		case SubmissionAccepted:
 			for _, a := range f.running {
 				if a.request == e.To.Req {

@@ -12,7 +12,8 @@ func (t *Task[V]) AwaitsFirstLease() bool {
 // has come, the task keeps its place.
 func (m *Machine[V]) Postpone(t *Task[V], val V, until int64) {
 	m.frozen.keep(t)
-	t.Val = val
+	m.Unshelve(t)
+	t.val = val
 	if until <= m.now || t.State == Delayed && t.Since == until {
 		return
 	}

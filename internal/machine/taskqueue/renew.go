@@ -29,7 +29,7 @@ func (m *Machine[V]) Renew(out *Out[V], t *Task[V], next Renewal[V]) {
 		m.dispatch.unuseLane(old)
 	}
 
-	t.Val, t.Attempts, t.losses, t.Outcome, t.Cause = next.Val, 0, 0, Unknown, CauseReported
+	t.val, t.Attempts, t.losses, t.Outcome, t.Cause = next.Val, 0, 0, Unknown, CauseReported
 	m.dispatch.setSuspect(t, false)
 	if r := t.rare; r != nil {
 		var none V

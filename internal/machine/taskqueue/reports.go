@@ -54,7 +54,7 @@ func (m *Machine[V]) handleReport(out *Out[V], t *Task[V], r *Report[V]) {
 
 	if r.Outcome == OK {
 		m.endLastLease(t)
-		t.Val = r.Val
+		t.val = r.Val
 		if l := t.long(); l != nil {
 			l.checkpoint = ""
 		}
@@ -122,6 +122,7 @@ func (m *Machine[V]) SetProgress(out *Out[V], worker machine.Session, l Lease, d
 func (m *Machine[V]) delay(t *Task[V], until int64) {
 	t.State, t.Since = Delayed, until
 	m.counts[Delayed]++
+	m.beginWaiting(t)
 	m.setTimer(t)
 }
 
@@ -142,6 +143,7 @@ func (m *Machine[V]) makeReadyAgain(out *Out[V], t *Task[V]) {
 func (m *Machine[V]) park(out *Out[V], t *Task[V], why Cause) {
 	t.State, t.Outcome, t.Cause, t.Since = Parked, t.lastOutcome(), why, m.now
 	m.counts[Parked]++
+	m.beginWaiting(t)
 	m.dispatch.markStarted(t) // otherwise the task would hold its share of a rate while it is parked
 	m.reportMove(out, t, 0, MoveParked)
 	m.notifyWatchers(out, t, TaskFinished)
@@ -149,6 +151,7 @@ func (m *Machine[V]) park(out *Out[V], t *Task[V], why Cause) {
 
 // end ends a task that is in no list.
 func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
+	m.endWaiting(t)
 	t.State, t.Outcome, t.Cause, t.Since = Ended, o, why, m.now
 	m.totalEnded++
 	m.noteEnded(t)

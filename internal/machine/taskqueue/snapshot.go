@@ -47,6 +47,7 @@ const (
 type writer[V any] struct {
 	b           []byte
 	appendVal   func([]byte, V) []byte
+	shelf       Shelf[V]
 	scratch     []byte              // for values
 	deployRules bool                // of the machine
 	gated       bool                // likewise
@@ -85,7 +86,7 @@ func (w *writer[V]) val(v V) {
 // AppendBinary appends the machine's state to b. appendVal appends a value. Equal states give equal
 // bytes, if equal values do.
 func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []byte {
-	w := &writer[V]{b: append(b, snapshotVersion), appendVal: appendVal}
+	w := &writer[V]{b: append(b, snapshotVersion), appendVal: appendVal, shelf: m.shelf}
 	w.head(m)
 
 	w.uint(uint64(m.Known()))
@@ -170,7 +171,7 @@ func (w *writer[V]) task(t *Task[V]) {
 	} else {
 		w.text(t.ID)
 	}
-	w.val(t.Val)
+	w.val(valueOf(w.shelf, t))
 	w.uint(uint64(t.Retries), uint64(t.Timeout), uint64(t.Submitted), uint64(t.Since))
 
 	if flags&taskWatched != 0 {
@@ -431,7 +432,7 @@ func (r *restorer[V]) task() *Task[V] {
 	t.lane = l
 	l.addTask()
 
-	t.ID, t.Val = r.Text(), r.val()
+	t.ID, t.val = r.Text(), r.val()
 	t.Retries, t.Timeout = r.uint16(), r.Uint32()
 	t.Submitted, t.Since = r.time(), r.time()
 
@@ -511,6 +512,7 @@ func (r *restorer[V]) add(t *Task[V]) {
 	m.byNumber.add(t)
 	m.setTimer(t)
 	m.counts[t.State]++
+	m.beginWaiting(t)
 	if t.State != Ended {
 		m.noteOpen(t)
 	} else {

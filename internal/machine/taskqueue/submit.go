@@ -110,7 +110,7 @@ func (m *Machine[V]) joinKnown(out *Out[V], who machine.Who, opts SubmitOptions,
 // prepare sets the fields of an item's task. The task has no number yet.
 func (m *Machine[V]) prepare(it *Item[V], c claim) {
 	t, s := it.Task, &it.Spec
-	t.ID, t.Val, t.Generated = s.ID, it.Val, it.Generated
+	t.ID, t.val, t.Generated = s.ID, it.Val, it.Generated
 	t.Timeout, t.FixedTimeout, t.Size, t.Retries = s.Timeout, s.FixedTimeout, s.Size, s.Retries
 	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, rankOf(s.Priority, c))
 
@@ -153,6 +153,7 @@ func (m *Machine[V]) accept(out *Out[V], t *Task[V], who machine.Who, opts Submi
 
 	if t.State == Delayed && t.Since > m.now {
 		m.counts[Delayed]++
+		m.beginWaiting(t)
 	} else {
 		m.makeReady(t, false)
 	}

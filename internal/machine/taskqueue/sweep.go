@@ -2,14 +2,19 @@ package taskqueue
 
 // sweeping is the state of a machine whose host calls Sweep instead of Tick. Snapshots do not have it.
 type sweeping struct {
-	sweeps      bool
-	prunedEnded uint64 // Machine.totalEnded at the last PruneTimers
-	pruneAt     int    // the position in Machine.timers at which PruneTimers goes on
+	sweeps          bool
+	leasesMeanwhile bool   // see SetLeasingWhileOverdue
+	prunedEnded     uint64 // Machine.totalEnded at the last PruneTimers
+	pruneAt         int    // the position in Machine.timers at which PruneTimers goes on
 }
 
 // SetSweeping says whether the host calls Sweep, and so may apply operations while timers are overdue.
 // No task is leased meanwhile.
 func (m *Machine[V]) SetSweeping(on bool) { m.sweeps = on }
+
+// SetLeasingWhileOverdue lets the machine lease tasks while Sweep has timers to fire, so that a million of them do not
+// hold up other tasks. It is for a machine whose tasks have no deadlines, which only their timers enforce.
+func (m *Machine[V]) SetLeasingWhileOverdue(on bool) { m.leasesMeanwhile = on }
 
 // hasOverdueTimer reports whether a task has something to do that no tick has done yet.
 func (m *Machine[V]) hasOverdueTimer() bool {

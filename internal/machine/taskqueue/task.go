@@ -52,7 +52,7 @@ const (
 type Task[V any] struct {
 	Number uint64 // in this executor; it grows from each task to the next. 0: the task waits for room
 	ID     string
-	Val    V // the input; the result once the task has ended OK
+	val    V // see Value
 
 	Epoch    uint32 // of the latest lease; 0: there was none
 	Size     uint32 // Spec.Size
@@ -68,8 +68,9 @@ type Task[V any] struct {
 
 	FixedTimeout bool // Spec.FixedTimeout
 
-	losses  uint8 // workers that were lost with the task
-	request leaseRequest
+	losses   uint8 // workers that were lost with the task
+	request  leaseRequest
+	shelving shelfFlags
 
 	Submitted int64 // ms
 	Since     int64 // when the task came into its state, ms; of a delayed one, until when it waits

@@ -76,6 +76,7 @@
 //	sweep.go                the same in slices, between which other operations come
 //	retention.go            keeping and forgetting ended tasks
 //	ended.go                ended tasks in the host's archive
+//	shelf.go                values of waiting tasks on the host's disk
 //	limits.go               the limits of an executor
 //	gates.go, pace.go       the limits of one kind, for durable events and actions
 //	limited.go              tasks that wait for the limits of their action
@@ -164,6 +165,7 @@ type Machine[V any] struct {
 	observed  bool   // see ObserveMoves
 	lastFound uint64 // see LastFound; snapshots do not have it
 	sweeping
+	shelving[V]
 
 	frozen  *Frozen[V]  // the snapshot that is being written; nil: none
 	thawing *thawing[V] // the snapshot that is being read, until Thawed; nil: none
@@ -240,11 +242,12 @@ func (m *Machine[V]) leaseReady(out *Out[V]) {
 		m.dispatch.stopWaitingForRate()
 		return
 	}
-	if m.sweeps && m.hasOverdueTimer() {
+	if m.sweeps && !m.leasesMeanwhile && m.hasOverdueTimer() {
 		return // a ready task may be past its deadline, or behind one whose delay is over
 	}
 
 	for t, worker := m.dispatch.leaseNext(); t != nil; t, worker = m.dispatch.leaseNext() {
+		m.endWaiting(t)
 		t.State, t.Since = Leased, m.now
 		m.counts[Ready]--
 		m.counts[Leased]++
@@ -263,6 +266,7 @@ func (m *Machine[V]) leaseReady(out *Out[V]) {
 func (m *Machine[V]) makeReady(t *Task[V], front bool) {
 	t.State, t.Since = Ready, m.now
 	m.counts[Ready]++
+	m.beginWaiting(t)
 	m.dispatch.enqueue(t, front)
 }
 

@@ -323,7 +323,7 @@ func (p *player) show(t *Task[string]) {
 		p.printf("unknown")
 		return
 	}
-	line := fmt.Sprintf("%s: outcome %d, cause %d, attempts %d, lease %d, value %q, since %d", t.StateName(), t.Outcome, t.Cause, t.Attempts, t.Epoch, t.Val, t.Since)
+	line := fmt.Sprintf("%s: outcome %d, cause %d, attempts %d, lease %d, value %q, since %d", t.StateName(), t.Outcome, t.Cause, t.Attempts, t.Epoch, t.val, t.Since)
 	if v, ok := t.Failure(); ok {
 		line += fmt.Sprintf(", failure %q", v)
 	}

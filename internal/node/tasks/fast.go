@@ -270,9 +270,9 @@ func (f *FastQueue) attachToExisting(j *Job) error {
 		return fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, j.id)
 	}
 
-	if t.Val != j {
-		j.leader, j.progressFrom = t.Val, t.Val
-		t.Val.Notify(j)
+	if t.Value() != j {
+		j.leader, j.progressFrom = t.Value(), t.Value()
+		t.Value().Notify(j)
 	}
 	return nil
 }
@@ -471,7 +471,7 @@ func (f *FastQueue) Find(_ context.Context, j *Job) error {
 		return fmt.Errorf("%w: %q", ErrNoTask, j.id)
 	}
 
-	leader := t.Val // a report writes this field
+	leader := t.Value() // a report writes this field
 	j.entry, j.progressFrom = &entry{leader: leader}, leader
 	f.mu.Unlock()
 	leader.Notify(j)
@@ -586,16 +586,16 @@ func (f *FastQueue) dropUnstarted(why error) (n int) {
 	for {
 		page, next := stateOf(f).Page(taskqueue.Filter{}, cursor, 1000)
 		for _, t := range page {
-			if f.spares(t.Val) {
+			if f.spares(t.Value()) {
 				continue
 			}
 			switch t.State {
 			case taskqueue.Delayed, taskqueue.Ready, taskqueue.Parked:
-				t.Val.cause = why
+				t.Value().cause = why
 				_ = stateOf(f).Cancel(&f.out, t)
 				n++
 			case taskqueue.Leased:
-				n += f.recall(t.Val)
+				n += f.recall(t.Value())
 			}
 		}
 		if next == 0 {

@@ -36,13 +36,13 @@ func (f *FastQueue) applyEffects() {
 		e := &f.out.Effects[i]
 		switch e.Code {
 		case taskqueue.StartTask:
-			f.startAttempt(e.To.Session, e.Task.Val, e.Lease)
+			f.startAttempt(e.To.Session, e.Task.Value(), e.Lease)
 		case taskqueue.RecallLease:
 			if e.Task.Epoch == e.Lease.Epoch {
-				f.recall(e.Task.Val)
+				f.recall(e.Task.Value())
 			}
 		case taskqueue.StopTask:
-			f.stopAttempt(e.Task.Val, e.Lease)
+			f.stopAttempt(e.Task.Value(), e.Lease)
 		case taskqueue.TaskFinished:
 			f.handleFinished(e.Task)
 		case taskqueue.SubmissionAccepted:
@@ -228,7 +228,7 @@ func retryAfterMillis(e *wire.Error) int64 {
 // handleFinished queues the job of an ended task for unlock to end. A parked task ends too, since
 // no operator can retry it in this queue.
 func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
-	j := t.Val
+	j := t.Value()
 	if j.finished {
 		return // reported again for a second handle
 	}
@@ -267,7 +267,7 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 
 // parkedError returns the error of a job whose task the machine has parked.
 func (f *FastQueue) parkedError(t *taskqueue.Task[*Job]) error {
-	j := t.Val
+	j := t.Value()
 	switch t.Cause {
 	case taskqueue.CauseTooManyLosses:
 		return fmt.Errorf("%w: task %s of %s: each worker that had it was lost: it may be what ends them", fault.ErrUnknown, j.ID(), j.spec.Kind)

@@ -143,9 +143,9 @@ func (f *FastQueue) latestTasks(q proto.Query) (sts []proto.TaskState, next stri
 // completeLocked adds the ID and the progress, which only the job knows, and converts the times.
 func (f *FastQueue) completeLocked(st *proto.TaskState) {
 	if t := stateOf(f).FindNumber(st.Number); t != nil {
-		st.ID = t.Val.ID()
-		st.Done, st.Goal = t.Val.Progress()
-		st.Checkpoint = []byte(t.Val.lastValue())
+		st.ID = t.Value().ID()
+		st.Done, st.Goal = t.Value().Progress()
+		st.Checkpoint = []byte(t.Value().lastValue())
 	}
 	st.ShiftTimes(f.timeZero())
 }
@@ -168,7 +168,7 @@ func (f *FastQueue) inspectTask(id string, cancel bool) (st proto.TaskState, ok 
 
 	st = proto.NewTaskState(t, f.nodeNameLocked)
 	f.completeLocked(&st)
-	j := t.Val
+	j := t.Value()
 	f.unlock()
 
 	if cancel && st.State != "ok" {

@@ -175,7 +175,7 @@ func (f *FastQueue) deepenNeeded() {
 
 	var needed []*taskqueue.Task[*Job]
 	stateOf(f).EachUnfinished(func(t *taskqueue.Task[*Job]) {
-		if f.needingAll > 0 || t.Val.needed.Load() {
+		if f.needingAll > 0 || t.Value().needed.Load() {
 			needed = append(needed, t)
 		}
 	})

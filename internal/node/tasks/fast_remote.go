@@ -392,7 +392,7 @@ func (f *FastQueue) handleProgress(in *transport.Inbound) {
 	f.mu.Lock()
 	t := stateOf(f).FindNumber(l.Number)
 	if t != nil && t.Epoch == l.Epoch && t.State == taskqueue.Leased { // else the report had the final progress
-		t.Val.takeRemoteProgress(p)
+		t.Value().takeRemoteProgress(p)
 	}
 	f.mu.Unlock()
 }

@@ -43,7 +43,7 @@ func (a *app) hubCmd() *cobra.Command {
 	var tlsOptional bool
 	var origins []string
 	var ttl time.Duration
-	var mapMemory, programMemory, retainBytes int64
+	var memoryBudget, mapMemory, programMemory, retainBytes int64
 	var maxLevel int
 	c := &cobra.Command{
 		Use:  "hub",
@@ -65,7 +65,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(name), Cluster: clusterName, Serve: listen, Route: route, Peers: peers, Dir: dir, Token: token, TTL: ttl, Logger: log,
-				MapMemory: mapMemory, ProgramMemory: programMemory, RetainBytes: retainBytes,
+				MemoryBudget: memoryBudget, MapMemory: mapMemory, ProgramMemory: programMemory, RetainBytes: retainBytes,
 				TLS: resolved.TLS, TLSOptional: tlsOptional, Rights: rights, MaxLevel: maxLevel,
 			})
 			if err != nil {
@@ -115,7 +115,11 @@ func (a *app) hubCmd() *cobra.Command {
 	f.StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
 	f.StringVar(&name, "name", "", "`name` of the hub's node (default $DISTGEAR_NAME, or derived from the host name)")
 	f.StringVar(&dir, "dir", "", "`directory` of shared data; changes are on disk before they are acknowledged (default $DISTGEAR_DIR, or in memory)")
-	f.Func("map-memory", "`size` of the entries of shared maps that stay in memory; the rest is in --dir (default $DISTGEAR_MAP_MEMORY, or a sixteenth of the memory)", func(text string) (err error) {
+	f.Func("memory-budget", "`size` of the maps, queues and waiting runs and tasks that stay in memory; the rest is in --dir (default $DISTGEAR_MEMORY_BUDGET, or a sixteenth of the memory)", func(text string) (err error) {
+		memoryBudget, err = bytesize.Parse(text)
+		return err
+	})
+	f.Func("map-memory", "the earlier name of --memory-budget, which also takes a `size`", func(text string) (err error) {
 		mapMemory, err = bytesize.Parse(text)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/fsm"
+	"github.com/distgear/distgear/internal/machine/table/tabletest"
 )
 
 // A shadow is a second replica of a hub's ledger. It gets the hub's entries, and must have the same digest, which
@@ -93,7 +94,7 @@ func (s *shadow) writePart() {
 	}
 
 	defer s.close()
-	s.replica = fsm.New(fsm.Config{Compared: true})
+	s.replica = fsm.New(fsm.Config{Compared: true, Engine: &tabletest.Engine{}, Memory: 1}) // all waiting work is on disk
 	if err := s.replica.Restore(slices.Values(s.parts)); err != nil {
 		s.difference = fmt.Errorf("the snapshot cannot be restored: %w", err)
 		return

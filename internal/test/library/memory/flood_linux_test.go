@@ -107,7 +107,13 @@ type load struct {
 	// drain removes what was stored, and returns how many values that were. It stops after want.
 	drain func(t *testing.T, n *distgear.Node, want int) int
 
+	spills  bool // the hub moves the values to disk, so it must accept more than its limit
 	lingers bool // the hub frees the values only with its sweep, minutes later
+}
+
+func spilled(l load) load {
+	l.spills = true
+	return l
 }
 
 func one(err error) (int, error) {
@@ -238,7 +244,7 @@ func runLoad(size int) load {
 	}
 }
 
-// flood adds values until the hub has refused one and has been offered so many bytes. It returns how many it took.
+// flood adds values until the hub has been offered so many bytes, and has refused one unless the load spills. It returns how many it took.
 func flood(t *testing.T, url string, l load, bytes int64) int {
 	random := make([]byte, l.size/2)
 	_, _ = rand.NewChaCha8([32]byte{byte(testkit.Seed(t))}).Read(random) // it cannot fail
@@ -253,18 +259,18 @@ func flood(t *testing.T, url string, l load, bytes int64) int {
 		nodes = append(nodes, n)
 		for range floodGoroutines {
 			all.Go(func() {
-				for !t.Failed() && (sent.Add(int64(l.size)) < bytes || !refused.Load()) {
+				for !t.Failed() && (sent.Add(int64(l.size)) < bytes || !refused.Load() && !l.spills) {
 					ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 					count, err := l.add(ctx, n, value)
 					cancel()
 
 					accepted.Add(int64(count))
 					switch {
-					case isRefusal(err):
+					case isRefusal(err) && !l.spills:
 						refused.Store(true)
 					case err != nil:
 						t.Errorf("after %d values: %v", accepted.Load(), err)
-					case !refused.Load() && sent.Load() > 2*(*limitMiB<<20):
+					case !refused.Load() && !l.spills && sent.Load() > 2*(*limitMiB<<20):
 						t.Errorf("the hub has accepted %d MiB", sent.Load()>>20)
 					}
 				}
@@ -316,14 +322,14 @@ func TestFlood_StaysWithinTheLimit(t *testing.T) {
 		dir, long bool
 		small     bool // offering a multiple of the limit would take too long
 	}{
-		{name: "queue", load: queueLoad(large, 1), dir: true},
+		{name: "queue", load: spilled(queueLoad(large, 1)), dir: true},
 		{name: "map_without_dir", load: mapLoad(large)},
 		{name: "queue_without_dir", load: queueLoad(large, 1), long: true},
-		{name: "small_items", load: queueLoad(100, 1000), dir: true, long: true, small: true},
-		{name: "space", load: spaceLoad(large), dir: true, long: true},
-		{name: "tasks", load: taskLoad(large, 1), dir: true, long: true},
+		{name: "small_items", load: spilled(queueLoad(100, 1000)), dir: true, long: true},
+		{name: "space", load: spaceLoad(large), dir: true},
+		{name: "tasks", load: spilled(taskLoad(large, 1)), dir: true, long: true},
 		{name: "small_tasks", load: taskLoad(100, 100), dir: true, long: true, small: true},
-		{name: "runs", load: runLoad(large), dir: true, long: true},
+		{name: "runs", load: spilled(runLoad(large)), dir: true, long: true},
 		{name: "large_inputs_without_dir", load: taskLoad(256<<10, 1), long: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -351,7 +357,9 @@ func TestFlood_StaysWithinTheLimit(t *testing.T) {
 				h.awaitReady()
 				h.checkPeak("restart")
 			}
-			awaitProblem(t, h.url())
+			if !c.load.spills {
+				awaitProblem(t, h.url())
+			}
 			drainAndRefill(t, h.url(), c.load, accepted)
 			h.checkPeak("drain")
 		})
@@ -402,7 +410,7 @@ func TestFlood_TheSmallestHubDecides(t *testing.T) {
 	}
 	restart()
 
-	l := queueLoad(32<<10, 1)
+	l := spaceLoad(32 << 10)
 	accepted := flood(t, hubs[0].url(), l, *offered*small.limit)
 	small.checkPeak("flood")
 	restart()
