@@ -36,13 +36,18 @@ func TestForEach_GivesUpWithoutProgress(t *testing.T) {
 	})
 }
 
-// BenchmarkTrials checks that both trials work, and that a kept folder can be used again. It
+// BenchmarkTrials checks that the trials work, and that a kept folder can be used again. It
 // measures nothing.
 func BenchmarkTrials(b *testing.B) {
 	for b.Loop() {
 		o := options{dir: b.TempDir(), patience: 30 * time.Second, base: 10, ended: 100, step: true, backlog: 100}
 		o.keep = filepath.Join(o.dir, "kept")
 		if err := run("", o, io.Discard); err != nil {
+			b.Fatal(err)
+		}
+
+		o.sleepers, o.sleep = o.base, 5*time.Second
+		if err := run("sleepers", o, io.Discard); err != nil {
 			b.Fatal(err)
 		}
 

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime/pprof"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -142,4 +144,15 @@ func diskUsage(folder string) (float64, error) {
 		return err
 	})
 	return float64(bytes) / mebibyte, err
+}
+
+// residentMemory returns the resident memory of a process and its peak, in MiB. Both include mapped files.
+func residentMemory(c *proc.Child) (now, peak float64, err error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.Cmd.Process.Pid))
+	for name, kib := range map[string]*float64{"VmRSS:": &now, "VmHWM:": &peak} {
+		_, rest, _ := strings.Cut(string(status), name)
+		_, scanErr := fmt.Sscan(rest, kib)
+		err = errors.Join(err, scanErr)
+	}
+	return now / 1024, peak / 1024, err
 }
