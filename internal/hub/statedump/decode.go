@@ -16,13 +16,15 @@ import (
 
 // decoderState is what an importer needs within a line.
 type decoderState struct {
+	memories
+
 	path    []step   // to the value that is being read
 	members []member // of the objects on that path
-	unused  []*draft
-	number  []byte // scratch
 
-	// boxes has the values of the interfaces in the key that is being read. It is nil outside a key.
-	boxes       map[uint64]box
+	number, element []byte // scratch
+
+	// boxes has the objects that stand in place in the key that is being read. It is nil outside a key.
+	boxes       map[uint64]*storedform.Memory
 	unequalKeys uint64
 }
 
@@ -43,48 +45,33 @@ func (d *decoderState) membersOf(raw []byte) object {
 	return d.members[before:len(d.members):len(d.members)]
 }
 
-func (d *decoderState) newDraft(elements uint64) *draft {
-	if len(d.unused) == 0 {
-		return &draft{elements: elements}
-	}
-
-	reused := d.unused[len(d.unused)-1]
-	d.unused = d.unused[:len(d.unused)-1]
-	*reused = draft{elements: elements, changes: reused.changes[:0], data: reused.data[:0], encoded: reused.encoded}
-	return reused
-}
-
-func (d *decoderState) release(used *draft) { d.unused = append(d.unused, used) }
-
-func (im *importer) value(d *draft, s spot, raw []byte) {
+func (im *importer) value(m *storedform.Memory, s storedform.Spot, raw []byte) {
 	before := len(im.members)
-	switch kind := s.typ.Kind; {
+	switch kind := s.Type.Kind; {
 	case kind.IsNumber():
-		im.readNumber(d, s, raw)
+		im.readNumber(m, s, raw)
 	case kind == catalogue.Array:
-		im.array(d, s.first(), raw, nil, s.typ.Size)
-	case s.isTime && (raw[0] == '"' || isMarked(raw, "$")):
-		im.time(d, s, raw)
+		im.array(m, s.First(), raw, nil, s.Type.Size)
 	case kind == catalogue.Struct, kind == catalogue.Lock:
-		im.structure(d, s, raw)
+		im.structure(m, s, raw)
 	case kind == catalogue.String:
-		im.string(d, s, raw)
+		im.string(m, s, raw)
 	case kind == catalogue.Slice:
-		im.slice(d, s, raw, nil)
+		im.slice(m, s, raw, nil)
 	case kind == catalogue.Interface:
-		im.iface(d, s, raw)
+		im.iface(m, s, raw)
 	default:
-		d.setPointer(d.placeOf(s), im.pointer(useOf(s.typ), raw))
+		m.SetLeaf(m.Place(s), storedform.Leaf{Pointer: im.pointer(useOf(s.Type), raw)})
 	}
 	im.members = im.members[:before]
 }
 
 // member reads the value with a name. Unless it is required, one that is missing is zero.
-func (im *importer) member(o object, name string, d *draft, s spot, isRequired bool) {
+func (im *importer) member(o object, name string, m *storedform.Memory, s storedform.Spot, isRequired bool) {
 	var spare, zeroes []byte
-	if s.typ.Kind == catalogue.Slice {
+	if s.Type.Kind == catalogue.Slice {
 		spare = o.takeSpare(name)
-	} else if s.typ.Kind == catalogue.Array && s.typ.Size > shortArray {
+	} else if s.Type.Kind == catalogue.Array && s.Type.Size > shortArray {
 		zeroes = o.take(name + zeroesSuffix)
 	}
 
@@ -94,54 +81,58 @@ func (im *importer) member(o object, name string, d *draft, s spot, isRequired b
 		fail("this member is missing")
 	case raw == nil:
 	case spare != nil:
-		im.slice(d, s, raw, spare)
+		im.slice(m, s, raw, spare)
 	case zeroes != nil:
-		im.array(d, s.first(), raw, zeroes, s.typ.Size)
+		im.array(m, s.First(), raw, zeroes, s.Type.Size)
 	default:
-		im.value(d, s, raw)
+		im.value(m, s, raw)
 	}
 	im.leave()
 }
 
-func (im *importer) structure(d *draft, s spot, raw []byte) {
+func (im *importer) structure(m *storedform.Memory, s storedform.Spot, raw []byte) {
+	if fields, isTime := fieldsOfTime(s); isTime && (raw[0] == '"' || isMarked(raw, "$")) {
+		im.time(m, fields, raw)
+		return
+	}
 	if raw[0] != '{' {
-		fail("write a %.200s as an object in braces", s.typ.Name)
+		fail("write a %.200s as an object in braces", s.Type.Name)
 	}
 
 	o := im.membersOf(raw)
-	for _, f := range s.fields {
-		im.member(o, f.Name, d, s.member(f), false)
+	for f := range s.Members() {
+		im.member(o, f.Node.Name, m, f, false)
 	}
-	o.finish(s.typ.Name)
+	o.finish(s.Type.Name)
 }
 
-func (im *importer) time(d *draft, s spot, raw []byte) {
+func (im *importer) time(m *storedform.Memory, fields timeFields, raw []byte) {
 	var o object
 	if raw[0] == '{' {
 		o = im.membersOf(raw)
 		raw = o.require("$value")
 	}
 
-	wall, ext, zone := parseTime(raw)
-	d.setNumbers(d.placeOf(s.member(s.fields[0])), binary.LittleEndian.AppendUint64(im.number[:0], wall))
-	d.setNumbers(d.placeOf(s.member(s.fields[1])), binary.LittleEndian.AppendUint64(im.number[:0], uint64(ext)))
-	if loc := s.member(s.fields[2]); zone != "" {
-		d.setPointer(d.placeOf(loc), im.pointerByName(catalogue.Variable, zone))
+	t, zone := parseTime(raw)
+	m.SetNumbers(m.Place(fields.wall), binary.LittleEndian.AppendUint64(im.number[:0], t.Wall))
+	m.SetNumbers(m.Place(fields.ext), binary.LittleEndian.AppendUint64(im.number[:0], uint64(t.Ext)))
+	if zone != "" {
+		m.SetLeaf(m.Place(fields.loc), storedform.Leaf{Pointer: im.pointerByName(catalogue.Variable, zone)})
 	} else {
-		im.member(o, "$zone", d, loc, false)
+		im.member(o, "$zone", m, fields.loc, false)
 	}
 	o.finish("a time")
 }
 
 // array reads a row whose length is known. zeroes is the count beside it, or nil.
-func (im *importer) array(d *draft, first spot, raw, zeroes []byte, length uint64) {
+func (im *importer) array(m *storedform.Memory, first storedform.Spot, raw, zeroes []byte, length uint64) {
 	if isMarked(raw, "$") && !isMarked(raw, "$base64") {
 		o := im.membersOf(raw)
 		raw, zeroes = o.require("$value"), o.take(zeroesSuffix)
 		o.finish("an array")
 	}
 
-	switch read := im.row(d, first, raw, length); {
+	switch read := im.row(m, first, raw, length); {
 	case zeroes != nil && read+parseLength(zeroes) != length:
 		fail(`this has %d elements and %d %q, and must have %d in all; %s, or correct that count`,
 			read, parseLength(zeroes), zeroesSuffix, length, keepAllParts)
@@ -151,13 +142,13 @@ func (im *importer) array(d *draft, first spot, raw, zeroes []byte, length uint6
 }
 
 // row reads at most some values, and returns their number.
-func (im *importer) row(d *draft, first spot, raw []byte, most uint64) (length uint64) {
-	if first.typ.isByte() && raw[0] != '[' {
+func (im *importer) row(m *storedform.Memory, first storedform.Spot, raw []byte, most uint64) (length uint64) {
+	if first.Type.IsByte() && raw[0] != '[' {
 		text := parseText(raw)
 		if uint64(len(text)) > most {
 			fail("this has %d bytes, and there is room for %d", len(text), most)
 		}
-		d.setNumbers(d.placeOf(first), text)
+		m.SetNumbers(m.Place(first), text)
 		return uint64(len(text))
 	}
 
@@ -166,17 +157,17 @@ func (im *importer) row(d *draft, first spot, raw []byte, most uint64) (length u
 			fail("this has more than the %d elements for which there is room", most)
 		}
 		im.enterElement(i)
-		im.value(d, first.after(i), element)
+		im.value(m, first.After(i), element)
 		im.leave()
 		length++
 	}
 	return length
 }
 
-func (im *importer) readNumber(d *draft, s spot, raw []byte) {
+func (im *importer) readNumber(m *storedform.Memory, s storedform.Spot, raw []byte) {
 	if !isMarked(raw, "$") {
-		im.number = parseNumber(im.number[:0], &s.typ.Definition, raw)
-		d.setNumbers(d.placeOf(s), im.number)
+		im.number = parseNumber(im.number[:0], &s.Type.Definition, raw)
+		m.SetNumbers(m.Place(s), im.number)
 		return
 	}
 
@@ -184,12 +175,12 @@ func (im *importer) readNumber(d *draft, s spot, raw []byte) {
 	for _, kind := range [...]catalogue.Kind{catalogue.Int, catalogue.Uint, catalogue.Float} {
 		wide := catalogue.Number{Kind: kind, Size: wordSize}
 		if value := o.take("$" + wide.String()); value != nil {
-			im.readWide(d, s, wide, value)
+			im.readWide(m, s, wide, value)
 			o.finish("a wide number")
 			return
 		}
 	}
-	d.setNumbers(d.placeOf(s), parseNumber(nil, &s.typ.Definition, raw))
+	m.SetNumbers(m.Place(s), parseNumber(nil, &s.Type.Definition, raw))
 }
 
 // parseNumber appends the stored bytes of a number.
@@ -214,14 +205,14 @@ func parseNumber(stored []byte, t *catalogue.Definition, raw []byte) []byte {
 
 // readWide reads a number that does not fit its stored type. A build that lacks the wider type would end at it, unless the
 // catalogue has shut that out.
-func (im *importer) readWide(d *draft, s spot, wide catalogue.Number, raw []byte) {
-	if im.boxes != nil || !wide.Holds(s.typ.AsNumber()) || !im.hasOutgrown(wide.Kind) {
-		fail("no build has stored an %s in place of this %.200s", wide, s.typ.Name)
+func (im *importer) readWide(m *storedform.Memory, s storedform.Spot, wide catalogue.Number, raw []byte) {
+	if im.boxes != nil || !wide.Holds(s.Type.AsNumber()) || !im.hasOutgrown(wide.Kind) {
+		fail("no build has stored an %s in place of this %.200s", wide, s.Type.Name)
 	}
 
 	number := catalogue.Wide{byte(wide.Kind)}
 	copy(number[1:], parseNumber(nil, &catalogue.Definition{Name: wide.String(), Kind: wide.Kind, Size: wordSize}, raw))
-	d.wide = append(d.wide, wideNumber{d.placeOf(s), number})
+	m.SetWide(m.Place(s), number)
 }
 
 func (im *importer) hasOutgrown(kind catalogue.Kind) bool {
@@ -238,22 +229,21 @@ func (im *importer) hasOutgrown(kind catalogue.Kind) bool {
 type buffer struct {
 	object uint64
 	shape
-	isClosed bool
-	length   uint64
+	storedform.Buffer
 }
 
 // readBuffer reads the content of a channel. finishBuffer must follow.
 func (im *importer) readBuffer(object uint64, s shape, raw []byte) buffer {
 	b, o := buffer{object: object, shape: s}, im.membersOf(raw)
 	if closed := o.take("closed"); closed != nil {
-		b.isClosed = parseNumber(nil, &catalogue.Definition{Name: "bool", Kind: catalogue.Bool}, closed)[0] != 0
+		b.IsClosed = parseNumber(nil, &catalogue.Definition{Name: "bool", Kind: catalogue.Bool}, closed)[0] != 0
 	}
 
 	if values := o.take("buffer"); values != nil {
 		im.enter("buffer")
 		for i, value := range elementsOf(values) {
 			im.enterElement(i)
-			im.addValue(&b, func(d *draft) { im.value(d, s.typ.start(), value) })
+			im.addValue(&b, func(m *storedform.Memory) { im.value(m, s.Type.Start(), value) })
 			im.leave()
 		}
 		im.leave()
@@ -262,31 +252,27 @@ func (im *importer) readBuffer(object uint64, s shape, raw []byte) buffer {
 	return b
 }
 
-func (im *importer) addValue(b *buffer, read func(*draft)) {
-	if b.length == b.count {
-		fail("the channel has room for %d values", b.count)
+func (im *importer) addValue(b *buffer, read func(*storedform.Memory)) {
+	if b.Length == b.Count {
+		fail("the channel has room for %d values", b.Count)
 	}
-	d := im.newDraft(b.typ.count)
-	read(d)
+	m := im.newMemory(b.Type, b.Type.Count)
+	read(m)
 
-	if !b.typ.isSizeless { // a copy sends no such values
+	if !b.Type.IsSizeless { // a copy sends no such values
 		var values protocol.Writer
-		values.Uint(b.length)
-		values.Bytes(d.asValue())
+		values.Uint(b.Length)
+		values.Bytes(m.AppendValue(nil))
 		im.records.Record(protocol.RecordValues, b.object)
 		im.records.Uint(0)
 		im.records.Bytes(values)
 		im.endRecord()
 	}
-	b.length++
-	im.release(d)
+	b.Length++
+	im.release(m)
 }
 
 func (im *importer) finishBuffer(b *buffer) {
-	var fact protocol.Writer
-	fact.Bool(b.isClosed)
-	fact.Uint(0) // the values that have left it
-	fact.Uint(b.length)
-	im.records.Fact(b.object, 0, fact)
+	b.Write(&im.records, b.object)
 	im.endRecord()
 }

@@ -7,22 +7,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
-
-// A box is the value of an interface in a key.
-type box struct {
-	*memory
-	shape
-}
-
-func toObject(id uint64) storedform.Pointer {
-	return storedform.Pointer{To: protocol.ToObject, Target: id}
-}
 
 // pointer reads a pointer, a map, a channel, a function, or the value of an interface.
 func (im *importer) pointer(u use, raw []byte) storedform.Pointer {
@@ -46,51 +35,50 @@ func (im *importer) pointer(u use, raw []byte) storedform.Pointer {
 func (im *importer) asUsual(u use, raw []byte) storedform.Pointer {
 	s := u.usualShape()
 	switch {
-	case s.class == noClass:
+	case s.Class == storedform.NoClass:
 		fail(`the type of this value is not known from its place; write null, or a reference with "$of"`)
-	case s.class == ofMap:
+	case s.Class == storedform.OfMap:
 		object := im.newObject(s)
 		im.content(object, s, raw)
-		return toObject(object)
-	case u.typ.isSizeless:
-		im.value(im.newDraft(s.count), u.typ.start(), raw)
+		return storedform.ToObject(object)
+	case u.typ.IsSizeless:
+		im.value(im.newMemory(s.Type, s.Count), u.typ.Start(), raw)
 		return storedform.ToNothing()
 	}
 
-	object, d := im.newObject(s), im.newDraft(s.count)
-	im.value(d, u.typ.start(), raw)
-	im.finishObject(object, s, d)
-	return toObject(object)
+	object, m := im.newObject(s), im.newMemory(s.Type, s.Count)
+	im.value(m, u.typ.Start(), raw)
+	im.finishObject(object, m)
+	return storedform.ToObject(object)
 }
 
-func (im *importer) finishObject(object uint64, s shape, d *draft) {
-	im.fill(protocol.RecordContent, object, d)
+func (im *importer) finishObject(object uint64, m *storedform.Memory) {
+	im.fill(protocol.RecordContent, object, m)
 	if im.boxes != nil {
-		m := new(memory)
-		m.reset(s.typ, s.count, d.asValue())
-		im.boxes[object] = box{m, s}
+		im.boxes[object] = m
+	} else {
+		im.release(m)
 	}
-	im.release(d)
 }
 
 // content reads all of a new object.
 func (im *importer) content(object uint64, s shape, raw []byte) {
-	switch s.class {
-	case ofMemory:
-		d := im.newDraft(s.count)
+	switch s.Class {
+	case storedform.OfMemory:
+		m := im.newMemory(s.Type, s.Count)
 		if s.isSingle() {
-			im.value(d, s.typ.start(), raw)
+			im.value(m, s.Type.Start(), raw)
 		} else {
-			im.array(d, s.typ.start(), raw, nil, s.count)
+			im.array(m, s.Type.Start(), raw, nil, s.Count)
 		}
-		im.finishObject(object, s, d)
+		im.finishObject(object, m)
 
-		if s.typ.Name == catalogue.FuncValue || strings.HasPrefix(s.typ.Name, "closure{") {
+		if s.Type.IsClosure() {
 			im.requireCode(s, raw)
 		}
-	case ofMap:
+	case storedform.OfMap:
 		im.smallMap(object, s, raw)
-	case ofChannel:
+	case storedform.OfChannel:
 		b := im.readBuffer(object, s, raw)
 		im.finishBuffer(&b)
 	default:
@@ -109,7 +97,7 @@ func (im *importer) requireCode(s shape, raw []byte) {
 		}
 	}
 
-	name := s.typ.layout().top.fields[0].Name
+	name := slices.Collect(s.Type.Start().Members())[0].Node.Name
 	if code := im.membersOf(raw).take(name); code == nil || !isMarked(code, "$") {
 		fail(`a function needs its code in the member %q, as {"$func": NAME}`, name)
 	}
@@ -131,12 +119,12 @@ func (im *importer) reference(u use, o object) (p storedform.Pointer) {
 	switch {
 	case ref == nil && value == nil:
 		p = im.referenceWithoutObject(o)
-	case s.class == noClass:
+	case s.Class == storedform.NoClass:
 		fail(`the type of this object is not known from its place; give it as "$of"`)
 	case ref != nil:
-		p = toObject(im.mention(parseID(ref), s))
+		p = storedform.ToObject(im.mention(parseID(ref), s))
 	default:
-		p = toObject(im.newObject(s))
+		p = storedform.ToObject(im.newObject(s))
 		im.enter("$value")
 		im.content(p.Target, s, value)
 		im.leave()
@@ -185,7 +173,7 @@ func (im *importer) pointerByName(subject catalogue.Subject, name string) stored
 	return storedform.Pointer{To: protocol.ToOwn, Target: number}
 }
 
-func (im *importer) iface(d *draft, s spot, raw []byte) {
+func (im *importer) iface(m *storedform.Memory, s storedform.Spot, raw []byte) {
 	if isNull(raw) {
 		return
 	}
@@ -202,19 +190,19 @@ func (im *importer) iface(d *draft, s spot, raw []byte) {
 	value := o.require("$value")
 	o.finish("an interface")
 	im.enter("$value")
-	p, place := im.pointer(useInInterface(t), value), d.placeOf(s)
+	p, place := im.pointer(useInInterface(t), value), m.Place(s)
 	im.leave()
-	d.setLeaf(place, func(c *storedform.Changes) { c.Pair(place, p, t.Number) })
+	m.SetLeaf(place, storedform.Leaf{Pointer: p, Number: t.Number})
 }
 
-func (im *importer) string(d *draft, s spot, raw []byte) {
-	place := d.placeOf(s)
+func (im *importer) string(m *storedform.Memory, s storedform.Spot, raw []byte) {
+	place := m.Place(s)
 	if isMarked(raw, "$") && !isMarked(raw, "$base64") {
 		o := im.membersOf(raw)
 		length := parseLength(o.require("$len"))
-		p := im.reference(use{kind: catalogue.String, typ: im.named("uint8"), length: length}, o)
+		p := im.reference(use{kind: catalogue.String, typ: im.Named("uint8"), length: length}, o)
 		o.finish("a reference")
-		d.setLeaf(place, func(c *storedform.Changes) { c.Pair(place, p, length) })
+		m.SetLeaf(place, storedform.Leaf{Pointer: p, Number: length})
 		return
 	}
 
@@ -222,18 +210,18 @@ func (im *importer) string(d *draft, s spot, raw []byte) {
 	if len(text) == 0 {
 		return
 	}
-	if len(text) < storedform.LongString || im.boxes != nil || im.named("uint8") == nil {
-		d.setLeaf(place, func(c *storedform.Changes) { c.Text(place, text) })
+	if len(text) < storedform.LongString || im.boxes != nil || im.Named("uint8") == nil {
+		m.SetLeaf(place, storedform.TextLeaf(text))
 		return
 	}
 
 	// As in a copy, a long string is an object. Otherwise the hub would rewrite it with each change of its neighbours.
 	length := uint64(len(text))
-	of := shape{class: ofMemory, typ: im.named("uint8"), count: length, isRow: true}
-	object, content := im.newObject(of), im.newDraft(length)
-	content.setNumbers(0, text)
-	im.finishObject(object, of, content)
-	d.setLeaf(place, func(c *storedform.Changes) { c.Pair(place, toObject(object), length) })
+	of := shape{Class: storedform.OfMemory, Type: im.Named("uint8"), Count: length, IsRow: true}
+	object, content := im.newObject(of), im.newMemory(of.Type, length)
+	content.SetNumbers(0, text)
+	im.finishObject(object, content)
+	m.SetLeaf(place, storedform.Leaf{Pointer: storedform.ToObject(object), Number: length})
 }
 
 func parseLength(raw []byte) uint64 {
@@ -245,7 +233,7 @@ func parseLength(raw []byte) uint64 {
 }
 
 // slice reads a slice. spare may be nil.
-func (im *importer) slice(d *draft, s spot, raw, spare []byte) {
+func (im *importer) slice(m *storedform.Memory, s storedform.Spot, raw, spare []byte) {
 	var p storedform.Pointer
 	var length, capacity uint64
 
@@ -253,29 +241,29 @@ func (im *importer) slice(d *draft, s spot, raw, spare []byte) {
 	case isNull(raw):
 		return
 	case !isMarked(raw, "$") || isMarked(raw, "$base64"):
-		p, length, capacity = im.sliceInPlace(s.typ, raw, spare)
+		p, length, capacity = im.sliceInPlace(s.Type, raw, spare)
 	default:
 		o := im.membersOf(raw)
 		if given := o.take("$len"); given == nil {
-			p, length, capacity = im.sliceInPlace(s.typ, o.require("$value"), o.take(spareSuffix))
+			p, length, capacity = im.sliceInPlace(s.Type, o.require("$value"), o.take(spareSuffix))
 		} else {
 			if length, capacity = parseLength(given), parseLength(o.require("$cap")); length > capacity {
 				fail("the slice is longer than its capacity")
 			}
-			p = im.reference(use{kind: catalogue.Slice, typ: s.typ.elem(), length: capacity}, o)
+			p = im.reference(use{kind: catalogue.Slice, typ: s.Type.ElemType(), length: capacity}, o)
 		}
 		o.finish("a slice")
 	}
 
-	place := d.placeOf(s)
-	d.setPointer(place, p)
+	place := m.Place(s)
+	m.SetLeaf(place, storedform.Leaf{Pointer: p})
 	im.number = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(im.number[:0], length), capacity)
-	d.setNumbers(place+wordSize, im.number)
+	m.SetNumbers(place+wordSize, im.number)
 }
 
-func (im *importer) sliceInPlace(t *storedType, raw, spare []byte) (p storedform.Pointer, length, capacity uint64) {
-	elem := t.elem()
-	isText := elem != nil && elem.isByte() && raw[0] != '['
+func (im *importer) sliceInPlace(t *storedform.Type, raw, spare []byte) (p storedform.Pointer, length, capacity uint64) {
+	elem := t.ElemType()
+	isText := elem != nil && elem.IsByte() && raw[0] != '['
 
 	var text []byte
 	if isText {
@@ -289,7 +277,7 @@ func (im *importer) sliceInPlace(t *storedType, raw, spare []byte) (p storedform
 	switch capacity = length; {
 	case spare == nil:
 	case isSpareZero:
-		capacity += min(parseUint(spare), mostObject+1)
+		capacity += min(parseUint(spare), storedform.MostObject+1)
 	case spare[0] == '[':
 		capacity += lengthOf(spare)
 	default:
@@ -297,26 +285,26 @@ func (im *importer) sliceInPlace(t *storedType, raw, spare []byte) (p storedform
 	}
 
 	switch {
-	case capacity == 0 || elem != nil && elem.isSizeless:
+	case capacity == 0 || elem != nil && elem.IsSizeless:
 		return storedform.ToNothing(), length, capacity
 	case elem == nil:
 		fail("no copy has ever stored an element of a %.200s, so the catalogue lacks its type", t.Name)
-	case bytesOf(elem, capacity) > mostObject:
-		fail("the slice is larger than %d GiB", mostObject>>30)
+	case bytesOf(elem, capacity) > storedform.MostObject:
+		fail("the slice is larger than %d GiB", storedform.MostObject>>30)
 	}
 
-	of := shape{class: ofMemory, typ: elem.element, count: capacity * elem.count, isRow: true}
-	object, d := im.newObject(of), im.newDraft(of.count)
+	of := shape{Class: storedform.OfMemory, Type: elem.Element, Count: capacity * elem.Count, IsRow: true}
+	object, m := im.newObject(of), im.newMemory(elem, of.Count)
 	if isText {
-		d.setNumbers(0, text)
+		m.SetNumbers(0, text)
 	} else {
-		im.row(d, elem.start(), raw, length)
+		im.row(m, elem.Start(), raw, length)
 	}
 	if !isSpareZero {
-		im.row(d, elem.start().after(length), spare, capacity-length)
+		im.row(m, elem.Start().After(length), spare, capacity-length)
 	}
-	im.finishObject(object, of, d)
-	return toObject(object), length, capacity
+	im.finishObject(object, m)
+	return storedform.ToObject(object), length, capacity
 }
 
 func lengthOf(list []byte) (length uint64) {

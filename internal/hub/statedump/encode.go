@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -50,96 +51,97 @@ func (e *exporter) name(name string) {
 	e.put(":")
 }
 
-func (e *exporter) value(m *memory, s spot) {
+func (e *exporter) value(m *storedform.Memory, s storedform.Spot) {
 	e.spend(1)
-	switch kind := s.typ.Kind; {
+	switch kind := s.Type.Kind; {
 	case kind.IsNumber():
-		e.number(m, s)
+		e.number(m.Number(s))
 	case kind == catalogue.Array:
-		e.array(m, s.first(), s.typ.Size, "")
+		e.array(m, s.First(), s.Type.Size, "")
 	case kind == catalogue.Struct, kind == catalogue.Lock:
 		e.structure(m, s)
 	case kind == catalogue.String:
-		e.string(m.leafAt(s))
+		e.string(m.Leaf(s))
 	case kind == catalogue.Slice:
 		e.slice(m, s, "")
 	case kind == catalogue.Interface:
-		e.iface(m.leafAt(s))
+		e.iface(m.Leaf(s))
 	default:
-		e.pointer(useOf(s.typ), m.leafAt(s).Pointer)
+		e.pointer(useOf(s.Type), m.Leaf(s).Pointer)
 	}
 }
 
 // member writes a value with a name, and beside it the spare capacity of a slice or the omitted zeroes of an array.
-func (e *exporter) member(name string, m *memory, s spot) {
-	switch e.name(name); s.typ.Kind {
+func (e *exporter) member(name string, m *storedform.Memory, s storedform.Spot) {
+	switch e.name(name); s.Type.Kind {
 	case catalogue.Slice:
 		e.slice(m, s, name)
 	case catalogue.Array:
-		e.array(m, s.first(), s.typ.Size, name)
+		e.array(m, s.First(), s.Type.Size, name)
 	default:
 		e.value(m, s)
 	}
 }
 
 // storedValue writes the value that a list of changes makes.
-func (e *exporter) storedValue(t *storedType, changes []byte) {
-	m := e.newMemory(t, t.count, changes)
-	e.value(m, t.start())
+func (e *exporter) storedValue(t *storedform.Type, changes []byte) {
+	m := e.decode(t, t.Count, changes)
+	e.value(m, t.Start())
 	e.release(m)
 }
 
-func (e *exporter) storedMember(name string, t *storedType, changes []byte) {
-	m := e.newMemory(t, t.count, changes)
-	e.member(name, m, t.start())
+func (e *exporter) storedMember(name string, t *storedform.Type, changes []byte) {
+	m := e.decode(t, t.Count, changes)
+	e.member(name, m, t.Start())
 	e.release(m)
 }
 
-func (e *exporter) structure(m *memory, s spot) {
-	if s.isTime {
-		isWritten := e.time(m, s)
+func (e *exporter) structure(m *storedform.Memory, s storedform.Spot) {
+	if fields, isTime := fieldsOfTime(s); isTime {
+		isWritten := e.time(m, fields)
 		if isWritten {
 			return
 		}
 	}
 
 	e.begin("{")
-	for _, f := range s.fields {
+	for f := range s.Members() {
 		outer := e.trail
 		if len(outer) > 0 {
-			e.trail = append(outer, f.Name)
+			e.trail = append(outer, f.Node.Name)
 		}
-		e.member(f.Name, m, s.member(f))
+		e.member(f.Node.Name, m, f)
 		e.trail = outer
 	}
 	e.end("}")
 }
 
 // time writes a time.Time, or reports false for one that has no text.
-func (e *exporter) time(m *memory, s spot) bool {
-	wall, ext := m.numberAt(m.placeOf(s.member(s.fields[0])), wordSize), m.numberAt(m.placeOf(s.member(s.fields[1])), wordSize)
-	zone, name := m.leafAt(s.member(s.fields[2])), ""
+func (e *exporter) time(m *storedform.Memory, fields timeFields) bool {
+	t := storedform.Time{Wall: m.Number(fields.wall).Uint(), Ext: m.Number(fields.ext).Int()}
+	if !t.HasText() {
+		return false
+	}
+
+	zone, name := m.Leaf(fields.loc), ""
 	if f := e.FactAt(zone.Target); zone.To == protocol.ToOwn && zone.Address == 0 && f.Subject == catalogue.Variable && isNameOfZone(f.Name) {
 		name = f.Name
 	}
 
-	text, ok := appendTime(e.text[:0], wall, int64(ext), name)
-	switch e.text = text; {
-	case !ok:
-	case zone.isNil() || name != "":
-		e.out = append(e.out, text...)
-	default:
-		e.begin(`{"$value":`)
-		e.out = append(e.out, text...)
-		e.member("$zone", m, s.member(s.fields[2]))
-		e.end("}")
+	if zone.IsNil() || name != "" {
+		e.out = appendTime(e.out, t, name)
+		return true
 	}
-	return ok
+	e.begin(`{"$value":`)
+	e.out = appendTime(e.out, t, "")
+	e.member("$zone", m, fields.loc)
+	e.end("}")
+	return true
 }
 
 // array writes a row whose length is known from elsewhere. If it is the member with a name, another member counts its
 // omitted zeroes.
-func (e *exporter) array(m *memory, first spot, length uint64, name string) {
+func (e *exporter) array(m *storedform.Memory, first storedform.Spot, length uint64, name string) {
 	if length <= shortArray {
 		e.row(m, first, length, unbounded)
 		return
@@ -158,18 +160,18 @@ func (e *exporter) array(m *memory, first spot, length uint64, name string) {
 }
 
 // withoutZeroes returns the length of a row without the zero values at its end.
-func (e *exporter) withoutZeroes(m *memory, first spot, length uint64) uint64 {
+func (e *exporter) withoutZeroes(m *storedform.Memory, first storedform.Spot, length uint64) uint64 {
 	// Bytes one by one would take long for a large buffer that is hardly used.
-	for first.typ.isByte() && length > 0 {
+	for first.Type.IsByte() && length > 0 {
 		from := length - min(length, protocol.BlockSize)
-		e.text = m.appendNumbers(e.text[:0], m.placeOf(first.after(from)), length-from)
+		e.text = m.AppendNumbers(e.text[:0], m.Place(first.After(from)), length-from)
 		if e.spend(len(e.text) / bytesPerWork); bytes.Count(e.text, []byte{0}) < len(e.text) {
 			return from + uint64(len(bytes.TrimRight(e.text, "\x00")))
 		}
 		length = from
 	}
 
-	for length > 0 && m.isZero(first.after(length-1)) {
+	for length > 0 && m.IsZero(first.After(length-1)) {
 		e.spend(1)
 		length--
 	}
@@ -177,9 +179,9 @@ func (e *exporter) withoutZeroes(m *memory, first spot, length uint64) uint64 {
 }
 
 // row writes some values until the line has a size, and returns their number.
-func (e *exporter) row(m *memory, first spot, length uint64, size int) (written uint64) {
-	if first.typ.isByte() {
-		e.text = m.appendNumbers(e.text[:0], m.placeOf(first), min(length, mostLine+1))
+func (e *exporter) row(m *storedform.Memory, first storedform.Spot, length uint64, size int) (written uint64) {
+	if first.Type.IsByte() {
+		e.text = m.AppendNumbers(e.text[:0], m.Place(first), min(length, mostLine+1))
 		e.out = appendText(e.out, e.text, true)
 		return length
 	}
@@ -187,60 +189,48 @@ func (e *exporter) row(m *memory, first spot, length uint64, size int) (written 
 	e.begin("[")
 	for ; written < length && (written == 0 || len(e.out) < size); written++ {
 		e.separate()
-		e.value(m, first.after(written))
+		e.value(m, first.After(written))
 		e.checkLine()
 	}
 	e.end("]")
 	return written
 }
 
-func (e *exporter) number(m *memory, s spot) {
-	place := m.placeOf(s)
-	wide, isWide := m.wide[place]
-	if !isWide {
-		e.text = m.appendNumbers(e.text[:0], place, s.Size)
-		e.out = appendNumber(e.out, s.typ.Kind, e.text)
+func (e *exporter) number(n storedform.Number) {
+	if !n.IsWide {
+		e.out = appendNumber(e.out, n)
 		return
 	}
 
-	kind := catalogue.Kind(wide[0])
-	e.put(`{"$` + catalogue.Number{Kind: kind, Size: wordSize}.String() + `":`)
-	e.out = appendNumber(e.out, kind, wide[1:])
+	e.put(`{"$` + catalogue.Number{Kind: n.Kind, Size: n.Size}.String() + `":`)
+	e.out = appendNumber(e.out, n)
 	e.put("}")
 }
 
-func littleEndian(stored []byte) (n uint64) {
-	for i, b := range stored {
-		n |= uint64(b) << (8 * i)
-	}
-	return n
-}
-
-func appendNumber(b []byte, kind catalogue.Kind, stored []byte) []byte {
-	size := uint64(len(stored))
-	switch kind {
+func appendNumber(b []byte, n storedform.Number) []byte {
+	switch n.Kind {
 	case catalogue.Bool:
-		return strconv.AppendBool(b, stored[0] != 0)
+		return strconv.AppendBool(b, n.Uint() != 0)
 
 	case catalogue.Float:
-		return appendFloat(b, stored)
+		return appendFloat(b, n)
 
 	case catalogue.Complex:
-		re, im := floatOf(littleEndian(stored[:size/2]), size/2), floatOf(littleEndian(stored[size/2:]), size/2)
-		if math.IsNaN(re) || math.IsNaN(im) {
-			return appendBits(b, stored)
+		c := n.Complex()
+		if math.IsNaN(real(c)) || math.IsNaN(imag(c)) {
+			return appendBits(b, n)
 		}
-		return strconv.AppendQuote(b, strconv.FormatComplex(complex(re, im), 'g', -1, int(8*size)))
+		return strconv.AppendQuote(b, strconv.FormatComplex(c, 'g', -1, int(8*n.Size)))
 
 	case catalogue.Int, catalogue.Counter:
-		n := int64(littleEndian(stored)) << (64 - 8*size) >> (64 - 8*size)
-		if n < -mostExact || n > mostExact {
-			return append(strconv.AppendInt(append(b, '"'), n, 10), '"')
+		i := n.Int()
+		if i < -mostExact || i > mostExact {
+			return append(strconv.AppendInt(append(b, '"'), i, 10), '"')
 		}
-		return strconv.AppendInt(b, n, 10)
+		return strconv.AppendInt(b, i, 10)
 
 	default:
-		return appendCount(b, littleEndian(stored))
+		return appendCount(b, n.Uint())
 	}
 }
 
@@ -251,13 +241,13 @@ func appendCount(b []byte, n uint64) []byte {
 	return strconv.AppendUint(b, n, 10)
 }
 
-func appendFloat(b, stored []byte) []byte {
+func appendFloat(b []byte, n storedform.Number) []byte {
 	const usualNaN64, usualNaN32 = 0x7ff8000000000001, 0x7fc00000
 
-	size, bits := len(stored), littleEndian(stored)
-	switch f := floatOf(bits, uint64(size)); {
+	size, bits := int(n.Size), n.Uint()
+	switch f := n.Float(); {
 	case math.IsNaN(f) && bits != usualNaN64 && bits != usualNaN32:
-		return appendBits(b, stored)
+		return appendBits(b, n)
 	case math.IsNaN(f), math.IsInf(f, 0):
 		return strconv.AppendQuote(b, strconv.FormatFloat(f, 'g', -1, 64))
 	case f != 0 && (math.Abs(f) < 1e-6 || math.Abs(f) >= 1e21):
@@ -267,8 +257,8 @@ func appendFloat(b, stored []byte) []byte {
 	}
 }
 
-func appendBits(b, stored []byte) []byte {
-	return append(hex.AppendEncode(append(b, `{"$bits":"`...), stored), `"}`...)
+func appendBits(b []byte, n storedform.Number) []byte {
+	return append(hex.AppendEncode(append(b, `{"$bits":"`...), n.Bytes()), `"}`...)
 }
 
 // appendText appends a string of JSON, or {"$base64": …}. It escapes what a terminal would not show as text. Bytes with

@@ -37,7 +37,7 @@ func (e *exporter) smallMap(object uint64, s shape) {
 		return
 	}
 
-	keys, elements := e.defined(s.typ.Key), e.defined(s.typ.Elem)
+	keys, elements := entryTypes(s.Type)
 	entries := e.sortedEntries(object, keys)
 	isNoName := func(w writtenEntry) bool {
 		return w.further != "" || w.key[0] == '{' || bytes.HasPrefix(w.key, []byte(`"$`))
@@ -67,17 +67,17 @@ func (e *exporter) smallMap(object uint64, s shape) {
 	e.end("}")
 }
 
-func hasNames(keys *storedType) bool {
-	return keys.Kind == catalogue.String || catalogue.Bool <= keys.Kind && keys.Kind <= catalogue.Uint
+func hasNames(keys *storedform.Type) bool {
+	return keys.Kind == catalogue.String || keys.IsIntegerOrBool()
 }
 
-func (e *exporter) pair(entry writtenEntry, elements *storedType) {
+func (e *exporter) pair(entry writtenEntry, elements *storedform.Type) {
 	e.name("key")
 	e.out = append(append(e.out, entry.key...), entry.further...)
 	e.storedMember("value", elements, entry.element)
 }
 
-func (e *exporter) sortedEntries(object uint64, keys *storedType) (entries []writtenEntry) {
+func (e *exporter) sortedEntries(object uint64, keys *storedform.Type) (entries []writtenEntry) {
 	var stored protocol.Writer
 	e.eachBucket(object, func(bucket []protocol.Entry) {
 		for _, entry := range bucket {
@@ -99,7 +99,7 @@ func (e *exporter) writeEntries(object uint64, id uint32, s shape) {
 		return
 	}
 
-	keys, elements := e.defined(s.typ.Key), e.defined(s.typ.Elem)
+	keys, elements := entryTypes(s.Type)
 	writeLine := func(entry writtenEntry) {
 		e.beginLine("in", object, id)
 		e.pair(entry, elements)
@@ -153,40 +153,49 @@ func (e *exporter) eachByObjects(object uint64, visit func(protocol.Entry)) {
 }
 
 // writeKey appends the JSON of an entry's key to b.
-func (e *exporter) writeKey(b []byte, stored protocol.Entry, keys *storedType) writtenEntry {
-	m := e.newMemory(keys, keys.count, stored.Key)
+func (e *exporter) writeKey(b []byte, stored protocol.Entry, keys *storedform.Type) writtenEntry {
+	m := e.decode(keys, keys.Count, stored.Key)
 	defer e.release(m)
 
 	line := e.out
 	e.out, e.inKey = b, true
-	e.value(m, keys.start())
+	e.value(m, keys.Start())
 	key := e.out
 	e.out, e.inKey = line, false
 
 	entry := writtenEntry{key: key, element: stored.Element}
-	if len(stored.Identity) > 0 && !storedform.IsOwnIdentity(keys.Type) {
+	if len(stored.Identity) > 0 {
 		entry.further = e.explainIdentity(m, keys, stored.Identity)
 	}
 	return entry
 }
 
 // explainIdentity returns the members without which an import would give a key another identity than it has.
-func (e *exporter) explainIdentity(key *memory, keys *storedType, stored []byte) string {
-	id := identifier{Identity: storedform.NewIdentity(), types: &e.types, nextUnequal: func() uint64 { return 0 }}
-	id.open = func(object uint64) (*memory, shape) {
+func (e *exporter) explainIdentity(m *storedform.Memory, keys *storedform.Type, stored []byte) string {
+	key := identify(m, keys, nil, func(object uint64) *storedform.Memory {
 		s, _ := e.describe(object)
-		return e.open(object, s), s
-	}
-	id.add(key, keys.start())
-
-	isLong := len(stored) > protocol.LongIdentity
-	rest, isPrefix := bytes.CutPrefix(stored, id.Identity[:min(len(id.Identity), protocol.LongIdentity)])
-	switch {
-	case !id.isIncomplete && (id.hasNaN || isPrefix && (len(rest) == 0 || isLong)):
+		return e.open(object, s)
+	})
+	if key.Own != nil || key.HasNaN && !key.IsIncomplete {
 		return ""
-	case !id.isIncomplete && isPrefix && slices.Max(rest) == 0:
+	}
+
+	// The hub keeps only the beginning of a long identity, and the objects of an import have other IDs.
+	isLong := len(stored) > protocol.LongIdentity
+	canBeWritten := !isLong && !key.NamesObjects && !key.HasNaN
+	rest, isPrefix := bytes.CutPrefix(stored, key.Identity[:min(len(key.Identity), protocol.LongIdentity)])
+	switch {
+	case key.IsIncomplete || !isPrefix:
+	case key.HasFormerField && canBeWritten: // earlier releases derive another identity
+	case len(rest) == 0 || isLong:
+		if !key.HasOwnField {
+			return ""
+		}
+	case slices.Max(rest) == 0:
 		return `,"again":` + strconv.Itoa(len(rest)) // equal times in one zone: see zoned_keys.go of package copies
-	case id.namesObjects || id.hasNaN || isLong:
+	}
+
+	if !canBeWritten {
 		fail("a map has a key of the type %.200s whose identity cannot be written; delete that entry with distgear state delete", keys.Name)
 	}
 	return `,"identity":"` + hex.EncodeToString(stored) + `"`

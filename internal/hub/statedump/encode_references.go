@@ -26,8 +26,8 @@ const (
 
 func (e *exporter) hasRoom() bool { return e.depth < deepestInPlace && len(e.out) < fullLine }
 
-func fitsInPlace(t *storedType, values uint64) bool {
-	return bytesOf(t, values) <= largestInPlace || t.isByte() && values <= longestInPlace
+func fitsInPlace(t *storedform.Type, values uint64) bool {
+	return bytesOf(t, values) <= largestInPlace || t.IsByte() && values <= longestInPlace
 }
 
 // mayStandInPlace reports whether a whole object that is not shared is small enough.
@@ -35,22 +35,21 @@ func (e *exporter) mayStandInPlace(object uint64, s shape) bool {
 	switch {
 	case !e.hasRoom():
 		return false
-	case s.class == ofMemory:
-		return fitsInPlace(s.typ, s.count)
-	case s.class == ofMap:
+	case s.Class == storedform.OfMemory:
+		return fitsInPlace(s.Type, s.Count)
+	case s.Class == storedform.OfMap:
 		// A map that a root leads to has the same form at any size, for the sake of users' filters.
 		_, o := e.find(object)
 		return o.Length == 0 || o.Length <= entriesInPlace && len(e.trail) == 0
-	case s.class == ofChannel:
-		_, length := e.describeBuffer(object)
-		return length <= bufferedInPlace
+	case s.Class == storedform.OfChannel:
+		return e.bufferOf(object).Length <= bufferedInPlace
 	}
 	return true
 }
 
 // pointer writes a pointer, a map, a channel, a function, or the value of an interface.
 func (e *exporter) pointer(u use, p storedform.Pointer) {
-	if p == (storedform.Pointer{}) {
+	if p.IsNil() {
 		e.put("null")
 		return
 	}
@@ -88,14 +87,14 @@ func (e *exporter) inPlace(u use, p storedform.Pointer, s shape) {
 // asUsual writes an object if the type of its pointer says enough about its shape, and reports whether it has.
 func (e *exporter) asUsual(u use, object uint64, s shape) bool {
 	usual := u.usualShape()
-	if s.class == ofMap && usual.class == ofMap {
+	if s.Class == storedform.OfMap && usual.Class == storedform.OfMap {
 		if _, o := e.find(object); s != usual && o.Length > 0 {
 			return false
 		}
 		e.content(object, s)
 		return true
 	}
-	if s.class != ofMemory || usual.class != ofMemory || s.typ != usual.typ || s.count < usual.count || u.typ.isSizeless {
+	if s.Class != storedform.OfMemory || usual.Class != storedform.OfMemory || s.Type != usual.Type || s.Count < usual.Count || u.typ.IsSizeless {
 		return false
 	}
 
@@ -103,35 +102,35 @@ func (e *exporter) asUsual(u use, object uint64, s shape) bool {
 	defer e.release(m)
 
 	// Go gives a small value room to spare. With package unsafe, a pointer to one element may mean many.
-	isUsual := s == usual || u.kind == catalogue.Interface || !s.isRow && !usual.isRow && e.withoutZeroes(m, s.typ.start(), s.count) <= 1
+	isUsual := s == usual || u.kind == catalogue.Interface || !s.IsRow && !usual.IsRow && e.withoutZeroes(m, s.Type.Start(), s.Count) <= 1
 	if isUsual {
-		e.value(m, u.typ.start())
+		e.value(m, u.typ.Start())
 	}
 	return isUsual
 }
 
 // content writes all of an object.
 func (e *exporter) content(object uint64, s shape) {
-	switch s.class {
-	case ofMemory:
+	switch s.Class {
+	case storedform.OfMemory:
 		m := e.open(object, s)
 		if s.isSingle() {
-			e.value(m, s.typ.start())
+			e.value(m, s.Type.Start())
 		} else {
-			e.array(m, s.typ.start(), s.count, "")
+			e.array(m, s.Type.Start(), s.Count, "")
 		}
 		e.release(m)
 
-	case ofMap:
+	case storedform.OfMap:
 		e.smallMap(object, s)
 
-	case ofChannel:
-		isClosed, length := e.describeBuffer(object)
-		e.begin(`{"closed":` + strconv.FormatBool(isClosed))
+	case storedform.OfChannel:
+		buffer := e.bufferOf(object)
+		e.begin(`{"closed":` + strconv.FormatBool(buffer.IsClosed))
 		e.begin(`,"buffer":[`)
-		for i := range length {
+		for i := range buffer.Length {
 			e.separate()
-			e.storedValue(s.typ, e.buffered(object, i))
+			e.storedValue(s.Type, e.buffered(object, i))
 		}
 		e.end("]")
 		e.end("}")
@@ -157,7 +156,7 @@ func (e *exporter) beginReference(u use, p storedform.Pointer) {
 		if s, id = e.describe(p.Target); id == 0 {
 			e.lastID++
 			id, e.queue = e.lastID, append(e.queue, queued{p.Target, e.lastID})
-			if s.class == ofMap && len(e.trail) > 0 {
+			if s.Class == storedform.OfMap && len(e.trail) > 0 {
 				e.paths[p.Target] = strings.Join(e.trail, ".")
 			}
 		}
@@ -191,13 +190,13 @@ func (e *exporter) describeTarget(u use, p storedform.Pointer, s shape) {
 	}
 }
 
-func (e *exporter) iface(l leaf) {
-	if l.number == 0 {
+func (e *exporter) iface(l storedform.Leaf) {
+	if l.Number == 0 {
 		e.put("null")
 		return
 	}
 
-	t := e.numbered(l.number)
+	t := e.numbered(l.Number)
 	e.begin(`{"$type":`)
 	e.putText(t.Name)
 	e.name("$value")
@@ -205,18 +204,18 @@ func (e *exporter) iface(l leaf) {
 	e.end("}")
 }
 
-func (e *exporter) string(l leaf) {
-	if l.number == uint64(len(l.text)) {
-		e.out = appendText(e.out, l.text, false)
+func (e *exporter) string(l storedform.Leaf) {
+	if l.HasText() {
+		e.out = appendText(e.out, l.Text, false)
 		return
 	}
 
-	u := use{kind: catalogue.String, typ: e.named("uint8"), length: l.number}
+	u := use{kind: catalogue.String, typ: e.Named("uint8"), length: l.Number}
 	if l.To == protocol.ToObject {
 		s, sharedAs := e.describe(l.Target)
-		if e.inKey || sharedAs == 0 && l.number <= longestInPlace && len(e.out) < fullLine && s.class == ofMemory && u.fits(l.Pointer, s) {
+		if e.inKey || sharedAs == 0 && l.Number <= longestInPlace && len(e.out) < fullLine && s.Class == storedform.OfMemory && u.fits(l.Pointer, s) {
 			m := e.open(l.Target, s)
-			e.text = m.appendText(e.text[:0], s, l)
+			e.text = m.AppendText(e.text[:0], l)
 			e.out = appendText(e.out, e.text, false)
 			e.release(m)
 			return
@@ -224,14 +223,14 @@ func (e *exporter) string(l leaf) {
 	}
 
 	e.beginReference(u, l.Pointer)
-	e.out = appendCount(append(e.out, `,"$len":`...), l.number)
+	e.out = appendCount(append(e.out, `,"$len":`...), l.Number)
 	e.end("}")
 }
 
 // slice writes a slice. If it is the member with a name, its spare capacity is another member.
-func (e *exporter) slice(m *memory, at spot, name string) {
-	p, elem := m.leafAt(at).Pointer, at.typ.elem()
-	length, capacity := m.numberAt(m.placeOf(at)+wordSize, wordSize), m.numberAt(m.placeOf(at)+2*wordSize, wordSize)
+func (e *exporter) slice(m *storedform.Memory, at storedform.Spot, name string) {
+	p, elem := m.Leaf(at).Pointer, at.Type.ElemType()
+	length, capacity := m.Bounds(at)
 	u := use{kind: catalogue.Slice, typ: elem, length: capacity}
 
 	var s shape
@@ -241,18 +240,18 @@ func (e *exporter) slice(m *memory, at spot, name string) {
 	}
 
 	switch {
-	case p == storedform.Pointer{}:
+	case p.IsNil():
 		e.put("null")
 	case length > capacity:
 		fail("a slice is longer than its capacity; look for a data race, and mend the slice with distgear state set")
-	case capacity == 0 && p.To != protocol.ToOwn && elem != nil && elem.isByte():
+	case capacity == 0 && p.To != protocol.ToOwn && elem != nil && elem.IsByte():
 		e.put(`""`)
 	case capacity == 0 && p.To != protocol.ToOwn:
 		e.put("[]")
-	case s.class == ofMemory && sharedAs == 0 && elem != nil && s.typ == elem.element && p.Address < s.count && u.fits(p, s) &&
-		e.hasRoom() && fitsInPlace(elem, capacity) && !elem.isSizeless && !e.endsInManyZeroes(p, s, length):
+	case s.Class == storedform.OfMemory && sharedAs == 0 && elem != nil && s.Type == elem.Element && p.Address < s.Count && u.fits(p, s) &&
+		e.hasRoom() && fitsInPlace(elem, capacity) && !elem.IsSizeless && !e.endsInManyZeroes(p, s, length):
 		target := e.open(p.Target, s)
-		e.sliceInPlace(target, spot{elem.layout().top, elem, p.Address}, length, capacity, name)
+		e.sliceInPlace(target, storedform.Spot{Node: elem.Form().Top, Type: elem, Index: p.Address}, length, capacity, name)
 		e.release(target)
 	default:
 		e.beginReference(u, p)
@@ -264,16 +263,16 @@ func (e *exporter) slice(m *memory, at spot, name string) {
 
 // endsInManyZeroes reports whether a slice of bytes looks like a buffer that is not full. In place, it would need all its zeroes.
 func (e *exporter) endsInManyZeroes(p storedform.Pointer, s shape, length uint64) bool {
-	if !s.typ.isByte() || length <= longInRow {
+	if !s.Type.IsByte() || length <= longInRow {
 		return false
 	}
 
 	m := e.open(p.Target, s)
 	defer e.release(m)
-	return e.withoutZeroes(m, s.typ.start().after(p.Address+length-longInRow), longInRow) == 0
+	return e.withoutZeroes(m, s.Type.Start().After(p.Address+length-longInRow), longInRow) == 0
 }
 
-func (e *exporter) sliceInPlace(m *memory, first spot, length, capacity uint64, name string) {
+func (e *exporter) sliceInPlace(m *storedform.Memory, first storedform.Spot, length, capacity uint64, name string) {
 	if length == capacity {
 		e.row(m, first, length, unbounded)
 		return
@@ -286,7 +285,7 @@ func (e *exporter) sliceInPlace(m *memory, first spot, length, capacity uint64, 
 	e.row(m, first, length, unbounded)
 
 	e.name(name + spareSuffix)
-	if spare := first.after(length); e.withoutZeroes(m, spare, capacity-length) == 0 {
+	if spare := first.After(length); e.withoutZeroes(m, spare, capacity-length) == 0 {
 		e.out = appendCount(e.out, capacity-length)
 	} else {
 		e.row(m, spare, capacity-length, unbounded)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -61,7 +62,7 @@ type queued struct {
 // hub may work during pause, and during the Write of w. An error of either ends the export.
 func Export(state *coordinator.Snapshot, origin Origin, w io.Writer, pause func() error) error {
 	return catch(func() {
-		s := &source{frozen: state.Heap, pause: pause}
+		s := &source{types: newTypes(), frozen: state.Heap, pause: pause}
 		h := header{Form: formName, Version: Version, Name: anyText(origin.Name), At: origin.At.UTC(), Copies: state.LastCopy, Clock: state.Heap.Clock}
 		for r := (protocol.Reader{Rest: state.Catalogue}); len(r.Rest) > 0; s.spend(workOfRead) {
 			encoded := r.Bytes()
@@ -142,14 +143,14 @@ func (e *exporter) writeObject(object uint64, id uint32) {
 	e.putText(s.String())
 
 	switch {
-	case s.class == ofMap:
+	case s.Class == storedform.OfMap:
 		e.endLine()
 		e.writeEntries(object, id, s)
-	case s.class == ofChannel:
+	case s.Class == storedform.OfChannel:
 		e.writeChannel(object, id, s)
-	case s.class != ofMemory:
+	case s.Class != storedform.OfMemory:
 		e.endLine()
-	case s.count > 1 && bytesOf(s.typ, s.count) > longInRow:
+	case s.Count > 1 && bytesOf(s.Type, s.Count) > longInRow:
 		e.endLine()
 		e.writeRow(object, id, s)
 	default:
@@ -172,25 +173,25 @@ func (e *exporter) wholeRow(object uint64, s shape) {
 	m := e.open(object, s)
 	defer e.release(m)
 
-	used := e.withoutZeroes(m, s.typ.start(), s.count)
-	e.row(m, s.typ.start(), used, unbounded)
-	e.countZeroes(s.count - used)
+	used := e.withoutZeroes(m, s.Type.Start(), s.Count)
+	e.row(m, s.Type.Start(), used, unbounded)
+	e.countZeroes(s.Count - used)
 }
 
 // writeRow writes the parts of a large slice or array.
 func (e *exporter) writeRow(object uint64, id uint32, s shape) {
-	m, start := e.open(object, s), s.typ.start()
+	m, start := e.open(object, s), s.Type.Start()
 	defer e.release(m)
 
-	perPart := max(uint64(fullPart/bytesOf(s.typ, 1)), 1)
-	for from := uint64(0); from < s.count; {
+	perPart := max(uint64(fullPart/bytesOf(s.Type, 1)), 1)
+	for from := uint64(0); from < s.Count; {
 		e.beginLine("in", object, id)
 		e.out = strconv.AppendUint(append(e.out, `,"from":`...), from, 10)
 		e.put(`,"values":`)
 
-		length := min(perPart, s.count-from)
-		used := e.withoutZeroes(m, start.after(from), length)
-		if written := e.row(m, start.after(from), used, fullPart); written < used {
+		length := min(perPart, s.Count-from)
+		used := e.withoutZeroes(m, start.After(from), length)
+		if written := e.row(m, start.After(from), used, fullPart); written < used {
 			length, used = written, written
 		}
 		e.countZeroes(length - used)
@@ -198,7 +199,7 @@ func (e *exporter) writeRow(object uint64, id uint32, s shape) {
 		from += length
 		e.out = strconv.AppendUint(append(e.out, `,"to":`...), from, 10)
 		e.endLine()
-		clear(m.blocks)
+		m.ForgetBlocks()
 	}
 }
 
@@ -211,14 +212,14 @@ func (e *exporter) countZeroes(count uint64) {
 }
 
 func (e *exporter) writeChannel(object uint64, id uint32, s shape) {
-	isClosed, length := e.describeBuffer(object)
-	e.out = strconv.AppendBool(append(e.out, `,"value":{"closed":`...), isClosed)
+	buffer := e.bufferOf(object)
+	e.out = strconv.AppendBool(append(e.out, `,"value":{"closed":`...), buffer.IsClosed)
 	e.put("}")
 	e.endLine()
 
-	for i := range length {
+	for i := range buffer.Length {
 		e.beginLine("in", object, id)
-		e.storedMember("value", s.typ, e.buffered(object, i))
+		e.storedMember("value", s.Type, e.buffered(object, i))
 		e.endLine()
 	}
 }

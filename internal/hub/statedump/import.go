@@ -4,6 +4,7 @@ package statedump
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -93,7 +94,7 @@ type openObject struct {
 // that of r or of to.
 func Import(r io.Reader, to Destination) (summary Summary, err error) {
 	im := &importer{
-		committer: committer{to: to}, listed: map[uint32]listedObject{}, shapeIndexes: map[shape]uint32{},
+		committer: committer{to: to}, types: newTypes(), listed: map[uint32]listedObject{}, shapeIndexes: map[shape]uint32{},
 		dutyTables: map[uint64]bool{}, paths: map[uint32]uint64{}, mapsByPath: map[uint64]uint32{},
 		seen: map[uint64]uint32{}, seed: maphash.MakeSeed(),
 	}
@@ -104,7 +105,7 @@ func Import(r io.Reader, to Destination) (summary Summary, err error) {
 	})
 
 	if fault, ok := errors.AsType[*Fault](err); ok && lines != nil {
-		return summary, &Fault{fmt.Sprintf("line %d: %s%s", lines.line, im.describePath(), fault.Text)}
+		return summary, storedform.Faultf("line %d: %s%s", lines.line, im.describePath(), fault.Text)
 	}
 	return summary, err
 }
@@ -213,17 +214,17 @@ func (im *importer) objectOfRoot(r root, lastCopy uint32) uint64 {
 		fail("the root %.200q has no object", r.Path)
 	}
 	if r.ID == 0 {
-		return im.newObject(shape{class: ofMap}) // garbage, like the one that the root has had
+		return im.newObject(shape{Class: storedform.OfMap}) // garbage, like the one that the root has had
 	}
 
 	s := im.parseShape(string(r.Type))
 	object := im.mention(r.ID, s)
 	if protocol.IsDutyRoot(string(r.Path)) {
-		if owner := (&protocol.Reader{Rest: r.Record}).DutyTable().Owner; s.class != ofMap || owner > lastCopy {
+		if owner := (&protocol.Reader{Rest: r.Record}).DutyTable().Owner; s.Class != storedform.OfMap || owner > lastCopy {
 			fail("the root %.200q is no table of a former copy's work", r.Path)
 		}
 		im.dutyTables[object] = true
-	} else if r.IsVariable && s.class != ofMemory {
+	} else if r.IsVariable && s.Class != storedform.OfMemory {
 		fail("the root %.200q is a variable, and no %.200s", r.Path, s)
 	}
 	return object
@@ -293,7 +294,7 @@ func parseUint(raw []byte) uint64 {
 	if err != nil {
 		fail("%v", err)
 	}
-	return littleEndian(stored)
+	return binary.LittleEndian.Uint64(stored)
 }
 
 // readLine reads any line but the first. For the last it returns the number of lines that the export has written.
@@ -333,7 +334,7 @@ func (im *importer) recordPath(id uint32, path uint64) {
 	im.paths[id] = path
 
 	known := im.listed[id]
-	if im.shapes[known.shape].class != ofMap {
+	if im.shapes[known.shape].Class != storedform.OfMap {
 		return
 	}
 	if _, isTaken := im.mapsByPath[path]; isTaken || known.isInList {
@@ -354,19 +355,19 @@ func (im *importer) readObject(id uint32, line object) {
 	im.undefined--
 
 	switch {
-	case s.class == ofMap && s.typ != nil:
+	case s.Class == storedform.OfMap && s.Type != nil:
 		im.addEntries(object, s, nil) // the map keeps its type without entries too
-	case s.class == ofChannel:
+	case s.Class == storedform.OfChannel:
 		im.enter("value")
 		im.open = openObject{id: id, buffer: im.readBuffer(object, s, line.require("value"))}
 		im.leave()
-	case s.class != ofMemory:
-	case s.count > 1 && bytesOf(s.typ, s.count) > longInRow:
+	case s.Class != storedform.OfMemory:
+	case s.Count > 1 && bytesOf(s.Type, s.Count) > longInRow:
 		im.open = openObject{id: id}
 	case s.isLongRow():
-		d := im.newDraft(s.count)
-		im.readRow(d, s.typ.start(), s.count, line, "value")
-		im.finishObject(object, s, d)
+		m := im.newMemory(s.Type, s.Count)
+		im.readRow(m, s.Type.Start(), s.Count, line, "value")
+		im.finishObject(object, m)
 	default:
 		raw := line.require("value")
 		im.enter("value")
@@ -393,12 +394,12 @@ func (im *importer) readPart(id uint32, path uint64, line object) {
 	}
 
 	switch s, object := im.shapes[known.shape], im.objectOf(id); {
-	case s.class == ofMap:
+	case s.Class == storedform.OfMap:
 		im.readPair(object, s, line, im.seen)
 	case id != im.open.id:
 		fail("this is a part of the object %d, which has no parts, or whose parts must follow its line %d", id, known.line)
-	case s.class == ofChannel:
-		im.addValue(&im.open.buffer, func(d *draft) { im.member(line, "value", d, s.typ.start(), true) })
+	case s.Class == storedform.OfChannel:
+		im.addValue(&im.open.buffer, func(m *storedform.Memory) { im.member(line, "value", m, s.Type.Start(), true) })
 	default:
 		im.readElements(object, s, line)
 	}
@@ -408,26 +409,26 @@ const keepAllParts = "a slice or an array keeps its length, so set elements to z
 
 func (im *importer) readElements(object uint64, s shape, line object) {
 	from, to := parseUint(line.require("from")), parseUint(line.require("to"))
-	if from != im.open.next || to <= from || to > s.count {
-		fail("this has the elements from %d to %d of %d, and the next is %d; %s", from, to, s.count, im.open.next, keepAllParts)
+	if from != im.open.next || to <= from || to > s.Count {
+		fail("this has the elements from %d to %d of %d, and the next is %d; %s", from, to, s.Count, im.open.next, keepAllParts)
 	}
 	im.open.next = to
 
-	d := im.newDraft(s.count)
-	im.readRow(d, s.typ.start().after(from), to-from, line, "values")
-	im.fill(protocol.RecordMemory, object, d)
-	im.release(d)
+	m := im.newMemory(s.Type, s.Count)
+	im.readRow(m, s.Type.Start().After(from), to-from, line, "values")
+	im.fill(protocol.RecordMemory, object, m)
+	im.release(m)
 }
 
 // readRow reads the elements in a member of a line. With the zeroes that the line leaves out, they must have a length.
-func (im *importer) readRow(d *draft, first spot, length uint64, line object, name string) {
+func (im *importer) readRow(m *storedform.Memory, first storedform.Spot, length uint64, line object, name string) {
 	raw, zeroes := line.require(name), uint64(0)
 	if given := line.take("zeroes"); given != nil {
 		zeroes = parseLength(given)
 	}
 
 	im.enter(name)
-	if read := im.row(d, first, raw, length); read+zeroes != length {
+	if read := im.row(m, first, raw, length); read+zeroes != length {
 		fail(`this has %d elements and %d "zeroes", and must have %d in all; %s`, read, zeroes, length, keepAllParts)
 	}
 	im.leave()
@@ -439,9 +440,9 @@ func (im *importer) closeObject() {
 		return
 	}
 
-	if s := im.shapes[im.listed[im.open.id].shape]; s.class == ofChannel {
+	if s := im.shapes[im.listed[im.open.id].shape]; s.Class == storedform.OfChannel {
 		im.finishBuffer(&im.open.buffer)
-	} else if im.open.next < s.count {
+	} else if im.open.next < s.Count {
 		fail("the object %d lacks its elements from %d on; %s", im.open.id, im.open.next, keepAllParts)
 	}
 	im.open = openObject{}

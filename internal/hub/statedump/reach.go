@@ -11,6 +11,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -133,7 +134,7 @@ func (c *census) visitNeighbours(n *neighbourhood) {
 		}
 		for number := uint64(0); inKey>>i&1 != 0 && number < blocks; number++ {
 			view, o := c.find(id)
-			c.visitKey(s.typ, s.count, view.Block(o, number))
+			c.visitKey(s.Type, s.Count, view.Block(o, number))
 		}
 	}
 }
@@ -150,19 +151,18 @@ func (c *census) internShape(o *heap.Object) uint32 {
 
 func (c *census) visit(id uint64, s shape, blocks uint64) {
 	switch {
-	case s.class == ofMap && s.typ != nil:
-		keys := c.named(s.typ.Key)
+	case s.Class == storedform.OfMap && s.Type != nil:
+		keys := s.Type.KeyType()
 		c.eachBucket(id, func(entries []protocol.Entry) {
 			for _, e := range entries {
 				if firstNamed(e.Key) != 0 {
-					c.visitKey(keys, keys.count, e.Key)
+					c.visitKey(keys, keys.Count, e.Key)
 				}
 				c.visitChanges(e.Element)
 			}
 		})
-	case s.class == ofChannel:
-		_, length := c.describeBuffer(id)
-		for i := range length {
+	case s.Class == storedform.OfChannel:
+		for i := range c.bufferOf(id).Length {
 			c.visitChanges(c.buffered(id, i))
 		}
 	default:
@@ -182,15 +182,15 @@ func (c *census) visitChanges(changes []byte) {
 	}
 }
 
-func (c *census) visitKey(t *storedType, elements uint64, changes []byte) {
+func (c *census) visitKey(t *storedform.Type, elements uint64, changes []byte) {
 	var change protocol.Change
 	for r := (protocol.Reader{Rest: changes}); r.Change(&change); changes = r.Rest {
 		if !change.IsLeaf() || change.Number == 0 {
 			continue
 		}
 
-		n, _, _ := t.layout().AtPlace(elements, change.Offset)
-		if kind := n.Type.Kind; kind == catalogue.String || kind == catalogue.Interface && !c.numbered(readLeaf(changes).number).isPointerShaped {
+		n, _, _ := t.Form().AtPlace(elements, change.Offset)
+		if kind := n.Type.Kind; kind == catalogue.String || kind == catalogue.Interface && !c.numbered(storedform.ReadLeaf(changes).Number).IsPointerShaped {
 			c.reachInKey(change.Number)
 		} else {
 			c.reach(change.Number)

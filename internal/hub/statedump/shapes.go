@@ -1,6 +1,6 @@
 package statedump
 
-// This file says what an object is, and which references it can serve.
+// This file spells the shape of an object, and says which references it can serve.
 
 import (
 	"fmt"
@@ -14,123 +14,78 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-type class byte
+// A shape has these texts:
+//
+//   - memory: T, [4]T for a slice or an array, or (2)T for a value with room to spare
+//   - a map: make(map[K]V), or make(map) if it has never had an entry
+//   - a channel: make(chan T, 8), or timer(T, 1) for that of a timer
+//   - an anchor: elsewhere(WHAT)
+type shape storedform.Shape
 
-const (
-	noClass   class = iota
-	ofMemory        // T, [4]T for a slice or an array, or (2)T for a value with room to spare
-	ofMap           // make(map[K]V), or make(map) if it has never had an entry
-	ofChannel       // make(chan T, 8)
-	ofTimer         // timer(T, 1): the channel of a timer in a copy
-	ofAnchor        // elsewhere(WHAT): something else that only its maker can use
-)
-
-// A shape is the declaration of an object. Equal ones are ==.
-type shape struct {
-	class  class
-	isRow  bool
-	typ    *storedType // of the elements of memory, of the values of a channel, or of the map
-	count  uint64      // of those elements, or the capacity
-	anchor string
-}
-
-// shapeOf reads the shape of a stored object.
+// shapeOf reads the shape of a stored object, whose type the catalogue must have.
 func (ts *types) shapeOf(o *heap.Object) shape {
-	r := protocol.Reader{Rest: []byte(o.Rest)}
-	switch o.Class {
-	case protocol.Map:
-		if len(o.MapType) == 0 {
-			return shape{class: ofMap}
-		}
-		return shape{class: ofMap, typ: ts.numbered((&protocol.Reader{Rest: o.MapType}).Uint())}
-	case protocol.Channel:
-		return shape{class: ofChannel, typ: ts.numbered(r.Uint()), count: r.Uint()}
-	case protocol.Immovable:
-		if r.Bool() {
-			return shape{class: ofTimer, typ: ts.numbered(r.Uint()), count: r.Uint()}
-		}
-		return shape{class: ofAnchor, anchor: r.Text()}
-	default:
-		return shape{class: ofMemory, typ: ts.numbered(r.Uint()).element, count: r.Uint(), isRow: r.Bool()}
+	s := shape(ts.ShapeOf(*o))
+	needsType := s.Class != storedform.OfAnchor && (s.Class != storedform.OfMap || len(o.MapType) > 0)
+	if needsType && s.Type == nil {
+		fail("an object has a type that the catalogue lacks")
 	}
-}
-
-// encode undoes shapeOf.
-func (s shape) encode() string {
-	w := protocol.Writer{byte(protocol.Immovable), 0}
-	switch s.class {
-	case ofMemory:
-		return storedform.MemoryShape(s.typ.layout().Form, s.count, s.isRow)
-	case ofMap:
-		return storedform.MapShape
-	case ofAnchor:
-		w.Bool(false)
-		w.Text(s.anchor)
-		return string(w)
-	case ofTimer:
-		w.Bool(true)
-	default:
-		w[0] = byte(protocol.Channel)
-	}
-	w.Uint(s.typ.Number)
-	w.Uint(s.count)
-	return string(w)
+	return s
 }
 
 func (s shape) String() string {
-	switch count := strconv.FormatUint(s.count, 10); {
-	case s.class == ofAnchor:
-		return "elsewhere(" + s.anchor + ")"
-	case s.class == ofTimer:
-		return "timer(" + s.typ.Name + ", " + count + ")"
-	case s.class == ofChannel:
-		return "make(chan " + s.typ.Name + ", " + count + ")"
-	case s.class == ofMap && s.typ == nil:
+	switch count := strconv.FormatUint(s.Count, 10); {
+	case s.Class == storedform.OfAnchor:
+		return "elsewhere(" + s.Anchor + ")"
+	case s.Class == storedform.OfTimer:
+		return "timer(" + s.Type.Name + ", " + count + ")"
+	case s.Class == storedform.OfChannel:
+		return "make(chan " + s.Type.Name + ", " + count + ")"
+	case s.Class == storedform.OfMap && s.Type == nil:
 		return "make(map)"
-	case s.class == ofMap:
-		return "make(" + s.typ.Name + ")"
-	case s.isRow:
-		return "[" + count + "]" + s.typ.Name
-	case s.count != 1:
-		return "(" + count + ")" + s.typ.Name
+	case s.Class == storedform.OfMap:
+		return "make(" + s.Type.Name + ")"
+	case s.IsRow:
+		return "[" + count + "]" + s.Type.Name
+	case s.Count != 1:
+		return "(" + count + ")" + s.Type.Name
 	}
-	return s.typ.Name
+	return s.Type.Name
 }
 
 // parseShape undoes String.
 func (ts *types) parseShape(text string) shape {
 	if anchor, ok := cutCall(text, "elsewhere("); ok {
-		return shape{class: ofAnchor, anchor: anchor}
+		return shape{Class: storedform.OfAnchor, Anchor: anchor}
 	}
 	if inner, ok := cutCall(text, "timer("); ok {
-		return ts.parseChannel(ofTimer, inner)
+		return ts.parseChannel(storedform.OfTimer, inner)
 	}
 	if inner, ok := cutCall(text, "make(chan "); ok {
-		return ts.parseChannel(ofChannel, inner)
+		return ts.parseChannel(storedform.OfChannel, inner)
 	}
 	if name, ok := cutCall(text, "make("); ok {
 		if name == "map" {
-			return shape{class: ofMap}
+			return shape{Class: storedform.OfMap}
 		}
 		if t := ts.defined(name); t.Kind == catalogue.Map {
-			return shape{class: ofMap, typ: t}
+			return shape{Class: storedform.OfMap, Type: t}
 		}
 		fail("%.200s is no map", name)
 	}
 
-	s := shape{class: ofMemory, count: 1}
+	s := shape{Class: storedform.OfMemory, Count: 1}
 	if end := strings.IndexAny(text, "])"); end > 1 && (text[0] == '[' || text[0] == '(') {
-		s.isRow, s.count, text = text[0] == '[', parseCount(text[1:end]), text[end+1:]
+		s.IsRow, s.Count, text = text[0] == '[', parseCount(text[1:end]), text[end+1:]
 	}
-	if s.typ = ts.defined(text); s.typ.Kind == catalogue.Array {
-		fail("an object has no arrays as its elements; count those of %.200s", s.typ.element.Name)
+	if s.Type = ts.defined(text); s.Type.Kind == catalogue.Array {
+		fail("an object has no arrays as its elements; count those of %.200s", s.Type.Element.Name)
 	}
 	return s
 }
 
-func (ts *types) parseChannel(c class, text string) shape {
+func (ts *types) parseChannel(c storedform.Class, text string) shape {
 	comma := max(strings.LastIndex(text, ","), 0)
-	return shape{class: c, typ: ts.defined(text[:comma]), count: parseCount(strings.TrimSpace(text[comma+1:]))}
+	return shape{Class: c, Type: ts.defined(text[:comma]), Count: parseCount(strings.TrimSpace(text[comma+1:]))}
 }
 
 // cutCall returns the text between a prefix such as "make(" and the last parenthesis, and reports whether it has both.
@@ -149,43 +104,43 @@ func parseCount(digits string) uint64 {
 }
 
 // bytesOf returns the stored size of some values of a type. It counts a byte for one that has none.
-func bytesOf(t *storedType, values uint64) float64 {
-	return float64(values) * float64(t.count) * float64(max(t.layout().Size(), 1))
+func bytesOf(t *storedform.Type, values uint64) float64 {
+	return float64(values) * float64(t.Count) * float64(max(t.Form().Size(), 1))
 }
 
 // isSingle reports whether the content of memory is one value, and no list.
-func (s shape) isSingle() bool { return s.count == 1 && !s.isRow }
+func (s shape) isSingle() bool { return s.Count == 1 && !s.IsRow }
 
 // isLongRow reports whether the line of an object leaves out the zeroes at its end. A slice can also lie in an object that
 // is no row.
-func (s shape) isLongRow() bool { return s.count > shortArray }
+func (s shape) isLongRow() bool { return s.Count > shortArray }
 
 // A use is what the holder of a pointer takes its target for.
 type use struct {
-	kind      catalogue.Kind // of the holder; Interface for the value in one
-	typ       *storedType    // of the target, of a channel's values, or of the map; nil if the state has never had one
-	length    uint64         // the values of that type which the holder can reach
-	isUntyped bool           // the holder is an unsafe.Pointer
+	kind      catalogue.Kind   // of the holder; Interface for the value in one
+	typ       *storedform.Type // of the target, of a channel's values, or of the map; nil if the state has never had one
+	length    uint64           // the values of that type which the holder can reach
+	isUntyped bool             // the holder is an unsafe.Pointer
 }
 
 // useOf returns that of a pointer, map, channel or function of a type.
-func useOf(t *storedType) use {
+func useOf(t *storedform.Type) use {
 	switch t.Kind {
 	case catalogue.Map:
 		return use{kind: t.Kind, typ: t}
 	case catalogue.Pointer, catalogue.Chan:
-		return use{kind: t.Kind, typ: t.elem(), length: 1, isUntyped: t.Elem == ""}
+		return use{kind: t.Kind, typ: t.ElemType(), length: 1, isUntyped: t.Elem == ""}
 	default:
 		return use{kind: t.Kind}
 	}
 }
 
 // useInInterface returns that of the pointer in an interface that holds a type.
-func useInInterface(t *storedType) use {
-	if !t.isPointerShaped {
+func useInInterface(t *storedform.Type) use {
+	if !t.IsPointerShaped {
 		return use{kind: catalogue.Interface, typ: t, length: 1}
 	}
-	if word := t.wordInInterface(); word != nil {
+	if word := t.WordInInterface(); word != nil {
 		return useOf(word)
 	}
 	return use{kind: catalogue.Pointer}
@@ -196,9 +151,9 @@ func (u use) usualShape() shape {
 	switch {
 	case u.typ == nil:
 	case u.kind == catalogue.Map:
-		return shape{class: ofMap, typ: u.typ}
+		return shape{Class: storedform.OfMap, Type: u.typ}
 	case u.kind == catalogue.Pointer, u.kind == catalogue.Interface:
-		return shape{class: ofMemory, typ: u.typ.element, count: u.typ.count, isRow: u.typ.Kind == catalogue.Array}
+		return shape{Class: storedform.OfMemory, Type: u.typ.Element, Count: u.typ.Count, IsRow: u.typ.Kind == catalogue.Array}
 	}
 	return shape{}
 }
@@ -207,7 +162,7 @@ func (u use) usualShape() shape {
 func (u use) fits(p storedform.Pointer, s shape) bool {
 	switch p.To {
 	case protocol.ToImage:
-		hasNoBytes := u.isUntyped || u.typ != nil && u.typ.isSizeless && u.kind != catalogue.Chan
+		hasNoBytes := u.isUntyped || u.typ != nil && u.typ.IsSizeless && u.kind != catalogue.Chan
 		return hasNoBytes || u.length == 0 && (u.kind == catalogue.Slice || u.kind == catalogue.String)
 	case protocol.ToOwn:
 		return true // each copy compares the type of the name with its own
@@ -217,15 +172,15 @@ func (u use) fits(p storedform.Pointer, s shape) bool {
 
 	switch u.kind {
 	case catalogue.Map:
-		return p.Address == 0 && s.class == ofMap && (s.typ == nil || s.typ.Key == u.typ.Key && isSameOrWidened(s.typ.Elem, u.typ.Elem))
+		return p.Address == 0 && s.Class == storedform.OfMap && (s.Type == nil || s.Type.Key == u.typ.Key && isSameOrWidened(s.Type.Elem, u.typ.Elem))
 	case catalogue.Chan:
-		return p.Address == 0 && (s.class == ofChannel || s.class == ofTimer) && s.typ == u.typ
+		return p.Address == 0 && (s.Class == storedform.OfChannel || s.Class == storedform.OfTimer) && s.Type == u.typ
 	case catalogue.Func:
-		return p.Address == 0 && s.class == ofMemory && (s.typ.Name == catalogue.FuncValue || strings.HasPrefix(s.typ.Name, "closure{"))
+		return p.Address == 0 && s.Class == storedform.OfMemory && s.Type.IsClosure()
 	case catalogue.Weak:
-		return s.class == ofAnchor
+		return s.Class == storedform.OfAnchor
 	default:
-		return u.isUntyped || s.class == ofAnchor || s.class == ofMemory && u.typ != nil && u.fitsMemory(p.Address, s)
+		return u.isUntyped || s.Class == storedform.OfAnchor || s.Class == storedform.OfMemory && u.typ != nil && u.fitsMemory(p.Address, s)
 	}
 }
 
@@ -243,40 +198,36 @@ func (u use) seal(p storedform.Pointer, s shape) string {
 }
 
 func (u use) fitsMemory(address uint64, s shape) bool {
-	if s.count == 0 {
-		return u.typ.isSizeless
+	if s.Count == 0 {
+		return u.typ.IsSizeless
 	}
-	n, value, within := s.typ.layout().AtAddress(s.count, address)
+	n, value, within := s.Type.Form().AtAddress(s.Count, address)
 	if n == nil || n.Type == nil {
 		return false
 	}
 
 	rest := n.Len - value%n.Len
 	if n.Parent == nil {
-		rest = s.count - value
+		rest = s.Count - value
 	}
-	element, needed := u.typ.element, float64(u.length)*float64(u.typ.count)
-	if within == 0 && (n.Type == element.Type || isSameOrWidened("[]"+n.Type.Name, "[]"+element.Name)) {
+	element, needed := u.typ.Element, float64(u.length)*float64(u.typ.Count)
+	if within == 0 && (n.Type.Number == element.Number || isSameOrWidened("[]"+n.Type.Name, "[]"+element.Name)) {
 		return needed <= float64(rest)
 	}
-	return storedform.IsPlain(n.Type) && storedform.IsPlain(element.Type) && needed*float64(element.Size) <= float64(rest*n.Size-within)
+	return storedform.IsPlain(n.Type.Kind) && storedform.IsPlain(element.Kind) && needed*float64(element.Size) <= float64(rest*n.Size-within)
 }
 
 // isSameOrWidened reports whether two types differ at most in the width of their numbers.
-func isSameOrWidened(a, b string) bool {
-	_, isWider := catalogue.Widen(a, b)
-	_, isNarrower := catalogue.Widen(b, a)
-	return a == b || isWider || isNarrower
-}
+func isSameOrWidened(a, b string) bool { return a == b || storedform.IsWidened(a, b) }
 
 // hasAddress reports whether a copy could follow a pointer into an object.
 func (s shape) hasAddress(address uint64) bool {
-	if address == 0 || s.class == ofAnchor {
+	if address == 0 || s.Class == storedform.OfAnchor {
 		return true
 	}
-	if s.class != ofMemory || s.count == 0 {
+	if s.Class != storedform.OfMemory || s.Count == 0 {
 		return false
 	}
-	n, _, _ := s.typ.layout().AtAddress(s.count, address)
+	n, _, _ := s.Type.Form().AtAddress(s.Count, address)
 	return n != nil
 }

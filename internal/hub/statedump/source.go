@@ -4,6 +4,7 @@ package statedump
 // has returned. Each function here pauses only before it reads.
 
 import (
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -18,11 +19,10 @@ const (
 
 type source struct {
 	types
+	memories
 	frozen *heap.Frozen
 	pause  func() error
 	work   int
-
-	unused []*memory
 }
 
 func (s *source) spend(work int) {
@@ -43,36 +43,30 @@ func (s *source) find(id uint64) (*heap.View, heap.Object) {
 	return view, o
 }
 
-// newMemory returns a memory with a list of changes. It may be given back with release.
-func (s *source) newMemory(t *storedType, elements uint64, changes []byte) (m *memory) {
-	if last := len(s.unused) - 1; last >= 0 {
-		m, s.unused = s.unused[last], s.unused[:last]
-	} else {
-		m = new(memory)
-	}
-	m.reset(t, elements, changes)
+// decode returns the memory that a list of changes makes. It may be given back with release.
+func (s *source) decode(t *storedform.Type, elements uint64, changes []byte) *storedform.Memory {
+	m := s.newMemory(t, elements)
+	failIf(m.Decode(changes))
 	return m
 }
 
-func (s *source) release(m *memory) { s.unused = append(s.unused, m) }
-
 // open returns the memory of an object.
-func (s *source) open(id uint64, of shape) (m *memory) {
+func (s *source) open(id uint64, of shape) (m *storedform.Memory) {
 	view, o := s.find(id)
 	if o.Size <= protocol.BlockSize {
-		m = s.newMemory(of.typ, of.count, view.Block(o, 0))
+		m = s.decode(of.Type, of.Count, view.Block(o, 0))
 	} else {
-		m = s.newMemory(of.typ, of.count, nil)
-		m.blocks, m.load = map[uint64]*block{}, func(number uint64) []byte {
+		m = s.decode(of.Type, of.Count, nil)
+		m.LoadBlock = func(number uint64) {
 			view, o := s.find(id)
-			return view.Block(o, number)
+			failIf(m.Decode(view.Block(o, number)))
 		}
 	}
 
 	// Any other fact says that copies have added to a word at the same time. Its value is in the memory.
 	for key, value := range o.Facts() {
 		if place, isWide := catalogue.PlaceOfWide(key); isWide {
-			m.setWide(place, value)
+			failIf(m.DecodeWide(place, value))
 		}
 	}
 	return m
@@ -88,12 +82,9 @@ func (s *source) eachBucket(id uint64, visit func([]protocol.Entry)) {
 	}
 }
 
-// describeBuffer reads a channel's fact. Only that has the length if the values have no size.
-func (s *source) describeBuffer(id uint64) (isClosed bool, length uint64) {
-	_, o := s.find(id)
-	r := protocol.Reader{Rest: o.Fact(0)}
-	isClosed, _, length = r.Bool(), r.Uint(), r.Uint()
-	return isClosed, length
+func (s *source) bufferOf(channel uint64) storedform.Buffer {
+	_, o := s.find(channel)
+	return storedform.BufferOf(o)
 }
 
 // buffered returns the changes of a value in a channel, which are valid until the next spend.

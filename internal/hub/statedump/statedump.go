@@ -1,5 +1,6 @@
 // Package statedump writes the state of a server's copies as JSON Lines, and makes a state of such a file. It needs no
 // build of the server. docs/reference/state-files.md describes the form, and docs/adr/state-files.md gives the reasons.
+// Package storedform decodes the values, and derives the identities of keys.
 //
 //	err := statedump.Export(snapshot, statedump.Origin{Name: "shop", At: now}, file, pause)
 //	summary, err := statedump.Import(file, destination)
@@ -13,8 +14,8 @@
 // # Files
 //
 //   - header.go: the first line, with the catalogue and the roots
-//   - types.go, shapes.go: the types of the catalogue; what an object is, and which references it can serve
-//   - memory.go, identity.go, times.go: stored bytes by their places; the identities of keys; the text of a time
+//   - types.go, shapes.go: the catalogue; the text of a shape, and which references an object can serve
+//   - times.go: the text of a time
 //   - source.go, reach.go: reading the frozen heap; which objects are alive, and which are shared
 //   - export.go, encode.go, encode_references.go, encode_maps.go: the lines, and the values in them
 //   - scan.go: the syntax of JSON
@@ -23,24 +24,22 @@
 package statedump
 
 import (
-	"fmt"
 	"runtime"
+
+	"github.com/distgear/distgear/internal/hub/storedform"
 )
 
 // Version is that of the form.
 const Version = 1
 
 const (
-	wordSize = 8
+	wordSize = storedform.WordSize
 
 	// mostLine is the size in bytes of the longest line. Only a single struct, key or element can make one so long.
 	mostLine = 64 << 20
 
 	// mostDepth bounds the nesting of JSON. jq reads 256 levels.
 	mostDepth = 250
-
-	// mostObject is the size in bytes of the largest object that a hub takes from a copy.
-	mostObject = 64 << 30
 
 	// shortArray is the length up to which an array has all its elements. A longer one leaves out the zeroes at its end.
 	shortArray = 64
@@ -53,14 +52,12 @@ const (
 )
 
 // A Fault says what is wrong with a file, or what keeps a state from being written as one.
-type Fault struct{ Text string }
-
-func (f *Fault) Error() string { return f.Text }
+type Fault = storedform.Fault
 
 // An abort ends Export or Import from any depth of a value.
 type abort struct{ err error }
 
-func fail(format string, args ...any) { panic(abort{&Fault{fmt.Sprintf(format, args...)}}) }
+func fail(format string, args ...any) { panic(abort{storedform.Faultf(format, args...)}) }
 
 func failIf(err error) {
 	if err != nil {
@@ -75,9 +72,11 @@ func catch(work func()) (err error) {
 		case nil:
 		case abort:
 			err = cause.err
+		case *Fault:
+			err = cause
 		case runtime.Error:
 			// Nothing has ever compared the types with each other, or with the heap. That must not end the hub.
-			err = &Fault{fmt.Sprintf("the values contradict the description of their types: %v", cause)}
+			err = storedform.Faultf("the values contradict the description of their types: %v", cause)
 		default:
 			panic(cause)
 		}

@@ -355,10 +355,10 @@ func TestImport_AnEntryFromAnotherExportFindsNoShard(t *testing.T) {
 
 func TestImport_TakesAConversionOnlyAsItWasExported(t *testing.T) {
 	// The program reads two of its numbers as a slice of bytes, whose capacity reaches beyond them.
-	named := func(name string) *storedType {
-		return &storedType{Type: &catalogue.Type{Definition: catalogue.Definition{Name: name}}}
+	named := func(name string) *storedform.Type {
+		return &storedform.Type{Definition: catalogue.Definition{Name: name}}
 	}
-	holder, array := use{kind: catalogue.Slice, typ: named("uint8"), length: 17}, shape{class: ofMemory, isRow: true, typ: named("int"), count: 4}
+	holder, array := use{kind: catalogue.Slice, typ: named("uint8"), length: 17}, shape{Class: storedform.OfMemory, IsRow: true, Type: named("int"), Count: 4}
 	converted := fmt.Sprintf(`"raw":{"$ref":4,"$at":2,"$of":"[4]int","$unsafe":%q,"$len":1,"$cap":17}`, holder.seal(storedform.Pointer{To: protocol.ToObject, Address: 2}, array))
 
 	file := strings.Replace(shopFile(t), `"raw":{"$base64":"AAE="},"raw$spare":6`, converted, 1)

@@ -1,48 +1,48 @@
 package statedump
 
-// This file writes the fields wall and ext of a time.Time as text, and reads them back exactly. The text is the time in
+// This file writes a time.Time as text, and reads it back exactly. The text is the time in
 // UTC, then the variable with its zone if there is one, and then any monotonic reading.
 //
 // The reading is the difference from the wall clock. So a time whose date a user has changed still compares as it reads.
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/hub/storedform"
+	"github.com/distgear/distgear/internal/woven/catalogue"
 )
 
-const (
-	hasMonotonic   = 1 << 63
-	nanosecondBits = 30
-	secondBits     = 33
+type timeFields struct{ wall, ext, loc storedform.Spot }
 
-	// Seconds from the year 1.
-	secondsTo1885  = (1884*365 + 1884/4 - 1884/100 + 1884/400) * 86400
-	secondsTo1970  = (1969*365 + 1969/4 - 1969/100 + 1969/400) * 86400
-	secondsTo10000 = (9999*365 + 9999/4 - 9999/100 + 9999/400) * 86400
-)
-
-// appendTime appends a string of JSON, or reports false if the fields have none.
-func appendTime(b []byte, wall uint64, ext int64, zone string) ([]byte, bool) {
-	seconds, nanoseconds := ext, int64(wall)
-	if wall&hasMonotonic != 0 {
-		seconds, nanoseconds = secondsTo1885+int64(wall<<1>>(nanosecondBits+1)), int64(wall&(1<<nanosecondBits-1))
-	}
-	if nanoseconds >= int64(time.Second) || seconds < 0 || seconds >= secondsTo10000 {
-		return b, false
+// fieldsOfTime reports false for any other struct, and for a release of Go whose times have other fields.
+func fieldsOfTime(s storedform.Spot) (timeFields, bool) {
+	if s.Node.Type.Name != "time.Time" {
+		return timeFields{}, false
 	}
 
-	t := time.Unix(seconds-secondsTo1970, nanoseconds).UTC()
-	b = t.AppendFormat(append(b, '"'), time.RFC3339Nano)
+	f := slices.AppendSeq(make([]storedform.Spot, 0, 3), s.Members())
+	is := func(i int, name string, kind catalogue.Kind) bool {
+		return f[i].Node.Name == name && f[i].Type.Kind == kind && f[i].Node.Size == wordSize
+	}
+	if len(f) == 3 && is(0, "wall", catalogue.Uint) && is(1, "ext", catalogue.Int) && is(2, "loc", catalogue.Pointer) {
+		return timeFields{f[0], f[1], f[2]}, true
+	}
+	return timeFields{}, false
+}
+
+// appendTime appends a string of JSON for a time that has a text.
+func appendTime(b []byte, t storedform.Time, zone string) []byte {
+	b = t.UTC().AppendFormat(append(b, '"'), time.RFC3339Nano)
 	if zone != "" {
 		b = append(append(b, ' '), zone...)
 	}
-	if wall&hasMonotonic != 0 {
-		b = strconv.AppendInt(append(b, " m="...), ext-t.UnixNano(), 10)
+	if ahead, hasReading := t.Reading(); hasReading {
+		b = strconv.AppendInt(append(b, " m="...), ahead, 10)
 	}
-	return append(b, '"'), true
+	return append(b, '"')
 }
 
 // isNameOfZone reports whether the name of a variable can stand in the text of a time.
@@ -51,26 +51,23 @@ func isNameOfZone(name string) bool {
 }
 
 // parseTime undoes appendTime.
-func parseTime(raw []byte) (wall uint64, ext int64, zone string) {
+func parseTime(raw []byte) (t storedform.Time, zone string) {
 	text, reading, hasReading := strings.Cut(string(parseText(raw)), " m=")
 	if at := strings.Index(text, " time."); at >= 0 {
 		text, zone = text[:at], text[at+1:]
 	}
 
-	wall, ext, err := storedform.ParseTime([]byte(`"` + text + `"`))
+	t, err := storedform.ParseTime([]byte(`"` + text + `"`))
 	if err != nil {
 		fail("%v", err)
 	}
 	if !hasReading {
-		return wall, ext, zone
+		return t, zone
 	}
 
 	ahead, err := strconv.ParseInt(reading, 10, 64)
 	if err != nil {
 		fail("write nanoseconds behind m=, or leave that out")
 	}
-	if seconds := uint64(ext - secondsTo1885); seconds < 1<<secondBits { // Go keeps no reading with other times
-		wall, ext = hasMonotonic|seconds<<nanosecondBits|wall, (ext-secondsTo1970)*int64(time.Second)+int64(wall)+ahead
-	}
-	return wall, ext, zone
+	return t.WithReading(ahead), zone
 }

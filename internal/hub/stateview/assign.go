@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -144,18 +145,18 @@ func canBeNil(k catalogue.Kind) bool { return catalogue.Slice <= k && k <= catal
 // looksNil reports whether Show prints null.
 func (v value) looksNil() bool {
 	v, _ = v.resolve()
-	return canBeNil(v.kind()) && v.leaf().isNil()
+	return canBeNil(v.kind()) && v.leaf().IsNil()
 }
 
 func (e *editor) setNil(v value) {
 	switch {
 	case !canBeNil(v.kind()):
 		e.differ()
-		e.refuse(status.BadRequest, "is a %s, which cannot be null", v.typ.Name)
+		e.refuse(status.BadRequest, "is a %s, which cannot be null", v.Type.Name)
 	case v.kind() == catalogue.Slice:
-		e.putSlice(v, pointer{}, 0, 0)
+		e.putSlice(v, storedform.Pointer{}, 0, 0)
 	default:
-		e.putLeaf(v, leaf{})
+		e.putLeaf(v, storedform.Leaf{})
 	}
 }
 
@@ -174,12 +175,12 @@ func (e *editor) keep(v value, l *literal) {
 		remedy = "name a value in its buffer by its index"
 	}
 	e.refuse(status.BadRequest, `is a %s, and only a copy can make a function, a channel, or what is shown as "$name" or "$opaque"; `+
-		`%s, or write null or {"$ref": PATH}`, v.typ.Name, remedy)
+		`%s, or write null or {"$ref": PATH}`, v.Type.Name, remedy)
 }
 
 // knownType returns a type that a new value needs.
-func (e *editor) knownType(name string) *catalogue.Type {
-	t := e.typeNamed(name)
+func (e *editor) knownType(name string) *storedform.Type {
+	t := e.catalogue.Named(name)
 	if t == nil {
 		e.refuse(status.Conflict, "needs a value of the type %s, which the state does not know, since no copy has stored one yet", name)
 	}
@@ -187,7 +188,7 @@ func (e *editor) knownType(name string) *catalogue.Type {
 }
 
 // newValue returns a zero value that is no part of the state yet.
-func (e *editor) newValue(t *catalogue.Type) value {
+func (e *editor) newValue(t *storedform.Type) value {
 	v := e.valueOf(t, nil)
 	v.isFresh = true
 	return v
@@ -195,21 +196,21 @@ func (e *editor) newValue(t *catalogue.Type) value {
 
 // isEmpty reports whether the type of a value has no size in Go. A lock has one.
 func (v value) isEmpty() bool {
-	element, count := v.typ.Elements()
-	return count == 0 || element.Kind == catalogue.Struct && len(element.Fields) == 0
+	element := v.Type.Element
+	return v.Type.Count == 0 || element.Kind == catalogue.Struct && len(element.Fields) == 0
 }
 
 // pointTo makes an object of a new value.
-func (e *editor) pointTo(v value, isRow bool) pointer {
+func (e *editor) pointTo(v value, isRow bool) storedform.Pointer {
 	if !v.isEmpty() {
 		return v.store(isRow)
 	}
 
 	// Without that fact, a later build could give the type a field, and would write it to where all such values lie.
-	if element, _ := v.typ.Elements(); element.Name != "struct {}" && e.fact(catalogue.Needed, element.Name) == "" {
+	if element := v.Type.Element; element.Name != "struct {}" && e.catalogue.Fact(catalogue.Needed, element.Name) == "" {
 		e.refuse(status.Conflict, "needs a pointer to a %s, which has no size, and no copy has stored one yet", element.Name)
 	}
-	return toNothing()
+	return storedform.ToNothing()
 }
 
 func (e *editor) setPointer(v value, l *literal) {
@@ -219,16 +220,16 @@ func (e *editor) setPointer(v value, l *literal) {
 	}
 
 	e.differ()
-	if v.typ.Elem == "" || v.leaf().to == protocol.ToObject {
-		e.refuse(status.BadRequest, "is a %s whose target only a copy can read; write null", v.typ.Name)
+	if v.Type.Elem == "" || v.leaf().To == protocol.ToObject {
+		e.refuse(status.BadRequest, "is a %s whose target only a copy can read; write null", v.Type.Name)
 	}
-	if v.typ.Elem == "container/list.Element" || v.typ.Elem == "time.Location" {
-		e.refuse(status.BadRequest, `needs a new %s, which only a copy can make; write {"$ref": PATH} for one that the state has`, v.typ.Elem)
+	if v.Type.Elem == "container/list.Element" || v.Type.Elem == "time.Location" {
+		e.refuse(status.BadRequest, `needs a new %s, which only a copy can make; write {"$ref": PATH} for one that the state has`, v.Type.Elem)
 	}
 
-	target := e.newValue(e.knownType(v.typ.Elem))
+	target := e.newValue(e.knownType(v.Type.Elem))
 	e.setVisible(target, l)
-	e.putLeaf(v, leaf{pointer: e.pointTo(target, target.kind() == catalogue.Array)})
+	e.putLeaf(v, storedform.Leaf{Pointer: e.pointTo(target, target.kind() == catalogue.Array)})
 }
 
 // isFirstVisit reports false for a struct or a map that the value has named before, in which case both must agree.
@@ -248,10 +249,10 @@ func (e *editor) isFirstVisit(v value, l *literal) bool {
 
 func (e *editor) setStruct(v value, l *literal) {
 	if !l.isObject() && v.kind() == catalogue.Lock {
-		e.refuse(status.BadRequest, "is a %s, which only a copy can lock or unlock; to free a lock, kill the copy that `distgear state locks` lists as its holder", v.typ.Name)
+		e.refuse(status.BadRequest, "is a %s, which only a copy can lock or unlock; to free a lock, kill the copy that `distgear state locks` lists as its holder", v.Type.Name)
 	}
 	if !l.isObject() {
-		e.refuse(status.BadRequest, `is a %s: write an object with some of its fields, which are %s`, v.typ.Name, joinNames(v.fields()))
+		e.refuse(status.BadRequest, `is a %s: write an object with some of its fields, which are %s`, v.Type.Name, joinNames(v.fields()))
 	}
 	if isFirst := e.isFirstVisit(v, l); !isFirst {
 		return
@@ -260,22 +261,22 @@ func (e *editor) setStruct(v value, l *literal) {
 	fields, given, outer := v.fields(), map[*catalogue.Node]bool{}, e.at
 	for _, m := range l.members {
 		field := v.findField(fields, step{text: m.name}, e.at.String)
-		if given[field.node] {
+		if given[field.Node] {
 			e.refuse(status.BadRequest, "has its field %s twice, under the old name and the new one", m.name)
 		}
-		given[field.node], e.at.owners = true, []string{field.node.FullName()}
+		given[field.Node], e.at.owners = true, []string{field.Node.FullName()}
 		e.setWithin(e.at.field(m.name), field, m.literal)
 		e.at = outer
 	}
 
 	for _, f := range fields {
 		switch {
-		case given[f.value.node]:
+		case given[f.value.Node]:
 		case !f.value.onlySynchronizes() && e.mode >= asWhole:
 			e.differ()
-		case f.value.onlySynchronizes() && f.value.node.Type.Kind != catalogue.Lock && v.isFresh:
+		case f.value.onlySynchronizes() && f.value.Node.Type.Kind != catalogue.Lock && v.isFresh:
 			e.refuse(status.BadRequest, `would be new, and its field %s, a %s, would be nil; give that as {} for a new lock, as {"$ref": PATH}, or as null`,
-				f.name, f.value.typ.Name)
+				f.name, f.value.Type.Name)
 		}
 	}
 }
@@ -284,14 +285,14 @@ func (e *editor) setStruct(v value, l *literal) {
 func (v value) hasLock() bool {
 	var within func(n *catalogue.Node) bool
 	within = func(n *catalogue.Node) bool {
-		if v.work++; n.Type == nil {
+		if v.catalogue.Work++; n.Type == nil {
 			return false
 		}
 		kind := n.Type.Kind
 		isAtomic := strings.HasPrefix(n.Type.Name, "sync/atomic.")
 		return isAtomic || kind == catalogue.Lock || kind == catalogue.Counter || kind == catalogue.Tickets || slices.ContainsFunc(n.Fields, within)
 	}
-	return within(v.node)
+	return within(v.Node)
 }
 
 // copyValue assigns a value to another of its type, as Go would. It checks and compares nothing.
@@ -307,7 +308,7 @@ func (e *editor) copyValue(to, from value) {
 		sources, _ := from.sequence()
 		e.copyElements(targets, 0, sources, 0, sources.length)
 	case to.kind().IsNumber():
-		to.writeNumber(from.bytesFrom(0, from.typ.Size), from.wide())
+		to.writeNumber(from.bytesFrom(0, from.Type.Size), from.wide())
 	case to.kind() == catalogue.Slice:
 		to.writeNumbers(to.place()+wordSize, from.bytesFrom(wordSize, 2*wordSize))
 		to.writeLeaf(from.leaf())
@@ -323,8 +324,8 @@ func (e *editor) copyElements(to sequence, first uint64, from sequence, start, e
 }
 
 // putLeaf changes a leaf if it differs.
-func (e *editor) putLeaf(v value, l leaf) {
-	if old := v.leaf(); old.pointer != l.pointer || old.number != l.number || string(old.text) != string(l.text) {
+func (e *editor) putLeaf(v value, l storedform.Leaf) {
+	if old := v.leaf(); old.Pointer != l.Pointer || old.Number != l.Number || string(old.Text) != string(l.Text) {
 		e.differ()
 		e.checkWritable(v)
 		e.checkReplaceable(v)
@@ -332,8 +333,8 @@ func (e *editor) putLeaf(v value, l leaf) {
 	}
 }
 
-func (e *editor) putSlice(v value, first pointer, length, capacity uint64) {
-	e.putLeaf(v, leaf{pointer: first})
+func (e *editor) putSlice(v value, first storedform.Pointer, length, capacity uint64) {
+	e.putLeaf(v, storedform.Leaf{Pointer: first})
 	if header := append(word(length), word(capacity)...); string(header) != string(v.bytesFrom(wordSize, 2*wordSize)) {
 		e.differ()
 		e.checkWritable(v)
@@ -345,11 +346,11 @@ func (e *editor) putSlice(v value, first pointer, length, capacity uint64) {
 type reference struct {
 	path     string
 	identity identity
-	dynamic  *catalogue.Type // the type in the interface at the path, or else that of the path
+	dynamic  *storedform.Type // the type in the interface at the path, or else that of the path
 
-	values  []value // copies of the pointers on the way that have a type of their own
-	address pointer // of the value at the end of the way, if that is a whole element of an object
-	target  *catalogue.Type
+	values  []value            // copies of the pointers on the way that have a type of their own
+	address storedform.Pointer // of the value at the end of the way, if that is a whole element of an object
+	target  *storedform.Type
 }
 
 // resolveReferences precedes all changes, so that a path means what it meant to Show.
@@ -370,7 +371,7 @@ func (e *editor) resolveReferences(l *literal) {
 		giveUp(status.BadRequest, `write a reference as {"$ref": PATH}, with the path of a value and nothing else`)
 	}
 
-	r := &reference{path: found, dynamic: p.value.typ}
+	r := &reference{path: found, dynamic: p.value.Type}
 	if l.ref = r; p.value.isHidden() {
 		giveUp(status.BadRequest, "%s is hidden, so nothing can be made to refer to it", found)
 	}
@@ -381,14 +382,14 @@ func (e *editor) resolveReferences(l *literal) {
 
 	for _, v := range []value{p.value, p.value.unwrapAll(), end} {
 		if canBeNil(v.kind()) {
-			r.values = append(r.values, e.valueOf(v.typ, nil))
+			r.values = append(r.values, e.valueOf(v.Type, nil))
 			e.copyValue(r.values[len(r.values)-1], v)
 		}
 	}
 
 	// The value in an interface never changes, so no pointer may lead to it.
-	if end.object.ID != 0 && end.node.Parent == nil && end.typ == end.node.Type && end.typ != dynamic {
-		r.address, r.target = pointer{protocol.ToObject, end.object.ID, end.node.Address(end.elements, end.index, end.skew)}, end.typ
+	if end.object.ID != 0 && end.Node.Parent == nil && end.Type == end.Element && end.Type != dynamic {
+		r.address, r.target = end.address(), end.Type
 	}
 }
 
@@ -399,17 +400,18 @@ func (r *reference) isAt(v value) bool {
 }
 
 func (e *editor) setReference(v value, r *reference) {
-	i := slices.IndexFunc(r.values, func(from value) bool { return from.typ.Name == v.typ.Name })
+	i := slices.IndexFunc(r.values, func(from value) bool { return from.Type.Name == v.Type.Name })
 	switch {
 	case i >= 0 && v.kind() == catalogue.Slice:
 		from := r.values[i]
-		e.putSlice(v, from.leaf().pointer, from.numberAt(wordSize, wordSize), from.numberAt(2*wordSize, wordSize))
+		length, capacity := from.Bounds(from.Spot)
+		e.putSlice(v, from.leaf().Pointer, length, capacity)
 	case i >= 0:
 		e.putLeaf(v, r.values[i].leaf())
-	case v.kind() == catalogue.Pointer && r.target != nil && r.target.Name == v.typ.Elem:
-		e.putLeaf(v, leaf{pointer: r.address})
+	case v.kind() == catalogue.Pointer && r.target != nil && r.target.Name == v.Type.Elem:
+		e.putLeaf(v, storedform.Leaf{Pointer: r.address})
 	default:
 		e.differ()
-		e.refuse(status.BadRequest, "is a %s, and cannot refer to %.1000s, which is a %s", v.typ.Name, r.path, r.dynamic.Name)
+		e.refuse(status.BadRequest, "is a %s, and cannot refer to %.1000s, which is a %s", v.Type.Name, r.path, r.dynamic.Name)
 	}
 }

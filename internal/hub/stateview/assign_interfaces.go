@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 )
@@ -19,35 +20,35 @@ func (e *editor) openInterface(v value) (held value, writeBack func()) {
 		return stored, func() {}
 	}
 
-	held = e.valueOf(stored.typ, nil)
+	held = e.valueOf(stored.Type, nil)
 	e.copyValue(held, stored)
 	held.isChanged = false
 	return held, func() {
 		if held.isChanged {
-			e.putInInterface(v, e.catalogue.TypeAt(v.leaf().number), held)
+			e.putInInterface(v, e.catalogue.Numbered(v.leaf().Number), held)
 		}
 	}
 }
 
-func (e *editor) putInInterface(v value, t *catalogue.Type, held value) {
-	l := leaf{number: t.Number}
-	if e.isPointerShaped(t) {
-		l.pointer = held.leafAt(0).pointer
+func (e *editor) putInInterface(v value, t *storedform.Type, held value) {
+	l := storedform.Leaf{Number: t.Number}
+	if t.IsPointerShaped {
+		l.Pointer = held.leaf().Pointer
 	} else {
-		l.pointer = e.pointTo(held, t.Kind == catalogue.Array)
+		l.Pointer = e.pointTo(held, t.Kind == catalogue.Array)
 	}
 	e.putLeaf(v, l)
 }
 
 func (e *editor) setInterface(v value, l *literal) {
-	if l.ref != nil && slices.ContainsFunc(l.ref.values, func(from value) bool { return from.typ == v.typ }) && !v.isInAtomicValue() {
+	if l.ref != nil && slices.ContainsFunc(l.ref.values, func(from value) bool { return from.Type == v.Type }) && !v.isInAtomicValue() {
 		e.setReference(v, l.ref)
 		return
 	}
 
 	t, inner := e.chooseType(v, l)
 	e.at.owners = nil
-	if t.Number == v.leaf().number {
+	if t.Number == v.leaf().Number {
 		if held, writeBack := e.openInterface(v); held.exists() {
 			e.setVisible(held, inner)
 			writeBack()
@@ -63,14 +64,14 @@ func (e *editor) setInterface(v value, l *literal) {
 }
 
 // chooseType returns the type that JSON means for an interface, and the JSON for the value of that type.
-func (e *editor) chooseType(v value, l *literal) (*catalogue.Type, *literal) {
+func (e *editor) chooseType(v value, l *literal) (*storedform.Type, *literal) {
 	inner := l.without("$type")
 	if value := l.member("$value"); value != nil && len(inner.members) == 1 {
 		inner = value
 	}
 	inner.isOutermost = false // a word such as 7 may be meant as a number
 
-	switch name, present := l.member("$type"), e.catalogue.TypeAt(v.leaf().number); {
+	switch name, present := l.member("$type"), e.catalogue.Numbered(v.leaf().Number); {
 	case name != nil:
 		return e.findType(name.text()), inner
 	case l.ref != nil:
@@ -92,13 +93,13 @@ func (e *editor) chooseType(v value, l *literal) (*catalogue.Type, *literal) {
 }
 
 // findType returns the type with a name that a user has written.
-func (e *editor) findType(name string) *catalogue.Type {
+func (e *editor) findType(name string) *storedform.Type {
 	names := []string{name}
 	for _, rules := range e.renamings() {
 		names = append(names, rules.StoredName(name))
 	}
 	for _, name := range names {
-		if t := e.catalogue.Type(name); t != nil {
+		if t := e.catalogue.Defined(name); t != nil {
 			return t
 		}
 	}
@@ -112,29 +113,29 @@ func (e *editor) findType(name string) *catalogue.Type {
 }
 
 func (v value) isInAtomicValue() bool {
-	return v.node.Parent != nil && v.node.Parent.Type.Name == "sync/atomic.Value"
+	return v.Node.Parent != nil && v.Node.Parent.Type.Name == "sync/atomic.Value"
 }
 
 // checkFitsInterface precedes the first value of a type in an interface.
-func (e *editor) checkFitsInterface(v value, t *catalogue.Type) {
+func (e *editor) checkFitsInterface(v value, t *storedform.Type) {
 	isPredeclared := (t.Kind.IsNumber() || t.Kind == catalogue.String) && !strings.Contains(t.Name, ".")
-	switch present := e.catalogue.TypeAt(v.leaf().number); {
+	switch present := e.catalogue.Numbered(v.leaf().Number); {
 	case t.Kind == catalogue.Interface:
 		e.refuse(status.BadRequest, "cannot hold a %s, which is an interface itself", t.Name)
-	case !isPredeclared && e.fact(catalogue.Needed, t.Name) == "":
+	case !isPredeclared && e.catalogue.Fact(catalogue.Needed, t.Name) == "":
 		e.refuse(status.Conflict, "cannot hold a %s: no copy has put one into an interface yet, so a build may lack its methods", t.Name)
 	case present != nil && present != t && v.isInAtomicValue():
 		e.refuse(status.BadRequest, "is an atomic.Value with a %s, and the program's next Store would panic if it had another type", present.Name)
-	case v.typ.Name != "interface {}" && !e.hasInInterface(v.typ, t):
-		e.refuse(status.Conflict, "is a %s, and the hub has found no such interface with a %s in the state, so it cannot tell whether that has the methods", v.typ.Name, t.Name)
+	case v.Type.Name != "interface {}" && !e.hasInInterface(v.Type, t):
+		e.refuse(status.Conflict, "is a %s, and the hub has found no such interface with a %s in the state, so it cannot tell whether that has the methods", v.Type.Name, t.Name)
 	}
 }
 
 // hasInInterface searches the state, breadth first and for a bounded time, for an interface of one type that holds another.
-func (e *editor) hasInInterface(static, dynamic *catalogue.Type) bool {
+func (e *editor) hasInInterface(static, dynamic *storedform.Type) bool {
 	const mostValues, mostOfCollection = 10_000, 200
 
-	pair := [2]*catalogue.Type{static, dynamic}
+	pair := [2]*storedform.Type{static, dynamic}
 	queue, visited := slices.Clone(e.containers), map[identity]bool{}
 	slices.Reverse(queue) // the siblings are the likeliest
 	for _, root := range e.roots() {
@@ -150,7 +151,7 @@ func (e *editor) hasInInterface(static, dynamic *catalogue.Type) bool {
 
 		switch v.kind() {
 		case catalogue.Interface:
-			e.implements[[2]*catalogue.Type{v.typ, e.catalogue.TypeAt(v.leaf().number)}] = true
+			e.implements[[2]*storedform.Type{v.Type, e.catalogue.Numbered(v.leaf().Number)}] = true
 			queue = append(queue, v.elem())
 		case catalogue.Pointer:
 			queue = append(queue, v.elem())

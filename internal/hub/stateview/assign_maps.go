@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -17,16 +18,16 @@ import (
 // openMap returns a map whose keys and elements are known. It has no object if it is nil.
 func (e *editor) openMap(v value) storedMap {
 	m, ok := v.asMap()
-	if !ok && !v.leaf().isNil() {
-		e.refuse(status.BadRequest, "is a %s that only a copy can read", v.typ.Name)
+	if !ok && !v.leaf().IsNil() {
+		e.refuse(status.BadRequest, "is a %s that only a copy can read", v.Type.Name)
 	}
 	if !ok {
 		m = storedMap{reader: e.reader}
 	}
-	m.keyType, m.elementType = e.knownType(v.typ.Key), e.knownType(v.typ.Elem)
+	m.keyType, m.elementType = e.knownType(v.Type.Key), e.knownType(v.Type.Elem)
 
-	if t := e.catalogue.TypeAt((&protocol.Reader{Rest: m.MapType}).Uint()); t != nil && (t.Key != v.typ.Key || t.Elem != v.typ.Elem) {
-		e.refuse(status.Conflict, "is a %s, and its entries are stored as those of a %s, which only a copy can convert", v.typ.Name, t.Name)
+	if t := e.catalogue.ShapeOf(m.Object).Type; t != nil && (t.Key != v.Type.Key || t.Elem != v.Type.Elem) {
+		e.refuse(status.Conflict, "is a %s, and its entries are stored as those of a %s, which only a copy can convert", v.Type.Name, t.Name)
 	}
 	return m
 }
@@ -34,15 +35,15 @@ func (e *editor) openMap(v value) storedMap {
 // changeMap precedes a change of entries. It makes the map if that is nil.
 func (e *editor) changeMap(v value) *changedMap {
 	e.differ()
-	if v.leaf().isNil() {
-		e.putLeaf(v, leaf{pointer: e.draft.newMap()})
+	if v.leaf().IsNil() {
+		e.putLeaf(v, storedform.Leaf{Pointer: e.draft.newMap()})
 	}
 
 	o, _ := v.asObject()
 	c := e.draft.changeMap(o)
 	if len(c.MapType) == 0 {
 		var number protocol.Writer
-		number.Uint(v.typ.Number)
+		number.Uint(v.Type.Number)
 		c.MapType = number
 	}
 	return c
@@ -84,7 +85,7 @@ func (e *editor) enterMap(v value, s step, rest string, mayBeNew bool) (destinat
 
 func (e *editor) putEntry(v value, one protocol.Entry, element value, isNew bool) {
 	c := e.changeMap(v)
-	one.Element = element.encodeValue()
+	one.Element = element.AppendValue(nil)
 	if c.entries[string(one.ID())] = one; isNew {
 		c.Length++
 	}
@@ -107,7 +108,7 @@ type wantedEntry struct {
 
 func (e *editor) setMap(v value, l *literal) {
 	if !l.isObject() && !l.isArray() {
-		e.refuse(status.BadRequest, `is a %s: write an object, or an array of {"key": …, "value": …}`, v.typ.Name)
+		e.refuse(status.BadRequest, `is a %s: write an object, or an array of {"key": …, "value": …}`, v.Type.Name)
 	}
 	if isFirst := e.isFirstVisit(v, l); !isFirst {
 		return

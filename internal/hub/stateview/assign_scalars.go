@@ -22,17 +22,11 @@ import (
 // check gives up if JSON does not fit the type of a value.
 func (e *editor) check(v value, err error) {
 	if err != nil {
-		e.refuse(status.BadRequest, "has the type %s: %v", v.typ.Name, err)
+		e.refuse(status.BadRequest, "has the type %s: %v", v.Type.Name, err)
 	}
 }
 
-// wide returns the result of apart as it is stored.
-func (v value) wide() (number catalogue.Wide) {
-	kind, bits := v.apart()
-	number[0] = byte(kind)
-	binary.LittleEndian.PutUint64(number[1:], bits)
-	return number
-}
+func (v value) wide() catalogue.Wide { return v.Wide(v.Spot) }
 
 func (v value) writeNumber(stored []byte, apart catalogue.Wide) {
 	if v.writeNumbers(v.place(), stored); apart != v.wide() {
@@ -41,12 +35,12 @@ func (v value) writeNumber(stored []byte, apart catalogue.Wide) {
 }
 
 func (e *editor) putNumber(v value, stored []byte, apart catalogue.Wide) {
-	if apart == v.wide() && (apart != catalogue.Wide{} || string(stored) == string(v.bytesFrom(0, v.typ.Size))) {
+	if apart == v.wide() && (apart != catalogue.Wide{} || string(stored) == string(v.bytesFrom(0, v.Type.Size))) {
 		return
 	}
 
 	e.differ()
-	if !storedform.IsPlain(v.typ) {
+	if !storedform.IsPlain(v.kind()) {
 		e.refuse(status.BadRequest, "counts the goroutines of a wait group or a condition, and only they can change it")
 	}
 	e.checkWritable(v)
@@ -61,7 +55,7 @@ var (
 // refuseAmbiguous ends at a command's word that JSON reads differently from many people.
 func (e *editor) refuseAmbiguous(v value, word []byte) {
 	switch {
-	case v.typ.Name == "time.Duration" && likeSeconds.Match(word):
+	case v.Type.Name == "time.Duration" && likeSeconds.Match(word):
 		e.check(v, errors.New("a bare number means nanoseconds; write a short time with its unit, as in 30s or 30ns"))
 	case (v.kind() == catalogue.Int || v.kind() == catalogue.Uint) && likeThousands.Match(word):
 		e.check(v, errors.New("a number such as 1.000 is ambiguous; write it as 1000 or as 1"))
@@ -74,11 +68,11 @@ func (e *editor) setNumber(v value, l *literal) {
 		e.refuseAmbiguous(v, l.raw)
 	}
 
-	stored, err := storedform.AppendNumber(nil, &v.typ.Definition, l.raw)
+	stored, err := storedform.AppendNumber(nil, &v.Type.Definition, l.raw)
 	wider := e.widerNumber(v)
 	if wider == nil || err == nil && wider.Kind != catalogue.Float {
-		if errors.Is(err, storedform.ErrRange) && v.typ.Size < wordSize {
-			e.refuse(status.BadRequest, "has the type %s: %v. If a build has widened it, a copy must store the first larger number, which ends the older copies", v.typ.Name, err)
+		if errors.Is(err, storedform.ErrRange) && v.Type.Size < wordSize {
+			e.refuse(status.BadRequest, "has the type %s: %v. If a build has widened it, a copy must store the first larger number, which ends the older copies", v.Type.Name, err)
 		}
 		e.check(v, err)
 		e.putNumber(v, stored, catalogue.Wide{})
@@ -86,7 +80,7 @@ func (e *editor) setNumber(v value, l *literal) {
 	}
 
 	// Show prints the shortest digits of a float32, which as a float64 would be another number.
-	if err == nil && v.wide() == (catalogue.Wide{}) && string(stored) == string(v.bytesFrom(0, v.typ.Size)) {
+	if err == nil && v.wide() == (catalogue.Wide{}) && string(stored) == string(v.bytesFrom(0, v.Type.Size)) {
 		return
 	}
 
@@ -96,7 +90,7 @@ func (e *editor) setNumber(v value, l *literal) {
 	if f := math.Float64frombits(binary.LittleEndian.Uint64(bits)); err == nil && (float64(float32(f)) == f || math.IsNaN(f)) {
 		e.putNumber(v, stored, catalogue.Wide{})
 	} else {
-		e.putNumber(v, make([]byte, v.typ.Size), catalogue.Wide(append([]byte{byte(wider.Kind)}, bits...)))
+		e.putNumber(v, make([]byte, v.Type.Size), catalogue.Wide(append([]byte{byte(wider.Kind)}, bits...)))
 	}
 }
 
@@ -109,7 +103,7 @@ func (e *editor) widerNumber(v value) (widest *catalogue.Definition) {
 		kind := map[string]catalogue.Kind{"int": catalogue.Int, "uint": catalogue.Uint, "float": catalogue.Float}[letters]
 
 		d := &catalogue.Definition{Name: name, Kind: kind, Size: bits / 8}
-		if slices.Contains(e.at.owners, owner) && d.Size > v.typ.Size && d.AsNumber().Holds(v.typ.AsNumber()) && (widest == nil || d.Size > widest.Size) {
+		if slices.Contains(e.at.owners, owner) && d.Size > v.Type.Size && d.AsNumber().Holds(v.Type.AsNumber()) && (widest == nil || d.Size > widest.Size) {
 			widest = d
 		}
 	}
@@ -147,17 +141,17 @@ func (e *editor) setString(v value, l *literal) {
 
 	// The hub writes a whole block for each change of it, so a long text should not lie within one.
 	e.differ()
-	if len(text) < storedform.LongString || e.catalogue.Type("uint8") == nil {
-		e.putLeaf(v, leaf{text: text, number: uint64(len(text))})
+	if len(text) < storedform.LongString || e.catalogue.Defined("uint8") == nil {
+		e.putLeaf(v, storedform.TextLeaf(text))
 	} else {
-		e.putLeaf(v, leaf{pointer: e.storeNumbers("uint8", text), number: uint64(len(text))})
+		e.putLeaf(v, storedform.Leaf{Pointer: e.storeNumbers("uint8", text), Number: uint64(len(text))})
 	}
 }
 
 // storeNumbers makes a row of numbers from their bytes.
-func (e *editor) storeNumbers(typeName string, stored []byte) pointer {
+func (e *editor) storeNumbers(typeName string, stored []byte) storedform.Pointer {
 	if len(stored) == 0 {
-		return toNothing()
+		return storedform.ToNothing()
 	}
 	t := e.knownType(typeName)
 	row := e.newRow(t, uint64(len(stored))/t.Size)
@@ -180,9 +174,8 @@ func (v value) unwrapAll() value {
 	}
 
 	inner := v.unwrap()
-	if target, ok := strings.CutPrefix(v.typ.Name, "sync/atomic.Pointer["); ok && inner.typ.Elem == "" {
-		target = strings.TrimSuffix(target, "]")
-		inner.typ = &catalogue.Type{Definition: catalogue.Definition{Name: "*" + target, Kind: catalogue.Pointer, Elem: target}}
+	if target, ok := strings.CutPrefix(v.Type.Name, "sync/atomic.Pointer["); ok && inner.Type.Elem == "" {
+		inner.Type = v.catalogue.PointerTo(strings.TrimSuffix(target, "]"))
 	}
 	return inner
 }
@@ -194,7 +187,7 @@ func (e *editor) setLibraryValue(v value, l *literal) (isDone bool) {
 		return true
 	}
 
-	switch name := v.typ.Name; {
+	switch name := v.Type.Name; {
 	case l.ref != nil || l.isNull():
 		return false
 	case v.isList():
@@ -217,20 +210,20 @@ func (e *editor) setLibraryValue(v value, l *literal) (isDone bool) {
 	return true
 }
 
-func (e *editor) putWord(v value, n uint64) { e.putNumber(v, word(n)[:v.typ.Size], catalogue.Wide{}) }
+func (e *editor) putWord(v value, n uint64) { e.putNumber(v, word(n)[:v.Type.Size], catalogue.Wide{}) }
 
 // setTime changes the instant, and leaves the zone. Only a copy can make one.
 func (e *editor) setTime(v value, l *literal) {
-	wall, ext, err := storedform.ParseTime(l.raw)
+	t, err := storedform.ParseTime(l.raw)
 	e.check(v, err)
-	if decodeTime(wall, ext).Equal(decodeTime(v.field("wall").unsigned(), v.field("ext").signed())) {
+	if t.UTC().Equal(v.instant()) {
 		return
 	}
 
-	e.putWord(v.field("wall"), wall)
-	e.putWord(v.field("ext"), uint64(ext))
-	if zone := v.field("loc"); wall == 0 && ext == 0 && zone.exists() {
-		e.putLeaf(zone, leaf{}) // programs compare with time.Time{}
+	e.putWord(v.field("wall"), t.Wall)
+	e.putWord(v.field("ext"), uint64(t.Ext))
+	if zone := v.field("loc"); t == (storedform.Time{}) && zone.exists() {
+		e.putLeaf(zone, storedform.Leaf{}) // programs compare with time.Time{}
 	}
 }
 
@@ -269,7 +262,7 @@ func (e *editor) setAddress(v value, l *literal) {
 	}
 	e.putWord(v.field("addr").field("hi"), binary.BigEndian.Uint64(bytes[:]))
 	e.putWord(v.field("addr").field("lo"), binary.BigEndian.Uint64(bytes[wordSize:]))
-	e.putLeaf(v.field("z").field("value"), leaf{pointer: pointer{to: protocol.ToOwn, target: number}})
+	e.putLeaf(v.field("z").field("value"), storedform.Leaf{Pointer: storedform.Pointer{To: protocol.ToOwn, Target: number}})
 }
 
 func (e *editor) setBigInt(v value, l *literal) {
@@ -290,6 +283,6 @@ func (e *editor) setBigInt(v value, l *literal) {
 		stored = append(stored, word(uint64(digit))...)
 	}
 	abs, length := v.field("abs"), uint64(len(n.Bits()))
-	e.putSlice(abs, e.storeNumbers(abs.typ.Elem, stored), length, length)
+	e.putSlice(abs, e.storeNumbers(abs.Type.Elem, stored), length, length)
 	e.putWord(v.field("neg"), uint64(max(-n.Sign(), 0)))
 }

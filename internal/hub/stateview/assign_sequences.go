@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
-	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -22,16 +22,15 @@ func (s step) index() uint64 {
 }
 
 // newRow returns the first of some zero values that lie in one new memory.
-func (e *editor) newRow(t *catalogue.Type, length uint64) value {
-	element, count := t.Elements()
-	m := e.newMemory(heap.Object{}, element, count*length)
+func (e *editor) newRow(t *storedform.Type, length uint64) value {
+	m := e.newMemory(t, t.Count*length)
 	m.isFresh = true
-	return value{memory: m, typ: t, node: m.form.Top}
+	return value{m, t.Start()}
 }
 
 func (e *editor) requireArray(v value, l *literal) {
 	if !l.isArray() {
-		e.refuse(status.BadRequest, "is a %s: write an array", v.typ.Name)
+		e.refuse(status.BadRequest, "is a %s: write an array", v.Type.Name)
 	}
 }
 
@@ -63,7 +62,7 @@ func (e *editor) setArray(v value, l *literal) {
 }
 
 func (e *editor) setSlice(v value, l *literal) {
-	if v.typ.Elem == "uint8" && !l.isArray() {
+	if v.Type.Elem == "uint8" && !l.isArray() {
 		e.setBytes(v, e.parseText(v, l))
 		return
 	}
@@ -84,14 +83,14 @@ func (e *editor) setSlice(v value, l *literal) {
 		e.refuseToMove(old.at(0))
 	}
 	if length == 0 {
-		e.putSlice(v, toNothing(), 0, 0)
+		e.putSlice(v, storedform.ToNothing(), 0, 0)
 		return
 	}
 
 	// After a widening, the array may have wider numbers than the field's stored type says.
-	t := e.knownType(v.typ.Elem)
+	t := e.knownType(v.Type.Elem)
 	if old.length > 0 {
-		t = old.at(0).typ
+		t = old.at(0).Type
 	}
 	first := e.newRow(t, length)
 	e.fillRow(first.row(length), old, l)
@@ -101,7 +100,7 @@ func (e *editor) setSlice(v value, l *literal) {
 // fillRow gives a new array its elements. Where the JSON is just what Show prints for an old one, that moves over, so
 // that a filtered queue has the same orders as before.
 func (e *editor) fillRow(row, old sequence, l *literal) {
-	if element, _ := row.at(0).typ.Elements(); element.Kind.IsNumber() || element.Kind == catalogue.String {
+	if element := row.at(0).Type.Element; element.Kind.IsNumber() || element.Kind == catalogue.String {
 		old.length = 0
 	}
 
@@ -121,7 +120,7 @@ elements:
 }
 
 func (e *editor) refuseToMove(element value) {
-	e.refuse(status.BadRequest, "would move values of the type %s, which has a lock that goroutines may be waiting for; set the fields of an element instead", element.typ.Name)
+	e.refuse(status.BadRequest, "would move values of the type %s, which has a lock that goroutines may be waiting for; set the fields of an element instead", element.Type.Name)
 }
 
 func (e *editor) deleteElement(v value, i uint64) {
@@ -131,15 +130,16 @@ func (e *editor) deleteElement(v value, i uint64) {
 	// The capacity of the result ends with its length, or an append would overwrite an element of another slice.
 	switch {
 	case length == 0 || first.isEmpty():
-		e.putSlice(v, toNothing(), length, length)
+		e.putSlice(v, storedform.ToNothing(), length, length)
 	case i == length:
-		e.putSlice(v, v.leaf().pointer, length, length)
+		e.putSlice(v, v.leaf().Pointer, length, length)
 	case i == 0:
-		e.putSlice(v, old.at(1).address(), length, v.numberAt(v.place()+2*wordSize, wordSize)-1)
+		_, capacity := v.Bounds(v.Spot)
+		e.putSlice(v, old.at(1).address(), length, capacity-1)
 	case first.hasLock():
 		e.refuseToMove(first)
 	default:
-		start := e.newRow(first.typ, length)
+		start := e.newRow(first.Type, length)
 		e.copyElements(start.row(length), 0, old, 0, i)
 		e.copyElements(start.row(length), i, old, i+1, old.length)
 		e.putSlice(v, start.store(true), length, length)
@@ -147,12 +147,12 @@ func (e *editor) deleteElement(v value, i uint64) {
 }
 
 // address returns a pointer to a value in an object.
-func (v value) address() pointer {
-	index, skew := v.index, v.skew
-	if v.node.Size > 0 {
-		index, skew = index+skew/v.node.Size, skew%v.node.Size
+func (v value) address() storedform.Pointer {
+	index, skew := v.Index, v.Skew
+	if v.Node.Size > 0 {
+		index, skew = index+skew/v.Node.Size, skew%v.Node.Size
 	}
-	return pointer{protocol.ToObject, v.object.ID, v.node.Address(v.elements, index, skew)}
+	return storedform.Pointer{To: protocol.ToObject, Target: v.object.ID, Address: v.Node.Address(v.Elements, index, skew)}
 }
 
 // keepList accepts only the elements that a list has, and changes them in place.
@@ -178,7 +178,7 @@ func (e *editor) unlink(list, element value) {
 	e.putLeaf(previous.elem().field("next"), next.leaf())
 	e.putLeaf(next.elem().field("prev"), previous.leaf())
 	for _, name := range []string{"next", "prev", "list"} {
-		e.putLeaf(element.field(name), leaf{})
+		e.putLeaf(element.field(name), storedform.Leaf{})
 	}
 	e.putWord(list.field("len"), list.field("len").unsigned()-1)
 }
@@ -191,8 +191,8 @@ func (e *editor) replaceBuffered(channel value, i uint64, replacement []byte) {
 			"What such a value points to can be changed at any time")
 	}
 
-	fact := protocol.Reader{Rest: o.Fact(0)}
-	isClosed, taken, length := fact.Bool(), fact.Uint(), fact.Uint()
+	before := storedform.BufferOf(o)
+	taken, length := before.Taken, before.Length
 	buffer, _ := channel.sequence()
 
 	// A value never changes under its number. So all leave the channel, and those that stay come again.
@@ -224,9 +224,5 @@ func (e *editor) replaceBuffered(channel value, i uint64, replacement []byte) {
 		w.Bytes(record)
 	}
 
-	var state protocol.Writer
-	state.Bool(isClosed)
-	state.Uint(taken)
-	state.Uint(length)
-	w.Fact(o.ID, 0, state)
+	storedform.Buffer{IsClosed: before.IsClosed, Taken: taken, Length: length}.Write(w, o.ID)
 }

@@ -67,7 +67,7 @@ func (p part) shownMembers() []member {
 	}
 
 	fields := slices.DeleteFunc(v.fields(), func(f member) bool { return f.value.onlySynchronizes() })
-	if v.typ.Name == catalogue.FuncValue || strings.HasPrefix(v.typ.Name, "closure{") {
+	if v.Type.IsClosure() {
 		return fields[1:] // the first is its code
 	}
 	return fields
@@ -136,7 +136,7 @@ func (v value) shortTypeName() string {
 	if !v.exists() {
 		return ""
 	}
-	return shorten(v.typ.Name, 200)
+	return shorten(v.Type.Name, 200)
 }
 
 // shorten returns at most some bytes of a text, and marks a cut.

@@ -31,7 +31,7 @@ func (e *editor) broadcastAt(members []member) (hasAny bool) {
 		hasAny = true
 
 		// The tickets of copies that have ended may be left over.
-		drawn, called := tickets.unsigned()>>32, tickets.numberAt(tickets.place(), 4)
+		drawn, called := tickets.unsigned()>>32, tickets.Uint(tickets.place(), 4)
 		if drawn != called && tickets.object.ID != 0 && e.heap.IsHeld(tickets.object) {
 			e.draft.changesAt(tickets.object.ID, tickets.place()).Tickets(tickets.place(), drawn<<32|drawn)
 			e.notes = append(e.notes, "the change wakes the goroutines that wait at the condition "+m.name)
@@ -42,10 +42,10 @@ func (e *editor) broadcastAt(members []member) (hasAny bool) {
 
 // ticketsOfCondition returns the zero value unless v is a sync.Cond, or points to one.
 func (v value) ticketsOfCondition() value {
-	if v.exists() && v.typ.Name == "*sync.Cond" {
+	if v.exists() && v.Type.Name == "*sync.Cond" {
 		v = v.elem()
 	}
-	if v.exists() && v.typ.Name == "sync.Cond" {
+	if v.exists() && v.Type.Name == "sync.Cond" {
 		for _, f := range v.fields() {
 			if f.value.kind() == catalogue.Tickets {
 				return f.value

@@ -48,13 +48,6 @@ type changedMap struct {
 	entries     map[string]protocol.Entry // by their IDs
 }
 
-func (p pointer) stored() storedform.Pointer {
-	return storedform.Pointer{To: p.to, Target: p.target, Address: p.address}
-}
-
-// toNothing leads to all values without size.
-func toNothing() pointer { return pointer{to: protocol.ToImage, address: 1} }
-
 func (d *draft) declare(shape string) uint64 {
 	d.shapes = append(d.shapes, newObject{d.nextID, shape})
 	d.nextID++
@@ -79,7 +72,7 @@ func (d *draft) endRecord() {
 
 // writeNumbers changes some bytes of a memory.
 func (m *memory) writeNumbers(place uint64, numbers []byte) {
-	m.write(place, numbers)
+	m.SetNumbers(place, numbers)
 	for m.isChanged = true; m.object.ID != 0 && len(numbers) > 0; {
 		n := min(uint64(len(numbers)), protocol.BlockSize-place%protocol.BlockSize)
 		m.draft.changesAt(m.object.ID, place).Numbers(place, numbers[:n])
@@ -91,107 +84,43 @@ func word(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
 
 // writeApart sets the number that overrides the one at a place, or with the zero value removes it.
 func (m *memory) writeApart(place uint64, number catalogue.Wide) {
-	key := catalogue.WideKey(place)
+	m.SetWide(place, number)
 	if m.isChanged = true; m.object.ID == 0 {
-		m.write(key, number[:])
 		return
 	}
-
-	if m.changedApart == nil {
-		m.changedApart = map[uint64]catalogue.Wide{}
-	}
-	m.changedApart[key] = number
 
 	var fact []byte
 	if number != (catalogue.Wide{}) {
 		fact = number[:]
 	}
 	m.draft.endRecord()
-	m.draft.changes.Fact(m.object.ID, key, fact)
+	m.draft.changes.Fact(m.object.ID, catalogue.WideKey(place), fact)
 }
 
 // writeLeaf changes a value that is a pointer of any kind, a string or an interface.
-func (v value) writeLeaf(l leaf) {
-	l.place = v.place()
-	b := v.blockAt(l.place)
-	b.leaves = append(slices.DeleteFunc(b.leaves, func(old leaf) bool { return old.place == l.place }), l)
+func (v value) writeLeaf(l storedform.Leaf) {
+	place := v.place()
+	v.SetLeaf(place, l)
 	if v.isChanged = true; v.object.ID != 0 {
-		l.encode(v.draft.changesAt(v.object.ID, l.place), v.kind())
+		v.draft.changesAt(v.object.ID, place).Leaf(place, v.kind(), l)
 	}
-}
-
-func (l leaf) encode(c *storedform.Changes, kind catalogue.Kind) {
-	switch {
-	case kind == catalogue.String && l.isNil():
-		c.Text(l.place, l.text)
-	case kind == catalogue.String || kind == catalogue.Interface:
-		c.Pair(l.place, l.stored(), l.number)
-	default:
-		c.Pointer(l.place, l.stored())
-	}
-}
-
-// eachBlock visits the changes that fill each block of a memory which is no object yet, and then the numbers apart.
-func (m *memory) eachBlock(visit func(storedform.Changes), visitApart func(key uint64, number []byte)) {
-	for _, number := range slices.Sorted(maps.Keys(m.blocks)) {
-		b, start := m.blocks[number], number*protocol.BlockSize
-		if _, isApart := catalogue.PlaceOfWide(start); isApart {
-			for at := 0; at < len(b.numbers); at += int(catalogue.WideKey(1) - catalogue.WideKey(0)) {
-				if b.numbers[at] != 0 {
-					visitApart(start+uint64(at), b.numbers[at:at+len(catalogue.Wide{})])
-				}
-			}
-			continue
-		}
-
-		// A run must not cover the word of a leaf, and those words are zero here.
-		var c storedform.Changes
-		for at := 0; at < len(b.numbers); at += wordSize {
-			end := at
-			for end < len(b.numbers) && slices.Max(b.numbers[end:min(end+wordSize, len(b.numbers))]) != 0 {
-				end += wordSize
-			}
-			if end > at {
-				c.Numbers(start+uint64(at), b.numbers[at:min(end, len(b.numbers))])
-				at = end
-			}
-		}
-		for _, l := range b.leaves {
-			if node, _, _ := m.form.AtPlace(m.elements, l.place); !l.isNil() || l.number != 0 {
-				l.encode(&c, node.Type.Kind)
-			}
-		}
-		if len(c) > 0 {
-			visit(c)
-		}
-	}
-}
-
-// encodeValue returns a memory as the key or the element of a map, or as the value of a channel.
-func (m *memory) encodeValue() []byte {
-	var all storedform.Changes
-	m.eachBlock(func(c storedform.Changes) { all = append(all, c...) }, all.Numbers)
-	return all.End()
 }
 
 // store makes an object of a memory that is complete, and returns a pointer to its first element.
-func (m *memory) store(isRow bool) pointer {
+func (m *memory) store(isRow bool) storedform.Pointer {
 	d := m.draft
-	id := d.declare(storedform.MemoryShape(m.form, m.elements, isRow))
+	id := d.declare(storedform.Shape{Class: storedform.OfMemory, Type: m.Element, Count: m.Elements, IsRow: isRow}.Encode())
 	m.objects[id] = m
 
-	m.eachBlock(func(c storedform.Changes) {
-		d.content.Record(protocol.RecordMemory, id)
-		d.content = append(d.content, c.End()...)
-	}, func(key uint64, number []byte) { d.content.Fact(id, key, number) })
-	return pointer{to: protocol.ToObject, target: id}
+	m.Write(&d.content, protocol.RecordMemory, id, func() {})
+	return storedform.ToObject(id)
 }
 
 // newMap makes an empty map, and returns a pointer to it.
-func (d *draft) newMap() pointer {
-	id := d.declare(storedform.MapShape)
+func (d *draft) newMap() storedform.Pointer {
+	id := d.declare(storedform.Shape{Class: storedform.OfMap}.Encode())
 	d.changeMap(heap.Object{ID: id, Shape: heap.Shape{Class: protocol.Map}}).isNew = true
-	return pointer{to: protocol.ToObject, target: id}
+	return storedform.ToObject(id)
 }
 
 // changedMap returns nil unless an edit has made or changed a map. d may be nil.

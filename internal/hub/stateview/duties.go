@@ -52,11 +52,11 @@ func Parked(roots []protocol.Root) *status.ParkedWork {
 // entriesOf returns a map without entries if the table has never had any.
 func (r *reader) entriesOf(t dutyTable) storedMap {
 	o, _ := r.heap.Find(t.object)
-	mapType := r.catalogue.TypeAt((&protocol.Reader{Rest: o.MapType}).Uint())
+	mapType := r.catalogue.ShapeOf(o).Type
 	if o.Length == 0 || mapType == nil {
 		return storedMap{reader: r}
 	}
-	return storedMap{r, o, r.catalogue.Type(mapType.Key), r.catalogue.Type(mapType.Elem)}
+	return storedMap{r, o, mapType.KeyType(), mapType.ElemType()}
 }
 
 // encodeDuties returns one page of all tables. Its cursor is the number of a table, and a position in that.
@@ -107,7 +107,7 @@ func (e *encoder) encodeDuty(t dutyTable, d value) string {
 	}
 
 	// The clock of copies counts from 1970.
-	if due := d.field("Due").signed(); due != 0 {
+	if due := d.field("Due").number().Int(); due != 0 {
 		members = append(members, e.named("due", e.marshal(time.Unix(0, due).UTC().Format(time.RFC3339Nano))))
 	}
 	if text("ParkedBy") != "" {

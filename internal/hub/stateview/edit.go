@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/woven/catalogue"
@@ -49,7 +50,7 @@ type editor struct {
 
 	// These are filled when they are needed.
 	spine         map[uint64]*spineObject
-	implements    map[[2]*catalogue.Type]bool // an interface, and a type that the state has in it
+	implements    map[[2]*storedform.Type]bool // an interface, and a type that the state has in it
 	outgrownFacts []catalogue.Fact
 }
 
@@ -80,7 +81,7 @@ func (r *reader) newEditor(firstID uint64) *editor {
 	if r.draft == nil {
 		r.draft = &draft{nextID: firstID, changedMaps: map[uint64]*changedMap{}}
 	}
-	return &editor{reader: r, assigned: map[identity]bool{}, implements: map[[2]*catalogue.Type]bool{}}
+	return &editor{reader: r, assigned: map[identity]bool{}, implements: map[[2]*storedform.Type]bool{}}
 }
 
 // refuse gives up with a text about the present site.
@@ -90,8 +91,8 @@ func (e *editor) refuse(cause, format string, args ...any) {
 
 // spend counts one unit of work, and gives up beyond the bound.
 func (e *editor) spend() {
-	e.work++
-	if pages, bytes := e.heap.Loaded(); e.work+pages*workOfPage+bytes/bytesPerWork > mostWorkOfEdit {
+	e.catalogue.Work++
+	if pages, bytes := e.heap.Loaded(); e.catalogue.Work+pages*workOfPage+bytes/bytesPerWork > mostWorkOfEdit {
 		panic(errTooLarge)
 	}
 }
@@ -114,7 +115,7 @@ func (e *editor) plan(q status.StateRequest) *Plan {
 	}
 
 	t := e.locate(q.Path, !isDeletion)
-	p := &Plan{EditedValue: status.EditedValue{Path: e.at.String(), Type: t.value.typ.Name, DryRun: q.Edit.DryRun}}
+	p := &Plan{EditedValue: status.EditedValue{Path: e.at.String(), Type: t.value.Type.Name, DryRun: q.Edit.DryRun}}
 	if !t.isNew {
 		p.Old = e.report(t.value)
 	}
@@ -164,8 +165,8 @@ func (e *editor) readOperand(text string) *literal {
 
 // report returns a value as Show would, in less room. It has its own allowance of work.
 func (e *editor) report(v value) []byte {
-	defer func(work int) { e.work = work }(e.work)
-	e.work = 0
+	defer func(work int) { e.catalogue.Work = work }(e.catalogue.Work)
+	e.catalogue.Work = 0
 
 	shown := &encoder{reader: e.reader, limit: limitOfReport, levels: mostLevels, size: fullSize - sizeOfReport, shown: map[identity]*location{}}
 	return []byte(shown.encode(v, &location{step: e.at.String()}))
@@ -247,8 +248,8 @@ func (e *editor) open(v value) value {
 			next, writeBack = e.openInterface(v)
 			e.writeBacks, e.at.owners = append(e.writeBacks, writeBack), nil
 		case catalogue.Struct:
-			if v.asLibraryValue() != nil || v.typ.Name == "time.Location" {
-				e.refuse(status.BadRequest, "is a %s, which can only be set as a whole", v.typ.Name)
+			if v.asLibraryValue() != nil || v.Type.Name == "time.Location" {
+				e.refuse(status.BadRequest, "is a %s, which can only be set as a whole", v.Type.Name)
 			}
 			next = v.unwrap()
 		default:
@@ -262,7 +263,7 @@ func (e *editor) open(v value) value {
 	return v
 }
 
-func (e *editor) addOwner(v value) { e.at.owners = append(slices.Clip(e.at.owners), v.typ.Name) }
+func (e *editor) addOwner(v value) { e.at.owners = append(slices.Clip(e.at.owners), v.Type.Name) }
 
 // enter takes a step into anything but a map.
 func (e *editor) enter(container value, s step) destination {
@@ -270,12 +271,12 @@ func (e *editor) enter(container value, s step) destination {
 	switch {
 	case container.isList():
 	case container.kind() == catalogue.Struct:
-		e.at.owners = []string{t.value.node.FullName()}
-		e.noteIfDropped(t.value.node.FullName())
+		e.at.owners = []string{t.value.Node.FullName()}
+		e.noteIfDropped(t.value.Node.FullName())
 	case container.kind() == catalogue.Chan:
 		e.writeBacks = append(e.writeBacks, func() {
 			if t.value.isChanged {
-				e.replaceBuffered(container, s.index(), t.value.encodeValue())
+				e.replaceBuffered(container, s.index(), t.value.AppendValue(nil))
 			}
 		})
 	}

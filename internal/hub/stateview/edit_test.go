@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/woven/catalogue"
@@ -35,11 +34,7 @@ func TestEdit_TheRecordsDoNotGrowWithACollection(t *testing.T) {
 	s.addCarts("", 3000, "tea")
 	s.define(catalogue.Definition{Name: "[]int", Kind: catalogue.Slice, Elem: "int"})
 
-	var header storedform.Changes
-	array := s.declare([]byte(storedform.MemoryShape(s.types.Type("int").Form(), length, true)))
-	header.Pointer(0, storedform.Pointer{To: protocol.ToObject, Target: array})
-	header.Numbers(wordSize, append(word(length), word(length)...))
-	s.addRoot("main.queue", s.allocate("[]int", header.End()))
+	s.addRoot("main.queue", s.allocate("[]int", slice(s.declareInts(length), length, length)))
 
 	for _, edit := range [][2]string{
 		{"carts[7]", ""}, {"carts[7].note", `"x"`}, {"carts[new]", "{}"}, {"carts", "{}"}, {"carts", `{"7":{}}`},

@@ -5,6 +5,7 @@ package stateview
 import (
 	"slices"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -44,7 +45,7 @@ func (v value) isHidden() bool {
 	}
 
 	for i := 0; i <= mostIndirections && v.exists(); i, v = i+1, v.inner() {
-		if v.hasHiddenName() || v.hidesTarget(target{v.object.ID, v.node}) {
+		if v.hasHiddenName() || v.hidesTarget(target{v.object.ID, v.Node}) {
 			return true
 		}
 
@@ -55,22 +56,22 @@ func (v value) isHidden() bool {
 
 		// The cursors of a map, and whether a path finds an entry, betray its keys.
 		if v.kind() == catalogue.Map {
-			key := v.catalogue.Type(v.typ.Key)
-			return key != nil && (v.hidesType(key) || slices.ContainsFunc(v.formOf(key).Nodes, v.hidesNode))
+			key := v.Type.KeyType()
+			return key != nil && (v.hidesType(key) || slices.ContainsFunc(key.Form().Nodes, v.hidesNode))
 		}
 	}
 	return false
 }
 
-func (v value) hasHiddenName() bool { return v.hidesType(v.typ) || v.hidesNode(v.node) }
+func (v value) hasHiddenName() bool { return v.hidesType(v.Type) || v.hidesNode(v.Node) }
 
 // hidesType reports whether a type is hidden, or is an array of a hidden one. A node does not tell, since it has only
 // the outermost and the innermost type of nested arrays.
-func (r *reader) hidesType(t *catalogue.Type) bool {
+func (r *reader) hidesType(t *storedform.Type) bool {
 	if t == nil || !r.hidesAnything() {
 		return false
 	}
-	return r.secrets.names[catalogue.WithoutArguments(t.Name)] || t.Kind == catalogue.Array && r.hidesType(r.catalogue.Type(t.Elem))
+	return r.secrets.names[catalogue.WithoutArguments(t.Name)] || t.Kind == catalogue.Array && r.hidesType(t.ElemType())
 }
 
 // hasHiddenPart reports whether a key is hidden, or anything within it that Go compares. The type of the map does not
@@ -80,7 +81,7 @@ func (v value) hasHiddenPart() bool {
 		return false
 	}
 
-	switch v.work++; {
+	switch v.catalogue.Work++; {
 	case v.isHidden():
 		return true
 	case v.kind() == catalogue.Interface:
@@ -106,7 +107,7 @@ func (r *reader) hidesNode(n *catalogue.Node) bool {
 
 	hides, isKnown := r.secrets.nodes[n]
 	if !isKnown {
-		hides = r.hidesType(n.Declared) || r.hidesType(n.Type) || n.Parent != nil && (r.secrets.names[n.FullName()] || r.hidesNode(n.Parent))
+		hides = r.hidesType(r.catalogue.Of(n.Declared)) || n.Parent != nil && (r.secrets.names[n.FullName()] || r.hidesNode(n.Parent))
 		r.secrets.nodes[n] = hides
 	}
 	return hides
@@ -126,12 +127,12 @@ func (r *reader) hidesTarget(t target) bool {
 func (v value) target() target {
 	switch v.kind() {
 	case catalogue.Map, catalogue.Chan:
-		if p := v.leaf().pointer; p.to == protocol.ToObject {
-			return target{object: p.target}
+		if p := v.leaf().Pointer; p.To == protocol.ToObject {
+			return target{object: p.Target}
 		}
 	case catalogue.Slice, catalogue.String:
-		if first := v.follow(v.leaf().pointer, nil); first.exists() {
-			return target{first.object.ID, first.node}
+		if first := v.follow(v.leaf().Pointer, nil); first.exists() {
+			return target{first.object.ID, first.Node}
 		}
 	default:
 	}
@@ -150,7 +151,7 @@ func (r *reader) findHiddenTargets() {
 	}
 
 	visited := map[identity]bool{}
-	for end := r.work + mostAliasWork; len(queue) > 0 && r.work < end && len(visited) < mostOwners; queue = queue[1:] {
+	for end := r.catalogue.Work + mostAliasWork; len(queue) > 0 && r.catalogue.Work < end && len(visited) < mostOwners; queue = queue[1:] {
 		v, _ := queue[0].resolve()
 		if v.exists() && (queue[0].hasHiddenName() || v.hasHiddenName()) {
 			r.hideTargetsOf(v)
@@ -179,7 +180,7 @@ func (r *reader) hideTargetsOf(declared value) {
 
 	for i, v := 0, declared; i <= mostIndirections && v.exists(); i, v = i+1, v.inner() {
 		if v.object.ID != 0 {
-			r.secrets.targets[target{v.object.ID, v.node}] = true
+			r.secrets.targets[target{v.object.ID, v.Node}] = true
 		}
 		hide(v)
 	}

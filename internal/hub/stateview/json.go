@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/woven/catalogue"
@@ -50,7 +51,7 @@ func (e *encoder) encodePath(path string) *status.StateValue {
 	p, path := e.find(path)
 	top := &location{step: path}
 	if p.value.exists() {
-		return &status.StateValue{Path: path, Type: p.value.typ.Name, Value: []byte(e.encode(p.value, top))}
+		return &status.StateValue{Path: path, Type: p.value.Type.Name, Value: []byte(e.encode(p.value, top))}
 	}
 	return &status.StateValue{Path: path, Value: []byte(e.encodeMembers(nil, p.members, top))}
 }
@@ -87,7 +88,7 @@ func (l *location) index(text string) *location { return &location{l, "[" + text
 // An identity is equal for two ways to one struct or collection.
 type identity struct {
 	object, address, length uint64
-	typ                     *catalogue.Type
+	typ                     *storedform.Type
 }
 
 type omission struct {
@@ -100,7 +101,7 @@ func (e *encoder) isFull() bool { return e.size > fullSize || e.isExhausted() }
 // literal counts a piece of JSON, with the separator behind it.
 func (e *encoder) literal(text string) string {
 	e.size += len(text) + 1
-	e.work++
+	e.catalogue.Work++
 	return text
 }
 
@@ -145,7 +146,7 @@ func (e *encoder) encode(declared value, at *location) string {
 		return e.mark("$opaque", "")
 	}
 	if declared.isHidden() {
-		return e.mark("$hidden", declared.typ.Name)
+		return e.mark("$hidden", declared.Type.Name)
 	}
 	if known := v.asLibraryValue(); known != nil {
 		return e.marshal(known)
@@ -157,8 +158,7 @@ func (e *encoder) encode(declared value, at *location) string {
 	case catalogue.Float:
 		return e.encodeFloat(v)
 	case catalogue.Complex:
-		half := v.typ.Size / 2
-		return e.marshal(strconv.FormatComplex(complex(v.float(0, half), v.float(half, half)), 'g', -1, int(16*half)))
+		return e.marshal(strconv.FormatComplex(v.number().Complex(), 'g', -1, int(8*v.Type.Size)))
 	case catalogue.Lock:
 		return e.object()
 	case catalogue.Struct:
@@ -180,10 +180,10 @@ func (e *encoder) encode(declared value, at *location) string {
 }
 
 func (e *encoder) encodeFloat(v value) string {
-	switch f := v.float(0, v.typ.Size); {
+	switch f := v.number().Float(); {
 	case math.IsNaN(f) || math.IsInf(f, 0):
 		return e.marshal(strconv.FormatFloat(f, 'g', -1, 64))
-	case v.typ.Size == 4 && float64(float32(f)) == f: // or a build has widened it
+	case v.Type.Size == 4 && float64(float32(f)) == f: // or a build has widened it
 		return e.marshal(float32(f))
 	default:
 		return e.marshal(f)
@@ -193,31 +193,32 @@ func (e *encoder) encodeFloat(v value) string {
 // encodeUnfollowed encodes a pointer of any kind that leads to no stored value.
 func (e *encoder) encodeUnfollowed(v value) string {
 	switch l := v.leaf(); {
-	case l.isNil():
+	case l.IsNil():
 		return e.literal("null")
-	case l.to == protocol.ToImage:
+	case l.To == protocol.ToImage:
 		return e.object() // it has no size
-	case l.to == protocol.ToOwn:
-		return e.mark("$name", e.catalogue.FactAt(l.target).Name)
-	case l.to == protocol.ToType:
-		return e.mark("$name", e.catalogue.TypeAt(l.target).Name)
+	case l.To == protocol.ToOwn:
+		return e.mark("$name", e.catalogue.FactAt(l.Target).Name)
+	case l.To == protocol.ToType:
+		return e.mark("$name", e.catalogue.TypeAt(l.Target).Name)
 	}
-	return e.mark("$opaque", v.typ.Name)
+	return e.mark("$opaque", v.Type.Name)
 }
 
 // identity has the object 0 for a value that no pointer can lead to.
 func (v value) identity() identity {
 	switch v.kind() {
 	case catalogue.Map, catalogue.Chan:
-		return identity{object: v.leaf().target}
+		return identity{object: v.leaf().Target}
 	case catalogue.Slice:
 		l := v.leaf()
-		return identity{l.target, l.address, v.numberAt(v.place()+wordSize, wordSize), v.typ}
+		length, _ := v.Bounds(v.Spot)
+		return identity{l.Target, l.Address, length, v.Type}
 	default:
-		if v.object.ID == 0 || v.node.Count == 0 {
+		if v.object.ID == 0 || v.Node.Count == 0 {
 			return identity{}
 		}
-		return identity{object: v.object.ID, address: v.node.Address(v.elements, v.index, v.skew), typ: v.typ}
+		return identity{object: v.object.ID, address: v.Node.Address(v.Elements, v.Index, v.Skew), typ: v.Type}
 	}
 }
 
@@ -228,7 +229,7 @@ func (e *encoder) once(v value, at *location, encode func() string) string {
 		return e.mark("$ref", first.String())
 	}
 	if at.level > 0 && (at.level >= e.levels || e.isFull()) {
-		return e.object(e.omit(at, v.typ.Name, ""))
+		return e.object(e.omit(at, v.Type.Name, ""))
 	}
 
 	if id.object != 0 {
@@ -237,15 +238,15 @@ func (e *encoder) once(v value, at *location, encode func() string) string {
 	return encode()
 }
 
-func (e *encoder) encodeStruct(v value, dynamic *catalogue.Type, at *location) string {
+func (e *encoder) encodeStruct(v value, dynamic *storedform.Type, at *location) string {
 	if v.isList() {
 		return e.encodeList(v, at)
 	}
 
 	var encoded []string
 	fields := slices.DeleteFunc(v.fields(), func(f member) bool { return f.value.onlySynchronizes() })
-	if v.typ.Name == catalogue.FuncValue || strings.HasPrefix(v.typ.Name, "closure{") {
-		name, _, _ := strings.Cut(e.catalogue.FactAt(fields[0].value.leaf().target).Name, " ") // its signature follows
+	if v.Type.IsClosure() {
+		name, _, _ := strings.Cut(e.catalogue.FactAt(fields[0].value.leaf().Target).Name, " ") // its signature follows
 		encoded, fields = append(encoded, e.named("$name", e.marshal(name))), fields[1:]
 	} else if dynamic != nil {
 		encoded = append(encoded, e.named("$type", e.marshal(dynamic.Name)))

@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 )
@@ -82,8 +83,7 @@ func (e *encoder) encodeElements(s sequence, at *location) string {
 
 func (e *encoder) encodeChannel(v value, buffer sequence, at *location) string {
 	o, _ := v.asObject()
-	_, capacity := e.parseShape(o.Shape)
-	isClosed, _ := describeBuffer(o)
+	capacity, isClosed := e.catalogue.ShapeOf(o).Count, storedform.BufferOf(o).IsClosed
 	return e.object(e.named("$capacity", e.marshal(capacity)), e.named("$closed", e.marshal(isClosed)), e.named("$buffer", e.encodeElements(buffer, at)))
 }
 

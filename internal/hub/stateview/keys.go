@@ -5,7 +5,7 @@ package stateview
 import (
 	"cmp"
 	"encoding/json"
-	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,11 +19,12 @@ import (
 type keyFault string
 
 const (
-	isNaN       keyFault = "NaN, which equals nothing"
-	hasTime     keyFault = "a time, and Go also compares its zone and its clock, which JSON does not tell"
-	hasOwnField keyFault = "a field that the state does not have"
-	hasNewPart  keyFault = `a pointer to something new, which no key of the program equals; write {"$ref": PATH} for the pointer`
-	isUnknown   keyFault = "a struct that no copy has used as a key yet"
+	isNaN         keyFault = "NaN, which equals nothing"
+	hasTime       keyFault = "a time, and Go also compares its zone and its clock, which JSON does not tell"
+	hasOwnField   keyFault = "a field that the state does not have"
+	hasNewPart    keyFault = `a pointer to something new, which no key of the program equals; write {"$ref": PATH} for the pointer`
+	hasNoEquality keyFault = "a slice, a map or a function, which Go cannot compare"
+	isUnknown     keyFault = "a struct that no copy has used as a key yet"
 )
 
 // unusedID is where the objects begin that only a lookup makes. They are never stored.
@@ -46,7 +47,7 @@ func (m storedMap) keyOfStep(s step) *literal {
 	case s.isQuoted || m.keyType.Kind == catalogue.String:
 	case strings.IndexAny(s.text, "{[") == 0 && json.Valid([]byte(s.text)):
 		return readLiteral([]byte(s.text), 0)
-	case isInterface && hasType && m.catalogue.Type(name) != nil:
+	case isInterface && hasType && m.catalogue.Defined(name) != nil:
 		return typed(name, quotedLiteral(inner))
 	case isInterface && errOfInt == nil:
 		return typed("int", quotedLiteral(s.text))
@@ -138,90 +139,52 @@ func (e *editor) makeKey(m storedMap, l *literal) (protocol.Entry, keyFault) {
 }
 
 // identify returns the fields Key and Identity of an entry.
-func (e *editor) identify(key value) (protocol.Entry, keyFault) {
-	if s, _ := key.sequence(); key.kind() == catalogue.String && s.length < storedform.LongString && s.bytes != nil {
-		return protocol.Entry{Key: storedform.ShortStringKey(s.bytes(0, s.length))}, ""
-	}
-	if storedform.IsOwnIdentity(key.typ) {
-		return protocol.Entry{Key: storedform.NumbersKey(key.bytesFrom(0, key.form.Size()*key.elements))}, ""
+func (e *editor) identify(v value) (protocol.Entry, keyFault) {
+	var fault keyFault
+	id := storedform.Identifier{
+		Follow: func(p storedform.Pointer, t *storedform.Type) *storedform.Memory {
+			if target := e.follow(p, t); target.exists() {
+				return &target.Memory
+			}
+			return nil
+		},
+		Visit: func(m *storedform.Memory, s storedform.Spot) {
+			e.spend()
+			fault = cmp.Or(fault, e.faultOfPart(m, s))
+		},
 	}
 
-	id := storedform.NewIdentity()
-	fault := e.addToIdentity(&id, key)
-	return protocol.Entry{Key: key.encodeValue(), Identity: id}, fault
+	key := id.Identify(&v.Memory, v.Type)
+	switch {
+	case key.Own != nil:
+		return protocol.Entry{Key: key.Own}, ""
+	case key.HasNaN:
+		fault = isNaN // it alone also rules out a change of an entry that exists
+	case key.Incomparable != nil:
+		fault = hasNoEquality
+	case key.IsIncomplete:
+		fault = cmp.Or(fault, hasOwnField)
+	}
+	return protocol.Entry{Key: v.AppendValue(nil), Identity: key.Identity}, fault
 }
 
-func (e *editor) addToIdentity(id *storedform.Identity, v value) (fault keyFault) {
-	switch e.spend(); v.kind() {
-	case catalogue.Bool, catalogue.Int, catalogue.Uint:
-		id.Integer(v.bytesFrom(0, v.typ.Size))
-
-	case catalogue.Float, catalogue.Complex:
-		size := v.typ.Size
-		if v.kind() == catalogue.Complex {
-			size /= 2
-		}
-		for offset := uint64(0); offset < v.typ.Size; offset += size {
-			if math.IsNaN(v.float(offset, size)) {
-				return isNaN
-			}
-			id.Float(v.float(offset, size))
-		}
-
-	case catalogue.String:
-		s, isStored := v.sequence()
-		if !isStored {
-			return hasOwnField
-		}
-		id.Text(s.bytes(0, s.length))
-
+// faultOfPart returns "" if JSON tells all that copies compare of one part of a key.
+func (e *editor) faultOfPart(m *storedform.Memory, s storedform.Spot) keyFault {
+	switch s.Type.Kind {
 	case catalogue.Pointer, catalogue.Chan:
-		p := v.leaf().pointer
-		if id.Pointer(p.stored()); p.to == protocol.ToObject && e.objects[p.target] != nil && e.objects[p.target].isFresh {
+		if p := m.Leaf(s); p.To == protocol.ToObject && e.objects[p.Target] != nil && e.objects[p.Target].isFresh {
 			return hasNewPart
 		}
-
-	case catalogue.Interface:
-		if id.Interface(v.leaf().number); v.leaf().number != 0 {
-			return e.addToIdentity(id, v.elem())
-		}
-
-	case catalogue.Array:
-		s, _ := v.sequence()
-		for i := range s.length {
-			fault = worse(fault, e.addToIdentity(id, s.at(i)))
-		}
-
 	case catalogue.Struct:
-		return e.addStructToIdentity(id, v)
-
+		switch {
+		case s.Type.Name == "time.Time":
+			return hasTime
+		case slices.ContainsFunc(s.Node.Fields, func(n *catalogue.Node) bool { return n.Type == nil }):
+			return hasOwnField
+		case e.catalogue.Number(catalogue.KeyType, s.Type.Name) == 0:
+			return isUnknown // a later build could give it other fields
+		}
 	default:
-		return hasOwnField
 	}
-	return fault
-}
-
-func (e *editor) addStructToIdentity(id *storedform.Identity, v value) (fault keyFault) {
-	fields := v.fields()
-	switch {
-	case v.typ.Name == "time.Time":
-		return hasTime
-	case len(fields) < len(v.node.Fields):
-		fault = hasOwnField
-	case e.catalogue.Number(catalogue.KeyType, v.typ.Name) == 0:
-		fault = isUnknown // a later build could give it other fields
-	}
-
-	for _, f := range fields {
-		fault = worse(fault, e.addToIdentity(id, f.value))
-	}
-	return fault
-}
-
-// worse prefers NaN, which alone also rules out a change of an entry that exists.
-func worse(a, b keyFault) keyFault {
-	if b == isNaN {
-		return b
-	}
-	return cmp.Or(a, b)
+	return ""
 }

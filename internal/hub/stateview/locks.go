@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
+	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -54,11 +56,11 @@ func (r *reader) findOwners() map[uint64]string {
 		switch name, v := queue[0].name, queue[0].value; v.kind() {
 		case catalogue.Struct:
 			for _, f := range v.fields() {
-				queue = append(queue, member{nameField(f.value.node, name), f.value})
+				queue = append(queue, member{nameField(f.value.Node, name), f.value})
 			}
 		case catalogue.Pointer, catalogue.Interface, catalogue.Chan:
-			if p := v.leaf().pointer; p.to == protocol.ToObject && owners[p.target] == "" {
-				owners[p.target] = name
+			if p := v.leaf().Pointer; p.To == protocol.ToObject && owners[p.Target] == "" {
+				owners[p.Target] = name
 				queue = append(queue, member{name, r.follow(p, nil)})
 			}
 		default:
@@ -85,14 +87,15 @@ func isOfPackageSync(t *catalogue.Type) bool {
 
 // nameToken returns a lock without its counts. owner may be empty.
 func (r *reader) nameToken(moves coordinator.Moves, owner string) status.MovingLock {
-	t, elements := r.parseShape(moves.Shape)
-	if t != nil && moves.Shape.Class == protocol.Channel {
+	s := r.catalogue.ShapeOf(heap.Object{Shape: moves.Shape})
+	t := s.Type
+	if t != nil && s.Class == storedform.OfChannel {
 		return status.MovingLock{Name: cmp.Or(owner, "chan "+t.Name), Type: "chan " + t.Name}
 	}
 
 	var n *catalogue.Node
-	if t != nil && elements > 0 {
-		n, _, _ = r.formOf(t).AtAddress(elements, moves.Offset)
+	if t != nil && s.Class == storedform.OfMemory && s.Count > 0 {
+		n, _, _ = t.Form().AtAddress(s.Count, moves.Offset)
 	}
 	if n == nil || n.Type == nil {
 		return status.MovingLock{Name: "others"}

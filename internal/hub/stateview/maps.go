@@ -23,7 +23,7 @@ const longestName = 512
 type storedMap struct {
 	*reader
 	heap.Object
-	keyType, elementType *catalogue.Type
+	keyType, elementType *storedform.Type
 }
 
 type entry struct {
@@ -34,9 +34,12 @@ type entry struct {
 // asMap reports false for nil, and for a map whose entries the catalogue does not describe.
 func (v value) asMap() (storedMap, bool) {
 	o, ok := v.asObject()
-	m := storedMap{v.reader, o, v.catalogue.Type(v.typ.Key), v.catalogue.Type(v.typ.Elem)}
+	m := storedMap{v.reader, o, v.Type.KeyType(), v.Type.ElemType()}
+	if stored := v.catalogue.ShapeOf(o).Type; ok && stored != nil && storedform.IsWidened(stored.Elem, v.Type.Elem) {
+		m.elementType = stored.ElemType()
+	}
 	if o.Length == 0 {
-		m.keyType = cmp.Or(m.keyType, &catalogue.Type{Definition: catalogue.Definition{Kind: catalogue.String}})
+		m.keyType = cmp.Or(m.keyType, &storedform.Type{Definition: catalogue.Definition{Kind: catalogue.String}})
 		return m, ok
 	}
 	return m, ok && m.keyType != nil && m.elementType != nil
@@ -61,7 +64,7 @@ func (m storedMap) scan(from uint64, visit func(entry) bool) (rest uint64, hasRe
 
 	for m.Length > 0 {
 		bucket, next := m.heap.Bucket(m.Object, from)
-		m.work += 1 + len(bucket)
+		m.catalogue.Work += 1 + len(bucket)
 
 		entries := make([]entry, len(bucket))
 		for i, e := range bucket {
@@ -81,12 +84,10 @@ func (m storedMap) scan(from uint64, visit func(entry) bool) (rest uint64, hasRe
 	return 0, false
 }
 
-func isIntegerOrBool(k catalogue.Kind) bool { return catalogue.Bool <= k && k <= catalogue.Uint }
-
 // hasNames reports whether the keys of the map are usually names.
 func (m storedMap) hasNames() bool {
 	k := m.keyType.Kind
-	return isIntegerOrBool(k) || k == catalogue.String || k == catalogue.Interface
+	return m.keyType.IsIntegerOrBool() || k == catalogue.String || k == catalogue.Interface
 }
 
 // nameOf returns a key as a name in JSON and as a step of a path, and reports whether it can be written so.
@@ -100,15 +101,15 @@ func nameOf(key value) (name, inPath string, ok bool) {
 		key = key.elem()
 	}
 
-	if isIntegerOrBool(key.kind()) {
+	if key.exists() && key.Type.IsIntegerOrBool() {
 		if name = key.formatInteger(); isInInterface {
-			return "$" + key.typ.Name + "(" + name + ")", key.typ.Name + "(" + name + ")", !strings.Contains(key.typ.Name, "]")
+			return "$" + key.Type.Name + "(" + name + ")", key.Type.Name + "(" + name + ")", !strings.Contains(key.Type.Name, "]")
 		}
 		return name, name, true
 	}
 
 	s, ok := key.sequence()
-	if !ok || key.kind() != catalogue.String || s.length > longestName || isInInterface && key.typ.Name != "string" {
+	if !ok || key.kind() != catalogue.String || s.length > longestName || isInInterface && key.Type.Name != "string" {
 		return "", "", false
 	}
 	name = string(s.bytes(0, s.length))
@@ -125,21 +126,21 @@ func (m storedMap) lookUp(s step) (entry, bool) {
 	}
 
 	type candidate struct {
-		typ  *catalogue.Type
+		typ  *storedform.Type
 		text string
 	}
 
 	candidates := []candidate{{m.keyType, s.text}}
 	if m.keyType.Kind == catalogue.Interface {
-		candidates[0].typ = m.catalogue.Type("string")
+		candidates[0].typ = m.catalogue.Defined("string")
 		if name, inner, _ := strings.Cut(strings.TrimSuffix(s.text, ")"), "("); !s.isQuoted {
-			candidates = []candidate{{m.catalogue.Type(name), inner}, {m.catalogue.Type("int"), s.text}, candidates[0]}
+			candidates = []candidate{{m.catalogue.Defined(name), inner}, {m.catalogue.Defined("int"), s.text}, candidates[0]}
 		}
 	}
 
 	for _, c := range candidates {
-		for _, identity := range m.identities(c.typ, c.text) {
-			if e, ok := m.heap.Entry(m.Object, identity); ok {
+		if id := m.idOf(c.typ, c.text); id != nil {
+			if e, ok := m.heap.Entry(m.Object, id); ok {
 				return entry{Entry: e}, true
 			}
 		}
@@ -148,7 +149,7 @@ func (m storedMap) lookUp(s step) (entry, bool) {
 }
 
 // parseInteger returns the stored bytes of an integer or a bool, or nil.
-func parseInteger(t *catalogue.Type, text string) []byte {
+func parseInteger(t *storedform.Type, text string) []byte {
 	n, err := strconv.ParseUint(text, 10, int(8*t.Size))
 	switch t.Kind {
 	case catalogue.Bool:
@@ -160,33 +161,22 @@ func parseInteger(t *catalogue.Type, text string) []byte {
 	default:
 	}
 
-	if err != nil || !isIntegerOrBool(t.Kind) {
+	if err != nil || !t.IsIntegerOrBool() {
 		return nil
 	}
 	return binary.LittleEndian.AppendUint64(nil, n)[:t.Size]
 }
 
-// identities returns the identities that a copy may have given the key with a type and a text, if that is a string, an
-// integer or a bool. It follows encodeKey of the woven runtime.
-func (m storedMap) identities(t *catalogue.Type, text string) [][]byte {
+// idOf returns the ID of the entry whose key has a type and a text, or nil unless that is a string, an integer or a bool.
+func (m storedMap) idOf(t *storedform.Type, text string) []byte {
 	if t == nil || m.hidesType(t) {
 		return nil
 	}
-
-	// A key is its own identity if it is a number or a short string.
-	identity := storedform.NewIdentity()
-	if m.keyType.Kind == catalogue.Interface {
-		identity.Interface(t.Number)
-	}
-
 	if t.Kind == catalogue.String {
-		identity.Text([]byte(text))
-		return [][]byte{storedform.ShortStringKey([]byte(text)), identity}
+		return storedform.ScalarID(m.keyType, t, []byte(text))
 	}
-	number := parseInteger(t, text)
-	if number == nil {
-		return nil
+	if number := parseInteger(t, text); number != nil {
+		return storedform.ScalarID(m.keyType, t, number)
 	}
-	identity.Integer(number)
-	return [][]byte{storedform.NumbersKey(number), identity}
+	return nil
 }

@@ -191,7 +191,7 @@ func (p part) enter(s step, path string) part {
 
 	elements, _ := v.sequence()
 	if elements.at == nil {
-		giveUp(status.NotFound, "%s has no part %.300q: it is nil, or a single value (%s)", path, s.text, v.typ.Name)
+		giveUp(status.NotFound, "%s has no part %.300q: it is nil, or a single value (%s)", path, s.text, v.Type.Name)
 	}
 	i, err := strconv.ParseUint(s.text, 10, 64)
 	if err != nil || i >= elements.length {
@@ -202,7 +202,7 @@ func (p part) enter(s step, path string) part {
 
 // findField is findMember for the fields of a struct. The source shows an operator the per-copy fields too.
 func (v value) findField(fields []member, s step, path func() string) value {
-	isOwn := slices.ContainsFunc(v.node.Fields, func(n *catalogue.Node) bool { return n.Type == nil && n.Name == s.text })
+	isOwn := slices.ContainsFunc(v.Node.Fields, func(n *catalogue.Node) bool { return n.Type == nil && n.Name == s.text })
 	if isOwn && !slices.ContainsFunc(fields, func(m member) bool { return slices.Contains(m.names(), s.text) }) {
 		giveUp(status.NotFound, "%s.%s is a field that each copy has for itself, so the state lacks it; `distgear check` tells why", path(), s.text)
 	}

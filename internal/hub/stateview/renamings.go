@@ -25,7 +25,7 @@ func (m member) nameIn(rules *catalogue.Rules) string {
 	if m.isRoot() {
 		return rules.NameInBuild(m.name)
 	}
-	if n := m.value.node; n != nil && n.Parent != nil {
+	if n := m.value.Node; n != nil && n.Parent != nil {
 		return rules.FieldInBuild(n.Parent.Type.Name, m.name)
 	}
 	return m.name
@@ -65,7 +65,7 @@ func (e *encoder) shownName(m member, siblings []member) string {
 
 	stored := m.name
 	if !m.isRoot() {
-		stored = m.value.node.FullName()
+		stored = m.value.Node.FullName()
 	}
 	if e.renamed == nil {
 		e.renamed = map[string]string{}

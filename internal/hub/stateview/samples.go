@@ -8,6 +8,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/woven/catalogue"
@@ -68,12 +69,12 @@ func countBriefly(q status.StateRequest, inspect func(func(*coordinator.Inspecti
 func estimateSizes(in *coordinator.Inspection, q status.StateRequest) (result *status.StateSizes, workOfCount float64, err *status.StateError) {
 	err = read(in, func(r *reader) {
 		// A small state is counted exactly. A sample would deal out the work before it knows which fields need it.
-		r.work += mostWork * 2 / 3
+		r.catalogue.Work += mostWork * 2 / 3
 		if a, hasEnded := new(count).step(r, q, ""); hasEnded {
 			result = a.Sizes
 			return
 		}
-		r.work -= r.spent()
+		r.catalogue.Work -= r.spent()
 
 		s := &sampler{reader: r, findings: []finding{{}}, places: map[place]int{}}
 		start, path := r.find(q.Path)
@@ -114,8 +115,8 @@ type finding struct {
 	isEntry bool
 	scale   float64
 
-	pointedTo *catalogue.Type // of a struct to which a pointer has led
-	isShared  bool            // several entries of one collection lead to it
+	pointedTo *storedform.Type // of a struct to which a pointer has led
+	isShared  bool             // several entries of one collection lead to it
 }
 
 // A link leads to a struct from another of its type.
@@ -154,7 +155,7 @@ func (s *sampler) claim(p place, f finding) (index int, isFirst bool) {
 // sample measures a part until the reader has spent some work. around has the structs in which the part lies.
 func (s *sampler) sample(declared part, at sizeLabel, parent, until int, around []openStruct[sizeLabel]) {
 	s.visited++
-	if s.work++; declared.value.isHidden() {
+	if s.catalogue.Work++; declared.value.isHidden() {
 		s.hasHidden, at.IsHidden = true, at.IsHidden || at.isField()
 		return
 	}
@@ -165,8 +166,8 @@ func (s *sampler) sample(declared part, at sizeLabel, parent, until int, around 
 
 	own := finding{parent: parent, row: at.sizeRow, bytes: bytesOf(declared.value, v) - inPlace, entries: at.entriesOf(v)}
 	if v.kind() == catalogue.Struct && v.object.ID != 0 && v.memory != declared.value.memory {
-		own.pointedTo = v.typ
-		if i := slices.IndexFunc(around, func(o openStruct[sizeLabel]) bool { return o.typ == v.typ }); i >= 0 {
+		own.pointedTo = v.Type
+		if i := slices.IndexFunc(around, func(o openStruct[sizeLabel]) bool { return o.typ == v.Type }); i >= 0 {
 			s.chains = append(s.chains, link{v, around[i].label, parent})
 			return
 		}
@@ -183,7 +184,7 @@ func (s *sampler) sample(declared part, at sizeLabel, parent, until int, around 
 		return
 	}
 
-	around = append(slices.Clip(around), openStruct[sizeLabel]{v.typ, at})
+	around = append(slices.Clip(around), openStruct[sizeLabel]{v.Type, at})
 	length, isCollection := v.collectionLength()
 	switch {
 	case len(around) > mostWalkedLevels || s.isExhausted():
@@ -273,7 +274,7 @@ func (s *sampler) isInSample(index int) bool {
 // marks the estimates for a type that several fields point to, or of which it has met a shared value. It returns
 // for how many findings one stands on average.
 func (s *sampler) addUpFindings() (meanWeight float64) {
-	firstRows, isDoubtful := map[*catalogue.Type]*sizeRow{}, map[*catalogue.Type]bool{}
+	firstRows, isDoubtful := map[*storedform.Type]*sizeRow{}, map[*storedform.Type]bool{}
 	for _, f := range s.findings {
 		if f.pointedTo != nil && firstRows[f.pointedTo] == nil {
 			firstRows[f.pointedTo] = f.row

@@ -70,7 +70,7 @@ func (s *searcher) isFull() bool { return len(s.matches) >= s.limit || s.size > 
 
 // match notes a text if it has the wanted one, and reports whether it has.
 func (s *searcher) match(text []byte, in string, at *location) bool {
-	s.work += len(text) / searchedByWork
+	s.catalogue.Work += len(text) / searchedByWork
 	i := bytes.Index(fold(text), s.wanted)
 	if i < 0 {
 		return false

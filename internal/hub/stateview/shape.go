@@ -28,7 +28,7 @@ func Shape(in *coordinator.Inspection, q status.StateRequest) (result *status.St
 		p, path := r.find(q.Path)
 		result = &status.StateValue{Path: path, IsShape: true, Parked: Parked(r.heap.Roots())}
 		if top := (&location{step: path}); p.value.exists() {
-			result.Type, result.Value = p.value.typ.Name, []byte(e.encodeShape(p.value, top))
+			result.Type, result.Value = p.value.Type.Name, []byte(e.encodeShape(p.value, top))
 		} else {
 			result.Value = []byte(e.encodeShapes(p.members, top))
 		}
@@ -55,7 +55,7 @@ func (e *encoder) encodeShape(declared value, at *location) string {
 	case !v.exists():
 		return e.mark("$opaque", "")
 	case declared.isHidden():
-		return e.mark("$hidden", declared.typ.Name)
+		return e.mark("$hidden", declared.Type.Name)
 	case v.hasFields():
 		if v == declared { // as in encode
 			delete(e.shown, v.identity())
@@ -65,7 +65,7 @@ func (e *encoder) encodeShape(declared value, at *location) string {
 		})
 	}
 
-	members := []string{e.named("$type", e.marshal(declared.typ.Name))}
+	members := []string{e.named("$type", e.marshal(declared.Type.Name))}
 	if length, ok := v.lengthForShape(); ok {
 		members = append(members, e.named("$length", e.marshal(length)))
 	}
@@ -89,12 +89,12 @@ func (v value) lengthForShape() (length uint64, ok bool) {
 	switch kind := v.kind(); {
 	case kind == catalogue.Map:
 		o, isStored := v.asObject()
-		return o.Length, isStored || v.leaf().isNil()
+		return o.Length, isStored || v.leaf().IsNil()
 	case v.isList():
 		return v.field("len").unsigned(), true
-	case kind == catalogue.Chan || (kind == catalogue.Slice || kind == catalogue.Array) && v.typ.Elem != "uint8":
+	case kind == catalogue.Chan || (kind == catalogue.Slice || kind == catalogue.Array) && v.Type.Elem != "uint8":
 		s, isStored := v.sequence()
-		return s.length, isStored || v.leaf().isNil()
+		return s.length, isStored || v.leaf().IsNil()
 	}
 	return 0, false
 }

@@ -89,18 +89,18 @@ func (l sizeLabel) entriesOf(v value) uint64 {
 func (v value) bytesInPlace() uint64 {
 	switch kind := v.kind(); {
 	case kind.IsNumber():
-		return v.typ.Size
+		return v.Type.Size
 	case kind == catalogue.Array && v.hasOnlyNumbers():
 		s, _ := v.sequence()
-		return s.length * s.at(0).typ.Size
+		return s.length * s.at(0).Type.Size
 	case kind == catalogue.Struct && v.asLibraryValue() != nil:
 		return 3 * wordSize // as a time
 	case kind == catalogue.String:
-		return v.node.Size + uint64(len(v.leaf().text))
+		return v.Node.Size + uint64(len(v.leaf().Text))
 	case kind == 0 || kind == catalogue.Array:
 		return 0
 	}
-	return v.node.Size
+	return v.Node.Size
 }
 
 // bytesOf returns the bytes of a value and of what it resolves to, without children and without its buffer.
@@ -117,11 +117,11 @@ func (v value) buffer() (object, size uint64) {
 	if v.kind() != catalogue.String && v.kind() != catalogue.Slice {
 		return 0, 0
 	}
-	first := v.follow(v.leaf().pointer, nil)
-	if !first.kind().IsNumber() || first.object.ID == 0 || first.node != first.form.Top {
+	first := v.follow(v.leaf().Pointer, nil)
+	if !first.kind().IsNumber() || first.object.ID == 0 || first.Node != first.Element.Form().Top {
 		return 0, 0
 	}
-	return first.object.ID, first.elements * first.form.Size()
+	return first.object.ID, first.Elements * first.Element.Form().Size()
 }
 
 // list returns the largest fields.

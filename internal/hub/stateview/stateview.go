@@ -1,5 +1,5 @@
-// Package stateview describes the state of a server's copies for operators, without any build of the server. It reads
-// the stored form of package catalogue; docs/reference/stored-types.md describes the results.
+// Package stateview describes the state of a server's copies for operators, without any build of the server. Package
+// storedform decodes the values and derives the identities of keys; docs/reference/stored-types.md describes the results.
 //
 //	value, err := stateview.Show(inspection, status.StateRequest{Path: "srv.carts[anna]", Limit: 100})
 //	locks, err := stateview.Locks(inspection, 20)
@@ -12,7 +12,7 @@
 //
 // # Files
 //
-//   - memory.go, values.go, maps.go: stored bytes as Go's values
+//   - memory.go, values.go, maps.go: objects as Go's values
 //   - library.go: types of the standard library whose fields would say little
 //   - path.go, keys.go, renamings.go: finding a part
 //   - json.go, json_collections.go: the result of Show
@@ -34,6 +34,7 @@ package stateview
 import (
 	"runtime"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine/program/coordinator"
 	"github.com/distgear/distgear/internal/machine/program/heap"
@@ -46,16 +47,14 @@ const (
 	mostWork     = 100_000
 	workOfPage   = 50 // that is read from disk
 	workOfMemory = 4
-	bytesPerWork = 256
+	bytesPerWork = storedform.BytesPerWork
 )
 
 // A reader reads one state during one call.
 type reader struct {
 	heap      *heap.View
-	catalogue catalogue.Catalogue
-	forms     map[*catalogue.Type]*catalogue.Form
+	catalogue storedform.Types // its Work is that of the whole call
 	objects   map[uint64]*memory
-	work      int
 
 	secrets    *secrets // nil until hidesAnything is called
 	onlyFields bool     // a path must not enter a collection
@@ -73,6 +72,8 @@ func read(in *coordinator.Inspection, use func(*reader)) (err *status.StateError
 		case nil:
 		case *status.StateError:
 			err = cause
+		case *storedform.Fault:
+			err = status.StateErrorf(status.Conflict, "%v", cause)
 		case runtime.Error:
 			// The hub has never compared the heap with the catalogue. A faulty copy must not end it this way.
 			err = status.StateErrorf(status.Conflict, "the state contradicts its own description of its types: %v", cause)
@@ -81,7 +82,7 @@ func read(in *coordinator.Inspection, use func(*reader)) (err *status.StateError
 		}
 	}()
 
-	r := &reader{heap: in.Heap, forms: map[*catalogue.Type]*catalogue.Form{}, objects: map[uint64]*memory{}}
+	r := &reader{heap: in.Heap, catalogue: storedform.Types{MostFields: 4 * mostWork}, objects: map[uint64]*memory{}}
 	for entries := (protocol.Reader{Rest: in.Catalogue}); len(entries.Rest) > 0; {
 		if !r.catalogue.Add(entries.Text()) {
 			giveUp(status.Conflict, "this hub cannot read the types of the state; upgrade it to the release that has built the server")
@@ -100,5 +101,5 @@ func (r *reader) isExhausted() bool { return r.spent() > mostWork }
 // spent returns the work so far, with that of the disk.
 func (r *reader) spent() int {
 	pages, bytes := r.heap.Loaded()
-	return r.work + pages*workOfPage + bytes/bytesPerWork
+	return r.catalogue.Work + pages*workOfPage + bytes/bytesPerWork
 }

@@ -79,7 +79,7 @@ func (r *reader) listChildren(tree *status.StateTree, p part, from uint64, limit
 }
 
 func (r *reader) describeNode(declared part, path string, mostBytes uint64) status.StateNode {
-	r.work++
+	r.catalogue.Work++
 	n := status.StateNode{Path: path, Type: declared.value.shortTypeName(), IsHidden: declared.value.isHidden()}
 	if n.IsHidden {
 		return n

@@ -5,6 +5,7 @@ package stateview
 import (
 	"slices"
 
+	"github.com/distgear/distgear/internal/hub/storedform"
 	"github.com/distgear/distgear/internal/woven/catalogue"
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
@@ -99,16 +100,16 @@ func placeOf(v value) place {
 	}
 
 	id := v.identity()
-	return place{id.object, id.address, id.length, v.typ.Name, v.kind() != catalogue.Slice && v.isWholeObject()}
+	return place{id.object, id.address, id.length, v.Type.Name, v.kind() != catalogue.Slice && v.isWholeObject()}
 }
 
 func (v value) isWholeObject() bool {
-	return v.object.ID != 0 && v.elements == 1 && v.node == v.form.Top && v.skew == 0 && v.kind() != catalogue.Array
+	return v.object.ID != 0 && v.Elements == 1 && v.Node == v.Element.Form().Top && v.Skew == 0 && v.kind() != catalogue.Array
 }
 
 // valueAt returns the struct at a place, or the zero value if it has been freed.
 func (r *reader) valueAt(p place) value {
-	return r.follow(pointer{to: protocol.ToObject, target: p.object, address: p.address}, r.typeNamed(p.typeName))
+	return r.follow(storedform.Pointer{To: protocol.ToObject, Target: p.object, Address: p.address}, r.catalogue.Named(p.typeName))
 }
 
 // A walker is a walk during one call.
@@ -122,7 +123,7 @@ type walker[L any] struct {
 }
 
 type openStruct[L any] struct {
-	typ   *catalogue.Type
+	typ   *storedform.Type
 	label L
 }
 
@@ -147,7 +148,7 @@ func (w *walk[L]) proceed(r *reader, start part, at L, v visitor[L]) (hasEnded b
 			}
 			last := w.deferred[len(w.deferred)-1]
 			w.begunAt, w.deferred, w.deferredSize = &last, w.deferred[:len(w.deferred)-1], w.deferredSize-last.size
-			if r.work++; k.hasSeen(last.place) {
+			if r.catalogue.Work++; k.hasSeen(last.place) {
 				continue
 			}
 		}
@@ -210,7 +211,7 @@ func (k *walker[L]) markSeen(p place) {
 // descend visits a part, or goes on in it along the frames of the last call. It returns where it has stopped, from the
 // innermost frame on, or nil at the end of the part.
 func (k *walker[L]) descend(declared part, at L, back []frame, level int) []frame {
-	if k.work++; declared.value.isHidden() {
+	if k.catalogue.Work++; declared.value.isHidden() {
 		k.hasHidden, k.hasProgressed = true, true
 		k.visitHidden(at)
 		return nil
@@ -236,7 +237,7 @@ func (k *walker[L]) descend(declared part, at L, back []frame, level int) []fram
 	}
 
 	if p.value.kind() == catalogue.Struct {
-		k.around = append(k.around, openStruct[L]{p.value.typ, at})
+		k.around = append(k.around, openStruct[L]{p.value.Type, at})
 		defer func() { k.around = k.around[:len(k.around)-1] }()
 	}
 
@@ -263,10 +264,10 @@ func (k *walker[L]) arrive(declared, v value, p place, at L, level int) bool {
 	k.visited++
 
 	// A second way to what lies within an object is rare, unless a pointer has led here. So pointers keep half of the room.
-	isPointedTo := v.exists() && (v.memory != declared.memory || v.node != declared.node)
+	isPointedTo := v.exists() && (v.memory != declared.memory || v.Node != declared.Node)
 	hasRoom := p.isWhole || len(k.inner) < mostInnerPlaces/2 || isPointedTo && len(k.inner) < mostInnerPlaces
 
-	switch alike := slices.IndexFunc(k.around, func(s openStruct[L]) bool { return s.typ == v.typ }); {
+	switch alike := slices.IndexFunc(k.around, func(s openStruct[L]) bool { return s.typ == v.Type }); {
 	case k.hasSeen(p):
 	case isPointedTo && p.object != 0 && alike >= 0:
 		k.postpone(p, at, k.around[alike].label)
@@ -284,7 +285,7 @@ func (k *walker[L]) arrive(declared, v value, p place, at L, level int) bool {
 
 // mayLeadOn reports whether the object of a struct has pointers of any kind. A walk that does not remember it may never end.
 func (v value) mayLeadOn() bool {
-	return v.object.ID != 0 && slices.ContainsFunc(v.form.Nodes, func(n *catalogue.Node) bool {
+	return v.object.ID != 0 && slices.ContainsFunc(v.Element.Form().Nodes, func(n *catalogue.Node) bool {
 		return n.Type != nil && !n.Type.Kind.IsNumber() && n.Type.Kind != catalogue.String && n.Type.Kind != catalogue.Struct && n.Type.Kind != catalogue.Lock
 	})
 }
@@ -294,7 +295,7 @@ func (k *walker[L]) postpone(p place, own, alike L) {
 		if label, size, ok := k.deferredLabel(own, alike); ok {
 			k.deferred = append(k.deferred, deferred[L]{p, label, size + sizeOfDeferred})
 			k.deferredSize += size + sizeOfDeferred
-			k.work += size / bytesPerWork
+			k.catalogue.Work += size / bytesPerWork
 			return
 		}
 	}

@@ -55,7 +55,7 @@ func liesWithin(path, outer string) bool { return strings.HasPrefix(path+".", ou
 // checkWritable precedes a change of a value that is no struct.
 func (e *editor) checkWritable(v value) {
 	path, spine := "", e.spineObjectOf(v.memory)
-	for n := v.node; n != nil; n = n.Parent {
+	for n := v.Node; n != nil; n = n.Parent {
 		if e.catalogue.Number(catalogue.Pinned, n.Type.Name) != 0 {
 			e.refuse(status.Conflict, "lies in a %s, whose bytes the program also reads as something else, so only a copy can change it", n.Type.Name)
 		}
@@ -77,14 +77,14 @@ func (e *editor) checkWritable(v value) {
 // checkReplaceable precedes a change of a pointer or an interface.
 func (e *editor) checkReplaceable(v value) {
 	old := v.leaf()
-	if old.to != protocol.ToObject || e.spineObjectOf(v.memory) == nil {
+	if old.To != protocol.ToObject || e.spineObjectOf(v.memory) == nil {
 		return
 	}
 
-	if target := e.memoryOf(old.target); target != nil && e.spineObjectOf(target) != nil {
-		hasOwnFields := slices.ContainsFunc(target.form.Nodes, func(n *catalogue.Node) bool { return n.Type == nil && n.Parent.Type.Kind == catalogue.Struct })
+	if target := e.memoryOf(old.Target); target != nil && e.spineObjectOf(target) != nil {
+		hasOwnFields := slices.ContainsFunc(target.Element.Form().Nodes, func(n *catalogue.Node) bool { return n.Type == nil && n.Parent.Type.Kind == catalogue.Struct })
 		if hasOwnFields || len(e.spineObjectOf(target).settings) > 0 {
-			e.refuse(status.Conflict, "leads to a %s in which each copy has fields of its own, and those would be lost; set its other fields instead", target.form.Top.Type.Name)
+			e.refuse(status.Conflict, "leads to a %s in which each copy has fields of its own, and those would be lost; set its other fields instead", target.Element.Form().Top.Type.Name)
 		}
 	}
 }

@@ -141,15 +141,3 @@ func ParseText(raw []byte) ([]byte, error) {
 	}
 	return encoded["$base64"], nil
 }
-
-// ParseTime returns the fields wall and ext of a time.Time without a monotonic reading. raw is a string of JSON.
-func ParseTime(raw []byte) (wall uint64, ext int64, err error) {
-	const secondsBefore1970 = 62135596800 // from the year 1
-
-	text, _ := ParseText(raw)
-	t, err := time.Parse(time.RFC3339Nano, strings.Replace(string(text), " ", "T", 1))
-	if err != nil {
-		return 0, 0, errors.New(`write a time with its zone, such as "2030-01-02T15:04:05Z" or "2030-01-02T15:04:05+01:00"`)
-	}
-	return uint64(t.Nanosecond()), t.Unix() + secondsBefore1970, nil
-}

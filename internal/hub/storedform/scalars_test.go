@@ -47,11 +47,11 @@ func TestAppendNumber_SpellingsAndRanges(t *testing.T) {
 }
 
 func TestParseTime_NeedsAZone(t *testing.T) {
-	if wall, ext, err := ParseTime([]byte(`"0001-01-01 01:00:02.5+01:00"`)); wall != 5e8 || ext != 2 || err != nil {
-		t.Errorf("%d, %d, error %v", wall, ext, err)
+	if got, err := ParseTime([]byte(`"0001-01-01 01:00:02.5+01:00"`)); got != (Time{Wall: 5e8, Ext: 2}) || err != nil {
+		t.Errorf("%+v, error %v", got, err)
 	}
 	for _, raw := range []string{`"2030-01-02T03:04:05"`, `"2030-01-02"`, "1893553445", "null"} {
-		if _, _, err := ParseTime([]byte(raw)); err == nil {
+		if _, err := ParseTime([]byte(raw)); err == nil {
 			t.Errorf("%s is accepted", raw)
 		}
 	}
