@@ -20,7 +20,7 @@ import (
 
 // durableKindPrefix, followed by an event's name, is the kind by which a node announces that it
 // handles the event durably.
-const durableKindPrefix = "_durable:"
+const durableKindPrefix = runlog.DurablePrefix
 
 // isDurable reports whether the nodes that handle an event declare it durable.
 func (n *Node) isDurable(kind string) bool {
@@ -36,11 +36,12 @@ func (n *Node) initDurableRuns() {
 	txwork.SetHost(&n.api, txwork.Host{Node: n, Cluster: n.cfg.Cluster})
 	n.durableRuns = durable.New(durable.Config{
 		Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock, CheckRaise: n.checkDurableRaise,
-		Life: func() uint64 { return uint64(n.id) }, ScheduledRun: scheduledRun,
+		Life: func() uint64 { return uint64(n.id) }, ScheduledRun: scheduledRun, Actions: n.handledActions,
 	})
 
 	n.host.StartChild, n.host.ClaimOutcome, n.host.InCluster = n.startChild, n.durableRuns.ClaimOutcome, !n.api.Ledger.Alone()
 	n.host.LacksKey, n.host.RetryMisfitsWhen = n.lacksKey, n.durableRuns.RetryMisfitsWhen
+	n.host.Pauses, n.api.IsDurable = n.durableRuns.PauseSet, n.isDurable
 	n.initLimits()
 	n.runs.Outcomes.SetDepositor(n.durableRuns)
 	n.runs.Audit = func(audit func(context.Context, runs.FindFunc)) {

@@ -37,13 +37,16 @@ func (n *Node) listRunsAfter(ctx context.Context, q record.Query, cursor string,
 	return n.notFoundOrLeft(err)
 }
 
-// RepairRuns retries, cancels, terminates or resolves many runs. It first finds all that match, at most a
+// RepairRuns retries, cancels, terminates, resolves or deletes many runs. It first finds all that match, at most a
 // million, so it never meets the runs that follow from its work. Then it calls progress, which may be nil, after
 // each run, from one goroutine at a time. It does not wait for the runs to end.
 //
 // A nil error means that each run was repaired or skipped. After any other, repeat the call with the same
 // reason: it skips the runs that it has repaired. Each run's journal has the reason, and the operator that
 // package audit has put into ctx.
+//
+// A deletion needs feature level 11, and skips the runs that have not ended. The ID of a deleted run can be raised
+// again, and then runs again. docs/operating/runs.md says when its bytes have left the hubs' files.
 func (n *Node) RepairRuns(ctx context.Context, r record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error) {
 	sum, err := n.finder().Repair(ctx, r, progress)
 	return sum, n.notFoundOrLeft(err)

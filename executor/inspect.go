@@ -104,6 +104,7 @@ type TaskInfo struct {
 	Goal     int64            `json:"total,omitempty"`    // the total passed to Progress
 	Progress json.RawMessage  `json:"progress,omitempty"` // the last value passed to distgear.Progress, unless the task is OK
 	Reason   string           `json:"reason,omitempty"`   // why it is parked
+	Paused   string           `json:"paused,omitempty"`   // the pause that holds it back, as in "action charge"; see distgear.Node.Pause
 	Error    string           `json:"error,omitempty"`    // message of the last failure
 	Stack    string           `json:"stack,omitempty"`    // if that was a panic in a durable task; set by Ops.Task
 	History  []AttemptInfo    `json:"history,omitempty"`
@@ -339,7 +340,7 @@ func taskInfo(t *tasks.TaskState, executor string, node cluster.NodeName, zero i
 		Idempotent: t.Idempotent, Attempts: t.Attempts, Retries: t.Retries,
 		Submitted: timeAt(zero, t.Submitted), Since: timeAt(zero, t.Since), Deadline: timeAt(zero, t.Deadline),
 		Node: cluster.NodeName(t.Node), Done: t.Done, Goal: t.Goal, Progress: valueToJSON(t.Checkpoint),
-		Reason: t.Reason, Error: t.Message, Stack: tasks.FailureStack(t), archived: t.Archived,
+		Reason: t.Reason, Paused: t.Paused, Error: t.Message, Stack: tasks.FailureStack(t), archived: t.Archived,
 	}
 	if t.Labels != "" {
 		in.Labels = strings.Split(t.Labels, "\n")

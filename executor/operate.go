@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -125,9 +124,13 @@ func taskIsRunError(id TaskID, verb uint64) error {
 	return fmt.Errorf("%w: %q is the run of a durable event, and is operated as a run: %s", ErrState, id, instead)
 }
 
+func (t *TaskInfo) hasEnded() bool {
+	return slices.Contains([]string{"ok", "failed", "cancelled", "late"}, t.State)
+}
+
 // checkAllowed returns ErrState if the task's state or class forbids verb.
 func (t *TaskInfo) checkAllowed(verb uint64) error {
-	ended := slices.Contains([]string{"ok", "failed", "cancelled", "late"}, t.State)
+	ended := t.hasEnded()
 	participle, allowed := "cancelled", !ended
 	switch verb {
 	case tasks.RetryTask:
@@ -296,28 +299,5 @@ func (o Ops) openExecutor(ctx context.Context, executor string, durably bool) (*
 // didYouMean returns a suffix for an error message that suggests up to three similar names, or ""
 // if there are none.
 func didYouMean(name string, among []string) string {
-	type near struct {
-		name string
-		far  int
-	}
-	var candidates []near
-	for _, s := range among {
-		far := spelling.Distance(name, s)
-		if name != "" && (strings.HasPrefix(s, name) || strings.HasPrefix(name, s)) {
-			far = min(far, 1)
-		}
-		if far <= max(2, len(name)/4) && !slices.ContainsFunc(candidates, func(n near) bool { return n.name == s }) {
-			candidates = append(candidates, near{s, far})
-		}
-	}
-
-	slices.SortStableFunc(candidates, func(a, b near) int { return a.far - b.far })
-	var words []string
-	for _, n := range candidates[:min(len(candidates), 3)] {
-		words = append(words, fmt.Sprintf("%q", n.name))
-	}
-	if len(words) == 0 {
-		return ""
-	}
-	return ": did you mean " + strings.Join(words, " or ") + "?"
+	return spelling.Suggest(spelling.Similar(name, among))
 }

@@ -66,6 +66,8 @@ type backend interface {
 	transferBackend
 	keyBackend
 	quarantineBackend
+	pauseBackend
+	repairBackend
 
 	// The audit.
 	keepAudit(ctx context.Context, r *auditRecord) error // numbers a new record

@@ -30,6 +30,8 @@ type fake struct {
 	stateBackend      // likewise, about states
 	transferBackend   // likewise, about exports and imports
 	keyBackend        // likewise, about encryption keys
+	pauseBackend      // likewise, about pauses
+	repairBackend     // likewise, about the repairs of tasks and queues
 	quarantineBackend // likewise, about quarantines
 
 	onRaise   func(event string, in json.RawMessage, o raiseOptions) (pendingRun, error)

@@ -19,10 +19,15 @@ type noKeys struct{ keyBackend }
 
 func (noKeys) encryptionKeys(context.Context) ([]record.Key, error) { return nil, nil }
 
+// noPauses is the pauseBackend of a cluster without pauses.
+type noPauses struct{ pauseBackend }
+
+func (noPauses) pauses(context.Context) ([]record.Pause, error) { return nil, nil }
+
 // TestHead: an answer to HEAD ends with its header, on every path, where GET would be a stream without end, too.
 func TestHead(t *testing.T) {
 	b := &fake{onMembers: members(node1), onLook: func(string, listQuery) (any, error) { return objectList{}, nil }, records: []record.Run{run1}}
-	b.programBackend = newRecordedPrograms()
+	b.programBackend, b.pauseBackend = newRecordedPrograms(), noPauses{}
 	b.stateBackend, b.keyBackend, b.quarantineBackend = statesByName{}, noKeys{}, twoQuarantines{}
 	b.onWatch = func(ctx context.Context, _ record.RunID) iter.Seq2[record.Run, error] {
 		return func(yield func(record.Run, error) bool) {

@@ -58,6 +58,9 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 	if err != nil {
 		return nil, err // not f: a nil *Future is not a nil pendingRun
 	}
+	if b.node.Room().IsDurable(event) {
+		return durableRun{f}, nil
+	}
 	return f, nil
 }
 

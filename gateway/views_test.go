@@ -107,6 +107,8 @@ func markedCluster(t *testing.T) *handler {
 	importMarkedState(t, h)
 	do(t, h, "POST", "/v1/spaces/x/entries", marker, signedIn("anna"))
 	do(t, h, "POST", "/v1/runs/bad/terminate", `{"reason": "`+marker+`"}`, signedIn("anna"))
+	do(t, h, "POST", "/v1/pauses", `{"key": "`+marker+`", "reason": "`+marker+`"}`, signedIn("anna"))
+	do(t, h, "POST", "/v1/events/order?id=held&wait=0&key="+marker, `"in"`, signedIn("anna"))
 	return h
 }
 

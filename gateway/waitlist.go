@@ -35,6 +35,9 @@ type acceptedRun struct {
 	since  time.Time
 }
 
+// durableRun is a run that the ledger has stored. If the ledger does not know it later, it has expired or was deleted.
+type durableRun struct{ pendingRun }
+
 // maxFailed is the number of failed runs that are kept, in case they never began.
 const maxFailed = 1000
 
@@ -92,6 +95,15 @@ func (l *waitList) get(id record.RunID) *acceptedRun {
 	return l.byID[id]
 }
 
+// remove forgets a run, unless it is unfinished.
+func (l *waitList) remove(id record.RunID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if a := l.byID[id]; a != nil && a.done() {
+		delete(l.byID, id)
+	}
+}
+
 // done reports whether the run's result is available.
 func (a *acceptedRun) done() bool {
 	select {
@@ -139,6 +151,10 @@ func (h *handler) lookupRunOrAccepted(ctx context.Context, id record.RunID) (rec
 		return rec, false, err
 	case !wasDone && a.done(): // the run may have begun and ended since the backend was asked
 		return h.lookupRunOrAccepted(ctx, id)
+	}
+	if _, isDurable := a.future.(durableRun); isDurable && errors.Is(err, distgear.ErrNoRun) {
+		h.waitList.remove(id)
+		return rec, false, err
 	}
 	return acceptedRecord(a), true, nil
 }

@@ -69,6 +69,10 @@ type Run struct {
 	// event or action, as in "KeyRate of charge". A list of runs says "Limits of charge" for an action.
 	Limit string `json:"limit,omitempty"`
 
+	// Paused is the pause that holds the run back while it is on no node, as in "event order" or "action charge with
+	// key ann". See [Pause].
+	Paused string `json:"paused,omitempty"`
+
 	// Untaken lists the signals and approvals that were accepted for the run, and that its handler had not
 	// received when the run ended.
 	Untaken []Signal `json:"untaken,omitempty"`

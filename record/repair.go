@@ -38,9 +38,10 @@ const (
 	RepairCancel    RepairAction = "cancel"    // as CancelRun
 	RepairTerminate RepairAction = "terminate" // as TerminateRun
 	RepairResolve   RepairAction = "resolve"   // as ResolveUndo, for each stuck step
+	RepairDelete    RepairAction = "delete"    // an ended run is forgotten with its children, and erased from the hubs' files
 )
 
-// Repaired is the result of a [Repair] for one run.
+// Repaired is the result of a [Repair] for one run. Repairs of tasks and purges of queues report in the same form.
 type Repaired struct {
 	ID     RunID        `json:"id"`
 	State  RunState     `json:"state,omitempty"` // before the repair; empty if the run could not be read

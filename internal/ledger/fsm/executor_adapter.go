@@ -156,6 +156,9 @@ func (x *executor) apply(c *call) {
 	xc := c.executorCall()
 	x.Apply(&xc)
 	x.NotifyOtherExecutor(c)
+	if x.TakePauseChange() {
+		c.spreadPauses()
+	}
 	if c.op.Verb == proto.VerbWorkerOffer || c.op.Verb == proto.VerbWorkerWithdraw {
 		c.updateWorker(c.ses.id)
 	}

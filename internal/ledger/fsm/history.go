@@ -16,6 +16,7 @@ type historyState struct {
 	level       proto.Level // 0: none was logged
 	termBegan   int64       // ms since 1970; 0 below proto.LevelHistory
 	numberFloor uint64      // numberFloorAt(termBegan)
+	erasure     proto.Erasure
 
 	levelSaved bool // a complete snapshot has the level; not replicated
 }
@@ -70,6 +71,7 @@ func (s *State) applyCluster(extension []byte) {
 		}
 	}
 	s.applyRetentionFields(extension)
+	s.applyErasureFields(extension)
 }
 
 // raiseNumbers makes an object continue above the numbers of all earlier terms.

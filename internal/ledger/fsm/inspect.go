@@ -74,6 +74,10 @@ func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok
 		s.pageQuarantines(&p, q)
 		return p, true
 	}
+	if q.What == proto.QueryPauses {
+		s.pagePauses(&p, q)
+		return p, true
+	}
 	if q.What == proto.QueryValues {
 		s.pageValues(&p, q)
 		return p, true

@@ -89,7 +89,7 @@ func (s *State) appendRetentionFields(extension []byte) []byte {
 	if s.full {
 		extension = binenc.AppendUintField(extension, proto.TagRoom, uint64(proto.RoomFull))
 	}
-	extension = s.appendPressureField(extension)
+	extension = proto.AppendErasure(s.appendPressureField(extension), s.erasure)
 
 	var kinds []byte
 	for _, kind := range slices.Sorted(maps.Keys(s.knownKinds)) {

@@ -98,6 +98,7 @@ type TaskState struct {
 	Stuck      bool              `json:"stuck,omitempty"`      // a run without an owner that has a stuck step
 	Waits      []string          `json:"waits,omitempty"`      // in a list: see runlog.Run.Waits
 	Limit      string            `json:"limit,omitempty"`      // in a list: the limit for which a run waits, as "Rate of EVENT"
+	Paused     string            `json:"paused,omitempty"`     // the target of the pause that holds it back, as "event order"
 	Archived   string            `json:"archived,omitempty"`   // in a list: its place in the archive, which follows ArchiveCursor
 	RunLabels  string            `json:"run_labels,omitempty"` // in a search: the labels of the run
 
@@ -187,7 +188,7 @@ func (t *TaskState) Size() int {
 	for _, wait := range t.Waits {
 		waits += 16 + 2*len(wait)
 	}
-	return 512 + waits + 2*len(t.Checkpoint) + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message) + 2*len(t.RunLabels)
+	return 512 + waits + 2*len(t.Checkpoint) + len(t.ID) + len(t.Kind) + len(t.Key) + len(t.Labels) + len(t.Batch) + len(t.Message) + len(t.Paused) + 2*len(t.RunLabels)
 }
 
 // Filter returns the filter of a query for tasks.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
 )
 
 // Query.What, for what a ledger contains.
@@ -44,6 +45,8 @@ type Query struct {
 	Text string `json:"text,omitempty"` // only values whose keys contain it, in any case; older hubs ignore it
 
 	Runs *RunQuery `json:"runs,omitempty"` // the tasks are runs, and are searched; older hubs ignore it
+
+	Target *runlog.PauseTarget `json:"target,omitempty"` // of QueryPauses: see PausesPage
 }
 
 // RunQuery is what a search for runs asks beyond a list of tasks.
@@ -57,6 +60,10 @@ type RunQuery struct {
 	// The bounds of TaskState.Submitted, in ms since 1970; 0: none.
 	From   int64 `json:"from,omitempty"`
 	Before int64 `json:"before,omitempty"`
+
+	// These are for deletions, from LevelChecks on.
+	Stored      bool `json:"stored,omitempty"`      // also runs whose time is over, while the archive still has them
+	Descendants bool `json:"descendants,omitempty"` // only runs whose IDs have a slash
 }
 
 // MaxPageBytes is the approximate size, as JSON, at which a page ends. One more item may be in it.
@@ -77,6 +84,7 @@ type Page struct {
 	Schedules []ScheduleState `json:"schedules,omitempty"`
 
 	Quarantines []QuarantineState `json:"quarantines,omitempty"`
+	Pauses      *PausesPage       `json:"pauses,omitempty"`
 
 	// Searched says that the hub has heeded Query.Runs or Query.Text. The times of Tasks are then in ms since 1970.
 	Searched bool `json:"searched,omitempty"`

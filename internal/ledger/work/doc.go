@@ -36,5 +36,6 @@
 //   - runs_labels.go, runs_search.go, runs_retry.go: their labels, searches among them, and retries of failed ones
 //   - runs_wakes.go: the check that something will wake each suspended run
 //   - runs_superseded.go: failed runs whose IDs others have taken
+//   - pauses.go, deletion.go: pauses of events, actions and keys, and deleting ended tasks
 //   - runs_limits.go, tickets.go: the limits of events and of actions
 package work

@@ -48,6 +48,9 @@ type Executor struct {
 	talkState
 	debounceState
 	flowState
+	pauseState
+
+	mayHaveDeleted bool // the table may have a key with keyDeleted; it spares other executors the lookups
 }
 
 // Ledger is what an Executor needs from the state that contains it.
@@ -82,6 +85,9 @@ type Ledger interface {
 
 	// Knows returns whether a member has ever handled a kind, as the answer to proto.RunsKnowKind says it.
 	Knows(kind string) uint64
+
+	// NoteDeletion records that the hubs must erase deleted data from their files.
+	NoteDeletion()
 
 	// Executor returns the executor with a name, or nil. The caller must not change it.
 	Executor(name string) *Executor
@@ -233,6 +239,7 @@ func (x *Executor) setOffer(c *Call) {
 		x.setRetentions(c, x.declareEvents(c))
 		if !x.IsWorker(c.By) {
 			x.announceKeeping(c, c.By)
+			x.greetOwner(c)
 		}
 	}
 	x.queue.SetOffer(&x.out, c.By, offer)
@@ -388,6 +395,10 @@ func (x *Executor) handleReports(c *Call) {
 // applyToTask handles VerbTaskOperate and VerbTaskWatch.
 func (x *Executor) applyToTask(c *Call) {
 	o := &c.Op
+	if c.Checks && o.Verb == proto.VerbTaskOperate && o.A >= proto.OperatorPause {
+		x.applyOperatorVerb(c)
+		return
+	}
 	if x.keepsRuns() && o.Verb == proto.VerbTaskOperate && o.A >= proto.RunsFold {
 		x.handleRunsRequest(c)
 		return
@@ -657,6 +668,7 @@ func (x *Executor) Tick(c *Call, most int) {
 	for {
 		x.lapseTickets(most)
 		x.queue.Tick(&x.out, c.Now)
+		x.wakeServed(most)
 		x.archiveLeaving(c)
 		x.expireArchived(most)
 		x.expireSignals(most)

@@ -80,6 +80,7 @@ func (x *Executor) attachTable(tbl *table.Map, codec *archive.Codec) {
 	x.table, x.archive = tbl, archive.Open(tbl, codec)
 	x.loadRetentions()
 	x.loadDebounceState()
+	x.loadOperatorState()
 	_, x.signalsDue = x.firstExpiry()
 }
 

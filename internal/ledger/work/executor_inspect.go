@@ -45,6 +45,7 @@ func (x *Executor) Tasks(q proto.Query, node func(machine.Session) string) (sts 
 	}
 
 	st := proto.NewTaskState(t, node)
+	st.Paused = x.pauseOf(t)
 	st.Val = []byte(x.queue.ValueOf(t))
 	if v, ok := t.Failure(); ok {
 		st.Failure = []byte(v)
@@ -79,7 +80,7 @@ func (x *Executor) listTasks(q proto.Query, node func(machine.Session) string) (
 // describeRun adds to the description of a task what only its run knows, if it has one.
 func (x *Executor) describeRun(st *proto.TaskState, t *task) {
 	r := x.runOf(t)
-	st.Limit = x.limitOf(t, nil)
+	st.Limit, st.Paused = x.limitOf(t, nil), x.pauseOf(t)
 	switch {
 	case r == nil:
 	case t.State == taskqueue.Ended:
@@ -125,7 +126,7 @@ func (x *Executor) Refers(id, val string) (known, refers bool) {
 		t, _ = x.joinedRun(id) // a large input is stored under the ID of its raise
 	}
 	if t == nil {
-		return false, false
+		return x.hasLostItsTask(id), false
 	}
 	if _, ofStep := wire.ParseStepRef([]byte(val)); ofStep { // a later owner may still claim the outcome that has it
 		return true, t.State != taskqueue.Ended

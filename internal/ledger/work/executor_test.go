@@ -41,6 +41,7 @@ func newRunsLedger(t testing.TB) *testLedger {
 }
 
 func (l *testLedger) Publish(*LifecycleEvent)                     {}
+func (l *testLedger) NoteDeletion()                               {}
 func (l *testLedger) Timekeeper(int64) machine.Session            { return 0 }
 func (l *testLedger) Node(machine.Session) string                 { return "node" }
 func (l *testLedger) Unacknowledged(machine.Session) int          { return 0 }

@@ -47,6 +47,9 @@ func (x *Executor) useRules(c *Call) {
 		if c.Deploys {
 			x.queue.UseDeployRules()
 		}
+		if c.Checks {
+			x.copyPauses(c)
+		}
 	case roleRuns:
 		if c.Workflows {
 			x.queue.UseGates()

@@ -92,6 +92,7 @@ func (x *Executor) viewExtension(c *Call, t *task) (key []byte) {
 	if c.Workflows {
 		extension = runlog.AppendLabelsField(nil, x.labelsOf(t))
 		extension = runlog.AppendLimitsView(extension, t.Key(), x.limitOf(t, c.Ledger))
+		extension = runlog.AppendPauseView(extension, x.pauseOf(t))
 		extension = appendViewKeys(extension, t, r)
 	}
 	if r != nil {

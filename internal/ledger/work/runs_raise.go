@@ -82,7 +82,7 @@ func (x *Executor) beginRuns(c *Call) {
 		x.beginDebounce(c, t)
 
 		// An older owner would ignore the base, and workers would then refuse its commands.
-		mayBeRemembered := !t.Generated && (x.retentions[t.Kind()].wasShort || slices.Contains(x.reusedIDs, t.ID))
+		mayBeRemembered := !t.Generated && (x.retentions[t.Kind()].wasShort || slices.Contains(x.reusedIDs, t.ID) || x.wasDeleted(t.ID))
 		if mayBeRemembered && !c.Ledger.HasOlderHandler(t.Kind()) {
 			r.SetEpochBase(x.queue.Now())
 		}

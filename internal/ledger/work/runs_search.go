@@ -58,7 +58,7 @@ func NewSearch(q *proto.Query, node func(machine.Session) string) *Search {
 		s.states = slices.DeleteFunc(known, func(state string) bool { return !slices.Contains(s.States, state) })
 	}
 
-	s.selection = archive.Selection{Required: kindMarks(q.Kind), From: s.From, Before: s.Before}
+	s.selection = archive.Selection{Required: kindMarks(q.Kind), From: s.From, Before: s.Before, OnlyDependent: s.Descendants}
 	var archived string // a state that includes those in which the search wants archived runs
 	for _, state := range s.states {
 		if marks := stateMark(state); marks != 0 {
@@ -179,7 +179,7 @@ func (x *Executor) searchArchive(s *Search) {
 			work++
 			continue
 		}
-		if work += workOfRecord; !containsAll(r.Data, needles) {
+		if work += workOfRecord; !s.wantsID(r.ID) || !containsAll(r.Data, needles) {
 			continue
 		}
 
@@ -195,7 +195,7 @@ func (x *Executor) searchArchive(s *Search) {
 	}
 
 	for i, t := range matches {
-		if x.isKept(t) {
+		if x.isKept(t) || s.Stored && x.findStored(t.ID).Number == t.Number { // otherwise the ID names a later run
 			s.found = append(s.found, states[i])
 		}
 	}
@@ -220,10 +220,15 @@ func containsAll(data []byte, needles [][]byte) bool {
 	return true
 }
 
+// wantsID reports whether a run with an ID may match.
+func (s *Search) wantsID(id string) bool {
+	return strings.HasPrefix(id, s.filter.Prefix) && (!s.Descendants || strings.Contains(id, "/"))
+}
+
 // matches reports whether a search wants a run.
 func (x *Executor) matches(s *Search, t *task) bool {
 	return t.Submitted >= s.From && (s.Before == 0 || t.Submitted < s.Before) &&
-		taskqueue.Matches(&s.filter, t) &&
+		s.wantsID(t.ID) && taskqueue.Matches(&s.filter, t) &&
 		slices.ContainsFunc(s.states, func(state string) bool { return x.hasState(t, state) }) &&
 		(s.Labels == "" || runlog.HasLabels(x.labelsOf(t), s.Labels))
 }

@@ -212,7 +212,7 @@ func (x *Executor) extendKey(key string) bool {
 	if strings.HasPrefix(key, keyDebounce) {
 		return x.extendDebounce(key)
 	}
-	return strings.HasPrefix(key, keySignalID) && x.extendSignal(key)
+	return strings.HasPrefix(key, keySignalID) && x.extendSignal(key) || strings.HasPrefix(key, keyDeleted) && x.extendDeleted(key)
 }
 
 // extendSignal keeps the ID of a signal for another period if its first was too short, the signal is pending, or a

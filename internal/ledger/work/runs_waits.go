@@ -11,7 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// A suspended run waits for a time, a signal, a child, a worker or a ticket. The queue has the timer. A child knows
+// A suspended run waits for a time, a signal, a child, a worker, a ticket or the end of a pause. The queue has the timer. A child knows
 // the number of the run that waits for it. The runs that wait for a worker are in an index by what they
 // wait for, which follows from the waits of the runs, and so is in no snapshot.
 
@@ -45,7 +45,8 @@ func (x *Executor) addWaits(t *task, waits []string) {
 			x.stuck++
 		}
 		_, forLimit := runlog.ParseWaitLimit(name)
-		if _, _, forWorker := runlog.ParseWaitWorker(name); !forWorker && !forLimit {
+		_, forPause := runlog.ParseWaitResume(name)
+		if _, _, forWorker := runlog.ParseWaitWorker(name); !forWorker && !forLimit && !forPause {
 			continue
 		}
 
@@ -110,8 +111,8 @@ func (x *Executor) UpdateNeeds(serves func(kind string, labels []string) bool) {
 		if kind, forLimit := runlog.ParseWaitLimit(name); forLimit {
 			n.served, n.unhandled = isLifted(kind, serves), !serves(kind, nil)
 		} else {
-			kind, labels, _ := runlog.ParseWaitWorker(name)
-			n.served = serves(kind, labels)
+			kind, labels, forWorker := runlog.ParseWaitWorker(name)
+			n.served = forWorker && serves(kind, labels) || x.isResumed(name)
 		}
 	}
 }
@@ -155,7 +156,7 @@ func (x *Executor) isOver(c *Call, t *task, waits []string, children []uint64) b
 		if kind, labels, ok := runlog.ParseWaitWorker(name); ok && c.Ledger.Serves(kind, labels) {
 			return true
 		}
-		if kind, ok := runlog.ParseWaitLimit(name); ok && isLimitOver(c, t, kind) {
+		if kind, ok := runlog.ParseWaitLimit(name); ok && isLimitOver(c, t, kind) || x.isResumed(name) {
 			return true
 		}
 	}

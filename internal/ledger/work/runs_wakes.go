@@ -65,6 +65,8 @@ func (x *Executor) checkWait(t *task, wait string, w *Wakers, awaited []uint64) 
 	kind, labels, forWorker := runlog.ParseWaitWorker(wait)
 	action, forLimit := runlog.ParseWaitLimit(wait)
 	switch n := x.needs[wait]; {
+	case x.isResumed(wait) && (n == nil || !n.served):
+		return errors.New("the pause has ended")
 	case !forWorker && !forLimit:
 		if slices.ContainsFunc(x.runs[t.Number].Signals(), func(s runlog.Signal) bool { return s.Name == wait }) {
 			return errors.New("the signal is there already")

@@ -19,6 +19,8 @@ type Selection struct {
 	// OrUndated also selects the blocks that have a record without At, whatever their terms.
 	OrUndated bool
 
+	OnlyDependent bool // a record is Dependent
+
 	From, Before int64 // of At, in ms; 0: no bound
 
 	blocks []uint64 // those with the Terms, ascending
@@ -105,7 +107,7 @@ func contains(sorted []uint64, number uint64) bool {
 func (s *Selection) admits(number uint64, d *description) bool {
 	dated := d.earliest != 0
 	switch {
-	case d.marks&s.Marks == 0, d.marks&s.Required != s.Required:
+	case d.marks&s.Marks == 0, d.marks&s.Required != s.Required, s.OnlyDependent && !d.dependent:
 		return false
 	case dated && (d.latest < s.From || s.Before != 0 && d.earliest >= s.Before):
 		return false

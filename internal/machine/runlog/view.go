@@ -32,6 +32,7 @@ type View struct {
 	Labels string // they travel in the ViewExtension
 
 	Key, Limit string // likewise: see AppendLimitsView
+	Paused     string // likewise: see AppendPauseView
 
 	Untaken []Signal // of an ended run; they travel beside the encoded view: see Run.AppendUntaken
 

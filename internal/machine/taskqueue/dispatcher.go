@@ -33,7 +33,7 @@ import (
 //
 // # Invariants
 //
-//   - A lane is in a queue exactly while it has ready tasks and is not blocked by a limit or a holder of its key.
+//   - A lane is in a queue exactly while it has ready tasks and is not blocked by a limit, a pause or a holder of its key.
 //   - A class is in activeClasses exactly while its queue has a lane.
 //   - The places of a worker in the heaps of its group, and in preferred, are right: updateWorker
 //     follows each change of a worker.
@@ -79,7 +79,8 @@ type dispatcher[V any] struct {
 	idleKeys   keyList[V]                // keys without tasks that are kept for their preferred worker
 	keyTimers  heap[keyTimer]
 
-	keepsKeyOrder bool // see SetKeyOrder
+	keepsKeyOrder bool    // see SetKeyOrder
+	pauses        *Pauses // see SetPauses
 
 	workers     map[machine.Session]*worker[V]
 	lenders     map[machine.Session]*worker[V] // workers that have tasks that wait

@@ -50,8 +50,8 @@ func (d *dispatcher[V]) hasHolder(f *flow[V]) bool {
 	return false
 }
 
-// isHeld reports whether the tasks of a lane wait for the holder of their key.
-func (l *lane[V]) isHeld() bool { return l.flow.held && !l.class.HoldsKey }
+// isHeld reports whether the tasks of a lane wait for the holder of their key, or for the end of a pause.
+func (l *lane[V]) isHeld() bool { return l.paused || l.flow.held && !l.class.HoldsKey }
 
 // setHeld sets whether a flow waits for the holder of its key. It leaves the lanes in their queues.
 func (d *dispatcher[V]) setHeld(f *flow[V], held bool) {
@@ -62,7 +62,7 @@ func (d *dispatcher[V]) setHeld(f *flow[V], held bool) {
 	f.held = held
 	for _, l := range f.lanes {
 		switch {
-		case l.class.HoldsKey:
+		case l.class.HoldsKey, l.paused:
 		case held:
 			l.class.held += l.n
 		default:

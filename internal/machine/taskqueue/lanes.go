@@ -40,7 +40,7 @@ type class[V any] struct {
 	active int         // index in dispatcher.activeClasses; -1: the queue is empty
 
 	limited int // leased tasks with the condition Limited
-	held    int // ready tasks that wait for the holder of their key
+	held    int // ready tasks that wait for the holder of their key, or are paused
 }
 
 // key is a Spec.Key.
@@ -82,13 +82,23 @@ type lane[V any] struct {
 	n     int // tasks
 	inUse int // tasks that belong to the lane, ready or not
 
-	limited int // leased tasks with the condition Limited
+	limited int  // leased tasks with the condition Limited
+	paused  bool // see pauses.go
 
 	frozenNumber uint64 // in the last snapshot in parts
 
 	turn       uint64    // lower ones are served first
 	queue      *queue[V] // nil: the lane is empty or blocked
 	prev, next *lane[V]  // in the queue
+}
+
+// keyName returns the Spec.Key of the lane's tasks.
+func (l *lane[V]) keyName() string {
+	k := l.flow.key
+	if k.gated == nil {
+		return k.name
+	}
+	return strings.TrimPrefix(strings.TrimPrefix(k.name, l.class.Kind), keyScope)
 }
 
 // before reports whether a lane is served before another. Lanes of one flow may have the same turn.
@@ -265,7 +275,7 @@ func (d *dispatcher[V]) findOrAddLane(c *class[V], k *key[V], rank rank) *lane[V
 	if k.isNoKey {
 		l := d.noKeyLanes[noKeyLane[V]{c, rank}]
 		if l == nil {
-			l = &lane[V]{flow: f, class: c}
+			l = d.newLane(f, c)
 			if rank != 0 {
 				d.noKeyLanes[noKeyLane[V]{c, rank}] = l
 			}
@@ -278,7 +288,7 @@ func (d *dispatcher[V]) findOrAddLane(c *class[V], k *key[V], rank rank) *lane[V
 			return l
 		}
 	}
-	l := &lane[V]{flow: f, class: c}
+	l := d.newLane(f, c)
 	f.lanes = append(f.lanes, l)
 	return l
 }

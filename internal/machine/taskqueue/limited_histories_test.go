@@ -4,15 +4,16 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-// The model of TestRandom knows neither gates, nor tasks that are set aside or hold their keys. The histories of this
-// file have them, and check less: a replica that is replaced by its snapshot now and then stays equal to the writer,
-// and no task is left behind.
+// The model of TestRandom knows neither gates nor pauses, nor tasks that are set aside or hold their keys. The
+// histories of this file have them, and check less: a replica that is replaced by its snapshot now and then stays equal
+// to the writer, no paused task is leased, and no task is left behind.
 
 // limitedOperation does the same to any of two equal machines.
 type limitedOperation func(m *gatedMachine)
@@ -49,6 +50,14 @@ func playWithLimits(seed uint64, gated bool) error {
 		for _, m := range []*gatedMachine{writer, replica} {
 			m.SetKeyOrder(!gated)
 			op(m)
+			for _, e := range m.out.Effects {
+				if e.Code != StartTask {
+					continue
+				}
+				if s, paused := m.dispatch.pauses.Find(e.Task.Kind(), e.Task.Key()); paused {
+					return fmt.Errorf("step %d: task %d is leased although %+v is paused", i, e.Task.Number, s)
+				}
+			}
 			m.out.Reset()
 		}
 
@@ -112,7 +121,14 @@ func randomLimitedOperation(r *rand.Rand, writer *gatedMachine) limitedOperation
 		}
 	case n < 85:
 		return func(m *gatedMachine) { m.MarkHeard(&m.out, worker) }
-	case n < 90:
+	case n < 88:
+		all := []Selector{{Kind: "job"}, {Key: "ann"}, {"job", "ann"}, {Key: "bob"}, {"job", "eve"}, {"other", "eve"}}
+		pauses := NewPauses(slices.DeleteFunc(all, func(Selector) bool { return r.IntN(4) > 0 }))
+		return func(m *gatedMachine) {
+			m.SetPauses(pauses)
+			m.LeaseReady(&m.out)
+		}
+	case n < 92:
 		number, cancels := 1+r.Uint64N(writer.lastNumber+1), r.IntN(2) == 0
 		return func(m *gatedMachine) { // the task's state may forbid either
 			if t := m.byNumber.find(number); t != nil && cancels {
@@ -149,6 +165,7 @@ func randomUseOfLease(r *rand.Rand, t *Task[string], gated bool) limitedOperatio
 
 // workOff lets all tasks end. It returns an error if some never do, or if they are still counted afterwards.
 func (m *gatedMachine) workOff() error {
+	m.SetPauses(nil)
 	m.SetOffer(&m.out, 4, Offer{Slots: 2})
 	for range 20_000 {
 		m.out.Reset()

@@ -79,7 +79,7 @@ func (m *Machine[V]) Retry(out *Out[V], t *Task[V]) error {
 	}
 	m.dispatch.setSuspect(t, false)
 	m.dispatch.setRefusals(t, "")
-	m.forgetFailed(t)
+	m.ForgetFailure(t)
 	if r := t.rare; r != nil {
 		r.reason = ""
 		if r.deadline <= m.now {

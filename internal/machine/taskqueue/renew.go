@@ -15,7 +15,7 @@ func (m *Machine[V]) Renew(out *Out[V], t *Task[V], next Renewal[V]) {
 	m.frozen.keep(t)
 	if t.State == Ended {
 		m.reopen(t)
-		m.forgetFailed(t)
+		m.ForgetFailure(t)
 		m.reportMove(out, t, 0, MoveAccepted)
 	} else {
 		m.reportMove(out, t, t.Worker(), MoveSuspended)

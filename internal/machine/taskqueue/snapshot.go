@@ -41,6 +41,7 @@ const (
 	machineDeployRules // ranks have a claim, and the head has the additions of deploy_snapshot.go
 	machineGated       // ranks have a claim, and the head has the additions of gates_snapshot.go
 	machineSticky      // the head lists some lanes: see writer.unpreferredLanes
+	machinePauses      // the pauses follow the flags
 )
 
 // writer appends the parts of a snapshot to b.
@@ -106,7 +107,10 @@ func (m *Machine[V]) AppendBinary(b []byte, appendVal func([]byte, V) []byte) []
 func (w *writer[V]) head(m *Machine[V]) {
 	w.bytes(AppendLimits(nil, &m.limits))
 	sticky := m.limits.Sticky && m.deployRules // earlier releases do not know this flag
-	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules, m.UsesGates(), sticky))
+	w.byte(flagBits(m.limitsSet, m.keepsAll, m.deployRules, m.UsesGates(), sticky, m.dispatch.pauses != nil))
+	if m.dispatch.pauses != nil {
+		w.pauses(m.dispatch.pauses)
+	}
 	w.deployRules, w.gated = m.deployRules, m.UsesGates()
 	w.text(m.paused)
 	w.uint(m.lastNumber, m.totalEnded, uint64(m.now))
@@ -360,7 +364,10 @@ func (r *restorer[V]) head(inParts bool) {
 	r.require(err == nil)
 	m.limits = l.clamped()
 	m.dispatch.configure(m.limits)
-	flags := r.Flags(machineLimitsSet | machineKeepsAll | machineDeployRules | machineGated | machineSticky)
+	flags := r.Flags(machineLimitsSet | machineKeepsAll | machineDeployRules | machineGated | machineSticky | machinePauses)
+	if flags&machinePauses != 0 {
+		m.dispatch.pauses = r.pauses()
+	}
 	if flags&machineGated != 0 {
 		m.UseGates()
 	}

@@ -2,7 +2,6 @@ package taskqueue
 
 import (
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/distgear/distgear/internal/base/sealed"
@@ -136,13 +135,7 @@ func (t *Task[V]) Labels() string {
 func (t *Task[V]) Idempotent() bool { return t.lane.class.Idempotent }
 
 // Key returns the task's key; empty: it has none.
-func (t *Task[V]) Key() string {
-	k := t.lane.flow.key
-	if k.gated == nil {
-		return k.name
-	}
-	return strings.TrimPrefix(strings.TrimPrefix(k.name, t.Kind()), keyScope)
-}
+func (t *Task[V]) Key() string { return t.lane.keyName() }
 
 // Priority returns the task's priority.
 func (t *Task[V]) Priority() int8 { return t.lane.flow.rank.priority() }

@@ -79,6 +79,7 @@
 //	shelf.go                values of waiting tasks on the host's disk
 //	limits.go               the limits of an executor
 //	gates.go, pace.go       the limits of one kind, for durable events and actions
+//	pauses.go               kinds and keys that an operator has paused
 //	limited.go              tasks that wait for the limits of their action
 //	key_order.go            tasks that keep their place in their key between two attempts
 //	small_keys.go           keeping a large key out of the way of small ones

@@ -38,8 +38,8 @@ func (m *Machine[V]) recordFailed(t *Task[V]) {
 	m.lastFailed = append(m.lastFailed, failed)
 }
 
-// forgetFailed takes a task that is retried out of lastFailed.
-func (m *Machine[V]) forgetFailed(t *Task[V]) {
+// ForgetFailure takes a task that is retried or deleted out of Stats.LastFailed.
+func (m *Machine[V]) ForgetFailure(t *Task[V]) {
 	m.lastFailed = slices.DeleteFunc(m.lastFailed, func(f Trouble) bool { return f.Number == t.Number })
 }
 

@@ -83,6 +83,9 @@ type Node struct {
 	// CountRuns is runs.Finder.Count.
 	CountRuns func(ctx context.Context) (RunCounts, error)
 
+	// IsDurable reports whether the nodes that handle an event declare it durable.
+	IsDurable func(event string) bool
+
 	// ListRuns is runs.Finder.ListAfter, with the errors of distgear.Node.SearchRuns.
 	ListRuns func(ctx context.Context, q record.Query, cursor string, visit func(rec record.Run, next func() string) bool) error
 

@@ -183,6 +183,7 @@ type stepState struct {
 	reported        bool         // the machine has the step's outcome
 	waiting         bool         // for another attempt, or for its input
 	lacksWorker     bool         // with waiting: no node handles the step
+	paused          bool         // with lacksWorker: an operator's pause held it back when it was last dispatched
 	pausesLong      bool         // with waiting: for more than maxAwaitedPause between two attempts
 	probing         bool         // an attempt is in flight although the step, or its undo, is stuck
 	permanent       bool         // the last failure was permanent
@@ -427,6 +428,10 @@ func (d *drive) dispatch(i int) {
 	d.beginQueue(i)
 	if d.replaying() || d.withheld && d.cancellable() {
 		t.waiting = true
+		return
+	}
+
+	if d.awaitResume(i, false) {
 		return
 	}
 

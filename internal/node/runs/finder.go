@@ -41,6 +41,8 @@ const (
 type Finder struct {
 	Registry *Registry
 	Durable  *durable.Client
+
+	findsExpired bool // lists also have the runs that are past their time, while the hub still stores them
 }
 
 // Find returns the record of a run, or fault.ErrNoRun if neither a node nor the ledger knows it.
@@ -109,7 +111,7 @@ func (f Finder) findInLedger(ctx context.Context, id record.RunID) (rec record.R
 func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) {
 	defer func() { // a summary or a replay replaces the record
 		rec.ID = id // a superseded run has another than its summary says
-		rec.Labels, rec.Key, rec.Limit = runlog.ParseLabels(v.Labels), v.Key, v.Limit
+		rec.Labels, rec.Key, rec.Limit, rec.Paused = runlog.ParseLabels(v.Labels), v.Key, v.Limit, v.Paused
 	}()
 
 	at := ledgerClock(time.Duration(time.Now().UnixMilli()-v.Now) * time.Millisecond)

@@ -91,6 +91,9 @@ type Host struct {
 	IsLimited    func(kind string) bool
 	AskForTicket func(t runlog.Ticket, ended func()) *limits.Wait
 
+	// Pauses is durable.Client.PauseSet. It may be nil.
+	Pauses func() *runlog.PauseSet
+
 	// ClaimOutcome is durable.Client.ClaimOutcome. It may be nil.
 	ClaimOutcome func(a runlog.Attempt, then func(deposited *wire.Report, complete bool))
 

@@ -166,6 +166,7 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 	defer cancel()
 
 	state, runs := l.states[0], l.filter.ledgerQuery()
+	runs.Stored = l.findsExpired
 	if len(l.states) > 1 { // an older hub then lists all states
 		state, runs.States = "", l.states
 	}
@@ -304,6 +305,7 @@ func recordFromTask(t *proto.TaskState) record.Run {
 		Error:   t.Reason,
 		Key:     t.Key,
 		Limit:   t.Limit,
+		Paused:  t.Paused,
 		Labels:  runlog.ParseLabels(t.RunLabels),
 	}
 	states := map[string]taskqueue.State{

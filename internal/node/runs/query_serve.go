@@ -23,6 +23,7 @@ const (
 	kindCancel  = "_cancel"  // cancels a run
 	kindResolve = "_resolve" // resolves a stuck undo
 	kindForget  = "_letgo"   // the durable runs listed in the input have ended
+	kindDrop    = "_drop"    // an operator deletes the run whose ID is the input
 	kindRelease = "_release" // the nested run with the command's key can no longer be undone
 	kindReserve = "_reserve" // takes the sender's life and an event, and returns whether the command's key is free as an ID
 )
@@ -53,6 +54,7 @@ func (g *Registry) QueryHandlers() map[string]QueryHandler {
 		kindRelease: g.serveRelease,
 		kindForget:  g.serveForget,
 		kindReserve: g.serveReserve,
+		kindDrop:    g.serveDrop,
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 // Retry makes one run go on. It returns fault.ErrInvalid where a repair would skip the run.
 func (f Finder) Retry(ctx context.Context, id record.RunID) error {
-	r := repair{Finder: f, Repair: record.Repair{Action: record.RepairRetry}}
+	r := runRepair{Finder: f, Repair: record.Repair{Action: record.RepairRetry}}
 	_, err := r.repairRun(ctx, id)
 	if why, ok := errors.AsType[skip](err); ok {
 		return fmt.Errorf("%w: run %s was not retried: %w", fault.ErrInvalid, id, why)
@@ -38,7 +38,7 @@ func (ds *durableState) useRetryKeys(p *Plan) {
 }
 
 // retry does what a retry means in the run's state.
-func (r *repair) retry(ctx context.Context, run *foundRun) error {
+func (r *runRepair) retry(ctx context.Context, run *foundRun) error {
 	switch state := run.State; {
 	case state == record.Stuck:
 		return r.resolve(ctx, run, record.Retry)
@@ -59,7 +59,7 @@ type retrial struct {
 }
 
 // retryEnded retries a failed run, together with the failed children that it will find again.
-func (r *repair) retryEnded(ctx context.Context, run *foundRun) error {
+func (r *runRepair) retryEnded(ctx context.Context, run *foundRun) error {
 	if err := r.checkParentWaits(ctx, run.ID); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (r *repair) retryEnded(ctx context.Context, run *foundRun) error {
 }
 
 // prepareRetry returns the new journals of an ended run's failed descendants, and then its own.
-func (r *repair) prepareRetry(ctx context.Context, run *foundRun, withParent bool) (family []retrial, err error) {
+func (r *runRepair) prepareRetry(ctx context.Context, run *foundRun, withParent bool) (family []retrial, err error) {
 	if err := r.Durable.CheckRetry(ctx, run.Event); err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (r *repair) prepareRetry(ctx context.Context, run *foundRun, withParent boo
 }
 
 // cutFailure returns the journal of an ended run without its failure.
-func (r *repair) cutFailure(run *foundRun) (journal.Retrial, error) {
+func (r *runRepair) cutFailure(run *foundRun) (journal.Retrial, error) {
 	units, err := runlog.Units(run.view.Journal)
 	if err != nil {
 		return journal.Retrial{}, err
@@ -168,7 +168,7 @@ func doubtAbout(run *foundRun, t *journal.Retrial, withParent bool) error {
 
 // checkParentWaits returns a skip if a run is a child whose parent would not take its new result. Only a step after
 // the pivot asks for that result again.
-func (r *repair) checkParentWaits(ctx context.Context, id record.RunID) error {
+func (r *runRepair) checkParentWaits(ctx context.Context, id record.RunID) error {
 	parentID, isChild := parentOf(id)
 	if !isChild {
 		return nil

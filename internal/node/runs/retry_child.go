@@ -17,7 +17,7 @@ import (
 // replaces it in a retry would do them again, under its own keys.
 
 // checkLeftNothing returns a skip unless nothing stands of some children, and of their descendants.
-func (r *repair) checkLeftNothing(ctx context.Context, children []string) error {
+func (r *runRepair) checkLeftNothing(ctx context.Context, children []string) error {
 	for _, id := range children {
 		child, err := r.readRun(ctx, record.RunID(id))
 		if err == nil {
@@ -74,7 +74,7 @@ const forceHint = ": force the retry if that is right"
 func doubt(why string) error { return skip(why + forceHint) }
 
 // unlessForced returns the error of a check that Force overrides. With Force, it makes the error a warning of the run.
-func (r *repair) unlessForced(run *foundRun, err error) error {
+func (r *runRepair) unlessForced(run *foundRun, err error) error {
 	if err == nil || !r.Force {
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 // which a dry run takes it.
 
 // retryParked retries a parked run.
-func (r *repair) retryParked(ctx context.Context, run *foundRun) error {
+func (r *runRepair) retryParked(ctx context.Context, run *foundRun) error {
 	id := string(run.ID)
 	reason := durable.ParkedReason(&run.view)
 	if runlog.OutlastsAdoption(reason) { // no skip: only the next owner knows its handler
@@ -42,12 +42,12 @@ func (r *repair) retryParked(ctx context.Context, run *foundRun) error {
 func unforcedText(reason string) string { return strings.TrimSuffix("without force: "+reason, ": ") }
 
 // isUnforcedAdoption reports whether retryParked has left a note without Force, and for the reason of this repair.
-func (r *repair) isUnforcedAdoption(n runlog.Note) bool {
+func (r *runRepair) isUnforcedAdoption(n runlog.Note) bool {
 	return n.Verb == runlog.AdoptVerb && n.Text == taskqueue.ShortenMessage(unforcedText(r.Reason))
 }
 
 // findsRefusal reports whether a retry finds a run that an earlier one has left parked. It may then have the same reason.
-func (r *repair) findsRefusal(run *foundRun) bool {
+func (r *runRepair) findsRefusal(run *foundRun) bool {
 	if r.Action != record.RepairRetry || run.State != record.Parked || len(run.view.Notes) == 0 {
 		return false
 	}

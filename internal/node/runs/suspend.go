@@ -194,6 +194,17 @@ func (d *drive) collectWaits(release *journal.Release) (idle bool) {
 			release.WakeAt(time.Unix(0, max(t.due, 1)))
 		case d.machine.State(i) == plan.Running && d.machine.Phase() != plan.Forward: // its next try gives up
 			return false
+		case t.paused:
+			pause, paused := d.pauseOf(s)
+			if !paused { // its next try sends it
+				return false
+			}
+			if wait := runlog.WaitResume(pause); !slices.Contains(release.Signals, wait) {
+				release.Signals = append(release.Signals, wait)
+			}
+			if d.machine.State(i) == plan.Running && !t.stuck {
+				release.WakeAt(t.queueEnd(s))
+			}
 		default:
 			waitFor(runlog.WaitWorker(s.Kind, d.run.host.workerLabels(s)))
 			if d.machine.State(i) == plan.Running {

@@ -40,6 +40,10 @@ func (d *drive) dispatchUndo(i int) {
 		return
 	}
 
+	if d.awaitResume(i, true) {
+		return
+	}
+
 	d.traceStep(i, true)
 	at, err := d.placeUndo(s, t)
 	if err != nil {

@@ -127,7 +127,7 @@ func newRoot(a *app) *cobra.Command {
 	root.AddCommand(
 		a.programRunsCmd(), a.stateCmd(),
 		a.hubCmd(), a.consoleCmd(), a.nodesCmd(), a.doctorCmd(), a.quarantineCmd(), a.readyCmd(), a.backupCmd(), a.restoreCmd(), a.certsCmd(), a.keysCmd(),
-		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(),
+		a.raiseCmd(), a.runsCmd(), a.schedulesCmd(), a.pauseCmd(), a.resumeCmd(), a.pausesCmd(),
 		a.executorsCmd(), a.tasksCmd(), a.boardsCmd(),
 		a.loginCmd(), a.logoutCmd(), a.whoamiCmd(), a.tokenCmd(), a.auditCmd(),
 		a.objectsCmd(), a.locksCmd(), a.queuesCmd(), a.spacesCmd(),

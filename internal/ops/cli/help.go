@@ -528,6 +528,14 @@ The command names each run that it skips, with the reason, and does not wait for
   distgear runs retry --event order --state failed --state rolled-back --since 2h --dry-run
   distgear runs retry --event order --state failed --state rolled-back --since 2h --reason "the bank is back"`,
 	},
+	"runs delete": {
+		short: "Delete ended runs and their data",
+		long: `Deletes the ended runs with the IDs, or all that match the filters, together with their children. This cannot be undone. A deleted ID can be raised again, and then runs again. The hubs erase the data from their files within 15 minutes; backups keep it until they expire.
+
+The command exits with 3 if nothing matches or one of the IDs was skipped, and with 1 if it has skipped another run, for example because that has not ended.`,
+		example: `  distgear runs delete --label customer=ann --dry-run
+  distgear runs delete --label customer=ann --reason "erasure request 4711"`,
+	},
 	"runs resolve": {
 		short:   "Decide about the stuck steps of many runs",
 		long:    `Does what "runs undo" does, for each stuck step of the runs with the IDs, or of all that match the filters.`,
@@ -570,6 +578,24 @@ The new run has the input of the earlier one unless JSON is given.`,
 	"runs terminate": {
 		short: "End durable runs at once, without undoing anything",
 		long:  `Terminates the runs with the IDs, or all that match the filters, as "runs retry" selects them.`,
+	},
+
+	"pause": {
+		short: "Pause an event, an action or a key",
+		long: `Holds back durable runs, their steps and durable tasks in the whole cluster, until "distgear resume". Give --event, --action or --key, or one of the first two with --key.
+
+New work is accepted, and waits. Attempts that have begun continue, and timeouts keep running. Calls, and runs and tasks that are not durable, are never paused. A name or key that the cluster does not know is refused, unless you add --force.`,
+		example: `  distgear pause --event order --reason "bad deploy"
+  distgear pause --action charge --key ann --dry-run`,
+	},
+	"resume": {
+		short:   "End the pause of an event, an action or a key",
+		long:    `Ends the pause that has exactly these flags. It exits with 3 if there is none.`,
+		example: `  distgear resume --event order`,
+	},
+	"pauses": {
+		short: "List paused events, actions and keys",
+		long:  `Lists the pauses, and how many runs and tasks each holds back. "distgear executors" shows paused executors.`,
 	},
 
 	"schedules": {
@@ -617,16 +643,28 @@ A second table has the events and actions with limits: the limits in force, how 
 	"executors resume": {short: "Resume a paused executor"},
 	"tasks": {
 		short: "List and manage the tasks of an executor",
-		long:  `Lists the tasks of an executor, the newest first. The subcommands show and operate a single task.`,
+		long:  `Lists the tasks of an executor, the newest first. The subcommands show and operate tasks.`,
 	},
 	"tasks list": {
 		short: "List tasks, newest first",
 		long:  `Lists the tasks of an executor, or those whose IDs begin with ID-PREFIX. Tasks that have ended are listed as long as the executor retains them.`,
 	},
-	"tasks show":   {short: "Show a task: attempts, input and result"},
-	"tasks retry":  {short: "Run a parked or failed task again"},
-	"tasks cancel": {short: "Cancel a task"},
-	"tasks park":   {short: "Hold a task back until it is retried or cancelled"},
+	"tasks show": {short: "Show a task: attempts, input and result"},
+	"tasks retry": {
+		short: "Run parked or failed tasks again",
+		long:  `Retries the tasks with the IDs, or all that match the filters. It names each task that it skips, and does not wait for the tasks to end. It exits with 1 if a task could not be repaired, and with 3 if nothing matches or one of the IDs was skipped.`,
+		example: `  distgear tasks retry mail welcome-17
+  distgear tasks retry mail --state failed --action send --since 2h --reason "the server is back"`,
+	},
+	"tasks cancel": {
+		short: "Cancel tasks",
+		long:  `Cancels the tasks with the IDs, or all that match the filters, as "tasks retry" selects them.`,
+	},
+	"tasks delete": {
+		short: "Delete ended tasks and their data",
+		long:  `Deletes the ended durable tasks with the IDs, or all that match the filters. It has the effects and exit codes of "runs delete".`,
+	},
+	"tasks park": {short: "Hold a task back until it is retried or cancelled"},
 
 	"objects": {
 		short: "List shared objects",
@@ -656,6 +694,11 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 		short: "List queues",
 		long:  `Lists the queues whose names begin with PREFIX: length, capacity, and how many callers wait for an item or for room.`,
 	},
+	"queues purge": {
+		short:   "Discard the items of a queue",
+		long:    `Discards as many items as the queue has, from the front. This cannot be undone. The queue stays, and callers that wait to put continue.`,
+		example: `  distgear queues purge thumbnails --reason "they name deleted files"`,
+	},
 
 	"version":    {short: "Print the version"},
 	"completion": {short: "Generate a shell completion script"},
@@ -666,7 +709,7 @@ A VALUE is a number, true, false, null, a time with a zone, or else a string. Do
 var helpGroups = []struct{ title, commands string }{
 	{"Unchanged programs and copies of servers", "run build test init check attach jobs programs state worker"},
 	{"Cluster", "hub console nodes doctor quarantine ready backup restore"},
-	{"Workflows", "raise runs schedules"},
+	{"Workflows", "raise runs schedules pause resume pauses"},
 	{"Tasks", "executors tasks boards"},
 	{"Shared objects", "objects locks queues spaces"},
 	{"Security", "certs keys token login logout whoami audit"},

@@ -105,7 +105,7 @@ func (a *app) objectsCmd() *cobra.Command {
 }
 
 func (a *app) queuesCmd() *cobra.Command {
-	return a.listCmd("queues", func(f *listResponse) [][]string {
+	c := a.listCmd("queues", func(f *listResponse) [][]string {
 		rows := [][]string{{"NAME", "LENGTH", "CAPACITY", "TAKERS", "PUTTERS"}}
 		for _, q := range f.Queues {
 			capacity := "-"
@@ -116,6 +116,8 @@ func (a *app) queuesCmd() *cobra.Command {
 		}
 		return rows
 	})
+	c.AddCommand(a.queuesPurgeCmd())
+	return c
 }
 
 // listCmd returns a command that lists GET /v1/WHAT. table converts the response into rows.

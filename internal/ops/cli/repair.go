@@ -15,7 +15,10 @@ import (
 
 // repairRequest is the body of a request for a repair, and holds the flags of its command.
 type repairRequest struct {
-	filter runFilter
+	filter     runFilter
+	noun       string // what is repaired, in the plural
+	isStrict   bool   // a filter that matches nothing is an error; the verbs of earlier releases exit with 0
+	isDeletion bool   // so is a match that is skipped
 
 	IDs    []string `json:"ids,omitempty"`
 	All    bool     `json:"all,omitempty"`
@@ -31,7 +34,7 @@ func (a *app) repairCmd(use string, action record.RepairAction, r *repairRequest
 	c := &cobra.Command{
 		Use: use,
 		RunE: func(c *cobra.Command, args []string) error {
-			r.IDs = args
+			r.IDs, r.noun = args, "runs"
 			return a.repair(c.Context(), action, r)
 		},
 	}
@@ -58,6 +61,14 @@ func (a *app) runsCancelCmd() *cobra.Command {
 func (a *app) runsTerminateCmd() *cobra.Command {
 	return a.repairCmd("terminate [ID...] --reason WHY", record.RepairTerminate, &repairRequest{})
 }
+
+func (a *app) runsDeleteCmd() *cobra.Command {
+	c := a.repairCmd("delete [ID...] --reason WHY", record.RepairDelete, &repairRequest{isStrict: true, isDeletion: true})
+	c.Flags().Lookup("reason").Usage = auditedReasonUsage
+	return c
+}
+
+const auditedReasonUsage = "`reason`, which the audit keeps"
 
 func (a *app) runsResolveCmd() *cobra.Command {
 	var r repairRequest
@@ -86,10 +97,16 @@ func (r *repairRequest) check(action record.RepairAction) error {
 	case r.Reason != "" || r.DryRun:
 	case action == record.RepairTerminate:
 		return command.Errorf(command.Usage, "terminate needs a --reason: what the run did stays done, and its record says why")
+	case action == record.RepairDelete:
+		return reasonError("delete")
 	case !byIDs || action == record.RepairResolve:
 		return command.Errorf(command.Usage, "%s needs a --reason, which each run's journal keeps; --dry-run shows first what would be done", action)
 	}
 	return nil
+}
+
+func reasonError(verb string) error {
+	return command.Errorf(command.Usage, "%s needs a --reason, which the audit keeps; --dry-run shows first what would be done", verb)
 }
 
 // repairEvent is an event in the stream of a repair. The last has no Run.
@@ -114,14 +131,19 @@ func (a *app) repair(ctx context.Context, action record.RepairAction, r *repairR
 		return a.sendRunOperation(ctx, runPath(r.IDs[0])+"/terminate", map[string]string{"reason": r.Reason}, r.IDs[0])
 	}
 
+	return a.streamRepair(ctx, "/v1/repairs/"+string(action)+"?"+r.filter.query().Encode(), r)
+}
+
+// streamRepair sends a repair of runs, of tasks or of a queue, and prints its progress.
+func (a *app) streamRepair(ctx context.Context, path string, r *repairRequest) error {
 	cl, err := a.newClient()
 	if err != nil {
 		return err
 	}
 	body, _ := json.Marshal(r) // strings and booleans
-	events := cl.streamOf(ctx, "POST", "/v1/repairs/"+string(action)+"?"+r.filter.query().Encode(), body)
+	events := cl.streamOf(ctx, "POST", path, body)
 
-	const advice = "repeat the command as it is, and it goes on with the other runs"
+	advice := "repeat the command as it is, and it goes on with the other " + r.noun
 	var last repairEvent
 	reported := time.Now()
 	for e, err := range decodeEvents[repairEvent](cl, events, "run", "end") {
@@ -140,10 +162,10 @@ func (a *app) repair(ctx context.Context, action record.RepairAction, r *repairR
 		}
 		if time.Since(reported) >= time.Second {
 			reported = time.Now()
-			a.PrintNote("%d of %d runs", e.Done+e.Skipped+e.Failed, e.Matched)
+			a.PrintNote("%d of %d %s", e.Done+e.Skipped+e.Failed, e.Matched, r.noun)
 		}
 	}
-	return command.Errorf(command.Unknown, "interrupted after %d of %d runs: %s", last.Done+last.Skipped+last.Failed, last.Matched, advice)
+	return command.Errorf(command.Unknown, "interrupted after %d of %d %s: %s", last.Done+last.Skipped+last.Failed, last.Matched, r.noun, advice)
 }
 
 // printRepairEvent prints the summary, or a run. A run that was repaired is worth a line only in a dry run.
@@ -158,6 +180,8 @@ func (a *app) printRepairEvent(e *repairEvent, dryRun bool) error {
 		return a.PrintResult(fmt.Sprintf("%d match: %d done, %d skipped, %d failed", e.Matched, e.Done, e.Skipped, e.Failed))
 	case run.Result != record.RepairDone:
 		return a.PrintResult(fmt.Sprintf("%-8s %s: %s", run.Result, run.ID, show.OneLine(run.Why)))
+	case dryRun && run.State == "":
+		return a.PrintResult(fmt.Sprintf("%-8s %s: its retention is over", "would do", run.ID))
 	case dryRun && run.Why != "":
 		return a.PrintResult(fmt.Sprintf("%-8s %s: it is %s; %s", "would do", run.ID, run.State, show.OneLine(run.Why)))
 	case dryRun:
@@ -173,7 +197,11 @@ func (r *repairRequest) exitOf(end *repairEvent, advice string) error {
 	case end.Error != "":
 		return command.Errorf(command.Failed, "%s\n%s", end.Error, advice)
 	case len(r.IDs) > 0 && end.Skipped > 0:
-		return command.Errorf(command.NeverRan, "%d of the %d runs were skipped", end.Skipped, end.Matched)
+		return command.Errorf(command.NeverRan, "%d of the %d %s were skipped", end.Skipped, end.Matched, r.noun)
+	case r.isStrict && end.Matched == 0 && !r.All:
+		return command.Errorf(command.NeverRan, "no %s match: check the spelling of the filters", r.noun)
+	case r.isDeletion && end.Skipped > 0 && !r.DryRun:
+		return command.Errorf(command.Failed, "%d of the %d %s were skipped, and still have their data", end.Skipped, end.Matched, r.noun)
 	}
 	return nil
 }

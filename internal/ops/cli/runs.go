@@ -25,7 +25,7 @@ func (a *app) runsCmd() *cobra.Command {
 		Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return a.listRuns(c.Context(), url.Values{}) },
 	}
 	c.AddCommand(a.runsListCmd(), a.runsShowCmd(), a.runsWatchCmd(), a.runsCancelCmd(), a.runsUndoCmd(),
-		a.runsSignalCmd(), a.runsApproveCmd(), a.runsAdoptCmd(), a.runsForkCmd(), a.runsTerminateCmd(), a.runsRetryCmd(), a.runsResolveCmd())
+		a.runsSignalCmd(), a.runsApproveCmd(), a.runsAdoptCmd(), a.runsForkCmd(), a.runsTerminateCmd(), a.runsRetryCmd(), a.runsResolveCmd(), a.runsDeleteCmd())
 	return c
 }
 
@@ -171,6 +171,9 @@ func formatRunWaits(r *record.Run) string {
 	if r.Limit != "" {
 		waits = append(waits, "the "+r.Limit)
 	}
+	if r.Paused != "" {
+		waits = append(waits, "the pause of "+r.Paused)
+	}
 	return show.OneLine(strings.Join(waits, ", "))
 }
 
@@ -257,6 +260,9 @@ func describeWaits(rec record.Run) string {
 	}
 	if rec.Limit != "" {
 		fmt.Fprintf(&b, "\nwaits   for the %s: `distgear executors` shows what else does", show.OneLine(rec.Limit))
+	}
+	if rec.Paused != "" {
+		fmt.Fprintf(&b, "\nwaits   %s", describePause(rec.Paused))
 	}
 	for _, name := range rec.Waits {
 		if of, ok := strings.CutPrefix(name, "approve "); ok {

@@ -16,14 +16,14 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 	"github.com/distgear/distgear/internal/ops/cli/show"
+	"github.com/distgear/distgear/record"
 )
 
 func (a *app) tasksCmd() *cobra.Command {
 	c := a.tasksListCmd("tasks EXECUTOR [ID-PREFIX]")
 	c.AddCommand(
 		a.tasksListCmd("list EXECUTOR [ID-PREFIX]"), a.tasksShowCmd(),
-		a.taskVerbCmd("retry", "told: `distgear tasks show %s %s` shows what becomes of it"),
-		a.taskVerbCmd("cancel", "told: `distgear tasks show %s %s` shows what becomes of it"),
+		a.taskRepairCmd(record.RepairRetry), a.taskRepairCmd(record.RepairCancel), a.taskRepairCmd(record.RepairDelete),
 		a.tasksParkCmd(),
 	)
 	return c
@@ -101,7 +101,7 @@ func (a *app) printTasks(raw json.RawMessage) error {
 			return err
 		}
 		rows = append(rows, []string{
-			string(in.ID), in.Action, in.State, formatTaskSince(&in), cmp.Or(string(in.Node), "-"), cmp.Or(in.Key, "-"), strconv.Itoa(in.Attempts), formatProgress(&in),
+			string(in.ID), in.Action, formatTaskState(&in), formatTaskSince(&in), cmp.Or(string(in.Node), "-"), cmp.Or(in.Key, "-"), strconv.Itoa(in.Attempts), formatProgress(&in),
 			cmp.Or(abbreviate(in.Reason), abbreviate(in.Error), "-"),
 		})
 	}
@@ -110,6 +110,13 @@ func (a *app) printTasks(raw json.RawMessage) error {
 		return nil
 	}
 	return a.PrintTable(rows)
+}
+
+func formatTaskState(t *executor.TaskInfo) string {
+	if t.Paused != "" {
+		return t.State + " (paused)"
+	}
+	return t.State
 }
 
 // formatTaskSince formats how long a task has been in its state, or when a delayed task is due.
@@ -247,6 +254,9 @@ func describeTask(t *executor.TaskInfo) string {
 	}
 	line("action", "%s", t.Action)
 	line("state", "%s", state)
+	if t.Paused != "" {
+		line("waits", "%s", describePause(t.Paused))
+	}
 	line("submitted", "%s ago; attempts: %d; retries: %d", formatAge(t.Submitted), t.Attempts, t.Retries)
 
 	for _, f := range [][2]string{{"key", t.Key}, {"batch", t.Batch}, {"labels", strings.Join(t.Labels, ", ")}, {"parked", t.Reason}, {"error", t.Error}} {
@@ -295,15 +305,6 @@ func describeTask(t *executor.TaskInfo) string {
 		}
 	}
 	return b.String()
-}
-
-func (a *app) taskVerbCmd(verb, note string) *cobra.Command {
-	return &cobra.Command{
-		Use: verb + " EXECUTOR ID", Args: cobra.ExactArgs(2),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.sendOperation(c.Context(), "POST", taskPath(args)+"/"+verb, nil, note, args[0], args[1])
-		},
-	}
 }
 
 func (a *app) tasksParkCmd() *cobra.Command {

@@ -36,6 +36,7 @@
 //   - callbacks.go: the queue on which the ledger's answers are passed on
 //   - nested.go: runs that are steps of a plan
 //   - operate.go, resume.go, fork.go, retry.go: what operators do with runs
+//   - pauses.go: pauses of events, actions and keys
 //   - labels.go: the labels that an owner sets
 //   - messages.go: signals that have IDs, and their replies
 //   - schedules.go: runs that are raised by the clock
@@ -88,6 +89,8 @@ type Config struct {
 	Life func() uint64
 	// Now returns the hub's time.
 	Now func() time.Time
+	// Actions returns the names of the actions that the node handles.
+	Actions func() []string
 	// CheckRaise returns an error if the node must not schedule or fork runs of an event.
 	CheckRaise func(kind string) error
 	// ScheduledRun returns the run that a schedule with these []distgear.RaiseOption raises, without ID and input.
@@ -155,6 +158,8 @@ type Client struct {
 	askers        askerTable
 	knownKinds    sync.Map // see Knows
 	misfitWatches sync.Map // the keys of RetryMisfitsWhen
+
+	pauses atomic.Pointer[runlog.PauseSet] // as the ledger has sent them in this session; nil: there are none
 
 	schedulesEnded atomic.Bool   // see endSchedules
 	operated       chan struct{} // wakes awaitChange; 1: keeps a change while nobody waits
@@ -233,6 +238,7 @@ func (c *Client) needsSession() bool {
 func (c *Client) handleOpened() {
 	limits := taskqueue.Limits{Retain: runlog.DefaultRetain, MaxRetained: maxRetained}
 	c.exec.Send(proto.Op{Verb: proto.VerbExecutorConfigure, Val: taskqueue.AppendLimits(nil, &limits)})
+	c.pauses.Store(nil) // the answer to the offer has them
 	c.sendOffer()
 	c.retryParked()
 
@@ -301,6 +307,8 @@ func (c *Client) handleMessage(o *proto.Output) error {
 		c.mu.Unlock()
 	case taskqueue.TaskRefused:
 		return c.handleRefusal(o)
+	case proto.AuxPauses:
+		return c.handlePauses(o.Val)
 	case proto.AuxRunReply:
 		c.askers.deliver(o.Num, o.Val)
 	case proto.AuxRunSignal:

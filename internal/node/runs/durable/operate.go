@@ -118,7 +118,7 @@ func (c *Client) readView(ctx context.Context, id string, resealWith sealed.KeyI
 		extension := runlog.ViewExtension([]byte(answer.Key))
 		v.ReadTalk(extension)
 		v.ReadLimits(extension)
-		v.Labels = runlog.LabelsField(extension)
+		v.Labels, v.Paused = runlog.LabelsField(extension), runlog.PauseField(extension)
 		v.ReadKeys(extension)
 	}
 	if node, _, ok := parseReport(v.Report); ok {

@@ -58,7 +58,7 @@ func (c *Client) OfferEvents(events []runlog.Retention, limits ...taskqueue.Kind
 
 // sendOffer sends the ledger the events that this node takes now. It is called with mu held.
 func (c *Client) sendOffer() {
-	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Labels: map[string]string{runlog.RoundsLabel: "1", taskqueue.StartsLabel: "1"}}
+	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Labels: map[string]string{runlog.RoundsLabel: "1", taskqueue.StartsLabel: "1", runlog.PausesLabel: "1"}}
 	switch {
 	case len(c.kept) > 0:
 		o.Kinds = c.kept

@@ -1,2 +1,2 @@
-// Package search tests labels, searches and repairs of durable runs through the public API. It has only tests.
+// Package search tests labels, searches, pauses and repairs of durable runs and tasks through the public API. It has only tests.
 package search

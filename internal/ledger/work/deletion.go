@@ -1,0 +1,209 @@
+package work
+
+import (
+	"crypto/sha256"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/base/sealed"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/table"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
+
+// A deletion removes an ended task from the state before its time. The archive cannot list the descendants of a run
+// without reading many blocks, so the operator's node searches for them and names them.
+
+// keyDeleted is followed by the hash of an ID that was deleted. The value is when the entry expires, in ms.
+const keyDeleted = "Zd"
+
+// deletedRetention is how long the ledger remembers that an ID was deleted, in ms. By then no worker remembers the
+// outcomes of that run, and the hub has removed every large value whose task it does not know.
+const deletedRetention = 25 * 3_600_000
+
+func deletedKey(id string) string {
+	sum := sha256.Sum256([]byte(id))
+	return keyDeleted + string(sum[:16])
+}
+
+// wasDeleted reports whether a task with an ID was deleted lately.
+func (x *Executor) wasDeleted(id string) bool {
+	if !x.mayHaveDeleted {
+		return false
+	}
+	_, ok := x.table.Get(deletedKey(id))
+	return ok
+}
+
+// hasLostItsTask reports whether an ID that has no task had one: it was deleted, or its raise has joined a run that
+// is gone.
+func (x *Executor) hasLostItsTask(id string) bool {
+	if x.mayHaveDeleted && x.mayHaveJoined {
+		if _, joined := x.table.Get(joinedKey(id)); joined {
+			return true
+		}
+	}
+	return x.wasDeleted(id)
+}
+
+// loadOperatorState is called when the executor gets its table.
+func (x *Executor) loadOperatorState() {
+	x.loadPauses()
+	for key := range x.table.From(keyDeleted) {
+		x.mayHaveDeleted = strings.HasPrefix(key, keyDeleted)
+		break
+	}
+}
+
+// deleteEnded handles proto.OperatorDelete.
+func (x *Executor) deleteEnded(c *Call) {
+	root := string(c.Op.Key)
+	ids := []string{root}
+	for r := binenc.NewReader(c.Op.Val); len(r.Rest()) > 0; {
+		id := r.Text()
+		if r.Bad() || x.role != roleRuns || !strings.HasPrefix(id, root+"/") {
+			x.invalid(c)
+			return
+		}
+		ids = append(ids, id)
+	}
+
+	if why, forks := x.whyUndeletable(ids, c.Op.B&proto.DeleteDespiteFork != 0); why != "" {
+		x.replyWith(c, &proto.Output{Code: machine.Refused, Key: forks, Val: []byte(why)})
+		return
+	}
+	if c.Op.B&proto.DeleteKeepsRoot != 0 {
+		ids = ids[1:]
+	}
+
+	found := uint64(0)
+	for _, id := range ids {
+		t := x.findStored(id)
+		if t != nil {
+			found++
+		}
+		for ; t != nil && c.Op.B&proto.DeleteDryRun == 0; t = x.findStored(id) { // the archive may have earlier tasks with the ID
+			x.deleteTask(c, t)
+		}
+	}
+	x.reply(c, machine.OK, found, 0)
+}
+
+// findStored is find, but also returns a task whose time is over while the archive still has it.
+func (x *Executor) findStored(id string) *task {
+	if t := x.queue.Find(id); t != nil {
+		return t
+	}
+	return x.readArchived(id)
+}
+
+// whyUndeletable returns why the first of the IDs cannot be deleted together with the others, or "". If only forks
+// that have ended are in the way, it also returns their IDs.
+func (x *Executor) whyUndeletable(ids []string, despiteForks bool) (why string, endedForks []byte) {
+	if why := x.whyNeeded(ids[0]); why != "" {
+		return why, nil
+	}
+
+	for _, id := range ids {
+		t := x.findStored(id)
+		if t == nil {
+			continue
+		}
+
+		var open string
+		x.anyFork(t, func(fork *task) bool {
+			if fork.State != taskqueue.Ended {
+				open = fork.ID
+			} else if !despiteForks {
+				why = "its fork " + fork.ID + " has copies of its values, and may need its children: delete both"
+				endedForks = binenc.AppendBytes(endedForks, fork.ID)
+			}
+			return false
+		})
+		if open != "" {
+			return "its fork " + open + " has not ended", nil
+		}
+	}
+	return why, endedForks
+}
+
+// whyNeeded returns why the task with an ID must stay whatever its forks do, or "".
+func (x *Executor) whyNeeded(id string) string {
+	t := x.findStored(id)
+	if t != nil && t.State != taskqueue.Ended {
+		return "it has not ended"
+	}
+
+	root, _ := rootOf(id)
+	for _, number := range slices.Sorted(maps.Keys(x.children[root])) {
+		if child := x.queue.FindNumber(number); strings.HasPrefix(child.ID, id+"/") {
+			return "its child " + child.ID + " has not ended"
+		}
+	}
+	if t == nil || !x.keepsRuns() {
+		return ""
+	}
+
+	// Without its child, a parent that is retried or undone would raise the child again.
+	if parent := x.nearestAncestor(id); parent != nil && parent.Number < t.Number && x.anyHolder(t, func(h *task) bool { return h.Number < t.Number || runlog.IsSuperseded(h.ID) }) {
+		return "it is a part of run " + parent.ID + ": delete that"
+	}
+	if runlog.IsSuperseded(id) {
+		if original := x.queue.Find(runlog.OriginalID(id)); original != nil {
+			if _, waits := x.table.Get(retrialKey(original, x.runOf(t).Round())); waits {
+				return "it waits to be retried as " + original.ID
+			}
+		}
+	}
+	return ""
+}
+
+// deleteTask removes an ended task that findStored has returned, and what the table has for it.
+func (x *Executor) deleteTask(c *Call, t *task) {
+	if _, archived := x.copies[t]; archived {
+		delete(x.copies, t)
+		x.archive.Remove(t.ID)
+	} else {
+		x.queue.ForgetEnded(t)
+		delete(x.runs, t.Number)
+	}
+	x.queue.ForgetFailure(t)
+
+	tbl := x.ensureTable(c)
+	var keyIDs []sealed.KeyID
+	for _, report := range x.entriesOf(keyReply, t) {
+		keyIDs = append(keyIDs, sealed.KeyWithin(report))
+	}
+	for _, id := range keyIDs {
+		x.countReply(id, -1)
+	}
+	for _, prefix := range [...]string{keyReply, keySignalID, keySuperseded, keyRetrial} {
+		tbl.DeletePrefix(prefix+table.NumberKey(t.Number), math.MaxInt)
+	}
+
+	// Each entry has one expiry, which extendDeleted moves.
+	key, until := deletedKey(t.ID), x.queue.Now()+deletedRetention
+	if !x.wasDeleted(t.ID) {
+		x.expireAt(until, key)
+	}
+	tbl.Put(key, strconv.FormatInt(until, 10))
+	x.mayHaveDeleted = true
+	c.Ledger.NoteDeletion()
+}
+
+// extendDeleted keeps an entry with keyDeleted if its ID was deleted again, and reports whether it has.
+func (x *Executor) extendDeleted(key string) bool {
+	value, _ := x.table.Get(key)
+	until, _ := strconv.ParseInt(value, 10, 64)
+	if until <= x.queue.Now() {
+		return false
+	}
+	x.expireAt(until, key)
+	return true
+}

@@ -1,0 +1,182 @@
+package runs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/repair"
+	"github.com/distgear/distgear/record"
+)
+
+// deletion is a repair with record.RepairDelete.
+//
+// A run goes together with all runs whose IDs begin with its ID and a slash: its children of all rounds, and the
+// failed runs that it has superseded. They have the same data, but not always the same labels.
+type deletion struct {
+	*runRepair
+
+	deleter     *repair.Deleter
+	descendants map[string][]string // by the ID of a matched run
+}
+
+// delete deletes the runs that findAll has returned.
+func (r *runRepair) delete(ctx context.Context, ids []string, progress func(record.Repaired, record.RepairSummary)) (sum record.RepairSummary, err error) {
+	node := r.Durable.Node()
+	d := deletion{runRepair: r, descendants: map[string][]string{}}
+	ids = slices.DeleteFunc(ids, func(id string) bool { return d.matchedAncestor(id) != "" })
+
+	if d.deleter, err = repair.NewDeleter(ctx, node, r.Durable.Object(), r.DryRun); err == nil {
+		err = d.checkEvents(ctx)
+	}
+	if err == nil && len(ids) > 0 {
+		err = d.findDescendants(ctx, ids)
+	}
+	if err == nil && !r.DryRun {
+		err = repair.Erase(ctx, r.Durable.Object())
+	}
+	if err != nil {
+		return sum, fmt.Errorf("no run was deleted: %w", err)
+	}
+
+	sum, err = repair.Run(ctx, "runs", len(ids), repair.Each(repair.DeletionsAtOnce, d.deleteRun, ids), progress)
+	if !r.DryRun {
+		repair.Log(ctx, node, "delete runs", r.Reason, sum)
+	}
+	return sum, err
+}
+
+// checkEvents returns an error for an event of the query that has no runs, and that the cluster does not know.
+func (d *deletion) checkEvents(ctx context.Context) error {
+	for _, event := range d.Query.Events {
+		if !d.events[event] {
+			if err := repair.CheckName(ctx, d.Durable.Node(), runlog.PauseTarget{Event: event}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// matchedAncestor returns the ID of the topmost matched run of which a run is a descendant, or "".
+func (d *deletion) matchedAncestor(id string) string {
+	for i := range len(id) {
+		if id[i] == '/' && d.matched[record.RunID(id[:i])] {
+			return id[:i]
+		}
+	}
+	return ""
+}
+
+// findDescendants sets d.descendants, by one search for all the runs.
+func (d *deletion) findDescendants(ctx context.Context, ids []string) error {
+	q := ledger.Query{
+		What: proto.QueryTasks, Executor: proto.RunsExecutor, Limit: 1000,
+		Runs: &proto.RunQuery{Stored: true, Descendants: true, From: max(d.Query.After.UnixMilli(), 0)},
+	}
+	if len(ids) == 1 {
+		q.Prefix = ids[0] + "/"
+	}
+
+	for found := 0; ; {
+		in, err := d.Durable.Node().Inspect(ctx, q)
+		if err != nil {
+			return err
+		}
+		for i := range in.Page.Tasks {
+			id := in.Page.Tasks[i].ID
+			if ancestor := d.matchedAncestor(id); ancestor != "" {
+				d.descendants[ancestor] = append(d.descendants[ancestor], id)
+				found++
+			}
+		}
+
+		if err := repair.CheckCount("children", found); err != nil || in.Page.Next == "" {
+			return err
+		}
+		q.After = in.Page.Next
+	}
+}
+
+// deleteRun deletes one run with its descendants.
+func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) {
+	// A run that is past its time, or damaged, cannot be read, and must be deleted all the same.
+	run, readErr := d.readRun(ctx, record.RunID(id))
+	o.State = string(run.State)
+	switch {
+	case errors.Is(readErr, fault.ErrUnknown), errors.Is(readErr, fault.ErrLeft):
+		o.Err = readErr
+	case readErr != nil:
+	case !d.stillMatches(run) || !(record.Query{Events: d.Query.Events}).Matches(&run.Run):
+		o.Err = repair.ErrNoMatch
+	case !run.State.Final():
+		o.Err = repair.Skip("it has not ended: cancel or terminate it first")
+	}
+	if o.Err != nil {
+		return o
+	}
+
+	// The nodes come first: a repetition finds the run only while the ledger has it.
+	if !d.DryRun {
+		if o.Err = d.Registry.dropEverywhere(ctx, id); o.Err != nil {
+			return o
+		}
+	}
+
+	found, err := d.deleter.Delete(ctx, id, d.descendants[id], func(fork string) bool { return d.matched[record.RunID(fork)] })
+	switch n := len(d.descendants[id]); {
+	case err != nil:
+		o.Err = err
+	case !found && readErr != nil:
+		o.Err = d.explainMissing(readErr)
+	case n > 0 && d.DryRun:
+		o.Note = fmt.Sprintf("with its children and the runs that it has superseded: %d", n)
+	}
+	return o
+}
+
+// dropEverywhere makes all live nodes forget an ended run and its descendants. Nodes of earlier releases cannot.
+func (g *Registry) dropEverywhere(ctx context.Context, id string) error {
+	var silent []string
+	for at, rep := range g.askAll(ctx, kindDrop, []byte(id)) {
+		if rep.Outcome != wire.OK && rep.Outcome != wire.NeverRan {
+			silent = append(silent, string(at.Node))
+		}
+	}
+
+	if len(silent) > 0 {
+		return fmt.Errorf("%w: run %s may be on %s", errSilent, id, fault.Names(silent))
+	}
+	return nil
+}
+
+// serveDrop forgets the finished run whose ID is the command's input, and its descendants.
+func (g *Registry) serveDrop(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+	id := string(c.Input)
+	prefix := id + "/"
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	kept := slices.DeleteFunc(g.finished[g.head:], func(f finishedRun) bool {
+		other := f.run.ID()
+		if string(other) != id && !strings.HasPrefix(string(other), prefix) {
+			return false
+		}
+
+		if g.runs[other] == f.run {
+			delete(g.runs, other)
+		}
+		g.bytes -= f.size
+		return true
+	})
+	g.finished = g.finished[:g.head+len(kept)]
+	return nil, nil
+}

@@ -1,0 +1,54 @@
+package shared
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/durable"
+)
+
+// maxPauseNotes is how many pauses get a note of their own.
+const maxPauseNotes = 16
+
+// erasureOverdue is well above the time in which the hubs erase deleted data.
+const erasureOverdue = time.Hour
+
+// checkPauses adds a note for each pause, and the findings about pauses and deletions that do not take effect.
+func (h *Health) checkPauses(ctx context.Context, n *distgear.Node) {
+	if !h.Alone && h.Ledger.Level < int(proto.LevelChecks) {
+		return
+	}
+	page, err := durable.ClientOf(n.Room()).ReadPauses(ctx, nil)
+	if err != nil {
+		return
+	}
+
+	holdsSteps := false
+	for i, p := range page.Pauses {
+		holdsSteps = holdsSteps || p.Event == ""
+		if p.Key != "" {
+			p.Key = fault.Quotable(ctx, p.Key)
+		}
+		if i < maxPauseNotes {
+			h.addNote("paused", fmt.Sprintf("%s is paused since %s (%s); runs and tasks that wait for it: %d",
+				p.PauseTarget, time.UnixMilli(p.Since).UTC().Format(time.DateTime+" MST"), fault.Quotable(ctx, p.Reason), p.Waiting),
+				"`distgear pauses` lists all pauses, and `distgear resume` ends one")
+		}
+	}
+	if holdsSteps && len(page.Unaware) > 0 {
+		h.addFinding("paused", "paused steps are still sent by "+fault.Names(page.Unaware)+", whose release knows no pauses", "upgrade the library there, or stop these nodes")
+	}
+
+	if since := time.UnixMilli(page.Erasure.Oldest); page.Erasure.Oldest != 0 && !h.Alone {
+		what := "the hubs' files still hold data that was deleted at " + since.UTC().Format(time.DateTime+" MST") + " or later"
+		if h.Hub.Time.Sub(since) > erasureOverdue {
+			h.addFinding("erasure", what, "see the log of the hub "+h.Ledger.Writer+"; an erasure needs disk space for a snapshot")
+		} else {
+			h.addNote("erasure", what, "wait: the hubs erase it within 15 minutes")
+		}
+	}
+}
