@@ -19,6 +19,7 @@ declare -A watched=(
 	[commands]='docs/start examples/unchanged'
 	[machines]='internal/hub/ship internal/ops/cli/programs/job* internal/ops/cli/programs/machines.go internal/woven/_src/net/http/distgear_client.go'
 	[postgres]='internal/node/txwork internal/test/library/sql internal/ledger/fsm/transaction* internal/ledger/work/executor_checks.go internal/woven/_src/database'
+	[s3]='internal/ops/s3store internal/hub/continuous internal/hub/backupfeed internal/test/testkit/tests3 internal/test/recovery/follow* internal/ops/cli/backup* hub/backup* hub/restore*'
 	[monitoring]='internal/ledger/status deploy/prometheus deploy/grafana'
 	[darwin]='*_other.go *_unix.go *_darwin.go'
 	[ship]='deploy cmd internal/ops/release internal/test/compat internal/hub/hubdir'

@@ -76,6 +76,8 @@ need_postgres() { # root runs the server as another user, who cannot read the ca
 	has_postgres || apt_install postgresql || { conda_install "$prefix" bin/initdb postgresql && PATH=$PATH:$prefix/bin; }
 }
 
+need_weed() { has weed || { conda_install "$cache/seaweedfs" bin/weed seaweedfs && PATH=$PATH:$cache/seaweedfs/bin; }; }
+
 need_rivals() { # the servers that bench/ measures beside DistGear, and starts on ports of its own
 	local want=()
 	has redis-server || want+=(redis-server)

@@ -320,6 +320,14 @@ step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through da
 	DISTGEAR_STEP='' go test "${flags[@]}" 2>&1 | shorten # without the tests that need the server
 }
 
+step_s3() { # continuous backups in a real S3 server, which the tests start on loopback
+	if need_weed; then
+		go_test -count=1 -timeout 10m -run '^TestS3_' ./internal/ops/s3store ./internal/test/recovery
+	else
+		not_checked "backups to S3" "there is no weed, the program of SeaweedFS"
+	fi
+}
+
 step_monitoring() { # promtool reads a real scrape, the alerts and the dashboard's queries
 	need_promtool || give_up "install promtool, which comes with Prometheus"
 	go_test -count=1 -run '^TestPromtool_' ./internal/ops/scrape ./hub

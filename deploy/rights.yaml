@@ -8,6 +8,9 @@ admin:
 prometheus: # with `--node prometheus`. Hubs of 0.3.0 do not know this right
   may: metrics
   certificate: prometheus
+backup: # with `--node backup`. Hubs of 0.4.0 do not know this right
+  may: backup
+  certificate: backup
 app:
   may: join
   certificate: app

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/backupfeed"
 	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/net/address"
@@ -56,30 +57,31 @@ var remotePath = regexp.MustCompile(`^(-$|[[:alpha:]][\w+.@-]+:/)`)
 // checkLocal refuses a path that would become a local directory, although the user means another place.
 func checkLocal(path string) error {
 	if remotePath.MatchString(strings.TrimSpace(path)) {
-		return fmt.Errorf("%q is not a local directory: backups are read and written only on this machine, so copy them with another tool; for a directory of that name, put ./ before it", address.Redact(path))
+		return fmt.Errorf("%q is not a local directory: only a continuous backup (--follow) can be elsewhere, at s3://BUCKET/PATH; copy a whole backup with another tool; for a directory of that name, put ./ before it", address.Redact(path))
 	}
 	return nil
 }
 
 func backup(ctx context.Context, dir string, cfg BackupConfig) error {
-	cfg.Cluster = cmp.Or(cfg.Cluster, "default")
-	token, err := address.Token(cfg.Token)
-	if err := errors.Join(CheckCluster(cfg.Cluster), err); err != nil {
-		return err
-	}
 	if err := checkNew(dir); err != nil {
 		return err
 	}
-
-	dialCtx, cancel := context.WithTimeout(ctx, backupDialTimeout)
-	defer cancel()
-	source, err := broker.Dial(dialCtx, broker.ConnConfig{
-		URLs: cfg.URLs, Token: token, Credentials: cfg.Credentials, TLS: cfg.TLS, Name: "distgear backup", Logger: cfg.Logger,
-	})
+	conn, err := cfg.dial(ctx)
 	if err != nil {
 		return err
 	}
-	defer source.Close()
+	defer conn.Close()
+
+	// Hubs of all releases serve the first source, but only to a client with the right hub.
+	var source broker.CopySource = conn.Source(logConfig(cfg.Cluster))
+	if conn.Confined() {
+		feed, err := backupfeed.NewClient(conn, Prefix(cfg.Cluster))
+		if err != nil {
+			return err
+		}
+		defer feed.Close()
+		source = feed
+	}
 
 	err = createWhole(dir, func(partial string) error {
 		return writeSingle(ctx, source, partial, cfg.Cluster, time.Now().UTC(), cfg.Logger)
@@ -88,6 +90,22 @@ func backup(ctx context.Context, dir string, cfg BackupConfig) error {
 		return fmt.Errorf("%s has no cluster %q: give the name that the hub was started with", address.Redact(cfg.URLs), cfg.Cluster)
 	}
 	return err
+}
+
+// dial sets the default of Cluster, and connects to the hubs.
+func (cfg *BackupConfig) dial(ctx context.Context) (*broker.Conn, error) {
+	cfg.Cluster = cmp.Or(cfg.Cluster, "default")
+	token, err := address.Token(cfg.Token)
+	if err := errors.Join(CheckCluster(cfg.Cluster), err); err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, backupDialTimeout)
+	defer cancel()
+	return broker.Dial(ctx, broker.ConnConfig{
+		URLs: cfg.URLs, Token: token, Credentials: cfg.Credentials, TLS: cfg.TLS, Name: "distgear backup", Logger: cfg.Logger,
+		Claim: backupfeed.Claim, Right: "backup",
+	})
 }
 
 func checkNew(dir string) error {
@@ -130,7 +148,7 @@ func createWhole(dir string, fill func(partial string) error) (err error) {
 
 // writeSingle makes dir the directory of a single hub, with what source has of a cluster. made is
 // the time of a backup, and otherwise zero.
-func writeSingle(ctx context.Context, source *broker.Conn, dir, cluster string, made time.Time, logger *slog.Logger) error {
+func writeSingle(ctx context.Context, source broker.CopySource, dir, cluster string, made time.Time, logger *slog.Logger) error {
 	cfg := broker.ServerConfig{Dir: dir, Logger: logger}
 	store, err := openPrivateStore(ctx, cfg)
 	if err != nil {
@@ -160,10 +178,10 @@ func writeSingle(ctx context.Context, source *broker.Conn, dir, cluster string, 
 
 // copyLedger copies the ledger's log and the large values. The stores of durable programs and the
 // snapshots are in the log.
-func copyLedger(ctx context.Context, source, target *broker.Conn, cluster string) error {
+func copyLedger(ctx context.Context, source broker.CopySource, target *broker.Conn, cluster string) error {
 	log := logConfig(cluster)
 	log.Description = hubdir.Recorded
-	copier, err := broker.NewCopier(ctx, source, target, log)
+	copier, err := broker.NewCopierFrom(ctx, source, target, log)
 	if err != nil {
 		return err
 	}

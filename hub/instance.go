@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/distgear/distgear/internal/hub/backupfeed"
 	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/hub/programhub"
 	"github.com/distgear/distgear/internal/net/broker"
@@ -24,6 +25,7 @@ type instance struct {
 	dir      *hubdir.Dir      // nil unless the server stores in Config.Dir
 	peers    *peerDirectories // nil unless that is one of three
 	problems problemSet
+	backups  backupfeed.Server
 	damage   damageState
 	memory   memoryStatus
 	started  bool // Start has succeeded

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/distgear/distgear/internal/config/rights"
+	"github.com/distgear/distgear/internal/hub/backupfeed"
 	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -52,12 +53,16 @@ func checkClaim(id rights.Identity, claim string) error {
 	switch {
 	case id.May(rights.Hub):
 		return nil
+	case claim == backupfeed.Claim && !id.May(rights.Backup):
+		return errors.New("it lacks the right backup")
+	case claim == backupfeed.Claim:
+		return nil
 	case !id.May(rights.Join):
 		return errors.New("it lacks the right join")
 	case isUploader(claim) && !id.May(rights.Upload):
 		return errors.New("it lacks the right upload")
 	case claim == "":
-		return errors.New("it lacks the right hub, which hubs, backups and nodes of older releases need")
+		return errors.New("it lacks the right hub, which hubs, and backups and nodes of older releases need")
 	case claim == transport.HubName:
 		return errors.New("only a hub may have this name")
 	case !isProgram(claim) && !isPoolClient(claim) && !id.MayBe(claim):
@@ -71,6 +76,9 @@ func isProgram(claim string) bool { return strings.HasPrefix(claim, proto.Progra
 
 // Readable implements broker.Policy.
 func (p *policy) Readable(s *broker.Sender) []string {
+	if s.Name == backupfeed.Claim {
+		return []string{backupfeed.AnswerSubject(p.prefix, s.Life)}
+	}
 	if isPoolClient(s.Name) {
 		return []string{ledger.ProgramAnswerSubject(p.prefix, s.Life)}
 	}
@@ -92,7 +100,9 @@ func (p *policy) Readable(s *broker.Sender) []string {
 }
 
 // MayUsePairs implements broker.Policy.
-func (*policy) MayUsePairs(s *broker.Sender) bool { return !isProgram(s.Name) && !isPoolClient(s.Name) }
+func (*policy) MayUsePairs(s *broker.Sender) bool {
+	return !isProgram(s.Name) && !isPoolClient(s.Name) && s.Name != backupfeed.Claim
+}
 
 // OwnsReply implements broker.Policy.
 func (p *policy) OwnsReply(s *broker.Sender, reply string) bool {
@@ -100,7 +110,10 @@ func (p *policy) OwnsReply(s *broker.Sender, reply string) bool {
 }
 
 // ObjectLog implements broker.Policy.
-func (p *policy) ObjectLog(name string) (string, error) {
+func (p *policy) ObjectLog(s *broker.Sender, name string) (string, error) {
+	if s.Name == backupfeed.Claim { // it could change and delete values
+		return "", errors.New("a backup reads large values only through the hub")
+	}
 	if _, _, ok := wire.ParseTaskObject(name); !ok {
 		return "", fmt.Errorf("%q is not the value of a task or a run", name)
 	}
@@ -111,6 +124,8 @@ func (p *policy) ObjectLog(name string) (string, error) {
 func (p *policy) CheckMessage(s *broker.Sender, subject string, data []byte) error {
 	rest, ok := strings.CutPrefix(subject, p.prefix)
 	switch {
+	case s.Name == backupfeed.Claim:
+		ok = subject == backupfeed.Subject(p.prefix) && backupfeed.IsFrom(data, s.Life)
 	case isPoolClient(s.Name):
 		ok = subject == pool.Subject(p.prefix) && isOwnPoolRequest(s, data)
 	case ok && isProgram(s.Name):

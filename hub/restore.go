@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -15,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/distgear/distgear/internal/hub/continuous"
 	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/net/broker"
 )
@@ -29,6 +29,9 @@ type BackupInfo struct {
 	// releases without such lists, and the directories of killed hubs, have only been read through:
 	// if their end is missing, they look like an earlier moment.
 	Complete bool `json:"complete"`
+
+	// Moment is set for a continuous backup. Made is then the moment that is restored, by the hub's clock.
+	Moment *MomentInfo `json:"moment,omitempty"`
 }
 
 // RestoreConfig says what [Restore] makes of a backup.
@@ -40,31 +43,40 @@ type RestoreConfig struct {
 	// OneOfThree accepts the directory of a hub of three as the source. It is for a cluster whose other
 	// hubs are gone: that directory may lack their last changes.
 	OneOfThree bool
+
+	// At most one of these selects a moment of a continuous backup. Without them, its last moment is restored.
+	At     time.Time // by the hub's clock
+	Before uint64    // the number of the first record to leave out
+
+	// History is needed only if two clusters have written to one backup at that moment. The error then lists the choices.
+	History string
+
+	// Store has the continuous backup, and Restore's from only names it in errors. Nil means the directory from.
+	Store BackupStore
 }
 
-// VerifyBackup returns an error if the backup in dir is incomplete or damaged. It does not change
-// the backup. One without checksums is copied to a temporary directory, and read there.
+// VerifyBackup returns an error if the backup in dir is incomplete or damaged, or if its records cannot be
+// applied. It does not change the backup. It needs the memory of a hub, and room for a copy in [os.TempDir].
 func VerifyBackup(ctx context.Context, dir string) (BackupInfo, error) {
-	info, err := verifyBackup(ctx, dir)
+	return VerifyRestore(ctx, dir, RestoreConfig{})
+}
+
+// VerifyRestore is [VerifyBackup] for the moment and the store that cfg names. Of a continuous backup it also reads
+// the files of all other moments.
+func VerifyRestore(ctx context.Context, from string, cfg RestoreConfig) (BackupInfo, error) {
+	info, err := verifyRestore(ctx, from, cfg)
 	if err != nil {
-		return BackupInfo{}, fmt.Errorf("backup %q: %w", dir, err)
+		return BackupInfo{}, fmt.Errorf("backup %q: %w", from, err)
 	}
 	return info, nil
 }
 
-func verifyBackup(ctx context.Context, dir string) (_ BackupInfo, err error) {
-	if err := checkLocal(dir); err != nil {
-		return BackupInfo{}, err
-	}
-	source, err := hubdir.OpenSource(dir, "", false)
+func verifyRestore(ctx context.Context, from string, cfg RestoreConfig) (_ BackupInfo, err error) {
+	source, err := openRestoreSource(ctx, from, &cfg)
 	if err != nil {
 		return BackupInfo{}, err
 	}
-	defer source.Close()
-
-	if s := source.Source(); s.Checksums { // these very files were read through when they were made
-		return backupInfo(s, s.End), nil
-	}
+	defer source.close()
 
 	temp, err := os.MkdirTemp("", "distgear-verify-")
 	if err != nil {
@@ -72,13 +84,62 @@ func verifyBackup(ctx context.Context, dir string) (_ BackupInfo, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
 
-	store, end, err := openCopy(ctx, source, temp, slog.New(slog.DiscardHandler))
+	store, info, err := source.copyTo(ctx, temp, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return BackupInfo{}, err
 	}
-	store.close()
-	return backupInfo(source.Source(), end), nil
+	defer store.close()
+	return info, source.verify(ctx, store, temp)
 }
+
+// A restoreSource is a whole backup, a hub's directory, or one moment of a continuous backup.
+type restoreSource interface {
+	// copyTo fills a store in the empty directory dir, and reads it through.
+	copyTo(ctx context.Context, dir string, logger *slog.Logger) (*privateStore, BackupInfo, error)
+
+	// verify makes the checks that a restore can do without. store and dir are those of copyTo.
+	verify(ctx context.Context, store *privateStore, dir string) error
+
+	close()
+}
+
+// openRestoreSource opens a source, and sets cfg.Cluster to its cluster.
+func openRestoreSource(ctx context.Context, from string, cfg *RestoreConfig) (restoreSource, error) {
+	if cfg.Store != nil {
+		return openMoment(ctx, cfg.Store, cfg)
+	}
+	if err := checkLocal(from); err != nil {
+		return nil, err
+	}
+	if dir := continuous.Dir(from); dir.IsContinuous() {
+		return openMoment(ctx, dir, cfg)
+	}
+
+	dir, err := hubdir.OpenSource(from, cfg.Cluster, cfg.OneOfThree)
+	if err != nil {
+		return nil, err
+	}
+	if !cfg.At.IsZero() || cfg.Before != 0 || cfg.History != "" {
+		dir.Close()
+		return nil, errors.New("it has only one moment: --at, --before and --history need a continuous backup (distgear backup --follow)")
+	}
+	cfg.Cluster = dir.Source().Cluster
+	return wholeSource{dir}, nil
+}
+
+// wholeSource is the restoreSource of a whole backup, or of a hub's directory.
+type wholeSource struct{ dir *hubdir.Dir }
+
+func (s wholeSource) copyTo(ctx context.Context, dir string, logger *slog.Logger) (*privateStore, BackupInfo, error) {
+	store, end, err := openCopy(ctx, s.dir, dir, logger)
+	return store, backupInfo(s.dir.Source(), end), err
+}
+
+func (s wholeSource) verify(ctx context.Context, store *privateStore, dir string) error {
+	return store.replay(ctx, s.dir.Source().Cluster, dir, nil)
+}
+
+func (s wholeSource) close() { s.dir.Close() }
 
 func backupInfo(s hubdir.Source, end hubdir.End) BackupInfo {
 	return BackupInfo{Cluster: s.Cluster, Made: s.Backup, LastRecord: end.Record, Complete: s.Listed}
@@ -86,6 +147,9 @@ func backupInfo(s hubdir.Source, end hubdir.End) BackupInfo {
 
 // Restore verifies a backup, and makes the directories of a new cluster from it. from may also be the
 // directory of a single hub that has stopped: that is how one hub becomes three. It is not changed.
+//
+// A cluster that is restored from a continuous backup has its durable executors and events paused, with the reason
+// [RestoredReason]. Restore applies the records for that, so it needs the memory of a hub.
 //
 // dir must not exist. It becomes the Dir of a single hub or, with cfg.Hubs, holds a folder for each
 // hub, which has the hub's name. The hubs may run anywhere, but must have those names. Restore needs
@@ -100,7 +164,7 @@ func Restore(ctx context.Context, from, dir string, cfg RestoreConfig) (BackupIn
 }
 
 func restore(ctx context.Context, from, dir string, cfg RestoreConfig) (info BackupInfo, err error) {
-	if err := cmp.Or(checkLocal(from), checkLocal(dir)); err != nil {
+	if err := checkLocal(dir); err != nil {
 		return info, err
 	}
 	dir = filepath.Clean(dir)
@@ -111,12 +175,11 @@ func restore(ctx context.Context, from, dir string, cfg RestoreConfig) (info Bac
 	if err := checkNew(dir); err != nil {
 		return info, err
 	}
-	source, err := hubdir.OpenSource(from, cfg.Cluster, cfg.OneOfThree)
+	source, err := openRestoreSource(ctx, from, &cfg)
 	if err != nil {
 		return info, err
 	}
-	defer source.Close()
-	cfg.Cluster = source.Source().Cluster
+	defer source.close()
 
 	err = createWhole(dir, func(partial string) error {
 		// A server changes the store that it opens, so it gets a copy.
@@ -126,15 +189,14 @@ func restore(ctx context.Context, from, dir string, cfg RestoreConfig) (info Bac
 		}
 		defer func() { _ = os.RemoveAll(temp) }() // its name says what it was
 
-		store, end, err := openCopy(ctx, source, temp, cfg.Logger)
-		if err != nil {
+		var store *privateStore
+		if store, info, err = source.copyTo(ctx, temp, cfg.Logger); err != nil {
 			return err
 		}
 		defer store.close()
 
-		info = backupInfo(source.Source(), end)
 		if len(cfg.Hubs) == 0 {
-			return writeSingle(ctx, store.conn, partial, cfg.Cluster, time.Time{}, cfg.Logger)
+			return writeSingle(ctx, store.conn.Source(logConfig(cfg.Cluster)), partial, cfg.Cluster, time.Time{}, cfg.Logger)
 		}
 		return writeThree(ctx, store, partial, cfg)
 	})

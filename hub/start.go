@@ -123,6 +123,7 @@ func (h *instance) openLedger(ctx context.Context, cfg replica.Config) error {
 		return err
 	}
 
+	cfg.BackupNeeds = h.backupNeeds
 	failed := func() bool { return h.server != nil && h.server.StoreFailed() }
 	srv, err := openLedgerServer(ctx, h.conn, h.prefix, cfg, h.cfg.stateConfig(), h.newHubLevels(), failed, h.lead)
 	if err == nil {
@@ -130,6 +131,7 @@ func (h *instance) openLedger(ctx context.Context, cfg replica.Config) error {
 		h.ledgerServer = srv
 		h.mu.Unlock()
 		h.wg.Go(func() { h.sweepLoop(srv) })
+		h.wg.Go(func() { h.serveBackups(srv) })
 		h.wg.Go(func() { h.levelLoop(srv) })
 		h.wg.Go(func() { h.faultsLoop(srv) })
 		h.wg.Go(func() { srv.checkLoop(h.ctx) })

@@ -24,6 +24,7 @@ func (h *instance) status(ctx context.Context, srv *ledgerServer) *ledger.HubSta
 		return st
 	}
 	st.Directories = h.directoryProblems()
+	h.addBackups(st)
 
 	s := srv.ledger.Stats()
 	l := ledger.LedgerStatus{

@@ -33,7 +33,7 @@ type Health struct {
 // A Finding is something that is wrong, and what to do about it. Among Notes, it is a property
 // of the cluster, and how to change it.
 type Finding struct {
-	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-room, hung, failed, no-key, no-worker, backlog, stuck, board, parked, alone, stuck-lock, crashing, no-copy, lone-copy, slow, growing, damage, divergence, quarantine, panic, low-memory, large-backlog, disk, certificate, undeclared, paused, erasure
+	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-room, hung, failed, no-key, no-worker, backlog, stuck, board, parked, alone, stuck-lock, crashing, no-copy, lone-copy, slow, growing, damage, divergence, quarantine, panic, low-memory, large-backlog, disk, certificate, undeclared, paused, erasure, backup
 	What string `json:"what"`
 	Do   string `json:"do"`
 
@@ -81,6 +81,8 @@ type LedgerInfo struct {
 	HubLevels map[string]int `json:"hub_levels,omitempty"`
 	// Outlived names up to 16 nodes that kept running while the hub was restored, and so lost their sessions.
 	Outlived []string `json:"outlived,omitempty"`
+	// Backups has the age of each continuous backup that has reported since the hub started, by its destination.
+	Backups map[string]time.Duration `json:"backups,omitempty"`
 }
 
 // NodeInfo describes a node as the hub knows it.
@@ -191,6 +193,12 @@ func (h *Health) setStatus(s *ledger.HubStatus) {
 		Writer: l.Writer, Epoch: l.Epoch, Record: l.Last, Rate: l.Rate, Pending: l.Pending, LogBytes: l.LogBytes,
 		Snapshot: time.Duration(l.Snapshot) * time.Millisecond, Trouble: l.Trouble, Sessions: l.Sessions, Objects: l.Objects,
 		Level: int(l.Level), Outlived: l.Outlived,
+	}
+	if len(s.Backups) > 0 {
+		h.Ledger.Backups = map[string]time.Duration{}
+	}
+	for _, b := range s.Backups {
+		h.Ledger.Backups[b.Name] = b.Age
 	}
 	if len(l.HubLevels) > 0 {
 		h.Ledger.HubLevels = map[string]int{}

@@ -49,11 +49,21 @@ groups:
           summary: "A hub does not keep up with the ledger. Check its disk and network."
 
       - alert: DistGearHubProblem
-        expr: max by (job, hub, kind) (distgear_hub_problems{severity="critical"}) > 0
+        expr: max by (job, hub, kind) (distgear_hub_problems{severity="critical", kind!="backup"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Hub {{ $labels.hub }} has a problem of the kind {{ $labels.kind }}. distgear doctor says what to do."
+
+      - alert: DistGearBackupLate
+        # The second case is a backup that has not reported since the hubs were restarted.
+        expr: |
+          min by (job) (distgear_backup_age_seconds) > 60
+          or (min by (job) (last_over_time(distgear_backup_age_seconds[7d])) unless min by (job) (distgear_backup_age_seconds))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No continuous backup is current. Check that distgear backup --follow runs, and read its log."
 
       - alert: DistGearHubWarning
         expr: max by (job, hub, kind) (distgear_hub_problems{severity="warning"}) > 0

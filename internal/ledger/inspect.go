@@ -63,6 +63,8 @@ type HubStatus struct {
 	Problems    []Problem          `json:"problems,omitempty"`    // the same
 	Supplies    []Supplies         `json:"supplies,omitempty"`    // the same
 
+	Backups []BackupStatus `json:"backups,omitempty"`
+
 	ProgramsWait string `json:"programsWait,omitempty"` // why large program runs wait for room
 }
 

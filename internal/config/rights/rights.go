@@ -20,7 +20,7 @@ import (
 )
 
 // A Right is a set of permissions.
-type Right uint8
+type Right uint16
 
 // The rights. In a file, operate includes look and raise, upload includes join, and hub includes all.
 // Look includes Observe, and that includes Metrics: May knows this, so that the set of an identity has only the widest.
@@ -33,12 +33,13 @@ const (
 	Upload                    // have standing workers run a program
 	Observe                   // read at a gateway, but no user's value
 	Metrics                   // read a gateway's metrics
+	Backup                    // read all that the hubs store, for a backup
 
 	All = Look | Raise | Operate | Join | Hub | Upload
 )
 
 func rightNames() []string {
-	return []string{"look", "raise", "operate", "join", "hub", "upload", "observe", "metrics"}
+	return []string{"look", "raise", "operate", "join", "hub", "upload", "observe", "metrics", "backup"}
 }
 
 // Names returns the words that a file has for the rights in the set.

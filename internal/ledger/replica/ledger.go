@@ -41,6 +41,7 @@
 //   - unfit.go: a standby that differs from the writer, or cannot apply the log
 //   - beat.go: heartbeats between replicas
 //   - reader.go: a second State that has only what is stored
+//   - backup.go: what a continuous backup and its restore need
 package replica
 
 import (
@@ -186,6 +187,10 @@ type Config struct {
 	// faster than the rounds that have filled them. Nil means none.
 	ArchivedBytes func() int64
 
+	// BackupNeeds is called like Shrinkage. It returns the first record that a backup has yet to read, or 0. The writer
+	// then delays its purge, within the bounds of isPurgeDelayed. Nil means 0.
+	BackupNeeds func() uint64
+
 	// FirstEntries is called right after State.Lead. Its entries are applied before any tick or other
 	// entry of the new writer. Nil means none.
 	FirstEntries func() [][]byte
@@ -238,6 +243,7 @@ type Stats struct {
 	Epoch     uint64
 	Last      uint64  // sequence number of the last record that was applied and is in the log
 	Now       int64   // ledger time in ms of that record
+	Began     int64   // the wall clock in ms at the beginning of the log
 	Rounds    uint64  // released by this process
 	Entries   uint64  // in those rounds
 	Rate      float64 // rounds/s, over the last second

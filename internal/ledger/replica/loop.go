@@ -141,7 +141,7 @@ func (l *Ledger) updateStats(ticked bool) {
 	defer l.mu.Unlock()
 	s := &l.stats
 	s.Writer, s.Epoch, s.Last, s.Now = l.leading.Load(), l.chain.epoch, max(l.next, 1)-1, l.chain.now
-	s.InFlight, s.LogBytes = len(l.inFlight), l.bytes-l.snapBytes
+	s.InFlight, s.LogBytes, s.Began = len(l.inFlight), l.bytes-l.snapBytes, l.base
 	if now := time.Now(); ticked && now.Sub(l.rate.at) >= time.Second {
 		s.Rate = float64(s.Rounds-l.rate.rounds) / now.Sub(l.rate.at).Seconds()
 		l.rate = rate{now, s.Rounds}

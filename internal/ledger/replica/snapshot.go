@@ -199,7 +199,7 @@ func (s *purgePoints) takeUntil(seq uint64) []uint64 {
 // the process ends between two steps, the log may still hold an earlier snapshot, complete or not,
 // without all the records after it; loadOnce skips such a snapshot.
 func (l *Ledger) purge() {
-	if l.purgeBefore == 0 || l.purging || l.ticks < l.purgeAt {
+	if l.purgeBefore == 0 || l.purging || l.ticks < l.purgeAt || l.isPurgeDelayed() {
 		return
 	}
 

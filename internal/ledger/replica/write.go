@@ -513,6 +513,7 @@ func (l *Ledger) recoverLog(why error) error {
 		}
 		if errors.Is(why, broker.ErrStorage) {
 			l.setRefusal(ErrStorage)
+			l.purge() // one that was delayed for a backup
 			if !logged {
 				logged = true
 				l.logger.Error("the log cannot store: nothing is accepted until it can", "err", why)

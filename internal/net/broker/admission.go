@@ -55,9 +55,9 @@ type Policy interface {
 	// OwnsReply reports whether notices of undelivered messages to this subject go to s alone.
 	OwnsReply(s *Sender, reply string) bool
 
-	// ObjectLog returns the log whose store has the named object, or an error if confined
-	// connections may not use that object.
-	ObjectLog(name string) (string, error)
+	// ObjectLog returns the log whose store has the named object, or an error if s
+	// may not use that object.
+	ObjectLog(s *Sender, name string) (string, error)
 }
 
 // A Signer is a Policy that tells receivers the identity of a confined sender, which the sender

@@ -31,7 +31,7 @@ func (confiningPolicy) Readable(s *Sender) (subjects []string) {
 func (confiningPolicy) CheckMessage(*Sender, string, []byte) error { return nil }
 func (confiningPolicy) MayUsePairs(*Sender) bool                   { return true }
 func (confiningPolicy) OwnsReply(s *Sender, reply string) bool     { return reply == s.Name+".reply" }
-func (confiningPolicy) ObjectLog(string) (string, error)           { return "values", nil }
+func (confiningPolicy) ObjectLog(*Sender, string) (string, error)  { return "values", nil }
 
 func dialClient(t *testing.T, cfg ConnConfig) *Conn {
 	t.Helper()

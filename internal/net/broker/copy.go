@@ -21,8 +21,9 @@ var errCopied = errors.New("copied")
 // A Copier copies a log that is in use, and its objects, to another server. It only reads from
 // the source. Each call adds what the copy still lacks. A Copier is not safe for concurrent use.
 type Copier struct {
-	from, to               *Log
-	fromObjects, toObjects *Objects
+	from      CopySource
+	to        *Log
+	toObjects *Objects
 
 	next    uint64          // number of the next record to copy
 	objects map[string]bool // names of the objects in the copy
@@ -30,11 +31,11 @@ type Copier struct {
 
 // NewCopier creates an empty log at to. It returns ErrGone if from has no such log.
 func NewCopier(ctx context.Context, from, to *Conn, cfg LogConfig) (*Copier, error) {
-	js, err := jetstream.New(from.nc)
-	if err != nil {
-		return nil, err
-	}
-	source := &Log{conn: from, cfg: cfg, js: js} // OpenLog would create a missing log
+	return NewCopierFrom(ctx, from.Source(cfg), to, cfg)
+}
+
+// NewCopierFrom is NewCopier for a source that need not be a server.
+func NewCopierFrom(ctx context.Context, source CopySource, to *Conn, cfg LogConfig) (*Copier, error) {
 	bounds, err := source.Bounds(ctx)
 	if err != nil {
 		return nil, err
@@ -48,10 +49,22 @@ func NewCopier(ctx context.Context, from, to *Conn, cfg LogConfig) (*Copier, err
 		return nil, err
 	}
 	return &Copier{
-		from: source, fromObjects: from.Objects(cfg.Name),
-		to: target, toObjects: to.Objects(cfg.Name),
+		from: source, to: target, toObjects: to.Objects(cfg.Name),
 		next: max(cfg.First, 1), objects: map[string]bool{},
 	}, nil
+}
+
+// CopyLog creates a log at to, and copies the records of source into it.
+func CopyLog(ctx context.Context, source RecordSource, to *Conn, cfg LogConfig) error {
+	type withoutObjects struct {
+		RecordSource
+		*Objects // nil: CopyRecords does not use them
+	}
+	c, err := NewCopierFrom(ctx, withoutObjects{RecordSource: source}, to, cfg)
+	if err != nil {
+		return err
+	}
+	return c.CopyRecords(ctx)
 }
 
 // CopyRecords copies all records that the source held at one moment during the call. They keep
@@ -164,7 +177,7 @@ func awaitStored(ctx context.Context, acks []jetstream.PubAckFuture) error {
 func (c *Copier) CopyObjects(ctx context.Context) error {
 	listCtx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	all, err := c.fromObjects.List(listCtx)
+	all, err := c.from.List(listCtx)
 	if err != nil {
 		return err
 	}
@@ -184,7 +197,7 @@ func (c *Copier) copyObject(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 
-	data, err := c.fromObjects.Get(ctx, name)
+	data, err := c.from.Get(ctx, name)
 	if errors.Is(err, ErrNoObject) {
 		return nil
 	}
@@ -193,4 +206,17 @@ func (c *Copier) copyObject(ctx context.Context, name string) error {
 	}
 	c.objects[name] = err == nil
 	return err
+}
+
+// AppendAll appends records after the one with the number last, and waits until they are stored.
+func (l *Log) AppendAll(ctx context.Context, last uint64, records ...[]byte) error {
+	var acks []jetstream.PubAckFuture
+	for i, data := range records {
+		ack, err := l.js.PublishAsync(l.cfg.Subject, data, jetstream.WithExpectLastSequence(last+uint64(i)))
+		if err != nil {
+			return err
+		}
+		acks = append(acks, ack)
+	}
+	return awaitStored(ctx, acks)
 }

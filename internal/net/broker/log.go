@@ -386,6 +386,10 @@ var (
 // more: only a successful append proves where it ends. Read returns ErrTruncated if from was purged,
 // and ErrDamaged if a record is missing.
 func (l *Log) Read(ctx context.Context, from uint64, f func(seq uint64, data []byte) error) (next uint64, err error) {
+	return l.readMessages(ctx, from, func(seq uint64, m *nats.Msg) error { return f(seq, m.Data) })
+}
+
+func (l *Log) readMessages(ctx context.Context, from uint64, f func(seq uint64, m *nats.Msg) error) (next uint64, err error) {
 	next = from
 	for range readTries {
 		if next, err = l.readOnce(ctx, next, f); !errors.Is(err, errNoAnswer) && !errors.Is(err, errLostInTransit) {
@@ -396,7 +400,7 @@ func (l *Log) Read(ctx context.Context, from uint64, f func(seq uint64, data []b
 }
 
 // readOnce is one attempt of Read. It requests batches up to the end of the log or the first error.
-func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, data []byte) error) (uint64, error) {
+func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, m *nats.Msg) error) (uint64, error) {
 	inbox := l.conn.nc.NewInbox()
 	sub, err := l.conn.nc.SubscribeSync(inbox)
 	if err != nil {
@@ -426,7 +430,7 @@ func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, data
 
 // receiveBatch passes the records of one answer to f, and advances next. more reports whether the
 // replica has further records.
-func (l *Log) receiveBatch(ctx context.Context, sub *nats.Subscription, next *uint64, f func(uint64, []byte) error) (more bool, err error) {
+func (l *Log) receiveBatch(ctx context.Context, sub *nats.Subscription, next *uint64, f func(uint64, *nats.Msg) error) (more bool, err error) {
 	// Each Read that had no answer at all doubles the wait, up to 0.8 s: the link may be slow.
 	timeout := firstRecordTimeout << min(l.unanswered.Load()/readTries, 3)
 	for first := true; ; first, timeout = false, nextRecordTimeout {
@@ -465,7 +469,7 @@ func (l *Log) receiveBatch(ctx context.Context, sub *nats.Subscription, next *ui
 			return false, l.gapError(ctx, *next, seq)
 		}
 
-		if err := f(seq, m.Data); err != nil {
+		if err := f(seq, m); err != nil {
 			return false, err
 		}
 		*next = seq + 1

@@ -207,15 +207,15 @@ func (a *admission) queueTransfer(c *client, request []byte) error {
 				return
 			}
 		}
-		a.serveTransfer(ctx, c.sender.Life, q)
+		a.serveTransfer(ctx, c.sender, q)
 	})
 	return nil
 }
 
 // serveTransfer serves a request. If it gives up, the client asks again.
-func (a *admission) serveTransfer(ctx context.Context, life uint64, q transferRequest) {
+func (a *admission) serveTransfer(ctx context.Context, s *Sender, q transferRequest) {
 	var t *transfer
-	t, err := a.storeConn.openTransfer(uploadPrefix, fetchPrefix, life, q.ID, func() bool { return !a.nats.GlobalAccount().SubscriptionInterest(t.out) })
+	t, err := a.storeConn.openTransfer(uploadPrefix, fetchPrefix, s.Life, q.ID, func() bool { return !a.nats.GlobalAccount().SubscriptionInterest(t.out) })
 	if err != nil {
 		return
 	}
@@ -226,7 +226,7 @@ func (a *admission) serveTransfer(ctx context.Context, life uint64, q transferRe
 	if err != nil {
 		return
 	}
-	data, err = a.useStore(ctx, q, data)
+	data, err = a.useStore(ctx, s, q, data)
 	if ctx.Err() != nil {
 		return
 	}
@@ -242,8 +242,8 @@ func (a *admission) serveTransfer(ctx context.Context, life uint64, q transferRe
 	}
 }
 
-func (a *admission) useStore(ctx context.Context, q transferRequest, data []byte) ([]byte, error) {
-	log, err := a.policy.ObjectLog(q.Name)
+func (a *admission) useStore(ctx context.Context, s *Sender, q transferRequest, data []byte) ([]byte, error) {
+	log, err := a.policy.ObjectLog(s, q.Name)
 	if err != nil {
 		return nil, err
 	}

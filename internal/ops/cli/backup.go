@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -21,12 +20,17 @@ import (
 // backupCmd returns the command "backup". It connects to the hub itself, not to a gateway.
 func (a *app) backupCmd() *cobra.Command {
 	var urls, clusterName string
-	var verify bool
+	var verify, follow bool
+	var moment momentFlags
+	var following followFlags
 	c := &cobra.Command{
-		Use: "backup DIR", Args: cobra.ExactArgs(1),
+		Use: "backup DEST", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := cmp.Or(requireFlag(c, verify, "verify", "at", "before", "history"), requireFlag(c, follow, "follow", "retain", "interval")); err != nil {
+				return err
+			}
 			if verify {
-				return a.verifyBackup(c.Context(), args[0])
+				return a.verifyBackup(c, args[0], &moment)
 			}
 			if c.Flags().Changed("gateway") {
 				return command.Errorf(command.Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
@@ -54,15 +58,18 @@ func (a *app) backupCmd() *cobra.Command {
 				s = settings.Settings{Hub: dirsocket.Address, Cluster: program.Cluster()}
 			}
 
-			err = hub.Backup(ctx, args[0], hub.BackupConfig{
+			cfg := hub.BackupConfig{
 				URLs:        cmp.Or(s.Hub, "nats://127.0.0.1:4222"),
 				Cluster:     s.Cluster,
 				Token:       s.Token,
 				Credentials: s.Credentials,
 				TLS:         s.TLS,
 				Logger:      slog.New(slog.NewTextHandler(a.Errs, &slog.HandlerOptions{Level: slog.LevelWarn})),
-			})
-			if err != nil {
+			}
+			if follow {
+				return a.followBackup(ctx, args[0], cfg, &following)
+			}
+			if err := hub.Backup(ctx, args[0], cfg); err != nil {
 				return command.Errorf(command.NeverRan, "%w", err)
 			}
 
@@ -76,14 +83,22 @@ func (a *app) backupCmd() *cobra.Command {
 
 	c.Flags().StringVar(&urls, "hub", "", "`URLs` that nodes join (default $DISTGEAR_HUB or nats://127.0.0.1:4222)")
 	c.Flags().StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	c.Flags().BoolVar(&verify, "verify", false, "make no backup, but check that the one in DIR is whole")
+	c.Flags().BoolVar(&verify, "verify", false, "make no backup, but check that the one in DEST is whole, and apply its records")
+	c.Flags().BoolVar(&follow, "follow", false, "keep a continuous backup in DEST, until interrupted")
+	following.addTo(c)
+	moment.addTo(c)
+	c.MarkFlagsMutuallyExclusive("verify", "follow")
 	c.MarkFlagsMutuallyExclusive("verify", "hub")
 	c.MarkFlagsMutuallyExclusive("verify", "cluster")
 	return c
 }
 
-func (a *app) verifyBackup(ctx context.Context, dir string) error {
-	info, err := hub.VerifyBackup(ctx, dir)
+func (a *app) verifyBackup(c *cobra.Command, from string, moment *momentFlags) error {
+	from, cfg, err := moment.restoreConfig(c, from)
+	if err != nil {
+		return err
+	}
+	info, err := hub.VerifyRestore(c.Context(), from, cfg)
 	if err != nil {
 		return command.Errorf(command.Failed, "%w", err)
 	}
@@ -94,6 +109,9 @@ func (a *app) verifyBackup(ctx context.Context, dir string) error {
 		return a.PrintResult(string(b))
 	}
 	text := fmt.Sprintf("cluster %s, up to record %d", info.Cluster, info.LastRecord)
+	if info.Moment != nil {
+		return a.PrintResult("whole: " + text + ", at " + formatMoment(info.Made) + describeSpans(info.Moment.Spans))
+	}
 	if !info.Made.IsZero() {
 		text += ", made " + info.Made.Format(time.RFC3339)
 	}

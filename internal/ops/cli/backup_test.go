@@ -62,6 +62,18 @@ func TestConfigFile_TokenAndBackup(t *testing.T) {
 		{"backup anna@host:/backups --hub " + urls.Hub, command.NeverRan, "not a local directory"},
 		{"backup - --hub " + urls.Hub, command.NeverRan, "not a local directory"},
 		{"backup T2027-01-03T14:00:00 --hub " + urls.Hub, command.OK, "14:00"},
+		{"backup copy --follow --hub " + urls.Hub, command.NeverRan, "name an empty destination"},
+		{"backup new --follow --retain 7 --hub " + urls.Hub, command.Usage, "a number with a unit"},
+		{"backup new --follow --retain 1M --hub " + urls.Hub, command.Usage, "a number with a unit"},
+		{"backup new --follow --retain 0s --hub " + urls.Hub, command.Usage, "more than zero"},
+		{"backup new --follow --interval 5m --hub " + urls.Hub, command.NeverRan, "30s"},
+		{"backup new --retain 7d --hub " + urls.Hub, command.Usage, "--retain needs --follow"},
+		{"backup new --at 5m --hub " + urls.Hub, command.Usage, "--at needs --verify"},
+		{"restore copy new --at=", command.Usage, "is no time"},
+		{"restore copy new --at 0001-01-01T00:00:00Z", command.Usage, "before any backup"},
+		{"restore copy new --before 0", command.Usage, "numbered from 1"},
+		{"restore copy new --at 5m", command.NeverRan, "only one moment"},
+		{"executors resume --restored --gateway " + urls.Gateway, command.OK, "no executor is paused"},
 		{"backup other --gateway " + urls.Gateway, command.Usage, "--hub"},
 	} {
 		var stdout, stderr bytes.Buffer

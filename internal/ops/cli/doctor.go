@@ -88,6 +88,13 @@ func describeHealth(h *shared.Health) string {
 		}
 	}
 
+	for _, name := range slices.Sorted(maps.Keys(h.Ledger.Backups)) {
+		fmt.Fprintf(&b, "backup    %s is %v old\n", show.Escape(name), h.Ledger.Backups[name].Round(100*time.Millisecond))
+	}
+	if h.Ledger.Dir != "" && len(h.Ledger.Backups) == 0 {
+		b.WriteString("backup    no continuous one has reported since the hub started\n")
+	}
+
 	for _, n := range h.Nodes {
 		skew := "not known"
 		if n.Skew != nil {

@@ -91,12 +91,25 @@ func (a *app) executorsPauseCmd() *cobra.Command {
 }
 
 func (a *app) executorsResumeCmd() *cobra.Command {
-	return &cobra.Command{
-		Use: "resume NAME", Args: cobra.ExactArgs(1),
+	var restored bool
+	c := &cobra.Command{
+		Use: "resume NAME",
+		Args: func(c *cobra.Command, args []string) error {
+			if restored {
+				return cobra.ExactArgs(0)(c, args)
+			}
+			return cobra.ExactArgs(1)(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
+			if restored {
+				return a.resumeRestored(c.Context())
+			}
 			return a.sendOperation(c.Context(), "POST", executorPath(args[0])+"/resume", nil, "%s goes on", args[0])
 		},
 	}
+
+	c.Flags().BoolVar(&restored, "restored", false, "instead of NAME, resume all that a restore has paused")
+	return c
 }
 
 // sendOperation sends a request that changes state. With --json it prints the response;

@@ -405,21 +405,27 @@ Call it again to add nodes or hosts, or to renew. A folder that exists keeps its
   distgear certs certs --renew`,
 	},
 	"backup": {
-		short: "Back up a running cluster to a new directory",
-		long: `Copies shared objects, durable runs, tasks and schedules as they are at one moment, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway. With --dir it backs up a program that has Config.Dir and no hub.
+		short: "Back up a running cluster, once or continuously",
+		long: `Copies shared objects, durable runs, tasks, schedules and the states of copies, while the cluster keeps working. It connects to the hub as nodes do, not to a gateway, and needs the right backup. With --dir it backs up a program that has Config.Dir and no hub.
 
-DIR must be a local directory. The command refuses a URL such as s3://bucket, so upload the directory afterwards.
+With --follow it keeps a continuous backup until it is interrupted, from which any moment can be restored. DEST is a directory or s3://BUCKET/PATH. S3 is configured as for the tools of AWS: by AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the shared credentials file or a role, and by AWS_REGION and AWS_ENDPOINT_URL.
 
-The command reads the copy back and records its checksums. --verify checks a backup against them, and exits with code 1 if the backup is incomplete or damaged. "distgear restore" turns a backup into the directories of one hub or of three.`,
-		example: `  distgear backup /backups/monday --hub nats://h1.example:4222
+Without --follow it writes one moment into the new local directory DEST, reads the copy back and records its checksums.
+
+--verify reads all files of a backup and applies its records. It exits with code 1 if the backup is incomplete or damaged. "distgear restore" turns a backup into the directories of one hub or of three.`,
+		example: `  distgear backup s3://backups/shop --follow --hub nats://h1.example:4222
+  distgear backup /backups/monday --hub nats://h1.example:4222
   distgear backup /backups/monday --verify`,
 	},
 	"restore": {
 		short: "Restore the data directories of one or three hubs from a backup",
 		long: `Verifies the backup FROM, copies it into the new directory DIR, and prints the directories to start hubs on. FROM may also be the directory of a single hub that has stopped: that is how one hub becomes three. FROM is not changed, and no hub has to run.
 
+Of a continuous backup, in a directory or at s3://BUCKET/PATH, it restores the last moment, or the one that --at or --before names. Durable runs and tasks are then paused until you run "distgear executors resume --restored".
+
 With --hubs, DIR gets a folder for each hub. Move each to its machine, and start the hub on it under that name, with any --route and --peers.`,
 		example: `  distgear restore /backups/monday restored && distgear hub --dir restored
+  distgear restore s3://backups/shop restored --at "2027-01-31 14:30"
   distgear restore /var/lib/distgear three --hubs h1,h2,h3`,
 	},
 	"ready": {
@@ -640,7 +646,7 @@ A durable executor is in the ledger. A fast one is in the memory of the node tha
 A second table has the events and actions with limits: the limits in force, how many runs or attempts have passed them, how many wait, and for how long the first has waited.`,
 	},
 	"executors pause":  {short: "Pause an executor; running tasks continue"},
-	"executors resume": {short: "Resume a paused executor"},
+	"executors resume": {short: "Resume a paused executor, or all that a restore has paused"},
 	"tasks": {
 		short: "List and manage the tasks of an executor",
 		long:  `Lists the tasks of an executor, the newest first. The subcommands show and operate tasks.`,

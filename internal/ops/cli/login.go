@@ -199,6 +199,9 @@ func (a *app) tokenCmd() *cobra.Command {
 			if granted&(rights.Metrics|rights.Observe) != 0 {
 				a.PrintNote("upgrade all hubs before you add this entry: a hub of 0.3.0 takes it for a fault of the whole file")
 			}
+			if granted&rights.Backup != 0 {
+				a.PrintNote("upgrade all hubs before you add this entry: a hub that does not know the right backup refuses the whole file")
+			}
 			if a.JSON {
 				b, _ := json.Marshal(map[string]string{"token": token, "entry": entry}) // strings only
 				return a.PrintResult(string(b))
@@ -207,6 +210,6 @@ func (a *app) tokenCmd() *cobra.Command {
 			return a.PrintResult("\n" + entry) // the file's last line may have no end
 		},
 	}
-	c.Flags().StringSliceVar(&may, "may", []string{"look"}, "`rights` of the token: metrics, observe, look, raise, operate, join, upload")
+	c.Flags().StringSliceVar(&may, "may", []string{"look"}, "`rights` of the token: metrics, observe, look, raise, operate, join, upload, backup")
 	return c
 }

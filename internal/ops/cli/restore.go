@@ -12,11 +12,12 @@ import (
 	"github.com/distgear/distgear/internal/ops/cli/command"
 )
 
-// restoreCmd returns the command "restore". It works on files only.
+// restoreCmd returns the command "restore". It needs no hub.
 func (a *app) restoreCmd() *cobra.Command {
 	var hubs []string
 	var clusterName string
 	var oneOfThree bool
+	var moment momentFlags
 	c := &cobra.Command{
 		Use: "restore FROM DIR", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -24,14 +25,19 @@ func (a *app) restoreCmd() *cobra.Command {
 				return command.Errorf(command.Usage, "--hubs is empty: give it three names, or leave it out for a single hub")
 			}
 
-			info, err := hub.Restore(c.Context(), args[0], args[1], hub.RestoreConfig{
-				Hubs: hubs, Cluster: clusterName, OneOfThree: oneOfThree,
-				Logger: slog.New(slog.NewTextHandler(a.Errs, &slog.HandlerOptions{Level: slog.LevelError})),
-			})
+			from, cfg, err := moment.restoreConfig(c, args[0])
+			if err != nil {
+				return err
+			}
+			cfg.Hubs, cfg.Cluster, cfg.OneOfThree = hubs, clusterName, oneOfThree
+			cfg.Logger = slog.New(slog.NewTextHandler(a.Errs, &slog.HandlerOptions{Level: slog.LevelError}))
+
+			info, err := hub.Restore(c.Context(), from, args[1], cfg)
 			if err != nil {
 				return command.Errorf(command.NeverRan, "%w", err)
 			}
 			a.noteUnlisted(info)
+			a.noteOpenWork(info)
 
 			dirs := []string{args[1]}
 			if len(hubs) > 0 {
@@ -55,5 +61,6 @@ func (a *app) restoreCmd() *cobra.Command {
 	c.Flags().StringSliceVar(&hubs, "hubs", nil, "`names` of three hubs, comma separated, as they will be given with --name (default: a single hub)")
 	c.Flags().StringVar(&clusterName, "cluster", "", "`name` of the cluster, if FROM has several")
 	c.Flags().BoolVar(&oneOfThree, "one-of-three", false, "accept the directory of a hub of three as FROM, although it may lack the last changes of the others")
+	moment.addTo(c)
 	return c
 }

@@ -40,7 +40,7 @@ type host struct {
 func newSite(t *testing.T, names ...string) *site {
 	s := &site{t: t, program: filepath.Join(t.TempDir(), "distgear"), certs: t.TempDir()}
 	run(t, root, nil, "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", s.program, "./cmd/distgear")
-	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app,worker,home,shop,wall")
+	run(t, root, nil, s.program, "certs", s.certs, "--hub", strings.Join(names, ","), "--node", "admin,app,worker,home,shop,wall,backup")
 
 	for i, name := range names {
 		free := testkit.FreeAddrs(t, 3)
@@ -189,13 +189,14 @@ func TestSystemd_Runs(t *testing.T) {
 	home := &host{root: t.TempDir(), env: []string{"DISTGEAR_HUB=" + env["DISTGEAR_HUB"], "DISTGEAR_TLS=/etc/tls", "DISTGEAR_RUN=app", "DISTGEAR_WORKERS=1"}}
 	s.installCertificates(home, "home", "/etc/tls")
 	s.checkWorkers(home, worker)
+	s.checkUnitOfBackup(t)
 	s.checkUnitOfCopy(t)
 	s.checkUnitOfActiveCopy(t)
 }
 
 func TestSystemd_Valid(t *testing.T) {
 	testkit.InStep(t, "ship", "it needs systemd-analyze")
-	for _, name := range []string{"distgear-hub.service", "distgear-worker.service", "distgear-copy.service"} {
+	for _, name := range []string{"distgear-hub.service", "distgear-worker.service", "distgear-copy.service", "distgear-backup.service"} {
 		unit := filepath.Join(t.TempDir(), name)
 		writeFile(t, unit, regexp.MustCompile(`/usr/local/bin/\w+`).ReplaceAll(readFile(t, root, "deploy/systemd", name), []byte("/bin/true")))
 		if name == "distgear-copy.service" {

@@ -21,6 +21,11 @@ func (s *Scrape) addHubs(status *ledger.HubStatus) {
 		s.addSupplies(hub)
 	}
 
+	for _, b := range status.Backups {
+		s.add("distgear_backup_age_seconds", "Time since the last moment that a continuous backup can restore, or since it began if there is none.",
+			b.Age.Seconds(), "backup", b.Name)
+	}
+
 	nodes, _ := status.NodesWithDueCertificates()
 	for _, n := range nodes {
 		v := *n.Certificate

@@ -24,7 +24,8 @@ func troubledHubs() *ledger.HubStatus {
 			{Hub: "h1", MemoryUsed: 1, MemoryLimit: 2, Disk: &ledger.DiskUse{Used: 3, Free: 4}, Certificates: []certs.Validity{ending}},
 			{Hub: "h2", Certificates: []certs.Validity{{Authority: true, NotAfter: time.Unix(5000, 0)}}},
 		},
-		Nodes: []ledger.NodeStatus{{Name: "h1", State: "alive", Certificate: &ending}, {Name: "app", State: "alive", Certificate: &ending}},
+		Backups: []ledger.BackupStatus{{Name: "s3://b", Age: 90 * time.Second}},
+		Nodes:   []ledger.NodeStatus{{Name: "h1", State: "alive", Certificate: &ending}, {Name: "app", State: "alive", Certificate: &ending}},
 	}
 }
 
@@ -41,6 +42,7 @@ distgear_hub_problems{hub="h3",kind="directory",severity="critical"} 1
 distgear_hub_memory_used_bytes{hub="h1"} 1
 distgear_hub_memory_limit_bytes{hub="h1"} 2
 distgear_hub_disk_used_bytes{hub="h1"} 3
+distgear_backup_age_seconds{backup="s3://b"} 90
 distgear_hub_disk_free_bytes{hub="h1"} 4
 distgear_hub_certificate_expiry_timestamp_seconds{hub="h1",of="own"} 1000
 distgear_hub_certificate_expiry_timestamp_seconds{hub="h2",of="authority"} 5000

@@ -134,8 +134,12 @@ var moduleRules = []moduleRule{
 		reason: "configuration files are parsed in one layer",
 	},
 	{
-		imports: compressor, users: "internal/machine/archive internal/hub/ship", tests: "internal/test/...",
+		imports: compressor, users: "internal/machine/archive internal/hub/ship internal/hub/continuous", tests: "internal/test/...",
 		reason: "compression is part of the formats of archives and shipped files",
+	},
+	{
+		imports: "github.com/minio/minio-go/v7/...", users: s3Store + " internal/test/testkit/tests3",
+		reason: "a user's program does not link an S3 client",
 	},
 	{
 		imports: "github.com/shirou/gopsutil/v4/...", users: "hub internal/net/membership internal/ops/scrape",

@@ -30,6 +30,8 @@ type cluster struct {
 
 	hubTLS, clientTLS string // folders; empty without TLS
 	batches           int    // see store
+
+	env []string // further variables of all commands
 }
 
 // A hub is the settings of a hub, and its latest process.
@@ -99,6 +101,7 @@ func (c *cluster) command(ctx context.Context, tls string, args ...string) *exec
 	cmd := exec.CommandContext(ctx, *program, args...)
 	cmd.Dir = c.dir
 	cmd.Env = []string{"HOME=" + c.dir, "TMPDIR=" + c.dir, "DISTGEAR_TOKEN=" + token, "DISTGEAR_TLS=" + tls}
+	cmd.Env = append(cmd.Env, c.env...)
 	return cmd
 }
 

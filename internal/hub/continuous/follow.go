@@ -1,0 +1,494 @@
+package continuous
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/distgear/distgear/internal/hub/backupfeed"
+	"github.com/distgear/distgear/internal/ledger/replica"
+	"github.com/distgear/distgear/internal/net/broker"
+)
+
+// Config configures Follow. All fields are required.
+type Config struct {
+	Store   Store
+	Name    string // of the store, for people
+	Feed    *backupfeed.Client
+	Cluster string
+	Logger  *slog.Logger
+
+	Interval time.Duration // between segments
+	Retain   time.Duration // how far back a restore must be possible
+
+	// ValueLife is the least time for which the hub keeps a large value.
+	ValueLife time.Duration
+
+	// Stored is called with the last moment that can be restored, whenever that has advanced.
+	Stored func(through time.Time)
+}
+
+const (
+	segmentBytes  = 8 << 20         // of records, above which a segment ends
+	idleHeadEvery = 5 * time.Second // between the heads of a log without new records
+	retryAfter    = 250 * time.Millisecond
+	warnEvery     = 30 * time.Second
+
+	// SnapshotEvery is the longest time between snapshots, unless Config.Retain is shorter. Nothing expires without them.
+	SnapshotEvery = 24 * time.Hour
+
+	// shorterFor is how long the hub's log must be shorter than the backup to count as another history. A writer that
+	// was replaced answers for a moment.
+	shorterFor = 2 * time.Second
+)
+
+// A refusal is an error that retrying cannot cure.
+type refusal struct{ error }
+
+// A breach is the reason why a history cannot be continued.
+type breach string
+
+func (b breach) Error() string { return string(b) }
+
+// A follower repeats these steps:
+//
+//  1. It reads new records, and checks that they continue the history.
+//  2. It copies the values that were put since. A node puts a value before it submits the entry that refers to it.
+//  3. It writes a segment, and then the head.
+//  4. If the records complete a snapshot, it lists all values, and writes a restore point.
+//
+// A step that fails leaves head as it was, and is repeated. All that a later follower needs is in the store. One
+// goroutine takes the steps, and another one tidies the store.
+type follower struct {
+	Config
+
+	files  *files
+	marker marker
+
+	id          string // of the history; empty: it has to be loaded
+	head        head
+	headWritten time.Time
+	point       point // the latest one; zero: none
+	firstPoint  point
+	values      valueCopier
+	shorterAt   time.Time // since when the hub's log is shorter than the history
+	askedAt     time.Time // for a snapshot
+
+	tidying   sync.WaitGroup
+	isTidying atomic.Bool
+	tidiedAt  time.Time
+	broken    atomic.Pointer[string] // a history that has lost files
+}
+
+// Follow copies a cluster into a store until ctx ends, and then returns nil. It returns an error if the hub or the
+// store does not work at the beginning, or if the store belongs to something else. It outlasts all later failures.
+func Follow(ctx context.Context, cfg Config) error {
+	f := &follower{Config: cfg, files: newFiles(cfg.Store)}
+	ctx, cancel := context.WithCancel(ctx)
+	defer f.tidying.Wait()
+	defer cancel()
+
+	if err := f.openStore(ctx); err != nil && ctx.Err() == nil {
+		return err
+	}
+
+	var warnedAt time.Time
+	for ctx.Err() == nil {
+		began := time.Now()
+		isBehind, err := f.step(ctx)
+		if why, ok := errors.AsType[breach](err); ok {
+			f.Logger.Warn("the backup begins a new history", "why", string(why), "after", f.id)
+			isBehind, err = true, f.beginHistory(ctx)
+		}
+		if _, ok := errors.AsType[refusal](err); ok {
+			return err
+		}
+		f.Feed.Report()
+
+		pause := f.Interval - time.Since(began)
+		switch {
+		case ctx.Err() != nil:
+		case err != nil:
+			if errors.Is(err, backupfeed.ErrTaken) { // the other one changes the store
+				f.id = ""
+			}
+			if pause = retryAfter; time.Since(warnedAt) > warnEvery {
+				warnedAt = time.Now()
+				f.Logger.Warn("the backup waits, and keeps trying", "err", err)
+			}
+		case isBehind:
+			pause = 0
+		case !warnedAt.IsZero():
+			warnedAt = time.Time{}
+			f.Logger.Info("the backup has caught up")
+		}
+		f.pause(ctx, pause)
+	}
+
+	f.Feed.Progress.Stopped = true
+	f.Feed.Report()
+	return nil
+}
+
+// pause waits, and keeps the lease on the store meanwhile.
+func (f *follower) pause(ctx context.Context, d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(time.Until(end), backupfeed.Lease/3)):
+		}
+		if time.Now().Before(end) {
+			_, _ = f.Feed.Position(ctx) // the next step meets the error again
+		}
+	}
+}
+
+// openStore reads the marker, or creates it in an empty store. It checks that the store is that of the hub's log.
+func (f *follower) openStore(ctx context.Context) error {
+	position, err := f.Feed.Position(ctx)
+	if err != nil {
+		return err
+	}
+
+	m, err := f.files.readMarker(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		m, err = f.createMarker(ctx, position)
+	}
+	if isFileError(err) {
+		return refusal{err}
+	}
+	if err != nil {
+		return err
+	}
+
+	f.marker = m
+	if m.Cluster != f.Cluster {
+		return refusal{fmt.Errorf("it has the backup of the cluster %q, not %q: name another destination", m.Cluster, f.Cluster)}
+	}
+	if err := f.checkLog(position); err != nil {
+		return err
+	}
+	f.Feed.Progress.Destination, f.Feed.Progress.Name = m.ID, f.Name
+	return nil
+}
+
+func (f *follower) createMarker(ctx context.Context, position backupfeed.Position) (marker, error) {
+	for file, err := range f.Store.List(ctx, "") {
+		switch {
+		case err != nil:
+			return marker{}, err
+		case file == markerFile: // another follower has just created it
+			return f.files.readMarker(ctx)
+		case !strings.HasPrefix(file, tempDir):
+			return marker{}, refusal{fmt.Errorf("it has files, such as %q, but no %s: name an empty destination, or that of a continuous backup", file, markerFile)}
+		}
+	}
+
+	m := marker{Format: format, ID: rand.Text(), Cluster: f.Cluster, Began: position.Began}
+	return m, f.files.writeMarker(ctx, m)
+}
+
+// checkLog refuses a log that does not descend from the one in the store. If a hub has lost its data, its backup must
+// neither restore that emptiness nor let the real data expire.
+func (f *follower) checkLog(position backupfeed.Position) error {
+	if position.Began == f.marker.Began {
+		return nil
+	}
+	began := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	return refusal{fmt.Errorf("it has the backup of a ledger that began at %s, but the hub's began at %s: if the hub has lost its data, restore it from this backup; otherwise name another destination",
+		began(f.marker.Began), began(position.Began))}
+}
+
+// resume loads the latest history, once this follower has the store to itself.
+func (f *follower) resume(ctx context.Context) error {
+	if err := f.openStore(ctx); err != nil { // its first request fails while another follower has the lease
+		return err
+	}
+	if f.marker.Latest == "" {
+		return f.beginHistory(ctx)
+	}
+
+	h, err := f.files.loadHistory(ctx, f.marker.Latest)
+	if err == nil {
+		err = f.continueHistory(ctx, h)
+	}
+	if _, isDamage := errors.AsType[*damage](err); isDamage || isFileError(err) {
+		return breach(err.Error())
+	}
+	return err
+}
+
+func (f *follower) continueHistory(ctx context.Context, h *history) error {
+	last, _ := h.end()
+	if err := h.checkLatest(last); err != nil {
+		return err
+	}
+
+	head := h.head
+	if head.Last == 0 && len(h.segments) > 0 {
+		head.First, head.Last = h.segments[0].first, h.segments[0].first-1
+	}
+	if head.Last < last {
+		if err := h.walk(ctx, head.Last+1, last, func(s *segment) error { return head.extend(s.records) }); err != nil {
+			return err
+		}
+	}
+
+	var first, latest point
+	if len(h.points) > 0 {
+		first, latest = h.points[0], h.points[len(h.points)-1]
+	}
+	values, err := resumeValues(ctx, h, latest)
+	if err != nil {
+		return err
+	}
+
+	f.id, f.head, f.point, f.firstPoint, f.values = h.id, head, latest, first, values
+	f.Logger.Info("the backup continues", "history", f.id, "record", head.Last)
+	return nil
+}
+
+// checkLatest returns a damage if a file is not listed that a restore of the records up to last needs.
+func (h *history) checkLatest(last uint64) error {
+	if err := h.checkEnd(); err != nil || last == 0 {
+		return err
+	}
+
+	first := h.head.First
+	if points := h.usablePoints(); len(points) > 0 {
+		first = points[len(points)-1].snapshot
+	}
+	if first == 0 { // no head has counted the segments yet
+		first = h.segments[0].first
+	}
+	return h.checkListed(first, last)
+}
+
+// beginHistory begins a history at the oldest record that the hub has.
+func (f *follower) beginHistory(ctx context.Context) error {
+	f.id = "" // after a failure, resume finds the breach again
+	m := f.marker
+	m.Latest = time.Now().UTC().Format(historyLayout) + "-" + strings.ToLower(rand.Text()[:6])
+	if err := f.files.writeHead(ctx, m.Latest, head{}); err != nil {
+		return err
+	}
+	if err := f.files.writeMarker(ctx, m); err != nil {
+		return err
+	}
+
+	f.marker, f.id, f.head, f.point, f.firstPoint = m, m.Latest, head{}, point{}, point{}
+	f.values, f.shorterAt = valueCopier{files: f.files, history: f.id, copied: map[string]string{}}, time.Time{}
+	f.Logger.Info("the backup begins", "history", f.id)
+	return nil
+}
+
+// step writes one segment, and reports whether the hub has further records.
+func (f *follower) step(ctx context.Context) (isBehind bool, err error) {
+	if id := f.broken.Swap(nil); id != nil && *id == f.id {
+		f.id = ""
+	}
+	if f.id == "" {
+		if err := f.resume(ctx); err != nil {
+			return false, err
+		}
+	}
+	f.Feed.Progress.Needs = max(f.head.Last, 1)
+
+	records, position, err := f.readRecords(ctx)
+	if err != nil {
+		return false, err
+	}
+	next := f.head
+	if err := next.extend(records); err != nil {
+		return false, err
+	}
+	if isBehind = next.Last < position.Last; !isBehind {
+		next.Through = max(next.Through, position.Time)
+	}
+
+	if err := f.copyValues(ctx, &next); err != nil {
+		return false, err
+	}
+	if err := f.commit(ctx, records, next); err != nil {
+		return false, err
+	}
+	if err := f.addPoint(ctx); err != nil {
+		return false, err
+	}
+
+	f.publishProgress()
+	f.startTidying(ctx)
+	if isBehind {
+		return len(records) > 0, nil
+	}
+	return false, f.askForSnapshot(ctx, position)
+}
+
+// readRecords returns the records after the head, up to about segmentBytes.
+func (f *follower) readRecords(ctx context.Context) (all []backupfeed.Record, first backupfeed.Position, err error) {
+	last, mark, latest := f.head.Last, f.head.Mark, f.head.Through
+	for size := 0; size < segmentBytes && (first.Last == 0 || last < first.Last); {
+		records, position, err := f.readAfter(ctx, last, mark)
+		if err != nil {
+			return nil, first, err
+		}
+		if first = cmp.Or(first, position); len(records) == 0 {
+			break
+		}
+
+		// Times never go back within a history, although the hubs' clocks differ.
+		for i := range records {
+			latest = max(latest, records[i].Time)
+			records[i].Time, size = latest, size+len(records[i].Data)
+		}
+		end := records[len(records)-1]
+		all, last, mark = append(all, records...), end.Seq, replica.Mark(end.Data)
+	}
+	return all, first, nil
+}
+
+// readAfter returns records that follow the one with the number last and a mark. With 0 it returns the oldest ones.
+func (f *follower) readAfter(ctx context.Context, last uint64, mark []byte) ([]backupfeed.Record, backupfeed.Position, error) {
+	records, position, err := f.Feed.Records(ctx, last, last != 0)
+	if position.Began != 0 {
+		err = cmp.Or(f.checkLog(position), err)
+	}
+
+	switch {
+	case errors.Is(err, broker.ErrTruncated):
+		return nil, position, breach("there is a gap: the hub has purged records before the backup could copy them")
+	case err != nil || last == 0:
+		return records, position, err
+	case len(records) > 0 && bytes.Equal(records[0].Data, mark):
+		f.shorterAt = time.Time{}
+		return records[1:], position, nil
+	case len(records) == 0 && position.Last >= last:
+		return nil, position, fmt.Errorf("the hub's copy of the log lags: %w", broker.ErrUnavailable)
+	case len(records) == 0 && (f.shorterAt.IsZero() || time.Since(f.shorterAt) < shorterFor):
+		f.shorterAt = cmp.Or(f.shorterAt, time.Now())
+		return nil, position, errors.New("the hub's log is shorter than the backup")
+	}
+	return nil, position, breach("the cluster was restored to an earlier moment")
+}
+
+// copyValues copies the values that the records up to the next head may refer to.
+func (f *follower) copyValues(ctx context.Context, next *head) error {
+	began := time.Now()
+	listedAt, err := f.values.copyNew(ctx, f.Feed, max(f.head.Last+1, next.First))
+	if err != nil {
+		return err
+	}
+
+	unwatched := time.Duration(listedAt-f.head.ValuesAt) + time.Since(began)
+	if f.head.HasPoint && f.values.cursor != f.head.Values && unwatched > f.ValueLife {
+		return breach("there is a gap: the hub may have deleted large values before the backup could copy them")
+	}
+	next.Values, next.ValuesAt = f.values.cursor, listedAt
+	return nil
+}
+
+// commit writes records as a segment, and makes next the head.
+func (f *follower) commit(ctx context.Context, records []backupfeed.Record, next head) error {
+	if len(records) == 0 && f.isRestorable() && time.Since(f.headWritten) < min(idleHeadEvery, 10*f.Interval) {
+		return nil
+	}
+
+	if len(records) > 0 {
+		if _, err := f.files.writeSegment(ctx, f.id, &segment{f.head.Mark, f.values.unnamed, records}); err != nil {
+			return err
+		}
+		f.head, f.values.unnamed = next, nil // the segment counts even if the head fails
+	}
+	return f.writeHead(ctx, next)
+}
+
+func (f *follower) writeHead(ctx context.Context, next head) error {
+	f.headWritten = time.Time{}
+	if err := f.files.writeHead(ctx, f.id, next); err != nil {
+		return err
+	}
+	f.head, f.headWritten = next, time.Now()
+	return nil
+}
+
+// addPoint writes a restore point for the latest snapshot, unless it has one.
+func (f *follower) addPoint(ctx context.Context) error {
+	if snapshot := f.head.Snapshots.Latest; snapshot > f.point.snapshot && snapshot >= f.head.First {
+		values, err := f.values.listLive(ctx, f.Feed)
+		if err != nil {
+			return err
+		}
+		position, err := f.Feed.Position(ctx)
+		if err != nil {
+			return err
+		}
+
+		p := point{snapshot, max(position.Last, f.head.Last), max(position.Time, f.head.Through)}
+		if err := f.files.write(ctx, p.file(f.id), appendTexts(nil, values)); err != nil {
+			return err
+		}
+		f.point, f.firstPoint = p, cmp.Or(f.firstPoint, p)
+	}
+
+	if f.head.HasPoint || f.point == (point{}) {
+		return nil
+	}
+	next := f.head
+	next.HasPoint = true
+	return f.writeHead(ctx, next)
+}
+
+// publishProgress tells the hub and the caller how far the store can restore.
+func (f *follower) publishProgress() {
+	p := &f.Feed.Progress
+	p.Needs = max(f.head.Last, 1)
+	if f.isRestorable() && f.head.Through > p.Through {
+		p.Through = f.head.Through
+		f.Stored(time.Unix(0, p.Through))
+	}
+}
+
+func (f *follower) isRestorable() bool {
+	return f.head.HasPoint && f.firstPoint.record <= f.head.Last && f.firstPoint.time <= f.head.Through
+}
+
+// askForSnapshot asks the hub for a snapshot, if the latest one is old.
+func (f *follower) askForSnapshot(ctx context.Context, position backupfeed.Position) error {
+	every := min(SnapshotEvery, f.Retain)
+	if time.Duration(position.Time-f.point.time) < every || time.Since(f.askedAt) < min(every, time.Minute) {
+		return nil
+	}
+	f.askedAt = time.Now()
+	return f.Feed.RequestSnapshot(ctx, max(f.point.snapshot, 1))
+}
+
+// startTidying tidies the store in the background, if that is due.
+func (f *follower) startTidying(ctx context.Context) {
+	if !f.isRestorable() || time.Since(f.tidiedAt) < min(tidyEvery, f.Retain/4) || f.isTidying.Swap(true) {
+		return
+	}
+	f.tidiedAt = time.Now()
+
+	// Neither a backup that stands still nor one clock that leaps ahead lets anything expire.
+	id, cutoff := f.id, min(f.head.Through, time.Now().UnixNano())-int64(f.Retain)
+	f.tidying.Go(func() {
+		defer f.isTidying.Store(false)
+		err := f.files.tidy(ctx, id, cutoff)
+		if _, ok := errors.AsType[breach](err); ok {
+			f.broken.Store(&id)
+		}
+		if err != nil && ctx.Err() == nil {
+			f.Logger.Warn("old files of the backup are not removed yet", "err", err)
+		}
+	})
+}
