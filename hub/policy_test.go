@@ -144,7 +144,7 @@ func TestRights_WhoMayJoin(t *testing.T) {
 	backup := func(folder string) error {
 		return hub.Backup(within(t), filepath.Join(t.TempDir(), "copy"), hub.BackupConfig{URLs: h.url, TLS: folder, Logger: quiet()})
 	}
-	if err := backup(h.certificate("ann")); !strings.Contains(fmt.Sprint(err), "the right hub") {
+	if err := backup(h.certificate("ann")); !strings.Contains(fmt.Sprint(err), "the right backup") {
 		t.Errorf("a node's backup: %v", err)
 	}
 	succeed(t, backup(h.cfg.TLS))

@@ -397,3 +397,19 @@ tests:
             exp_annotations: {summary: "A TLS certificate of a is about to expire. Renew it; distgear doctor says which."}
           - exp_labels: {job: bad, severity: critical, node: b}
             exp_annotations: {summary: "A TLS certificate of b is about to expire. Renew it; distgear doctor says which."}
+
+  # The backup of "gone" has not reported since its hubs were restarted. One of the two of "good" was given up.
+  - interval: 1m
+    input_series:
+      - {series: 'distgear_backup_age_seconds{job="bad",backup="a"}', values: '0+60x20'}
+      - {series: 'distgear_backup_age_seconds{job="gone",backup="a"}', values: '1+0x5 stale'}
+      - {series: 'distgear_backup_age_seconds{job="good",backup="a"}', values: '0+60x20'}
+      - {series: 'distgear_backup_age_seconds{job="good",backup="b"}', values: '1+0x20'}
+    alert_rule_test:
+      - alertname: DistGearBackupLate
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations: {summary: "No continuous backup is current. Check that distgear backup --follow runs, and read its log."}
+          - exp_labels: {job: gone, severity: critical}
+            exp_annotations: {summary: "No continuous backup is current. Check that distgear backup --follow runs, and read its log."}

@@ -18,6 +18,7 @@ func troubledHubs() *ledger.HubStatus {
 			{Hub: "h1", Kind: "damage", Text: "one file"},
 			{Hub: "h1", Kind: "damage", Text: "another file"},
 			{Hub: "h2", Kind: "memory", Warning: true},
+			{Hub: "h2", Kind: "backup"},
 		},
 		Directories: []ledger.DirectoryProblem{{Hub: "h3"}},
 		Supplies: []ledger.Supplies{
