@@ -2,8 +2,10 @@ package hub
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
@@ -64,6 +66,27 @@ func (h *Hub) RoundsAndEntries(ctx context.Context) (rounds, entries int, err er
 		}
 	})
 	return rounds, entries, err
+}
+
+// EraseNow does what the hub does about deletions within the time that the manual promises, without waiting.
+func (h *Hub) EraseNow(ctx context.Context) error {
+	in := instanceOf(h)
+	srv, later := in.ledgerServer, time.Now().Add(sweepAge+sweepEvery)
+	if srv.ledger.Writer() {
+		s := &sweeper{server: srv, store: in.conn.Objects(ledger.LogName(in.cfg.Cluster))}
+		if err := s.sweep(ctx, later); err != nil {
+			return err
+		}
+	}
+
+	e := &eraser{server: srv}
+	return errors.Join(e.tick(ctx, later), e.tick(ctx, later))
+}
+
+// FlushStateFile writes what waits in memory to the state file.
+func (h *Hub) FlushStateFile(ctx context.Context) error {
+	srv := instanceOf(h).ledgerServer
+	return srv.ledger.Work(ctx, func() { srv.state.Pool().Flush() })
 }
 
 // MayHaveProgram reports whether a query about this name waits for the ledger.

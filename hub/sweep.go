@@ -67,19 +67,26 @@ func (s *sweeper) sweep(ctx context.Context, now time.Time) error {
 			continue // not the value of a task
 		}
 
-		var exists, refers bool
+		var exists, refers, deleted bool
 		val := string(wire.AppendRef(nil, wire.Ref{Name: o.Name, Size: o.Size}))
-		if err := s.server.ledger.Do(ctx, func() { exists, refers = s.server.state.Refers(executor, id, val) }); err != nil {
+		if err := s.server.ledger.Do(ctx, func() {
+			exists, refers = s.server.state.Refers(executor, id, val)
+			deleted = s.server.state.WasDeleted(executor, id)
+		}); err != nil {
 			return err
 		}
 
 		age := now.Sub(o.At)
-		known[o.Name] = exists || s.known[o.Name]
+		known[o.Name] = exists || deleted || s.known[o.Name]
 		if refers || age < sweepAge || !known[o.Name] && age < orphanAge {
 			continue
 		}
 		delete(known, o.Name)
-		if err := s.store.Delete(ctx, o.Name); err != nil {
+		remove := s.store.Delete
+		if deleted {
+			remove = s.store.Erase
+		}
+		if err := remove(ctx, o.Name); err != nil {
 			return err
 		}
 	}

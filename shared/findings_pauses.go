@@ -44,7 +44,7 @@ func (h *Health) checkPauses(ctx context.Context, n *distgear.Node) {
 	}
 
 	if since := time.UnixMilli(page.Erasure.Oldest); page.Erasure.Oldest != 0 && !h.Alone {
-		what := "the hubs' files still hold data that was deleted at " + since.UTC().Format(time.DateTime+" MST") + " or later"
+		what := "the hubs' log still holds data that was deleted at " + since.UTC().Format(time.DateTime+" MST") + " or later"
 		if h.Hub.Time.Sub(since) > erasureOverdue {
 			h.addFinding("erasure", what, "see the log of the hub "+h.Ledger.Writer+"; an erasure needs disk space for a snapshot")
 		} else {

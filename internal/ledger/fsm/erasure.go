@@ -34,3 +34,9 @@ func (s *State) applyErasureFields(extension []byte) {
 		s.erasure.Oldest = 0
 	}
 }
+
+// WasDeleted is Executor.WasDeleted for the executor with the given name.
+func (s *State) WasDeleted(name, id string) bool {
+	x := s.executor(name)
+	return x != nil && x.WasDeleted(id)
+}

@@ -57,7 +57,7 @@ func (l *Ledger) snapshotDue() bool {
 		return false
 	}
 
-	if l.isSnapshotWanted() || l.cfg.NeedsSnapshot != nil && l.cfg.NeedsSnapshot() {
+	if l.isSnapshotWanted() || l.mustErase() || l.cfg.NeedsSnapshot != nil && l.cfg.NeedsSnapshot() {
 		return true
 	}
 

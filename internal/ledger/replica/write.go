@@ -35,6 +35,7 @@ type writerState struct {
 	roundSincePiece bool
 	wroteAt         uint64 // position of the last snapshot that this replica has completed
 	purgeBefore     uint64 // sequence number; 0: nothing to purge
+	eraseBefore     uint64 // Erase waits for a snapshot at this position or later
 	purging         bool
 	purgeAt         uint64 // no purge begins before this tick
 }

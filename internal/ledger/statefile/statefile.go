@@ -134,6 +134,14 @@ func (f *File) DeletePrefix(prefix string) (done bool) {
 	return err == nil && done
 }
 
+// Wipe is disk.DB.Wipe.
+func (f *File) Wipe(at *disk.Wiping) (done bool, err error) {
+	if f.db == nil {
+		return true, nil
+	}
+	return f.db.Wipe(at)
+}
+
 // Reset implements table.Engine. It removes the file in the background, because that takes seconds
 // for a large one.
 func (f *File) Reset() {

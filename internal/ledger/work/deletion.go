@@ -41,12 +41,13 @@ func (x *Executor) wasDeleted(id string) bool {
 	return ok
 }
 
-// hasLostItsTask reports whether an ID that has no task had one: it was deleted, or its raise has joined a run that
-// is gone.
-func (x *Executor) hasLostItsTask(id string) bool {
+// WasDeleted reports whether a task with an ID was deleted lately, or the run that a raise with that ID has joined.
+func (x *Executor) WasDeleted(id string) bool {
 	if x.mayHaveDeleted && x.mayHaveJoined {
-		if _, joined := x.table.Get(joinedKey(id)); joined {
-			return true
+		if value, joined := x.table.Get(joinedKey(id)); joined {
+			r := binenc.NewReader([]byte(value))
+			_, _ = r.Uvarint(), r.Fixed64()
+			id = string(r.Rest())
 		}
 	}
 	return x.wasDeleted(id)

@@ -126,7 +126,7 @@ func (x *Executor) Refers(id, val string) (known, refers bool) {
 		t, _ = x.joinedRun(id) // a large input is stored under the ID of its raise
 	}
 	if t == nil {
-		return x.hasLostItsTask(id), false
+		return false, false
 	}
 	if _, ofStep := wire.ParseStepRef([]byte(val)); ofStep { // a later owner may still claim the outcome that has it
 		return true, t.State != taskqueue.Ended

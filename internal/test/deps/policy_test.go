@@ -134,8 +134,12 @@ var moduleRules = []moduleRule{
 		reason: "configuration files are parsed in one layer",
 	},
 	{
-		imports: compressor, users: "internal/machine/archive internal/hub/ship internal/hub/continuous", tests: "internal/test/...",
+		imports: compressor, users: "internal/machine/archive internal/hub/ship internal/hub/continuous", tests: "internal/test/... hub",
 		reason: "compression is part of the formats of archives and shipped files",
+	},
+	{
+		imports: "github.com/klauspost/compress/s2", tests: "hub",
+		reason: "a test searches the Raft logs of NATS, which are compressed with it",
 	},
 	{
 		imports: "github.com/minio/minio-go/v7/...", users: s3Store + " internal/test/testkit/tests3",

@@ -1,0 +1,116 @@
+package hub_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/test/testkit"
+	expect "github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/record"
+	"github.com/distgear/distgear/shared"
+)
+
+var (
+	toll = &distgear.Action[int, int]{Name: "toll", Do: func(context.Context, int) (int, error) { return 0, nil }}
+	trip = &distgear.Event[int, int]{Name: "trip", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+		var p distgear.Plan
+		toll.Step(&p, distgear.Any(), 0)
+		return 0, r.Do(ctx, &p)
+	}}
+
+	pauseOfToll = record.PauseRequest{PauseTarget: record.PauseTarget{Action: "toll"}, Reason: "outage"}
+	deleteAll   = record.Repair{Action: record.RepairDelete, All: true, Reason: "on request"}
+)
+
+func joinTrips(t *testing.T, h *hub.Hub) *distgear.Node {
+	return testcluster.Join(t, distgear.Config{Hub: h.URL(), Handlers: []distgear.Handler{trip, toll}, Logger: quiet()})
+}
+
+func TestPauses_AreInSnapshots(t *testing.T) {
+	t.Parallel()
+	ctx, cfg := t.Context(), hub.Config{Listen: "127.0.0.1:0", Dir: t.TempDir()}
+	h := startHub(t, cfg)
+	n := joinTrips(t, h)
+	awaitWaiting := func(want int) {
+		testkit.Eventually(t, "the pause holds back the runs and the task", func() bool {
+			all, err := n.Pauses(ctx)
+			return err == nil && len(all) == 1 && all[0].Waiting == want
+		})
+	}
+
+	_, err := n.Pause(ctx, pauseOfToll)
+	expect.OK(t, err)
+	expect.Raise(t, n, trip, 0, distgear.ID("before"))
+	_, err = executor.Submit(ctx, executor.Config{Durable: true}.New(n, "jobs"), toll, 0, executor.ID("task"))
+	expect.OK(t, err)
+	awaitWaiting(2)
+
+	// A deletion is followed by a snapshot, which replaces the log.
+	_, err = n.RepairRuns(ctx, deleteAll, nil)
+	expect.OK(t, err)
+	expect.OK(t, h.EraseNow(ctx))
+	expect.OK(t, n.Leave(ctx))
+	h.Close()
+
+	n = joinTrips(t, startHub(t, cfg))
+	working, stop := context.WithCancel(ctx)
+	worked := make(chan error)
+	go func() { worked <- executor.Config{Durable: true}.New(n, "jobs").Work(working, 1, toll) }()
+	defer func() { stop(); <-worked }()
+	expect.Raise(t, n, trip, 0, distgear.ID("after"))
+	awaitWaiting(3)
+
+	_, err = n.Resume(ctx, pauseOfToll)
+	expect.OK(t, err)
+	testkit.Eventually(t, "all work ends", func() bool {
+		task, _ := executor.Operate(n).Task(ctx, "jobs", "task")
+		return task.State == "ok" && expect.FindRun(t, n, "before").State == record.OK && expect.FindRun(t, n, "after").State == record.OK
+	})
+}
+
+func TestPauses_NeedTheirLevelAsDeletionsDo(t *testing.T) {
+	t.Parallel()
+	ctx, n := t.Context(), joinTrips(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", MaxLevel: int(proto.LevelChecks - 1)}))
+	expect.Result(t, expect.Raise(t, n, trip, 0, distgear.ID("t")))
+
+	_, err := n.Pause(ctx, pauseOfToll)
+	expect.Fail(t, err, distgear.ErrInvalid, "needs feature level 11")
+	_, err = n.RepairRuns(ctx, deleteAll, nil)
+	expect.Fail(t, err, distgear.ErrInvalid, "needs feature level 11")
+
+	// The ledger does not rely on the node's check.
+	runs := n.Room().Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil)
+	_, err = runs.Do(ctx, proto.Op{Verb: proto.VerbTaskOperate, A: proto.OperatorDelete, Key: []byte("t")}, false)
+	expect.OK(t, err)
+	expect.FindRun(t, n, "t")
+}
+
+func TestPauses_NameOwnersThatWouldIgnoreThem(t *testing.T) {
+	t.Parallel()
+	ctx, h := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"})
+	n, older := joinTrips(t, h), testcluster.Join(t, distgear.Config{Name: "older", Hub: h.URL(), Logger: quiet()})
+	offer := taskqueue.AppendOffer(nil, &taskqueue.Offer{Kinds: []string{"trip"}, Slots: 1})
+	_, err := older.Room().Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil).Do(ctx, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer}, false)
+	expect.OK(t, err)
+
+	_, err = n.Pause(ctx, pauseOfToll)
+	expect.Fail(t, err, distgear.ErrInvalid, "older", "would still send")
+
+	forced := pauseOfToll
+	forced.Force = true
+	_, err = n.Pause(ctx, forced)
+	expect.OK(t, err)
+	health, err := shared.Doctor(ctx, n)
+	expect.OK(t, err)
+	if !slices.ContainsFunc(health.Findings, func(f shared.Finding) bool { return f.Code == "paused" && strings.Contains(f.What, "older") }) {
+		t.Errorf("doctor has the findings %+v", health.Findings)
+	}
+}
