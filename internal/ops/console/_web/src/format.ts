@@ -37,6 +37,8 @@ export function bytes(n: number): string {
 
 export const count = new Intl.NumberFormat("en", { maximumFractionDigits: 1 }).format;
 
+export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
+
 /** Turns a name such as "disk_reads" into "Disk reads". */
 export function label(name: string): string {
   return name.charAt(0).toUpperCase() + name.slice(1).replaceAll("_", " ");

@@ -159,7 +159,7 @@ describe("console", () => {
     await find(".notice", "runs are stuck").locator("a").click();
     await see("td[data-label=Run] a", /^stuck$/);
     await open("runs/stuck");
-    await see(".notice", "tried again slowly");
+    await see(".notice", "not tried again until you decide");
     await operate("Retry");
     await find(".vertex", "migrate").click();
     await see(".details tr:nth-child(3)", "undo", "read-only");
@@ -447,6 +447,8 @@ describe("console", () => {
     await cluster.kill("shop-2");
     await see(".card", "Recent crashes", "shop-2", "lost");
     await seeNo(".held");
+    await open("audit");
+    await see("tr", "/set", "main.main.srv.stock[");
     await open("audit?of=reads");
     await see("tr", "/search", "anna");
 
@@ -650,6 +652,218 @@ describe("console", () => {
     await button("Retry run").click();
     await button("Retry run", "dialog").click();
     await see("dialog", "it was terminated");
+  });
+
+  const counted = (group, n) => see(".counts button", new RegExp(`^${group} ${n}$`));
+
+  scenario("runs are counted when the page opens, and paged", async () => {
+    await open("runs");
+    await counted("All", "\\d+");
+    const { states } = await cluster.api("run-counts");
+
+    const ids = Array.from({ length: 60 }, (_, i) => `paged-${i}`);
+    await Promise.all(ids.map((id) => cluster.api(`events/refund?async&id=${id}&label=batch=paged`, {})));
+    await cluster.api("repairs/cancel?label=batch=paged", { reason: "counted" });
+    await eventually(async () => (await cluster.api("runs?label=batch=paged&state=cancelled")).runs.length === 60);
+
+    await page.reload();
+    await counted("Cancelled", states.cancelled + 60);
+    await find(".counts button", "Cancelled").click();
+    await enter("Add a label", "batch=paged");
+    await see(".counts", "The counts are of all runs");
+
+    const listed = [];
+    for (const rows of [50, 10]) {
+      if (listed.length > 0) await button("Next").click();
+      await see(`tbody tr:nth-child(${rows}):last-child`, "batch=paged");
+      listed.push(...(await page.locator("td[data-label=Run] > a").allTextContents()));
+    }
+    assert.deepEqual(listed.toSorted(), ids.toSorted());
+  });
+
+  scenario("a run is started, and its downloaded journal is replayed", async () => {
+    await open("runs");
+    await button("Start run").click();
+    await page.fill("dialog [name=event]", "deplyo");
+    await button("Start run", "dialog").click();
+    await see("dialog .notice", "Not done", "deplyo");
+    await page.fill("dialog [name=event]", "deploy");
+    await page.fill("dialog [name=input]", '{"canary": {"fial": "x"}}');
+    await button("Start run", "dialog").click();
+    await see("dialog .notice", "Not done", "fial");
+    await button("Back", "dialog").click();
+
+    const input = '{"canary": {"fail": "unhealthy"}}';
+    await operate("Start run", { event: " deploy ", input, id: "by-hand&1", key: "a b", label: "who=R&D" });
+    await see("h1", "by-hand&1");
+    await seeState("rolled back");
+    await see(".facts", "who=R&D", "a b");
+
+    const [download] = await Promise.all([page.waitForEvent("download"), button("Download").click()]);
+    assert.equal(download.suggestedFilename(), "by-hand&1.json");
+    const replay = (file) => spawnSync(join(cluster.dir, "worker"), ["-replay", file], { env: {}, encoding: "utf8" });
+    const { status, stdout, stderr } = replay(await download.path());
+    assert.equal(status, 0, stderr);
+    assert.match(stdout, /by-hand&1 can be resumed after:.*canary failed.*closed failed/s);
+  });
+
+  scenario("a map's keys are searched, and objects and the audit are paged", async () => {
+    await cluster.api("events/seed", "searched");
+    await open("objects/map searched");
+    await page.getByLabel("Key contains").fill("KEY-5");
+    await see("[role=status]", "11 found in all 60 keys");
+    await see("tr", "key-59");
+    await page.getByLabel("Key contains").fill("searched");
+    await see(".empty", "No key contains this text");
+
+    for (let i = 0; i < 103; i++) await cluster.api(`spaces/paged-${1000 + i}/entries`, { i });
+    await open("objects?prefix=paged-");
+    await button("Next").click();
+    await see("tbody tr:nth-child(3):last-child", "paged-1102");
+
+    for (let i = 0; i < 101; i++) await cluster.api("executors/thumbnails/resume", {});
+    await open("audit");
+    await see("tbody tr:nth-child(100)");
+    const [first] = await Promise.all([page.waitForResponse(/before=/), button("Next").click()]);
+    const { records } = await cluster.api("audit?limit=101");
+    assert.equal((await first.json()).records[0].number, records[100].number);
+  });
+
+  /** Has the open form repair what matches, after a dry run. */
+  async function repair(action, confirmation, outcome) {
+    if (action) await page.selectOption("[name=action]", action);
+    await page.fill(".repair [name=reason]", `${action} in a test`);
+    await button("Dry run").click();
+    await button(confirmation).click();
+    await see(".repair [role=status]", new RegExp(`^${outcome}`));
+  }
+
+  /** Like operate, for an operation that begins with a dry run. */
+  async function operateAfterDryRun(verb, fields, found) {
+    await button(verb).click();
+    for (const [name, value] of Object.entries(fields)) await page.fill(`dialog [name=${name}]`, value);
+    assert.ok(await button(verb, "dialog").isDisabled());
+    await button("Dry run", "dialog").click();
+    await see("dialog .notice", "Dry run", found);
+    await button(verb, "dialog").click();
+    await seeNo("dialog");
+  }
+
+  scenario("tasks are counted, and cancelled, retried and deleted by filter", async () => {
+    for (const id of ["a-1", "a-2", "a-3", "b-1"])
+      await cluster.api(`executors/idle/tasks?async&id=${id}`, { action: "apply", input: {}, durable: true });
+    await open("executors/idle?prefix=a-");
+    await counted("Ready", 4);
+
+    await button("Repair…").click();
+    await repair("Cancel", "Apply to 3 tasks", "3 match; 3 done");
+    await counted("Cancelled", 3);
+
+    // A dry run counts only for its own filter, and Enter never confirms.
+    await page.selectOption("[name=action]", "Retry");
+    await page.press(".repair [name=reason]", "Enter");
+    await see("button", "Apply to 3 tasks");
+    await Promise.all([page.waitForResponse(/repairs/), page.press(".repair [name=reason]", "Enter")]);
+    await see("[role=status]", "Dry run: 3 match");
+    await page.getByRole("searchbox").fill("a-1");
+    await seeNo("button", "Apply to");
+    await repair("Retry", "Apply to 1 task", "1 match; 1 done");
+    await counted("Ready", 2);
+
+    await open("executors/idle/tasks/a-2");
+    await operateAfterDryRun("Delete task", { reason: "asked for" }, "can be deleted");
+    await counted("All", 3);
+    await button("Repair…").click();
+    await repair("Delete ended tasks", "Apply to 1 task", "\\d match; 1 done");
+    await counted("All", 2);
+    await repair("Cancel", "Apply to 2 tasks", "2 match; 2 done");
+  });
+
+  scenario("ended runs are deleted, and a queue is purged", async () => {
+    for (const id of ["gone-1", "gone-2", "gone-3"]) await cluster.api(`events/deploy?id=${id}&label=user=gone`, {});
+    await cluster.api("events/refund?async&id=gone-open&label=user=gone", {});
+
+    await open("runs/gone-1");
+    await operateAfterDryRun("Delete run", { reason: "asked for" }, "can be deleted");
+    await see("h1", "Runs");
+    await open("runs?label=user=gone");
+    await button("Repair…").click();
+    await repair("Delete ended runs", "Apply to 2 runs", "\\d match; 2 done");
+    await see("tbody tr:only-child:has([data-label=Event])", "gone-open");
+    await open("runs/gone-1");
+    await see(".notice", "Not found");
+
+    await cluster.api("events/seed", "purged");
+    await open("objects/queue purged");
+    await see("td", "purged");
+    await button("Purge…").click();
+    await repair("", "Apply to 1 item", "1 match; 1 done");
+    await seeNo("td", "purged");
+    await open("audit");
+    await see("tr", "/purge", "anna", "in a test");
+  });
+
+  scenario("an event, an action and a key are paused and resumed", async () => {
+    const key = "<img src=x> & co";
+    await open("runs");
+    await operateAfterDryRun("Pause work", { event: "deploy", reason: "bad release" }, "hold back now");
+    await cluster.raise("deploy", "held-back");
+    await see("tr", "event deploy", "bad release", "anna");
+    await find("tr", "held-back", "Paused: event deploy").getByRole("link", { name: "held-back" }).click();
+    await see(".notice", "Held back by the pause of event deploy");
+    await find("a", "Show pauses").click();
+    await operateAfterDryRun("Resume", {}, "holds back now");
+    await see("tr", "held-back", "ok");
+
+    await open("executors");
+    await operateAfterDryRun("Pause work", { action: "apply", reason: "outage" }, "hold back now");
+    await cluster.submit("held-task");
+    await see("tr:has([data-label=Waiting]:text-is('1'))", "action apply");
+    await operateAfterDryRun("Resume", {}, "holds back now: 1");
+    await seeNo(".card", "Pauses");
+
+    // A key that nothing has is probably a typo. An edit discards the dry run.
+    await button("Pause work").click();
+    await page.fill("dialog [name=key]", key);
+    await page.fill("dialog [name=reason]", "abuse");
+    await button("Dry run", "dialog").click();
+    await see("dialog .notice", "Not done");
+    await page.check("dialog [name=force]");
+    await button("Dry run", "dialog").click();
+    await see("dialog .notice", "hold back now: 0");
+    await page.fill("dialog [name=reason]", "spam");
+    await see("dialog button:disabled", "Pause work");
+    await button("Dry run", "dialog").click();
+    await button("Pause work", "dialog").click();
+    await see("tr", `key ${key}`, "spam");
+    await page.evaluate(axe.source);
+    await assertUsable("pauses");
+
+    const looker = await newPage(browser, tokens.ben);
+    for (const [path, verbs] of Object.entries({
+      runs: ["Start run", "Pause work", "Resume"],
+      "runs/held-back": ["Delete run"],
+      "executors/thumbnails": ["Repair…"],
+    })) {
+      await looker.goto(`http://${cluster.hubs[0].http}/#/${path}`);
+      for (const hasText of verbs) await looker.locator("button:disabled", { hasText }).waitFor();
+    }
+    await looker.close();
+    await operateAfterDryRun("Resume", {}, "holds back now: 0");
+  });
+
+  scenario("failures are shown on a page that opens after them", async () => {
+    await cluster.api("executors/thumbnails/tasks?id=corrupt", {
+      action: "apply",
+      input: { fail: "not a JPEG" },
+      durable: true,
+    });
+    const { tasks } = await cluster.api("executors/thumbnails/tasks?state=failed");
+    await open("doctor");
+    await find(".notice", "failed for good").getByRole("link", { name: "Show the tasks" }).click();
+    await see(".counts [aria-pressed=true]", `Failed ${tasks.length}`);
+    await see("td[data-label=Failed]", new RegExp(`^${tasks.length}$`));
+    await see("tr", "corrupt", "not a JPEG");
   });
 
   scenario("a status, a round, progress and the wait for a limit are shown, as text", async () => {

@@ -27,6 +27,19 @@ async function submitInWaves() {
   }
 }
 
+/** Raises runs that reach several states, and pauses their event. */
+async function raiseAndPause(page) {
+  const deploy = (n) => cluster.api(`events/deploy?id=deploy-v2.${n}`, n % 9 ? {} : { canary: { fail: "unhealthy" } });
+  await Promise.all(Array.from({ length: 40 }, (_, i) => deploy(42 + i)));
+  await deploy(90);
+  await cluster.raise("refund", "refund-1042");
+
+  await cluster.api("pauses", { event: "deploy", reason: "release freeze" });
+  await cluster.raise("deploy", "deploy-v2.91");
+  await page.reload();
+  for (const text of ["release freeze", "Paused: event deploy"]) await page.waitForSelector(`text=${text}`);
+}
+
 /** Runs a program for a minute. Two members join late, and one is killed. */
 async function renderWithJoinsAndLoss(page) {
   await cluster.buildProgram([]);
@@ -72,7 +85,8 @@ try {
     await page.waitForSelector("text=undoing", { state: "detached" });
   });
 
-  await picture("executor", "executors/thumbnails", "light", 720, submitInWaves);
+  await picture("executor", "executors/thumbnails", "light", 800, submitInWaves);
+  await picture("runs", "runs", "light", 720, raiseAndPause);
 
   const accounts = ["account/alice", "account/bob"];
   await cluster.raise("transfer", "transfer-118", [accounts, accounts.toReversed()]);

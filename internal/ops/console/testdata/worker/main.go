@@ -1,5 +1,6 @@
 // Command worker is the program behind the console's browser tests and pictures. It joins the
 // cluster that the environment names, and ends when its standard input does. It raises an import for each argument.
+// With -replay FILE, it only checks a recorded journal.
 package main
 
 import (
@@ -15,6 +16,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
 )
@@ -24,6 +26,11 @@ var node *distgear.Node
 func main() {
 	ctx := context.Background()
 	handlers := []distgear.Handler{apply, deploy, refund, fanOut, broken, release, lock, transfer, seed, publish, load, imports}
+
+	if len(os.Args) == 3 && os.Args[1] == "-replay" {
+		checkJournal(ctx, os.Args[2], handlers)
+		return
+	}
 
 	var err error
 	if node, err = distgear.Join(ctx, distgear.Config{Handlers: handlers}); err != nil {
@@ -39,6 +46,17 @@ func main() {
 
 	fmt.Println("ready")
 	_, _ = io.Copy(io.Discard, os.Stdin)
+}
+
+func checkJournal(ctx context.Context, file string, handlers []distgear.Handler) {
+	journal, err := replay.Read(file)
+	if err == nil {
+		err = journal.Check(ctx, handlers...)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%s can be resumed after:\n%s\n", journal.Run, strings.Join(journal.Tells, "\n"))
 }
 
 // A behaviour says what a step or task does.

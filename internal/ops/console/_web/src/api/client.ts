@@ -3,7 +3,7 @@ import { encodeBody, parse } from "./json";
 import { mustSignIn, token } from "./session";
 
 /** How long a request may take, and a stream may be silent, in ms. Heartbeats come every 15 s. */
-const timeouts = { read: 12_000, change: 30_000, silence: 40_000 };
+const timeouts = { read: 12_000, change: 30_000, download: 120_000, silence: 40_000 };
 
 /** A Problem is a failed request. Its status is 0 if no answer came. */
 export class Problem extends Error {
@@ -64,6 +64,14 @@ export async function get<T>(path: string, cancel?: AbortSignal, bearer?: string
   const timeout = AbortSignal.timeout(timeouts.read);
   const response = await send(path, { signal: cancel ? AbortSignal.any([cancel, timeout]) : timeout }, bearer);
   return parse(await response.text());
+}
+
+/** Saves a response as a file, byte for byte. A link could not send the token. */
+export async function download(path: string, name: string) {
+  const response = await send(path, { signal: AbortSignal.timeout(timeouts.download) });
+  const href = URL.createObjectURL(await response.blob());
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), timeouts.download);
 }
 
 export async function post<T>(path: string, body: object): Promise<T> {

@@ -24,6 +24,8 @@ export class Verbatim {
 
 /** Encodes a request's body. Verbatim members are sent exactly as they were typed. */
 export function encodeBody(body: object): string {
+  if (body instanceof Verbatim) return body.text;
+
   const members = Object.entries(body).map(
     ([name, value]) => `${stringify(name)}:${value instanceof Verbatim ? value.text : stringify(value)}`,
   );

@@ -25,6 +25,23 @@ export interface Run extends Failure {
   round?: number;
   untaken?: { name: string; value?: unknown }[];
   until?: string;
+  paused?: string;
+}
+
+export interface RunCounts {
+  states: Record<string, number>;
+  uncounted?: number;
+  missing?: string[];
+}
+
+export interface Pause {
+  event?: string;
+  action?: string;
+  key?: string;
+  reason?: string;
+  by?: string;
+  since: string;
+  waiting: number;
 }
 
 export interface Plan {
@@ -42,6 +59,7 @@ export interface Step extends Failure {
   node?: string;
   attempt?: number;
   undo_attempt?: number;
+  retry?: "automatic" | "manual";
   progress?: unknown;
   started?: string;
   ended?: string;
@@ -124,6 +142,8 @@ export interface Executor {
   parked: number;
   rate: number;
   failures?: number;
+  states?: Record<string, number>;
+  uncounted?: number;
   oldest?: string;
   workers: number;
   slots: number;
@@ -164,6 +184,7 @@ export interface Task extends Failure {
   done?: number;
   progress?: unknown;
   total?: number;
+  paused?: string;
   reason?: string;
   history?: { node?: string; began: string; ended: string; outcome: string; lost?: boolean; error?: string }[];
   input?: unknown;
@@ -221,12 +242,20 @@ export interface Value {
   size: number;
 }
 
+export interface ValuePage {
+  values: Value[];
+  next?: string;
+  examined?: number;
+}
+
 export interface Identity {
   name: string;
   may: string[];
 }
 
 export interface AuditRecord {
+  number: number;
+  subject?: string;
   at: string;
   who: string;
   claimed?: string;

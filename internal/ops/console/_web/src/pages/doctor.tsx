@@ -11,6 +11,8 @@ const sections: Record<string, string> = {
   parked: "executors",
   backlog: "executors",
   stuck: "runs",
+  paused: "runs",
+  undeclared: "schedules",
 };
 
 export function DoctorPage({ health }: { health: Live<Health> }) {
@@ -39,25 +41,29 @@ export function DoctorPage({ health }: { health: Live<Health> }) {
   );
 }
 
-/** Returns the name of the state that a finding begins with, unless Go's quotes differ from those of JSON. */
-function stateOf({ what }: Finding): string | undefined {
-  const quoted = /^state ("(?:[^"\\]|\\["\\nt]|\\u[0-9a-f]{4})*")/.exec(what)?.[1];
-  return quoted && JSON.parse(quoted);
+/** Returns the name of the state or executor that a finding begins with, unless Go's quotes differ from those of JSON. */
+function nameIn({ what }: Finding, noun: string): string | undefined {
+  const [, first, quoted] = /^(\w+) ("(?:[^"\\]|\\["\\nt]|\\u[0-9a-f]{4})*")/.exec(what) ?? [];
+  return first === noun ? JSON.parse(quoted) : undefined;
+}
+
+function linkOf(finding: Finding) {
+  const { code, what } = finding;
+  const state = nameIn(finding, "state");
+  if (state) return <a href={url`#/states/${state}`}>Show the state</a>;
+
+  const executor = nameIn(finding, "executor");
+  const tasks = ["failed", "parked"].includes(code) ? `?state=${code}` : "";
+  if (executor) return <a href={url`#/executors/${executor}` + tasks}>Show the tasks</a>;
+
+  // Durable runs and tasks share their codes.
+  const section = what.startsWith("durable runs") ? "runs" : (sections[code] ?? "cluster");
+  return <a href={`#/${section}${code === "stuck" ? "?state=stuck+or+parked" : ""}`}>Show {section}</a>;
 }
 
 function Advice({ finding, tone }: { finding: Finding; tone: Tone }) {
-  // Durable runs and tasks share their codes.
-  const section = finding.what.startsWith("durable runs") ? "runs" : (sections[finding.code] ?? "cluster");
-  const filter = finding.code === "stuck" ? "?state=stuck+or+parked" : "";
-  const state = stateOf(finding);
-  const link = state ? (
-    <a href={url`#/states/${state}`}>Show the state</a>
-  ) : (
-    <a href={`#/${section}${filter}`}>Show {section}</a>
-  );
-
   return (
-    <Notice tone={tone} title={finding.what} actions={link}>
+    <Notice tone={tone} title={finding.what} actions={linkOf(finding)}>
       What to do: {finding.do}
     </Notice>
   );

@@ -3,6 +3,7 @@ import { queueID, series, useExecutors } from "../api/samples";
 import type { Executor } from "../api/types";
 import { count } from "../format";
 import { url } from "../router";
+import { AddPause, Pauses } from "../run/pauses";
 import { Chart } from "../ui/chart";
 import { Card, Heading, Loaded, Notice } from "../ui/layout";
 import { Operate } from "../ui/operation";
@@ -24,7 +25,9 @@ export function ExecutorsPage() {
     <>
       <Heading title="Executors">
         <small>Charts show what this tab has seen in the last 15 minutes</small>
+        <AddPause />
       </Heading>
+      <Pauses />
       <Loaded live={live}>
         {({ executors, more }) => (
           <>
@@ -72,6 +75,7 @@ export function ExecutorPage({ name }: { name: string }) {
           {paused}
         </Notice>
       )}
+      <Pauses />
       {unserved.length > 0 && (
         <Notice tone="warn" title={`No worker offers ${unserved.join(", ")}`}>
           Start one that does, or cancel these tasks.
@@ -88,7 +92,7 @@ export function ExecutorPage({ name }: { name: string }) {
           )
         }
       </Loaded>
-      <Tasks executor={name} />
+      <Tasks executor={name} queues={queues} />
     </>
   );
 }
@@ -99,7 +103,7 @@ function Charts({ executor }: { executor?: string }) {
       <Chart title="Depth" unit="waiting" tone="busy" {...series("depth", executor)} />
       <Chart title="Rate" unit="tasks/s" tone="good" {...series("rate", executor)} />
       <Chart title="Oldest ready task" unit="s" tone="warn" {...series("oldest", executor)} />
-      <Chart title="Failures" unit="attempts/s" tone="bad" {...series("failures", executor)} />
+      <Chart title="Failure rate" unit="attempts/s" tone="bad" {...series("failures", executor)} />
     </div>
   );
 }
@@ -128,6 +132,8 @@ function Queues({ queues }: { queues: Executor[] }) {
           Waiting: (q) => count(q.waiting),
           Leased: (q) => count(q.leased),
           Parked: (q) => q.parked && <a href={url`#/executors/${q.name}?state=parked`}>{count(q.parked)}</a>,
+          Failed: (q) =>
+            q.states?.failed && <a href={url`#/executors/${q.name}?state=failed`}>{count(q.states.failed)}</a>,
           "Tasks/s": (q) => count(q.rate),
           Oldest: (q) => <Elapsed from={q.oldest} />,
           Workers: (q) => (

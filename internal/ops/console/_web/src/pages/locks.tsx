@@ -3,7 +3,7 @@ import { usePoll } from "../api/live";
 import type { Cycle, Lock, LockParty } from "../api/types";
 import { count } from "../format";
 import { url, useParam } from "../router";
-import { Search, useLimit } from "../ui/filters";
+import { Search, useNumberedPages } from "../ui/filters";
 import { drawable, Graph, type Edge, type Vertex } from "../ui/graph";
 import { Card, Heading, Loaded, Notice } from "../ui/layout";
 import { State, type Tone } from "../ui/state";
@@ -12,10 +12,8 @@ import { Elapsed } from "../ui/time";
 
 export function LocksPage() {
   const [prefix, setPrefix] = useParam("prefix");
-  const { limit, more } = useLimit();
-  const live = usePoll<{ locks: Lock[]; cycles: Cycle[]; more?: boolean }>(
-    url`v1/locks?prefix=${prefix}&limit=${limit}`,
-  );
+  const { query, pager } = useNumberedPages(prefix);
+  const live = usePoll<{ locks: Lock[]; cycles: Cycle[]; more?: boolean }>(url`v1/locks?prefix=${prefix}` + query);
   const deadlocked = new Set(live.data?.cycles.flatMap(({ waits }) => waits.map((wait) => wait.lock)));
 
   return (
@@ -47,7 +45,7 @@ export function LocksPage() {
                   Contentions: (l) => count(l.contentions),
                 }}
               />
-              {list.more && more}
+              {pager(list.more)}
             </Card>
             <WaitFor locks={list.locks.filter((lock) => lock.queued > 0 && !deadlocked.has(lock.name))} />
           </>

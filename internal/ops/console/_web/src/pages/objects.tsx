@@ -4,12 +4,15 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { stringify } from "../api/json";
 import { usePoll, useStream } from "../api/live";
-import type { SharedObject, Value } from "../api/types";
-import { bytes, count, label } from "../format";
+import { useRight } from "../api/session";
+import { useSteps } from "../api/steps";
+import type { SharedObject, Value, ValuePage } from "../api/types";
+import { bytes, count, label, plural } from "../format";
 import { runOfObject } from "../program/identity";
 import { url, useParam } from "../router";
-import { Search, useLimit, usePages } from "../ui/filters";
-import { Card, Facts, Heading, Loaded, NeedsLook, Notice, Tags } from "../ui/layout";
+import { Search, useNumberedPages, usePages } from "../ui/filters";
+import { Card, Facts, Failed, Heading, Loaded, NeedsLook, Notice, Tags } from "../ui/layout";
+import { Repair } from "../ui/repair";
 import { Table } from "../ui/table";
 import { ShortValue } from "../ui/value";
 
@@ -27,8 +30,8 @@ function linkTo({ kind, name }: SharedObject): string {
 
 export function ObjectsPage() {
   const [prefix, setPrefix] = useParam("prefix");
-  const { limit, more } = useLimit();
-  const live = usePoll<ObjectList>(url`v1/objects?prefix=${prefix}&limit=${limit}`);
+  const { query, pager } = useNumberedPages(prefix);
+  const live = usePoll<ObjectList>(url`v1/objects?prefix=${prefix}` + query);
 
   return (
     <>
@@ -52,7 +55,7 @@ export function ObjectsPage() {
                 "Used by": (o) => o.nodes && <Tags of={o.nodes} />,
               }}
             />
-            {list.more && more}
+            {pager(list.more)}
           </Card>
         )}
       </Loaded>
@@ -80,13 +83,32 @@ function describe(properties: object, prefix = ""): [string, ComponentChildren][
 
 export function ObjectPage({ name }: { name: string }) {
   const live = usePoll<ObjectList>(url`v1/objects?prefix=${name}`);
+  const object = live.data?.objects.find((o) => o.name === name);
+  const [purging, setPurging] = useState(false);
+  const mayOperate = useRight("operate");
+  const purge = {
+    name: "Purge",
+    path: url`v1/queues/${name}/purge`,
+    effect: "The items in the queue are deleted, and no taker gets them. This cannot be undone.",
+  };
 
   return (
     <>
-      <Heading title={name} parent={["Shared objects", "#/objects"]} />
+      <Heading title={name} parent={["Shared objects", "#/objects"]}>
+        {object?.kind === "queue" && (
+          <button
+            class="danger"
+            disabled={!mayOperate}
+            title={mayOperate ? purge.effect : "You lack the right to operate."}
+            onClick={() => setPurging(true)}
+          >
+            Purge…
+          </button>
+        )}
+      </Heading>
+      {purging && <Repair title="Purge the queue" noun="item" actions={[purge]} onClose={() => setPurging(false)} />}
       <Loaded live={live}>
-        {({ objects }) => {
-          const object = objects.find((o) => o.name === name);
+        {() => {
           if (!object)
             return (
               <Notice tone="bad" title="Not found">
@@ -100,7 +122,13 @@ export function ObjectPage({ name }: { name: string }) {
                 <Facts of={Object.fromEntries(describe({ ...object, name: "" }))} />
               </Card>
               <NeedsLook what="Values and messages">
-                {object.kind === "topic" ? <Messages topic={name} /> : <Values name={name} />}
+                {object.kind === "topic" ? (
+                  <Messages topic={name} />
+                ) : object.kind === "map" ? (
+                  <Entries map={name} />
+                ) : (
+                  <Values name={name} />
+                )}
               </NeedsLook>
             </>
           );
@@ -130,7 +158,7 @@ function ValueTable({ values, empty }: { values: Value[]; empty: string }) {
 
 function Values({ name }: { name: string }) {
   const { after, pager } = usePages();
-  const live = usePoll<{ values: Value[]; next?: string }>(url`v1/objects/${name}/values?limit=50&after=${after}`);
+  const live = usePoll<ValuePage>(url`v1/objects/${name}/values?limit=50&after=${after}`);
   if (live.problem?.status === 404) return null; // destroyed since it was listed
 
   return (
@@ -144,6 +172,53 @@ function Values({ name }: { name: string }) {
         )
       }
     </Loaded>
+  );
+}
+
+function Entries({ map }: { map: string }) {
+  const [text, setText] = useParam("search");
+
+  return (
+    <>
+      <div class="toolbar">
+        <Search hint="Key contains" value={text} onChange={setText} />
+      </div>
+      {text ? <KeyMatches key={text} map={map} text={text} /> : <Values name={map} />}
+    </>
+  );
+}
+
+const matchesAtOnce = 100;
+
+const valuesOf = (pages: ValuePage[]) => pages.flatMap((page) => page.values);
+
+/** A search may read the whole map, so it is not polled. */
+function KeyMatches({ map, text }: { map: string; text: string }) {
+  const { answers, problem, running, stop, goOn } = useSteps<ValuePage>(
+    url`v1/objects/${map}/values?search=${text}&limit=${matchesAtOnce}`,
+    () => true,
+    (recent) => valuesOf(recent).length >= matchesAtOnce,
+  );
+  const matches = valuesOf(answers);
+  const examined = answers.reduce((sum, page) => sum + (page.examined ?? 0), 0);
+  const hasEnded = answers.length > 0 && !answers.at(-1)!.next;
+
+  const aside = (
+    <>
+      <small role="status">
+        {count(matches.length)} found in {hasEnded ? "all" : "the first"} {plural(examined, "key")}
+      </small>
+      {!hasEnded && problem?.temporary !== false && (
+        <button onClick={running ? stop : goOn}>{running ? "Stop" : "Continue"}</button>
+      )}
+    </>
+  );
+
+  return (
+    <Card title="Matches" aside={aside}>
+      {problem && <Failed problem={problem} />}
+      <ValueTable values={matches} empty={hasEnded ? "No key contains this text." : "None so far."} />
+    </Card>
   );
 }
 

@@ -5,6 +5,7 @@ import { url } from "../router";
 import { Journal } from "../run/journal";
 import { Labels } from "../run/labels";
 import { Decisions, RunOperations } from "../run/operations";
+import { HeldBack } from "../run/pauses";
 import { Plans } from "../run/plans";
 import { Timeline } from "../run/timeline";
 import { Card, Facts, Heading, Loaded, Notice } from "../ui/layout";
@@ -42,6 +43,7 @@ export function RunPage({ id }: { id: string }) {
         {(run) => (
           <>
             <Decisions run={run} />
+            <HeldBack by={run.paused} page="#/runs" />
             {missingKey(run) && (
               <Notice tone="idle" title={`Sealed with the key ${missingKey(run)}, which this gateway lacks`}>
                 Only a gateway with that key shows the run's plans and values, or can send it a value.

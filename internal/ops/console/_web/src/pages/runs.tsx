@@ -2,12 +2,16 @@
 import { useState } from "preact/hooks";
 import { usePoll } from "../api/live";
 import { useRight } from "../api/session";
-import type { Run } from "../api/types";
+import type { Run, RunCounts } from "../api/types";
+import { plural } from "../format";
 import { url, useParam, useParams } from "../router";
 import { Labels } from "../run/labels";
-import { Repair } from "../run/repair";
-import { Choice, Search, useLimit } from "../ui/filters";
+import { AddPause, Pauses } from "../run/pauses";
+import { StartRun } from "../run/start";
+import { StateCounts } from "../ui/counts";
+import { Entered, Search, usePages } from "../ui/filters";
 import { Card, Heading, Loaded, Notice } from "../ui/layout";
+import { deletionIsFinal, Repair, type RepairAction } from "../ui/repair";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 import { Elapsed, Time } from "../ui/time";
@@ -22,6 +26,32 @@ const groups = new Map([
   ["succeeded", ["ok"]],
 ]);
 
+function repairsOf(filter: URLSearchParams): RepairAction[] {
+  const offer = (name: string, action: string, effect: string, body?: object) => ({
+    name,
+    effect,
+    path: `v1/repairs/${action}?${filter}`,
+    body,
+  });
+
+  return [
+    offer("Retry", "retry", "Failed, parked and stuck runs continue under their IDs."),
+    offer("Cancel and undo", "cancel", "No further step starts, and plans with rollback are undone."),
+    offer(
+      "Terminate, undoing nothing",
+      "terminate",
+      "The runs end immediately. Whatever their steps have left behind is yours to clean up.",
+    ),
+    offer("Skip stuck undos", "resolve", "The undos are given up, and what their steps have changed stays.", {
+      how: "skip",
+    }),
+    offer("Mark stuck steps done", "resolve", "You state that the stuck steps and undos were done by hand.", {
+      how: "done",
+    }),
+    offer("Delete ended runs", "delete", `Ended runs are deleted with their children. ${deletionIsFinal}`),
+  ];
+}
+
 export function RunsPage() {
   const [search, setSearch] = useParam("search");
   const [group, setGroup] = useParam("state");
@@ -29,13 +59,13 @@ export function RunsPage() {
   const [labels, setLabels] = useParams("label");
   const [since, setSince] = useParam("since");
   const [until, setUntil] = useParam("until");
-  const { limit, more } = useLimit();
   const [repairing, setRepairing] = useState(false);
 
   const filter = new URLSearchParams(Object.entries({ event, since, until }).filter(([, value]) => value));
   labels.forEach((label) => filter.append("label", label));
   groups.get(group)?.forEach((state) => filter.append("state", state));
-  const query = new URLSearchParams([...filter, ["search", search], ["limit", String(limit)]]);
+  const query = new URLSearchParams([...filter, ["search", search]]);
+  const { after, pager } = usePages(`${query}`);
 
   // The hub cannot search for words, so a repair would take more runs than the list shows.
   const repairable = useRight("operate") && filter.size > 0 && !search;
@@ -49,22 +79,35 @@ export function RunsPage() {
     form.reset();
   }
 
-  const live = usePoll<{ runs: Run[]; more?: boolean; partial?: boolean }>(`v1/runs?${query}`);
+  const live = usePoll<{ runs: Run[]; next?: string; partial?: boolean }>(
+    `v1/runs?${query}` + url`&limit=50&after=${after}`,
+  );
+  const counts = usePoll<RunCounts>("v1/run-counts");
+  const { states, uncounted, missing } = counts.data ?? {};
 
   return (
     <>
       <Heading title="Runs">
         <button
           disabled={!repairable}
-          title="Retry, cancel or resolve all runs that match. It needs the right to operate, and a filter other than words."
+          title="Retry, cancel, resolve or delete all runs that match. It needs the right to operate, and a filter other than words."
           onClick={() => setRepairing(true)}
         >
           Repair…
         </button>
+        <AddPause event={event} />
+        <StartRun event={event} known={[...new Set(live.data?.runs.map((run) => run.event))]} />
       </Heading>
+      <Pauses />
+      <StateCounts groups={groups} counts={counts.problem ? undefined : states} value={group} onChange={setGroup}>
+        {counts.problem && `No counts: ${counts.problem.message} `}
+        {(search || event || since || until || labels.length > 0) &&
+          "The counts are of all runs, whatever the filters. "}
+        {uncounted && `Not counted: ${plural(uncounted, "run")} that ended before the hubs were upgraded. `}
+        {missing && `Of ${missing.join(", ")}, only durable runs are counted.`}
+      </StateCounts>
       <div class="toolbar">
         <Search hint="Search ID, event, node or error" value={search} onChange={setSearch} />
-        <Choice name="State" options={[...groups.keys()]} value={group} onChange={setGroup} />
         <form onSubmit={addLabel}>
           <input name="label" aria-label="Add a label" placeholder="Label: name=value" pattern="[^=]+=.+" required />
         </form>
@@ -81,7 +124,15 @@ export function RunsPage() {
           </button>
         )}
       </div>
-      {repairing && repairable && <Repair key={`${filter}`} filter={`${filter}`} onClose={() => setRepairing(false)} />}
+      {repairing && repairable && (
+        <Repair
+          title="Repair all runs that match"
+          noun="run"
+          actions={repairsOf(filter)}
+          link={(id) => url`#/runs/${id}`}
+          onClose={() => setRepairing(false)}
+        />
+      )}
       <Loaded live={live}>
         {(list) => (
           <Card>
@@ -89,11 +140,13 @@ export function RunsPage() {
               rows={list.runs}
               id={(run) => run.id}
               empty={
-                search || filter.size > 0 ? (
+                after || list.next ? (
+                  "No run on this page matches."
+                ) : search || filter.size > 0 ? (
                   "No run matches."
                 ) : (
                   <>
-                    No runs yet. Start one with <code>distgear raise EVENT</code>.
+                    No runs yet. Start one here, or with <code>distgear raise EVENT</code>.
                   </>
                 )
               }
@@ -101,7 +154,11 @@ export function RunsPage() {
                 Run: (run) => (
                   <>
                     <a href={url`#/runs/${run.id}`}>{run.id}</a>
-                    <small class="excerpt">{run.error ?? (run.limit && `Waits for the ${run.limit}`)}</small>
+                    <small class="excerpt">
+                      {run.error ??
+                        (run.paused && `Paused: ${run.paused}`) ??
+                        (run.limit && `Waits for the ${run.limit}`)}
+                    </small>
                     {run.labels && <Labels of={run.labels} />}
                   </>
                 ),
@@ -116,10 +173,10 @@ export function RunsPage() {
                 Duration: (run) => <Elapsed from={run.started} to={run.ended} />,
               }}
             />
-            {list.more && more}
+            {pager(list.next)}
             {list.partial && (
               <Notice tone="idle" title="Older runs were not searched">
-                Choose a state, an event, a label or a time, or enter the whole ID.
+                The next page searches them. A state, an event, a label, a time or the whole ID is faster.
               </Notice>
             )}
           </Card>
@@ -129,17 +186,14 @@ export function RunsPage() {
   );
 }
 
-/** A field for an age or a time. Half a time is none, so it reports its text only when that is entered. */
-function Moment({ hint, value, onChange }: { hint: string; value: string; onChange: (value: string) => void }) {
+/** A field for an age or a time. */
+function Moment({ hint, ...control }: { hint: string; value: string; onChange: (value: string) => void }) {
   return (
-    <input
-      key={value}
-      size={20}
-      aria-label={`Raised ${hint.toLowerCase()}`}
-      placeholder={`${hint}: 2h, or 14:30 UTC`}
+    <Entered
+      name={`Raised ${hint.toLowerCase()}`}
+      hint={`${hint}: 2h, or 14:30 UTC`}
       title="When the run was raised: an age such as 2h or 3d, or a time such as 2027-01-31 14:30. Without a zone such as +01:00, it is UTC."
-      defaultValue={value}
-      onChange={(e) => onChange(e.currentTarget.value.trim())}
+      {...control}
     />
   );
 }

@@ -1,7 +1,7 @@
 import { usePoll } from "../api/live";
 import type { Schedule } from "../api/types";
 import { url, useParam } from "../router";
-import { Search, useLimit } from "../ui/filters";
+import { Search, useNumberedPages } from "../ui/filters";
 import { Card, Heading, Loaded } from "../ui/layout";
 import { Operate } from "../ui/operation";
 import { State } from "../ui/state";
@@ -13,8 +13,8 @@ const pathOf = ({ executor, name }: Schedule) =>
 
 export function SchedulesPage() {
   const [prefix, setPrefix] = useParam("prefix");
-  const { limit, more } = useLimit();
-  const live = usePoll<{ schedules: Schedule[]; more?: boolean }>(url`v1/schedules?prefix=${prefix}&limit=${limit}`);
+  const { query, pager } = useNumberedPages(prefix);
+  const live = usePoll<{ schedules: Schedule[]; more?: boolean }>(url`v1/schedules?prefix=${prefix}` + query);
 
   return (
     <>
@@ -51,7 +51,7 @@ export function SchedulesPage() {
                 Operations: (s) => <Operations schedule={s} />,
               }}
             />
-            {list.more && more}
+            {pager(list.more)}
           </Card>
         )}
       </Loaded>

@@ -1,17 +1,45 @@
 // What has happened to a durable run, with what operators did to it.
+import { useState } from "preact/hooks";
+import { download, Problem } from "../api/client";
 import { usePoll } from "../api/live";
+import { useRight } from "../api/session";
 import type { JournalEntry, Run } from "../api/types";
 import { duration } from "../format";
 import { url } from "../router";
-import { Card, Loaded } from "../ui/layout";
+import { Card, Failed, Loaded } from "../ui/layout";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 
 export function Journal({ run }: { run: Run }) {
   const live = usePoll<{ entries: JournalEntry[] }>(url`v1/runs/${run.id}/journal`, run.ended ? 30_000 : 2000);
+  const mayLook = useRight("look");
+  const [problem, setProblem] = useState<Problem>();
+
+  function save() {
+    setProblem(undefined);
+    download(url`v1/runs/${run.id}/recording`, `${run.id}.json`).catch((error) => setProblem(Problem.from(error)));
+  }
+
+  const aside = (
+    <>
+      <small>newest first</small>
+      <button
+        disabled={!mayLook}
+        title={
+          mayLook
+            ? "Saves the file that replay.Read takes. It has the run's values, decrypted."
+            : "You lack the right to look."
+        }
+        onClick={save}
+      >
+        Download
+      </button>
+    </>
+  );
 
   return (
-    <Card title="Journal" aside={<small>newest first</small>}>
+    <Card title="Journal" aside={aside}>
+      {problem && <Failed problem={problem} />}
       <Loaded live={live}>
         {({ entries }) => (
           <Table

@@ -3,6 +3,7 @@ import type { Plan, Run, Step } from "../api/types";
 import { url } from "../router";
 import { Notice } from "../ui/layout";
 import { Operate, type Field } from "../ui/operation";
+import { deletionIsFinal, refusalOfRepair } from "../ui/repair";
 
 const reason: Field = { name: "reason", required: true, hint: "Kept with the run" };
 const approvalPrefix = "approve ";
@@ -26,7 +27,7 @@ export function RunOperations({ run }: { run: Run }) {
           body={{ ids: [run.id] }}
           fields={[{ ...reason, required: false }]}
           effect="The run is resumed with the same ID. It keeps the steps that are still done, and repeats those that failed or were undone."
-          refusal={(answer) => (answer as { runs?: { why: string }[] }).runs?.[0].why}
+          refusal={refusalOfRepair}
         />
       )}
       <Fork run={run} from={steps} verb="Fork" />
@@ -47,6 +48,20 @@ export function RunOperations({ run }: { run: Run }) {
           path={url`v1/runs/${run.id}/terminate`}
           fields={[reason]}
           effect="The run ends at once and nothing is undone. Whatever its steps have left behind is yours to clean up."
+        />
+      )}
+      {!open && run.durable && (
+        <Operate
+          verb="Delete run"
+          subject={run.id}
+          style="danger"
+          path="v1/repairs/delete"
+          body={{ ids: [run.id] }}
+          fields={[{ ...reason, hint: "Kept in the audit" }]}
+          effect={`The run is deleted with its input, result, journal and children. ${deletionIsFinal}`}
+          dryRun={() => "The run can be deleted."}
+          refusal={refusalOfRepair}
+          next={() => "#/runs"}
         />
       )}
     </>
@@ -157,6 +172,13 @@ function Approval({ run, name }: { run: Run; name: string }) {
   );
 }
 
+/** What becomes of a stuck step. Nodes of earlier releases do not say. */
+const retries = {
+  automatic: "It is tried again automatically, at growing intervals.",
+  manual: "It is not tried again until you decide.",
+  unknown: "It is tried again slowly, unless its failure is permanent.",
+};
+
 function StuckStep({ run, step }: { run: Run; step: Step }) {
   const common = { subject: step.name, path: url`v1/runs/${run.id}/undo/${step.name}` };
   const what = step.undo_attempt ? "undo" : "step"; // after a pivot, the step itself gets stuck
@@ -194,7 +216,7 @@ function StuckStep({ run, step }: { run: Run; step: Step }) {
       }
     >
       {step.error}
-      <p>It is tried again slowly, unless its failure is permanent.</p>
+      <p>{retries[step.retry ?? "unknown"]}</p>
     </Notice>
   );
 }

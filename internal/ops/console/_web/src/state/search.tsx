@@ -4,7 +4,7 @@ import { count } from "../format";
 import { url } from "../router";
 import { Failed } from "../ui/layout";
 import { State } from "../ui/state";
-import { useSteps } from "./steps";
+import { useSteps } from "../api/steps";
 import { moveFocus, type Selection } from "./tree";
 
 const matchesAtOnce = 100;

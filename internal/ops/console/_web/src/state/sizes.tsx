@@ -7,7 +7,7 @@ import { url } from "../router";
 import { Card, Failed, Loaded } from "../ui/layout";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
-import { useSteps } from "./steps";
+import { useSteps } from "../api/steps";
 
 export function Sizes({ state, path }: { state: string; path: string }) {
   const address = url`v1/states/${state}/sizes?path=${path}&limit=40`;

@@ -95,3 +95,34 @@ export function usePages(filter = "") {
     );
   return { after, pager };
 }
+
+/** Like usePages, for a list that has no cursor. query has the parameters that select the page. */
+export function useNumberedPages(filter: string) {
+  const size = 100;
+  const { after, pager } = usePages(filter);
+  return {
+    query: `&limit=${size}&skip=${Number(after)}`,
+    pager: (more?: boolean) => pager(more ? String(Number(after) + size) : undefined),
+  };
+}
+
+/** A field that reports its text only when that is entered, for filters to which half a text is none. */
+export function Entered({
+  name,
+  hint,
+  title,
+  value,
+  onChange,
+}: Control & { name: string; hint: string; title?: string }) {
+  return (
+    <input
+      key={value}
+      size={20}
+      aria-label={name}
+      placeholder={hint}
+      title={title}
+      defaultValue={value}
+      onChange={(e) => onChange(e.currentTarget.value.trim())}
+    />
+  );
+}

@@ -2,7 +2,7 @@
 // The dialog is not a child of its button: live data may remove the button while the user types.
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { post, Problem } from "../api/client";
-import { Verbatim } from "../api/json";
+import { encodeBody, Verbatim } from "../api/json";
 import { refresh } from "../api/live";
 import { useRight } from "../api/session";
 import { label } from "../format";
@@ -14,10 +14,16 @@ export interface Operation {
   subject: string;
   /** What the operation will do. */
   effect: string;
-  path: string;
+  /** The right that it needs, if not "operate". */
+  right?: string;
+  path: string | ((fields: Values) => string);
   body?: object;
   /** Further members of the body. Those left empty are not sent. */
   fields?: Field[];
+  /** Returns the whole body, in place of those two. */
+  encode?: (fields: Values) => object;
+  /** If it is set, a dry run comes first. It returns what that has found. */
+  dryRun?: (answer: object) => string;
   style?: "primary" | "danger";
   /** Returns why nothing was done although the request has succeeded, if that is so. */
   refusal?: (answer: object) => string | undefined;
@@ -32,20 +38,25 @@ export interface Field {
   initial?: string;
   required?: boolean;
   json?: boolean;
+  checkbox?: boolean;
   options?: string[];
+  suggestions?: string[];
 }
+
+type Values = Record<string, string | true | Verbatim>;
 
 const pending = new Store<Operation | undefined>(undefined);
 const confirmation = new Store("");
 
 export function Operate(operation: Operation) {
-  const allowed = useRight("operate");
+  const { right = "operate" } = operation;
+  const allowed = useRight(right);
 
   return (
     <button
       class={operation.style}
       disabled={!allowed}
-      title={allowed ? operation.effect : "You lack the right to operate."}
+      title={allowed ? operation.effect : `You lack the right to ${right}.`}
       onClick={() => pending.set(operation)}
     >
       {operation.verb}
@@ -69,15 +80,15 @@ export function OperationHost() {
   );
 }
 
-function readFields(form: HTMLFormElement, fields: Field[] = []): object {
+function readFields(form: HTMLFormElement, fields: Field[] = []): Values {
   const data = new FormData(form);
-  const body: Record<string, unknown> = {};
+  const body: Values = {};
 
-  for (const { name, json, options } of fields) {
-    const typed = data.get(name) as string;
+  for (const { name, json, checkbox, options } of fields) {
+    const typed = (data.get(name) ?? "") as string;
     const text = options ? typed : typed.trim();
     try {
-      if (text) body[name] = json ? new Verbatim(text) : text;
+      if (text) body[name] = json ? new Verbatim(text) : checkbox || text;
     } catch (error) {
       throw new Problem(
         `The ${name} is not JSON; text needs double quotes. ${(error as Error).message}`,
@@ -93,23 +104,35 @@ function Dialog({ operation }: { operation: Operation }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [problem, setProblem] = useState<Problem>();
   const [busy, setBusy] = useState(false);
-  const title = `${operation.verb} ${operation.subject}`;
+  const [checked, setChecked] = useState<{ request: string; found: string }>();
+  const title = `${operation.verb} ${operation.subject}`.trim();
   useLayoutEffect(() => dialog.current!.showModal(), []);
 
-  async function submit(event: SubmitEvent) {
-    event.preventDefault();
-    if (busy) return;
+  async function send(form: HTMLFormElement, dry: boolean) {
+    if (busy || !form.reportValidity()) return;
 
     setBusy(true);
+    setProblem(undefined);
     try {
-      const fields = readFields(event.target as HTMLFormElement, operation.fields);
-      const answer = await post<Record<string, string>>(operation.path, { ...operation.body, ...fields });
+      const fields = readFields(form, operation.fields);
+      const path = typeof operation.path === "string" ? operation.path : operation.path(fields);
+      const body = operation.encode?.(fields) ?? { ...operation.body, ...fields };
+
+      // Fields that were edited during the dry run need another.
+      const request = encodeBody(body);
+      dry ||= !!operation.dryRun && checked?.request !== request;
+
+      const answer = await post<Record<string, string>>(path, dry ? { ...body, dry_run: true } : body);
       const refusal = operation.refusal?.(answer);
       if (refusal) throw new Problem(refusal, 409, "never ran");
 
-      dialog.current?.close();
-      confirmation.set(`Accepted: ${title}`);
-      if (operation.next) location.hash = operation.next(answer);
+      if (dry) {
+        setChecked({ request, found: operation.dryRun!(answer) });
+      } else {
+        dialog.current?.close();
+        confirmation.set(`Accepted: ${title}`);
+        if (operation.next) location.hash = operation.next(answer);
+      }
     } catch (error) {
       setProblem(Problem.from(error));
       if (!dialog.current?.open) confirmation.set(`${title}: ${Problem.from(error).message}`);
@@ -120,17 +143,25 @@ function Dialog({ operation }: { operation: Operation }) {
 
   return (
     <dialog ref={dialog} aria-labelledby="operation" aria-describedby="effect" onClose={() => pending.set(undefined)}>
-      <form onSubmit={submit}>
+      <form
+        onSubmit={(e) => (e.preventDefault(), send(e.currentTarget, !!operation.dryRun))}
+        onInput={() => setChecked(undefined)}
+      >
         <h2 id="operation">{title}</h2>
         <p id="effect">{operation.effect}</p>
         {operation.fields?.map((field) => (
-          <label>
+          <label class={field.checkbox ? "checkbox" : undefined}>
             <span>
-              {field.label ?? label(field.name)} {!field.required && <small>optional</small>}
+              {field.label ?? label(field.name)} {!field.required && !field.checkbox && <small>optional</small>}
             </span>
             <Input {...field} />
           </label>
         ))}
+        {checked && (
+          <Notice tone="busy" title="Dry run">
+            {checked.found}
+          </Notice>
+        )}
         {problem && (
           <Notice
             tone="bad"
@@ -143,16 +174,28 @@ function Dialog({ operation }: { operation: Operation }) {
           <button type="button" onClick={() => dialog.current!.close()}>
             Back
           </button>
-          <button class={operation.style ?? "primary"} aria-disabled={busy}>
-            {operation.verb}
+          <button class={operation.dryRun ? undefined : (operation.style ?? "primary")} aria-disabled={busy}>
+            {operation.dryRun ? "Dry run" : operation.verb}
           </button>
+          {operation.dryRun && (
+            <button
+              type="button"
+              class={operation.style ?? "primary"}
+              disabled={!checked}
+              aria-disabled={busy}
+              onClick={(e) => send(e.currentTarget.form!, false)}
+            >
+              {operation.verb}
+            </button>
+          )}
         </div>
       </form>
     </dialog>
   );
 }
 
-function Input({ name, hint, initial, required, json, options }: Field) {
+function Input({ name, hint, initial, required, json, checkbox, options, suggestions }: Field) {
+  if (checkbox) return <input type="checkbox" name={name} />;
   if (options)
     return (
       <select name={name}>
@@ -162,5 +205,23 @@ function Input({ name, hint, initial, required, json, options }: Field) {
       </select>
     );
   if (json) return <textarea name={name} placeholder={hint} rows={4} spellcheck={false} />;
-  return <input name={name} placeholder={hint} defaultValue={initial} required={required} autocomplete="off" />;
+  return (
+    <>
+      <input
+        name={name}
+        placeholder={hint}
+        defaultValue={initial}
+        required={required}
+        autocomplete="off"
+        list={suggestions && `${name}-suggestions`}
+      />
+      {suggestions && (
+        <datalist id={`${name}-suggestions`}>
+          {suggestions.map((value) => (
+            <option value={value} />
+          ))}
+        </datalist>
+      )}
+    </>
+  );
 }

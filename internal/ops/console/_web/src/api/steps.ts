@@ -1,6 +1,6 @@
 // Requests that the hub answers in steps, each with the cursor of the next.
 import { useEffect, useRef, useState } from "preact/hooks";
-import { get, Problem } from "../api/client";
+import { get, Problem } from "./client";
 import { url } from "../router";
 
 export interface Steps<T> {

@@ -1,0 +1,170 @@
+// Applies one action to many runs, tasks or items. Nothing changes before a dry run has been shown.
+import { useEffect, useRef, useState } from "preact/hooks";
+import { events, Problem } from "../api/client";
+import { refresh } from "../api/live";
+import { count, plural } from "../format";
+import { useFirst } from "./filters";
+import { Card, Notice } from "./layout";
+import { Table } from "./table";
+
+interface Repaired {
+  id: string;
+  result: string;
+  why?: string;
+}
+
+interface Progress {
+  matched: number;
+  done: number;
+  skipped: number;
+  failed: number;
+  run?: Repaired;
+  error?: string;
+}
+
+export interface RepairAction {
+  name: string;
+  /** What the action will do. */
+  effect: string;
+  path: string;
+  body?: object;
+}
+
+interface Props {
+  title: string;
+  /** What is repaired, in the singular. */
+  noun: string;
+  actions: RepairAction[];
+  /** Returns the page of one that was skipped or has failed. */
+  link?: (id: string) => string;
+  onClose: () => void;
+}
+
+const mostListed = 100;
+
+export const deletionIsFinal = "This cannot be undone, and work that is sent with a deleted ID runs again.";
+
+/** Returns why a repair by ID has done nothing, if that is so. */
+export function refusalOfRepair(answer: object) {
+  const { runs = [], error } = answer as { runs?: Repaired[]; error?: string };
+  return runs.find(({ result }) => result !== "done")?.why ?? error;
+}
+
+export function Repair(props: Props) {
+  // The key discards the dry run when the filter changes, so that it is never taken for another's.
+  return <RepairForm key={props.actions[0].path} {...props} />;
+}
+
+function RepairForm({ title, noun, actions, link, onClose }: Props) {
+  const [chosen, setChosen] = useState(0);
+  const [report, setReport] = useState<Progress & { dry: boolean; ended: boolean; others: Repaired[] }>();
+  const [problem, setProblem] = useState<Problem>();
+  const [running, setRunning] = useState(false);
+  const stop = useRef<AbortController>(undefined);
+  useEffect(() => () => stop.current?.abort(), []);
+
+  const action = actions[chosen];
+  const { shown, rest } = useFirst(report?.others ?? [], 5, "listed");
+  const checked = report?.dry && report.ended && !report.error && report.done > 0;
+
+  async function send(form: HTMLFormElement, dry: boolean) {
+    if (running || !form.reportValidity()) return;
+
+    const body = { ...action.body, reason: new FormData(form).get("reason"), dry_run: dry };
+    const failed: Repaired[] = [];
+    const skipped: Repaired[] = [];
+
+    stop.current = new AbortController();
+    setReport(undefined);
+    setProblem(undefined);
+    setRunning(true);
+    try {
+      let ended = false;
+      for await (const { name, data } of events<Progress>(action.path, stop.current.signal, body)) {
+        if (!data) continue;
+        const like = data.run?.result === "failed" ? failed : skipped;
+        if (link && data.run?.why && like.length < mostListed) like.push(data.run);
+        ended = name === "end";
+        setReport({ ...data, dry, ended, others: [...failed, ...skipped] });
+      }
+      if (!ended) throw new Problem("The gateway has closed the connection.");
+    } catch (error) {
+      setProblem(stop.current.signal.aborted ? new Problem("You have stopped it.") : Problem.from(error));
+    }
+    setRunning(false);
+    refresh();
+  }
+
+  function choose(index: number) {
+    setChosen(index);
+    setReport(undefined);
+    setProblem(undefined);
+  }
+
+  const close = running ? () => stop.current!.abort() : onClose;
+  return (
+    <Card title={title} aside={<button onClick={close}>{running ? "Stop" : "Close"}</button>}>
+      <form class="repair" onSubmit={(e) => (e.preventDefault(), send(e.currentTarget, true))}>
+        <div class="toolbar">
+          {actions.length > 1 && (
+            <select
+              name="action"
+              aria-label="Action"
+              disabled={running}
+              onChange={(e) => choose(e.currentTarget.selectedIndex)}
+            >
+              {actions.map(({ name }) => (
+                <option>{name}</option>
+              ))}
+            </select>
+          )}
+          <input name="reason" aria-label="Reason" placeholder="Reason, for the audit" required autocomplete="off" />
+          <button class="primary" aria-disabled={running}>
+            Dry run
+          </button>
+        </div>
+        <p>{action.effect}</p>
+        {report && (
+          <div class="toolbar">
+            {!report.ended && running && (
+              <progress
+                aria-label="Progress"
+                value={report.done + report.skipped + report.failed}
+                max={report.matched}
+              />
+            )}
+            <p role="status">
+              {report.dry && "Dry run: "}
+              {count(report.matched)} match; {count(report.done)} {report.dry ? "would be done" : "done"},{" "}
+              {count(report.skipped)} skipped, {count(report.failed)} failed{!report.ended && " so far"}.
+            </p>
+            {/* A button of its own, so that a repeated click or Enter cannot confirm what nobody has read. */}
+            {checked && (
+              <button type="button" class="danger" onClick={(e) => send(e.currentTarget.form!, false)}>
+                Apply to {plural(report.done, noun)}
+              </button>
+            )}
+          </div>
+        )}
+      </form>
+      {(problem || report?.error) && (
+        <Notice tone="bad" title={problem?.outcome === "never ran" && !report ? "Not done" : "Not complete"}>
+          {problem?.message ?? report?.error}
+          {report && !report.dry && <p>Repeat it with the same reason: it then takes only the other {noun}s.</p>}
+        </Notice>
+      )}
+      {shown.length > 0 && (
+        <Table
+          rows={shown}
+          empty=""
+          columns={{
+            ID: ({ id }) => <a href={link!(id)}>{id}</a>,
+            Result: ({ result }) => result,
+            Why: ({ why }) => why,
+          }}
+        />
+      )}
+      {rest}
+    </Card>
+  );
+}
