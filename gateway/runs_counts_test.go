@@ -141,6 +141,13 @@ func TestCountRuns_AgreesWithTheList(t *testing.T) {
 		t.Error("no run was archived")
 	}
 
+	deletion := record.Repair{Action: record.RepairDelete, Reason: "counted", Query: record.Query{Events: []string{"stored"}, States: []record.RunState{record.RolledBack}}}
+	if _, err := n.RepairRuns(ctx, deletion, nil); err != nil {
+		t.Fatal(err)
+	}
+	want[record.RolledBack] -= 2
+	testkit.Eventually(t, "the counts after a deletion from the archive", agree)
+
 	isOlder = true
 	do(t, h, "GET", "/v1/run-counts", "").problem(t, 400, "bad-request", "never ran")
 }

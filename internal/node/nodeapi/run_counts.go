@@ -12,4 +12,7 @@ type RunCounts struct {
 	// Missing names the nodes whose runs are not counted unless they are durable: they have not answered, or are of
 	// an earlier release.
 	Missing []string `json:"missing,omitempty"`
+
+	// Paused is the reason why no durable run starts, as after a restore. It is empty unless their executor is paused.
+	Paused string `json:"paused,omitempty"`
 }

@@ -52,7 +52,7 @@ func (f Finder) Count(ctx context.Context) (nodeapi.RunCounts, error) {
 		return nodeapi.RunCounts{}, fmt.Errorf("%w: the hub is of a release that does not count runs: upgrade it", fault.ErrInvalid)
 	}
 
-	counts := nodeapi.RunCounts{States: map[record.RunState]int{}, Uncounted: ledger.Uncounted}
+	counts := nodeapi.RunCounts{States: map[record.RunState]int{}, Uncounted: ledger.Uncounted, Paused: ledger.Paused}
 	for _, state := range record.RunStates() {
 		counts.States[state] = ledger.RunStates[state]
 	}

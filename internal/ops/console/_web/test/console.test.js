@@ -770,6 +770,16 @@ describe("console", () => {
     await repair("Retry", "Apply to 1 task", "1 match; 1 done");
     await counted("Ready", 2);
 
+    // A change of the filter stops a repair, and the page says so.
+    await page.selectOption("[name=action]", "Cancel");
+    await button("Dry run").click();
+    await see("button", "Apply to 1 task");
+    await page.route("**/repairs/cancel*", () => {}); // it never arrives
+    await button("Apply to 1 task").click();
+    await page.getByRole("searchbox").fill("a-");
+    await see(".toast", "Stopped before its end: Cancel");
+    await page.unrouteAll();
+
     await open("executors/idle/tasks/a-2");
     await operateAfterDryRun("Delete task", { reason: "asked for" }, "can be deleted");
     await counted("All", 3);
@@ -814,6 +824,11 @@ describe("console", () => {
     await find("a", "Show pauses").click();
     await operateAfterDryRun("Resume", {}, "holds back now");
     await see("tr", "held-back", "ok");
+
+    await cluster.api("executors/distgear:events/pause", { reason: "restored" });
+    await see(".notice", "All durable runs are paused", "restored");
+    await operate("Resume");
+    await seeNo(".notice", "All durable runs are paused");
 
     await open("executors");
     await operateAfterDryRun("Pause work", { action: "apply", reason: "outage" }, "hold back now");

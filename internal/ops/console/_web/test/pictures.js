@@ -80,7 +80,7 @@ try {
     migrate: { fail_undo: "table orders is locked" },
     "start us": { fail: "no capacity" },
   });
-  await picture("run", "runs/deploy-v2.41", "light", 830, async (page) => {
+  await picture("run", "runs/deploy-v2.41", "light", 848, async (page) => {
     await page.waitForSelector(".notice.bad");
     await page.waitForSelector("text=undoing", { state: "detached" });
   });

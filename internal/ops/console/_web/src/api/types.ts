@@ -32,6 +32,7 @@ export interface RunCounts {
   states: Record<string, number>;
   uncounted?: number;
   missing?: string[];
+  paused?: string;
 }
 
 export interface Pause {

@@ -75,7 +75,7 @@ export function ExecutorPage({ name }: { name: string }) {
           {paused}
         </Notice>
       )}
-      <Pauses />
+      <Pauses ofTasks={name !== durableRuns} />
       {unserved.length > 0 && (
         <Notice tone="warn" title={`No worker offers ${unserved.join(", ")}`}>
           Start one that does, or cancel these tasks.

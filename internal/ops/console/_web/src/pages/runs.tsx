@@ -11,10 +11,12 @@ import { StartRun } from "../run/start";
 import { StateCounts } from "../ui/counts";
 import { Entered, Search, usePages } from "../ui/filters";
 import { Card, Heading, Loaded, Notice } from "../ui/layout";
+import { Operate } from "../ui/operation";
 import { deletionIsFinal, Repair, type RepairAction } from "../ui/repair";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 import { Elapsed, Time } from "../ui/time";
+import { durableRuns } from "./tasks";
 
 /** The filters, with the states that each selects. */
 const groups = new Map([
@@ -83,7 +85,7 @@ export function RunsPage() {
     `v1/runs?${query}` + url`&limit=50&after=${after}`,
   );
   const counts = usePoll<RunCounts>("v1/run-counts");
-  const { states, uncounted, missing } = counts.data ?? {};
+  const { states, uncounted, missing, paused } = counts.data ?? {};
 
   return (
     <>
@@ -98,6 +100,22 @@ export function RunsPage() {
         <AddPause event={event} />
         <StartRun event={event} known={[...new Set(live.data?.runs.map((run) => run.event))]} />
       </Heading>
+      {paused && (
+        <Notice
+          tone="warn"
+          title="All durable runs are paused"
+          actions={
+            <Operate
+              verb="Resume"
+              subject="all durable runs"
+              path={url`v1/executors/${durableRuns}/resume`}
+              effect="Nodes are given the waiting runs again. Pauses of events, actions and keys stay."
+            />
+          }
+        >
+          {paused}
+        </Notice>
+      )}
       <Pauses />
       <StateCounts groups={groups} counts={counts.problem ? undefined : states} value={group} onChange={setGroup}>
         {counts.problem && `No counts: ${counts.problem.message} `}

@@ -15,8 +15,8 @@ function nameOf({ event, action, key }: Pause): string {
 
 const waitingIn = (answer: object) => count((answer as { pause: Pause }).pause.waiting);
 
-/** The button that adds a pause. Its properties are filled in. */
-export function AddPause({ event, action }: { event?: string; action?: string }) {
+/** The button that adds a pause. event is filled in. */
+export function AddPause({ event }: { event?: string }) {
   return (
     <Operate
       verb="Pause work"
@@ -25,23 +25,24 @@ export function AddPause({ event, action }: { event?: string; action?: string })
       effect="Name an event or an action, a key, or both. Their durable runs and tasks are still accepted, and wait until you resume them."
       fields={[
         { name: "event", initial: event },
-        { name: "action", initial: action },
+        { name: "action" },
         { name: "key" },
         { name: "reason", required: true },
         { name: "force", label: "Also if the cluster does not know the name or key yet", checkbox: true },
       ]}
       dryRun={(answer) =>
         (answer as { changed: boolean }).changed
-          ? `Runs and tasks that it would hold back now: ${waitingIn(answer)}.`
+          ? `Runs and tasks that are ready to continue, and that it would hold back now: ${waitingIn(answer)}.`
           : "This is paused already."
       }
     />
   );
 }
 
-export function Pauses() {
+/** With ofTasks, it leaves out the pauses of events. */
+export function Pauses({ ofTasks }: { ofTasks?: boolean }) {
   const { data, problem } = usePoll<{ pauses: Pause[] }>("v1/pauses", 3000);
-  const { shown, rest } = useFirst(data?.pauses ?? [], 5, "pauses");
+  const { shown, rest } = useFirst(data?.pauses.filter((p) => !ofTasks || !p.event) ?? [], 5, "pauses");
   if (problem?.temporary === false) return <Failed problem={problem} />;
   if (shown.length === 0) return null;
 

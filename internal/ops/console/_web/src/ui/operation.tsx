@@ -46,7 +46,8 @@ export interface Field {
 type Values = Record<string, string | true | Verbatim>;
 
 const pending = new Store<Operation | undefined>(undefined);
-const confirmation = new Store("");
+/** The text that is shown for a few seconds, on whatever page. */
+export const confirmation = new Store("");
 
 export function Operate(operation: Operation) {
   const { right = "operate" } = operation;

@@ -5,6 +5,7 @@ import { refresh } from "../api/live";
 import { count, plural } from "../format";
 import { useFirst } from "./filters";
 import { Card, Notice } from "./layout";
+import { confirmation } from "./operation";
 import { Table } from "./table";
 
 interface Repaired {
@@ -92,6 +93,9 @@ function RepairForm({ title, noun, actions, link, onClose }: Props) {
       setProblem(stop.current.signal.aborted ? new Problem("You have stopped it.") : Problem.from(error));
     }
     setRunning(false);
+
+    // The form may be gone, because the page or its filter has changed.
+    if (!dry && stop.current.signal.aborted) confirmation.set(`Stopped before its end: ${action.name}`);
     refresh();
   }
 
