@@ -47,6 +47,9 @@ func (b *bench) newSite(ctx context.Context, hubs int, handlers ...distgear.Hand
 	for i := range hubs {
 		err = errors.Join(err, s.startHub(ctx, i))
 	}
+	for i := 0; i < hubs && err == nil; i++ {
+		err = s.awaitHub(ctx, i)
+	}
 	if err == nil {
 		joinCtx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
@@ -101,6 +104,10 @@ func (s *site) startHub(ctx context.Context, i int) error {
 	}
 	s.hubs[i] = s.command(ctx, args...)
 	return s.hubs[i].Start()
+}
+
+func (s *site) awaitHub(ctx context.Context, i int) error {
+	return s.command(ctx, "ready", "--wait", patience.String(), "--gateway", "http://"+s.addrs[len(s.hubs)+i]).Run()
 }
 
 // startBackup starts a backup with the default settings, and waits until it has caught up.

@@ -126,7 +126,7 @@ func (s *site) killUntil(ctx context.Context, end time.Time) (hubKills, backupKi
 		hubKills++
 		sleep(ctx, s.between(0, 2*time.Second))
 		if err = s.startHub(ctx, victim); err == nil {
-			err = s.command(ctx, "ready", "--wait", patience.String(), "--gateway", "http://"+s.addrs[len(s.hubs)+victim]).Run()
+			err = s.awaitHub(ctx, victim)
 		}
 	}
 	return hubKills, backupKills, err

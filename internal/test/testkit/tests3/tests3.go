@@ -90,11 +90,16 @@ func (s *Server) createBucket(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 
-	probe := make([]byte, 1<<20) // a small object needs no volume, and the first volume takes many seconds
-	for {
+	// The first write may succeed at once, while the following ones wait many seconds for the bucket's volumes.
+	const writes = 5
+	probe := []byte("ready")
+	for written := 0; ; {
 		made := client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}) // it may exist by now
 		_, err := client.PutObject(ctx, Bucket, "ready", bytes.NewReader(probe), int64(len(probe)), minio.PutObjectOptions{})
 		if err == nil {
+			written++
+		}
+		if written == writes {
 			return client.RemoveObject(ctx, Bucket, "ready", minio.RemoveObjectOptions{})
 		}
 
