@@ -7,7 +7,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// DurablePrefix, followed by an event's name, is the kind by which a node announces that it handles the event durably.
+// DurablePrefix begins the kind by which a node announces that it handles an event durably. The event's name follows.
 const DurablePrefix = "_durable:"
 
 // PausesLabel is the label in the offer of an owner that holds back paused steps.
