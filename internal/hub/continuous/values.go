@@ -90,7 +90,9 @@ func (c *valueCopier) copyAll(ctx context.Context, feed *backupfeed.Client, name
 		mu.Lock()
 		data, err := feed.Get(ctx, name)
 		mu.Unlock()
-		if errors.Is(err, broker.ErrNoObject) { // nothing refers to it any more
+
+		// Nothing refers to it any more. A value is empty only while the hub erases it.
+		if errors.Is(err, broker.ErrNoObject) || err == nil && len(data) == 0 {
 			return nil
 		}
 		if err != nil {
