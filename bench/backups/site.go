@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -78,11 +79,12 @@ func leave(n *distgear.Node) {
 
 // kill kills all processes before it waits for any. They may be nil, or have been killed before.
 func kill(processes ...*exec.Cmd) {
-	for _, p := range processes {
-		if p != nil && p.Process != nil {
-			_ = p.Process.Kill()
-			defer func() { _ = p.Wait() }()
-		}
+	started := slices.DeleteFunc(slices.Clone(processes), func(p *exec.Cmd) bool { return p == nil || p.Process == nil })
+	for _, p := range started {
+		_ = p.Process.Kill()
+	}
+	for _, p := range started {
+		_ = p.Wait()
 	}
 }
 
@@ -98,7 +100,7 @@ func hubName(i int) string { return fmt.Sprint("h", i) }
 
 func (s *site) startHub(ctx context.Context, i int) error {
 	n := len(s.hubs)
-	args := []string{"hub", "--name", hubName(i), "--dir", hubName(i), "--ttl", "20s", "--listen", s.addrs[i], "--http", s.addrs[n+i]}
+	args := []string{"hub", "--name", hubName(i), "--dir", hubName(i), "--ttl", "5s", "--listen", s.addrs[i], "--http", s.addrs[n+i]}
 	if n > 1 {
 		args = append(args, "--route", s.addrs[2*n+i], "--peers", strings.Join(s.addrs[2*n:], ","))
 	}

@@ -325,9 +325,9 @@ func (f *files) readSegment(ctx context.Context, history string, n segmentName) 
 	return s, err
 }
 
-func (f *files) writeSegment(ctx context.Context, history string, s *segment) (segmentName, error) {
+func (f *files) writeSegment(ctx context.Context, history string, s *segment) error {
 	name, data := s.encode()
-	return name, f.write(ctx, name.file(history), data)
+	return f.write(ctx, name.file(history), data)
 }
 
 // readPoint returns the files of a point's values.

@@ -404,7 +404,7 @@ func (f *follower) commit(ctx context.Context, records []backupfeed.Record, next
 	}
 
 	if len(records) > 0 {
-		if _, err := f.files.writeSegment(ctx, f.id, &segment{f.head.Mark, f.values.unnamed, records}); err != nil {
+		if err := f.files.writeSegment(ctx, f.id, &segment{f.head.Mark, f.values.unnamed, records}); err != nil {
 			return err
 		}
 		f.head, f.values.unnamed = next, nil // the segment counts even if the head fails

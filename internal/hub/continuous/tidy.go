@@ -114,7 +114,7 @@ func (h *history) cut(ctx context.Context, name segmentName, first uint64) error
 			return err
 		}
 		s.dropBefore(first)
-		if _, err := h.writeSegment(ctx, h.id, &s); err != nil {
+		if err := h.writeSegment(ctx, h.id, &s); err != nil {
 			return err
 		}
 	}
@@ -159,7 +159,7 @@ func (h *history) mergeAll(ctx context.Context, names []segmentName) error {
 		return err
 	}
 
-	if _, err := h.writeSegment(ctx, h.id, &merged); err != nil {
+	if err := h.writeSegment(ctx, h.id, &merged); err != nil {
 		return err
 	}
 	return inParallel(names, func(s segmentName) error { return h.Delete(ctx, s.file(h.id)) })

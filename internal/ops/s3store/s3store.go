@@ -90,7 +90,7 @@ func parseURL(dest string) (bucket, prefix string, err error) {
 	}
 	elements := strings.FieldsFunc(rest, func(r rune) bool { return r == '/' })
 	if slices.Contains(elements, ".") || slices.Contains(elements, "..") {
-		return "", "", fmt.Errorf("the path %q in the bucket has the element . or ..", rest)
+		return "", "", fmt.Errorf("the path %q in the bucket has the element . or .., which S3 does not resolve", rest)
 	}
 	for _, e := range elements {
 		prefix += e + "/"

@@ -49,7 +49,7 @@ func Start(ctx context.Context, dir string, addrs []string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close()
+	defer func() { _ = log.Close() }() // the server has its own descriptor
 
 	args := []string{
 		"-logtostderr=true", "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
