@@ -61,7 +61,16 @@ func (l *Ledger) Erase(ctx context.Context, padding func() []byte) error {
 	if err != nil {
 		return err
 	}
-	return await(func() bool { return !l.mustErase() && l.purgeBefore == 0 }, func() {})
+
+	var needsRound bool
+	return await(func() bool {
+		needsRound = l.snapshotDue()
+		return !l.mustErase() && l.purgeBefore == 0
+	}, func() {
+		if needsRound {
+			_ = l.Submit(nil) // a snapshot begins only after a round; the next turn tries again
+		}
+	})
 }
 
 // mustErase reports whether Erase waits for a snapshot.
