@@ -3,8 +3,8 @@
 // A Follower copies a cluster's log and large values into a Store. Open reads such a store, and Backup.Select returns
 // the records and values that restore one moment.
 //
-// A history is an unbroken sequence of records. A new one begins after a gap, and after the cluster was restored to an
-// earlier moment. A store has these files:
+// A history is an unbroken sequence of records. A new one begins after a gap, and after each restore of the
+// cluster. A store has these files:
 //
 //	backup.json                                  the cluster, and the latest history
 //	heads/HISTORY                                where the history ends
@@ -76,11 +76,19 @@ type head struct {
 	Mark    []byte `json:"mark"`    // of that record
 	Through int64  `json:"through"` // the history has all that was acknowledged until then
 
+	Clocks clocks `json:"clocks"`
+
 	HasPoint bool `json:"has_point"` // so a history without one has lost it
 
 	Snapshots replica.SnapshotFinder `json:"snapshots"`
 	Values    broker.ObjectCursor    `json:"values"`    // all values before it were copied
 	ValuesAt  int64                  `json:"values_at"` // when none followed it
+}
+
+// clocks has the latest readings of the hubs' clocks, in ns.
+type clocks struct {
+	// Log is when the last record was stored. All replicas of a log agree on it, but a restore stores the record anew.
+	Log int64 `json:"log"`
 }
 
 // extend moves the head over records, of which it skips those that it has.
@@ -120,10 +128,12 @@ type segment struct {
 	previous []byte // the mark of the record before the first; empty at the beginning of a history
 	values   []string
 	records  []backupfeed.Record
+	clocks   clocks // at the last record
 }
 
 func (s *segment) encode() (segmentName, []byte) {
 	b := appendTexts(binenc.AppendBytes(nil, s.previous), s.values)
+	b = binary.AppendUvarint(b, uint64(s.clocks.Log))
 	for _, r := range s.records {
 		b = backupfeed.AppendRecord(b, r)
 	}
@@ -134,6 +144,7 @@ func (s *segment) encode() (segmentName, []byte) {
 func parseSegment(n segmentName, b []byte) (s segment, ok bool) {
 	r := binenc.NewReader(b)
 	s.previous, s.values = r.Bytes(), readTexts(&r)
+	s.clocks = clocks{r.Int()}
 	s.records, ok = backupfeed.ParseRecords(r.Rest())
 	return s, ok && len(s.records) > 0 && s.records[0].Seq == n.first && s.records[len(s.records)-1].Seq == n.last
 }

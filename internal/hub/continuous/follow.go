@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/hub/backupfeed"
-	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
@@ -234,12 +233,22 @@ func (f *follower) continueHistory(ctx context.Context, h *history) error {
 		return err
 	}
 
+	if last == 0 {
+		return breach("the history has no record that shows which cluster has begun it")
+	}
+
 	head := h.head
-	if head.Last == 0 && len(h.segments) > 0 {
+	if head.Last == 0 {
 		head.First, head.Last = h.segments[0].first, h.segments[0].first-1
 	}
 	if head.Last < last {
-		if err := h.walk(ctx, head.Last+1, last, func(s *segment) error { return head.extend(s.records) }); err != nil {
+		err := h.walk(ctx, head.Last+1, last, func(s *segment) error {
+			if len(s.records) > 0 {
+				head.Clocks = s.clocks
+			}
+			return head.extend(s.records)
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -304,12 +313,9 @@ func (f *follower) step(ctx context.Context) (isBehind bool, err error) {
 	}
 	f.Feed.Progress.Needs = max(f.head.Last, 1)
 
-	records, position, err := f.readRecords(ctx)
-	if err != nil {
-		return false, err
-	}
 	next := f.head
-	if err := next.extend(records); err != nil {
+	records, position, err := f.readRecords(ctx, &next)
+	if err != nil {
 		return false, err
 	}
 	if isBehind = next.Last < position.Last; !isBehind {
@@ -334,11 +340,10 @@ func (f *follower) step(ctx context.Context) (isBehind bool, err error) {
 	return false, f.askForSnapshot(ctx, position)
 }
 
-// readRecords returns the records after the head, up to about segmentBytes.
-func (f *follower) readRecords(ctx context.Context) (all []backupfeed.Record, first backupfeed.Position, err error) {
-	last, mark, latest := f.head.Last, f.head.Mark, f.head.Through
-	for size := 0; size < segmentBytes && (first.Last == 0 || last < first.Last); {
-		records, position, err := f.readAfter(ctx, last, mark)
+// readRecords returns the records after a head, up to about segmentBytes, and moves the head over them.
+func (f *follower) readRecords(ctx context.Context, h *head) (all []backupfeed.Record, first backupfeed.Position, err error) {
+	for size := 0; size < segmentBytes && (first.Last == 0 || h.Last < first.Last); {
+		records, position, err := f.readAfter(ctx, h)
 		if err != nil {
 			return nil, first, err
 		}
@@ -347,18 +352,24 @@ func (f *follower) readRecords(ctx context.Context) (all []backupfeed.Record, fi
 		}
 
 		// Times never go back within a history, although the hubs' clocks differ.
+		latest := h.Through
 		for i := range records {
-			latest = max(latest, records[i].Time)
-			records[i].Time, size = latest, size+len(records[i].Data)
+			r := &records[i]
+			h.Clocks.Log = r.Time
+			latest = max(latest, r.Time)
+			r.Time, size = latest, size+len(r.Data)
 		}
-		end := records[len(records)-1]
-		all, last, mark = append(all, records...), end.Seq, replica.Mark(end.Data)
+		if err := h.extend(records); err != nil {
+			return nil, first, err
+		}
+		all = append(all, records...)
 	}
 	return all, first, nil
 }
 
-// readAfter returns records that follow the one with the number last and a mark. With 0 it returns the oldest ones.
-func (f *follower) readAfter(ctx context.Context, last uint64, mark []byte) ([]backupfeed.Record, backupfeed.Position, error) {
+// readAfter returns records that follow a head. For an empty head it returns the oldest ones.
+func (f *follower) readAfter(ctx context.Context, h *head) ([]backupfeed.Record, backupfeed.Position, error) {
+	last := h.Last
 	records, position, err := f.Feed.Records(ctx, last, last != 0)
 	if position.Began != 0 {
 		err = cmp.Or(f.checkLog(position), err)
@@ -369,7 +380,7 @@ func (f *follower) readAfter(ctx context.Context, last uint64, mark []byte) ([]b
 		return nil, position, breach("there is a gap: the hub has purged records before the backup could copy them")
 	case err != nil || last == 0:
 		return records, position, err
-	case len(records) > 0 && bytes.Equal(records[0].Data, mark):
+	case len(records) > 0 && bytes.Equal(records[0].Data, h.Mark) && records[0].Time == h.Clocks.Log:
 		f.shorterAt = time.Time{}
 		return records[1:], position, nil
 	case len(records) == 0 && position.Last >= last:
@@ -378,7 +389,7 @@ func (f *follower) readAfter(ctx context.Context, last uint64, mark []byte) ([]b
 		f.shorterAt = cmp.Or(f.shorterAt, time.Now())
 		return nil, position, errors.New("the hub's log is shorter than the backup")
 	}
-	return nil, position, breach("the cluster was restored to an earlier moment")
+	return nil, position, breach("the cluster was restored")
 }
 
 // copyValues copies the values that the records up to the next head may refer to.
@@ -404,7 +415,7 @@ func (f *follower) commit(ctx context.Context, records []backupfeed.Record, next
 	}
 
 	if len(records) > 0 {
-		if err := f.files.writeSegment(ctx, f.id, &segment{f.head.Mark, f.values.unnamed, records}); err != nil {
+		if err := f.files.writeSegment(ctx, f.id, &segment{f.head.Mark, f.values.unnamed, records, next.Clocks}); err != nil {
 			return err
 		}
 		f.head, f.values.unnamed = next, nil // the segment counts even if the head fails

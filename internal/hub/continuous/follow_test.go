@@ -367,13 +367,13 @@ func TestFollow_AfterARestore(t *testing.T) {
 	again, restored, info := restore(t, dest, hub.RestoreConfig{})
 	wantWord(t, restored, "better")
 
-	// A restore of the last moment loses nothing, so its history continues.
+	// A restore of the last moment begins a history too, since the old cluster may still run.
 	setWord(t, restored, "best")
 	f = follow(t, again.URL(), dest, hub.FollowConfig{})
 	f.catchUp()
 	_, restored, latest := restore(t, dest, hub.RestoreConfig{})
 	wantWord(t, restored, "best")
-	if latest.Moment.History != info.Moment.History || info.Moment.History == oldInfo.Moment.History {
+	if latest.Moment.History == info.Moment.History || info.Moment.History == oldInfo.Moment.History {
 		t.Errorf("the histories are %s, %s and %s", oldInfo.Moment.History, info.Moment.History, latest.Moment.History)
 	}
 

@@ -153,6 +153,7 @@ func (h *history) mergeAll(ctx context.Context, names []segmentName) error {
 			merged.previous = s.previous
 		}
 		merged.values, merged.records = append(merged.values, s.values...), append(merged.records, s.records...)
+		merged.clocks = s.clocks
 		return nil
 	})
 	if err != nil {

@@ -1,0 +1,72 @@
+package continuous_test
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/hub/continuous"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+)
+
+// The old site is cut off from the store, a copy of it takes over, and the old site returns.
+func TestFollow_TwoClustersNeverShareAHistory(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"continuous", "whole"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			h, dest := startHub(t, ""), t.TempDir()
+			n := join(t, h.URL())
+			store := &faultyStore{Dir: continuous.Dir(dest)}
+			old := follow(t, h.URL(), dest, hub.FollowConfig{Store: store})
+			old.catchUp()
+			store.refuse("")
+			testkit.Eventually(t, "the old site is cut off", func() bool { return old.hasLogged(errAbsent.Error()) })
+
+			from := dest
+			if kind == "whole" {
+				from = filepath.Join(t.TempDir(), "whole")
+				must.OK(t, hub.Backup(within(t), from, hub.BackupConfig{URLs: h.URL(), Logger: quiet()}))
+			}
+			h2, n2, _ := restore(t, from, hub.RestoreConfig{})
+			setWord(t, n2, "new site")
+			f := follow(t, h2.URL(), dest, hub.FollowConfig{})
+			f.catchUp()
+			setWord(t, n, "old site")
+			store.set(nil)
+			old.catchUp()
+
+			all := spans(t, dest)
+			if len(all) != 2 {
+				t.Fatalf("the histories are %v", all)
+			}
+			slices.SortFunc(all, func(a, b continuous.Span) int { return a.From.Compare(b.From) })
+			wantText(t, failedRestore(t, dest, hub.RestoreConfig{}), "--history")
+			for i, word := range []string{"old site", "new site"} {
+				_, restored, _ := restore(t, dest, hub.RestoreConfig{History: all[i].History})
+				wantWord(t, restored, word)
+			}
+		})
+	}
+}
+
+// refuse makes the writes of the files with a prefix fail.
+func (s *faultyStore) refuse(prefix string) {
+	s.set(func(_ context.Context, name string, write func() error) error {
+		if strings.HasPrefix(name, prefix) {
+			return errAbsent
+		}
+		return write()
+	})
+}
+
+func spans(t *testing.T, dest string) []continuous.Span {
+	t.Helper()
+	b, err := continuous.Open(within(t), continuous.Dir(dest))
+	must.OK(t, err)
+	return b.Spans()
+}
