@@ -46,6 +46,9 @@ func judgeBackups(backups []backupfeed.Backup, now time.Time) (all []ledger.Back
 		if b.Through != 0 {
 			since = time.Unix(0, b.Through)
 		}
+		if since.After(now) && !b.Heard.IsZero() { // a clock was ahead
+			since = b.Heard
+		}
 		all = append(all, ledger.BackupStatus{Name: b.Name, Age: max(now.Sub(since), 0)})
 	}
 	hasCurrent := slices.ContainsFunc(all, func(b ledger.BackupStatus) bool { return b.Age < lateBackup })

@@ -23,6 +23,7 @@ func TestJudgeBackups(t *testing.T) {
 		{[]backupfeed.Backup{aged(time.Hour, false)}, `"s3://b" is 1h0m0s old`, false},
 		{[]backupfeed.Backup{aged(time.Hour, true)}, "was stopped", true},
 		{[]backupfeed.Backup{aged(time.Hour, false), aged(time.Second, false)}, "is 1h0m0s old", true},
+		{[]backupfeed.Backup{{Progress: aged(-24*time.Hour, false).Progress, Heard: now.Add(-time.Hour)}}, "is 1h0m0s old", false},
 		{[]backupfeed.Backup{{First: now.Add(-time.Hour)}}, "cannot restore anything yet", false},
 	} {
 		all, problems := judgeBackups(c.backups, now)

@@ -134,7 +134,7 @@ func (s *Server) recordProgress(q *request) (isHolder bool) {
 	if q.Op != opReport {
 		b.Heard = time.Now()
 	}
-	p.Through = max(p.Through, b.Through) // a client that has just started does not know it yet
+	p.Through = cmp.Or(p.Through, b.Through) // a client that has just started does not know it yet
 	b.Progress, b.client = p, q.From
 	return true
 }

@@ -3,8 +3,8 @@
 // A Follower copies a cluster's log and large values into a Store. Open reads such a store, and Backup.Select returns
 // the records and values that restore one moment.
 //
-// A history is an unbroken sequence of records. A new one begins after a gap, and after each restore of the
-// cluster. A store has these files:
+// A history is an unbroken sequence of records. A new one begins after a gap, after each restore of the
+// cluster, and after a hub's clock was set back. A store has these files:
 //
 //	backup.json                                  the cluster, and the latest history
 //	heads/HISTORY                                where the history ends
@@ -76,7 +76,10 @@ type head struct {
 	Mark    []byte `json:"mark"`    // of that record
 	Through int64  `json:"through"` // the history has all that was acknowledged until then
 
-	Clocks clocks `json:"clocks"`
+	Clocks  clocks `json:"clocks"`
+	Initial uint64 `json:"initial"` // the hub's last record when the history began
+	FellTo  int64  `json:"fell_to"` // not 0: the history has ended because a clock was set back to this time
+	Written int64  `json:"written"` // by the Follower's clock; it never decreases
 
 	HasPoint bool `json:"has_point"` // so a history without one has lost it
 
@@ -89,6 +92,40 @@ type head struct {
 type clocks struct {
 	// Log is when the last record was stored. All replicas of a log agree on it, but a restore stores the record anew.
 	Log int64 `json:"log"`
+
+	// Writer is the highest reading of the ledger's writer, which may be another hub than the log's leader.
+	Writer int64 `json:"writer"`
+}
+
+// clockSlack is how far a clock may fall within a history, as it may in a failover.
+const clockSlack = 2 * time.Second
+
+// A clockFall is the time to which a hub's clock was set back.
+type clockFall int64
+
+func (c clockFall) Error() string { return "a hub's clock was set back to " + printable(int64(c)) }
+
+// readWriterClock notes a reading of the writer's clock, or returns a clockFall. Each clock is compared only with
+// itself: a constant difference between two hubs must not end every history.
+func (h *head) readWriterClock(now int64) error {
+	if now < h.Clocks.Writer-int64(clockSlack) {
+		return clockFall(now)
+	}
+	h.Clocks.Writer = max(h.Clocks.Writer, now)
+	return nil
+}
+
+// readLogClock notes when the next record was stored, and returns its moment or a clockFall.
+func (h *head) readLogClock(r *backupfeed.Record) (moment int64, err error) {
+	previous := h.Clocks.Log
+	h.Clocks.Log = r.Time
+	switch {
+	case r.Seq <= h.Initial: // it may be from the leap that has ended the previous history
+		return min(r.Time, h.Clocks.Writer), nil
+	case r.Time < previous-int64(clockSlack):
+		return 0, clockFall(r.Time)
+	}
+	return r.Time, nil
 }
 
 // extend moves the head over records, of which it skips those that it has.
@@ -134,6 +171,7 @@ type segment struct {
 func (s *segment) encode() (segmentName, []byte) {
 	b := appendTexts(binenc.AppendBytes(nil, s.previous), s.values)
 	b = binary.AppendUvarint(b, uint64(s.clocks.Log))
+	b = binary.AppendUvarint(b, uint64(s.clocks.Writer))
 	for _, r := range s.records {
 		b = backupfeed.AppendRecord(b, r)
 	}
@@ -144,7 +182,7 @@ func (s *segment) encode() (segmentName, []byte) {
 func parseSegment(n segmentName, b []byte) (s segment, ok bool) {
 	r := binenc.NewReader(b)
 	s.previous, s.values = r.Bytes(), readTexts(&r)
-	s.clocks = clocks{r.Int()}
+	s.clocks = clocks{r.Int(), r.Int()}
 	s.records, ok = backupfeed.ParseRecords(r.Rest())
 	return s, ok && len(s.records) > 0 && s.records[0].Seq == n.first && s.records[len(s.records)-1].Seq == n.last
 }

@@ -104,6 +104,9 @@ func Follow(ctx context.Context, cfg Config) error {
 	for ctx.Err() == nil {
 		began := time.Now()
 		isBehind, err := f.step(ctx)
+		if fall, ok := errors.AsType[clockFall](err); ok {
+			err = f.endAtFall(ctx, fall)
+		}
 		if why, ok := errors.AsType[breach](err); ok {
 			f.Logger.Warn("the backup begins a new history", "why", string(why), "after", f.id)
 			isBehind, err = true, f.beginHistory(ctx)
@@ -233,6 +236,9 @@ func (f *follower) continueHistory(ctx context.Context, h *history) error {
 		return err
 	}
 
+	if h.head.FellTo != 0 {
+		return breach(clockFall(h.head.FellTo).Error())
+	}
 	if last == 0 {
 		return breach("the history has no record that shows which cluster has begun it")
 	}
@@ -283,19 +289,33 @@ func (h *history) checkLatest(last uint64) error {
 	return h.checkListed(first, last)
 }
 
+// endAtFall notes in the head that the history's last times are wrong, and then returns a breach.
+func (f *follower) endAtFall(ctx context.Context, fall clockFall) error {
+	f.Feed.Progress.Through = min(f.Feed.Progress.Through, int64(fall))
+	next := f.head
+	next.FellTo = int64(fall)
+	return cmp.Or(f.writeHead(ctx, next), error(breach(fall.Error())))
+}
+
 // beginHistory begins a history at the oldest record that the hub has.
 func (f *follower) beginHistory(ctx context.Context) error {
 	f.id = "" // after a failure, resume finds the breach again
+	position, err := f.Feed.Position(ctx)
+	if err != nil {
+		return err
+	}
+
+	empty := head{Clocks: clocks{Writer: position.Time}, Initial: position.Last, Written: time.Now().UnixNano()}
 	m := f.marker
 	m.Latest = time.Now().UTC().Format(historyLayout) + "-" + strings.ToLower(rand.Text()[:6])
-	if err := f.files.writeHead(ctx, m.Latest, head{}); err != nil {
+	if err := f.files.writeHead(ctx, m.Latest, empty); err != nil {
 		return err
 	}
 	if err := f.files.writeMarker(ctx, m); err != nil {
 		return err
 	}
 
-	f.marker, f.id, f.head, f.point, f.firstPoint = m, m.Latest, head{}, point{}, point{}
+	f.marker, f.id, f.head, f.point, f.firstPoint = m, m.Latest, empty, point{}, point{}
 	f.values, f.shorterAt = valueCopier{files: f.files, history: f.id, copied: map[string]string{}}, time.Time{}
 	f.Logger.Info("the backup begins", "history", f.id)
 	return nil
@@ -347,6 +367,9 @@ func (f *follower) readRecords(ctx context.Context, h *head) (all []backupfeed.R
 		if err != nil {
 			return nil, first, err
 		}
+		if err := h.readWriterClock(position.Time); err != nil {
+			return nil, first, err
+		}
 		if first = cmp.Or(first, position); len(records) == 0 {
 			break
 		}
@@ -355,8 +378,11 @@ func (f *follower) readRecords(ctx context.Context, h *head) (all []backupfeed.R
 		latest := h.Through
 		for i := range records {
 			r := &records[i]
-			h.Clocks.Log = r.Time
-			latest = max(latest, r.Time)
+			moment, err := h.readLogClock(r)
+			if err != nil {
+				return nil, first, err
+			}
+			latest = max(latest, moment)
 			r.Time, size = latest, size+len(r.Data)
 		}
 		if err := h.extend(records); err != nil {
@@ -424,7 +450,7 @@ func (f *follower) commit(ctx context.Context, records []backupfeed.Record, next
 }
 
 func (f *follower) writeHead(ctx context.Context, next head) error {
-	f.headWritten = time.Time{}
+	f.headWritten, next.Written = time.Time{}, max(next.Written, time.Now().UnixNano())
 	if err := f.files.writeHead(ctx, f.id, next); err != nil {
 		return err
 	}
@@ -441,6 +467,15 @@ func (f *follower) addPoint(ctx context.Context) error {
 		}
 		position, err := f.Feed.Position(ctx)
 		if err != nil {
+			return err
+		}
+
+		// The head gets this reading first, so a leap in the point's time is noticed.
+		next := f.head
+		if err := next.readWriterClock(position.Time); err != nil {
+			return err
+		}
+		if err := f.writeHead(ctx, next); err != nil {
 			return err
 		}
 
@@ -463,7 +498,7 @@ func (f *follower) addPoint(ctx context.Context) error {
 func (f *follower) publishProgress() {
 	p := &f.Feed.Progress
 	p.Needs = max(f.head.Last, 1)
-	if f.isRestorable() && f.head.Through > p.Through {
+	if f.isRestorable() && f.head.Through != p.Through {
 		p.Through = f.head.Through
 		f.Stored(time.Unix(0, p.Through))
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/hub/continuous"
@@ -69,4 +70,33 @@ func spans(t *testing.T, dest string) []continuous.Span {
 	b, err := continuous.Open(within(t), continuous.Dir(dest))
 	must.OK(t, err)
 	return b.Spans()
+}
+
+func TestFollow_ClockLeaps(t *testing.T) {
+	t.Parallel()
+	h, dest := startHub(t, ""), t.TempDir()
+	n := join(t, h.URL())
+	setWord(t, n, "early")
+	f := follow(t, h.URL(), dest, hub.FollowConfig{})
+	early := f.catchUp()
+	setWord(t, n, "before")
+	f.catchUp()
+	must.OK(t, f.stop())
+
+	must.OK(t, continuous.LeapClock(within(t), continuous.Dir(dest), 24*time.Hour))
+	setWord(t, n, "during")
+	during := time.Now()
+	f = follow(t, h.URL(), dest, hub.FollowConfig{})
+	if through := f.catchUp(); time.Until(through) > time.Hour {
+		t.Errorf("the backup claims to reach %v", through)
+	}
+	setWord(t, n, "after")
+	after := time.Now()
+	f.catchUp()
+
+	for at, word := range map[time.Time]string{early: "early", after: "after", {}: "after"} {
+		_, restored, _ := restore(t, dest, hub.RestoreConfig{At: at})
+		wantWord(t, restored, word)
+	}
+	wantText(t, failedRestore(t, dest, hub.RestoreConfig{At: during}), "does not have that moment")
 }

@@ -65,10 +65,24 @@ func (b *Backup) Spans() (spans []Span) {
 		if points := h.usablePoints(); len(points) > 0 {
 			last, through := h.end()
 			from, to := points[0].time, max(through, points[len(points)-1].time)
+			if h.head.FellTo != 0 {
+				to = h.lastTimeBefore(h.head.FellTo)
+			}
 			spans = append(spans, Span{h.id, time.Unix(0, from).UTC(), time.Unix(0, to).UTC(), points[0].record, last, from, to, h})
 		}
 	}
 	return spans
+}
+
+// lastTimeBefore returns the latest time of a segment that is not after limit, or 0. If a clock has fallen to limit, it
+// may have leapt ahead right after that segment.
+func (h *history) lastTimeBefore(limit int64) (last int64) {
+	for _, s := range h.segments {
+		if s.time <= limit {
+			last = max(last, s.time)
+		}
+	}
+	return last
 }
 
 // A Target says what to restore. The zero value means the last moment.
@@ -84,7 +98,7 @@ func (t Target) isLatest() bool { return t.At.IsZero() && t.Before == 0 }
 type Selection struct {
 	History string
 	Last    uint64
-	Moment  time.Time // for Target.Before it is set by Read
+	Moment  time.Time // if it is zero, Read sets it
 
 	history *history
 	first   uint64
@@ -112,6 +126,8 @@ func (b *Backup) Select(ctx context.Context, t Target) (*Selection, error) {
 		if s.Last, err = h.lastAt(ctx, t.At.UnixNano(), points[len(points)-1].record); err != nil {
 			return nil, h.explain(err)
 		}
+	case h.head.FellTo != 0: // its last records are after the span
+		s.Moment = time.Time{}
 	}
 
 	p := points[len(points)-1]
@@ -145,7 +161,7 @@ func (b *Backup) findSpan(t Target) (Span, error) {
 
 	var latest Span
 	for _, s := range spans {
-		if s.toNs > latest.toNs {
+		if s.toNs >= latest.toNs {
 			latest = s
 		}
 	}
@@ -156,7 +172,10 @@ func (b *Backup) findSpan(t Target) (Span, error) {
 		case !t.At.IsZero():
 			return t.At.Before(s.From) || t.At.After(s.To)
 		}
-		return s.toNs < latest.fromNs // if two overlap, two clusters have written at once, and either may be the wanted one
+
+		// If two overlap, two clusters have written at once, and either may be the wanted one. Clocks may be wrong, so
+		// the one that was begun last always counts.
+		return s.toNs < latest.fromNs && s.History != latest.History && s.History != b.latest
 	})
 	if len(spans) == 1 {
 		return spans[0], nil

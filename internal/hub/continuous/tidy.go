@@ -55,7 +55,11 @@ func (f *files) expireOther(ctx context.Context, id string, cutoff int64, isLate
 		return err
 	}
 	begun, _ := time.Parse(historyLayout, id[:min(len(id), len(historyLayout))])
-	if _, through := h.end(); isLatest || max(through, begun.UnixNano()) >= cutoff {
+	_, through := h.end()
+	if h.head.FellTo != 0 { // it may claim to reach far into the future
+		through = h.head.Written
+	}
+	if isLatest || max(through, begun.UnixNano()) >= cutoff {
 		return h.expire(ctx, cutoff)
 	}
 
