@@ -48,7 +48,8 @@ type RestoreConfig struct {
 	At     time.Time // by the hub's clock
 	Before uint64    // the number of the first record to leave out
 
-	// History is needed only if two clusters have written to one backup at that moment. The error then lists the choices.
+	// History is needed only if two clusters have written to one backup at that moment, or if the latest history cannot
+	// restore anything yet. The error then lists the choices.
 	History string
 
 	// Store has the continuous backup, and Restore's from only names it in errors. Nil means the directory from.

@@ -100,3 +100,27 @@ func TestFollow_ClockLeaps(t *testing.T) {
 	}
 	wantText(t, failedRestore(t, dest, hub.RestoreConfig{At: during}), "does not have that moment")
 }
+
+// While the history after a rollback is incomplete, a restore does not fall back to the one that was rolled back.
+func TestRestore_LatestHistoryIsIncomplete(t *testing.T) {
+	t.Parallel()
+	h, dest := startHub(t, ""), t.TempDir()
+	old := follow(t, h.URL(), dest, hub.FollowConfig{})
+	good := old.catchUp()
+	setWord(t, join(t, h.URL()), "bad")
+	old.catchUp()
+	must.OK(t, old.stop())
+
+	rolledBack, _, _ := restore(t, dest, hub.RestoreConfig{At: good})
+	store := &faultyStore{Dir: continuous.Dir(dest)}
+	store.refuse("points/")
+	f := follow(t, rolledBack.URL(), dest, hub.FollowConfig{Store: store})
+	testkit.Eventually(t, "the new history has begun", func() bool { return f.hasLogged(errAbsent.Error()) })
+
+	abandoned := spans(t, dest)[0]
+	for _, cfg := range []hub.RestoreConfig{{}, {Before: abandoned.Last}} {
+		wantText(t, failedRestore(t, dest, cfg), "cannot restore anything yet", "--history", abandoned.History)
+	}
+	_, restored, _ := restore(t, dest, hub.RestoreConfig{History: abandoned.History})
+	wantWord(t, restored, "bad")
+}

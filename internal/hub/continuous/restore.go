@@ -177,7 +177,10 @@ func (b *Backup) findSpan(t Target) (Span, error) {
 		// the one that was begun last always counts.
 		return s.toNs < latest.fromNs && s.History != latest.History && s.History != b.latest
 	})
-	if len(spans) == 1 {
+
+	// After a rollback, the older history is the one that the operator has abandoned. Only a moment says which is meant.
+	isGuess := t.History == "" && t.At.IsZero() && !slices.ContainsFunc(all, func(s Span) bool { return s.History == b.latest })
+	if len(spans) == 1 && !isGuess {
 		return spans[0], nil
 	}
 
@@ -185,8 +188,11 @@ func (b *Backup) findSpan(t Target) (Span, error) {
 	for _, s := range all {
 		list.WriteString("\n  " + s.String())
 	}
-	if len(spans) == 0 {
+	switch {
+	case len(spans) == 0:
 		return Span{}, fmt.Errorf("it does not have that moment, record or history. It can restore:%s", &list)
+	case isGuess:
+		return Span{}, fmt.Errorf("its latest history, %s, cannot restore anything yet, and the cluster may have been rolled back since the others: wait for the backup, or choose one with --history%s", b.latest, &list)
 	}
 	return Span{}, fmt.Errorf("several histories fit, because a restored cluster has written to the same backup: choose one with --history%s", &list)
 }
