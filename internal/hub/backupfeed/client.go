@@ -1,11 +1,13 @@
 package backupfeed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -32,6 +34,9 @@ type Client struct {
 	id, number  uint64
 	parts       chan part
 	unsubscribe func()
+
+	// listed has the names of the latest List or ValuesAfter, each with the cursor of its page.
+	listed map[string]broker.ObjectCursor
 }
 
 // NewClient returns a client of the cluster with a prefix. After nil, the caller must call Close.
@@ -154,6 +159,10 @@ func (c *Client) Records(ctx context.Context, from uint64, onlyMark bool) ([]Rec
 // ValuesAfter returns a page of the large values that were put after a cursor, and still exist.
 func (c *Client) ValuesAfter(ctx context.Context, after broker.ObjectCursor) (Values, Position, error) {
 	a, err := c.call(ctx, request{Op: opValues, After: after})
+	c.listed = map[string]broker.ObjectCursor{}
+	for _, name := range a.Names {
+		c.listed[name] = after
+	}
 	return a.Values, a.Position, err
 }
 
@@ -195,19 +204,34 @@ func (c *Client) Read(ctx context.Context, from uint64, f func(seq uint64, data 
 
 // List implements broker.CopySource. It sets only the names.
 func (c *Client) List(ctx context.Context) (all []broker.ObjectInfo, err error) {
+	c.listed = map[string]broker.ObjectCursor{}
 	for a := (answer{}); !a.Done; {
-		if a, err = c.callPatiently(ctx, request{Op: opValues, After: a.Next}); err != nil {
+		after := a.Next
+		if a, err = c.callPatiently(ctx, request{Op: opValues, After: after}); err != nil {
 			return nil, err
 		}
 		for _, name := range a.Names {
-			all = append(all, broker.ObjectInfo{Name: name})
+			all, c.listed[name] = append(all, broker.ObjectInfo{Name: name}), after
 		}
 	}
 	return all, nil
 }
 
-// Get implements broker.CopySource.
+// Get implements broker.CopySource. For a name of the latest List or ValuesAfter, broker.ErrNoObject means that the
+// value was deleted.
 func (c *Client) Get(ctx context.Context, name string) ([]byte, error) {
-	a, err := c.callPatiently(ctx, request{Op: opValue, Name: name})
-	return a.body, err
+	for range failoverTries {
+		a, err := c.callPatiently(ctx, request{Op: opValue, Name: name})
+		after, wasListed := c.listed[name]
+		if !errors.Is(err, broker.ErrNoObject) || !wasListed {
+			return a.body, err
+		}
+
+		// Any replica may have answered, but the leader makes the lists. A page only loses names, so one is enough.
+		page, listErr := c.callPatiently(ctx, request{Op: opValues, After: after})
+		if listErr != nil || !slices.Contains(page.Names, name) {
+			return nil, cmp.Or(listErr, err)
+		}
+	}
+	return nil, fmt.Errorf("a replica of the large values lags: %w", broker.ErrUnavailable)
 }

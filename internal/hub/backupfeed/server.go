@@ -32,7 +32,9 @@ const (
 	firstAttempt = time.Second
 	lastAttempt  = time.Minute
 
-	// A page of values ends at either bound, so that copying it takes far less time than the hub keeps a value.
+	// A page of values ends at any of these bounds, so that copying it takes far less time than the hub keeps a value,
+	// and listing it again is cheap.
+	pageNames      = 256
 	pageNameBytes  = 256 << 10
 	pageValueBytes = 256 << 20
 )
@@ -320,7 +322,7 @@ func (w *writer) listValues(ctx context.Context, after broker.ObjectCursor) (v V
 			v.Names = append(v.Names, o.Name)
 			nameBytes, valueBytes = nameBytes+uint64(len(o.Name)), valueBytes+o.Size
 		}
-		return nameBytes < pageNameBytes && valueBytes < pageValueBytes
+		return len(v.Names) < pageNames && nameBytes < pageNameBytes && valueBytes < pageValueBytes
 	})
 	return v, err
 }
