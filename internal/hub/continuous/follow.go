@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -143,15 +144,28 @@ func Follow(ctx context.Context, cfg Config) error {
 
 // pause waits, and keeps the lease on the store meanwhile.
 func (f *follower) pause(ctx context.Context, d time.Duration) {
-	for end := time.Now().Add(d); time.Now().Before(end); {
+	end := time.NewTimer(d)
+	defer end.Stop()
+	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(time.Until(end), backupfeed.Lease/3)):
-		}
-		if time.Now().Before(end) {
+		case <-end.C:
+			return
+		case <-time.After(backupfeed.Lease / 3):
 			_, _ = f.Feed.Position(ctx) // the next step meets the error again
 		}
+	}
+}
+
+// keepLease renews the lease on the store until stop is called. The caller must not use Feed meanwhile.
+func (f *follower) keepLease(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() { f.pause(ctx, math.MaxInt64) })
+	return func() {
+		cancel()
+		renewing.Wait()
 	}
 }
 
@@ -220,6 +234,7 @@ func (f *follower) resume(ctx context.Context) error {
 		return f.beginHistory(ctx)
 	}
 
+	defer f.keepLease(ctx)() // listing a large store takes longer than a lease lasts
 	h, err := f.files.loadHistory(ctx, f.marker.Latest)
 	if err == nil {
 		err = f.continueHistory(ctx, h)

@@ -2,6 +2,7 @@ package continuous_test
 
 import (
 	"context"
+	"iter"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/hub/backupfeed"
 	"github.com/distgear/distgear/internal/hub/continuous"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
@@ -123,4 +125,45 @@ func TestRestore_LatestHistoryIsIncomplete(t *testing.T) {
 	}
 	_, restored, _ := restore(t, dest, hub.RestoreConfig{History: abandoned.History})
 	wantWord(t, restored, "bad")
+}
+
+// A slowStore is a directory that calls a function of the test before it reads a file or lists a directory.
+type slowStore struct {
+	continuous.Dir
+
+	before func(ctx context.Context, name string)
+}
+
+func (s slowStore) Get(ctx context.Context, name string) ([]byte, error) {
+	s.before(ctx, name)
+	return s.Dir.Get(ctx, name)
+}
+
+func (s slowStore) List(ctx context.Context, dir string) iter.Seq2[string, error] {
+	s.before(ctx, dir)
+	return s.Dir.List(ctx, dir)
+}
+
+// slowListing returns a store in which listing the segments takes some time. It calls began first.
+func slowListing(dest string, takes time.Duration, began func()) slowStore {
+	return slowStore{continuous.Dir(dest), func(ctx context.Context, name string) {
+		if strings.HasPrefix(name, "log/") && strings.HasSuffix(name, "/") {
+			began()
+			ctx, cancel := context.WithTimeout(ctx, takes)
+			defer cancel()
+			<-ctx.Done()
+		}
+	}}
+}
+
+func TestFollow_ListingOutlastsTheLease(t *testing.T) {
+	t.Parallel()
+	h, dest := startHub(t, ""), t.TempDir()
+	f := follow(t, h.URL(), dest, hub.FollowConfig{})
+	f.catchUp()
+	must.OK(t, f.stop())
+
+	cfg := hub.FollowConfig{Store: slowListing(dest, backupfeed.Lease+time.Second, func() {})}
+	a, b := follow(t, h.URL(), dest, cfg), follow(t, h.URL(), dest, cfg)
+	testkit.Eventually(t, "one of them continues the backup", func() bool { return a.through.Load()+b.through.Load() != 0 })
 }
