@@ -86,6 +86,7 @@ type head struct {
 	Snapshots replica.SnapshotFinder `json:"snapshots"`
 	Values    broker.ObjectCursor    `json:"values"`    // all values before it were copied
 	ValuesAt  int64                  `json:"values_at"` // when none followed it
+	Unnamed   []string               `json:"unnamed"`   // files of values that the next segment must name
 }
 
 // clocks has the latest readings of the hubs' clocks, in ns.

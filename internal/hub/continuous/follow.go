@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,7 +66,8 @@ func (b breach) Error() string { return string(b) }
 //  1. It reads new records, and checks that they continue the history.
 //  2. It copies the values that were put since. A node puts a value before it submits the entry that refers to it.
 //  3. It writes a segment, and then the head.
-//  4. If the records complete a snapshot, it lists all values, and writes a restore point.
+//  4. If the records complete a snapshot, it lists all values, a part in each step, and then writes a restore point.
+//     The listing for the first point makes the full copy of the values, and replaces 2 until then.
 //
 // A step that fails leaves head as it was, and is repeated. All that a later follower needs is in the store. One
 // goroutine takes the steps, and another one tidies the store.
@@ -336,8 +339,9 @@ func (f *follower) beginHistory(ctx context.Context) error {
 	return nil
 }
 
-// step writes one segment, and reports whether the hub has further records.
+// step writes one segment, and reports whether there is further work.
 func (f *follower) step(ctx context.Context) (isBehind bool, err error) {
+	due := time.Now().Add(f.Interval)
 	if id := f.broken.Swap(nil); id != nil && *id == f.id {
 		f.id = ""
 	}
@@ -363,14 +367,17 @@ func (f *follower) step(ctx context.Context) (isBehind bool, err error) {
 	if err := f.commit(ctx, records, next); err != nil {
 		return false, err
 	}
-	if err := f.addPoint(ctx); err != nil {
-		return false, err
-	}
-
 	f.publishProgress()
 	f.startTidying(ctx)
-	if isBehind {
+	if isBehind { // records come first: the hub purges them sooner than values
 		return len(records) > 0, nil
+	}
+
+	if err := f.advancePoint(ctx, due); err != nil {
+		return false, err
+	}
+	if f.values.scan != nil {
+		return true, nil
 	}
 	return false, f.askForSnapshot(ctx, position)
 }
@@ -435,6 +442,10 @@ func (f *follower) readAfter(ctx context.Context, h *head) ([]backupfeed.Record,
 
 // copyValues copies the values that the records up to the next head may refer to.
 func (f *follower) copyValues(ctx context.Context, next *head) error {
+	if f.point == (point{}) {
+		return nil
+	}
+
 	began := time.Now()
 	listedAt, err := f.values.copyNew(ctx, f.Feed, max(f.head.Last+1, next.First))
 	if err != nil {
@@ -442,7 +453,7 @@ func (f *follower) copyValues(ctx context.Context, next *head) error {
 	}
 
 	unwatched := time.Duration(listedAt-f.head.ValuesAt) + time.Since(began)
-	if f.head.HasPoint && f.values.cursor != f.head.Values && unwatched > f.ValueLife {
+	if f.values.cursor != f.head.Values && unwatched > f.ValueLife {
 		return breach("there is a gap: the hub may have deleted large values before the backup could copy them")
 	}
 	next.Values, next.ValuesAt = f.values.cursor, listedAt
@@ -466,6 +477,7 @@ func (f *follower) commit(ctx context.Context, records []backupfeed.Record, next
 
 func (f *follower) writeHead(ctx context.Context, next head) error {
 	f.headWritten, next.Written = time.Time{}, max(next.Written, time.Now().UnixNano())
+	next.Unnamed = f.values.unnamed
 	if err := f.files.writeHead(ctx, f.id, next); err != nil {
 		return err
 	}
@@ -473,32 +485,20 @@ func (f *follower) writeHead(ctx context.Context, next head) error {
 	return nil
 }
 
-// addPoint writes a restore point for the latest snapshot, unless it has one.
-func (f *follower) addPoint(ctx context.Context) error {
-	if snapshot := f.head.Snapshots.Latest; snapshot > f.point.snapshot && snapshot >= f.head.First {
-		values, err := f.values.listLive(ctx, f.Feed)
-		if err != nil {
+// advancePoint works on a restore point for the latest snapshot, unless that has one. It lists at least one page of
+// values, and no further one after due.
+func (f *follower) advancePoint(ctx context.Context, due time.Time) error {
+	for snapshot := f.head.Snapshots.Latest; snapshot > f.point.snapshot && snapshot >= f.head.First; {
+		if err := f.values.scanPage(ctx, f.Feed, f.head.Last+1); err != nil {
 			return err
 		}
-		position, err := f.Feed.Position(ctx)
-		if err != nil {
-			return err
+		if f.values.scan.isDone {
+			if err := f.addPoint(ctx, snapshot); err != nil {
+				return err
+			}
+		} else if time.Now().After(due) {
+			return nil
 		}
-
-		// The head gets this reading first, so a leap in the point's time is noticed.
-		next := f.head
-		if err := next.readWriterClock(position.Time); err != nil {
-			return err
-		}
-		if err := f.writeHead(ctx, next); err != nil {
-			return err
-		}
-
-		p := point{snapshot, max(position.Last, f.head.Last), max(position.Time, f.head.Through)}
-		if err := f.files.write(ctx, p.file(f.id), appendTexts(nil, values)); err != nil {
-			return err
-		}
-		f.point, f.firstPoint = p, cmp.Or(f.firstPoint, p)
 	}
 
 	if f.head.HasPoint || f.point == (point{}) {
@@ -507,6 +507,34 @@ func (f *follower) addPoint(ctx context.Context) error {
 	next := f.head
 	next.HasPoint = true
 	return f.writeHead(ctx, next)
+}
+
+// addPoint writes a restore point with the values of the scan, which is done, and forgets the other values.
+func (f *follower) addPoint(ctx context.Context, snapshot uint64) error {
+	position, err := f.Feed.Position(ctx)
+	if err != nil {
+		return err
+	}
+
+	// The head is written first. So a leap in the point's time is noticed, and a successor has the cursor.
+	next, scan := f.head, f.values.scan
+	if err := next.readWriterClock(position.Time); err != nil {
+		return err
+	}
+	if f.point == (point{}) {
+		f.values.cursor, next.Values, next.ValuesAt = scan.cursor, scan.cursor, scan.listedAt
+	}
+	if err := f.writeHead(ctx, next); err != nil {
+		return err
+	}
+
+	p := point{snapshot, max(position.Last, f.head.Last), max(position.Time, f.head.Through)}
+	if err := f.files.write(ctx, p.file(f.id), appendTexts(nil, slices.Sorted(maps.Values(scan.live)))); err != nil {
+		return err
+	}
+	f.point, f.firstPoint = p, cmp.Or(f.firstPoint, p)
+	f.values.copied, f.values.scan = scan.live, nil
+	return nil
 }
 
 // publishProgress tells the hub and the caller how far the store can restore.

@@ -2,16 +2,21 @@ package continuous_test
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"iter"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/hub/backupfeed"
 	"github.com/distgear/distgear/internal/hub/continuous"
+	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 )
@@ -166,4 +171,105 @@ func TestFollow_ListingOutlastsTheLease(t *testing.T) {
 	cfg := hub.FollowConfig{Store: slowListing(dest, backupfeed.Lease+time.Second, func() {})}
 	a, b := follow(t, h.URL(), dest, cfg), follow(t, h.URL(), dest, cfg)
 	testkit.Eventually(t, "one of them continues the backup", func() bool { return a.through.Load()+b.through.Load() != 0 })
+}
+
+// Neither the first copy of the values nor a later listing holds up the records, and a restart lists only new values.
+func TestFollow_ManyValues(t *testing.T) {
+	t.Parallel()
+	const count = 600 // three pages
+	h, dest := startHub(t, ""), t.TempDir()
+	conn, err := broker.Dial(within(t), broker.ConnConfig{URLs: h.URL(), Logger: quiet()})
+	must.OK(t, err)
+	defer conn.Close()
+	values := conn.Objects(ledger.LogName("default"))
+	for i := range count {
+		must.OK(t, values.Put(within(t), fmt.Sprint("value-", i), []byte{1}))
+	}
+
+	// run follows until the backup has a number of points. It returns the requests: "r" for records, "V" for the first
+	// page of all values, and "v" for another page.
+	run := func(points int) string {
+		var mu sync.Mutex
+		var requests []byte
+		var number uint64
+		unsubscribe, err := conn.Subscribe(backupfeed.Subject(hub.Prefix("default")), func(data []byte) {
+			var q struct {
+				Op     string
+				Number uint64
+				After  broker.ObjectCursor
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if json.Unmarshal(data, &q) != nil || q.Number == number || q.Op != "records" && q.Op != "values" {
+				return
+			}
+			if number = q.Number; q.Op == "values" && q.After.Seq == 0 {
+				q.Op = "V"
+			}
+			requests = append(requests, q.Op[0])
+		})
+		must.OK(t, err)
+		defer unsubscribe()
+		feed, err := backupfeed.NewClient(conn, hub.Prefix("default"))
+		must.OK(t, err)
+		defer feed.Close()
+
+		ctx, stop := context.WithCancel(within(t))
+		defer stop()
+		must.OK(t, continuous.Follow(ctx, continuous.Config{
+			Store: continuous.Dir(dest), Feed: feed, Cluster: "default", Logger: quiet(), Interval: time.Microsecond, Retain: time.Hour, ValueLife: time.Hour,
+			Stored: func(time.Time) {
+				if len(filesBelow(t, dest, "points/")) == points {
+					stop()
+				}
+			},
+		}))
+		mu.Lock()
+		defer mu.Unlock()
+		return string(requests)
+	}
+
+	if got := run(1); !strings.Contains(got, "Vr") {
+		t.Errorf("the first copy has sent the requests %s", got)
+	}
+	if got := run(1); strings.Contains(got, "V") {
+		t.Errorf("the restart has sent the requests %s", got)
+	}
+	requestSnapshot(t, h.URL())
+	if got := run(2); !strings.Contains(got, "Vr") {
+		t.Errorf("the listing after a snapshot has sent the requests %s", got)
+	}
+
+	b, err := continuous.Open(within(t), continuous.Dir(dest))
+	must.OK(t, err)
+	last, err := b.Select(within(t), continuous.Target{})
+	must.OK(t, err)
+	restored := 0
+	must.OK(t, last.Values(within(t), func(string, []byte) error { restored++; return nil }))
+	if restored != count {
+		t.Errorf("the last point has %d values", restored)
+	}
+}
+
+// A value that was copied while the log stood still is restored, although another follower copies its record.
+func TestFollow_ValueBeforeARestart(t *testing.T) {
+	t.Parallel()
+	h, dest := startHub(t, ""), t.TempDir()
+	conn, err := broker.Dial(within(t), broker.ConnConfig{URLs: h.URL(), Logger: quiet()})
+	must.OK(t, err)
+	defer conn.Close()
+	f := follow(t, h.URL(), dest, hub.FollowConfig{})
+	f.catchUp()
+	must.OK(t, conn.Objects(ledger.LogName("default")).Put(within(t), "early", []byte{1}))
+	f.catchUp()
+	must.OK(t, f.stop())
+
+	setWord(t, join(t, h.URL()), "refers to it")
+	follow(t, h.URL(), dest, hub.FollowConfig{}).catchUp()
+	h2, _, _ := restore(t, dest, hub.RestoreConfig{})
+	conn2, err := broker.Dial(within(t), broker.ConnConfig{URLs: h2.URL(), Logger: quiet()})
+	must.OK(t, err)
+	defer conn2.Close()
+	_, err = conn2.Objects(ledger.LogName("default")).Get(within(t), "early")
+	must.OK(t, err)
 }

@@ -24,12 +24,20 @@ type valueCopier struct {
 	cursor  broker.ObjectCursor // all values before it were copied
 	copied  map[string]string   // the file for each hash; none that may expire
 	unnamed []string            // files that the next segment must name
+	scan    *valueScan          // nil: none is under way
 }
 
-// resumeValues returns a valueCopier that reuses the files of a history. It lists all values again, because the
-// previous follower may have died before a segment named them.
+// A valueScan lists all values for a restore point, and copies those that have no file.
+type valueScan struct {
+	cursor   broker.ObjectCursor
+	live     map[string]string // the file for each hash
+	isDone   bool
+	listedAt int64 // the hub's time at the latest page
+}
+
+// resumeValues returns a valueCopier that continues at the head of a history, and reuses its files.
 func resumeValues(ctx context.Context, h *history, latest point) (valueCopier, error) {
-	c := valueCopier{files: h.files, history: h.id, copied: map[string]string{}}
+	c := valueCopier{files: h.files, history: h.id, cursor: h.head.Values, copied: map[string]string{}, unnamed: h.head.Unnamed}
 	stored, err := listParsed(ctx, h, valuesDir+h.id+"/", anyFile)
 	if err != nil {
 		return c, err
@@ -111,21 +119,27 @@ func (c *valueCopier) copyAll(ctx context.Context, feed *backupfeed.Client, name
 	})
 }
 
-// listLive returns the files of the copied values that the hub still has, and forgets the others.
-func (c *valueCopier) listLive(ctx context.Context, feed *backupfeed.Client) ([]string, error) {
-	all, err := feed.List(ctx)
+// scanPage begins or continues a scan. A value that is put meanwhile comes last, so a scan that is done has seen all
+// values that the hub has.
+func (c *valueCopier) scanPage(ctx context.Context, feed *backupfeed.Client, record uint64) error {
+	if c.scan == nil {
+		c.scan = &valueScan{live: map[string]string{}}
+	}
+	page, position, err := feed.ValuesAfter(ctx, c.scan.cursor)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	if err := c.copyAll(ctx, feed, page.Names, record); err != nil {
+		return err
 	}
 
-	live := make(map[string]string, len(all))
-	for _, o := range all {
-		if hash := valueHash(o.Name); c.copied[hash] != "" { // a later segment names the others
-			live[hash] = c.copied[hash]
+	for _, name := range page.Names {
+		if hash := valueHash(name); c.copied[hash] != "" {
+			c.scan.live[hash] = c.copied[hash]
 		}
 	}
-	c.copied = live
-	return slices.Sorted(maps.Values(live)), nil
+	c.scan.cursor, c.scan.isDone, c.scan.listedAt = page.Next, page.Done, position.Time
+	return nil
 }
 
 // inParallel calls f with each item, until a call fails. It returns the first error.
