@@ -563,16 +563,20 @@ func (f *follower) askForSnapshot(ctx context.Context, position backupfeed.Posit
 
 // startTidying tidies the store in the background, if that is due.
 func (f *follower) startTidying(ctx context.Context) {
-	if !f.isRestorable() || time.Since(f.tidiedAt) < min(tidyEvery, f.Retain/4) || f.isTidying.Swap(true) {
+	if time.Since(f.tidiedAt) < min(tidyEvery, f.Retain/4) || f.isTidying.Swap(true) {
 		return
 	}
 	f.tidiedAt = time.Now()
 
 	// Neither a backup that stands still nor one clock that leaps ahead lets anything expire.
 	id, cutoff := f.id, min(f.head.Through, time.Now().UnixNano())-int64(f.Retain)
+	if !f.isRestorable() {
+		cutoff = 0
+	}
+	abandonedBefore := time.Now().Add(-min(abandonedAfter, f.Retain)).UnixNano()
 	f.tidying.Go(func() {
 		defer f.isTidying.Store(false)
-		err := f.files.tidy(ctx, id, cutoff)
+		err := f.files.tidy(ctx, id, cutoff, abandonedBefore)
 		if _, ok := errors.AsType[breach](err); ok {
 			f.broken.Store(&id)
 		}

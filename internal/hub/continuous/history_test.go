@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -272,4 +273,21 @@ func TestFollow_ValueBeforeARestart(t *testing.T) {
 	defer conn2.Close()
 	_, err = conn2.Objects(ledger.LogName("default")).Get(within(t), "early")
 	must.OK(t, err)
+}
+
+// A history that never got a restore point is removed, also while the current one has none.
+func TestFollow_FailedHistoryIsRemoved(t *testing.T) {
+	t.Parallel()
+	h, dest := startHub(t, ""), t.TempDir()
+	store := &faultyStore{Dir: continuous.Dir(dest)}
+	store.refuse("points/")
+	cfg := hub.FollowConfig{Store: store, Retain: time.Second}
+	f := follow(t, h.URL(), dest, cfg)
+	testkit.Eventually(t, "the history has segments", func() bool { return f.hasLogged(errAbsent.Error()) })
+	must.OK(t, f.stop())
+	failed := filesBelow(t, dest, "heads/")[0]
+
+	must.OK(t, os.Remove(filesBelow(t, dest, "log/")[0]))
+	follow(t, h.URL(), dest, cfg)
+	testkit.Eventually(t, "the failed history is gone", func() bool { return !slices.Contains(filesBelow(t, dest, "heads/"), failed) })
 }

@@ -12,6 +12,9 @@ import (
 const (
 	tidyEvery = time.Minute
 
+	// abandonedAfter is how long a history without a point stays after its last write. Another cluster may be writing it.
+	abandonedAfter = 10 * time.Minute
+
 	// Segments below smallSegment bytes are merged, within periods of mergePeriod that have ended. A week would
 	// otherwise have a million files.
 	smallSegment = 1 << 20
@@ -19,8 +22,9 @@ const (
 )
 
 // tidy removes what no restore of a moment after cutoff needs, and merges small segments. current is the caller's
-// history. If that has lost files, tidy changes nothing, and returns a breach.
-func (f *files) tidy(ctx context.Context, current string, cutoff int64) error {
+// history. If that has lost files, tidy changes nothing, and returns a breach. It also removes other histories that
+// have no point, and were last written before abandonedBefore.
+func (f *files) tidy(ctx context.Context, current string, cutoff, abandonedBefore int64) error {
 	m, err := f.readMarker(ctx)
 	if isFileError(err) {
 		return breach(err.Error())
@@ -39,7 +43,7 @@ func (f *files) tidy(ctx context.Context, current string, cutoff int64) error {
 
 	ids, err := f.listHistories(ctx, m)
 	for _, id := range slices.DeleteFunc(ids, func(id string) bool { return id == current }) {
-		err = errors.Join(err, f.expireOther(ctx, id, cutoff, id == m.Latest))
+		err = errors.Join(err, f.expireOther(ctx, id, cutoff, abandonedBefore, id == m.Latest))
 	}
 	return errors.Join(err, own.expire(ctx, cutoff), own.merge(ctx), f.deleteWhere(ctx, tempDir, func(file string) bool {
 		var written int64
@@ -49,7 +53,7 @@ func (f *files) tidy(ctx context.Context, current string, cutoff int64) error {
 }
 
 // expireOther expires a history that the caller does not write, and removes all of it once it has ended before cutoff.
-func (f *files) expireOther(ctx context.Context, id string, cutoff int64, isLatest bool) error {
+func (f *files) expireOther(ctx context.Context, id string, cutoff, abandonedBefore int64, isLatest bool) error {
 	h, err := f.loadHistory(ctx, id)
 	if err != nil {
 		return err
@@ -59,7 +63,8 @@ func (f *files) expireOther(ctx context.Context, id string, cutoff int64, isLate
 	if h.head.FellTo != 0 { // it may claim to reach far into the future
 		through = h.head.Written
 	}
-	if isLatest || max(through, begun.UnixNano()) >= cutoff {
+	hasFailed := h.checkEnd() == nil && len(h.points) == 0 && h.head.Written < abandonedBefore
+	if isLatest || !hasFailed && max(through, begun.UnixNano()) >= cutoff {
 		return h.expire(ctx, cutoff)
 	}
 
