@@ -88,7 +88,7 @@ type follower struct {
 
 	tidying   sync.WaitGroup
 	isTidying atomic.Bool
-	tidiedAt  time.Time
+	tidyAt    time.Time              // when that is due; the goroutine that has set isTidying owns it
 	broken    atomic.Pointer[string] // a history that has lost files
 }
 
@@ -563,10 +563,10 @@ func (f *follower) askForSnapshot(ctx context.Context, position backupfeed.Posit
 
 // startTidying tidies the store in the background, if that is due.
 func (f *follower) startTidying(ctx context.Context) {
-	if time.Since(f.tidiedAt) < min(tidyEvery, f.Retain/4) || f.isTidying.Swap(true) {
+	if f.isTidying.Load() || time.Now().Before(f.tidyAt) {
 		return
 	}
-	f.tidiedAt = time.Now()
+	f.isTidying.Store(true)
 
 	// Neither a backup that stands still nor one clock that leaps ahead lets anything expire.
 	id, cutoff := f.id, min(f.head.Through, time.Now().UnixNano())-int64(f.Retain)
@@ -576,7 +576,13 @@ func (f *follower) startTidying(ctx context.Context) {
 	abandonedBefore := time.Now().Add(-min(abandonedAfter, f.Retain)).UnixNano()
 	f.tidying.Go(func() {
 		defer f.isTidying.Store(false)
-		err := f.files.tidy(ctx, id, cutoff, abandonedBefore)
+		began := time.Now()
+		own, err := f.files.loadHistory(ctx, id)
+		f.tidyAt = began.Add(min(tidyEvery, f.Retain/4))
+		if err == nil {
+			f.tidyAt = began.Add(max(f.tidyAt.Sub(began), listingsApart*time.Since(began)))
+			err = own.tidy(ctx, cutoff, abandonedBefore)
+		}
 		if _, ok := errors.AsType[breach](err); ok {
 			f.broken.Store(&id)
 		}

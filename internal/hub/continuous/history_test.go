@@ -291,3 +291,38 @@ func TestFollow_FailedHistoryIsRemoved(t *testing.T) {
 	follow(t, h.URL(), dest, cfg)
 	testkit.Eventually(t, "the failed history is gone", func() bool { return !slices.Contains(filesBelow(t, dest, "heads/"), failed) })
 }
+
+func TestFollow_SlowListingsAreRare(t *testing.T) {
+	t.Parallel()
+	const takes = 200 * time.Millisecond
+	h, dest := startHub(t, ""), t.TempDir()
+	listings := make(chan time.Time, 1000) // more than the test has time for
+	follow(t, h.URL(), dest, hub.FollowConfig{Retain: time.Second, Store: slowListing(dest, takes, func() { listings <- time.Now() })})
+
+	first := testkit.Receive(t, "a listing", listings)
+	if gap := testkit.Receive(t, "another listing", listings).Sub(first); gap < 10*takes {
+		t.Errorf("the segments were listed again after %v", gap)
+	}
+}
+
+func TestRestore_ReadsValuesInParallel(t *testing.T) {
+	t.Parallel()
+	h, dest := startHub(t, ""), t.TempDir()
+	n := join(t, h.URL())
+	must.OK(t, submitLarge(within(t), n, "one"))
+	must.OK(t, submitLarge(within(t), n, "two"))
+	follow(t, h.URL(), dest, hub.FollowConfig{}).catchUp()
+
+	meet := make(chan struct{})
+	_, restored, _ := restore(t, dest, hub.RestoreConfig{Store: slowStore{continuous.Dir(dest), func(ctx context.Context, name string) {
+		if strings.HasPrefix(name, "values/") {
+			select {
+			case meet <- struct{}{}:
+			case <-meet:
+			case <-ctx.Done():
+				t.Errorf("%s was read alone", name)
+			}
+		}
+	}}})
+	wantLargeTasks(t, restored, "one", "two")
+}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/distgear/distgear/internal/net/broker"
@@ -289,14 +290,29 @@ func (s *Selection) Values(ctx context.Context, f func(name string, data []byte)
 }
 
 func (h *history) readValues(ctx context.Context, files map[string]bool, f func(name string, data []byte) error) error {
-	for _, file := range slices.Sorted(maps.Keys(files)) { // the earliest damage is reported
-		name, data, err := h.readValue(ctx, h.id, file)
-		if err != nil {
-			record, _, _ := parseValueFile(file)
-			return asDamage(err, record)
+	type value struct {
+		name string
+		data []byte
+		err  error
+	}
+
+	for batch := range slices.Chunk(slices.Sorted(maps.Keys(files)), parallelRequests) {
+		values := make([]value, len(batch))
+		var reading sync.WaitGroup
+		for i, file := range batch {
+			v := &values[i]
+			reading.Go(func() { v.name, v.data, v.err = h.readValue(ctx, h.id, file) })
 		}
-		if err := f(name, data); err != nil {
-			return err
+		reading.Wait()
+
+		for i, v := range values { // the earliest damage is reported
+			if v.err != nil {
+				record, _, _ := parseValueFile(batch[i])
+				return asDamage(v.err, record)
+			}
+			if err := f(v.name, v.data); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

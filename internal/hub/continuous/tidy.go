@@ -12,6 +12,10 @@ import (
 const (
 	tidyEvery = time.Minute
 
+	// A large history is tidied less often, so that listing it takes one part in listingsApart of the time. A cached
+	// listing would not show lost files.
+	listingsApart = 12
+
 	// abandonedAfter is how long a history without a point stays after its last write. Another cluster may be writing it.
 	abandonedAfter = 10 * time.Minute
 
@@ -21,11 +25,11 @@ const (
 	mergePeriod  = 5 * time.Minute
 )
 
-// tidy removes what no restore of a moment after cutoff needs, and merges small segments. current is the caller's
+// tidy removes what no restore of a moment after cutoff needs, and merges small segments. h is the caller's
 // history. If that has lost files, tidy changes nothing, and returns a breach. It also removes other histories that
 // have no point, and were last written before abandonedBefore.
-func (f *files) tidy(ctx context.Context, current string, cutoff, abandonedBefore int64) error {
-	m, err := f.readMarker(ctx)
+func (h *history) tidy(ctx context.Context, cutoff, abandonedBefore int64) error {
+	m, err := h.readMarker(ctx)
 	if isFileError(err) {
 		return breach(err.Error())
 	}
@@ -33,19 +37,15 @@ func (f *files) tidy(ctx context.Context, current string, cutoff, abandonedBefor
 		return err
 	}
 
-	own, err := f.loadHistory(ctx, current)
-	if err != nil {
-		return err
-	}
-	if err := own.checkLatest(own.head.Last); err != nil {
+	if err := h.checkLatest(h.head.Last); err != nil {
 		return breach(err.Error())
 	}
 
-	ids, err := f.listHistories(ctx, m)
-	for _, id := range slices.DeleteFunc(ids, func(id string) bool { return id == current }) {
-		err = errors.Join(err, f.expireOther(ctx, id, cutoff, abandonedBefore, id == m.Latest))
+	ids, err := h.listHistories(ctx, m)
+	for _, id := range slices.DeleteFunc(ids, func(id string) bool { return id == h.id }) {
+		err = errors.Join(err, h.expireOther(ctx, id, cutoff, abandonedBefore, id == m.Latest))
 	}
-	return errors.Join(err, own.expire(ctx, cutoff), own.merge(ctx), f.deleteWhere(ctx, tempDir, func(file string) bool {
+	return errors.Join(err, h.expire(ctx, cutoff), h.merge(ctx), h.deleteWhere(ctx, tempDir, func(file string) bool {
 		var written int64
 		stamp, _, _ := strings.Cut(path.Base(file), "-")
 		return parseTime(stamp, &written) && written < cutoff
