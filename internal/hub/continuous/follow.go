@@ -581,6 +581,7 @@ func (f *follower) startTidying(ctx context.Context) {
 		f.tidyAt = began.Add(min(tidyEvery, f.Retain/4))
 		if err == nil {
 			f.tidyAt = began.Add(max(f.tidyAt.Sub(began), listingsApart*time.Since(began)))
+			f.warnOfHoles(own)
 			err = own.tidy(ctx, cutoff, abandonedBefore)
 		}
 		if _, ok := errors.AsType[breach](err); ok {
@@ -590,4 +591,13 @@ func (f *follower) startTidying(ctx context.Context) {
 			f.Logger.Warn("old files of the backup are not removed yet", "err", err)
 		}
 	})
+}
+
+// warnOfHoles logs the first segment that a history has lost. A new history would not bring its moments back.
+func (f *follower) warnOfHoles(h *history) {
+	if points := h.usablePoints(); len(points) > 1 {
+		if err := h.checkListed(points[0].snapshot, points[len(points)-1].snapshot-1); err != nil {
+			f.Logger.Warn("some earlier moments cannot be restored", "err", h.explain(err))
+		}
+	}
 }

@@ -326,3 +326,20 @@ func TestRestore_ReadsValuesInParallel(t *testing.T) {
 	}}})
 	wantLargeTasks(t, restored, "one", "two")
 }
+
+func TestFollow_EarlierSegmentIsLost(t *testing.T) {
+	t.Parallel()
+	h, dest := startHub(t, ""), t.TempDir()
+	f := follow(t, h.URL(), dest, hub.FollowConfig{})
+	f.catchUp()
+	setWord(t, join(t, h.URL()), "kept")
+	f.catchUp()
+	requestSnapshot(t, h.URL())
+	testkit.Eventually(t, "there is a second point", func() bool { return len(filesBelow(t, dest, "points/")) == 2 })
+	f.catchUp()
+	must.OK(t, f.stop())
+	must.OK(t, os.Remove(filesBelow(t, dest, "log/")[0]))
+
+	f = follow(t, h.URL(), dest, hub.FollowConfig{})
+	testkit.Eventually(t, "the loss is logged", func() bool { return f.hasLogged("earlier moments cannot be restored") })
+}
