@@ -42,7 +42,10 @@ type OpenWork struct {
 	Running   int    `json:"running"`   // tasks or runs that a node had
 	Waiting   int    `json:"waiting"`   // for a node, a time or a signal
 	Schedules int    `json:"schedules"` // they may fire again for the times since that moment
-	Paused    string `json:"paused"`    // RestoredReason, unless an operator had paused it before
+
+	// Paused is RestoredReason, unless an operator had paused the executor before. It is empty if a quarantine has
+	// frozen the executor, which then cannot be paused: its work starts when the quarantine is lifted.
+	Paused string `json:"paused"`
 }
 
 // momentSource is the restoreSource of a continuous backup.

@@ -139,7 +139,11 @@ func (a *app) noteOpenWork(info hub.BackupInfo) {
 		if w.Executor == durableEvents {
 			what = "runs of durable events"
 		}
-		if w.Paused != hub.RestoredReason {
+		switch w.Paused {
+		case hub.RestoredReason:
+		case "":
+			what += " (NOT paused: a quarantine has frozen it, and its work starts when you lift that)"
+		default:
 			what += " (paused before, and left so)"
 		}
 		a.PrintNote("  %s: %d running, %d waiting, %d schedules", what, w.Running, w.Waiting, w.Schedules)
