@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -151,8 +152,30 @@ func (a *app) noteOpenWork(info hub.BackupInfo) {
 	a.PrintNote("start the hubs, review the work with `distgear runs list` and `distgear tasks`, and then run: distgear executors resume --restored")
 }
 
-// resumeRestored resumes the executors that a restore has paused.
+// oldNodesWait is how long resumeRestored waits for silent nodes.
+const oldNodesWait = 2 * time.Minute
+
+// resumeRestored resumes the executors that a restore has paused. The nodes of the restored moment are members until
+// their TTL ends, and executors cannot be listed while a member is silent.
 func (a *app) resumeRestored(ctx context.Context) error {
+	note := sync.OnceFunc(func() { a.PrintNote("waiting until the nodes from before the restore count as lost") })
+	for end := time.Now().Add(oldNodesWait); ; {
+		// The gateway's problem has no type of its own for this.
+		err := a.resumeRestoredOnce(ctx)
+		if err == nil || !strings.Contains(err.Error(), "not all nodes have answered") || time.Now().After(end) {
+			return err
+		}
+
+		note()
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
+}
+
+func (a *app) resumeRestoredOnce(ctx context.Context) error {
 	cl, err := a.newClient()
 	if err != nil {
 		return err
