@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 func instanceOf(h *Hub) *instance { return h.running.(*instance) }
@@ -106,3 +107,9 @@ func (h *Hub) SampleSizesAt(ctx context.Context, at time.Time) (isSampled bool) 
 
 // SetFreeDiskForBacklog makes the hub judge its waiting work as if so many bytes of its disk were free.
 func (h *Hub) SetFreeDiskForBacklog(bytes int64) { instanceOf(h).memory.freeDiskInTest.Store(bytes) }
+
+// LargeValues returns the store of the values that are too large for the ledger.
+func (h *Hub) LargeValues() *broker.Objects {
+	in := instanceOf(h)
+	return in.conn.Objects(ledger.LogName(in.cfg.Cluster))
+}

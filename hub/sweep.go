@@ -2,6 +2,7 @@ package hub
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -25,7 +26,7 @@ const (
 type sweeper struct {
 	server *ledgerServer
 	store  *broker.Objects
-	known  map[string]bool // by object name: its task has been seen in the ledger
+	known  map[string]bool // by the name and time of an object: its task has been seen in the ledger
 }
 
 // sweepLoop sweeps periodically until the hub ends.
@@ -67,26 +68,31 @@ func (s *sweeper) sweep(ctx context.Context, now time.Time) error {
 			continue // not the value of a task
 		}
 
-		var exists, refers, deleted bool
+		var exists, refers bool
+		var deletedAt int64
 		val := string(wire.AppendRef(nil, wire.Ref{Name: o.Name, Size: o.Size}))
 		if err := s.server.ledger.Do(ctx, func() {
 			exists, refers = s.server.state.Refers(executor, id, val)
-			deleted = s.server.state.WasDeleted(executor, id)
+			deletedAt = s.server.state.DeletedAt(executor, id)
 		}); err != nil {
 			return err
 		}
 
-		age := now.Sub(o.At)
-		known[o.Name] = exists || deleted || s.known[o.Name]
-		if refers || age < sweepAge || !known[o.Name] && age < orphanAge {
+		// A deleted ID is free again. A value that was stored after the deletion belongs to a new submission, even if
+		// it has the name of an earlier value.
+		key := o.Name + " " + strconv.FormatInt(o.At.UnixNano(), 10)
+		known[key] = exists || o.At.UnixMilli() <= deletedAt || s.known[key]
+
+		age, partlyErased := now.Sub(o.At), o.Size == 0
+		if !partlyErased && (refers || age < sweepAge || !known[key] && age < orphanAge) {
 			continue
 		}
-		delete(known, o.Name)
-		remove := s.store.Delete
-		if deleted {
+		delete(known, key)
+		remove := s.store.DeleteListed
+		if deletedAt != 0 || partlyErased {
 			remove = s.store.Erase
 		}
-		if err := remove(ctx, o.Name); err != nil {
+		if err := remove(ctx, o); err != nil {
 			return err
 		}
 	}

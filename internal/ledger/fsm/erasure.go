@@ -35,8 +35,10 @@ func (s *State) applyErasureFields(extension []byte) {
 	}
 }
 
-// WasDeleted is Executor.WasDeleted for the executor with the given name.
-func (s *State) WasDeleted(name, id string) bool {
-	x := s.executor(name)
-	return x != nil && x.WasDeleted(id)
+// DeletedAt is Executor.DeletedAt for the executor with the given name.
+func (s *State) DeletedAt(name, id string) int64 {
+	if x := s.executor(name); x != nil {
+		return x.DeletedAt(id)
+	}
+	return 0
 }

@@ -41,16 +41,26 @@ func (x *Executor) wasDeleted(id string) bool {
 	return ok
 }
 
-// WasDeleted reports whether a task with an ID was deleted lately, or the run that a raise with that ID has joined.
-func (x *Executor) WasDeleted(id string) bool {
-	if x.mayHaveDeleted && x.mayHaveJoined {
+// DeletedAt returns when a task with an ID was last deleted, or the run that a raise with that ID has joined, in ms
+// since 1970. It returns 0 unless that was lately.
+func (x *Executor) DeletedAt(id string) int64 {
+	if !x.mayHaveDeleted {
+		return 0
+	}
+	if x.mayHaveJoined {
 		if value, joined := x.table.Get(joinedKey(id)); joined {
 			r := binenc.NewReader([]byte(value))
 			_, _ = r.Uvarint(), r.Fixed64()
 			id = string(r.Rest())
 		}
 	}
-	return x.wasDeleted(id)
+
+	value, ok := x.table.Get(deletedKey(id))
+	if !ok {
+		return 0
+	}
+	until, _ := strconv.ParseInt(value, 10, 64)
+	return until - deletedRetention
 }
 
 // loadOperatorState is called when the executor gets its table.

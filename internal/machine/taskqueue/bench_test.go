@@ -85,3 +85,18 @@ func BenchmarkMillion(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkResume pauses and resumes a kind whose tasks all have different keys.
+func BenchmarkResume(b *testing.B) {
+	const keys = 250_000
+	m := New[string](Limits{}, 0)
+	var out Out[string]
+	for i := range keys {
+		m.Submit(&out, machine.Who{Session: 1}, SubmitOptions{}, []Item[string]{{Task: &Task[string]{}, Spec: Spec{Kind: "noop", Key: fmt.Sprint(i)}}})
+		out.Reset()
+	}
+	for b.Loop() {
+		m.SetPauses(NewPauses([]Selector{{Kind: "noop"}}))
+		m.SetPauses(nil)
+	}
+}

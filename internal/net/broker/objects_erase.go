@@ -9,35 +9,84 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Erase is Delete, but first overwrites the object in the servers' files, where Delete leaves it until its block is
-// compacted. The servers rewrite a block for each chunk, so Erase is too slow for ordinary use.
-func (o *Objects) Erase(ctx context.Context, name string) error {
-	if err := o.withRetry(ctx, "erase", name, false, func(ctx context.Context, s jetstream.ObjectStore) error {
-		info, err := s.GetInfo(ctx, name)
+// DeleteListed removes an object that List has returned. It spares one that was put under the same name since.
+func (o *Objects) DeleteListed(ctx context.Context, listed ObjectInfo) error {
+	return o.removeListed(ctx, listed, false)
+}
+
+// Erase is DeleteListed, but overwrites the object in the servers' files, where a deletion leaves it until its block is
+// compacted. The servers rewrite a block for each chunk, so Erase is too slow for ordinary use. If it is interrupted,
+// the object is listed as empty, and must be erased again.
+func (o *Objects) Erase(ctx context.Context, listed ObjectInfo) error {
+	return o.removeListed(ctx, listed, true)
+}
+
+func (o *Objects) removeListed(ctx context.Context, listed ObjectInfo, overwrite bool) error {
+	err := o.withRetry(ctx, "delete", listed.Name, false, func(ctx context.Context, _ jetstream.ObjectStore) error {
+		stream, err := o.js.Stream(ctx, ObjectStream(o.log))
 		if err != nil {
 			return err
 		}
-		return o.eraseChunks(ctx, info)
-	}); err != nil && !errors.Is(err, ErrNoObject) {
-		return err
+
+		// An object that lacks chunks counts as damage, so its description goes first.
+		info, sequence, err := o.markRemoved(ctx, stream, listed, overwrite)
+		if info == nil {
+			return err
+		}
+		if overwrite {
+			err = eraseChunks(ctx, stream, info)
+		} else {
+			err = stream.Purge(ctx, jetstream.WithPurgeSubject(chunkSubjectOf(info)))
+		}
+		if err != nil {
+			return err
+		}
+
+		// A later object has other chunks, and a later description.
+		return stream.Purge(ctx, jetstream.WithPurgeSubject(o.metaSubject(info.Name)), jetstream.WithPurgeSequence(sequence+1))
+	})
+	if errors.Is(err, ErrNoObject) {
+		return nil
 	}
-	return o.Delete(ctx, name)
+	return err
 }
 
-func (o *Objects) eraseChunks(ctx context.Context, info *jetstream.ObjectInfo) error {
-	// An object that lacks chunks counts as damage. So it first becomes an empty one, which is still listed if the
-	// process ends in between.
-	info.Size, info.Chunks, info.Digest = 0, 0, ""
-	description, err := json.Marshal(info)
+// markRemoved replaces the description of an object by that of an empty one, which is deleted unless it staysListed.
+// It returns that description and its sequence number, or nil if the object is gone or was replaced.
+func (o *Objects) markRemoved(ctx context.Context, stream jetstream.Stream, listed ObjectInfo, staysListed bool) (*jetstream.ObjectInfo, uint64, error) {
+	stored, err := o.storedName(ctx, listed.Name)
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
-	replacesOthers := nats.Header{jetstream.MsgRollup: {jetstream.MsgRollupSubject}}
-	if _, err := o.js.PublishMsg(ctx, &nats.Msg{Subject: o.metaSubject(info.Name), Header: replacesOthers, Data: description}); err != nil {
-		return err
+	last, err := stream.GetLastMsgForSubject(ctx, o.metaSubject(stored))
+	if errors.Is(err, jetstream.ErrMsgNotFound) {
+		return nil, 0, nil
+	} else if err != nil {
+		return nil, 0, err
 	}
 
-	stream, err := o.js.Stream(ctx, ObjectStream(o.log))
+	var info jetstream.ObjectInfo
+	if err := json.Unmarshal(last.Data, &info); err != nil {
+		return nil, 0, err
+	}
+	if info.Size > 0 && !last.Time.Equal(listed.At) { // an empty one is the mark of an earlier attempt
+		return nil, 0, nil
+	}
+
+	info.Size, info.Chunks, info.Digest, info.Deleted = 0, 0, "", !staysListed
+	description, err := json.Marshal(info)
+	if err != nil {
+		return nil, 0, err
+	}
+	mark := &nats.Msg{Subject: o.metaSubject(stored), Header: nats.Header{jetstream.MsgRollup: {jetstream.MsgRollupSubject}}, Data: description}
+	ack, err := o.js.PublishMsg(ctx, mark, jetstream.WithExpectLastSequencePerSubject(last.Sequence))
+	if err != nil {
+		return nil, 0, err
+	}
+	return &info, ack.Sequence, nil
+}
+
+func eraseChunks(ctx context.Context, stream jetstream.Stream, info *jetstream.ObjectInfo) (err error) {
 	for next := uint64(1); err == nil; {
 		var chunk *jetstream.RawStreamMsg
 		if chunk, err = stream.GetMsg(ctx, next, jetstream.WithGetMsgSubject(chunkSubjectOf(info))); err == nil {
