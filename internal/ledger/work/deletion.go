@@ -78,7 +78,7 @@ func (x *Executor) deleteEnded(c *Call) {
 	ids := []string{root}
 	for r := binenc.NewReader(c.Op.Val); len(r.Rest()) > 0; {
 		id := r.Text()
-		if r.Bad() || x.role != roleRuns || !strings.HasPrefix(id, root+"/") {
+		if r.Bad() || x.role != roleRuns || !runlog.IsPartOf(id, root) {
 			x.invalid(c)
 			return
 		}
@@ -121,10 +121,18 @@ func (x *Executor) whyUndeletable(ids []string, despiteForks bool) (why string, 
 		return why, nil
 	}
 
+	// Unless the first is a run that holds its children itself, they may be those of a run that stays.
+	mayBeOfOthers := runlog.IsSuperseded(ids[0]) || x.findStored(ids[0]) == nil
 	for _, id := range ids {
 		t := x.findStored(id)
 		if t == nil {
 			continue
+		}
+		if mayBeOfOthers {
+			parent := x.nearestAncestor(id)
+			if parent != nil && !runlog.IsPartOf(parent.ID, ids[0]) && parent.Number < t.Number && x.isOfThisRound(t, parent) {
+				return id + " is a part of run " + parent.ID + ": delete that", nil
+			}
 		}
 
 		var open string
@@ -153,7 +161,7 @@ func (x *Executor) whyNeeded(id string) string {
 
 	root, _ := rootOf(id)
 	for _, number := range slices.Sorted(maps.Keys(x.children[root])) {
-		if child := x.queue.FindNumber(number); strings.HasPrefix(child.ID, id+"/") {
+		if child := x.queue.FindNumber(number); runlog.IsPartOf(child.ID, id) {
 			return "its child " + child.ID + " has not ended"
 		}
 	}
@@ -198,14 +206,21 @@ func (x *Executor) deleteTask(c *Call, t *task) {
 		tbl.DeletePrefix(prefix+table.NumberKey(t.Number), math.MaxInt)
 	}
 
-	// Each entry has one expiry, which extendDeleted moves.
-	key, until := deletedKey(t.ID), x.queue.Now()+deletedRetention
-	if !x.wasDeleted(t.ID) {
+	x.markDeleted(t.ID)
+	if x.role == roleRuns && runlog.IsSuperseded(t.ID) { // its large values are named after the ID that it had
+		x.markDeleted(runlog.OriginalID(t.ID))
+	}
+	c.Ledger.NoteDeletion()
+}
+
+// markDeleted puts the entry with keyDeleted for an ID. Each entry has one expiry, which extendDeleted moves.
+func (x *Executor) markDeleted(id string) {
+	key, until := deletedKey(id), x.queue.Now()+deletedRetention
+	if !x.wasDeleted(id) {
 		x.expireAt(until, key)
 	}
-	tbl.Put(key, strconv.FormatInt(until, 10))
+	x.table.Put(key, strconv.FormatInt(until, 10))
 	x.mayHaveDeleted = true
-	c.Ledger.NoteDeletion()
 }
 
 // extendDeleted keeps an entry with keyDeleted if its ID was deleted again, and reports whether it has.

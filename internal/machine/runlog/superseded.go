@@ -64,3 +64,13 @@ func (r *Run) Reinstate(old *Run) {
 	r.SetLabels(old.Labels())
 	r.NoteInheritedSignals() // the raises of the run that is replaced must not get the result of this one
 }
+
+// IsPartOf reports whether id is that of a descendant of a run, or of a run that it has superseded. A superseded run
+// has the descendants of its round, whose IDs lack the round if that is 0.
+func IsPartOf(id, run string) bool {
+	if strings.HasPrefix(id, run+"/") {
+		return true
+	}
+	original := OriginalID(run)
+	return id != run && run == SupersededID(original, 0) && strings.HasPrefix(id, original+"/") && RoundOf(id, original) == 0
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger"
@@ -19,8 +18,8 @@ import (
 
 // deletion is a repair with record.RepairDelete.
 //
-// A run goes together with all runs whose IDs begin with its ID and a slash: its children of all rounds, and the
-// failed runs that it has superseded. They have the same data, but not always the same labels.
+// A run goes together with all runs of which runlog.IsPartOf is true: its children of all rounds, and the failed
+// runs that it has superseded. They have the same data, but not always the same labels.
 type deletion struct {
 	*runRepair
 
@@ -69,8 +68,13 @@ func (d *deletion) checkEvents(ctx context.Context) error {
 // matchedAncestor returns the ID of the topmost matched run of which a run is a descendant, or "".
 func (d *deletion) matchedAncestor(id string) string {
 	for i := range len(id) {
-		if id[i] == '/' && d.matched[record.RunID(id[:i])] {
-			return id[:i]
+		if id[i] != '/' {
+			continue
+		}
+		for _, run := range [...]string{id[:i], runlog.SupersededID(id[:i], 0)} {
+			if d.matched[record.RunID(run)] && runlog.IsPartOf(id, run) {
+				return run
+			}
 		}
 	}
 	return ""
@@ -83,7 +87,7 @@ func (d *deletion) findDescendants(ctx context.Context, ids []string) error {
 		Runs: &proto.RunQuery{Stored: true, Descendants: true, From: max(d.Query.After.UnixMilli(), 0)},
 	}
 	if len(ids) == 1 {
-		q.Prefix = ids[0] + "/"
+		q.Prefix = runlog.OriginalID(ids[0]) + "/"
 	}
 
 	for found := 0; ; {
@@ -161,13 +165,12 @@ func (g *Registry) dropEverywhere(ctx context.Context, id string) error {
 // serveDrop forgets the finished run whose ID is the command's input, and its descendants.
 func (g *Registry) serveDrop(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
 	id := string(c.Input)
-	prefix := id + "/"
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	kept := slices.DeleteFunc(g.finished[g.head:], func(f finishedRun) bool {
 		other := f.run.ID()
-		if string(other) != id && !strings.HasPrefix(string(other), prefix) {
+		if string(other) != id && !runlog.IsPartOf(string(other), id) {
 			return false
 		}
 
