@@ -374,7 +374,7 @@ func (s *State) CallExecutor(name string, change func(x *work.Executor, c *work.
 // searchRuns fills p with the runs that match a query with Runs. It returns false if pause does. Without pause, the
 // page ends after one slice.
 func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool {
-	search := work.NewSearch(&q, s.nodeName)
+	search, began := work.NewSearch(&q, s.nodeName), s.wallTime()
 
 	// The executor is looked up for each slice, because it may go during a pause.
 	for search.Continue(s.Executor(q.Executor)) && pause != nil {
@@ -384,6 +384,7 @@ func (s *State) searchRuns(p *proto.Page, q proto.Query, pause func() bool) bool
 	}
 
 	p.Now, p.Searched = s.now, true
+	p.SearchedAt = began
 	p.Tasks, p.Next = search.Page()
 	return true
 }

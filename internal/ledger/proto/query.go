@@ -89,6 +89,9 @@ type Page struct {
 	// Searched says that the hub has heeded Query.Runs or Query.Text. The times of Tasks are then in ms since 1970.
 	Searched bool `json:"searched,omitempty"`
 
+	// SearchedAt is when the search for this page of Query.Runs began, by the executors' clock, in ms since 1970.
+	SearchedAt int64 `json:"searched_at,omitempty"`
+
 	Examined int `json:"examined,omitempty"` // the entries that were compared with Query.Text
 
 	Counts map[string]int `json:"counts,omitempty"` // of the objects, by kind

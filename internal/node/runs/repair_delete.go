@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,20 +25,26 @@ type deletion struct {
 	*runRepair
 
 	deleter     *repair.Deleter
-	descendants map[string][]string // by the ID of a matched run
+	descendants descendants
+}
+
+// descendants is the result of a search for the descendants of matched runs.
+type descendants struct {
+	of    map[string][]string // by the ID of a matched run
+	began int64               // by the ledger's clock, in ms
 }
 
 // delete deletes the runs that findAll has returned.
 func (r *runRepair) delete(ctx context.Context, ids []string, progress func(record.Repaired, record.RepairSummary)) (sum record.RepairSummary, err error) {
 	node := r.Durable.Node()
-	d := deletion{runRepair: r, descendants: map[string][]string{}}
+	d := deletion{runRepair: r}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return d.matchedAncestor(id) != "" })
 
 	if d.deleter, err = repair.NewDeleter(ctx, node, r.Durable.Object(), r.DryRun); err == nil {
 		err = d.checkEvents(ctx)
 	}
 	if err == nil && len(ids) > 0 {
-		err = d.findDescendants(ctx, ids)
+		d.descendants, err = d.findDescendants(ctx, ids)
 	}
 	if err == nil && !r.DryRun {
 		err = repair.Erase(ctx, r.Durable.Object())
@@ -80,8 +87,8 @@ func (d *deletion) matchedAncestor(id string) string {
 	return ""
 }
 
-// findDescendants sets d.descendants, by one search for all the runs.
-func (d *deletion) findDescendants(ctx context.Context, ids []string) error {
+// findDescendants makes one search for the descendants of all the runs.
+func (d *deletion) findDescendants(ctx context.Context, ids []string) (descendants, error) {
 	q := ledger.Query{
 		What: proto.QueryTasks, Executor: proto.RunsExecutor, Limit: 1000,
 		Runs: &proto.RunQuery{Stored: true, Descendants: true, From: max(d.Query.After.UnixMilli(), 0)},
@@ -90,21 +97,23 @@ func (d *deletion) findDescendants(ctx context.Context, ids []string) error {
 		q.Prefix = runlog.OriginalID(ids[0]) + "/"
 	}
 
+	all := descendants{of: map[string][]string{}}
 	for found := 0; ; {
 		in, err := d.Durable.Node().Inspect(ctx, q)
 		if err != nil {
-			return err
+			return all, err
 		}
+		all.began = cmp.Or(all.began, in.Page.SearchedAt)
 		for i := range in.Page.Tasks {
 			id := in.Page.Tasks[i].ID
 			if ancestor := d.matchedAncestor(id); ancestor != "" {
-				d.descendants[ancestor] = append(d.descendants[ancestor], id)
+				all.of[ancestor] = append(all.of[ancestor], id)
 				found++
 			}
 		}
 
 		if err := repair.CheckCount("children", found); err != nil || in.Page.Next == "" {
-			return err
+			return all, err
 		}
 		q.After = in.Page.Next
 	}
@@ -128,6 +137,14 @@ func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) 
 		return o
 	}
 
+	// A run that has ended since the search began may have raised children that the search has missed.
+	descendants := d.descendants
+	if readErr == nil && run.endedBy() >= descendants.began {
+		if descendants, o.Err = d.findDescendants(ctx, []string{id}); o.Err != nil {
+			return o
+		}
+	}
+
 	// The nodes come first: a repetition finds the run only while the ledger has it.
 	if !d.DryRun {
 		if o.Err = d.Registry.dropEverywhere(ctx, id); o.Err != nil {
@@ -135,8 +152,8 @@ func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) 
 		}
 	}
 
-	found, err := d.deleter.Delete(ctx, id, d.descendants[id], func(fork string) bool { return d.matched[record.RunID(fork)] })
-	switch n := len(d.descendants[id]); {
+	found, err := d.deleter.Delete(ctx, id, descendants.of[id], func(fork string) bool { return d.matched[record.RunID(fork)] })
+	switch n := len(descendants.of[id]); {
 	case err != nil:
 		o.Err = err
 	case !found && readErr != nil:
@@ -145,6 +162,14 @@ func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) 
 		o.Note = fmt.Sprintf("with its children and the runs that it has superseded: %d", n)
 	}
 	return o
+}
+
+// endedBy returns a time of the ledger, in ms, after which a run that has ended has raised no child.
+func (run *foundRun) endedBy() int64 {
+	if run.Durable {
+		return run.view.Since
+	}
+	return run.Ended.Add(listClockSkew).UnixMilli()
 }
 
 // dropEverywhere makes all live nodes forget an ended run and its descendants. Nodes of earlier releases cannot.
