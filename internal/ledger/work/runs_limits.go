@@ -16,13 +16,19 @@ import (
 type limitState struct {
 	tickets      *ticketIndex  // nil unless the executor is proto.LimitsExecutor
 	releasedRuns []releasedRun // by this call; the tickets that they do not want are to be dropped
+	pausedDrops  int           // by the calls that the outermost NotifyOtherExecutor has caused
 }
 
-// releasedRun is a run that has ended, or whose owner has suspended or parked it.
+// maxPausedDrops is how many paused runs lose their tickets in one entry. Each drop gives leave to the next ticket,
+// which may be that of a paused run too. The others lose them at the next tick.
+const maxPausedDrops = 256
+
+// releasedRun is a run that has ended or is paused, or whose owner has suspended or parked it.
 type releasedRun struct {
 	number uint64
 	epoch  uint32 // of that owner's lease
 	ended  bool
+	paused bool
 }
 
 // declareEvents records the limits that came with an offer, and returns the list of retentions that follows them.
@@ -139,8 +145,26 @@ func (x *Executor) wakeForTickets(c *Call, runs []uint64) {
 			x.endWaits(r)
 			x.queue.Wake(&x.out, t)
 		}
+
+		// A paused run cannot use its leave, and would keep a place idle. It asks again after the pause.
+		if x.isHeldByPause(number) {
+			x.releasedRuns = append(x.releasedRuns, releasedRun{number: number, paused: true})
+		}
 	}
 	x.flushEffects(c)
+}
+
+// isHeldByPause reports whether the run with a number has no owner, and gets none because of a pause.
+func (x *Executor) isHeldByPause(number uint64) bool {
+	if x.pauseSet.Events == nil {
+		return false
+	}
+	t := x.queue.FindNumber(number)
+	if t == nil || t.State == taskqueue.Leased {
+		return false
+	}
+	_, paused := x.pauseSet.Events.Find(t.Kind(), t.Key())
+	return paused
 }
 
 // ticketLimit reports whether the run with a number has tickets for an action, of which none has leave. It also
@@ -172,9 +196,19 @@ func (x *Executor) NotifyOtherExecutor(ledger Ledger) {
 
 	released := x.releasedRuns
 	x.releasedRuns = nil
+	if x.pausedDrops == 0 {
+		defer func() { x.pausedDrops = 0 }()
+	}
 	if other := ledger.Executor(proto.LimitsExecutor); other != nil && other.tickets != nil {
 		for _, run := range released {
-			if unwanted := other.tickets.unwantedTickets(run); len(unwanted) > 0 {
+			switch unwanted := other.tickets.unwantedTickets(run); {
+			case len(unwanted) == 0:
+			case run.paused && x.pausedDrops >= maxPausedDrops && slices.ContainsFunc(unwanted, hasLeave):
+				ledger.CallExecutor(proto.LimitsExecutor, func(other *Executor, _ *Call) { other.hastenLapses(unwanted) })
+			default:
+				if run.paused {
+					x.pausedDrops++
+				}
 				ledger.CallExecutor(proto.LimitsExecutor, func(other *Executor, c *Call) { other.dropTickets(c, run.number, unwanted) })
 			}
 		}

@@ -316,10 +316,11 @@ func (x *Executor) endTicketsOf(s machine.Session) {
 	}
 }
 
-// unwantedTickets returns the tickets of a run that has ended, or else those for which its last owner has not asked.
+// unwantedTickets returns the tickets of a run that has ended or is paused, or else those for which its last owner has
+// not asked.
 func (n *ticketIndex) unwantedTickets(run releasedRun) (unwanted []*task) {
 	for _, t := range n.byRun[run.number] {
-		if epoch := ticketOf(t).epoch; run.ended || epoch != 0 && epoch != run.epoch {
+		if epoch := ticketOf(t).epoch; run.ended || run.paused || epoch != 0 && epoch != run.epoch {
 			unwanted = append(unwanted, t)
 		}
 	}
@@ -337,6 +338,20 @@ func (x *Executor) dropTickets(c *Call, run uint64, tickets []*task) {
 	x.tickets.runsToWake = append(x.tickets.runsToWake, run)
 	x.queue.LeaseReady(&x.out)
 	x.flushEffects(c)
+}
+
+func hasLeave(t *task) bool { return t.State == taskqueue.Leased }
+
+// hastenLapses makes those of some unclaimed tickets that have leave lapse at the next tick.
+func (x *Executor) hastenLapses(tickets []*task) {
+	for _, t := range tickets {
+		if hasLeave(t) {
+			x.tickets.remove(t)
+			t = x.queue.FindNumber(t.Number) // a snapshot in parts keeps the task as it was
+			t.Timeout = 1
+			x.tickets.add(t)
+		}
+	}
 }
 
 // nextLapse returns when the first unclaimed ticket loses its leave, or 0. n may be nil.
