@@ -110,6 +110,8 @@ type matchedTask struct {
 	key    string
 	number uint64
 	isFast bool
+
+	isReplaced bool // only an expired task matches, and its ID names a later one
 }
 
 // prepare finds all tasks. A repair that acted while it searched would meet its own tasks again.
@@ -153,8 +155,11 @@ func (r *taskRepair) prepare(ctx context.Context) error {
 }
 
 func (r *taskRepair) add(id string, t matchedTask) {
-	if _, seen := r.found[id]; !seen {
+	switch known, seen := r.found[id]; {
+	case !seen:
 		r.found[id], r.ids = t, append(r.ids, id)
+	case known.isReplaced:
+		r.found[id] = t
 	}
 }
 
@@ -183,7 +188,7 @@ func (r *taskRepair) search(ctx context.Context, s taskSource) error {
 			if t.ID == "" {
 				return fmt.Errorf("%w: node %s has matching tasks without IDs, which only their submitter can cancel", distgear.ErrInvalid, s.node)
 			}
-			r.add(t.ID, matchedTask{t.Key, t.Number, s.node != ""})
+			r.add(t.ID, matchedTask{t.Key, t.Number, s.node != "", t.Replaced})
 		}
 		if err := repair.CheckCount("tasks", len(r.ids)); err != nil {
 			return err
@@ -217,6 +222,10 @@ func (r *taskRepair) stages() [][]string {
 
 // repairTask repairs one task.
 func (r *taskRepair) repairTask(ctx context.Context, id string) (o repair.Outcome) {
+	if r.found[id].isReplaced {
+		return repair.Outcome{Err: repair.ErrReplaced}
+	}
+
 	t, err := r.readTask(ctx, id)
 	o.State = t.State
 	if r.deleter != nil && errors.Is(err, ErrNoTask) { // the archive may have it past its time

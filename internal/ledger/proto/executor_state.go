@@ -101,6 +101,7 @@ type TaskState struct {
 	Paused     string            `json:"paused,omitempty"`     // the target of the pause that holds it back, as "event order"
 	Archived   string            `json:"archived,omitempty"`   // in a list: its place in the archive, which follows ArchiveCursor
 	RunLabels  string            `json:"run_labels,omitempty"` // in a search: the labels of the run
+	Replaced   bool              `json:"replaced,omitempty"`   // in a search with RunQuery.Stored: its time is over, and its ID names a later task
 
 	// These are there if the query has an ID.
 	Val     []byte `json:"val,omitempty"`     // the result if State is "ok", else the input

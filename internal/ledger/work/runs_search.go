@@ -195,7 +195,8 @@ func (x *Executor) searchArchive(s *Search) {
 	}
 
 	for i, t := range matches {
-		if x.isKept(t) || s.Stored && x.findStored(t.ID).Number == t.Number { // otherwise the ID names a later run
+		if kept := x.isKept(t); kept || s.Stored {
+			states[i].Replaced = !kept && x.findStored(t.ID).Number != t.Number
 			s.found = append(s.found, states[i])
 		}
 	}

@@ -50,6 +50,9 @@ func (s Skip) Error() string { return string(s) }
 const (
 	ErrNoMatch Skip = "it does not match any more"
 	ErrNotKept Skip = "it is not kept any more"
+
+	// ErrReplaced is for a match of a deletion. Only an ID can be deleted, with all that is stored under it.
+	ErrReplaced Skip = "it has expired but is still stored, and later work has taken its ID: delete that ID, which deletes both, or wait until the hub has dropped it"
 )
 
 // An Outcome is the result for one run or task, or for several items.

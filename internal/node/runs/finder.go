@@ -42,7 +42,9 @@ type Finder struct {
 	Registry *Registry
 	Durable  *durable.Client
 
-	findsExpired bool // lists also have the runs that are past their time, while the hub still stores them
+	// Unless replaced is nil, lists also have the runs that are past their time, while the hub still stores them. Those
+	// whose IDs name later runs go into this set instead.
+	replaced map[record.RunID]bool
 }
 
 // Find returns the record of a run, or fault.ErrNoRun if neither a node nor the ledger knows it.

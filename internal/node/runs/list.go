@@ -160,13 +160,13 @@ func (l *listing) readFirstOfLedger(ctx context.Context, f filter) {
 	}
 }
 
-// readLedger reads the next page of a query. It sets only the queries, offered and ledgerErr.
+// readLedger reads the next page of a query. It sets only the queries, offered, replaced and ledgerErr.
 func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 	ctx, cancel := context.WithTimeout(ctx, ledgerPatience)
 	defer cancel()
 
 	state, runs := l.states[0], l.filter.ledgerQuery()
-	runs.Stored = l.findsExpired
+	runs.Stored = l.replaced != nil
 	if len(l.states) > 1 { // an older hub then lists all states
 		state, runs.States = "", l.states
 	}
@@ -183,6 +183,15 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 		}
 		return
 	}
+
+	for i := range page.Tasks {
+		if t := &page.Tasks[i]; t.Replaced {
+			if rec := recordFromTask(t); record.Query(l.filter).Matches(&rec) {
+				l.replaced[rec.ID] = true
+			}
+		}
+	}
+	page.Tasks = slices.DeleteFunc(page.Tasks, func(t proto.TaskState) bool { return t.Replaced })
 
 	q.tasks, q.after = append(q.tasks, page.Tasks...), page.Next
 	q.done = q.after == "" || !page.Searched && len(l.filter.Labels) > 0

@@ -40,7 +40,9 @@ func (f Finder) Repair(ctx context.Context, spec record.Repair, progress func(re
 	if err := checkRepair(&spec); err != nil {
 		return sum, err
 	}
-	f.findsExpired = spec.Action == record.RepairDelete
+	if spec.Action == record.RepairDelete {
+		f.replaced = map[record.RunID]bool{}
+	}
 	r := runRepair{Finder: f, Repair: spec, matched: map[record.RunID]bool{}, events: map[string]bool{}}
 	ids, err := r.findAll(ctx)
 	if err != nil {

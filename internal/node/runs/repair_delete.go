@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/distgear/distgear/cluster"
@@ -38,6 +39,11 @@ type descendants struct {
 func (r *runRepair) delete(ctx context.Context, ids []string, progress func(record.Repaired, record.RepairSummary)) (sum record.RepairSummary, err error) {
 	node := r.Durable.Node()
 	d := deletion{runRepair: r}
+	for _, id := range slices.Sorted(maps.Keys(r.replaced)) {
+		if !r.matched[id] {
+			ids = append(ids, string(id))
+		}
+	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return d.matchedAncestor(id) != "" })
 
 	if d.deleter, err = repair.NewDeleter(ctx, node, r.Durable.Object(), r.DryRun); err == nil {
@@ -106,7 +112,7 @@ func (d *deletion) findDescendants(ctx context.Context, ids []string) (descendan
 		all.began = cmp.Or(all.began, in.Page.SearchedAt)
 		for i := range in.Page.Tasks {
 			id := in.Page.Tasks[i].ID
-			if ancestor := d.matchedAncestor(id); ancestor != "" {
+			if ancestor := d.matchedAncestor(id); ancestor != "" && !in.Page.Tasks[i].Replaced {
 				all.of[ancestor] = append(all.of[ancestor], id)
 				found++
 			}
@@ -121,6 +127,10 @@ func (d *deletion) findDescendants(ctx context.Context, ids []string) (descendan
 
 // deleteRun deletes one run with its descendants.
 func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) {
+	if !d.matched[record.RunID(id)] { // it is in d.replaced
+		return repair.Outcome{Err: repair.ErrReplaced}
+	}
+
 	// A run that is past its time, or damaged, cannot be read, and must be deleted all the same.
 	run, readErr := d.readRun(ctx, record.RunID(id))
 	o.State = string(run.State)
