@@ -104,8 +104,13 @@ func (e *eraser) eraseLog(ctx context.Context, upTo int64) error {
 // wipeStateFile overwrites the free space of the state file, in steps between the ledger's rounds.
 func (e *eraser) wipeStateFile(ctx context.Context) (err error) {
 	srv := e.server
+	if srv.file == nil {
+		return nil
+	}
+	err = srv.ledger.Work(ctx, func() { srv.state.TrimQueues() })
+
 	var at disk.Wiping
-	for flushed, done := false, srv.file == nil; !done && err == nil; time.Sleep(wipePause) {
+	for flushed, done := false, false; !done && err == nil; time.Sleep(wipePause) {
 		var stepErr error
 		err = srv.ledger.Work(ctx, func() {
 			if flushed {

@@ -1,6 +1,7 @@
 package shared
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -32,6 +33,18 @@ func PurgeQueue(ctx context.Context, n *distgear.Node, name string, p Purge, pro
 	if p.Reason == "" && !p.DryRun {
 		return sum, fmt.Errorf("%w: purge: field Reason is empty", ErrInvalid)
 	}
+
+	// The purge may be interrupted, and its repetition find that the empty queue is gone. So the erasure is also requested
+	// first. A full disk refuses that, but must not prevent the purge, and the second request reports it.
+	api := n.Room()
+	erase := func() error {
+		if p.DryRun || !api.HasLevel(proto.LevelChecks) {
+			return nil
+		}
+		return repair.Erase(ctx, durable.ClientOf(api).Object())
+	}
+	_ = erase()
+
 	info, err := findQueue(ctx, n, name)
 	if err != nil {
 		return sum, err
@@ -58,12 +71,8 @@ func PurgeQueue(ctx context.Context, n *distgear.Node, name string, p Purge, pro
 		}
 	}, progress)
 
-	api := n.Room()
 	repair.Log(ctx, api, fmt.Sprintf("purge queue %q", name), p.Reason, sum)
-	if err == nil && api.HasLevel(proto.LevelChecks) {
-		err = repair.Erase(ctx, durable.ClientOf(api).Object())
-	}
-	return sum, err
+	return sum, cmp.Or(err, erase())
 }
 
 // findQueue describes the queue with a name, or suggests similar names.

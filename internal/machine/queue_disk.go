@@ -90,6 +90,24 @@ func (q *Queue[T]) Evict(pool *table.Pool) bool {
 	return true
 }
 
+// TrimDisk removes the items that have left the queue from its first block on disk.
+func (q *Queue[T]) TrimDisk() {
+	s, d := &q.items, q.items.disk
+	if d == nil || *d.starts.At(0) == d.first {
+		return
+	}
+
+	front := s.readBlock(d.first)
+	var block []byte
+	for _, v := range front.items[d.first-front.start:] {
+		block = binenc.AppendBytes(block, s.codec.Encode(v))
+	}
+	d.table.Delete(table.NumberKey(front.start))
+	d.table.Put(table.NumberKey(d.first), string(block))
+	*d.starts.At(0) = d.first
+	s.dropCache()
+}
+
 func (s *queueItems[T]) residentBytes() int64 {
 	return s.memoryBytes + int64(s.memory.Len())*itemOverhead
 }

@@ -42,3 +42,13 @@ func (s *State) DeletedAt(name, id string) int64 {
 	}
 	return 0
 }
+
+// TrimQueues calls machine.Queue.TrimDisk on all queues. It changes nothing that is replicated.
+func (s *State) TrimQueues() {
+	for _, o := range s.names {
+		if q, ok := o.stateMachine.(*queue); ok {
+			q.TrimDisk()
+			s.measure(q)
+		}
+	}
+}
