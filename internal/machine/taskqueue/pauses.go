@@ -65,7 +65,12 @@ func (m *Machine[V]) SetPauses(p *Pauses) {
 	before, after := d.pauses.members(), p.members()
 	d.pauses = p
 
-	var resumed []*lane[V]
+	// The sort would otherwise follow two pointers for each comparison, among perhaps a million lanes.
+	type resumedLane struct {
+		first uint64 // the number of its first task
+		lane  *lane[V]
+	}
+	var resumed []resumedLane
 	for _, sets := range [...][2]map[Selector]bool{{before, after}, {after, before}} {
 		for s := range sets[0] {
 			if sets[1][s] {
@@ -73,16 +78,16 @@ func (m *Machine[V]) SetPauses(p *Pauses) {
 			}
 			for l := range d.lanesOf(s) {
 				if d.updatePaused(l) && l.n > 0 && !l.isBlocked() {
-					resumed = append(resumed, l)
+					resumed = append(resumed, resumedLane{l.tasks.first.Number, l})
 				}
 			}
 		}
 	}
 
 	// The lanes were found in an order that differs between replicas.
-	slices.SortFunc(resumed, func(a, b *lane[V]) int { return cmp.Compare(a.tasks.first.Number, b.tasks.first.Number) })
-	for _, l := range resumed {
-		d.queueLane(l, d.newTurn())
+	slices.SortFunc(resumed, func(a, b resumedLane) int { return cmp.Compare(a.first, b.first) })
+	for _, r := range resumed {
+		d.queueLane(r.lane, d.newTurn())
 	}
 }
 
