@@ -36,7 +36,7 @@ func (n *Node) initDurableRuns() {
 	txwork.SetHost(&n.api, txwork.Host{Node: n, Cluster: n.cfg.Cluster})
 	n.durableRuns = durable.New(durable.Config{
 		Node: &n.api, Runs: n.runs, Serve: n.serveDurableRun, Now: n.host.Clock, CheckRaise: n.checkDurableRaise,
-		Life: func() uint64 { return uint64(n.id) }, ScheduledRun: scheduledRun, Actions: n.handledActions,
+		Life: func() uint64 { return uint64(n.id) }, ScheduledRun: scheduledRun, Actions: n.handledActions, AskAboutName: n.runs.AskAboutName,
 	})
 
 	n.host.StartChild, n.host.ClaimOutcome, n.host.InCluster = n.startChild, n.durableRuns.ClaimOutcome, !n.api.Ledger.Alone()

@@ -189,6 +189,9 @@ func (n *Node) addOffers(hs []Handler) error {
 		return fmt.Errorf("%w: %w", ErrInvalid, errors.Join(faults...))
 	}
 	n.offers.Store(&offers{m})
+	for _, h := range hs {
+		n.api.Names.Add(h, m[h.Kind()].event)
+	}
 	return nil
 }
 

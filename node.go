@@ -351,6 +351,7 @@ func (n *Node) Err() error {
 // newRunHost returns this node's interface for package runs.
 func (n *Node) newRunHost() *runs.Host {
 	return &runs.Host{
+		Names:          &n.api.Names,
 		Here:           n.placement.Here,
 		Log:            n.cfg.Logger,
 		Stop:           n.stop,

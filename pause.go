@@ -16,7 +16,8 @@ import (
 // never paused. In a process that is alone and has no Config.Dir, no task is durable.
 //
 // A nil error means that the ledger has stored the pause. The error is [ErrInvalid] for a name or key that the cluster
-// does not know, unless Force is set. After [ErrUnknown], repeat the call. Pause needs feature level 11.
+// does not know, and for a name whose names in Formerly are not paused yet, unless Force is set.
+// After [ErrUnknown], repeat the call. Pause needs feature level 11.
 func (n *Node) Pause(ctx context.Context, r record.PauseRequest) (record.PauseResult, error) {
 	result, err := n.durableRuns.Pause(ctx, r)
 	return result, n.notFoundOrLeft(err)

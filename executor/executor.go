@@ -273,6 +273,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 			faults = append(faults, err)
 			continue
 		}
+		e.api.Names.Add(a, false)
 		for _, kind := range nodeapi.KindsOf(a) {
 			if handlers[kind] != nil {
 				faults = append(faults, fmt.Errorf("action %q is there twice", kind))

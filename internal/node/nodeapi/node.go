@@ -103,6 +103,9 @@ type Node struct {
 	// HasDurableEvents is set before the node first handles a durable event.
 	HasDurableEvents atomic.Bool
 
+	// Names answers the questions of an operator who pauses a name.
+	Names Names
+
 	askedLevel atomic.Uint32 // the cluster's level, if RequireLevel has learned it before a beat did
 
 	mu     sync.Mutex

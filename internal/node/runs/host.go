@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/limits"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/record"
 )
 
@@ -93,6 +94,9 @@ type Host struct {
 
 	// Pauses is durable.Client.PauseSet. It may be nil.
 	Pauses func() *runlog.PauseSet
+
+	// Names has the names of the node's handlers. It may be nil.
+	Names *nodeapi.Names
 
 	// ClaimOutcome is durable.Client.ClaimOutcome. It may be nil.
 	ClaimOutcome func(a runlog.Attempt, then func(deposited *wire.Report, complete bool))

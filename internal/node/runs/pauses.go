@@ -1,11 +1,16 @@
 package runs
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
+	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/plan"
 )
 
@@ -56,4 +61,23 @@ func (d *drive) pauseOf(s *Step) (runlog.PauseTarget, bool) {
 		return pauses.OfStep(r.event, r.key, s.Kind, d.keyOf(s))
 	}
 	return runlog.PauseTarget{}, false
+}
+
+// AskAboutName returns what the live nodes know of a name. Nodes of earlier releases and silent ones add nothing.
+func (g *Registry) AskAboutName(ctx context.Context, name string) (all nodeapi.NameUse) {
+	for _, rep := range g.askAll(ctx, kindName, []byte(name)) {
+		var use nodeapi.NameUse
+		if rep.Outcome == wire.OK && json.Unmarshal(rep.Payload, &use) == nil {
+			all.Add(use)
+		}
+	}
+	return all
+}
+
+func (g *Registry) serveName(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+	var use nodeapi.NameUse
+	if g.host.Names != nil {
+		use = g.host.Names.Use(string(c.Input))
+	}
+	return json.Marshal(use)
 }

@@ -24,6 +24,7 @@ const (
 	kindResolve = "_resolve" // resolves a stuck undo
 	kindForget  = "_letgo"   // the durable runs listed in the input have ended
 	kindDrop    = "_drop"    // an operator deletes the run whose ID is the input
+	kindName    = "_name"    // takes a name and returns a nodeapi.NameUse in JSON
 	kindRelease = "_release" // the nested run with the command's key can no longer be undone
 	kindReserve = "_reserve" // takes the sender's life and an event, and returns whether the command's key is free as an ID
 )
@@ -55,6 +56,7 @@ func (g *Registry) QueryHandlers() map[string]QueryHandler {
 		kindForget:  g.serveForget,
 		kindReserve: g.serveReserve,
 		kindDrop:    g.serveDrop,
+		kindName:    g.serveName,
 	}
 }
 

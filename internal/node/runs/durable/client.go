@@ -48,6 +48,7 @@
 package durable
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -91,6 +92,9 @@ type Config struct {
 	Now func() time.Time
 	// Actions returns the names of the actions that the node handles.
 	Actions func() []string
+
+	// AskAboutName returns what the live nodes know of the name of an event or action.
+	AskAboutName func(ctx context.Context, name string) nodeapi.NameUse
 	// CheckRaise returns an error if the node must not schedule or fork runs of an event.
 	CheckRaise func(kind string) error
 	// ScheduledRun returns the run that a schedule with these []distgear.RaiseOption raises, without ID and input.

@@ -110,7 +110,12 @@ func (c *Client) Pause(ctx context.Context, r record.PauseRequest) (record.Pause
 		own := c.cfg.Actions()
 		page.UnknownName, page.Similar = !slices.Contains(own, r.Action), spelling.Similar(r.Action, append(page.Similar, own...))
 	}
-	if err := checkNewPause(p.PauseTarget, &page); err != nil && !r.Force {
+	if !r.Force {
+		if err = checkNewPause(p.PauseTarget, &page); err == nil {
+			err = c.checkUseOfName(ctx, p.PauseTarget, page.Waiting)
+		}
+	}
+	if err != nil {
 		return record.PauseResult{}, fmt.Errorf("%w (force pauses it all the same)", err)
 	}
 
@@ -137,6 +142,38 @@ func checkNewPause(t runlog.PauseTarget, page *proto.PausesPage) error {
 		return repair.UnknownError(fmt.Sprintf("no open or recent durable run or task has the key %q", t.Key))
 	case len(page.Unaware) > 0 && t.Event == "":
 		return fmt.Errorf("%w: %s would still send the steps of %s: upgrade the library there", fault.ErrInvalid, fault.Names(page.Unaware), t)
+	}
+	return nil
+}
+
+// checkUseOfName is checkNewPause for what only the nodes know. The pause would hold back so many runs and tasks now.
+func (c *Client) checkUseOfName(ctx context.Context, t runlog.PauseTarget, waiting int) error {
+	name := t.Event + t.Action
+	if name == "" {
+		return nil
+	}
+
+	use := c.cfg.AskAboutName(ctx, name)
+	if t.Action != "" && use.IsEvent && !use.IsAction && waiting == 0 {
+		return fmt.Errorf("%w: %q is an event, not an action, and the runs of an event that is not durable cannot be paused", fault.ErrInvalid, name)
+	}
+
+	var unpaused []string
+	for _, former := range use.Formerly {
+		other := runlog.PauseTarget{Event: former, Key: t.Key}
+		if t.Action != "" {
+			other = runlog.PauseTarget{Action: former, Key: t.Key}
+		}
+		page, err := c.ReadPauses(ctx, &other)
+		if err != nil {
+			return err
+		}
+		if len(page.Pauses) == 0 {
+			unpaused = append(unpaused, other.String())
+		}
+	}
+	if len(unpaused) > 0 {
+		return fmt.Errorf("%w: work that is stored or sent under a former name of %q would continue: first pause %s", fault.ErrInvalid, name, strings.Join(unpaused, ", and "))
 	}
 	return nil
 }
