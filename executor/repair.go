@@ -63,6 +63,9 @@ func (o Ops) Repair(ctx context.Context, executor string, r Repair, progress fun
 		atOnce = repair.DeletionsAtOnce
 	}
 	sum, err = repair.Run(ctx, "tasks", len(job.ids), repair.Each(atOnce, job.repairTask, job.stages()...), progress)
+	if job.deleter != nil {
+		sum.Warning = repair.WarnOfRemains(ctx, o.node.Room())
+	}
 	if !r.DryRun {
 		repair.Log(ctx, o.node.Room(), fmt.Sprintf("%s tasks of executor %q", r.Action, executor), r.Reason, sum)
 	}

@@ -65,4 +65,7 @@ type RepairSummary struct {
 	Done    int `json:"done"`
 	Skipped int `json:"skipped"`
 	Failed  int `json:"failed"`
+
+	// Warning says which data of a deletion may stay in the hubs' files although the deletion is complete.
+	Warning string `json:"warning,omitempty"`
 }

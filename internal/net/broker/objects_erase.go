@@ -98,3 +98,21 @@ func eraseChunks(ctx context.Context, stream jetstream.Stream, info *jetstream.O
 	}
 	return err
 }
+
+// MayHaveRemains reports whether the servers' files may have objects that were deleted and not overwritten. It also
+// returns true if it cannot tell.
+func (o *Objects) MayHaveRemains(ctx context.Context) (may bool) {
+	if o.conn.Confined() {
+		return true
+	}
+
+	err := o.withRetry(ctx, "inspect", "", false, func(ctx context.Context, _ jetstream.ObjectStore) error {
+		stream, err := o.js.Stream(ctx, ObjectStream(o.log))
+		if err == nil { // a block goes with its last message
+			state := stream.CachedInfo().State
+			may = state.Msgs > 0 && state.Msgs < state.LastSeq
+		}
+		return err
+	})
+	return may || err != nil && !errors.Is(err, ErrNoObject)
+}

@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -118,6 +119,18 @@ func Operate(ctx context.Context, executor *ledger.Object, op proto.Op) (ledger.
 func Erase(ctx context.Context, executor *ledger.Object) error {
 	_, err := Operate(ctx, executor, proto.Op{Verb: proto.VerbTaskOperate, A: proto.OperatorErase})
 	return err
+}
+
+// WarnOfRemains returns the record.RepairSummary.Warning of a deletion. The hub does not overwrite the large values that
+// it removes in the ordinary course, and keeps no record of whose they were.
+func WarnOfRemains(ctx context.Context, node *nodeapi.Node) string {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if store := node.Ledger.ValueStore(); store == nil || !store.MayHaveRemains(ctx) {
+		return ""
+	}
+	return "values above 64 KiB that the hub had removed before this deletion, such as the input of a task that has " +
+		"succeeded, are not overwritten: if this work had any, they may stay in the hubs' files"
 }
 
 // CheckName returns an UnknownError if the cluster has never known the durable event or the action of a target.

@@ -60,6 +60,7 @@ func (r *runRepair) delete(ctx context.Context, ids []string, progress func(reco
 	}
 
 	sum, err = repair.Run(ctx, "runs", len(ids), repair.Each(repair.DeletionsAtOnce, d.deleteRun, ids), progress)
+	sum.Warning = repair.WarnOfRemains(ctx, node)
 	if !r.DryRun {
 		repair.Log(ctx, node, "delete runs", r.Reason, sum)
 	}

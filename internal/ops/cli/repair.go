@@ -157,6 +157,9 @@ func (a *app) streamRepair(ctx context.Context, path string, r *repairRequest) e
 		if err := a.printRepairEvent(&e, r.DryRun); err != nil {
 			return err
 		}
+		if e.Warning != "" {
+			a.PrintNote("warning: %s", show.OneLine(e.Warning))
+		}
 		if e.Run == nil {
 			return r.exitOf(&e, advice)
 		}
