@@ -136,7 +136,9 @@ func (s *Server) recordProgress(q *request) (isHolder bool) {
 	if q.Op != opReport {
 		b.Heard = time.Now()
 	}
-	p.Through = cmp.Or(p.Through, b.Through) // a client that has just started does not know it yet
+
+	// A client that has just started has not read its store yet. Until it has, what its predecessor reported holds.
+	p.Through, p.Needs = cmp.Or(p.Through, b.Through), cmp.Or(p.Needs, b.Needs)
 	b.Progress, b.client = p, q.From
 	return true
 }
