@@ -138,7 +138,8 @@ func openLedgerServer(ctx context.Context, conn *broker.Conn, prefix string, cfg
 	cfg.Conn, cfg.State, cfg.Subject = conn, replicaState{srv.state, srv}, prefix+".log"
 	cfg.MaxLevel, cfg.Level = uint8(levels.own), func() uint8 { return uint8(srv.state.Level()) }
 	cfg.FirstEntries, cfg.NeedsSnapshot = srv.firstEntries, srv.state.NeedsSnapshot
-	cfg.ReplayIsTooLong, cfg.ArchivedBytes = srv.replayIsTooLong, srv.state.ArchivedBytes
+	cfg.ReplayIsTooLong = srv.replayIsTooLong
+	cfg.ArchivedBytes = func() int64 { return srv.state.ArchivedBytes() + srv.state.WaitingOnDisk() }
 	cfg.PrepareSnapshot = srv.prepareSnapshot
 	cfg.Panicked, cfg.Difference, cfg.Unfit = srv.handlePanic, srv.state.Difference, srv.handleUnfit
 	srv.lead, srv.storeFailed = lead, failed

@@ -183,7 +183,7 @@ type Config struct {
 	// to apply, once that outweighs the cost of a snapshot. It reports whether one is due. Nil means never.
 	ReplayIsTooLong func(time.Duration) bool
 
-	// ArchivedBytes is called like Shrinkage. It returns the size of the State's archives, which load far
+	// ArchivedBytes is called like Shrinkage. It returns the size of those parts of the State that load far
 	// faster than the rounds that have filled them. Nil means none.
 	ArchivedBytes func() int64
 
