@@ -25,6 +25,7 @@ const (
 	resultBytes  = 100
 	sleeperSteps = 10
 
+	awake         = 4096 // subscriptions that are raised and do not sleep yet
 	checkoutEvery = 20 * time.Millisecond
 )
 
@@ -222,8 +223,11 @@ func subscriberRole(sp proc.Spec) (*proc.Role, error) {
 
 func (s *subscriber) fill(n *distgear.Node, sp proc.Spec, wake time.Time) error {
 	err := forEach("subscriptions are raised", 0, sp.Count, sp.Window, func(ctx context.Context, i int) error {
-		for int64(i)-s.asleep.Load() > 2*inFlight && ctx.Err() == nil { // customers do not all arrive at once
+		for int64(i)-s.asleep.Load() > awake && ctx.Err() == nil { // customers do not all arrive at once
 			time.Sleep(100 * time.Millisecond)
+		}
+		if time.Now().After(wake) {
+			return fmt.Errorf("only %d subscriptions slept before the first woke: raise -sleep", s.asleep.Load())
 		}
 		in := subscription{Number: i, Text: randomText(inputBytes, i, -1), Wake: wake}
 		_, err := s.subscribe.Raise(ctx, n, in, distgear.ID(newOrder(i).id()))
@@ -236,13 +240,11 @@ func (s *subscriber) fill(n *distgear.Node, sp proc.Spec, wake time.Time) error 
 }
 
 func (s *subscriber) handleSubscription(ctx context.Context, r *distgear.Run, in subscription) (int, error) {
-	for i := range sleeperSteps {
-		if err := s.step(ctx, r, in, i); err != nil {
-			return 0, err
-		}
+	if err := s.firstSteps(ctx, r, in); err != nil {
+		return 0, err
 	}
 
-	if err := r.Sleep(ctx, in.Wake.Sub(r.Now())); err != nil {
+	if err := r.SleepUntil(ctx, in.Wake); err != nil {
 		if errors.Is(err, distgear.ErrSuspended) && s.slept.add(in.Number) {
 			s.asleep.Add(1)
 		}
@@ -257,6 +259,25 @@ func (s *subscriber) handleSubscription(ctx context.Context, r *distgear.Run, in
 		s.ended.Add(1)
 	}
 	return 0, err
+}
+
+// firstSteps runs the steps before the sleep, or replays them, and checks their results.
+func (s *subscriber) firstSteps(ctx context.Context, r *distgear.Run, in subscription) error {
+	var plan distgear.Plan
+	var steps [sleeperSteps]*distgear.Step[string]
+	for i := range steps {
+		steps[i] = s.bill.Step(&plan, distgear.Any(), [2]int{in.Number, i})
+	}
+	if err := r.Do(ctx, &plan); err != nil {
+		return err
+	}
+
+	for i, step := range steps {
+		if result, err := step.Result(); err != nil || result != randomText(resultBytes, in.Number, i) {
+			s.bad.Add(1)
+		}
+	}
+	return nil
 }
 
 // step runs a step, or replays it, and checks its result.
