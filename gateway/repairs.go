@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"sync"
 
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/config/rights"
@@ -160,7 +161,16 @@ func (h *handler) serveRepair(w http.ResponseWriter, r *http.Request, job *repai
 	s, streams := stream{h: h, w: w, r: r}, named && quality > 0
 
 	var report repairReport
+	var mu sync.Mutex // guards s while the job runs
+
+	// The search for what matches can be silent for longer than clients and proxies wait.
+	stopBeating := func() {}
+	if streams {
+		stopBeating = s.startHeartbeat(&mu)
+	}
 	sum, err := job.run(ctx, func(run record.Repaired, sum record.RepairSummary) {
+		mu.Lock()
+		defer mu.Unlock()
 		switch {
 		case !h.stillMay(r, v, rights.Operate):
 			cancel(errRightWithdrawn)
@@ -174,12 +184,13 @@ func (h *handler) serveRepair(w http.ResponseWriter, r *http.Request, job *repai
 			s.sendEvent("run", "", repairProgress{sum, run})
 		}
 	})
+	stopBeating()
 
 	v.reason = job.describe(r, sum)
 	if err != nil && sum.Matched == 0 {
 		p := problemOfVerb(err, job.problemOf)
 		p.Outcome = "never ran"
-		h.writeProblem(w, r, p)
+		s.refuse(p)
 		return
 	}
 

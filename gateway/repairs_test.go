@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -47,6 +48,7 @@ func TestRepairRuns(t *testing.T) {
 	for target, body := range map[string]string{
 		"retry": `{"reason":"x"}`, "retry?state=failed": `{}`, "mend?state=failed": `{"reason":"x"}`, "cancel?search=o1": `{"reason":"x"}`,
 		"resolve?state=stuck": `{"reason":"x"}`, "cancel?event=order": `{"reason":"x","all":true}`,
+		"delete?until=1h&until=30d": `{"reason":"x"}`,
 	} {
 		do(t, h, "POST", "/v1/repairs/"+target, body).problem(t, 400, "bad-request", "never ran")
 	}
@@ -99,4 +101,18 @@ func TestRights_WithdrawalEndsRepairs(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The search for what matches may take longer than a client waits for a silent stream.
+func TestRepair_Heartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &slowRepairs{fake: &fake{}, work: sync.OnceFunc(func() { time.Sleep(150 * time.Second) })}
+		h := newHandler(b, withRights(t, someRights), nil)
+
+		a := do(t, h, "POST", "/v1/repairs/terminate", `{"all":true,"reason":"x"}`, signedIn("anna"), "Accept: "+eventStream)
+		before, _, _ := strings.Cut(a.body, "event: run")
+		if strings.Count(before, ": still here") < 2 || !strings.Contains(a.body, "event: end") {
+			t.Errorf("the stream: %.300s", a.body)
+		}
+	})
 }

@@ -65,6 +65,10 @@ func momentParam(q url.Values, name string) (time.Time, *problem) {
 	if !q.Has(name) {
 		return time.Time{}, nil
 	}
+	if len(q[name]) > 1 {
+		return time.Time{}, badRequest(fmt.Sprintf("the parameter %s is given twice", name))
+	}
+
 	at, err := moments.Parse(q.Get(name), time.Now().UTC())
 	if err != nil {
 		return at, badRequest(name + ": " + err.Error())

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -97,7 +98,7 @@ func (h *handler) requireStream(w http.ResponseWriter, r *http.Request) (refused
 // do, gets 204 and stops reconnecting.
 const endEventID = "end"
 
-// stream writes server-sent events. Only the request's goroutine uses it.
+// stream writes server-sent events. It is not safe for concurrent use.
 //
 // The header is not written until the first event or heartbeat, so that an early error can
 // still be sent as a problem document with its own status.
@@ -173,8 +174,7 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 			}
 		case <-beat.C:
 			if s.stillAllowed(visit) {
-				s.open()
-				s.send(": still here\n\n")
+				s.sendHeartbeat()
 			}
 		case <-s.h.quit:
 			s.stop()
@@ -182,6 +182,33 @@ func pump[T any](s *stream, watch func(context.Context, record.RunID) iter.Seq2[
 		if s.aborted {
 			return
 		}
+	}
+}
+
+func (s *stream) sendHeartbeat() {
+	s.open()
+	s.send(": still here\n\n")
+}
+
+// startHeartbeat sends heartbeats from another goroutine, which holds mu for each, until stop is called.
+func (s *stream) startHeartbeat(mu *sync.Mutex) (stop func()) {
+	stopped := make(chan struct{})
+	var beating sync.WaitGroup
+	beating.Go(func() {
+		for beat := time.Tick(s.h.cfg.Heartbeat); ; {
+			select {
+			case <-stopped:
+				return
+			case <-beat:
+			}
+			mu.Lock()
+			s.sendHeartbeat()
+			mu.Unlock()
+		}
+	})
+	return func() {
+		close(stopped)
+		beating.Wait()
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 type repairRequest struct {
 	filter     runFilter
 	noun       string // what is repaired, in the plural
+	alsoTakes  string // what a repetition takes beside the rest, as a clause
 	isStrict   bool   // a filter that matches nothing is an error; the verbs of earlier releases exit with 0
 	isDeletion bool   // so is a match that is skipped
 
@@ -143,7 +144,7 @@ func (a *app) streamRepair(ctx context.Context, path string, r *repairRequest) e
 	body, _ := json.Marshal(r) // strings and booleans
 	events := cl.streamOf(ctx, "POST", path, body)
 
-	advice := "repeat the command as it is, and it goes on with the other " + r.noun
+	advice := "repeat the command as it is, and it goes on with the other " + r.noun + r.alsoTakes
 	var last repairEvent
 	reported := time.Now()
 	for e, err := range decodeEvents[repairEvent](cl, events, "run", "end") {

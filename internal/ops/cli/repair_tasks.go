@@ -17,6 +17,10 @@ import (
 // taskRepairCmd returns the command that retries, cancels or deletes tasks.
 func (a *app) taskRepairCmd(action record.RepairAction) *cobra.Command {
 	r := repairRequest{noun: "tasks", isStrict: true, isDeletion: action == record.RepairDelete}
+	if action == record.RepairRetry {
+		r.alsoTakes = ", and with those that have failed again since"
+	}
+
 	filter := pflag.NewFlagSet("filter", pflag.ContinueOnError)
 	filter.Var(new(onceFlag), "state", "only tasks in this `state`: "+strings.Join(executor.TaskStates(), ", "))
 	filter.Var(new(onceFlag), "action", "only tasks of this `action`")
@@ -94,7 +98,7 @@ func (f *onceFlag) String() string { return string(*f) }
 func (f *onceFlag) Type() string { return "string" }
 
 func (a *app) queuesPurgeCmd() *cobra.Command {
-	r := repairRequest{noun: "items"}
+	r := repairRequest{noun: "items", alsoTakes: ", and with those that were added since"}
 	c := &cobra.Command{
 		Use: "purge NAME --reason WHY", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -793,6 +793,10 @@ describe("console", () => {
     for (const id of ["gone-1", "gone-2", "gone-3"]) await cluster.api(`events/deploy?id=${id}&label=user=gone`, {});
     await cluster.api("events/refund?async&id=gone-open&label=user=gone", {});
 
+    // As a path, this name would lead to the route that deletes runs.
+    await open("executors/..");
+    await see(".notice", "cannot address");
+
     await open("runs/gone-1");
     await operateAfterDryRun("Delete run", { reason: "asked for" }, "can be deleted");
     await see("h1", "Runs");

@@ -43,6 +43,16 @@ function moveSlashesToQuery(target: string): string {
 }
 
 async function send(path: string, init: RequestInit, bearer = token.value): Promise<Response> {
+  // The browser would resolve such a segment, and send the request to another route.
+  if (
+    path
+      .split("?")[0]
+      .split("/")
+      .some((segment) => segment === "." || segment === "..")
+  ) {
+    throw new Problem('The console cannot address a name that is "." or "..".', 400, "never ran");
+  }
+
   const headers = new Headers(init.headers);
   if (bearer) headers.set("Authorization", `Bearer ${String.fromCharCode(...new TextEncoder().encode(bearer))}`);
 

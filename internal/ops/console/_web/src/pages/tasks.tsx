@@ -10,7 +10,7 @@ import { StateCounts } from "../ui/counts";
 import { Entered, Search, usePages } from "../ui/filters";
 import { Card, Facts, Heading, Loaded, Notice } from "../ui/layout";
 import { Operate } from "../ui/operation";
-import { deletionIsFinal, refusalOfRepair, Repair, type RepairAction } from "../ui/repair";
+import { Delete, deletionIsFinal, Repair, type RepairAction } from "../ui/repair";
 import { State } from "../ui/state";
 import { Table } from "../ui/table";
 import { Elapsed, Time } from "../ui/time";
@@ -182,17 +182,12 @@ export function TaskPage({ executor, id }: { executor: string; id: string }) {
           />
         )}
         {ended.includes(state) && !live.data!.queue && (
-          <Operate
-            verb="Delete task"
-            subject={id}
-            style="danger"
+          <Delete
+            noun="task"
+            id={id}
             path={url`v1/executors/${executor}/repairs/delete`}
-            body={{ ids: [id] }}
-            fields={[{ name: "reason", required: true, hint: "Kept in the audit" }]}
-            effect={`The task is deleted with its input and result. ${deletionIsFinal}`}
-            dryRun={() => "The task can be deleted."}
-            refusal={refusalOfRepair}
-            next={() => url`#/executors/${executor}`}
+            parts="input and result"
+            next={url`#/executors/${executor}`}
           />
         )}
       </Heading>

@@ -3,7 +3,7 @@ import type { Plan, Run, Step } from "../api/types";
 import { url } from "../router";
 import { Notice } from "../ui/layout";
 import { Operate, type Field } from "../ui/operation";
-import { deletionIsFinal, refusalOfRepair } from "../ui/repair";
+import { Delete, problemOfReport } from "../ui/repair";
 
 const reason: Field = { name: "reason", required: true, hint: "Kept with the run" };
 const approvalPrefix = "approve ";
@@ -27,7 +27,7 @@ export function RunOperations({ run }: { run: Run }) {
           body={{ ids: [run.id] }}
           fields={[{ ...reason, required: false }]}
           effect="The run is resumed with the same ID. It keeps the steps that are still done, and repeats those that failed or were undone."
-          refusal={refusalOfRepair}
+          problemOf={problemOfReport}
         />
       )}
       <Fork run={run} from={steps} verb="Fork" />
@@ -51,17 +51,12 @@ export function RunOperations({ run }: { run: Run }) {
         />
       )}
       {!open && run.durable && (
-        <Operate
-          verb="Delete run"
-          subject={run.id}
-          style="danger"
+        <Delete
+          noun="run"
+          id={run.id}
           path="v1/repairs/delete"
-          body={{ ids: [run.id] }}
-          fields={[{ ...reason, hint: "Kept in the audit" }]}
-          effect={`The run is deleted with its input, result, journal and children. ${deletionIsFinal}`}
-          dryRun={() => "The run can be deleted."}
-          refusal={refusalOfRepair}
-          next={() => "#/runs"}
+          parts="input, result, journal and children"
+          next="#/runs"
         />
       )}
     </>

@@ -28,7 +28,7 @@ export function AddPause({ event }: { event?: string }) {
         { name: "action" },
         { name: "key" },
         { name: "reason", required: true },
-        { name: "force", label: "Also if the cluster does not know the name or key yet", checkbox: true },
+        { name: "force", label: "Even if it may not hold back everything, as with an unknown name", checkbox: true },
       ]}
       dryRun={(answer) =>
         (answer as { changed: boolean }).changed

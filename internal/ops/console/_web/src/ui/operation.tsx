@@ -25,8 +25,8 @@ export interface Operation {
   /** If it is set, a dry run comes first. It returns what that has found. */
   dryRun?: (answer: object) => string;
   style?: "primary" | "danger";
-  /** Returns why nothing was done although the request has succeeded, if that is so. */
-  refusal?: (answer: object) => string | undefined;
+  /** Returns why it is not done although the request has succeeded, if that is so. */
+  problemOf?: (answer: object) => Problem | undefined;
   /** Returns the page to go to afterwards. */
   next?: (answer: Record<string, string>) => string;
 }
@@ -124,14 +124,14 @@ function Dialog({ operation }: { operation: Operation }) {
       dry ||= !!operation.dryRun && checked?.request !== request;
 
       const answer = await post<Record<string, string>>(path, dry ? { ...body, dry_run: true } : body);
-      const refusal = operation.refusal?.(answer);
-      if (refusal) throw new Problem(refusal, 409, "never ran");
+      const problem = operation.problemOf?.(answer);
+      if (problem) throw problem;
 
       if (dry) {
         setChecked({ request, found: operation.dryRun!(answer) });
       } else {
         dialog.current?.close();
-        confirmation.set(`Accepted: ${title}`);
+        confirmation.set(`Accepted: ${title}${answer.warning ? `. Warning: ${answer.warning}` : ""}`);
         if (operation.next) location.hash = operation.next(answer);
       }
     } catch (error) {

@@ -5,7 +5,7 @@ import { refresh } from "../api/live";
 import { count, plural } from "../format";
 import { useFirst } from "./filters";
 import { Card, Notice } from "./layout";
-import { confirmation } from "./operation";
+import { confirmation, Operate } from "./operation";
 import { Table } from "./table";
 
 interface Repaired {
@@ -21,6 +21,7 @@ interface Progress {
   failed: number;
   run?: Repaired;
   error?: string;
+  warning?: string;
 }
 
 export interface RepairAction {
@@ -34,7 +35,7 @@ export interface RepairAction {
 interface Props {
   title: string;
   /** What is repaired, in the singular. */
-  noun: string;
+  noun: keyof typeof afterInterruption;
   actions: RepairAction[];
   /** Returns the page of one that was skipped or has failed. */
   link?: (id: string) => string;
@@ -43,12 +44,46 @@ interface Props {
 
 const mostListed = 100;
 
+const afterInterruption = {
+  run: "Repeat it with the same reason: it then takes only the other runs.",
+  task: "Repeat it for the other tasks. It also takes tasks that match again, such as those that have failed since.",
+  item: "Repeat it for the other items. It also discards those that were added since.",
+};
+
 export const deletionIsFinal = "This cannot be undone, and work that is sent with a deleted ID runs again.";
 
-/** Returns why a repair by ID has done nothing, if that is so. */
-export function refusalOfRepair(answer: object) {
-  const { runs = [], error } = answer as { runs?: Repaired[]; error?: string };
-  return runs.find(({ result }) => result !== "done")?.why ?? error;
+interface Report {
+  runs?: Repaired[];
+  error?: string;
+  warning?: string;
+}
+
+/** Deletes one run or task by its ID. */
+export function Delete(props: { noun: string; id: string; path: string; parts: string; next: string }) {
+  return (
+    <Operate
+      verb={`Delete ${props.noun}`}
+      subject={props.id}
+      style="danger"
+      path={props.path}
+      body={{ ids: [props.id] }}
+      fields={[{ name: "reason", required: true, hint: "Kept in the audit" }]}
+      effect={`The ${props.noun} is deleted with its ${props.parts}. ${deletionIsFinal}`}
+      dryRun={(answer) => {
+        const { runs, warning } = answer as Report;
+        return `The ${props.noun} can be deleted${runs?.[0]?.why ? `, ${runs[0].why}` : ""}. ${warning ?? ""}`;
+      }}
+      problemOf={problemOfReport}
+      next={() => props.next}
+    />
+  );
+}
+
+/** Returns why a repair of one ID is not done, if that is so. One that has failed may have taken effect. */
+export function problemOfReport({ runs = [], error }: Report) {
+  const other = runs.find(({ result }) => result !== "done");
+  const message = other?.why ?? error;
+  return message ? new Problem(message, 409, other?.result === "skipped" ? "never ran" : "unknown") : undefined;
 }
 
 export function Repair(props: Props) {
@@ -72,8 +107,7 @@ function RepairForm({ title, noun, actions, link, onClose }: Props) {
     if (running || !form.reportValidity()) return;
 
     const body = { ...action.body, reason: new FormData(form).get("reason"), dry_run: dry };
-    const failed: Repaired[] = [];
-    const skipped: Repaired[] = [];
+    const listed: Record<string, Repaired[]> = { failed: [], skipped: [], done: [] };
 
     stop.current = new AbortController();
     setReport(undefined);
@@ -83,10 +117,10 @@ function RepairForm({ title, noun, actions, link, onClose }: Props) {
       let ended = false;
       for await (const { name, data } of events<Progress>(action.path, stop.current.signal, body)) {
         if (!data) continue;
-        const like = data.run?.result === "failed" ? failed : skipped;
-        if (link && data.run?.why && like.length < mostListed) like.push(data.run);
+        const { run } = data;
+        if (link && run?.why && listed[run.result].length < mostListed) listed[run.result].push(run);
         ended = name === "end";
-        setReport({ ...data, dry, ended, others: [...failed, ...skipped] });
+        setReport({ ...data, dry, ended, others: Object.values(listed).flat() });
       }
       if (!ended) throw new Problem("The gateway has closed the connection.");
     } catch (error) {
@@ -150,11 +184,17 @@ function RepairForm({ title, noun, actions, link, onClose }: Props) {
             )}
           </div>
         )}
+        {checked && <p>Any {noun}s that match by then are included, even if the dry run has not counted them.</p>}
       </form>
+      {report?.warning && (
+        <Notice tone="busy" title="Warning">
+          {report.warning}
+        </Notice>
+      )}
       {(problem || report?.error) && (
         <Notice tone="bad" title={problem?.outcome === "never ran" && !report ? "Not done" : "Not complete"}>
           {problem?.message ?? report?.error}
-          {report && !report.dry && <p>Repeat it with the same reason: it then takes only the other {noun}s.</p>}
+          {report && !report.dry && <p>{afterInterruption[noun]}</p>}
         </Notice>
       )}
       {shown.length > 0 && (
