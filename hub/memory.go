@@ -255,8 +255,8 @@ func (g *memoryGuard) highestPressure() proto.Pressure {
 
 // memoryRemedy is what an operator can do about a hub that is near its limit.
 const memoryRemedy = "give the hub more memory, or free some: `distgear objects` and `distgear executors` show what is large; " +
-	"start its consumers or workers, or use `distgear runs terminate`, `distgear tasks cancel`, `distgear state drop`, " +
-	"or POST /v1/transactions to take items and delete keys"
+	"start its consumers or workers, or use `distgear runs terminate`, `distgear tasks cancel`, `distgear queues purge`, " +
+	"`distgear state drop`, or POST /v1/transactions to take items and delete keys"
 
 // report updates the hub's problem, and logs when the stage has changed.
 func (g *memoryGuard) report(srv *ledgerServer, before memoryStage, limit int64) {

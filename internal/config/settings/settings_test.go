@@ -82,6 +82,7 @@ func TestFill_Paging(t *testing.T) {
 
 func TestFill_Bad(t *testing.T) {
 	for _, c := range []struct{ env, value, file, want string }{
+		{"DISTGEAR_MEMORY_BUDGET", "much", "", `memory_budget in environment: "much" is no size`},
 		{"DISTGEAR_MAP_MEMORY", "much", "", `map_memory in environment: "much" is no size`},
 		{"DISTGEAR_RETAIN_BYTES", "much", "", `retain_bytes in environment: "much" is no size`},
 		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is no duration`},
@@ -190,6 +191,7 @@ func TestFill_Warnings(t *testing.T) {
 		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
 		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},
+		{s: Settings{Serve: own}, env: "DISTGEAR_MEMORY_BUDGET", value: "1G", want: "MemoryBudget or MapMemory has no effect"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_MAP_MEMORY", value: "1G", want: "MapMemory has no effect"},
 		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: is DISTGEAR_HUB meant?"},
 		{env: "distgear_hub", value: hub, want: "is DISTGEAR_HUB meant?"},
