@@ -43,7 +43,9 @@ func TestStored(t *testing.T) {
 			fillSearch(t, w.node, "invoice-in-the-snapshot")
 			fillTransacted(t, w.node, "transacted-in-the-snapshot")
 			fillTiming(t, w.node, "timing-in-the-snapshot")
+			fillPaused(t, w.node, "paused-in-the-snapshot")
 			fill(t, w)
+			fillPaused(t, w.node, "paused-in-the-log")
 			fillTiming(t, w.node, "timing-in-the-log")
 			fillTransacted(t, w.node, "transacted-in-the-log")
 			fillTalk(t, w.node, "tally-in-the-log")
@@ -111,6 +113,10 @@ func TestStored(t *testing.T) {
 				checkSearch(t, w.node, "invoice-in-the-archive")
 				checkSearch(t, w.node, "invoice-in-the-snapshot")
 				checkSearch(t, w.node, "invoice-in-the-log")
+			}
+			if format >= 13 {
+				checkPaused(t, w.node, "paused-in-the-snapshot")
+				checkPaused(t, w.node, "paused-in-the-log")
 			}
 			check(t, w)
 		})
