@@ -22,6 +22,8 @@ const (
 	largeMapFile   = "largemap.txt"
 	endedFile      = "ended.txt"
 	backlogFile    = "backlog.txt"
+	sleepersFile   = "sleepers.txt"
+	backupsFile    = "backups.txt"
 	fleetFile      = "fleet.txt"
 	threeFleetFile = "fleet-three.txt"
 	owingFile      = "owing.txt"
@@ -78,6 +80,8 @@ func (m measurement) steps() []step {
 		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}, ""},
 		{endedFile, []string{"./manyruns", "-run", "ended"}, []string{"-base", "10", "-ended", "100", "-settle", "0"}, ""},
 		{backlogFile, []string{"./manyruns", "-run", "backlog"}, []string{"-backlog", "100"}, ""},
+		{sleepersFile, []string{"./manyruns", "-run", "sleepers"}, []string{"-sleepers", "100", "-sleep", "15s", "-settle", "0"}, ""},
+		{backupsFile, []string{"./backups"}, []string{"-store", "directory", "-disasters", "1", "-moments", "2", "-history", "5s", "-turns", "1", "-burst", "500ms"}, ""},
 		{outboxFile, []string{"./outbox"}, []string{"-bursts", "1", "-burst", "200ms"}, ""},
 		{searchFile, []string{"./manyruns", "-run", "search"}, []string{"-ended", "1000", "-repaired", "100"}, ""},
 		{rateFile, []string{"./limits", "-run", "rate"}, []string{"-time", "2s"}, ""},

@@ -67,6 +67,10 @@ var lineFormats = map[string][]string{
 		`^(\d+) orders +(raise) +(?P<seconds>\S+) s; hub: peak (?P<hub>\S+) MiB$`,
 		`^(\d+) orders +(work) +(?P<seconds>\S+) s; hub: peak (?P<hub>\S+) MiB; node: peak (?P<node>\S+) MiB; all have ended$`,
 	},
+	sleepersFile: {
+		`^(\d+) sleepers +(\w+) +(?P<seconds>\S+) s; hub: peak (?P<peak>\S+) MiB; settled (?P<settled>\S+) MiB; log: (?P<log>\S+) MiB$`,
+		`^(\d+) sleepers +(checkouts) +median (?P<median>\S+) s; 99th percentile (?P<p99>\S+) s; slowest (?P<slowest>\S+) s$`,
+	},
 	largeMapFile:   {`^([a-z ]+?) +(?P<seconds>\S+) s +(?P<rate>\S+) entries/s +peak MiB of hubs: \[(?P<memory>\d+)[ \]]`},
 	fleetFile:      fleetFormats,
 	threeFleetFile: fleetFormats,
@@ -79,7 +83,7 @@ var lineFormats = map[string][]string{
 }
 
 // tableFiles are the files whose programs print a Markdown table, which the page shows as it is.
-var tableFiles = []string{hubMemoryFile, churnFile, stateFilesFile, countingFile, outboxFile, searchFile, rateFile, tenantFile, roundsFile, sweepsFile, costFile, modelFile}
+var tableFiles = []string{hubMemoryFile, churnFile, stateFilesFile, countingFile, outboxFile, searchFile, rateFile, tenantFile, roundsFile, sweepsFile, costFile, modelFile, backupsFile}
 
 var heirsFormats = []string{
 	`^active: (\w+), \d+ timers, (\d+) % due: first answer (?P<first>\S+) s; longest wait (?P<longest>\S+) s; all inherited (?P<all>\S+) s; CPU (?P<cpu>\S+) s$`,
