@@ -140,7 +140,9 @@ func (g *Registry) End(r *Run, out []byte, err error) ([]byte, error) {
 	if r.Nested() && e.Outcome == wire.Clean {
 		delete(g.nested, r.CommandKey())
 	}
-	g.rememberFinished(r, e.Size)
+	if g.runs[r.ID()] == r { // a deletion may have dropped it meanwhile
+		g.rememberFinished(r, e.Size)
+	}
 	g.mu.Unlock()
 	return out, e.Err
 }

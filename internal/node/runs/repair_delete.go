@@ -199,19 +199,30 @@ func (g *Registry) dropEverywhere(ctx context.Context, id string) error {
 }
 
 // serveDrop forgets the finished run whose ID is the command's input, and its descendants.
-func (g *Registry) serveDrop(_ context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
+func (g *Registry) serveDrop(ctx context.Context, _ cluster.NodeName, c *wire.Command) ([]byte, error) {
 	id := string(c.Input)
+	stays := func(r *Run) bool { return string(r.ID()) != id && !runlog.IsPartOf(string(r.ID()), id) }
+
+	// The ledger has a run's end a moment before its owner does. A run that really is open stays, and the ledger
+	// then refuses the deletion.
+	ctx, cancel := context.WithTimeout(ctx, pollTime/4)
+	defer cancel()
+	for _, r := range slices.DeleteFunc(g.localRuns(), stays) {
+		_, _ = r.Wait(ctx) // its outcome does not matter
+		if r.hasEnded() {
+			g.drop(r)
+		}
+	}
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	kept := slices.DeleteFunc(g.finished[g.head:], func(f finishedRun) bool {
-		other := f.run.ID()
-		if string(other) != id && !runlog.IsPartOf(string(other), id) {
+		if stays(f.run) {
 			return false
 		}
 
-		if g.runs[other] == f.run {
-			delete(g.runs, other)
+		if g.runs[f.run.ID()] == f.run {
+			delete(g.runs, f.run.ID())
 		}
 		g.bytes -= f.size
 		return true

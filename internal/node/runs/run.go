@@ -207,6 +207,12 @@ func (r *Run) Wait(ctx context.Context) ([]byte, error) {
 	}
 }
 
+func (r *Run) hasEnded() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.end != nil
+}
+
 // Cancel cancels the run unless it has ended.
 func (r *Run) Cancel() {
 	r.mu.Lock()
