@@ -17,12 +17,12 @@ func TestDeleteTakesAChildThatIsRaisedMeanwhile(t *testing.T) {
 		child := failsIfNegative("child")
 		cart := cartOf(child)
 		n := network.New(testcluster.Handling(cart, child)).Here()
-		f := raise(t, n, cart, "c", 0)
-		settle()
 
+		// Ask is replaced first, because a raise reads it on another goroutine.
+		var ended <-chan struct{}
 		ask, endRun := n.Room().Ask, sync.OnceFunc(func() {
 			raise(t, n, cart, "c", 0, distgear.Signal{Name: "go"})
-			<-f.Done()
+			<-ended
 		})
 		n.Room().Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
 			if bytes.Contains(question, []byte(`"descendants":true`)) {
@@ -30,6 +30,9 @@ func TestDeleteTakesAChildThatIsRaisedMeanwhile(t *testing.T) {
 			}
 			return ask(ctx, kind, question)
 		}
+
+		ended = raise(t, n, cart, "c", 0).Done()
+		settle()
 
 		sum, _ := deleteRuns(t, n, record.Repair{IDs: ids("c")})
 		must.Equal(t, "deletion", sum, record.RepairSummary{Matched: 1, Done: 1})
