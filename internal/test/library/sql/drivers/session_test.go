@@ -200,6 +200,7 @@ func TestSession_SilentConnection(t *testing.T) {
 					through.fillPool(t, 2)
 				}
 				relay.silence()
+				through.db.SetMaxOpenConns(0) // lib/pq never frees a silent connection, and the pool may be full of them
 				s.submit(t, d, producer, n, "after")
 				if when == "running" {
 					awaitEmpty(t, producer)
