@@ -27,8 +27,8 @@ func (b *bench) measureLoss(ctx context.Context) error {
 		losses, rates = append(losses, loss.Round(time.Millisecond)), append(rates, rate)
 	}
 
-	fmt.Println("| destination | disasters | writes a second | acknowledged work that is missing: median | most | bar |\n|---|---|---|---|---|---|")
-	fmt.Printf("| %s | %d | %.0f | %v | %v | 2s |\n", b.store, b.disasters, median(rates), median(losses), slices.Max(losses))
+	fmt.Println("| destination | disasters | writes a second | acknowledged work that is missing: median | most |\n|---|---|---|---|---|")
+	fmt.Printf("| %s | %d | %.0f | %v | %v |\n", b.store, b.disasters, median(rates), median(losses), slices.Max(losses))
 	return nil
 }
 
@@ -159,7 +159,7 @@ func (b *bench) measureThroughput(ctx context.Context) error {
 	}}
 	value := func(size int) string { return fmt.Sprintf("%x", randomBytes(size/2)) }
 
-	fmt.Println("| destination | load, 64 at a time | a second without a backup | with one | ratio: median | least | bar |\n|---|---|---|---|---|---|---|")
+	fmt.Println("| destination | load, 64 at a time | a second without a backup | with one | ratio: median | least |\n|---|---|---|---|---|---|")
 	for _, name := range []string{"durable runs of one step", "stores of 100 B", "stores of 4 KiB"} {
 		s, err := b.newSite(ctx, 1, step, event)
 		if err != nil {
@@ -186,7 +186,7 @@ func (b *bench) measureThroughput(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("| %s | %s | %.0f | %.0f | %.2f × | %.2f × | 0.85 × |\n", b.store, name, median(without), median(with), median(ratios), slices.Min(ratios))
+		fmt.Printf("| %s | %s | %.0f | %.0f | %.2f × | %.2f × |\n", b.store, name, median(without), median(with), median(ratios), slices.Min(ratios))
 	}
 	return nil
 }
