@@ -232,7 +232,7 @@ func (r *taskRepair) repairTask(ctx context.Context, id string) (o repair.Outcom
 	t, err := r.readTask(ctx, id)
 	o.State = t.State
 	if r.deleter != nil && errors.Is(err, ErrNoTask) { // the archive may have it past its time
-		if found, deleteErr := r.deleter.Delete(ctx, id, nil, nil); found || deleteErr != nil {
+		if found, deleteErr := r.deleter.Delete(ctx, id, repair.Descendants{}, nil); found || deleteErr != nil {
 			o.Err = deleteErr
 			return o
 		}
@@ -275,7 +275,7 @@ func (r *taskRepair) apply(ctx context.Context, t *TaskInfo) error {
 	case r.deleter != nil && !ended:
 		return repair.Skip("it has not ended: cancel it first")
 	case r.deleter != nil:
-		_, err := r.deleter.Delete(ctx, string(t.ID), nil, nil)
+		_, err := r.deleter.Delete(ctx, string(t.ID), repair.Descendants{}, nil)
 		return err
 	case !cancels && t.checkAllowed(tasks.RetryTask) != nil:
 		return repair.Skip("it is " + t.State)

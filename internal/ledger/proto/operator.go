@@ -17,8 +17,10 @@ const (
 	OperatorResume
 
 	// OperatorDelete deletes the ended task or run whose ID is Key, and those descendants of the run whose IDs are in
-	// Val, each with its length. B: the Delete… flags. Answer: OK, where Num is how many were there. Or Refused, where
-	// Val is the reason for people; if that is only a list of ended forks, Key has their IDs in the same form.
+	// Val, each with its length. B: the Delete… flags, and above them the Page.SearchedAt of the search for the
+	// descendants, or 0. Answer: OK, where Num is how many were there. Or Refused, where Val is the reason for people;
+	// if that is only a list of ended forks, Key has their IDs in the same form. Or Refused with a Num of 1, if one of
+	// the runs has ended after the search.
 	OperatorDelete
 
 	// OperatorErase asks the hubs to erase from their files what the state no longer has. Answer: OK.
@@ -31,6 +33,9 @@ const (
 	DeleteKeepsRoot               // further descendants follow
 	DeleteDespiteFork             // forks that have ended do not keep a run
 )
+
+// DeleteFlagBits is how many bits of B are flags.
+const DeleteFlagBits = 8
 
 // AuxPauses is Aux of the output that gives an owner of runs the targets of all pauses, in Val. It follows each change,
 // and the owner's first offer if there are pauses. Older nodes ignore it.

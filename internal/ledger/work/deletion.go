@@ -89,6 +89,10 @@ func (x *Executor) deleteEnded(c *Call) {
 		x.replyWith(c, &proto.Output{Code: machine.Refused, Key: forks, Val: []byte(why)})
 		return
 	}
+	if x.anyEndedAfter(ids, int64(c.Op.B>>proto.DeleteFlagBits)) {
+		x.reply(c, machine.Refused, 1, 0)
+		return
+	}
 	if c.Op.B&proto.DeleteKeepsRoot != 0 {
 		ids = ids[1:]
 	}
@@ -104,6 +108,16 @@ func (x *Executor) deleteEnded(c *Call) {
 		}
 	}
 	x.reply(c, machine.OK, found, 0)
+}
+
+// anyEndedAfter reports whether one of the runs has ended after a search for descendants began. The search may have
+// missed that run's children.
+func (x *Executor) anyEndedAfter(ids []string, searchedAt int64) bool {
+	return searchedAt != 0 && slices.ContainsFunc(ids, func(id string) bool {
+		// An end in the future was dated by a clock that has been set back since. No search could be later.
+		t := x.findStored(id)
+		return t != nil && t.Since > searchedAt && t.Since <= x.queue.Now()
+	})
 }
 
 // findStored is find, but also returns a task whose time is over while the archive still has it.

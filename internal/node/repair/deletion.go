@@ -37,11 +37,20 @@ const (
 	descendantBytesPerOp = 64 << 10
 )
 
+// Descendants are the runs that go together with a run.
+type Descendants struct {
+	IDs        []string
+	SearchedAt int64 // when the search for them began, by the ledger's clock, in ms; 0: there was none
+}
+
+// ErrSearchIsOld means that the run or one of its descendants has run since the search, and may have further children.
+const ErrSearchIsOld Skip = "it or one of its children has run during the deletion: try again"
+
 // Delete deletes a task, or a run with its descendants, and reports whether the ledger had any of them. The run goes
 // last, so a repetition finds it. A run that has forks is deleted only if isDeletedToo is true of them all.
-func (d *Deleter) Delete(ctx context.Context, id string, descendants []string, isDeletedToo func(fork string) bool) (found bool, err error) {
+func (d *Deleter) Delete(ctx context.Context, id string, descendants Descendants, isDeletedToo func(fork string) bool) (found bool, err error) {
 	var parts [][]byte
-	for i, descendant := range descendants {
+	for i, descendant := range descendants.IDs {
 		if i%descendantsPerOp == 0 || len(parts[len(parts)-1]) > descendantBytesPerOp {
 			parts = append(parts, nil)
 		}
@@ -60,6 +69,7 @@ func (d *Deleter) Delete(ctx context.Context, id string, descendants []string, i
 	}
 
 	for _, flags := range passes {
+		flags |= uint64(descendants.SearchedAt) << proto.DeleteFlagBits
 		for i, part := range parts {
 			op := proto.Op{Verb: proto.VerbTaskOperate, A: proto.OperatorDelete, B: flags, Key: []byte(id), Val: part}
 			if i < len(parts)-1 {
@@ -79,6 +89,10 @@ func (d *Deleter) send(ctx context.Context, op proto.Op, isDeletedToo func(fork 
 	answer, err := Operate(ctx, d.executor, op)
 	if err != nil || answer.Code == machine.OK {
 		return answer.Num, err
+	}
+
+	if answer.Num != 0 {
+		return 0, ErrSearchIsOld
 	}
 
 	onlyForks := answer.Key != "" && op.B&proto.DeleteDespiteFork == 0

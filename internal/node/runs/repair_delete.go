@@ -127,11 +127,24 @@ func (d *deletion) findDescendants(ctx context.Context, ids []string) (descendan
 }
 
 // deleteRun deletes one run with its descendants.
-func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) {
+func (d *deletion) deleteRun(ctx context.Context, id string) repair.Outcome {
 	if !d.matched[record.RunID(id)] { // it is in d.replaced
 		return repair.Outcome{Err: repair.ErrReplaced}
 	}
 
+	o := d.tryDelete(ctx, id, d.descendants)
+	if !errors.Is(o.Err, repair.ErrSearchIsOld) {
+		return o
+	}
+	descendants, err := d.findDescendants(ctx, []string{id})
+	if err != nil {
+		return repair.Outcome{State: o.State, Err: err}
+	}
+	return d.tryDelete(ctx, id, descendants)
+}
+
+// tryDelete deletes one run, unless it has run since the search for its descendants.
+func (d *deletion) tryDelete(ctx context.Context, id string, descendants descendants) (o repair.Outcome) {
 	// A run that is past its time, or damaged, cannot be read, and must be deleted all the same.
 	run, readErr := d.readRun(ctx, record.RunID(id))
 	o.State = string(run.State)
@@ -148,8 +161,7 @@ func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) 
 		return o
 	}
 
-	// A run that has ended since the search began may have raised children that the search has missed.
-	descendants := d.descendants
+	// The ledger cannot check the search against a run that it does not have, nor order two events of one millisecond.
 	if readErr == nil && run.endedBy() >= descendants.began {
 		if descendants, o.Err = d.findDescendants(ctx, []string{id}); o.Err != nil {
 			return o
@@ -163,8 +175,9 @@ func (d *deletion) deleteRun(ctx context.Context, id string) (o repair.Outcome) 
 		}
 	}
 
-	found, err := d.deleter.Delete(ctx, id, descendants.of[id], func(fork string) bool { return d.matched[record.RunID(fork)] })
-	switch n := len(descendants.of[id]); {
+	own := repair.Descendants{IDs: descendants.of[id], SearchedAt: descendants.began}
+	found, err := d.deleter.Delete(ctx, id, own, func(fork string) bool { return d.matched[record.RunID(fork)] })
+	switch n := len(own.IDs); {
 	case err != nil:
 		o.Err = err
 	case !found && readErr != nil:
