@@ -27,6 +27,8 @@ type sweeper struct {
 	server *ledgerServer
 	store  *broker.Objects
 	known  map[string]bool // by the name and time of an object: its task has been seen in the ledger
+
+	doubtful int // how many values of deleted IDs the last sweep has kept
 }
 
 // sweepLoop sweeps periodically until the hub ends.
@@ -61,7 +63,7 @@ func (s *sweeper) sweep(ctx context.Context, now time.Time) error {
 		return err
 	}
 
-	known := make(map[string]bool, len(all))
+	known, doubtful := make(map[string]bool, len(all)), 0
 	for _, o := range all {
 		executor, id, ok := wire.ParseTaskObject(o.Name)
 		if !ok {
@@ -83,7 +85,11 @@ func (s *sweeper) sweep(ctx context.Context, now time.Time) error {
 		key := o.Name + " " + strconv.FormatInt(o.At.UnixNano(), 10)
 		known[key] = exists || o.At.UnixMilli() <= deletedAt || s.known[key]
 
+		// That comparison is between the clocks of two hubs, so the value may be deleted data after all.
 		age, partlyErased := now.Sub(o.At), o.Size == 0
+		if deletedAt != 0 && !known[key] && age >= sweepAge && age < orphanAge {
+			doubtful++
+		}
 		if !partlyErased && (refers || age < sweepAge || !known[key] && age < orphanAge) {
 			continue
 		}
@@ -96,6 +102,10 @@ func (s *sweeper) sweep(ctx context.Context, now time.Time) error {
 			return err
 		}
 	}
-	s.known = known
+
+	if doubtful > s.doubtful {
+		s.server.log.Warn("large values of deleted IDs are erased only after a day, because they seem to have been stored after the deletion; unless those IDs were submitted again, check the hubs' clocks", "values", doubtful)
+	}
+	s.known, s.doubtful = known, doubtful
 	return nil
 }

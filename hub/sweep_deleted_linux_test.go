@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -14,7 +15,8 @@ import (
 
 func TestSweep_ADeletionSparesLaterValuesOfItsID(t *testing.T) {
 	t.Parallel()
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: t.TempDir()})
+	var log notes
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	c, store, ctx := joinCustomers(t, h.URL()), h.LargeValues(), t.Context()
 	expect.Result(t, expect.Raise(t, c.node, errand, strings.Repeat("x", 100<<10), distgear.ID("x")))
 	c.raiseOthers()
@@ -32,6 +34,7 @@ func TestSweep_ADeletionSparesLaterValuesOfItsID(t *testing.T) {
 	if len(left) != 1 || left[0].Name != waiting {
 		t.Errorf("the store has %v, want only %s", left, waiting)
 	}
+	expect.Equal(t, "the hub warns of it", strings.Contains(log.String(), "erased only after a day"), true)
 }
 
 // raiseOthers makes the clocks advance by more than their resolution.
