@@ -132,6 +132,7 @@ func (h *instance) openLedger(ctx context.Context, cfg replica.Config) error {
 		h.mu.Unlock()
 		h.wg.Go(func() { h.sweepLoop(srv) })
 		h.wg.Go(func() { h.serveBackups(srv) })
+		h.wg.Go(func() { h.backups.WatchClock(h.ctx, h.log) })
 		h.wg.Go(func() { h.eraseLoop(srv) })
 		h.wg.Go(func() { h.levelLoop(srv) })
 		h.wg.Go(func() { h.faultsLoop(srv) })

@@ -45,6 +45,8 @@ type Position struct {
 	Began int64  `json:"began"` // when the log began, in ms; a restored log has the same
 	Last  uint64 `json:"last"`  // no later record was acknowledged
 	Time  int64  `json:"time"`  // ns since 1970
+
+	ClockSetTo int64 `json:"clock_set_to,omitempty"` // Time right after the writer's clock was last corrected; 0: never
 }
 
 // A Record is a record of the log.

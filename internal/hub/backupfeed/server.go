@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -42,6 +43,8 @@ const (
 // A Server answers backups while its hub is the writer, and tracks their progress in any role. The zero value knows no
 // backup. It is safe for concurrent use.
 type Server struct {
+	clockSetTo atomic.Int64 // Position.ClockSetTo
+
 	mu      sync.Mutex // a leaf lock
 	clients map[uint64]*exchange
 	backups map[string]*Backup // by Progress.Destination
@@ -66,7 +69,7 @@ type exchange struct {
 
 // Serve serves the backups of the cluster with a prefix, until ctx ends.
 func (s *Server) Serve(ctx context.Context, conn *broker.Conn, prefix string, ledger *replica.Ledger, log broker.LogConfig) error {
-	w := &writer{id: rand.Uint64() | 1, conn: conn, prefix: prefix, ledger: ledger, source: conn.Source(log)}
+	w := &writer{id: rand.Uint64() | 1, conn: conn, prefix: prefix, ledger: ledger, source: conn.Source(log), clockSetTo: &s.clockSetTo}
 	requests := make(chan request, 8*maxClients) // more are dropped, and repeated
 	unsubscribe, err := conn.Subscribe(Subject(prefix), func(data []byte) {
 		if q, ok := parseRequest(data); ok {
@@ -236,6 +239,8 @@ type writer struct {
 	prefix string
 	ledger *replica.Ledger
 	source broker.Source
+
+	clockSetTo *atomic.Int64
 }
 
 func (w *writer) send(q *request, p *part) {
@@ -245,7 +250,7 @@ func (w *writer) send(q *request, p *part) {
 
 // answer returns the encoded answer to a request.
 func (w *writer) answer(ctx context.Context, q *request, isHolder bool) []byte {
-	a := answer{Position: Position{Time: time.Now().UnixNano()}}
+	a := answer{Position: Position{ClockSetTo: w.clockSetTo.Load(), Time: time.Now().UnixNano()}}
 	stats := w.ledger.Stats()
 	a.Began, a.Last = stats.Began, stats.Last
 

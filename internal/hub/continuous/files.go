@@ -98,18 +98,19 @@ type clocks struct {
 	Writer int64 `json:"writer"`
 }
 
-// clockSlack is how far a clock may fall within a history, as it may in a failover.
-const clockSlack = 2 * time.Second
-
-// A clockFall is the time to which a hub's clock was set back.
+// A clockFall is the time to which a hub's clock was set back, or corrected after that.
 type clockFall int64
 
-func (c clockFall) Error() string { return "a hub's clock was set back to " + printable(int64(c)) }
+func (c clockFall) Error() string { return "a hub's clock was set to " + printable(int64(c)) }
 
 // readWriterClock notes a reading of the writer's clock, or returns a clockFall. Each clock is compared only with
 // itself: a constant difference between two hubs must not end every history.
-func (h *head) readWriterClock(now int64) error {
-	if now < h.Clocks.Writer-int64(clockSlack) {
+func (h *head) readWriterClock(position backupfeed.Position) error {
+	now := position.Time
+	if position.ClockSetTo > h.Clocks.Writer { // it was wrong and has been corrected, all since the last reading
+		return clockFall(position.ClockSetTo)
+	}
+	if now < h.Clocks.Writer-int64(backupfeed.ClockSlack) {
 		return clockFall(now)
 	}
 	h.Clocks.Writer = max(h.Clocks.Writer, now)
@@ -123,7 +124,7 @@ func (h *head) readLogClock(r *backupfeed.Record) (moment int64, err error) {
 	switch {
 	case r.Seq <= h.Initial: // it may be from the leap that has ended the previous history
 		return min(r.Time, h.Clocks.Writer), nil
-	case r.Time < previous-int64(clockSlack):
+	case r.Time < previous-int64(backupfeed.ClockSlack):
 		return 0, clockFall(r.Time)
 	}
 	return r.Time, nil

@@ -389,7 +389,7 @@ func (f *follower) readRecords(ctx context.Context, h *head) (all []backupfeed.R
 		if err != nil {
 			return nil, first, err
 		}
-		if err := h.readWriterClock(position.Time); err != nil {
+		if err := h.readWriterClock(position); err != nil {
 			return nil, first, err
 		}
 		if first = cmp.Or(first, position); len(records) == 0 {
@@ -518,7 +518,7 @@ func (f *follower) addPoint(ctx context.Context, snapshot uint64) error {
 
 	// The head is written first. So a leap in the point's time is noticed, and a successor has the cursor.
 	next, scan := f.head, f.values.scan
-	if err := next.readWriterClock(position.Time); err != nil {
+	if err := next.readWriterClock(position); err != nil {
 		return err
 	}
 	if f.point == (point{}) {
