@@ -127,6 +127,7 @@ func (c *Client) fetchWindow(ctx context.Context, q *request, data []byte) (_ []
 				return nil, 0, errGarbled
 			}
 
+			data = slices.Grow(data, max(int(p.total)-len(data), 0))
 			server, data = p.server, append(data, p.data...)
 			if len(data) >= end || uint64(len(data)) >= p.total {
 				return data, p.total, nil

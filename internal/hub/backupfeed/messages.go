@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -108,7 +109,8 @@ type answer struct {
 	Error string `json:"error,omitempty"`
 	Kind  int    `json:"kind,omitempty"` // of the error: an index of knownErrors
 
-	body []byte
+	body    []byte
+	records []Record // at the writer, instead of body
 }
 
 // knownErrors returns the errors that keep their identity in an answer. The first stands for all others.
@@ -144,11 +146,21 @@ func parsePart(b []byte) (p part, ok bool) {
 	return p, !r.Bad()
 }
 
-// AppendRecord appends the encoding of a record.
-func AppendRecord(b []byte, r Record) []byte {
-	b = binary.AppendUvarint(b, r.Seq)
-	b = binary.AppendUvarint(b, uint64(r.Time))
-	return binenc.AppendBytes(b, r.Data)
+// AppendRecords appends the encoding of records.
+func AppendRecords(b []byte, records []Record) []byte {
+	// Growing step by step would copy each byte about five times.
+	size := 0
+	for _, r := range records {
+		size += 3*binary.MaxVarintLen64 + len(r.Data)
+	}
+	b = slices.Grow(b, size)
+
+	for _, r := range records {
+		b = binary.AppendUvarint(b, r.Seq)
+		b = binary.AppendUvarint(b, uint64(r.Time))
+		b = binenc.AppendBytes(b, r.Data)
+	}
+	return b
 }
 
 // ParseRecords decodes records that are numbered consecutively. Their data aliases b.

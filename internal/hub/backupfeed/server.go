@@ -3,6 +3,7 @@ package backupfeed
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -259,12 +260,12 @@ func (w *writer) answer(ctx context.Context, q *request, isHolder bool) []byte {
 		err = w.fillPatiently(ctx, q, &a)
 	}
 	if err != nil {
-		a.Error, a.body = err.Error(), nil
+		a.Error, a.body, a.records = err.Error(), nil, nil
 		a.Kind = max(0, slices.IndexFunc(knownErrors(), func(kind error) bool { return errors.Is(err, kind) }))
 	}
 
 	head, _ := json.Marshal(a) // strings and numbers cannot fail
-	return append(binenc.AppendBytes(nil, head), a.body...)
+	return AppendRecords(append(binenc.AppendBytes(nil, head), a.body...), a.records)
 }
 
 func (w *writer) fillPatiently(ctx context.Context, q *request, a *answer) error {
@@ -290,7 +291,7 @@ func (w *writer) fill(ctx context.Context, q *request, a *answer) (err error) {
 		bounds, err = w.source.Bounds(ctx)
 		a.First, a.Last = bounds.First, max(a.Last, bounds.Last)
 	case opRecords:
-		a.body, err = w.readRecords(ctx, q)
+		a.records, err = w.readRecords(ctx, q)
 	case opValues:
 		a.Values, err = w.listValues(ctx, q.After)
 	case opValue:
@@ -305,12 +306,14 @@ func (w *writer) fill(ctx context.Context, q *request, a *answer) (err error) {
 
 var errEnough = errors.New("enough")
 
-func (w *writer) readRecords(ctx context.Context, q *request) (body []byte, err error) {
+func (w *writer) readRecords(ctx context.Context, q *request) (records []Record, err error) {
+	size := 0
 	_, err = w.source.ReadTimed(ctx, q.Seq, func(seq uint64, stored time.Time, data []byte) error {
 		if q.OnlyMark && seq == q.Seq {
 			data = replica.Mark(data)
 		}
-		if body = AppendRecord(body, Record{seq, stored.UnixNano(), data}); len(body) >= windowBytes-partBytes {
+		records = append(records, Record{seq, stored.UnixNano(), data})
+		if size += 3*binary.MaxVarintLen64 + len(data); size >= windowBytes-partBytes {
 			return errEnough
 		}
 		return nil
@@ -318,7 +321,7 @@ func (w *writer) readRecords(ctx context.Context, q *request) (body []byte, err 
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return body, err
+	return records, err
 }
 
 func (w *writer) listValues(ctx context.Context, after broker.ObjectCursor) (v Values, err error) {

@@ -174,9 +174,7 @@ func (s *segment) encode() (segmentName, []byte) {
 	b := appendTexts(binenc.AppendBytes(nil, s.previous), s.values)
 	b = binary.AppendUvarint(b, uint64(s.clocks.Log))
 	b = binary.AppendUvarint(b, uint64(s.clocks.Writer))
-	for _, r := range s.records {
-		b = backupfeed.AppendRecord(b, r)
-	}
+	b = backupfeed.AppendRecords(b, s.records)
 	last := s.records[len(s.records)-1]
 	return segmentName{s.records[0].Seq, last.Seq, last.Time, len(b)}, b
 }
@@ -321,7 +319,8 @@ func newFiles(s Store) *files {
 }
 
 func (f *files) write(ctx context.Context, file string, data []byte) error {
-	return f.Put(ctx, file, f.encoder().EncodeAll(data, nil))
+	encoder := f.encoder()
+	return f.Put(ctx, file, encoder.EncodeAll(data, make([]byte, 0, encoder.MaxEncodedSize(len(data)))))
 }
 
 // read decompresses a file, and passes it to parse.
