@@ -220,6 +220,7 @@ type Config struct {
 
 	stall     time.Duration // how long the goroutine may stand still before its beats stop; zero: 5 s
 	purgeStep int           // zero: the constant
+	maxTail   int           // zero: the constant
 }
 
 // Times and sizes.

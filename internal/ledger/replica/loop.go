@@ -197,11 +197,11 @@ const loadTries = 20
 // readRetryDelay is the pause between reads, which fail at once while the connection is down.
 const readRetryDelay = 100 * time.Millisecond
 
-// readWithRetry is Log.Read, but resumes a read that ended early. It gives up after tries reads in
+// readWithRetry is Log.ReadBefore, but resumes a read that ended early. It gives up after tries reads in
 // a row without a record.
-func (l *Ledger) readWithRetry(ctx context.Context, from uint64, tries int, f func(seq uint64, data []byte) error) error {
+func (l *Ledger) readWithRetry(ctx context.Context, from, end uint64, tries int, f func(seq uint64, data []byte) error) error {
 	for left := tries; ; {
-		next, err := l.log.Read(ctx, from, f)
+		next, err := l.log.ReadBefore(ctx, from, end, f)
 		if !errors.Is(err, broker.ErrUnavailable) || ctx.Err() != nil {
 			return err
 		}
@@ -225,7 +225,12 @@ func (l *Ledger) readWithRetry(ctx context.Context, from uint64, tries int, f fu
 // read calls f with the records that count, from l.next on, as far as the answering server has
 // them. A record for which f returns an error is not consumed.
 func (l *Ledger) read(ctx context.Context, tries int, f func(r *record) error) error {
-	return l.readWithRetry(ctx, l.next, tries, func(seq uint64, data []byte) error {
+	return l.readBefore(ctx, broker.NoEnd, tries, f)
+}
+
+// readBefore is like read, but stops before the record end.
+func (l *Ledger) readBefore(ctx context.Context, end uint64, tries int, f func(r *record) error) error {
+	return l.readWithRetry(ctx, l.next, end, tries, func(seq uint64, data []byte) error {
 		r, err := l.parse(seq, data)
 		if err != nil {
 			return err
@@ -335,10 +340,10 @@ func (l *Ledger) loadOnce(ctx context.Context) error {
 	}
 	defer drop()
 
-	var buffered tail
+	buffered := tail{limit: cmp.Or(l.cfg.maxTail, maxTail)}
 	empty, purged := true, false
 	firstSeq := uint64(0) // sequence number of the first record
-	err := l.readWithRetry(ctx, 0, loadTries, func(seq uint64, data []byte) error {
+	err := l.readWithRetry(ctx, 0, broker.NoEnd, loadTries, func(seq uint64, data []byte) error {
 		r, err := l.parse(seq, data)
 		if err != nil {
 			return err
@@ -429,6 +434,19 @@ func (l *Ledger) replayTail(ctx context.Context, t *tail) error {
 		}
 		l.next = t.from + uint64(i) + 1
 		t.records[i] = record{}
+	}
+
+	// The other rounds are read again, but not the pieces between them, which are most of the bytes.
+	for _, piece := range t.laterPieces {
+		if piece.seq > l.next {
+			if err := l.readBefore(ctx, piece.seq, loadTries, l.replay); err != nil {
+				return err
+			}
+		}
+		if piece.seq == l.next { // otherwise it precedes the snapshot, or the server that has answered lags
+			l.chain.accept(&piece.head)
+			l.next++
+		}
 	}
 	return nil
 }

@@ -302,37 +302,49 @@ func (l *Ledger) restoreError(err error) error {
 // tail buffers the records after a snapshot's position that are read among its pieces, so that the
 // log, which is mostly pieces, is not read twice.
 type tail struct {
+	limit   int    // of bytes
 	from    uint64 // sequence number of the first
 	records []record
 	bytes   int
 	full    bool // later records are not buffered, and are read again
+
+	laterPieces []tailPiece // those among the later records
+}
+
+// A tailPiece is a piece without its body.
+type tailPiece struct {
+	seq  uint64
+	head record
 }
 
 // maxTail is how many bytes of rounds may be kept.
 const maxTail = 64 << 20
 
 func (t *tail) add(seq uint64, r *record) {
-	if t.full {
-		return
-	}
-	if len(t.records) == 0 {
-		t.from = seq
-	}
-
 	kept := *r
 	if r.kind == kindPiece {
 		kept.body = nil // the State has it
 	}
+	if t.full {
+		if r.kind == kindPiece {
+			t.laterPieces = append(t.laterPieces, tailPiece{seq, kept})
+		}
+		return
+	}
+
+	if len(t.records) == 0 {
+		t.from = seq
+	}
 	t.records = append(t.records, kept)
 	t.bytes += headLen + len(kept.body)
-	t.full = t.bytes > maxTail
+	t.full = t.bytes > t.limit
 }
 
 // begin drops the records before seq: the snapshot holds them.
 func (t *tail) begin(seq uint64) {
 	switch {
 	case t.from > seq, t.full && t.from+uint64(len(t.records)) <= seq: // the records right after the snapshot were not buffered
-		*t = tail{full: true}
+		*t = tail{full: true, laterPieces: t.laterPieces}
 		return
 	case seq > t.from:
 		n := min(int(seq-t.from), len(t.records))

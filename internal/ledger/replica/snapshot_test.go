@@ -507,3 +507,66 @@ func TestSnapshot_IsPrepared(t *testing.T) {
 	testkit.Eventually(t, "the log is purged", func() bool { return a.bounds(t).First > 1 })
 	equal(t, a, start(t, conn, Config{Memory: true, Hub: "b"}))
 }
+
+// A start reads the rounds between the pieces twice if they are too many to keep, but never the pieces.
+func TestLoad_ReadsEachPieceOnce(t *testing.T) {
+	t.Parallel()
+	s := server(t, broker.ServerConfig{Tier: broker.Memory})
+	a := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Eager: true})
+	do := func(f func()) {
+		t.Helper()
+		if err := a.Do(t.Context(), f); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.put(t, "before")
+
+	// The test sends the pieces itself, two between any two rounds.
+	const pieces = 60
+	var snapshot *snapshotWriter
+	do(func() {
+		a.state.pad = pieces * maxPiece
+		a.startSnapshot()
+		snapshot, a.snapshot = a.snapshot, nil
+	})
+	defer snapshot.stop()
+	rounds := 0
+	for !snapshot.last {
+		do(func() { a.sendPiece(snapshot) })
+		if snapshot.last || snapshot.head.part%2 == 0 {
+			rounds++
+			a.put(t, fmt.Sprint("entry ", rounds))
+		}
+	}
+	if err := a.log.Purge(t.Context(), snapshot.head.at); err != nil {
+		t.Fatal(err)
+	}
+
+	// The answers to all readers pass here. The test's own message follows them.
+	var piecesRead atomic.Uint32
+	seenAll := make(chan struct{})
+	stop, err := a.conn.Subscribe("_INBOX.>", func(data []byte) {
+		if len(data) > maxPiece/2 {
+			piecesRead.Add(1)
+		} else if string(data) == "end" {
+			close(seenAll)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	a.bounds(t) // the server has the subscription
+
+	b := start(t, broker.ConnConfig{Server: s}, Config{Memory: true, Hub: "b", maxTail: 1})
+	equal(t, a, b)
+	if err := b.conn.Publish("_INBOX.end", []byte("end")); err != nil {
+		t.Fatal(err)
+	}
+	<-seenAll
+
+	// A busy machine may repeat a request, which costs up to one batch.
+	if n := piecesRead.Load(); n < pieces || n >= 2*pieces-10 {
+		t.Errorf("the start has read %d pieces of %d", n, pieces)
+	}
+}

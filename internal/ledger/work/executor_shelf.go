@@ -59,7 +59,13 @@ func (s *shelf) Put(t *task, input string) {
 
 	var inputLen [inputLenSize]byte
 	binary.LittleEndian.PutUint32(inputLen[:], uint32(len(input)))
-	s.table.Put(table.NumberKey(t.Number), string(inputLen[:])+input+string(journal))
+
+	var record strings.Builder // a concatenation would copy the journal twice
+	record.Grow(inputLenSize + len(input) + len(journal))
+	record.Write(inputLen[:])
+	record.WriteString(input)
+	record.Write(journal)
+	s.table.Put(table.NumberKey(t.Number), record.String())
 }
 
 // Peek implements taskqueue.Shelf.

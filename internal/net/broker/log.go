@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -386,13 +387,21 @@ var (
 // more: only a successful append proves where it ends. Read returns ErrTruncated if from was purged,
 // and ErrDamaged if a record is missing.
 func (l *Log) Read(ctx context.Context, from uint64, f func(seq uint64, data []byte) error) (next uint64, err error) {
-	return l.readMessages(ctx, from, func(seq uint64, m *nats.Msg) error { return f(seq, m.Data) })
+	return l.ReadBefore(ctx, from, NoEnd, f)
 }
 
-func (l *Log) readMessages(ctx context.Context, from uint64, f func(seq uint64, m *nats.Msg) error) (next uint64, err error) {
+// NoEnd is a number that no record has.
+const NoEnd = math.MaxUint64
+
+// ReadBefore is like Read, but asks for no record from end on.
+func (l *Log) ReadBefore(ctx context.Context, from, end uint64, f func(seq uint64, data []byte) error) (next uint64, err error) {
+	return l.readMessages(ctx, from, end, func(seq uint64, m *nats.Msg) error { return f(seq, m.Data) })
+}
+
+func (l *Log) readMessages(ctx context.Context, from, end uint64, f func(seq uint64, m *nats.Msg) error) (next uint64, err error) {
 	next = from
 	for range readTries {
-		if next, err = l.readOnce(ctx, next, f); !errors.Is(err, errNoAnswer) && !errors.Is(err, errLostInTransit) {
+		if next, err = l.readOnce(ctx, next, end, f); !errors.Is(err, errNoAnswer) && !errors.Is(err, errLostInTransit) {
 			break
 		}
 	}
@@ -400,7 +409,7 @@ func (l *Log) readMessages(ctx context.Context, from uint64, f func(seq uint64, 
 }
 
 // readOnce is one attempt of Read. It requests batches up to the end of the log or the first error.
-func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, m *nats.Msg) error) (uint64, error) {
+func (l *Log) readOnce(ctx context.Context, next, end uint64, f func(seq uint64, m *nats.Msg) error) (uint64, error) {
 	inbox := l.conn.nc.NewInbox()
 	sub, err := l.conn.nc.SubscribeSync(inbox)
 	if err != nil {
@@ -411,9 +420,10 @@ func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, m *n
 		return next, l.wrapError(err)
 	}
 
-	for {
+	for max(next, 1) < end {
 		// An answer that was given up still travels, ahead of later ones. So a further try asks for little.
-		at, batch := max(next, 1), readBatch
+		at := max(next, 1)
+		batch := min(readBatch, end-at)
 		if l.unanswered.Load() > 0 {
 			batch = 1
 		}
@@ -426,6 +436,7 @@ func (l *Log) readOnce(ctx context.Context, next uint64, f func(seq uint64, m *n
 			return next, err
 		}
 	}
+	return next, nil
 }
 
 // receiveBatch passes the records of one answer to f, and advances next. more reports whether the

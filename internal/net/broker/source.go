@@ -38,7 +38,7 @@ func (c *Conn) Source(cfg LogConfig) Source {
 
 // ReadTimed is Read, but also passes the time at which the log's leader stored each record.
 func (l *Log) ReadTimed(ctx context.Context, from uint64, f func(seq uint64, stored time.Time, data []byte) error) (next uint64, err error) {
-	return l.readMessages(ctx, from, func(seq uint64, m *nats.Msg) error {
+	return l.readMessages(ctx, from, NoEnd, func(seq uint64, m *nats.Msg) error {
 		stored, err := time.Parse(time.RFC3339Nano, m.Header.Get("Nats-Time-Stamp"))
 		if err != nil {
 			return fmt.Errorf("log %s: record %d has no time: %w", l.cfg.Name, seq, err)
