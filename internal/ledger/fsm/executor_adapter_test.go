@@ -114,3 +114,23 @@ func TestExecutor_SchedulesGoOnAfterARestart(t *testing.T) {
 		t.Error("what came due before the answer is lost")
 	}
 }
+
+// After a leap of the clock, tasks end in the future. No search is later than that, and they can be deleted all the same.
+func TestExecutor_DeletesAfterAClockWasSetBack(t *testing.T) {
+	const present = 1_000_000
+	c := newCrew(t, 7)
+	setClock := func(ms uint64) {
+		c.Apply(c.now, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryClock, Session: proto.NoSession, Stamp: ms}))
+	}
+	c.Apply(c.now, proto.AppendCluster(nil, proto.LevelChecks, 0))
+
+	setClock(100 * present)
+	c.do(7, submitOp(0, "t"))
+	setClock(present)
+	c.do(7, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskCancel, Key: []byte("t")})
+
+	told := c.do(7, proto.Op{Verb: proto.VerbTaskOperate, A: proto.OperatorDelete, B: present << proto.DeleteFlagBits, Key: []byte("t")})
+	if len(told) != 1 || told[0].Code != machine.OK || told[0].Num != 1 {
+		t.Errorf("the deletion is answered %+v", told)
+	}
+}

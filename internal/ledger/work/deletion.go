@@ -89,7 +89,7 @@ func (x *Executor) deleteEnded(c *Call) {
 		x.replyWith(c, &proto.Output{Code: machine.Refused, Key: forks, Val: []byte(why)})
 		return
 	}
-	if x.anyEndedAfter(ids, int64(c.Op.B>>proto.DeleteFlagBits)) {
+	if x.anyEndedAfter(ids, int64(c.Op.B>>proto.DeleteFlagBits), c.Now) {
 		x.reply(c, machine.Refused, 1, 0)
 		return
 	}
@@ -112,11 +112,12 @@ func (x *Executor) deleteEnded(c *Call) {
 
 // anyEndedAfter reports whether one of the runs has ended after a search for descendants began. The search may have
 // missed that run's children.
-func (x *Executor) anyEndedAfter(ids []string, searchedAt int64) bool {
+func (x *Executor) anyEndedAfter(ids []string, searchedAt, now int64) bool {
 	return searchedAt != 0 && slices.ContainsFunc(ids, func(id string) bool {
 		// An end in the future was dated by a clock that has been set back since. No search could be later.
+		// The queue's own time never falls, so it cannot tell.
 		t := x.findStored(id)
-		return t != nil && t.Since > searchedAt && t.Since <= x.queue.Now()
+		return t != nil && t.Since > searchedAt && t.Since <= now
 	})
 }
 
