@@ -7,20 +7,20 @@ import (
 
 func TestClockWatch(t *testing.T) {
 	var watch clockWatch
-	for _, tt := range []struct {
+	for now, tt := range []struct {
 		what string
 		step time.Duration
-		want bool
+		want ClockChange
 	}{
-		{"a small step back", -time.Second, false},
-		{"a suspension", time.Hour, false},
-		{"a step back", -time.Minute, true},
-		{"no step", 0, false},
-		{"its correction", time.Minute, true},
-		{"another suspension", time.Hour, false},
+		{"a small step back", -time.Second, ClockChange{}},
+		{"a suspension", time.Hour, ClockChange{}},
+		{"a step back", -time.Minute, ClockChange{2, 2}},
+		{"a suspension after it", time.Hour, ClockChange{2, 2}},
+		{"its correction", time.Minute + time.Second, ClockChange{4, 2}},
+		{"a suspension of the same length", time.Minute, ClockChange{4, 2}},
 	} {
-		if got := watch.isCorrection(tt.step); got != tt.want {
-			t.Errorf("%s: isCorrection = %v", tt.what, got)
+		if watch.noteStep(int64(now), tt.step); watch.change != tt.want {
+			t.Errorf("after %s the change is %v, want %v", tt.what, watch.change, tt.want)
 		}
 	}
 }

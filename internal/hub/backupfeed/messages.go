@@ -47,7 +47,7 @@ type Position struct {
 	Last  uint64 `json:"last"`  // no later record was acknowledged
 	Time  int64  `json:"time"`  // ns since 1970
 
-	ClockSetTo int64 `json:"clock_set_to,omitempty"` // Time right after the writer's clock was last corrected; 0: never
+	Clock ClockChange `json:"clock,omitzero"` // the latest change of the writer's clock
 }
 
 // A Record is a record of the log.

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -44,7 +43,7 @@ const (
 // A Server answers backups while its hub is the writer, and tracks their progress in any role. The zero value knows no
 // backup. It is safe for concurrent use.
 type Server struct {
-	clockSetTo atomic.Int64 // Position.ClockSetTo
+	clock clockWatch
 
 	mu      sync.Mutex // a leaf lock
 	clients map[uint64]*exchange
@@ -70,7 +69,7 @@ type exchange struct {
 
 // Serve serves the backups of the cluster with a prefix, until ctx ends.
 func (s *Server) Serve(ctx context.Context, conn *broker.Conn, prefix string, ledger *replica.Ledger, log broker.LogConfig) error {
-	w := &writer{id: rand.Uint64() | 1, conn: conn, prefix: prefix, ledger: ledger, source: conn.Source(log), clockSetTo: &s.clockSetTo}
+	w := &writer{id: rand.Uint64() | 1, conn: conn, prefix: prefix, ledger: ledger, source: conn.Source(log), clock: &s.clock}
 	requests := make(chan request, 8*maxClients) // more are dropped, and repeated
 	unsubscribe, err := conn.Subscribe(Subject(prefix), func(data []byte) {
 		if q, ok := parseRequest(data); ok {
@@ -240,8 +239,7 @@ type writer struct {
 	prefix string
 	ledger *replica.Ledger
 	source broker.Source
-
-	clockSetTo *atomic.Int64
+	clock  *clockWatch
 }
 
 func (w *writer) send(q *request, p *part) {
@@ -251,7 +249,8 @@ func (w *writer) send(q *request, p *part) {
 
 // answer returns the encoded answer to a request.
 func (w *writer) answer(ctx context.Context, q *request, isHolder bool) []byte {
-	a := answer{Position: Position{ClockSetTo: w.clockSetTo.Load(), Time: time.Now().UnixNano()}}
+	var a answer
+	a.Time, a.Clock = w.clock.read()
 	stats := w.ledger.Stats()
 	a.Began, a.Last = stats.Began, stats.Last
 

@@ -98,17 +98,17 @@ type clocks struct {
 	Writer int64 `json:"writer"`
 }
 
-// A clockFall is the time to which a hub's clock was set back, or corrected after that.
+// A clockFall is the time to which a hub's clock was set back.
 type clockFall int64
 
-func (c clockFall) Error() string { return "a hub's clock was set to " + printable(int64(c)) }
+func (c clockFall) Error() string { return "a hub's clock was set back to " + printable(int64(c)) }
 
 // readWriterClock notes a reading of the writer's clock, or returns a clockFall. Each clock is compared only with
 // itself: a constant difference between two hubs must not end every history.
 func (h *head) readWriterClock(position backupfeed.Position) error {
 	now := position.Time
-	if position.ClockSetTo > h.Clocks.Writer { // it was wrong and has been corrected, all since the last reading
-		return clockFall(position.ClockSetTo)
+	if position.Clock.SetTo > h.Clocks.Writer { // it has changed since the last reading, but is not behind that
+		return clockFall(position.Clock.DoubtfulFrom)
 	}
 	if now < h.Clocks.Writer-int64(backupfeed.ClockSlack) {
 		return clockFall(now)
