@@ -29,7 +29,7 @@ func (r *run) keepLargeMaps(way string, megabytes int) {
 func TestPaged_LargerThanMemory(t *testing.T) {
 	testkit.Long(t, "its programs take seconds to build and run")
 	binary := filepath.Join(build(t, woven, probes, "large"), "large")
-	ways := []string{"flat", "list", "churn", "dropped", "owned", "sessions", "members"}
+	ways := []string{"flat", "list", "churn", "steady", "dropped", "owned", "sessions", "members"}
 	for _, way := range sample(t, 1, ways) {
 		t.Run(way, func(t *testing.T) {
 			repeat(t, binary, 1, func(r *run) {

@@ -25,8 +25,7 @@ func dgBeginMapChange(t *DGMapType, m *maps.Map) (shared bool) {
 		return false
 	}
 
-	// A map of pointers may become paged, but asking at every change would cost too much.
-	timeToConsider := m.Used()%DGConsiderEvery == DGConsiderEvery-1 && t.Elem.Kind() == abi.Pointer
+	timeToConsider := t.Elem.Kind() == abi.Pointer && dgIsTimeToConsider(m.Used())
 	if (timeToConsider || m.DGIsPaged()) && dgBeginPagedChange(t, m) {
 		return true
 	}

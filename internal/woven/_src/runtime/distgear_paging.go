@@ -40,6 +40,18 @@ var DGPaging struct {
 // DGConsiderEvery is the number of new entries after which a map is considered for paging again.
 const DGConsiderEvery = 16
 
+// dgIsTimeToConsider reports whether a change of a map of pointers asks if the map should be paged. To ask at every
+// change would cost too much.
+func dgIsTimeToConsider(length uint64) bool {
+	if length%DGConsiderEvery == DGConsiderEvery-1 {
+		return true
+	}
+
+	// Memory may become short after a map has stopped growing. Its header has no room for a count of changes.
+	const changesApart = 64
+	return length >= DGConsiderEvery && cheaprand()%changesApart == 0
+}
+
 // DGMemoryIsShort reports whether the heap is at its ceiling, and not mostly garbage.
 func DGMemoryIsShort() bool {
 	now, live := DGHeapSize()

@@ -101,6 +101,21 @@ func churn(count int) {
 	}
 }
 
+// steady gives a map all its keys while memory is plentiful, and its values later.
+func steady(count int) {
+	count -= count % 16 // at other lengths a map may be taken for one that grows
+	m := map[int]*item{}
+	for id := range count {
+		m[id] = nil
+	}
+	for id := range m {
+		m[id] = newItem(id)
+	}
+	for id, it := range m {
+		check(it, id)
+	}
+}
+
 // dropped forgets whole maps of 24 MB.
 func dropped(count int) {
 	for range count / 6000 {
@@ -173,7 +188,8 @@ func inParallel(count int, do func(id int)) {
 func main() {
 	megabytes, _ := strconv.Atoi(os.Args[2])
 	ways := map[string]func(int){
-		"flat": flat, "list": list, "churn": churn, "dropped": dropped, "owned": owned, "sessions": sessions, "members": members,
+		"flat": flat, "list": list, "churn": churn, "steady": steady,
+		"dropped": dropped, "owned": owned, "sessions": sessions, "members": members,
 	}
 	ways[os.Args[1]](megabytes * 1e6 / size)
 	notePeak()
