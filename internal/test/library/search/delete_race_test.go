@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	repairs "github.com/distgear/distgear/internal/node/repair"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -65,5 +67,59 @@ func TestDeleteRefusesASearchFromBeforeARetry(t *testing.T) {
 		found, err := deleter.Delete(t.Context(), "o", repairs.Descendants{SearchedAt: time.Now().UnixMilli()}, nil)
 		must.OK(t, err)
 		must.Equal(t, "a later search deletes it", found, true)
+	})
+}
+
+func TestDeleteTakesTheChildOfARetryThatItDidNotSee(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		var isRetried atomic.Bool
+		var children atomic.Int32
+		child := &event{Name: "child", Durable: true, On: func(context.Context, *run, int) (int, error) {
+			children.Add(1)
+			return 0, nil
+		}}
+		order := &event{Name: "order", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			if !isRetried.Load() {
+				return 0, errDown
+			}
+			p := distgear.Plan{Name: "p"}
+			child.Step(&p, distgear.Any(), 0)
+			return 0, r.Do(ctx, &p)
+		}}
+		n := network.StartHub("hub", 0, order, child)
+		network.JoinHub(n, "slow")
+
+		// The deletion searches for descendants, reads the run, and waits for all nodes. The retry falls into that wait.
+		searched := make(chan struct{})
+		ask, holdDeletion := n.Room().Ask, sync.OnceFunc(func() {
+			network.Cut("slow")
+			close(searched)
+		})
+		n.Room().Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
+			if bytes.Contains(question, []byte(`"descendants":true`)) {
+				defer holdDeletion()
+			}
+			return ask(ctx, kind, question)
+		}
+
+		raise(t, n, order, "o", 0)
+		settle()
+		deleted := make(chan record.RepairSummary, 1)
+		go func() {
+			sum, _ := deleteRuns(t, n, record.Repair{IDs: ids("o")})
+			deleted <- sum
+		}()
+		<-searched
+		testkit.Elapse(100 * time.Millisecond)
+
+		isRetried.Store(true)
+		sum, _ := repair(t, n, record.Repair{Action: record.RepairRetry, IDs: ids("o"), Reason: "fixed"})
+		must.Equal(t, "retried", sum.Done, 1)
+		testkit.Elapse(time.Second)
+		must.Equal(t, "children raised", children.Load(), 1)
+		network.Heal("slow")
+
+		must.Equal(t, "deletion", <-deleted, record.RepairSummary{Matched: 1, Done: 1})
+		must.Equal(t, "runs afterwards", search(t, n, record.Query{}), "")
 	})
 }
