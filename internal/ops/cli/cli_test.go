@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -146,10 +147,22 @@ func serve(t testing.TB) (url, hub string) {
 	return s.URL(), n.HubURL()
 }
 
+// Each script has a cluster of its own, because scripts pause events and count runs. They take turns, because commands
+// find the gateway in the environment of this process.
 func TestScripts(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txtar")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scripts: %v", err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) { runScript(t, file) })
+	}
+}
+
+func runScript(t *testing.T, file string) {
 	url, hub := serve(t)
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata",
+		Files: []string{file},
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("DISTGEAR_GATEWAY", url)
 			e.Setenv("HUB", hub)
