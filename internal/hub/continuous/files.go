@@ -107,7 +107,9 @@ func (c clockFall) Error() string { return "a hub's clock was set back to " + pr
 // itself: a constant difference between two hubs must not end every history.
 func (h *head) readWriterClock(position backupfeed.Position) error {
 	now := position.Time
-	if position.Clock.SetTo > h.Clocks.Writer { // it has changed since the last reading, but is not behind that
+
+	// The clock may have been wrong and corrected between two readings. Only the hub's report shows that.
+	if position.Clock.SetTo > h.Clocks.Writer {
 		return clockFall(position.Clock.DoubtfulFrom)
 	}
 	if now < h.Clocks.Writer-int64(backupfeed.ClockSlack) {

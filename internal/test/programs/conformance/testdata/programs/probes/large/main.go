@@ -103,7 +103,7 @@ func churn(count int) {
 
 // steady gives a map all its keys while memory is plentiful, and its values later.
 func steady(count int) {
-	count -= count % 16 // at other lengths a map may be taken for one that grows
+	count -= count % 16 // avoids the lengths at which every change considers paging
 	m := map[int]*item{}
 	for id := range count {
 		m[id] = nil
