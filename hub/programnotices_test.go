@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -12,7 +13,7 @@ func TestProgramNotices_OutliveARestart(t *testing.T) {
 	t.Parallel()
 	h := newProgramHub(t, true)
 	home, member := attachPair(t, h.run, h.run)
-	if !home.CarriesNotices() {
+	if !slices.Contains(home.HubModes(), protocol.ModeNotices) {
 		t.Fatal("a durable run at the highest level may send no notices")
 	}
 
@@ -37,11 +38,11 @@ func TestProgramNotices_NeedTheirLevelToBeDurable(t *testing.T) {
 	h.cfg.Dir, h.cfg.MaxLevel = filepath.Join(filepath.Dir(h.cfg.Dir), "lower"), int(proto.LevelDeploys-1)
 	h.start(t)
 
-	if attachProcess(t, h.run).CarriesNotices() {
-		t.Error("a durable run below the level may send notices")
+	if modes := attachProcess(t, h.run).HubModes(); len(modes) > 0 {
+		t.Errorf("a durable run below the level has the modes %v", modes)
 	}
 	h.run.Name, h.run.Durable = "in memory", false
-	if !attachProcess(t, h.run).CarriesNotices() {
-		t.Error("a run in memory may send no notices")
+	if modes := attachProcess(t, h.run).HubModes(); !slices.Equal(modes, []string{protocol.ModeNotices, protocol.ModeLazyResults}) {
+		t.Errorf("a run in memory has the modes %v", modes)
 	}
 }

@@ -40,7 +40,7 @@ var added embed.FS
 //go:embed meter/choice.go meter/meter.go protocol/progress.go
 //go:embed resources/libraries.go resources/resources.go spine/defaults.go spine/spine.go
 //go:embed protocol/guesses.go together/sweep.go together/together.go
-//go:embed tenure/bundles.go tenure/bursts.go tenure/sum.go tenure/tenure.go
+//go:embed tenure/bundles.go tenure/bursts.go tenure/sum.go tenure/tenure.go tenure/trips.go
 var copied embed.FS
 
 //go:embed _stub/stub.go

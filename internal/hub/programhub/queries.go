@@ -139,7 +139,7 @@ func (srv *Server) locate(query proto.ProgramQuery, stored Ledger, found ledgerP
 	case !query.Durable && found.isRun:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
 	case !query.Durable:
-		answer.Prefix, answer.Notices = srv.memoryPrefix, true // no other hub ever sees this run
+		answer.Prefix, answer.Notices, answer.LazyResults = srv.memoryPrefix, true, true // no other hub ever sees this run
 	case inMemory:
 		answer.Refusal = "this process is durable, and its other processes are not; start all of them alike"
 	case !outlivesHub:
@@ -163,7 +163,8 @@ func checkLevelsOfRun(stored Ledger, answer *proto.ProgramAnswer) (decided bool)
 		answer.NoCheckpoints, decided = stored.CheckLevel(proto.LevelCheckpoints, "in a durable run it")
 	}
 
-	// A run without notices loses nothing that its user could see, so the answer does not wait for this level.
+	// A run without these is only slower, so the answer does not wait for their levels.
 	answer.Notices = stored.Level() >= proto.LevelDeploys
+	answer.LazyResults = stored.Level() >= proto.LevelChecks
 	return decided
 }

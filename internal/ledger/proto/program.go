@@ -85,6 +85,9 @@ type ProgramAnswer struct {
 	// Notices says that every hub which may keep the run knows protocol.Notice.
 	Notices bool `json:"notices,omitempty"`
 
+	// LazyResults says that every hub which may keep the run knows protocol.ResultArray.
+	LazyResults bool `json:"lazyResults,omitempty"`
+
 	// Lobbies says that the hub knows LobbyMark.
 	Lobbies bool `json:"lobbies,omitempty"`
 

@@ -30,8 +30,8 @@ type LimitedLink interface {
 	// WhyNoCheckpoints returns "" if the hub keeps the checkpoints of this run.
 	WhyNoCheckpoints() string
 
-	// CarriesNotices reports whether the processes of this run may send protocol.Notice.
-	CarriesNotices() bool
+	// HubModes returns those of protocol.ModeNotices and protocol.ModeLazyResults that the hub allows.
+	HubModes() []string
 }
 
 // WhyNoSurvival returns why a build cannot take checkpoints, or "" if it can.
@@ -93,8 +93,10 @@ func (o *Options) modesOfHome(home Link) ([]string, error) {
 	if o.Attended {
 		modes = append(modes, protocol.ModeLosses)
 	}
-	if limited, ok := home.(LimitedLink); !ok || limited.CarriesNotices() {
-		modes = append(modes, protocol.ModeNotices)
+	if limited, ok := home.(LimitedLink); ok {
+		modes = append(modes, limited.HubModes()...)
+	} else {
+		modes = append(modes, protocol.ModeNotices, protocol.ModeLazyResults)
 	}
 	if o.Survive == SurviveOff {
 		return modes, nil

@@ -28,12 +28,12 @@ func TestWhyNoSurvival(t *testing.T) {
 
 type limitedLink struct {
 	Link
-	why     string
-	notices bool
+	why   string
+	modes []string
 }
 
 func (l limitedLink) WhyNoCheckpoints() string { return l.why }
-func (l limitedLink) CarriesNotices() bool     { return l.notices }
+func (l limitedLink) HubModes() []string       { return l.modes }
 
 func TestModesOfHome_HasNoticesOnlyIfTheHubCarriesThem(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -41,7 +41,7 @@ func TestModesOfHome_HasNoticesOnlyIfTheHubCarriesThem(t *testing.T) {
 		want bool
 	}{
 		"the launcher's own hub": {struct{ Link }{}, true},
-		"a hub of this release":  {limitedLink{notices: true}, true},
+		"a hub of this release":  {limitedLink{modes: []string{protocol.ModeNotices}}, true},
 		"an earlier hub":         {limitedLink{}, false},
 	} {
 		o := Options{Survive: SurviveOff}

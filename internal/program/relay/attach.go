@@ -206,8 +206,16 @@ func (p *Process) WhyNoCheckpoints() string {
 	return p.place.NoCheckpoints
 }
 
-// CarriesNotices reports whether the processes of the run may send protocol.Notice.
-func (p *Process) CarriesNotices() bool { return p.place.Notices }
+// HubModes returns the modes that say what all hubs of the run can do.
+func (p *Process) HubModes() (modes []string) {
+	if p.place.Notices {
+		modes = append(modes, protocol.ModeNotices)
+	}
+	if p.place.LazyResults {
+		modes = append(modes, protocol.ModeLazyResults)
+	}
+	return modes
+}
 
 // HasStateTools reports whether a copy may run with protocol.ModeStateTools.
 func (p *Process) HasStateTools() bool { return p.place.StateTools }

@@ -6,7 +6,6 @@ import "github.com/distgear/distgear/internal/program/patch"
 func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	add := func(pkg string, more ...patch.Edit) { edits[pkg] = append(edits[pkg], more...) }
 
-	add("context", patch.Wrap("WithDeadlineCause"))
 	add("os/exec", patch.AtStart("Cmd.Start", "dgBeforeStart()"))
 	add("net",
 		patch.AtStart("Dialer.DialContext", "dgBeforeSocket()"), // which may leave the socket to other goroutines

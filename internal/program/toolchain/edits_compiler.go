@@ -46,6 +46,6 @@ func compilerEdits() map[string][]patch.Edit {
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},
 		"cmd/compile/internal/noder":       {patch.Wrap("pkgWriter.collectDecls", "writer.funcLit", "reader.funcLit", "reader.curry", "pkgReader.dictNameOf")},
 		"cmd/compile/internal/pkginit":     {patch.AfterVar("MakeTask", "fns", "fns = dgTable()")},
-		"cmd/compile/internal/gc":          {patch.Wrap("dumpdata")},
+		"cmd/compile/internal/gc":          {patch.Wrap("dumpdata"), patch.AfterCall("Main", "LoadPackage", "dgRewrite()")},
 	}
 }

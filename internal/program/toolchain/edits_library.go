@@ -69,9 +69,19 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AtStart("FixedZone", "if zone := dgCommonZone($1, $2); zone != nil { return zone }"),
 			patch.Forward("Ticker", "$0.dgOwner()", "dgCall"),
 		},
+		"context": {
+			patch.Wrap("cancelCtx.Done", "cancelCtx.Err", "withCancel", "WithDeadlineCause"),
+			patch.AddField("cancelCtx", "", "dgFollower *dgFollower"),
+			patch.AtStart("cancelCtx.propagateCancel", "$0.dgInheritFollower($1)"),
+			patch.AtStart("cancelCtx.cancel", "if $1 { $0.dgCatchUp() }"), // the program's own cancellation, which may come second
+			patch.AtStart("timerCtx.cancel", "if $1 { $0.dgCatchUp() }"),
+			patch.AtStart("removeChild", "if dgIsUnregistered($2) { return }"),
+			patch.AtStart("Cause", "dgBeforeCause($1)"),
+		},
+		"log": {patch.BeforeCall("Logger.output", "Lock", "if handler := $0.dgSafeHandler(); handler != nil { _, err := handler.Write(*buf); return err }")},
+
 		"os":        {patch.AtStart("File.Fd", "if duplicate, ok := $0.dgRequireHere(); ok { return duplicate }"), patch.Wrap("Executable")},
 		"os/signal": {patch.Wrap("Notify", "Stop", "Ignore", "Reset", "NotifyContext")},
-		"context":   {patch.Wrap("cancelCtx.Done", "cancelCtx.Err")},
 		"unique":    {patch.Wrap("Make")},
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 

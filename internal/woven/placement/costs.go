@@ -38,6 +38,9 @@ const (
 	CallCost     = 100 * microsecond // a call to another process
 )
 
+// MostCostOfReturn bounds what home shares for a goroutine that goes back to its member after a trip.
+const MostCostOfReturn = 4 * millisecond
+
 // CostOfSharing returns what it takes to share objects with so many bytes in all with one other process.
 func CostOfSharing(objects, bytes int64) int64 {
 	return objects*shareObjectCost + bytes*shareBytesCost/1000

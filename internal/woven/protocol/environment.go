@@ -62,6 +62,8 @@ const (
 
 	ModeProgress = "progress" // report only the Progress of an Activity, which costs far less
 	ModeNotices  = "notices"  // all hubs that may keep the run know the message Notice
+
+	ModeLazyResults = "lazy-results" // all hubs that may keep the run know the class ResultArray
 )
 
 // Exit codes that are not the program's own.

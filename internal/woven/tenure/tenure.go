@@ -2,7 +2,7 @@
 //
 // Moving a token costs as much as a thousand uses. If it left after every use, two processes that
 // lock one mutex in a loop would do little but pass it on. So a token that is used in quick
-// succession stays for a tenure, and any other leaves at once.
+// succession stays for a tenure. Any other leaves as soon as the goroutines that have queued for it are served.
 //
 // A woven process has one Process, and a Token for each lock, atomic word and channel:
 //
@@ -127,6 +127,13 @@ func (p *Process) Stays(t *Token, now int64, allIdle bool) (end int64, stays boo
 	// them all for one whole tenure.
 	end = min(p.grantedAt+Length, t.grantedAt+Longest)
 	return end, p.Busy(t) && now < end && !allIdle
+}
+
+// StaysForWaiters reports whether a token stays for goroutines that have queued for it here, and if so until when. One
+// visit should serve them all. Otherwise the token would go round all processes once for each of them.
+func (t *Token) StaysForWaiters(now int64, hasWaiters, allIdle bool) (end int64, stays bool) {
+	end = t.grantedAt + Longest
+	return end, hasWaiters && now < end && !allIdle
 }
 
 // HadItsTurn reports whether the token was granted more than Length ago.

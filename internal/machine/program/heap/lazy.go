@@ -16,7 +16,7 @@ import (
 const partsPerChunk = protocol.ChunkSize / rawPartSize
 
 func (p *process) getsLazily(s *shape) bool {
-	return s.class == protocol.Array && p.lazyFrom != 0 && s.size >= p.lazyFrom
+	return s.class == protocol.Array && p.lazyFrom != 0 && (s.size >= p.lazyFrom || s.isResult && p.number != protocol.Home)
 }
 
 // hasChunk reports whether a holder of an object gets the changes of a chunk.

@@ -30,6 +30,8 @@ type shape struct {
 	class   protocol.Class
 	size    uint64
 	isValid bool
+
+	isResult bool // it was declared as a protocol.ResultArray, and its class is Array
 }
 
 const (
@@ -187,6 +189,9 @@ func (h *Machine) internShape(encoded []byte) *shape {
 func parseShape(encoded []byte) *shape {
 	r := protocol.Reader{Rest: encoded}
 	s := &shape{encoded: string(encoded), class: protocol.Class(r.Byte()), size: r.Uint()}
+	if s.class == protocol.ResultArray && s.size > protocol.BlockSize {
+		s.class, s.isResult = protocol.Array, true
+	}
 	s.isValid = !r.Failed && s.class <= protocol.Growing && (s.isMemory() || s.size == 0)
 	return s
 }

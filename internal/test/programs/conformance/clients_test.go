@@ -64,7 +64,7 @@ func TestClients_WorkersStayRecoverable(t *testing.T) {
 	t.Parallel()
 	const (
 		once    = "ends at home: true\n1 requests\n"
-		returns = stayedLater + `: it leads to a client or a timer of home, and would not survive the loss of a member: .*`
+		returns = stayedLater + `: it leads to a client, a timer or a descriptor of home, and would not survive the loss of a member: .*`
 	)
 
 	binary := buildProbe(t, woven, "clients")

@@ -85,7 +85,13 @@ type noticeLink struct {
 }
 
 func (noticeLink) WhyNoCheckpoints() string { return "" }
-func (l noticeLink) CarriesNotices() bool   { return l.knowsNotices }
+
+func (l noticeLink) HubModes() []string {
+	if l.knowsNotices {
+		return []string{protocol.ModeNotices}
+	}
+	return nil
+}
 
 // A noticeConn looks at the frames that a process sends.
 type noticeConn struct {

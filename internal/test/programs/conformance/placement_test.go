@@ -84,7 +84,6 @@ func TestPlacement_ByGain(t *testing.T) {
 	for use, limit := range map[string]string{
 		"many locks":   `it uses a lock or atomic word in the variable main.shards at main.go:\d+, once in `,
 		"small writes": `it uses a file at main.go:\d+, once in `,
-		"descriptor":   `it uses the descriptor of a file`,
 		"large heap":   `sharing the data reachable from its goroutines would take `,
 
 		"large variable":  `sharing the data reachable from the variable main.forest would take `,

@@ -38,10 +38,10 @@ var explanation = regexp.MustCompile(`(?m)^distgear: (go statement|command |  |.
 var landing = flag.Bool("landing", false, "run TestEveryProgram, and let the seed choose the samples")
 
 // plainPrograms are those that TestPrograms runs in a plain go test.
-const plainPrograms = "assembly condqueue contexts databases errgroup frames httpclients panics selects sharedlate tickers words writeslices zoo"
+const plainPrograms = "assembly condqueue contexts databases deadlines errgroup frames httpclients loglines panics selects sharedlate tickers words writeslices zoo"
 
 // mainPrograms are those that it runs with another release of Go, and on arm64.
-const mainPrograms = "assembly atomics cleanups condqueue contexts deadlock errgroup filehome homesfiles lazyfaults lazysyscalls panics" +
+const mainPrograms = "assembly atomics cleanups condqueue contexts deadlines deadlock errgroup filehome homesfiles lazyfaults lazysyscalls loglines panics" +
 	" returnedmaps returnedsync selects served sharedlate sums twins words writearrays writeslices zoo"
 
 // Every program does on several processes what it does alone.

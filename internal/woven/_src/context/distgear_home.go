@@ -1,13 +1,10 @@
 package context
 
-// This file brings the contexts of requests and statements to home, and keeps their deadlines there.
+// This file brings the contexts of requests and statements to home.
 
 import (
-	"internal/athome"
-	"internal/distgear/member"
 	"runtime"
 	"sync"
-	"time"
 	"unsafe"
 )
 
@@ -83,29 +80,4 @@ func (r *DGRelay) Stop() {
 	if r != nil {
 		r.stopOnce.Do(func() { close(r.stopped) })
 	}
-}
-
-// WithDeadlineCause leaves the timer to home if the goroutine is to take checkpoints meanwhile.
-func WithDeadlineCause(parent Context, d time.Time, cause error) (Context, CancelFunc) {
-	if parent == nil || !member.LeavesDeadlinesToHome() || time.Until(d) <= 0 {
-		return WithDeadlineCauseNative(parent, d, cause)
-	}
-	if earlier, has := parent.Deadline(); has && earlier.Before(d) {
-		return WithCancel(parent)
-	}
-
-	c := &timerCtx{deadline: d}
-	done := c.Done()
-	c.cancelCtx.propagateCancel(parent, c)
-	athome.Start(func() {
-		timer := time.NewTimer(time.Until(d))
-		defer timer.Stop()
-
-		select {
-		case <-timer.C:
-			c.cancel(true, DeadlineExceeded, cause)
-		case <-done:
-		}
-	})
-	return c, func() { c.cancel(true, Canceled, nil) }
 }

@@ -28,6 +28,7 @@ func (c *cancelCtx) Done() <-chan struct{} {
 	if runtime.DGInherits && c.dgPrepareUse() {
 		return closedchan
 	}
+	c.dgCatchUp()
 	return c.DoneNative()
 }
 
@@ -35,6 +36,7 @@ func (c *cancelCtx) Err() error {
 	if runtime.DGInherits && c.dgPrepareUse() {
 		return Canceled
 	}
+	c.dgCatchUp()
 	return c.ErrNative()
 }
 

@@ -26,6 +26,7 @@ func (f *File) dgRequireHere() (duplicate uintptr, ok bool) {
 		return 0, false
 	}
 	if !f.dgIsStandard() {
+		f.pfd.DGGoHomeForDescriptor()
 		runtime.DGNoteDescriptor()
 	}
 	if duplicate, ok = f.pfd.DGDuplicateForProgram(); ok {

@@ -34,6 +34,7 @@ type DGUpperHalf interface {
 	Go(fn func(), pc, caller uintptr) bool
 	Finished(task *DGTask)
 	Summoned()                                        // see DGTask.Summon
+	Passed(word unsafe.Pointer)                       // see DGWatchExits
 	Processors(caller uintptr) (processors, cpus int) // 0 unless the caller is of the program
 
 	Collect()
@@ -53,6 +54,8 @@ type DGUpperHalf interface {
 	// AcquireWord returns with the lock held and the word's token in this process.
 	AcquireWord(word unsafe.Pointer, access DGAccess)
 	ChangeAtHome(word unsafe.Pointer, change DGWordChange) (result uint64, performed bool)
+	BeginLine(mutex unsafe.Pointer) bool
+	WriteLine(mutex unsafe.Pointer, writer any, line []byte) (isWritten bool)
 	AddToCounter(counter *DGCounter, delta int32) int32
 	Signalled()
 	Awaiting(counter unsafe.Pointer) (listens bool)
@@ -104,6 +107,8 @@ type dgGoroutine struct {
 	printed     bool // it has text in dgPrinted
 	sharedMap   bool // it is changing a shared map, and holds the lock
 	forks       bool // a child shares it until exec; Go's own sign, the stack guard, can be overwritten by preemption
+
+	watchesExits bool // see DGWatchExits
 
 	origin dgOrigin
 
@@ -273,7 +278,9 @@ var DGClockStart = &dgOwnClockStart
 
 var dgOwnClockStart int64 // for a program without package time
 
-// dg_nanotime is the monotonic clock for packages that read it by linkname.
+// dg_nanotime is the monotonic clock for packages that read it by linkname. Like Go's own, it is no point of preemption.
+//
+//go:nosplit
 func dg_nanotime() int64 { return nanotime() - *DGClockStart }
 
 func dgExit(code int) {

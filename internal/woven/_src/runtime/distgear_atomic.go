@@ -249,6 +249,9 @@ func DGChange32(op DGOp, p unsafe.Pointer, old, v uint32) uint32 {
 		v = atomic.Or32(word, v)
 	}
 	hold.release()
+	if getg().dg.watchesExits && (op != DGCompareAndSwap || v != 0) {
+		dgAfterWord(p)
+	}
 	return v
 }
 
@@ -279,6 +282,9 @@ func DGChange64(op DGOp, p unsafe.Pointer, old, v uint64) uint64 {
 		v = atomic.Or64(word, v)
 	}
 	hold.release()
+	if getg().dg.watchesExits && (op != DGCompareAndSwap || v != 0) {
+		dgAfterWord(p)
+	}
 	return v
 }
 

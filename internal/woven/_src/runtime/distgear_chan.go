@@ -40,6 +40,13 @@ func DGChannelIndex(channel unsafe.Pointer) uint32 {
 
 func (c *hchan) dgIsShared() bool { return DGChannelIndex(unsafe.Pointer(c)) != 0 }
 
+// dgAfterCases is dgAfterWord for a send, a receive or a select.
+func dgAfterCases(cases []scase) {
+	if dgAnyShared(cases) && dgCanBlock() {
+		DGUpper.Passed(nil)
+	}
+}
+
 // DGDescribeChannel returns what never changes about a channel.
 func DGDescribeChannel(channel unsafe.Pointer) (element *abi.Type, capacity int, ofTimer, inBubble bool) {
 	c := (*hchan)(channel)
@@ -198,6 +205,9 @@ func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) (sent b
 	if sent {
 		dgCountMeeting(unsafe.Pointer(c))
 	}
+	if getg().dg.watchesExits {
+		dgAfterCases([]scase{{c: c}})
+	}
 	return sent
 }
 
@@ -248,6 +258,9 @@ func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool)
 			p.seekSource(c)
 		}
 		dgCountMeeting(unsafe.Pointer(c))
+	}
+	if getg().dg.watchesExits {
+		dgAfterCases([]scase{{c: c}})
 	}
 	return selected, received
 }
@@ -327,6 +340,9 @@ func selectgo(cas0 *scase, order0 *uint16, pc0 *uintptr, nsends, nrecvs int, blo
 	}
 	if chosen >= 0 {
 		dgCountMeeting(unsafe.Pointer(cases[chosen].c))
+	}
+	if getg().dg.watchesExits {
+		dgAfterCases(cases)
 	}
 	return chosen, received
 }

@@ -12,7 +12,7 @@ import (
 //
 //go:nosplit
 func dgChangesAtOnce(p unsafe.Pointer) bool {
-	return getg().dg.probe == nil && !getg().dg.step.open && dgMayChange(p)
+	return getg().dg.probe == nil && !getg().dg.step.open && dgMayChange(p) && !getg().dg.watchesExits
 }
 
 // dgIsPrivateNeighbour is dgChangesAtOnce for a private word on a card with shared objects.

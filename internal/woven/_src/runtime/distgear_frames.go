@@ -93,6 +93,9 @@ func DGObstacle() string {
 	return ""
 }
 
+// DGIsInBubble reports whether the goroutine runs within testing/synctest.
+func DGIsInBubble() bool { return getg().bubble != nil }
+
 // DGHoldsLibraryLock reports whether the goroutine holds a lock that dgCountLibraryLock has counted.
 func DGHoldsLibraryLock() bool { return getg().dg.libraryLocks > 0 }
 

@@ -88,6 +88,22 @@ func (t *DGTask) Summon() {
 	t.g.dg.probe = t
 }
 
+// DGWatchExits says whether the goroutine calls Passed after each Unlock of a shared mutex, each change of a shared word, and
+// each operation on a shared channel. It is for a goroutine with a task.
+func DGWatchExits(watches bool) { getg().dg.watchesExits = watches }
+
+// dgAfterWord follows such an operation on a mutex or word.
+func dgAfterWord(p unsafe.Pointer) {
+	if DGIsShared(p) && dgCanBlock() {
+		DGUpper.Passed(noescape(p))
+	}
+}
+
+// AwaitsUpperHalf reports whether the goroutine waits for the lock of the upper half.
+func (t *DGTask) AwaitsUpperHalf() bool {
+	return t.Sleeps() && t.g.dg.inside && t.g.waitreason == waitReasonSyncMutexLock
+}
+
 // AwaitsOthers reports whether the goroutine waits for a condition, a wait group or nothing at all.
 func (t *DGTask) AwaitsOthers() bool {
 	if !t.Sleeps() || t.g.dg.inside {
@@ -231,6 +247,9 @@ func DGAllBlocked() bool {
 	startTheWorld(world)
 	return blocked
 }
+
+// DGIdleProcessors returns about how many processors would be idle without the caller, and at least 1.
+func DGIdleProcessors() int { return int(sched.npidle.Load()+sched.nmspinning.Load()) + 1 }
 
 // DGIdle reports whether some processor, and whether all, would be idle without the caller.
 func DGIdle() (some, all bool) {

@@ -144,6 +144,9 @@ func DGUnlock(mutex *uint32) {
 	if DGHasSleepers(p) {
 		dgWakeForMutex(p)
 	}
+	if getg().dg.watchesExits {
+		dgAfterWord(p)
+	}
 }
 
 func dgWakeForMutex(p unsafe.Pointer) {

@@ -23,8 +23,9 @@ type dgCursor struct {
 	row         []any // the present row, or nil
 	scansAtHome bool  // the present row is that of the rows at home
 
-	isClosed bool
-	err      error
+	hasEndedSet bool // Next has reported that
+	isClosed    bool
+	err         error
 }
 
 var dgAttaching sync.Mutex
@@ -64,12 +65,7 @@ func (rs *Rows) Next() bool {
 	defer c.mu.Unlock()
 
 	c.row, c.scansAtHome = nil, false
-	if c.isClosed {
-		return false
-	}
-	if err := c.ctx.Err(); err != nil {
-		c.close()
-		c.err = err
+	if c.closeIfCancelled(); c.isClosed {
 		return false
 	}
 
@@ -86,7 +82,7 @@ func (rs *Rows) Next() bool {
 	case c.batch.hasRowAtHome:
 		c.batch.hasRowAtHome, c.scansAtHome = false, true
 	default:
-		c.isClosed, c.err = c.batch.isClosed, c.batch.err
+		c.isClosed, c.err, c.hasEndedSet = c.batch.isClosed, c.batch.err, true
 		return false
 	}
 	return true
@@ -100,8 +96,8 @@ func (rs *Rows) NextResultSet() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.row, c.scansAtHome = nil, false
-	if c.isClosed {
+	c.row, c.scansAtHome, c.hasEndedSet = nil, false, false
+	if c.closeIfCancelled(); c.isClosed {
 		return false
 	}
 
@@ -127,6 +123,7 @@ func (rs *Rows) Scan(dest ...any) error {
 
 	// A Scanner may ask the rows for their columns, so it runs without the lock.
 	c.mu.Lock()
+	c.closeIfCancelled()
 	row, names, isClosed, errIfClosed, scansAtHome := c.row, c.heading.names, c.isClosed, c.errorOfClosed(), c.scansAtHome
 	c.mu.Unlock()
 
@@ -168,6 +165,11 @@ func (rs *Rows) Err() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	// A cancellation is no error once the program has had all rows.
+	if !c.hasEndedSet {
+		c.closeIfCancelled()
+	}
 	return c.err
 }
 
@@ -179,7 +181,7 @@ func (rs *Rows) Columns() ([]string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.isClosed {
+	if c.closeIfCancelled(); c.isClosed {
 		return nil, c.errorOfClosed()
 	}
 	return slices.Clone(c.heading.names), c.heading.err
@@ -193,7 +195,7 @@ func (rs *Rows) ColumnTypes() ([]*ColumnType, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.isClosed {
+	if c.closeIfCancelled(); c.isClosed {
 		return nil, c.errorOfClosed()
 	}
 	types := make([]*ColumnType, len(c.heading.types))
@@ -211,6 +213,17 @@ func (rs *Rows) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.close()
+}
+
+// closeIfCancelled does what a goroutine of package sql does for rows that the program reads directly.
+func (c *dgCursor) closeIfCancelled() {
+	if c.isClosed {
+		return
+	}
+	if err := c.ctx.Err(); err != nil {
+		c.close()
+		c.err = err
+	}
 }
 
 // close also returns an error that home has met in rows which the program has not reached. A driver that drains its rows

@@ -115,3 +115,14 @@ func dgAsError(errno int) error {
 	}
 	return syscall.Errno(errno)
 }
+
+// DGTargetOfLines says where log lines go that are written to the descriptor: see member/lines.go.
+func (fd *FD) DGTargetOfLines(isStandard bool) (target member.LineTarget) {
+	switch {
+	case isStandard && fd.Sysfd > 0:
+		target.Stream = fd.Sysfd
+	case !isStandard && fd.dgMayWriteBehind() && fd.Sysfd >= 0:
+		target.File = unsafe.Pointer(fd)
+	}
+	return target
+}

@@ -76,6 +76,13 @@ func (fd *FD) DGDuplicateForProgram() (descriptor uintptr, ok bool) {
 	return uintptr(duplicate.Sysfd), true
 }
 
+// DGGoHomeForDescriptor takes a goroutine home that asks for the descriptor of a file which the program has opened there.
+func (fd *FD) DGGoHomeForDescriptor() {
+	if !fd.dgForMember && fd.Sysfd > 2 && member.IDIfMadeAtHome(unsafe.Pointer(fd)) != 0 {
+		member.BeforeDescriptorOfHome()
+	}
+}
+
 // DGBeforeFd precedes the program's look at the number of a descriptor of this process.
 func (fd *FD) DGBeforeFd() {
 	fd.dgOwner()

@@ -130,7 +130,7 @@ func (t *Transport) dgRoundTripForHome(req *Request) (*Response, error) {
 		return resp, err
 	}
 
-	resp.Body = &dgBody{source: dgNewSource(resp.Body, nil, relay.Stop)}
+	resp.Body = &dgBody{source: dgNewSource(resp.Body, nil, relay.Stop), limit: dgLimitOf(resp, req.Context(), time.Time{})}
 	return resp, nil
 }
 
@@ -169,13 +169,9 @@ func (t *Transport) dgRoundTripForMember(req *Request) (*Response, error) {
 		Proto: req.Proto, ProtoMajor: req.ProtoMajor, ProtoMinor: req.ProtoMinor, Close: req.Close, Cancel: req.Cancel,
 		ContentLength: req.ContentLength, TransferEncoding: slices.Clone(req.TransferEncoding),
 	}
-	upload, err := dgPrepareUpload(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	x.upload, x.context = upload, context.DGSend(ctx)
+	x.upload, x.context = dgPrepareUpload(req), context.DGSend(ctx)
 
-	athome.Call("HTTP request", x.perform)
+	x.send(req.Body)
 	if x.response == nil {
 		return nil, x.err
 	}
@@ -183,7 +179,7 @@ func (t *Transport) dgRoundTripForMember(req *Request) (*Response, error) {
 	resp := *x.response
 	resp.Request, resp.Header, resp.Trailer = req, resp.Header.Clone(), resp.Trailer.Clone()
 	if x.isStream {
-		body := &dgBody{source: x.source, response: &resp}
+		body := &dgBody{source: x.source, response: &resp, limit: dgLimitOf(&resp, ctx, x.deadline)}
 		body.accept(x.first)
 		resp.Body = body
 	}
@@ -204,8 +200,9 @@ func (x *dgExchange) perform() {
 	}
 
 	req := x.request.WithContext(ctx)
-	x.upload.attachTo(req)
+	afterwards := x.upload.attachTo(req)
 	resp, err := x.transport.roundTripNative(req)
+	afterwards()
 	if err != nil || resp == nil {
 		release()
 		x.err = err
@@ -252,7 +249,7 @@ func setRequestCancel(req *Request, rt RoundTripper, deadline time.Time) (stopTi
 		return nop, isLate
 	}
 
-	if req.Cancel != nil || knownRoundTripperImpl(rt, req) || !member.LeavesDeadlinesToHome() {
+	if req.Cancel != nil || knownRoundTripperImpl(rt, req) || !member.LeavesContextToHome(false, true) {
 		return setRequestCancelNative(req, rt, deadline)
 	}
 

@@ -3,11 +3,13 @@ package http
 // This file lets any process read the body of a response whose connection is at home.
 
 import (
+	"context"
 	"internal/athome"
 	"io"
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // dgChunkSize is the number of bytes of a body from which they go to the other process as one object.
@@ -26,12 +28,40 @@ type dgBody struct {
 	source   *dgSource // nil if the first chunk was the last
 	response *Response // which gets the trailer; nil if the transport has made the response itself
 
+	limit              dgLimit
 	rest               dgChunk
 	hasEnded, isClosed atomic.Bool // at home; by the program
 }
 
-// A dgSource is a shared object whose field only home has.
-type dgSource struct{ stream *dgStream }
+// A dgLimit says until when the bytes that home has read ahead are the program's. The zero value means for ever.
+type dgLimit struct {
+	ctx      context.Context
+	deadline time.Time // of Client.Timeout, or zero
+}
+
+// dgLimitOf sets none for HTTP/2, whose transport reads ahead too, and keeps what it has read.
+func dgLimitOf(resp *Response, ctx context.Context, deadline time.Time) dgLimit {
+	if resp.ProtoMajor != 1 {
+		return dgLimit{}
+	}
+	return dgLimit{ctx, deadline}
+}
+
+func (l dgLimit) err() error {
+	switch {
+	case l.ctx != nil && l.ctx.Err() != nil:
+		return context.Cause(l.ctx)
+	case !l.deadline.IsZero() && !time.Now().Before(l.deadline):
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// A dgSource is a shared object whose fields only home has. It has one of the two.
+type dgSource struct {
+	stream *dgStream
+	feed   *dgFeed
+}
 
 // A dgStream is the transport's body, and what was read of it ahead. At most one goroutine reads that body at a time.
 type dgStream struct {
@@ -50,7 +80,7 @@ type dgStream struct {
 func dgNewSource(body io.ReadCloser, response *Response, release func()) *dgSource {
 	s := &dgStream{body: body, response: response, release: release}
 	s.changed.L = &s.mu
-	return &dgSource{s}
+	return &dgSource{stream: s}
 }
 
 func (b *dgBody) Read(p []byte) (int, error) {
@@ -68,6 +98,7 @@ func (b *dgBody) Read(p []byte) (int, error) {
 		b.accept(next)
 	}
 
+	b.cutIfCancelled()
 	n := copy(p, b.rest.bytes)
 	b.rest.bytes = b.rest.bytes[n:]
 	if len(b.rest.bytes) > 0 {
@@ -80,6 +111,18 @@ func (b *dgBody) Read(p []byte) (int, error) {
 		b.rest.trailer = nil
 	}
 	return n, b.rest.err
+}
+
+// cutIfCancelled leaves the program what Go's transport may have in its buffer when it closes the connection. Many programs
+// read a short body after they have cancelled its request.
+func (b *dgBody) cutIfCancelled() {
+	const buffered = 4 << 10
+	if len(b.rest.bytes) <= buffered {
+		return
+	}
+	if err := b.limit.err(); err != nil {
+		b.rest = dgChunk{bytes: b.rest.bytes[:buffered], err: err}
+	}
 }
 
 func (b *dgBody) accept(chunk dgChunk) {

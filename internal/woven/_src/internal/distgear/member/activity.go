@@ -58,7 +58,9 @@ func (t *task) beginCounting() {
 
 	t.Timed, t.Shown = true, true
 	activity.counted[t] = 0
-	t.site.ownShare().Goroutines++
+	if share := t.site.ownShare(); !t.isOnTrip() {
+		share.Goroutines++
+	}
 }
 
 // endCounting follows the end of a task.

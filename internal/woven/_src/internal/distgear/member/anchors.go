@@ -86,7 +86,7 @@ func (s *anchorSearch) find(run func()) bool {
 	s.follow(closureOf(run))
 	s.visitPending()
 
-	if s.anchor == "" && s.site.usesDescriptors && s.sawFile {
+	if s.anchor == "" && s.needsDescriptor() {
 		s.anchor, s.through = "the descriptor of a file", ""
 	}
 	if s.anchor == "" && s.site.mayMissMapping() {
@@ -106,6 +106,20 @@ func (s *anchorSearch) find(run func()) bool {
 	s.weighVariables()
 	s.thorough = s.site.mayMeetNewMapping()
 	return !s.isOver()
+}
+
+// needsDescriptor reports whether the goroutine has to stay because it may ask for the descriptor of one of this process's
+// files. Such code often lies on a path for errors, and never runs. So a goroutine that can go home when it gets there may
+// travel.
+func (s *anchorSearch) needsDescriptor() bool {
+	if !s.site.usesDescriptors || !s.sawFile {
+		return false
+	}
+	if s.site.startsCommands || !survival.enabled || !atHome {
+		return true
+	}
+	s.waiveAnchor()
+	return false
 }
 
 // weighVariables adds the cost of all variables, which the first goroutine that travels takes with it.

@@ -79,6 +79,23 @@ func shareBehind(p unsafe.Pointer) {
 	fillSharedEarly()
 }
 
+// shareOwn shares what a pointer of the calling goroutine leads to, if no other goroutine can have that. No write to it is
+// under way then, so the commit need not stop the world.
+//
+//go:noinline
+func shareOwn(p unsafe.Pointer) {
+	f := currentFamily()
+	if !runtime.DGCheckpoints || f == nil || f.live > 1 || f.entangled || f.tether != "" || len(draft.unfilled) > 0 {
+		return
+	}
+
+	wasFenced := table.fenced == table.made
+	shareBehind(p)
+	if wasFenced {
+		table.fenced = table.made
+	}
+}
+
 // shareValue shares all that a value of the channel leads to.
 func (c *channel) shareValue(value unsafe.Pointer) {
 	if !c.layout.plain {

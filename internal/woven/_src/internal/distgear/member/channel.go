@@ -176,6 +176,8 @@ func (c *channel) take(value unsafe.Pointer) {
 
 // serveWaiters completes the operations of waiting goroutines, as far as the state allows.
 func (c *channel) serveWaiters() {
+	permits := c.permitsToTake()
+
 	// Each receive may make room for a sender, and each send brings a value for a receiver.
 	for c.token.held == mayWrite {
 		if w := c.receivers.claimIf(c.buffer.length > 0); w != nil {
@@ -183,7 +185,10 @@ func (c *channel) serveWaiters() {
 			holdForTaker(c, w.waiter.holder)
 			c.take(w.value)
 			w.complete(transferred)
-		} else if w := c.senders.claimIf(c.buffer.length < c.capacity && !c.closed); w != nil {
+		} else if hasRoom := c.buffer.length < c.capacity && !c.closed; hasRoom && permits == 0 && !c.senders.empty() {
+			c.token.release(false)
+		} else if w := c.senders.claimIf(hasRoom); w != nil {
+			permits--
 			noteChangeBy(w.waiter.holder)
 			c.put(w.value)
 			w.complete(transferred)
@@ -199,6 +204,18 @@ func (c *channel) serveWaiters() {
 	for w := c.receivers.claimIf(c.drained()); w != nil; w = c.receivers.claimIf(true) {
 		w.complete(foundClosed)
 	}
+}
+
+// permitsToTake returns how many waiting senders may go on now, or a negative number for all. A channel of empty values is a
+// semaphore, and its senders are about to compute. While other processes use it too, each takes as many permits as it has idle
+// processors. It always takes one, since its goroutines may depend on each other.
+func (c *channel) permitsToTake() int {
+	t := c.token
+	isContested := t.passing || t.recall&protocol.CanSend != 0
+	if c.layout.size != 0 || !isContested || t.promised || runtime.DGIsCopy {
+		return -1
+	}
+	return max(runtime.DGIdleProcessors(), 1)
 }
 
 // Close closes a shared channel. It releases the lock while it waits for the token, which decides
@@ -272,6 +289,8 @@ func (c *channel) noteChange() {
 }
 
 func (b *channelBacklog) encodeChanged() {
+	wasStoring := draft.isStoring
+	draft.isStoring = false
 	serving.encode()
 	for i := 0; i < len(b.changed); i++ { // the values may be channels, which join the list
 		c := b.changed[i]
@@ -291,6 +310,7 @@ func (b *channelBacklog) encodeChanged() {
 		sendFullSections()
 	}
 	b.changed = b.changed[:0]
+	draft.isStoring = wasStoring
 }
 
 // encodeBuffer sends the hub the new values, and the holders the state. It wakes no process.

@@ -181,6 +181,21 @@ func recordCapture() bool {
 	return true
 }
 
+// tryCapture returns why the calling goroutine's frames and objects could not be copied within a budget, or "". It keeps
+// nothing. No pointer to a task or the like may be live in the caller.
+//
+//go:noinline
+func tryCapture(budget int64) (refusal string) {
+	runtime.DGCapture()
+	watch, moved := beginMoving()
+	captured, refusal := captureObjects(currentTask(), false, budget)
+	if refusal == "" {
+		recycle(captured)
+	}
+	endSaving(watch, moved)
+	return refusal
+}
+
 // foundFamily gives a new goroutine of a member a family of its own, and reports whether it has. For that its closure
 // becomes shared, which is not worth it for a goroutine that is short or chatty, or leads to much.
 func (t *task) foundFamily(parent *family) bool {

@@ -26,7 +26,7 @@ type clientUse struct {
 	usesClient bool // its goroutines lead to a client, their code names one, or one of them has used one
 	callsHome  bool // one of its goroutines in this member has used a client of home
 
-	// mustSurvive is set if its goroutines have led to a client or a timer at home: see recoverable.go.
+	// mustSurvive is set if its goroutines have led to a client, a timer or a descriptor at home: see recoverable.go.
 	mustSurvive    bool
 	checkpointDebt placement.CheckpointDebt // of those in this member
 }
@@ -149,21 +149,6 @@ func PlaceOfDatabase(p unsafe.Pointer) uint32 {
 
 // StartAtHome runs f at home, and does not wait for it. The caller is a goroutine of a member, and does not hold the lock.
 func StartAtHome(f func()) { startAtHome(f) }
-
-// LeavesDeadlinesToHome reports whether home is to keep the timer of the caller's next context. With a timer of its own
-// the goroutine could take no checkpoint at its requests. Other goroutines keep theirs, since a shared context is slower.
-// The caller does not hold the lock.
-func LeavesDeadlinesToHome() (leaves bool) {
-	if !Survives() {
-		return false
-	}
-
-	withFamily(func(t *task, f *family) {
-		// A goroutine that makes its own requests must not synchronise meanwhile, as it would with a shared context.
-		leaves = f.tether == "" && (f.mustSurvive() || t.site.callsHome || t.site.usesClient && !t.repeats())
-	})
-	return leaves
-}
 
 // Repeats reports whether the caller is a goroutine of a member, and the setting repeat lists it.
 func Repeats() (repeats bool) {

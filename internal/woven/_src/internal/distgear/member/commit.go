@@ -24,6 +24,9 @@ type draftCommit struct {
 	// private. What they wrote before may lie on cards that were compared already.
 	again bool
 
+	// isStoring is set while changes of shared memory are encoded, and not values or goroutines that go to a process.
+	isStoring bool
+
 	// hubKeepsPieces is set while pieces of the draft wait at the hub, and never when the lock is free.
 	hubKeepsPieces bool
 
@@ -79,6 +82,7 @@ func share(private object) *object {
 	if runtime.DGIsCopy {
 		earlyLocks.noteSharing(o)
 	}
+	o.noteIfResult()
 	o.declare()
 	if runtime.DGCheckpoints {
 		tetherTo(o)
@@ -143,9 +147,11 @@ func commit() {
 			settleYoungObjects()
 		}
 		settled := table.made
+		draft.isStoring = true
 		twins.compareHotCards()
 		mapLogs.encode()
 		fillNewObjects()
+		draft.isStoring = false
 		if !draft.again {
 			runtime.DGUnsettled.Store(table.made != settled)
 			break

@@ -42,6 +42,8 @@ func (s *shape) Class() protocol.Class {
 		return protocol.ArrayVariable
 	case s.kind == variableObject:
 		return protocol.Variable
+	case s.isResult:
+		return protocol.ResultArray
 	case s.layout.plain:
 		return protocol.Array
 	}
@@ -114,8 +116,9 @@ func (nativeForm) DecodeShape(o *Object, _ uint64, encoded []byte) (isTypical bo
 
 	class, size := protocol.Class(r.Byte()), uintptr(r.Uint())
 	switch class {
-	case protocol.Mixed, protocol.Array:
+	case protocol.Mixed, protocol.Array, protocol.ResultArray:
 		o.shape = memoryShape(layoutOf(form.ReadType(r)), size, nil)
+		o.isResult = class == protocol.ResultArray // such an array is large, and so has its own shape
 	case protocol.Variable, protocol.ArrayVariable:
 		*o = describeVariable(image.VariableAt(image.Pointer(r.Uint())))
 		o.clear() // the content arrives as changes to zeroes
@@ -139,7 +142,7 @@ func (nativeForm) DecodeShape(o *Object, _ uint64, encoded []byte) (isTypical bo
 func (nativeForm) FillOwnFields(*Object) {}
 
 func newMemory(id uint64, s *shape) unsafe.Pointer {
-	if lazyArrays.from != 0 && s.size >= lazyArrays.from && s.layout.plain {
+	if lazyArrays.from != 0 && s.layout.plain && (s.size >= lazyArrays.from || s.isResult && inMember) {
 		return lazyArrays.allocate(id, s)
 	}
 	return runtime.DGNew(s.layout.typ, s.size)

@@ -168,6 +168,9 @@ func (s *site) describeCost() string {
 	if away.calls > 0 {
 		text += "; " + counted(away.calls, "call") + " to home"
 	}
+	if away.trips > 0 {
+		text += "; " + counted(away.trips, "trip") + " to home"
+	}
 	if away.rested > 0 {
 		text += "; rested for " + duration(away.rested)
 	}

@@ -17,6 +17,7 @@ const heavyCheckpoint = 150 * microsecond
 type sitePace struct {
 	tenure.Haste
 	writing tenure.Habit
+	logging tenure.Habit
 	words   map[*kinship]*wordHabits
 }
 
@@ -130,18 +131,16 @@ func expectsMoreAfter(t *token, access runtime.DGAccess, now int64) bool {
 	return isHasty && (beginsSection || expects(habit))
 }
 
+// expectsMoreLines precedes a line to a file, and reports whether the goroutine had better lock its mutex in a burst.
+func expectsMoreLines() bool {
+	t := currentTask()
+	habit := &t.haste().logging
+	return t.noteOperation(habit, true, runtime.DGNow(), 0) && expects(habit) && mayBurst()
+}
+
 // isHeavy reports whether a checkpoint of the calling goroutine would have much to copy. It gives up on the copy once
 // that is clear. No pointer to a task or the like may be live in the caller.
-//
-//go:noinline
-func isHeavy() bool {
-	runtime.DGCapture()
-	captured, refusal := captureObjects(currentTask(), false, heavyCheckpoint)
-	if refusal == "" {
-		recycle(captured)
-	}
-	return refusal == tooCostly
-}
+func isHeavy() bool { return tryCapture(heavyCheckpoint) == tooCostly }
 
 // A kinship stands for the words at one place in all objects of one type, or in one variable.
 type kinship struct {

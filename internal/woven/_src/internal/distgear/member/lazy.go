@@ -36,6 +36,17 @@ func (a *lazyArrayState) open() {
 // going to read whole, so there only a much larger one is worth the wait at its first use.
 const lazyInMember, lazyAtHome = 1 << 20, 32 << 20
 
+// lazyResult is the size from which an array may be a protocol.ResultArray. To send it takes about as long as the round trip
+// to fetch it.
+const lazyResult = 64 << 10
+
+// noteIfResult precedes the declaration of an object.
+func (o *object) noteIfResult() {
+	if draft.isStoring && o.size >= lazyResult && o.kind == memoryObject && o.layout.plain && settings.lazyResults {
+		o.isResult = true
+	}
+}
+
 // askFor precedes the first object that the hub sends this process.
 func (a *lazyArrayState) askFor(from uintptr) {
 	if a.canFetch {

@@ -34,6 +34,7 @@ type runSettings struct {
 	progress              bool // see progress.go; activity implies it
 	losses                bool // see farewell.go
 	notices               bool // the hub knows protocol.Notice
+	lazyResults           bool // see protocol.ModeLazyResults
 	home, spread, repeat  []string
 
 	stateTools bool // in a copy: see protocol.ModeStateTools
@@ -50,6 +51,7 @@ func (s *runSettings) configure(modes, home, spread, repeat string) {
 	s.race = lite.Contains(list, protocol.ModeRace)
 	s.losses = lite.Contains(list, protocol.ModeLosses)
 	s.notices = lite.Contains(list, protocol.ModeNotices)
+	s.lazyResults = lite.Contains(list, protocol.ModeLazyResults)
 	s.activity = lite.Contains(list, protocol.ModeWatched)
 	s.progress = s.activity || lite.Contains(list, protocol.ModeProgress)
 	s.home, s.spread, s.repeat = lite.SplitList(home), lite.SplitList(spread), lite.SplitList(repeat)

@@ -39,10 +39,16 @@ func BeginLookup(guard *runtime.DGRWMutex) bool {
 		return false
 	}
 
+	t.beginLookup()
+	return true
+}
+
+func (t *token) beginLookup() {
 	advanceHorizon()
 	t.lookups++
-	currentTask().looksUp = t
-	return true
+	if task := currentTask(); task != nil {
+		task.looksUp = t
+	}
 }
 
 // EndLookup lets writers go on.
@@ -53,14 +59,18 @@ func EndLookup() {
 }
 
 func (t *task) endLookup() {
-	held := t.looksUp
-	if held == nil {
-		return
+	if t.looksUp != nil {
+		t.looksUp.endLookupOf(t)
 	}
+}
 
-	t.looksUp = nil
-	held.lookups--
-	if held.lookups > 0 {
+// endLookupOf takes nil for a goroutine that is not tracked.
+func (t *token) endLookupOf(reader *task) {
+	if reader != nil {
+		reader.looksUp = nil
+	}
+	t.lookups--
+	if t.lookups > 0 {
 		return
 	}
 
@@ -68,7 +78,7 @@ func (t *task) endLookup() {
 		runtime.DGUnpark(semaphore)
 	}
 	writersBehindLookups = nil
-	if held.recall != 0 {
+	if t.recall != 0 {
 		serviceNow()
 	}
 }

@@ -61,6 +61,7 @@
 //   - channel.go, rendezvous.go: the buffer of a channel; channels without one
 //   - select.go, waiters.go: sends, receives and selects; the goroutines that wait in them
 //   - served.go, served_select.go, served_words.go: operations that home performs for members
+//   - trips.go: goroutines that go home for the operations between two tasks
 //   - groups.go: wait groups and conditions
 //
 // Goroutines:
@@ -77,6 +78,7 @@
 // Survival:
 //
 //   - families.go, timers.go, effects.go: what would be lost with a member; its timers; effects outside the program
+//   - contexts.go: which contexts and deadlines home keeps for a member
 //   - joint_steps.go: keeping the writes of a job's helpers for the job's checkpoint
 //   - untracked.go: the effects of finalizers, and of other goroutines without a family
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
@@ -105,7 +107,7 @@
 //
 // The program's surroundings:
 //
-//   - streams.go: standard output and error
+//   - streams.go, lines.go: standard output and error; log lines that need no hand-over of their mutex
 //   - writes.go, creations.go: small writes to home's files, which travel behind; creating a file without a checkpoint
 //   - sightings.go: finding out whether a goroutine has noticed such a file
 //   - surroundings.go, godebug.go, changes.go: explanations and clock; GODEBUG; umask, limits and users

@@ -36,7 +36,7 @@ var moves = mover{fullIn: map[siteKey][]uint32{}}
 //go:noinline
 func moveIfDue(word unsafe.Pointer) {
 	t := currentTask()
-	if !leaving && !survival.moves && !t.isRecalled() && !t.isDueAtHome() && !t.site.MayPayWith(t.checkpoints) {
+	if !leaving && !survival.moves && !t.beginsTrip && !t.isRecalled() && !t.isDueAtHome() && !t.site.MayPayWith(t.checkpoints) {
 		return
 	}
 
@@ -45,6 +45,8 @@ func moveIfDue(word unsafe.Pointer) {
 		t.moveTo(protocol.Home, t.family.last)
 	} else if leaving {
 		t.moveTo(anyProcess, t.family.last)
+	} else if t.beginsTrip && !t.isRecalled() {
+		t.leaveOnTrip()
 	} else if survival.moves {
 		t.moveForTest()
 	} else if t.isRecalled() {
@@ -281,17 +283,22 @@ func destinationFromHome() uint32 {
 		return 0
 	}
 
-	switch obstacle := runtime.DGObstacle(); {
-	case homebound.hiddenOpener != "":
-		t.site.whyNoMove = "the program uses " + homebound.hiddenOpener + " as a value"
-	case t.MayHoldDescriptor:
-		t.site.whyNoMove = mayHoldDescriptor
-	case obstacle != "":
+	if obstacle := t.obstacleAtHome(); obstacle != "" {
 		t.site.whyNoMove = obstacle
-	default:
-		return to
+		return 0
 	}
-	return 0
+	return to
+}
+
+// obstacleAtHome returns why the calling goroutine cannot leave home now, whatever it leads to, or "".
+func (t *task) obstacleAtHome() string {
+	switch {
+	case homebound.hiddenOpener != "":
+		return "the program uses " + homebound.hiddenOpener + " as a value"
+	case t.MayHoldDescriptor:
+		return mayHoldDescriptor
+	}
+	return runtime.DGObstacle()
 }
 
 const mayHoldDescriptor = "it may have the number of a descriptor"
@@ -392,16 +399,43 @@ func (s *anchorSearch) followCallers() bool {
 	var callers [128]uintptr
 	n := runtime.Callers(1, callers[:])
 	for _, pc := range callers[:n] {
-		frame := image.FrameAt(pc)
-		name := frame.Function
-		isOurs := stringslite.HasPrefix(name, "runtime.") || stringslite.HasPrefix(name, "internal/distgear/") ||
-			stringslite.HasPrefix(name, "sync.") || stringslite.HasPrefix(name, "sync/atomic.")
-		if !isOurs && image.FirstInProgram([]uintptr{pc}) == 0 {
+		if ownerOfFrame(pc) == frameOfLibrary {
 			return false
 		}
-		s.followCode(frame.Entry)
+		s.followCode(image.FrameAt(pc).Entry)
 	}
 	return n < len(callers)
+}
+
+// A frameOwner says whose code a return address lies in.
+type frameOwner uint8
+
+const (
+	frameOfRuntime frameOwner = iota + 1 // or of package sync, or of this one
+	frameOfLibrary
+	frameOfProgram
+)
+
+// frameOwners is a cache.
+var frameOwners = map[uintptr]frameOwner{}
+
+func ownerOfFrame(pc uintptr) frameOwner {
+	if owner := frameOwners[pc]; owner != 0 {
+		return owner
+	}
+
+	// Code of package sync is often inlined into the program's.
+	owner, name := frameOfLibrary, image.FrameAt(pc).Function
+	for _, prefix := range [...]string{"runtime.", "internal/distgear/", "sync.", "sync/atomic."} {
+		if stringslite.HasPrefix(name, prefix) {
+			owner = frameOfRuntime
+		}
+	}
+	if image.IsOfProgram(pc) && (owner == frameOfRuntime || image.FirstInProgram([]uintptr{pc}) != 0) {
+		owner = frameOfProgram
+	}
+	frameOwners[pc] = owner
+	return owner
 }
 
 // obstacleToMove is find for a running goroutine, which may hold the number of a descriptor already. It returns what
@@ -410,7 +444,7 @@ func (s *anchorSearch) obstacleToMove() string {
 	switch {
 	case s.anchor != "":
 		return "it uses " + s.anchor
-	case s.site.startsCommands || s.site.usesDescriptors && s.sawFile:
+	case s.site.startsCommands || s.needsDescriptor():
 		return mayHoldDescriptor
 	case (s.callsKernel || s.site.usesDescriptors) && runtime.DGAnyHasDescriptor.Load():
 		return mayHoldDescriptor // another goroutine may have passed it one

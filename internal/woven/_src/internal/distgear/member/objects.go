@@ -42,6 +42,8 @@ type shape struct {
 	// Stored is what a form other than the native one keeps about the object. Package member only compares it.
 	Stored any
 
+	isResult bool // see protocol.ResultArray
+
 	encoded string // for declarations; empty until this process has made one
 
 	// detail is a *sharedMap, a *channel, or what an immovable object is, as a string.

@@ -29,6 +29,10 @@ func (t *task) place() {
 		t.departTo(anyProcess)
 		return
 	}
+	if t.isVisitor() {
+		visitors.admit(t)
+		return
+	}
 	if t.run == nil || t.losses.Count > 1 && !leaving {
 		placer.Resume(placementHost{}, &t.site.Site, t)
 		return
@@ -48,6 +52,9 @@ func placeWaitingTasks(m *moment) {
 		return
 	}
 	someIdle, allIdle := m.someIdle && !childrenFillProcessors(), m.allIdle && runningChildren == 0
+	if holdUps.fillProcessors(m.now) {
+		someIdle, allIdle = false, false
+	}
 	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: atHome, SomeIdle: someIdle, AllIdle: allIdle}
 	placer.PlaceWaiting(placementHost{}, &at)
 	if someIdle && !at.SomeIdle {
@@ -74,10 +81,49 @@ func (t *task) Measure() placement.Measurement {
 }
 
 // Sleeps is a part of placement.Goroutine. The runtime uses the g of a finished task for others.
-func (t *task) Sleeps() bool { return !t.done && t.DGTask.Sleeps() && !t.worksThroughOthers() }
+func (t *task) Sleeps() bool {
+	return !t.done && t.DGTask.Sleeps() && !t.worksThroughOthers() && !t.isHeldUp()
+}
 
 // needsProcessor reports whether the goroutine, a helper or a child process of it computes or could.
-func (t *task) needsProcessor() bool { return !t.done && (t.IsWorking() || t.worksThroughOthers()) }
+func (t *task) needsProcessor() bool {
+	return !t.done && (t.IsWorking() || t.worksThroughOthers() || t.isHeldUp())
+}
+
+// longestHoldUp is the time for which a goroutine that waits for a token is taken to need its processor. The first
+// goroutines in a member wait for many. If the process took more for that, it would soon have more than it can run.
+const longestHoldUp = 100 * millisecond
+
+func (t *task) isHeldUp() bool {
+	return t.heldUpAt != 0 && runtime.DGNow() < t.heldUpAt+longestHoldUp || t.AwaitsUpperHalf()
+}
+
+// A holdUpCount has the tasks that wait for tokens.
+type holdUpCount struct {
+	tasks    int
+	latestAt int64
+}
+
+var holdUps holdUpCount
+
+// note precedes such a wait of the running goroutine, and with the time 0 follows it.
+func (h *holdUpCount) note(now int64) {
+	t := currentTask()
+	if t == nil {
+		return
+	}
+
+	if t.heldUpAt = now; now != 0 {
+		h.tasks, h.latestAt = h.tasks+1, now
+	} else {
+		h.tasks--
+	}
+}
+
+// fillProcessors reports whether all idle processors are about to be needed.
+func (h *holdUpCount) fillProcessors(now int64) bool {
+	return h.tasks >= runtime.DGIdleProcessors() && now < h.latestAt+longestHoldUp
+}
 
 func (t *task) IsGuest() bool { return t.guest }
 
@@ -88,9 +134,9 @@ func (placementHost) Now() int64      { return runtime.DGNow() }
 func (placementHost) Processors() int { return runtime.DGProcessors() }
 func (placementHost) WakeAt(at int64) { wakeAt(at) }
 
-// WakeWhenIdle leaves it to the end of a child process to wake the link, while those take all processors.
+// WakeWhenIdle leaves it to the end of a child process, or to a token, to wake the link while those take all processors.
 func (placementHost) WakeWhenIdle() {
-	if !childrenFillProcessors() {
+	if !childrenFillProcessors() && !holdUps.fillProcessors(runtime.DGNow()) {
 		runtime.DGWakeLinkWhen(runtime.DGSomeIdle)
 	}
 }
@@ -202,6 +248,8 @@ func announceIdleness(m moment) {
 		send(&protocol.Message{Kind: protocol.Idle})
 	case childrenFillProcessors():
 		// The end of one wakes the link.
+	case holdUps.fillProcessors(m.now):
+		wakeAt(holdUps.latestAt + longestHoldUp) // unless a token wakes the link before
 	case m.someIdle:
 		saidIdle = true
 		send(&protocol.Message{Kind: protocol.Idle, Count: uint64(runtime.DGProcessors())})

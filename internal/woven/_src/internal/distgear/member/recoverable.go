@@ -1,6 +1,7 @@
 package member
 
-// This file keeps the goroutines recoverable that have left home although they lead to a client or a timer there.
+// This file keeps the goroutines recoverable that have left home although they lead to a client or a timer there, or
+// may ask for the descriptor of a file.
 //
 // At home such a goroutine would survive every loss, and a program may rely on that. So it may travel only as long as
 // it takes checkpoints:
@@ -32,7 +33,7 @@ type checkpointUpkeep struct {
 
 var upkeep checkpointUpkeep
 
-// waiveAnchor notes that the search has met a client or a timer, with which the goroutine may leave home.
+// waiveAnchor notes that the search has met a client, a timer or a descriptor, with which the goroutine may leave home.
 func (s *anchorSearch) waiveAnchor() {
 	if atHome && survival.enabled && !s.weighing {
 		s.site.mustSurvive = true
@@ -50,7 +51,7 @@ func (t *task) isDueAtHome() bool {
 // keepAtHomeBecause keeps the goroutines of the family's go statement at home, if they must survive.
 func (f *family) keepAtHomeBecause(reason string) {
 	if s := f.last.site; f.mustSurvive() && !s.AtHome {
-		s.keepAtHome("it leads to a client or a timer of home, and would not survive the loss of a member: " + reason)
+		s.keepAtHome("it leads to a client, a timer or a descriptor of home, and would not survive the loss of a member: " + reason)
 	}
 }
 
@@ -99,6 +100,30 @@ func BeforeObstacle(deed string) {
 		returnHome(deed)
 		unlock()
 	}
+}
+
+// BeforeDescriptorOfHome precedes the use of a file's descriptor, which only home has. The caller does not hold the lock, and
+// is at home afterwards if it could take a checkpoint.
+func BeforeDescriptorOfHome() {
+	if !Survives() {
+		return
+	}
+
+	lock()
+	if mustReturnForDescriptor() {
+		rehearseForStep()
+		checkpoint()
+	}
+	unlock()
+}
+
+//go:noinline
+func mustReturnForDescriptor() bool {
+	f := currentFamily()
+	if f.mustSurvive() && !f.last.site.AtHome {
+		f.last.site.keepAtHome("it uses the descriptor of a file, in " + image.DescribeCaller())
+	}
+	return f.mustSurvive()
 }
 
 // BeforeTimer is BeforeObstacle for time.AfterFunc. The standard library stops its own timers before it returns, as
@@ -219,15 +244,7 @@ func findRefusal() string {
 	if obstacle := runtime.DGObstacle(); obstacle != "" {
 		return obstacle
 	}
-
-	runtime.DGCapture()
-	watch, moved := beginMoving()
-	captured, refusal := captureObjects(currentTask(), false, placement.Unlimited)
-	if refusal == "" {
-		recycle(captured)
-	}
-	endSaving(watch, moved)
-	return refusal
+	return tryCapture(placement.Unlimited)
 }
 
 // avoidDeed precedes an effect outside the program. The deed continues "it has".

@@ -145,8 +145,9 @@ func (t *token) beforeSlowPath() {
 	}
 }
 
-// await parks a goroutine that waits for a token, and books the wait if that is a word's.
-func (t *token) await(semaphore *uint32) {
+// await parks a goroutine that waits for a token, and books the wait if that is a word's. The first of the goroutines that
+// wait together counts the hand-over.
+func (t *token) await(semaphore *uint32, isFirst bool) {
 	if t.channel != nil {
 		park(semaphore)
 		return
@@ -159,7 +160,9 @@ func (t *token) await(semaphore *uint32) {
 	waited := resting.waits.Claim()
 	if task := currentTask(); task != nil && settings.explain {
 		tally := task.site.ownTally()
-		tally.handOvers++
+		if isFirst {
+			tally.handOvers++
+		}
 		tally.waited += waited
 
 		// Each wait is drawn with a chance in proportion to its length.

@@ -79,6 +79,7 @@ func (homeRole) serve(m moment, onLink bool) {
 		m.someIdle, m.allIdle = runtime.DGIdle()
 		placeWaitingTasks(&m)
 		reviewRest(m)
+		visitors.review(m.now)
 		balance(m)
 	}
 	if len(losses.orphans) > 0 {

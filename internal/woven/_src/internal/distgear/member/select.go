@@ -102,6 +102,11 @@ func (s *selection) perform() {
 		return
 	}
 
+	if inMember && s.needsMessage() {
+		beginTripIfBetter(nil)
+		noteWait(shortestRoundTrip, false) // how long it waits beyond that is the program's affair
+	}
+
 	// The operation may have taken place already, and must not be repeated: before the loss from which the goroutine
 	// has resumed, or at home, together with the goroutine's last send.
 	done, wasPerformed := takeReceipt()
@@ -136,6 +141,18 @@ func (s *selection) perform() {
 		checkpoint()
 	}
 	unlock()
+}
+
+// needsMessage reports whether the select is going to wait, and only has shared channels.
+//
+//go:noinline
+func (s *selection) needsMessage() bool {
+	for i, each := range s.cases {
+		if c := channelAt(each.Channel); each.Channel != nil && (c == nil || s.isReadyHere(i, c)) {
+			return false
+		}
+	}
+	return s.block
 }
 
 func setSelecting(selects bool) {

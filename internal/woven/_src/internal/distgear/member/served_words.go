@@ -17,6 +17,9 @@ func (upperHalf) ChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) 
 
 	catchUp()
 	awaitRelatives()
+	if lacksRightToWrite(word) {
+		beginTripIfBetter(word)
+	}
 	if !isBetterServed(word) {
 		return 0, false
 	}
@@ -55,8 +58,9 @@ func awaitChangeAtHome(word unsafe.Pointer, change runtime.DGWordChange) (result
 	t := tokenOfWord(word)
 	op := &servedOperation{word: t, change: change}
 	op.sendToHome()
-	began := beginWait()
+	began := runtime.DGNow()
 	park(&op.semaphore)
+	noteWait(runtime.DGNow()-began, true)
 	t.countServedMove(began)
 	if op.sole {
 		t.pace.NoteOwnUse()

@@ -50,6 +50,7 @@ type site struct {
 	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site
 
 	clientUse
+	siteOfTrips
 
 	repeats bool // its goroutines' effects outside the program may happen twice
 

@@ -25,6 +25,8 @@ type state struct {
 	mayOffer bool // the operation may send on a channel without a buffer
 	receipts []receipt
 
+	trip trip
+
 	losses  placement.Losses // in this state
 	excused bool             // the loss of its present process would not count
 }
@@ -55,6 +57,8 @@ func (s *state) encode(w *protocol.Writer, holder uint32) {
 	}
 	w.Uint(s.ticket)
 	w.Bool(s.mayOffer)
+	w.Uint(uint64(s.trip.member))
+	w.Uint(s.trip.exit)
 	s.encodeAdditions(w, 0)
 }
 
@@ -94,6 +98,7 @@ func decodeState(r *protocol.Reader) (s state, holder uint32) {
 		s.shared = append(s.shared, decodePointer(r))
 	}
 	s.ticket, s.mayOffer = r.Uint(), r.Bool()
+	s.trip = trip{uint32(r.Uint()), r.Uint()}
 
 	for len(r.Rest) > 0 {
 		if r.Byte() == addedReceipt {

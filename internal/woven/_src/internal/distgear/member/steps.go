@@ -90,6 +90,7 @@ func finishStep() {
 	changed := (*mapsOfStep)(*runtime.DGMapsOfStep())
 	latestChange.object = 0
 	changes, cost := latestChange.count, costOfTable()
+	draft.isStoring = true
 	sweeps := runtime.DGTakeStep(encodeMarked)
 	relatives := takeJointSteps()
 	for _, t := range relatives {
@@ -115,6 +116,7 @@ func finishStep() {
 		steps.sweeping = false
 	}
 	fillNewObjects()
+	draft.isStoring = false
 
 	noteSharingByStep()
 	hasChanged := steps.changes > before || sweeps

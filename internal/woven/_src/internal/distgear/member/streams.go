@@ -59,6 +59,16 @@ func Output(fd int, text []byte) (isSent bool) {
 	}
 
 	endBurst() // the stream may be the file that it has written
+	sendOutput(fd, text)
+	if runtime.DGCheckpoints {
+		checkpoint()
+	}
+	unlock()
+	return true
+}
+
+// sendOutput puts the calling goroutine's text into the draft.
+func sendOutput(fd int, text []byte) {
 	noteEffect("")
 	for ; len(text) > pieceSize; text = text[pieceSize:] {
 		encodeOutput(fd, text[:pieceSize])
@@ -71,11 +81,6 @@ func Output(fd int, text []byte) (isSent bool) {
 	} else {
 		commitWhenIdle(soon)
 	}
-	if runtime.DGCheckpoints {
-		checkpoint()
-	}
-	unlock()
-	return true
 }
 
 func (upperHalf) Print(text []byte) { Output(printStream, text) }

@@ -28,12 +28,14 @@ const (
 	placementVacancy
 	placementCounts
 	placementLoad
+	placementTrips
 )
 
 // A tally has times in nanoseconds. All but waited and rested are CPU time.
 type tally struct {
 	goroutines, work        int64
 	moved, recalled         int64 // running goroutines that have gone to a vacant process, and back home
+	trips                   int64 // see trips.go
 	helped                  int64 // the work of their helpers, which is in the tallies of other sites too
 	moving, bytes, objects  int64 // the time of commits, and what they carried
 	saving                  int64 // the time of checkpoints
@@ -44,7 +46,7 @@ type tally struct {
 }
 
 func (t *tally) numbers() []*int64 {
-	return []*int64{&t.goroutines, &t.work, &t.moved, &t.recalled, &t.helped, &t.saving, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
+	return []*int64{&t.goroutines, &t.work, &t.moved, &t.recalled, &t.trips, &t.helped, &t.saving, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
 }
 
 // take adds another tally, and empties that.
@@ -98,9 +100,11 @@ func (t *task) watch(probe bool) {
 		runtime.DGWatchNetwork() // it is a call, for which another process waits
 		return
 	}
-	if settings.explain {
+	switch {
+	case t.isOnTrip():
+	case settings.explain:
 		s.ownTally().goroutines++ // the task may begin and end amid a commit, whose report has none of its work
-	} else {
+	default:
 		s.here.goroutines++
 	}
 	if probe {
@@ -374,6 +378,8 @@ func applyPlacement(r *protocol.Reader) {
 		applyVacancy(r)
 	case placementCounts:
 		applyCounts(r)
+	case placementTrips:
+		applyTrips(r)
 	case placementLoad:
 		loads.apply(r)
 	}

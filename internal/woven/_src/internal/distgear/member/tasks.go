@@ -41,7 +41,10 @@ type task struct {
 
 	booked int64 // the part of its work that is in its site's tally
 
+	heldUpAt int64 // unless 0, it waits for a token since then
+
 	teamwork
+	taskOnTrips
 	children childTime
 
 	// receiving is the goroutine's next operation, if home has begun that together with its last.
@@ -169,6 +172,7 @@ func (t *task) begin() func() {
 	}
 	if from.run == nil {
 		t.replays, t.checkpoints = from.receipts, 1
+		runtime.DGWatchExits(t.isVisitor())
 		resume(from, nil)
 	}
 	if survival.moves && atHome && t.site.Spread {
@@ -209,6 +213,7 @@ func (upperHalf) Finished(finished *runtime.DGTask) {
 			finishStep()
 		}
 		t.countEnd()
+		t.site.trips.NoteEnd(&t.interlude)
 		t.end()
 		unlock()
 	}
@@ -227,6 +232,11 @@ func (t *task) end() {
 	}
 	t.unwatch()
 	t.endHelping()
+	if t.isVisitor() {
+		t.site.Live--
+		return
+	}
+
 	wasFull := t.site.Live == runtime.DGProcessors() && !t.site.AtHome
 	if moves.vacancy.HasBegun() && (wasFull || inMember && running == nil) {
 		restartVacancy() // the others take the site for full here, or the member for occupied
@@ -362,6 +372,7 @@ func startAtHome(f func()) {
 	lock()
 	rehearseCall(f)
 	finishStep()
+	shareOwn(closureOf(f))
 	noteEffect("")
 	sendHome(f)
 	checkpoint()

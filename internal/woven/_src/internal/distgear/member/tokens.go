@@ -113,6 +113,9 @@ type token struct {
 	servesRequests bool     // since its arrival, a goroutine has used it outside a sweep
 	isGuessedWhole bool     // another copy is likely to want it for writing
 
+	isMutex           bool // a goroutine of this process has locked it on the slow path
+	guardsOtherWrites bool // a line under this mutex has gone to a writer that needs it: see lines.go
+
 	served uint8 // the operations that this member has sent to home, as far as it counts: see warnRivals
 
 	// See activity_traffic.go.
@@ -246,9 +249,13 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	if access != runtime.DGRead {
 		rehearseCheckpoint()
 	}
+	if inMember && changesAlone(access) && lacksRightToWrite(word) {
+		beginTripIfBetter(word)
+	}
 	mayJoin := prepareBurst(word, access)
 
 	t := tokenOfWord(word)
+	t.isMutex = t.isMutex || access == runtime.DGTake
 	if mayJoin {
 		t.ruling().yieldToWokenRivals()
 	}
@@ -287,6 +294,14 @@ func (upperHalf) AcquireWord(word unsafe.Pointer, access runtime.DGAccess) {
 	}
 }
 
+// changesAlone reports whether an access keeps the word from all other processes.
+func changesAlone(access runtime.DGAccess) bool {
+	return access != runtime.DGRead && widthOfAddition(access) == 0
+}
+
+//go:noinline
+func lacksRightToWrite(word unsafe.Pointer) bool { return tokenOfWord(word).ruling().held != mayWrite }
+
 // closeFastPath returns once no operation on the word is under way without the lock.
 func (t *token) closeFastPath() {
 	if t.cached || t.object.sharedSinceFence() {
@@ -301,6 +316,7 @@ func (t *token) closeFastPath() {
 func (t *token) acquire(r right, needs protocol.Needs) (waited bool) {
 	// A grant wakes all waiters, and the token may leave again after the first has used it.
 	for t.held < r {
+		isFirst := t.askedNeeds == 0 && !t.askedRead && !t.inWanted
 		w := &tokenWaiter{right: r}
 		t.waiters = append(t.waiters, w)
 		t.needs |= needs
@@ -310,9 +326,12 @@ func (t *token) acquire(r right, needs protocol.Needs) (waited bool) {
 		t.want()
 
 		t.noteUser()
-		began := beginWait()
-		t.await(&w.semaphore)
+		began := runtime.DGNow()
+		holdUps.note(began)
+		t.await(&w.semaphore, isFirst)
+		holdUps.note(0)
 		t.countWait(began)
+		noteWait(runtime.DGNow()-began, isFirst)
 		t.woken--
 		t.promised = false
 		tokens.timed = t
@@ -526,6 +545,8 @@ func (t *token) releaseIfDue(m moment) (lingers bool) {
 	end, stays := tokens.pace.Stays(&t.pace, m.now, m.allIdle)
 	if bundle := t.asBundle(); bundle != nil {
 		end, stays = bundle.Stays(m.now, m.allIdle)
+	} else if !stays {
+		end, stays = t.pace.StaysForWaiters(m.now, t.woken > 0 || t.isMutex && runtime.DGHasSleepers(t.word), m.allIdle)
 	}
 	if stays {
 		wakeAt(end)

@@ -74,6 +74,7 @@ type LentFile struct {
 	Name       string
 
 	ticket    uint64
+	object    uint64    // the ID of the object with its poll.FD
 	errno     int       // of the write that has failed
 	hasEnded  bool      // it is lent no more; never cleared
 	borrowers []uint32  // the members that may yet write to it
@@ -82,12 +83,21 @@ type LentFile struct {
 
 // A lentFileBook is home's.
 type lentFileBook struct {
-	open       map[uint64]*LentFile
+	open       map[uint64]*LentFile // by ticket
+	byObject   map[uint64]*LentFile // the same files
 	lastTicket uint64
 	mapped     map[FileID]bool
 }
 
-var lentFiles = lentFileBook{open: map[uint64]*LentFile{}, mapped: map[FileID]bool{}}
+var lentFiles = lentFileBook{open: map[uint64]*LentFile{}, byObject: map[uint64]*LentFile{}, mapped: map[FileID]bool{}}
+
+// find returns the record of a poll.FD, which may be nil. It returns nil unless that file was lent and is open.
+func (book *lentFileBook) find(fd unsafe.Pointer) *LentFile {
+	if fd == nil || !runtime.DGIsShared(fd) {
+		return nil
+	}
+	return book.byObject[objectAt(fd).id]
+}
 
 // A borrowedFile is a member's record of a file for which it has asked.
 type borrowedFile struct {
@@ -504,6 +514,11 @@ func LendFile(fd unsafe.Pointer, member uint32, place **LentFile, description Le
 	}
 
 	f, ticket := *place, uint64(0)
+	if o := objectAt(fd); o != nil {
+		delete(lentFiles.byObject, f.object) // the object gets a new ID each time that it becomes shared
+		f.object, lentFiles.byObject[o.id] = o.id, f
+	}
+
 	isMapped := lentFiles.mapped[f.ID] || len(lentFiles.mapped) >= mostMappedFiles
 	if !f.hasEnded && !isMapped && lite.Contains(peers.ready, member) {
 		ticket, f.borrowers = f.ticket, append(lite.Without(f.borrowers, member), member)
@@ -609,6 +624,7 @@ func (f *LentFile) Close() (errno int) {
 
 	f.endLoans()
 	delete(lentFiles.open, f.ticket)
+	delete(lentFiles.byObject, f.object)
 	return f.errno
 }
 

@@ -72,6 +72,17 @@ var uses = []func(name string) any{
 		rows.Next()
 		return errors.Join(early, rows.Scan(), rows.Scan(new(int), new(any), new(int)), rows.Close(), rows.Scan())
 	},
+	func(name string) any {
+		ctx, cancel := context.WithCancel(context.Background())
+		rows := must(db.QueryContext(ctx, "select", name, 3))
+		defer rows.Close()
+		rows.Next()
+		cancel()
+		for rows.Scan(new(any), new(any), new(any)) == nil { // Go closes the rows on a goroutine of its own
+			time.Sleep(time.Millisecond)
+		}
+		return fmt.Sprint(rows.Scan(new(any), new(any), new(any)), ", ", rows.Err())
+	},
 
 	// Transactions and connections.
 	func(name string) any {

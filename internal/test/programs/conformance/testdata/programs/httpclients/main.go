@@ -27,8 +27,9 @@ var (
 	plain, secure, silent, closed string // the addresses of main's servers
 	folder                        string // with the bodies of requests
 
-	own    = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: time.Hour}
-	secret *http.Client
+	own     = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: time.Hour}
+	secret  *http.Client
+	patient = &http.Client{Transport: &http.Transport{ExpectContinueTimeout: time.Hour}}
 
 	errEnough = errors.New("enough")
 )
@@ -102,7 +103,40 @@ var uses = []func(query string) any{
 		return string(answer) + text(response, nil)
 	},
 
+	// A body that no server has been sent is still there for the next.
+	func(query string) any { return postToSpare(query, bytes.NewBufferString("for the spare")) },
+	func(query string) any { return postToSpare(query, strings.NewReader("for the spare")) },
+	func(query string) any {
+		f := must(os.Open(folder + "/large"))
+		defer f.Close()
+		return postToSpare(query, bufio.NewReader(f))
+	},
+	func(query string) any {
+		body := bytes.NewBufferString("not wanted")
+		request := must(http.NewRequest("POST", plain+"/empty"+query, body))
+		request.Header.Set("Expect", "100-continue")
+		request.Close = true // or Go sends the body anyway, to keep the connection
+		must(patient.Do(request)).Body.Close()
+		return body.Len()
+	},
+	func(query string) any {
+		f := must(os.Open(folder + "/large"))
+		defer f.Close()
+		response := must(own.Post(plain+"/echo"+query, "", bufio.NewReader(f)))
+		defer response.Body.Close()
+		return checksum(response.Body) == checksum(bytes.NewReader(largeText))
+	},
+
 	// The bodies of responses.
+	func(query string) any {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		response := must(own.Do(must(http.NewRequestWithContext(ctx, "GET", plain+"/medium"+query, nil))))
+		defer response.Body.Close()
+		cancel(errEnough)
+		time.Sleep(20 * time.Millisecond) // Go's transport closes the connection on a goroutine of its own
+		_, err := io.ReadAll(response.Body)
+		return errors.Is(err, errEnough)
+	},
 	func(query string) any {
 		response := must(own.Get(plain + "/large" + query))
 		defer response.Body.Close()
@@ -152,6 +186,14 @@ var uses = []func(query string) any{
 		transport := &http.Transport{Proxy: func(*http.Request) (*url.URL, error) { panic("no proxy") }}
 		return text((&http.Client{Transport: transport}).Get(plain + "/never"))
 	},
+}
+
+// postToSpare posts a body to a port that refuses it, and then to the server. It also returns what is left of the body.
+func postToSpare(query string, body io.Reader) string {
+	if _, err := own.Post(closed, "", body); err == nil {
+		return "the port is open"
+	}
+	return fmt.Sprint(text(own.Post(plain+"/sum"+query, "", body)), len(must(io.ReadAll(body))))
 }
 
 func timesOut(transport http.RoundTripper) bool {

@@ -33,13 +33,15 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.Header.Get("Cookie"), " ", string(must(io.ReadAll(r.Body))))
 	case "/sum":
 		fmt.Fprint(w, checksum(r.Body), " ", r.ContentLength, " ", r.Trailer.Get("End"))
+	case "/medium":
+		w.Write(largeText[:300<<10])
 	case "/large":
 		w.Header().Set("Trailer", "End")
 		w.Write(largeText)
 		w.Header().Set("End", "that is all")
 	case "/echo":
 		control.EnableFullDuplex()
-		for buffer := make([]byte, 16); ; {
+		for buffer := make([]byte, 32<<10); ; {
 			control.Flush()
 			n, err := r.Body.Read(buffer)
 			if w.Write(buffer[:n]); err != nil {

@@ -5,6 +5,9 @@ import (
 	"cmd/compile/internal/walk"
 )
 
+// dgRewrite follows the reading of the package.
+func dgRewrite() { walk.DGRewriteLines() }
+
 func dumpdata() {
 	dumpdataNative()
 	reflectdata.DGWriteTable()

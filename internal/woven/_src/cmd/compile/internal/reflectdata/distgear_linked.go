@@ -22,13 +22,16 @@ var (
 	dgConversions sync.Map // a set of ir.Node
 )
 
-// dgTypeFlags marks a type only if all code that can use it checks its pointers. That of the
+// dgTypeFlags marks a type as linked only if all code that can use it checks its pointers. That of the
 // standard library does not, and generic code may not see the links of a generic type.
-func dgTypeFlags(t *types.Type) abi.TFlag {
+func dgTypeFlags(t *types.Type) (flags abi.TFlag) {
 	if sym := t.Sym(); sym != nil && sym.Pkg == types.LocalPkg && !strings.Contains(sym.Name, "[") && dgIsLinked(t) {
-		return dgLinkedFlag
+		flags |= dgLinkedFlag
 	}
-	return 0
+	if dgPassesWrites(t) {
+		flags |= dgPassesWritesFlag
+	}
+	return flags
 }
 
 // DGPointsToLinked reports whether a pointer of the type must be checked before it is followed.

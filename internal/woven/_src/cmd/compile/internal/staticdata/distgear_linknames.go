@@ -37,7 +37,7 @@ var dgVerdicts = map[DGVerdict][]string{
 		internal/bytealg.Index internal/bytealg.IndexString internal/bytealg.IndexByte internal/bytealg.IndexByteString
 		runtime.rand runtime.randn runtime.fastrand runtime.fastrand64 runtime.fastrandn
 		runtime.cheaprand runtime.cheaprand64 runtime.cheaprandn runtime.vgetrandom
-		runtime.cputicks runtime.walltime runtime.procyield runtime.osyield runtime.goyield runtime.getAuxv
+		runtime.cputicks runtime.walltime runtime.procyield runtime.osyield runtime.usleep runtime.goyield runtime.getAuxv
 		runtime.entersyscall runtime.exitsyscall runtime.morestack runtime.morestack_noctxt
 		runtime.FuncForPC runtime.findfunc runtime.funcline1 runtime.funcInfo.entry
 		runtime/pprof.runtime_getProfLabel runtime/pprof.runtime_setProfLabel runtime/pprof.runtime_cyclesPerSecond

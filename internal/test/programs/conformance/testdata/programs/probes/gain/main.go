@@ -159,9 +159,6 @@ func main() {
 	case "small writes":
 		f := newFile()
 		runChatty(long/8, func(int) { f.WriteAt([]byte("y"), 0) })
-	case "descriptor":
-		f := newFile()
-		run(2, func(int) { compute(long/2, func() { f.Fd() }) })
 	case "read at":
 		f := newFile()
 		run(2, func(int) {
