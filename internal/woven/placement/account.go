@@ -85,6 +85,8 @@ type account struct {
 	largest   int64 // of its bets
 	travels   bool  // it has made a bet
 
+	heaviestJob int64 // see NoteHeavyJob
+
 	// See Shipment. No attempt to send a waiting goroutine, or to move a running one, is made with a smaller budget.
 	lacking, lackingToMove int64
 
@@ -104,7 +106,7 @@ type trial struct {
 }
 
 // Lacking returns a lower bound of the cost of the goroutine that last proved too costly, or 0.
-func (a *account) Lacking() int64 { return max(a.lacking, a.lackingToMove) }
+func (a *account) Lacking() int64 { return max(a.lacking, a.lackingToMove, a.heaviestJob) }
 
 func (a *account) debt() int64 { return max(a.spent-a.workAway/repaidShare, 0) }
 
@@ -180,7 +182,7 @@ func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 
 // budget returns what it may cost to send n goroutines of a site now.
 func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
-	if s.isDeepInDebt(live.worked) {
+	if s.isDeepInDebt(live.worked) || IsHeavyJob(s.heaviestJob, max(s.typical, live.longest)) {
 		return 0
 	}
 	if s.Nested {

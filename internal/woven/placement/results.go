@@ -64,3 +64,16 @@ func (s *Site) TakeForeseen() int64 {
 	s.results.foreseen = 0
 	return foreseen
 }
+
+// IsHeavyJob reports whether the data of a job would cost more to share than its site may bet of its work.
+func IsHeavyJob(cost, work int64) bool { return cost >= work/pastShare+millisecond }
+
+// NoteHeavyJob records the cost of a job that a member has sent back. The site's goroutines stay until they have worked for
+// so long that this is no longer heavy.
+func (s *Site) NoteHeavyJob(cost int64) { s.heaviestJob = max(s.heaviestJob, cost) }
+
+// HeaviestJob returns the largest cost that NoteHeavyJob has recorded.
+func (s *Site) HeaviestJob() int64 { return s.heaviestJob }
+
+// TypicalWork returns how long one of the site's goroutines works in this process, as far as that is known.
+func (s *Site) TypicalWork() int64 { return max(s.typical, s.judge().longest) }

@@ -245,7 +245,7 @@ func (upperHalf) Close(p unsafe.Pointer) (wasOpen bool) {
 
 	// Goroutines that wait elsewhere learn of the close from the commit alone.
 	wakeAll()
-	commitNow()
+	commitForWaiters()
 	checkpoint()
 	return true
 }

@@ -169,7 +169,7 @@ func recordCapture() bool {
 	f.drawn = min(credit.DrawOnReserve(capturing.cost()+f.prepaid, t.checkpoints), f.prepaid)
 	f.updateRecord()
 	f.seen.Store(false)
-	f.name, f.why = t.site.name, ""
+	f.name, f.why, f.weight.cost, f.weight.job = t.site.name, "", 0, nil
 	f.reported, f.confirmed, f.entangled, f.changesForPause = false, false, false, false
 
 	t.checkpoints++

@@ -52,6 +52,9 @@ func (t *task) hasRelativesToDismiss() bool {
 //go:noinline
 func avoidEffectAmongRelatives() {
 	t := currentTask()
+	if t.hasRelativesToDismiss() {
+		t.family.weight.review()
+	}
 	if !t.hasRelativesToDismiss() {
 		return
 	}

@@ -79,7 +79,7 @@ func siteTables() []byte {
 	bookAllWork()
 
 	// Home's costs are charged when a member reports, and none does after its last goroutine.
-	if moves.membersAreEmpty() && books.lastPlaced != nil {
+	if occupants.membersAreEmpty() && books.lastPlaced != nil {
 		books.lastPlaced.here.take(&books.uncharged)
 	}
 

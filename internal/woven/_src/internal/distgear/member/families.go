@@ -44,6 +44,7 @@ type family struct {
 	record
 	familyOutside
 	dismissal dismissal
+	weight    jobWeight
 	inChanged bool
 }
 

@@ -129,7 +129,6 @@ func noteLeft(process uint32) {
 	peers.ready = lite.Without(peers.ready, process)
 	delete(peers.capacities, process)
 	reports.senders = lite.Without(reports.senders, process)
-	moves.noteOccupancy(process, false)
 	moves.forgetFullSites(process)
 	excuseCostsOfLoss(process)
 	dropFromProfile(process)

@@ -69,8 +69,10 @@
 //   - tasks.go, sites.go, site_names.go: starting them; their go statements; the names of those
 //   - placement.go: the link to package placement
 //   - jobs.go, children.go: the helpers of a job; child processes as work
+//   - heavy_jobs.go: taking back a job whose data would cost more than its work
 //   - anchors.go, homebound.go: what keeps a goroutine, or the whole program, in its process
 //   - cgo.go, c_anywhere.go: keeping the users of C at home, and stand-ins for C's memory; C that runs in members
+//   - occupancy.go: whether any member has a goroutine
 //   - tally.go, results.go, rest.go: their work and cost; resting while spreading does not pay
 //   - explain.go, limits.go: the user's table; what has held a go statement back
 //   - explain_commands.go: the tables of commands and parallel tests

@@ -18,9 +18,6 @@ type mover struct {
 	placement.Balancer
 	vacancy placement.Vacancy // of this process
 
-	// occupied has the processes that have got a goroutine from this one, until they report that they have none.
-	occupied []uint32
-
 	// fullIn has the vacant processes with a goroutine of a go statement for each processor. A member that has just joined
 	// hears of those before it has the site.
 	fullIn map[siteKey][]uint32
@@ -141,7 +138,6 @@ func announceVacancy(now int64) {
 	w := beginNote(ofPlacement, placementVacancy)
 	w.Uint(uint64(self))
 	w.Bool(moves.vacancy.HasBegun())
-	w.Bool(running != nil || !moves.vacancy.HasBegun())
 
 	// If a pool's workers here wait for jobs, more of them would only wait too.
 	for key, s := range sites {
@@ -161,7 +157,6 @@ func announceVacancy(now int64) {
 
 func applyVacancy(r *protocol.Reader) {
 	process, hasBegun := uint32(r.Uint()), r.Bool()
-	moves.noteOccupancy(process, r.Bool())
 	moves.forgetFullSites(process)
 	for r.Bool() {
 		key := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}
@@ -188,23 +183,6 @@ func (m *mover) welcome(process uint32) {
 	if m.vacancy.HasBegun() {
 		restartVacancy()
 	}
-}
-
-func (m *mover) noteOccupancy(process uint32, hasGoroutines bool) {
-	m.occupied = lite.Without(m.occupied, process)
-	if hasGoroutines {
-		m.occupied = append(m.occupied, process)
-	}
-}
-
-// membersAreEmpty reports whether all goroutines are at home, as far as home has heard.
-func (m *mover) membersAreEmpty() bool {
-	for _, process := range m.occupied {
-		if lite.Contains(peers.ready, process) {
-			return false
-		}
-	}
-	return true
 }
 
 // restartVacancy follows an event at which the other processes forget that this one is vacant, or after which it has

@@ -149,6 +149,7 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 
 	// Siblings lead to the same objects, so they share one search.
 	s := goroutines[0].(*task).site
+	s.workOfSiblings = max(s.workOfSiblings, s.TypicalWork())
 	search := newSearch(s, placement.LimitOfSearch(budget))
 	for _, g := range goroutines {
 		t := g.(*task)

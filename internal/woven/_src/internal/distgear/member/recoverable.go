@@ -40,8 +40,10 @@ func (s *anchorSearch) waiveAnchor() {
 	}
 }
 
-// mustSurvive reports whether the rules apply to a family, which may be nil.
-func (f *family) mustSurvive() bool { return f != nil && f.last.site != nil && f.last.site.mustSurvive }
+// mustSurvive reports whether the rules apply to a family, which may be nil. A heavy job follows them too: see heavy_jobs.go.
+func (f *family) mustSurvive() bool {
+	return f != nil && f.last.site != nil && (f.last.site.mustSurvive || f.weight.cost != 0)
+}
 
 // isDueAtHome reports whether the task is to go home at its next checkpoint.
 func (t *task) isDueAtHome() bool {
@@ -50,7 +52,7 @@ func (t *task) isDueAtHome() bool {
 
 // keepAtHomeBecause keeps the goroutines of the family's go statement at home, if they must survive.
 func (f *family) keepAtHomeBecause(reason string) {
-	if s := f.last.site; f.mustSurvive() && !s.AtHome {
+	if s := f.last.site; f.mustSurvive() && s.mustSurvive && !s.AtHome {
 		s.keepAtHome("it leads to a client, a timer or a descriptor of home, and would not survive the loss of a member: " + reason)
 	}
 }
@@ -120,10 +122,14 @@ func BeforeDescriptorOfHome() {
 //go:noinline
 func mustReturnForDescriptor() bool {
 	f := currentFamily()
-	if f.mustSurvive() && !f.last.site.AtHome {
-		f.last.site.keepAtHome("it uses the descriptor of a file, in " + image.DescribeCaller())
+	s := f.last.site
+	if s == nil || !s.mustSurvive {
+		return false
 	}
-	return f.mustSurvive()
+	if !s.AtHome {
+		s.keepAtHome("it uses the descriptor of a file, in " + image.DescribeCaller())
+	}
+	return true
 }
 
 // BeforeTimer is BeforeObstacle for time.AfterFunc. The standard library stops its own timers before it returns, as
@@ -163,6 +169,7 @@ func mustReturnFor(deed string) bool {
 // beforeHelper precedes a go statement, and reports whether the caller's step is to last beyond it. The goroutine may go
 // on at home, with the lock held there.
 func beforeHelper(f func(), pc, caller uintptr) (joinsStep bool) {
+	weighJob(f)
 	isHelper, goesHome := judgeHelper(f, pc, caller)
 	switch {
 	case !isHelper:
@@ -257,9 +264,14 @@ func (f *family) avoidDeed(deed string) {
 // startAgainAtHome is for the caller's family, and returns only if that need not survive or cannot start again. It may
 // release the lock.
 func (f *family) startAgainAtHome(reason string) {
+	f.weight.review()
+
 	// Such a lock would stay locked in this process.
 	if t := currentTask(); f.mustSurvive() && !runtime.DGHoldsLibraryLock() && t.takesBackFiles() {
 		f.keepAtHomeBecause(reason)
+		if f.weight.cost != 0 {
+			f.reportWeight()
+		}
 		t.startAgainIn(protocol.Home)
 	}
 }

@@ -111,7 +111,7 @@ func (c *channel) noteWaiter(send bool) {
 	if !c.hasReceivers {
 		c.hasReceivers = true
 		c.noteChange()
-		commitNow()
+		commitForWaiters()
 	}
 }
 

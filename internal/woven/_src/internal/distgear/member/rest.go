@@ -65,8 +65,11 @@ func reviewRest(m moment) {
 		w := beginNote(ofPlacement, placementRest)
 		w.Bool(rests)
 		w.Bool(recalls)
-		endNoteToAll(&draft.channels)
-		commitNow()
+
+		// A whole commit would send the very changes that have made spreading a loss.
+		var records protocol.Writer
+		endNoteToAll(&records)
+		commitRecordsOnly(records, peers.ready...)
 	}
 }
 

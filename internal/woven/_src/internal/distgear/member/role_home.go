@@ -4,6 +4,7 @@ package member
 // and takes in the goroutines of members that are gone.
 
 import (
+	"internal/distgear/placement"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -90,8 +91,12 @@ func (homeRole) serve(m moment, onLink bool) {
 
 	postponeCostlyCommit(m)
 	if commitIsDue(m) {
+		before, isForced := table.made, schedule.isUrgent()
 		commit()
 		schedule.committedAt = m.now
+		if !isForced {
+			schedule.latestCost = placement.CostOfSharing(int64(table.made-before), 0)
+		}
 	}
 
 	tokens.request()

@@ -80,6 +80,7 @@ func (memberRole) serve(m moment, onLink bool) {
 	tokens.request()
 	if onLink {
 		announceIdleness(m)
+		occupants.review(m.now)
 		twins.dropUnused(m.now)
 		leaveIfPossible()
 	}

@@ -32,6 +32,7 @@ type serviceSchedule struct {
 	commitAt       int64 // 0: no commit is due
 	commitWhenIdle bool
 	committedAt    int64 // when service last did
+	latestCost     int64 // at home, of the objects in the last such commit that was not urgent
 
 	heldUntil int64 // see holdForPanic
 }
@@ -48,6 +49,15 @@ func serviceNow() { schedule.now = true }
 func commitNow() {
 	schedule.now = true
 	schedule.commitAt = atOnce
+}
+
+// commitForWaiters is commitNow for a change that only goroutines of other processes could be waiting for.
+func commitForWaiters() {
+	if atHome && occupants.membersAreEmpty() {
+		commitWithin(soon)
+	} else {
+		commitNow()
+	}
 }
 
 // commitWithin asks for a commit after a delay at the latest.
@@ -115,21 +125,24 @@ func service(onLink bool) {
 	}
 }
 
-// postponeCostlyCommit is for a busy home that fills a shared array. A commit that no process is known to
-// wait for would send all those writes, again and again, perhaps to members that have no work. So such
-// commits get only a share of home's time.
+// postponeCostlyCommit is for a busy home that changes shared memory. A commit that no process is known to wait for would
+// send those writes, and all that they lead to, again and again. So such commits get only a share of home's time, and none
+// while the members have no goroutines.
 func postponeCostlyCommit(m moment) {
 	if books.lastPlaced == nil || schedule.isUrgent() || !commitIsDue(m) {
 		return
 	}
 
-	pause := commitShare.Gap(placement.CostOfSharing(0, changedBytes()))
-	switch since := m.now - schedule.committedAt; {
-	case pause <= eventually:
-	case since < commitShare.LongestGap && moves.membersAreEmpty() && collection.stage == notCollecting:
-		// Not even an idle moment is worth it. The commit is made at all because that news may be out of date.
+	// The hub finds a deadlock only after the commit.
+	since := m.now - schedule.committedAt
+	mayBeStuck := m.allIdle && since >= commitShare.LongestGap
+	if occupants.membersAreEmpty() && collection.stage == notCollecting && !mayBeStuck {
 		schedule.commitAt, schedule.commitWhenIdle = m.now+eventually, false
-	case since < pause && !m.someIdle:
+		return
+	}
+
+	pause := commitShare.Gap(max(placement.CostOfSharing(0, changedBytes()), schedule.latestCost))
+	if pause > eventually && since < pause && !m.someIdle {
 		schedule.commitAt, schedule.commitWhenIdle = m.now+eventually, true
 	}
 }

@@ -46,6 +46,8 @@ type site struct {
 
 	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
 
+	workOfSiblings int64 // what one of its goroutines was known to take when the latest left its process
+
 	isRecursive bool  // one of its goroutines has executed it
 	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site
 

@@ -120,6 +120,7 @@ func (s *site) encode(w *protocol.Writer) {
 	w.Text(s.reason)
 	w.Bool(s.readsMappings)
 	w.Bool(s.Searched)
+	w.Uint(uint64(s.workOfSiblings))
 	s.clientUse.encode(w)
 	w.Bool(anyApart) // the receiver may have joined after that was announced
 	w.Uint(uint64(beginning.processors))
@@ -135,6 +136,9 @@ func decodeSite(r *protocol.Reader) *site {
 	}
 	s.readsMappings = r.Bool() || s.readsMappings
 	s.Searched = r.Bool() || s.Searched
+	if work := int64(r.Uint()); inMember {
+		s.workOfSiblings = work
+	}
 	s.clientUse.decode(r)
 	anyApart = r.Bool() || anyApart
 	beginning.processors, beginning.cpus = int(r.Uint()), int(r.Uint())

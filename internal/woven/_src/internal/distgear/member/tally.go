@@ -29,6 +29,7 @@ const (
 	placementCounts
 	placementLoad
 	placementTrips
+	placementOccupancy
 )
 
 // A tally has times in nanoseconds. All but waited and rested are CPU time.
@@ -161,9 +162,9 @@ func (s *site) ownTally() *tally {
 }
 
 func noteDeparture(t *task) {
+	occupants.noteDeparture(t.to)
 	if t.site.pc != 0 {
 		books.departingSite = t.site
-		moves.noteOccupancy(t.to, true)
 	}
 	if t.site.pc != 0 && !t.site.Spread && !t.guest {
 		books.lastPlaced = t.site
@@ -301,6 +302,7 @@ func encodeReports(section *protocol.Writer) {
 		w.Uint(uint64(s.here.work / microsecond))
 		w.Uint(uint64(s.here.helped / microsecond))
 		w.Uint(uint64(s.TakeForeseen() / microsecond))
+		w.Uint(uint64(s.HeaviestJob() / microsecond))
 		w.Uint(uint64(runtime.DGWorkIn(fullPace)))
 		if settings.explain {
 			w.Uint(uint64(self))
@@ -323,6 +325,7 @@ func encodeReports(section *protocol.Writer) {
 func applyReport(r *protocol.Reader) {
 	key, argument := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, uintptr(r.Uint())
 	work, helped, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
+	heaviestJob := int64(r.Uint()) * microsecond
 	resting.paceOfMembers = int64(r.Uint())
 	var reported tally
 	var from uint32
@@ -342,6 +345,7 @@ func applyReport(r *protocol.Reader) {
 	s.noteArgument(argument)
 	placer.NoteWorkAway(&s.Site, work+helped)
 	placer.ForeseeCost(&s.Site, foreseen)
+	s.NoteHeavyJob(heaviestJob)
 	if atHome {
 		if settings.explain && !settings.activity { // which would count them a second time
 			s.addShare(protocol.Share{Process: from, Goroutines: uint64(reported.goroutines)})
@@ -378,6 +382,8 @@ func applyPlacement(r *protocol.Reader) {
 		applyVacancy(r)
 	case placementCounts:
 		applyCounts(r)
+	case placementOccupancy:
+		occupants.apply(r)
 	case placementTrips:
 		applyTrips(r)
 	case placementLoad:

@@ -306,6 +306,7 @@ func (t *task) arriveInMember(g *protocol.Goroutine) {
 		t.site.NoteDisplaced()
 	}
 	upkeep.noteArrival(t)
+	occupants.noteArrival(protocol.Maker(g.ID))
 	noteGuest(t, protocol.Maker(g.ID))
 }
 
