@@ -56,3 +56,15 @@ func TestSite_JudgeCheckpoint(t *testing.T) {
 		}
 	}
 }
+
+func TestSite_HeavyJobsStay(t *testing.T) {
+	for cost, wantStay := range map[int64]bool{0: false, longestSaving: true} {
+		p, s := newProcess(1), new(Site)
+		p.NoteIdle(2, 1)
+		s.NoteHeavyJob(cost)
+		p.launch(s, 2, heavy)
+		if p.after(probation, Moment{}); (s.Waiting() > 0) != wantStay {
+			t.Errorf("after a job that costs %d, %d goroutines wait", cost, s.Waiting())
+		}
+	}
+}

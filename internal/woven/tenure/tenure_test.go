@@ -232,3 +232,22 @@ func TestNoteServed_FindsTheSoleUser(t *testing.T) {
 		}
 	}
 }
+
+func TestStaysForWaiters_ForTheLongestTenureAtMost(t *testing.T) {
+	p := newProcess()
+	token := p.grant(8)
+	for _, test := range []struct {
+		name                      string
+		after                     int64
+		hasWaiters, allIdle, want bool
+	}{
+		{"waiters", tenure.Longest - 1, true, false, true},
+		{"all are served", 0, false, false, false},
+		{"none of them can run", 0, true, true, false},
+		{"too long", tenure.Longest, true, false, false},
+	} {
+		if _, stays := token.StaysForWaiters(p.now+test.after, test.hasWaiters, test.allIdle); stays != test.want {
+			t.Errorf("%s: the token stays: %v", test.name, stays)
+		}
+	}
+}

@@ -112,6 +112,16 @@ func TestPlacement_LargeResultsStayAtHome(t *testing.T) {
 	judgeRate(t, "large results", isCheap)
 }
 
+// A job whose data would cost more to share than it is worth starts again at home, and its siblings stay there. Each of their
+// trees has about 400 kB.
+func TestPlacement_HeavyJobsStayAtHome(t *testing.T) {
+	r := runGain(t, *from, "heavy jobs")
+	r.wantStdout("24\n")
+	if received := r.host.Traffic().In.Bytes; received > 1<<20 {
+		r.fatalf("the hub has received %d bytes", received)
+	}
+}
+
 // The goroutine that starts Go's first garbage collection waits on a channel for each of the collector's
 // workers. If it is being measured, that must not start the collection a second time.
 func TestPlacement_AProbeStartsTheFirstCollection(t *testing.T) {

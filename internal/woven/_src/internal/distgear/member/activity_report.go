@@ -19,6 +19,7 @@ func currentActivity(now int64) *protocol.Activity {
 	a := new(protocol.Activity)
 	if beginning.awaited <= 0 {
 		a.Progress = protocol.Progress{Pools: progress.report(now), Machines: loads.report(now)}
+		warnOfUnusedMembers(now)
 	}
 	if settings.activity {
 		activity.countAllWork()

@@ -36,7 +36,7 @@ func explainAtExit() {
 	runtime.DGStopIfDying()
 	lock()
 	if runtime.DGTakeLastWords() {
-		runtime.DGWriteMessage(siteTables())
+		runtime.DGWriteMessage(siteTables(true))
 	}
 	unlock()
 	runtime.DGStopIfDying()
@@ -46,7 +46,7 @@ func explainAtExit() {
 func renewLastWords() {
 	if settings.explain && atHome {
 		began := runtime.DGNow()
-		tables := siteTables()
+		tables := siteTables(false)
 		runtime.DGSetLastWords(&tables)
 		renewAt = began + renewalShare.Gap(runtime.DGNow()-began)
 	}
@@ -75,12 +75,12 @@ func reportLastWork() {
 	}
 }
 
-func siteTables() []byte {
+func siteTables(isFinal bool) []byte {
 	bookAllWork()
 
 	// Home's costs are charged when a member reports, and none does after its last goroutine.
-	if occupants.membersAreEmpty() && books.lastPlaced != nil {
-		books.lastPlaced.here.take(&books.uncharged)
+	if s := busiestSite(func(s *site) int64 { return s.away.work }); s != nil && (occupants.membersAreEmpty() || isFinal) {
+		s.here.take(&books.uncharged)
 	}
 
 	var left []*site
@@ -105,6 +105,17 @@ func siteTables() []byte {
 		text += "distgear: go statements with less work: " + lite.Decimal(len(left)) + "\n"
 	}
 	return []byte(text + otherTables())
+}
+
+// busiestSite returns the site with the largest positive measure, or nil.
+func busiestSite(measure func(*site) int64) (busiest *site) {
+	var most int64
+	for _, s := range sites {
+		if n := measure(s); n > most {
+			busiest, most = s, n
+		}
+	}
+	return busiest
 }
 
 // work returns the CPU time of the site's goroutines and their helpers, in all processes.
@@ -156,7 +167,7 @@ func (s *site) describeShares() string {
 
 func (s *site) describeCost() string {
 	here, away := &s.here, &s.away
-	text := duration(here.moving+away.moving) + " for " + byteSize(here.bytes+away.bytes) + ", " +
+	text := duration(here.moving+away.moving) + " for " + byteSize(here.bytes+away.bytes+here.received+away.received) + ", " +
 		counted(here.objects+away.objects, "object") + " and " + counted(here.messages+away.messages, "message")
 
 	if away.saving >= millisecond {

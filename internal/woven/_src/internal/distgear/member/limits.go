@@ -11,16 +11,24 @@ import (
 	"runtime"
 )
 
+// TestAdvice_OfExplain follows each of these, and fails if one is missing there.
 const (
-	adviceOnFiles = "use ReadAt or a buffer, or leave the file to one goroutine"
-	adviceOnCalls = "do more work for each request or statement"
-	adviceOnLocks = "give each goroutine data of its own, and combine the results at the end"
-	adviceOnData  = "let each goroutine reach only its part of the data, and hold that in few objects"
-
-	adviceOnAnchors = "leave that to a goroutine of another go statement, and pass only data to this one"
-
-	unknownCause = "DistGear does not know why"
+	adviceOnFiles       = "use ReadAt or a buffer, or leave the file to one goroutine"
+	adviceOnCalls       = "do more work for each request or statement"
+	adviceOnLocks       = "use it less often, or give each goroutine its own and combine the results at the end"
+	adviceOnLines       = "let the logger write straight to a standard stream or a file, without a buffer or a writer in between"
+	adviceOnData        = "let each goroutine reach only its part of the data, and hold that in few objects"
+	adviceOnObjects     = "pass slices of values instead of pointers"
+	adviceOnBytes       = "do more with the data in one goroutine, and let that reach only its part"
+	adviceOnAnchors     = "leave that to a goroutine of another go statement, and pass only data to this one"
+	adviceOnLength      = "give each a millisecond of work or more"
+	adviceOnBatches     = "pass work in batches of some milliseconds"
+	adviceOnNumber      = "start one for each of runtime.GOMAXPROCS(0)"
+	adviceOnCheckpoints = "synchronise when the goroutine has little data of its own, or set survive: off"
+	adviceOnSingles     = "if other goroutines compute meanwhile, use -spread " // and the place
 )
+
+const unknownCause = "DistGear does not know why"
 
 // A go statement with less than one part in minorShare of the program's work is not worth spreading.
 const minorShare = 20
@@ -57,14 +65,20 @@ func (s *site) obstacle() (obstacle, advice string) {
 		return s.reason, "if its C keeps no state, list " + s.packageOfC + " in the setting c-anywhere; otherwise " + adviceOnAnchors
 	case s.reason != "":
 		return s.reason, adviceOnAnchors
-	case s.jobSite != nil && s.jobSite != s && s.jobSite.away.goroutines > 0:
-		return "", "" // its goroutines have travelled with their jobs, whose table has the limit
+	case s.isExplainedByJobs():
+		return "", ""
 	case s.away.goroutines > 0:
 		return s.obstacleAway()
 	case s.isMinor():
 		return "", ""
 	}
 	return s.obstacleOfPlacement()
+}
+
+// isExplainedByJobs reports whether the site's goroutines have travelled with their jobs, whose table has the limit.
+func (s *site) isExplainedByJobs() bool {
+	jobs := s.jobSite
+	return jobs != nil && jobs != s && jobs.away.goroutines > 0 && s.costOfMigration() <= jobs.costOfMigration()
 }
 
 // isMinor reports whether the site has done little of the program's work, as one that prints progress has.
@@ -84,14 +98,17 @@ func (s *site) obstacleOfPlacement() (obstacle, advice string) {
 
 	switch s.Hindrance() {
 	case placement.TooFew:
-		return "no more of its goroutines ran at once than home has processors",
-			"start one for each of runtime.GOMAXPROCS(0), or use -spread " + s.place
+		return s.describeTooFew()
 	case placement.ByVerdict:
 		return s.describeVerdict()
 	case placement.ByDebt:
 		return "those of its goroutines that have travelled have cost more than they have done", adviceOnData
 	case placement.ByData:
-		return "sharing " + s.heaviest + " would take " + duration(s.Lacking()) + " or more, which is too much for its work", adviceOnData
+		data := s.heaviest
+		if s.Lacking() == s.HeaviestJob() {
+			data = "the data that one of its goroutines builds for those that it starts"
+		}
+		return "sharing " + data + " would take " + duration(s.Lacking()) + " or more, which is too much for its work", adviceOnData
 	case placement.NoIdleness:
 		return "no member was idle while its goroutines waited", ""
 	}
@@ -102,9 +119,23 @@ func (s *site) obstacleOfPlacement() (obstacle, advice string) {
 	return "its goroutines have stayed at home; " + unknownCause, ""
 }
 
+// describeTooFew advises more goroutines only for a pool. A single one usually has a duty that cannot be divided.
+func (s *site) describeTooFew() (obstacle, advice string) {
+	const single = "it has started only one goroutine"
+	switch _, counts := s.Verdict(); {
+	case s.here.goroutines > 1:
+		return "no more of its goroutines ran at once than home has processors", adviceOnNumber
+	case counts.Calls > 0:
+		return single + ", which uses files or sockets", ""
+	}
+	return single, adviceOnSingles + s.place
+}
+
 // adviceOnMoves says how goroutines that cannot move could travel before they begin.
 func (s *site) adviceOnMoves() string {
 	switch {
+	case s.wasAnchored:
+		return adviceOnAnchors // it would not leave before it begins either
 	case beginning.awaited < 0:
 		return "start the members first"
 	case s.Spread:
@@ -124,9 +155,9 @@ func (s *site) describeVerdict() (obstacle, advice string) {
 
 	switch verdict {
 	case placement.Short:
-		return "its goroutines are short", "give each a millisecond of work or more"
+		return "its goroutines are short", adviceOnLength
 	case placement.Meeting:
-		return "it uses " + s.describeSample(runtime.DGMeeting) + every(counts.Meetings), "pass work in batches of a millisecond or more"
+		return "it uses " + s.describeSample(runtime.DGMeeting) + every(counts.Meetings), adviceOnBatches
 	case placement.Calling:
 		if s.usesClient {
 			return "it has too little work for its requests, statements and uses of files, each of which would be a call to home", adviceOnCalls
@@ -144,26 +175,35 @@ func (s *site) obstacleAway() (obstacle, advice string) {
 	// A wait for a token includes the commits that go before it, so only the rest is the token's fault.
 	waited := here.waited + away.waited - moving
 
-	// The calls of a goroutine are the cause of its commits, if there is about one for each.
+	// Calls or hand-overs are the cause of the commits, if there is about one for each.
 	if 4*away.calls > away.messages {
 		calling, moving = calling+moving, 0
+	} else if 4*(here.handOvers+away.handOvers) > here.messages+away.messages {
+		waited, moving = waited+moving, 0
 	}
 
 	switch most := max(moving, waited, calling, away.saving); {
 	case most < (away.work+away.helped)/4 || most < 5*millisecond:
 		return s.obstacleToMore()
-	case most == waited && away.hindrance != "":
-		return "the processes wait for " + away.hindrance, adviceOnLocks
+	case most == waited && away.hindrance.word != "":
+		return away.hindrance.describe()
 	case most == waited:
-		return "the processes wait for " + here.hindrance, adviceOnLocks
+		return here.hindrance.describe()
 	case most == calling && s.usesClient:
 		return "it calls home for its requests, statements and files, " + counted(away.calls, "time"), adviceOnCalls
 	case most == calling:
 		return "it uses files or sockets of another process, " + counted(away.calls, "time"), adviceOnFiles
 	case most == away.saving:
-		return "its checkpoints take long", "synchronise when the goroutine has little data of its own, or set survive: off"
+		return "its checkpoints take long", adviceOnCheckpoints
 	}
 	return s.describeMoving()
+}
+
+func (h hindrance) describe() (obstacle, advice string) {
+	if h.guardsWriter {
+		return "the processes wait for " + h.word + ", which guards a writer", adviceOnLines
+	}
+	return "the processes wait for " + h.word, adviceOnLocks
 }
 
 // obstacleToMore is for a site whose goroutines travel at little cost. Home may still have kept most of the work.
@@ -187,19 +227,23 @@ func (s *site) obstacleToMore() (obstacle, advice string) {
 // estimates together explain little of that time, the cause is something else.
 func (s *site) describeMoving() (obstacle, advice string) {
 	here, away := &s.here, &s.away
-	objects, bytes, messages := here.objects+away.objects, here.bytes+away.bytes, here.messages+away.messages
+	objects, bytes, messages := here.objects+away.objects, max(here.bytes+away.bytes, here.received+away.received), here.messages+away.messages
 	ofObjects, ofBytes, ofMessages := placement.CostOfSharing(objects, 0), placement.CostOfSharing(0, bytes), messages*placement.CallCost
 
+	// Each goroutine that travels brings a few objects, whatever it does.
+	areShort := away.goroutines > 1 && away.work+away.helped < away.goroutines*millisecond && objects < 8*away.goroutines
+
 	switch most := max(ofObjects, ofBytes, ofMessages); {
+	case areShort && most != ofBytes:
+		return "its goroutines are short", adviceOnLength
 	case ofObjects+ofBytes+ofMessages < (here.moving+away.moving)/8:
 		return "moving takes longer than its bytes, objects and messages explain; " + unknownCause, ""
 	case most == ofObjects:
-		return "it passes many small objects between the processes", "pass slices of values instead of pointers"
+		return "it passes many small objects between the processes", adviceOnObjects
 	case most == ofBytes:
-		return "it moves much data for its work, a byte for " + duration((away.work+away.helped)/max(bytes, 1)),
-			"do more with the data in one goroutine, and let that reach only its part"
+		return "it moves much data for its work, a byte for " + duration((away.work+away.helped)/max(bytes, 1)), adviceOnBytes
 	}
-	return "it needs a message for " + duration((away.work+away.helped)/max(messages, 1)) + " of work", "pass work in batches of some milliseconds"
+	return "it needs a message for " + duration((away.work+away.helped)/max(messages, 1)) + " of work", adviceOnBatches
 }
 
 // describeSample names what the site's probes have used most often, of one kind.

@@ -144,6 +144,7 @@ func (l *hubLink) read() bool {
 		room := l.inbox.Room()
 		n, ok := runtime.DGReadLink(room)
 		l.inbox.Fill(n)
+		books.uncharged.received += int64(n)
 		l.broken = l.broken || !ok
 		if n < len(room) {
 			return true

@@ -299,6 +299,7 @@ func moveFromHome(to uint32) {
 	search.followFrames(&runtime.DGCaptured)
 	search.visitPending()
 	obstacle := search.obstacleToMove()
+	s.wasAnchored = search.anchor != ""
 	t.ResetWork(worked) // the search is no work of the goroutine
 
 	if obstacle != "" || search.Cost() > budget {

@@ -19,17 +19,20 @@ type occupancy struct {
 	sent     map[uint32]uint64 // by home, to each member
 	occupied []uint32
 
+	wasOccupied map[uint32]bool // at any time
+
 	received   uint64 // from home
 	isOccupied bool   // as far as home knows, or is going to
 	emptySince int64  // 0 unless isOccupied is set, and the member has no goroutine
 }
 
-var occupants = occupancy{sent: map[uint32]uint64{}}
+var occupants = occupancy{sent: map[uint32]uint64{}, wasOccupied: map[uint32]bool{}}
 
 // noteDeparture is for any process.
 func (o *occupancy) noteDeparture(to uint32) {
 	if atHome {
 		o.sent[to]++
+		o.wasOccupied[to] = true
 		o.occupied = append(lite.Without(o.occupied, to), to)
 	}
 }
@@ -74,6 +77,7 @@ func (o *occupancy) tellHome() {
 // apply reads what tellHome writes.
 func (o *occupancy) apply(r *protocol.Reader) {
 	member, isOccupied, received := uint32(r.Uint()), r.Bool(), r.Uint()
+	o.wasOccupied[member] = true
 	o.occupied = lite.Without(o.occupied, member)
 	if isOccupied || received != o.sent[member] {
 		o.occupied = append(o.occupied, member)

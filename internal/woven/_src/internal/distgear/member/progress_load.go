@@ -83,6 +83,16 @@ func (b *loadBook) apply(r *protocol.Reader) {
 	b.members[from] = processLoad{r.Uint(), r.Uint(), r.Uint(), runtime.DGNow()}
 }
 
+// total returns the thousandths of a core that all processes use, as of the last report.
+func (b *loadBook) total(now int64) (millicores uint64) {
+	for _, load := range b.members {
+		if now < load.at+loadLasts {
+			millicores += load.millicores
+		}
+	}
+	return millicores
+}
+
 // report returns one entry for each label, so a machine that has come back has its old place.
 func (b *loadBook) report(now int64) (machines []protocol.Load) {
 	b.measure(now)

@@ -170,7 +170,7 @@ func (t *token) await(semaphore *uint32, isFirst bool) {
 
 		// Each wait is drawn with a chance in proportion to its length.
 		if int64(runtime.DGRandom(1<<20))*(tally.waited>>10) <= waited<<10 {
-			tally.hindrance = describeWord(uintptr(t.word), image.Caller())
+			tally.hindrance = hindrance{describeWord(uintptr(t.word), image.Caller()), t.guardsOtherWrites}
 		}
 	}
 }

@@ -76,6 +76,7 @@ func (memberRole) serve(m moment, onLink bool) {
 		commit()
 	}
 	loads.sendIfDue(m.now)
+	reportReceived()
 
 	tokens.request()
 	if onLink {

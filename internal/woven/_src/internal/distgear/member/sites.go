@@ -37,6 +37,7 @@ type site struct {
 	heaviest        string // what was too costly to share
 	packageOfC      string // the package whose use of C was found last, or ""
 	whyNoMove       string // why a running goroutine has not gone to a vacant process, or ""
+	wasAnchored     bool   // the last search before a move has found an anchor
 	hasMoved        bool   // a running goroutine has left home, after a search that found no obstacle
 	startsCommands  bool   // its code may start a child process; it implies usesDescriptors
 	usesDescriptors bool   // its code may ask for the descriptor of a file

@@ -30,6 +30,7 @@ const (
 	placementLoad
 	placementTrips
 	placementOccupancy
+	placementReceived
 )
 
 // A tally has times in nanoseconds. All but waited and rested are CPU time.
@@ -39,20 +40,27 @@ type tally struct {
 	trips                   int64 // see trips.go
 	helped                  int64 // the work of their helpers, which is in the tallies of other sites too
 	moving, bytes, objects  int64 // the time of commits, and what they carried
+	received                int64 // the bytes that the hub has passed on
 	saving                  int64 // the time of checkpoints
 	handOvers, waited       int64 // of tokens for locks and atomic words
 	calls, rested, messages int64
 
-	hindrance string // the lock or word that was waited for most, with the place of its use
+	hindrance hindrance
+}
+
+// A hindrance is the lock or atomic word that was waited for most.
+type hindrance struct {
+	word         string // with the place of its use
+	guardsWriter bool   // see token.guardsOtherWrites
 }
 
 func (t *tally) numbers() []*int64 {
-	return []*int64{&t.goroutines, &t.work, &t.moved, &t.recalled, &t.trips, &t.helped, &t.saving, &t.moving, &t.bytes, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
+	return []*int64{&t.goroutines, &t.work, &t.moved, &t.recalled, &t.trips, &t.helped, &t.saving, &t.moving, &t.bytes, &t.received, &t.objects, &t.handOvers, &t.waited, &t.calls, &t.rested, &t.messages}
 }
 
 // take adds another tally, and empties that.
 func (t *tally) take(other *tally) {
-	if other.hindrance != "" && (t.hindrance == "" || other.waited*8 > t.waited) {
+	if other.hindrance.word != "" && (t.hindrance.word == "" || other.waited*8 > t.waited) {
 		t.hindrance = other.hindrance
 	}
 	theirs := other.numbers()
@@ -199,6 +207,18 @@ func noteSent(bytes int) {
 	books.uncharged.bytes += int64(bytes)
 }
 
+// reportReceived is a part of a member's service. A member without work makes no report, and still gets commits.
+func reportReceived() {
+	const mostUnreported = 256 << 10
+	if !settings.explain || books.uncharged.received < mostUnreported {
+		return
+	}
+
+	beginNote(ofPlacement, placementReceived).Uint(uint64(books.uncharged.received))
+	commitNoteToHome()
+	books.uncharged.received = 0
+}
+
 // serviceOnTheWay is service on a goroutine of the program, for which that is no work.
 func serviceOnTheWay() {
 	defer endMoving(beginMoving())
@@ -309,7 +329,8 @@ func encodeReports(section *protocol.Writer) {
 			for _, n := range s.here.numbers() {
 				w.Uint(uint64(*n))
 			}
-			w.Text(s.here.hindrance)
+			w.Text(s.here.hindrance.word)
+			w.Bool(s.here.hindrance.guardsWriter)
 		}
 		s.here = tally{}
 	}
@@ -334,7 +355,7 @@ func applyReport(r *protocol.Reader) {
 		for _, n := range reported.numbers() {
 			*n = int64(r.Uint())
 		}
-		reported.hindrance = r.Text()
+		reported.hindrance = hindrance{r.Text(), r.Bool()}
 	}
 
 	// A member that does not know the site has sent none of its goroutines.
@@ -384,6 +405,8 @@ func applyPlacement(r *protocol.Reader) {
 		applyCounts(r)
 	case placementOccupancy:
 		occupants.apply(r)
+	case placementReceived:
+		books.uncharged.received += int64(r.Uint())
 	case placementTrips:
 		applyTrips(r)
 	case placementLoad:

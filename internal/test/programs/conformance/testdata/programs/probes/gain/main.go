@@ -80,6 +80,24 @@ func sendLargeResults() {
 	}
 }
 
+// passOnTrees starts jobs that each build a tree and work for a while. Then a helper passes on a result that points into it.
+func passOnTrees() {
+	const jobs = 24
+	results := make(chan *node, jobs)
+	run(jobs, func(int) {
+		tree := grow(15)
+		compute(long/16, func() {})
+
+		var helper sync.WaitGroup
+		helper.Go(func() {
+			compute(long/16, func() {})
+			results <- tree
+		})
+		helper.Wait()
+	})
+	fmt.Println(len(results))
+}
+
 // contend runs two workers that add to one tally, and reports whether the sum is right. To persist here means to go
 // on until workers in a member have paused twice, as they do in a rest.
 func contend() bool {
@@ -194,6 +212,9 @@ func main() {
 		run(2, func(int) { compute(long/2, nothing) })
 	case "large results":
 		sendLargeResults()
+	case "heavy jobs":
+		passOnTrees()
+		return
 	case "first collection":
 		run(1, func(int) {
 			// This empties the allocator's caches, so the next small object asks for a collection too.
