@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -44,14 +45,16 @@ func measureCost(o options) error {
 }
 
 func (c costLoad) measure(o options, way string) (err error) {
-	s, err := startSite(o, layout{members: o.members, cores: cmp.Or(o.cores, c.cores), isDirect: way == "direct"})
+	// Workers go to all processes in turn, and those at home take no task.
+	workers := cmp.Or(o.cores, c.cores)
+	s, err := startSite(o, layout{members: o.members, isDirect: way == "direct", arguments: []string{strconv.Itoa((o.members + 1) * workers)}})
 	defer func() { err = errors.Join(err, s.close()) }()
 	if err != nil {
 		return err
 	}
 
 	// The first load starts the workers. Further ones of growing size let the heaps reach their steady state, and the last counts.
-	l := load{tasks: 2 * o.members * s.cores, length: costLength, in: c.in, out: c.out}
+	l := load{tasks: 2 * o.members * workers, length: costLength, in: c.in, out: c.out}
 	_, err = s.run(l)
 	var got outcome
 	for err == nil && got.seconds < o.length.Seconds()/2 {

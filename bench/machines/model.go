@@ -6,7 +6,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"runtime"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -14,89 +18,106 @@ const (
 	// linkRate is what TCP carries over Ethernet of 1 Gbit/s, in bytes a second: 1448 of each 1538 bytes.
 	linkRate = 1e9 / 8 * 1448 / 1538
 
-	linkDelay = 500 * time.Microsecond // each way
+	linkDelay  = 2500 * time.Microsecond // each way
+	taskLength = 250 * time.Millisecond
 )
 
-// A shape is what a real program does for one task. ../README.md says where each figure is from.
-type shape struct {
-	name    string
-	length  time.Duration
-	in, out int // bytes for each task
-	common  int // bytes that each machine needs once
-}
-
-var shapes = []shape{
-	{"randomForest", 55 * time.Millisecond, 0, 45_000, 800_000},
-	{"oneweekend", 140 * time.Millisecond, 0, 4_000, 3_300_000},
-	{"imgconv", 690 * time.Millisecond, 640_000, 200_000, 0},
-}
-
-// leastSeconds returns the time below which no system could run so many tasks on these machines, and what sets it. It
-// leaves out the delay of the link and all CPU time but that of the tasks.
-func (s shape) leastSeconds(tasks, machines, cores int) (seconds float64, limit string) {
-	n := float64(tasks)
-	ofCores := n * s.length.Seconds() / float64(machines*cores)
-	ofLink := max(n*float64(s.in)+float64(machines*s.common), n*float64(s.out)) / linkRate
-	if ofLink > ofCores {
-		return ofLink, "home's link"
+// eachWay calls measure for the ways of loops/ that the options select.
+func eachWay(o options, measure func(way string) error) error {
+	if err := refuseThreadClocks(); err != nil {
+		return fmt.Errorf("cannot let a sleep count as work: %w", err)
 	}
-	return ofCores, "cores"
-}
-
-// A replay that loads the real machine by more than mostLoad measures that machine. It is repeated with its sleeps and its link
-// slowed down alike, up to mostStretch times.
-const (
-	mostLoad    = 0.7
-	mostStretch = 4
-)
-
-func measureModel(o options) error {
-	o.members, o.cores, o.length = cmp.Or(o.members, 64), cmp.Or(o.cores, 1), cmp.Or(o.length, 30*time.Second)
-
-	fmt.Println("| program | a task; its bytes in; out; common bytes | machines × cores | tasks | bound | set by | stretch | took | share of the bound | " +
-		"home's link: in; out | cores that coordinator; home need | load of the real machine |")
-	fmt.Println("|---|---|---|---|---|---|---|---|---|---|---|---|")
+	listed, err := exec.Command(o.program).Output()
+	if err != nil {
+		return err
+	}
 
 	var errs []error
-	for _, s := range shapes {
-		for stretch, busy := max(o.stretch, 1), 1.0; o.only.MatchString(s.name) && busy > mostLoad && stretch <= max(mostStretch, o.stretch); stretch *= 2 {
-			var err error
-			if busy, err = s.replay(o, stretch); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", s.name, err))
-			}
+	for way := range strings.FieldsSeq(string(listed)) {
+		if !o.only.MatchString(way) {
+			continue
+		}
+		if err := measure(way); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", way, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// replay prints a line, in which times are divided by the stretch. It returns the load of the real machine.
-func (s shape) replay(o options, stretch int) (busy float64, err error) {
-	site, err := startSite(o, layout{
-		members: o.members, cores: o.cores, common: s.common, isDirect: true,
-		rate: linkRate / float64(stretch), delay: linkDelay * time.Duration(stretch),
+func measureModel(o options) error {
+	o.members, o.cores, o.length = cmp.Or(o.members, 9), cmp.Or(o.cores, 16), cmp.Or(o.length, 20*time.Second)
+
+	fmt.Println("| loop | share of the ideal rate | bytes on home's link for a task | load of the real machine |")
+	fmt.Println("|---|---|---|---|")
+	return eachWay(o, func(way string) error {
+		got, err := runLoop(o, way, func(*site, <-chan struct{}) error { return nil })
+		if err != nil {
+			return err
+		}
+
+		load := (got.coordinator + got.home + got.members + got.link).Seconds() / got.seconds / float64(runtime.NumCPU())
+		fmt.Printf("| %s | **%.0f %%** | %d | %.0f %% |\n", way, 100*o.length.Seconds()/got.seconds, (got.toHome+got.fromHome)/int64(o.tasks()), 100*load)
+		return nil
 	})
-	defer func() { err = errors.Join(err, site.close()) }()
+}
+
+// tasks returns the number of tasks that all processors together could do in the time of a line.
+func (o options) tasks() int { return (o.members + 1) * o.cores * int(o.length/taskLength) }
+
+// runLoop runs one way, and checks its log. The function meanwhile runs beside the loop, until its channel is closed.
+func runLoop(o options, way string, meanwhile func(*site, <-chan struct{}) error) (got outcome, err error) {
+	logFile, err := os.CreateTemp(o.dir, "log")
 	if err != nil {
-		return 0, err
+		return got, err
 	}
+	defer logFile.Close()
 
-	// All workers can get the same number of tasks.
-	workers := o.members * o.cores
-	tasks := workers
-	for least := 0.0; least < o.length.Seconds(); least, _ = s.leastSeconds(tasks, o.members, o.cores) {
-		tasks += workers
-	}
-
-	got, err := site.run(load{tasks: tasks, length: s.length * time.Duration(stretch), in: s.in, out: s.out})
+	s, err := startSite(o, layout{
+		members: o.members, processors: o.cores, isDirect: true, rate: linkRate, delay: linkDelay,
+		arguments: []string{way, strconv.Itoa(o.tasks()), taskLength.String()}, log: logFile,
+	})
 	if err != nil {
-		return 0, err
+		return got, errors.Join(err, s.close())
 	}
 
-	least, limit := s.leastSeconds(tasks, o.members, o.cores)
-	took := got.seconds / float64(stretch)
-	busy = (got.coordinator + got.home + got.members + got.link).Seconds() / got.seconds / float64(runtime.NumCPU())
-	fmt.Printf("| %s | %d ms; %d kB; %d kB; %d kB | %d × %d | %d | %.1f s | %s | %d × | %.1f s | **%.0f %%** | %d MB; %d MB | %.2f; %.2f | %.0f %% |\n",
-		s.name, s.length.Milliseconds(), s.in/1e3, s.out/1e3, s.common/1e3, o.members, o.cores, tasks, least, limit, stretch, took, 100*least/took,
-		got.toHome/1e6, got.fromHome/1e6, got.coordinator.Seconds()/least, got.home.Seconds()/least, 100*busy)
-	return busy, nil
+	before := s.count()
+	ended, failed := make(chan struct{}), make(chan error)
+	go func() { failed <- meanwhile(s, ended) }()
+
+	seconds, _, err := s.awaitResult()
+	close(ended)
+	err = errors.Join(err, <-failed)
+	got = s.count().since(before, seconds)
+	return got, errors.Join(err, s.close(), checkLog(logFile.Name(), o.tasks()))
+}
+
+// checkLog fails unless each task has its two lines, whole, once and in their order. DistGear's own lines do not count.
+func checkLog(path string, tasks int) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	var others []string
+	lines, wanted := make([]int, tasks), []string{"INFO begin", "end", "nothing"}
+	for line := range strings.Lines(string(text)) {
+		const timestamp = len("2006/01/02 15:04:05 ")
+		words, number, isOfTask := strings.Cut(strings.TrimSpace(line[min(timestamp, len(line)):]), " task=")
+		n, err := strconv.Atoi(number)
+		switch {
+		case !isOfTask:
+			others = append(others, line)
+		case err != nil || n < 0 || n >= tasks || words != wanted[lines[n]]:
+			return fmt.Errorf("the log has the line %q out of place", line)
+		default:
+			lines[n]++
+		}
+	}
+
+	for n, count := range lines {
+		if count != 2 {
+			return fmt.Errorf("the log has %d lines of task %d; its last other lines are:\n%s", count, n, strings.Join(others[max(len(others)-10, 0):], ""))
+		}
+	}
+	return nil
 }

@@ -21,20 +21,24 @@ import (
 	"github.com/distgear/distgear/internal/program/launch"
 )
 
-// A layout says how the processes of a site are connected.
+// A layout says what a site runs, and how its processes are connected.
 type layout struct {
-	members, cores int
-	common         int // bytes
-	isDirect       bool
+	members    int
+	processors int // of each process; zero means one for a member, and those of this machine for home
+	isDirect   bool
+
+	arguments []string // of the program
+	log       *os.File // the program's standard error; nil means that of this process
 
 	// These describe home's link in a direct run. Without a rate there is none.
 	rate  float64 // bytes in a second, each way
 	delay time.Duration
 }
 
-// A site is a hub, and one run of replay/ at it.
+// A site is a hub, and one run of a program at it.
 type site struct {
 	layout
+	program, hubAddress string
 
 	hub, launcher *exec.Cmd // the launcher is home's
 	members       []*exec.Cmd
@@ -64,12 +68,13 @@ type outcome struct {
 
 // startSite returns when all members have joined. The caller must call close, also after an error.
 func startSite(o options, l layout) (s *site, err error) {
-	s = &site{layout: l}
+	s = &site{layout: l, program: o.program}
 	addresses, err := proc.FreeAddresses(context.Background(), 3)
 	if err != nil {
 		return s, err
 	}
 	hub, gateway, door := addresses[0], addresses[1], addresses[2]
+	s.hubAddress = hub
 
 	s.hub = command(nil, o.distgear, "hub", "--listen", hub, "--http", gateway)
 	s.hub.Stderr = nil
@@ -84,9 +89,14 @@ func startSite(o options, l layout) (s *site, err error) {
 		}
 		env = append(env, "DISTGEAR_FORWARD="+door, "DISTGEAR_ANNOUNCE="+s.link.Addr())
 	}
+	if l.processors > 0 {
+		env = append(env, "GOMAXPROCS="+strconv.Itoa(l.processors))
+	}
 
-	// Workers go to all processes in turn, and those at home take no task.
-	s.launcher = command(env, o.replay, strconv.Itoa((l.members+1)*l.cores), strconv.Itoa(l.common))
+	s.launcher = command(env, append([]string{o.program}, l.arguments...)...)
+	if l.log != nil {
+		s.launcher.Stderr = l.log
+	}
 	var output io.Reader
 	var inErr, outErr error
 	s.input, inErr = s.launcher.StdinPipe()
@@ -96,9 +106,8 @@ func startSite(o options, l layout) (s *site, err error) {
 	}
 
 	for range l.members {
-		member := command([]string{"DISTGEAR_ROLE=member", "DISTGEAR_HUB=" + hub, "GOMAXPROCS=1"}, o.replay)
-		member.Stderr = nil // each would say that it joins; home names those that are lost
-		if err := member.Start(); err != nil {
+		member, err := s.startMember()
+		if err != nil {
 			return s, err
 		}
 		s.members = append(s.members, member)
@@ -109,6 +118,20 @@ func startSite(o options, l layout) (s *site, err error) {
 	return s, err
 }
 
+func (s *site) startMember() (*exec.Cmd, error) {
+	member := command([]string{"DISTGEAR_ROLE=member", "DISTGEAR_HUB=" + s.hubAddress, "GOMAXPROCS=" + strconv.Itoa(max(s.processors, 1))}, s.program)
+	member.Stderr = nil // each would say that it joins; home names those that are lost
+	return member, member.Start()
+}
+
+// replaceMember kills the launcher of a member, and with it the member.
+func (s *site) replaceMember(index int) (err error) {
+	_ = s.members[index].Process.Kill()
+	_ = s.members[index].Wait() // it reports the kill
+	s.members[index], err = s.startMember()
+	return err
+}
+
 func command(env []string, args ...string) *exec.Cmd {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env, cmd.Stderr = append(proc.CleanEnv(), env...), os.Stderr
@@ -116,27 +139,34 @@ func command(env []string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run runs a load, and fails unless all members have taken part.
+// run gives replay/ a load, and fails unless all members have taken part.
 func (s *site) run(l load) (outcome, error) {
 	before := s.count()
 	if _, err := fmt.Fprintln(s.input, l.tasks, int64(l.length), l.in, l.out); err != nil {
 		return outcome{}, err
 	}
-	var seconds float64
-	var processes int
-	if _, err := fmt.Fscanln(s.output, &seconds, &processes); err != nil {
-		return outcome{}, fmt.Errorf("the program has failed: %w", err)
+	seconds, processes, err := s.awaitResult()
+	if err == nil && processes != s.layout.members {
+		err = fmt.Errorf("%d of %d members had tasks", processes, s.layout.members)
 	}
-	if processes != s.layout.members {
-		return outcome{}, fmt.Errorf("%d of %d members had tasks", processes, s.layout.members)
-	}
+	return s.count().since(before, seconds), err
+}
 
-	after := s.count()
+// awaitResult returns how long the program's tasks have taken, and the number of processes that had some.
+func (s *site) awaitResult() (seconds float64, processes int, err error) {
+	if _, err := fmt.Fscanln(s.output, &seconds, &processes); err != nil {
+		return 0, 0, fmt.Errorf("the program has failed: %w", err)
+	}
+	return seconds, processes, nil
+}
+
+// since returns what has been taken after an earlier count.
+func (o outcome) since(before outcome, seconds float64) outcome {
 	return outcome{
 		seconds:     seconds,
-		coordinator: after.coordinator - before.coordinator, home: after.home - before.home, members: after.members - before.members, link: after.link - before.link,
-		toHome: after.toHome - before.toHome, fromHome: after.fromHome - before.fromHome, writes: after.writes - before.writes,
-	}, nil
+		coordinator: o.coordinator - before.coordinator, home: o.home - before.home, members: o.members - before.members, link: o.link - before.link,
+		toHome: o.toHome - before.toHome, fromHome: o.fromHome - before.fromHome, writes: o.writes - before.writes,
+	}
 }
 
 // count returns the CPU times and the bytes so far.

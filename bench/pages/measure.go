@@ -89,7 +89,7 @@ func (m measurement) steps() []step {
 		{roundsFile, []string{"./rounds"}, []string{"-rounds", "2000"}, ""},
 		{sweepsFile, []string{"./sweeps"}, []string{"-sessions", "100"}, ""},
 		{costFile, []string{"./machines", "-run", "cost"}, []string{"-members", "2", "-time", "100ms"}, ""},
-		{modelFile, []string{"./machines", "-run", "model"}, []string{"-members", "2", "-time", "1s"}, ""},
+		{modelFile, []string{"./machines", "-run", "model"}, []string{"-members", "2", "-time", "1s", "-only", "errgroup"}, ""},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{stateFilesFile, []string{"./largestate", "-run", "files"}, []string{"-sessions", "5000"}, ""},

@@ -40,7 +40,7 @@ func socketUse() hazard { return outsideEffect("socket", "a socket") }
 func requestUse() hazard  { return outsideEffect("request", "a socket for an HTTP request") }
 func databaseUse() hazard { return hazard{code: "statement"} }
 
-// pendingDeadline is no hazard in a goroutine that makes requests or statements, since home then keeps the timer.
+// pendingDeadline is a hazard only in a goroutine that may repeat its effects. Home keeps the timers of the others.
 func pendingDeadline() hazard {
 	return obstacle("deadline", "while the function of a timer is pending")
 }
@@ -50,7 +50,7 @@ func withoutCallsToHome(exposures []exposure, repeats bool) []exposure {
 	has := func(code string) bool {
 		return slices.ContainsFunc(exposures, func(e exposure) bool { return e.code == code })
 	}
-	dropsDeadline := has("statement") || has("request") && !repeats || has("timer")
+	dropsDeadline := !repeats || has("statement") || has("timer")
 
 	var left []exposure
 	for _, e := range exposures {
