@@ -238,7 +238,7 @@ step_machines() { # run -hosts with a real sshd, in network namespaces; and buil
 	elif ! need_sshd || ! need_c_compiler; then
 		not_checked "hosts over ssh" "there is no sshd, ssh, ip or C compiler"
 	else
-		go_test "${race[@]}" -count=1 -timeout 20m -run '^Test(SSHD|Root)_' ./internal/ops/cli
+		go_test "${race[@]}" -count=1 -timeout 20m -run '^Test(SSHD|Root)_' ./internal/ops/cli ./internal/program/sshconn
 	fi
 }
 

@@ -1,6 +1,7 @@
 package ship
 
 import (
+	"regexp"
 	"strings"
 	"sync"
 	"unicode"
@@ -27,13 +28,17 @@ func (w *LastWords) Write(b []byte) (int, error) {
 }
 
 // String returns the last two lines as one.
-func (w *LastWords) String() string {
+func (w *LastWords) String() string { return w.Without(nil) }
+
+// Without is String for the lines that noise does not match. A nil noise matches none.
+func (w *LastWords) Without(noise *regexp.Regexp) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
 	var lines []string
 	for line := range strings.Lines(string(w.text)) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "Warning: Permanently added") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "Warning: Permanently added") && (noise == nil || !noise.MatchString(line)) {
 			lines = append(lines, strings.TrimPrefix(line, "distgear: "))
 		}
 	}

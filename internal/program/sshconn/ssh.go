@@ -28,8 +28,14 @@ const (
 // sshOptions override what a configuration for interactive use may say. ssh must not ask anything,
 // because many hosts would ask at once, and must not open the ports of the user's other sessions. It uses a
 // shared connection that exists, but begins none: those who came to share it would be cut at the end of the run.
+//
+// Cause needs ssh's default level of messages. QUIET hides a refused key, and ERROR hides a server's banner and some
+// reasons for a closed connection. Higher levels bury the cause.
 func sshOptions() []string {
-	return []string{"-T", "-x", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none", "-o", "ControlMaster=no"}
+	return []string{
+		"-T", "-x", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes", "-o", "RemoteCommand=none", "-o", "ControlMaster=no",
+		"-o", "LogLevel=INFO",
+	}
 }
 
 // startShell starts ssh. The command is only "sh", which means the same to every login shell.
@@ -99,15 +105,26 @@ func (c *Conn) Exited() <-chan struct{} { return c.exited }
 // denial matches what ssh says of a host that is there, and does not let the user in.
 var denial = regexp.MustCompile(`(?i)permission denied \(|host key verification failed|authentication failures|access denied|has expired|unable to negotiate`)
 
+// proxyClosed is what ssh says when the command that leads to a host has ended, such as the ssh for a jump host.
+const proxyClosed = "Connection closed by UNKNOWN port 65535"
+
+// proxyEchoes matches the lines that each ssh of a chain adds behind the cause of such an end.
+var proxyEchoes = regexp.MustCompile(`^(` + proxyClosed + `|(kex|ssh)_exchange_identification: Connection closed by remote host)`)
+
 // Cause returns why a connection has ended by itself, as a *LinkError.
 func (c *Conn) Cause() error {
 	c.HangUp(CloseTimeout)
 	said := cmp.Or(c.stderr.String(), "the connection has ended")
+	host := strings.Replace(strings.Join(destination(c.host), " "), "-- ", "", 1)
+
+	if strings.Contains(said, proxyClosed) {
+		advice := fmt.Sprintf("\n\t`ssh -v %s true` shows whether the host or a jump host has closed it", host)
+		said = cmp.Or(c.stderr.Without(proxyEchoes), said+advice)
+	}
 
 	isDenied := denial.MatchString(said)
 	if isDenied {
-		said += fmt.Sprintf("\n\t`ssh %s true` must work without asking anything: accept the host's key, and use a key of your own or ssh-agent",
-			strings.Replace(strings.Join(destination(c.host), " "), "-- ", "", 1))
+		said += fmt.Sprintf("\n\t`ssh %s true` must work without asking anything: accept the host's key, and use a key of your own or ssh-agent", host)
 	}
 	return &LinkError{Text: said, IsDenied: isDenied}
 }
