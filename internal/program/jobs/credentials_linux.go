@@ -13,16 +13,14 @@ const envSSHAgent = "SSH_AUTH_SOCK"
 // loginServer matches the name of a process that forwards a user's ssh-agent.
 var loginServer = regexp.MustCompile(`^(sshd|dropbear|tailscale|teleport)`)
 
-// dropBorrowedCredentials keeps this process from signing in with anything that ends with a connection of the user, so
-// that a host which it reaches now can be dialled again later. It returns the options that its ssh needs for that.
+// dropForwardedAgent keeps this process from signing in with an agent that ends with a connection of the user, so
+// that a host which it reaches now can be dialled again later. The IsDetached of sshconn.Config does the rest.
 //
-// It is not enough that the starter forwards no agent. Many login scripts lead to the agent of another session, and
-// another session may have left a shared connection.
-func dropBorrowedCredentials() (sshOptions []string) {
+// It is not enough that the starter forwards no agent. Many login scripts lead to the agent of another session.
+func dropForwardedAgent() {
 	if isForwarded(os.Getenv(envSSHAgent)) {
 		_ = os.Unsetenv(envSSHAgent) // it cannot fail
 	}
-	return []string{"-o", "ControlPath=none", "-o", "IdentityAgent=" + envSSHAgent}
 }
 
 // isForwarded reports whether a socket belongs to a login server, and not to an agent of this machine.

@@ -90,7 +90,7 @@ func (k *keeper) prepareWork(w *Work) (err error) {
 		}
 	}
 	if w.Detached {
-		w.SSHOptions = dropBorrowedCredentials()
+		dropForwardedAgent()
 	}
 
 	w.Stdin, err = os.Open(k.folder.path(stdinFile))

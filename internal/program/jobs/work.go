@@ -17,7 +17,6 @@ type Work struct {
 
 	Program               string // the path of the executable
 	Stdin, Stdout, Stderr *os.File
-	SSHOptions            []string // for the hosts
 
 	// Ready reports that the hosts have the program. It returns nil when the inputs have arrived.
 	Ready func(Members) error

@@ -125,19 +125,30 @@ func (c *Conn) Cause() error {
 	isDenied := denial.MatchString(said)
 	if isDenied {
 		said += fmt.Sprintf("\n\t`ssh %s true` must work without asking anything: accept the host's key, and use a key of your own or ssh-agent", host)
+		if c.config.IsDetached {
+			said += "\n\ta detached job uses no shared connection (ControlPath) and no forwarded agent, not even for a jump host"
+		}
 	}
 	return &LinkError{Text: said, IsDenied: isDenied}
 }
 
-var timeoutSetting = regexp.MustCompile(`(?m)^connecttimeout (\d+)$`)
-
 // configuredTimeout returns the ConnectTimeout that the user's ssh has for a host, or zero.
 func configuredTimeout(ctx context.Context, host string) time.Duration {
-	settings, _ := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, destination(host)...)...).Output() //nolint:gosec // as in startShell
-	match := timeoutSetting.FindSubmatch(settings)
-	if match == nil {
-		return 0
-	}
-	seconds, _ := strconv.Atoi(string(match[1]))
+	seconds, _ := strconv.Atoi(readSettings(ctx, destination(host))["connecttimeout"])
 	return time.Duration(seconds) * time.Second
+}
+
+// readSettings returns what the user's ssh would use with these arguments, by names in lower case. If ssh fails, there
+// are no settings: the ssh that connects then reports the fault.
+func readSettings(ctx context.Context, arguments []string) map[string]string {
+	cmd := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, arguments...)...) //nolint:gosec // as in startShell
+	cmd.WaitDelay = CloseTimeout                                                    // a child of ssh may keep its output open
+	output, _ := cmd.Output()
+
+	settings := map[string]string{}
+	for line := range strings.Lines(string(output)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		settings[name] = value
+	}
+	return settings
 }

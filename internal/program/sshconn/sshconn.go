@@ -15,6 +15,7 @@
 // # Files
 //
 //   - sshconn.go, ssh.go: the talk with the host's sh; the ssh process
+//   - detached.go: logins that depend on no other session
 //   - shipping.go, bootstrap.sh: the agent and the program
 //   - wire.go: frames
 //   - names.go, ranges.go: how users write hosts
@@ -86,6 +87,10 @@ type Config struct {
 	Options  []string       // further arguments of ssh
 	Progress *ship.Progress // nil reports nothing
 
+	// IsDetached makes ssh sign in to the host and its jump hosts without a shared connection, and with no agent but
+	// that of SSH_AUTH_SOCK. So the connection does not end with another session, and can be made again later.
+	IsDetached bool
+
 	// Patience limits the wait for the first answer. Zero means the user's ConnectTimeout, or else 10 s.
 	Patience time.Duration
 
@@ -116,6 +121,9 @@ type Conn struct {
 // Dial returns when the sh of a host has answered. ctx ends only the dialling.
 func Dial(ctx context.Context, host string, config Config) (*Conn, error) {
 	config.Progress = cmp.Or(config.Progress, &ship.Progress{To: io.Discard})
+	if config.IsDetached && host != Here {
+		config.Options = append(detachedOptions(ctx, host), config.Options...)
+	}
 	c, err := startShell(host, config)
 	if err != nil {
 		return nil, err

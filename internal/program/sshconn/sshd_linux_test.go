@@ -127,3 +127,46 @@ Host *
 		t.Errorf("got %v, want advice", err)
 	}
 }
+
+func TestSSHD_ADetachedConnectionBorrowsNoWay(t *testing.T) {
+	// The jump host "borrowed" can only be entered through the shared connection of another session.
+	s := newSite(t, `
+Host borrowed
+ IdentityFile $SITE/stranger
+ ControlPath $SITE/shared
+ LogLevel QUIET
+Host one-jump
+ ProxyJump borrowed
+Host first-of-three
+ ProxyJump borrowed,own,own
+Host last-of-two
+ ProxyJump own,borrowed
+Host nested
+ ProxyJump one-jump
+Host by-command
+ ProxyCommand ssh -W %h:%p borrowed
+Host own-three
+ ProxyJump own,%r@own,ssh://own
+Host own-nested
+ ProxyJump own-three
+Host own-command
+ ProxyCommand ssh -W %h:%p own
+Host own-over-command
+ ProxyJump own-command
+Host * !borrowed
+ IdentityFile $SITE/user`)
+	s.sh("./ssh -i user -M -N -f borrowed >master 2>&1")
+	t.Cleanup(func() { s.sh("./ssh -O exit borrowed || true") }) // it may have ended with its sshd
+
+	for _, host := range []string{"borrowed", "one-jump", "first-of-three", "last-of-two", "nested", "by-command"} {
+		if err := s.dial(host, Config{}); err != nil {
+			t.Errorf("%s, attended: %v", host, err)
+		}
+		s.expectDenial(host, Config{IsDetached: true}, "Permission denied (", "no shared connection")
+	}
+	for _, host := range []string{"own", "own-three", "own-nested", "own-command", "own-over-command"} {
+		if err := s.dial(host, Config{IsDetached: true}); err != nil {
+			t.Errorf("%s: %v", host, err)
+		}
+	}
+}

@@ -54,7 +54,7 @@ func (h *host) dial(ctx context.Context, progress *ship.Progress) (*sshconn.Conn
 	endTurn := sync.OnceFunc(func() { <-h.all.signingIn })
 	defer endTurn()
 
-	config := sshconn.Config{Options: h.all.config.SSHOptions, Progress: progress, SignedIn: endTurn}
+	config := sshconn.Config{IsDetached: h.all.config.IsDetached, Progress: progress, SignedIn: endTurn}
 	if h.signIn > 0 {
 		// TCP repeats its first packet ever more rarely, so under a long ConnectTimeout a return would be noticed late.
 		config.Patience = max(redialPatience, 3*h.signIn)

@@ -57,7 +57,7 @@ type Config struct {
 	Hosts        []string // as sshconn.ParseHosts returns them; a host gets one member for each time it is named
 	Dir          string   // of the cache on the hosts, as for sshconn.Conn.StartAgent
 	AllowMissing bool     // the run begins without the hosts that fail
-	SSHOptions   []string // further arguments of ssh
+	IsDetached   bool     // see sshconn.Config
 
 	Grace time.Duration // as in launch.Options
 

@@ -105,14 +105,10 @@ func (a *app) callMachines(ctx context.Context, flags hostFlags, remote *remoteH
 			return nil, command.Errorf(command.NeverRan, "%w", err)
 		}
 	}
-	var sshOptions []string
-	if m.job != nil {
-		sshOptions = m.job.SSHOptions
-	}
 	if len(hosts) > 0 || m.job != nil {
 		m.hosts = sshhosts.Connect(ctx, sshhosts.Config{
 			Hosts: hosts, Dir: flags.dir, AllowMissing: flags.allowMissing, Grace: flags.grace, Progress: m.progress,
-			Stdout: &m.stdout, Stderr: &m.stderr, SSHOptions: sshOptions,
+			Stdout: &m.stdout, Stderr: &m.stderr, IsDetached: m.job != nil && m.job.Detached,
 		})
 	}
 	return m, nil
