@@ -13,11 +13,14 @@
 // A member that is killed by a signal, runs out of memory, or is stopped for longer than the lease, is
 // reported to the hub as lost. Any other that exits with a code other than 0, as after a panic, ends the program
 // with that code and the last of its standard error.
+//
+// Where the kernel would kill the launcher together with a process that runs out of memory, Run kills that process first.
 package launch
 
 import (
 	"context"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"time"
@@ -103,6 +106,7 @@ type Options struct {
 	Stopping func()
 
 	membersStderr *CopiedOutput // set by Run
+	root          fs.FS         // has /proc and /sys; nil means the real file system
 }
 
 // A Hub connects processes to one run.

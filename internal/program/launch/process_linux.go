@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -43,6 +44,8 @@ type process struct {
 	warden *leaseWarden  // nil before the start, and unless the link is patient
 
 	failedChecks int // in a row; belongs to the supervisor
+
+	isKilledForRoom atomic.Bool // set by the supervisor ahead of its SIGKILL; see roomWatch
 
 	// Set by wait.
 	status syscall.WaitStatus
@@ -239,7 +242,7 @@ func (p *process) wait(killed <-chan struct{}, kernel *killWatch) {
 	case code == 0:
 		p.stderr.passAll()
 		p.link.Left()
-	case p.shortage == protocol.MemoryRefused:
+	case p.shortage == protocol.MemoryRefused && !p.isKilledForRoom.Load():
 		p.stderr.passAllButTrace() // which would read as the end of the program
 		p.link.Lost()
 	case code == protocol.ExitRefused || p.status.Signaled():
@@ -255,6 +258,8 @@ func (p *process) wait(killed <-chan struct{}, kernel *killWatch) {
 func (p *process) findShortage(kernel *killWatch) protocol.Shortage {
 	isFatal := p.exitCode() == protocol.ExitFatal || p.status.Signal() == syscall.SIGABRT // as with GOTRACEBACK=crash
 	switch {
+	case p.status.Signal() == syscall.SIGKILL && p.isKilledForRoom.Load():
+		return protocol.MemoryRefused // whose message does not blame the kernel
 	case p.status.Signal() == syscall.SIGKILL && kernel.claim(time.Now()):
 		return protocol.KilledByKernel
 	case isFatal && !p.fenced && p.stderr != nil:

@@ -76,6 +76,9 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	if o.Env == nil {
 		o.Env = os.Environ()
 	}
+	if o.root == nil {
+		o.root = os.DirFS("/")
+	}
 	o.Stdout, o.Stderr = ShareOutputs(o.Stdout, o.Stderr)
 	o.membersStderr = &CopiedOutput{To: o.Stderr}
 	defer func() { exit = o.membersStderr.ExitCode(exit) }() // when all members have ended
@@ -98,7 +101,7 @@ func Run(ctx context.Context, o Options) (exit int, err error) {
 	defer runtime.UnlockOSThread()
 
 	s := &supervisor{Options: o, prepared: make(chan preparation), exited: make(chan *process, o.Processes)} // each exits once
-	s.killed, s.kernel = make(chan struct{}), newKillWatch(os.DirFS("/"))
+	s.killed, s.kernel = make(chan struct{}), newKillWatch(o.root)
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.goroutines.Wait()
 	defer cancel()
@@ -183,6 +186,12 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 	checks := time.NewTicker(s.Lease / checksPerLease)
 	defer checks.Stop()
 
+	var roomCheck <-chan time.Time
+	room := newRoomWatch(s.root)
+	if room != nil {
+		roomCheck = time.After(0)
+	}
+
 	for s.started == 0 || len(s.running) > 0 {
 		select {
 		case <-ctx.Done():
@@ -207,6 +216,8 @@ func (s *supervisor) supervise(ctx context.Context, signals <-chan os.Signal) (e
 			s.checkMembers()
 			s.reportOverdue()
 			s.endIfInterruptedWithoutRoom()
+		case <-roomCheck:
+			roomCheck = time.After(s.checkRoom(room))
 		case p := <-s.exited:
 			s.running = slices.DeleteFunc(s.running, func(q *process) bool { return q == p })
 			if p == s.home || s.home == nil || p.shortage != protocol.NoShortage && !p.stream.hasObituary.Load() {

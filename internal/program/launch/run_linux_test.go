@@ -108,6 +108,9 @@ func actAsMember(script string, link *os.File) int {
 		return 0
 	case "member leaves":
 		return 0
+	case "member commits":
+		receive(link)
+		_, _ = link.Write((&protocol.Message{Kind: protocol.Commit, Body: []byte("commit")}).Append(nil))
 	case "member panics":
 		receive(link)
 		_, _ = link.Write((&protocol.Message{Kind: protocol.Commit, Body: []byte("last commit")}).Append(nil))
