@@ -52,7 +52,7 @@ func TestSSHD_Jobs(t *testing.T) {
 		run := withAgent + "distgear run -at forwarding -send " + l.dir + "/finish "
 		l.start(t, run+"-name borrowed -hosts byagent "+chores).expect(0)
 		l.start(t, "distgear jobs remove a/borrowed").expect(0)
-		l.start(t, run+"-detach -hosts byagent,c,nowhere "+chores).expect(3, "host byagent: ", "Permission denied (", "host nowhere: ", "Connection refused", "a forwarded agent does not count")
+		l.start(t, run+"-detach -hosts byagent,c,nowhere "+chores).expect(3, "host byagent: ", "Permission denied (", "host nowhere: ", "Connection refused", "a forwarded agent does not count", "no shared connection")
 
 		// Login scripts often lead to the agent of another session.
 		session := l.start(t, withAgent+`ssh forwarding 'echo "socket $SSH_AUTH_SOCK"; cat'`)

@@ -65,9 +65,10 @@ func (s *supervisor) checkRoom(w *roomWatch) time.Duration {
 		return pause
 	}
 
+	// The program cannot go on without home, so home keeps its chance to fit.
 	largest := w.group.Largest()
 	for _, p := range s.running {
-		if p.cmd.Process.Pid == largest {
+		if p.cmd.Process.Pid == largest && p != s.home {
 			p.isKilledForRoom.Store(true)
 			p.signal(syscall.SIGKILL)
 		}

@@ -107,6 +107,23 @@ func TestCheckRoom_BlamesNoProcessForAnother(t *testing.T) {
 	}
 }
 
+func TestCheckRoom_SparesHome(t *testing.T) {
+	home := &process{cmd: exec.CommandContext(t.Context(), "sleep", "3600")}
+	if err := home.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(home.awaitExit)
+
+	group := newContainer("1\n")
+	group.fill(os.Getpid(), home.cmd.Process.Pid)
+	s, w := &supervisor{running: []*process{home}, home: home}, newRoomWatch(group)
+	s.checkRoom(w)
+	s.checkRoom(w)
+	if home.isKilledForRoom.Load() {
+		t.Error("home was killed although it might have fitted")
+	}
+}
+
 // A firstWrite calls a function before it takes its first bytes.
 type firstWrite struct {
 	output bytes.Buffer
