@@ -25,11 +25,15 @@ const (
 	// A search that meets more objects with pointers, or more pointers, gives up.
 	dgMostFollowed = 32
 	dgMostPointers = 4096
+
+	// After that, the goroutine leaves out so many searches while all memory is still hot.
+	dgSkippedSearches = 255
 )
 
 // dgArguments is a part of g: what its unseen calls have announced since the outermost one began.
 type dgArguments struct {
 	count  uint8 // dgMostAnnounced + 1 stands for more
+	skips  uint8 // what is left of dgSkippedSearches
 	writes [dgMostAnnounced]dgWrite
 
 	// Within a callback, so many calls and writes are those of the C around it: see dgCallback.
@@ -226,6 +230,15 @@ func dgMayWriteThrough(p unsafe.Pointer) {
 		return
 	}
 
+	// A search takes far longer than a small function of assembly, and cannot make hot memory cooler. But a
+	// call that announces everything delays the next cool-down, so the goroutine tries again later.
+	a := &getg().dgArguments
+	if a.skips > 0 && dgAllHot.Load() && !dgAnyHollow {
+		a.skips--
+		dgMayWriteAnywhere()
+		return
+	}
+
 	var s dgSearch
 	s.reach(noescape(p))
 	for i := 0; i < s.found && !s.gaveUp; i++ {
@@ -236,6 +249,7 @@ func dgMayWriteThrough(p unsafe.Pointer) {
 		}
 	}
 	if s.gaveUp {
+		a.skips = dgSkippedSearches
 		dgMayWriteAnywhere()
 	}
 }
