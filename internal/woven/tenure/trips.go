@@ -24,6 +24,12 @@ const (
 	// tripsLast is the time after which the tokens get another chance.
 	tripsLast = 60_000_000_000
 
+	// A task that a visitor does at home outweighs strandedWeight returns. Trips have failed when such tasks lead by
+	// mostStranded. Home remembers mostReturns returns.
+	strandedWeight = 4
+	mostStranded   = 8
+	mostReturns    = 256
+
 	// mostExits bounds the exits of one go statement.
 	mostExits = 32
 )
@@ -42,8 +48,9 @@ func (i *Interlude) FollowsTask() bool { return i.task != 0 }
 
 // Trips is what a member knows about the trips of one go statement. The zero value makes none.
 type Trips struct {
-	costly int
-	until  int64
+	costly    int
+	until     int64
+	notBefore int64 // see Suspend
 }
 
 // NoteMiss precedes an operation that needs a message, of a goroutine that has done so much work.
@@ -71,7 +78,7 @@ func (t *Trips) NoteLoss(i *Interlude, lost, roundTrip, now int64) (haveBegun bo
 
 	i.isCostly = true
 	t.costly++
-	if t.costly < costlyToBegin || t.AreMade(now) {
+	if t.costly < costlyToBegin || t.AreMade(now) || now < t.notBefore {
 		return false
 	}
 	t.Begin(now)
@@ -79,14 +86,40 @@ func (t *Trips) NoteLoss(i *Interlude, lost, roundTrip, now int64) (haveBegun bo
 }
 
 // Begin lets the goroutines make trips for a while.
-func (t *Trips) Begin(now int64) { t.costly, t.until = 0, now+tripsLast }
+func (t *Trips) Begin(now int64) {
+	if now >= t.notBefore {
+		t.costly, t.until = 0, now+tripsLast
+	}
+}
+
+// Suspend ends trips that have failed, and lets none begin for a while.
+func (t *Trips) Suspend(now int64) { *t = Trips{notBefore: now + tripsLast} }
 
 // AreMade reports whether goroutines go home at their next miss.
 func (t *Trips) AreMade(now int64) bool { return now < t.until }
 
 // Exits are the operations of one go statement that a task has followed at home. A goroutine on a trip goes back after any of
 // them. The zero value has none.
-type Exits struct{ operations []uint64 }
+type Exits struct {
+	operations []uint64
+	balance    int // the returns, less the weight of the tasks that visitors have done at home
+}
+
+// NoteReturn records that a visitor has gone back.
+func (e *Exits) NoteReturn() { e.balance = min(e.balance+1, mostReturns) }
+
+// HaveFailed follows a visitor's work between two operations. It reports whether visitors do so many tasks at home that
+// trips must end. They may be unable to leave, or their exit may lie in a loop.
+func (e *Exits) HaveFailed(work int64) bool {
+	if work >= shortestTask {
+		e.balance -= strandedWeight
+	}
+	if e.balance > -strandedWeight*mostStranded {
+		return false
+	}
+	e.balance = 0
+	return true
+}
 
 // NoteWork records that a goroutine has worked for some time since an operation, which is 0 if that is unknown.
 func (e *Exits) NoteWork(operation uint64, work int64) {

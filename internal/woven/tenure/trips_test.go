@@ -71,3 +71,38 @@ func TestExits_AreOperationsBeforeTasks(t *testing.T) {
 		}
 	}
 }
+
+func TestExits_FailIfVisitorsWorkAtHome(t *testing.T) {
+	for returnsPerTask, want := range map[int]bool{0: true, 1: true, 4: false, 20: false} {
+		var exits tenure.Exits
+		haveFailed := false
+		for range 20 {
+			for range returnsPerTask {
+				exits.NoteReturn()
+				haveFailed = exits.HaveFailed(millisecond/100) || haveFailed
+			}
+			haveFailed = exits.HaveFailed(50*millisecond) || haveFailed
+		}
+		if haveFailed != want {
+			t.Errorf("with %d returns for each task at home, trips have failed: %v", returnsPerTask, haveFailed)
+		}
+	}
+}
+
+func TestTrips_DoNotBeginSoonAfterTheyHaveFailed(t *testing.T) {
+	var w worker
+	w.Begin(w.now)
+	w.Suspend(w.now)
+	w.Begin(w.now) // another member's
+	for range 10 {
+		w.do(250*millisecond, 5*millisecond, 5)
+	}
+	if w.AreMade(w.now) {
+		t.Error("trips have begun again")
+	}
+
+	w.now += 60_000 * millisecond
+	if w.do(250*millisecond, 5*millisecond, 5); !w.AreMade(w.now) {
+		t.Error("trips get no second chance")
+	}
+}

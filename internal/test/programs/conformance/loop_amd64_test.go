@@ -92,13 +92,12 @@ func TestLoop_AVisitServesAllWaiters(t *testing.T) {
 	}
 }
 
-// On a slow link, the workers of a pool with several locks take those at home, and still compute in their members.
-func TestLoop_WorkersMakeTrips(t *testing.T) {
-	t.Parallel()
+// runPool runs a scene with a pool on slow links, and returns how many of its tasks there were, and how many ran in members.
+func runPool(t *testing.T, scene string) (r *run, tasks, away int) {
 	const workersEach = 2
-	const tasks = workersEach * loopProcesses * loopTasksEach
+	tasks = workersEach * loopProcesses * loopTasksEach
 
-	r := newLoopRun(t, "pool", workersEach)
+	r = newLoopRun(t, scene, workersEach)
 	r.slowDownLinks()
 	r.execute()
 	r.wantExit(0)
@@ -107,9 +106,30 @@ func TestLoop_WorkersMakeTrips(t *testing.T) {
 	if _, err := fmt.Sscan(r.stdout.String(), &done, &atHome); err != nil || done != tasks {
 		r.fatalf("%d of %d tasks were done", done, tasks)
 	}
-	away, trips, handOvers := tasks-atHome, r.explained("trip"), r.explained("hand-over")
-	if away < tasks/8 || trips < away/2 || handOvers > tasks/2 {
-		r.fatalf("%d tasks ran in members, with %d trips and %d hand-overs", away, trips, handOvers)
+	t.Logf("%d of %d tasks ran at home", atHome, tasks)
+	return r, tasks, tasks - atHome
+}
+
+// On a slow link, the workers of a pool with several locks take those at home, and still compute in their members.
+func TestLoop_WorkersMakeTrips(t *testing.T) {
+	for _, scene := range []string{"pool", "pool with an RWMutex"} {
+		t.Run(scene, func(t *testing.T) {
+			t.Parallel()
+			r, tasks, away := runPool(t, scene)
+			trips, handOvers := r.explained("trip"), r.explained("hand-over")
+			if away < tasks/8 || trips < away/2 || handOvers > tasks/2 {
+				r.fatalf("%d tasks ran in members, with %d trips and %d hand-overs", away, trips, handOvers)
+			}
+		})
+	}
+}
+
+// Home cannot tell the last round of a loop from the others, so the workers would go back too early, and then compute at home.
+func TestLoop_TripsEndIfWorkersComputeAtHome(t *testing.T) {
+	t.Parallel()
+	r, tasks, away := runPool(t, "pool with a loop")
+	if trips := r.explained("trip"); trips > tasks/4 {
+		r.fatalf("%d tasks ran in members, with %d trips", away, trips)
 	}
 }
 

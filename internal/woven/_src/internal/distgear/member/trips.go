@@ -6,8 +6,9 @@ package member
 //  1. At an operation that would need a message, the goroutine takes a checkpoint and moves home (beginTripIfBetter).
 //  2. There it is a visitor, and runs like any goroutine. The placer does not judge it, since its work is elsewhere.
 //  3. After an exit it goes back to its member (Passed). An exit is an operation on a shared object after which home has
-//     seen a visitor compute (visitorList.review). It is known by all of the program's frames on its stack.
+//     seen a visitor compute (visitorList.review). It is known by all the frames on its stack.
 //  4. If the goroutine needs another trip before it has computed, home forgets that exit.
+//  5. If visitors do their tasks at home all the same, home ends the trips.
 //
 // Both moves are those of moves.go, so either may fail. The goroutine then goes on where it is.
 
@@ -60,18 +61,27 @@ func noteWait(time int64, isRoundTrip bool) {
 	}
 	lost := min(time, 2*int64(len(peers.ready))*shortestRoundTrip)
 	if t.site.trips.NoteLoss(&t.interlude, lost, shortestRoundTrip, runtime.DGNow()) {
-		t.site.announceTrips()
+		t.site.announceTrips(true)
 	}
 }
 
-// announceTrips has the other members make trips too. Otherwise they would take the tokens away from home.
-func (s *site) announceTrips() {
-	s.encode(beginNote(ofPlacement, placementTrips))
+// announceTrips begins or ends the trips of all members. One that made none would take the tokens away from home.
+func (s *site) announceTrips(areMade bool) {
+	w := beginNote(ofPlacement, placementTrips)
+	s.encode(w)
+	w.Bool(areMade)
 	endNoteToAll(&draft.channels)
 	commitWithin(soon)
 }
 
-func applyTrips(r *protocol.Reader) { decodeSite(r).trips.Begin(runtime.DGNow()) }
+func applyTrips(r *protocol.Reader) {
+	s := decodeSite(r)
+	if areMade := r.Bool(); areMade {
+		s.trips.Begin(runtime.DGNow())
+	} else {
+		s.trips.Suspend(runtime.DGNow())
+	}
+}
 
 // beginTripIfBetter precedes a change of a word, or with nil a wait at a channel, that this process cannot make by itself. No
 // pointer to a task or the like may be live in the caller. The goroutine may go on at home, with the lock held there.
@@ -183,6 +193,9 @@ func notePassing() (isExit bool) {
 		return false
 	}
 
+	if t.site.exits.HaveFailed(t.Worked() - t.workedAtLatest) {
+		t.site.announceTrips(false)
+	}
 	t.latestOperation, t.workedAtLatest = operation, t.Worked()
 	if !t.isReviewed {
 		t.isReviewed, visitors.tasks = true, append(visitors.tasks, t)
@@ -191,7 +204,8 @@ func notePassing() (isExit bool) {
 	return (t.site.exits.Has(operation) || isDrawnForTest()) && t.helpers == 0 && t.obstacleAtHome() == ""
 }
 
-// identifyOperation returns a hash of the program's frames, or 0 if the goroutine could not leave home there.
+// identifyOperation returns a hash of the goroutine's frames, or 0 if it could not leave home there. Those of package sync
+// count too, since one call of it may make several operations.
 func identifyOperation() (hash uint64) {
 	var callers [64]uintptr
 	n := runtime.DGReturnAddresses(callers[:])
@@ -200,12 +214,10 @@ func identifyOperation() (hash uint64) {
 	}
 
 	for _, pc := range callers[:n] {
-		switch ownerOfFrame(pc) {
-		case frameOfLibrary:
+		if ownerOfFrame(pc) == frameOfLibrary {
 			return 0
-		case frameOfProgram:
-			hash = (hash + uint64(pc)) * 0x9e3779b97f4a7c15
 		}
+		hash = (hash + uint64(pc)) * 0x9e3779b97f4a7c15
 	}
 	return hash
 }
@@ -230,6 +242,7 @@ func returnFromTrip(word unsafe.Pointer) {
 	if captured, refusal := captureObjects(t, true, placement.Unlimited); refusal == "" {
 		runtime.DGWakeAll(word) // the goroutine cannot do that later
 		captured.trip = trip{t.trip.member, t.latestOperation}
+		t.site.exits.NoteReturn()
 		t.moveTo(t.trip.member, captured)
 	}
 }

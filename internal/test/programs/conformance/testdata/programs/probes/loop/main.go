@@ -65,8 +65,9 @@ func compute() uint32 {
 
 // A pool has a mutex around its queue, a counter within that, and another mutex around its results, as those of libraries do.
 type pool struct {
-	queue   sync.Mutex
+	queue   sync.Locker
 	taken   atomic.Int64
+	rounds  int // how often a worker takes the queue's mutex for each task
 	results sync.Mutex
 	done    int
 	atHome  int
@@ -74,9 +75,14 @@ type pool struct {
 
 func (p *pool) work(int) {
 	for {
-		p.queue.Lock()
-		task := p.taken.Add(1)
-		p.queue.Unlock()
+		var task int64
+		for round := range p.rounds {
+			p.queue.Lock()
+			if round == 0 {
+				task = p.taken.Add(1)
+			}
+			p.queue.Unlock()
+		}
 		if task > int64(workers*tasksEach) {
 			return
 		}
@@ -200,8 +206,14 @@ func main() {
 		outliveMember(parent)
 	case "line":
 		waitInLine()
-	case "pool":
-		p := new(pool)
+	case "pool", "pool with an RWMutex", "pool with a loop":
+		p := &pool{queue: new(sync.Mutex), rounds: 1}
+		switch os.Args[1] {
+		case "pool with an RWMutex":
+			p.queue = new(sync.RWMutex)
+		case "pool with a loop":
+			p.rounds = 2
+		}
 		steps.Together(workers, p.work)
 		fmt.Println(p.done, p.atHome)
 	case "results":
