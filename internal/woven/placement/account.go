@@ -85,7 +85,8 @@ type account struct {
 	largest   int64 // of its bets
 	travels   bool  // it has made a bet
 
-	heaviestJob int64 // see NoteHeavyJob
+	suspect  suspect
+	lightJob int64 // see WorkOfLightJob
 
 	// See Shipment. No attempt to send a waiting goroutine, or to move a running one, is made with a smaller budget.
 	lacking, lackingToMove int64
@@ -106,7 +107,7 @@ type trial struct {
 }
 
 // Lacking returns a lower bound of the cost of the goroutine that last proved too costly, or 0.
-func (a *account) Lacking() int64 { return max(a.lacking, a.lackingToMove, a.heaviestJob) }
+func (a *account) Lacking() int64 { return max(a.lacking, a.lackingToMove, a.suspect.cost) }
 
 func (a *account) debt() int64 { return max(a.spent-a.workAway/repaidShare, 0) }
 
@@ -182,7 +183,7 @@ func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 
 // budget returns what it may cost to send n goroutines of a site now.
 func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
-	if s.isDeepInDebt(live.worked) || IsHeavyJob(s.heaviestJob, max(s.typical, live.longest)) {
+	if s.isDeepInDebt(live.worked) || s.HeavyJob() != 0 {
 		return 0
 	}
 	if s.Nested {

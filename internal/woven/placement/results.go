@@ -68,12 +68,34 @@ func (s *Site) TakeForeseen() int64 {
 // IsHeavyJob reports whether the data of a job would cost more to share than its site may bet of its work.
 func IsHeavyJob(cost, work int64) bool { return cost >= work/pastShare+millisecond }
 
-// NoteHeavyJob records the cost of a job that a member has sent back. The site's goroutines stay until they have worked for
-// so long that this is no longer heavy.
-func (s *Site) NoteHeavyJob(cost int64) { s.heaviestJob = max(s.heaviestJob, cost) }
+// A suspect is a job that a member has sent back, because its data was heavy for its work up to then. It starts again here,
+// which shows how much work it really has. Its siblings say little about that: the larger ones have more data too.
+type suspect struct {
+	Goroutine
+	cost int64 // 0 if there is none
+}
 
-// HeaviestJob returns the largest cost that NoteHeavyJob has recorded.
-func (s *Site) HeaviestJob() int64 { return s.heaviestJob }
+// NoteHeavyJob records a suspect and its cost. The site's goroutines stay until it has worked so long that this is not heavy.
+func (s *Site) NoteHeavyJob(g Goroutine, cost int64) {
+	if cost > s.HeavyJob() {
+		s.suspect = suspect{g, cost}
+	}
+}
 
-// TypicalWork returns how long one of the site's goroutines works in this process, as far as that is known.
-func (s *Site) TypicalWork() int64 { return max(s.typical, s.judge().longest) }
+// HeavyJob returns the cost of the job that keeps the site's goroutines here, or 0.
+func (s *Site) HeavyJob() int64 {
+	if s.suspect.cost == 0 {
+		return 0
+	}
+
+	switch m := s.suspect.Measure(); {
+	case !IsHeavyJob(s.suspect.cost, m.Worked):
+		s.lightJob, s.suspect = max(s.lightJob, m.Worked), suspect{}
+	case m.Done && s.typical > mostWeighed*m.Worked:
+		s.suspect = suspect{} // the later jobs are of another kind
+	}
+	return s.suspect.cost
+}
+
+// WorkOfLightJob returns the most work of a suspect that has proved light. A member expects that much of each job.
+func (s *Site) WorkOfLightJob() int64 { return s.lightJob }

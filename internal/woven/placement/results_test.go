@@ -57,14 +57,35 @@ func TestSite_JudgeCheckpoint(t *testing.T) {
 	}
 }
 
-func TestSite_HeavyJobsStay(t *testing.T) {
-	for cost, wantStay := range map[int64]bool{0: false, longestSaving: true} {
-		p, s := newProcess(1), new(Site)
-		p.NoteIdle(2, 1)
-		s.NoteHeavyJob(cost)
-		p.launch(s, 2, heavy)
-		if p.after(probation, Moment{}); (s.Waiting() > 0) != wantStay {
-			t.Errorf("after a job that costs %d, %d goroutines wait", cost, s.Waiting())
-		}
+func TestSite_HeavyJobsStayUntilOneProvesLight(t *testing.T) {
+	const cost = 10 * millisecond
+	p, s := newProcess(1), new(Site)
+	p.NoteIdle(2, 1)
+	returned := new(goroutine)
+	s.NoteHeavyJob(returned, cost)
+
+	// The work of a larger sibling proves nothing.
+	p.launch(s, 2, having(Counts{Work: 100 * cost, Meetings: 1}))
+	returned.work(2*cost, 0)
+	if p.after(probation, Moment{}); s.Waiting() != 1 || s.WorkOfLightJob() != 0 {
+		t.Fatalf("while the job is heavy: %s", p.where())
+	}
+
+	returned.work(2*cost, 0)
+	if p.after(probation, Moment{}); len(p.sent[2]) != 1 || s.WorkOfLightJob() != 4*cost {
+		t.Errorf("when it has proved light: %s", p.where())
+	}
+}
+
+func TestSite_AHeavyJobSaysNothingOfFarLongerOnes(t *testing.T) {
+	s := new(Site)
+	s.NoteHeavyJob(&goroutine{measurement: Measurement{Worked: 5 * millisecond, Done: true}}, 5*millisecond)
+	s.noteFinished(20 * millisecond)
+	if s.HeavyJob() == 0 {
+		t.Error("a job of similar length has cleared the site")
+	}
+	s.noteFinished(1000 * millisecond)
+	if s.HeavyJob() != 0 || s.WorkOfLightJob() != 0 {
+		t.Errorf("after far longer jobs, the heavy one costs %d, and a light one works %d", s.HeavyJob(), s.WorkOfLightJob())
 	}
 }

@@ -7,7 +7,7 @@ package member
 //
 // So a job's private objects are weighed when it starts its first helper. If they are heavy, the job runs by the rules of
 // recoverable.go for a while: before the first effect of a helper it starts again at home, which loses nothing but the
-// member's time. Home then sends no more such jobs until its own have worked several times as long.
+// member's time. Home then sends no more such jobs, unless that one works several times as long as its data would take.
 
 import (
 	"internal/distgear/placement"
@@ -56,7 +56,5 @@ func (w *jobWeight) review() {
 // reportWeight precedes the new start of a heavy job at home. The siblings that have not begun go with it.
 func (f *family) reportWeight() {
 	s := f.last.site
-	s.NoteHeavyJob(f.weight.cost)
-	s.ReturnsGuests = s.Waits
-	s.reportAtOnce()
+	f.last.weight, s.ReturnsGuests = f.weight.cost, s.Waits
 }

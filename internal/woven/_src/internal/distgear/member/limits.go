@@ -105,7 +105,7 @@ func (s *site) obstacleOfPlacement() (obstacle, advice string) {
 		return "those of its goroutines that have travelled have cost more than they have done", adviceOnData
 	case placement.ByData:
 		data := s.heaviest
-		if s.Lacking() == s.HeaviestJob() {
+		if s.Lacking() == s.HeavyJob() {
 			data = "the data that one of its goroutines builds for those that it starts"
 		}
 		return "sharing " + data + " would take " + duration(s.Lacking()) + " or more, which is too much for its work", adviceOnData

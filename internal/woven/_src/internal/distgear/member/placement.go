@@ -33,7 +33,12 @@ func (t *task) place() {
 		visitors.admit(t)
 		return
 	}
-	if t.run == nil || t.losses.Count > 1 && !leaving {
+	isSuspect := t.weight != 0
+	if isSuspect {
+		t.site.NoteHeavyJob(t, t.weight)
+		t.weight = 0
+	}
+	if t.run == nil || isSuspect || t.losses.Count > 1 && !leaving {
 		placer.Resume(placementHost{}, &t.site.Site, t)
 		return
 	}
@@ -149,7 +154,7 @@ func (placementHost) Send(to uint32, goroutines []placement.Goroutine, budget in
 
 	// Siblings lead to the same objects, so they share one search.
 	s := goroutines[0].(*task).site
-	s.workOfSiblings = max(s.workOfSiblings, s.TypicalWork())
+	s.workOfSiblings = max(s.workOfSiblings, s.WorkOfLightJob())
 	search := newSearch(s, placement.LimitOfSearch(budget))
 	for _, g := range goroutines {
 		t := g.(*task)

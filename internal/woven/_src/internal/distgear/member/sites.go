@@ -47,7 +47,7 @@ type site struct {
 
 	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
 
-	workOfSiblings int64 // what one of its goroutines was known to take when the latest left its process
+	workOfSiblings int64 // see placement.Site.WorkOfLightJob
 
 	isRecursive bool  // one of its goroutines has executed it
 	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site

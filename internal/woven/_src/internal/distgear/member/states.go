@@ -25,7 +25,8 @@ type state struct {
 	mayOffer bool // the operation may send on a channel without a buffer
 	receipts []receipt
 
-	trip trip
+	trip   trip
+	weight int64 // of a heavy job on its way back to home: see heavy_jobs.go
 
 	losses  placement.Losses // in this state
 	excused bool             // the loss of its present process would not count
@@ -59,6 +60,7 @@ func (s *state) encode(w *protocol.Writer, holder uint32) {
 	w.Bool(s.mayOffer)
 	w.Uint(uint64(s.trip.member))
 	w.Uint(s.trip.exit)
+	w.Uint(uint64(s.weight))
 	s.encodeAdditions(w, 0)
 }
 
@@ -98,7 +100,7 @@ func decodeState(r *protocol.Reader) (s state, holder uint32) {
 		s.shared = append(s.shared, decodePointer(r))
 	}
 	s.ticket, s.mayOffer = r.Uint(), r.Bool()
-	s.trip = trip{uint32(r.Uint()), r.Uint()}
+	s.trip, s.weight = trip{uint32(r.Uint()), r.Uint()}, int64(r.Uint())
 
 	for len(r.Rest) > 0 {
 		if r.Byte() == addedReceipt {

@@ -322,7 +322,6 @@ func encodeReports(section *protocol.Writer) {
 		w.Uint(uint64(s.here.work / microsecond))
 		w.Uint(uint64(s.here.helped / microsecond))
 		w.Uint(uint64(s.TakeForeseen() / microsecond))
-		w.Uint(uint64(s.HeaviestJob() / microsecond))
 		w.Uint(uint64(runtime.DGWorkIn(fullPace)))
 		if settings.explain {
 			w.Uint(uint64(self))
@@ -346,7 +345,6 @@ func encodeReports(section *protocol.Writer) {
 func applyReport(r *protocol.Reader) {
 	key, argument := siteKey{uintptr(r.Uint()), uintptr(r.Uint())}, uintptr(r.Uint())
 	work, helped, foreseen := int64(r.Uint())*microsecond, int64(r.Uint())*microsecond, int64(r.Uint())*microsecond
-	heaviestJob := int64(r.Uint()) * microsecond
 	resting.paceOfMembers = int64(r.Uint())
 	var reported tally
 	var from uint32
@@ -366,7 +364,6 @@ func applyReport(r *protocol.Reader) {
 	s.noteArgument(argument)
 	placer.NoteWorkAway(&s.Site, work+helped)
 	placer.ForeseeCost(&s.Site, foreseen)
-	s.NoteHeavyJob(heaviestJob)
 	if atHome {
 		if settings.explain && !settings.activity { // which would count them a second time
 			s.addShare(protocol.Share{Process: from, Goroutines: uint64(reported.goroutines)})
