@@ -10,6 +10,9 @@ const (
 
 	// Once weighEvery results of a site were harmless, only one in so many is weighed.
 	weighEvery = 16
+
+	// Jobs that work otherKind times as long as the data of a heavy one would take are of another kind.
+	otherKind = 256
 )
 
 // results is what a member knows of the results of a site.
@@ -88,11 +91,11 @@ func (s *Site) HeavyJob() int64 {
 		return 0
 	}
 
-	switch m := s.suspect.Measure(); {
-	case !IsHeavyJob(s.suspect.cost, m.Worked):
-		s.lightJob, s.suspect = max(s.lightJob, m.Worked), suspect{}
-	case m.Done && s.typical > mostWeighed*m.Worked:
-		s.suspect = suspect{} // the later jobs are of another kind
+	switch worked := s.suspect.Measure().Worked; {
+	case worked/pastShare >= s.suspect.cost:
+		s.lightJob, s.suspect = max(s.lightJob, worked), suspect{}
+	case s.typical > otherKind*s.suspect.cost:
+		s.suspect = suspect{}
 	}
 	return s.suspect.cost
 }

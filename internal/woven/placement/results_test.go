@@ -84,7 +84,7 @@ func TestSite_AHeavyJobSaysNothingOfFarLongerOnes(t *testing.T) {
 	if s.HeavyJob() == 0 {
 		t.Error("a job of similar length has cleared the site")
 	}
-	s.noteFinished(1000 * millisecond)
+	s.noteFinished(10_000 * millisecond)
 	if s.HeavyJob() != 0 || s.WorkOfLightJob() != 0 {
 		t.Errorf("after far longer jobs, the heavy one costs %d, and a light one works %d", s.HeavyJob(), s.WorkOfLightJob())
 	}

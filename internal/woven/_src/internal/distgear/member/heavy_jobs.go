@@ -37,7 +37,7 @@ func weighJob(helper func()) {
 	t.ResetWork(worked) // the search is no work of the goroutine
 
 	// Large arrays are cheap for their size, and are mostly the job's own buffers.
-	t.family.weight = jobWeight{isKnown: true, cost: placement.CostOfSharing(search.Objects, 0), job: t}
+	t.family.weight = jobWeight{isKnown: true, cost: placement.CostOfSharing(search.Objects+1, 0), job: t}
 	t.family.weight.review()
 }
 
@@ -45,16 +45,22 @@ func (t *task) expectedWork() int64 { return max(t.allWork(), t.site.workOfSibli
 
 // review takes the job for light once it has worked enough.
 func (w *jobWeight) review() {
-	if w.cost != 0 && !placement.IsHeavyJob(w.cost, w.job.expectedWork()) {
-		w.cost = 0
-	}
 	if w.cost == 0 {
-		w.job = nil
+		return
+	}
+
+	// A light job's first lock would have home share all that its heavy siblings have stored under that lock.
+	if s := w.job.site; s.hasHeavyJobs && s.workOfSiblings == 0 {
+		return
+	}
+	if !placement.IsHeavyJob(w.cost, w.job.expectedWork()) {
+		w.cost, w.job = 0, nil
 	}
 }
 
 // reportWeight precedes the new start of a heavy job at home. The siblings that have not begun go with it.
 func (f *family) reportWeight() {
 	s := f.last.site
-	f.last.weight, s.ReturnsGuests = f.weight.cost, s.Waits
+	f.last.weight = f.weight.cost
+	s.hasHeavyJobs, s.ReturnsGuests = true, s.Waits
 }

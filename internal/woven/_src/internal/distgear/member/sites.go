@@ -48,6 +48,7 @@ type site struct {
 	awaitsRelativesFrom int64 // the time before which awaitRelatives does nothing
 
 	workOfSiblings int64 // see placement.Site.WorkOfLightJob
+	hasHeavyJobs   bool  // this member has sent one back
 
 	isRecursive bool  // one of its goroutines has executed it
 	jobSite     *site // unless nil, its latest goroutine is the helper of one of that site
