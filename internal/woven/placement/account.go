@@ -36,13 +36,6 @@ const (
 
 	// searchShare is how many times as long it takes to share an object as to search it.
 	searchShare = 8
-
-	// A site whose probes use locks tries another process after firstTrial of work. The trial has
-	// succeeded after trialLength of work there, unless this process has waited for tokens for more than
-	// one part in waitShare of that.
-	firstTrial  = 50 * millisecond
-	trialLength = 25 * millisecond
-	waitShare   = 4
 )
 
 // A Shipment is the result of an attempt to send goroutines.
@@ -76,14 +69,13 @@ func (shipped Shipment) budgetOfNextAttempt(budget int64) int64 {
 
 // An account has the work and the bets of a site.
 type account struct {
-	workHere  int64 // of the goroutines that have finished here
-	typical   int64 // the work of one of them, with more weight for the latest
-	workAway  int64
-	spent     int64
-	prepaid   int64 // the part of spent that is an estimate, and that NoteCost has not met yet
-	workAtBet int64 // its work here at its last bet
-	largest   int64 // of its bets
-	travels   bool  // it has made a bet
+	workHere int64 // of the goroutines that have finished here
+	typical  int64 // the work of one of them, with more weight for the latest
+	workAway int64
+	spent    int64
+	prepaid  int64 // the part of spent that is an estimate, and that NoteCost has not met yet
+	largest  int64 // of its bets
+	travels  bool  // it has made a bet
 
 	suspect  suspect
 	lightJob int64 // see WorkOfLightJob
@@ -92,18 +84,6 @@ type account struct {
 	lacking, lackingToMove int64
 
 	inspectAt int64 // the work from which Process.Inspect is due again
-
-	trial trial
-}
-
-// A trial finds out whether the locks that a site's goroutines use are really contended. That cannot be
-// seen in one process, where each may have its own part of a common structure.
-type trial struct {
-	process  uint32 // 0 unless the trial is under way or has succeeded
-	workAway int64  // of the site, at its start
-	waited   int64  // Placer.waited at its start
-	rests    int    // Placer.rests at its start; another rest means that it has failed
-	notUntil int64  // the site's work before which no new trial begins
 }
 
 // Lacking returns a lower bound of the cost of the goroutine that last proved too costly, or 0.
@@ -123,12 +103,6 @@ func (a *account) noteFinished(work int64) {
 // that. Those of its goroutines that still run have done so much work.
 func (a *account) isDeepInDebt(liveWork int64) bool {
 	return a.debt() > max((a.workHere+liveWork)/debtShare, a.largest+a.largest/2+firstFund)
-}
-
-// isOutgrownBy reports whether a goroutine has worked far longer than those that have finished, and for
-// longer than all the site's bets have cost.
-func (a *account) isOutgrownBy(live sighting) bool {
-	return a.travels && a.typical != 0 && live.longest > max(stakeShare*a.typical, a.spent)
 }
 
 // NoteWorkAway records work that goroutines of a site have done in another process.
@@ -170,16 +144,7 @@ func (pl *Placer) NoteLeft(s *Site, process uint32) {
 	pl.spend(s, -s.debt())
 	pl.movesFrom = 0
 	s.keepDebts(func(d goroutineDebt) bool { return d.to != process })
-
-	if t := &s.trial; t.process == 0 || t.process == process {
-		*t = trial{}
-	} else {
-		t.waited, t.rests = pl.waited, pl.rests
-	}
 }
-
-// NoteWaiting records time that a processor of this process has lost in waiting for a token.
-func (pl *Placer) NoteWaiting(time int64) { pl.waited += time }
 
 // budget returns what it may cost to send n goroutines of a site now.
 func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
@@ -193,11 +158,8 @@ func (pl *Placer) budget(s *Site, live sighting, n int, now int64) int64 {
 	fund := max(firstFund+(now-pl.firstAt)/fundShare-pl.debt-searchShare*pl.searched, 0)
 	earned := max(s.workHere/stakeShare+live.worked/pastShare-stakeShare*s.debt(), 0)
 
-	// What an earlier bet has cost is gone, and must not keep the site from using the data that it has moved.
+	// What an earlier bet has cost is gone, and must not keep the site from sending goroutines that pay for themselves.
 	expected := int64(n) * max(s.typical, live.longest) / stakeShare
-	if s.workAtBet != 0 {
-		expected += max(s.workHere-s.workAtBet, 0) / stakeShare
-	}
 	return max(fund, earned, expected)
 }
 
@@ -206,7 +168,7 @@ func (pl *Placer) book(s *Site, shipped Shipment, budget int64) {
 	pl.ForeseeCost(s, shipped.Cost)
 	s.largest = max(s.largest, shipped.Cost)
 	if shipped.Goroutines > 0 {
-		s.workAtBet, s.travels = s.workHere, true
+		s.travels = true
 	}
 
 	s.lacking = shipped.budgetOfNextAttempt(budget)
@@ -225,33 +187,4 @@ func (pl *Placer) inspect(p Process, s *Site, live sighting, now int64) bool {
 	s.inspectAt = 2*work + probation
 	pl.searched += p.Inspect(s.waiting[0], pl.budget(s, live, 1, now))
 	return true
-}
-
-// mayShare reports whether goroutines of a site may go to idle processes. If only one process may get
-// any, it returns that too.
-func (pl *Placer) mayShare(s *Site, live sighting) (may bool, only uint32) {
-	if pl.Resting || len(pl.idle) == 0 {
-		return false, 0
-	}
-	if s.verdict != Locking {
-		return !s.verdict.Stays(), 0
-	}
-
-	t, work := &s.trial, s.workHere+live.worked
-	isContended := pl.waited-t.waited > max(s.workAway-t.workAway, trialLength)/waitShare
-	if t.process != 0 && (isContended || t.rests != pl.rests) {
-		*t = trial{notUntil: stakeShare * work}
-	}
-	if t.process == 0 {
-		// Many different words would each need a token, which costs time even without contention.
-		if !s.FewLocks || work < max(t.notUntil, firstTrial) {
-			return false, 0
-		}
-		*t = trial{process: pl.idle[0].number, workAway: s.workAway, waited: pl.waited, rests: pl.rests}
-	}
-
-	if s.workAway-t.workAway >= trialLength {
-		return true, 0
-	}
-	return true, t.process
 }

@@ -84,66 +84,17 @@ func TestAccount_CostsAfterADepartureCount(t *testing.T) {
 	}
 }
 
-func TestAccount_Locks(t *testing.T) {
-	for _, test := range []struct {
-		name              string
-		private, fewLocks bool
-		took              int64
-		want              string
-	}{
-		{"private ones do not count", true, false, probation, "here:1 2:1"},
-		{"few common ones get a trial", false, true, firstTrial, "here:1 2:1"},
-		{"many common ones stay", false, false, longestDoubt, "here:2"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			p := newProcess(1)
-			p.locksArePrivate = test.private
-			p.NoteIdle(2, 1)
-			first := p.launch(&Site{FewLocks: test.fewLocks}, 2, goroutine{})[0]
-
-			took := runUntilPlaced(p, first, 1000)
-			wantPlaces(t, p, test.want)
-			if took != test.took || p.inspections > 8 {
-				t.Errorf("it is placed after %d ns and %d inspections, want %d ns", took, p.inspections, test.took)
-			}
-		})
-	}
-}
-
-func TestAccount_OthersFollowOnlyATrialThatHasSucceeded(t *testing.T) {
-	for outcome, want := range map[string]string{"success": "here:1 2:1 3:1", "a rest": "here:2 2:1", "waits": "here:2 2:1"} {
-		p, s := newProcess(1), &Site{FewLocks: true}
+func TestAccount_OnlyCommonLocksCount(t *testing.T) {
+	for arePrivate, want := range map[bool]string{true: "here:1 2:1", false: "here:2"} {
+		p := newProcess(1)
+		p.locksArePrivate = arePrivate
 		p.NoteIdle(2, 1)
-		p.NoteIdle(3, 1)
-		first := p.launch(s, 3, goroutine{})[0]
-		first.work(firstTrial, 1e6)
-		p.after(firstTrial, Moment{})
-		wantPlaces(t, p, "here:1 2:1")
+		first := p.launch(new(Site), 2, goroutine{})[0]
 
-		p.NoteWorkAway(s, trialLength)
-		if outcome == "waits" {
-			p.NoteWaiting(trialLength / 2)
+		took := runUntilPlaced(p, first, 1000)
+		if wantPlaces(t, p, want); took != probation || p.inspections != 1 {
+			t.Errorf("it is placed after %d ns and %d inspections", took, p.inspections)
 		}
-		p.SetResting(outcome == "a rest")
-		p.SetResting(false)
-		runUntilPlaced(p, first, 1000)
-		wantPlaces(t, p, want)
-	}
-}
-
-func TestNoteLeft_ASuccessorGetsATrial(t *testing.T) {
-	for _, silence := range []int64{0, 9000 * millisecond} {
-		p, s := newProcess(1), &Site{FewLocks: true}
-		p.NoteIdle(2, 1)
-		p.launch(s, 3, goroutine{})[0].work(firstTrial, 1e6)
-		p.after(firstTrial, Moment{})
-		wantPlaces(t, p, "here:1 2:1")
-
-		p.NoteWaiting(silence)
-		p.NoteLeft(s, 2)
-		p.NoteIdle(3, 1)
-		p.after(millisecond, Moment{})
-		wantPlaces(t, p, "here:1 2:1 3:1")
 	}
 }
 

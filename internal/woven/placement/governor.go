@@ -33,9 +33,6 @@ const (
 
 	// Home is idle for a moment whenever it waits for a token, so it looks again after idleFor.
 	idleFor = 500 * microsecond
-
-	// A program that yields its processor more than mostYields times in a time slice is polling.
-	mostYields = 16
 )
 
 // A Governor weighs, at home, the work that other processes do against the time that home loses by
@@ -50,8 +47,6 @@ type Governor struct {
 	restUntil int64 // 0 unless the members rest
 	contended bool  // the rest is more due to waits than to moving data
 	idleSince int64 // 0 unless home was idle at the last look
-
-	yields, yieldsAt int64 // of an earlier look
 }
 
 // NoteMoving records time that home has spent on making and applying commits, or has lost in waiting for their effect.
@@ -83,7 +78,7 @@ func (g *Governor) NoteWork(work, now int64) {
 	case result < 0 && !g.Rests():
 		if g.bad++; g.bad >= badPeriods && g.balance <= -leastLoss {
 			g.restUntil = now + min(restShare*min(-g.balance, -badPeriods*result), longestRest)
-			g.contended, g.idleSince, g.yieldsAt = contended, 0, 0
+			g.contended, g.idleSince = contended, 0
 			g.rests++
 		}
 	}
@@ -91,9 +86,6 @@ func (g *Governor) NoteWork(work, now int64) {
 
 // Rests reports whether the goroutines in other processes are to rest.
 func (g *Governor) Rests() bool { return g.restUntil != 0 }
-
-// EndRest gives the members another chance.
-func (g *Governor) EndRest() { *g = Governor{bad: 1, rests: g.rests} }
 
 // NoteLeft follows the end of a member. It forgets home's losses, which may come from waiting for a dead machine.
 func (g *Governor) NoteLeft() { *g = Governor{balance: max(g.balance, 0)} }
@@ -107,10 +99,9 @@ func (g *Governor) Recalls() bool {
 	return true
 }
 
-// Review ends a rest that is over. yields counts the program's calls of Gosched at home. While the rest
-// lasts, Review returns the time by which it must be called again, and whether also at the next idle
-// moment.
-func (g *Governor) Review(m Moment, yields int64) (again int64, whenIdle bool) {
+// Review ends a rest that is over. While the rest lasts, Review returns the time by which it must be called again, and
+// whether also at the next idle moment.
+func (g *Governor) Review(m Moment) (again int64, whenIdle bool) {
 	if !g.Rests() {
 		return 0, false
 	}
@@ -123,14 +114,9 @@ func (g *Governor) Review(m Moment, yields int64) (again int64, whenIdle bool) {
 		g.idleSince = m.Now
 	}
 
-	polls := g.yieldsAt != 0 && yields-g.yields > mostYields
-	if m.Now >= g.yieldsAt+timeSlice || g.yieldsAt == 0 {
-		g.yields, g.yieldsAt = yields, m.Now
-	}
-
 	switch {
-	case m.Now >= g.restUntil, polls, idle && m.Now >= g.idleSince+idleFor:
-		g.EndRest()
+	case m.Now >= g.restUntil, idle && m.Now >= g.idleSince+idleFor:
+		*g = Governor{bad: 1, rests: g.rests} // the members get another chance
 		return 0, false
 	case idle:
 		return g.idleSince + idleFor, false

@@ -9,7 +9,7 @@ import (
 func govern(g *Governor, lossOfJob func(job int) int64) (rested int64) {
 	const work = 2 * millisecond
 	for now, job := int64(1), 0; now < 10_000*millisecond; {
-		if again, _ := g.Review(Moment{Now: now}, 0); again != 0 {
+		if again, _ := g.Review(Moment{Now: now}); again != 0 {
 			rested += again - now
 			now = again
 			continue
@@ -67,15 +67,13 @@ func TestGovernor_ARestEnds(t *testing.T) {
 		name          string
 		contended     bool
 		first, second Moment
-		yields        int64
 		ends          bool
 	}{
-		{"not while home is busy", false, Moment{}, Moment{}, mostYields, false},
-		{"not at one idle moment", false, Moment{}, allIdle, 0, false},
-		{"when a processor stays idle", false, someIdle, someIdle, 0, true},
-		{"not when a contended lock leaves one idle", true, someIdle, someIdle, 0, false},
-		{"when all stay idle", true, allIdle, allIdle, 0, true},
-		{"when home polls", false, Moment{}, Moment{}, mostYields + 1, true},
+		{"not while home is busy", false, Moment{}, Moment{}, false},
+		{"not at one idle moment", false, Moment{}, allIdle, false},
+		{"when a processor stays idle", false, someIdle, someIdle, true},
+		{"not when a contended lock leaves one idle", true, someIdle, someIdle, false},
+		{"when all stay idle", true, allIdle, allIdle, true},
 	} {
 		var g Governor
 		for range badPeriods {
@@ -88,10 +86,10 @@ func TestGovernor_ARestEnds(t *testing.T) {
 		}
 
 		test.first.Now, test.second.Now = now, now+idleFor
-		if again, _ := g.Review(test.first, 0); again <= now || !g.Rests() {
+		if again, _ := g.Review(test.first); again <= now || !g.Rests() {
 			t.Fatalf("%s: no rest has begun, or nothing will end it", test.name)
 		}
-		if g.Review(test.second, test.yields); g.Rests() == test.ends {
+		if g.Review(test.second); g.Rests() == test.ends {
 			t.Errorf("%s: the rest goes on: %v", test.name, g.Rests())
 		}
 	}
@@ -127,7 +125,7 @@ func TestGovernor_RecallsAfterRestsInARow(t *testing.T) {
 		if g.Recalls() {
 			recalls = append(recalls, rest)
 		}
-		g.EndRest()
+		g.Review(Moment{Now: 1 << 60})
 	}
 	if want := []int{4, 7}; !slices.Equal(recalls, want) {
 		t.Errorf("the rests %v have recalled, want %v", recalls, want)

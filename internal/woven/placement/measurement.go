@@ -74,8 +74,7 @@ type Measurement struct {
 // canVote reports whether enough was seen of a probe.
 func (m Measurement) canVote() bool {
 	if m.Working && m.Worked < probation {
-		// By the end of its probation it may have worked enough for its synchronisations.
-		return m.Counted.Meetings+m.Counted.Calls >= probation/workPerSync
+		return false
 	}
 	return m.Worked > 0 || m.Done
 }

@@ -42,8 +42,7 @@ const (
 	longestWait = 500 * millisecond
 
 	// A goroutine waits for longer while a sibling keeps a processor busy and its own chance may still
-	// come: for the verdict to change, or for the site to earn the cost of sending it.
-	longestDoubt  = 150 * millisecond
+	// come: for a rest to end, or for the site to earn the cost of sending it.
 	longestSaving = 1000 * millisecond
 
 	// Once a site's goroutines travel, one waits for up to patienceShare times the work of a sibling.
@@ -110,18 +109,13 @@ type Moment struct {
 
 // A Placer places the goroutines of one process. Its zero value is ready to use.
 type Placer struct {
-	// Resting is set while spreading does not pay; see SetResting. rests counts how often it was set.
+	// Resting is set by the process while spreading does not pay. Then no goroutine leaves but for home, and those of
+	// spread sites.
 	Resting bool
-	rests   int
-
-	// RestIsOutdated is set if goroutines wait during a rest that are much longer than their site's earlier
-	// ones. The process passes that to Governor.EndRest. SetResting clears it.
-	RestIsOutdated bool
 
 	firstAt   int64 // the time of the first Place
 	movesFrom int64 // see NoteRecall
 	debt      int64 // the sum of the sites' debts
-	waited    int64 // see NoteWaiting
 	searched  int64 // the time of the searches after which nothing was sent
 
 	// waitingSites has each site with waiting goroutines once. A site whose last one was started by
@@ -143,21 +137,10 @@ type idleProcess struct {
 	processors int // at least 1
 }
 
-// SetResting begins or ends a rest. During one, no goroutine leaves but for home, and those of spread sites.
-func (pl *Placer) SetResting(resting bool) {
-	if resting && !pl.Resting {
-		pl.rests++
-	}
-	pl.Resting, pl.RestIsOutdated = resting, false
-}
-
 // Place starts a new goroutine, sends it away, or lets it wait for PlaceWaiting.
 func (pl *Placer) Place(p Process, s *Site, g Goroutine, here Situation) {
 	if pl.firstAt == 0 {
 		pl.firstAt = p.Now()
-	}
-	if s.Live == 0 && s.verdict.Stays() && p.Now()-s.startedAt > timeSlice {
-		s.forgetVerdict() // a new phase of the program may use the same statement for other work
 	}
 
 	switch {
@@ -258,22 +241,16 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 		live = s.judge()
 	}
 
-	// A library may run all its loops through one go statement. The loss of the short ones says nothing about
-	// a long one, which would start here for good before the rest is over.
-	if pl.Resting && len(pl.idle) > 0 && !s.AtHome && !s.verdict.Stays() && s.isOutgrownBy(live) {
-		pl.RestIsOutdated = true
-	}
-
 	// A guest does not travel on while there is room for it here.
 	guestHasRoom := m.SomeIdle && s.waiting[0].IsGuest()
-	mayShare, only := pl.mayShare(s, live)
+	mayShare := !pl.Resting && len(pl.idle) > 0 && !s.verdict.Stays()
 	if mayShare && !guestHasRoom && !s.AtHome {
 		// They may still prove chatty. Probes that get no processor must not hold them for ever.
 		if s.verdict == Undecided && m.Now-s.waitingSince < longestWait {
 			p.WakeAt(m.Now + probation/2)
 			return
 		}
-		pl.shareWithIdle(p, s, live, only)
+		pl.shareWithIdle(p, s, live)
 	}
 	if len(s.waiting) == 0 {
 		return
@@ -293,16 +270,14 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 // due returns how many waiting goroutines start here now, and after what time to look at the others.
 func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, lookAgain int64) {
 	// To start a sibling of a goroutine that keeps its processor busy gains nothing, and is final.
-	mayStillTravel := !m.SomeIdle && live.longest > 0 && (len(pl.idle) > 0 || s.trial.process != 0)
+	mayStillTravel := !m.SomeIdle && live.longest > 0 && len(pl.idle) > 0
 
 	switch {
 	case s.AtHome:
 		return len(s.waiting), 0
 	case mayStillTravel && (s.lacking != 0 || pl.Resting) && m.Now-s.startedAt < longestSaving:
 		return 0, timeSlice / 2
-	case mayStillTravel && s.verdict.Stays() && m.Now-s.waitingSince < longestDoubt:
-		return 0, min(live.longest+probation, timeSlice/2)
-	case s.verdict.Stays() && s.trial.process == 0:
+	case s.verdict.Stays():
 		// They start in batches, in case heavier ones follow. Those that block double each time.
 		return max(min(s.watched, floodSize), s.Live), probation
 	case !m.SomeIdle && live.longest > 0 && m.Now-s.startedAt < s.patience():
@@ -346,18 +321,15 @@ func (s *Site) overdue(now int64, processors int) int {
 }
 
 // shareWithIdle gives each idle process its part of the site's goroutines, by processors. A process
-// that gets any no longer counts as idle. Unless only is 0, no other process gets any, and that one few.
-func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting, only uint32) {
+// that gets any no longer counts as idle.
+func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting) {
 	goroutines := s.Live + len(s.waiting)
 	processors := p.Processors() + pl.IdleProcessors()
 
 	stillIdle := pl.idle[:0]
 	for _, idle := range pl.idle {
 		share := min(max(goroutines*idle.processors/processors, 1), mostGiven*idle.processors)
-		if only != 0 {
-			share = min(share, idle.processors)
-		}
-		if only != 0 && only != idle.number || !pl.give(p, s, live, idle.number, share) {
+		if !pl.give(p, s, live, idle.number, share) {
 			stillIdle = append(stillIdle, idle)
 		}
 	}

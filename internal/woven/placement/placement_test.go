@@ -57,19 +57,6 @@ func TestPlace_TheFirstOfASpreadSiteTravels(t *testing.T) {
 	wantPlaces(t, p, "here:0 2:4")
 }
 
-func TestPlace_ANewPhaseForgetsTheVerdict(t *testing.T) {
-	for pause, want := range map[int64]string{timeSlice: "here:12", timeSlice + 1: "here:10"} {
-		p, s := newProcess(2), new(Site)
-		for range p.launch(s, 8, chatty) {
-			p.Finished(p, s, 0, false)
-		}
-
-		p.now += pause
-		p.launch(s, 4, heavy)
-		wantPlaces(t, p, want)
-	}
-}
-
 func TestFinished_StartsTheOldestThatWaits(t *testing.T) {
 	p, s := newProcess(1), new(Site)
 	launched := p.launch(s, 3, heavy)
@@ -140,35 +127,6 @@ func TestPlaceWaiting_ChattyOnesStay(t *testing.T) {
 	}
 }
 
-func TestPlaceWaiting_TinyOnesDoNotKeepHeavyOnesAtHome(t *testing.T) {
-	p, s := newProcess(1), new(Site)
-	p.NoteIdle(2, 1)
-	launched := p.launch(s, 30, goroutine{})
-	for _, g := range launched[:10] {
-		g.measurement = tiny.measurement
-		p.Finished(p, s, microsecond, false)
-	}
-
-	for range 3 {
-		launched[10].work(probation/2, 0)
-		p.after(probation/2, Moment{})
-	}
-	wantPlaces(t, p, "here:11 2:10")
-}
-
-func TestPlaceWaiting_ABusyStartIsForgotten(t *testing.T) {
-	p := newProcess(1)
-	p.NoteIdle(2, 1)
-	first := p.launch(new(Site), 2, goroutine{})[0]
-	first.measurement.Counted.Meetings = 100_000
-
-	for range 6 {
-		first.work(timeSlice/2, 0)
-		p.after(timeSlice/2, Moment{})
-	}
-	wantPlaces(t, p, "here:1 2:1")
-}
-
 func TestPlaceWaiting_GuestsGoHomeInARest(t *testing.T) {
 	p, guest := newProcess(1), heavy
 	guest.guest = true
@@ -176,23 +134,9 @@ func TestPlaceWaiting_GuestsGoHomeInARest(t *testing.T) {
 	p.launch(new(Site), 5, guest)
 	p.launch(new(Site), 5, heavy)
 
-	p.SetResting(true)
+	p.Resting = true
 	p.after(probation, Moment{})
 	wantPlaces(t, p, "here:2 1:4")
-}
-
-func TestPlaceWaiting_ALongLoopEndsTheRestThatShortOnesHaveCaused(t *testing.T) {
-	for work, want := range map[int64]bool{timeSlice: false, 20 * timeSlice: true} {
-		p, s := newProcess(1), &Site{watched: probeEvery, account: account{travels: true, typical: timeSlice, spent: 5 * timeSlice}}
-		p.NoteIdle(2, 1)
-		p.SetResting(true)
-
-		p.launch(s, 2, goroutine{})[0].work(work, 0)
-		p.after(work, Moment{AtHome: true})
-		if wantPlaces(t, p, "here:1"); p.RestIsOutdated != want {
-			t.Errorf("after %d ns of work, RestIsOutdated is %v", work, p.RestIsOutdated)
-		}
-	}
 }
 
 func TestPlaceWaiting_GuestsWithCostlyResultsGoHomeAndStay(t *testing.T) {
@@ -306,7 +250,7 @@ func TestPlacer_PlacesEachGoroutineOnce(t *testing.T) {
 	for range 300 {
 		p := newProcess(1 + random.IntN(3))
 		p.Others = []uint32{2, 3}
-		sites := []*Site{{}, {FewLocks: true}, {Spread: true}, {AtHome: true}}
+		sites := []*Site{{}, {Nested: true}, {Spread: true}, {AtHome: true}}
 
 		finished := 0
 		for range 100 {
@@ -314,7 +258,7 @@ func TestPlacer_PlacesEachGoroutineOnce(t *testing.T) {
 			case 0:
 				model := []goroutine{heavy, heavy, chatty, tiny, {}}[random.IntN(5)]
 				if random.IntN(3) == 0 {
-					model.work(firstTrial, random.Int64N(2)*1e6)
+					model.work(50*millisecond, random.Int64N(2)*1e6)
 				}
 				model.cost = random.Int64N(2) * random.Int64N(4*firstFund)
 				model.sleeps, model.guest, model.anchored = random.IntN(4) == 0, random.IntN(4) == 0, random.IntN(30) == 0
@@ -331,7 +275,7 @@ func TestPlacer_PlacesEachGoroutineOnce(t *testing.T) {
 				p.after(random.Int64N(timeSlice), Moment{SomeIdle: idleness > 0, AllIdle: idleness > 1})
 			case 4:
 				p.Leaving = p.Leaving || random.IntN(100) == 0
-				p.SetResting(random.IntN(4) == 0)
+				p.Resting = random.IntN(4) == 0
 			}
 			checkSites(t, p, sites, finished)
 		}

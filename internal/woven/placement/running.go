@@ -10,7 +10,7 @@ func (pl *Placer) Resume(p Process, s *Site, g Goroutine) {
 }
 
 // NoteDisplaced records a goroutine that is here only because its member is gone. One goroutine of the site may then leave
-// although its probes use many locks or files. An inspection or a trial has cleared those before, and both need a
+// although its probes use many locks or files. An inspection has cleared those before, and needs a
 // goroutine that has not begun.
 func (s *Site) NoteDisplaced() { s.displaced++ }
 

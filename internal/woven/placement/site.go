@@ -14,7 +14,7 @@ const (
 )
 
 // A Site is the state of one go statement in one process. Its zero value is ready to use. The
-// process sets AtHome, Spread, Searched, FewLocks, Nested and ReturnsGuests; AtHome and Searched are never cleared.
+// process sets AtHome, Spread, Searched, Nested and ReturnsGuests; AtHome and Searched are never cleared.
 type Site struct {
 	AtHome bool // its goroutines stay in the process that starts them; this overrides Spread
 	Spread bool // its goroutines go to all processes in turn, unmeasured
@@ -22,9 +22,6 @@ type Site struct {
 	// Searched is set once a goroutine was searched for anchors before it travelled, here or in the
 	// process that it came from.
 	Searched bool
-
-	// FewLocks is set if its probes use the same few locks and atomic words again and again.
-	FewLocks bool
 
 	// Nested is set if its latest goroutine is the helper of a job: see RunsJobs.
 	Nested bool
@@ -52,7 +49,7 @@ type Site struct {
 	startedAt   int64 // of lastStarted
 
 	arrived int // the calls of SkipsWatching
-	started int // since the verdict was last forgotten, with those that were not watched
+	started int // with those that were not watched
 	begun   int // started, when lastStarted was last seen to have begun
 	watched int // the part of started that went through the Placer
 
@@ -128,12 +125,6 @@ func (s *Site) noteBegun() {
 	if s.lastStarted != nil && s.lastStarted.HasBegun() {
 		s.begun = s.started
 	}
-}
-
-func (s *Site) forgetVerdict() {
-	s.verdict = Undecided
-	s.probes = [probeCount]probe{}
-	s.started, s.begun, s.watched = 0, 0, 0
 }
 
 // next takes the goroutine that has waited longest.

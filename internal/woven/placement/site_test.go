@@ -30,7 +30,6 @@ func TestSite_Judge(t *testing.T) {
 		{"long enough", []goroutine{ended(workPerSync)}, Undecided, Heavy},
 		{"one heavy outweighs several tiny", []goroutine{tiny, tiny, heavy, tiny}, Short, Heavy},
 		{"on probation", []goroutine{working(Counts{Work: probation - 1, Meetings: 9})}, Undecided, Undecided},
-		{"probation cannot save it", []goroutine{working(Counts{Work: probation - 1, Meetings: 10})}, Undecided, Meeting},
 		{"past probation", []goroutine{working(Counts{Work: probation, Meetings: 10})}, Undecided, Heavy},
 		{"waits for a partner", []goroutine{chatty}, Undecided, Meeting},
 		{"much work in small pieces", []goroutine{having(Counts{Work: 5 * millisecond, Meetings: 51})}, Heavy, Meeting},
@@ -44,6 +43,17 @@ func TestSite_Judge(t *testing.T) {
 		}
 		if s.judge(); s.verdict != test.want {
 			t.Errorf("%s: the verdict is %d, want %d", test.name, s.verdict, test.want)
+		}
+	}
+}
+
+func TestSite_ForgetsABusyStart(t *testing.T) {
+	p, s := newProcess(1), new(Site)
+	worker := p.launch(s, 1, having(Counts{Meetings: 100_000}))[0]
+	for _, want := range []Verdict{Meeting, Heavy} {
+		worker.work(recently, 0)
+		if s.judge(); s.verdict != want {
+			t.Errorf("after %d ns the verdict is %d, want %d", worker.measurement.Worked, s.verdict, want)
 		}
 	}
 }

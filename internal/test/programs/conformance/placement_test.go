@@ -151,7 +151,7 @@ func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
 	r.wantStdout("false\n")
 }
 
-// Two workers that contend for one lock get a trial in two processes. Then they take turns.
+// Two workers in two processes take turns once they contend for one lock.
 func TestPlacement_ContendersTakeTurns(t *testing.T) {
 	r := runGain(t, *from, "one lock", "persist")
 	r.wantStdout("true\n")

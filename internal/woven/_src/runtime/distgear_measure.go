@@ -28,9 +28,6 @@ const (
 	dgBytesPerCall = 64 << 10
 )
 
-// DGYields counts the calls of Gosched.
-var DGYields int64
-
 // A dgMeasurement is a part of DGTask. The upper half sets the exported fields before the goroutine begins.
 type dgMeasurement struct {
 	Timed   bool
@@ -236,7 +233,6 @@ func dgScheduled(gp *g) {
 //go:nosplit
 func dgYield() {
 	if gp := getg(); !gp.dg.inside && gp.m.curg == gp && DGProcess == 1 {
-		DGYields++
 		if task := gp.dg.probe; task != nil && task.Probe != nil {
 			task.Probe.Syncs[DGMeeting].Count++
 		}

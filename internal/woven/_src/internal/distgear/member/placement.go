@@ -188,7 +188,7 @@ func (placementHost) Inspect(g placement.Goroutine, budget int64) (searchTime in
 	search.thorough = true
 	complete := search.find(t.run)
 
-	s.privateLocks, s.FewLocks = s.sampleLocks(func(address uintptr) bool { return complete && !search.reaches(address) })
+	s.privateLocks = s.sampleLocks(func(address uintptr) bool { return complete && !search.reaches(address) })
 	s.privateFiles = complete && !search.sawFile
 	return search.SearchTime()
 }
@@ -200,7 +200,7 @@ func (s *site) inspectRunning() {
 		return
 	}
 
-	private, _ := s.sampleLocks(func(address uintptr) bool {
+	private := s.sampleLocks(func(address uintptr) bool {
 		start, index, _ := runtime.DGDescribeAddress(address)
 		if start == 0 {
 			return image.VariableAt(image.Pointer(uint64(address))) == nil
@@ -210,22 +210,19 @@ func (s *site) inspectRunning() {
 	s.privateLocks = max(s.privateLocks, private)
 }
 
-// sampleLocks returns values for privateLocks and FewLocks. The latest samples of each probe stand for all its uses of locks.
-func (s *site) sampleLocks(isPrivate func(address uintptr) bool) (private int64, areFew bool) {
-	var samples int64
-	words := map[uintptr]bool{}
+// sampleLocks returns a value for privateLocks. The latest samples of each probe stand for all its uses of locks.
+func (s *site) sampleLocks(isPrivate func(address uintptr) bool) int64 {
+	var private, samples int64
 	s.EachProbe(func(g placement.Goroutine) {
 		for _, sample := range g.(*task).Probe.Syncs[runtime.DGLocking].Samples() {
 			samples++
 			if isPrivate(sample.Address) {
 				private++
-			} else {
-				words[sample.Address] = true
 			}
 		}
 	})
 
-	return private * runtime.DGSampleCount / max(samples, 1), 2*int64(len(words)) <= samples
+	return private * runtime.DGSampleCount / max(samples, 1)
 }
 
 // noteIdle records that a process with so many processors asks for goroutines, or with 0 that it no

@@ -43,11 +43,8 @@ func weighWork(s *site, work int64) {
 
 // reviewRest is a part of home's service on the link's goroutine.
 func reviewRest(m moment) {
-	if placer.RestIsOutdated {
-		resting.governor.EndRest()
-	}
 	at := placement.Moment{Now: m.now, SomeIdle: m.someIdle, AllIdle: m.allIdle}
-	again, whenIdle := resting.governor.Review(at, runtime.DGYields)
+	again, whenIdle := resting.governor.Review(at)
 	if again != 0 {
 		wakeAt(again)
 		if whenIdle {
@@ -104,7 +101,7 @@ func setResting(rests bool) {
 		restartVacancy()
 	}
 
-	placer.SetResting(rests)
+	placer.Resting = rests
 	if !rests {
 		for _, semaphore := range resting.sleepers {
 			runtime.DGUnpark(semaphore)
@@ -192,13 +189,7 @@ func countWordWaits(delta int) {
 	// Home weighs its waits against the work of members, which a busy machine slows down. So it counts them at their pace.
 	lost := resting.waits.Count(delta, runtime.DGNow(), runtime.DGIdleTime())
 	if atHome {
-		lost = lost * resting.paceOfMembers / fullPace
-	} else {
-		lost = runtime.DGWorkIn(lost)
-	}
-	placer.NoteWaiting(lost)
-	if atHome {
-		resting.governor.NoteWaiting(lost)
+		resting.governor.NoteWaiting(lost * resting.paceOfMembers / fullPace)
 	}
 }
 

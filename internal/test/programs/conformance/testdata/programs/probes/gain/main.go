@@ -98,7 +98,7 @@ func passOnTrees() {
 	fmt.Println(len(results))
 }
 
-// contend runs two workers that add to one tally, and reports whether the sum is right. To persist here means to go
+// contend runs two workers that compute and then add to one tally, and reports whether the sum is right. To persist here means to go
 // on until workers in a member have paused twice, as they do in a rest.
 func contend() bool {
 	const additions, stretch, shortestRest = 20_000_000, 1000, 50 * time.Millisecond
@@ -106,6 +106,7 @@ func contend() bool {
 	var workers, pauses atomic.Int64
 	common := newTally()
 	runUntil(func() bool { return pauses.Load() >= 2 }, 2, func(int) {
+		compute(long/16, func() {})
 		paused, inMember := int64(0), os.Getpid() != home
 		for range additions / stretch {
 			began := time.Now()
