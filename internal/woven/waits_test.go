@@ -25,8 +25,8 @@ var briefWaits = strings.Fields(
 		`member.upperHalf.Join copies.(*joinState).join ` +
 
 		// Only home and its members have these.
-		`member.(*task).startAgainIn member.restIfTold member.(*pagingGate).await member.(*lendingState).askHome
-		member.(*storeRead).wait member.FinishProfile member.AskHome member.askMember member.BeforeClosingStream
+		`member.(*task).startAgainIn member.restIfTold paging.(*pagingGate).await paging.(*lendingState).askHome
+		paging.(*storeRead).wait member.FinishProfile member.AskHome member.askMember member.BeforeClosingStream
 		member.(*token).awaitBursts member.borrowFile member.(*writeBook).confirm member.(*LentFile).endLoans member.(*creationBook).askHome
 		member.(*selection).awaitServed member.awaitChangeAtHome member.(*task).dismissRelatives`)
 

@@ -179,6 +179,7 @@ var table = []struct {
 	{"runtime.*", Row{NoSettings: true}},
 	{"internal/distgear/member.*", Row{NoSettings: true}},
 	{"internal/distgear/copies.*", Row{NoSettings: true}},
+	{"internal/distgear/paging.*", Row{NoSettings: true}},
 	{"os.*", Row{NoSettings: true}},
 	{"internal/poll.*", Row{NoSettings: true}},
 	{"context.*", Row{NoSettings: true}},

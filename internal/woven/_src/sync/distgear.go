@@ -5,6 +5,7 @@ package sync
 
 import (
 	_ "internal/distgear/copies" // nearly every program imports sync, and gets the whole upper half by it
+	_ "internal/distgear/paging"
 	"runtime"
 	"unsafe"
 )

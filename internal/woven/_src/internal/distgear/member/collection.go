@@ -17,7 +17,7 @@ const overhead = 128
 // The stages of a collection, in their order. The process goes on working in all of them.
 const (
 	notCollecting   = iota
-	awaitingMembers // to give back the entries of paged maps: see paged_gate.go
+	awaitingMembers // to give back the entries of paged maps: see paging/gate.go
 	announced       // the hub is to confirm that it notes what it names
 	surveying       // until a commit has the result
 	dropping        // the hub is to say which objects the process no longer holds
@@ -67,7 +67,7 @@ func (upperHalf) Collect() {
 	lock()
 	defer unlock()
 
-	paging.side.beforeRequestedCollection()
+	Paging.BeforeRequestedCollection()
 	if table.hasVariables {
 		beginNote(ofCollection, collectionWanted)
 		endNoteToAll(&draft.channels)
@@ -96,7 +96,7 @@ func (c *collectionState) isDue(now int64) bool {
 		return true
 	case !table.hasVariables:
 		return false // no goroutine has travelled, so nothing is shared
-	case paging.side.needsCollection():
+	case Paging.NeedsCollection(c.pace.Growth()):
 		return true
 	}
 
@@ -110,7 +110,7 @@ func (c *collectionState) isDue(now int64) bool {
 
 // advance is a part of service.
 func (c *collectionState) advance(now int64) {
-	if eviction.underWay {
+	if Paging.IsEvicting() {
 		return // it needs the residents, and calls service when it has ended
 	}
 
@@ -119,7 +119,9 @@ func (c *collectionState) advance(now int64) {
 		c.next.requested, c.next.recalled, c.hasShed = false, false, false
 		c.lastFreed, c.bytesOfLast = 0, 0
 		c.pace.Begin(now)
-		paging.side.beginCollection()
+		if awaitsMembers := Paging.BeginCollection(c.present.requested); awaitsMembers {
+			c.awaited = append(c.awaited, peers.ready...)
+		}
 	}
 	if c.stage == awaitingMembers && len(c.awaited) == 0 {
 		c.stage = announced
@@ -135,7 +137,7 @@ func (c *collectionState) endDrop(wasOfUse bool) {
 	if !wasOfUse {
 		c.next.requested, c.next.recalled = true, c.next.recalled || c.present.recalled
 		c.present.recalled = false
-	} else if gate.hidden {
+	} else if Paging.IsHidden() {
 		c.stage = reclaiming
 	}
 	c.endIfAnswered()
@@ -183,7 +185,7 @@ func (c *collectionState) endIfAnswered() {
 	live, _ := runtime.DGCollectorState()
 	c.pace.Freed(int64(c.bytesOfLast+overhead*c.lastFreed), live)
 
-	paging.side.endCollection()
+	endPagedCollection()
 	serviceNow()
 }
 
@@ -196,8 +198,8 @@ func traceCollection(verb string, objects int, since int64) {
 	writeTrace(verb + " " + lite.Decimal(objects) + " shared objects in " + lite.Decimal(took) + " us cpu")
 }
 
-// tracePause adds such a line for a time in which operations on paged maps had to wait.
-func tracePause(reason string, since int64) {
+// TracePause adds such a line for a time in which operations on paged maps had to wait.
+func TracePause(reason string, since int64) {
 	if runtime.DGTracesCollector() {
 		writeTrace("paused paged maps for " + lite.Decimal(int(runtime.DGNow()-since)/microsecond) + " us to " + reason)
 	}

@@ -17,7 +17,7 @@ func greet(member uint32) {
 	for _, text := range settings.text {
 		w.Text(text)
 	}
-	encodePagingSettings(&w)
+	Paging.EncodeSettings(&w)
 	encodePathSettings(&w)
 	encodeMachineSettings(&w)
 	peers.encodeLabels(&w)
@@ -37,7 +37,7 @@ func applyGreeting(body []byte) {
 	r := protocol.Reader{Rest: body}
 	r.Uint() // the features, which adoptFeatures has read
 	settings.configure(r.Text(), r.Text(), r.Text(), r.Text())
-	configurePaging(pagingInMember{}, r.Text(), r.Uint())
+	Paging.DecodeSettings(&r)
 	configurePaths(r.Text(), r.Text(), r.Text())
 	configureMachines(&r)
 	peers.decodeLabels(&r)

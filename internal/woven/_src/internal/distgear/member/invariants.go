@@ -3,7 +3,7 @@ package member
 // This file is the part of the verify mode that checks the runtime's own state. The invariants stand
 // above the types token, channel, rendezvous, waiter and selection. Most of them say that nothing
 // is forgotten, so a fault that would hang the program ends it with a message instead.
-// paged_invariants.go has the checks of paged maps, and survival_invariants.go those of families and steps.
+// paging/invariants.go has the checks of paged maps, and survival_invariants.go those of families and steps.
 
 import (
 	"internal/distgear/lite"

@@ -49,7 +49,7 @@ type layout struct {
 	hasOwnState  bool // a descriptor, a timer or a connection does, which a process cannot make again from a copy
 	hasClient    bool // a client does, whose private fields only home has: see clients.go
 	isWeakHandle bool // an object of this type is what a weak pointer leads to
-	isOfRuntime  bool // this package declares the type
+	isOfRuntime  bool // this package or package paging declares the type
 	isType       bool // it begins with the description of a type
 
 	// anchor says what the type is, if a goroutine that uses it is to stay in its process. An
@@ -137,7 +137,7 @@ func newLayout(t *abi.Type) *layout {
 		l.anchor, l.immovable = reflectAnchor, true
 	}
 	l.isWeakHandle = name == "runtime.weakHandleBox" || name == "internal/runtime/atomic.Uintptr"
-	l.isOfRuntime = stringslite.HasPrefix(name, "internal/distgear/member.")
+	l.isOfRuntime = stringslite.HasPrefix(name, "internal/distgear/member.") || stringslite.HasPrefix(name, "internal/distgear/paging.")
 	l.hasFile = l.hasFile || name == "internal/poll.FD"
 	l.hasClient = l.hasClient || isClient(name)
 	l.hasOwnState = l.hasOwnState || l.hasFile || name == "runtime.timeTimer"

@@ -116,7 +116,7 @@ func (l *hubLink) receive() (readAll bool) {
 
 		// Answers of the store are outside the hub's one order, so the hub does not count them.
 		if m.Kind == protocol.Store {
-			store.handleAnswer(&m)
+			Paging.HandleAnswer(&m)
 			continue
 		}
 		l.received++

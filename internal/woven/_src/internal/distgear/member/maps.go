@@ -144,7 +144,7 @@ func (upperHalf) EndMapChange() {
 		runtime.DGCopy(a.typ.Elem, a.logged, a.element, 1)
 		a.typ = nil
 	}
-	endPagedAssignment()
+	Paging.EndAssignment()
 	unlock()
 }
 
@@ -154,7 +154,7 @@ func (b *mapBook) encode() {
 		m.encodeLog()
 	}
 	b.changed = b.changed[:0]
-	lending.encode()
+	Paging.Encode()
 }
 
 // encodeLog empties the map's log into the draft.
@@ -182,7 +182,7 @@ func (m *sharedMap) encodeAll() {
 
 func (nativeForm) EncodeMap(o *Object, _ bool, deleted, assigned *maps.Map) {
 	if assigned.DGIsPaged() {
-		encodeNews(assigned) // its entries stay at home
+		Paging.EncodeNews(assigned) // its entries stay at home
 		return
 	}
 

@@ -105,7 +105,7 @@
 //   - abandoned_channels.go: finding the goroutines that wait for one of a dead copy
 //   - graft.go: letting an object of the copy's start take the place of a stored one
 //
-// Paged maps are in paged*.go; begin with paged.go. paged_sides.go has what differs between home and a member.
+// Paged maps are in package paging, behind boundary_paging.go.
 //
 // The program's surroundings:
 //

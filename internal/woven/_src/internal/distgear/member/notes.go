@@ -111,7 +111,9 @@ func applyNote(from uint32, body []byte) {
 		case ofServing:
 			applyServing(from, r)
 		case ofPaging:
-			lending.applyNote(from, r)
+			if isRecall := Paging.ApplyNote(from, r); isRecall {
+				collection.next.recalled = true
+			}
 		case ofCollection:
 			collection.applyNote(from, r.Byte())
 		case ofFarewell:

@@ -19,7 +19,7 @@ func (homeRole) configure() {
 	atHome = true
 	modes := runtime.DGSetting(protocol.EnvModes)
 	settings.configure(modes, runtime.DGSetting(protocol.EnvHome), runtime.DGSetting(protocol.EnvSpread), runtime.DGSetting(protocol.EnvRepeat))
-	configurePagingAtHome()
+	Paging.ConfigureAtHome()
 	lazyArrays.askFor(lazyAtHome)
 	rememberUmask()
 	watchForUnusedMembers(modes)
@@ -71,7 +71,8 @@ func (homeRole) handleLeft(member uint32) {
 
 func (homeRole) serve(m moment, onLink bool) {
 	if onLink {
-		servePaging(m.now)
+		usage.reportIfDue(m.now)
+		Paging.Serve(m.now)
 	}
 	collection.advance(m.now)
 
@@ -106,10 +107,7 @@ func (homeRole) serve(m moment, onLink bool) {
 	}
 }
 
-func (homeRole) check() {
-	checkPaging()
-	require(len(lending.waiting) == 0, "home waits for an answer about a paged map")
-}
+func (homeRole) check() { checkPaging() }
 
 func (homeRole) adviceOnMisplaced(*task) string { return adviceOnMaker }
 

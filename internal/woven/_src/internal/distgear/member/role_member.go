@@ -87,10 +87,7 @@ func (memberRole) serve(m moment, onLink bool) {
 	}
 }
 
-func (memberRole) check() {
-	checkPaging()
-	checkBorrowing()
-}
+func (memberRole) check() { checkPaging() }
 
 // exit has the hub end the program. The program's exit code is home's, so the member has none to report.
 func (memberRole) exit(code int, text string) {

@@ -162,7 +162,7 @@ func hasWork() bool {
 	switch {
 	case schedule.now, schedule.commitAt != 0:
 		return true // it has something to send
-	case !link.inbox.Empty(), store.isBusy():
+	case !link.inbox.Empty(), Paging.AwaitsStore():
 		return true // a message has arrived, or an answer that the hub does not count is on its way
 	case bursts.hasDeadline():
 		return true // another goroutine may wait for its end

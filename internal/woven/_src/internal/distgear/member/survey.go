@@ -44,9 +44,9 @@ func (s *surveyState) run() {
 		write()
 	}
 
-	kept := gate.hideResidents()
+	kept := hideResidents()
 	s.prepare()
-	runtime.DGBeginSurvey((*unsafe.Pointer)(unsafe.Pointer(&s.hidden)), uintptr(unsafe.Pointer(&s.records[0])), s.reached, gate.hidden)
+	runtime.DGBeginSurvey((*unsafe.Pointer)(unsafe.Pointer(&s.hidden)), uintptr(unsafe.Pointer(&s.records[0])), s.reached, Paging.IsHidden())
 	release()
 	runtime.GC()
 	lock()
@@ -125,7 +125,7 @@ func (s *surveyState) encodeDrop() {
 
 	w.Byte(protocol.RecordDrop)
 	switch {
-	case gate.hidden:
+	case Paging.IsHidden():
 		w.Byte(protocol.DropReclaiming)
 	case c.present.requested:
 		w.Byte(protocol.DropUrgent)
@@ -158,12 +158,12 @@ func (o *object) mustBeKept() bool {
 	switch {
 	case runtime.DGHasFinalizer(o.address):
 		return true
-	case gate.hidden, settings.race && atHome:
+	case Paging.IsHidden(), settings.race && atHome:
 		return true // an entry of a paged map may lead to it, or home remembers who has written to it
 	case runtime.DGMayBeExposed(o.address) && !collection.present.recalled:
 		return true // but not after a recall: home could never evict a value that a member keeps
 	case o.kind == mapObject:
-		return paging.side.keeps((*maps.Map)(o.address))
+		return Paging.Keeps((*maps.Map)(o.address))
 	case o.kind == memoryObject:
 		return o.layout.hasOwnState || o.layout.hasClient && (atHome || HasLocalFolders && o.madeHere())
 	}

@@ -18,8 +18,8 @@ func (u untraced[T]) get() *T { return *(**T)(unsafe.Pointer(&u)) }
 // holdings keeps records alive, and with them the shared objects. A survey hides it from the collector.
 type holdings struct {
 	objects   []*object
-	tokens    []*token   // of words
-	residents *residents // during a survey that reclaims
+	tokens    []*token       // of words
+	residents unsafe.Pointer // of package paging, during a survey that reclaims
 }
 
 // objectTable has every reference to shared objects that does not mean that the program reaches them. All
@@ -169,7 +169,7 @@ func (t *objectTable) freeBatch(ids []uint64) {
 		o.forgetWrites()
 		o.unshare()
 		o.id = 0
-		paging.side.letGo(o)
+		Paging.LetGo(o)
 	}
 }
 

@@ -48,7 +48,7 @@ func (u *updateState) conclude(from uint32, records []byte) {
 	u.reader.Rest = nil // the records of a greeting lie in the inbox
 
 	// All changes are in place, so goroutines that read without the lock may go on.
-	paging.side.markFilled()
+	Paging.EndUpdate()
 	releases.wakeAll()
 }
 

@@ -13,8 +13,8 @@ const reportEvery = 1000 * millisecond
 
 // A usageReporter is used at home only. It never sends the same report twice in a row.
 type usageReporter struct {
-	latest     protocol.Usage // Faults is counted where they happen; next fills in the rest
-	reported   string         // the Body of the last report
+	latest     protocol.Usage
+	reported   string // the Body of the last report
 	reportedAt int64
 }
 
@@ -36,10 +36,7 @@ func (u *usageReporter) reportIfDue(now int64) {
 // next returns nil if nothing has changed since the last report.
 func (u *usageReporter) next(now int64) *protocol.Message {
 	collection.fillUsage(&u.latest)
-	if !gate.hidden { // otherwise the last numbers stand
-		u.latest.PagedMaps = uint64(len(resident.maps))
-		u.latest.Resident, u.latest.Evicted = countEntries()
-	}
+	Paging.FillUsage(&u.latest)
 
 	body := u.latest.Append(nil)
 	if settings.progress {
@@ -85,12 +82,4 @@ func (u *usageReporter) reportAtEnd() {
 	if report := u.next(runtime.DGNow()); report != nil {
 		runtime.DGWriteLink(report.Append(nil))
 	}
-}
-
-func countEntries() (inMemory, evicted uint64) {
-	for _, r := range resident.maps {
-		inMemory += uint64(r.count)
-		evicted += r.evicted
-	}
-	return inMemory, evicted
 }

@@ -1,6 +1,6 @@
 package maps
 
-// This file passes the lookups and ranges of paged maps to internal/distgear/member. Of a paged
+// This file passes the lookups and ranges of paged maps to internal/distgear/paging. Of a paged
 // Map only the length counts, which compiled code reads, and dirPtr, which leads to a DGPaged.
 
 import (

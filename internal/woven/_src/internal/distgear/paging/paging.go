@@ -1,7 +1,5 @@
-package member
-
-// The files paged*.go keep the entries of large maps on the hub's disk. This one takes the program's
-// operations on them.
+// Package paging keeps the entries of large maps on the hub's disk. Package member calls it through member.Pager, and its
+// lock is the one meant here. This file takes the program's operations on the maps.
 //
 // Home owns every paged map. An entry is resident there or evicted, and a resident one overrides
 // what the store has. Its value is ordinary memory, private until another process asks for it. So
@@ -12,14 +10,27 @@ package member
 // and ranges overlap each other, and they do change what is resident.
 //
 // Whatever waits for the store or for home releases the lock, and its comment says so. Meanwhile other
-// goroutines may load entries, so a function looks for its key again afterwards. paged_gate.go says
+// goroutines may load entries, so a function looks for its key again afterwards. gate.go says
 // what cannot happen meanwhile.
 //
 // The obvious design, stand-ins in the slots of Go's own map, keeps every key in every process.
+//
+// # Files
+//
+//   - process.go: what package member asks of this one
+//   - choice.go, sides.go: which maps are paged; what differs between home and a member
+//   - home.go, range.go, lending.go: operations at home; ranges; the operations of members
+//   - resident.go, keys.go: the entries in memory
+//   - gate.go, invariants.go: keeping operations, evictions and collections apart
+//   - evict.go, partition.go, record.go, format.go: writing entries to the store
+//   - load.go, ahead.go: reading them back
+//   - store.go, sweep.go: the messages of the store; freeing its garbage
+package paging
 
 import (
 	"internal/distgear/keyfilter"
 	"internal/distgear/lite"
+	"internal/distgear/member"
 	"internal/runtime/atomic"
 	"internal/runtime/maps"
 	"runtime"
@@ -54,7 +65,7 @@ type pagedMap struct {
 	news mapNews // in a member only while it reports that it has made the map a paged one
 }
 
-// pager receives the calls of package runtime.
+// pager receives the calls of packages runtime and member.
 type pager struct{}
 
 func pagedOf(header *maps.Map) *pagedMap { return (*pagedMap)(header.DGState()) }
@@ -62,7 +73,7 @@ func pagedOf(header *maps.Map) *pagedMap { return (*pagedMap)(header.DGState()) 
 // beginPaging makes an ordinary map a paged one.
 func beginPaging(t *runtime.DGMapType, header *maps.Map) {
 	m := &pagedMap{typ: t, keyCodec: newKeyCodec(t.Key)}
-	paging.side.takeEntries(m, header)
+	settings.side.takeEntries(m, header)
 
 	lite.EachEntry(t, header, func(_, element unsafe.Pointer) {
 		*(*unsafe.Pointer)(element) = nil // a range under way keeps the old table, which must not keep the value
@@ -100,9 +111,9 @@ func lookUp(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
 
 // fetchEntry returns the entry of an encoded key, or nil. The caller does not hold the lock.
 func fetchEntry(header *maps.Map, key string) *entry {
-	lock()
-	defer unlock()
-	return paging.side.get(header, key)
+	member.Lock()
+	defer member.Unlock()
+	return settings.side.get(header, key)
 }
 
 // pagedAssignment is the one under way in a member. Compiled code stores its value.
@@ -111,12 +122,12 @@ var pagedAssignment *request
 // Assign returns the place in which the caller stores the value, before it calls EndMapChange.
 // It may release the lock.
 func (pager) Assign(header *maps.Map, key unsafe.Pointer) unsafe.Pointer {
-	return paging.side.assign(header, pagedOf(header).encodeKey(key))
+	return settings.side.assign(header, pagedOf(header).encodeKey(key))
 }
 
-// endPagedAssignment sends a member's assignment to home, now that it has its value, and waits for the
+// EndAssignment sends a member's assignment to home, now that it has its value, and waits for the
 // answer. It may release the lock.
-func endPagedAssignment() {
+func (pager) EndAssignment() {
 	if q := pagedAssignment; q != nil {
 		pagedAssignment = nil
 		lending.askHome(q)
@@ -125,43 +136,43 @@ func endPagedAssignment() {
 
 // Delete deletes a key. It may release the lock.
 func (pager) Delete(header *maps.Map, key unsafe.Pointer) {
-	paging.side.remove(header, pagedOf(header).encodeKey(key))
+	settings.side.remove(header, pagedOf(header).encodeKey(key))
 }
 
 // Clear deletes all keys. It may release the lock.
-func (pager) Clear(header *maps.Map) { paging.side.clear(header) }
+func (pager) Clear(header *maps.Map) { settings.side.clear(header) }
 
 // Clone returns a paged map with the same entries. The caller does not hold the lock.
 func (pager) Clone(header *maps.Map) *maps.Map {
 	t, clone := pagedOf(header).typ, maps.NewEmptyMap()
 	runtime.DGTagMap(t, clone)
-	AtHome(func() { copyEntries(clone, header) })
+	member.AtHome(func() { copyEntries(clone, header) })
 	return clone
 }
 
 // copyEntries pages an empty map and fills it from another. It runs at home, without the lock, like a
 // loop of the program. So evictions go on, and the maps may be larger than the memory.
 func copyEntries(empty, from *maps.Map) {
-	lock()
+	member.Lock()
 	beginPaging(pagedOf(from).typ, empty)
 	lending.noteNews(empty)
-	unlock()
+	member.Unlock()
 
 	for c := new(cursor); ; {
 		e := c.next(from)
 		if e == nil {
 			return
 		}
-		lock()
+		member.Lock()
 		assignEntry(empty, e.key).value = e.value
-		unlock()
+		member.Unlock()
 	}
 }
 
 // FillHollow returns when the hollow object that p points into has its content. The caller does not hold
 // the lock.
-func (upperHalf) FillHollow(p unsafe.Pointer) {
-	lock()
-	defer unlock()
-	paging.side.fill(runtime.DGFind(p).Start)
+func (pager) FillHollow(p unsafe.Pointer) {
+	member.Lock()
+	defer member.Unlock()
+	settings.side.fill(runtime.DGFind(p).Start)
 }

@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file evicts. The entries are withdrawn, and a census finds the objects that nothing else
 // leads to. Until the entries are restored, no goroutine can get at these objects. So they can be
@@ -7,6 +7,7 @@ package member
 import (
 	"internal/distgear/keyfilter"
 	"internal/distgear/lite"
+	"internal/distgear/member"
 	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"runtime"
@@ -37,7 +38,7 @@ func hashForFilter(key string) uint64 { return runtime.DGHash(key, 0) }
 
 // begin is called whenever home pages a map.
 func (v *evictionState) begin() {
-	v.Begin(paging.memory)
+	v.Begin(settings.memory)
 	v.filters.Bytes = v.FilterBytes()
 }
 
@@ -57,9 +58,9 @@ func (v *evictionState) runForProgram() {
 // run moves to the store what only paged maps lead to, and sweeps the store if that is due. No other
 // eviction may be under way, and the caller must not be within an operation. It may release the lock.
 func (v *evictionState) run() {
-	defer tracePause("evict", runtime.DGNow())
+	defer member.TracePause("evict", runtime.DGNow())
 	v.underWay = true
-	for gate.users > 0 || collection.stage >= announced {
+	for gate.users > 0 || member.HasAnnouncedCollection() {
 		gate.await()
 	}
 
@@ -85,7 +86,7 @@ func (v *evictionState) run() {
 	v.underWay = false
 	resident.adoptNewMaps()
 	gate.wake()
-	serviceNow() // a collection may have waited
+	member.ServiceNow() // a collection may have waited
 }
 
 // takeCensus finds what can be evicted, and divides it into records. It returns nil if it gives up. It

@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file keeps three things apart at home that all release the lock while they wait: operations
 // on paged maps, evictions, and collections.
@@ -11,8 +11,8 @@ package member
 // called the reclaiming off instead, a map in constant use would never get its values back to evict them.
 
 import (
+	"internal/distgear/member"
 	"internal/distgear/pacer"
-	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
@@ -32,7 +32,7 @@ type pagingGate struct {
 	users int // operations under way
 
 	// hidden is set from home's survey in a collection that reclaims until that collection ends.
-	// Exactly then resident is nil, and the table's holdings have its value.
+	// Exactly then resident is nil, and package member has its value.
 	hidden   bool
 	hiddenAt int64
 
@@ -51,7 +51,7 @@ func (g *pagingGate) await() {
 	for {
 		semaphore := new(uint32)
 		g.waiters = append(g.waiters, semaphore)
-		park(semaphore)
+		member.Park(semaphore)
 		if !g.hidden {
 			return
 		}
@@ -91,10 +91,9 @@ func (g *pagingGate) leave() {
 	}
 }
 
-// servePaging does what is due without any operation on a map. Home's link goroutine calls it, several
+// Serve does what is due without any operation on a map. Home's link goroutine calls it, several
 // times a second at least.
-func servePaging(now int64) {
-	usage.reportIfDue(now)
+func (pager) Serve(now int64) {
 	store.retryWriteIfDue(now)
 
 	if eviction.underWay || gate.hidden || len(resident.maps) == 0 {
@@ -105,56 +104,34 @@ func servePaging(now int64) {
 		// one from beginning before the new goroutine has the lock.
 		eviction.underWay = true
 		go func() {
-			lock()
+			member.Lock()
 			eviction.run()
-			unlock()
+			member.Unlock()
 		}()
 	}
 }
 
-// hideResidents precedes a survey. It returns the objects that the survey must take as reached,
-// because they could not become private and be used again.
+// Hide precedes a survey that reclaims. It returns the only pointer to the residents.
 //
 //go:noinline
-func (g *pagingGate) hideResidents() (kept []unsafe.Pointer) {
-	if !g.reclaims.Reclaiming {
-		return nil
-	}
-	table.each(func(o *object) {
-		if !o.canBeReclaimed() {
-			kept = append(kept, o.address)
-		}
-	})
-
+func (pager) Hide() (hidden unsafe.Pointer) {
 	resident.withdraw()
-	table.holdings.residents, resident = resident, nil
-	g.hidden, g.hiddenAt = true, runtime.DGNow()
-	return kept
+	hidden, resident = unsafe.Pointer(resident), nil
+	gate.hidden, gate.hiddenAt = true, runtime.DGNow()
+	return hidden
 }
 
-// canBeReclaimed reports whether a shared object still works after it has become private at home and
-// was freed elsewhere.
-func (o *object) canBeReclaimed() bool {
-	switch o.kind {
-	case memoryObject:
-		return !formatOf(o.layout.typ).pinned && !o.isLazy() && !runtime.DGHasFinalizer(o.address)
-	case mapObject:
-		return !(*maps.Map)(o.address).DGIsPaged()
-	}
-	return false
-}
-
-// endCollection is called at home when a collection has ended.
-func (g *pagingGate) endCollection() {
+// endCollection is called at home when a collection has ended. It takes back what Hide has returned, and reports
+// whether a plain collection is to follow.
+func (g *pagingGate) endCollection(hidden unsafe.Pointer) (needsAnother bool) {
 	if g.hidden {
 		g.hidden = false
-		resident, table.holdings.residents = table.holdings.residents, nil
+		resident = (*residents)(hidden)
 		resident.restore()
 		resident.adoptNewMaps()
-		tracePause("collect", g.hiddenAt)
-		if g.reclaims.PlainFollows {
-			collection.next.requested = true
-		}
+		member.TracePause("collect", g.hiddenAt)
+		needsAnother = g.reclaims.PlainFollows
 	}
 	g.wake() // an eviction waits for the end of any collection
+	return needsAnother
 }

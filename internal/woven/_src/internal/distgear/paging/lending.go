@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file lets members use paged maps. Requests, answers and news travel in commits, so they are
 // ordered with the memory that they point to, and with the tokens that guard the maps.
@@ -11,6 +11,7 @@ package member
 //     it reclaims, home recalls all entries.
 
 import (
+	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"internal/distgear/readahead"
 	"internal/runtime/maps"
@@ -18,7 +19,7 @@ import (
 	"unsafe"
 )
 
-// What follows ofPaging.
+// The kinds of notes.
 const (
 	pagingNews byte = iota // the entries of a map that are out of date
 	pagingRequest
@@ -38,7 +39,7 @@ const (
 
 // A request is an operation of a member on a paged map. The member and home each have a copy.
 type request struct {
-	process   uint32 // the member
+	process   uint32 // the member; 0 in its own copy
 	number    uint64 // unique within the member
 	operation byte
 	object    unsafe.Pointer // the header of a shared map, or a hollow object
@@ -106,19 +107,18 @@ func (l *lendingState) noteNews(header *maps.Map) {
 // askHome sends a request, waits for the answer, and returns its entries. It releases the lock.
 func (l *lendingState) askHome(q *request) []*entry {
 	if q.changesMap() {
-		finishStep()
-		noteEffect("it has changed a paged map")
+		member.BeforeEffectAtHome("it has changed a paged map")
 	}
 
 	if l.waiting == nil {
 		l.waiting = map[uint64]*request{}
 	}
 	l.lastRequest++
-	q.process, q.number = self, l.lastRequest
+	q.number = l.lastRequest
 	l.waiting[q.number] = q
 	l.outgoing = append(l.outgoing, q)
-	commitNow()
-	park(&q.semaphore)
+	member.CommitNow()
+	member.Park(&q.semaphore)
 
 	// After a recall home no longer takes the entries for lent, and would not report their changes. They
 	// are still good for this one operation.
@@ -155,8 +155,8 @@ func (q *request) countGuests(delta int) {
 // serve does what a member has requested, and puts the answer into the next commit. It runs at home,
 // in a goroutine of its own, because it may wait for the store.
 func (q *request) serve() {
-	lock()
-	defer unlock()
+	member.Lock()
+	defer member.Unlock()
 
 	switch header := (*maps.Map)(q.object); q.operation {
 	case requestGet:
@@ -179,18 +179,18 @@ func (q *request) serve() {
 	// A lent entry is not evicted. Only a collection recalls it, so it counts towards the next.
 	for _, e := range q.entries {
 		e.lent = true
-		noteGrowth(uintptr(len(e.key)))
+		member.NoteGrowth(uintptr(len(e.key)), 1)
 	}
 	q.countGuests(-1)
 	lending.outgoing = append(lending.outgoing, q)
-	commitNow()
+	member.CommitNow()
 }
 
 // recallEntries makes all members forget their entries, and let go of the values.
 func recallEntries() {
-	beginNote(ofPaging, pagingRecall)
-	endNoteToAll(&draft.maps)
-	commitNow()
+	member.BeginPagingNote(pagingRecall)
+	member.EndPagingNoteToAll()
+	member.CommitNow()
 
 	for _, r := range resident.maps {
 		for _, e := range r.entries {
@@ -207,68 +207,45 @@ func (l *lendingState) encode() {
 		encodeNews(header)
 	}
 	for _, start := range l.filled {
-		draft.maps.Fact(objectAt(start).id, factOfWhole, nil)
+		member.AddFilled(start)
 	}
 	for _, q := range l.outgoing {
 		to := uint32(protocol.Home)
-		if q.process != self {
+		if q.process != 0 {
 			to = q.process
-			q.encodeAnswer(beginNote(ofPaging, pagingAnswer))
+			q.encodeAnswer(member.BeginPagingNote(pagingAnswer))
 		} else {
-			q.encode(beginNote(ofPaging, pagingRequest))
+			q.encode(member.BeginPagingNote(pagingRequest))
 		}
-		endNoteTo(&draft.maps, to)
-		wake(to)
+		member.EndPagingNote(to)
+		member.Wake(to)
 	}
 	l.changed, l.filled, l.outgoing = nil, nil, nil
 }
 
-// encodeIfHollow follows the content of a new object.
-func (o *object) encodeIfHollow() {
-	if o.kind == memoryObject && runtime.DGIsHollow(o.address) {
-		draft.contents.Fact(o.id, factOfWhole, []byte{1})
-	}
-}
-
-func (o *object) applyHollow(isHollow bool) {
-	if isHollow {
-		runtime.DGSetHollow(o.address, o.size, true)
-	} else {
-		lending.filled = append(lending.filled, o.address)
-	}
-}
-
 // encodeNews writes that a map is paged, its length, and its news, which it then forgets.
 func encodeNews(header *maps.Map) {
-	m, o := pagedOf(header), objectAt(unsafe.Pointer(header))
-	if runtime.DGCheckpoints && o.detail.(*sharedMap).step != nil {
-		exposeAll("a map was paged while it changed")
-	}
-	o.detail.(*sharedMap).leaveStep() // what was logged before the map was paged must come first
+	m, o := pagedOf(header), member.SharedAt(unsafe.Pointer(header))
+	member.AddPaged(o, m.typ)
 
-	var state protocol.Writer
-	writeType(&state, &m.typ.Type)
-	state.Uint(header.Used())
-	draft.maps.Fact(o.id, factOfWhole, state)
-
-	w := beginNote(ofPaging, pagingNews)
-	writeObject(w, o)
+	w := member.BeginPagingNote(pagingNews)
+	o.WriteID(w)
 	w.Bool(m.news.cleared)
 	w.Uint(uint64(len(m.news.stale)))
 	for _, key := range m.news.stale {
 		w.Text(key)
 	}
 	m.news = mapNews{}
-	paging.side.endNews(o)
+	settings.side.endNews(o)
 }
 
 // encode writes a request, and shares its object and its value.
 func (q *request) encode(w *protocol.Writer) {
 	w.Uint(q.number)
 	w.Byte(q.operation)
-	encodePointer(w, q.object)
+	member.EncodePointer(w, q.object)
 	w.Text(q.key)
-	encodePointer(w, q.value)
+	member.EncodePointer(w, q.value)
 	w.Text(q.span.From)
 	w.Bool(q.span.Exclusive)
 	w.Text(q.span.Before)
@@ -282,9 +259,9 @@ func decodeRequest(from uint32, r *protocol.Reader) *request {
 		process:   from,
 		number:    r.Uint(),
 		operation: r.Byte(),
-		object:    decodePointer(r),
+		object:    member.DecodePointer(r),
 		key:       r.Text(),
-		value:     decodePointer(r),
+		value:     member.DecodePointer(r),
 		span:      readahead.Span{From: r.Text(), Exclusive: r.Bool(), Before: r.Text(), Bounded: r.Bool(), Limit: int(r.Uint())},
 	}
 }
@@ -298,11 +275,12 @@ func (q *request) encodeAnswer(w *protocol.Writer) {
 		e.lent = true // again, since this commit may begin with a recall
 		w.Text(e.key)
 		w.Uint(e.serial)
-		encodePointer(w, e.value)
+		member.EncodePointer(w, e.value)
 	}
 }
 
-func (l *lendingState) applyNote(from uint32, r *protocol.Reader) {
+// applyNote reports whether home has recalled all entries.
+func (l *lendingState) applyNote(from uint32, r *protocol.Reader) (isRecall bool) {
 	switch r.Byte() {
 	case pagingNews:
 		applyNews(r)
@@ -316,23 +294,23 @@ func (l *lendingState) applyNote(from uint32, r *protocol.Reader) {
 		l.recalls++
 		resident.withdraw()
 		resident.maps = nil
-		collection.next.recalled = true
+		return true
 	}
+	return false
 }
 
-// applyPaged reads the fact of encodeNews. It pages the map if this process has not yet.
-func applyPaged(header *maps.Map, r *protocol.Reader) {
-	t := (*runtime.DGMapType)(unsafe.Pointer(readType(r)))
+// ApplyPaged follows the fact of encodeNews. It pages the map if this process has not yet.
+func (pager) ApplyPaged(header *maps.Map, t *runtime.DGMapType, length uint64) {
 	if !header.DGIsPaged() {
 		beginPaging(t, header)
 	}
-	header.DGSetLen(r.Uint())
-	paging.side.followNews(header)
+	header.DGSetLen(length)
+	settings.side.followNews(header)
 }
 
 // applyNews reads the note of encodeNews, and drops the entries that are out of date.
 func applyNews(r *protocol.Reader) {
-	m := pagedOf((*maps.Map)(readObject(r).address))
+	m := pagedOf((*maps.Map)(member.ReadObject(r).Address()))
 	if r.Bool() {
 		m.removeAll()
 	}
@@ -349,7 +327,7 @@ func (l *lendingState) applyAnswer(r *protocol.Reader) {
 	q := l.waiting[r.Uint()]
 	delete(l.waiting, q.number)
 	for range r.Uint() {
-		q.entries = append(q.entries, &entry{key: r.Text(), serial: r.Uint(), value: decodePointer(r)})
+		q.entries = append(q.entries, &entry{key: r.Text(), serial: r.Uint(), value: member.DecodePointer(r)})
 	}
 	q.recalls = l.recalls
 	runtime.DGUnpark(&q.semaphore)

@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file is the range over a paged map. It takes keys from the store in growing batches, which
 // bring their values along, and looks each key up when its turn comes. So it sees what the loop's
@@ -8,6 +8,7 @@ package member
 // "any" entry would otherwise always drop the one with the least key.
 
 import (
+	"internal/distgear/member"
 	"internal/distgear/readahead"
 	"internal/runtime/maps"
 	"runtime"
@@ -65,19 +66,19 @@ func (c *cursor) next(header *maps.Map) *entry {
 // refill takes the keys of the next span, and reports whether there was one. The caller does not hold
 // the lock.
 func (c *cursor) refill(header *maps.Map) bool {
-	lock()
-	defer unlock()
+	member.Lock()
+	defer member.Unlock()
 
 	m, first := pagedOf(header), !c.spans.Begun()
 	var entries []*entry
 	if first {
-		entries = paging.side.list(header, c.spans.Begin(m.rangeStart))
+		entries = settings.side.list(header, c.spans.Begin(m.rangeStart))
 	} else {
-		entries = paging.side.list(header, c.spans.Next())
+		entries = settings.side.list(header, c.spans.Next())
 	}
 	if len(entries) == 0 {
 		if s, more := c.spans.Wrap(); more {
-			entries = paging.side.list(header, s)
+			entries = settings.side.list(header, s)
 		}
 	}
 	if len(entries) == 0 {

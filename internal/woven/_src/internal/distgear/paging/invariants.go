@@ -1,11 +1,17 @@
-package member
+package paging
 
 // This file checks what the comments on gate, eviction, store and lending promise.
 
-// checkPaging is the part of checkInvariants for paged maps. It runs whenever the lock is released, so
-// it looks at no entry.
-func checkPaging() {
+import "internal/distgear/member"
+
+// Check runs whenever the lock is released under -verify, so it looks at no entry.
+func (pager) Check() {
 	gate.check()
+	if member.IsHome() {
+		member.Require(len(lending.waiting) == 0, "home waits for an answer about a paged map")
+	} else {
+		checkBorrowing()
+	}
 
 	if len(store.writing) > 0 && len(store.reads) > 0 {
 		violated("a write to the store overlaps a read")
@@ -20,9 +26,9 @@ func (g *pagingGate) check() {
 	switch {
 	case g.users < 0:
 		violated("more operations on paged maps have ended than begun")
-	case g.hidden != (resident == nil) || !surveyor.runs && g.hidden != (table.holdings.residents != nil):
+	case g.hidden != (resident == nil):
 		violated("the resident entries are not where the gate says")
-	case g.hidden && (!g.reclaims.Reclaiming || collection.stage < surveying):
+	case g.hidden && !g.reclaims.Reclaiming:
 		violated("the resident entries are hidden outside a collection that reclaims")
 	case len(newlyPaged) > 0 && !g.hidden && !eviction.underWay:
 		violated("a paged map is not among the residents")
@@ -45,3 +51,5 @@ func checkBorrowing() {
 		}
 	}
 }
+
+func violated(fault string) { member.Require(false, fault) }

@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file has the operations on a paged map at home, for its own goroutines and for members.
 

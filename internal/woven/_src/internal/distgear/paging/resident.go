@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file holds what is resident of paged maps. Lookups read the buckets without the lock. While
 // those change a lookup may miss an entry, and then asks again with the lock.

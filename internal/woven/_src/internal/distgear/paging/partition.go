@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file divides what a census has not reached into records, so that each object is in one.
 //

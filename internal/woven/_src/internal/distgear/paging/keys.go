@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file turns the keys of a paged map into strings, which are equal if the keys are. Integers
 // that are not negative keep their order, so that neighbours lie together on disk.

@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file turns records into objects. A loader first fetches all pages that it needs, and then
 // decodes without releasing the lock, so that no other loader meets a half-made object. Nothing is
@@ -8,6 +8,7 @@ import (
 	"internal/abi"
 	"internal/distgear/image"
 	"internal/distgear/lite"
+	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -92,7 +93,7 @@ func (m *pagedMap) loadEntries(stored []storedEntry) {
 			s.entry.serial = s.serial
 			s.entry.listed = true
 			m.evicted--
-			usage.latest.Faults++
+			faults++
 		}
 	}
 }
@@ -166,8 +167,8 @@ func (l *loader) decodePages() {
 		l.declared(l.Byte(), p.address)
 
 		// A hollow object may have become shared, and then the members need its content too.
-		if o := objectAt(p.address); o != nil {
-			o.change(l.fillPieces)
+		if o := member.SharedAt(p.address); o != nil {
+			o.Change(l.fillPieces)
 			lending.filled = append(lending.filled, p.address)
 		} else {
 			l.fillPieces()
@@ -175,7 +176,7 @@ func (l *loader) decodePages() {
 
 		if runtime.DGIsHollow(p.address) {
 			l.filled = append(l.filled, p.address)
-			usage.latest.Faults++
+			faults++
 		}
 	}
 }

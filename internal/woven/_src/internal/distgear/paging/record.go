@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file writes records. A record holds the value of an entry, or a page, together with the
 // pieces that only it leads to:
@@ -11,6 +11,7 @@ import (
 	"internal/abi"
 	"internal/distgear/image"
 	"internal/distgear/lite"
+	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
 	"runtime"
@@ -145,8 +146,8 @@ func (w *recordWriter) pointer(p unsafe.Pointer, linked *abi.Type) {
 
 // isSingle reports whether an object was allocated for one value of a type.
 func isSingle(found runtime.DGObject, t *abi.Type) bool {
-	if o := objectAt(found.Start); o != nil && o.kind == memoryObject {
-		found.Type = o.layout.typ // the tag of a shared object has its index instead
+	if o := member.SharedAt(found.Start); o != nil && o.IsMemory() {
+		found.Type = o.Type() // the tag of a shared object has its index instead
 	}
 	return found.Type == t && found.Size < 2*t.Size()
 }

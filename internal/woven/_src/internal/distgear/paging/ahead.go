@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file loads the spans of entries that package readahead names: for ranges, and for lookups
 // whose keys ascend. During a long run the hub reads the next span while the program works on this one.

@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file numbers pages, and frees those that no record leads to any more, cycles included. A sweep
 // reads the whole store, so it waits until the new pages are a good part of that. It takes two bits
@@ -7,6 +7,7 @@ package member
 import (
 	"internal/abi"
 	"internal/distgear/lite"
+	"internal/distgear/member"
 	"internal/distgear/pacer"
 	"internal/distgear/protocol"
 	"internal/runtime/maps"
@@ -43,7 +44,7 @@ func (w *sweepState) newPage(start unsafe.Pointer) *page {
 	w.pace.AddPage()
 
 	p := resident.addPage(w.next, start)
-	if objectAt(start) == nil {
+	if member.SharedAt(start) == nil {
 		_, storable := pieceOf(runtime.DGFind(start))
 		p.pinned = !storable
 	}

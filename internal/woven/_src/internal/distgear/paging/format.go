@@ -1,4 +1,4 @@
-package member
+package paging
 
 // This file describes objects as records need them. Only the process that wrote a record reads it,
 // so all but pointers into the heap is stored as it is.
@@ -7,12 +7,15 @@ import (
 	"internal/abi"
 	"internal/distgear/diff"
 	"internal/distgear/lite"
+	"internal/distgear/member"
 	"internal/distgear/resources"
 	"internal/distgear/typeinfo"
 	"internal/runtime/maps"
 	"runtime"
 	"unsafe"
 )
+
+const wordSize = 8
 
 // A format says where the values of a type have pointers and strings. It is constant once it is made.
 type format struct {
@@ -43,9 +46,12 @@ var formats = map[*abi.Type]*format{}
 func formatOf(t *abi.Type) *format {
 	s := formats[t]
 	if s == nil {
-		l := layoutOf(t)
-		s = &format{typ: l.typ, size: l.size, pinned: l.anchor != "" || l.hasClient}
-		s.addSlots(l.typ, 0)
+		typ := t
+		if t == nil {
+			typ = abi.TypeOf(byte(0))
+		}
+		s = &format{typ: typ, size: typ.Size(), pinned: member.IsTiedToProcess(typ)}
+		s.addSlots(typ, 0)
 		formats[t] = s
 	}
 	return s
@@ -126,6 +132,6 @@ func (at *slot) holdsText(p unsafe.Pointer) bool {
 	if !at.isString {
 		return false
 	}
-	s := (*stringHeader)(p)
-	return s.length < diff.LongString || s.length < runtime.DGFind(s.data).Size/4
+	s := *(*string)(p)
+	return len(s) < diff.LongString || uintptr(len(s)) < runtime.DGFind(unsafe.Pointer(unsafe.StringData(s))).Size/4
 }

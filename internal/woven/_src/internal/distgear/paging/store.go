@@ -1,10 +1,11 @@
-package member
+package paging
 
 // This file is home's side of the run's store. The key of an entry begins with the prefix of its
 // map, and that of a page with a zero byte.
 
 import (
 	"internal/distgear/lite"
+	"internal/distgear/member"
 	"internal/distgear/protocol"
 	"runtime"
 )
@@ -14,7 +15,7 @@ const (
 	scanSize  = 192 << 10               // bytes of one answer: what a socket takes at once
 
 	// retryFullAfter is the pause before a write that the hub had no room for is repeated.
-	retryFullAfter = 500 * millisecond
+	retryFullAfter = 500_000_000 // ns
 
 	// writeNumber is the Count of every write, since only one is under way.
 	writeNumber = 0
@@ -74,11 +75,11 @@ func (c *storeClient) beginRead(request []byte) *storeRead {
 	read := &storeRead{version: c.version}
 	c.lastRead++
 	c.reads[c.lastRead] = read
-	send(&protocol.Message{Kind: protocol.Store, Count: c.lastRead, Body: request})
+	member.Send(&protocol.Message{Kind: protocol.Store, Count: c.lastRead, Body: request})
 
 	// Other goroutines are likely to ask too, and then all requests go together.
 	if len(c.reads) == 1 {
-		write()
+		member.Flush()
 	} else {
 		runtime.DGWakeLinkWhen(runtime.DGAllIdle)
 	}
@@ -87,7 +88,7 @@ func (c *storeClient) beginRead(request []byte) *storeRead {
 
 // wait returns the answer, at a time when the residents are not hidden. It releases the lock.
 func (read *storeRead) wait() []byte {
-	park(&read.semaphore)
+	member.Park(&read.semaphore)
 	gate.awaitResidents()
 	return read.answer
 }
@@ -173,8 +174,8 @@ func (c *storeClient) mustWaitToWrite() bool {
 }
 
 func (c *storeClient) sendWrite() {
-	send(&protocol.Message{Kind: protocol.Store, Count: writeNumber, Body: c.writing})
-	write()
+	member.Send(&protocol.Message{Kind: protocol.Store, Count: writeNumber, Body: c.writing})
+	member.Flush()
 }
 
 // flush waits until the store has all changes. It may release the lock.
