@@ -305,7 +305,7 @@ func TestFiles_NumbersOfDescriptors(t *testing.T) {
 	t.Parallel()
 	binary := buildProbe(t, woven, "numbers")
 	for scene, atHome := range map[string]string{
-		"beside own files": "true", "raw": "true", "wrapped": "true", "socket": "true", "own": "false", "chosen": "false",
+		"beside own files": "true", "high": "true", "raw": "true", "wrapped": "true", "socket": "true", "own": "false", "chosen": "false",
 	} {
 		t.Run(scene, func(t *testing.T) {
 			want := `"text", at home: ` + atHome + "\n"
@@ -322,4 +322,25 @@ func TestFiles_NumbersOfDescriptors(t *testing.T) {
 			r.wantStdout(want)
 		})
 	}
+}
+
+func TestFiles_NumbersThatMayCollideAreReported(t *testing.T) {
+	t.Parallel()
+	repeat(t, buildProbe(t, woven, "numbers"), 1, func(r *run) {
+		r.Args, r.Spread = []string{"late", t.TempDir()}, []string{"main.opener"}
+		r.execute()
+		r.wantExit(0)
+		r.wantStderr("the same numbers may name other files at home")
+	})
+}
+
+// The number of one member's descriptor names no file in another member, or at home.
+func TestFiles_MembersHaveDifferentNumbers(t *testing.T) {
+	t.Parallel()
+	repeat(t, buildProbe(t, woven, "numbers"), 1, func(r *run) {
+		r.Args, r.Processes, r.Spread = []string{"between members", t.TempDir()}, 3, []string{"main.opener"}
+		r.execute()
+		r.wantExit(0)
+		r.wantStdout("differ: true, open at home: false\n")
+	})
 }

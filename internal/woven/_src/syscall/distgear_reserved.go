@@ -1,83 +1,155 @@
 package syscall
 
-// This file notices when a member uses the number of one of home's descriptors.
+// This file notices when a member uses the number of another process's descriptor.
 //
 // Such a number is an ordinary int, so no search finds it. In a member it would name nothing, or another file. The kernel
-// gives out the lowest free numbers, so a member keeps those occupied: whichever of them the program passes to the kernel
-// there, it must have from home.
+// gives out the lowest free numbers, so a member keeps those occupied that home may have: whichever of them the program
+// passes to the kernel there, it must have from home. In turn the member's own numbers name nothing at home.
+// member/descriptors.go says how many those are.
 
 import (
 	"internal/distgear/member"
 	"internal/runtime/atomic"
+	"internal/stringslite"
 	"runtime"
 )
 
-const (
-	// dgFirstUnreserved is the size of Linux's first table of descriptors. To enlarge that would delay the start by milliseconds.
-	dgFirstUnreserved = 64
+// dgMostReserved bounds the numbers that a member occupies.
+const dgMostReserved = 1 << 16
 
-	// dgLeastLimit is the limit on open files below which a member needs all its numbers.
-	dgLeastLimit = 4 * dgFirstUnreserved
+// dgFirstTable is the size of Linux's first table of descriptors.
+const dgFirstTable = 64
+
+// A dgNumbers is a set of descriptors. It is used atomically.
+type dgNumbers [dgMostReserved / 32]uint32
+
+//go:nosplit
+func (s *dgNumbers) bit(fd uintptr) uint32 {
+	if fd >= dgMostReserved {
+		return 0
+	}
+	return atomic.Load(&s[fd/32]) >> (fd % 32) & 1
+}
+
+func (s *dgNumbers) add(fd int)    { atomic.Or(&s[fd/32], 1<<(fd%32)) }
+func (s *dgNumbers) remove(fd int) { atomic.And(&s[fd/32], ^(1 << (fd % 32))) }
+
+var (
+	// dgReserved has each number that the program cannot have got in this process. dgPlaceholders has those among them
+	// that are open only to keep them so. All are below dgReservedEnd, which is 0 outside members.
+	dgReserved, dgPlaceholders dgNumbers
+	dgReservedEnd              atomic.Int32
 )
 
-// dgReserved has a bit for each number that the program cannot have got in this process. dgPlaceholders has those among them
-// that are open only to keep them so. Both are 0 outside members.
-var dgReserved, dgPlaceholders atomic.Uint64
+func init() {
+	member.ReserveDescriptors, member.SizeOfDescriptorTable = dgReserveDescriptors, dgSizeOfTable
+}
 
-func init() { member.ReserveDescriptors = dgReserveDescriptors }
+// dgSizeOfTable implements member.SizeOfDescriptorTable.
+func dgSizeOfTable() (size int) {
+	fd, err := Open("/proc/self/status", O_RDONLY|O_CLOEXEC, 0)
+	if err != nil {
+		return 0
+	}
+	defer dgCloseOwn(fd)
 
-// dgReserveDescriptors runs in a member, before any goroutine of the program.
-func dgReserveDescriptors() {
+	var status [512]byte
+	n, _ := Read(fd, status[:])
+	_, rest, _ := stringslite.Cut(string(status[:max(n, 0)]), "\nFDSize:\t")
+	for ; rest != "" && '0' <= rest[0] && rest[0] <= '9'; rest = rest[1:] {
+		size = 10*size + int(rest[0]-'0')
+	}
+	return size
+}
+
+// dgReserveDescriptors implements member.ReserveDescriptors.
+func dgReserveDescriptors(end int, hasProgramBegun bool) (isComplete bool) {
+	if end > dgMostReserved || dgAreScarce(end) {
+		return false
+	}
+
 	// A link itself can be neither read nor written, nor opened through /dev/fd. So C gets an error at least.
 	const onlyPath = 0x200000
 	placeholder, err := Open("/proc/self", onlyPath|O_NOFOLLOW|O_CLOEXEC, 0)
 	if err != nil {
-		return
+		return false
 	}
+	defer dgOccupy(placeholder, end)
 
-	placeholders, reserved := uint64(1)<<placeholder, uint64(0)
-	for fd := 3; fd < dgFirstUnreserved; fd++ {
-		flags, err := fcntl(fd, F_GETFD, 0)
-		if err == nil && flags&FD_CLOEXEC == 0 {
-			continue // it is inherited, as home's is if the two have started together
+	// The highest number comes first, since each enlargement of the kernel's table takes milliseconds.
+	isComplete = true
+	for fd := end - 1; fd >= 3; fd-- {
+		if fd == placeholder || dgReserved.bit(uintptr(fd)) != 0 {
+			continue
 		}
-		if err != nil {
-			if duplicate, err := fcntl(placeholder, F_DUPFD_CLOEXEC, fd); err == nil {
-				placeholders |= 1 << duplicate
+
+		switch flags, err := fcntl(fd, F_GETFD, 0); {
+		case err != nil:
+			duplicate, err := fcntl(placeholder, F_DUPFD_CLOEXEC, fd)
+			if err == nil {
+				dgOccupy(duplicate, end)
 			}
+			isComplete = isComplete && err == nil && duplicate == fd
+		case fd >= dgFirstTable:
+			isComplete = isComplete && !hasProgramBegun // a goroutine may be using it
+		case flags&FD_CLOEXEC == 0:
+			// It is inherited, as home's is if the two have started together.
+		case !hasProgramBegun:
+			dgReserved.add(fd)
 		}
-		reserved |= 1 << fd
 	}
 
-	dgPlaceholders.Store(placeholders)
-	dgReserved.Store(reserved)
+	dgReservedEnd.Store(max(int32(end), dgReservedEnd.Load()))
 	runtime.DGCheckDescriptor = dgCheckDescriptor
-	dgFreeDescriptorsIfScarce()
+	return isComplete
 }
 
-// dgFreeDescriptorsIfScarce follows the start of a member, and each change of a limit.
-func dgFreeDescriptorsIfScarce() {
+// dgOccupy keeps a placeholder open if it is below end.
+func dgOccupy(placeholder, end int) {
+	if placeholder >= end {
+		dgCloseOwn(placeholder)
+		return
+	}
+	dgPlaceholders.add(placeholder)
+	dgReserved.add(placeholder)
+}
+
+// dgCloseOwn closes a descriptor that the program has never had. The caller may hold the upper half's lock.
+func dgCloseOwn(fd int) { RawSyscall(SYS_CLOSE|dgJudged, uintptr(fd), 0, 0) }
+
+// dgAreScarce reports whether the limit on open files is too low for a member to do without the numbers below end.
+func dgAreScarce(end int) bool {
 	var limit Rlimit
-	if dgPlaceholders.Load() == 0 || prlimit1(0, RLIMIT_NOFILE, nil, &limit) != nil || limit.Cur >= dgLeastLimit {
+	return prlimit1(0, RLIMIT_NOFILE, nil, &limit) == nil && limit.Cur < 4*uint64(end)
+}
+
+// dgFreeDescriptorsIfScarce follows each change of a limit.
+func dgFreeDescriptorsIfScarce() {
+	end := int(dgReservedEnd.Load())
+	if end == 0 || !dgAreScarce(end) {
 		return
 	}
 
-	dgReserved.Store(0)
-	for fd, placeholders := 0, dgPlaceholders.Swap(0); placeholders != 0; fd, placeholders = fd+1, placeholders>>1 {
-		if placeholders&1 != 0 {
-			dgCloseUnasked(fd)
+	kept := dgFirstTable
+	if dgAreScarce(kept) {
+		kept = 0
+	}
+	dgReservedEnd.Store(int32(kept))
+	for fd := kept; fd < end; fd++ {
+		dgReserved.remove(fd)
+		if dgPlaceholders.bit(uintptr(fd)) != 0 {
+			dgPlaceholders.remove(fd)
+			dgCloseOwn(fd)
 		}
 	}
+	member.NoteUnreservedDescriptors()
 }
 
 // dgUnreserve precedes a call of dup2, by which the program chooses a number for a descriptor of this process.
 func dgUnreserve(fd uintptr) {
-	if bit := uint64(1) << fd; dgPlaceholders.Load()&bit != 0 {
-		for _, set := range [...]*atomic.Uint64{&dgReserved, &dgPlaceholders} {
-			for old := set.Load(); !set.CompareAndSwap(old, old&^bit); {
-				old = set.Load()
-			}
-		}
+	if dgPlaceholders.bit(fd) != 0 {
+		dgReserved.remove(int(fd))
+		dgPlaceholders.remove(int(fd))
 	}
 }
 
@@ -85,15 +157,14 @@ func dgUnreserve(fd uintptr) {
 //
 //go:nosplit
 func dgNamesReserved(trap, a1, a2, a3, a5 uintptr) bool {
-	reserved := dgReserved.Load()
-	if reserved == 0 || trap > dgLastCall {
+	if dgReservedEnd.Load() == 0 || trap > dgLastCall {
 		return false
 	}
 	if trap == SYS_FCNTL && a2 == F_SETFD && a3 == FD_CLOEXEC {
 		return false // programs do this to all numbers before they start a child
 	}
 
-	suspects := reserved>>a1&1 | reserved>>a2&1<<1 | reserved>>a3&1<<2 | reserved>>a5&1<<4
+	suspects := dgReserved.bit(a1) | dgReserved.bit(a2)<<1 | dgReserved.bit(a3)<<2 | dgReserved.bit(a5)<<4
 	return uint8(suspects)&dgOpenDescriptors[trap] != 0
 }
 

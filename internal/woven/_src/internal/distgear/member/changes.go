@@ -92,7 +92,7 @@ func (c *Change) replaces(earlier *Change) bool {
 	}
 
 	switch c.Function {
-	case "Umask":
+	case "Umask", changeOfTable:
 		return true
 	case "Setrlimit":
 		return c.Numbers[0] == earlier.Numbers[0] // the same resource
@@ -123,7 +123,9 @@ func applyChange(r *protocol.Reader) {
 		c.Numbers = append(c.Numbers, int(r.Uint()))
 	}
 
-	if _, err := ApplyChange(c); err != nil {
+	if c.Function == changeOfTable {
+		reserveDescriptors(c.Numbers[0])
+	} else if _, err := ApplyChange(c); err != nil {
 		fail("the program has called syscall." + c.Function + ", which " + describeProcess(self) + " cannot repeat: " + err.Error())
 	}
 }

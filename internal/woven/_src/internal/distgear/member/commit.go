@@ -128,6 +128,7 @@ func commit() {
 		guard.Committing()
 	}
 	anywhere.review()
+	reviewDescriptors()
 	encodeDepartures()
 	encodeRecords()
 	counts := beginNote()

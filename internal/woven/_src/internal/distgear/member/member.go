@@ -86,6 +86,7 @@
 //   - checkpoints.go, receipts.go, pauses.go: when checkpoints are taken; outcomes of waits; when they cost too much
 //   - bursts.go, haste.go: many small operations with one checkpoint; when a goroutine makes such a burst
 //   - capture.go, resume.go, states.go: a goroutine as bytes, and back; what the hub keeps of it
+//   - descriptors.go: keeping the numbers of descriptors apart between the processes
 //   - files.go, pools.go, lookups.go: its open files; its items of a sync.Pool; reading a sync.Map without a checkpoint
 //   - undo.go, undo_maps.go: taking back a step, so that its goroutine can start again elsewhere
 //   - recoverable.go: bringing the users of home's clients and timers back before they would be lost

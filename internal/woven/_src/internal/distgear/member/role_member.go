@@ -10,16 +10,11 @@ import (
 
 type memberRole struct{ partOfRun }
 
-// ReserveDescriptors is set by package syscall, without which no program has the number of a descriptor.
-var ReserveDescriptors func()
-
 // configure leaves the settings to the greeting, which has those of home.
 func (memberRole) configure() {
 	inMember = true
 	runtime.DGLeavesOnSIGTERM.Store(true)
-	if ReserveDescriptors != nil {
-		ReserveDescriptors()
-	}
+	reserveDescriptors(firstDescriptorTable)
 }
 
 func (r memberRole) handle(m protocol.Message) {

@@ -14,6 +14,23 @@ func main() {
 	scene, path := os.Args[1], os.Args[2]+"/input"
 	must(0, os.WriteFile(path, []byte("text"), 0o600))
 
+	switch scene {
+	case "late":
+		growLate(path)
+		return
+	case "between members":
+		var got [2]int
+		for i := range got {
+			turn := make(chan int)
+			go opener(path, turn)
+			got[i] = <-turn
+		}
+		fmt.Printf("differ: %t, open at home: %t\n", got[0] != got[1], syscall.Fstat(got[0], new(syscall.Stat_t)) == nil)
+		return
+	case "high":
+		openMany(path)
+	}
+
 	fd := must(syscall.Open(path, syscall.O_RDONLY, 0))
 	if scene == "socket" {
 		pair := must(syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_DGRAM, 0))
@@ -26,10 +43,31 @@ func main() {
 	fmt.Println(<-result)
 }
 
+func openMany(path string) {
+	for range 600 {
+		must(syscall.Open(path, syscall.O_RDONLY, 0))
+	}
+}
+
+// growLate lets home open many files when a member has opened one.
+func growLate(path string) {
+	turn := make(chan int)
+	go opener(path, turn)
+	<-turn
+	openMany(path)
+	turn <- 0
+	<-turn
+}
+
+func opener(path string, turn chan int) {
+	turn <- must(syscall.Open(path, syscall.O_RDONLY, 0))
+	turn <- <-turn
+}
+
 func worker(scene, path string, fd int, result chan string) {
 	text := make([]byte, 4)
 	switch scene {
-	case "beside own files":
+	case "beside own files", "high":
 		for range fd {
 			must(syscall.Open("/proc/version", syscall.O_RDONLY, 0))
 		}
