@@ -92,7 +92,7 @@ func TestAccount_OnlyCommonLocksCount(t *testing.T) {
 		first := p.launch(new(Site), 2, goroutine{})[0]
 
 		took := runUntilPlaced(p, first, 1000)
-		if wantPlaces(t, p, want); took != probation || p.inspections != 1 {
+		if wantPlaces(t, p, want); (took == probation) != arePrivate || took > longestDoubt || p.inspections > 8 {
 			t.Errorf("it is placed after %d ns and %d inspections", took, p.inspections)
 		}
 	}

@@ -42,7 +42,8 @@ const (
 	longestWait = 500 * millisecond
 
 	// A goroutine waits for longer while a sibling keeps a processor busy and its own chance may still
-	// come: for a rest to end, or for the site to earn the cost of sending it.
+	// come: for the verdict to change, or for the site to earn the cost of sending it.
+	longestDoubt  = 150 * millisecond
 	longestSaving = 1000 * millisecond
 
 	// Once a site's goroutines travel, one waits for up to patienceShare times the work of a sibling.
@@ -277,6 +278,8 @@ func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, look
 		return len(s.waiting), 0
 	case mayStillTravel && (s.lacking != 0 || pl.Resting) && m.Now-s.startedAt < longestSaving:
 		return 0, timeSlice / 2
+	case mayStillTravel && s.verdict.Stays() && m.Now-s.waitingSince < longestDoubt:
+		return 0, min(live.longest+probation, timeSlice/2)
 	case s.verdict.Stays():
 		// They start in batches, in case heavier ones follow. Those that block double each time.
 		return max(min(s.watched, floodSize), s.Live), probation

@@ -127,6 +127,35 @@ func TestPlaceWaiting_ChattyOnesStay(t *testing.T) {
 	}
 }
 
+func TestPlaceWaiting_TinyOnesDoNotKeepHeavyOnesAtHome(t *testing.T) {
+	p, s := newProcess(1), new(Site)
+	p.NoteIdle(2, 1)
+	launched := p.launch(s, 30, goroutine{})
+	for _, g := range launched[:10] {
+		g.measurement = tiny.measurement
+		p.Finished(p, s, microsecond, false)
+	}
+
+	for range 3 {
+		launched[10].work(probation/2, 0)
+		p.after(probation/2, Moment{})
+	}
+	wantPlaces(t, p, "here:11 2:10")
+}
+
+func TestPlaceWaiting_ABusyStartIsForgotten(t *testing.T) {
+	p := newProcess(1)
+	p.NoteIdle(2, 1)
+	first := p.launch(new(Site), 2, goroutine{})[0]
+	first.measurement.Counted.Meetings = 100_000
+
+	for range 6 {
+		first.work(timeSlice/2, 0)
+		p.after(timeSlice/2, Moment{})
+	}
+	wantPlaces(t, p, "here:1 2:1")
+}
+
 func TestPlaceWaiting_GuestsGoHomeInARest(t *testing.T) {
 	p, guest := newProcess(1), heavy
 	guest.guest = true

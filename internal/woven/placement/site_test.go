@@ -47,17 +47,6 @@ func TestSite_Judge(t *testing.T) {
 	}
 }
 
-func TestSite_ForgetsABusyStart(t *testing.T) {
-	p, s := newProcess(1), new(Site)
-	worker := p.launch(s, 1, having(Counts{Meetings: 100_000}))[0]
-	for _, want := range []Verdict{Meeting, Heavy} {
-		worker.work(recently, 0)
-		if s.judge(); s.verdict != want {
-			t.Errorf("after %d ns the verdict is %d, want %d", worker.measurement.Worked, s.verdict, want)
-		}
-	}
-}
-
 // A verdict on few goroutines does not decide for a long loop, whose goroutines may be heavier.
 func TestSite_AVerdictHoldsInProportion(t *testing.T) {
 	for before, want := range map[int]int{3: 3, 40: 32, 400: 100} {
