@@ -30,6 +30,8 @@ const (
 	mostStranded   = 8
 	mostReturns    = 256
 
+	firstSuspension = 2_000_000_000
+
 	// mostExits bounds the exits of one go statement.
 	mostExits = 32
 )
@@ -48,9 +50,10 @@ func (i *Interlude) FollowsTask() bool { return i.task != 0 }
 
 // Trips is what a member knows about the trips of one go statement. The zero value makes none.
 type Trips struct {
-	costly    int
-	until     int64
-	notBefore int64 // see Suspend
+	costly       int
+	until        int64
+	notBefore    int64 // see Suspend
+	suspendedFor int64
 }
 
 // NoteMiss precedes an operation that needs a message, of a goroutine that has done so much work.
@@ -93,7 +96,11 @@ func (t *Trips) Begin(now int64) {
 }
 
 // Suspend ends trips that have failed, and lets none begin for a while.
-func (t *Trips) Suspend(now int64) { *t = Trips{notBefore: now + tripsLast} }
+// One failure may be due to a busy moment at home, so the first time is short.
+func (t *Trips) Suspend(now int64) {
+	length := min(max(4*t.suspendedFor, firstSuspension), tripsLast)
+	*t = Trips{notBefore: now + length, suspendedFor: length}
+}
 
 // AreMade reports whether goroutines go home at their next miss.
 func (t *Trips) AreMade(now int64) bool { return now < t.until }
@@ -102,8 +109,12 @@ func (t *Trips) AreMade(now int64) bool { return now < t.until }
 // them. The zero value has none.
 type Exits struct {
 	operations []uint64
+	hasHadAny  bool
 	balance    int // the returns, less the weight of the tasks that visitors have done at home
 }
+
+// HasHadAny reports whether home has ever known an exit. Until then each visitor has to do its task there.
+func (e *Exits) HasHadAny() bool { return e.hasHadAny }
 
 // NoteReturn records that a visitor has gone back.
 func (e *Exits) NoteReturn() { e.balance = min(e.balance+1, mostReturns) }
@@ -124,7 +135,7 @@ func (e *Exits) HaveFailed(work int64) bool {
 // NoteWork records that a goroutine has worked for some time since an operation, which is 0 if that is unknown.
 func (e *Exits) NoteWork(operation uint64, work int64) {
 	if operation != 0 && work >= shortestTask && !e.Has(operation) && len(e.operations) < mostExits {
-		e.operations = append(e.operations, operation)
+		e.operations, e.hasHadAny = append(e.operations, operation), true
 	}
 }
 

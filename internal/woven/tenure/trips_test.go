@@ -94,7 +94,7 @@ func TestTrips_DoNotBeginSoonAfterTheyHaveFailed(t *testing.T) {
 	w.Begin(w.now)
 	w.Suspend(w.now)
 	w.Begin(w.now) // another member's
-	for range 10 {
+	for range 5 {
 		w.do(250*millisecond, 5*millisecond, 5)
 	}
 	if w.AreMade(w.now) {

@@ -128,7 +128,7 @@ func TestLoop_WorkersMakeTrips(t *testing.T) {
 func TestLoop_TripsEndIfWorkersComputeAtHome(t *testing.T) {
 	t.Parallel()
 	r, tasks, away := runPool(t, "pool with a loop")
-	if trips := r.explained("trip"); trips > tasks/4 {
+	if trips := r.explained("trip"); trips > tasks/2 {
 		r.fatalf("%d tasks ran in members, with %d trips", away, trips)
 	}
 }

@@ -36,6 +36,7 @@ type taskOnTrips struct {
 	// At home.
 	latestOperation uint64
 	workedAtLatest  int64
+	mightHaveLeft   bool // home had learnt an exit by its latest operation
 	isReviewed      bool // it is in visitors
 }
 
@@ -193,10 +194,10 @@ func notePassing() (isExit bool) {
 		return false
 	}
 
-	if t.site.exits.HaveFailed(t.Worked() - t.workedAtLatest) {
+	if t.mightHaveLeft && t.site.exits.HaveFailed(t.Worked()-t.workedAtLatest) {
 		t.site.announceTrips(false)
 	}
-	t.latestOperation, t.workedAtLatest = operation, t.Worked()
+	t.latestOperation, t.workedAtLatest, t.mightHaveLeft = operation, t.Worked(), t.site.exits.HasHadAny()
 	if !t.isReviewed {
 		t.isReviewed, visitors.tasks = true, append(visitors.tasks, t)
 		wakeAt(runtime.DGNow() + soon)
