@@ -54,7 +54,7 @@ func (w *roomWatch) look() (isRunningOut bool, pause time.Duration) {
 	// margin, which the code of the processes needs. Faster growth must leave room for a few late looks.
 	margin := min(limit/marginsPerLimit, widestMargin)
 	isRunningOut = growth > 0 && room < min(margin/4+4*growth, margin)
-	return isRunningOut, min(max(time.Duration(room/fastestGrowth), 1)*shortestLookPause, longestLookPause)
+	return isRunningOut, min(time.Duration(max(room/fastestGrowth, 1))*shortestLookPause, longestLookPause)
 }
 
 // checkRoom kills the largest process of the control group if memory is about to run out, and returns the time until

@@ -110,7 +110,7 @@ func TestActivity_SaysWhyGoroutinesStay(t *testing.T) {
 	few := newWatchedRun(t, binary, 2, "unused")
 	few.Spread = nil
 	few.execute()
-	few.wantStatement(together, "1:1", "It stays at home, because no more of its goroutines ran at once than home has processors.")
+	few.wantStatement(together, "1:1", "It stays at home, because it has started only one goroutine.")
 
 	listed := newWatchedRun(t, binary, 2, "ending", "return")
 	listed.Home = []string{"all"}

@@ -45,16 +45,18 @@ func init() {
 	member.ReserveDescriptors, member.SizeOfDescriptorTable = dgReserveDescriptors, dgSizeOfTable
 }
 
+// dgStatus is the descriptor of /proc/self/status, or 0 before the first call of dgSizeOfTable. It stays open: opened
+// later, it could take a number that the program has just closed in order to get it again.
+var dgStatus int
+
 // dgSizeOfTable implements member.SizeOfDescriptorTable.
 func dgSizeOfTable() (size int) {
-	fd, err := Open("/proc/self/status", O_RDONLY|O_CLOEXEC, 0)
-	if err != nil {
-		return 0
+	if dgStatus == 0 {
+		dgStatus, _ = Open("/proc/self/status", O_RDONLY|O_CLOEXEC, 0)
 	}
-	defer dgCloseOwn(fd)
 
 	var status [512]byte
-	n, _ := Read(fd, status[:])
+	n, _ := Pread(dgStatus, status[:], 0)
 	_, rest, _ := stringslite.Cut(string(status[:max(n, 0)]), "\nFDSize:\t")
 	for ; rest != "" && '0' <= rest[0] && rest[0] <= '9'; rest = rest[1:] {
 		size = 10*size + int(rest[0]-'0')
@@ -104,9 +106,9 @@ func dgReserveDescriptors(end int, hasProgramBegun bool) (isComplete bool) {
 	return isComplete
 }
 
-// dgOccupy keeps a placeholder open if it is below end.
+// dgOccupy keeps a placeholder open if it is below end, and is no standard stream.
 func dgOccupy(placeholder, end int) {
-	if placeholder >= end {
+	if placeholder >= end || placeholder < 3 {
 		dgCloseOwn(placeholder)
 		return
 	}
@@ -115,7 +117,7 @@ func dgOccupy(placeholder, end int) {
 }
 
 // dgCloseOwn closes a descriptor that the program has never had. The caller may hold the upper half's lock.
-func dgCloseOwn(fd int) { RawSyscall(SYS_CLOSE|dgJudged, uintptr(fd), 0, 0) }
+func dgCloseOwn(fd int) { Syscall6(SYS_CLOSE|dgJudged, uintptr(fd), 0, 0, 0, 0, 0) }
 
 // dgAreScarce reports whether the limit on open files is too low for a member to do without the numbers below end.
 func dgAreScarce(end int) bool {

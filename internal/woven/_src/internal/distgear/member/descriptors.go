@@ -36,6 +36,13 @@ var descriptors = struct {
 	overlap    bool  // this member may have a number that home has too
 }{homesTable: firstDescriptorTable}
 
+// watchDescriptors runs at home, before any code of the program.
+func watchDescriptors() {
+	if SizeOfDescriptorTable != nil {
+		SizeOfDescriptorTable() // the first call opens a file
+	}
+}
+
 // reserveDescriptors runs in a member, at its start and whenever home's table has grown.
 func reserveDescriptors(homesTable int) {
 	if ReserveDescriptors == nil {

@@ -22,6 +22,7 @@ func (homeRole) configure() {
 	Paging.ConfigureAtHome()
 	lazyArrays.askFor(lazyAtHome)
 	rememberUmask()
+	watchDescriptors()
 	watchForUnusedMembers(modes)
 	usage.reportAtExit()
 	loads.measure(runtime.DGNow())

@@ -107,7 +107,7 @@ func (s *state) dgRedirect(callee *obj.LSym) *obj.LSym {
 // dgMayTakeDescriptor reports whether a function is one of package syscall, but for methods and the likes of Getpid.
 func dgMayTakeDescriptor(sym *types.Sym) bool {
 	switch sym.Name {
-	case "rawSyscallNoError", "Getpid", "Getenv", "Environ", "Getpagesize":
+	case "rawSyscallNoError", "Getpid", "Getenv", "Environ", "Getpagesize", "Getrlimit", "Setrlimit", "prlimit":
 		return false
 	}
 	return sym.Pkg.Path == "syscall" && !strings.Contains(sym.Name, ".")
