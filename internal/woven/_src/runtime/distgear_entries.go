@@ -13,6 +13,9 @@ func _() {
 		dg_memmove, dg_memclrNoHeapPointers, dg_memclrHasPointers, dg_typedmemmove, dg_typedmemclr, dg_typedslicecopy,
 	}
 
+	// The compiler calls this in a critical section that only writes a line: see cmd/compile/internal/walk.
+	_ = dgFinishLine
+
 	// Go's main and sigpanic call these, and only assembly refers to those two.
 	_ = []any{dgInit, dgFault}
 
