@@ -228,8 +228,11 @@ func (s *dgLineSection) rewrite(fn *ir.Func) {
 		*s.write = unlessWritten(*s.write)
 		return
 	}
+
+	// The type checker takes an assignment to a temporary for its definition, and later passes require that to have a value.
+	noError := ir.NewNilExpr(pos, results.Lhs[1].Type())
 	declarations := ir.TakeInit(results)
-	choice := unlessWritten(results, ir.NewAssignStmt(pos, results.Lhs[0], written), ir.NewAssignStmt(pos, results.Lhs[1], nil))
+	choice := unlessWritten(results, ir.NewAssignStmt(pos, results.Lhs[0], written), ir.NewAssignStmt(pos, results.Lhs[1], noError))
 	*s.write = typecheck.Stmt(ir.NewBlockStmt(pos, append(declarations, choice)))
 }
 
