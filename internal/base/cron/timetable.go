@@ -24,9 +24,7 @@ package cron
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // 450 KB: nodes in an image from scratch have no database, and compute times too
@@ -144,7 +142,7 @@ func (t *Table) parseFields(fields []string) error {
 	}
 
 	if len(fields) == 5 {
-		fields[4] = expandWeekdays(fields[4])
+		expandRanges(fields)
 	}
 	parsed, err := p.Parse(strings.Join(fields, " "))
 	if err != nil {
@@ -163,38 +161,6 @@ func (t *Table) parseFields(fields []string) error {
 		return errors.New("that day never comes")
 	}
 	return nil
-}
-
-// expandWeekdays rewrites each range of weekdays that wraps past Saturday and has a step, such as
-// fri-tue/2, as a list. The parser has two Sundays in its week, 0 and 7, and would count both.
-func expandWeekdays(field string) string {
-	parts := strings.Split(field, ",")
-	for i, part := range parts {
-		days, every, _ := strings.Cut(part, "/")
-		from, to, _ := strings.Cut(days, "-")
-		first, last, step := parseWeekday(from), parseWeekday(to), parseWeekday(every)
-		if step < 1 || last < 0 || first <= last {
-			continue // the parser handles this part, or rejects it
-		}
-
-		var list []string
-		for day := first; day <= last+7; day += step {
-			list = append(list, strconv.Itoa(day%7))
-		}
-		parts[i] = strings.Join(list, ",")
-	}
-	return strings.Join(parts, ",")
-}
-
-// parseWeekday returns the number of a weekday, from 0 to 7, or -1 if text is none.
-func parseWeekday(text string) int {
-	if i := slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, strings.ToLower(text)); i >= 0 {
-		return i
-	}
-	if n, err := strconv.Atoi(text); err == nil && n >= 0 && n <= 7 {
-		return n
-	}
-	return -1
 }
 
 // Next returns the first due time that is later than after.

@@ -98,6 +98,34 @@ func TestAfter(t *testing.T) {
 	}
 }
 
+// Stored schedules may have these ranges, which the parser rejects or reads differently.
+func TestParse_WrappingRanges(t *testing.T) {
+	for text, same := range map[string]string{
+		"0 24-2 * * *":      "0 0-2 * * *",
+		"60-5 * * * *":      "0-5 * * * *",
+		"60/5 * * * *":      "*/5 * * * *",
+		"0 0 25-0 * *":      "0 0 25-31 * *",
+		"0 0 1 nov-0 *":     "0 0 1 11,12 *",
+		"0 0 * * 8-2":       "0 0 * * sun-tue",
+		"0 0 * * fri-tue/2": "0 0 * * fri,sun,tue",
+	} {
+		got, err := Parse(text)
+		want, wantErr := Parse(same)
+		if err != nil || wantErr != nil {
+			t.Fatal(err, wantErr)
+		}
+
+		at := time.Unix(1_780_000_000, 0)
+		for range 100 {
+			next := want.Next(at)
+			if !got.Next(at).Equal(next) {
+				t.Fatalf("after %v, %q is due at %v, want %v", at, text, got.Next(at), next)
+			}
+			at = next
+		}
+	}
+}
+
 // FuzzTimetable: no text panics, and what is read goes on.
 func FuzzTimetable(f *testing.F) {
 	for _, s := range []string{"30 9 * * mon-fri", "TZ=Europe/Vienna 30 2 * * *", "@every 1s", "TZ=0", "* * * * *", "0 0 29 2 *", "@daily", "TZ= @daily"} {
