@@ -2,7 +2,6 @@ package space
 
 import (
 	"cmp"
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -184,8 +183,7 @@ func isInstant(t reflect.Type, text string) bool {
 }
 
 func marshalsItself(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return userjson.Marshals(reflect.PointerTo(t)) || userjson.TakesAnyName(t)
 }
 
 // isPlainStruct reports whether the JSON of a type is an object of its fields.

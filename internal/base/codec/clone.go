@@ -3,6 +3,8 @@ package codec
 import (
 	"reflect"
 	"unsafe"
+
+	"github.com/distgear/distgear/internal/base/userjson"
 )
 
 // Clone returns a copy of v that can be modified like one that has arrived from another node. Unlike
@@ -159,8 +161,7 @@ func copyByMethods(v reflect.Value) bool {
 	if err != nil {
 		return false
 	}
-	p := reflect.PointerTo(v.Type())
-	if !p.Implements(jsonUnmarshaler) && !p.Implements(textUnmarshaler) {
+	if !userjson.Unmarshals(reflect.PointerTo(v.Type())) {
 		return false
 	}
 

@@ -126,7 +126,7 @@ func TestLikeEncodingJSON(t *testing.T) {
 			t.Fatalf("seed %d: %s: %+v\nours %v\ntheirs %v", s, typ, v.Elem(), err, wantErr)
 		case err == nil && len(got) == 0: // nil
 			want = []byte("null")
-		case err == nil && string(got) != "j"+string(want):
+		case err == nil && strings.ReplaceAll(string(got), `\ufffd`, "\ufffd") != "j"+string(want): // the fast library escapes what replaces invalid UTF-8
 			t.Fatalf("seed %d: %s\nours   %s\ntheirs  %s", s, typ, got, want)
 		case err != nil:
 			want = []byte(`{}`)
@@ -211,6 +211,9 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 		return
 	case *json.Number:
 		*p = json.Number([]string{"", "0", "-1.5e300", "123456789012345678901234567890", "01"}[r.IntN(30)%5])
+		return
+	case *shout: // invalid keys of a map would get the same name, and so have no order
+		*p = shout(strings.ToValidUTF8(randString(r), "?"))
 		return
 	case *time.Time:
 		if r.IntN(2) == 0 {

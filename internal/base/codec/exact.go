@@ -53,7 +53,7 @@ func findInexact(v reflect.Value, depth int) (path string, err error) {
 		}
 		return findInexact(v.Elem(), depth+1)
 	}
-	if marshals(v.Type()) || v.CanAddr() && marshals(reflect.PointerTo(v.Type())) {
+	if userjson.Marshals(v.Type()) || v.CanAddr() && userjson.Marshals(reflect.PointerTo(v.Type())) {
 		return findInexactInMarshaler(v)
 	}
 
@@ -92,7 +92,7 @@ func findInexactInMarshaler(v reflect.Value) (path string, err error) {
 	if v.CanAddr() {
 		v = v.Addr()
 	}
-	if v.CanInterface() && !v.Type().Implements(jsonMarshaler) {
+	if v.CanInterface() && !userjson.WritesJSON(v.Type()) {
 		// An error of the method is left to the encoding, which reports it.
 		if text, _ := v.Interface().(encoding.TextMarshaler).MarshalText(); !utf8.Valid(text) {
 			return "", errNotUTF8

@@ -35,7 +35,7 @@ func appendIdentity(b []byte, v reflect.Value) (_ []byte, err error) {
 				members = append(members, member{f.Name, value})
 			}
 		}
-	case marshals(reflect.PointerTo(v.Type())), k != reflect.Slice && k != reflect.Array && k != reflect.Map, isScalar(v.Type().Elem().Kind()):
+	case userjson.Marshals(reflect.PointerTo(v.Type())), k != reflect.Slice && k != reflect.Array && k != reflect.Map, isScalar(v.Type().Elem().Kind()):
 		data, err := JSON(v.Interface())
 		return append(b, data...), err
 	case k == reflect.Map:

@@ -50,8 +50,8 @@ func (p *lossPlanner) plan(t reflect.Type) *lossCheck {
 	c := &lossCheck{}
 	p.planned[t] = c // t may contain itself
 
-	if k := t.Kind(); k != reflect.Interface && k != reflect.Pointer && marshals(reflect.PointerTo(t)) {
-		c.cut, c.byPointer = embeddedFault(t, false) != nil, !marshals(t)
+	if k := t.Kind(); k != reflect.Interface && k != reflect.Pointer && userjson.Marshals(reflect.PointerTo(t)) {
+		c.cut, c.byPointer = embeddedFault(t, false) != nil, !userjson.Marshals(t)
 		if c.cut {
 			p.mayLose, p.leavesNoTrace = true, true
 			return c
@@ -103,7 +103,7 @@ func (ti *typeInfo) lossError(p any, encoded []byte) error {
 		return embeddedFault(lost, false)
 	case embeddedFault(lost, false) != nil:
 		return fmt.Errorf("%w (it is in %s%s)", embeddedFault(lost, false), ti.typ, path)
-	case marshals(reflect.PointerTo(lost)):
+	case userjson.Marshals(reflect.PointerTo(lost)):
 		return fmt.Errorf("codec: %s%s would arrive empty on another node: only *%s marshals itself, and a value in a map or an interface has no address: use a pointer there", ti.typ, path, lost)
 	default:
 		return fmt.Errorf("codec: %s%s would arrive empty on another node: %s exports no field with data: use a type with exported fields or with MarshalJSON and UnmarshalJSON, or leave the field out with the tag `json:\"-\"`", ti.typ, path, lost)
@@ -169,7 +169,7 @@ func (c *lossCheck) findInFields(v reflect.Value) (path string, lost reflect.Typ
 func cutField(v reflect.Value) string {
 	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
 		f := v.Type().Field(i)
-		isMarshaler := f.Anonymous && marshals(pointerTo(f.Type))
+		isMarshaler := f.Anonymous && userjson.Marshals(pointerTo(f.Type))
 		if !isMarshaler && f.IsExported() && f.Tag.Get("json") != "-" && holdsData(v.Field(i)) {
 			return f.Name
 		}

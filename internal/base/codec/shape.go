@@ -48,7 +48,7 @@ func (p *shapePlanner) plan(t reflect.Type) *shape {
 		return s
 	}
 	p.planned[t] = nil
-	if all := pointerTo(t); all.Implements(jsonUnmarshaler) || all.Implements(textUnmarshaler) {
+	if userjson.Unmarshals(pointerTo(t)) || userjson.TakesAnyName(t) {
 		return nil
 	}
 

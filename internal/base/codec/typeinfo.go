@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/distgear/distgear/internal/base/userjson"
 )
 
 // op is how values of a type are encoded.
@@ -113,10 +115,7 @@ func newTypeInfo(t reflect.Type) *typeInfo {
 }
 
 var (
-	jsonMarshaler     = reflect.TypeFor[json.Marshaler]()
-	jsonUnmarshaler   = reflect.TypeFor[json.Unmarshaler]()
 	textMarshaler     = reflect.TypeFor[encoding.TextMarshaler]()
-	textUnmarshaler   = reflect.TypeFor[encoding.TextUnmarshaler]()
 	binaryAppender    = reflect.TypeFor[encoding.BinaryAppender]()
 	binaryMarshaler   = reflect.TypeFor[encoding.BinaryMarshaler]()
 	binaryUnmarshaler = reflect.TypeFor[encoding.BinaryUnmarshaler]()
@@ -130,13 +129,10 @@ func pointerTo(t reflect.Type) reflect.Type {
 	return reflect.PointerTo(t)
 }
 
-// marshals reports whether the method set of t itself has a method that encoding/json writes it with.
-func marshals(t reflect.Type) bool { return t.Implements(jsonMarshaler) || t.Implements(textMarshaler) }
-
 // hasText reports whether t marshals or unmarshals itself as JSON or text.
 func hasText(t reflect.Type) bool {
 	p := pointerTo(t)
-	return p.Implements(jsonMarshaler) || p.Implements(jsonUnmarshaler) || p.Implements(textMarshaler) || p.Implements(textUnmarshaler)
+	return userjson.Marshals(p) || userjson.Unmarshals(p)
 }
 
 // hasBinary reports whether t both marshals and unmarshals itself as binary. One direction alone

@@ -123,7 +123,7 @@ func knownFieldsOf(t reflect.Type, seen map[reflect.Type]knownFields) knownField
 
 // IsObject reports whether the JSON of a type is an object of its fields.
 func IsObject(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct && !marshals(reflect.PointerTo(t))
+	return t.Kind() == reflect.Struct && !userjson.Marshals(reflect.PointerTo(t)) && !userjson.TakesAnyName(t)
 }
 
 // member looks a name up as encoding/json does.

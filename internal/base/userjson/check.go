@@ -1,7 +1,6 @@
 package userjson
 
 import (
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -123,11 +122,9 @@ func (c *checker) check(n node, t reflect.Type, path string) {
 	}
 }
 
-// unmarshalsItself reports whether t has UnmarshalJSON or UnmarshalText.
+// unmarshalsItself reports whether only decoding shows what t accepts.
 func unmarshalsItself(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return t.Kind() != reflect.Interface && t.Kind() != reflect.Pointer &&
-		(p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()))
+	return t.Kind() != reflect.Interface && t.Kind() != reflect.Pointer && (Unmarshals(reflect.PointerTo(t)) || TakesAnyName(t))
 }
 
 // checkByDecoding decodes n on its own, so that an error gets n's position.

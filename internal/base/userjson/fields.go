@@ -1,10 +1,10 @@
 package userjson
 
 import (
+	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
-	"unicode"
 )
 
 // A Field is a field of a struct as encoding/json sees it.
@@ -18,6 +18,8 @@ type Field struct {
 	OmitZero bool
 	tagged   bool
 	depth    int
+
+	takesRest bool // a map or raw JSON with the option "embed", which holds the members that no other field has
 }
 
 // Fields returns the fields of a struct that encoding/json writes and reads, in no particular order,
@@ -66,6 +68,11 @@ func FieldsInOrder(t reflect.Type) []Field {
 	return fields
 }
 
+// TakesAnyName reports whether t is a struct with a field for the members that no other field has.
+func TakesAnyName(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && slices.ContainsFunc(collectFields(t, "", 0, nil), func(f Field) bool { return f.takesRest })
+}
+
 // collectFields lists the fields of t and of its embedded structs. outer lists the types that embed t.
 func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Type) []Field {
 	if slices.Contains(outer, t) {
@@ -89,7 +96,8 @@ func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Typ
 		if tag == "-" || !sf.IsExported() && !(sf.Anonymous && isStruct) {
 			continue
 		}
-		if sf.Anonymous && isStruct && name == "" {
+		isEmbedded := name == "" && slices.Contains(strings.Split(options, ","), "embed")
+		if isStruct && (isEmbedded || sf.Anonymous && name == "") {
 			for _, f := range collectFields(elem, prefix+sf.Name+".", depth+1, outer) {
 				f.Index = slices.Concat(sf.Index, f.Index)
 				fields = append(fields, f)
@@ -98,6 +106,7 @@ func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Typ
 		}
 
 		f := Field{Name: name, Path: prefix + sf.Name, Index: sf.Index, Type: sf.Type, tagged: name != "", depth: depth}
+		f.takesRest = isEmbedded && (elem == reflect.TypeFor[json.RawMessage]() || elem.Kind() == reflect.Map && elem.Key().Kind() == reflect.String)
 		if name == "" {
 			f.Name = sf.Name
 		}
@@ -117,11 +126,4 @@ func isQuotable(k reflect.Kind) bool {
 }
 
 // validName reports whether encoding/json accepts s as the name in a tag.
-func validName(s string) bool {
-	for _, c := range s {
-		if !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", c) && !unicode.IsLetter(c) && !unicode.IsDigit(c) {
-			return false
-		}
-	}
-	return s != ""
-}
+func validName(s string) bool { return s != "" && !strings.ContainsAny(s, "\\'\"`") }

@@ -25,7 +25,7 @@
 //   - userjson.go: Decode, Text and the errors
 //   - input.go: inputs that another node checks
 //   - text.go, parse.go: character encodings and syntax
-//   - check.go, fields.go: the comparison with a Go type
+//   - check.go, fields.go, methods.go: the comparison with a Go type
 //   - suggest.go: suggestions for misspelt names
 package userjson
 
@@ -126,6 +126,9 @@ func unmarshal(data []byte, v any) (err error) {
 func reasonOf(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		reason := fmt.Sprintf("%s does not fit %s", e.Value, e.Type)
+		if e.Err != nil {
+			reason = e.Err.Error()
+		}
 		if e.Field != "" {
 			reason = e.Field + ": " + reason
 		}

@@ -114,7 +114,7 @@ func TestFaults(t *testing.T) {
 		`{"bytes": "%"}`:                       `bytes: illegal base64`,
 		`{"quoted": 5}`:                        `quoted: want a string, found a number`,
 		`{"quoted": "x"}`:                      `quoted: `,
-		`{"codes": {"x": "y"}}`:                `codes: `,
+		`{"codes": {"x": "y"}}`:                `codes.x: `,
 		`{"err": "x"}`:                         `err: error cannot be read from JSON`,
 		`[]`:                                   `line 1, column 1: want an object, found a list`,
 		`{"Sevrers": ["node-1"]}`:              `column 2: Sevrers: unknown field: did you mean "Servers"?`,
