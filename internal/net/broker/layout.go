@@ -3,6 +3,7 @@ package broker
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -22,6 +23,7 @@ const (
 	groupsDir     = "jetstream/$SYS/_js_" // one folder for each Raft group
 	configFile    = "meta.inf"
 	configSumFile = "meta.sum"
+	stagedFile    = "meta.inf.new" // becomes the configFile once its checksum is written
 	peersFile     = "peers.idx"
 	blocksDir     = "msgs"
 	blockExt      = ".blk"
@@ -126,11 +128,35 @@ type storedConfig struct {
 
 // readConfig returns the zero value if the file is missing or cut.
 func readConfig(root fs.FS, dir string) (cfg storedConfig, err error) {
-	b, err := fs.ReadFile(root, path.Join(dir, configFile))
+	b, err := readConfigFile(root, dir)
 	if err != nil || json.Unmarshal(b, &cfg) != nil {
 		return storedConfig{}, ignoreAbsent(err)
 	}
 	return cfg, nil
+}
+
+// readConfigFile returns the configuration that NATS will use: the staged one, if a kill came after its checksum.
+func readConfigFile(root fs.FS, dir string) ([]byte, error) {
+	staged, err := fs.ReadFile(root, path.Join(dir, stagedFile))
+	if ignoreAbsent(err) != nil {
+		return nil, err
+	}
+	sum, err := fs.ReadFile(root, path.Join(dir, configSumFile))
+	if ignoreAbsent(err) != nil {
+		return nil, err
+	}
+
+	if len(staged) > 0 && configSum(dir, staged) == string(sum) {
+		return staged, nil
+	}
+	return fs.ReadFile(root, path.Join(dir, configFile))
+}
+
+// configSum returns the content of the configSumFile for a configuration.
+func configSum(dir string, config []byte) string {
+	sum := newChecksum(path.Base(dir))
+	sum.Write(config)
+	return hex.EncodeToString(sum.Sum(nil))
 }
 
 func readStream(root fs.FS, dir string) (StoredStream, error) {
@@ -148,8 +174,7 @@ func readStream(root fs.FS, dir string) (StoredStream, error) {
 }
 
 // removeUnfinishedConfigs removes the configuration of each stream whose creation a kill has interrupted.
-// NATS ignores a configuration without its checksum file. It would create the stream again, accept records,
-// leave that file missing, and ignore the stream at the next start too.
+// NATS ignores a configuration without its checksum file, and would create the stream beside it.
 func removeUnfinishedConfigs(dir string) error {
 	root := os.DirFS(dir)
 	streams, err := folders(root, streamsDir)

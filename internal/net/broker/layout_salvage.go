@@ -135,7 +135,7 @@ func (r *storeReader) copyIntact(store string, subjectLen int, to string, keep f
 	if _, err := r.verifyConfig(store); err != nil {
 		return nil //nolint:nilerr // see Salvage
 	}
-	for _, name := range []string{path.Join(store, configFile), path.Join(store, configSumFile)} {
+	for _, name := range []string{path.Join(store, configFile), path.Join(store, stagedFile), path.Join(store, configSumFile)} {
 		content, err := fs.ReadFile(r.root, name)
 		if err == nil {
 			err = write(name, content)

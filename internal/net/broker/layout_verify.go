@@ -3,7 +3,6 @@ package broker
 import (
 	"bytes"
 	"cmp"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -175,7 +174,7 @@ func (r *storeReader) verifyConfig(folder string) (cfg storedConfig, err error) 
 	if err != nil {
 		return cfg, err
 	}
-	config, err := fs.ReadFile(r.root, path.Join(folder, configFile))
+	config, err := readConfigFile(r.root, folder)
 	if ignoreAbsent(err) != nil {
 		return cfg, err
 	}
@@ -184,10 +183,8 @@ func (r *storeReader) verifyConfig(folder string) (cfg storedConfig, err error) 
 		return cfg, err
 	}
 
-	// A kill can leave a new group without the second file, and NATS neither reads nor adds it then.
-	sum := newChecksum(path.Base(folder))
-	sum.Write(config)
-	matches := hex.EncodeToString(sum.Sum(nil)) == string(want) || err != nil && path.Dir(folder) == groupsDir
+	// Under NATS 2.15.2, a kill could leave a group without the second file for good.
+	matches := configSum(folder, config) == string(want) || err != nil && path.Dir(folder) == groupsDir
 
 	if (json.Unmarshal(config, &cfg) != nil || !matches) && stored.HasData {
 		return storedConfig{}, damaged(path.Join(folder, configFile), "is missing, or does not match %s", configSumFile)

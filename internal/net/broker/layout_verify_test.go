@@ -243,6 +243,30 @@ func TestVerify_KilledWhileItCreatedAStream(t *testing.T) {
 	noError(t, v.Verify())
 }
 
+func TestVerify_KilledWhileItChangedAStream(t *testing.T) {
+	t.Parallel()
+	dir := fillMarked(t, 1)
+	folder := filepath.Join(dir, filepath.FromSlash(streamsDir), verifiedLog.Name)
+	write := func(name, content string) {
+		noError(t, os.WriteFile(filepath.Join(folder, name), []byte(content), 0o600))
+	}
+
+	current, err := os.ReadFile(filepath.Join(folder, configFile))
+	noError(t, err)
+	changed := string(current) + " "
+
+	write(stagedFile, changed)
+	noError(t, verificationOf(dir).Verify())
+
+	write(configSumFile, configSum(verifiedLog.Name, []byte(changed)))
+	noError(t, verificationOf(dir).Verify())
+
+	write(stagedFile, changed+" ")
+	if _, found := errors.AsType[*Damage](verificationOf(dir).Verify()); !found {
+		t.Error("the store passes although neither configuration matches the checksum")
+	}
+}
+
 func TestVerify_Cluster(t *testing.T) {
 	t.Parallel()
 	checkEachFile(t, fillMarked(t, 3), blockExt, MarksName, configFile, configSumFile, peersFile, voteFile, "snap")
