@@ -99,6 +99,6 @@ pages:
 release:
 	go run ./internal/ops/release $(TARGETS)
 
-# Rewrites internal/ops/console/dist, the console's embedded files, from the sources. Needs Node.js 20.
+# Rewrites internal/ops/console/dist, the console's embedded files, from the sources. Needs Node.js 26.
 console:
 	cd internal/ops/console/_web && npm ci && npm run format && npm run check && npm run build

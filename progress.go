@@ -59,7 +59,7 @@ func LastProgress[T any](ctx context.Context, v *T) (found bool, err error) {
 
 	last, change := codec.Of[T]{}.Read([]byte(value))
 	if misfit := change.Misfit(nil); misfit != nil {
-		return false, fmt.Errorf("%w: %w", ErrInvalid, &progressMisfit{fmt.Errorf("the last progress %w", misfit)})
+		return false, fmt.Errorf("%w: %w", ErrInvalid, progressMisfit{fmt.Errorf("the last progress %w", misfit)})
 	}
 	*v = last
 	return true, nil

@@ -36,12 +36,12 @@ func readInput[T any](c *Command, of codec.Of[T], what, kind string, data []byte
 // progressMisfit is the error of LastProgress for a value that does not fit.
 type progressMisfit struct{ error }
 
-func (e *progressMisfit) Unwrap() error { return e.error }
+func (e progressMisfit) Unwrap() error { return e.error }
 
 // failure returns the error that the action reports for the error of Do. An attempt that has only given up on the
 // progress of an earlier one goes to another node, if it can be repeated.
 func (a *Action[In, Out]) failure(c *Command, err error) error {
-	if progress, ok := errors.AsType[*progressMisfit](err); ok && c.isStored && (a.Idempotent || fault.IsClean(err)) {
+	if progress, ok := errors.AsType[progressMisfit](err); ok && c.isStored && (a.Idempotent || fault.IsClean(err)) {
 		return fault.Misfit(progress)
 	}
 	return err

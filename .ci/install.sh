@@ -3,7 +3,6 @@
 # Programs come from Debian where there are apt and root, and from conda-forge where there is micromamba.
 
 kubernetes=$cache/kubernetes-1.34
-linter_version=2.12.2 # conda-forge's; tools/go.mod pins a newer one, which takes minutes to build
 PATH=$PATH:/usr/sbin:$bin
 
 has() { command -v "$1" >/dev/null; }
@@ -61,7 +60,7 @@ need_qemu() { unpack_program qemu-aarch64-static qemu-user-static; }
 
 need_kubernetes() { conda_install "$kubernetes" bin/kube-apiserver kubernetes-server=1.34 etcd; }
 
-need_npm() { has npm || { conda_install "$cache/nodejs" bin/npm 'nodejs>=20' && PATH=$cache/nodejs/bin:$PATH; }; }
+need_npm() { has npm || { conda_install "$cache/nodejs" bin/npm 'nodejs>=26' && PATH=$cache/nodejs/bin:$PATH; }; }
 
 need_sshd() { # the tests start their own; Debian's service does not start while that file exists
 	need_ip && { has ssh || apt_install openssh-client; } || return
@@ -86,11 +85,9 @@ need_rivals() { # the servers that bench/ measures beside DistGear, and starts o
 }
 
 need_linter() { # sets linter to the path of golangci-lint
-	linter=$cache/golangci-lint-$linter_version/bin/golangci-lint
-	if [ "$form" = release ] || ! conda_install "${linter%/bin/*}" bin/golangci-lint "golangci-lint=$linter_version"; then
-		build_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-		linter=$bin/golangci-lint
-	fi
+	# It refuses a module that needs a later Go than it was built with, so a packaged build will not do.
+	build_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	linter=$bin/golangci-lint
 }
 
 goroot_of() { # goroot_of RELEASE: fetches a name for GOTOOLCHAIN or conda:VERSION, or takes an absolute path, and prints its GOROOT

@@ -110,7 +110,7 @@ step_runtime() { # vet and staticcheck for what compiles only within the woven G
 }
 
 step_types() { # of the console; and its embedded files are what its sources give
-	need_npm || give_up "the console needs Node.js 20 or later, with npm"
+	need_npm || give_up "the console needs Node.js 26 or later, with npm"
 	cd internal/ops/console/_web || exit
 	npm ci --no-audit --no-fund --prefer-offline
 	npm run check
@@ -247,7 +247,7 @@ sample="Programs|Verify|Race|Finding_.*|IndirectEffects$(for_release '|Copies_Up
 
 step_releases() { # a sample of the corpus with other supported releases of Go
 	local release goroot
-	for release in ${DISTGEAR_RELEASES:-conda:1.25 $(for_release go1.27.3)}; do
+	for release in ${DISTGEAR_RELEASES:-conda:1.25 $(for_release conda:1.26)}; do
 		if ! goroot=$(goroot_of "$release"); then
 			not_checked "$release" "this release of Go is not available here"
 			continue
@@ -283,7 +283,7 @@ step_darwin() { # nothing of this can run here
 # ── Deployment and operation
 
 step_console() { # in a browser, with a real cluster
-	need_npm || give_up "the console needs Node.js 20 or later, with npm"
+	need_npm || give_up "the console needs Node.js 26 or later, with npm"
 	need_chromium || give_up "the console's tests need Chromium: install it, or name it in CHROMIUM"
 	cd internal/ops/console/_web || exit
 	npm ci --no-audit --no-fund --prefer-offline

@@ -46,7 +46,7 @@ func TestTasks_Requests(t *testing.T) {
 			return nil
 		},
 		onSubmit: func(name string, task executor.Named, durably bool) (pendingTask, error) {
-			told = append(told, fmt.Sprintf("submit %s %s %s %v %d %v %v %v", name, task.Action, task.Input, task.Idempotent, task.Retries, task.Timeout, task.Options, durably))
+			told = append(told, fmt.Sprintf("submit %s %s %s %v %d %v %v %v", name, task.Action, []byte(task.Input), task.Idempotent, task.Retries, task.Timeout, task.Options, durably))
 			return taskFuture{newFuture("t-1").resolve(`{"a":1}`, nil)}, nil
 		},
 	}

@@ -22,7 +22,7 @@ jobs:
     # .ci/run installs Debian's packages, and makes network namespaces. Tests kill parent
     # processes, so the container needs an init process that reaps their children.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
 
     env:
@@ -36,7 +36,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
           persist-credentials: false
 
-      # .ci/run takes Node.js, the linters and Kubernetes from conda-forge.
+      # .ci/run takes Node.js, actionlint and Kubernetes from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -1,6 +1,6 @@
 module github.com/distgear/distgear/bench/real
 
-go 1.26.8
+go 1.27.0
 
 tool (
 	github.com/evanw/esbuild/cmd/esbuild

@@ -1,7 +1,7 @@
 // Temporal's development server: a module of its own, since it takes minutes to build and three gigabytes of the module cache. CI does not build it.
 module github.com/distgear/distgear/bench/durable/server
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/temporalio/cli/cmd/temporal
 
