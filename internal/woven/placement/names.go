@@ -18,17 +18,19 @@ func ParseFunction(name string) (f Function) {
 	pkg, rest := cutAt(withoutTypeArguments(rest), '.')
 	f.Declared = folder + unescapeDots(pkg)
 
+	mark := "" // of a method value, or of the body of a loop over a function
 	for first := true; rest != ""; first = false {
 		var part string
+		isInLoopBody := mark != ""
 		part, rest = cutAt(rest, '.')
-		part, _ = cutAt(part, '-') // the mark of a method value, or of the body of a loop over a function
+		part, mark = cutAt(part, '-')
 
 		switch {
 		case first:
 			f.Declared += "." + part // whatever it is called
 		case isNumbered(part, "gowrap"):
 			f.Wrapper = true
-		case isNumbered(part, "func"):
+		case isNumbered(part, "func"), isInLoopBody && isNumbered(part, ""):
 			f.Literal = true
 		case !f.Literal && !isNumbered(part, "") && !isNumbered(part, "deferwrap"):
 			f.Declared += "." + part

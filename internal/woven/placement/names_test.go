@@ -10,6 +10,7 @@ func TestParseFunction(t *testing.T) {
 		"main.main.func2.1":                 {Declared: "main.main", Literal: true},
 		"main.main.func2.helper.3":          {Declared: "main.main", Literal: true},
 		"main.main-range1":                  {Declared: "main.main"},
+		"main.main-range1.1":                {Declared: "main.main", Literal: true},
 		"main.main-range1.func1":            {Declared: "main.main", Literal: true},
 		"main.main.gowrap1":                 {Declared: "main.main", Wrapper: true},
 		"main.init.0.func1":                 {Declared: "main.init", Literal: true},
