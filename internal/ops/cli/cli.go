@@ -40,6 +40,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/config/settings"
@@ -135,7 +136,12 @@ func newRoot(a *app) *cobra.Command {
 	)
 	a.addCompletion(root)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return command.Errorf(command.Usage, "%w\nsee %s --help", command.FlagError(err), c.CommandPath())
+		if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+			cause := invalid.Unwrap()
+			reason := command.FlagError(invalid.GetFlag(), invalid.GetValue(), cause)
+			err = errors.New(strings.TrimSuffix(err.Error(), cause.Error()) + reason.Error())
+		}
+		return command.Errorf(command.Usage, "%w\nsee %s --help", err, c.CommandPath())
 	})
 	return root
 }

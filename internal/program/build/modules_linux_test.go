@@ -126,8 +126,8 @@ func TestCrossInstallIgnoresAWrittenGOBIN(t *testing.T) {
 	defer b.Close()
 
 	cmd := b.buildCommand(t.Context(), Plain, nil, []string{"example.com/tool@v1.0.0"})
-	cmd.Args = []string{"go", "env", "GOBIN", "GOVCS"}
-	if got, err := cmd.Output(); err != nil || string(got) != "\n*:off\n" {
+	cmd.Args = []string{"go", "env", "-changed", "GOBIN", "GOVCS"}
+	if got, err := cmd.Output(); err != nil || string(got) != "GOVCS='*:off'\n" {
 		t.Errorf("go install would have the settings %q: %v", got, err)
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
+
+	"github.com/spf13/pflag"
 )
 
 // Env holds the standard streams and the global flags of one call of distgear.
@@ -49,19 +50,16 @@ func Errorf(code Exit, format string, args ...any) error {
 	return &Error{code, fmt.Errorf(format, args...)}
 }
 
-// FlagError replaces a strconv error, which names a Go function, with what the flag expects.
-func FlagError(err error) error {
-	number, ok := errors.AsType[*strconv.NumError](err)
-	if !ok {
-		return err
+// FlagError rewords why a flag refuses a value. Package pflag says "must be an integer" even of one that is too large.
+func FlagError(flag *pflag.Flag, value string, err error) error {
+	switch flag.Value.Type() {
+	case "bool":
+		return errors.New("want true or false")
+	case "int", "int64", "uint", "uint64":
+		if _, err := strconv.ParseInt(value, 0, 64); errors.Is(err, strconv.ErrRange) {
+			return errors.New("the number is too large")
+		}
+		return errors.New("want a whole number, such as 100")
 	}
-
-	want := "want a whole number, such as 100"
-	switch {
-	case number.Func == "ParseBool":
-		want = "want true or false"
-	case errors.Is(number, strconv.ErrRange):
-		want = "the number is too large"
-	}
-	return errors.New(strings.Replace(err.Error(), number.Error(), want, 1))
+	return err
 }

@@ -69,7 +69,7 @@ func parseGoArgs(c *cobra.Command, args []string) (parsed goArgs, err error) {
 				value = own.NoOptDefVal
 			}
 			if err := own.Value.Set(value); err != nil {
-				return parsed, usageErrorf(c, "invalid value %q for the flag -%s: %w", value, name, command.FlagError(err))
+				return parsed, usageErrorf(c, "invalid value %q for the flag -%s: %w", value, name, command.FlagError(own, value, err))
 			}
 			own.Changed = true
 		case name == "C":

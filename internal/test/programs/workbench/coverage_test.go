@@ -40,9 +40,9 @@ func abs(n int) int {dgsys.DGMark(7);
 
 	marks := []byte{1, 1, 0}
 	wantText(t, "the profile", profile(blocks, marks), `mode: set
-./internal/woven/_src/p/a.go:6.21,7.11 1 1
+./internal/woven/_src/p/a.go:7.2,7.11 1 1
 ./internal/woven/_src/p/a.go:11.2,11.10 1 1
-./internal/woven/_src/p/a.go:7.11,10.3 2 0
+./internal/woven/_src/p/a.go:8.3,10.1 2 0
 `)
 	wantText(t, "the summary", summary(blocks, marks), `reached  missed  statements
  50.0 %       2           4  p/a.go
