@@ -84,11 +84,8 @@ need_rivals() { # the servers that bench/ measures beside DistGear, and starts o
 	[ ${#want[@]} = 0 ] || apt_install "${want[@]}"
 }
 
-need_linter() { # sets linter to the path of golangci-lint
-	# It refuses a module that needs a later Go than it was built with, so a packaged build will not do.
-	build_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-	linter=$bin/golangci-lint
-}
+# The linter refuses a module that needs a later Go than it was built with, so a packaged build will not do.
+need_linter() { build_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint; }
 
 goroot_of() { # goroot_of RELEASE: fetches a name for GOTOOLCHAIN or conda:VERSION, or takes an absolute path, and prints its GOROOT
 	local prefix

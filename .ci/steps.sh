@@ -100,13 +100,13 @@ step_lint() {
 	for module in . bench "$drivers"; do
 		# The linter's cache has absolute paths. If they lead to another clone, it misses nolint comments.
 		(cd "$module" && GOLANGCI_LINT_CACHE=$cache/check/lint GOGC=300 GOMEMLIMIT=6GiB \
-			"$linter" run --config "$root/.golangci.yml" --allow-parallel-runners --timeout 1h ./...)
+			"$bin/golangci-lint" run --config "$root/.golangci.yml" --allow-parallel-runners --timeout 1h ./...)
 	done
 }
 
 step_runtime() { # vet and staticcheck for what compiles only within the woven Go
 	need_linter
-	GOGC=300 go run ./internal/test/programs/workbench lint "$linter"
+	GOGC=300 go run ./internal/test/programs/workbench lint "$bin/golangci-lint"
 }
 
 step_types() { # of the console; and its embedded files are what its sources give
