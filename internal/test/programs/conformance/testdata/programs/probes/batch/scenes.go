@@ -301,9 +301,16 @@ var scenes = map[string]func(){
 		die()
 	},
 	"handler": func() {
+		handler := func(http.ResponseWriter, *http.Request) {
+			check(syscall.Mkdir("once", 0o700))
+			die()
+		}
+		http.TimeoutHandler(http.HandlerFunc(handler), time.Hour, "").ServeHTTP(httptest.NewRecorder(), new(http.Request))
+	},
+	"earlier handler": func() {
 		handler := func(http.ResponseWriter, *http.Request) { check(syscall.Mkdir("once", 0o700)) }
 		http.TimeoutHandler(http.HandlerFunc(handler), time.Hour, "").ServeHTTP(httptest.NewRecorder(), new(http.Request))
-		die()
+		dieAfterCheckpoint()
 	},
 	"server": func() {
 		handler := func(http.ResponseWriter, *http.Request) { check(os.Mkdir("once", 0o700)) }
