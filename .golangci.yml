@@ -92,6 +92,9 @@ linters:
     rules:
       - linters: [revive]
         text: exported const .* should have comment   # a comment at the end of the line is one, and reads better in a table of constants
+      - linters: [errcheck]
+        text: ^Error return value is not checked
+        source: <-\w+( }\(?\)|:)?$         # a receive that only waits for a goroutine; staticcheck rejects _ = <-c
       - path: _test\.go
         linters: [errcheck]
         text: Close|Leave|Fprint|Members|Watch          # in a test what matters is checked before the clean-up
@@ -105,12 +108,6 @@ linters:
         text: exported|import-shadowing   # what a test file exports nobody imports
       - path: (^|/)bench/|small/(gear|grpc|nats)/main
         linters: [errcheck, noctx]        # programs that measure and exit: what went missing shows in the counts that they compare
-      - path: (^|/)(sides|manyruns)/
-        linters: [unparam]
-        text: \$\d+ - result              # the map that holds these closures fixes their signature; golangci-lint 2.12 does not see that, 2.15 does
-      - path: executor/future\.go
-        linters: [unused]
-        text: \.future is unused          # it is called through a generic interface; golangci-lint 2.12 does not see that, 2.15 does
       - path: small/grpc/main
         linters: [revive]
         text: context-as-argument         # grpc's own signature of a handler

@@ -105,8 +105,9 @@ func plantPanic(t *testing.T, hubs []*hub.Hub, bug string) {
 func awaitQuarantine(t *testing.T, n *distgear.Node, effect string) (found shared.QuarantineInfo) {
 	t.Helper()
 	testkit.Eventually(t, "something is "+effect, func() bool {
-		for found = range shared.Quarantines(within(t), n) { // after an error it is empty
-			if found.Effect == effect {
+		var err error
+		for found, err = range shared.Quarantines(within(t), n) {
+			if err == nil && found.Effect == effect {
 				return true
 			}
 		}

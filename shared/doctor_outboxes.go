@@ -41,8 +41,8 @@ func readTroubles(ctx context.Context, n *distgear.Node) (troubles []txwork.Trou
 
 	// Opening the map would write to the ledger, and show the map in a cluster that has no outbox.
 	exists := false
-	for o := range Objects(ctx, n, txwork.TroublesMap) {
-		exists = exists || o.Name == txwork.TroublesMap
+	for o, err := range Objects(ctx, n, txwork.TroublesMap) {
+		exists = exists || err == nil && o.Name == txwork.TroublesMap
 	}
 	if !exists {
 		return nil

@@ -107,7 +107,7 @@ func (q *QueueCore) askItem(ctx context.Context, what string, op proto.Op, wait 
 	return nil, false, fmt.Errorf("%w: %s of queue %q", ErrInvalid, what, q.Name)
 }
 
-func (q *QueueCore) len(ctx context.Context) (int, error) { //nolint:unparam // generic code uses the result, which the linter misses
+func (q *QueueCore) len(ctx context.Context) (int, error) {
 	a, err := q.Do(ctx, "len", proto.Op{Verb: proto.VerbQueueLen}, true)
 	return int(a.Num), err
 }
