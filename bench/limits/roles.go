@@ -42,7 +42,6 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 	case "worker":
 		return &proc.Role{Answers: answers{}}, startWorker(sp)
 	case "raiser":
-		//nolint:unparam // an answer has this signature
 		raise := func(string) (proc.Reply, error) { return proc.Reply{}, raiseBacklog(sp) }
 		return &proc.Role{Answers: answers{"run": raise}}, nil
 	}
