@@ -291,12 +291,17 @@ func (s *site) locksMostlyFiles() bool {
 	s.EachProbe(func(g placement.Goroutine) {
 		for _, sample := range g.(*task).Probe.Syncs[runtime.DGLocking].Samples() {
 			all++
-			if t := typeAround(sample.Address); t != nil && typeinfo.QualifiedName(t) == "os.file" {
+			if isWithinFile(sample.Address) {
 				inFiles++
 			}
 		}
 	})
 	return inFiles > 0 && 2*inFiles >= all
+}
+
+func isWithinFile(address uintptr) bool {
+	t := typeAround(address)
+	return t != nil && typeinfo.QualifiedName(t) == "os.file"
 }
 
 // typeAround returns the type of the object that has an address, or nil if that is unknown.

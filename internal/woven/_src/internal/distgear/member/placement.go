@@ -212,11 +212,15 @@ func (s *site) inspectRunning() {
 
 // sampleLocks returns a value for privateLocks. The latest samples of each probe stand for all its uses of locks.
 func (s *site) sampleLocks(isPrivate func(address uintptr) bool) int64 {
+	// A member reads a file of home by a descriptor of its own, unless the reads count as calls.
+	_, counts := s.Verdict()
+	filesAreOwn := counts.Calls == 0
+
 	var private, samples int64
 	s.EachProbe(func(g placement.Goroutine) {
 		for _, sample := range g.(*task).Probe.Syncs[runtime.DGLocking].Samples() {
 			samples++
-			if isPrivate(sample.Address) {
+			if isPrivate(sample.Address) || filesAreOwn && isWithinFile(sample.Address) {
 				private++
 			}
 		}

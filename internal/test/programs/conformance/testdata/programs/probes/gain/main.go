@@ -186,7 +186,7 @@ func main() {
 				if _, err := f.ReadAt(piece[:], offset); err != nil || piece[4095] != 'x' {
 					panic(err)
 				}
-				compute(long/2048, nothing)
+				compute(long/4096, nothing)
 			}
 		})
 	case "mapping":
