@@ -21,13 +21,6 @@ bulky_programs='^Test(Pauses|Edits_CopiesReadWhatWasSet|Paged_LargerThanMemory|P
 
 race=(-race -gcflags=all=-dwarf=false) # debug information takes a tenth of the compiler's time
 
-# The type checker and the compressor only compute on their caller's data, and are several times slower with -race.
-if [ "$form" != release ]; then
-	for pattern in go/... github.com/distgear/distgear/internal/program/check/... github.com/klauspost/compress/{zstd/...,huff0,fse}; do
-		race+=("-gcflags=$pattern=-race=false -dwarf=false")
-	done
-fi
-
 # By default the race detector delays the exit of each process by a second. It also maps the shadow memory of
 # each allocation above 32 KiB again, and the page faults then take a fifth of a hub's time.
 export GORACE=${GORACE:-atexit_sleep_ms=10 clear_shadow_mmap_threshold=16777216}
