@@ -262,7 +262,7 @@ func findStoredKind(t *abi.Type) catalogue.Kind {
 func eachStoredField(t *abi.Type, visit func(name string, f *abi.StructField, isOwn bool)) {
 	for i := range t.StructType().Fields {
 		f := &t.StructType().Fields[i]
-		if f.Typ.Size() == 0 || f.Name.IsBlank() {
+		if f.Typ.Size() == 0 || f.Name.IsBlank() || isOnlyForRuns(t, i) {
 			continue
 		}
 

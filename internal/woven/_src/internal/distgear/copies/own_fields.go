@@ -204,5 +204,11 @@ func isOwnInAnyCopy(t *abi.Type, field int) bool {
 	case "internal/poll.FD":
 		return t.StructType().Fields[field].Name.Name() == "dgForMember" // copies have no members
 	}
-	return false
+	return isOnlyForRuns(t, field)
+}
+
+// isOnlyForRuns reports whether a field is always zero in a copy, and was added to a type that states had before. The
+// catalogue does not list it, so that builds with and without it agree on the type.
+func isOnlyForRuns(t *abi.Type, field int) bool {
+	return t.StructType().Fields[field].Name.Name() == "dgFollower" && typeinfo.QualifiedName(t) == "context.cancelCtx"
 }
