@@ -67,7 +67,8 @@ var unusedSince = map[uint32]int64{}
 
 // warnOfUnusedMembers follows each of home's measurements of the load. A job may run for days, so it cannot wait for the end.
 func warnOfUnusedMembers(now int64) {
-	othersCompute := loads.total(now) >= 500 && !children.haveTravelled
+	// On a busy machine, a goroutine that only computes gets a small part of a core.
+	othersCompute := loads.total(now) >= 100 && !children.haveTravelled
 	for _, member := range peers.ready {
 		since, isKnown := unusedSince[member]
 		switch {
