@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -111,8 +112,10 @@ func TestExplain_AMemberWithoutWorkSaysWhy(t *testing.T) {
 
 	r := limitCase{scene: "small pool"}.run(t)
 	r.Modes, r.Home = []string{protocol.ModeProgress}, nil
+	var hasWarned atomic.Bool
+	r.Stderr = onWrite(func() { hasWarned.Store(true) })
 	l := r.goLive()
-	testkit.Eventually(t, "a warning", func() bool { return strings.Contains(l.stderr.String(), "gets no work") })
+	testkit.Eventually(t, "a warning", hasWarned.Load)
 	l.end()
 	l.wantExit(0)
 	l.wantStderr(`^distgear: process 2 .*gets no work: no goroutine waits for a processor at home; .*\n$`)

@@ -70,13 +70,30 @@ func TestSmall_OperationsAreCheap(t *testing.T) {
 // A loss takes back a whole burst, and a file that was created for it. Each operation counts once.
 func TestSmall_ALossAmidABurst(t *testing.T) {
 	t.Parallel()
-	for scene, want := range smallScenes {
-		eachKindOfMember(t, scene, "loss", func(r *apartRun) {
-			r.wantExit(0)
-			r.wantStdout(want.stdout + "in a member\n")
-			r.wantStderr("was lost; the program goes on")
+	for scene := range smallScenes {
+		t.Run(scene+" loss/together", func(t *testing.T) {
+			wantMishap(t, scene, "loss", "was lost; the program goes on", func(r *apartRun) { r.run.execute() })
+		})
+		t.Run(scene+" loss/apart", func(t *testing.T) {
+			wantMishap(t, scene, "loss", "was lost; the program goes on", (*apartRun).execute)
 		})
 	}
+}
+
+// wantMishap runs a scene until its mishap has happened, which a message shows. A worker misses it while a contended
+// lock has drawn it to home. Each run must have the right output.
+func wantMishap(t *testing.T, scene, mishap, message string, execute func(*apartRun)) {
+	var r *apartRun
+	for range 20 {
+		r = newSmallRun(t, scene, mishap)
+		execute(r)
+		r.wantExit(0)
+		r.wantStdout(smallScenes[scene].stdout + "in a member\n")
+		if strings.Contains(r.stderr.String(), message) {
+			return
+		}
+	}
+	r.wantStderr(message)
 }
 
 // No loss takes back a file that another goroutine has used or noticed. The program must not go on as if it had.
@@ -165,11 +182,7 @@ func TestSmall_AGoroutineStartsAgainAmidABurst(t *testing.T) {
 	t.Parallel()
 	for _, scene := range []string{"counter", "votes", "writes"} {
 		t.Run(scene, func(t *testing.T) {
-			r := newSmallRun(t, scene, "misuse")
-			r.execute()
-			r.wantExit(0)
-			r.wantStdout(smallScenes[scene].stdout + "in a member\n")
-			r.wantStderr("it uses the descriptor of a file")
+			wantMishap(t, scene, "misuse", "it uses the descriptor of a file", (*apartRun).execute)
 		})
 	}
 }
