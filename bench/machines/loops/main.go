@@ -48,6 +48,7 @@ func newTask(length time.Duration) task {
 }
 
 // usleep sleeps without giving up the goroutine's processor. The signal by which Go preempts a goroutine ends it early.
+// The linker allows this reference only with -checklinkname=0.
 //
 //go:linkname usleep runtime.usleep
 func usleep(microseconds uint32)
