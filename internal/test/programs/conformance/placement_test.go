@@ -153,8 +153,15 @@ func TestPlacement_FilesOfAMemberThatIsApart(t *testing.T) {
 
 // Two workers in two processes take turns once they contend for one lock.
 func TestPlacement_ContendersTakeTurns(t *testing.T) {
-	r := runGain(t, *from, "one lock", "persist")
-	r.wantStdout("true\n")
+	// On a busy machine they may hardly meet. Later workers would stay at home, so each attempt is a new run.
+	var r *run
+	for range 40 {
+		r = runGain(t, *from, "one lock")
+		r.wantStdout("true\n")
+		if strings.Contains(r.stderr.String(), "rested for") {
+			break
+		}
+	}
 	r.wantStderr(`at home, [1-9]\d* in members`, `rested for`)
 
 	tookTurns := regexp.MustCompile(`1 at home, 1 in members(?s:.*)rested for`)

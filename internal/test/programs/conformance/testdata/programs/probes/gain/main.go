@@ -98,29 +98,18 @@ func passOnTrees() {
 	fmt.Println(len(results))
 }
 
-// contend runs two workers that compute and then add to one tally, and reports whether the sum is right. To persist here means to go
-// on until workers in a member have paused twice, as they do in a rest.
+// contend runs two workers that compute and then add to one tally, and reports whether the sum is right.
 func contend() bool {
-	const additions, stretch, shortestRest = 20_000_000, 1000, 50 * time.Millisecond
+	const additions = 20_000_000
 
-	var workers, pauses atomic.Int64
 	common := newTally()
-	runUntil(func() bool { return pauses.Load() >= 2 }, 2, func(int) {
+	run(2, func(int) {
 		compute(long/16, func() {})
-		paused, inMember := int64(0), os.Getpid() != home
-		for range additions / stretch {
-			began := time.Now()
-			for range stretch {
-				common.add()
-			}
-			if inMember && time.Since(began) > shortestRest {
-				paused++
-			}
+		for range additions {
+			common.add()
 		}
-		workers.Add(1)
-		pauses.Add(paused)
 	})
-	return common.count == additions*int(workers.Load())
+	return common.count == 2*additions
 }
 
 func newFile() *os.File {
