@@ -190,8 +190,8 @@ func sameAllocations[T any](t *testing.T, v T) {
 	t.Helper()
 	of := codec.For[T]()
 	data, _ := of.Append(nil, v)
-	plain := testing.AllocsPerRun(100, func() { _, _ = of.New(data) })
-	if read := testing.AllocsPerRun(100, func() { _, _ = of.Read(data) }); read > plain {
+	plain := allocations(func() { _, _ = of.New(data) })
+	if read := allocations(func() { _, _ = of.Read(data) }); read > plain {
 		t.Errorf("%T: Read allocates %v times, and New %v", v, read, plain)
 	}
 }

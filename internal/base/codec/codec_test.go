@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 type order struct {
@@ -367,6 +368,20 @@ func TestConcurrentFirstUse(t *testing.T) {
 	wg.Wait()
 }
 
+// allocations returns how often a call of f allocates. Both JSON libraries keep their state in a sync.Pool, which
+// drops a quarter of its items at random under the race detector. There, the cheapest call counts, not the average.
+func allocations(f func()) float64 {
+	if !testkit.RaceDetector {
+		return testing.AllocsPerRun(100, f)
+	}
+
+	least := math.Inf(1)
+	for range 40 {
+		least = min(least, testing.AllocsPerRun(1, f))
+	}
+	return least
+}
+
 // The costs that the package is built for.
 func TestAllocations(t *testing.T) {
 	buf := make([]byte, 0, 1024)
@@ -391,7 +406,7 @@ func TestAllocations(t *testing.T) {
 		"decode int":        {0, func() { _ = codec.Decode(number, &i) }},
 		"copies":            {0, func() { _ = codec.Copies[order]() }},
 	} {
-		if got := testing.AllocsPerRun(100, c.f); got > c.most {
+		if got := allocations(c.f); got > c.most {
 			t.Errorf("%s: %v allocations, want %v", what, got, c.most)
 		}
 	}
