@@ -1,6 +1,7 @@
 package codec_test
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/distgear/distgear/internal/base/codec"
@@ -105,5 +106,28 @@ func benchRead[T any](b *testing.B, v T) {
 		if _, c := of.Read(data); c != nil {
 			b.Fatal(c.Misfit(nil))
 		}
+	}
+}
+
+func BenchmarkAppendIdentity(b *testing.B) {
+	buf, v := make([]byte, 0, 1024), newSimple()
+	b.ReportAllocs()
+	for b.Loop() {
+		_, _ = codec.AppendIdentity(buf, v)
+	}
+}
+
+func BenchmarkCheckExact(b *testing.B) {
+	v := reflect.ValueOf(newSimple())
+	b.ReportAllocs()
+	for b.Loop() {
+		_ = codec.CheckExact(v)
+	}
+}
+
+func BenchmarkIsObject(b *testing.B) {
+	b.ReportAllocs()
+	for b.Loop() {
+		codec.IsObject(reflect.TypeFor[flatOrder]())
 	}
 }

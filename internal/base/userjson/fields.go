@@ -23,9 +23,15 @@ type Field struct {
 }
 
 // Fields returns the fields of a struct that encoding/json writes and reads, in no particular order,
-// and the exported fields that it hides because their names conflict.
+// and the exported fields that it hides because their names conflict. All callers share the slices, and
+// must not change them.
 func Fields(t reflect.Type) (fields, hidden []Field) {
-	all := collectFields(t, "", 0, nil)
+	facts := factsOf(t)
+	return slices.Clip(facts.fields), slices.Clip(facts.hidden)
+}
+
+// resolveConflicts splits the result of collectFields into the results of Fields.
+func resolveConflicts(all []Field) (fields, hidden []Field) {
 	byName := map[string][]Field{}
 	var names []string
 	for _, f := range all {
@@ -64,14 +70,11 @@ func Fields(t reflect.Type) (fields, hidden []Field) {
 // FieldsInOrder returns the fields of a struct in the order in which encoding/json writes them.
 func FieldsInOrder(t reflect.Type) []Field {
 	fields, _ := Fields(t)
-	slices.SortFunc(fields, func(a, b Field) int { return slices.Compare(a.Index, b.Index) })
-	return fields
+	return slices.SortedFunc(slices.Values(fields), func(a, b Field) int { return slices.Compare(a.Index, b.Index) })
 }
 
 // TakesAnyName reports whether t is a struct with a field for the members that no other field has.
-func TakesAnyName(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct && slices.ContainsFunc(collectFields(t, "", 0, nil), func(f Field) bool { return f.takesRest })
-}
+func TakesAnyName(t reflect.Type) bool { return factsOf(t).takesAnyName }
 
 // collectFields lists the fields of t and of its embedded structs. outer lists the types that embed t.
 func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Type) []Field {
