@@ -70,7 +70,11 @@ func findInexact(v reflect.Value, depth int) (path string, err error) {
 		}
 	case reflect.Map:
 		for entry := v.MapRange(); entry.Next(); {
-			if path, err = findInexact(entry.Key(), depth+1); err == nil {
+			key := entry.Key()
+			if key.Kind() == reflect.String { // encoding/json ignores the methods of such a key
+				key = reflect.ValueOf(key.String())
+			}
+			if path, err = findInexact(key, depth+1); err == nil {
 				path, err = findInexact(entry.Value(), depth+1)
 			}
 			if err != nil {
@@ -94,7 +98,14 @@ func findInexactInMarshaler(v reflect.Value) (path string, err error) {
 	}
 	if v.CanInterface() && !userjson.WritesJSON(v.Type()) {
 		// An error of the method is left to the encoding, which reports it.
-		if text, _ := v.Interface().(encoding.TextMarshaler).MarshalText(); !utf8.Valid(text) {
+		var text []byte
+		switch m := v.Interface().(type) {
+		case encoding.TextAppender:
+			text, _ = m.AppendText(nil)
+		case encoding.TextMarshaler:
+			text, _ = m.MarshalText()
+		}
+		if !utf8.Valid(text) {
 			return "", errNotUTF8
 		}
 	}
@@ -107,12 +118,14 @@ func findInexactField(v reflect.Value, index []int, written []userjson.Field, de
 	for i := range v.NumField() {
 		f, value, at := v.Type().Field(i), v.Field(i), append(slices.Clip(index), i)
 		embedded := reflect.Indirect(value)
+		isWithin := func(w userjson.Field) bool { return len(w.Index) > len(at) && slices.Equal(w.Index[:len(at)], at) }
 
 		switch {
 		case slices.ContainsFunc(written, func(w userjson.Field) bool { return slices.Equal(w.Index, at) }):
 			path, err = findInexact(value, depth+1)
 		case f.Name == "_" || f.Type == unknownFieldsType || !holdsData(value):
-		case f.Anonymous && embedded.Kind() == reflect.Struct && depth < maxExactDepth:
+		case embedded.Kind() == reflect.Struct && depth < maxExactDepth && (f.Anonymous || slices.ContainsFunc(written, isWithin)):
+			// The struct is embedded in Go, or by the option "embed".
 			path, err = findInexactField(embedded, at, written, depth+1)
 		default:
 			err = errNotWritten

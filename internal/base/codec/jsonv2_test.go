@@ -3,6 +3,8 @@ package codec_test
 import (
 	"encoding/json"
 	"encoding/json/jsontext"
+	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -73,4 +75,120 @@ func TestJSONv2_Tags(t *testing.T) {
 		ID   int
 		Rest map[string]int `json:",embed"`
 	}{1, map[string]int{"a": 2}})
+}
+
+// appended has AppendText, and no MarshalText.
+type appended struct{ text string }
+
+func (a appended) AppendText(b []byte) ([]byte, error) { return append(b, a.text...), nil }
+
+func (a *appended) UnmarshalText(text []byte) error {
+	a.text = string(text)
+	return nil
+}
+
+// These types have AppendText, but cannot read their text.
+type (
+	appendedNumber int
+	appendedString string
+	appendedBinary struct{ b byte }
+)
+
+func (appendedNumber) AppendText(b []byte) ([]byte, error) { return append(b, "text"...), nil }
+func (appendedString) AppendText(b []byte) ([]byte, error) { return append(b, "text"...), nil }
+func (appendedBinary) AppendText(b []byte) ([]byte, error) { return append(b, "text"...), nil }
+func (a appendedBinary) MarshalBinary() ([]byte, error)    { return []byte{a.b}, nil }
+
+func (a *appendedBinary) UnmarshalBinary(data []byte) error {
+	a.b = data[0]
+	return nil
+}
+
+// shadowed has a MarshalText of its own, but encoding/json prefers the promoted AppendText.
+type shadowed struct {
+	appended
+	Lost int
+}
+
+func (s shadowed) MarshalText() ([]byte, error) { return fmt.Append(nil, s.text, s.Lost), nil }
+
+func TestAppendText_WritesAsEncodingJSON(t *testing.T) {
+	readsBack(t, appended{"a"})
+	readsBack(t, map[appended][]appended{{"key"}: {{"a"}}})
+
+	for _, v := range []any{appendedNumber(1), struct{ N appendedNumber }{1}, []appendedString{"a"}} {
+		want, _ := json.Marshal(v)
+		if got, err := codec.AppendAny(nil, v); err != nil || string(got) != "j"+string(want) {
+			t.Errorf("%T is encoded as %s, want j%s: %v", v, got, want, err)
+		}
+	}
+
+	if err := codec.For[shadowed]().DecodeFault(); err == nil || !strings.Contains(err.Error(), "without Lost on another node: the AppendText") {
+		t.Errorf("a promoted AppendText gives %v", err)
+	}
+}
+
+func TestAppendText_KeepsRawAndBinaryFormats(t *testing.T) {
+	check(t, appendedString("a"), "ra")
+	check(t, appendedBinary{'a'}, "ba")
+}
+
+func TestAppendText_TellsValuesApart(t *testing.T) {
+	a, errA := codec.AppendIdentity(nil, appended{"a"})
+	b, errB := codec.AppendIdentity(nil, appended{"b"})
+	if errA != nil || errB != nil || string(a) == string(b) {
+		t.Errorf("the identities are %s and %s: %v, %v", a, b, errA, errB)
+	}
+
+	if err := codec.CheckExact(reflect.ValueOf(appended{"a"})); err != nil {
+		t.Error(err)
+	}
+	for _, v := range []any{appended{"\xff"}, map[appendedString]int{"\xff": 1}} {
+		if err := codec.CheckExact(reflect.ValueOf(v)); err == nil || !strings.Contains(err.Error(), "UTF-8") {
+			t.Errorf("%#v gives %v", v, err)
+		}
+	}
+}
+
+type strictCase struct {
+	ID   int `json:"id,case:strict"`
+	Name string
+}
+
+func TestCaseStrict_AnotherCaseIsAnotherName(t *testing.T) {
+	const stored = `{"ID":1,"name":"a"}`
+	of := codec.For[strictCase]()
+	got, change := of.Read([]byte("j" + stored))
+	if got != (strictCase{Name: "a"}) || !errors.Is(change.Misfit(nil), codec.ErrMisfit) {
+		t.Errorf("%s is read as %+v: %v", stored, got, change.Misfit(nil))
+	}
+
+	unknown := of.UnknownIn([]byte(stored))
+	if merged := of.WithUnknown([]byte(`{"id":2}`), got, unknown); string(merged) != `{"id":2,"ID":1}` {
+		t.Errorf("the unknown part %q is merged to %s", unknown, merged)
+	}
+
+	if err := userjson.Decode([]byte(stored), &got); err == nil || !strings.Contains(err.Error(), `did you mean "id"?`) {
+		t.Errorf("a user's %s gives %v", stored, err)
+	}
+}
+
+func TestCaseStrict_FormerName(t *testing.T) {
+	type renamed struct {
+		ID int `json:"id,case:strict" distgear:"was=ID"`
+	}
+	if got, err := codec.For[renamed]().New([]byte(`j{"ID":1}`)); err != nil || got.ID != 1 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestCaseStrict_UnknownPartStaysBesideAStruct(t *testing.T) {
+	type outer struct {
+		Inner struct{ A int } `json:"inner,case:strict"`
+	}
+	const stored = `{"inner":{"A":1,"B":2},"INNER":{"C":3}}`
+	of := codec.For[outer]()
+	if got := of.WithUnknown([]byte(`{"inner":{"A":1}}`), outer{}, of.UnknownIn([]byte(stored))); string(got) != stored {
+		t.Errorf("got %s, want %s", got, stored)
+	}
 }

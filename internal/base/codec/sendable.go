@@ -141,10 +141,12 @@ func embeddedFault(t reflect.Type, whole bool) error {
 		method = "MarshalJSONTo"
 	case userjson.WritesJSON(p):
 		method = "MarshalJSON"
+	case whole && p.Implements(binaryMarshaler) && !needsJSON(t):
+		method = "MarshalBinary"
+	case p.Implements(textAppender): // encoding/json prefers it, even to a MarshalText of t itself
+		method = "AppendText"
 	case p.Implements(textMarshaler):
 		method = "MarshalText"
-	case whole && p.Implements(binaryMarshaler) && !hasText(t):
-		method = "MarshalBinary"
 	}
 	if method == "" || !isPromoted(t, method) {
 		return nil
@@ -203,6 +205,8 @@ func methodOf(t reflect.Type, method string) (reflect.Method, bool) {
 		return t.MethodByName("MarshalJSON")
 	case "MarshalJSONTo":
 		return t.MethodByName("MarshalJSONTo")
+	case "AppendText":
+		return t.MethodByName("AppendText")
 	case "MarshalText":
 		return t.MethodByName("MarshalText")
 	default:

@@ -132,7 +132,7 @@ func (s *shape) field(name string) *shapeField {
 		return &s.fields[i]
 	}
 	for i := range s.fields {
-		if strings.EqualFold(s.fields[i].Name, name) {
+		if s.fields[i].Matches(name) {
 			return &s.fields[i]
 		}
 	}

@@ -75,7 +75,7 @@ func newTypeInfo(t reflect.Type) *typeInfo {
 		return ti
 	}
 
-	text, binary := hasText(t), hasBinary(t)
+	text, binary := needsJSON(t), hasBinary(t)
 	switch k := t.Kind(); {
 	case t == reflect.TypeFor[json.RawMessage]():
 		ti.op = opRawJSON
@@ -86,8 +86,9 @@ func newTypeInfo(t reflect.Type) *typeInfo {
 		ti.op = opBinary
 	case k == reflect.String && t != reflect.TypeFor[json.Number]():
 		ti.op = opString
-	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && !hasText(t.Elem()) && !hasBinary(t.Elem()):
+	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && !needsJSON(t.Elem()) && !hasBinary(t.Elem()):
 		ti.op = opBytes
+	case hasText(t):
 	case k == reflect.Struct && t.NumField() == 0:
 		ti.op = opEmpty
 	case k == reflect.Bool:
@@ -115,6 +116,7 @@ func newTypeInfo(t reflect.Type) *typeInfo {
 }
 
 var (
+	textAppender      = reflect.TypeFor[encoding.TextAppender]()
 	textMarshaler     = reflect.TypeFor[encoding.TextMarshaler]()
 	binaryAppender    = reflect.TypeFor[encoding.BinaryAppender]()
 	binaryMarshaler   = reflect.TypeFor[encoding.BinaryMarshaler]()
@@ -133,6 +135,13 @@ func pointerTo(t reflect.Type) reflect.Type {
 func hasText(t reflect.Type) bool {
 	p := pointerTo(t)
 	return userjson.Marshals(p) || userjson.Unmarshals(p)
+}
+
+// needsJSON reports whether the methods of t rule out the raw and the binary format. AppendText alone does not:
+// the type cannot read that text, and its stored values have those formats.
+func needsJSON(t reflect.Type) bool {
+	p := pointerTo(t)
+	return userjson.WritesJSON(p) || p.Implements(textMarshaler) || userjson.Unmarshals(p)
 }
 
 // hasBinary reports whether t both marshals and unmarshals itself as binary. One direction alone

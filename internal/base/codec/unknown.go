@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
-	"strings"
 
 	fast "github.com/segmentio/encoding/json"
 
@@ -101,8 +100,14 @@ func (o Of[T]) WithUnknown(data []byte, v T, earlier UnknownFields) []byte {
 	return ti.known.merge(data, []byte(earlier))
 }
 
-// knownFields has the members of a struct by their JSON names, each with its own if it is a struct.
-type knownFields map[string]knownFields
+// knownFields has the members of a struct by their JSON names.
+type knownFields map[string]knownField
+
+type knownField struct {
+	*userjson.Field
+
+	inner knownFields // nil unless the member is a struct
+}
 
 func knownFieldsOf(t reflect.Type, seen map[reflect.Type]knownFields) knownFields {
 	if t.Kind() == reflect.Pointer {
@@ -115,8 +120,8 @@ func knownFieldsOf(t reflect.Type, seen map[reflect.Type]knownFields) knownField
 	known := knownFields{}
 	seen[t] = known
 	fields, _ := userjson.Fields(t)
-	for _, f := range fields {
-		known[f.Name] = knownFieldsOf(f.Type, seen)
+	for i, f := range fields {
+		known[f.Name] = knownField{&fields[i], knownFieldsOf(f.Type, seen)}
 	}
 	return known
 }
@@ -127,27 +132,27 @@ func IsObject(t reflect.Type) bool {
 }
 
 // member looks a name up as encoding/json does.
-func (k knownFields) member(name string) (inner knownFields, ok bool) {
-	if inner, ok := k[name]; ok {
-		return inner, true
+func (k knownFields) member(name string) (f knownField, ok bool) {
+	if f, ok := k[name]; ok {
+		return f, true
 	}
-	for known, inner := range k {
-		if strings.EqualFold(known, name) {
-			return inner, true
+	for _, f := range k {
+		if f.Matches(name) {
+			return f, true
 		}
 	}
-	return nil, false
+	return knownField{}, false
 }
 
 // unknownIn returns the unknown part of a JSON object.
 func (k knownFields) unknownIn(object []byte) UnknownFields {
 	var unknown []byte
 	eachMember(object, func(name string, value []byte) {
-		if inner, ok := k.member(name); ok {
-			if inner == nil {
+		if f, ok := k.member(name); ok {
+			if f.inner == nil {
 				return
 			}
-			value = []byte(inner.unknownIn(value))
+			value = []byte(f.inner.unknownIn(value))
 		}
 		if len(value) > 0 {
 			unknown = appendMember(unknown, name, value)
@@ -169,8 +174,8 @@ func (k knownFields) merge(object, unknown []byte) []byte {
 	var merged []byte
 	eachMember(object, func(name string, value []byte) {
 		eachMember(unknown, func(unknownName string, inner []byte) {
-			if k[name] != nil && strings.EqualFold(name, unknownName) {
-				value = k[name].merge(value, inner)
+			if f := k[name]; f.inner != nil && f.Matches(unknownName) {
+				value = f.inner.merge(value, inner)
 			}
 		})
 		merged = appendMember(merged, name, value)

@@ -216,7 +216,7 @@ func (c *checker) checkQuoted(n node, f Field, path string) {
 }
 
 // matchField finds the field that encoding/json uses for a name: an exact match, or else one that
-// differs only in case.
+// differs only in case and allows that.
 func matchField(fields []Field, name string) (Field, bool) {
 	for _, f := range fields {
 		if f.Name == name {
@@ -224,7 +224,7 @@ func matchField(fields []Field, name string) (Field, bool) {
 		}
 	}
 	for _, f := range fields {
-		if strings.EqualFold(f.Name, name) {
+		if f.Matches(name) {
 			return f, true
 		}
 	}

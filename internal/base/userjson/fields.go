@@ -16,10 +16,18 @@ type Field struct {
 	Quoted   bool // the option "string" applies
 	MayOmit  bool // omitempty or omitzero
 	OmitZero bool
-	tagged   bool
-	depth    int
 
-	takesRest bool // a map or raw JSON with the option "embed", which holds the members that no other field has
+	CaseStrict bool // the option "case:strict": the field is read only under its exact name
+	TakesRest  bool // a map or raw JSON with the option "embed", which holds the members that no other field has
+
+	tagged bool
+	depth  int
+}
+
+// Matches reports whether encoding/json may read a member of the given name into f. It prefers a field that has
+// exactly that name.
+func (f *Field) Matches(name string) bool {
+	return f.Name == name || !f.CaseStrict && strings.EqualFold(f.Name, name)
 }
 
 // Fields returns the fields of a struct that encoding/json writes and reads, in no particular order,
@@ -109,7 +117,7 @@ func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Typ
 		}
 
 		f := Field{Name: name, Path: prefix + sf.Name, Index: sf.Index, Type: sf.Type, tagged: name != "", depth: depth}
-		f.takesRest = isEmbedded && (elem == reflect.TypeFor[json.RawMessage]() || elem.Kind() == reflect.Map && elem.Key().Kind() == reflect.String)
+		f.TakesRest = isEmbedded && (elem == reflect.TypeFor[json.RawMessage]() || elem.Kind() == reflect.Map && elem.Key().Kind() == reflect.String)
 		if name == "" {
 			f.Name = sf.Name
 		}
@@ -117,6 +125,7 @@ func collectFields(t reflect.Type, prefix string, depth int, outer []reflect.Typ
 			f.Quoted = f.Quoted || option == "string" && isQuotable(elem.Kind())
 			f.MayOmit = f.MayOmit || option == "omitempty" || option == "omitzero"
 			f.OmitZero = f.OmitZero || option == "omitzero"
+			f.CaseStrict = f.CaseStrict || option == "case:strict"
 		}
 		fields = append(fields, f)
 	}

@@ -35,13 +35,13 @@ func newTypeFacts(t reflect.Type) *typeFacts {
 	_, readsStream := t.MethodByName("UnmarshalJSONFrom")
 
 	facts := &typeFacts{writesJSON: writesStream || implements[json.Marshaler](t)}
-	facts.marshals = facts.writesJSON || implements[encoding.TextMarshaler](t)
+	facts.marshals = facts.writesJSON || implements[encoding.TextAppender](t) || implements[encoding.TextMarshaler](t)
 	facts.unmarshals = readsStream || implements[json.Unmarshaler](t) || implements[encoding.TextUnmarshaler](t)
 
 	if t.Kind() == reflect.Struct {
 		all := collectFields(t, "", 0, nil)
 		facts.fields, facts.hidden = resolveConflicts(all)
-		facts.takesAnyName = slices.ContainsFunc(all, func(f Field) bool { return f.takesRest })
+		facts.takesAnyName = slices.ContainsFunc(all, func(f Field) bool { return f.TakesRest })
 	}
 	return facts
 }
