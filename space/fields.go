@@ -98,6 +98,8 @@ func (f field) child(name string) (field, error) {
 		return f.element(name, nil)
 	case t == reflect.TypeFor[json.RawMessage]():
 		return f.inner(name, nil), nil
+	case t != nil && userjson.TakesAnyName(t) && !userjson.Marshals(reflect.PointerTo(t)):
+		return f.memberOrRest(name, t), nil
 	case t == nil || t.Kind() == reflect.Interface || marshalsItself(t) && t != timeType:
 		f.orZero = f.orZero && t == nil
 		return f.inner(name, nil), nil
@@ -133,11 +135,7 @@ func (f field) element(position string, t reflect.Type) (field, error) {
 
 func (f field) member(name string, t reflect.Type) (field, error) {
 	members, _ := userjson.Fields(t)
-	i := slices.IndexFunc(members, func(m userjson.Field) bool { return goName(m) == name })
-	if i < 0 {
-		i = slices.IndexFunc(members, func(m userjson.Field) bool { return m.Name == name })
-	}
-	if i >= 0 {
+	if i := indexOfMember(members, name); i >= 0 {
 		return f.structField(members, i), nil
 	}
 
@@ -148,12 +146,36 @@ func (f field) member(name string, t reflect.Type) (field, error) {
 	return f, fmt.Errorf("%v has no field %q; it has %s", t, name, strings.Join(names, ", "))
 }
 
+// memberOrRest is member for a struct that keeps all other names in a field with the option "embed".
+func (f field) memberOrRest(name string, t reflect.Type) field {
+	members, _ := userjson.Fields(t)
+	members = slices.DeleteFunc(slices.Clone(members), func(m userjson.Field) bool { return m.TakesRest })
+	i := indexOfMember(members, name)
+	if i < 0 {
+		i = slices.IndexFunc(members, func(m userjson.Field) bool { return m.Matches(name) })
+	}
+	if i >= 0 {
+		return f.structField(members, i)
+	}
+
+	f.orZero, f.foldCase = false, false // as in a map
+	return f.inner(name, nil)
+}
+
+// indexOfMember returns the index of the member that has a name in Go, or else in JSON, or -1.
+func indexOfMember(members []userjson.Field, name string) int {
+	if i := slices.IndexFunc(members, func(m userjson.Field) bool { return goName(m) == name }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(members, func(m userjson.Field) bool { return m.Name == name })
+}
+
 // structField returns member i of a struct.
 func (f field) structField(members []userjson.Field, i int) field {
 	m := members[i]
 
-	// Go reads a name in another case only if no other member has that name.
-	f.foldCase = f.foldCase && !slices.ContainsFunc(members, func(other userjson.Field) bool {
+	// Go reads a name in another case only if the tag allows that, and no other member has that name.
+	f.foldCase = f.foldCase && !m.CaseStrict && !slices.ContainsFunc(members, func(other userjson.Field) bool {
 		return other.Name != m.Name && strings.EqualFold(other.Name, m.Name)
 	})
 	if !f.orZero {

@@ -56,8 +56,11 @@ func (b *termBuilder) addParsed(p *parsed) error {
 	}
 
 	for _, t := range terms {
-		foldCase := t.FoldCase && !hasTwin(b.fields.root, t.Path)
-		if err := b.addTerm(field{path: t.Path, foldCase: foldCase, orZero: t.OrZero}, t); err != nil {
+		path, foldCase := t.Path, t.FoldCase && !hasTwin(b.fields.root, t.Path)
+		if exact, ok := strictPath(b.fields.root, path); ok {
+			path, foldCase = exact, false
+		}
+		if err := b.addTerm(field{path: path, foldCase: foldCase, orZero: t.OrZero}, t); err != nil {
 			return err
 		}
 		b.terms[len(b.terms)-1].Exact = t.Exact
@@ -73,9 +76,11 @@ func (t *fieldTable) isFloat(path string) bool {
 		case reflect.Map, reflect.Slice, reflect.Array:
 			typ, rest = indirect(typ.Elem()), rest[1:]
 		case reflect.Struct:
-			if typ, rest = cutMember(typ, rest); typ == nil {
+			member, after := cutMember(typ, rest)
+			if member == nil {
 				return false
 			}
+			typ, rest = indirect(member.Type), after
 		default:
 			rest = nil // it belongs to a key with dots, or names nothing
 		}
@@ -83,14 +88,39 @@ func (t *fieldTable) isFloat(path string) bool {
 	return isPlainFloat(typ)
 }
 
-// cutMember returns the type of the struct's member that the first parts of a path name, or nil, and the
+// strictPath reports whether a parsed path leads through a member with the option "case:strict". The hub must
+// then compare names exactly, so strictPath also returns the path with the members spelt as in JSON.
+func strictPath(t reflect.Type, path string) (exact string, isStrict bool) {
+	parts := strings.Split(path, tuples.PathSeparator)
+	for rest := parts; len(rest) > 0; {
+		t = indirect(t)
+		k := t.Kind()
+		if userjson.Marshals(reflect.PointerTo(t)) || k != reflect.Struct && k != reflect.Map && k != reflect.Slice && k != reflect.Array {
+			break
+		}
+		if k != reflect.Struct {
+			t, rest = t.Elem(), rest[1:]
+			continue
+		}
+
+		member, after := cutMember(t, rest)
+		if member == nil || member.TakesRest {
+			break
+		}
+		copy(rest, strings.SplitN(member.Name, ".", len(rest)-len(after)))
+		t, rest, isStrict = member.Type, after, isStrict || member.CaseStrict
+	}
+	return strings.Join(parts, tuples.PathSeparator), isStrict
+}
+
+// cutMember returns the struct's member that the first parts of a path name, or nil, and the
 // other parts. It prefers a name in the same case.
-func cutMember(t reflect.Type, parts []string) (member reflect.Type, rest []string) {
+func cutMember(t reflect.Type, parts []string) (member *userjson.Field, rest []string) {
 	members, _ := userjson.Fields(t)
-	for _, m := range members {
+	for i, m := range members {
 		n := min(1+strings.Count(m.Name, "."), len(parts))
 		if name := strings.Join(parts[:n], "."); name == m.Name || member == nil && strings.EqualFold(name, m.Name) {
-			member, rest = indirect(m.Type), parts[n:]
+			member, rest = &members[i], parts[n:]
 		}
 	}
 	return member, rest
