@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -171,31 +170,6 @@ func readStream(root fs.FS, dir string) (StoredStream, error) {
 		return err == nil && path.Ext(f.Name()) == blockExt && info.Size() > 0
 	})
 	return StoredStream{Replicas: cfg.Replicas, Created: cfg.Created, Description: cfg.Description, HasData: hasData}, ignoreAbsent(err)
-}
-
-// removeUnfinishedConfigs removes the configuration of each stream whose creation a kill has interrupted.
-// NATS ignores a configuration without its checksum file, and would create the stream beside it.
-func removeUnfinishedConfigs(dir string) error {
-	root := os.DirFS(dir)
-	streams, err := folders(root, streamsDir)
-	if err != nil {
-		return err
-	}
-
-	for _, name := range streams {
-		folder := path.Join(streamsDir, name)
-		if _, err := fs.Stat(root, path.Join(folder, configSumFile)); !errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		stream, err := readStream(root, folder)
-		if err == nil && !stream.HasData {
-			err = os.Remove(filepath.Join(dir, filepath.FromSlash(folder), configFile))
-		}
-		if ignoreAbsent(err) != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // StoredFiles returns the files of a store that a server cannot do without, as paths with slashes

@@ -216,31 +216,81 @@ func TestVerify_Single(t *testing.T) {
 	}
 }
 
+// appendTo starts a server on a directory, adds records to its log, and stops it.
+func appendTo(t *testing.T, dir string, records int) {
+	t.Helper()
+	quiet := slog.New(slog.DiscardHandler)
+	s, err := StartServer(ServerConfig{Tier: Sync, Dir: dir, Logger: quiet})
+	noError(t, err)
+	defer s.Close()
+	conn, err := Dial(t.Context(), ConnConfig{Server: s, Logger: quiet})
+	noError(t, err)
+	defer conn.Close()
+
+	log, err := OpenLog(t.Context(), conn, verifiedLog)
+	noError(t, err)
+	for range records {
+		_, err = log.js.Publish(t.Context(), verifiedLog.Subject, []byte("record"))
+		noError(t, err)
+	}
+}
+
+// unmarkedVerification is the verification of a directory that appendTo has filled.
+func unmarkedVerification(dir string, records uint64) Verification {
+	v := verificationOf(dir)
+	v.Marked, v.LogEnd = false, records
+	return v
+}
+
+// NATS must write both files again when it creates the stream. Version 2.15.2 did not, and its directories
+// may be in any of the states without a staged file.
 func TestVerify_KilledWhileItCreatedAStream(t *testing.T) {
 	t.Parallel()
-	dir, quiet := t.TempDir(), slog.New(slog.DiscardHandler)
-	serve := func(records int) {
-		s, err := StartServer(ServerConfig{Tier: Sync, Dir: dir, Logger: quiet})
-		noError(t, err)
-		defer s.Close()
-		conn, err := Dial(t.Context(), ConnConfig{Server: s, Logger: quiet})
-		noError(t, err)
-		defer conn.Close()
-		log, err := OpenLog(t.Context(), conn, verifiedLog)
-		noError(t, err)
-		for range records {
-			_, err = log.js.Publish(t.Context(), verifiedLog.Subject, []byte("record"))
-			noError(t, err)
-		}
+	for state, undo := range map[string]func(config, staged, sum string) error{
+		"empty configuration":       func(config, _, sum string) error { return errors.Join(os.Truncate(config, 0), os.Remove(sum)) },
+		"cut configuration":         func(config, _, sum string) error { return errors.Join(os.Truncate(config, 9), os.Remove(sum)) },
+		"no checksum":               func(_, _, sum string) error { return os.Remove(sum) },
+		"empty checksum":            func(_, _, sum string) error { return os.Truncate(sum, 0) },
+		"staged without a checksum": func(config, staged, sum string) error { return errors.Join(os.Rename(config, staged), os.Remove(sum)) },
+		"staged with its checksum":  func(config, staged, _ string) error { return os.Rename(config, staged) },
+	} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			folder := filepath.Join(dir, filepath.FromSlash(streamsDir), verifiedLog.Name)
+			appendTo(t, dir, 0)
+			noError(t, undo(filepath.Join(folder, configFile), filepath.Join(folder, stagedFile), filepath.Join(folder, configSumFile)))
+			noError(t, unmarkedVerification(dir, 0).Verify())
+
+			appendTo(t, dir, 1)
+			noError(t, unmarkedVerification(dir, 1).Verify())
+		})
 	}
+}
 
-	serve(0)
-	noError(t, os.Remove(filepath.Join(dir, filepath.FromSlash(streamsDir), verifiedLog.Name, configSumFile)))
-	serve(1)
+func TestSalvage_KeepsAStagedConfiguration(t *testing.T) {
+	t.Parallel()
+	dir, to := t.TempDir(), t.TempDir()
+	appendTo(t, dir, 2)
 
-	v := verificationOf(dir)
-	v.Marked, v.LogEnd = false, 1
-	noError(t, v.Verify())
+	// A kill came between the checksum and the rename, so only the staged file matches.
+	folder := filepath.Join(dir, filepath.FromSlash(streamsDir), verifiedLog.Name)
+	current, err := os.ReadFile(filepath.Join(folder, configFile))
+	noError(t, err)
+	changed := append(current, ' ')
+	noError(t, os.WriteFile(filepath.Join(folder, stagedFile), changed, 0o600))
+	noError(t, os.WriteFile(filepath.Join(folder, configSumFile), []byte(configSum(verifiedLog.Name, changed)), 0o600))
+
+	if last, err := unmarkedVerification(dir, 2).Salvage(to); last != 2 || err != nil {
+		t.Fatalf("Salvage keeps the records up to %d, want 2: %v", last, err)
+	}
+	noError(t, unmarkedVerification(to, 2).Verify())
+
+	appendTo(t, to, 1)
+	noError(t, unmarkedVerification(to, 3).Verify())
+	if got, err := readConfigFile(os.DirFS(to), path.Join(streamsDir, verifiedLog.Name)); string(got) != string(changed) {
+		t.Errorf("the server has not taken the staged configuration: %q, %v", got, err)
+	}
 }
 
 func TestVerify_KilledWhileItChangedAStream(t *testing.T) {

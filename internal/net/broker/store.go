@@ -151,10 +151,6 @@ func (s *Server) configureStore(opts *server.Options, cfg *ServerConfig) (err er
 		}
 	}
 
-	if err := removeUnfinishedConfigs(dir); err != nil {
-		return fmt.Errorf("store directory: %w", err)
-	}
-
 	opts.JetStream = true
 	opts.StoreDir = dir
 	opts.DisableJetStreamBanner = true
