@@ -27,6 +27,7 @@ func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 		for _, method := range wrapped {
 			add("database/sql", patch.Wrap(typeName+"."+method))
 		}
+		add("database/sql", patch.AtStart(typeName+".QueryRowContext", "$1 = dgForOneRow{$1}"))
 	}
 	forward("DB", "PingContext", "Conn", "BeginTx", "PrepareContext", "ExecContext", "QueryContext")
 	forward("Conn", "PingContext", "BeginTx", "PrepareContext", "ExecContext", "QueryContext")

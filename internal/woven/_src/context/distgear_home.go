@@ -60,6 +60,9 @@ func (s DGSent) Relay() (Context, *DGRelay) {
 	return r.to, r
 }
 
+// Source returns the shared context.
+func (r *DGRelay) Source() Context { return r.from.ctx }
+
 func (r *DGRelay) end() { r.to.cancel(false, r.from.ctx.Err(), Cause(r.from.ctx)) }
 
 // CatchUp ends the private context now if the shared one has ended. The relay's goroutine may not have run yet.

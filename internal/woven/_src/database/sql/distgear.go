@@ -113,7 +113,17 @@ func (r *dgResult) RowsAffected() (n int64, err error) {
 	return n, err
 }
 
-func dgQuery(ctx context.Context, place uint32, args []any, query func(context.Context, ...any) (*Rows, error)) (*Rows, error) {
+// A dgForOneRow is the context that QueryRowContext passes to QueryContext.
+type dgForOneRow struct{ context.Context }
+
+// dgQuery runs a query of owner, which is a DB, Conn, Tx or Stmt.
+func dgQuery[T any](ctx context.Context, owner *T, args []any, query func(context.Context, ...any) (*Rows, error)) (*Rows, error) {
+	marked, wantsOneRow := ctx.(dgForOneRow)
+	if wantsOneRow {
+		ctx = marked.Context
+	}
+
+	place := dgPlace(owner)
 	sent := dgArguments(place, args)
 	start := func(ctx context.Context, relay *context.DGRelay) (*Rows, error) {
 		rows, err := query(ctx, sent...)
@@ -133,12 +143,25 @@ func dgQuery(ctx context.Context, place uint32, args []any, query func(context.C
 		if err != nil {
 			return dgFirstRows{}, err
 		}
-		return dgReadFirstRows(rows), nil
+		first := dgReadFirstRows(rows, wantsOneRow)
+		first.txContext = dgContextOfTx(owner)
+		return first, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Rows{dgSharedCursor: &dgCursor{ctx: ctx, source: first.source, heading: first.heading, batch: first.batch}}, nil
+	return &Rows{dgSharedCursor: &dgCursor{ctx: ctx, txContext: first.txContext, source: first.source, heading: first.heading, batch: first.batch}}, nil
+}
+
+// dgContextOfTx runs at home. It returns the shared context with which the owner's transaction has begun, or nil.
+func dgContextOfTx(owner any) context.Context {
+	if stmt, isStmt := owner.(*Stmt); isStmt {
+		owner = stmt.cg
+	}
+	if tx, isTx := owner.(*Tx); isTx && tx.dgRelay != nil {
+		return tx.dgRelay.Source()
+	}
+	return nil
 }
 
 func (rs *Rows) dgStopAtClose(relay *context.DGRelay) {
@@ -198,7 +221,7 @@ func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (Resul
 }
 
 func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (*Rows, error) {
-	return dgQuery(ctx, dgPlace(db), args, func(ctx context.Context, args ...any) (*Rows, error) {
+	return dgQuery(ctx, db, args, func(ctx context.Context, args ...any) (*Rows, error) {
 		return db.QueryContextNative(ctx, query, args...)
 	})
 }
@@ -222,7 +245,7 @@ func (c *Conn) ExecContext(ctx context.Context, query string, args ...any) (Resu
 }
 
 func (c *Conn) QueryContext(ctx context.Context, query string, args ...any) (*Rows, error) {
-	return dgQuery(ctx, dgPlace(c), args, func(ctx context.Context, args ...any) (*Rows, error) {
+	return dgQuery(ctx, c, args, func(ctx context.Context, args ...any) (*Rows, error) {
 		return c.QueryContextNative(ctx, query, args...)
 	})
 }
@@ -243,7 +266,7 @@ func (tx *Tx) ExecContext(ctx context.Context, query string, args ...any) (Resul
 }
 
 func (tx *Tx) QueryContext(ctx context.Context, query string, args ...any) (*Rows, error) {
-	return dgQuery(ctx, dgPlace(tx), args, func(ctx context.Context, args ...any) (*Rows, error) {
+	return dgQuery(ctx, tx, args, func(ctx context.Context, args ...any) (*Rows, error) {
 		return tx.QueryContextNative(ctx, query, args...)
 	})
 }
@@ -253,5 +276,5 @@ func (s *Stmt) ExecContext(ctx context.Context, args ...any) (Result, error) {
 }
 
 func (s *Stmt) QueryContext(ctx context.Context, args ...any) (*Rows, error) {
-	return dgQuery(ctx, dgPlace(s), args, s.QueryContextNative)
+	return dgQuery(ctx, s, args, s.QueryContextNative)
 }

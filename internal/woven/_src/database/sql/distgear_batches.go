@@ -5,6 +5,7 @@ package sql
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/binary"
 	"internal/athome"
 	"math"
@@ -123,6 +124,8 @@ type dgFirstRows struct {
 	source  *dgSource
 	heading dgHeading
 	batch   dgBatch
+
+	txContext context.Context // see dgCursor
 }
 
 // A dgSource is a shared object whose field only home has.
@@ -147,9 +150,14 @@ func dgNewSource(rows *Rows) *dgSource {
 	return &dgSource{r}
 }
 
-func dgReadFirstRows(rows *Rows) dgFirstRows {
+func dgReadFirstRows(rows *Rows, wantsOneRow bool) dgFirstRows {
 	source := dgNewSource(rows)
-	first := dgFirstRows{heading: source.reader.describe(), batch: source.reader.take(false)}
+	first := dgFirstRows{heading: source.reader.describe()}
+	if wantsOneRow {
+		first.batch = source.reader.takeOneAndClose()
+	} else {
+		first.batch = source.reader.take(false)
+	}
 	if !first.batch.isClosed {
 		first.source = source
 	}
@@ -180,6 +188,16 @@ func (r *dgReader) take(mustHaveRow bool) dgBatch {
 
 	batch := r.ahead
 	r.ahead = dgBatch{}
+	return batch
+}
+
+// takeOneAndClose makes the calls of the driver that Row.Scan would make. A later row may be slow or fail.
+func (r *dgReader) takeOneAndClose() dgBatch {
+	packer := new(dgPacker)
+	batch := r.readRow(packer, slices.Repeat([]any{packer}, r.columns))
+	if batch.rows > 0 {
+		batch.endsSet, batch.isClosed, batch.err = true, true, r.rows.CloseNative()
+	}
 	return batch
 }
 

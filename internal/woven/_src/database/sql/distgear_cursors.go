@@ -13,8 +13,9 @@ import (
 
 // A dgCursor takes over the methods of Rows that a member has used. It is plain data, so checkpoints have the position.
 type dgCursor struct {
-	ctx    context.Context
-	source *dgSource // nil if home had closed the rows by the first batch
+	ctx       context.Context
+	txContext context.Context // that of BeginTx; nil without a transaction, or if only home can end that context
+	source    *dgSource       // nil if home had closed the rows by the first batch
 
 	mu      sync.Mutex
 	heading dgHeading
@@ -220,7 +221,12 @@ func (c *dgCursor) closeIfCancelled() {
 	if c.isClosed {
 		return
 	}
-	if err := c.ctx.Err(); err != nil {
+
+	err := c.ctx.Err()
+	if err == nil && c.txContext != nil {
+		err = c.txContext.Err()
+	}
+	if err != nil {
 		c.close()
 		c.err = err
 	}

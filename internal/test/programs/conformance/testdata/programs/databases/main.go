@@ -132,6 +132,19 @@ var uses = []func(name string) any{
 		rows := must(tx.Query("select", name, 5000))
 		return fmt.Sprint(tx.Rollback(), rows.Close())
 	},
+	func(name string) any { return db.QueryRow("fail", name, 3).Scan(new(any), new(any), new(any)) }, // in its fourth row
+	func(name string) any {
+		ctx, cancel := context.WithCancel(context.Background())
+		tx := must(db.BeginTx(ctx, nil))
+		rows := must(must(tx.Prepare("select")).Query(name, 3))
+		defer rows.Close()
+		rows.Next()
+		cancel()
+		for rows.Scan(new(any), new(any), new(any)) == nil { // Go closes the rows on a goroutine of its own
+			time.Sleep(time.Millisecond)
+		}
+		return fmt.Sprint(rows.Next(), ", ", rows.Err())
+	},
 }
 
 func describe(rows *sql.Rows) string {
