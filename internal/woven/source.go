@@ -36,7 +36,7 @@ var added embed.FS
 //go:embed keyfilter/keyfilter.go masks/masks.go narrow/narrow.go pathmap/pathmap.go readahead/readahead.go
 //go:embed pacer/collections.go pacer/evictions.go pacer/gathering.go pacer/share.go pacer/sweeps.go
 //go:embed placement/account.go placement/governor.go placement/measurement.go placement/names.go placement/placement.go placement/running.go placement/site.go placement/statement.go
-//go:embed placement/costs.go placement/credit.go placement/debts.go placement/results.go placement/vacancy.go placement/hindrance.go placement/losses.go
+//go:embed placement/costs.go placement/credit.go placement/debts.go placement/results.go placement/vacancy.go placement/hindrance.go placement/losses.go placement/permits.go
 //go:embed meter/choice.go meter/meter.go protocol/progress.go
 //go:embed resources/libraries.go resources/resources.go spine/defaults.go spine/spine.go
 //go:embed protocol/guesses.go together/sweep.go together/together.go

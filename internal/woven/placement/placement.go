@@ -10,7 +10,7 @@
 //  2. Further ones wait, while a few of those that run are measured.
 //  3. If those are short or synchronise often, the waiting ones start here. Otherwise idle processes
 //     get their share, as far as the site's work pays for moving their data (account.go), and the
-//     rest start as processors become idle.
+//     rest start as processors become idle, unless their siblings queue at a semaphore (permits.go).
 //  4. Goroutines may depend on each other, so each starts in the end, even if no processor is idle.
 //  5. The helpers of a job start at once, unless a process has no work and no job can go there.
 //  6. Running goroutines move to a process that stays without work (vacancy.go, debts.go).
@@ -106,6 +106,8 @@ type Moment struct {
 	AtHome   bool // this process is home
 	SomeIdle bool // a processor has nothing to do
 	AllIdle  bool
+
+	Others int // the number of other processes that are ready for goroutines
 }
 
 // A Placer places the goroutines of one process. Its zero value is ready to use.
@@ -251,7 +253,7 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 			p.WakeAt(m.Now + probation/2)
 			return
 		}
-		pl.shareWithIdle(p, s, live)
+		pl.shareWithIdle(p, s, live, m.Others)
 	}
 	if len(s.waiting) == 0 {
 		return
@@ -262,8 +264,12 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 		s.startWaiting(p, n)
 		m.SomeIdle, m.AllIdle = false, false
 	}
-	if len(s.waiting) > 0 {
-		p.WakeAt(m.Now + lookAgain)
+	if len(s.waiting) == 0 {
+		return
+	}
+
+	p.WakeAt(m.Now + lookAgain)
+	if !s.queuesForPermits(p) { // otherwise a processor may be idle already, and stay so
 		p.WakeWhenIdle()
 	}
 }
@@ -276,6 +282,8 @@ func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, look
 	switch {
 	case s.AtHome:
 		return len(s.waiting), 0
+	case s.queuesForPermits(p):
+		return s.dueBehindQueue(m), timeSlice
 	case mayStillTravel && (s.lacking != 0 || pl.Resting) && m.Now-s.startedAt < longestSaving:
 		return 0, timeSlice / 2
 	case mayStillTravel && s.verdict.Stays() && m.Now-s.waitingSince < longestDoubt:
@@ -325,13 +333,21 @@ func (s *Site) overdue(now int64, processors int) int {
 
 // shareWithIdle gives each idle process its part of the site's goroutines, by processors. A process
 // that gets any no longer counts as idle.
-func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting) {
+func (pl *Placer) shareWithIdle(p Process, s *Site, live sighting, others int) {
 	goroutines := s.Live + len(s.waiting)
 	processors := p.Processors() + pl.IdleProcessors()
 
 	stillIdle := pl.idle[:0]
 	for _, idle := range pl.idle {
 		share := min(max(goroutines*idle.processors/processors, 1), mostGiven*idle.processors)
+
+		// Once goroutines have migrated, every process may have some to give. If each gave half, the idle process would
+		// end up with most of them, and the others would be idle next.
+		if s.HasTravelled() {
+			rounds := goroutines / (p.Processors() * (others + 1))
+			share = min(share, (rounds+1)*idle.processors)
+		}
+
 		if !pl.give(p, s, live, idle.number, share) {
 			stillIdle = append(stillIdle, idle)
 		}

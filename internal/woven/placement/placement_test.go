@@ -344,3 +344,17 @@ func checkSites(t *testing.T, p *process, sites []*Site, finished int) {
 		t.Fatalf("%d are live and %d wait, want %d and %d", live, waiting, len(p.started)-finished, p.made-len(p.placed))
 	}
 }
+
+// All processes that have guests answer an idle one, so each gives only its part.
+func TestPlacer_GuestsAreSharedAmongAllProcesses(t *testing.T) {
+	guest := heavy
+	guest.guest = true
+	for others, want := range map[int]string{1: "here:2 3:500", 9: "here:2 3:102"} {
+		p, s := newProcess(2), new(Site)
+		p.launch(s, 1000, guest)
+		p.NoteIdle(3, 2)
+		if p.after(probation, Moment{Others: others}); p.where() != want {
+			t.Errorf("with %d other processes: %s, want %s", others, p.where(), want)
+		}
+	}
+}

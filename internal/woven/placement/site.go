@@ -60,6 +60,8 @@ type Site struct {
 
 	displaced int // see NoteDisplaced
 
+	queue permitQueue
+
 	account
 	results results
 	owed    []goroutineDebt // at most one for each member

@@ -133,6 +133,26 @@ func TestLoop_TripsEndIfWorkersComputeAtHome(t *testing.T) {
 	}
 }
 
+// Goroutines that would only queue at a semaphore do not begin, so that they can still go to any process.
+func TestLoop_FewGoroutinesQueueAtASemaphore(t *testing.T) {
+	t.Parallel()
+	const workersEach = 2
+	const tasks = workersEach * loopProcesses * loopTasksEach
+
+	r := newLoopRun(t, "semaphore", workersEach)
+	r.Spread = nil
+	r.slowDownLinks()
+	r.execute()
+	r.wantExit(0)
+
+	var queue, atHome int
+	_, err := fmt.Sscan(r.stdout.String(), &queue, &atHome)
+	t.Logf("at most %d of %d tasks have queued, and %d ran at home", queue, tasks, atHome)
+	if err != nil || queue > tasks/4 || atHome == tasks {
+		r.fatalf("%d tasks have queued at one time, and %d ran at home", queue, atHome)
+	}
+}
+
 func TestLoop_StoredResultsGoOnlyToTheirReaders(t *testing.T) {
 	t.Parallel()
 	const processes, resultsEach, size = 6, 5, 100_000

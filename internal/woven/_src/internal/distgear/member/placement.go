@@ -60,7 +60,7 @@ func placeWaitingTasks(m *moment) {
 	if holdUps.fillProcessors(m.now) {
 		someIdle, allIdle = false, false
 	}
-	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: atHome, SomeIdle: someIdle, AllIdle: allIdle}
+	at := placement.Moment{Now: m.now, Leaving: leaving, AtHome: atHome, SomeIdle: someIdle, AllIdle: allIdle, Others: len(peers.ready)}
 	placer.PlaceWaiting(placementHost{}, &at)
 	if someIdle && !at.SomeIdle {
 		m.someIdle, m.allIdle = false, false
@@ -70,6 +70,12 @@ func placeWaitingTasks(m *moment) {
 // Measure is a part of placement.Goroutine.
 func (t *task) Measure() placement.Measurement {
 	m := placement.Measurement{Worked: t.allWork(), Working: t.needsProcessor(), Done: t.done}
+
+	// Early in its life, a goroutine that has used a semaphore would pass for one that only synchronises.
+	if t.permit.hasQueued && !t.done && t.site.IsBeforeWork(m.Worked) {
+		m.Working = true
+	}
+
 	if p := t.Probe; p != nil {
 		m.Counted = placement.Counts{
 			Work:     p.Work(t.Worked()) + t.children.work() + t.workOfHelpers(),

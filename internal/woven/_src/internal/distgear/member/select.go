@@ -102,7 +102,8 @@ func (s *selection) perform() {
 		return
 	}
 
-	if inMember && s.needsMessage() {
+	// A goroutine that went home for a permit would leave its place to a sibling, which would follow it.
+	if inMember && s.needsMessage() && !s.acquiresPermit() {
 		beginTripIfBetter(nil)
 		noteWait(shortestRoundTrip, false) // how long it waits beyond that is the program's affair
 	}
@@ -122,7 +123,9 @@ func (s *selection) perform() {
 			if s.block && s.sends < len(s.cases) {
 				restIfTold()
 			}
+			s.beginPermitWait()
 			s.run()
+			currentTask().endPermitWait()
 			setSelecting(false)
 
 			if !s.block || s.chosen >= 0 {

@@ -81,9 +81,10 @@ var serving servingState
 
 // mayBeServed reports whether the running goroutine is a member's, and may send an operation to home. Its first one
 // fetches the token: many new goroutines that each wait for home would make the member look idle, and get it ever more.
+// That does not hold for a wait at a semaphore, of which the placer knows.
 func mayBeServed() bool {
 	t := currentTask()
-	return t != nil && t.Seen != nil && (t.Seen.Load() || t.hasTicket && t.checkpoints > 1)
+	return t != nil && t.Seen != nil && (t.Seen.Load() || t.hasTicket && (t.checkpoints > 1 || t.permit.isCounted))
 }
 
 // sendToHome lists the operation for a commit. The goroutine then parks at its semaphore.

@@ -42,6 +42,7 @@ type task struct {
 	booked int64 // the part of its work that is in its site's tally
 
 	heldUpAt int64 // unless 0, it waits for a token since then
+	permit   permitWait
 
 	teamwork
 	taskOnTrips
@@ -231,6 +232,7 @@ func (t *task) end() {
 		t.pooled = pooled{}
 	}
 	t.unwatch()
+	t.endPermitWait()
 	t.endHelping()
 	if t.isVisitor() {
 		t.site.Live--

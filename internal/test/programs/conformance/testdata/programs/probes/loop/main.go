@@ -112,6 +112,38 @@ func waitInLine() {
 	fmt.Println(counter.count)
 }
 
+// queueAtSemaphore starts all tasks at once, and each then acquires a semaphore. It prints how many have queued at one time
+// at most, and how many ran at home.
+func queueAtSemaphore() {
+	type record struct {
+		queued, admitted int64
+		process          int
+		result           uint32
+	}
+	records, permits := make([]record, workers*tasksEach), make(chan bool, workers)
+	steps.Together(len(records), func(i int) {
+		queued := time.Now().UnixNano()
+		permits <- true
+		records[i] = record{queued, time.Now().UnixNano(), os.Getpid(), compute()}
+		<-permits
+	})
+
+	longest, atHome := 0, 0
+	for _, r := range records {
+		queue := 0
+		for _, other := range records {
+			if other.queued <= r.queued && r.queued < other.admitted {
+				queue++
+			}
+		}
+		longest = max(longest, queue)
+		if r.process == home {
+			atHome++
+		}
+	}
+	fmt.Println(longest, atHome)
+}
+
 // outliveMember prints the process of a task that has a deadline, and then waits for a line of input and for that deadline.
 func outliveMember(parent context.Context) {
 	input := make(chan struct{})
@@ -155,6 +187,15 @@ func storeResults() {
 	for _, count := range sums {
 		fmt.Println(count)
 	}
+}
+
+// readTable has each worker read an array that is large enough to arrive in chunks.
+func readTable() {
+	table := make([]byte, 8<<20)
+	for i := range table {
+		table[i] = byte(i*i>>8) | 1
+	}
+	steps.Together(workers, func(int) { crc32.ChecksumIEEE(table) })
 }
 
 // syncOnError has a worker write to a file. With fails it then takes a path that needs the file's descriptor.
@@ -216,8 +257,12 @@ func main() {
 		}
 		steps.Together(workers, p.work)
 		fmt.Println(p.done, p.atHome)
+	case "semaphore":
+		queueAtSemaphore()
 	case "results":
 		storeResults()
+	case "table":
+		readTable()
 	case "unused descriptor", "used descriptor":
 		syncOnError(os.Args[1] == "used descriptor")
 	}
