@@ -105,6 +105,19 @@ func TestExplain_CountsWhatTheHubPassesOn(t *testing.T) {
 	}
 }
 
+// A member fetches a large array in chunks, on a socket of its own.
+func TestExplain_CountsChunks(t *testing.T) {
+	t.Parallel()
+	r := newLoopRun(t, "table", 1)
+	r.execute()
+	r.wantExit(0)
+
+	// The table goes to the hub, and from there to each member.
+	if shown, want := r.explained("MB"), loopProcesses*(8<<20)/1_000_000; shown < want*9/10 || shown > want*11/10 {
+		r.fatalf("the tables show %d MB, want %d", shown, want)
+	}
+}
+
 // A run that reports its progress does not wait for its end to say that a member is of no use.
 func TestExplain_AMemberWithoutWorkSaysWhy(t *testing.T) {
 	testkit.Long(t, "the member must be idle for seconds")

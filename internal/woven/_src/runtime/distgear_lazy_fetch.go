@@ -24,7 +24,12 @@ var dgChunks struct {
 	memory int32   // /proc/self/mem, or negative if that cannot write to protected pages
 	buffer uintptr // has room for a chunk
 	ended  bool    // the hub no longer answers
+
+	received atomic.Int64 // the bytes of chunks since the last DGTakeChunkBytes
 }
+
+// DGTakeChunkBytes returns the bytes of the chunks that have arrived since its last call.
+func DGTakeChunkBytes() int64 { return dgChunks.received.Swap(0) }
 
 // DGUseChunks takes over the socket for chunks, and reports whether arrays can be lazy. It runs before
 // the program, which may change its root folder or its user and so lose access to /proc.
@@ -106,6 +111,7 @@ func (span *mspan) dgRequestChunks(first, count int) bool {
 		ok = dgReceiveAll(noescape(unsafe.Pointer(&length)), unsafe.Sizeof(length)) && uintptr(length) <= size &&
 			dgReceiveAll(add(nil, dgChunks.buffer), uintptr(length))
 		if ok {
+			dgChunks.received.Add(int64(length))
 			span.dgInstallChunk(chunk, uintptr(length))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // TestAdvice_OfExplain follows each of these, and fails if one is missing there.
 const (
-	adviceOnFiles       = "use ReadAt or a buffer, or leave the file to one goroutine"
+	adviceOnFiles       = "read with ReadAt, write less often, or leave the file to one goroutine"
 	adviceOnCalls       = "do more work for each request or statement"
 	adviceOnLocks       = "use it less often, or give each goroutine its own and combine the results at the end"
 	adviceOnLines       = "let the logger write straight to a standard stream or a file, without a buffer or a writer in between"
@@ -25,7 +25,7 @@ const (
 	adviceOnBatches     = "pass work in batches of some milliseconds"
 	adviceOnNumber      = "start one for each of runtime.GOMAXPROCS(0)"
 	adviceOnCheckpoints = "synchronise when the goroutine has little data of its own, or set survive: off"
-	adviceOnSingles     = "if other goroutines compute meanwhile, use -spread " // and the place
+	adviceOnSingles     = "divide its work among several or, if other goroutines compute meanwhile, use -spread " // and the place
 )
 
 const unknownCause = "DistGear does not know why"

@@ -154,8 +154,9 @@ func (t *task) bookWork() {
 	}
 }
 
-// bookAllWork brings the tallies up to date with the tasks that have not ended.
+// bookAllWork brings the tallies up to date with the tasks that have not ended, and with the chunks that they have fetched.
 func bookAllWork() {
+	noteChunks()
 	for t := range books.timed {
 		t.bookWork()
 	}
@@ -206,6 +207,9 @@ func noteSent(bytes int) {
 	books.uncharged.messages++
 	books.uncharged.bytes += int64(bytes)
 }
+
+// noteChunks counts the chunks of lazy arrays, which arrive on a socket of their own.
+func noteChunks() { books.uncharged.received += runtime.DGTakeChunkBytes() }
 
 // reportReceived is a part of a member's service. A member without work makes no report, and still gets commits.
 func reportReceived() {
