@@ -240,7 +240,10 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 
 	live := s.judge()
 	s.sawIdle = s.sawIdle || len(pl.idle) > 0
-	if len(pl.idle) > 0 && !s.AtHome && pl.inspect(p, s, live, m.Now) {
+
+	// Guests may yet have to go back, so a wrong verdict must not start them all either.
+	mayLeave := len(pl.idle) > 0 || s.waiting[0].IsGuest()
+	if mayLeave && !s.AtHome && pl.inspect(p, s, live, m.Now) {
 		live = s.judge()
 	}
 

@@ -358,3 +358,19 @@ func TestPlacer_GuestsAreSharedAmongAllProcesses(t *testing.T) {
 		}
 	}
 }
+
+// Guests that have begun cannot go back if they prove heavy. So private locks must not start them all, even if no
+// other process is idle.
+func TestPlacer_InspectsGuests(t *testing.T) {
+	guest := having(Counts{Work: 5 * millisecond, Locks: 1000})
+	guest.guest = true
+	p, s := newProcess(1), new(Site)
+	p.locksArePrivate = true
+	p.launch(s, 10, guest)
+	p.started[0].measurement.Working = true
+
+	p.after(probation, Moment{})
+	if got, want := p.where(), "here:1"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
