@@ -15,8 +15,8 @@
 // The first rule that matches a type selects its format:
 //
 //   - json.RawMessage is JSON, unchanged.
-//   - A type that marshals itself to JSON or text is JSON. If AppendText is its only such method, the
-//     next two rules come first.
+//   - A type that marshals itself to JSON or text is JSON. AppendText alone does not count, since the
+//     type could not read that text; but encoding/json calls it in the values that the fast library leaves to it.
 //   - A type that marshals itself only to binary is binary.
 //   - Other types of kind string and []byte are raw.
 //   - Everything else is JSON.

@@ -116,19 +116,16 @@ func TestAppendText_WritesAsEncodingJSON(t *testing.T) {
 	readsBack(t, appended{"a"})
 	readsBack(t, map[appended][]appended{{"key"}: {{"a"}}})
 
-	for _, v := range []any{appendedNumber(1), struct{ N appendedNumber }{1}, []appendedString{"a"}} {
-		want, _ := json.Marshal(v)
-		if got, err := codec.AppendAny(nil, v); err != nil || string(got) != "j"+string(want) {
-			t.Errorf("%T is encoded as %s, want j%s: %v", v, got, want, err)
-		}
-	}
-
 	if err := codec.For[shadowed]().DecodeFault(); err == nil || !strings.Contains(err.Error(), "without Lost on another node: the AppendText") {
 		t.Errorf("a promoted AppendText gives %v", err)
 	}
 }
 
-func TestAppendText_KeepsRawAndBinaryFormats(t *testing.T) {
+// A type that cannot read its text keeps the format that it had before encoding/json knew AppendText.
+func TestAppendText_AloneKeepsTheFormat(t *testing.T) {
+	check(t, appendedNumber(1), "j1")
+	check(t, struct{ N appendedNumber }{1}, `j{"N":1}`)
+	check(t, []appendedString{"a"}, `j["a"]`)
 	check(t, appendedString("a"), "ra")
 	check(t, appendedBinary{'a'}, "ba")
 }

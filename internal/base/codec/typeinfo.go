@@ -131,10 +131,10 @@ func pointerTo(t reflect.Type) reflect.Type {
 	return reflect.PointerTo(t)
 }
 
-// hasText reports whether t marshals or unmarshals itself as JSON or text.
+// hasText reports whether t is to be written or read by its methods for JSON or text. A type that has only AppendText
+// could not read that text. Its values survive without the method, unless it is a struct with unexported fields.
 func hasText(t reflect.Type) bool {
-	p := pointerTo(t)
-	return userjson.Marshals(p) || userjson.Unmarshals(p)
+	return needsJSON(t) || userjson.Marshals(pointerTo(t)) && t.Kind() == reflect.Struct && hasUnexportedField(t)
 }
 
 // needsJSON reports whether the methods of t rule out the raw and the binary format. AppendText alone does not:
@@ -171,7 +171,7 @@ func copiesByAssignment(t reflect.Type) bool {
 	return false
 }
 
-// isPlain reports whether the fast library reads and writes t exactly as encoding/json does. It
+// isPlain reports whether the fast library reads and writes t as encoding/json does, but for hasText. It
 // excludes types for which the two are known to differ, and types whose values can be cyclic or
 // arbitrarily deep, which only encoding/json survives. outer lists the types that enclose t.
 func isPlain(t reflect.Type, outer []reflect.Type) bool {
