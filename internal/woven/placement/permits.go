@@ -1,10 +1,11 @@
 package placement
 
-// This file holds goroutines back whose siblings queue at a semaphore.
+// This file holds goroutines back whose siblings queue at a semaphore or a lock.
 //
 // A loop may start all its goroutines first, and let each acquire a semaphore before its work. Those that queue need no
 // processor, so their process would start ever more, and take all that the other processes have left. A goroutine that
-// has begun hardly migrates. So that process would end long after the others.
+// has begun hardly migrates. So that process would end long after the others. The same happens while the lock of
+// a logger is away for a moment.
 
 const (
 	// A goroutine is still before its work if it has done less than one part in preludeShare of a sibling's.
@@ -33,13 +34,21 @@ func (s *Site) BeginPermitWait() { s.queue.goroutines++ }
 // EndPermitWait follows each BeginPermitWait.
 func (s *Site) EndPermitWait() { s.queue.goroutines-- }
 
-// queuesForPermits reports whether a further goroutine would only queue behind its siblings, when it could still migrate.
-func (s *Site) queuesForPermits(p Process) bool {
-	return s.queue.goroutines > 0 && s.Live >= p.Processors() && !s.verdict.Stays() && !s.AtHome
+// siblingsQueue reports whether a further goroutine would only queue behind its siblings, when it could still migrate.
+func (s *Site) siblingsQueue(p Process) bool {
+	if s.Live < p.Processors() || s.verdict.Stays() || s.AtHome {
+		return false
+	}
+	if s.queue.goroutines > 0 {
+		return true
+	}
+
+	// Live may count only goroutines that the Placer has not started.
+	return s.HasTravelled() && s.lastStarted != nil && s.lastStarted.AwaitsLock()
 }
 
-// dueBehindQueue returns how many waiting goroutines start although the site queuesForPermits.
-func (s *Site) dueBehindQueue(m *Moment) int {
+// dueBehindQueue returns how many waiting goroutines start although their siblings queue.
+func (s *Site) dueBehindQueue(p Process, m *Moment) int {
 	q := &s.queue
 	passed := min(m.Now-q.lookedAt, timeSlice) // a longer gap has had no queue
 	if !m.AllIdle {
@@ -52,5 +61,6 @@ func (s *Site) dueBehindQueue(m *Moment) int {
 		least = 1
 	}
 	ticks := int(q.idleFor / queueTick)
-	return max(ticks*ticks-q.goroutines, least)
+	surplus := s.Live - p.Processors()
+	return max(ticks*ticks-surplus, least)
 }

@@ -31,9 +31,9 @@ func TestPermits_TheQueueGrowsSlowly(t *testing.T) {
 		isIdle   bool
 		want     string
 	}{
-		{"a round trip", 400 * millisecond, true, "here:2"},
+		{"a round trip", 200 * millisecond, true, "here:2"},
 		{"a busy processor", 10_000 * millisecond, false, "here:22"},
-		{"idle processors", 2000 * millisecond, true, "here:64"},
+		{"idle processors", 2000 * millisecond, true, "here:66"},
 		{"holders that wait for the last goroutine", 8000 * millisecond, true, "here:1000"},
 	} {
 		p, s := queueAtSemaphore(heavy)
@@ -44,6 +44,20 @@ func TestPermits_TheQueueGrowsSlowly(t *testing.T) {
 		if p.wakesIdle {
 			t.Errorf("%s: the process would be woken again immediately", c.name)
 		}
+	}
+}
+
+func TestPermits_ALockThatIsAwayStartsNoFlood(t *testing.T) {
+	guest := heavy
+	guest.guest, guest.sleeps, guest.awaitsLock = true, true, true
+	p, s := newProcess(2), new(Site)
+	p.launch(s, 1000, guest)
+
+	for range 20 {
+		p.after(timeSlice, Moment{SomeIdle: true, AllIdle: true})
+	}
+	if got, want := p.where(), "here:2"; got != want {
+		t.Errorf("%s, want %s", got, want)
 	}
 }
 

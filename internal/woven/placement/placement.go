@@ -10,7 +10,7 @@
 //  2. Further ones wait, while a few of those that run are measured.
 //  3. If those are short or synchronise often, the waiting ones start here. Otherwise idle processes
 //     get their share, as far as the site's work pays for moving their data (account.go), and the
-//     rest start as processors become idle, unless their siblings queue at a semaphore (permits.go).
+//     rest start as processors become idle, unless their siblings queue at a semaphore or a lock (permits.go).
 //  4. Goroutines may depend on each other, so each starts in the end, even if no processor is idle.
 //  5. The helpers of a job start at once, unless a process has no work and no job can go there.
 //  6. Running goroutines move to a process that stays without work (vacancy.go, debts.go).
@@ -60,6 +60,9 @@ type Goroutine interface {
 
 	// Sleeps reports whether the goroutine has begun, has not ended, and needs no processor now.
 	Sleeps() bool
+
+	// AwaitsLock reports whether the goroutine waits for a mutex, or for an ownership token.
+	AwaitsLock() bool
 
 	// IsGuest reports whether the goroutine came from another process.
 	IsGuest() bool
@@ -272,7 +275,7 @@ func (pl *Placer) placeWaitingAt(p Process, s *Site, m *Moment) {
 	}
 
 	p.WakeAt(m.Now + lookAgain)
-	if !s.queuesForPermits(p) { // otherwise a processor may be idle already, and stay so
+	if !s.siblingsQueue(p) { // otherwise a processor may be idle already, and stay so
 		p.WakeWhenIdle()
 	}
 }
@@ -285,8 +288,8 @@ func (pl *Placer) due(p Process, s *Site, live sighting, m *Moment) (n int, look
 	switch {
 	case s.AtHome:
 		return len(s.waiting), 0
-	case s.queuesForPermits(p):
-		return s.dueBehindQueue(m), timeSlice
+	case s.siblingsQueue(p):
+		return s.dueBehindQueue(p, m), timeSlice
 	case mayStillTravel && (s.lacking != 0 || pl.Resting) && m.Now-s.startedAt < longestSaving:
 		return 0, timeSlice / 2
 	case mayStillTravel && s.verdict.Stays() && m.Now-s.waitingSince < longestDoubt:

@@ -10,11 +10,13 @@ type goroutine struct {
 	measurement                       Measurement
 	cost                              int64 // of sending it
 	sleeps, guest, anchored, measured bool
+	awaitsLock                        bool
 }
 
 func (g *goroutine) Measure() Measurement { return g.measurement }
 func (g *goroutine) HasBegun() bool       { return g.measurement != Measurement{} }
 func (g *goroutine) Sleeps() bool         { return g.sleeps }
+func (g *goroutine) AwaitsLock() bool     { return g.awaitsLock }
 func (g *goroutine) IsGuest() bool        { return g.guest }
 
 // process is a Process that records what its Placer does.

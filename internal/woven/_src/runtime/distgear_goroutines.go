@@ -41,6 +41,11 @@ func (t *DGTask) Sleeps() bool {
 	return t.g != nil && (readgstatus(t.g) == _Gwaiting || readgstatus(t.g) == _Gsyscall)
 }
 
+// AwaitsMutex reports whether the goroutine is blocked in a sync.Mutex or sync.RWMutex.
+func (t *DGTask) AwaitsMutex() bool {
+	return t.g != nil && readgstatus(t.g)&^_Gscan == _Gwaiting && t.g.waitreason.isMutexWait()
+}
+
 // watchingIsCostly counts a write to a private object that lies on a card with shared ones, and
 // reports whether such writes come so fast that the goroutine had better count as seen.
 func (t *DGTask) watchingIsCostly() bool {

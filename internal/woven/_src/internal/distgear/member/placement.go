@@ -96,6 +96,9 @@ func (t *task) Sleeps() bool {
 	return !t.done && t.DGTask.Sleeps() && !t.worksThroughOthers() && !t.isHeldUp()
 }
 
+// AwaitsLock is a part of placement.Goroutine.
+func (t *task) AwaitsLock() bool { return !t.done && (t.heldUpAt != 0 || t.AwaitsMutex()) }
+
 // needsProcessor reports whether the goroutine, a helper or a child process of it computes or could.
 func (t *task) needsProcessor() bool {
 	return !t.done && (t.IsWorking() || t.worksThroughOthers() || t.isHeldUp())
