@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/userjson"
@@ -128,6 +129,32 @@ func TestAppendText_AloneKeepsTheFormat(t *testing.T) {
 	check(t, []appendedString{"a"}, `j["a"]`)
 	check(t, appendedString("a"), "ra")
 	check(t, appendedBinary{'a'}, "ba")
+}
+
+type (
+	appendedBytes  []byte
+	appendedFields struct{ N appendedNumber }
+)
+
+func (appendedBytes) AppendText(b []byte) ([]byte, error)   { return append(b, "text"...), nil }
+func (*appendedFields) AppendText(b []byte) ([]byte, error) { return append(b, "text"...), nil }
+
+func TestAppendText_AloneIsIgnoredWithinOtherValues(t *testing.T) {
+	type outer struct {
+		At     time.Time // so encoding/json writes the struct
+		S      appendedString
+		Quoted appendedNumber `json:",string"`
+		Absent *appendedString
+		Keys   map[appendedNumber]appendedBytes
+		Fields []appendedFields
+		Both   appended
+	}
+	v := outer{S: "a", Quoted: 1, Keys: map[appendedNumber]appendedBytes{2: {3}}, Fields: []appendedFields{{4}}, Both: appended{"b"}}
+	check(t, v, `j{"At":"0001-01-01T00:00:00Z","S":"a","Quoted":"1","Absent":null,"Keys":{"2":"Aw=="},"Fields":[{"N":4}],"Both":"b"}`)
+
+	if got, err := codec.JSON(appendedString("a")); string(got) != `"a"` || err != nil {
+		t.Errorf("JSON gives %s, %v", got, err)
+	}
 }
 
 func TestAppendText_TellsValuesApart(t *testing.T) {

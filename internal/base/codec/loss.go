@@ -32,6 +32,8 @@ type lossPlanner struct {
 
 	mayLose       bool
 	leavesNoTrace bool // see typeInfo.lossLeavesNoTrace
+
+	hasLoneAppendText bool // see typeInfo
 }
 
 // planLossCheck sets ti.loss, unless no value of the type can lose a part.
@@ -40,6 +42,7 @@ func (ti *typeInfo) planLossCheck(roundTrip bool) {
 	if c := p.plan(ti.typ); p.mayLose {
 		ti.loss, ti.lossLeavesNoTrace = c, p.leavesNoTrace
 	}
+	ti.hasLoneAppendText = p.hasLoneAppendText
 }
 
 // plan returns the check of t, or nil if t needs none.
@@ -56,7 +59,9 @@ func (p *lossPlanner) plan(t reflect.Type) *lossCheck {
 			p.mayLose, p.leavesNoTrace = true, true
 			return c
 		}
-		if !c.byPointer {
+		if !hasText(t) { // it is written without its method
+			c.byPointer, p.hasLoneAppendText = false, true
+		} else if !c.byPointer {
 			p.planned[t] = nil
 			return nil
 		}

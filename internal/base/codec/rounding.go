@@ -1,9 +1,6 @@
 package codec
 
-import (
-	"encoding/json"
-	"iter"
-)
+import "iter"
 
 // exactDigits is the most digits that a float64 holds for every integer.
 const exactDigits = 15
@@ -15,7 +12,7 @@ func (ti *typeInfo) rounding(data []byte, p any) *Change {
 		return nil
 	}
 
-	again, err := json.Marshal(p)
+	again, err := ti.marshalJSON(p)
 	if err != nil {
 		return nil
 	}

@@ -46,6 +46,7 @@ type typeInfo struct {
 
 	loss              *lossCheck // nil if no value can lose a part
 	lossLeavesNoTrace bool       // a part may be lost although the JSON has no {}
+	hasLoneAppendText bool       // the type, or one within it, has AppendText and cannot read that text
 
 	known     knownFields // nil unless the type is a struct that JSON writes by its fields, or points to one
 	unknownAt []int       // the index of its UnknownFields; nil if it has none

@@ -65,7 +65,7 @@ func (ti *typeInfo) noteUnknown(p any, data []byte) {
 
 // marshalWithUnknown returns the JSON of *p with the unknown part that it keeps.
 func (ti *typeInfo) marshalWithUnknown(p any) ([]byte, error) {
-	data, err := json.Marshal(p)
+	data, err := ti.marshalJSON(p)
 	if field := ti.unknownField(p); field != nil && err == nil {
 		data = ti.known.merge(data, []byte(*field))
 	}
