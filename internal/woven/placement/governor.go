@@ -9,6 +9,8 @@ package placement
 //
 // If rest follows rest, the goroutines are recalled: those that can take a checkpoint come home.
 
+// Gains and losses count for each processor of home. A home with sixteen loses sixteen times as much in one
+// wait for a token as a home with one, and that is no more reason for a rest.
 const (
 	// period is the least sum of gain and loss that is judged.
 	period = 4 * millisecond
@@ -55,16 +57,17 @@ func (g *Governor) NoteMoving(time int64) { g.moving += time }
 // NoteWaiting records time that a processor of home has lost in waiting for a token.
 func (g *Governor) NoteWaiting(time int64) { g.waiting += time }
 
-// NoteWork records work that another process has reported, and may begin or end a rest.
-func (g *Governor) NoteWork(work, now int64) {
+// NoteWork records work that another process has reported, and may begin or end a rest. processors is the
+// number that home has.
+func (g *Governor) NoteWork(work, now int64, processors int) {
 	// The hub and the network have their part of the cost too, which home does not see.
 	g.gain += work
-	loss := (g.moving + g.waiting) * 3 / 2
-	if g.gain+loss < period {
+	gain, loss := g.gain/int64(processors), (g.moving+g.waiting)*3/2/int64(processors)
+	if gain+loss < period {
 		return
 	}
 
-	result, contended := g.gain-loss, g.waiting > g.moving
+	result, contended := gain-loss, g.waiting > g.moving
 	g.gain, g.moving, g.waiting = 0, 0, 0
 	inFull := min(result, max(fullySaved-g.balance, 0))
 	g.balance = min(g.balance+inFull+(result-inFull)/savedShare, mostSaved)

@@ -19,7 +19,7 @@ func govern(g *Governor, lossOfJob func(job int) int64) (rested int64) {
 		job++
 		now += work + loss
 		g.NoteMoving(loss)
-		g.NoteWork(work, now)
+		g.NoteWork(work, now, 1)
 	}
 	return rested
 }
@@ -47,15 +47,32 @@ func TestGovernor_EarlierWorkPaysForACrowdAtALock(t *testing.T) {
 	const wait = 10 * millisecond
 	for work, want := range map[int64]int{0: 3, 2000 * millisecond: 38, 3_600_000 * millisecond: 69} {
 		var g Governor
-		g.NoteWork(work, 1)
+		g.NoteWork(work, 1, 1)
 
 		waits := 0
 		for ; !g.Rests(); waits++ {
 			g.NoteWaiting(wait)
-			g.NoteWork(0, 1)
+			g.NoteWork(0, 1, 1)
 		}
 		if waits != want {
 			t.Errorf("after %d ms of work the members rest at wait %d, want %d", work/millisecond, waits, want)
+		}
+	}
+}
+
+// All workers of a large home reach their lock at once, and wait for a few round trips.
+func TestGovernor_ALargeHomeWaitsAsLongAsASmallOne(t *testing.T) {
+	for _, processors := range []int{1, 16} {
+		var g Governor
+		g.NoteWork(int64(processors)*2000*millisecond, 1, processors)
+
+		waits := 0
+		for ; !g.Rests(); waits++ {
+			g.NoteWaiting(int64(processors) * 10 * millisecond)
+			g.NoteWork(0, 1, processors)
+		}
+		if waits != 38 {
+			t.Errorf("with %d processors the members rest at wait %d, want 38", processors, waits)
 		}
 	}
 }
@@ -82,7 +99,7 @@ func TestGovernor_ARestEnds(t *testing.T) {
 			} else {
 				g.NoteMoving(leastLoss)
 			}
-			g.NoteWork(0, now)
+			g.NoteWork(0, now, 1)
 		}
 
 		test.first.Now, test.second.Now = now, now+idleFor
@@ -115,11 +132,11 @@ func TestGovernor_RecallsAfterRestsInARow(t *testing.T) {
 	var recalls []int
 	for rest := range 8 {
 		if rest == 2 {
-			g.NoteWork(leastLoss, 1) // the members have done well for a while
+			g.NoteWork(leastLoss, 1, 1) // the members have done well for a while
 		}
 		for !g.Rests() {
 			g.NoteMoving(leastLoss)
-			g.NoteWork(0, 1)
+			g.NoteWork(0, 1, 1)
 		}
 
 		if g.Recalls() {
@@ -136,7 +153,7 @@ func TestGovernor_ForgetsTheWaitForALostMember(t *testing.T) {
 	var g Governor
 	for range badPeriods {
 		g.NoteWaiting(3000 * millisecond)
-		g.NoteWork(period, 1)
+		g.NoteWork(period, 1, 1)
 	}
 	if !g.Rests() {
 		t.Fatal("the waits have begun no rest")
@@ -144,7 +161,7 @@ func TestGovernor_ForgetsTheWaitForALostMember(t *testing.T) {
 
 	g.NoteWaiting(1000 * millisecond)
 	g.NoteLeft()
-	if g.NoteWork(period, 2); g.Rests() || g.balance <= 0 {
+	if g.NoteWork(period, 2, 1); g.Rests() || g.balance <= 0 {
 		t.Errorf("after the loss: %+v", g)
 	}
 }

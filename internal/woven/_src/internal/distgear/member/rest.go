@@ -37,7 +37,7 @@ var resting = restState{paceOfMembers: fullPace}
 // weighWork passes a member's report to the governor. The user has decided about a site that is spread.
 func weighWork(s *site, work int64) {
 	if !s.Spread {
-		resting.governor.NoteWork(work, runtime.DGNow())
+		resting.governor.NoteWork(work, runtime.DGNow(), runtime.DGProcessors())
 	}
 }
 
