@@ -32,6 +32,14 @@ func (s *Site) Hindrance() Hindrance {
 	return Unknown
 }
 
+// SynchronisesOften reports whether the site's probes synchronise too often to migrate. Unlike Verdict it takes a new
+// look at them, since the Placer need not judge a site with few goroutines.
+func (s *Site) SynchronisesOften() bool {
+	judged := *s // an explanation must not change the placement
+	judged.judge()
+	return judged.verdict.Stays() && judged.verdict != Short
+}
+
 // HardlyWorks reports whether the CPU time that was measured for the site is negligible in a run of that duration. Both
 // are in nanoseconds.
 func (s *Site) HardlyWorks(work, elapsed int64) bool {

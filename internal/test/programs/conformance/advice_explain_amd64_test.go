@@ -118,6 +118,28 @@ func TestExplain_CountsChunks(t *testing.T) {
 	}
 }
 
+// To spread a goroutine that only feeds a channel would multiply the program's CPU time.
+func TestExplain_DoesNotAdviseSpreadingAProducer(t *testing.T) {
+	t.Parallel()
+	r := limitCase{scene: "producer"}.run(t)
+	r.execute()
+	r.wantExit(0)
+	r.wantStderr(`limit +it has started only one goroutine, which synchronises too often`)
+	if strings.Contains(r.stderr.String(), "-spread") {
+		r.fatalf("the table advises -spread")
+	}
+}
+
+func TestExplain_NamesAMemberThatASmallPoolLeftIdle(t *testing.T) {
+	t.Parallel()
+	r := limitCase{scene: "pair"}.run(t)
+	r.spreadAll()
+	r.Processes = 4
+	r.execute()
+	r.wantExit(0)
+	r.wantStderr(`limit +process \d.* has had no work, since there are fewer of these goroutines than processors`)
+}
+
 // A run that reports its progress does not wait for its end to say that a member is of no use.
 func TestExplain_AMemberWithoutWorkSaysWhy(t *testing.T) {
 	testkit.Long(t, "the member must be idle for seconds")

@@ -127,6 +127,8 @@ func (s *site) describeTooFew() (obstacle, advice string) {
 		return "no more of its goroutines ran at once than home has processors", adviceOnNumber
 	case counts.Calls > 0:
 		return single + ", which uses files or sockets", ""
+	case s.SynchronisesOften():
+		return single + ", which synchronises too often to gain from another process", ""
 	}
 	return single, adviceOnSingles + s.place
 }
@@ -208,6 +210,12 @@ func (h hindrance) describe() (obstacle, advice string) {
 
 // obstacleToMore is for a site whose goroutines travel at little cost. Home may still have kept most of the work.
 func (s *site) obstacleToMore() (obstacle, advice string) {
+	goroutines := s.here.goroutines + s.away.goroutines
+	isSmallPool := goroutines > 1 && goroutines < int64(beginning.processors) && !s.isMinor()
+	if unused := occupants.neverOccupied(); isSmallPool && len(unused) > 0 {
+		return describeProcess(unused[0]) + " has had no work, since there are fewer of these goroutines than processors", adviceOnNumber
+	}
+
 	own := int64(runtime.DGProcessors())
 	fairShare := s.work() * own / max(int64(beginning.processors), own)
 	if atHome := s.here.work + s.here.helped; s.Spread || s.isMinor() || atHome < fairShare+(s.work()-fairShare)/2 || atHome < 100*millisecond {

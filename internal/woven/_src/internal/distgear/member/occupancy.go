@@ -37,6 +37,16 @@ func (o *occupancy) noteDeparture(to uint32) {
 	}
 }
 
+// neverOccupied returns, at home, the members that have not had a goroutine.
+func (o *occupancy) neverOccupied() (members []uint32) {
+	for _, member := range peers.ready {
+		if !o.wasOccupied[member] {
+			members = append(members, member)
+		}
+	}
+	return members
+}
+
 // noteArrival runs in a member.
 func (o *occupancy) noteArrival(sender uint32) {
 	wasOccupied := o.isOccupied

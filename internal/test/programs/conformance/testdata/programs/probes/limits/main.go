@@ -183,6 +183,16 @@ var scenes = map[string]func(){
 		away.Store(<-done)
 	},
 
+	"producer": func() {
+		numbers := make(chan int, 64)
+		go func() {
+			compute(long, func() { numbers <- 1 })
+			close(numbers)
+		}()
+		for range numbers {
+		}
+	},
+	"pair": func() { run(2, func(int) { compute(long, nothing) }) },
 	"small pool": func() {
 		isOver := new(atomic.Bool)
 		go func() {
