@@ -68,12 +68,14 @@ type Measurement struct {
 	Worked  int64  // the CPU time of the goroutine, its helpers and its child processes
 	Counted Counts // of a probe; the counting may have ended before the goroutine
 	Working bool   // it has begun and not ended, and waits for nothing but a processor
-	Done    bool
+	Done    bool   // it has ended, or goes on in another process
+	Partial bool   // it has come or gone while it was running, so some of its work is elsewhere
 }
 
 // canVote reports whether enough was seen of a probe.
 func (m Measurement) canVote() bool {
-	if m.Working && m.Worked < probation {
+	// A goroutine that comes back from a trip only to end is not a short one.
+	if (m.Working || m.Partial) && m.Worked < probation {
 		return false
 	}
 	return m.Worked > 0 || m.Done

@@ -178,8 +178,10 @@ func (s *Site) adoptProbe(g Goroutine) bool {
 	// would replace every probe before it has begun.
 	s.judge()
 	oldest := &s.probes[s.nextProbe]
-	if oldest.Goroutine != nil && !oldest.Measure().canVote() {
-		return false
+	if oldest.Goroutine != nil {
+		if m := oldest.Measure(); !m.canVote() && !m.Done {
+			return false
+		}
 	}
 	*oldest = probe{Goroutine: g}
 	s.nextProbe = (s.nextProbe + 1) % probeCount
@@ -204,9 +206,7 @@ func (s *Site) judge() (live sighting) {
 		}
 
 		m := p.Measure()
-		if m.Done {
-			ends++
-		} else {
+		if !m.Done {
 			live.worked += m.Worked
 			running++
 		}
@@ -216,6 +216,9 @@ func (s *Site) judge() (live sighting) {
 		if m.canVote() {
 			votes++
 			sum = sum.plus(p.recent(m), 1)
+			if m.Done {
+				ends++
+			}
 		}
 	}
 

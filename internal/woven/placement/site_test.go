@@ -17,6 +17,11 @@ func TestSite_Judge(t *testing.T) {
 		return g
 	}
 
+	partial := func(g goroutine) goroutine {
+		g.measurement.Partial = true
+		return g
+	}
+
 	for _, test := range []struct {
 		name         string
 		probes       []goroutine
@@ -29,6 +34,8 @@ func TestSite_Judge(t *testing.T) {
 		{"short", []goroutine{ended(workPerSync - 1)}, Undecided, Short},
 		{"long enough", []goroutine{ended(workPerSync)}, Undecided, Heavy},
 		{"one heavy outweighs several tiny", []goroutine{tiny, tiny, heavy, tiny}, Short, Heavy},
+		{"only the end of a longer one", []goroutine{partial(tiny)}, Heavy, Heavy},
+		{"a task between two trips", []goroutine{partial(ended(probation))}, Short, Heavy},
 		{"on probation", []goroutine{working(Counts{Work: probation - 1, Meetings: 9})}, Undecided, Undecided},
 		{"past probation", []goroutine{working(Counts{Work: probation, Meetings: 10})}, Undecided, Heavy},
 		{"waits for a partner", []goroutine{chatty}, Undecided, Meeting},
@@ -44,6 +51,18 @@ func TestSite_Judge(t *testing.T) {
 		if s.judge(); s.verdict != test.want {
 			t.Errorf("%s: the verdict is %d, want %d", test.name, s.verdict, test.want)
 		}
+	}
+}
+
+// A probe that will never vote must not keep the site from judging later goroutines.
+func TestSite_ReplacesAProbeThatHasEndedWithoutAVote(t *testing.T) {
+	p, s, remainder := newProcess(2*probeCount), new(Site), tiny
+	remainder.measurement.Partial = true
+	p.launch(s, probeCount, remainder)
+	p.launch(s, probeEvery, heavy)
+
+	if p.after(probation, Moment{}); s.verdict != Heavy {
+		t.Errorf("the verdict is %d, want %d", s.verdict, Heavy)
 	}
 }
 

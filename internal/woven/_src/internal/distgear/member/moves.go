@@ -59,6 +59,7 @@ func moveIfDue(word unsafe.Pointer) {
 func (t *task) moveTo(process uint32, from state) {
 	files := takeCapturedFiles()
 	(&task{state: from, guest: true}).departTo(process)
+	t.isPartial = true
 	t.end()
 	unlock()
 

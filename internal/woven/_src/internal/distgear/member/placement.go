@@ -69,7 +69,7 @@ func placeWaitingTasks(m *moment) {
 
 // Measure is a part of placement.Goroutine.
 func (t *task) Measure() placement.Measurement {
-	m := placement.Measurement{Worked: t.allWork(), Working: t.needsProcessor(), Done: t.done}
+	m := placement.Measurement{Worked: t.allWork(), Working: t.needsProcessor(), Done: t.done, Partial: t.isPartial}
 
 	// Early in its life, a goroutine that has used a semaphore would pass for one that only synchronises.
 	if t.permit.hasQueued && !t.done && t.site.IsBeforeWork(m.Worked) {

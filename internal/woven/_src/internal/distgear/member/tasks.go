@@ -25,6 +25,8 @@ type task struct {
 	guest  bool    // it came from another process
 	done   bool    // it has run here to its end
 
+	isPartial bool // it has arrived or left while it was running
+
 	previous, next *task // in running
 
 	checkpoints int       // that it has taken in this process, or has come with
@@ -172,7 +174,7 @@ func (t *task) begin() func() {
 		t.beginAsSuspect()
 	}
 	if from.run == nil {
-		t.replays, t.checkpoints = from.receipts, 1
+		t.replays, t.checkpoints, t.isPartial = from.receipts, 1, true
 		runtime.DGWatchExits(t.isVisitor())
 		resume(from, nil)
 	}
