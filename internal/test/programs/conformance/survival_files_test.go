@@ -42,10 +42,18 @@ func TestSurvival_Files(t *testing.T) {
 	eachBatchJob(t, runs, func(r *run, want string) {
 		r.Lease = strikeLease
 		l := r.goLive()
-		limit, _ := l.playRound(want, func(context.Context) {})
-		for moved := 0; len(l.history) < perRun || moved == 0; {
-			length, n := l.playRound(want, func(round context.Context) { l.strikeTwice(round, limit, killed, stopped, cut, left) })
-			limit, moved = min(length, limit+limit/8), moved+n
+		for moved, calmRounds := 0, 1; len(l.history) < perRun || moved == 0; {
+			// Undisturbed rounds let the new members get ready, and measure the time within which to strike.
+			var limit time.Duration
+			for range calmRounds {
+				limit, _ = l.playRound(want, func(context.Context) {})
+			}
+			_, n := l.playRound(want, func(round context.Context) { l.strikeTwice(round, limit, killed, stopped, cut, left) })
+
+			// Home alone may finish many rounds while a member starts, and then every strike would meet an empty member.
+			if moved += n; moved == 0 {
+				calmRounds++
+			}
 		}
 		l.wantRest("")
 	})
