@@ -53,7 +53,8 @@ func findInexact(v reflect.Value, depth int) (path string, err error) {
 		}
 		return findInexact(v.Elem(), depth+1)
 	}
-	if userjson.Marshals(v.Type()) || v.CanAddr() && userjson.Marshals(reflect.PointerTo(v.Type())) {
+	marshals := userjson.Marshals(v.Type()) || v.CanAddr() && userjson.Marshals(reflect.PointerTo(v.Type()))
+	if marshals && (hasText(v.Type()) || embeddedFault(v.Type(), false) != nil) { // a lone AppendText is not called
 		return findInexactInMarshaler(v)
 	}
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"image"
 	"reflect"
 	"strings"
 	"testing"
@@ -157,6 +158,16 @@ func TestAppendText_AloneIsIgnoredWithinOtherValues(t *testing.T) {
 	}
 }
 
+type appendedEmbedder struct{ image.Point }
+
+func (appendedEmbedder) AppendText(b []byte) ([]byte, error) { return append(b, "text"...), nil }
+
+func TestAppendText_AloneIsRefusedBesideAnEmbeddedField(t *testing.T) {
+	if got, err := codec.AppendAny(nil, appendedEmbedder{image.Pt(1, 2)}); err == nil || !strings.Contains(err.Error(), "no UnmarshalText") {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestAppendText_TellsValuesApart(t *testing.T) {
 	a, errA := codec.AppendIdentity(nil, appended{"a"})
 	b, errB := codec.AppendIdentity(nil, appended{"b"})
@@ -167,7 +178,7 @@ func TestAppendText_TellsValuesApart(t *testing.T) {
 	if err := codec.CheckExact(reflect.ValueOf(appended{"a"})); err != nil {
 		t.Error(err)
 	}
-	for _, v := range []any{appended{"\xff"}, map[appendedString]int{"\xff": 1}} {
+	for _, v := range []any{appended{"\xff"}, appendedString("\xff"), map[appendedString]int{"\xff": 1}} {
 		if err := codec.CheckExact(reflect.ValueOf(v)); err == nil || !strings.Contains(err.Error(), "UTF-8") {
 			t.Errorf("%#v gives %v", v, err)
 		}
